@@ -15,7 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/harden"
 )
 
-// version is set by the linker: -ldflags "-X main.version=…". It is empty after a plain `go install`.
+// version is set by the linker: -ldflags "-X main.version=…". It is empty after a plain `go
+// install`.
 var version string
 
 //go:embed VERSION
@@ -25,7 +26,8 @@ func main() {
 	if err := harden.Process(); err != nil {
 		fmt.Fprintln(os.Stderr, "keysteward: warning:", err)
 	}
-	// This silences client-go, which would log to standard error. The logger must be set before other goroutines use it.
+	// This silences client-go, which would log to standard error. The logger must be set before
+	// other goroutines use it.
 	klog.SetLogger(klog.Logger{})
 	version := cmp.Or(version, cli.BuildVersion(strings.TrimSpace(releaseNumber)))
 	root := cli.New(version)

@@ -40,7 +40,8 @@ type Config struct {
 	Operation  operation.Config
 	Overview   overview.Config
 	OIDC       signin.OIDC
-	// TokenHint is a sentence on the sign-in page that says where to get an access token. It can be empty.
+	// TokenHint is a sentence on the sign-in page that says where to get an access token. It can be
+	// empty.
 	TokenHint string
 	// WithoutClouds turns logical clouds off.
 	WithoutClouds bool
@@ -52,8 +53,8 @@ func New(cfg Config) (*httpserver.Server, error) {
 	return s, err
 }
 
-// NewWithHolders creates the API server, as [New] does. It also returns the authenticator for the remote signer, which accepts
-// the same credentials as the API.
+// NewWithHolders creates the API server, as [New] does. It also returns the authenticator for the
+// remote signer, which accepts the same credentials as the API.
 func NewWithHolders(cfg Config) (*httpserver.Server, *access.Holders, error) {
 	s, gate, err := newAPI(cfg)
 	if err != nil {

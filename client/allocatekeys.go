@@ -14,8 +14,8 @@ import (
 
 const (
 	defaultHold = 20 * time.Second
-	// pollPause is the minimum pause between requests for pending keys. It applies if a server answers early instead of
-	// keeping the request open (see AllocateOptions.Hold).
+	// pollPause is the minimum pause between requests for pending keys. It applies if a server
+	// answers early instead of keeping the request open (see AllocateOptions.Hold).
 	pollPause    = 250 * time.Millisecond
 	maxPollPause = 10 * time.Second
 )
@@ -27,23 +27,26 @@ type AllocateOptions struct {
 	Keys int64
 	// Pool names the pool from which the keys come. An empty name means [DefaultPool].
 	Pool string
-	// Shrink lets a pod that holds more than Keys keys release the keys at the end of its list. Only AllocateToSigner uses it.
+	// Shrink lets a pod that holds more than Keys keys release the keys at the end of its list.
+	// Only AllocateToSigner uses it.
 	Shrink bool
 	// KEM is the HPKE key encapsulation mechanism. The default is ML-KEM-768 with X25519.
 	KEM wire.RecipientKem
-	// ClusterID is the ID of the expected cluster. If it is set, answers of other clusters are rejected.
-	ClusterID string
-	// MinFence is the highest fencing token that the caller has seen for this allocation, or 0. Answers with a lower token are
+	// ClusterID is the ID of the expected cluster. If it is set, answers of other clusters are
 	// rejected.
+	ClusterID string
+	// MinFence is the highest fencing token that the caller has seen for this allocation, or 0.
+	// Answers with a lower token are rejected.
 	MinFence int64
-	// Has lists the keys that the caller already has for this pod. If the pod has lost any of them, AllocateKeys returns
-	// ErrKeysLost and requests nothing, because new keys could cost deposits. Retired keys are not an error: they are
-	// returned in KeySet.Retired.
+	// Has lists the keys that the caller already has for this pod. If the pod has lost any of them,
+	// AllocateKeys returns ErrKeysLost and requests nothing, because new keys could cost deposits.
+	// Retired keys are not an error: they are returned in KeySet.Retired.
 	Has []validator.PublicKey
-	// SlashingProtection is the caller's promise to import the answer's slashing protection (the low watermarks) before it signs.
+	// SlashingProtection is the caller's promise to import the answer's slashing protection (the
+	// low watermarks) before it signs.
 	SlashingProtection bool
-	// Hold is how long the server may keep each request open while keys are pending. The maximum is a minute, and the
-	// default is 20 s. Progress is reported once per Hold.
+	// Hold is how long the server may keep each request open while keys are pending. The maximum is
+	// a minute, and the default is 20 s. Progress is reported once per Hold.
 	Hold time.Duration
 }
 
@@ -55,8 +58,8 @@ type Progress struct {
 	Trouble error
 }
 
-// PendingError means that ctx ended while keys were pending. It wraps the context's error. A repeated call continues to wait
-// for the same keys.
+// PendingError means that ctx ended while keys were pending. It wraps the context's error. A
+// repeated call continues to wait for the same keys.
 type PendingError struct {
 	Pending wire.PendingAllocation
 	Cause   error
@@ -72,10 +75,10 @@ func (e *PendingError) Error() string {
 // Unwrap returns the context's error.
 func (e *PendingError) Unwrap() error { return e.Cause }
 
-// AllocateKeys requests keys for a pod, waits until the pod has them or ctx ends, and decrypts their secrets. The caller
-// must zero the keys after use. The error wraps ErrAnswer if the answer does not match the request, or a secret does not
-// match its public key. It is a PendingError if keys were pending when ctx ended, and wraps ErrRefused if the cluster
-// recorded no request.
+// AllocateKeys requests keys for a pod, waits until the pod has them or ctx ends, and decrypts
+// their secrets. The caller must zero the keys after use. The error wraps ErrAnswer if the answer
+// does not match the request, or a secret does not match its public key. It is a PendingError if
+// keys were pending when ctx ended, and wraps ErrRefused if the cluster recorded no request.
 func (c *Client) AllocateKeys(ctx context.Context, options AllocateOptions, progress func(Progress)) (*KeySet, error) {
 	if options.KEM == 0 {
 		options.KEM = wire.KEMMLKEM768X25519
@@ -114,8 +117,9 @@ func (c *Client) AllocateKeys(ctx context.Context, options AllocateOptions, prog
 	return set, nil
 }
 
-// AllocateToSigner requests keys that the pod uses through the remote signer, and waits until the pod has them or ctx ends.
-// Unlike AllocateKeys, it returns no secrets, and ignores the options KEM, Has and SlashingProtection.
+// AllocateToSigner requests keys that the pod uses through the remote signer, and waits until the
+// pod has them or ctx ends. Unlike AllocateKeys, it returns no secrets, and ignores the options
+// KEM, Has and SlashingProtection.
 func (c *Client) AllocateToSigner(ctx context.Context, options AllocateOptions, progress func(Progress)) (*wire.Allocation, error) {
 	request := options.request()
 	request.RemoteSigner = true
@@ -146,8 +150,8 @@ func (o AllocateOptions) request() wire.AllocationRequest {
 	return wire.AllocationRequest{Namespace: o.Namespace, Pod: o.Pod, PodUID: o.PodUID, Keys: o.Keys, Pool: poolField(o.Pool)}
 }
 
-// retryUntilDone returns the context and the options for requests that are repeated until ctx ends. The requests share one
-// request ID. The returned progress function is never nil.
+// retryUntilDone returns the context and the options for requests that are repeated until ctx ends.
+// The requests share one request ID. The returned progress function is never nil.
 func retryUntilDone(ctx context.Context, progress func(Progress)) (context.Context, call, func(Progress)) {
 	if progress == nil {
 		progress = func(Progress) {}
@@ -164,8 +168,8 @@ func (c *Client) knownClusterID(ctx context.Context, options AllocateOptions, re
 	return id, err
 }
 
-// awaitAllocation repeats the request until it is granted. The first request asks for an immediate answer, so that progress
-// is reported at once.
+// awaitAllocation repeats the request until it is granted. The first request asks for an immediate
+// answer, so that progress is reported at once.
 func (c *Client) awaitAllocation(
 	ctx context.Context, request wire.AllocationRequest, hold time.Duration, retryOptions call, progress func(Progress),
 ) (*wire.Allocation, error) {
@@ -186,7 +190,8 @@ func (c *Client) awaitAllocation(
 		progress(Progress{Pending: pending})
 		pause := min(max(answer.retryAfter, pollPause), maxPollPause)
 		if c.config.Clock.Now().Sub(began) >= wait {
-			// The server already kept the request open for the whole wait, so no further pause is needed.
+			// The server already kept the request open for the whole wait, so no further pause is
+			// needed.
 			pause = 0
 		}
 		if err := c.config.Clock.Sleep(ctx, pause); err != nil {
@@ -205,8 +210,8 @@ func asPendingError(ctx context.Context, pending *wire.PendingAllocation, err er
 
 var errNotBootstrapped = errors.New("the cluster is not bootstrapped yet")
 
-// awaitClusterID waits until the cluster is bootstrapped and returns its ID. Secrets are bound to this ID, so the client rejects
-// answers with another ID from then on.
+// awaitClusterID waits until the cluster is bootstrapped and returns its ID. Secrets are bound to
+// this ID, so the client rejects answers with another ID from then on.
 func (c *Client) awaitClusterID(ctx context.Context, retryOptions call) (string, error) {
 	ctx, cancel := c.limitWait(ctx)
 	defer cancel()
@@ -227,7 +232,8 @@ func (c *Client) awaitClusterID(ctx context.Context, retryOptions call) (string,
 	}
 }
 
-// checkClusterID remembers the first cluster ID that it is given, and returns an error for any different ID after that.
+// checkClusterID remembers the first cluster ID that it is given, and returns an error for any
+// different ID after that.
 func (c *Client) checkClusterID(id string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

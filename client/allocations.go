@@ -20,9 +20,10 @@ const (
 	maxWait = time.Minute
 )
 
-// Allocate sends one request for a pod's keys. Exactly one of the three results is non-nil. Repeat the call while the
-// allocation is pending. The argument wait is how long the server may delay its answer while keys are pending, at most a
-// minute. The secrets stay encrypted: use AllocateKeys to decrypt them.
+// Allocate sends one request for a pod's keys. Exactly one of the three results is non-nil. Repeat
+// the call while the allocation is pending. The argument wait is how long the server may delay its
+// answer while keys are pending, at most a minute. The secrets stay encrypted: use AllocateKeys to
+// decrypt them.
 func (c *Client) Allocate(
 	ctx context.Context, request wire.AllocationRequest, wait time.Duration,
 ) (*wire.Allocation, *wire.PendingAllocation, error) {
@@ -35,11 +36,13 @@ type allocationAnswer struct {
 	allocation *wire.Allocation
 	pending    *wire.PendingAllocation
 	retryAfter time.Duration
-	// uncertain means that an earlier attempt may have succeeded. This field is valid even if allocate returns an error.
+	// uncertain means that an earlier attempt may have succeeded. This field is valid even if
+	// allocate returns an error.
 	uncertain bool
 }
 
-// allocate sends one request for a pod's keys, with the retry options from q. See [Client.Allocate].
+// allocate sends one request for a pod's keys, with the retry options from q. See
+// [Client.Allocate].
 func (c *Client) allocate(ctx context.Context, request wire.AllocationRequest, wait time.Duration, q call) (allocationAnswer, error) {
 	var answer allocationAnswer
 	if err := checkRequest(request); err != nil {
@@ -80,9 +83,11 @@ func (c *Client) allocate(ctx context.Context, request wire.AllocationRequest, w
 // ReleaseOptions describe what to release.
 type ReleaseOptions struct {
 	Namespace, Pod string
-	// PodUID prevents the release of another pod that has the same name. It is required with ConfirmStopped.
+	// PodUID prevents the release of another pod that has the same name. It is required with
+	// ConfirmStopped.
 	PodUID string
-	// Fence is the fencing token of the allocation. With the value 0, the call withdraws the pod's pending request for keys.
+	// Fence is the fencing token of the allocation. With the value 0, the call withdraws the pod's
+	// pending request for keys.
 	Fence int64
 	// ConfirmStopped confirms that the pod has stopped permanently.
 	ConfirmStopped bool
@@ -99,8 +104,8 @@ func (o ReleaseOptions) check() error {
 	return nil
 }
 
-// Release releases a pod's keys. A Problem of type stale-fence means that the allocation has changed. A Problem of type
-// not-found means that the pod has no allocation, or none with this UID.
+// Release releases a pod's keys. A Problem of type stale-fence means that the allocation has
+// changed. A Problem of type not-found means that the pod has no allocation, or none with this UID.
 func (c *Client) Release(ctx context.Context, o ReleaseOptions) error {
 	q, err := podCall(http.MethodDelete, o.Namespace, o.Pod)
 	if err != nil {
@@ -126,8 +131,9 @@ func (c *Client) Release(ctx context.Context, o ReleaseOptions) error {
 	return nil
 }
 
-// wasReleased checks whether a release succeeded although its answer was lost. The argument refusal is the error of the
-// retry. wasReleased returns nil if the earlier attempt released the keys, and refusal otherwise.
+// wasReleased checks whether a release succeeded although its answer was lost. The argument refusal
+// is the error of the retry. wasReleased returns nil if the earlier attempt released the keys, and
+// refusal otherwise.
 func (c *Client) wasReleased(ctx context.Context, o ReleaseOptions, refusal error) error {
 	switch {
 	case IsType(refusal, TypeNotFound):
@@ -143,21 +149,23 @@ func (c *Client) wasReleased(ctx context.Context, o ReleaseOptions, refusal erro
 	if err != nil {
 		return errors.Join(refusal, err)
 	}
-	// Keys in quarantine show that the earlier attempt succeeded. With ConfirmStopped that is not enough, because the keys
-	// may be in quarantine without the confirmation.
+	// Keys in quarantine show that the earlier attempt succeeded. With ConfirmStopped that is not
+	// enough, because the keys may be in quarantine without the confirmation.
 	if status.Allocation.State == wire.AllocationStateResting && !o.ConfirmStopped {
 		return nil
 	}
 	return refusal
 }
 
-// Allocation returns a pod's allocation and its pending request for keys. If only one of the two exists, the missing one has
-// an empty cluster ID. A Problem of type not-found means that neither exists.
+// Allocation returns a pod's allocation and its pending request for keys. If only one of the two
+// exists, the missing one has an empty cluster ID. A Problem of type not-found means that neither
+// exists.
 func (c *Client) Allocation(ctx context.Context, namespace, pod string) (wire.PodStatus, error) {
 	return c.podStatus(ctx, namespace, pod, call{})
 }
 
-// podStatus fetches a pod's allocation and its pending request for keys, with the given retry options.
+// podStatus fetches a pod's allocation and its pending request for keys, with the given retry
+// options.
 func (c *Client) podStatus(ctx context.Context, namespace, pod string, retryOptions call) (wire.PodStatus, error) {
 	q, err := podCall(http.MethodGet, namespace, pod)
 	if err != nil {
@@ -172,8 +180,8 @@ func (c *Client) podStatus(ctx context.Context, namespace, pod string, retryOpti
 	return status, nil
 }
 
-// Assignments returns the keys of each pod, sorted by namespace and pod. With stale consistency, any node may answer, and
-// the answer says how old its data is.
+// Assignments returns the keys of each pod, sorted by namespace and pod. With stale consistency,
+// any node may answer, and the answer says how old its data is.
 func (c *Client) Assignments(ctx context.Context, consistency wire.Consistency) (wire.Assignments, error) {
 	return c.Pool("").Assignments(ctx, consistency)
 }

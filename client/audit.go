@@ -16,13 +16,15 @@ const pathAudit = "/v1/audit"
 
 // AuditFilter selects audit records. An empty field matches all records.
 type AuditFilter struct {
-	// Action is the name of an action. If it ends with a dot, it matches all actions with that prefix.
+	// Action is the name of an action. If it ends with a dot, it matches all actions with that
+	// prefix.
 	Action string
 	// Caller is a caller's name.
 	Caller string
 	// Object is the object of the action, such as default/validator-0 or a public key.
 	Object string
-	// Key is a public key. It selects the records of that key, and of each pod while it had the key. Servers before 0.8.0 refuse it.
+	// Key is a public key. It selects the records of that key, and of each pod while it had the
+	// key. Servers before 0.8.0 refuse it.
 	Key string
 }
 
@@ -47,7 +49,8 @@ func (c *Client) AuditPage(ctx context.Context, f AuditFilter, from int64) (wire
 	return page, nil
 }
 
-// KeyEvents returns what happened to a key, including the pods that had it. Only admins without limits may call it.
+// KeyEvents returns what happened to a key, including the pods that had it. Only admins without
+// limits may call it.
 func (c *Client) KeyEvents(ctx context.Context, pubkey validator.PublicKey) (wire.KeyEvents, error) {
 	list, err := doAs[wire.KeyEvents](ctx, c, call{method: http.MethodGet, path: pathKeys + "/" + pubkey.String() + "/events"})
 	if err != nil {
@@ -56,7 +59,8 @@ func (c *Client) KeyEvents(ctx context.Context, pubkey validator.PublicKey) (wir
 	return list, nil
 }
 
-// AuditRecord converts a record from the API into the type that package audit can verify. Errors wrap [ErrAnswer].
+// AuditRecord converts a record from the API into the type that package audit can verify. Errors
+// wrap [ErrAnswer].
 func AuditRecord(w wire.AuditRecord) (audit.Record, error) {
 	hash, err := audit.ParseHash(w.Hash)
 	if err != nil || w.Seq < 1 || w.Index < 0 || w.Term < 0 || w.Version < 0 || w.Version > 1<<31 {
@@ -69,8 +73,8 @@ func AuditRecord(w wire.AuditRecord) (audit.Record, error) {
 	}, nil
 }
 
-// AuditHead converts a head (a record's sequence number and hash) from the API into the type that package audit uses. Errors
-// wrap [ErrAnswer].
+// AuditHead converts a head (a record's sequence number and hash) from the API into the type that
+// package audit uses. Errors wrap [ErrAnswer].
 func AuditHead(w wire.AuditHead) (audit.Head, error) {
 	hash, err := audit.ParseHash(w.Hash)
 	if err != nil || w.Seq < 0 {

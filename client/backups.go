@@ -19,11 +19,12 @@ const (
 	pathBackups  = "/v1/backups"
 )
 
-// Backup downloads a backup from the leader. The backup contains every change that was acknowledged before the call. If
-// stale is true, any member may answer, and recent changes may be missing.
+// Backup downloads a backup from the leader. The backup contains every change that was acknowledged
+// before the call. If stale is true, any member may answer, and recent changes may be missing.
 //
-// The function begin receives the file name and returns the destination. It is called again if a download is interrupted and
-// starts over. An error from begin ends the call. Check the result with [backup.Verify].
+// The function begin receives the file name and returns the destination. It is called again if a
+// download is interrupted and starts over. An error from begin ends the call. Check the result with
+// [backup.Verify].
 func (c *Client) Backup(ctx context.Context, stale bool, begin func(name string) (io.Writer, error)) error {
 	q := call{method: http.MethodGet, path: pathSnapshot, accept: backup.MediaType, stream: &stream{
 		readAnswer: func(header http.Header, body io.Reader) error {
@@ -67,9 +68,11 @@ const restoreWait = time.Hour
 type RestoreOptions struct {
 	// ReplaceCluster must be the ID of the current cluster if the backup is from another cluster.
 	ReplaceCluster string
-	// ForceOlder allows restoring a backup of this cluster although the cluster has changed since. Those changes are lost.
+	// ForceOlder allows restoring a backup of this cluster although the cluster has changed since.
+	// Those changes are lost.
 	ForceOlder bool
-	// DryRun only checks the backup, and reports what a restore would discard. Servers that lack it refuse the call.
+	// DryRun only checks the backup, and reports what a restore would discard. Servers that lack it
+	// refuse the call.
 	DryRun bool
 	// KeepRemovedKEKs leaves key-encryption keys in the backup's keyring that were removed since.
 	KeepRemovedKEKs bool
@@ -80,16 +83,18 @@ type RestoreOptions struct {
 // Deprecated: use [RestoreOptions].
 type RestoreWish = RestoreOptions
 
-// RestoreBackup replaces the cluster's state with a backup. It calls open for each attempt. If the error wraps
-// [ErrOutcomeUnknown], the backup may have been restored: call [Client.Restore] to find out.
+// RestoreBackup replaces the cluster's state with a backup. It calls open for each attempt. If the
+// error wraps [ErrOutcomeUnknown], the backup may have been restored: call [Client.Restore] to find
+// out.
 func (c *Client) RestoreBackup(
 	ctx context.Context, w RestoreOptions, open func() (content io.ReadCloser, size int64, err error),
 ) (wire.RestoredBackup, error) {
 	return c.restore(ctx, w, call{method: http.MethodPut, path: pathSnapshot, contentType: backup.MediaType, stream: &stream{openBody: open}})
 }
 
-// RestoreStoredBackup replaces the cluster's state with a backup that the leader reads from its backup bucket or folder.
-// [Client.StoredBackups] lists the valid names. For errors, see [Client.RestoreBackup].
+// RestoreStoredBackup replaces the cluster's state with a backup that the leader reads from its
+// backup bucket or folder. [Client.StoredBackups] lists the valid names. For errors, see
+// [Client.RestoreBackup].
 func (c *Client) RestoreStoredBackup(ctx context.Context, w RestoreOptions, name string) (wire.RestoredBackup, error) {
 	return c.restore(ctx, w, call{method: http.MethodPost, path: pathBackups + "/" + url.PathEscape(name) + "/restore"})
 }
@@ -126,14 +131,14 @@ func (c *Client) Backups(ctx context.Context) (wire.Backups, error) {
 	return b, nil
 }
 
-// BackupsWithFiles returns the status of scheduled backups, and lists this cluster's backup files with their key-encryption
-// keys.
+// BackupsWithFiles returns the status of scheduled backups, and lists this cluster's backup files
+// with their key-encryption keys.
 func (c *Client) BackupsWithFiles(ctx context.Context) (wire.Backups, error) {
 	return c.listBackups(ctx, "files")
 }
 
-// StoredBackups returns the status of scheduled backups, and lists all backup files in the bucket or folder, including those
-// of other clusters.
+// StoredBackups returns the status of scheduled backups, and lists all backup files in the bucket
+// or folder, including those of other clusters.
 func (c *Client) StoredBackups(ctx context.Context) (wire.Backups, error) {
 	return c.listBackups(ctx, "allClusters")
 }
@@ -149,8 +154,8 @@ func (c *Client) listBackups(ctx context.Context, flag string) (wire.Backups, er
 
 const pathRestore = "/v1/restore"
 
-// Restore describes the cluster's last restore from a backup, and what is still needed before that restore can be confirmed.
-// The restore's number is 0 if the cluster was never restored.
+// Restore describes the cluster's last restore from a backup, and what is still needed before that
+// restore can be confirmed. The restore's number is 0 if the cluster was never restored.
 func (c *Client) Restore(ctx context.Context) (wire.Restore, error) {
 	r, err := doAs[wire.Restore](ctx, c, call{method: http.MethodGet, path: pathRestore})
 	if err != nil {
@@ -159,16 +164,18 @@ func (c *Client) Restore(ctx context.Context) (wire.Restore, error) {
 	return r, nil
 }
 
-// ConfirmRestore lets the cluster resume operation after the restore with the given number. The caller confirms that none of
-// the cluster's keys is in use outside the pod that it is allocated to. If noDeposits is true, the caller also confirms that
-// no deposit was ever made for the cluster's seed. A Problem of type restore-incomplete says what is missing. Repeating the
-// call is safe.
+// ConfirmRestore lets the cluster resume operation after the restore with the given number. The
+// caller confirms that none of the cluster's keys is in use outside the pod that it is allocated
+// to. If noDeposits is true, the caller also confirms that no deposit was ever made for the
+// cluster's seed. A Problem of type restore-incomplete says what is missing. Repeating the call is
+// safe.
 func (c *Client) ConfirmRestore(ctx context.Context, number int64, noDeposits bool) error {
 	return c.ConfirmRestoreWith(ctx, wire.RestoreWord{Number: number, ValidatorsStopped: true, NoDeposits: noDeposits})
 }
 
-// ConfirmRestoreWith confirms a restore, so that the cluster resumes operation. Unlike [Client.ConfirmRestore], it lets the
-// caller set every field, for example to skip the check on the beacon chain.
+// ConfirmRestoreWith confirms a restore, so that the cluster resumes operation. Unlike
+// [Client.ConfirmRestore], it lets the caller set every field, for example to skip the check on the
+// beacon chain.
 func (c *Client) ConfirmRestoreWith(ctx context.Context, confirmation wire.RestoreWord) error {
 	q := call{method: http.MethodPost, path: pathRestore + "/confirm", json: confirmation}
 	if _, err := c.do(ctx, q); err != nil {

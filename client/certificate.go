@@ -33,8 +33,8 @@ func (c Config) checkCertificate(servers []*url.URL) error {
 	return err
 }
 
-// certificateReader returns a function that reads the client certificate for a handshake. While the file system hangs, the
-// function returns the result of the previous read.
+// certificateReader returns a function that reads the client certificate for a handshake. While the
+// file system hangs, the function returns the result of the previous read.
 func (c Config) certificateReader() func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 	type result struct {
 		pair tls.Certificate

@@ -95,7 +95,8 @@ func TestClientCertificate(t *testing.T) {
 	}
 }
 
-// A sidecar keeps one connection for days, and the server rejects the certificate of that connection once it expires.
+// A sidecar keeps one connection for days, and the server rejects the certificate of that
+// connection once it expires.
 func TestOpenClientFollowsItsCertificateAndCAFiles(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -17,15 +17,17 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// Client calls the API of one cluster. It is safe for concurrent use. Call Close when it is no longer needed.
+// Client calls the API of one cluster. It is safe for concurrent use. Call Close when it is no
+// longer needed.
 type Client struct {
 	config Config
 	// servers are the base URLs from the configuration.
 	servers []*url.URL
-	// transport sends the requests. It is called without an http.Client, so that no redirect is followed automatically and no
-	// cookie is kept.
+	// transport sends the requests. It is called without an http.Client, so that no redirect is
+	// followed automatically and no cookie is kept.
 	transport Transport
-	// silentAfter is how long the client waits for a server before it tries the next one. Only tests change it.
+	// silentAfter is how long the client waits for a server before it tries the next one. Only
+	// tests change it.
 	silentAfter time.Duration
 
 	mu sync.Mutex
@@ -37,7 +39,8 @@ type Client struct {
 	forwardUntil time.Time
 	// cluster is the cluster's ID, once it is known.
 	cluster string
-	// clusterByOrigin has the cluster that each origin has named in its last answer. ownClusterID is the cluster whose servers are asked first.
+	// clusterByOrigin has the cluster that each origin has named in its last answer. ownClusterID
+	// is the cluster whose servers are asked first.
 	clusterByOrigin map[string]string
 	ownClusterID    string
 	// sharedRefusal is the last refusal that several servers gave alike, and none contradicted.
@@ -68,9 +71,9 @@ type Transport interface {
 	CloseIdleConnections()
 }
 
-// Open checks a configuration and returns its servers and a transport. Use it for requests that [Client] has no method for.
-// Open sends nothing. When CAFile, CertFile or KeyFile changes on disk, the transport reloads the files and makes new
-// connections.
+// Open checks a configuration and returns its servers and a transport. Use it for requests that
+// [Client] has no method for. Open sends nothing. When CAFile, CertFile or KeyFile changes on disk,
+// the transport reloads the files and makes new connections.
 func (c Config) Open() (servers []*url.URL, _ Transport, err error) {
 	transport, err := reload.NewTransport("CA and client certificate", c.Logger, func(files *reload.Files) (reload.Transport, error) {
 		files.Add(c.CAFile, c.CertFile, c.KeyFile)
@@ -96,8 +99,9 @@ func (c Config) parseServers() (servers []*url.URL, err error) {
 	return servers, nil
 }
 
-// Connect checks a configuration and returns its servers and a transport for short-lived use. Unlike the transport from
-// [Config.Open], it does not reload its CAs or replace its connections when files change.
+// Connect checks a configuration and returns its servers and a transport for short-lived use.
+// Unlike the transport from [Config.Open], it does not reload its CAs or replace its connections
+// when files change.
 func (c Config) Connect() ([]*url.URL, *http.Transport, error) {
 	c = c.withDefaults()
 	servers, err := c.parseServers()
@@ -120,7 +124,8 @@ func (c Config) Connect() ([]*url.URL, *http.Transport, error) {
 // Close closes idle connections. Running calls continue.
 func (c *Client) Close() { c.transport.CloseIdleConnections() }
 
-// newTransport returns a transport that ignores the environment's proxy, because a proxy would learn which servers hold the keys.
+// newTransport returns a transport that ignores the environment's proxy, because a proxy would
+// learn which servers hold the keys.
 func newTransport(config Config) (*http.Transport, error) {
 	roots, err := readRoots(config.CAFile, config.CA)
 	if err != nil {
@@ -165,7 +170,8 @@ func (c Config) dialer() func(ctx context.Context, network, address string) (net
 	}
 }
 
-// readRoots returns the CAs in text, or else those in file. If both are empty, it returns nil, which selects the system's roots.
+// readRoots returns the CAs in text, or else those in file. If both are empty, it returns nil,
+// which selects the system's roots.
 func readRoots(file string, text []byte) (*x509.CertPool, error) {
 	if len(text) > 0 {
 		roots := x509.NewCertPool()

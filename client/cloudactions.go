@@ -21,8 +21,8 @@ const (
 	Instantiate CloudAction = "instantiate"
 	// Update applies changes to the clusters.
 	Update CloudAction = "update"
-	// Terminate removes a cloud from its clusters and deletes its key. It deletes a namespace that Keysteward created, with all
-	// its volumes, unless [ActOptions] or the cloud keep it.
+	// Terminate removes a cloud from its clusters and deletes its key. It deletes a namespace that
+	// Keysteward created, with all its volumes, unless [ActOptions] or the cloud keep it.
 	Terminate CloudAction = "terminate"
 	// RotateKey issues a new key and new certificates for an instantiated cloud.
 	RotateKey CloudAction = "rotate-key"
@@ -44,21 +44,21 @@ func (c *Client) cloudStatus(ctx context.Context, project, cloud string) (wire.L
 	return doAs[wire.LogicalCloudStatus](ctx, c, call{method: http.MethodGet, path: cloudPath(project, cloud) + "/status"})
 }
 
-// Act starts an action and returns the cloud's status. Use AwaitCloud to wait for the action to finish. A Problem of type
-// wrong-state means that the action is not possible in the cloud's state. A Problem of type incomplete means that the cloud
-// lacks a required part.
+// Act starts an action and returns the cloud's status. Use AwaitCloud to wait for the action to
+// finish. A Problem of type wrong-state means that the action is not possible in the cloud's state.
+// A Problem of type incomplete means that the cloud lacks a required part.
 //
-// Actions are not idempotent: two rotate-key actions create two new keys. So Act reads the status before it sends the
-// action. If the answer is lost, Act reads the status again to see whether the action has started. It cannot distinguish its
-// own action from the same action of another caller.
+// Actions are not idempotent: two rotate-key actions create two new keys. So Act reads the status
+// before it sends the action. If the answer is lost, Act reads the status again to see whether the
+// action has started. It cannot distinguish its own action from the same action of another caller.
 func (c *Client) Act(ctx context.Context, project, cloud string, action CloudAction) (wire.LogicalCloudStatus, error) {
 	return c.ActWith(ctx, project, cloud, action, ActOptions{})
 }
 
 // ActOptions change what [Terminate] and [Update] do.
 type ActOptions struct {
-	// KeepNamespace keeps the namespace with its content in every cluster that the cloud leaves. Servers that cannot do so
-	// refuse the action.
+	// KeepNamespace keeps the namespace with its content in every cluster that the cloud leaves.
+	// Servers that cannot do so refuse the action.
 	KeepNamespace bool
 }
 
@@ -109,7 +109,8 @@ func (c *Client) ActWith(ctx context.Context, project, cloud string, action Clou
 	return before, fmt.Errorf("%s logical cloud %s/%s: %w", action, project, cloud, err)
 }
 
-// errNotStarted means that the answer to an action was lost and the status shows no new action, so the action can be sent again.
+// errNotStarted means that the answer to an action was lost and the status shows no new action, so
+// the action can be sent again.
 var errNotStarted = errors.New("the status shows that it did not start")
 
 // actOnce sends an action once. After a lost answer it reads the status.
@@ -118,7 +119,8 @@ func (c *Client) actOnce(
 ) (wire.LogicalCloudStatus, error) {
 	now, lost := doAs[wire.LogicalCloudStatus](ctx, c,
 		call{method: http.MethodPost, path: cloudPath(project, cloud) + "/" + string(action), query: o.query(), once: true})
-	// For compatibility with EMCO's scripts, servers accept some actions that have no effect. The client reports these as errors.
+	// For compatibility with EMCO's scripts, servers accept some actions that have no effect. The
+	// client reports these as errors.
 	updatesTerminated := action == Update && now.State == wire.CloudStateTerminated
 	if lost == nil && (now.State == wire.CloudStateCreated || updatesTerminated) {
 		return now, &Problem{Status: http.StatusConflict, Type: TypeWrongState, Detail: fmt.Sprintf("it is %s: instantiate it first", now.State)}
@@ -152,8 +154,8 @@ const (
 	statusPause      = time.Second
 )
 
-// AwaitCloud polls the status of a logical cloud until done returns true, and passes each status to the callback look. The
-// error is a CloudPendingError if ctx ends first.
+// AwaitCloud polls the status of a logical cloud until done returns true, and passes each status to
+// the callback look. The error is a CloudPendingError if ctx ends first.
 func (c *Client) AwaitCloud(
 	ctx context.Context, project, cloud string, done func(wire.LogicalCloudStatus) bool, onStatus func(wire.LogicalCloudStatus),
 ) (wire.LogicalCloudStatus, error) {
@@ -180,8 +182,8 @@ func (c *Client) AwaitCloud(
 	}
 }
 
-// CloudPendingError means that ctx ended while a logical cloud was pending. It wraps the context's error. A repeated call
-// continues to wait.
+// CloudPendingError means that ctx ended while a logical cloud was pending. It wraps the context's
+// error. A repeated call continues to wait.
 type CloudPendingError struct {
 	// Status is the last status that the client received.
 	Status wire.LogicalCloudStatus

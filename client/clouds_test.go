@@ -42,7 +42,8 @@ func describe(t *testing.T, c *Client) {
 	require.NoError(t, err)
 }
 
-// dropFirstAnswer drops the answer to the first matching request, which the leader processes if processed.
+// dropFirstAnswer drops the answer to the first matching request, which the leader processes if
+// processed.
 func dropFirstAnswer(cluster *clienttest.Cluster, leader int, processed bool, matches func(*http.Request) bool) {
 	var done atomic.Bool
 	cluster.Lead(leader)

@@ -18,19 +18,21 @@ const (
 	pathReady   = "/readyz"
 )
 
-// optionalTimeout is the timeout of a request for optional details. The call succeeds even if such a request fails.
+// optionalTimeout is the timeout of a request for optional details. The call succeeds even if such
+// a request fails.
 const optionalTimeout = 2 * time.Second
 
-// Cluster returns the members and the leader, as known to whichever node answers. If that node is a configured server, the
-// client trusts the listed members from then on.
+// Cluster returns the members and the leader, as known to whichever node answers. If that node is a
+// configured server, the client trusts the listed members from then on.
 func (c *Client) Cluster(ctx context.Context) (wire.Cluster, error) {
 	cluster, _, err := c.clusterAndServer(ctx, call{})
 	return cluster, err
 }
 
-// ClusterOfLeader returns the members as the leader sees them, because only the leader knows how far each member lags. If
-// the leader is not available, it returns another node's answer. A node that belongs to no cluster may have lost its disk,
-// so its answer is used only if no other server reports a cluster.
+// ClusterOfLeader returns the members as the leader sees them, because only the leader knows how
+// far each member lags. If the leader is not available, it returns another node's answer. A node
+// that belongs to no cluster may have lost its disk, so its answer is used only if no other server
+// reports a cluster.
 func (c *Client) ClusterOfLeader(ctx context.Context) (wire.Cluster, error) {
 	cluster, from, err := c.clusterAndServer(ctx, call{})
 	if err == nil && cluster.ClusterID == "" {
@@ -57,7 +59,8 @@ func (c *Client) ClusterOfLeader(ctx context.Context) (wire.Cluster, error) {
 	return better, nil
 }
 
-// clusterFromOtherServers asks the other configured servers in turn, and returns the first answer from a node that belongs to a cluster.
+// clusterFromOtherServers asks the other configured servers in turn, and returns the first answer
+// from a node that belongs to a cluster.
 func (c *Client) clusterFromOtherServers(ctx context.Context, empty wire.Cluster, asked *url.URL) (wire.Cluster, *url.URL) {
 	for _, server := range c.servers {
 		if origin(server) == origin(asked) {
@@ -78,7 +81,8 @@ func (c *Client) clusterFromOtherServers(ctx context.Context, empty wire.Cluster
 	return empty, asked
 }
 
-// trustedLeaderURL returns the base URL of the leader, or nil if the leader is not a trusted server.
+// trustedLeaderURL returns the base URL of the leader, or nil if the leader is not a trusted
+// server.
 func (c *Client) trustedLeaderURL(cluster wire.Cluster) *url.URL {
 	for _, node := range cluster.Nodes {
 		if node.ID == cluster.Leader {
@@ -88,7 +92,8 @@ func (c *Client) trustedLeaderURL(cluster wire.Cluster) *url.URL {
 	return nil
 }
 
-// clusterAndServer fetches the cluster's members and leader. It also returns the base URL of the server that answered.
+// clusterAndServer fetches the cluster's members and leader. It also returns the base URL of the
+// server that answered.
 func (c *Client) clusterAndServer(ctx context.Context, q call) (wire.Cluster, *url.URL, error) {
 	q.method = http.MethodGet
 	q.path = pathCluster
@@ -106,7 +111,8 @@ func (c *Client) clusterAndServer(ctx context.Context, q call) (wire.Cluster, *u
 	return cluster, r.from, nil
 }
 
-// Ready returns the readiness of the first server that is ready. If no server is ready, it returns the last answer, and no error.
+// Ready returns the readiness of the first server that is ready. If no server is ready, it returns
+// the last answer, and no error.
 func (c *Client) Ready(ctx context.Context) (wire.Readiness, error) {
 	ctx, cancel := c.limitWait(ctx)
 	defer cancel()
@@ -139,7 +145,8 @@ func (c *Client) Ready(ctx context.Context) (wire.Readiness, error) {
 	return answer, fmt.Errorf("readiness: %w: %w", ErrUnavailable, failure)
 }
 
-// Seed returns whether the cluster has a seed, and the recipient (the leader's public key) to which a new seed must be encrypted.
+// Seed returns whether the cluster has a seed, and the recipient (the leader's public key) to which
+// a new seed must be encrypted.
 func (c *Client) Seed(ctx context.Context) (wire.SeedStatus, error) {
 	status, err := doAs[wire.SeedStatus](ctx, c, call{method: http.MethodGet, path: pathSeed})
 	if err != nil {
@@ -148,9 +155,9 @@ func (c *Client) Seed(ctx context.Context) (wire.SeedStatus, error) {
 	return status, nil
 }
 
-// PutSeed sets the cluster's seed, which must be encrypted to the public key (the recipient) that [Client.Seed] returned. A
-// Problem of type seed-exists means that the cluster has a different seed. A Problem of type stale-recipient means that the
-// leader has changed.
+// PutSeed sets the cluster's seed, which must be encrypted to the public key (the recipient) that
+// [Client.Seed] returned. A Problem of type seed-exists means that the cluster has a different
+// seed. A Problem of type stale-recipient means that the leader has changed.
 func (c *Client) PutSeed(ctx context.Context, seed wire.SealedSeed) error {
 	if _, err := c.do(ctx, call{method: http.MethodPut, path: pathSeed, json: seed}); err != nil {
 		return fmt.Errorf("set the cluster's seed: %w", err)
@@ -158,9 +165,10 @@ func (c *Client) PutSeed(ctx context.Context, seed wire.SealedSeed) error {
 	return nil
 }
 
-// ClusterOfAll is like [Client.ClusterOfLeader], but adds how far each member has indexed the deposit contract's logs. Only
-// the member itself knows its progress, so the progress of an unreachable member stays empty. If the result of ClusterOfLeader
-// shows no deposit index at all, no other member is asked.
+// ClusterOfAll is like [Client.ClusterOfLeader], but adds how far each member has indexed the
+// deposit contract's logs. Only the member itself knows its progress, so the progress of an
+// unreachable member stays empty. If the result of ClusterOfLeader shows no deposit index at all,
+// no other member is asked.
 func (c *Client) ClusterOfAll(ctx context.Context) (wire.Cluster, error) {
 	cluster, err := c.ClusterOfLeader(ctx)
 	if err != nil || !slices.ContainsFunc(cluster.Nodes, hasDepositIndex) {
@@ -178,7 +186,8 @@ func (c *Client) ClusterOfAll(ctx context.Context) (wire.Cluster, error) {
 
 func hasDepositIndex(n wire.Node) bool { return n.DepositEvents != wire.DepositEvents{} }
 
-// depositIndexOf asks a member for the progress of its deposit index. It returns the zero value if the member is unreachable.
+// depositIndexOf asks a member for the progress of its deposit index. It returns the zero value if
+// the member is unreachable.
 func (c *Client) depositIndexOf(ctx context.Context, clusterID string, node wire.Node) (none wire.DepositEvents) {
 	r, ok := c.askMember(ctx, node, pathCluster)
 	if !ok || r.status != http.StatusOK {
@@ -237,8 +246,8 @@ func (c *Client) askMember(ctx context.Context, node wire.Node, path string) (_ 
 	return r, err == nil
 }
 
-// Overview returns the cluster's statistics and the items that need attention. A node that knows no leader may be
-// disconnected, so its answer is used only if no other server knows a leader.
+// Overview returns the cluster's statistics and the items that need attention. A node that knows no
+// leader may be disconnected, so its answer is used only if no other server knows a leader.
 func (c *Client) Overview(ctx context.Context) (wire.Overview, error) {
 	q := call{method: http.MethodGet, path: "/v1/overview"}
 	overview, err := doAs[wire.Overview](ctx, c, q)

@@ -54,7 +54,8 @@ func TestClusterWithoutLeadersAnswer(t *testing.T) {
 	}
 }
 
-// A node that lost its disk answers first, and there is no leader: other nodes still know the cluster.
+// A node that lost its disk answers first, and there is no leader: other nodes still know the
+// cluster.
 func TestClusterIgnoresNodeWithoutCluster(t *testing.T) {
 	t.Parallel()
 	for name, servers := range map[string]int{"other servers": 3, "no other server": 1} {

@@ -10,50 +10,57 @@ import (
 
 // Config configures a [Client]. Only Servers is required.
 type Config struct {
-	// Servers are the base URLs of some members, such as https://node-1:8200. The client learns the other members from them.
-	// Plain http is accepted for loopback addresses only.
+	// Servers are the base URLs of some members, such as https://node-1:8200. The client learns the
+	// other members from them. Plain http is accepted for loopback addresses only.
 	Servers []string
 	// Token is the bearer token. At most one of Token and TokenFile is set.
 	Token Token
-	// TokenFile is the path of a file with the bearer token. The file is read for every request, because Kubernetes replaces
-	// projected tokens while the process runs.
+	// TokenFile is the path of a file with the bearer token. The file is read for every request,
+	// because Kubernetes replaces projected tokens while the process runs.
 	TokenFile string
-	// CAFile is the path of a file with the PEM certificates of the members' CAs. The file is read again when it changes. By
-	// default, the system's CAs are used.
+	// CAFile is the path of a file with the PEM certificates of the members' CAs. The file is read
+	// again when it changes. By default, the system's CAs are used.
 	CAFile string
 	// CA contains the PEM certificates of the members' CAs directly. It overrides CAFile.
 	CA []byte
-	// CertFile contains a client certificate with its intermediate certificates, and KeyFile its private key, both in PEM. The
-	// client replaces its connections when the files change, because short-lived certificates expire. A client certificate
-	// requires that all Servers use https.
+	// CertFile contains a client certificate with its intermediate certificates, and KeyFile its
+	// private key, both in PEM. The client replaces its connections when the files change, because
+	// short-lived certificates expire. A client certificate requires that all Servers use https.
 	CertFile, KeyFile string
-	// Certificate and Key contain a client certificate and its private key directly, in PEM. They override CertFile and KeyFile.
+	// Certificate and Key contain a client certificate and its private key directly, in PEM. They
+	// override CertFile and KeyFile.
 	Certificate, Key []byte
-	// Dial opens the connections to the servers, for example through a tunnel. TLS runs over the connection that it returns.
-	// If Dial is nil, the client connects directly over TCP.
+	// Dial opens the connections to the servers, for example through a tunnel. TLS runs over the
+	// connection that it returns. If Dial is nil, the client connects directly over TCP.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Proxy returns the HTTP or SOCKS proxy for an https server, or nil for none. If the proxy fails, needs more than a second, or
-	// answers in the server's place, the client also connects directly. By default it uses no proxy, whatever the environment says.
+	// Proxy returns the HTTP or SOCKS proxy for an https server, or nil for none. If the proxy
+	// fails, needs more than a second, or answers in the server's place, the client also connects
+	// directly. By default it uses no proxy, whatever the environment says.
 	Proxy func(server *url.URL) (*url.URL, error)
-	// DialTimeout is the timeout for the TCP connection, and again for the TLS handshake. The default is 3 s.
+	// DialTimeout is the timeout for the TCP connection, and again for the TLS handshake. The
+	// default is 3 s.
 	DialTimeout time.Duration
-	// RequestTimeout is the timeout of one request to one server. The default is 10 s. A long-polling request gets its wait
-	// time in addition. If a request is safe to repeat, the client first gives each server only 2 s to answer, and allows
-	// the full timeout on later attempts.
+	// RequestTimeout is the timeout of one request to one server. The default is 10 s. A
+	// long-polling request gets its wait time in addition. If a request is safe to repeat, the
+	// client first gives each server only 2 s to answer, and allows the full timeout on later
+	// attempts.
 	RequestTimeout time.Duration
-	// RetryFor bounds a call with all its attempts. The default is 30 s. If it is negative, only the context ends the call.
+	// RetryFor bounds a call with all its attempts. The default is 30 s. If it is negative, only
+	// the context ends the call.
 	RetryFor time.Duration
-	// WaitTimeout limits each wait of the client like a context's deadline: one request with all its attempts, or the wait for a
-	// cloud or a kubeconfig. It limits neither a series of requests nor a transfer that advances. 0 means no limit.
+	// WaitTimeout limits each wait of the client like a context's deadline: one request with all
+	// its attempts, or the wait for a cloud or a kubeconfig. It limits neither a series of requests
+	// nor a transfer that advances. 0 means no limit.
 	WaitTimeout time.Duration
-	// BackoffMin and BackoffMax bound the pause after all servers have failed. The pause doubles each time. The defaults are
-	// 100 ms and 5 s.
+	// BackoffMin and BackoffMax bound the pause after all servers have failed. The pause doubles
+	// each time. The defaults are 100 ms and 5 s.
 	BackoffMin, BackoffMax time.Duration
 	// Logger logs retries and redirects; it may be nil.
 	Logger *slog.Logger
-	// Trouble is an optional callback that receives the reasons why a call is delayed. It is called when a server does not
-	// answer for 2 s. It also gets the joined errors after each round of attempts in which all servers failed. It must be
-	// safe for concurrent use if calls run concurrently.
+	// Trouble is an optional callback that receives the reasons why a call is delayed. It is called
+	// when a server does not answer for 2 s. It also gets the joined errors after each round of
+	// attempts in which all servers failed. It must be safe for concurrent use if calls run
+	// concurrently.
 	Trouble func(error)
 	// Clock defaults to the system clock.
 	Clock Clock

@@ -16,7 +16,8 @@ type EventFilter struct {
 	Namespace, Pod string
 	// Key is a public key in hex. It excludes Namespace and Pod.
 	Key string
-	// Limit is the number of the newest events to return. The default is 100, and the maximum 1,000.
+	// Limit is the number of the newest events to return. The default is 100, and the maximum
+	// 1,000.
 	Limit int
 }
 

@@ -79,7 +79,8 @@ func ExampleClient_AllocateKeys() {
 	// released
 }
 
-// An operator registers a Kubernetes cluster, creates a logical cloud in it, and gets the kubeconfig of its user.
+// An operator registers a Kubernetes cluster, creates a logical cloud in it, and gets the
+// kubeconfig of its user.
 func ExampleClient_AwaitKubeconfig() {
 	c, stop := connectToExampleCluster()
 	defer stop()
@@ -153,7 +154,8 @@ func check(err error) {
 	}
 }
 
-// startExampleCluster starts a fake cluster of three nodes on loopback. A test would call clienttest.StartTLS(t, 3) instead.
+// startExampleCluster starts a fake cluster of three nodes on loopback. A test would call
+// clienttest.StartTLS(t, 3) instead.
 func startExampleCluster() (cluster *clienttest.Cluster, stop func()) {
 	tb := &exampleTB{}
 	return clienttest.StartTLS(tb, 3), tb.stop

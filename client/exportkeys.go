@@ -14,17 +14,20 @@ const MaxExportedKeys = 1000
 
 // ExportOptions are the options of ExportKeys.
 type ExportOptions struct {
-	// ID is a new UUID. Store it before the call, because a failed export can be repeated only with the same ID.
+	// ID is a new UUID. Store it before the call, because a failed export can be repeated only with
+	// the same ID.
 	ID string
-	// Force exports keys even if pods are using them through the remote signer. Those pods lose the keys.
+	// Force exports keys even if pods are using them through the remote signer. Those pods lose the
+	// keys.
 	Force bool
 	// Again confirms that the copies from an earlier export of these keys have been destroyed.
 	Again bool
 }
 
-// ExportKeys retires the keys and returns their secrets in the same order. It exports either all of the keys or none. The
-// keys must be distinct. The KeySet has no allocation, and the caller must zero it. Call HistoryOfExport afterwards to get
-// the keys' slashing protection. A Problem of type key-in-use means that a key may still sign.
+// ExportKeys retires the keys and returns their secrets in the same order. It exports either all of
+// the keys or none. The keys must be distinct. The KeySet has no allocation, and the caller must
+// zero it. Call HistoryOfExport afterwards to get the keys' slashing protection. A Problem of type
+// key-in-use means that a key may still sign.
 func (c *Client) ExportKeys(ctx context.Context, keys []validator.PublicKey, options ExportOptions) (*KeySet, error) {
 	clusterID, err := c.knownClusterID(ctx, AllocateOptions{}, call{})
 	if err != nil {

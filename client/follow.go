@@ -16,14 +16,16 @@ import (
 // maxEventLine bounds a line of the event stream in bytes.
 const maxEventLine = 1 << 20
 
-// Follow watches the cluster: it streams change events to the callback, until the context ends or a server rejects the request. If a
-// server fails, Follow resumes on another one after the last event that it received. An event without an ID means that
-// changes may have been missed. The first event never has an ID.
+// Follow watches the cluster: it streams change events to the callback, until the context ends or a
+// server rejects the request. If a server fails, Follow resumes on another one after the last event
+// that it received. An event without an ID means that changes may have been missed. The first event
+// never has an ID.
 func (c *Client) Follow(ctx context.Context, changed func(wire.Event)) error {
-	// Discover the other members first, so that the client can fail over to them later. The error is ignored: if the server
-	// rejects this caller, the request for events below reports that too.
+	// Discover the other members first, so that the client can fail over to them later. The error
+	// is ignored: if the server rejects this caller, the request for events below reports that too.
 	_, _, _ = c.clusterAndServer(ctx, call{onRetry: func(error) {}})
-	// Each retry encodes this query again, so it sends the latest value of "after" and resumes after the last event.
+	// Each retry encodes this query again, so it sends the latest value of "after" and resumes
+	// after the last event.
 	query := url.Values{}
 	readAnswer := func(_ http.Header, body io.Reader) error {
 		if !query.Has("after") {
@@ -52,8 +54,8 @@ func (c *Client) Follow(ctx context.Context, changed func(wire.Event)) error {
 	return fmt.Errorf("follow events: %w", err)
 }
 
-// readEvents reads server-sent events, each with one line of data, as the API writes them. The stream is never supposed to
-// end, so the error is never nil.
+// readEvents reads server-sent events, each with one line of data, as the API writes them. The
+// stream is never supposed to end, so the error is never nil.
 func readEvents(body io.Reader, handle func(name, data string) error) error {
 	lines := bufio.NewScanner(body)
 	lines.Buffer(nil, maxEventLine)

@@ -15,13 +15,14 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// historyBatch is the number of keys per request. It keeps a request below the servers' size limit for bodies.
+// historyBatch is the number of keys per request. It keeps a request below the servers' size limit
+// for bodies.
 const historyBatch = 1000
 
-// ImportHistory imports slashing protection and returns the result for each key, in the same order. The cluster rejects a
-// key if its slots or epochs are in the future, either by the cluster's clock or by the argument now. Stored slots and
-// epochs never decrease, so repeating the call is safe. After an error, the results so far are returned too. The function
-// progress may be nil.
+// ImportHistory imports slashing protection and returns the result for each key, in the same order.
+// The cluster rejects a key if its slots or epochs are in the future, either by the cluster's clock
+// or by the argument now. Stored slots and epochs never decrease, so repeating the call is safe.
+// After an error, the results so far are returned too. The function progress may be nil.
 func (c *Client) ImportHistory(
 	ctx context.Context, file *signinghistory.File, now time.Time, progress func(done int),
 ) ([]wire.ImportedHistory, error) {
@@ -64,15 +65,16 @@ func checkHistories(keys []signinghistory.Key, results []wire.ImportedHistory) e
 	return nil
 }
 
-// ExportHistory returns slashing protection for another signer, in the order of the keys. A Problem of type key-in-use means
-// that the pod that holds a key may still sign. The export then requires force.
+// ExportHistory returns slashing protection for another signer, in the order of the keys. A Problem
+// of type key-in-use means that the pod that holds a key may still sign. The export then requires
+// force.
 func (c *Client) ExportHistory(ctx context.Context, keys []validator.PublicKey, force bool) (*signinghistory.File, error) {
 	return c.exportHistory(ctx, keys, wire.HistoryExport{Force: force})
 }
 
-// HistoryOfExport returns the slashing protection of keys that ExportKeys has just exported under the given ID. Call it
-// before the keys sign elsewhere. If a key has only ever signed through the remote signer, the result is its exact history,
-// so its validator misses no duties.
+// HistoryOfExport returns the slashing protection of keys that ExportKeys has just exported under
+// the given ID. Call it before the keys sign elsewhere. If a key has only ever signed through the
+// remote signer, the result is its exact history, so its validator misses no duties.
 func (c *Client) HistoryOfExport(ctx context.Context, keys []validator.PublicKey, id string) (*signinghistory.File, error) {
 	file, err := c.exportHistory(ctx, keys, wire.HistoryExport{ExportID: id})
 	if p := (*Problem)(nil); errors.As(err, &p) && p.Type != typeBlank && p.Status == http.StatusBadRequest {

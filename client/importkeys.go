@@ -13,20 +13,22 @@ const (
 	pathImport = "/v1/keys/import"
 	// importBatch is the number of keys per request, small enough for a progress bar.
 	importBatch = 200
-	// maxImportAttempts bounds how often a batch is encrypted and sent if the leader keeps changing.
+	// maxImportAttempts bounds how often a batch is encrypted and sent if the leader keeps
+	// changing.
 	maxImportAttempts = 5
 )
 
-// ImportKeys encrypts the keys of existing validators for the leader and imports them. It returns the result for each key,
-// in the same order. The keys stay in quarantine until ConfirmStopped is called. Keys that the cluster already has are left
-// unchanged, so repeating the call is safe. After an error, the results so far are returned too. The function progress may
-// be nil. The caller must zero the secrets.
+// ImportKeys encrypts the keys of existing validators for the leader and imports them. It returns
+// the result for each key, in the same order. The keys stay in quarantine until ConfirmStopped is
+// called. Keys that the cluster already has are left unchanged, so repeating the call is safe.
+// After an error, the results so far are returned too. The function progress may be nil. The caller
+// must zero the secrets.
 func (c *Client) ImportKeys(ctx context.Context, secrets []*validator.SecretKey, progress func(done int)) ([]wire.ImportedKey, error) {
 	return c.Pool("").ImportKeys(ctx, secrets, progress)
 }
 
-// ImportKeys imports the keys of existing validators into this pool. Keys that the cluster already knows stay in their
-// pools. See [Client.ImportKeys].
+// ImportKeys imports the keys of existing validators into this pool. Keys that the cluster already
+// knows stay in their pools. See [Client.ImportKeys].
 func (p Pool) ImportKeys(ctx context.Context, secrets []*validator.SecretKey, progress func(done int)) ([]wire.ImportedKey, error) {
 	done := make([]wire.ImportedKey, 0, len(secrets))
 	for len(done) < len(secrets) {
@@ -105,25 +107,27 @@ func checkImported(pubkeys []string, results []wire.ImportedKey) error {
 	return nil
 }
 
-// MissingDeposits takes 1 to 1,000 public keys ("0x…") and returns those that have no deposit on the cluster's chain. A
-// Problem of type wrong-state means that the leader cannot tell yet which deposits exist.
+// MissingDeposits takes 1 to 1,000 public keys ("0x…") and returns those that have no deposit on
+// the cluster's chain. A Problem of type wrong-state means that the leader cannot tell yet which
+// deposits exist.
 func (c *Client) MissingDeposits(ctx context.Context, pubkeys []string) ([]string, error) {
 	answer, err := doAs[wire.PublicKeys](ctx, c,
 		call{method: http.MethodPost, path: pathKeys + "/missing-deposits", json: wire.PublicKeys{Pubkeys: pubkeys}})
 	return answer.Pubkeys, err
 }
 
-// ConfirmStopped confirms that no other validator client uses a key. It applies to imported keys and to adopted keys, which
-// are derived from the seed and already had a deposit on the chain. Both kinds wait in quarantine for this confirmation. The
-// argument fence is the key's fencing token at the time when the caller checked that the key is unused. Repeating the call
-// is safe. A Problem of type not-found means that the key is not waiting for a confirmation. A Problem of type stale-fence
-// means that the key has changed since the caller's check.
+// ConfirmStopped confirms that no other validator client uses a key. It applies to imported keys
+// and to adopted keys, which are derived from the seed and already had a deposit on the chain. Both
+// kinds wait in quarantine for this confirmation. The argument fence is the key's fencing token at
+// the time when the caller checked that the key is unused. Repeating the call is safe. A Problem of
+// type not-found means that the key is not waiting for a confirmation. A Problem of type
+// stale-fence means that the key has changed since the caller's check.
 func (c *Client) ConfirmStopped(ctx context.Context, pubkey validator.PublicKey, fence int64) error {
 	return c.confirmStopped(ctx, pubkey, wire.StoppedKey{Fence: fence})
 }
 
-// ConfirmStoppedWithoutDeposit confirms that no other validator client uses an imported key, and lets pods get the key even
-// if the chain has no deposit for it. See [Client.ConfirmStopped].
+// ConfirmStoppedWithoutDeposit confirms that no other validator client uses an imported key, and
+// lets pods get the key even if the chain has no deposit for it. See [Client.ConfirmStopped].
 func (c *Client) ConfirmStoppedWithoutDeposit(ctx context.Context, pubkey validator.PublicKey, fence int64) error {
 	return c.confirmStopped(ctx, pubkey, wire.StoppedKey{Fence: fence, WithoutDeposit: true})
 }

@@ -14,12 +14,12 @@ import (
 // MaxCheckedKeys is the maximum number of keys for [Client.CheckKeys].
 const MaxCheckedKeys = 10_000
 
-// beaconWait is how long the servers wait for a beacon node before they answer with a warning. Asking another server sooner
-// would only repeat their request.
+// beaconWait is how long the servers wait for a beacon node before they answer with a warning.
+// Asking another server sooner would only repeat their request.
 const beaconWait = 6 * time.Second
 
-// CheckKeys returns the conditions of keys that matter to an operation, and changes nothing. Servers that lack this operation
-// answer with a [Problem] of [TypeNotFound].
+// CheckKeys returns the conditions of keys that matter to an operation, and changes nothing.
+// Servers that lack this operation answer with a [Problem] of [TypeNotFound].
 func (c *Client) CheckKeys(ctx context.Context, check wire.KeyCheck) ([]wire.KeyFinding, error) {
 	q := call{method: http.MethodPost, path: "/v1/key-checks", json: check, limit: maxList}
 	if check.Operation == wire.KeyCheckOperationExit {
@@ -35,8 +35,9 @@ func (c *Client) CheckKeys(ctx context.Context, check wire.KeyCheck) ([]wire.Key
 // MaxConfirmedKeys is the maximum number of public keys in one [wire.ChainConfirmation].
 const MaxConfirmedKeys = 1000
 
-// ConfirmChain confirms that the former signers of keys followed the chain of the servers' beacon nodes, so that the keys can
-// attest while that chain justifies nothing. A key can be slashed if that is untrue. With dryRun, nothing is changed.
+// ConfirmChain confirms that the former signers of keys followed the chain of the servers' beacon
+// nodes, so that the keys can attest while that chain justifies nothing. A key can be slashed if
+// that is untrue. With dryRun, nothing is changed.
 func (c *Client) ConfirmChain(ctx context.Context, keys wire.ChainConfirmation, dryRun bool) (wire.ConfirmedChain, error) {
 	request := call{method: http.MethodPost, path: pathKeys + "/confirm-chain", json: keys}
 	if dryRun {
@@ -49,15 +50,16 @@ func (c *Client) ConfirmChain(ctx context.Context, keys wire.ChainConfirmation, 
 	return confirmed, nil
 }
 
-// TypeKeyInUse is a [Problem] type. It means that the key is held by a pod, is in quarantine, or has a pending deposit.
+// TypeKeyInUse is a [Problem] type. It means that the key is held by a pod, is in quarantine, or
+// has a pending deposit.
 const TypeKeyInUse = "key-in-use"
 
-// TypeOnlyCopy is a [Problem] type. It means that the key was imported. The mnemonic cannot restore its secret, and the
-// cluster may have the only copy.
+// TypeOnlyCopy is a [Problem] type. It means that the key was imported. The mnemonic cannot restore
+// its secret, and the cluster may have the only copy.
 const TypeOnlyCopy = "only-copy"
 
-// RetireKey retires a key permanently and returns it. A Problem of type key-in-use or only-copy means that the key can be
-// retired only with force.
+// RetireKey retires a key permanently and returns it. A Problem of type key-in-use or only-copy
+// means that the key can be retired only with force.
 func (c *Client) RetireKey(ctx context.Context, pubkey validator.PublicKey, reason string, force bool) (wire.Key, error) {
 	key, err := doAs[wire.Key](ctx, c,
 		call{method: http.MethodPost, path: pathKeys + "/" + pubkey.String() + "/retire", json: wire.Retirement{Reason: reason, Force: force}})

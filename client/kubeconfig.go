@@ -38,21 +38,26 @@ func (Kubeconfig) MarshalText() ([]byte, error) { return []byte(redaction), nil 
 // KubeconfigOptions select a kubeconfig.
 type KubeconfigOptions struct {
 	Project, Cloud string
-	// Reference selects one cluster reference of the cloud. If it is empty, the kubeconfig covers all the cloud's clusters.
+	// Reference selects one cluster reference of the cloud. If it is empty, the kubeconfig covers
+	// all the cloud's clusters.
 	Reference string
-	// User selects one user of the cloud. If it is empty, the user of the caller's token or the cloud's default user is selected.
+	// User selects one user of the cloud. If it is empty, the user of the caller's token or the
+	// cloud's default user is selected.
 	User string
-	// Exec requests a kubeconfig without a private key. That kubeconfig makes kubectl run "keysteward credential" instead.
+	// Exec requests a kubeconfig without a private key. That kubeconfig makes kubectl run
+	// "keysteward credential" instead.
 	Exec bool
-	// Hold is how long the server may keep the request open while the certificate is pending. The default is 20 s. If it is
-	// negative, the server answers at once. It is shortened so that the answer arrives before the context's deadline.
+	// Hold is how long the server may keep the request open while the certificate is pending. The
+	// default is 20 s. If it is negative, the server answers at once. It is shortened so that the
+	// answer arrives before the context's deadline.
 	Hold time.Duration
-	// Warnings, if not nil, receives the reasons why the returned kubeconfig may not work, such as a refused role binding.
+	// Warnings, if not nil, receives the reasons why the returned kubeconfig may not work, such as
+	// a refused role binding.
 	Warnings *[]string
 }
 
-// holdWithin returns a Hold of at most half the time that ctx has left. Without an answer, a caller that runs out of time could not
-// tell a pending certificate from a server that hangs.
+// holdWithin returns a Hold of at most half the time that ctx has left. Without an answer, a caller
+// that runs out of time could not tell a pending certificate from a server that hangs.
 func (o KubeconfigOptions) holdWithin(ctx context.Context) time.Duration {
 	hold := cmp.Or(o.Hold, holdKubeconfig)
 	if deadline, limited := ctx.Deadline(); limited {
@@ -94,9 +99,10 @@ func (o KubeconfigOptions) describe() string {
 	return text
 }
 
-// Kubeconfig requests a kubeconfig once. While the certificate is pending, the error is a KubeconfigPendingError without a
-// Cause. A Problem of type wrong-state means that the cloud is not instantiated, or that users cannot log in to one of its
-// clusters. A Problem of type certificate-refused means that Kubernetes issued no certificate.
+// Kubeconfig requests a kubeconfig once. While the certificate is pending, the error is a
+// KubeconfigPendingError without a Cause. A Problem of type wrong-state means that the cloud is not
+// instantiated, or that users cannot log in to one of its clusters. A Problem of type
+// certificate-refused means that Kubernetes issued no certificate.
 func (c *Client) Kubeconfig(ctx context.Context, o KubeconfigOptions) (Kubeconfig, error) {
 	ctx, cancel := c.limitWait(ctx)
 	defer cancel()
@@ -116,7 +122,8 @@ func (c *Client) kubeconfig(ctx context.Context, o KubeconfigOptions) (Kubeconfi
 	}
 	if r.status == http.StatusAccepted {
 		pending, err := decode[wire.PendingKubeconfig](r)
-		if r.cluster() == "" && pending.Step == "" { // Servers up to 0.6.0 do not name their cluster.
+		if r.cluster() == "" && pending.Step == "" {
+			// Servers up to 0.6.0 do not name their cluster.
 			return nil, 0, fmt.Errorf("%s: %w: something other than Keysteward answered with status 202", o.describe(), ErrAnswer)
 		}
 		if err != nil {
@@ -137,9 +144,10 @@ func (c *Client) kubeconfig(ctx context.Context, o KubeconfigOptions) (Kubeconfi
 	return r.body, 0, nil
 }
 
-// CertificateSerial returns the serial number of the certificate in the kubeconfig of one cluster reference. The request
-// creates no audit record. The result is empty if there is no certificate, or if the server is too old to report the number.
-// For a user with an identity, it is the name of the user's service account.
+// CertificateSerial returns the serial number of the certificate in the kubeconfig of one cluster
+// reference. The request creates no audit record. The result is empty if there is no certificate,
+// or if the server is too old to report the number. For a user with an identity, it is the name of
+// the user's service account.
 func (c *Client) CertificateSerial(ctx context.Context, o KubeconfigOptions) (string, error) {
 	o.Hold = -1
 	q, err := o.call()
@@ -154,8 +162,8 @@ func (c *Client) CertificateSerial(ctx context.Context, o KubeconfigOptions) (st
 	return strings.Trim(strings.TrimPrefix(r.header.Get("ETag"), "W/"), `"`), nil
 }
 
-// AwaitKubeconfig requests a kubeconfig until the certificate is issued. The function progress may be nil. The error is a
-// KubeconfigPendingError if ctx ends first.
+// AwaitKubeconfig requests a kubeconfig until the certificate is issued. The function progress may
+// be nil. The error is a KubeconfigPendingError if ctx ends first.
 func (c *Client) AwaitKubeconfig(ctx context.Context, o KubeconfigOptions, progress func(wire.PendingKubeconfig)) (Kubeconfig, error) {
 	ctx, cancel := c.limitWait(ctx)
 	defer cancel()
@@ -181,7 +189,8 @@ func (c *Client) AwaitKubeconfig(ctx context.Context, o KubeconfigOptions, progr
 	}
 }
 
-// KubeconfigPendingError means that the certificate is pending. A repeated call continues to wait for it.
+// KubeconfigPendingError means that the certificate is pending. A repeated call continues to wait
+// for it.
 type KubeconfigPendingError struct {
 	// Pending is the last answer.
 	Pending wire.PendingKubeconfig

@@ -45,8 +45,8 @@ func (k KubernetesClusters) Delete(ctx context.Context, name string) error {
 	return k.objects.Delete(ctx, name)
 }
 
-// Register registers a cluster with the kubeconfig that the servers will use to reach it. All attempts carry the same
-// idempotency key.
+// Register registers a cluster with the kubeconfig that the servers will use to reach it. All
+// attempts carry the same idempotency key.
 func (k KubernetesClusters) Register(ctx context.Context, metadata wire.ObjectMetadata, kubeconfig []byte) (wire.KubernetesCluster, error) {
 	return k.upload(ctx, metadata, kubeconfig, "register ", call{method: http.MethodPost, path: k.objects.path, idempotencyKey: rand.Text()})
 }
@@ -65,14 +65,14 @@ func (k KubernetesClusters) WithSpec(spec wire.KubernetesClusterSpec) Kubernetes
 // checkTime is the longest time that a server spends on testing a cluster.
 const checkTime = 20 * time.Second
 
-// Check makes the leader test its connection to the cluster, its permissions there, and the cluster's certificate signer. An
-// unusable cluster is reported in the result, not as an error.
+// Check makes the leader test its connection to the cluster, its permissions there, and the
+// cluster's certificate signer. An unusable cluster is reported in the result, not as an error.
 func (k KubernetesClusters) Check(ctx context.Context, name string) (wire.ClusterCheck, error) {
 	return k.check(ctx, name, "/check")
 }
 
-// MoveClouds is like Check. If the cluster is usable, and was rebuilt since its logical clouds were applied, it also applies them to
-// the new cluster. A repeated call moves nothing.
+// MoveClouds is like Check. If the cluster is usable, and was rebuilt since its logical clouds were
+// applied, it also applies them to the new cluster. A repeated call moves nothing.
 func (k KubernetesClusters) MoveClouds(ctx context.Context, name string) (wire.ClusterCheck, error) {
 	return k.check(ctx, name, "/move-clouds")
 }
@@ -108,7 +108,8 @@ func clusterForm(cluster wire.ClusterDescription, kubeconfig []byte) (body []byt
 		return nil, "", fmt.Errorf("encode request: %w", err)
 	}
 	var b bytes.Buffer
-	// The buffer gets its final size now, because growing it later would leave a copy of the credential in memory.
+	// The buffer gets its final size now, because growing it later would leave a copy of the
+	// credential in memory.
 	b.Grow(len(description) + len(kubeconfig) + 1024)
 	form := multipart.NewWriter(&b)
 	for _, part := range []struct {

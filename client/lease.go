@@ -9,14 +9,16 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// RenewLease renews the key lease of the pod with this UID. If the pod has no lease yet and begin is true, RenewLease starts
-// one. If the pod has none and begin is false, RenewLease only returns the lease duration.
+// RenewLease renews the key lease of the pod with this UID. If the pod has no lease yet and begin
+// is true, RenewLease starts one. If the pod has none and begin is false, RenewLease only returns
+// the lease duration.
 //
-// The caller promises that the pod stops signing once half of the lease duration has passed. The time counts from the
-// beginning of the call, whether or not an answer arrives.
+// The caller promises that the pod stops signing once half of the lease duration has passed. The
+// time counts from the beginning of the call, whether or not an answer arrives.
 //
-// A Problem of type not-the-holder means that the pod has lost its keys. A Problem of type leases-off means that the servers
-// run without leases. An answer from a different cluster than before is an error.
+// A Problem of type not-the-holder means that the pod has lost its keys. A Problem of type
+// leases-off means that the servers run without leases. An answer from a different cluster than
+// before is an error.
 func (c *Client) RenewLease(ctx context.Context, namespace, pod, podUID string, begin bool) (wire.Lease, error) {
 	q, err := podCall(http.MethodPost, namespace, pod)
 	if err != nil {
@@ -46,9 +48,10 @@ func (c *Client) RenewLease(ctx context.Context, namespace, pod, podUID string, 
 	return lease, nil
 }
 
-// confirmCluster checks that a refused lease renewal came from the same cluster as this client's earlier answers. If so, it
-// returns refusal unchanged. A different cluster would refuse merely because it does not know the pod. In that case the
-// returned error does not wrap refusal, so that the caller does not conclude that the pod has lost its keys.
+// confirmCluster checks that a refused lease renewal came from the same cluster as this client's
+// earlier answers. If so, it returns refusal unchanged. A different cluster would refuse merely
+// because it does not know the pod. In that case the returned error does not wrap refusal, so that
+// the caller does not conclude that the pod has lost its keys.
 func (c *Client) confirmCluster(ctx context.Context, refusal error) error {
 	c.mu.Lock()
 	known := c.cluster

@@ -16,11 +16,13 @@ const (
 	pathNetwork  = pathCluster + "/network"
 )
 
-// These are the [Problem] types for membership changes. Each of them means that the membership did not change.
+// These are the [Problem] types for membership changes. Each of them means that the membership did
+// not change.
 const (
 	// TypeQuorumAtRisk means that the reachable members would have no quorum.
 	TypeQuorumAtRisk = "quorum-at-risk"
-	// TypeLessTolerant means that the cluster would tolerate fewer failures. The argument force overrides this check.
+	// TypeLessTolerant means that the cluster would tolerate fewer failures. The argument force
+	// overrides this check.
 	TypeLessTolerant = "less-tolerant"
 	// TypeNotLetIn means that the node cannot join.
 	TypeNotLetIn = "not-let-in"
@@ -30,7 +32,8 @@ const (
 	TypeCanNotLead = "can-not-lead"
 )
 
-// AddMember adds the node with this Raft address (host:port). The new member becomes a voter automatically once it has caught up.
+// AddMember adds the node with this Raft address (host:port). The new member becomes a voter
+// automatically once it has caught up.
 func (c *Client) AddMember(ctx context.Context, raft string) (wire.Member, error) {
 	m, err := doAs[wire.Member](ctx, c, call{method: http.MethodPost, path: pathMembers, json: wire.MemberAddress{Raft: raft}})
 	if err != nil {
@@ -39,7 +42,8 @@ func (c *Client) AddMember(ctx context.Context, raft string) (wire.Member, error
 	return m, nil
 }
 
-// RemoveMember removes the member with this ID. A Problem of type not-found means that there is no such member.
+// RemoveMember removes the member with this ID. A Problem of type not-found means that there is no
+// such member.
 func (c *Client) RemoveMember(ctx context.Context, id string, force bool) error {
 	q := call{method: http.MethodDelete, path: pathMembers + "/" + url.PathEscape(id)}
 	if force {
@@ -65,9 +69,10 @@ func (c *Client) PromoteMember(ctx context.Context, id string) error {
 	return nil
 }
 
-// Transfer transfers the leadership to the member whose ID is given. It returns the ID of the new leader, which is empty if
-// there is none yet. If the given ID is empty, the cluster chooses a suitable member. In that case the request is not
-// repeated after a lost answer, because that could transfer the leadership a second time.
+// Transfer transfers the leadership to the member whose ID is given. It returns the ID of the new
+// leader, which is empty if there is none yet. If the given ID is empty, the cluster chooses a
+// suitable member. In that case the request is not repeated after a lost answer, because that could
+// transfer the leadership a second time.
 func (c *Client) Transfer(ctx context.Context, to string) (leader string, err error) {
 	done, err := doAs[wire.Transferred](ctx, c, call{method: http.MethodPost, path: pathTransfer, json: wire.Transfer{To: to}, once: to == ""})
 	if err != nil {
@@ -76,7 +81,8 @@ func (c *Client) Transfer(ctx context.Context, to string) (leader string, err er
 	return done.Leader, nil
 }
 
-// SetNetwork corrects the record of the network to which the cluster's data belongs, and returns what is known afterwards.
+// SetNetwork corrects the record of the network to which the cluster's data belongs, and returns
+// what is known afterwards.
 func (c *Client) SetNetwork(ctx context.Context, network wire.Network) (wire.Network, error) {
 	known, err := doAs[wire.Network](ctx, c, call{method: http.MethodPut, path: pathNetwork, json: network})
 	if err != nil {

@@ -25,8 +25,8 @@ var (
 	objectNamePattern = regexp.MustCompile(`^([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]$`)
 )
 
-// CheckPod checks names as Kubernetes does. A namespace is an RFC 1123 label of at most 63 bytes, and a pod's name is a
-// subdomain of at most 253 bytes. Errors wrap ErrRequest.
+// CheckPod checks names as Kubernetes does. A namespace is an RFC 1123 label of at most 63 bytes,
+// and a pod's name is a subdomain of at most 253 bytes. Errors wrap ErrRequest.
 func CheckPod(namespace, pod string) error {
 	if len(namespace) > maxLabel || !labelPattern.MatchString(namespace) {
 		return fmt.Errorf("%w: namespace %.80q: expected 1 to %d lower-case letters, digits and dashes, without a dash at either end",
@@ -61,9 +61,9 @@ func checkRequest(r wire.AllocationRequest) error {
 	return nil
 }
 
-// CheckObject checks the name of an object under /v2: 1 to 128 letters, digits, dashes, underscores and dots, with a letter
-// or digit at both ends. The first argument is the kind of object for the error message, such as "project". Errors wrap
-// ErrRequest.
+// CheckObject checks the name of an object under /v2: 1 to 128 letters, digits, dashes, underscores
+// and dots, with a letter or digit at both ends. The first argument is the kind of object for the
+// error message, such as "project". Errors wrap ErrRequest.
 func CheckObject(what, name string) error {
 	if len(name) > maxObject || !objectNamePattern.MatchString(name) {
 		return fmt.Errorf("%w: %s name %.80q: expected 1 to %d letters, digits, dashes, underscores and dots, "+

@@ -10,8 +10,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// Objects is a collection of objects that have the same kind and the same parent. Its methods can return a Problem of type
-// not-found, exists, in-use, wrong-state or incomplete, among others.
+// Objects is a collection of objects that have the same kind and the same parent. Its methods can
+// return a Problem of type not-found, exists, in-use, wrong-state or incomplete, among others.
 type Objects[T any] struct {
 	c *Client
 	// what is the kind of object as it appears in errors, for example "cluster quota".
@@ -82,8 +82,8 @@ func objectsOfCloud[T any](c *Client, project, cloud, what, segment string, name
 	}}
 }
 
-// cloudPath returns the API path of a logical cloud. It does not escape the names, so they must be checked before the path
-// is used.
+// cloudPath returns the API path of a logical cloud. It does not escape the names, so they must be
+// checked before the path is used.
 func cloudPath(project, cloud string) string {
 	return pathProjects + "/" + project + "/logical-clouds/" + cloud
 }
@@ -145,7 +145,8 @@ func (o Objects[T]) Delete(ctx context.Context, name string) error {
 	return nil
 }
 
-// requestOne sends a request about a single object, and checks that the object in the answer has the requested name.
+// requestOne sends a request about a single object, and checks that the object in the answer has
+// the requested name.
 func (o Objects[T]) requestOne(ctx context.Context, name, operation string, q call) (T, error) {
 	var none T
 	if err := checkNames(append(o.parent, objectName{o.what, name})...); err != nil {
@@ -164,8 +165,8 @@ func (o Objects[T]) requestOne(ctx context.Context, name, operation string, q ca
 // dryRunTime is the longest time that a server waits for Kubernetes clusters during a dry run.
 const dryRunTime = 5 * time.Second
 
-// DryRunClouds returns what the servers would refuse of changes to logical clouds. It changes nothing. Servers up to version
-// 0.7.0 return a Problem of type not-found.
+// DryRunClouds returns what the servers would refuse of changes to logical clouds. It changes
+// nothing. Servers up to version 0.7.0 return a Problem of type not-found.
 func (c *Client) DryRunClouds(ctx context.Context, changes wire.DryRun) (wire.DryRunResult, error) {
 	q := call{method: http.MethodPost, path: "/v2/dry-run", json: changes, wait: dryRunTime, limit: maxList}
 	result, err := doAs[wire.DryRunResult](ctx, c, q)

@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// TypeOffersUnknown is a [Problem] type. It means that the cluster may not know all the deposit data that was generated from
-// its seed. See [Pool.Register] and [Pool.CompleteRegistration].
+// TypeOffersUnknown is a [Problem] type. It means that the cluster may not know all the deposit
+// data that was generated from its seed. See [Pool.Register] and [Pool.CompleteRegistration].
 const TypeOffersUnknown = "offers-unknown"
 
 const (
@@ -26,9 +26,9 @@ const (
 	derivationTime = 20 * time.Second
 )
 
-// Offer generates a batch of keys that another party pays for, and yields their deposit data without verifying it. A
-// repeated call with the same ID yields the same keys. An error on the first page wraps [ErrRefused] if this call certainly
-// generated nothing.
+// Offer generates a batch of keys that another party pays for, and yields their deposit data
+// without verifying it. A repeated call with the same ID yields the same keys. An error on the
+// first page wraps [ErrRefused] if this call certainly generated nothing.
 func (p Pool) Offer(ctx context.Context, request wire.OfferRequest) iter.Seq2[wire.DepositDataPage, error] {
 	return p.depositData(ctx, "generate keys of", func(from int64) call {
 		request.From = from
@@ -36,8 +36,8 @@ func (p Pool) Offer(ctx context.Context, request wire.OfferRequest) iter.Seq2[wi
 	})
 }
 
-// OfferedDepositData yields the deposit data of the keys that are still waiting for another party to pay for them (see
-// [Pool.Offer]). It does not verify the data.
+// OfferedDepositData yields the deposit data of the keys that are still waiting for another party
+// to pay for them (see [Pool.Offer]). It does not verify the data.
 func (p Pool) OfferedDepositData(ctx context.Context) iter.Seq2[wire.DepositDataPage, error] {
 	return p.depositData(ctx, "deposit data of", func(from int64) call {
 		return call{method: http.MethodGet, path: "/deposit-data", query: url.Values{"from": {strconv.FormatInt(from, 10)}}}
@@ -61,9 +61,9 @@ func (p Pool) depositData(ctx context.Context, what string, page func(from int64
 	}
 }
 
-// Register takes deposit data that was generated earlier, and adds its keys to the pool. Keys that the cluster already has
-// are left unchanged. If a batch contains keys that are not derived from the cluster's seed, Register stops and returns
-// those keys. The function progress may be nil.
+// Register takes deposit data that was generated earlier, and adds its keys to the pool. Keys that
+// the cluster already has are left unchanged. If a batch contains keys that are not derived from
+// the cluster's seed, Register stops and returns those keys. The function progress may be nil.
 func (p Pool) Register(ctx context.Context, deposits []wire.DepositData, progress func(done int)) (missing []string, err error) {
 	done := 0
 	for batch := range slices.Chunk(deposits, registrationBatch) {
@@ -78,7 +78,8 @@ func (p Pool) Register(ctx context.Context, deposits []wire.DepositData, progres
 			if answer.Next == 0 {
 				return answer.Missing, nil
 			}
-			// The server's search for the keys is unfinished and continues at Next. A new leader starts the search over.
+			// The server's search for the keys is unfinished and continues at Next. A new leader
+			// starts the search over.
 			request.From = answer.Next
 		}
 		done += len(batch)
@@ -89,8 +90,9 @@ func (p Pool) Register(ctx context.Context, deposits []wire.DepositData, progres
 	return nil, nil
 }
 
-// CompleteRegistration confirms that the caller has registered all deposit data that was ever generated from the cluster's
-// seed, for any pool. If a file of deposit data was forgotten, [Pool.Offer] would generate its keys a second time.
+// CompleteRegistration confirms that the caller has registered all deposit data that was ever
+// generated from the cluster's seed, for any pool. If a file of deposit data was forgotten,
+// [Pool.Offer] would generate its keys a second time.
 func (p Pool) CompleteRegistration(ctx context.Context) error {
 	_, err := p.register(ctx, wire.Registration{Complete: true})
 	return err

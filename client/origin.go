@@ -29,7 +29,8 @@ func parseServer(text string) (*url.URL, error) {
 	}
 	u, err := url.Parse(text)
 	if err != nil {
-		// Leave out the error of url.Parse, because it quotes the URL, which may contain a password.
+		// Leave out the error of url.Parse, because it quotes the URL, which may contain a
+		// password.
 		return nil, fmt.Errorf("%w: not a URL: expected one such as https://node-1:8200", ErrServer)
 	}
 	if u.User != nil {
@@ -46,7 +47,8 @@ func parseServer(text string) (*url.URL, error) {
 	return u, nil
 }
 
-// bareAddress matches a host with an optional port. It matches nothing with a user name or password.
+// bareAddress matches a host with an optional port. It matches nothing with a user name or
+// password.
 var bareAddress = regexp.MustCompile(`^([A-Za-z0-9.-]+|\[[0-9A-Fa-f:.]+\])(:[0-9]+)?/?$`)
 
 func missingScheme(address string) error {
@@ -67,7 +69,8 @@ func checkTarget(u *url.URL) error {
 		return fmt.Errorf("%w: %q: expected https://host:port, or http://127.0.0.1:port", ErrServer, u.Redacted())
 	case u.Hostname() == "":
 		return fmt.Errorf("%w: %q has no host", ErrServer, u.Redacted())
-	case strings.ContainsFunc(zone, func(r rune) bool { return r > unicode.MaxASCII }): // url.Parse refuses the escaped form.
+	case strings.ContainsFunc(zone, func(r rune) bool { return r > unicode.MaxASCII }):
+		// url.Parse refuses the escaped form.
 		return fmt.Errorf("%w: the IPv6 zone %q is not ASCII: use the number of the network interface", ErrServer, zone)
 	case u.Scheme == schemeHTTP && !outside.IsLoopback(u.Hostname()):
 		return fmt.Errorf("%w: %s: use https, because plain http would expose the token (only loopback accepts it)", ErrServer, origin(u))

@@ -27,7 +27,8 @@ func (c *Client) Key(ctx context.Context, pubkey validator.PublicKey) (wire.Key,
 	return key, nil
 }
 
-// KeyPage returns the page of keys after the cursor, or the first page if the cursor is empty. An empty state matches all keys.
+// KeyPage returns the page of keys after the cursor, or the first page if the cursor is empty. An
+// empty state matches all keys.
 func (c *Client) KeyPage(ctx context.Context, state wire.KeyState, cursor string) (wire.KeyPage, error) {
 	return c.Pool("").KeyPage(ctx, state, cursor)
 }
@@ -41,8 +42,8 @@ func (p Pool) KeyPage(ctx context.Context, state wire.KeyState, cursor string) (
 	return page, nil
 }
 
-// KeysWithValidatorIndex returns the keys for which the beacon chain has shown this index, normally one or none. Servers before
-// 0.8.0 refuse the parameter validatorIndex.
+// KeysWithValidatorIndex returns the keys for which the beacon chain has shown this index, normally
+// one or none. Servers before 0.8.0 refuse the parameter validatorIndex.
 func (c *Client) KeysWithValidatorIndex(ctx context.Context, index uint64) ([]wire.Key, error) {
 	page, err := doAs[wire.KeyPage](ctx, c, c.Pool("").listCall(pathKeys, "validatorIndex", strconv.FormatUint(index, 10)))
 	if err != nil {
@@ -51,7 +52,8 @@ func (c *Client) KeysWithValidatorIndex(ctx context.Context, index uint64) ([]wi
 	return page.Keys, nil
 }
 
-// Keys iterates over the keys in the order of their public keys, and stops after an error. An empty state matches all keys.
+// Keys iterates over the keys in the order of their public keys, and stops after an error. An empty
+// state matches all keys.
 func (c *Client) Keys(ctx context.Context, state wire.KeyState) iter.Seq2[wire.Key, error] {
 	return c.Pool("").Keys(ctx, state)
 }
@@ -73,8 +75,8 @@ func (c *Client) Deposit(ctx context.Context, pubkey validator.PublicKey) (wire.
 	return deposit, nil
 }
 
-// DepositPage returns the page of deposits after the cursor, or the first page if the cursor is empty. An empty state
-// matches all deposits.
+// DepositPage returns the page of deposits after the cursor, or the first page if the cursor is
+// empty. An empty state matches all deposits.
 func (c *Client) DepositPage(ctx context.Context, state wire.DepositState, cursor string) (wire.DepositPage, error) {
 	return c.Pool("").DepositPage(ctx, state, cursor)
 }
@@ -88,8 +90,8 @@ func (p Pool) DepositPage(ctx context.Context, state wire.DepositState, cursor s
 	return page, nil
 }
 
-// Deposits iterates over the deposits in the order of their public keys, and stops after an error. An empty state matches
-// all deposits.
+// Deposits iterates over the deposits in the order of their public keys, and stops after an error.
+// An empty state matches all deposits.
 func (c *Client) Deposits(ctx context.Context, state wire.DepositState) iter.Seq2[wire.Deposit, error] {
 	return c.Pool("").Deposits(ctx, state)
 }
@@ -102,8 +104,8 @@ func (p Pool) Deposits(ctx context.Context, state wire.DepositState) iter.Seq2[w
 	})
 }
 
-// listCall builds a GET request for a list, filtered by this pool. The argument pairs holds query parameters as name, value,
-// name, value. Parameters with an empty value are omitted.
+// listCall builds a GET request for a list, filtered by this pool. The argument pairs holds query
+// parameters as name, value, name, value. Parameters with an empty value are omitted.
 func (p Pool) listCall(path string, pairs ...string) call {
 	query := url.Values{}
 	for pair := range slices.Chunk(append(pairs, "pool", p.name), 2) {
@@ -114,7 +116,8 @@ func (p Pool) listCall(path string, pairs ...string) call {
 	return call{method: http.MethodGet, path: path, query: query}
 }
 
-// allPages yields the items of all pages. A repeated cursor is an error, because the iteration would never end.
+// allPages yields the items of all pages. A repeated cursor is an error, because the iteration
+// would never end.
 func allPages[T any](page func(cursor string) ([]T, string, error)) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var none T

@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Pause stops the remote signer from signing for the request's targets. It cannot stop pods that sign locally with their own
-// keystores. The answer says how many keys such pods have.
+// Pause stops the remote signer from signing for the request's targets. It cannot stop pods that
+// sign locally with their own keystores. The answer says how many keys such pods have.
 func (c *Client) Pause(ctx context.Context, request wire.PauseRequest) (wire.Pauses, error) {
 	answer, err := doAs[wire.Pauses](ctx, c, call{method: http.MethodPost, path: "/v1/signing/pause", json: request})
 	if err != nil {
@@ -19,8 +19,9 @@ func (c *Client) Pause(ctx context.Context, request wire.PauseRequest) (wire.Pau
 	return answer, nil
 }
 
-// Resume ends the signing pauses that were set for the request's targets, and returns the pauses that remain. Pauses with a
-// wider or narrower scope stay in force. For example, resuming a pool does not end the pause of one of its keys.
+// Resume ends the signing pauses that were set for the request's targets, and returns the pauses
+// that remain. Pauses with a wider or narrower scope stay in force. For example, resuming a pool
+// does not end the pause of one of its keys.
 func (c *Client) Resume(ctx context.Context, request wire.ResumeRequest) (wire.Pauses, error) {
 	answer, err := doAs[wire.Pauses](ctx, c, call{method: http.MethodPost, path: "/v1/signing/resume", json: request})
 	if err != nil {
@@ -38,8 +39,8 @@ func (c *Client) Pauses(ctx context.Context) (wire.Pauses, error) {
 	return answer, nil
 }
 
-// ConfirmStoppedWith confirms that no other validator client uses a key. Unlike [Client.ConfirmStopped], it lets the caller
-// set every field of the request.
+// ConfirmStoppedWith confirms that no other validator client uses a key. Unlike
+// [Client.ConfirmStopped], it lets the caller set every field of the request.
 func (c *Client) ConfirmStoppedWith(ctx context.Context, pubkey validator.PublicKey, stopped wire.StoppedKey) error {
 	return c.confirmStopped(ctx, pubkey, stopped)
 }

@@ -24,8 +24,8 @@ func (c *Client) Suspensions(ctx context.Context) ([]wire.Suspension, error) {
 	return list.Suspensions, nil
 }
 
-// Suspend bars a person from signing in, and deletes her service accounts. The result names the Kubernetes clusters in which that
-// is pending. Repeating the call checks them again.
+// Suspend bars a person from signing in, and deletes her service accounts. The result names the
+// Kubernetes clusters in which that is pending. Repeating the call checks them again.
 func (c *Client) Suspend(ctx context.Context, p wire.Person) (wire.SuspensionResult, error) {
 	result, err := doAs[wire.SuspensionResult](ctx, c, call{method: http.MethodPost, path: pathSuspensions, json: p, wait: suspensionWait})
 	if err != nil {
@@ -34,7 +34,8 @@ func (c *Client) Suspend(ctx context.Context, p wire.Person) (wire.SuspensionRes
 	return result, nil
 }
 
-// LiftSuspension ends a suspension, which must name the person in the same way. The error has [TypeNotFound] if there is none.
+// LiftSuspension ends a suspension, which must name the person in the same way. The error has
+// [TypeNotFound] if there is none.
 func (c *Client) LiftSuspension(ctx context.Context, p wire.Person) (wire.Suspension, error) {
 	lifted, err := doAs[wire.Suspension](ctx, c, call{method: http.MethodPost, path: pathSuspensions + "/lift", json: p})
 	if err != nil {

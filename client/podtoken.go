@@ -9,8 +9,8 @@ import (
 // PodIdentity identifies the pod of a projected service-account token.
 type PodIdentity struct{ Namespace, Pod, UID string }
 
-// PodOfToken returns the pod to which a Kubernetes service-account token is bound. For any other token, ok is false. It does
-// not verify the token, because the server does that.
+// PodOfToken returns the pod to which a Kubernetes service-account token is bound. For any other
+// token, ok is false. It does not verify the token, because the server does that.
 func PodOfToken(token Token) (pod PodIdentity, ok bool) {
 	parts := strings.Split(string(token), ".")
 	if len(parts) != 3 {

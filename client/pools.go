@@ -11,10 +11,12 @@ import (
 
 const pathPools = "/v1/pools"
 
-// DefaultPool is the pool that is used if no pool is specified. Its settings come from the servers' flags.
+// DefaultPool is the pool that is used if no pool is specified. Its settings come from the servers'
+// flags.
 const DefaultPool = "default"
 
-// TypeNoKeystores is a [Problem] type. It means that the pool does not allow its secret keys to leave the cluster.
+// TypeNoKeystores is a [Problem] type. It means that the pool does not allow its secret keys to
+// leave the cluster.
 const TypeNoKeystores = "no-keystores"
 
 // MaxMovedKeys is the maximum number of keys for [Pool.MoveKeys].
@@ -26,8 +28,9 @@ type Pool struct {
 	name string
 }
 
-// Pool returns a handle for the pool with this name, without sending a request. With an empty name, lists cover all pools,
-// new keys are imported into [DefaultPool], and retired ones return to their former pools.
+// Pool returns a handle for the pool with this name, without sending a request. With an empty name,
+// lists cover all pools, new keys are imported into [DefaultPool], and retired ones return to their
+// former pools.
 func (c *Client) Pool(name string) Pool { return Pool{c, name} }
 
 // Pools returns the pools that the caller may see: [DefaultPool], then the others by name.
@@ -64,7 +67,8 @@ func (p Pool) Delete(ctx context.Context) error {
 	return err
 }
 
-// MoveKeys moves up to [MaxMovedKeys] keys ("0x…") into the pool. It moves either all of them or none.
+// MoveKeys moves up to [MaxMovedKeys] keys ("0x…") into the pool. It moves either all of them or
+// none.
 func (p Pool) MoveKeys(ctx context.Context, pubkeys []string) error {
 	move := wire.KeyMove{Pool: p.name, Pubkeys: pubkeys}
 	if _, err := p.c.do(ctx, call{method: http.MethodPost, path: pathKeys + "/move", json: move}); err != nil {
@@ -85,8 +89,8 @@ func (p Pool) CheckMove(ctx context.Context, pubkeys []string) (wire.MoveEffects
 	return effects, nil
 }
 
-// do sends a call whose path is relative to the pool's path. It prefixes errors with "<what> pool <name>", as in "delete
-// pool lido".
+// do sends a call whose path is relative to the pool's path. It prefixes errors with "<what> pool
+// <name>", as in "delete pool lido".
 func (p Pool) do(ctx context.Context, what string, q call) (reply, error) {
 	if !objectNamePattern.MatchString(p.name) {
 		return reply{}, refusedError{fmt.Errorf("%w: pool %.80q: expected lower-case letters, digits and dashes", ErrRequest, p.name)}
@@ -108,8 +112,8 @@ func askPool[T any](ctx context.Context, p Pool, what string, q call) (T, error)
 	return decode[T](r)
 }
 
-// poolField returns the value that stands for a pool in a request. The default pool is sent as an empty name, because older
-// servers do not know it by name.
+// poolField returns the value that stands for a pool in a request. The default pool is sent as an
+// empty name, because older servers do not know it by name.
 func poolField(name string) string {
 	if name == DefaultPool {
 		return ""

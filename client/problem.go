@@ -34,11 +34,13 @@ const (
 	TypeExists = "exists"
 	// TypeInUse means that another object refers to this one.
 	TypeInUse = "in-use"
-	// TypeWrongState means that the request is not possible in the current state of an object, such as a logical cloud.
+	// TypeWrongState means that the request is not possible in the current state of an object, such
+	// as a logical cloud.
 	TypeWrongState = "wrong-state"
 	// TypeIncomplete means that the logical cloud cannot be instantiated yet.
 	TypeIncomplete = "incomplete"
-	// TypeCertificateRefused means that Kubernetes denied the certificate, or that its signer failed.
+	// TypeCertificateRefused means that Kubernetes denied the certificate, or that its signer
+	// failed.
 	TypeCertificateRefused = "certificate-refused"
 )
 
@@ -46,16 +48,17 @@ const (
 const typeBlank = "about:blank"
 
 var (
-	// ErrUnavailable is wrapped when no server could answer in time, or when another program, such as
-	// a gateway, has answered with an error in Keysteward's place.
+	// ErrUnavailable is wrapped when no server could answer in time, or when another program, such
+	// as a gateway, has answered with an error in Keysteward's place.
 	ErrUnavailable = errors.New("no server could answer")
-	// ErrOutcomeUnknown is wrapped when a change may or may not have happened. Repeating the call is safe, except for
-	// restoring a backup, [Client.Act], and [Client.Transfer] without a target.
+	// ErrOutcomeUnknown is wrapped when a change may or may not have happened. Repeating the call
+	// is safe, except for restoring a backup, [Client.Act], and [Client.Transfer] without a target.
 	ErrOutcomeUnknown = errors.New("the outcome is unknown")
 	// ErrRedirect is wrapped when a server redirects to an origin that is not a member, or
 	// from https to http. Nothing was sent there.
 	ErrRedirect = errors.New("redirect rejected")
-	// ErrAnswer is wrapped when an answer does not match the request, or is inconsistent. The client discards such an answer.
+	// ErrAnswer is wrapped when an answer does not match the request, or is inconsistent. The
+	// client discards such an answer.
 	ErrAnswer = errors.New("the server's answer cannot be trusted")
 )
 
@@ -101,11 +104,12 @@ func (c *Client) decodeProblem(r reply) *Problem {
 	return &p
 }
 
-// keystewardProblemType matches the types of Keysteward's problems. Those of other programs are usually URLs.
+// keystewardProblemType matches the types of Keysteward's problems. Those of other programs are
+// usually URLs.
 var keystewardProblemType = regexp.MustCompile(`^[a-z0-9-]+$`)
 
-// isFromKeysteward distinguishes Keysteward's problem from a gateway's. A node names no cluster before it has joined
-// one, but every problem has the status and the request's ID.
+// isFromKeysteward distinguishes Keysteward's problem from a gateway's. A node names no cluster
+// before it has joined one, but every problem has the status and the request's ID.
 func (p *Problem) isFromKeysteward(r reply) bool {
 	hasStatusAndID := p.Status == r.status && p.RequestID != ""
 	return keystewardProblemType.MatchString(p.Type) && (r.cluster() != "" || hasStatusAndID)
@@ -118,13 +122,14 @@ func (q call) isFromGateway(err error) bool {
 	return IsType(err, typeBlank) && q.method != http.MethodHead
 }
 
-// retriesAfterGatewayError reports whether a call goes on after a gateway's error, as it does after status 503.
-// Other calls end at once, because a person waits who may have given a wrong address.
+// retriesAfterGatewayError reports whether a call goes on after a gateway's error, as it does after
+// status 503. Other calls end at once, because a person waits who may have given a wrong address.
 func (q call) retriesAfterGatewayError(err error) bool {
 	return (q.retryForever || q.retryGatewayErrors) && q.isFromGateway(err)
 }
 
-// quoteErrorPage quotes the error page of another program, such as an ingress. Such a page can repeat the request's token.
+// quoteErrorPage quotes the error page of another program, such as an ingress. Such a page can
+// repeat the request's token.
 func (c *Client) quoteErrorPage(r reply) string {
 	token, _ := c.token()
 	text := outside.Secrets{string(token)}.Reason(r.body)

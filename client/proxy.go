@@ -19,9 +19,11 @@ import (
 )
 
 const (
-	// proxyHeadStart is how long only the proxy is tried. It is shorter than silentAfter, so a proxy that hangs fails no request.
+	// proxyHeadStart is how long only the proxy is tried. It is shorter than silentAfter, so a
+	// proxy that hangs fails no request.
 	proxyHeadStart = time.Second
-	// proxySteps is how many times DialTimeout a connection through a proxy may take: TCP, the tunnel and TLS.
+	// proxySteps is how many times DialTimeout a connection through a proxy may take: TCP, the
+	// tunnel and TLS.
 	proxySteps     = 3
 	maxProxyAnswer = 64 << 10
 )
@@ -38,8 +40,9 @@ func (d dialFunc) DialContext(ctx context.Context, network, address string) (net
 	return d(ctx, network, address)
 }
 
-// proxyDialer opens TLS connections through [Config.Proxy], or directly if that fails. The handshake is part of each attempt,
-// because a proxy can accept a tunnel that leads nowhere, or answer with a certificate of its own.
+// proxyDialer opens TLS connections through [Config.Proxy], or directly if that fails. The
+// handshake is part of each attempt, because a proxy can accept a tunnel that leads nowhere, or
+// answer with a certificate of its own.
 type proxyDialer struct {
 	config    Config
 	dial      dialFunc
@@ -78,14 +81,16 @@ func (d proxyDialer) dialTLS(ctx context.Context, _, address string) (net.Conn, 
 			directDone = d.connectInBackground(ctx, nil, address)
 		}
 	}
-	// Only a certificate says something about the server. Other errors of the proxy must not decide whether to retry.
+	// Only a certificate says something about the server. Other errors of the proxy must not decide
+	// whether to retry.
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](proxied.err); ok {
 		return nil, fmt.Errorf("through the proxy %s: %w; directly: %w", via.Host, proxied.err, direct.err)
 	}
 	return nil, fmt.Errorf("through the proxy %s: %s; directly: %w", via.Host, proxied.err.Error(), direct.err)
 }
 
-// connectInBackground connects in the background. It closes a connection that has not been received when the context ends.
+// connectInBackground connects in the background. It closes a connection that has not been received
+// when the context ends.
 func (d proxyDialer) connectInBackground(ctx context.Context, via *url.URL, address string) <-chan dialResult {
 	done := make(chan dialResult)
 	go func() {
@@ -176,7 +181,8 @@ func requestTunnel(ctx context.Context, conn net.Conn, via *url.URL, address str
 	return nil
 }
 
-// proxyBypass repeats a request directly if a proxy that inspects TLS may have answered it in the server's place.
+// proxyBypass repeats a request directly if a proxy that inspects TLS may have answered it in the
+// server's place.
 type proxyBypass struct {
 	config          Config
 	proxied, direct *http.Transport
@@ -238,7 +244,8 @@ func (b *proxyBypass) mayBeFromProxy(request *http.Request, answer *http.Respons
 	media := answer.Header.Get("Content-Type")
 	hasCertificate := b.config.CertFile != "" || len(b.config.Certificate) > 0
 	switch {
-	case answer.StatusCode == http.StatusUnauthorized && hasCertificate: // It cannot pass such a proxy.
+	case answer.StatusCode == http.StatusUnauthorized && hasCertificate:
+		// It cannot pass such a proxy.
 		return true
 	case answer.StatusCode == http.StatusTemporaryRedirect:
 		return false

@@ -13,11 +13,12 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// maxRedirects bounds the redirects per attempt. One redirect is usual, but during an election nodes can disagree about the
-// leader.
+// maxRedirects bounds the redirects per attempt. One redirect is usual, but during an election
+// nodes can disagree about the leader.
 const maxRedirects = 5
 
-// errLoop means that servers disagree about the leader. It is temporary, because they agree again after the election.
+// errLoop means that servers disagree about the leader. It is temporary, because they agree again
+// after the election.
 var errLoop = errors.New("servers redirect to each other")
 
 // Windows has its own numbers for ECONNRESET and ECONNREFUSED. No other system uses them.
@@ -65,9 +66,10 @@ func (c *Client) sendAndFollow(ctx context.Context, base *url.URL, q call) (repl
 	return reply{}, fmt.Errorf("%s: %w", origin(base), errLoop)
 }
 
-// sendNotingSilence gives up early on a server that does not answer, if q.skipSilent is set. It does that only once per server and
-// call, and allows the full RequestTimeout on later attempts. This also applies to the target of a redirect: the other servers
-// still hear from that leader, so it is probably just slow.
+// sendNotingSilence gives up early on a server that does not answer, if q.skipSilent is set. It
+// does that only once per server and call, and allows the full RequestTimeout on later attempts.
+// This also applies to the target of a redirect: the other servers still hear from that leader, so
+// it is probably just slow.
 func (c *Client) sendNotingSilence(ctx context.Context, target *url.URL, q call) (reply, error) {
 	q.skipSilent = q.skipSilent && !q.silent[origin(target)]
 	r, err := c.sendReportingSilence(ctx, target, q)
@@ -97,8 +99,8 @@ func (c *Client) checkStatus(r reply, q call) (reply, error) {
 	return r, p
 }
 
-// redirectTarget returns the base URL of the member to which a redirect points. Only the origin of the Location header is used, to
-// select one of the known members.
+// redirectTarget returns the base URL of the member to which a redirect points. Only the origin of
+// the Location header is used, to select one of the known members.
 func (c *Client) redirectTarget(ctx context.Context, from *url.URL, r reply) (*url.URL, error) {
 	location, err := url.Parse(r.header.Get("Location"))
 	if err != nil || r.header.Get("Location") == "" {
@@ -123,7 +125,8 @@ func (c *Client) redirectTarget(ctx context.Context, from *url.URL, r reply) (*u
 	return nil, fmt.Errorf("%w: %s redirects to %s, which is not a member of the cluster", ErrRedirect, origin(from), origin(to))
 }
 
-// trustedServer returns the base URL of the trusted server with this origin, or nil if there is none.
+// trustedServer returns the base URL of the trusted server with this origin, or nil if there is
+// none.
 func (c *Client) trustedServer(wanted string) *url.URL {
 	for _, candidate := range c.candidates() {
 		if origin(candidate) == wanted {
@@ -133,8 +136,8 @@ func (c *Client) trustedServer(wanted string) *url.URL {
 	return nil
 }
 
-// fetchMembers reads the members of a cluster from one of Config.Servers. It never asks a server that it only learned about from
-// the cluster. An empty ID stands for any cluster.
+// fetchMembers reads the members of a cluster from one of Config.Servers. It never asks a server
+// that it only learned about from the cluster. An empty ID stands for any cluster.
 func (c *Client) fetchMembers(ctx context.Context, id string) error {
 	var failures []error
 	for i, server := range c.servers {
@@ -160,7 +163,8 @@ func (c *Client) fetchMembers(ctx context.Context, id string) error {
 	return fmt.Errorf("list members: %w", errors.Join(failures...))
 }
 
-// setMembers stores the members that a configured server has listed. It omits members whose URL is not safe for credentials.
+// setMembers stores the members that a configured server has listed. It omits members whose URL is
+// not safe for credentials.
 func (c *Client) setMembers(cluster wire.Cluster) {
 	var members []*url.URL
 	for _, node := range cluster.Nodes {
@@ -176,8 +180,8 @@ func (c *Client) setMembers(cluster wire.Cluster) {
 	c.members = members
 }
 
-// candidates lists the trusted servers: first the last known leader, then the configured servers, then the other members. Those that
-// have named another cluster than the client's own come last.
+// candidates lists the trusted servers: first the last known leader, then the configured servers,
+// then the other members. Those that have named another cluster than the client's own come last.
 func (c *Client) candidates() []*url.URL {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -212,16 +216,17 @@ func (c *Client) setLeader(by *url.URL) {
 	c.leader = by
 }
 
-// forwardFor is how long the client asks followers to forward its requests, after a redirect did not lead to the leader.
-// Then it tries the direct way again, which costs the cluster less.
+// forwardFor is how long the client asks followers to forward its requests, after a redirect did
+// not lead to the leader. Then it tries the direct way again, which costs the cluster less.
 const forwardFor = time.Minute
 
-// ErrLeaderUnreachable is wrapped by the error of a request that a server redirected to an address that the client cannot
-// reach, and did not forward either.
+// ErrLeaderUnreachable is wrapped by the error of a request that a server redirected to an address
+// that the client cannot reach, and did not forward either.
 var ErrLeaderUnreachable = errors.New("redirects to the leader, whose advertised address cannot be reached")
 
-// attempt sends a request to one server and follows redirects. If they do not lead to the leader, it asks that server to
-// forward the request: at once if the leader certainly has not received it, and otherwise from the next attempt on.
+// attempt sends a request to one server and follows redirects. If they do not lead to the leader,
+// it asks that server to forward the request: at once if the leader certainly has not received it,
+// and otherwise from the next attempt on.
 func (c *Client) attempt(ctx context.Context, server *url.URL, q call) (reply, error) {
 	q.forward = c.asksToForward()
 	r, err := c.sendAndFollow(ctx, server, q)
@@ -232,7 +237,8 @@ func (c *Client) attempt(ctx context.Context, server *url.URL, q call) (reply, e
 	if !neverSent(err) {
 		return r, err
 	}
-	if r.status != http.StatusTemporaryRedirect { // An error about the redirect itself already names it.
+	if r.status != http.StatusTemporaryRedirect {
+		// An error about the redirect itself already names it.
 		err = fmt.Errorf("%s %w: %w", origin(server), ErrLeaderUnreachable, err)
 	}
 	if q.forward {
@@ -245,7 +251,8 @@ func (c *Client) attempt(ctx context.Context, server *url.URL, q call) (reply, e
 	switch {
 	case failure != nil:
 		return forwarded, failure
-	case forwarded.status == http.StatusTemporaryRedirect: // The server or the leader is too old to forward.
+	case forwarded.status == http.StatusTemporaryRedirect:
+		// The server or the leader is too old to forward.
 		return r, err
 	}
 	forwarded.from = server

@@ -178,7 +178,8 @@ func TestUnknownRedirectTargetIsLookedUp(t *testing.T) {
 	require.Len(t, clock.pauses(), 1)
 }
 
-// throughTunnel returns a client that reaches only a follower, and the number of that follower's redirects.
+// throughTunnel returns a client that reaches only a follower, and the number of that follower's
+// redirects.
 func throughTunnel(t *testing.T, leader string, forwards bool) (*Client, *atomic.Int64) {
 	t.Helper()
 	var redirects atomic.Int64

@@ -16,13 +16,14 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// This file decides whether one server's refusal counts as the cluster's. The server may have other tokens or an older version,
-// belong to another cluster, or be no Keysteward node.
+// This file decides whether one server's refusal counts as the cluster's. The server may have other
+// tokens or an older version, belong to another cluster, or be no Keysteward node.
 
 const (
 	// stateHeader is set if a node has answered from the cluster's state.
 	stateHeader = "X-Keysteward-Applied-Index"
-	// sharedRefusalLifetime is how long a refusal that all servers have shared is taken from the first one.
+	// sharedRefusalLifetime is how long a refusal that all servers have shared is taken from the
+	// first one.
 	sharedRefusalLifetime = 5 * time.Second
 )
 
@@ -45,7 +46,8 @@ func (f refusal) class() refusalClass {
 
 func (r reply) cluster() string { return r.header.Get(wire.ClusterHeader) }
 
-// recordServerCluster records which cluster a server has named. It returns an error if that is new, and differs from another server's.
+// recordServerCluster records which cluster a server has named. It returns an error if that is new,
+// and differs from another server's.
 func (c *Client) recordServerCluster(server *url.URL, cluster string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -85,8 +87,9 @@ func (c *Client) rankRefusal(f refusal) refusalRank {
 	return ofAnyCluster
 }
 
-// mayBeServerSpecific reports whether the other servers should be asked before a refusal is returned. A change goes on only if this server has
-// certainly not made it, and never after the cluster has considered it: a foreign cluster might accept it.
+// mayBeServerSpecific reports whether the other servers should be asked before a refusal is
+// returned. A change goes on only if this server has certainly not made it, and never after the
+// cluster has considered it: a foreign cluster might accept it.
 func (c *Client) mayBeServerSpecific(q call, f refusal) bool {
 	status := f.problem.Status
 	isRead := q.method == http.MethodGet
@@ -111,7 +114,8 @@ func (c *Client) isSharedRefusal(class refusalClass) bool {
 	return class == c.sharedRefusal && c.config.Clock.Now().Sub(c.sharedRefusalAt) < sharedRefusalLifetime
 }
 
-// deferRefusal keeps a refusal for the end of the round if it may be the server's own, and reports whether it has done so.
+// deferRefusal keeps a refusal for the end of the round if it may be the server's own, and reports
+// whether it has done so.
 func (c *Client) deferRefusal(s *callState, server *url.URL, r reply, err error) bool {
 	p, isProblem := errors.AsType[*Problem](err)
 	answered := r.status >= http.StatusMultipleChoices && r.status != http.StatusTemporaryRedirect
@@ -127,8 +131,8 @@ func (c *Client) deferRefusal(s *callState, server *url.URL, r reply, err error)
 	return true
 }
 
-// finalRefusal returns the refusal with which the call ends after a round without a final answer. It ends with none while servers
-// that are more likely the cluster's may still answer.
+// finalRefusal returns the refusal with which the call ends after a round without a final answer.
+// It ends with none while servers that are more likely the cluster's may still answer.
 func (c *Client) finalRefusal(s *callState) (best refusal, isFinal bool) {
 	if len(s.refusals) == 0 {
 		return best, false
@@ -156,8 +160,9 @@ func (c *Client) finalRefusal(s *callState) (best refusal, isFinal bool) {
 	return best, isFinal
 }
 
-// allServersRefused reports whether every configured server has refused the call permanently. A member that the client has only learned may be
-// out of its reach, as behind an ingress, so the call waits for such a member only while that answers.
+// allServersRefused reports whether every configured server has refused the call permanently. A
+// member that the client has only learned may be out of its reach, as behind an ingress, so the
+// call waits for such a member only while that answers.
 func (c *Client) allServersRefused(s *callState) bool {
 	answers := func(server *url.URL) bool { return isAnswer(s.reasons[origin(server)]) }
 	return len(s.serversToAsk(c.servers)) == 0 && !slices.ContainsFunc(s.serversToAsk(c.candidates()), answers)
@@ -172,7 +177,8 @@ func (c *Client) anyInOtherCluster(servers []*url.URL, cluster string) bool {
 	})
 }
 
-// recordServingCluster makes the cluster that has served a request the client's own, if it has none, or if its own has refused the request.
+// recordServingCluster makes the cluster that has served a request the client's own, if it has
+// none, or if its own has refused the request.
 func (c *Client) recordServingCluster(s *callState, r reply) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -182,7 +188,8 @@ func (c *Client) recordServingCluster(s *callState, r reply) {
 	}
 }
 
-// checkFromKeysteward rejects a success that no Keysteward node has sent, such as the start page of a web server.
+// checkFromKeysteward rejects a success that no Keysteward node has sent, such as the start page of
+// a web server.
 func checkFromKeysteward(r reply, q call) error {
 	expectsJSON := q.accept == "" && q.stream == nil
 	if !expectsJSON || r.cluster() != "" || len(r.body) == 0 || json.Valid(r.body) {
@@ -194,8 +201,9 @@ func checkFromKeysteward(r reply, q call) error {
 // ErrClustersDiffer is wrapped by the error of [Client.CompareServers].
 var ErrClustersDiffer = errors.New("the servers belong to different clusters")
 
-// CompareServers asks all configured servers for their cluster, and returns an error if they name different ones. Servers that do
-// not answer within a second, and those up to version 0.6.0, are left out.
+// CompareServers asks all configured servers for their cluster, and returns an error if they name
+// different ones. Servers that do not answer within a second, and those up to version 0.6.0, are
+// left out.
 func (c *Client) CompareServers(ctx context.Context) error {
 	if len(c.servers) < 2 {
 		return nil

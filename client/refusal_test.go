@@ -96,7 +96,8 @@ func TestRefusalOfAllServersIsNotAskedAroundAgain(t *testing.T) {
 	for range 5 {
 		_, err := c.do(t.Context(), call{method: http.MethodGet, path: "/v1/x"})
 		require.True(t, IsType(err, "status-401"), "%v", err)
-		c.sharedRefusalAt = time.Now().Add(time.Hour) // A stall of the machine must not end the period.
+		// A stall of the machine must not end the period.
+		c.sharedRefusalAt = time.Now().Add(time.Hour)
 	}
 	require.Equal(t, []int64{5, 1}, []int64{first.requests.Load(), second.requests.Load()})
 }

@@ -10,9 +10,9 @@ import (
 
 type requestIDKey struct{}
 
-// WithRequestID sets the ID of all requests that use the context. An ID has 1 to 64 letters, digits, dots, underscores and
-// dashes. It appears in the servers' logs, audit records and traces. By default, each call generates one ID for all its
-// attempts.
+// WithRequestID sets the ID of all requests that use the context. An ID has 1 to 64 letters,
+// digits, dots, underscores and dashes. It appears in the servers' logs, audit records and traces.
+// By default, each call generates one ID for all its attempts.
 func WithRequestID(ctx context.Context, id string) context.Context {
 	return context.WithValue(ctx, requestIDKey{}, id)
 }

@@ -9,14 +9,16 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// ResumeDeposits resumes deposits that stopped because another party used the funding account, as a.Stop describes. The
-// cluster skips the nonces that the other party used. A Problem of type [TypeStaleStop] means that the account has sent more
-// transactions than a.Stop shows, or has a new kind of reason. The call also ends the hold of a confirmed restore, for all accounts.
+// ResumeDeposits resumes deposits that stopped because another party used the funding account, as
+// a.Stop describes. The cluster skips the nonces that the other party used. A Problem of type
+// [TypeStaleStop] means that the account has sent more transactions than a.Stop shows, or has a new
+// kind of reason. The call also ends the hold of a confirmed restore, for all accounts.
 func (c *Client) ResumeDeposits(ctx context.Context, a wire.FundingAccount) error {
 	seen := wire.SeenStop{ChainID: a.ChainID, Account: a.Address, Nonce: a.Stop.Nonce, Reason: a.Stop.Reason}
 	request := call{method: http.MethodPost, path: pathDeposits + "/resume", json: seen}
 	_, err := c.do(ctx, request)
-	if p, ok := errors.AsType[*Problem](err); ok && p.Field == "reason" { // Servers before 0.8.0 do not know the field.
+	if p, ok := errors.AsType[*Problem](err); ok && p.Field == "reason" {
+		// Servers before 0.8.0 do not know the field.
 		seen.Reason = ""
 		request.json = seen
 		_, err = c.do(ctx, request)

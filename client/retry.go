@@ -20,15 +20,17 @@ import (
 
 const (
 	maxRetryAfter = time.Minute
-	// If a redirect leads to a leader that is down, the client retries after quickPause instead of the usual backoff, at
-	// most quickRounds times per call. The short pause is enough, because followers notice within milliseconds that the
-	// leader's process has ended. They then keep requests waiting until a new leader is elected.
+	// If a redirect leads to a leader that is down, the client retries after quickPause instead of
+	// the usual backoff, at most quickRounds times per call. The short pause is enough, because
+	// followers notice within milliseconds that the leader's process has ended. They then keep
+	// requests waiting until a new leader is elected.
 	quickRounds = 3
 	quickPause  = 2 * time.Millisecond
 )
 
-// ErrDialDenied can be wrapped by an error of [Config.Dial] to say that the caller has no permission to connect to a server.
-// The client then does not try that server again during the call.
+// ErrDialDenied can be wrapped by an error of [Config.Dial] to say that the caller has no
+// permission to connect to a server. The client then does not try that server again during the
+// call.
 var ErrDialDenied = errors.New("permission denied")
 
 // fatalError marks an error that ends a call: neither another server nor a retry helps.
@@ -36,30 +38,36 @@ type fatalError struct{ error }
 
 func (f fatalError) Unwrap() error { return f.error }
 
-// callState is the state of one call. A call runs in rounds, and each round tries the servers one after another.
+// callState is the state of one call. A call runs in rounds, and each round tries the servers one
+// after another.
 type callState struct {
 	call  call
 	since time.Time
 	// backoff has the backoff between rounds, before jitter is applied.
 	backoff sleep.Backoff
-	// retryAfter is the shortest Retry-After that a server sent in the current round of attempts, or 0 if none did.
+	// retryAfter is the shortest Retry-After that a server sent in the current round of attempts,
+	// or 0 if none did.
 	retryAfter time.Duration
 	// skipped contains the origins that are not asked again during this call.
 	skipped map[string]bool
-	// silent contains the origins that did not answer in time. They are asked last, and get the full RequestTimeout.
+	// silent contains the origins that did not answer in time. They are asked last, and get the
+	// full RequestTimeout.
 	silent map[string]bool
 	// uncertain means that an attempt may have succeeded although no answer confirmed it.
 	uncertain bool
-	// leaderDown means that a redirect in this round led to a server that refused or reset the connection.
+	// leaderDown means that a redirect in this round led to a server that refused or reset the
+	// connection.
 	leaderDown bool
-	// quickRetries counts how often the client has tried all servers again after only quickPause, instead of the usual backoff.
+	// quickRetries counts how often the client has tried all servers again after only quickPause,
+	// instead of the usual backoff.
 	quickRetries int
 	last         error
 	// beaconFailure is the last answer that reported the servers' beacon node as unavailable.
 	beaconFailure error
 	// failures are the errors of this round. Each one includes the origin of its server.
 	failures []error
-	// previousFailures are the failures of the previous round. They are needed if the timeout ends a round before it has any failures.
+	// previousFailures are the failures of the previous round. They are needed if the timeout ends
+	// a round before it has any failures.
 	previousFailures []error
 	// reasons has the last failure of each origin.
 	reasons map[string]error
@@ -67,8 +75,8 @@ type callState struct {
 	refusals []refusal
 }
 
-// do sends a request to the servers in turn until one gives a final answer. The package comment explains why requests can be
-// repeated. The reply is valid even if the error is not nil.
+// do sends a request to the servers in turn until one gives a final answer. The package comment
+// explains why requests can be repeated. The reply is valid even if the error is not nil.
 func (c *Client) do(ctx context.Context, q call) (reply, error) {
 	if q.json != nil {
 		var err error
@@ -123,7 +131,8 @@ func doAs[T any](ctx context.Context, c *Client, q call) (T, error) {
 	return decode[T](r)
 }
 
-// earlierRefusals returns why servers are no longer asked. Without that, a call that waits for the others would hide its cause.
+// earlierRefusals returns why servers are no longer asked. Without that, a call that waits for the
+// others would hide its cause.
 func (s *callState) earlierRefusals() (list []error) {
 	for _, f := range s.refusals {
 		list = append(list, fmt.Errorf("%s: %w", f.server, f.problem))
@@ -139,7 +148,8 @@ func (c *Client) failureReporter(q call) func(error) {
 	return c.config.Trouble
 }
 
-// round tries each server once, until one gives a final answer. The result done is true if the call must end.
+// round tries each server once, until one gives a final answer. The result done is true if the call
+// must end.
 func (c *Client) round(ctx context.Context, s *callState) (r reply, done bool, err error) {
 	s.previousFailures = s.failures
 	s.retryAfter = 0
@@ -198,17 +208,19 @@ func endedByTimeout(ctx context.Context, err error) bool {
 	return errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx))
 }
 
-// keepReason preserves a useful error when the caller's deadline ends an attempt that has only just started. That timeout says
-// nothing about the server, so the call reports the server's previous failure instead. keepReason returns false if there is no
-// previous failure, or if that failure no longer applies.
+// keepReason preserves a useful error when the caller's deadline ends an attempt that has only just
+// started. That timeout says nothing about the server, so the call reports the server's previous
+// failure instead. keepReason returns false if there is no previous failure, or if that failure no
+// longer applies.
 func (s *callState) keepReason(server string, connected bool) bool {
 	reason := s.reasons[server]
 	if reason == nil {
 		return false
 	}
 	if connected {
-		// The server is reachable now, so keep the previous failure only if it was an error response and not a network error.
-		// Never keep it for a request that must not be repeated (call.once), because the latest attempt may have taken effect.
+		// The server is reachable now, so keep the previous failure only if it was an error
+		// response and not a network error. Never keep it for a request that must not be repeated
+		// (call.once), because the latest attempt may have taken effect.
 		if _, answered := errors.AsType[*Problem](reason); !answered || s.call.once {
 			return false
 		}
@@ -219,8 +231,8 @@ func (s *callState) keepReason(server string, connected bool) bool {
 	return true
 }
 
-// serversToAsk returns the servers to ask in a round. Servers that did not answer in time come last. Servers that would fail every
-// time are omitted.
+// serversToAsk returns the servers to ask in a round. Servers that did not answer in time come
+// last. Servers that would fail every time are omitted.
 func (s *callState) serversToAsk(servers []*url.URL) []*url.URL {
 	var first, last []*url.URL
 	for _, server := range servers {
@@ -291,8 +303,8 @@ func (c *Client) backoff(ctx context.Context, s *callState) error {
 	return nil
 }
 
-// timeoutError returns the error of a call that timed out or was canceled. The argument cause is the context's error, or nil if
-// RetryFor has passed.
+// timeoutError returns the error of a call that timed out or was canceled. The argument cause is
+// the context's error, or nil if RetryFor has passed.
 func (s *callState) timeoutError(cause error) error {
 	what := ErrUnavailable
 	why := s.failureToReport()
@@ -300,8 +312,8 @@ func (s *callState) timeoutError(cause error) error {
 		what = unavailableError("no beacon node of the servers could answer")
 		why = s.beaconFailure
 	}
-	// A no-leader answer is the most useful reason, because the other failures may just be failed attempts to reach the
-	// former leader.
+	// A no-leader answer is the most useful reason, because the other failures may just be failed
+	// attempts to reach the former leader.
 	for _, failure := range s.failures {
 		if IsType(failure, TypeNoLeader) {
 			what = unavailableError("no leader")
@@ -319,8 +331,9 @@ func (s *callState) timeoutError(cause error) error {
 	}
 }
 
-// failureToReport chooses among the failures of a call. A server that answered says more than one that the client cannot
-// reach, and behind a tunnel or a load balancer that is true of all members that the client has learned.
+// failureToReport chooses among the failures of a call. A server that answered says more than one
+// that the client cannot reach, and behind a tunnel or a load balancer that is true of all members
+// that the client has learned.
 func (s *callState) failureToReport() error {
 	if i := slices.IndexFunc(s.failures, isAnswer); i >= 0 && !isAnswer(s.last) {
 		return s.failures[i]
@@ -334,7 +347,8 @@ func isAnswer(err error) bool {
 	return isProblem || errors.Is(err, ErrLeaderUnreachable) || errors.Is(err, errLoop)
 }
 
-// unavailableError matches ErrUnavailable. It is used when servers do answer, but lack a leader or a beacon node.
+// unavailableError matches ErrUnavailable. It is used when servers do answer, but lack a leader or
+// a beacon node.
 type unavailableError string
 
 func (e unavailableError) Error() string { return string(e) }
@@ -386,7 +400,8 @@ func neverSent(err error) bool {
 func isPermanentFailure(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	op, ok := errors.AsType[*net.OpError](err)
-	alert := ok && op.Op == "remote error" // The server sent a TLS alert, for example because it lacks TLS 1.2.
+	// The server sent a TLS alert, for example because it lacks TLS 1.2.
+	alert := ok && op.Op == "remote error"
 	_, noTLS := errors.AsType[tls.RecordHeaderError](err)
 	if untrusted || alert || noTLS {
 		return true
@@ -394,7 +409,8 @@ func isPermanentFailure(err error) bool {
 	return errors.Is(err, ErrDialDenied) || errors.Is(err, ErrRedirect) || errors.Is(err, ErrAnswer)
 }
 
-// retryAfter returns the delay in the Retry-After header, up to maxRetryAfter. It returns 0 if the header is missing or invalid.
+// retryAfter returns the delay in the Retry-After header, up to maxRetryAfter. It returns 0 if the
+// header is missing or invalid.
 func retryAfter(header http.Header) time.Duration {
 	return min(outside.RetryAfter(header), maxRetryAfter)
 }
@@ -407,8 +423,8 @@ func (c *Client) limitWait(ctx context.Context) (context.Context, context.Cancel
 	return context.WithTimeout(ctx, c.config.WaitTimeout)
 }
 
-// retryDeadline returns when a call must stop trying. The context of a transfer lacks Config.WaitTimeout, which would end it
-// while it advances.
+// retryDeadline returns when a call must stop trying. The context of a transfer lacks
+// Config.WaitTimeout, which would end it while it advances.
 func (c *Client) retryDeadline(ctx context.Context, s *callState) (_ time.Time, limited bool) {
 	if s.call.stream != nil && c.config.WaitTimeout > 0 {
 		return s.since.Add(c.config.WaitTimeout), true
@@ -425,8 +441,8 @@ func (c *Client) withinWait(limit time.Duration) time.Duration {
 	return limit
 }
 
-// causeOfEnd returns why a wait ended with its context. That is err if the servers had begun to fail, because their last answer
-// is then out of date. The result always wraps the context's error.
+// causeOfEnd returns why a wait ended with its context. That is err if the servers had begun to
+// fail, because their last answer is then out of date. The result always wraps the context's error.
 func causeOfEnd(ctx context.Context, err error) error {
 	_, refused := errors.AsType[*Problem](err)
 	_, unreachable := errors.AsType[*net.OpError](err)

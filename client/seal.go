@@ -17,8 +17,8 @@ const pathSeal = "/v1/seal"
 const (
 	// TypeLastKey means that the key cannot be removed, because it is the last one.
 	TypeLastKey = "last-key"
-	// TypeMembersStranded means that some members would be left without a usable key-encryption key. The argument force
-	// overrides this check.
+	// TypeMembersStranded means that some members would be left without a usable key-encryption
+	// key. The argument force overrides this check.
 	TypeMembersStranded = "members-stranded"
 	// TypeKeyRemoved means that the key was removed earlier. It can be added again with force.
 	TypeKeyRemoved = "key-removed"
@@ -31,15 +31,16 @@ func (c *Client) RotateSeal(ctx context.Context) error {
 	return c.changeSeal(ctx, call{method: http.MethodPost, path: pathSeal + "/rotate"})
 }
 
-// AddSealKey adds a key-encryption key. Anyone who has that key can then decrypt every secret. By calling this method, the
-// caller confirms that it has checked the key's ID on the machine that has the key. A Problem of type [TypeKeyRemoved] means
-// that the key can be added only with force.
+// AddSealKey adds a key-encryption key. Anyone who has that key can then decrypt every secret. By
+// calling this method, the caller confirms that it has checked the key's ID on the machine that has
+// the key. A Problem of type [TypeKeyRemoved] means that the key can be added only with force.
 func (c *Client) AddSealKey(ctx context.Context, id string, force bool) error {
 	return c.changeSeal(ctx, call{method: http.MethodPost, path: pathSeal + "/keys", json: wire.SealKeyID{ID: id, Force: force}})
 }
 
-// RemoveSealKey removes a key-encryption key. The removed key can still decrypt data from before its removal. A Problem of
-// type [TypeMembersStranded] means that the key can be removed only with force.
+// RemoveSealKey removes a key-encryption key. The removed key can still decrypt data from before
+// its removal. A Problem of type [TypeMembersStranded] means that the key can be removed only with
+// force.
 func (c *Client) RemoveSealKey(ctx context.Context, id string, force bool) error {
 	q := call{method: http.MethodDelete, path: pathSeal + "/keys/" + url.PathEscape(id)}
 	if force {
@@ -74,8 +75,8 @@ type NodeSeal struct {
 	Err error
 }
 
-// Seal returns the seal status and keyring of every member. It returns an error only if it cannot list the members. The
-// errors of individual members are in the result.
+// Seal returns the seal status and keyring of every member. It returns an error only if it cannot
+// list the members. The errors of individual members are in the result.
 func (c *Client) Seal(ctx context.Context) ([]NodeSeal, error) {
 	return eachMember(ctx, c, func(ctx context.Context, member *url.URL, of *NodeSeal) (err error) {
 		of.Seal, err = askMember[wire.Seal](ctx, c, member, call{method: http.MethodGet, path: pathSeal})
@@ -83,7 +84,8 @@ func (c *Client) Seal(ctx context.Context) ([]NodeSeal, error) {
 	})
 }
 
-// VerifySeal makes every member test its key-encryption keys in the way that it would use them after a restart.
+// VerifySeal makes every member test its key-encryption keys in the way that it would use them
+// after a restart.
 func (c *Client) VerifySeal(ctx context.Context) ([]NodeSeal, error) {
 	return eachMember(ctx, c, func(ctx context.Context, member *url.URL, of *NodeSeal) error {
 		v, err := askMember[wire.SealVerification](ctx, c, member, call{method: http.MethodPost, path: pathSeal + "/verify"})

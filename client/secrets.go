@@ -16,10 +16,11 @@ type KeySet struct {
 	Allocation wire.Allocation
 	// Keys are in the order of the allocation, which never changes.
 	Keys []ValidatorKey
-	// Retired lists keys that the caller already had (AllocateOptions.Has) and that the cluster has since retired.
+	// Retired lists keys that the caller already had (AllocateOptions.Has) and that the cluster has
+	// since retired.
 	Retired Retired
-	// Pauses is set by ExportKeys. It lists the signing pauses that apply to the exported keys. A pause cannot stop an
-	// exported copy from signing.
+	// Pauses is set by ExportKeys. It lists the signing pauses that apply to the exported keys. A
+	// pause cannot stop an exported copy from signing.
 	Pauses []wire.Pause
 }
 
@@ -58,8 +59,8 @@ func checkAllocation(clusterID string, asked wire.AllocationRequest, minFence in
 	return nil
 }
 
-// openSecrets decrypts the secrets and checks each against its public key. It builds the HPKE info from the request, not
-// from the answer, so the answer to another request cannot be decrypted.
+// openSecrets decrypts the secrets and checks each against its public key. It builds the HPKE info
+// from the request, not from the answer, so the answer to another request cannot be decrypted.
 func openSecrets(private hpke.PrivateKey, clusterID string, asked wire.AllocationRequest, a wire.Allocation) (*KeySet, error) {
 	info := wire.AllocationInfo(clusterID, asked.Namespace, asked.Pod, asked.PodUID)
 	set, err := openKeys(private, info, a.Secrets, a.Keys, a.Fence)
@@ -71,7 +72,8 @@ func openSecrets(private hpke.PrivateKey, clusterID string, asked wire.Allocatio
 	return set, nil
 }
 
-// openKeys decrypts the secret keys in a server's answer. It fails unless they match pubkeys one to one, in the same order.
+// openKeys decrypts the secret keys in a server's answer. It fails unless they match pubkeys one to
+// one, in the same order.
 func openKeys(private hpke.PrivateKey, info []byte, sealed wire.Sealed, pubkeys []string, fence int64) (*KeySet, error) {
 	plaintext, err := sealed.Open(private, info)
 	if err != nil {
@@ -111,7 +113,8 @@ func openKeys(private hpke.PrivateKey, info []byte, sealed wire.Sealed, pubkeys 
 // derivationPath matches an EIP-2334 path or the empty string.
 var derivationPath = regexp.MustCompile(`^(m(/[0-9]{1,10}){1,8})?$`)
 
-// openKey parses a secret, and checks that it belongs to the public key that the allocation lists at the same position.
+// openKey parses a secret, and checks that it belongs to the public key that the allocation lists
+// at the same position.
 func openKey(named string, secret wire.KeySecret) (ValidatorKey, error) {
 	public, err := validator.ParsePublicKey(named)
 	if err != nil {

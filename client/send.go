@@ -18,9 +18,11 @@ import (
 )
 
 const (
-	// maxAnswer bounds an answer in bytes. A page of 10,000 keys, or the secrets of 1,000 keys, take a few megabytes.
+	// maxAnswer bounds an answer in bytes. A page of 10,000 keys, or the secrets of 1,000 keys,
+	// take a few megabytes.
 	maxAnswer = 16 << 20
-	// maxList is the maximum size in bytes of an answer with an unpaginated list. A list of 100,000 assignments takes 10 MB.
+	// maxList is the maximum size in bytes of an answer with an unpaginated list. A list of 100,000
+	// assignments takes 10 MB.
 	maxList = 256 << 20
 
 	mediaJSON = "application/json"
@@ -43,11 +45,13 @@ type call struct {
 	retryForever bool
 	// retryGatewayErrors makes a call with a time limit retry after any error of a gateway.
 	retryGatewayErrors bool
-	// onRetry receives the reasons why this call is delayed. If it is nil, Config.Trouble receives them.
+	// onRetry receives the reasons why this call is delayed. If it is nil, Config.Trouble receives
+	// them.
 	onRetry func(error)
 	// accepts reports whether a status other than 2xx counts as success. It may be nil.
 	accepts func(status int) bool
-	// contentType is the media type of the body, and accept is the media type of the answer. Both default to JSON.
+	// contentType is the media type of the body, and accept is the media type of the answer. Both
+	// default to JSON.
 	contentType, accept string
 	idempotencyKey      string
 	// once means that the request is not repeated after an attempt that may have succeeded.
@@ -58,7 +62,8 @@ type call struct {
 	forward bool
 	// skipSilent cancels the request if the server does not answer within silentAfter.
 	skipSilent bool
-	// silent contains the origins that did not answer in time during this call. The map is shared with callState.silent.
+	// silent contains the origins that did not answer in time during this call. The map is shared
+	// with callState.silent.
 	silent map[string]bool
 }
 
@@ -73,12 +78,13 @@ type reply struct {
 	uncertain bool
 	// leaderDown means that a redirect led to a server that refused or reset the connection.
 	leaderDown bool
-	// redirectFailed means that a redirect could not be followed, or that its target did not answer.
+	// redirectFailed means that a redirect could not be followed, or that its target did not
+	// answer.
 	redirectFailed bool
 }
 
-// errNoAnswer is the error of a request that exceeded RequestTimeout. It replaces the deadline error, which would be
-// mistaken for the end of the caller's context.
+// errNoAnswer is the error of a request that exceeded RequestTimeout. It replaces the deadline
+// error, which would be mistaken for the end of the caller's context.
 var errNoAnswer = errors.New("no answer in time")
 
 // send sends a request to a trusted server and reads the answer.
@@ -138,8 +144,8 @@ func (c *Client) request(ctx context.Context, target *url.URL, q call) (*http.Re
 	return request, nil
 }
 
-// sendError adds the server's origin to an error. It returns errNoAnswer if RequestTimeout, not the caller's deadline, ended
-// the request.
+// sendError adds the server's origin to an error. It returns errNoAnswer if RequestTimeout, not the
+// caller's deadline, ended the request.
 func sendError(caller, limited context.Context, target *url.URL, err error) error {
 	if caller.Err() == nil && errors.Is(context.Cause(limited), errNoAnswer) {
 		err = errNoAnswer
@@ -154,8 +160,8 @@ func withServer(target *url.URL, err error) error {
 	return fmt.Errorf("%s: %w", origin(target), err)
 }
 
-// dialError shortens the text of a failed dial. The text includes the dialed IP address only if the server's URL does not
-// already show it, for example if the URL has a DNS name.
+// dialError shortens the text of a failed dial. The text includes the dialed IP address only if the
+// server's URL does not already show it, for example if the URL has a DNS name.
 type dialError struct {
 	*net.OpError
 
@@ -172,7 +178,8 @@ func (d dialError) Error() string {
 
 func (d dialError) Unwrap() error { return d.OpError }
 
-// decode decodes a JSON answer. It ignores unknown fields, because servers may be newer than the client.
+// decode decodes a JSON answer. It ignores unknown fields, because servers may be newer than the
+// client.
 func decode[T any](r reply) (T, error) {
 	var value T
 	if err := json.Unmarshal(r.body, &value); err != nil {

@@ -23,12 +23,14 @@ const commandLinePath = "/v1/session/command-line"
 // ErrSignInCanceled means that the person did not confirm a sign-in.
 var ErrSignInCanceled = errors.New("the sign-in was canceled in the browser")
 
-// ErrSignInRefused is wrapped if the cluster or its identity provider did not let the person sign in.
+// ErrSignInRefused is wrapped if the cluster or its identity provider did not let the person sign
+// in.
 var ErrSignInRefused = errors.New("the sign-in failed in the browser")
 
 // SignIn is one attempt of a person to sign in with a company account.
 type SignIn struct {
-	// URL is the page that the person must open. The browser then comes to the port that [Client.BeginSignIn] was given.
+	// URL is the page that the person must open. The browser then comes to the port that
+	// [Client.BeginSignIn] was given.
 	URL string
 
 	client   *Client
@@ -36,7 +38,8 @@ type SignIn struct {
 	verifier Token
 }
 
-// BeginSignIn prepares a sign-in for a program that listens on a port of 127.0.0.1. It needs no credentials.
+// BeginSignIn prepares a sign-in for a program that listens on a port of 127.0.0.1. It needs no
+// credentials.
 func (c *Client) BeginSignIn(ctx context.Context, port uint16) (*SignIn, error) {
 	page, err := doAs[wire.SignInPage](ctx, c, call{method: http.MethodGet, path: commandLinePath})
 	if IsType(err, TypeNotFound) {
@@ -53,21 +56,25 @@ func (c *Client) BeginSignIn(ctx context.Context, port uint16) (*SignIn, error) 
 	attempt := url.Values{
 		"port": {strconv.Itoa(int(port))}, "state": {s.state}, "challenge": {oauth2.S256ChallengeFromVerifier(string(s.verifier))},
 	}
-	// The way through the provider begins a new session, where the browser's present one may be about to end.
+	// The way through the provider begins a new session, where the browser's present one may be
+	// about to end.
 	s.URL = requestURL(base, call{path: "/v1/session/oidc", query: url.Values{"next": {"/sign-in/command-line?" + attempt.Encode()}}}).String()
 	return s, nil
 }
 
-// PreferCloud makes the session hold the groups of one logical cloud, given as PROJECT/NAME, if not all of the person's groups fit.
-// Call it before the URL is opened, and at most once. Servers before version 0.7.0 refuse such a URL.
+// PreferCloud makes the session hold the groups of one logical cloud, given as PROJECT/NAME, if not
+// all of the person's groups fit. Call it before the URL is opened, and at most once. Servers
+// before version 0.7.0 refuse such a URL.
 func (s *SignIn) PreferCloud(cloud string) { s.URL += "&cloud=" + url.QueryEscape(cloud) }
 
-// Matches reports whether the query of a request to the program's port belongs to this attempt. Any web page can send others.
+// Matches reports whether the query of a request to the program's port belongs to this attempt. Any
+// web page can send others.
 func (s *SignIn) Matches(query url.Values) bool {
 	return subtle.ConstantTimeCompare([]byte(query.Get("state")), []byte(s.state)) == 1
 }
 
-// Finish exchanges the code in the browser's query for a session, which is a token that gets only the person's own kubeconfigs.
+// Finish exchanges the code in the browser's query for a session, which is a token that gets only
+// the person's own kubeconfigs.
 func (s *SignIn) Finish(ctx context.Context, query url.Values) (Token, error) {
 	switch {
 	case !s.Matches(query):
@@ -79,7 +86,8 @@ func (s *SignIn) Finish(ctx context.Context, query url.Values) (Token, error) {
 	case !query.Has("code"):
 		return "", ErrSignInCanceled
 	}
-	// A server could have led the browser to another cluster's page, in order to receive a code of that cluster.
+	// A server could have led the browser to another cluster's page, in order to receive a code of
+	// that cluster.
 	for _, server := range s.client.candidates() {
 		if !slices.ContainsFunc(query["server"], func(issuer string) bool { return hasOrigin(issuer, server) }) {
 			return "", fmt.Errorf("the browser signed in at %.200q, which does not know the address %s: "+

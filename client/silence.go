@@ -10,20 +10,22 @@ import (
 	"time"
 )
 
-// silentAfter is how long a server may take to answer before it counts as silent. The client then reports the delay, and may
-// ask another server.
+// silentAfter is how long a server may take to answer before it counts as silent. The client then
+// reports the delay, and may ask another server.
 const silentAfter = 2 * time.Second
 
-// ErrSilent is wrapped by the error that [Config].Trouble receives when a server is slow to answer. The call then asks
-// another server, if there is one and the request may be repeated.
+// ErrSilent is wrapped by the error that [Config].Trouble receives when a server is slow to answer.
+// The call then asks another server, if there is one and the request may be repeated.
 var ErrSilent = errors.New("no answer yet")
 
-// errNoConnection means that a request timed out before it had a connection, so the server certainly did not receive it.
+// errNoConnection means that a request timed out before it had a connection, so the server
+// certainly did not receive it.
 var errNoConnection = errors.New("no connection in time")
 
-// sendReportingSilence sends a request and detects a slow server. If no answer begins within silentAfter plus q.wait, it reports
-// ErrSilent once to the call's onRetry callback. If q.skipSilent is set, it also cancels the request at that point. The
-// callback is never called after sendReportingSilence has returned.
+// sendReportingSilence sends a request and detects a slow server. If no answer begins within
+// silentAfter plus q.wait, it reports ErrSilent once to the call's onRetry callback. If
+// q.skipSilent is set, it also cancels the request at that point. The callback is never called
+// after sendReportingSilence has returned.
 func (c *Client) sendReportingSilence(ctx context.Context, target *url.URL, q call) (reply, error) {
 	report := c.failureReporter(q)
 	if report == nil && !q.skipSilent {

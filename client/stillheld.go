@@ -11,11 +11,11 @@ import (
 )
 
 var (
-	// ErrKeysLost is wrapped when the caller has keys that are no longer allocated to its pod. Another pod may hold them, so
-	// they must not sign.
+	// ErrKeysLost is wrapped when the caller has keys that are no longer allocated to its pod.
+	// Another pod may hold them, so they must not sign.
 	ErrKeysLost = errors.New("keys no longer belong to the pod")
-	// ErrRefused is wrapped when it is certain that the cluster accepted no request for keys: the request was rejected, and
-	// no earlier attempt can have succeeded.
+	// ErrRefused is wrapped when it is certain that the cluster accepted no request for keys: the
+	// request was rejected, and no earlier attempt can have succeeded.
 	ErrRefused = errors.New("rejected")
 )
 
@@ -27,8 +27,8 @@ func (r refusedError) Unwrap() error { return r.error }
 // Is implements the interface of [errors.Is].
 func (r refusedError) Is(target error) bool { return target == ErrRefused }
 
-// markRefused makes an error match ErrRefused if it is a definite rejection. If uncertain is true, an earlier attempt may have
-// succeeded, so the error is returned unchanged.
+// markRefused makes an error match ErrRefused if it is a definite rejection. If uncertain is true,
+// an earlier attempt may have succeeded, so the error is returned unchanged.
 func markRefused(err error, uncertain bool) error {
 	p, answered := errors.AsType[*Problem](err)
 	fromKeysteward := answered && p.Type != typeBlank
@@ -40,11 +40,13 @@ func markRefused(err error, uncertain bool) error {
 	return err
 }
 
-// checkStillHeld returns ErrKeysLost if the caller has keys that the cluster no longer allocates to its pod. Three cases are
-// not errors:
+// checkStillHeld returns ErrKeysLost if the caller has keys that the cluster no longer allocates to
+// its pod. Three cases are not errors:
 //
-//   - The pod was recreated, and the keys are still allocated to its previous UID. The new pod will take them over.
-//   - The pod has no allocation, but it has a pending request with this UID. The keys may be reserved for that request.
+//   - The pod was recreated, and the keys are still allocated to its previous UID. The new pod will
+//     take them over.
+//   - The pod has no allocation, but it has a pending request with this UID. The keys may be
+//     reserved for that request.
 //   - The keys are retired, so no other pod gets them. They are returned in the result.
 func (c *Client) checkStillHeld(
 	ctx context.Context, asked wire.AllocationRequest, has []validator.PublicKey, retryOptions call,
@@ -103,7 +105,8 @@ func (r Retired) includes(key validator.PublicKey) bool {
 	return false
 }
 
-// addIfRetired asks the cluster whether a key is retired. If it is, addIfRetired adds the key to r and returns true.
+// addIfRetired asks the cluster whether a key is retired. If it is, addIfRetired adds the key to r
+// and returns true.
 func (c *Client) addIfRetired(ctx context.Context, r *Retired, pubkey validator.PublicKey, retryOptions call) (bool, error) {
 	key, err := doAs[wire.Key](ctx, c, call{
 		method: http.MethodGet, path: pathKeys + "/" + pubkey.String(), retryForever: retryOptions.retryForever, onRetry: retryOptions.onRetry,
@@ -125,8 +128,9 @@ func (c *Client) addIfRetired(ctx context.Context, r *Retired, pubkey validator.
 	return true, nil
 }
 
-// addRetiredMeanwhile finds the caller's keys that were retired while it waited for its allocation, and adds them to r. If a
-// key is missing from the allocation for another reason, the caller must detect that itself.
+// addRetiredMeanwhile finds the caller's keys that were retired while it waited for its allocation,
+// and adds them to r. If a key is missing from the allocation for another reason, the caller must
+// detect that itself.
 func (c *Client) addRetiredMeanwhile(
 	ctx context.Context, r *Retired, has []validator.PublicKey, a wire.Allocation, retryOptions call,
 ) error {

@@ -11,15 +11,15 @@ import (
 
 // stream transfers content that is too large for memory. Each attempt starts over.
 type stream struct {
-	// readAnswer consumes a response with status 2xx. If it returns an error, the request is retried. To prevent the retry,
-	// wrap the error in a [fatalError].
+	// readAnswer consumes a response with status 2xx. If it returns an error, the request is
+	// retried. To prevent the retry, wrap the error in a [fatalError].
 	readAnswer func(header http.Header, body io.Reader) error
 	// openBody opens the request body.
 	openBody func() (content io.ReadCloser, size int64, err error)
 }
 
-// sendStream sends a request whose body or answer is streamed. RequestTimeout limits how long the transfer may stall, not
-// its total time.
+// sendStream sends a request whose body or answer is streamed. RequestTimeout limits how long the
+// transfer may stall, not its total time.
 func (c *Client) sendStream(ctx context.Context, target *url.URL, q call) (reply, error) {
 	watched, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -78,8 +78,8 @@ func streamError(caller, watched context.Context, target *url.URL, err error) er
 	return withServer(target, err)
 }
 
-// stallTimer cancels a request whose transfer stalls for longer than limit. Once the whole body is sent, the timeout is limit +
-// wait, so that the server has time to process the body.
+// stallTimer cancels a request whose transfer stalls for longer than limit. Once the whole body is
+// sent, the timeout is limit + wait, so that the server has time to process the body.
 type stallTimer struct {
 	limit, wait time.Duration
 	timer       *time.Timer

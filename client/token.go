@@ -65,7 +65,8 @@ func ReadToken(file string) (Token, error) {
 	return token, nil
 }
 
-// check rejects spaces and all characters that are not printable ASCII. The syntax of RFC 6750 is stricter.
+// check rejects spaces and all characters that are not printable ASCII. The syntax of RFC 6750 is
+// stricter.
 func (t Token) check() error {
 	for i := range len(t) {
 		if t[i] <= ' ' || t[i] > '~' {

@@ -18,7 +18,8 @@ const pathTokens = "/v1/tokens"
 // tokenPrefix lets secret scanners find leaked tokens.
 const tokenPrefix = "kst_"
 
-// NewToken generates an access token from 32 random bytes. The token is not valid until CreateToken has stored it.
+// NewToken generates an access token from 32 random bytes. The token is not valid until CreateToken
+// has stored it.
 func NewToken() Token {
 	var secret [32]byte
 	_, _ = rand.Read(secret[:]) // crypto/rand.Read never fails.
@@ -36,15 +37,18 @@ type TokenGrant struct {
 	// Name identifies the caller in logs and audit records.
 	Name string
 	Role wire.TokenRole
-	// Namespaces and Projects limit what the caller may access. If both are nil, the token is valid for the whole cluster.
+	// Namespaces and Projects limit what the caller may access. If both are nil, the token is valid
+	// for the whole cluster.
 	Namespaces, Projects []string
 	// Pools limit the caller to the keys of these pools.
 	Pools []string
-	// Cloud and User apply to a token with the role "user". Projects must then have exactly one entry, and Cloud is a
-	// logical cloud in that project. If User is empty, the token acts as the cloud's default user. If Cloud is empty, the
-	// token's first request for a kubeconfig selects the cloud.
+	// Cloud and User apply to a token with the role "user". Projects must then have exactly one
+	// entry, and Cloud is a logical cloud in that project. If User is empty, the token acts as the
+	// cloud's default user. If Cloud is empty, the token's first request for a kubeconfig selects
+	// the cloud.
 	Cloud, User string
-	// Pod and MaxKeys limit a token with the role "pod". Namespaces must then have exactly one entry, which is the pod's namespace.
+	// Pod and MaxKeys limit a token with the role "pod". Namespaces must then have exactly one
+	// entry, which is the pod's namespace.
 	Pod     string
 	MaxKeys int
 	// Expires is zero for a token that never expires.
@@ -65,8 +69,9 @@ func (g TokenGrant) checkLimits() error {
 	return nil
 }
 
-// CreateToken creates an access token in the cluster. Only its SHA-256 hash is sent.
-// Repeating the call is safe. A limit that is empty but not nil causes [ErrRequest] if it would grant access to all.
+// CreateToken creates an access token in the cluster. Only its SHA-256 hash is sent. Repeating the
+// call is safe. A limit that is empty but not nil causes [ErrRequest] if it would grant access to
+// all.
 func (c *Client) CreateToken(ctx context.Context, token Token, to TokenGrant) (wire.Token, error) {
 	if err := to.checkLimits(); err != nil {
 		return wire.Token{}, err
@@ -74,8 +79,8 @@ func (c *Client) CreateToken(ctx context.Context, token Token, to TokenGrant) (w
 	hash := sha256.Sum256([]byte(token))
 	path := pathTokens
 	if to.Role == wire.TokenRoleUser && to.Cloud != "" && len(to.Projects) == 1 {
-		// Use the logical cloud's own token endpoint, which also accepts the role "operator". The general one requires
-		// "admin".
+		// Use the logical cloud's own token endpoint, which also accepts the role "operator". The
+		// general one requires "admin".
 		if err := checkNames(cloudNames(to.Projects[0], to.Cloud)...); err != nil {
 			return wire.Token{}, err
 		}
@@ -117,9 +122,10 @@ func (c *Client) tokens(ctx context.Context, path string) ([]wire.Token, error) 
 	return list.Tokens, nil
 }
 
-// ExtendTokens postpones the expiry of access tokens, and returns them in the order of ids. The zero time means no expiry. An
-// expired token becomes valid again, and a token that is already valid until then stays unchanged, so repeating the call is
-// safe. A Problem of type not-found means that one of the tokens does not exist, and that none was changed.
+// ExtendTokens postpones the expiry of access tokens, and returns them in the order of ids. The
+// zero time means no expiry. An expired token becomes valid again, and a token that is already
+// valid until then stays unchanged, so repeating the call is safe. A Problem of type not-found
+// means that one of the tokens does not exist, and that none was changed.
 func (c *Client) ExtendTokens(ctx context.Context, ids []string, expires time.Time) ([]wire.Token, error) {
 	list, err := doAs[wire.TokenList](ctx, c, call{
 		method: http.MethodPost, path: pathTokens + "/extend", limit: maxList,
@@ -137,8 +143,8 @@ func (c *Client) RevokeToken(ctx context.Context, id string) error {
 	return c.revokeToken(ctx, pathTokens, id)
 }
 
-// RevokeCloudToken revokes an access token of a logical cloud's user. The role "operator" is enough for it, whereas
-// [Client.RevokeToken] requires "admin".
+// RevokeCloudToken revokes an access token of a logical cloud's user. The role "operator" is enough
+// for it, whereas [Client.RevokeToken] requires "admin".
 func (c *Client) RevokeCloudToken(ctx context.Context, project, cloud, id string) error {
 	if err := checkNames(cloudNames(project, cloud)...); err != nil {
 		return err

@@ -16,8 +16,9 @@ import (
 // AuditKept is the number of audit records that the state keeps, unless Meta sets another number.
 const AuditKept = 100_000
 
-// auditedVersion is the first command version that writes audit records in the current format, [audit.Version]. Older
-// commands keep the old format, because replaying a log entry must produce exactly the same records as it did originally.
+// auditedVersion is the first command version that writes audit records in the current format,
+// [audit.Version]. Older commands keep the old format, because replaying a log entry must produce
+// exactly the same records as it did originally.
 const auditedVersion = 2
 
 // isAudited reports whether the current command writes audit records of the current format.
@@ -35,11 +36,13 @@ func (w *entryTxn) record(action auditaction.Action, object, detail string) {
 	})
 }
 
-// actionOf returns the action of a record. Another version can have written one that is not declared.
+// actionOf returns the action of a record. Another version can have written one that is not
+// declared.
 func actionOf(a *fsmpb.Audit) auditaction.Action { return auditaction.Named(a.GetAction()) }
 
-// recordKeys records a change of several keys. The detail has their number, then the text, and from [recordsListKeys] on their
-// ordinals. If those do not fit, the keys are divided among several records, each of which is complete in itself.
+// recordKeys records a change of several keys. The detail has their number, then the text, and from
+// [recordsListKeys] on their ordinals. If those do not fit, the keys are divided among several
+// records, each of which is complete in itself.
 func (w *entryTxn) recordKeys(action auditaction.Action, object string, pubkeys [][]byte, text string) {
 	summary := plural(len(pubkeys), "key") + text
 	if !w.follows(recordsListKeys) {
@@ -55,7 +58,8 @@ func (w *entryTxn) recordKeys(action auditaction.Action, object string, pubkeys 
 	}
 }
 
-// plainCaller returns a copy of the caller with only the fields of the old audit format, [audit.VersionPlain].
+// plainCaller returns a copy of the caller with only the fields of the old audit format,
+// [audit.VersionPlain].
 func plainCaller(c *fsmpb.Caller) *fsmpb.Caller {
 	if c == nil {
 		return nil
@@ -63,14 +67,16 @@ func plainCaller(c *fsmpb.Caller) *fsmpb.Caller {
 	return &fsmpb.Caller{Name: c.GetName(), Role: c.GetRole(), Remote: c.GetRemote()}
 }
 
-// recordIfAudited formats and writes an audit record, but only for commands from [auditedVersion] on.
+// recordIfAudited formats and writes an audit record, but only for commands from [auditedVersion]
+// on.
 func (w *entryTxn) recordIfAudited(action auditaction.Action, object, format string, args ...any) {
 	if w.isAudited() {
 		w.record(action, object, fmt.Sprintf(format, args...))
 	}
 }
 
-// textIfAudited formats a part of a record's detail. For commands before [auditedVersion] it returns the empty string.
+// textIfAudited formats a part of a record's detail. For commands before [auditedVersion] it
+// returns the empty string.
 func (w *entryTxn) textIfAudited(format string, args ...any) string {
 	if !w.isAudited() {
 		return ""
@@ -78,7 +84,8 @@ func (w *entryTxn) textIfAudited(format string, args ...any) string {
 	return fmt.Sprintf(format, args...)
 }
 
-// auditCaller returns the caller of the current command. Consecutive records with the same caller share one message.
+// auditCaller returns the caller of the current command. Consecutive records with the same caller
+// share one message.
 func (w *entryTxn) auditCaller() *fsmpb.Caller {
 	if w.callerCache.cmd != w.cmd {
 		w.callerCache.cmd = w.cmd
@@ -92,8 +99,8 @@ func (w *entryTxn) auditCaller() *fsmpb.Caller {
 	return w.callerCache.caller
 }
 
-// callerCache caches the caller of the last audit record, together with that caller's encoding. Later audit records of the same
-// log entry reuse both.
+// callerCache caches the caller of the last audit record, together with that caller's encoding.
+// Later audit records of the same log entry reuse both.
 type callerCache struct {
 	cmd     *fsmpb.Command
 	from    callerKey
@@ -101,11 +108,12 @@ type callerCache struct {
 	encoded audit.EncodedCaller
 }
 
-// callerKey has the fields of a caller in a comparable form. A test checks that it has all fields of [fsmpb.Caller].
+// callerKey has the fields of a caller in a comparable form. A test checks that it has all fields
+// of [fsmpb.Caller].
 type callerKey struct{ name, role, remote, method, credential string }
 
-// callerKey returns the command's caller. A controller runs on the leader and has no remote address, so the leader's node ID is
-// used as its address.
+// callerKey returns the command's caller. A controller runs on the leader and has no remote
+// address, so the leader's node ID is used as its address.
 func (w *entryTxn) callerKey() callerKey {
 	c := w.cmd.GetCaller()
 	return callerKey{
@@ -121,8 +129,8 @@ func (o callerKey) caller() *fsmpb.Caller {
 	}
 }
 
-// appendAuditRecord adds the record to the audit log and its hash chain. If the log then has too many records, the oldest ones are
-// dropped.
+// appendAuditRecord adds the record to the audit log and its hash chain. If the log then has too
+// many records, the oldest ones are dropped.
 func (w *entryTxn) appendAuditRecord(a *fsmpb.Audit) {
 	w.meta.NextAudit++
 	a.Seq = w.meta.GetNextAudit()
@@ -168,7 +176,8 @@ func (w *entryTxn) auditRetention() uint64 {
 	return AuditKept
 }
 
-// dropOldestAuditRecord drops the oldest record. It keeps the record's hash, which is needed to verify the next record.
+// dropOldestAuditRecord drops the oldest record. It keeps the record's hash, which is needed to
+// verify the next record.
 func (w *entryTxn) dropOldestAuditRecord() {
 	anchor := w.mutableAuditLog().dropOldest(w.meta.GetFirstAudit()).GetHash()
 	w.meta.FirstAudit++
@@ -178,8 +187,8 @@ func (w *entryTxn) dropOldestAuditRecord() {
 	}
 }
 
-// callerFields returns every field of a caller by name. A field that is missing here would be neither hashed nor shown, so a
-// test compares the list with [fsmpb.Caller].
+// callerFields returns every field of a caller by name. A field that is missing here would be
+// neither hashed nor shown, so a test compares the list with [fsmpb.Caller].
 func callerFields(c *fsmpb.Caller) map[string]string {
 	return map[string]string{
 		audit.CallerName:   c.GetName(),
@@ -202,7 +211,8 @@ func callerText(c *fsmpb.Caller) map[string]string {
 	return caller
 }
 
-// AuditRecord converts a stored record to the form that the hash chain, the API and the audit file use.
+// AuditRecord converts a stored record to the form that the hash chain, the API and the audit file
+// use.
 func AuditRecord(a *fsmpb.Audit) audit.Record { return auditRecord(a, callerText(a.GetCaller())) }
 
 func auditRecord(a *fsmpb.Audit, caller map[string]string) audit.Record {
@@ -213,16 +223,17 @@ func auditRecord(a *fsmpb.Audit, caller map[string]string) audit.Record {
 	}
 }
 
-// AuditAnchor returns the sequence number and hash of the last audit record that was dropped. Verification of the remaining
-// records starts from there. The hash is empty if an older version of this program dropped that record.
+// AuditAnchor returns the sequence number and hash of the last audit record that was dropped.
+// Verification of the remaining records starts from there. The hash is empty if an older version of
+// this program dropped that record.
 func (v *View) AuditAnchor() audit.Head { return auditAnchor(v.Meta()) }
 
 func auditAnchor(m *fsmpb.Meta) audit.Head {
 	return audit.Head{Seq: max(m.GetFirstAudit(), 1) - 1, Hash: m.GetAuditAnchor()}
 }
 
-// AuditHead returns the sequence number and hash of the newest audit record. If the state has no records, it returns
-// [View.AuditAnchor].
+// AuditHead returns the sequence number and hash of the newest audit record. If the state has no
+// records, it returns [View.AuditAnchor].
 func (v *View) AuditHead() audit.Head { return auditHead(v.txn, v.Meta()) }
 
 func auditHead(txn *memdb.Txn, m *fsmpb.Meta) audit.Head {
@@ -236,8 +247,9 @@ func auditHead(txn *memdb.Txn, m *fsmpb.Meta) audit.Head {
 // AuditBy returns the record with the sequence number, or nil if it is not kept.
 func (v *View) AuditBy(seq uint64) *fsmpb.Audit { return auditLogOf(v.txn).recordAt(seq) }
 
-// AuditRecords iterates over the audit records, starting at the given sequence number, and converts each to an
-// [audit.Record]. Consecutive records may share one Caller map, so do not modify that map.
+// AuditRecords iterates over the audit records, starting at the given sequence number, and converts
+// each to an [audit.Record]. Consecutive records may share one Caller map, so do not modify that
+// map.
 func (v *View) AuditRecords(from uint64) iter.Seq[audit.Record] {
 	return func(yield func(audit.Record) bool) {
 		var of *fsmpb.Caller
@@ -282,12 +294,12 @@ func truncateList(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// auditLog lists the audit records that the state keeps, oldest first. The whole list is stored as one table row. With one
-// row per record, a command would spend a fifth of its time updating the table's tree, because it adds and drops several
-// records.
+// auditLog lists the audit records that the state keeps, oldest first. The whole list is stored as
+// one table row. With one row per record, a command would spend a fifth of its time updating the
+// table's tree, because it adds and drops several records.
 //
-// All versions of the log share one array. That is safe because only the newest version is extended, and an older version
-// never reads beyond its own length.
+// All versions of the log share one array. That is safe because only the newest version is
+// extended, and an older version never reads beyond its own length.
 type auditLog struct{ records []*fsmpb.Audit }
 
 func auditLogOf(txn *memdb.Txn) auditLog {
@@ -297,8 +309,8 @@ func auditLogOf(txn *memdb.Txn) auditLog {
 	return auditLog{}
 }
 
-// mutableAuditLog returns the audit log for writing. The first call in a transaction stores a shallow copy, which may be
-// modified in place until the transaction commits.
+// mutableAuditLog returns the audit log for writing. The first call in a transaction stores a
+// shallow copy, which may be modified in place until the transaction commits.
 func (w *entryTxn) mutableAuditLog() *auditLog {
 	if w.auditLog == nil {
 		w.auditLog = new(auditLogOf(w.txn))
@@ -318,7 +330,8 @@ func (l auditLog) recordAt(seq uint64) *fsmpb.Audit {
 	if len(l.records) == 0 {
 		return nil
 	}
-	// Try a direct lookup first, because sequence numbers are consecutive unless the state is damaged.
+	// Try a direct lookup first, because sequence numbers are consecutive unless the state is
+	// damaged.
 	if at := seq - l.records[0].GetSeq(); at < uint64(len(l.records)) && l.records[at].GetSeq() == seq {
 		return l.records[at]
 	}
@@ -328,8 +341,8 @@ func (l auditLog) recordAt(seq uint64) *fsmpb.Audit {
 	return nil
 }
 
-// dropOldest drops and returns the oldest record. If that record does not have this sequence number, it does nothing and
-// returns nil.
+// dropOldest drops and returns the oldest record. If that record does not have this sequence
+// number, it does nothing and returns nil.
 func (l *auditLog) dropOldest(seq uint64) *fsmpb.Audit {
 	if len(l.records) == 0 || l.records[0].GetSeq() != seq {
 		return nil
@@ -348,10 +361,10 @@ func (l *auditLog) appendFromSnapshot(a *fsmpb.Audit) error {
 	return nil
 }
 
-// recordExternalAction audits an operation that happens outside the state machine, such as a change of the Raft configuration or a read.
-// The record is written before the operation, so no operation goes unrecorded. If the operation fails, a second record
-// follows. Any operation name is accepted, because a list of known names could differ between members that run different
-// versions.
+// recordExternalAction audits an operation that happens outside the state machine, such as a change
+// of the Raft configuration or a read. The record is written before the operation, so no operation
+// goes unrecorded. If the operation fails, a second record follows. Any operation name is accepted,
+// because a list of known names could differ between members that run different versions.
 func (w *entryTxn) recordExternalAction(c *fsmpb.RecordAct) Result {
 	if c.GetAction() == "" {
 		return Result{Refusal: refuseOperationUnnamed()}

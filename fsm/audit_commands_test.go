@@ -19,8 +19,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// onRecord has the reason why a kind of command needs no audit record; empty if it does. New kinds must be added
-// here.
+// onRecord has the reason why a kind of command needs no audit record; empty if it does. New kinds
+// must be added here.
 var onRecord = map[protoreflect.Name]string{
 	"begin_session":    "",
 	"set_member":       "",
@@ -147,7 +147,8 @@ func auditedState(v *View) [sha256.Size]byte {
 		switch r := rec.GetRecord().(type) {
 		case *fsmpb.Record_Audit, *fsmpb.Record_Staged, *fsmpb.Record_SigningHistory, *fsmpb.Record_SigningRefusal:
 			continue
-		case *fsmpb.Record_ObservedCredentials, *fsmpb.Record_SubmittedExit: // They follow the chain.
+		case *fsmpb.Record_ObservedCredentials, *fsmpb.Record_SubmittedExit:
+			// They follow the chain.
 			continue
 		case *fsmpb.Record_Meta:
 			r.Meta = &fsmpb.Meta{
@@ -231,7 +232,8 @@ var publicBytes = map[protoreflect.Name]bool{
 // secrets.
 func TestNoSecretIsOnRecord(t *testing.T) {
 	t.Parallel()
-	mark := []byte("\x00\x00\x00\x01MARK-of-a-secret-that-nobody-may-see") // under the first data key
+	// under the first data key
+	mark := []byte("\x00\x00\x00\x01MARK-of-a-secret-that-nobody-may-see")
 	r := &replica{StateMachine: New(), t: t, term: 1}
 	r.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "c"})
 	marked := 0

@@ -30,7 +30,8 @@ func TestRecordsNameExactlyThePodsThatHadEachKey(t *testing.T) {
 	}
 }
 
-// requireTrueHistories applies a log command by command. A restore continues the histories of its backup.
+// requireTrueHistories applies a log command by command. A restore continues the histories of its
+// backup.
 func requireTrueHistories(t *rapid.T, log []taken) {
 	m := New()
 	for _, e := range log {
@@ -53,7 +54,8 @@ func requireTrueHistories(t *rapid.T, log []taken) {
 	}
 }
 
-// requireHistoriesGrowByHolders checks that a command adds each key's holder to its history, adds no other pod, and removes nothing.
+// requireHistoriesGrowByHolders checks that a command adds each key's holder to its history, adds
+// no other pod, and removes nothing.
 func requireHistoriesGrowByHolders(t *rapid.T, before, after *View, c *fsmpb.Command) {
 	for k := range after.Keys(nil) {
 		earlier, want := podsOnRecord(before, k.GetPubkey())
@@ -80,7 +82,8 @@ func podsOnRecord(v *View, pubkey []byte) (seqs []uint64, pods map[recordedPod]b
 	return seqs, pods
 }
 
-// recordsOfKey returns the action and object of a key's records after a sequence number. The key itself is written as K.
+// recordsOfKey returns the action and object of a key's records after a sequence number. The key
+// itself is written as K.
 func (r *replica) recordsOfKey(pubkey []byte, after uint64) (lines []string) {
 	for _, a := range r.View().RecordsOfKey(r.View().Key(pubkey)).Records {
 		if a.GetSeq() > after {

@@ -10,7 +10,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Versions of the log share an array: no later entry, committed or not, may change what a view shows.
+// Versions of the log share an array: no later entry, committed or not, may change what a view
+// shows.
 func TestViewsKeepTheirAuditRecords(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)

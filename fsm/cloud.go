@@ -36,7 +36,8 @@ var statesForAction = map[fsmpb.ActOnCloud_Action][]fsmpb.CloudState{
 	fsmpb.ActOnCloud_ACTION_TERMINATE: append(slices.Clone(upStates), fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED),
 }
 
-// upStates are the states of a cloud that has been applied to its Kubernetes clusters, or is being applied.
+// upStates are the states of a cloud that has been applied to its Kubernetes clusters, or is being
+// applied.
 var upStates = []fsmpb.CloudState{
 	fsmpb.CloudState_CLOUD_STATE_INSTANTIATING, fsmpb.CloudState_CLOUD_STATE_INSTANTIATED, fsmpb.CloudState_CLOUD_STATE_INSTANTIATE_FAILED,
 }
@@ -72,8 +73,8 @@ func statesText(states []fsmpb.CloudState) string {
 
 func stateText(c *fsmpb.LogicalCloud) string { return StateText(c.GetState()) }
 
-// copyCloud returns a shallow copy of a cloud's row, and the cloud in that copy. Nested messages are shared with the
-// original, so they must be replaced and not modified.
+// copyCloud returns a shallow copy of a cloud's row, and the cloud in that copy. Nested messages
+// are shared with the original, so they must be replaced and not modified.
 func copyCloud(o *fsmpb.Object) (*fsmpb.Object, *fsmpb.LogicalCloud) {
 	old := o.GetCloud()
 	c := &fsmpb.LogicalCloud{
@@ -93,15 +94,17 @@ func (w cloudTxn) nextGeneration() uint64 {
 	return w.meta.GetGeneration()
 }
 
-// NextGeneration returns the generation number that will be assigned the next time any cloud is instantiated or has its key
-// rotated.
+// NextGeneration returns the generation number that will be assigned the next time any cloud is
+// instantiated or has its key rotated.
 func NextGeneration(m *fsmpb.Meta) uint64 { return m.GetGeneration() + generationStep }
 
-// generationStep is how far the counter Meta.Generation advances when a logical cloud is instantiated or has its key rotated.
-// Each of these actions needs two new numbers: first a revision for the cloud's plan, and then a generation for the cloud.
+// generationStep is how far the counter Meta.Generation advances when a logical cloud is
+// instantiated or has its key rotated. Each of these actions needs two new numbers: first a
+// revision for the cloud's plan, and then a generation for the cloud.
 const generationStep = 2
 
-// actOnCloud starts an operator's action on a cloud. The result is the resulting [*fsmpb.LogicalCloud].
+// actOnCloud starts an operator's action on a cloud. The result is the resulting
+// [*fsmpb.LogicalCloud].
 func (w cloudTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	o := w.cloud(a.GetProject(), a.GetCloud())
 	if refusal := cmp.Or(w.requireLevel(fieldsLevel(w.cmd)), checkAction(a, o)); refusal != nil {
@@ -147,8 +150,8 @@ func (w cloudTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 		w.keepNamespace(c)
 	}
 	if k := a.GetKey(); k != nil && k.GetProject() == a.GetProject() && k.GetCloud() == a.GetCloud() {
-		// The command carries a new private key for the cloud. If that key is refused, the action still succeeds, because the
-		// leader's controller then generates another key.
+		// The command carries a new private key for the cloud. If that key is refused, the action
+		// still succeeds, because the leader's controller then generates another key.
 		_ = w.installCloudKey(k)
 	}
 	return Result{Value: w.cloud(a.GetProject(), a.GetCloud()).GetCloud()}
@@ -157,7 +160,8 @@ func (w cloudTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 func checkAction(a *fsmpb.ActOnCloud, o *fsmpb.Object) *Refusal {
 	from, known := statesForAction[a.GetAction()]
 	if a.GetAction() == fsmpb.ActOnCloud_ACTION_TERMINATE && a.GetKeepNamespace() {
-		// An operator can still save the namespace in the clusters that a termination has not reached.
+		// An operator can still save the namespace in the clusters that a termination has not
+		// reached.
 		from = append(slices.Clone(from), fsmpb.CloudState_CLOUD_STATE_TERMINATING)
 	}
 	if a.GetAction() == fsmpb.ActOnCloud_ACTION_TERMINATE && o.GetCloud().GetDisputed() != nil {
@@ -177,8 +181,9 @@ func checkAction(a *fsmpb.ActOnCloud, o *fsmpb.Object) *Refusal {
 	return nil
 }
 
-// stopCloudAction marks a logical cloud's unfinished instantiation or termination as failed. This allows the cloud to be deleted even if
-// one of its Kubernetes clusters is unreachable. The leader keeps retrying the action until the cloud is deleted.
+// stopCloudAction marks a logical cloud's unfinished instantiation or termination as failed. This
+// allows the cloud to be deleted even if one of its Kubernetes clusters is unreachable. The leader
+// keeps retrying the action until the cloud is deleted.
 func (w cloudTxn) stopCloudAction(c *fsmpb.LogicalCloud) *Refusal {
 	switch past := c.GetActions(); {
 	case len(past) > 0 && past[len(past)-1].GetAction() == actionTexts[fsmpb.ActOnCloud_ACTION_STOP]:
@@ -204,8 +209,8 @@ func (w cloudTxn) setCloudState(c *fsmpb.LogicalCloud, s fsmpb.CloudState) {
 	c.SinceMs = w.meta.GetClusterTimeMs()
 }
 
-// updateCloudState recomputes a logical cloud's state from its progress in each Kubernetes cluster, and stores the state if it
-// has changed.
+// updateCloudState recomputes a logical cloud's state from its progress in each Kubernetes cluster,
+// and stores the state if it has changed.
 func (w cloudTxn) updateCloudState(project, name string) {
 	o := w.cloud(project, name)
 	state := w.cloudState(o.GetCloud())
@@ -218,16 +223,16 @@ func (w cloudTxn) updateCloudState(project, name string) {
 	w.record(auditaction.CloudState, objectPath(o), stateText(c))
 }
 
-// cloudState derives a logical cloud's overall state from its [fsmpb.Certificate] rows, which track the cloud's progress in
-// each Kubernetes cluster.
+// cloudState derives a logical cloud's overall state from its [fsmpb.Certificate] rows, which track
+// the cloud's progress in each Kubernetes cluster.
 func (w cloudTxn) cloudState(c *fsmpb.LogicalCloud) fsmpb.CloudState {
 	done := true
 	refused := false
 	stuck := false
 	for row := range certificatesOf(w.txn, c.GetProject(), c.GetMetadata().GetName()) {
 		if row.GetRemoving() && IsUp(c) {
-			// The cloud is being removed from this Kubernetes cluster. That cluster may be unreachable for good, so the
-			// cloud's state does not wait for the removal.
+			// The cloud is being removed from this Kubernetes cluster. That cluster may be
+			// unreachable for good, so the cloud's state does not wait for the removal.
 			continue
 		}
 		done = done && !isOpenCertificate(row)
@@ -261,8 +266,8 @@ func isStuck(row *fsmpb.Certificate) bool {
 	return row.GetRemoving() && !row.GetRemoved() && row.GetCode() == CodeStuck
 }
 
-// buildPlan returns what the cloud's Kubernetes clusters should contain from now on. The plan of an admin cloud (a "level 0"
-// cloud in EMCO) is empty.
+// buildPlan returns what the cloud's Kubernetes clusters should contain from now on. The plan of an
+// admin cloud (a "level 0" cloud in EMCO) is empty.
 func (w cloudTxn) buildPlan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) {
 	project := c.GetProject()
 	name := c.GetMetadata().GetName()
@@ -277,8 +282,8 @@ func (w cloudTxn) buildPlan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) 
 			return nil, refusal
 		}
 	}
-	// A cloud normally needs a permission on its own namespace. A cloud that is already up is exempt, so that an update can
-	// remove the last such permission.
+	// A cloud normally needs a permission on its own namespace. A cloud that is already up is
+	// exempt, so that an update can remove the last such permission.
 	exempt := IsUp(c) && LiveChanges(w.meta)
 	primary := len(c.GetClusterRoles()) > 0 || exempt
 	for o := range objectsUnder(w.txn, kindPermission, project, name) {
@@ -301,8 +306,9 @@ func (w cloudTxn) buildPlan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) 
 	return p, nil
 }
 
-// checkNamespace refuses a namespace if a cloud of another project uses it in the same Kubernetes cluster, or still has
-// objects in it. The users of both clouds would otherwise have each other's rights.
+// checkNamespace refuses a namespace if a cloud of another project uses it in the same Kubernetes
+// cluster, or still has objects in it. The users of both clouds would otherwise have each other's
+// rights.
 func (w cloudTxn) checkNamespace(c *fsmpb.LogicalCloud, r clusterLocation) *Refusal {
 	for _, k := range w.registrationsOfSameCluster(r.GetProvider(), r.GetCluster()) {
 		certificates := certificatesInCluster(w.txn, indexCertificatesByCluster, k.GetProvider(), k.GetMetadata().GetName())
@@ -325,8 +331,8 @@ func planWithRevision(p *fsmpb.CloudPlan, revision uint64) *fsmpb.CloudPlan {
 	}
 }
 
-// WantedSettings returns the settings that the next update of a cloud will apply. The users in the result have no generation
-// numbers yet.
+// WantedSettings returns the settings that the next update of a cloud will apply. The users in the
+// result have no generation numbers yet.
 func WantedSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudSettings {
 	s := &fsmpb.CloudSettings{
 		Labels: c.GetLabels(), ExpirationSeconds: c.GetExpirationSeconds(), Groups: c.GetGroups(), ClusterRoles: c.GetClusterRoles(),
@@ -338,7 +344,8 @@ func WantedSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudSettings {
 	return s
 }
 
-// PlannedSettings returns the settings that a cloud's Kubernetes clusters should have now. The settings list at least one user.
+// PlannedSettings returns the settings that a cloud's Kubernetes clusters should have now. The
+// settings list at least one user.
 func PlannedSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudSettings {
 	if s := c.GetPlan().GetSettings(); len(s.GetUsers()) > 0 {
 		return s
@@ -348,14 +355,14 @@ func PlannedSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudSettings {
 	return s
 }
 
-// planWithSettings returns a copy of the cloud's plan with its Settings field filled in by [PlannedSettings]. Later edits of
-// the cloud then do not affect the plan.
+// planWithSettings returns a copy of the cloud's plan with its Settings field filled in by
+// [PlannedSettings]. Later edits of the cloud then do not affect the plan.
 func planWithSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudPlan {
 	p := planWithRevision(c.GetPlan(), c.GetPlan().GetRevision())
 	p.Settings = PlannedSettings(c)
 	return p
 }
 
-// LiveChanges reports whether the feature level allows changing the users, labels and references of a live cloud, and
-// recording the health of Kubernetes clusters.
+// LiveChanges reports whether the feature level allows changing the users, labels and references of
+// a live cloud, and recording the health of Kubernetes clusters.
 func LiveChanges(m *fsmpb.Meta) bool { return liveCloudsChange.holdsIn(m) }

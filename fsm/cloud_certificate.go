@@ -25,9 +25,10 @@ const (
 // CodeStuck means that objects of a terminated cloud cannot be removed from a cluster.
 const CodeStuck = "stuck"
 
-// installCloudKey stores the key pair of a logical cloud's user, and records the first certificate requests for that key.
-// Each key of each user has a unique number, its generation, so the command names the generation instead of the user. The
-// command is refused if a key is already stored for that generation.
+// installCloudKey stores the key pair of a logical cloud's user, and records the first certificate
+// requests for that key. Each key of each user has a unique number, its generation, so the command
+// names the generation instead of the user. The command is refused if a key is already stored for
+// that generation.
 func (w cloudTxn) installCloudKey(c *fsmpb.InstallCloudKey) Result {
 	o := w.cloud(c.GetProject(), c.GetCloud())
 	switch cloud := w.cloudForUser(c.GetProject(), c.GetCloud(), c.GetGeneration()); {
@@ -68,11 +69,12 @@ func checkCloudKey(k *fsmpb.CloudKey) *Refusal {
 	return nil
 }
 
-// Requested is the result of a RequestCertificates command. It counts the requests that were recorded.
+// Requested is the result of a RequestCertificates command. It counts the requests that were
+// recorded.
 type Requested int
 
-// requestCertificates records certificate requests before they are created in Kubernetes. It skips outdated requests, and is
-// refused if all of them are outdated.
+// requestCertificates records certificate requests before they are created in Kubernetes. It skips
+// outdated requests, and is refused if all of them are outdated.
 func (w cloudTxn) requestCertificates(c *fsmpb.RequestCertificates) Result {
 	if n := len(c.GetRequests()); n == 0 || n > maxObservations {
 		return Result{Refusal: refuseCertificateRequestCountInvalid(n, maxObservations)}
@@ -89,8 +91,9 @@ func (w cloudTxn) requestCertificates(c *fsmpb.RequestCertificates) Result {
 	return Result{Value: Requested(done)}
 }
 
-// recordRequest records a certificate request, and reports whether it did. It skips a request that is outdated or invalid.
-// The certificate must be in the state "wanted", or in the state "issued" if the request is a renewal.
+// recordRequest records a certificate request, and reports whether it did. It skips a request that
+// is outdated or invalid. The certificate must be in the state "wanted", or in the state "issued"
+// if the request is a renewal.
 func (w cloudTxn) recordRequest(r *fsmpb.CertificateRequest) bool {
 	old := w.certificateForUser(r.GetProject(), r.GetCloud(), r.GetReference(), r.GetGeneration())
 	cloud := w.cloudForUser(r.GetProject(), r.GetCloud(), r.GetGeneration())
@@ -129,8 +132,8 @@ func (w cloudTxn) setWaitReason(row *fsmpb.Certificate, code, detail string) {
 	row.Detail = detail
 }
 
-// discloseKubeconfig writes the audit record before the caller gets a kubeconfig with the credentials of a cloud's user. It
-// is refused if those credentials are outdated or not ready.
+// discloseKubeconfig writes the audit record before the caller gets a kubeconfig with the
+// credentials of a cloud's user. It is refused if those credentials are outdated or not ready.
 func (w cloudTxn) discloseKubeconfig(c *fsmpb.DiscloseKubeconfig) Result {
 	o := w.cloud(c.GetProject(), c.GetCloud())
 	cloud := w.cloudForUser(c.GetProject(), c.GetCloud(), c.GetGeneration())
@@ -156,11 +159,13 @@ func (w cloudTxn) discloseKubeconfig(c *fsmpb.DiscloseKubeconfig) Result {
 	return Result{}
 }
 
-// Observed is the result of an ObserveCertificates command. It counts the observations that were accepted.
+// Observed is the result of an ObserveCertificates command. It counts the observations that were
+// accepted.
 type Observed int
 
-// observeCertificates records what the leader did and saw in the Kubernetes clusters. It skips observations about an earlier
-// generation or an earlier certificate request. The command is refused if all observations are skipped.
+// observeCertificates records what the leader did and saw in the Kubernetes clusters. It skips
+// observations about an earlier generation or an earlier certificate request. The command is
+// refused if all observations are skipped.
 func (w cloudTxn) observeCertificates(c *fsmpb.ObserveCertificates) Result {
 	if n := len(c.GetObservations()); n == 0 || n > maxObservations {
 		return Result{Refusal: refuseObservationCountInvalid(n, maxObservations)}
@@ -200,8 +205,9 @@ func (w cloudTxn) observeCertificate(o *fsmpb.CertificateObservation) *Refusal {
 	if refusal != nil {
 		return refusal
 	}
-	// Store the reported reason why the certificate is waiting. If the request was denied or has failed and still is in such
-	// a state, keep the reason for that failure instead. Lower feature levels always overwrite the reason.
+	// Store the reported reason why the certificate is waiting. If the request was denied or has
+	// failed and still is in such a state, keep the reason for that failure instead. Lower feature
+	// levels always overwrite the reason.
 	if !old.IsRefused() || !row.IsRefused() || !LiveChanges(w.meta) {
 		w.setWaitReason(row, o.GetCode(), o.GetDetail())
 	}
@@ -209,8 +215,9 @@ func (w cloudTxn) observeCertificate(o *fsmpb.CertificateObservation) *Refusal {
 		return nil
 	}
 	mustInsert(w.txn, tableCertificates, row)
-	// Delete the record once the cloud has left this Kubernetes cluster. If the record has notes for the operator about
-	// leftover objects (remarks), keep it until the next action on the cloud, such as an update.
+	// Delete the record once the cloud has left this Kubernetes cluster. If the record has notes
+	// for the operator about leftover objects (remarks), keep it until the next action on the
+	// cloud, such as an update.
 	if row.GetRemoved() && w.isLeaving(row) && len(row.GetRemarks()) == 0 {
 		mustDelete(w.txn, tableCertificates, row)
 	}
@@ -323,7 +330,8 @@ func (w cloudTxn) observeIssued(row *fsmpb.Certificate, o *fsmpb.CertificateObse
 	return nil
 }
 
-// observeRejected discards a certificate that Kubernetes no longer accepts, so that the leader requests a new one.
+// observeRejected discards a certificate that Kubernetes no longer accepts, so that the leader
+// requests a new one.
 func (w cloudTxn) observeRejected(row *fsmpb.Certificate, o *fsmpb.CertificateObservation) *Refusal {
 	if row.GetPem() == "" || row.GetSerial() != o.GetSerial() {
 		return refuseCertificateRequestsOutdated()

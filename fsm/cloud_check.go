@@ -10,8 +10,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// checkObjects checks the invariants of logical clouds. The parents of every object must exist, and a cloud must have no key
-// or certificate from an earlier generation.
+// checkObjects checks the invariants of logical clouds. The parents of every object must exist, and
+// a cloud must have no key or certificate from an earlier generation.
 func (c *invariantChecker) checkObjects() {
 	w := &entryTxn{txn: c.view.txn, meta: c.meta}
 	generations := make(map[uint64]string)
@@ -62,7 +62,8 @@ func (c *invariantChecker) checkCloud(o *fsmpb.Object, cloud *fsmpb.LogicalCloud
 	}
 }
 
-// checkUsers checks that every user of the cloud has a certificate row for every Kubernetes cluster in the plan.
+// checkUsers checks that every user of the cloud has a certificate row for every Kubernetes cluster
+// in the plan.
 func (c *invariantChecker) checkUsers(o *fsmpb.Object, cloud *fsmpb.LogicalCloud) {
 	if cloud.GetKey() != nil && userName(cloud, cloud.GetGeneration()) == "" {
 		c.failf("%s has the key of a removed user", objectText(o))
@@ -122,9 +123,9 @@ func (c *invariantChecker) checkCertificateState(row *fsmpb.Certificate, cloud *
 	}
 }
 
-// numberUsers gives each user in the cloud's plan a generation number, which identifies that user's key and certificates.
-// Users in the argument known keep their number unless their identity has changed, and all others get a new one. Keys whose
-// number no longer belongs to a user are deleted.
+// numberUsers gives each user in the cloud's plan a generation number, which identifies that user's
+// key and certificates. Users in the argument known keep their number unless their identity has
+// changed, and all others get a new one. Keys whose number no longer belongs to a user are deleted.
 func (w cloudTxn) numberUsers(c *fsmpb.LogicalCloud, known []*fsmpb.CloudUser) {
 	if c.GetPlan().GetSettings() == nil {
 		return
@@ -148,8 +149,8 @@ func (w cloudTxn) numberUsers(c *fsmpb.LogicalCloud, known []*fsmpb.CloudUser) {
 	}
 }
 
-// userName looks up a user in the cloud's plan by generation number, which serves as the user's ID. It returns the user's
-// name, or "" if there is no such user.
+// userName looks up a user in the cloud's plan by generation number, which serves as the user's ID.
+// It returns the user's name, or "" if there is no such user.
 func userName(c *fsmpb.LogicalCloud, generation uint64) string {
 	for _, u := range PlannedSettings(c).GetUsers() {
 		if u.GetGeneration() == generation {
@@ -172,12 +173,13 @@ func (w cloudTxn) userKeys(c *fsmpb.LogicalCloud) []*fsmpb.Object {
 	return collectRows(objectsUnder(w.txn, kindUserKey, c.GetProject(), c.GetMetadata().GetName()))
 }
 
-// CloudFor returns a logical cloud with the name, generation number and key of one of its users filled in. The argument
-// generation selects the user, because each user has a unique number. Labels and expiration come from the cloud's plan, which
-// is its configuration as of the last instantiate or update.
+// CloudFor returns a logical cloud with the name, generation number and key of one of its users
+// filled in. The argument generation selects the user, because each user has a unique number.
+// Labels and expiration come from the cloud's plan, which is its configuration as of the last
+// instantiate or update.
 //
-// If no user has that number, the result has no user and keeps the cloud's own generation. CloudFor returns nil if the cloud
-// does not exist.
+// If no user has that number, the result has no user and keeps the cloud's own generation. CloudFor
+// returns nil if the cloud does not exist.
 func (v *View) CloudFor(project, name string, generation uint64) *fsmpb.LogicalCloud {
 	return (&entryTxn{txn: v.txn}).clouds().cloudForUser(project, name, generation)
 }
@@ -199,9 +201,10 @@ func (w cloudTxn) cloudForUser(project, name string, generation uint64) *fsmpb.L
 	return c
 }
 
-// CertificateFor returns the row that tracks one user's certificate in one of a cloud's Kubernetes clusters. The argument
-// reference selects the cluster, and generation is the user's unique number. If the user has no separate row, the result is
-// the cloud's main row for that cluster (see [View.Certificate]).
+// CertificateFor returns the row that tracks one user's certificate in one of a cloud's Kubernetes
+// clusters. The argument reference selects the cluster, and generation is the user's unique number.
+// If the user has no separate row, the result is the cloud's main row for that cluster (see
+// [View.Certificate]).
 func (v *View) CertificateFor(project, cloud, reference string, generation uint64) *fsmpb.Certificate {
 	return (&entryTxn{txn: v.txn}).clouds().certificateForUser(project, cloud, reference, generation)
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// identifyCluster records the UID of a registered Kubernetes cluster. The UID cannot change while logical clouds are applied
-// to that cluster, unless the command moves them.
+// identifyCluster records the UID of a registered Kubernetes cluster. The UID cannot change while
+// logical clouds are applied to that cluster, unless the command moves them.
 func (w cloudTxn) identifyCluster(c *fsmpb.IdentifyCluster) Result {
 	o := w.object(kindCluster, c.GetProvider(), c.GetCluster())
 	switch was := o.GetCluster().GetUid(); {
@@ -42,7 +42,8 @@ func (w cloudTxn) hasClouds(provider, cluster string) bool {
 	return false
 }
 
-// registrationsOfSameCluster returns all registrations of the same Kubernetes cluster, starting with the given one.
+// registrationsOfSameCluster returns all registrations of the same Kubernetes cluster, starting
+// with the given one.
 func (w cloudTxn) registrationsOfSameCluster(provider, cluster string) []*fsmpb.KubernetesCluster {
 	registration := w.object(kindCluster, provider, cluster).GetCluster()
 	list := []*fsmpb.KubernetesCluster{registration}
@@ -83,7 +84,8 @@ func (w cloudTxn) observeCluster(c *fsmpb.ObserveCluster) Result {
 	return Result{}
 }
 
-// UserCredentialText returns a kind of credential as the API spells it, or the empty string for an unknown kind.
+// UserCredentialText returns a kind of credential as the API spells it, or the empty string for an
+// unknown kind.
 func UserCredentialText(c fsmpb.UserCredential) string {
 	switch c {
 	case fsmpb.UserCredential_USER_CREDENTIAL_CERTIFICATE:
@@ -100,8 +102,9 @@ func UserEndpoint(k *fsmpb.KubernetesCluster) string {
 	return cmp.Or(k.GetUserEndpoint(), k.GetServer())
 }
 
-// keepClusterFields copies the fields that stay valid from a Kubernetes cluster's old registration (was) to its replacement
-// (k). It does not copy the health, because the new kubeconfig has not been tried yet.
+// keepClusterFields copies the fields that stay valid from a Kubernetes cluster's old registration
+// (was) to its replacement (k). It does not copy the health, because the new kubeconfig has not
+// been tried yet.
 func (w cloudTxn) keepClusterFields(k, was *fsmpb.KubernetesCluster) {
 	k.Uid = was.GetUid()
 	k.UserCredential = was.GetUserCredential()
@@ -113,8 +116,9 @@ func (w cloudTxn) keepClusterFields(k, was *fsmpb.KubernetesCluster) {
 	}
 }
 
-// checkRsync validates the fields that configure EMCO's rsync and monitor services. A provider cannot switch to rsync while
-// it has clusters. Objects that were applied directly to those clusters would otherwise never be removed.
+// checkRsync validates the fields that configure EMCO's rsync and monitor services. A provider
+// cannot switch to rsync while it has clusters. Objects that were applied directly to those
+// clusters would otherwise never be removed.
 func (w cloudTxn) checkRsync(c *fsmpb.PutObject) *Refusal {
 	o := c.GetObject()
 	rsync := o.GetProvider().GetRsync()
@@ -133,8 +137,8 @@ func (w cloudTxn) checkRsync(c *fsmpb.PutObject) *Refusal {
 	return w.seal().checkCiphertext(rsync.GetSealed())
 }
 
-// keepRsync carries a provider's rsync connection over from the old object if the new object has none. Clients cannot read
-// the connection, so they cannot include it in an update.
+// keepRsync carries a provider's rsync connection over from the old object if the new object has
+// none. Clients cannot read the connection, so they cannot include it in an update.
 func keepRsync(old, requested *fsmpb.Object) {
 	if p := requested.GetProvider(); p != nil && p.GetRsync() == nil {
 		p.Rsync = old.GetProvider().GetRsync()

@@ -12,10 +12,12 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// An identity ties a user of a logical cloud to a person who signs in. That person's access must end with her account, so the
-// user has nothing that lasts: no key, no certificate and no access token. It gets only short tokens of a service account.
+// An identity ties a user of a logical cloud to a person who signs in. That person's access must
+// end with her account, so the user has nothing that lasts: no key, no certificate and no access
+// token. It gets only short tokens of a service account.
 //
-// A user whose identity is a group is a team. Its members are not in the state: each gets her own service account when she asks.
+// A user whose identity is a group is a team. Its members are not in the state: each gets her own
+// service account when she asks.
 
 // IdentityText returns a text such as "email alice@example.org", or "" for nil.
 func IdentityText(id *fsmpb.Identity) string {
@@ -32,8 +34,9 @@ func IdentityText(id *fsmpb.Identity) string {
 	return text
 }
 
-// People iterates over the users of a live cloud whose credentials a person may get, with that person's identity. The cloud
-// and its plan must agree on it: a removal holds at once, and an addition only after the update that replaces the service account.
+// People iterates over the users of a live cloud whose credentials a person may get, with that
+// person's identity. The cloud and its plan must agree on it: a removal holds at once, and an
+// addition only after the update that replaces the service account.
 func People(c *fsmpb.LogicalCloud) iter.Seq2[string, *fsmpb.Identity] {
 	return func(yield func(string, *fsmpb.Identity) bool) {
 		if !IsUp(c) {
@@ -49,20 +52,22 @@ func People(c *fsmpb.LogicalCloud) iter.Seq2[string, *fsmpb.Identity] {
 	}
 }
 
-// HasIdentity reports whether the user with this generation number has an identity in the cloud's plan.
+// HasIdentity reports whether the user with this generation number has an identity in the cloud's
+// plan.
 func HasIdentity(c *fsmpb.LogicalCloud, generation uint64) bool {
 	return planHasUser(c, func(u *fsmpb.CloudUser) bool { return u.GetGeneration() == generation && u.GetIdentity() != nil })
 }
 
-// IsTeam reports whether the user with this generation number has a group as its identity in the cloud's plan.
+// IsTeam reports whether the user with this generation number has a group as its identity in the
+// cloud's plan.
 func IsTeam(c *fsmpb.LogicalCloud, generation uint64) bool {
 	return planHasUser(c, func(u *fsmpb.CloudUser) bool {
 		return u.GetGeneration() == generation && u.GetIdentity().GetGroup() != ""
 	})
 }
 
-// AccountNamesUser reports whether the service account of a user with this generation number has the user in its name. Earlier
-// accounts keep their names, because their tokens must keep working.
+// AccountNamesUser reports whether the service account of a user with this generation number has
+// the user in its name. Earlier accounts keep their names, because their tokens must keep working.
 func (v *View) AccountNamesUser(generation uint64) bool {
 	return accountsNameTheirUsers.holdsIn(v.Meta()) && generation > v.Meta().GetLastUnnamedGeneration()
 }
@@ -93,8 +98,8 @@ func usersWithIdentity(c *fsmpb.LogicalCloud) []string {
 	return slices.Sorted(maps.Keys(c.GetIdentities().GetUsers()))
 }
 
-// keepIdentities completes a cloud from a client that does not know identities. Otherwise such a client would turn every
-// person into a user with a lasting certificate.
+// keepIdentities completes a cloud from a client that does not know identities. Otherwise such a
+// client would turn every person into a user with a lasting certificate.
 func keepIdentities(old, requested *fsmpb.LogicalCloud) {
 	if requested == nil {
 		return
@@ -118,8 +123,8 @@ func checkIdentities(o *fsmpb.Object) *Refusal {
 	return nil
 }
 
-// checkIdentitiesGetTokens refuses a cloud or a reference that would bring an identity into a Kubernetes cluster behind rsync,
-// which cannot request tokens.
+// checkIdentitiesGetTokens refuses a cloud or a reference that would bring an identity into a
+// Kubernetes cluster behind rsync, which cannot request tokens.
 func (w cloudTxn) checkIdentitiesGetTokens(o *fsmpb.Object) *Refusal {
 	cloud := o
 	references := objectsUnder(w.txn, kindReference, o.GetCloud().GetProject(), o.GetCloud().GetMetadata().GetName())
@@ -138,7 +143,8 @@ func (w cloudTxn) checkIdentitiesGetTokens(o *fsmpb.Object) *Refusal {
 	return nil
 }
 
-// recordIdentities writes an audit record for each user whose identity differs between two versions of a cloud.
+// recordIdentities writes an audit record for each user whose identity differs between two versions
+// of a cloud.
 func (w cloudTxn) recordIdentities(old, now *fsmpb.Object) {
 	users := slices.Concat(usersWithIdentity(old.GetCloud()), usersWithIdentity(now.GetCloud()))
 	slices.Sort(users)
@@ -150,7 +156,8 @@ func (w cloudTxn) recordIdentities(old, now *fsmpb.Object) {
 	}
 }
 
-// suspendIdentities runs during a restore. A backup can name people who were removed since, just as it can have revoked tokens.
+// suspendIdentities runs during a restore. A backup can name people who were removed since, just as
+// it can have revoked tokens.
 func (w cloudTxn) suspendIdentities() {
 	for _, o := range collectRows(objectsUnder(w.txn, kindCloud)) {
 		if o.GetCloud().GetIdentities() == nil {

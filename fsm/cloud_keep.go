@@ -9,11 +9,13 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// maxKeptNamespaces is the length at which a Kubernetes cluster's list of kept namespaces is shortened.
+// maxKeptNamespaces is the length at which a Kubernetes cluster's list of kept namespaces is
+// shortened.
 const maxKeptNamespaces = 1024
 
-// keepNamespace protects a cloud's namespace in every Kubernetes cluster that the cloud is leaving. The fact is stored with the
-// Kubernetes cluster, because the cloud can be deleted before the leader has reached that cluster.
+// keepNamespace protects a cloud's namespace in every Kubernetes cluster that the cloud is leaving.
+// The fact is stored with the Kubernetes cluster, because the cloud can be deleted before the
+// leader has reached that cluster.
 func (w cloudTxn) keepNamespace(c *fsmpb.LogicalCloud) {
 	for _, row := range w.certificateRowsOf(c) {
 		if !row.GetRemoving() || row.GetRemoved() {
@@ -33,7 +35,8 @@ func (w cloudTxn) keepNamespace(c *fsmpb.LogicalCloud) {
 	}
 }
 
-// forgetUnusedKeptNamespaces drops the names that no cloud uses. [View.MayHaveKept] protects these namespaces from then on.
+// forgetUnusedKeptNamespaces drops the names that no cloud uses. [View.MayHaveKept] protects these
+// namespaces from then on.
 func (w cloudTxn) forgetUnusedKeptNamespaces(k *fsmpb.KubernetesCluster) {
 	used := make(map[string]bool)
 	name := k.GetMetadata().GetName()
@@ -52,9 +55,9 @@ func IsKept(k *fsmpb.KubernetesCluster, namespace string, generation uint64) boo
 	return listed && generation <= keptAt
 }
 
-// MayHaveKept reports whether the state can have forgotten that a namespace of this generation must be kept. That is so if the
-// namespace is older than the registration of its Kubernetes cluster, or than the last restore. Only the removal of a cloud may
-// delete such a namespace.
+// MayHaveKept reports whether the state can have forgotten that a namespace of this generation must
+// be kept. That is so if the namespace is older than the registration of its Kubernetes cluster, or
+// than the last restore. Only the removal of a cloud may delete such a namespace.
 func (v *View) MayHaveKept(k *fsmpb.KubernetesCluster, generation uint64) bool {
 	return generation <= k.GetKeptUnknownUpTo() || generation < v.Meta().GetRestore().GetNextGeneration()
 }

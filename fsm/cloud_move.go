@@ -9,11 +9,13 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// MovedClouds is the result of an IdentifyCluster command that moved logical clouds. It names them as PROJECT/CLOUD.
+// MovedClouds is the result of an IdentifyCluster command that moved logical clouds. It names them
+// as PROJECT/CLOUD.
 type MovedClouds []string
 
-// moveClouds accepts that the registration o now leads to another Kubernetes cluster. Its clouds begin there from nothing. They
-// keep their plans and keys, so pending changes stay pending, and their other clusters notice nothing.
+// moveClouds accepts that the registration o now leads to another Kubernetes cluster. Its clouds
+// begin there from nothing. They keep their plans and keys, so pending changes stay pending, and
+// their other clusters notice nothing.
 func (w cloudTxn) moveClouds(o *fsmpb.Object, c *fsmpb.IdentifyCluster) Result {
 	rows := collectRows(certificatesInCluster(w.txn, indexCertificatesByCluster, c.GetProvider(), c.GetCluster()))
 	rows = slices.DeleteFunc(rows, (*fsmpb.Certificate).GetRemoving)
@@ -49,7 +51,8 @@ func (w cloudTxn) moveClouds(o *fsmpb.Object, c *fsmpb.IdentifyCluster) Result {
 	return Result{Value: slices.Compact(moved)}
 }
 
-// checkNamespacesIn runs checkNamespace for the clouds of the rows, if the Kubernetes cluster with the UID is already registered.
+// checkNamespacesIn runs checkNamespace for the clouds of the rows, if the Kubernetes cluster with
+// the UID is already registered.
 func (w cloudTxn) checkNamespacesIn(uid string, rows []*fsmpb.Certificate) *Refusal {
 	for o := range objectsUnder(w.txn, kindCluster) {
 		k := o.GetCluster()

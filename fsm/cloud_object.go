@@ -13,18 +13,20 @@ import (
 
 // These constants limit the objects that operators create.
 const (
-	// MaxCloudParts is the maximum number of objects of one kind that a logical cloud can have. The kinds are references,
-	// permissions, quotas and key-values.
+	// MaxCloudParts is the maximum number of objects of one kind that a logical cloud can have. The
+	// kinds are references, permissions, quotas and key-values.
 	MaxCloudParts = 256
-	// maxObject is the maximum length of an object, in bytes. Permissions and quotas have the lower limit maxPart. A logical
-	// cloud copies all of them into its plan (its desired state), which must fit into one snapshot record.
+	// maxObject is the maximum length of an object, in bytes. Permissions and quotas have the lower
+	// limit maxPart. A logical cloud copies all of them into its plan (its desired state), which
+	// must fit into one snapshot record.
 	maxObject     = 1 << 20
 	maxPart       = 8 << 10
 	maxObjectName = 128
 )
 
-// createOrReplace creates an object, or replaces the fields that an operator sets. The result is the stored [*fsmpb.Object].
-// Repeating a creation with the same Idempotency-Key and content changes nothing.
+// createOrReplace creates an object, or replaces the fields that an operator sets. The result is
+// the stored [*fsmpb.Object]. Repeating a creation with the same Idempotency-Key and content
+// changes nothing.
 func (w cloudTxn) createOrReplace(c *fsmpb.PutObject) Result {
 	requested := operatorFields(c.GetObject())
 	if refusal := cmp.Or(w.requireLevel(fieldsLevel(w.cmd)), w.checkRsync(c), checkObject(requested)); refusal != nil {
@@ -93,8 +95,9 @@ func operatorFields(o *fsmpb.Object) *fsmpb.Object {
 	return o
 }
 
-// sameOperatorFields reports whether two objects agree in the fields that an operator sets. It ignores ciphertexts, which
-// differ even for equal secrets. A repeated creation is recognized by its Idempotency-Key instead.
+// sameOperatorFields reports whether two objects agree in the fields that an operator sets. It
+// ignores ciphertexts, which differ even for equal secrets. A repeated creation is recognized by
+// its Idempotency-Key instead.
 func sameOperatorFields(a, b *fsmpb.Object) bool {
 	a = operatorFields(a)
 	b = operatorFields(b)
@@ -150,8 +153,8 @@ func (w cloudTxn) replaceObject(old, requested *fsmpb.Object) Result {
 	return Result{Value: requested}
 }
 
-// checkReplace refuses to change settings that are fixed. For example, a cloud's namespace and key algorithm cannot change
-// while the cloud exists in Kubernetes.
+// checkReplace refuses to change settings that are fixed. For example, a cloud's namespace and key
+// algorithm cannot change while the cloud exists in Kubernetes.
 func (w cloudTxn) checkReplace(old, requested *fsmpb.Object) *Refusal {
 	if requested.GetCloud().GetAdmin() != old.GetCloud().GetAdmin() {
 		return refuseCloudLevelFixed(objectText(old))
@@ -179,9 +182,9 @@ func (w cloudTxn) checkReplace(old, requested *fsmpb.Object) *Refusal {
 	return nil
 }
 
-// checkNotLive returns a refusal if a logical cloud's references to Kubernetes clusters cannot be changed now. They cannot
-// change while the cloud is being terminated. Until the feature level reaches [ExportLevel], they also cannot change while the
-// cloud is applied or being applied.
+// checkNotLive returns a refusal if a logical cloud's references to Kubernetes clusters cannot be
+// changed now. They cannot change while the cloud is being terminated. Until the feature level
+// reaches [ExportLevel], they also cannot change while the cloud is applied or being applied.
 func (w cloudTxn) checkNotLive(project, cloud, done string) *Refusal {
 	if c := w.cloud(project, cloud).GetCloud(); isLive(c) && (!IsUp(c) || !LiveChanges(w.meta)) {
 		return refuseReferencesInUse(project, cloud, stateText(c), done)
@@ -223,8 +226,8 @@ func (w cloudTxn) requireObject(kind byte, names ...string) *Refusal {
 	return refuseParentUnknown(kindTexts[kind], strings.Join(names, "/"))
 }
 
-// checkPartCount limits the number of EMCO controllers, and the number of objects of one kind that belong to a cloud or a
-// Kubernetes cluster.
+// checkPartCount limits the number of EMCO controllers, and the number of objects of one kind that
+// belong to a cloud or a Kubernetes cluster.
 func (w cloudTxn) checkPartCount(o *fsmpb.Object) *Refusal {
 	kind, names := objectNames(o)
 	if kind < kindReference {
@@ -266,8 +269,8 @@ func checkObject(o *fsmpb.Object) *Refusal {
 	}
 	limit := maxObject
 	if kind == kindPermission || kind == kindQuota {
-		// Use the lower limit, because all permissions and quotas of a logical cloud must fit into one snapshot record
-		// together.
+		// Use the lower limit, because all permissions and quotas of a logical cloud must fit into
+		// one snapshot record together.
 		limit = maxPart
 	}
 	if n := proto.Size(o); n > limit {
@@ -279,8 +282,8 @@ func checkObject(o *fsmpb.Object) *Refusal {
 	return checkIdentities(o)
 }
 
-// fitsEMCOLevel reports whether a cloud has the fields that its EMCO level requires. An ordinary cloud needs a namespace and
-// valid users. An admin cloud (level 0) must have neither.
+// fitsEMCOLevel reports whether a cloud has the fields that its EMCO level requires. An ordinary
+// cloud needs a namespace and valid users. An admin cloud (level 0) must have neither.
 func fitsEMCOLevel(c *fsmpb.LogicalCloud) bool {
 	if c.GetAdmin() {
 		return c.GetNamespace() == "" && c.GetUser() == "" && len(c.GetUsers()) == 0
@@ -288,8 +291,8 @@ func fitsEMCOLevel(c *fsmpb.LogicalCloud) bool {
 	return c.GetNamespace() != "" && !hasInvalidUser(c)
 }
 
-// deleteObject deletes an object, unless something else uses it. Deleting a cloud or a Kubernetes cluster also deletes the
-// objects that belong to it.
+// deleteObject deletes an object, unless something else uses it. Deleting a cloud or a Kubernetes
+// cluster also deletes the objects that belong to it.
 func (w cloudTxn) deleteObject(c *fsmpb.DeleteObject) Result {
 	kind, names := objectNames(c.GetObject())
 	if kind == 0 || kind == kindUserKey {
@@ -330,8 +333,8 @@ func (w cloudTxn) dropChildren(kinds []byte, parent ...string) {
 	}
 }
 
-// dropPendingRemovals cancels the pending removals of clouds from a Kubernetes cluster, because that cluster's registration is being
-// deleted.
+// dropPendingRemovals cancels the pending removals of clouds from a Kubernetes cluster, because
+// that cluster's registration is being deleted.
 func (w cloudTxn) dropPendingRemovals(provider, cluster string) {
 	for _, row := range collectRows(certificatesInCluster(w.txn, indexOpenCertificates, provider, cluster)) {
 		mustDelete(w.txn, tableCertificates, row)

@@ -192,7 +192,8 @@ func TestListsAreByName(t *testing.T) {
 	require.Len(t, collectRows(r.View().Projects()), 2)
 }
 
-// TestObjectsAreSealedAgain: a data key is not deleted while it encrypts a kubeconfig or a cloud's key.
+// TestObjectsAreSealedAgain: a data key is not deleted while it encrypts a kubeconfig or a cloud's
+// key.
 func TestObjectsAreSealedAgain(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)

@@ -8,12 +8,13 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// The certificate table tracks the rollout of a logical cloud's plan, which is the cloud's configuration as of the last
-// instantiate or update. The plan names its Kubernetes clusters through cluster references.
+// The certificate table tracks the rollout of a logical cloud's plan, which is the cloud's
+// configuration as of the last instantiate or update. The plan names its Kubernetes clusters
+// through cluster references.
 //
-// For each reference, the cloud has one main row. It tracks the cloud's objects in that Kubernetes cluster, and the
-// certificate for the cloud's own key. Additional users have their own key and generation number, and each of them has one
-// more row per reference.
+// For each reference, the cloud has one main row. It tracks the cloud's objects in that Kubernetes
+// cluster, and the certificate for the cloud's own key. Additional users have their own key and
+// generation number, and each of them has one more row per reference.
 
 const (
 	certificateWanted    = fsmpb.CertificateState_CERTIFICATE_STATE_WANTED
@@ -28,8 +29,9 @@ func (w cloudTxn) referenceOf(c *fsmpb.LogicalCloud, name string) *fsmpb.Cluster
 	return w.object(kindReference, c.GetProject(), c.GetMetadata().GetName(), name).GetReference()
 }
 
-// dropRowsKeptForRemarks deletes the certificate rows for Kubernetes clusters from which the cloud has been removed. Such a
-// row outlives the removal only so that its Remarks field can tell users which Kubernetes objects were left behind.
+// dropRowsKeptForRemarks deletes the certificate rows for Kubernetes clusters from which the cloud
+// has been removed. Such a row outlives the removal only so that its Remarks field can tell users
+// which Kubernetes objects were left behind.
 func (w cloudTxn) dropRowsKeptForRemarks(c *fsmpb.LogicalCloud) {
 	for _, row := range w.certificateRowsOf(c) {
 		if row.GetRemoved() && len(row.GetRemarks()) > 0 && w.isLeaving(row) {
@@ -38,7 +40,8 @@ func (w cloudTxn) dropRowsKeptForRemarks(c *fsmpb.LogicalCloud) {
 	}
 }
 
-// clusterLocation identifies a registered Kubernetes cluster. Certificate rows and cluster references both implement it.
+// clusterLocation identifies a registered Kubernetes cluster. Certificate rows and cluster
+// references both implement it.
 type clusterLocation interface {
 	GetProvider() string
 	GetCluster() string
@@ -55,8 +58,9 @@ func (w cloudTxn) beginGeneration(c *fsmpb.LogicalCloud) {
 	defaultUser := proto.CloneOf(PlannedSettings(c).GetUsers()[0])
 	defaultUser.Generation = c.GetGeneration()
 	w.numberUsers(c, []*fsmpb.CloudUser{defaultUser})
-	// Keep the cloud in the Kubernetes clusters that its old certificate rows name. A cluster reference may have been edited
-	// to point elsewhere, but such an edit must not take effect before the cloud is updated.
+	// Keep the cloud in the Kubernetes clusters that its old certificate rows name. A cluster
+	// reference may have been edited to point elsewhere, but such an edit must not take effect
+	// before the cloud is updated.
 	planned := make(map[string]clusterLocation)
 	for _, row := range w.certificateRowsOf(c) {
 		mustDelete(w.txn, tableCertificates, row)
@@ -80,9 +84,9 @@ func (w cloudTxn) beginGeneration(c *fsmpb.LogicalCloud) {
 	w.setCloudState(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATING)
 }
 
-// applyPlan updates the cloud's certificate rows after its plan has changed, so that the leader applies the new plan. Issued
-// certificates are kept, and denied or failed ones are requested again. If the lifetime of certificates has changed, all are
-// renewed.
+// applyPlan updates the cloud's certificate rows after its plan has changed, so that the leader
+// applies the new plan. Issued certificates are kept, and denied or failed ones are requested
+// again. If the lifetime of certificates has changed, all are renewed.
 func (w cloudTxn) applyPlan(c *fsmpb.LogicalCloud, before *fsmpb.CloudSettings) {
 	w.numberUsers(c, before.GetUsers())
 	for _, row := range w.certificateRowsOf(c) {
@@ -102,8 +106,8 @@ func (w cloudTxn) applyPlan(c *fsmpb.LogicalCloud, before *fsmpb.CloudSettings) 
 	w.setCloudState(c, fsmpb.CloudState_CLOUD_STATE_INSTANTIATING)
 }
 
-// planRows creates or updates a cloud's certificate rows for one Kubernetes cluster, so that they match the cloud's plan.
-// These are the cloud's main row and one row for each additional user.
+// planRows creates or updates a cloud's certificate rows for one Kubernetes cluster, so that they
+// match the cloud's plan. These are the cloud's main row and one row for each additional user.
 func (w cloudTxn) planRows(c *fsmpb.LogicalCloud, reference string, at clusterLocation, renew bool) {
 	generations := []uint64{c.GetGeneration()}
 	for _, u := range PlannedSettings(c).GetUsers() {
@@ -134,11 +138,12 @@ func (w cloudTxn) planRows(c *fsmpb.LogicalCloud, reference string, at clusterLo
 	}
 }
 
-// rowToUpdate returns the certificate row that planRows should update. That is a copy of the existing row, or a new row if the
-// cloud is new in the Kubernetes cluster.
+// rowToUpdate returns the certificate row that planRows should update. That is a copy of the
+// existing row, or a new row if the cloud is new in the Kubernetes cluster.
 //
-// If the cluster reference now points to a different cluster, the cloud must be removed from the old one. The old row is
-// therefore marked for removal, and renamed to REFERENCE@PROVIDER+CLUSTER, which cannot collide with a real reference.
+// If the cluster reference now points to a different cluster, the cloud must be removed from the
+// old one. The old row is therefore marked for removal, and renamed to REFERENCE@PROVIDER+CLUSTER,
+// which cannot collide with a real reference.
 func (w cloudTxn) rowToUpdate(c *fsmpb.LogicalCloud, reference string, at clusterLocation, generation uint64) *fsmpb.Certificate {
 	row := &fsmpb.Certificate{
 		Project: c.GetProject(), Cloud: c.GetMetadata().GetName(), Reference: reference, Provider: at.GetProvider(), Cluster: at.GetCluster(),
@@ -154,8 +159,8 @@ func (w cloudTxn) rowToUpdate(c *fsmpb.LogicalCloud, reference string, at cluste
 		former.Reference += "@" + old.GetProvider() + "+" + old.GetCluster()
 		w.removeRow(former)
 	}
-	// Round numbers the row's certificate requests. Continue the old row's numbering, so that a late result of an old request
-	// is ignored and cannot be mistaken for the result of a new one.
+	// Round numbers the row's certificate requests. Continue the old row's numbering, so that a
+	// late result of an old request is ignored and cannot be mistaken for the result of a new one.
 	row.Round = old.GetRound()
 	return row
 }
@@ -171,7 +176,8 @@ func forgetCertificate(row *fsmpb.Certificate, next fsmpb.CertificateState) {
 	row.RenewWallMs = 0
 }
 
-// terminate deletes the cloud's keys and certificates, and marks the cloud for removal from its Kubernetes clusters.
+// terminate deletes the cloud's keys and certificates, and marks the cloud for removal from its
+// Kubernetes clusters.
 func (w cloudTxn) terminate(c *fsmpb.LogicalCloud) {
 	c.Key = nil
 	c.Plan = planWithRevision(c.GetPlan(), w.nextGeneration())
@@ -184,7 +190,8 @@ func (w cloudTxn) terminate(c *fsmpb.LogicalCloud) {
 	w.setCloudState(c, fsmpb.CloudState_CLOUD_STATE_TERMINATING)
 }
 
-// removeRow deletes a row's certificate, and marks the cloud's objects in that Kubernetes cluster for removal.
+// removeRow deletes a row's certificate, and marks the cloud's objects in that Kubernetes cluster
+// for removal.
 func (w cloudTxn) removeRow(old *fsmpb.Certificate) {
 	if old.GetUserOnly() {
 		mustDelete(w.txn, tableCertificates, old)
@@ -201,8 +208,8 @@ func (w cloudTxn) removeRow(old *fsmpb.Certificate) {
 	mustInsert(w.txn, tableCertificates, row)
 }
 
-// isLeaving reports whether the cloud is leaving the row's Kubernetes cluster, because the cloud's plan no longer lists the
-// row's cluster reference.
+// isLeaving reports whether the cloud is leaving the row's Kubernetes cluster, because the cloud's
+// plan no longer lists the row's cluster reference.
 func (w cloudTxn) isLeaving(row *fsmpb.Certificate) bool {
 	return !slices.Contains(w.cloud(row.GetProject(), row.GetCloud()).GetCloud().GetPlan().GetReferences(), row.GetReference())
 }

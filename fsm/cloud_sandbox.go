@@ -6,8 +6,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// CloudSandbox decides commands about logical clouds on a private copy of their tables. It shares no memory with the replicated
-// state, and its other tables are empty.
+// CloudSandbox decides commands about logical clouds on a private copy of their tables. It shares
+// no memory with the replicated state, and its other tables are empty.
 type CloudSandbox struct{ store *store }
 
 // CloudSandbox copies the clouds, their clusters and the counters.
@@ -26,7 +26,8 @@ func (v *View) CloudSandbox() *CloudSandbox {
 // View returns the state of the copy.
 func (s *CloudSandbox) View() *View { return s.store.view() }
 
-// Decide fills in a command's version and session, and applies it to the copy. The error is a [*Refusal].
+// Decide fills in a command's version and session, and applies it to the copy. The error is a
+// [*Refusal].
 func (s *CloudSandbox) Decide(c *fsmpb.Command) (any, error) {
 	before := s.View()
 	if err := before.Accepts(c); err != nil {

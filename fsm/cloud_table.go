@@ -11,15 +11,16 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// Logical clouds are stored in two tables. The objects table stores what operators configure. The certificates table tracks
-// the leader's progress in each Kubernetes cluster.
+// Logical clouds are stored in two tables. The objects table stores what operators configure. The
+// certificates table tracks the leader's progress in each Kubernetes cluster.
 const (
 	tableObjects      = "objects"
 	tableCertificates = "certificates"
 )
 
 const (
-	// indexClusterReferences maps each Kubernetes cluster to the references that logical clouds hold to it.
+	// indexClusterReferences maps each Kubernetes cluster to the references that logical clouds
+	// hold to it.
 	indexClusterReferences = "uses"
 	// indexCertificatesByCluster has all certificates, by Kubernetes cluster.
 	indexCertificatesByCluster = "on"
@@ -80,8 +81,8 @@ func certificateTable() *memdb.TableSchema {
 	)
 }
 
-// pathKey builds an index key from names. Each name ends with a zero byte, which no name contains, so a search by prefix
-// matches only whole names.
+// pathKey builds an index key from names. Each name ends with a zero byte, which no name contains,
+// so a search by prefix matches only whole names.
 func pathKey(names ...string) []byte {
 	var key []byte
 	for _, name := range names {
@@ -92,10 +93,12 @@ func pathKey(names ...string) []byte {
 
 func kindPath(kind byte, names ...string) []byte { return append([]byte{kind}, pathKey(names...)...) }
 
-// wallTimeKey encodes a wall-clock time so that the bytes sort in order of time. A negative time counts as 0.
+// wallTimeKey encodes a wall-clock time so that the bytes sort in order of time. A negative time
+// counts as 0.
 func wallTimeKey(ms int64) []byte { return orderKey(uint64(max(ms, 0))) }
 
-// objectNames returns the kind of an object and the names that identify it. The kind is 0 for an empty object.
+// objectNames returns the kind of an object and the names that identify it. The kind is 0 for an
+// empty object.
 func objectNames(o *fsmpb.Object) (byte, []string) {
 	switch k := o.GetKind().(type) {
 	case *fsmpb.Object_Project:
@@ -154,8 +157,8 @@ func ciphertextOf(o *fsmpb.Object) []byte {
 	return o.GetCluster().GetSealed()
 }
 
-// isOpenCertificate reports whether the leader still has work to do in the Kubernetes cluster that c tracks: obtaining a
-// certificate, applying the logical cloud's objects, or removing them.
+// isOpenCertificate reports whether the leader still has work to do in the Kubernetes cluster that
+// c tracks: obtaining a certificate, applying the logical cloud's objects, or removing them.
 func isOpenCertificate(c *fsmpb.Certificate) bool {
 	if c.GetRemoving() {
 		return !c.GetRemoved()
@@ -220,7 +223,8 @@ func objectAction(kind byte, verb string) auditaction.Action {
 	return auditaction.Named(actionNames[kind] + "." + verb)
 }
 
-// actionNames maps each kind of object to the name that audit actions use for it, such as "cloud" in "cloud.create".
+// actionNames maps each kind of object to the name that audit actions use for it, such as "cloud"
+// in "cloud.create".
 var actionNames = map[byte]string{
 	kindProject: "project", kindProvider: "provider", kindCluster: "cluster", kindCloud: "cloud",
 	kindReference: "reference", kindPermission: "permission", kindQuota: "quota", kindKeyValues: "key-values",

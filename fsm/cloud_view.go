@@ -10,7 +10,8 @@ func (v *View) object(kind byte, names ...string) *fsmpb.Object {
 	return rowByID[*fsmpb.Object](v.txn, tableObjects, kindPath(kind, names...))
 }
 
-// objectsOfKind iterates over the objects of a kind in the order of their names. It converts each object with the function get.
+// objectsOfKind iterates over the objects of a kind in the order of their names. It converts each
+// object with the function get.
 func objectsOfKind[T any](v *View, get func(*fsmpb.Object) T, kind byte, names ...string) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		for o := range objectsUnder(v.txn, kind, names...) {
@@ -79,13 +80,15 @@ func (v *View) AllClusterKeyValues(provider, cluster string) iter.Seq[*fsmpb.Clu
 	return objectsOfKind(v, (*fsmpb.Object).GetClusterKeyValues, kindClusterKeyValues, provider, cluster)
 }
 
-// Controller returns the registration of an EMCO controller service, or nil if there is none. The configuration files of the
-// orchestrator EMCO register such services. Keysteward stores the registrations but does not use them.
+// Controller returns the registration of an EMCO controller service, or nil if there is none. The
+// configuration files of the orchestrator EMCO register such services. Keysteward stores the
+// registrations but does not use them.
 func (v *View) Controller(collection, name string) *fsmpb.Controller {
 	return v.object(kindController, collection, name).GetController()
 }
 
-// Controllers iterates over the registered EMCO services (see [View.Controller]) in one API collection, ordered by name.
+// Controllers iterates over the registered EMCO services (see [View.Controller]) in one API
+// collection, ordered by name.
 func (v *View) Controllers(collection string) iter.Seq[*fsmpb.Controller] {
 	return objectsOfKind(v, (*fsmpb.Object).GetController, kindController, collection)
 }
@@ -110,7 +113,8 @@ func (v *View) AllClouds() iter.Seq[*fsmpb.LogicalCloud] {
 	return objectsOfKind(v, (*fsmpb.Object).GetCloud, kindCloud)
 }
 
-// ClusterReference returns the named link from a logical cloud to a Kubernetes cluster, or nil if there is none.
+// ClusterReference returns the named link from a logical cloud to a Kubernetes cluster, or nil if
+// there is none.
 func (v *View) ClusterReference(project, cloud, name string) *fsmpb.ClusterReference {
 	return v.object(kindReference, project, cloud, name).GetReference()
 }
@@ -150,14 +154,14 @@ func (v *View) AllKeyValues(project, cloud string) iter.Seq[*fsmpb.KeyValues] {
 	return objectsOfKind(v, (*fsmpb.Object).GetKeyValues, kindKeyValues, project, cloud)
 }
 
-// Certificate returns a cloud's main certificate row for one cluster reference, or nil if there is none. The main row shows
-// how far the cloud has been applied to that Kubernetes cluster.
+// Certificate returns a cloud's main certificate row for one cluster reference, or nil if there is
+// none. The main row shows how far the cloud has been applied to that Kubernetes cluster.
 func (v *View) Certificate(project, cloud, reference string) *fsmpb.Certificate {
 	return rowByID[*fsmpb.Certificate](v.txn, tableCertificates, pathKey(project, cloud, reference))
 }
 
-// Certificates iterates over a cloud's main certificate rows, one for each cluster reference. [View.CertificateFor] returns
-// the rows of additional users.
+// Certificates iterates over a cloud's main certificate rows, one for each cluster reference.
+// [View.CertificateFor] returns the rows of additional users.
 func (v *View) Certificates(project, cloud string) iter.Seq[*fsmpb.Certificate] {
 	return func(yield func(*fsmpb.Certificate) bool) {
 		for row := range certificatesOf(v.txn, project, cloud) {
@@ -168,20 +172,21 @@ func (v *View) Certificates(project, cloud string) iter.Seq[*fsmpb.Certificate] 
 	}
 }
 
-// CertificatesOn iterates over all certificate rows for a Kubernetes cluster, ordered by project, cloud and reference. It
-// includes the rows of additional users, and the remaining rows of clouds that were removed from that cluster.
+// CertificatesOn iterates over all certificate rows for a Kubernetes cluster, ordered by project,
+// cloud and reference. It includes the rows of additional users, and the remaining rows of clouds
+// that were removed from that cluster.
 func (v *View) CertificatesOn(provider, cluster string) iter.Seq[*fsmpb.Certificate] {
 	return certificatesInCluster(v.txn, indexCertificatesByCluster, provider, cluster)
 }
 
-// OpenCertificates iterates over a Kubernetes cluster's certificate rows for which the leader has pending work. An upcoming
-// renewal does not count as pending work.
+// OpenCertificates iterates over a Kubernetes cluster's certificate rows for which the leader has
+// pending work. An upcoming renewal does not count as pending work.
 func (v *View) OpenCertificates(provider, cluster string) iter.Seq[*fsmpb.Certificate] {
 	return certificatesInCluster(v.txn, indexOpenCertificates, provider, cluster)
 }
 
-// AllOpenCertificates iterates over all certificate rows for which the leader has pending work, ordered by Kubernetes
-// cluster.
+// AllOpenCertificates iterates over all certificate rows for which the leader has pending work,
+// ordered by Kubernetes cluster.
 func (v *View) AllOpenCertificates() iter.Seq[*fsmpb.Certificate] {
 	return rows[*fsmpb.Certificate](v.txn, tableCertificates, indexOpenCertificates)
 }
@@ -194,8 +199,9 @@ func (v *View) Renewals() iter.Seq[*fsmpb.Certificate] {
 // WatchClouds watches the objects and certificates of all logical clouds.
 func (v *View) WatchClouds() Changes { return v.watch(tableObjects, tableCertificates) }
 
-// ObjectsEncryptedBelow iterates over the objects, such as Kubernetes clusters and logical clouds, whose secret is encrypted
-// with an old data key. A data key is old if its version is lower than the argument term.
+// ObjectsEncryptedBelow iterates over the objects, such as Kubernetes clusters and logical clouds,
+// whose secret is encrypted with an old data key. A data key is old if its version is lower than
+// the argument term.
 func (v *View) ObjectsEncryptedBelow(term uint32) iter.Seq[*fsmpb.Object] {
 	return func(yield func(*fsmpb.Object) bool) {
 		for o := range rows[*fsmpb.Object](v.txn, tableObjects, indexDataKeyVersion) {

@@ -9,17 +9,19 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// These values say whether a command may run while a restore is unconfirmed. A command must wait if it could repeat an
-// assignment, a signature or a change in Kubernetes that was made after the backup. A replacement transaction waits only
-// until an operator asks for the confirmation (see [View.MayReplace]).
+// These values say whether a command may run while a restore is unconfirmed. A command must wait if
+// it could repeat an assignment, a signature or a change in Kubernetes that was made after the
+// backup. A replacement transaction waits only until an operator asks for the confirmation (see
+// [View.MayReplace]).
 const (
 	duringRestore = true
 	afterRestore  = false
 )
 
-// commands has one row for each command of fsm.proto. A row names the handler, the feature level that introduced the
-// command, whether the command may run during a restore, and the action and object to put in the audit record if the command
-// is refused. docs/contribute/development.md explains how to add a command.
+// commands has one row for each command of fsm.proto. A row names the handler, the feature level
+// that introduced the command, whether the command may run during a restore, and the action and
+// object to put in the audit record if the command is refused. docs/contribute/development.md
+// explains how to add a command.
 var commands = commandTable(
 	// The cluster
 	newCommandRow(clusterTxn.beginSession, baseLevel, duringRestore, nil),
@@ -175,13 +177,13 @@ type commandRow struct {
 	handle        func(*entryTxn, proto.Message) Result
 	level         uint32
 	duringRestore bool
-	// subject returns the action and object for the audit record of a refused command. If subject is nil, the action is the
-	// command's name in fsm.proto, and there is no object.
+	// subject returns the action and object for the audit record of a refused command. If subject
+	// is nil, the action is the command's name in fsm.proto, and there is no object.
 	subject func(proto.Message) auditSubject
 }
 
-// auditSubject is the action and the object of an audit record. Existing values must never change, because they enter a hash that
-// must be the same on all members, whichever version they run.
+// auditSubject is the action and the object of an audit record. Existing values must never change,
+// because they enter a hash that must be the same on all members, whichever version they run.
 type auditSubject struct {
 	action auditaction.Action
 	object string
@@ -206,7 +208,8 @@ func commandTable(rows ...commandRow) map[reflect.Type]commandRow {
 	return byBody
 }
 
-// commandOf returns the body of a command, its name in fsm.proto, and its row. All three are zero if the command has no body.
+// commandOf returns the body of a command, its name in fsm.proto, and its row. All three are zero
+// if the command has no body.
 func commandOf(c *fsmpb.Command) (body proto.Message, name string, row commandRow) {
 	m := c.ProtoReflect()
 	field := m.WhichOneof(m.Descriptor().Oneofs().Get(0))

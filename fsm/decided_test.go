@@ -26,9 +26,9 @@ var (
 	rehash      = flag.Bool("rehash", false, "keep the entries of that file, and write their results anew")
 )
 
-// During an upgrade, nodes of two versions apply the same log, so the effect of an entry may change only with
-// the feature level. Each file has command sequences and their results at one feature level. It may be rewritten
-// only for a level that is not released:
+// During an upgrade, nodes of two versions apply the same log, so the effect of an entry may change
+// only with the feature level. Each file has command sequences and their results at one feature
+// level. It may be rewritten only for a level that is not released:
 //
 //	go test ./fsm -run TestDecidedAsEver -decided testdata/decided-2.gob.gz -decide 60
 func TestDecidedAsEver(t *testing.T) {
@@ -45,9 +45,11 @@ func TestDecidedAsEver(t *testing.T) {
 		files, err = filepath.Glob("testdata/decided*.gob.gz")
 		require.NoError(t, err)
 		require.Len(t, files, FeatureLevel, "one for each feature level")
-		// The logs of this package's other tests at levels 5 and 6, which reach decisions that random sequences miss.
+		// The logs of this package's other tests at levels 5 and 6, which reach decisions that
+		// random sequences miss.
 		files = append(files, "testdata/scenarios-5.gob.gz", "testdata/scenarios-6.gob.gz")
-		// Short logs up to level 6, and at level 7. With them, entries take both sides of every branch on a rule of rules.go.
+		// Short logs up to level 6, and at level 7. With them, entries take both sides of every
+		// branch on a rule of rules.go.
 		files = append(files, "testdata/branches-6.gob.gz", "testdata/branches-7.gob.gz")
 		// Random sequences in which clouds have identities, keep their namespaces and move.
 		files = append(files, "testdata/clouds-8.gob.gz")

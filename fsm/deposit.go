@@ -324,7 +324,8 @@ func (v *View) SignedToday() iter.Seq[*fsmpb.Deposit] {
 	return rowsOfLastDay[*fsmpb.Deposit](v, tableDeposits, indexSigned)
 }
 
-// rowsOfLastDay iterates over the rows of the last 24 hours in an index that is ordered by cluster time.
+// rowsOfLastDay iterates over the rows of the last 24 hours in an index that is ordered by cluster
+// time.
 func rowsOfLastDay[T any](v *View, table, index string) iter.Seq[T] {
 	now := v.Meta().GetClusterTimeMs()
 	return func(yield func(T) bool) {

@@ -9,10 +9,10 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// stopAccount stops deposits from a funding account because another party is sending transactions from it. The command reports
-// the nonce that the account has reached on the chain. It is refused if that nonce is already accounted for, either by the
-// cluster's own next nonce or by an operator who resumed deposits. So a delayed duplicate of the command does not stop the
-// account again.
+// stopAccount stops deposits from a funding account because another party is sending transactions
+// from it. The command reports the nonce that the account has reached on the chain. It is refused
+// if that nonce is already accounted for, either by the cluster's own next nonce or by an operator
+// who resumed deposits. So a delayed duplicate of the command does not stop the account again.
 func (w depositTxn) stopAccount(c *fsmpb.StopAccount) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	if a == nil {
@@ -33,9 +33,10 @@ func (w depositTxn) stopAccount(c *fsmpb.StopAccount) Result {
 	return Result{}
 }
 
-// resumeDeposits re-enables a funding account that was stopped because another party sent transactions from it. The cluster
-// may then skip the nonces of those transactions. The operator confirms them up to c.Nonce, and the command is refused if the
-// other party is known to have used more. The command also ends the hold of a restore, and is idempotent.
+// resumeDeposits re-enables a funding account that was stopped because another party sent
+// transactions from it. The cluster may then skip the nonces of those transactions. The operator
+// confirms them up to c.Nonce, and the command is refused if the other party is known to have used
+// more. The command also ends the hold of a restore, and is idempotent.
 func (w depositTxn) resumeDeposits(c *fsmpb.ResumeDeposits) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	if a == nil {
@@ -61,8 +62,8 @@ func (w depositTxn) resumeDeposits(c *fsmpb.ResumeDeposits) Result {
 	return Result{}
 }
 
-// advanceNonce skips nonces that third-party transactions have used. An operator must have confirmed these nonces with a
-// [fsmpb.ResumeDeposits].
+// advanceNonce skips nonces that third-party transactions have used. An operator must have
+// confirmed these nonces with a [fsmpb.ResumeDeposits].
 func (w depositTxn) advanceNonce(c *fsmpb.AdvanceNonce) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	switch {
@@ -86,8 +87,8 @@ func (w depositTxn) advanceNonce(c *fsmpb.AdvanceNonce) Result {
 	return Result{}
 }
 
-// moveNonce sets the next nonce of an account. It also clears ResumedNonce, the limit up to which an operator has allowed
-// skipping nonces, once the account has reached that limit.
+// moveNonce sets the next nonce of an account. It also clears ResumedNonce, the limit up to which
+// an operator has allowed skipping nonces, once the account has reached that limit.
 func (w depositTxn) moveNonce(a *fsmpb.Account, next uint64) {
 	a = proto.CloneOf(a)
 	a.NextNonce = next
@@ -97,8 +98,8 @@ func (w depositTxn) moveNonce(a *fsmpb.Account, next uint64) {
 	mustInsert(w.txn, tableAccounts, a)
 }
 
-// depositWithNonce returns an unfinished deposit of the account that was signed with this nonce or a later one. When nonce
-// is the account's next nonce, no such deposit should exist.
+// depositWithNonce returns an unfinished deposit of the account that was signed with this nonce or
+// a later one. When nonce is the account's next nonce, no such deposit should exist.
 func (w depositTxn) depositWithNonce(a *fsmpb.Account, nonce uint64) *fsmpb.Deposit {
 	for _, state := range []fsmpb.DepositState{
 		fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT, fsmpb.DepositState_DEPOSIT_STATE_MINED,
@@ -114,8 +115,9 @@ func (w depositTxn) depositWithNonce(a *fsmpb.Account, nonce uint64) *fsmpb.Depo
 	return nil
 }
 
-// stopAfterLoss stops the account if a third-party transaction took the nonce of a deposit. The same command records the
-// lost deposit and stops the account, so that nothing can be signed in between.
+// stopAfterLoss stops the account if a third-party transaction took the nonce of a deposit. The
+// same command records the lost deposit and stops the account, so that nothing can be signed in
+// between.
 func (w depositTxn) stopAfterLoss(lost *fsmpb.Deposit, o *fsmpb.Observation) {
 	a := w.account(lost.GetChainId(), lost.GetAccount())
 	if !o.GetForeignTransaction() || a == nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// observeDeposits records what the leader saw on the chain. It skips observations that are outdated or that refer to unknown
-// transactions, so repeating it is safe.
+// observeDeposits records what the leader saw on the chain. It skips observations that are outdated
+// or that refer to unknown transactions, so repeating it is safe.
 func (w depositTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
 	var freed []*fsmpb.Key
 	var sent, mined []string
@@ -64,17 +64,17 @@ func (w depositTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
 	return Result{}
 }
 
-// mayBeFromLostHistory reports whether the observation may be wrong because of an unconfirmed restore. The restored state
-// lacks the transactions that the cluster signed after the backup. Such a transaction can make a deposit appear to be lost,
-// or to be paid by a third party.
+// mayBeFromLostHistory reports whether the observation may be wrong because of an unconfirmed
+// restore. The restored state lacks the transactions that the cluster signed after the backup. Such
+// a transaction can make a deposit appear to be lost, or to be paid by a third party.
 func (w depositTxn) mayBeFromLostHistory(o *fsmpb.Observation) bool {
 	kind := o.GetKind()
 	lostOrForeign := kind == fsmpb.Observation_KIND_LOST || kind == fsmpb.Observation_KIND_FOREIGN
 	return isRestoreOpen(w.meta) && lostOrForeign
 }
 
-// recordObservedDeposits writes one audit record for a batch of deposits that reached the same state, such as "sent". They share a record
-// because there may be hundreds at a time.
+// recordObservedDeposits writes one audit record for a batch of deposits that reached the same
+// state, such as "sent". They share a record because there may be hundreds at a time.
 func (w depositTxn) recordObservedDeposits(action auditaction.Action, pubkeys []string) {
 	if len(pubkeys) > 0 {
 		w.recordIfAudited(action, "", "%s: %s", plural(len(pubkeys), "deposit"), truncateList(pubkeys))
@@ -83,8 +83,8 @@ func (w depositTxn) recordObservedDeposits(action auditaction.Action, pubkeys []
 
 const blockHashLength = 32
 
-// applyObservation updates the deposit from an observation of the chain. It returns false if the observation does not apply to the
-// deposit (see [observationApplies]).
+// applyObservation updates the deposit from an observation of the chain. It returns false if the
+// observation does not apply to the deposit (see [observationApplies]).
 func applyObservation(d *fsmpb.Deposit, o *fsmpb.Observation) bool {
 	if !observationApplies(d, o) {
 		return false
@@ -119,8 +119,8 @@ func dropSignedBytes(attempts []*fsmpb.Attempt) {
 	}
 }
 
-// observationApplies reports whether an observation applies to the deposit. It must refer to one of the deposit's recorded transactions
-// or to its block, and must contain new information.
+// observationApplies reports whether an observation applies to the deposit. It must refer to one of
+// the deposit's recorded transactions or to its block, and must contain new information.
 func observationApplies(d *fsmpb.Deposit, o *fsmpb.Observation) bool {
 	var (
 		ours      = hasAttempt(d.GetAttempts(), o.GetTxHash())
@@ -152,8 +152,8 @@ func hasAttempt(attempts []*fsmpb.Attempt, txHash []byte) bool {
 	})
 }
 
-// recordLoss records that none of the deposit's transactions can be included anymore, and returns the deposit to the planned
-// state.
+// recordLoss records that none of the deposit's transactions can be included anymore, and returns
+// the deposit to the planned state.
 func recordLoss(d *fsmpb.Deposit, reason string) {
 	for _, a := range d.GetAttempts() {
 		d.Losses = append(d.Losses, &fsmpb.Loss{
@@ -165,8 +165,9 @@ func recordLoss(d *fsmpb.Deposit, reason string) {
 	d.Attempts = nil
 }
 
-// observeFinalizedBlock records the newest finalized block. Later leaders use it to recognize a chain that was reset. A block from a
-// different chain always replaces the recorded block, whatever its number.
+// observeFinalizedBlock records the newest finalized block. Later leaders use it to recognize a
+// chain that was reset. A block from a different chain always replaces the recorded block, whatever
+// its number.
 func (w depositTxn) observeFinalizedBlock(c *fsmpb.SeeFinal) Result {
 	b := c.GetBlock()
 	if b.GetChainId() == 0 || len(b.GetGenesisHash()) != blockHashLength || len(b.GetHash()) != blockHashLength {
@@ -198,7 +199,8 @@ func (w depositTxn) checkGenesis(chainID uint64, genesis []byte) *Refusal {
 	return nil
 }
 
-// setDepositStatus records why deposits are waiting and since when, together with the balance of the funding account.
+// setDepositStatus records why deposits are waiting and since when, together with the balance of
+// the funding account.
 func (w depositTxn) setDepositStatus(c *fsmpb.SetDepositStatus) Result {
 	if refusal := checkFunds(c.GetFunds()); refusal != nil {
 		return Result{Refusal: refusal}
@@ -218,7 +220,8 @@ func (w depositTxn) setDepositStatus(c *fsmpb.SetDepositStatus) Result {
 	if old.GetCode() == s.GetCode() {
 		s.SinceWallMs = old.GetSinceWallMs()
 		if old != nil && old.GetDetail() == s.GetDetail() && proto.Equal(s.GetFunds(), old.GetFunds()) {
-			// Skip the write, because nothing has changed and a write would wake the table's watchers.
+			// Skip the write, because nothing has changed and a write would wake the table's
+			// watchers.
 			return Result{}
 		}
 	}
@@ -230,7 +233,8 @@ func (w depositTxn) depositStatus() *fsmpb.DepositStatus {
 	return rowByID[*fsmpb.DepositStatus](w.txn, tableStatus, []byte{0})
 }
 
-// maxWeiDigits is the maximum length of an amount in wei. A number of 256 bits has at most 78 decimal digits.
+// maxWeiDigits is the maximum length of an amount in wei. A number of 256 bits has at most 78
+// decimal digits.
 const maxWeiDigits = 78
 
 func checkFunds(f *fsmpb.Funds) *Refusal {

@@ -15,8 +15,9 @@ type Order struct {
 	Terms *fsmpb.DepositTerms
 }
 
-// UnpaidOrders returns what the cluster would pay for without being asked again, in the order of the pools' IDs. It includes the
-// deposits that are not planned yet, because they wait for a key, for a pod's predecessor, or for adopted keys to get their pool.
+// UnpaidOrders returns what the cluster would pay for without being asked again, in the order of
+// the pools' IDs. It includes the deposits that are not planned yet, because they wait for a key,
+// for a pod's predecessor, or for adopted keys to get their pool.
 //
 // Restores decide by this result, so changing it needs a feature level.
 func (v *View) UnpaidOrders() (orders []Order) {
@@ -41,12 +42,14 @@ func (v *View) UnpaidOrders() (orders []Order) {
 	return orders
 }
 
-// uncoveredKeyCount returns for how many of the requested keys the pool has none that is free or due.
+// uncoveredKeyCount returns for how many of the requested keys the pool has none that is free or
+// due.
 func (v *View) uncoveredKeyCount(pool uint32, requested int) int {
 	return max(0, requested-dueKeys(v.txn, v.Meta(), pool)-countFree(v.txn, pool, requested))
 }
 
-// unplannedSpares is [View.SpareShortfall], less the keys that the confirmation of a restore will make free or due.
+// unplannedSpares is [View.SpareShortfall], less the keys that the confirmation of a restore will
+// make free or due.
 func (v *View) unplannedSpares() int {
 	lacking := v.SpareShortfall()
 	if !v.RestoreOpen() {

@@ -11,12 +11,15 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// packedDeposit is the compact form in which the table stores a finalized deposit. Almost every key has such a deposit, and
-// they are rarely read. To save memory, the fields stay encoded, and equal values are shared between rows.
+// packedDeposit is the compact form in which the table stores a finalized deposit. Almost every key
+// has such a deposit, and they are rarely read. To save memory, the fields stay encoded, and equal
+// values are shared between rows.
 type packedDeposit struct {
-	// key is the validator's public key. It is a pointer, so that it can share its memory with the row in the table of keys.
+	// key is the validator's public key. It is a pointer, so that it can share its memory with the
+	// row in the table of keys.
 	key *[PubkeyLength]byte
-	// settings has the encoded amount, credentials, chain and account, which many deposits have in common.
+	// settings has the encoded amount, credentials, chain and account, which many deposits have in
+	// common.
 	settings unique.Handle[string]
 	// own has the remaining encoded fields, which are specific to this deposit.
 	own []byte
@@ -37,8 +40,8 @@ const (
 	depositSignedAt    = 20
 )
 
-// pack converts a row to the form that the tables store. A finalized deposit becomes a [packedDeposit], unless it lists lost
-// transactions. All other rows are returned unchanged.
+// pack converts a row to the form that the tables store. A finalized deposit becomes a
+// [packedDeposit], unless it lists lost transactions. All other rows are returned unchanged.
 func pack(row any) any {
 	d, ok := row.(*fsmpb.Deposit)
 	if !ok || isOpenDeposit(d) {
@@ -57,8 +60,8 @@ func pack(row any) any {
 	return p
 }
 
-// packEncodedDeposit packs an encoded deposit without decoding it. It returns nil if the deposit is not
-// final, or is not encoded exactly as [marshal] would do it.
+// packEncodedDeposit packs an encoded deposit without decoding it. It returns nil if the deposit is
+// not final, or is not encoded exactly as [marshal] would do it.
 func packEncodedDeposit(encoded []byte) *packedDeposit {
 	p := &packedDeposit{}
 	final := false
@@ -118,14 +121,16 @@ func (p *packedDeposit) appendTo(b []byte) []byte {
 	return append(append(b, settings...), own...)
 }
 
-// These strings describe the protobuf fields of a deposit and of an attempt. The character at position n gives the type of
-// field number n (see [canonicalFields]). The field Losses is not listed, so a deposit that sets it is not packed.
+// These strings describe the protobuf fields of a deposit and of an attempt. The character at
+// position n gives the type of field number n (see [canonicalFields]). The field Losses is not
+// listed, so a deposit that sets it is not packed.
 const (
 	depositFields = "?bnnnbbnb*nbb???????nnnnnnn"
 	attemptFields = "?nbbnnnn"
 )
 
-// unpack converts a stored row to its message. For a packed row it returns a new message, which belongs to the caller.
+// unpack converts a stored row to its message. For a packed row it returns a new message, which
+// belongs to the caller.
 func unpack(row any) any {
 	p, ok := row.(*packedDeposit)
 	if !ok {
@@ -143,7 +148,8 @@ func unpack(row any) any {
 type depositIndex struct {
 	rowIndex[*fsmpb.Deposit]
 
-	// packed returns the index key of a packed deposit. It is nil if the index omits packed deposits.
+	// packed returns the index key of a packed deposit. It is nil if the index omits packed
+	// deposits.
 	packed func(*packedDeposit) []byte
 }
 

@@ -14,8 +14,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// planStakeChange adds a top-up, withdrawal, exit or consolidation. The command's ID is an idempotency key: at most one
-// transaction nonce is ever used for it, so repeating the command is safe. The result is the [*fsmpb.StakeChange].
+// planStakeChange adds a top-up, withdrawal, exit or consolidation. The command's ID is an
+// idempotency key: at most one transaction nonce is ever used for it, so repeating the command is
+// safe. The result is the [*fsmpb.StakeChange].
 func (w depositTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 	old := w.stakeChange(c.GetId())
 	op := c.GetOperation()
@@ -59,16 +60,16 @@ func (w depositTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 	return Result{Value: s}
 }
 
-// CanPlanAgain reports whether a stake change's ID may be used for a new plan. It may if s is nil, or if s failed before any
-// transaction was signed.
+// CanPlanAgain reports whether a stake change's ID may be used for a new plan. It may if s is nil,
+// or if s failed before any transaction was signed.
 func CanPlanAgain(s *fsmpb.StakeChange) bool {
 	neverSent := len(s.GetAttempts()) == 0 && len(s.GetTxHash()) == 0
 	failedUnsigned := s.GetState() == fsmpb.StakeChange_STATE_FAILED && neverSent
 	return s == nil || failedUnsigned
 }
 
-// isValidOperation reports whether the amount and the target fit the kind of operation. A withdrawal of 0 gwei is invalid,
-// because EIP-7002 treats it as an exit.
+// isValidOperation reports whether the amount and the target fit the kind of operation. A
+// withdrawal of 0 gwei is invalid, because EIP-7002 treats it as an exit.
 func isValidOperation(op *fsmpb.StakeOperation) bool {
 	amount := op.GetAmountGwei()
 	target := len(op.GetTarget())
@@ -84,8 +85,8 @@ func isValidOperation(op *fsmpb.StakeOperation) bool {
 	}
 }
 
-// signStakeChange records a transaction before it is sent. The first transaction takes the account's next nonce, and
-// replacements keep that nonce.
+// signStakeChange records a transaction before it is sent. The first transaction takes the
+// account's next nonce, and replacements keep that nonce.
 func (w depositTxn) signStakeChange(c *fsmpb.SignStakeChange) Result {
 	s := w.stakeChange(c.GetId())
 	a := c.GetAttempt()
@@ -122,8 +123,9 @@ func (w depositTxn) takeNonce(s *fsmpb.StakeChange, a *fsmpb.Attempt) *Refusal {
 	return nil
 }
 
-// finishStakeChange records the outcome of a stake change. An unknown outcome also stops all deposits from the funding
-// account, because another party may have sent a transaction with the change's nonce.
+// finishStakeChange records the outcome of a stake change. An unknown outcome also stops all
+// deposits from the funding account, because another party may have sent a transaction with the
+// change's nonce.
 func (w depositTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 	s := w.stakeChange(c.GetId())
 	if awaitsVerdict(s) && c.GetFrom() == fsmpb.StakeChange_STATE_FINAL {
@@ -153,9 +155,9 @@ func (w depositTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 	return Result{}
 }
 
-// recordVerdict records whether the beacon chain accepted or ignored a stake change after its transaction was finalized. An
-// ignored change is marked as failed. Its transaction stays on record, which prevents a second transaction for the same ID
-// (see [CanPlanAgain]).
+// recordVerdict records whether the beacon chain accepted or ignored a stake change after its
+// transaction was finalized. An ignored change is marked as failed. Its transaction stays on
+// record, which prevents a second transaction for the same ID (see [CanPlanAgain]).
 func (w depositTxn) recordVerdict(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) Result {
 	s = proto.CloneOf(s)
 	s.Reason = truncate(c.GetReason())
@@ -191,12 +193,13 @@ func isPossibleOutcome(s *fsmpb.StakeChange, c *fsmpb.FinishStakeChange) bool {
 	}
 }
 
-// rewindStakeChanges keeps a restored cluster from repeating a stake change that may have been executed after the backup. It
-// goes through the changes in the backup and in old, the state that the restore replaces.
+// rewindStakeChanges keeps a restored cluster from repeating a stake change that may have been
+// executed after the backup. It goes through the changes in the backup and in old, the state that
+// the restore replaces.
 //
-// A change that was already signed in the backup continues, because its nonce can be used only once. Every other change is
-// stored as finished and without a nonce, so that its ID cannot be used again. [restoreTxn.settleAccount] later records the
-// dropped nonces as skipped.
+// A change that was already signed in the backup continues, because its nonce can be used only
+// once. Every other change is stored as finished and without a nonce, so that its ID cannot be used
+// again. [restoreTxn.settleAccount] later records the dropped nonces as skipped.
 func (w depositTxn) rewindStakeChanges(old *entryTxn) {
 	changes := collectRows(rowsFrom[*fsmpb.StakeChange](w.txn, tableStakeChanges, nil))
 	for _, s := range append(changes, collectRows(rowsFrom[*fsmpb.StakeChange](old.txn, tableStakeChanges, nil))...) {
@@ -234,8 +237,8 @@ const (
 	indexOpenChanges = "open"
 	// indexTopUps has the signed top-ups, oldest first.
 	indexTopUps = "top_ups"
-	// indexAwaitsVerdict has the stake changes whose transaction is finalized, but whose effect on the beacon chain is not known
-	// yet, oldest first.
+	// indexAwaitsVerdict has the stake changes whose transaction is finalized, but whose effect on
+	// the beacon chain is not known yet, oldest first.
 	indexAwaitsVerdict = "awaited"
 )
 
@@ -291,13 +294,14 @@ func (v *View) OpenStakeChanges() iter.Seq[*fsmpb.StakeChange] {
 	return rows[*fsmpb.StakeChange](v.txn, tableStakeChanges, indexOpenChanges)
 }
 
-// AwaitedStakeChanges iterates over the stake changes whose transaction is finalized, but whose effect is not known yet. The
-// beacon chain may accept or ignore each of them.
+// AwaitedStakeChanges iterates over the stake changes whose transaction is finalized, but whose
+// effect is not known yet. The beacon chain may accept or ignore each of them.
 func (v *View) AwaitedStakeChanges() iter.Seq[*fsmpb.StakeChange] {
 	return rows[*fsmpb.StakeChange](v.txn, tableStakeChanges, indexAwaitsVerdict)
 }
 
-// IsStakeChange reports whether txHash belongs to one of the cluster's own stake changes for the key.
+// IsStakeChange reports whether txHash belongs to one of the cluster's own stake changes for the
+// key.
 func (v *View) IsStakeChange(pubkey, txHash []byte) bool {
 	for s := range v.StakeChangesOf(pubkey) {
 		if bytes.Equal(s.GetTxHash(), txHash) || hasAttempt(s.GetAttempts(), txHash) {

@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// StopKind says why deposits from an account are stopped, and so what an operator must check before resuming them.
+// StopKind says why deposits from an account are stopped, and so what an operator must check before
+// resuming them.
 type StopKind int
 
 // A stop with several reasons has the kind of the first.
@@ -20,7 +21,8 @@ const (
 	StoppedByOtherSender StopKind = iota
 	// StoppedByFrontRun means that a deposit of the account went to another owner.
 	StoppedByFrontRun
-	// StoppedByUnexplainedNonces means that a restore found no keys for some of the account's transactions.
+	// StoppedByUnexplainedNonces means that a restore found no keys for some of the account's
+	// transactions.
 	StoppedByUnexplainedNonces
 	// StoppedByFork means that the chain runs a fork that the leader did not know.
 	StoppedByFork
@@ -28,7 +30,8 @@ const (
 	StoppedByHold
 )
 
-// StopKindOf returns the kind of a stop. The state and the API have only its reason, whose beginning therefore never changes.
+// StopKindOf returns the kind of a stop. The state and the API have only its reason, whose
+// beginning therefore never changes.
 func StopKindOf(reason string) StopKind {
 	switch {
 	case strings.HasPrefix(reason, FrontRun):
@@ -46,7 +49,8 @@ func StopKindOf(reason string) StopKind {
 // stopSeparator joins the reasons of a stop.
 const stopSeparator = "; also: "
 
-// maxReasonsOfKind bounds a stop, since every pending deposit can add a reason. The audit log has them all.
+// maxReasonsOfKind bounds a stop, since every pending deposit can add a reason. The audit log has
+// them all.
 const maxReasonsOfKind = 4
 
 // StopKindsOf returns the kinds of all reasons of a stop, each once.
@@ -68,7 +72,8 @@ func (w depositTxn) recordStop(a *fsmpb.Account, reason string, nonce uint64) {
 	w.addStop(a, truncate(reason), nonce)
 }
 
-// addStop stops an account for further reasons. The operator ends all of them with one command, and so must see all.
+// addStop stops an account for further reasons. The operator ends all of them with one command, and
+// so must see all.
 func (w depositTxn) addStop(a *fsmpb.Account, further string, nonce uint64) {
 	if !w.follows(stopsKeepTheirReasons) {
 		w.extendStop(a, further, nonce)
@@ -93,8 +98,8 @@ func (w depositTxn) addStop(a *fsmpb.Account, further string, nonce uint64) {
 	}
 }
 
-// withStopReason adds a reason, or updates the details of a known one if they are newer. A front-run deposit comes first, because
-// older programs advise by the beginning alone.
+// withStopReason adds a reason, or updates the details of a known one if they are newer. A
+// front-run deposit comes first, because older programs advise by the beginning alone.
 func withStopReason(reasons []string, reason string, newer bool) []string {
 	var ofKind []int
 	for i, known := range reasons {

@@ -2,10 +2,11 @@ package fsm
 
 import "github.com/keysteward/keysteward/fsm/fsmpb"
 
-// CanReturn reports whether a retired key's own row shows that an import puts the key back into use.
+// CanReturn reports whether a retired key's own row shows that an import puts the key back into
+// use.
 //
-// Deprecated: Use [View.CanReturn]. From [GateLevel] on, a key that the cluster has paid for and an operator has retired can
-// return too, which the row alone does not show.
+// Deprecated: Use [View.CanReturn]. From [GateLevel] on, a key that the cluster has paid for and an
+// operator has retired can return too, which the row alone does not show.
 func CanReturn(k *fsmpb.Key) bool {
 	reason := k.GetRetiredReason()
 	retiredOutsider := reason == RetiredOperator && IsFromOutside(k)

@@ -10,25 +10,29 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// entryTxn is the transaction that applies one log entry. It consists of a write transaction on the tables, a copy of the
-// counters, and the command that is being applied. Its own methods are those that all subjects use: rows, counters, rules
-// and the audit log. The decisions are methods of the types in subjects.go.
+// entryTxn is the transaction that applies one log entry. It consists of a write transaction on the
+// tables, a copy of the counters, and the command that is being applied. Its own methods are those
+// that all subjects use: rows, counters, rules and the audit log. The decisions are methods of the
+// types in subjects.go.
 type entryTxn struct {
 	txn   *memdb.Txn
 	meta  *fsmpb.Meta
 	index uint64
 	term  uint64
 	cmd   *fsmpb.Command
-	// replacement is the new store if the entry restores a backup, and nil otherwise. The transaction then belongs to that store.
+	// replacement is the new store if the entry restores a backup, and nil otherwise. The
+	// transaction then belongs to that store.
 	replacement *store
-	// mayBeTooLong is set if the entry is long enough to contain a command that exceeds [maxCommand].
+	// mayBeTooLong is set if the entry is long enough to contain a command that exceeds
+	// [maxCommand].
 	mayBeTooLong bool
 	callerCache  callerCache
 	// supply has the changes after which keys must be assigned again.
 	supply supplyChanges
 	// auditLog is nil until the entry adds an audit record.
 	auditLog *auditLog
-	// unreadable is set if this node cannot read a backup that the entry restores. The node must then stop.
+	// unreadable is set if this node cannot read a backup that the entry restores. The node must
+	// then stop.
 	unreadable error
 }
 
@@ -48,8 +52,8 @@ func (w *entryTxn) commit() {
 // abort discards the transaction. After a commit it does nothing.
 func (w *entryTxn) abort() { w.txn.Abort() }
 
-// view returns a view of the tables that includes the changes of this entry. The view's counters do not include them, so
-// read those from w.meta.
+// view returns a view of the tables that includes the changes of this entry. The view's counters do
+// not include them, so read those from w.meta.
 func (w *entryTxn) view() *View { return &View{txn: w.txn} }
 
 func (w *entryTxn) nextFence() uint64 {
@@ -70,8 +74,9 @@ func (w *entryTxn) putKey(k *fsmpb.Key) {
 	}
 	k.Paused = w.signing().hasOwnPause(k)
 	w.seal().countCiphertext(old.GetSealed(), k.GetSealed())
-	// Grow KeyCounts on demand, instead of sizing it for all key states that this version knows. The slice is part of the hash
-	// that members compare, so its length must be the same in every version of the program.
+	// Grow KeyCounts on demand, instead of sizing it for all key states that this version knows.
+	// The slice is part of the hash that members compare, so its length must be the same in every
+	// version of the program.
 	for int(k.GetState()) >= len(w.meta.GetKeyCounts()) {
 		w.meta.KeyCounts = append(w.meta.KeyCounts, 0)
 	}
@@ -129,7 +134,8 @@ func lowestRow[T any](txn *memdb.Txn, table, index string) T {
 	return rowOf[T](row, err)
 }
 
-// rows iterates over the rows of an index whose keys have the prefix. It does not see changes made during the iteration.
+// rows iterates over the rows of an index whose keys have the prefix. It does not see changes made
+// during the iteration.
 func rows[T any](txn *memdb.Txn, table, index string, prefix ...byte) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		must(txn.Prefix(table, index, prefix, func(row any) bool { return yield(rowOf[T](row, nil)) }))
@@ -170,8 +176,9 @@ func mustDelete(txn *memdb.Txn, table string, row any) {
 	}
 }
 
-// Rows are immutable, so a row is changed by storing a shallow copy. The copy shares all bytes and messages that it does not
-// replace. That keeps an allocation of thousands of keys cheap, and lets all tables share one copy of each public key.
+// Rows are immutable, so a row is changed by storing a shallow copy. The copy shares all bytes and
+// messages that it does not replace. That keeps an allocation of thousands of keys cheap, and lets
+// all tables share one copy of each public key.
 
 func copyKey(k *fsmpb.Key) *fsmpb.Key {
 	return &fsmpb.Key{
@@ -223,8 +230,9 @@ func copyDeposit(d *fsmpb.Deposit) *fsmpb.Deposit {
 	}
 }
 
-// copyMeta returns a copy of m that one log entry may modify. KeyCounts, DepositCounts and Seal are copied deeply, because
-// commands change them in place. The other nested values are shared with m, because commands only replace them as a whole.
+// copyMeta returns a copy of m that one log entry may modify. KeyCounts, DepositCounts and Seal are
+// copied deeply, because commands change them in place. The other nested values are shared with m,
+// because commands only replace them as a whole.
 func copyMeta(m *fsmpb.Meta) *fsmpb.Meta {
 	c := &fsmpb.Meta{
 		ClusterId: m.GetClusterId(), Session: m.GetSession(), SessionNode: m.GetSessionNode(), ClusterTimeMs: m.GetClusterTimeMs(),
@@ -275,7 +283,8 @@ func countWithPrefix(txn *memdb.Txn, table, index string, prefix []byte) int {
 	return n
 }
 
-// collectRows collects all rows into a slice. Callers use it when they will modify the table while they loop over the rows.
+// collectRows collects all rows into a slice. Callers use it when they will modify the table while
+// they loop over the rows.
 func collectRows[T any](seq iter.Seq[T]) []T {
 	var list []T
 	for row := range seq {
@@ -290,7 +299,8 @@ func (w *entryTxn) hasRows(table string) bool {
 	return err != nil || row != nil
 }
 
-// clusterSecond returns the current second of cluster time, counted from 1. It returns 0 before [proofsAreDated].
+// clusterSecond returns the current second of cluster time, counted from 1. It returns 0 before
+// [proofsAreDated].
 func (w *entryTxn) clusterSecond() uint32 {
 	if !w.follows(proofsAreDated) {
 		return 0

@@ -7,8 +7,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// An older program ignores a field that it does not know, and would decide its command differently. So fsm.proto declares the
-// feature level of each new field and enum value, and this file finds the level that a command needs for them.
+// An older program ignores a field that it does not know, and would decide its command differently.
+// So fsm.proto declares the feature level of each new field and enum value, and this file finds the
+// level that a command needs for them.
 
 // leveledField is a field that needs a feature level, or whose content can need one.
 type leveledField struct {
@@ -20,7 +21,8 @@ type leveledField struct {
 	inner []leveledField
 }
 
-// commandFields leaves out all other fields, so that checking a command with thousands of signatures does not visit them.
+// commandFields leaves out all other fields, so that checking a command with thousands of
+// signatures does not visit them.
 var commandFields = leveledFields((&fsmpb.Command{}).ProtoReflect().Descriptor())
 
 func leveledFields(message protoreflect.MessageDescriptor) (found []leveledField) {
@@ -64,7 +66,8 @@ func declaredLevel(d protoreflect.Descriptor) uint32 {
 	return proto.GetExtension(d.Options(), option).(uint32)
 }
 
-// fieldsLevel returns the highest level among the fields and enum values that a command sets, at any depth.
+// fieldsLevel returns the highest level among the fields and enum values that a command sets, at
+// any depth.
 func fieldsLevel(c *fsmpb.Command) uint32 { return highestLevel(c.ProtoReflect(), commandFields) }
 
 func highestLevel(m protoreflect.Message, fields []leveledField) (level uint32) {

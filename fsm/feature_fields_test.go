@@ -19,8 +19,8 @@ import (
 
 const releasedFieldsFile = "testdata/released-fields.txt"
 
-// declarations returns the declared level of every field and enum value that a message can contain, by name and number. The
-// kinds of commands are left out, because commands.go has their levels.
+// declarations returns the declared level of every field and enum value that a message can contain,
+// by name and number. The kinds of commands are left out, because commands.go has their levels.
 func declarations(message protoreflect.MessageDescriptor, levels map[string]uint32) map[string]uint32 {
 	note := func(d protoreflect.Descriptor, number int32) {
 		name := strings.TrimPrefix(string(d.FullName()), "keysteward.fsm.v1.")
@@ -44,8 +44,8 @@ func declarations(message protoreflect.MessageDescriptor, levels map[string]uint
 	return levels
 }
 
-// misdeclared lists the released fields that have changed, and the new ones that lack an unreleased level. It logs the
-// other new ones, for the next release.
+// misdeclared lists the released fields that have changed, and the new ones that lack an unreleased
+// level. It logs the other new ones, for the next release.
 func misdeclared(t *testing.T, file protoreflect.FileDescriptor) (wrong []string) {
 	t.Helper()
 	text, err := os.ReadFile(releasedFieldsFile)

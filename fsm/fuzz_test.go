@@ -65,7 +65,8 @@ func anyCommands(t *rapid.T) {
 			c.Version = CommandVersion
 			c.Session = 1
 			if f := c.GetRaiseFeatureLevel(); f != nil {
-				f.Level = min(f.GetLevel(), FeatureLevel) // a higher one stops the node, as it should
+				// a higher one stops the node, as it should
+				f.Level = min(f.GetLevel(), FeatureLevel)
 			}
 			if c.GetBody() != nil {
 				batch.Commands = append(batch.Commands, c)

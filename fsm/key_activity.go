@@ -10,20 +10,23 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// WaitsForChain reports whether a key stays in quarantine until the beacon chain shows that its validator is inactive. This
-// check follows an operator's confirmation that the validator is stopped. Meanwhile, requests wait for the key, and no
-// deposit is paid to replace it (see [dueKeys]).
+// WaitsForChain reports whether a key stays in quarantine until the beacon chain shows that its
+// validator is inactive. This check follows an operator's confirmation that the validator is
+// stopped. Meanwhile, requests wait for the key, and no deposit is paid to replace it (see
+// [dueKeys]).
 func WaitsForChain(k *fsmpb.Key) bool {
 	return k.GetProof().GetCheck() != fsmpb.Proof_CHECK_UNSPECIFIED
 }
 
-// IsContradicted reports whether a quarantined key has signed after an operator confirmed that its validator was stopped.
+// IsContradicted reports whether a quarantined key has signed after an operator confirmed that its
+// validator was stopped.
 func IsContradicted(k *fsmpb.Key) bool {
 	return k.GetProof().GetCheck() == fsmpb.Proof_CHECK_CONTRADICTED
 }
 
-// freeAt returns the cluster time at which a key's quarantine ends. It applies only to keys that are in no allocation. While
-// the key awaits its check on the beacon chain ([WaitsForChain]), the result is math.MaxUint64.
+// freeAt returns the cluster time at which a key's quarantine ends. It applies only to keys that
+// are in no allocation. While the key awaits its check on the beacon chain ([WaitsForChain]), the
+// result is math.MaxUint64.
 func freeAt(k *fsmpb.Key) uint64 {
 	if WaitsForChain(k) {
 		return math.MaxUint64
@@ -31,8 +34,9 @@ func freeAt(k *fsmpb.Key) uint64 {
 	return k.GetFreeAtMs()
 }
 
-// replacesProof reports whether an operator may confirm a second time that a key's validator is stopped. That is allowed if
-// the key has signed since the first confirmation, or if the command c waives the pending check on the beacon chain.
+// replacesProof reports whether an operator may confirm a second time that a key's validator is
+// stopped. That is allowed if the key has signed since the first confirmation, or if the command c
+// waives the pending check on the beacon chain.
 func replacesProof(c *fsmpb.ConfirmStopped, k *fsmpb.Key) bool {
 	waivesChainCheck := WaitsForChain(k) && !c.GetCheckChain()
 	return IsContradicted(k) || waivesChainCheck
@@ -53,9 +57,10 @@ func (v *View) IsWithSigner(k *fsmpb.Key) bool {
 	return k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED || heldRemotely
 }
 
-// SignedElsewhere reports whether a message that the chain shows for the key must have been signed outside the cluster. The
-// message is the block at blockSlot, or the attestation of the epoch if blockSlot is 0. The caller must ensure that the
-// epoch began after the key's previous user was proven to have stopped.
+// SignedElsewhere reports whether a message that the chain shows for the key must have been signed
+// outside the cluster. The message is the block at blockSlot, or the attestation of the epoch if
+// blockSlot is 0. The caller must ensure that the epoch began after the key's previous user was
+// proven to have stopped.
 func (v *View) SignedElsewhere(k *fsmpb.Key, epoch, blockSlot uint64) bool {
 	if !v.IsWithSigner(k) && k.GetState() != fsmpb.KeyState_KEY_STATE_FREE {
 		return false
@@ -67,9 +72,10 @@ func (v *View) SignedElsewhere(k *fsmpb.Key, epoch, blockSlot uint64) bool {
 	return h.GetAttestation().GetTarget() < epoch
 }
 
-// observeActivity records which keys the beacon chain shows as active or inactive. If a quarantined key is waiting for this
-// check, inactivity ends the wait, and activity marks the operator's confirmation as contradicted. Any other key that signed
-// outside the cluster is paused. A report is ignored if the key has received a newer proof of termination in the meantime.
+// observeActivity records which keys the beacon chain shows as active or inactive. If a quarantined
+// key is waiting for this check, inactivity ends the wait, and activity marks the operator's
+// confirmation as contradicted. Any other key that signed outside the cluster is paused. A report
+// is ignored if the key has received a newer proof of termination in the meantime.
 func (w keyTxn) observeActivity(c *fsmpb.ObserveActivity) Result {
 	current := func(f *fsmpb.ObserveActivity_Finding) *fsmpb.Key {
 		if k := w.key(f.GetPubkey()); k.GetProvenWallMs() == f.GetProvenWallMs() {
@@ -107,12 +113,13 @@ func (w keyTxn) setActivityCheck(old *fsmpb.Key, check fsmpb.Proof_Check, active
 	w.putKey(k)
 }
 
-// confirmStoppedElsewhere records an operator's confirmation that a validator outside the cluster has stopped using the key.
-// That validator may have signed until now, so the time of the key's proof of termination is moved to now.
+// confirmStoppedElsewhere records an operator's confirmation that a validator outside the cluster
+// has stopped using the key. That validator may have signed until now, so the time of the key's
+// proof of termination is moved to now.
 //
-// The remote signer can use the key at once: the key's signing history is marked unknown, so the signer refuses anything that
-// could conflict. A pod that signs with its own keystore has no such protection. Pods therefore get
-// the keystore only after the usual quarantine period.
+// The remote signer can use the key at once: the key's signing history is marked unknown, so the
+// signer refuses anything that could conflict. A pod that signs with its own keystore has no such
+// protection. Pods therefore get the keystore only after the usual quarantine period.
 func (w keyTxn) confirmStoppedElsewhere(k *fsmpb.Key, c *fsmpb.ResumeSigning) {
 	k.ProvenSecond = w.clusterSecond()
 	k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())
@@ -138,17 +145,19 @@ func (w keyTxn) confirmStoppedElsewhere(k *fsmpb.Key, c *fsmpb.ResumeSigning) {
 		k.FreeAtMs = until
 		w.prolongWait(copyAllocation(w.allocation(k.GetHolder())), until)
 	case k.GetProof() != nil:
-		// The key is in quarantine and its waiting period is running, so extend that period. Without a proof of termination
-		// there would be nothing to extend, because the period starts only with the proof.
+		// The key is in quarantine and its waiting period is running, so extend that period.
+		// Without a proof of termination there would be nothing to extend, because the period
+		// starts only with the proof.
 		k.FreeAtMs = until
 	}
 	w.putKey(k)
 }
 
-// quarantineAfterOtherSigner starts the quarantine of a key that no pod holds. The caller stores the key.
+// quarantineAfterOtherSigner starts the quarantine of a key that no pod holds. The caller stores
+// the key.
 func (w keyTxn) quarantineAfterOtherSigner(k *fsmpb.Key, untilMS uint64, checkChain bool) {
-	// A key that is still in the quarantine of a restore keeps its fence. With a newer one it would no longer count for
-	// [View.AwaitedSinceRestore], and the cluster would pay for another key.
+	// A key that is still in the quarantine of a restore keeps its fence. With a newer one it would
+	// no longer count for [View.AwaitedSinceRestore], and the cluster would pay for another key.
 	if k.GetState() != fsmpb.KeyState_KEY_STATE_RESTING {
 		k.Fence = w.nextFence()
 	}
@@ -163,8 +172,9 @@ func (w keyTxn) quarantineAfterOtherSigner(k *fsmpb.Key, untilMS uint64, checkCh
 	}
 }
 
-// prolongWait withholds an allocation's keystores until the cluster time untilMS. That applies both to the current holder and
-// to the next pod that gets the keys. A pod of the remote signer is not affected, but its successor may ask for keystores.
+// prolongWait withholds an allocation's keystores until the cluster time untilMS. That applies both
+// to the current holder and to the next pod that gets the keys. A pod of the remote signer is not
+// affected, but its successor may ask for keystores.
 func (w keyTxn) prolongWait(a *fsmpb.Allocation, untilMS uint64) {
 	a.WithheldUntilMs = max(a.GetWithheldUntilMs(), untilMS)
 	if a.GetProof() != nil {

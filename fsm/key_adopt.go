@@ -16,10 +16,11 @@ const (
 	maxIndex = 1<<32 - 1
 )
 
-// adoptKeys records the progress of the seed search, which looks on the chain for deposits to keys derived from the seed. It
-// adds the keys for which a deposit was found. Another validator client may be signing with these keys, so they are
-// quarantined like imported keys. The cluster never generates keys at indexes below the highest one found, because the party
-// that made the deposits may have keystores for those indexes.
+// adoptKeys records the progress of the seed search, which looks on the chain for deposits to keys
+// derived from the seed. It adds the keys for which a deposit was found. Another validator client
+// may be signing with these keys, so they are quarantined like imported keys. The cluster never
+// generates keys at indexes below the highest one found, because the party that made the deposits
+// may have keystores for those indexes.
 func (w keyTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 	if w.seal().secret(SecretSeed) == nil {
 		return Result{Refusal: refuseSeedMissing()}
@@ -56,8 +57,8 @@ func (w keyTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 	return Result{}
 }
 
-// adoptMoreKeys adds keys of the seed that have a deposit on the chain, but that the seed search did not find. Repeating it
-// changes nothing.
+// adoptMoreKeys adds keys of the seed that have a deposit on the chain, but that the seed search
+// did not find. Repeating it changes nothing.
 func (w keyTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
 	found := c.GetFound()
 	if w.seal().secret(SecretSeed) == nil {
@@ -69,8 +70,9 @@ func (w keyTxn) adoptMoreKeys(c *fsmpb.AdoptMoreKeys) Result {
 	}
 	for _, f := range found {
 		if w.follows(offersHaveOwnIndexes) && f.GetIndex() >= FirstOfferedIndex {
-			// Keys that other parties pay for have their own range of high seed indexes. Do not advance NextIndex for such a
-			// key, or the cluster would generate its own keys in that range.
+			// Keys that other parties pay for have their own range of high seed indexes. Do not
+			// advance NextIndex for such a key, or the cluster would generate its own keys in that
+			// range.
 			w.pools().adoptOffered(f)
 		} else if w.adopt(f) {
 			w.meta.NextIndex = max(w.meta.GetNextIndex(), f.GetIndex()+1)
@@ -89,8 +91,8 @@ func (w keyTxn) checkFoundKeys(c *fsmpb.AdoptKeys) *Refusal {
 	return w.checkIndexes(c.GetFound())
 }
 
-// checkSearch validates a progress report of the seed search. Each report must start at the seed index at which the previous
-// report ended.
+// checkSearch validates a progress report of the seed search. Each report must start at the seed
+// index at which the previous report ended.
 func (w keyTxn) checkSearch(c *fsmpb.AdoptKeys) *Refusal {
 	s := c.GetSearch()
 	old := w.meta.GetSeedSearch()
@@ -117,8 +119,8 @@ func (w keyTxn) checkSearch(c *fsmpb.AdoptKeys) *Refusal {
 	return nil
 }
 
-// SameSearch reports whether a new seed search (one) can continue an earlier search (other). Both must read the events of the
-// same contract, and the new search must not start at an earlier block.
+// SameSearch reports whether a new seed search (one) can continue an earlier search (other). Both
+// must read the events of the same contract, and the new search must not start at an earlier block.
 func SameSearch(one, other *fsmpb.SeedSearch) bool {
 	return one.GetChainId() == other.GetChainId() && bytes.Equal(one.GetGenesisHash(), other.GetGenesisHash()) &&
 		bytes.Equal(one.GetContract(), other.GetContract()) && one.GetStartBlock() >= other.GetStartBlock()
@@ -145,9 +147,10 @@ func (w keyTxn) checkFoundKey(c *fsmpb.AdoptKeys, i int, f *fsmpb.FoundKey) *Ref
 	return nil
 }
 
-// checkIndexes refuses a key that was found on the chain if the state has a different key at the same seed index. The check
-// needs a full scan of the keys, so it runs only if an unknown key has an index below NextIndex. That is rare: it happens
-// only when the search for the seed's deposits is repeated.
+// checkIndexes refuses a key that was found on the chain if the state has a different key at the
+// same seed index. The check needs a full scan of the keys, so it runs only if an unknown key has
+// an index below NextIndex. That is rare: it happens only when the search for the seed's deposits
+// is repeated.
 func (w keyTxn) checkIndexes(found []*fsmpb.FoundKey) *Refusal {
 	unknown := make(map[uint64][]byte)
 	for _, f := range found {
@@ -166,11 +169,12 @@ func (w keyTxn) checkIndexes(found []*fsmpb.FoundKey) *Refusal {
 	return nil
 }
 
-// adopt takes over a key of the seed for which a deposit was found on the chain, and puts the key into quarantine. It reports
-// whether it did so.
+// adopt takes over a key of the seed for which a deposit was found on the chain, and puts the key
+// into quarantine. It reports whether it did so.
 //
-// If the cluster has signed a deposit transaction for the key, adopt leaves the key alone, because the deposit on the chain
-// may be the cluster's own. The one exception follows a restore: see [keyTxn.wasPaidAfterBackup].
+// If the cluster has signed a deposit transaction for the key, adopt leaves the key alone, because
+// the deposit on the chain may be the cluster's own. The one exception follows a restore: see
+// [keyTxn.wasPaidAfterBackup].
 func (w keyTxn) adopt(f *fsmpb.FoundKey) bool {
 	k := w.key(f.GetPubkey())
 	d := w.deposit(f.GetPubkey())
@@ -201,7 +205,8 @@ func (w keyTxn) adopt(f *fsmpb.FoundKey) bool {
 	k.Adopted = f.GetStake()
 	k.Restored = false
 	if !signed && hasPools(w.txn) {
-		// Leave the key without a pool until an admin chooses one, because the chain does not show the pool.
+		// Leave the key without a pool until an admin chooses one, because the chain does not show
+		// the pool.
 		k.Origin = unplacedPoolID << termsBits
 	}
 	w.putKey(k)
@@ -213,8 +218,8 @@ func (w keyTxn) adopt(f *fsmpb.FoundKey) bool {
 	return true
 }
 
-// adoptRetired replaces the unfinished deposit of a retired key by the one on the chain. The key stays retired, but can now be
-// imported again.
+// adoptRetired replaces the unfinished deposit of a retired key by the one on the chain. The key
+// stays retired, but can now be imported again.
 func (w keyTxn) adoptRetired(k *fsmpb.Key, d *fsmpb.Deposit, f *fsmpb.FoundKey) {
 	w.restores().explainNonce(f, d)
 	w.skipNoncesOf(d)
@@ -225,16 +230,17 @@ func (w keyTxn) adoptRetired(k *fsmpb.Key, d *fsmpb.Deposit, f *fsmpb.FoundKey) 
 	w.record(auditaction.KeyDepositFound, hexName(k.GetPubkey()), hexName(f.GetStake().GetTxHash()))
 }
 
-// wasPaidAfterBackup reports whether the deposit found on the chain (f) may be a payment of the cluster's own that a restore
-// has erased from the state. This happens if d was unfinished when the backup was made, and the cluster later paid it with a
-// replacement transaction. It is assumed if the restore is still unconfirmed and d does not list f's transaction.
+// wasPaidAfterBackup reports whether the deposit found on the chain (f) may be a payment of the
+// cluster's own that a restore has erased from the state. This happens if d was unfinished when the
+// backup was made, and the cluster later paid it with a replacement transaction. It is assumed if
+// the restore is still unconfirmed and d does not list f's transaction.
 func (w keyTxn) wasPaidAfterBackup(d *fsmpb.Deposit, f *fsmpb.FoundKey) bool {
 	unfinished := isPending(d) || isPlanned(d)
 	return isRestoreOpen(w.meta) && unfinished && !hasAttempt(d.GetAttempts(), f.GetStake().GetTxHash())
 }
 
-// skipNoncesOf marks the nonces of a deposit's transactions as skipped in their funding account. It is called before the
-// deposit is deleted, so that the state still accounts for every used nonce.
+// skipNoncesOf marks the nonces of a deposit's transactions as skipped in their funding account. It
+// is called before the deposit is deleted, so that the state still accounts for every used nonce.
 func (w keyTxn) skipNoncesOf(d *fsmpb.Deposit) {
 	skip := func(chainID uint64, address []byte, nonce uint64) {
 		a := proto.CloneOf(w.deposits().account(chainID, address))

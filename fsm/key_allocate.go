@@ -8,23 +8,25 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// MaxKeysPerPod is the maximum number of keys that one pod can request. Servers enforce a lower limit of their own.
+// MaxKeysPerPod is the maximum number of keys that one pod can request. Servers enforce a lower
+// limit of their own.
 const MaxKeysPerPod = 100_000
 
 // Allocated is the result of an Allocate command.
 type Allocated struct {
-	// Allocation is the allocation stored under the pod's name, or nil if there is none. It may belong to an earlier pod
-	// that had the same name and another UID.
+	// Allocation is the allocation stored under the pod's name, or nil if there is none. It may
+	// belong to an earlier pod that had the same name and another UID.
 	Allocation *fsmpb.Allocation
 	// Request is the pending request of this UID, or nil if the pod has all keys that it asked for.
 	Request *fsmpb.Request
-	// Withheld is set if the pod holds its keys but must not get their secrets now. The audit log then records no disclosure
-	// of the keys.
+	// Withheld is set if the pod holds its keys but must not get their secrets now. The audit log
+	// then records no disclosure of the keys.
 	Withheld *Refusal
 }
 
-// allocate gives the pod at least as many keys as it asks for, or stores a request for the missing ones. Repeating the
-// command reuses that request and plans no further deposits. The result is [Allocated].
+// allocate gives the pod at least as many keys as it asks for, or stores a request for the missing
+// ones. Repeating the command reuses that request and plans no further deposits. The result is
+// [Allocated].
 func (w keyTxn) allocate(c *fsmpb.Allocate) Result {
 	return w.allocateKeys(keyRequest{Allocate: c})
 }
@@ -64,7 +66,8 @@ func (w keyTxn) allocateKeys(c keyRequest) Result {
 		}
 	}
 	answer := Allocated{Allocation: w.allocation(p)}
-	// Return the pending request only if it is this pod's. It could belong to a newer pod with the same name.
+	// Return the pending request only if it is this pod's. It could belong to a newer pod with the
+	// same name.
 	if r := w.request(p); r.GetPod().GetUid() == p.GetUid() {
 		answer.Request = r
 	}
@@ -81,8 +84,9 @@ func (w keyTxn) allocateKeys(c keyRequest) Result {
 	return Result{Value: answer}
 }
 
-// requestKeys creates the pod's request, or extends the pending one. If an earlier pod with the same name left a request,
-// this pod takes over that request and its reserved keys, so that nothing is paid for twice.
+// requestKeys creates the pod's request, or extends the pending one. If an earlier pod with the
+// same name left a request, this pod takes over that request and its reserved keys, so that nothing
+// is paid for twice.
 func (w keyTxn) requestKeys(c keyRequest, want uint32) {
 	p := c.GetPod()
 	keys := c.GetKeys()
@@ -121,8 +125,9 @@ func (w keyTxn) requestKeys(c keyRequest, want uint32) {
 	w.grantIfReady(w.request(p))
 }
 
-// grantFreeKeys is the fast path for a new request when the pool has enough free keys. It gives the pod the keys at once, with
-// the same result as storing the request, reserving the keys and then granting them.
+// grantFreeKeys is the fast path for a new request when the pool has enough free keys. It gives the
+// pod the keys at once, with the same result as storing the request, reserving the keys and then
+// granting them.
 func (w keyTxn) grantFreeKeys(r *fsmpb.Request) {
 	a := w.extendedAllocation(r)
 	for range r.GetWant() {
@@ -131,8 +136,8 @@ func (w keyTxn) grantFreeKeys(r *fsmpb.Request) {
 	w.storeGrant(r, a)
 }
 
-// extendedAllocation returns a copy of the pod's allocation, or a new allocation if the pod has none. The result has a new
-// fencing token.
+// extendedAllocation returns a copy of the pod's allocation, or a new allocation if the pod has
+// none. The result has a new fencing token.
 func (w keyTxn) extendedAllocation(r *fsmpb.Request) *fsmpb.Allocation {
 	a := &fsmpb.Allocation{Pod: r.GetPod(), State: fsmpb.AllocationState_ALLOCATION_STATE_HELD, Remote: r.GetRemote(), Pool: r.GetPool()}
 	if old := w.allocation(r.GetPod()); old != nil {
@@ -161,9 +166,9 @@ func (w keyTxn) storeGrant(r *fsmpb.Request, a *fsmpb.Allocation) {
 	w.recordKeys(auditaction.AllocationGrant, r.GetPod().FullName(), granted, w.holderText(a))
 }
 
-// requestFromPredecessor stores the request of a pod while an earlier pod with the same name still has an allocation. The
-// request is marked as blocked, and reserves the keys of that allocation. Deposits for further keys are planned only after
-// that allocation has ended.
+// requestFromPredecessor stores the request of a pod while an earlier pod with the same name still
+// has an allocation. The request is marked as blocked, and reserves the keys of that allocation.
+// Deposits for further keys are planned only after that allocation has ended.
 func (w keyTxn) requestFromPredecessor(held *fsmpb.Allocation, c keyRequest) {
 	p := c.GetPod()
 	n := c.GetKeys()
@@ -211,8 +216,9 @@ func (w keyTxn) newRequest(p *fsmpb.Pod, keys uint32) *fsmpb.Request {
 	return &fsmpb.Request{Pod: p, Keys: keys, Seq: w.meta.GetNextRequest(), SinceWallMs: w.cmd.GetWallMs()}
 }
 
-// resumeHolding returns quarantined keys to the pod that had them. No other pod has had the keys in between, so no proof of
-// termination is needed. Only a restore can hide another holder, and its barrier covers that.
+// resumeHolding returns quarantined keys to the pod that had them. No other pod has had the keys in
+// between, so no proof of termination is needed. Only a restore can hide another holder, and its
+// barrier covers that.
 func (w keyTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
 	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		return a
@@ -238,9 +244,9 @@ func (w keyTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
 	return a
 }
 
-// grantIfReady completes a pending request by giving the pod the keys that are reserved for it. It does nothing until all
-// requested keys are reserved and in the state "free". It also does nothing while an earlier pod with the same name blocks the
-// request.
+// grantIfReady completes a pending request by giving the pod the keys that are reserved for it. It
+// does nothing until all requested keys are reserved and in the state "free". It also does nothing
+// while an earlier pod with the same name blocks the request.
 func (w keyTxn) grantIfReady(r *fsmpb.Request) {
 	if r == nil || r.GetBlocked() || r.GetReady() < r.GetWant() {
 		return
@@ -272,9 +278,9 @@ func (w keyTxn) recordRemoval(action auditaction.Action, a *fsmpb.Allocation, re
 	w.recordKeys(action, a.GetPod().FullName(), pubkeys, w.holderText(a))
 }
 
-// checkFreeKeys refuses a request that forbids new deposits (PoolOnly) if the pool's existing keys cannot satisfy it. It
-// counts the keys that are free, that are expected to become free (see [dueKeys]), and that the pod already holds or has
-// reserved.
+// checkFreeKeys refuses a request that forbids new deposits (PoolOnly) if the pool's existing keys
+// cannot satisfy it. It counts the keys that are free, that are expected to become free (see
+// [dueKeys]), and that the pod already holds or has reserved.
 func (w keyTxn) checkFreeKeys(c keyRequest) *Refusal {
 	if !c.GetPoolOnly() {
 		return nil
@@ -292,8 +298,8 @@ func (w keyTxn) checkFreeKeys(c keyRequest) *Refusal {
 	if free >= lacks {
 		return nil
 	}
-	// Also count the keys that are expected to become free. Leave out those in the pod's own allocation, because missingKeys
-	// has already counted them.
+	// Also count the keys that are expected to become free. Leave out those in the pod's own
+	// allocation, because missingKeys has already counted them.
 	_, own := dueKeysOf(w.txn, held)
 	if free+unclaimedDueKeys(w.txn, w.meta, c.pool, lacks+own)-own >= lacks {
 		return nil
@@ -301,16 +307,17 @@ func (w keyTxn) checkFreeKeys(c keyRequest) *Refusal {
 	return refusePoolShort(c.GetPod().FullName(), plural(lacks, "key"), free)
 }
 
-// missingKeys returns how many more keys the pod needs to reach n. It subtracts the keys that are held by this pod or by an
-// earlier pod with the same name, and the keys that the pod's request reserves.
+// missingKeys returns how many more keys the pod needs to reach n. It subtracts the keys that are
+// held by this pod or by an earlier pod with the same name, and the keys that the pod's request
+// reserves.
 func (w keyTxn) missingKeys(p *fsmpb.Pod, n int, held *fsmpb.Allocation, r *fsmpb.Request) int {
 	switch {
 	case r.GetPod().GetUid() == p.GetUid() && int(r.GetKeys()) >= n:
 		// The pod's pending request already asks for enough keys.
 		return 0
 	case held == nil:
-		// The pod takes over the reserved keys of a pending request, even if an earlier pod with the same name made that
-		// request.
+		// The pod takes over the reserved keys of a pending request, even if an earlier pod with
+		// the same name made that request.
 		return n - len(r.GetReserved())
 	case held.GetPod().GetUid() == p.GetUid():
 		n -= len(held.GetKeys())

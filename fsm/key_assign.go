@@ -10,7 +10,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// This file decides which request gets which key, and when a deposit is planned. key_supply.go decides when it runs.
+// This file decides which request gets which key, and when a deposit is planned. key_supply.go
+// decides when it runs.
 //
 // # States of a key
 //
@@ -45,47 +46,57 @@ import (
 //	any                    retired          key_retire.go lists the reasons.              retire
 //	retired                resting          The key is imported again, or paid for late.  reimportRetiredKey, acceptDeposit
 //
-// A restore has further transitions, which [restoreTxn.rewindKey] makes. Until it is confirmed, every key that would become free
-// enters quarantine instead.
+// A restore has further transitions, which [restoreTxn.rewindKey] makes. Until it is confirmed,
+// every key that would become free enters quarantine instead.
 //
 // # Requests
 //
-// A pod name has at most one request. The request reserves keys one by one, and is granted as a whole once all of them are
-// free. The request is blocked while an earlier pod with the same name has an allocation. A blocked request reserves only
-// keys of that allocation. Within each pool, the oldest unblocked request is served first, from these sources in this order:
+// A pod name has at most one request. The request reserves keys one by one, and is granted as a
+// whole once all of them are free. The request is blocked while an earlier pod with the same name
+// has an allocation. A blocked request reserves only keys of that allocation. Within each pool, the
+// oldest unblocked request is served first, from these sources in this order:
 //
 //  1. free keys;
 //  2. keys whose deposit is under way and that no request reserves;
 //  3. generated keys, for which a deposit is then planned;
 //  4. free keys that are paused, but only for a request that uses the remote signer.
 //
-// A key is called due if it is expected to become available without a payment. That covers quarantined keys that have a
-// proof of termination or a lease, free keys that are paused, and keys that have awaited an operator since a restore. Requests
-// wait for due keys, and deposits are planned only for the rest (see [dueKeys]). If the previous holder takes its due keys
-// back, deposits are planned after all.
+// A key is called due if it is expected to become available without a payment. That covers
+// quarantined keys that have a proof of termination or a lease, free keys that are paused, and keys
+// that have awaited an operator since a restore. Requests wait for due keys, and deposits are
+// planned only for the rest (see [dueKeys]). If the previous holder takes its due keys back,
+// deposits are planned after all.
 //
-// A deposit that was never signed is dropped as soon as a paid or due key can take its place. A signed deposit is never
-// dropped for that reason, because its transaction may already have been sent.
+// A deposit that was never signed is dropped as soon as a paid or due key can take its place. A
+// signed deposit is never dropped for that reason, because its transaction may already have been
+// sent.
 //
 // # Invariants
 //
 // These hold after every command. [View.Check] verifies them.
 //
-//   - A key is in at most one allocation. That allocation belongs to the key's holder, and has the same state as the key.
-//   - A free key has the fence that it had at its last proof. So a key gets a new holder only after a proof that the previous
-//     holder can no longer sign. For a pod of the remote signer, the log entry that takes the key away is that proof.
-//   - A key that is free, held, shared or in quarantine has a final deposit, or was imported or adopted.
+//   - A key is in at most one allocation. That allocation belongs to the key's holder, and has the
+//     same state as the key.
+//   - A free key has the fence that it had at its last proof. So a key gets a new holder only after
+//     a proof that the previous holder can no longer sign. For a pod of the remote signer, the log
+//     entry that takes the key away is that proof.
+//   - A key that is free, held, shared or in quarantine has a final deposit, or was imported or
+//     adopted.
 //   - A key is reserved by at most one request. A retired key is in no request and no allocation.
 //   - A request is blocked exactly while another UID of its pod name has an allocation.
 //   - A request that is not blocked and whose keys are all free has been granted.
-//   - No request lacks a key while one is available, except that requests wait for due keys instead of new deposits.
-//   - No request has an unsigned deposit while a free key, an unclaimed due key or an unreserved signed deposit could replace it.
+//   - No request lacks a key while one is available, except that requests wait for due keys instead
+//     of new deposits.
+//   - No request has an unsigned deposit while a free key, an unclaimed due key or an unreserved
+//     signed deposit could replace it.
 
-// assignKeys gives unreserved keys to requests, and plans or drops deposits, until the invariants at the top of this file
-// hold. It handles the default pool and its spare keys first, and then each named pool that has changed.
+// assignKeys gives unreserved keys to requests, and plans or drops deposits, until the invariants
+// at the top of this file hold. It handles the default pool and its spare keys first, and then each
+// named pool that has changed.
 //
-// Pools affect each other only through generated keys, which any pool can take. Dropping a deposit returns its key to the
-// "generated" state. Another pool may need that key, so the loop then runs again.
+// Pools affect each other only through generated keys, which any pool can take. Dropping a deposit
+// returns its key to the "generated" state. Another pool may need that key, so the loop then runs
+// again.
 func (w keyTxn) assignKeys() {
 	for repeat := true; repeat; repeat = w.supply.generated {
 		w.fillRequests(0)
@@ -96,8 +107,8 @@ func (w keyTxn) assignKeys() {
 			w.fillRequests(pool)
 			w.pools().updateSharedKeys(pool)
 			w.pools().planShared(pool)
-			// Fill the requests a second time. If the pool is no longer shared, updateSharedKeys has just freed its keys, and
-			// waiting requests can now take them.
+			// Fill the requests a second time. If the pool is no longer shared, updateSharedKeys
+			// has just freed its keys, and waiting requests can now take them.
 			w.fillRequests(pool)
 		}
 		w.supply.pools = nil
@@ -133,9 +144,10 @@ func (w keyTxn) fillRequests(pool uint32) {
 	w.reservePausedKeys(pool)
 }
 
-// reservePausedKeys uses paused keys to fill the incomplete requests of pods that use the remote signer. A request is granted
-// only as a whole, so waiting for one paused key would make all of the pod's keys miss their duties. The pause still holds:
-// the signer refuses to sign with the paused key, and the pod signs with its other keys.
+// reservePausedKeys uses paused keys to fill the incomplete requests of pods that use the remote
+// signer. A request is granted only as a whole, so waiting for one paused key would make all of the
+// pod's keys miss their duties. The pause still holds: the signer refuses to sign with the paused
+// key, and the pod signs with its other keys.
 func (w keyTxn) reservePausedKeys(pool uint32) {
 	nextPaused := func(pool uint32) *fsmpb.Key { return w.firstKey(indexPaused, pool) }
 	if nextPaused(pool) == nil {
@@ -148,8 +160,9 @@ func (w keyTxn) reservePausedKeys(pool uint32) {
 	}
 }
 
-// replacePlannedDeposits avoids needless payments. It drops a request's unsigned deposit whenever the request can instead use
-// a key that is already paid for or is expected to become free. Each swap drops one deposit and plans none, so the loop ends.
+// replacePlannedDeposits avoids needless payments. It drops a request's unsigned deposit whenever
+// the request can instead use a key that is already paid for or is expected to become free. Each
+// swap drops one deposit and plans none, so the loop ends.
 func (w keyTxn) replacePlannedDeposits(pool uint32) {
 	for d := w.deposits().firstUnpaidDeposit(pool); d != nil; d = w.deposits().firstUnpaidDeposit(pool) {
 		k := w.firstPaidKey(pool)
@@ -161,8 +174,9 @@ func (w keyTxn) replacePlannedDeposits(pool uint32) {
 	}
 }
 
-// reserveForAll reserves keys for the pool's requests that still lack some, oldest request first. It plans deposits only if
-// the keys that are expected to become free (see [dueKeys]) will not be enough.
+// reserveForAll reserves keys for the pool's requests that still lack some, oldest request first.
+// It plans deposits only if the keys that are expected to become free (see [dueKeys]) will not be
+// enough.
 func (w keyTxn) reserveForAll(pool uint32) {
 	from := func(next func(pool uint32) *fsmpb.Key) {
 		for {
@@ -188,8 +202,9 @@ func (w keyTxn) reserveForAll(pool uint32) {
 	})
 }
 
-// firstPaidKey returns an unreserved key that needs no further payment, or nil if there is none. It prefers a free key to
-// one with a signed deposit. A key whose deposit was lost does not qualify, because it would have to be paid for again.
+// firstPaidKey returns an unreserved key that needs no further payment, or nil if there is none. It
+// prefers a free key to one with a signed deposit. A key whose deposit was lost does not qualify,
+// because it would have to be paid for again.
 func (w keyTxn) firstPaidKey(pool uint32) *fsmpb.Key {
 	if k := w.firstKey(indexFree, pool); k != nil {
 		return k
@@ -202,8 +217,8 @@ func (w keyTxn) firstPaidKey(pool uint32) *fsmpb.Key {
 	return nil
 }
 
-// reserveKeys calls next repeatedly and reserves each key that it returns, until the request has enough keys or next returns
-// nil. It reports whether the request has enough keys.
+// reserveKeys calls next repeatedly and reserves each key that it returns, until the request has
+// enough keys or next returns nil. It reports whether the request has enough keys.
 func (w keyTxn) reserveKeys(r *fsmpb.Request, next func(pool uint32) *fsmpb.Key) bool {
 	for len(r.GetReserved()) < int(r.GetWant()) {
 		k := next(r.GetPool())
@@ -229,8 +244,9 @@ func (w keyTxn) reserveKeys(r *fsmpb.Request, next func(pool uint32) *fsmpb.Key)
 	return full
 }
 
-// firstAvailable returns the best unreserved key for a request, or nil if there is none. It prefers a free key, then a
-// depositing key, and takes a generated key only if the pool may plan another deposit.
+// firstAvailable returns the best unreserved key for a request, or nil if there is none. It prefers
+// a free key, then a depositing key, and takes a generated key only if the pool may plan another
+// deposit.
 func (w keyTxn) firstAvailable(pool uint32) *fsmpb.Key {
 	k := cmp.Or(w.firstKey(indexFree, pool), w.firstKey(indexDepositing, pool))
 	if k != nil || remainingDeposits(w.txn, pool) <= 0 {
@@ -239,7 +255,8 @@ func (w keyTxn) firstAvailable(pool uint32) *fsmpb.Key {
 	return lowestRow[*fsmpb.Key](w.txn, tableKeys, indexGenerated)
 }
 
-// swapPlannedDeposit drops the unsigned deposit d. The request that was waiting for d reserves an already paid key instead.
+// swapPlannedDeposit drops the unsigned deposit d. The request that was waiting for d reserves an
+// already paid key instead.
 func (w keyTxn) swapPlannedDeposit(d *fsmpb.Deposit, paid *fsmpb.Key) {
 	unpaid := copyKey(w.key(d.GetPubkey()))
 	r := copyRequest(w.requestOf(unpaid))
@@ -256,8 +273,9 @@ func (w keyTxn) swapPlannedDeposit(d *fsmpb.Deposit, paid *fsmpb.Key) {
 	w.grantIfReady(r)
 }
 
-// unreserve ends the reservation of a key. If the key's deposit was never signed, the deposit is dropped and the key returns
-// to the "generated" state. Any other key keeps its state and becomes available to other requests.
+// unreserve ends the reservation of a key. If the key's deposit was never signed, the deposit is
+// dropped and the key returns to the "generated" state. Any other key keeps its state and becomes
+// available to other requests.
 func (w keyTxn) unreserve(k *fsmpb.Key) {
 	k.ReservedBy = ""
 	if d := w.deposit(k.GetPubkey()); d != nil && isUnpaid(d) {
@@ -268,7 +286,8 @@ func (w keyTxn) unreserve(k *fsmpb.Key) {
 	w.putKey(k)
 }
 
-// trimReservations releases the surplus reservations of a request that has reserved more keys than it wants.
+// trimReservations releases the surplus reservations of a request that has reserved more keys than
+// it wants.
 func (w keyTxn) trimReservations(r *fsmpb.Request) {
 	if count32(r.GetReserved()) <= r.GetWant() {
 		return
@@ -301,8 +320,9 @@ func (w keyTxn) deleteRequest(r *fsmpb.Request) {
 		plural(int(r.GetWant()), "key")+w.textIfAudited(", UID %s", r.GetPod().GetUid()))
 }
 
-// free marks keys as available, and grants the requests that waited for them. While a restore is unconfirmed it quarantines
-// the keys instead, because they may have been assigned after the backup was made.
+// free marks keys as available, and grants the requests that waited for them. While a restore is
+// unconfirmed it quarantines the keys instead, because they may have been assigned after the backup
+// was made.
 func (w keyTxn) free(keys []*fsmpb.Key) {
 	if isRestoreOpen(w.meta) {
 		for _, k := range keys {
@@ -336,8 +356,8 @@ func (w keyTxn) free(keys []*fsmpb.Key) {
 	w.assignKeys()
 }
 
-// dropCoveredDeposits makes requests wait for keys that are expected to become free, instead of paying for new keys. It drops
-// one unsigned deposit for each such key that no other request needs.
+// dropCoveredDeposits makes requests wait for keys that are expected to become free, instead of
+// paying for new keys. It drops one unsigned deposit for each such key that no other request needs.
 func (w keyTxn) dropCoveredDeposits(pool uint32) {
 	unpaid := countWithPrefix(w.txn, tableDeposits, indexUnpaid, poolKey(pool))
 	for range unclaimedDueKeys(w.txn, w.meta, pool, unpaid) {
@@ -349,15 +369,16 @@ func (w keyTxn) dropCoveredDeposits(pool uint32) {
 	}
 }
 
-// dropPlannedDeposit drops a deposit that was never signed. If a request reserved its key, that request lacks a key again.
+// dropPlannedDeposit drops a deposit that was never signed. If a request reserved its key, that
+// request lacks a key again.
 func (w keyTxn) dropPlannedDeposit(d *fsmpb.Deposit) {
 	k := copyKey(w.key(d.GetPubkey()))
 	w.leaveRequest(k)
 	w.unreserve(k)
 }
 
-// leaveRequest removes a key from the request that reserves it, if there is one. It does not lower the request's count of
-// ready keys; [keyTxn.takeFromRequest] does. The caller stores the key.
+// leaveRequest removes a key from the request that reserves it, if there is one. It does not lower
+// the request's count of ready keys; [keyTxn.takeFromRequest] does. The caller stores the key.
 func (w keyTxn) leaveRequest(k *fsmpb.Key) {
 	if r := w.requestOf(k); r != nil {
 		r = copyRequest(r)

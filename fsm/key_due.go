@@ -10,12 +10,12 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// dueKeys counts the keys of a pool that are already paid for and are expected to become available. Requests wait for these
-// keys, so the cluster does not pay for new ones in their place.
+// dueKeys counts the keys of a pool that are already paid for and are expected to become available.
+// Requests wait for these keys, so the cluster does not pay for new ones in their place.
 //
-// A quarantined key counts if its quarantine will end automatically. That requires a
-// proof of termination, or a lease that will expire. The key does not count if its holder's successor, a newer pod with the
-// same name, has reserved it.
+// A quarantined key counts if its quarantine will end automatically. That requires a proof of
+// termination, or a lease that will expire. The key does not count if its holder's successor, a
+// newer pod with the same name, has reserved it.
 //
 // Free keys that are paused count too, because a pause can end but a deposit cannot be taken back.
 // For the same reason, so do the keys of [View.AwaitedSinceRestore].
@@ -23,8 +23,8 @@ func dueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
 	return dueKeysUpTo(txn, meta, pool, math.MaxInt)
 }
 
-// dueKeysUpTo is like [dueKeys], but stops counting at the limit. Commands use it, so that their cost does not grow with the number
-// of pods in quarantine.
+// dueKeysUpTo is like [dueKeys], but stops counting at the limit. Commands use it, so that their
+// cost does not grow with the number of pods in quarantine.
 func dueKeysUpTo(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32, limit int) int {
 	if !requestsAwaitDueKeys.holdsIn(meta) {
 		return 0
@@ -53,15 +53,16 @@ func dueKeysUpTo(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32, limit int) int {
 // indexAwaitsOperator has the keys of [awaitsOperator], by pool and fence.
 const indexAwaitsOperator = "awaits_operator"
 
-// awaitsOperator reports whether a key without a pod stays in quarantine until an operator confirms it or names its pool, or
-// until its deposit has been looked up.
+// awaitsOperator reports whether a key without a pod stays in quarantine until an operator confirms
+// it or names its pool, or until its deposit has been looked up.
 func awaitsOperator(k *fsmpb.Key) bool {
 	depositMissing := k.GetDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING
 	return IsQuarantinedWithoutPod(k) && !quarantineEnds(k) && !depositMissing
 }
 
-// AwaitedSinceRestore iterates over the adopted and imported keys that have awaited an operator since the last restore was
-// confirmed. The lost history may have given them to the very pods that now ask the pool for keys.
+// AwaitedSinceRestore iterates over the adopted and imported keys that have awaited an operator
+// since the last restore was confirmed. The lost history may have given them to the very pods that
+// now ask the pool for keys.
 func (v *View) AwaitedSinceRestore(pool uint32) iter.Seq[*fsmpb.Key] {
 	confirmed := v.Meta().GetRestore().GetConfirmedFence()
 	return func(yield func(*fsmpb.Key) bool) {
@@ -80,7 +81,8 @@ func (v *View) AwaitedSinceRestore(pool uint32) iter.Seq[*fsmpb.Key] {
 
 func poolsAwaitedBy(pool uint32) []uint32 {
 	if pool == 0 {
-		// A key without a pool may belong to the default pool. Named pools pay nothing at all while there is such a key.
+		// A key without a pool may belong to the default pool. Named pools pay nothing at all while
+		// there is such a key.
 		return []uint32{pool, unplacedPoolID}
 	}
 	return []uint32{pool}
@@ -90,8 +92,9 @@ func pausedFreeKeys(txn *memdb.Txn, pool uint32) int {
 	return countWithPrefix(txn, tableKeys, indexPaused, poolKey(pool))
 }
 
-// AwaitedPause returns the pause that holds up a pool's requests. That happens when the requests need a key that is free but
-// paused. The result is nil if the requests can be served without paused keys.
+// AwaitedPause returns the pause that holds up a pool's requests. That happens when the requests
+// need a key that is free but paused. The result is nil if the requests can be served without
+// paused keys.
 func (v *View) AwaitedPause(pool uint32) *fsmpb.Pause {
 	k := firstWithPrefix[*fsmpb.Key](v.txn, tableKeys, indexPaused, poolKey(pool))
 	if k == nil || unreservedDemand(v.txn, pool) <= dueKeys(v.txn, v.Meta(), pool)-pausedFreeKeys(v.txn, pool) {
@@ -100,14 +103,15 @@ func (v *View) AwaitedPause(pool uint32) *fsmpb.Pause {
 	return v.Pause(KeyTarget(k.GetPubkey()))
 }
 
-// isDue reports whether the allocation is in a quarantine that will end without further input. That needs a proof of
-// termination, or a lease, whose expiry counts as such a proof.
+// isDue reports whether the allocation is in a quarantine that will end without further input. That
+// needs a proof of termination, or a lease, whose expiry counts as such a proof.
 func isDue(a *fsmpb.Allocation) bool {
 	return a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING && (a.GetProof() != nil || isLeased(a))
 }
 
-// dueKeysOf returns the cluster time at which an allocation's quarantine ends, and how many keys then become available. Keys
-// that a newer pod with the same name has reserved do not count. Both results are 0 unless [isDue] is true.
+// dueKeysOf returns the cluster time at which an allocation's quarantine ends, and how many keys
+// then become available. Keys that a newer pod with the same name has reserved do not count. Both
+// results are 0 unless [isDue] is true.
 func dueKeysOf(txn *memdb.Txn, a *fsmpb.Allocation) (atMS uint64, n int) {
 	if !isDue(a) {
 		return 0, 0
@@ -129,8 +133,8 @@ func unreservedDemand(txn *memdb.Txn, pool uint32) int {
 	return n
 }
 
-// unclaimedDueKeys counts the keys that are expected to become free (see [dueKeys]) and that no waiting request will need.
-// It stops counting at the limit.
+// unclaimedDueKeys counts the keys that are expected to become free (see [dueKeys]) and that no
+// waiting request will need. It stops counting at the limit.
 func unclaimedDueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32, limit int) int {
 	if !hasDueKeys(txn, meta, pool) {
 		return 0
@@ -143,8 +147,8 @@ func hasDueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) bool {
 	return dueKeysUpTo(txn, meta, pool, 1) > 0
 }
 
-// DueFor returns when the request's wait for quarantined keys will end, in milliseconds of cluster time. It takes into
-// account that older requests are served first.
+// DueFor returns when the request's wait for quarantined keys will end, in milliseconds of cluster
+// time. It takes into account that older requests are served first.
 func (v *View) DueFor(r *fsmpb.Request) (atMS uint64) {
 	needed := 0
 	for other := range rows[*fsmpb.Request](v.txn, tableRequests, indexUnfilled, poolKey(r.GetPool())...) {

@@ -7,9 +7,10 @@ import (
 	"github.com/keysteward/keysteward/fsm/signerreason"
 )
 
-// The daily limit of exits bounds the damage that a stolen or misused credential can do. A validator counts toward the limit
-// of its pool for 24 hours of cluster time after the cluster first signs or requests its exit. Further exits of the same
-// validator do not count during that time, so a retry is always safe.
+// The daily limit of exits bounds the damage that a stolen or misused credential can do. A
+// validator counts toward the limit of its pool for 24 hours of cluster time after the cluster
+// first signs or requests its exit. Further exits of the same validator do not count during that
+// time, so a retry is always safe.
 
 // MaxExits is the maximum number of exits in one command.
 const MaxExits = 1000
@@ -35,11 +36,11 @@ func exitsToday(txn *memdb.Txn, pool uint32) int {
 	return countWithPrefix(txn, tableCountedExits, indexOfPool, poolKey(pool))
 }
 
-// ExitCommands returns the commands that must be applied before exits are signed. Normally that is one AllowExits command,
-// which enforces the daily limit of exits and writes the audit records.
+// ExitCommands returns the commands that must be applied before exits are signed. Normally that is
+// one AllowExits command, which enforces the daily limit of exits and writes the audit records.
 //
-// With a daily limit it is that command even in a cluster that is too old for it, so that the exits are refused instead of
-// bypassing the limit.
+// With a daily limit it is that command even in a cluster that is too old for it, so that the exits
+// are refused instead of bypassing the limit.
 func (v *View) ExitCommands(c *fsmpb.AllowExits) []*fsmpb.Command {
 	if exitsAreLimited.holdsIn(v.Meta()) || c.GetMaxPerDay() > 0 {
 		return []*fsmpb.Command{fsmpb.NewCommand(c)}
@@ -47,8 +48,8 @@ func (v *View) ExitCommands(c *fsmpb.AllowExits) []*fsmpb.Command {
 	return recordsOfExits(c)
 }
 
-// allowExits counts voluntary exits toward the daily limit and writes their audit records, before the caller receives or
-// submits the exits.
+// allowExits counts voluntary exits toward the daily limit and writes their audit records, before
+// the caller receives or submits the exits.
 func (w keyTxn) allowExits(c *fsmpb.AllowExits) Result {
 	if n := len(c.GetExits()); n == 0 || n > MaxExits {
 		return Result{Refusal: refuseExitsInvalid(n, MaxExits)}
@@ -77,16 +78,16 @@ func exitsSubject(c *fsmpb.AllowExits) auditSubject {
 	return auditSubject{auditaction.KeyExit, hexNames(exitingKeys(c))}
 }
 
-// EndsValidator reports whether a stake change ends the key's validator. An exit does, and so does a consolidation into
-// another validator.
+// EndsValidator reports whether a stake change ends the key's validator. An exit does, and so does
+// a consolidation into another validator.
 func EndsValidator(op *fsmpb.StakeOperation) bool {
 	consolidates := op.GetKind() == fsmpb.StakeOperation_KIND_CONSOLIDATION
 	merges := consolidates && string(op.GetTarget()) != string(op.GetPubkey())
 	return merges || op.GetKind() == fsmpb.StakeOperation_KIND_EXIT
 }
 
-// countExits adds the validators to the daily count of their pools, unless they are already counted. If that would exceed
-// the limit of any pool, it refuses and writes nothing.
+// countExits adds the validators to the daily count of their pools, unless they are already
+// counted. If that would exceed the limit of any pool, it refuses and writes nothing.
 func (w keyTxn) countExits(pubkeys [][]byte, maxPerDay uint32) *Refusal {
 	var uncounted []*fsmpb.Key
 	seen := make(map[string]bool)
@@ -103,7 +104,8 @@ func (w keyTxn) countExits(pubkeys [][]byte, maxPerDay uint32) *Refusal {
 		uncounted = append(uncounted, k)
 		added[PoolID(k)]++
 	}
-	// The loop ranges over the keys and not over the map, so that every node checks the pools in the same order.
+	// The loop ranges over the keys and not over the map, so that every node checks the pools in
+	// the same order.
 	for _, k := range uncounted {
 		pool := PoolID(k)
 		if maxPerDay == 0 || added[pool] == 0 {
@@ -132,8 +134,9 @@ func (w keyTxn) expireCountedExits() {
 	}
 }
 
-// keepCountedExits runs during a restore. It copies the exits that count toward the daily limit from the discarded state, so
-// that the restore does not reset the limit. Each exit keeps the remainder of its 24 hours.
+// keepCountedExits runs during a restore. It copies the exits that count toward the daily limit
+// from the discarded state, so that the restore does not reset the limit. Each exit keeps the
+// remainder of its 24 hours.
 func (w keyTxn) keepCountedExits(old *entryTxn) {
 	for exit := range rowsFrom[*fsmpb.CountedExit](old.txn, tableCountedExits, nil) {
 		pool, exists := w.restores().samePool(old, exit.GetPool())

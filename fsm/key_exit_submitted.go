@@ -9,9 +9,10 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// A beacon node can accept an exit and then lose it, so the leader sends it again until the chain shows it. This file has the
-// record of the exits that it may send. An exit that was only signed never enters that record. A row outlasts the exit's
-// inclusion, which a reorg can undo, and ends when the validator has exited.
+// A beacon node can accept an exit and then lose it, so the leader sends it again until the chain
+// shows it. This file has the record of the exits that it may send. An exit that was only signed
+// never enters that record. A row outlasts the exit's inclusion, which a reorg can undo, and ends
+// when the validator has exited.
 
 const tableSubmittedExits = "submitted_exits"
 
@@ -23,7 +24,8 @@ func (v *View) SubmittedExit(pubkey []byte) *fsmpb.SubmittedExit {
 	return rowByID[*fsmpb.SubmittedExit](v.txn, tableSubmittedExits, pubkey)
 }
 
-// AwaitedExits iterates over the submitted exits that the chain did not show when it was last read, each with its key.
+// AwaitedExits iterates over the submitted exits that the chain did not show when it was last read,
+// each with its key.
 func (v *View) AwaitedExits() iter.Seq2[*fsmpb.Key, *fsmpb.SubmittedExit] {
 	return func(yield func(*fsmpb.Key, *fsmpb.SubmittedExit) bool) {
 		for exit := range rowsFrom[*fsmpb.SubmittedExit](v.txn, tableSubmittedExits, nil) {
@@ -36,19 +38,22 @@ func (v *View) AwaitedExits() iter.Seq2[*fsmpb.Key, *fsmpb.SubmittedExit] {
 	}
 }
 
-// HasExitEpoch reports whether the recorded status of the key's validator says that it exits or has exited.
+// HasExitEpoch reports whether the recorded status of the key's validator says that it exits or has
+// exited.
 func HasExitEpoch(k *fsmpb.Key) bool {
 	status := k.GetValidatorStatus()
 	return status == "active_exiting" || status == "active_slashed" || HasExited(k)
 }
 
-// HasExited reports whether the recorded status of the key's validator says that it is past its exit epoch.
+// HasExited reports whether the recorded status of the key's validator says that it is past its
+// exit epoch.
 func HasExited(k *fsmpb.Key) bool {
 	status := k.GetValidatorStatus()
 	return strings.HasPrefix(status, "exited_") || strings.HasPrefix(status, "withdrawal_")
 }
 
-// addSubmittedExit keeps the time of the first request, so that repeating a request cannot postpone the alarm.
+// addSubmittedExit keeps the time of the first request, so that repeating a request cannot postpone
+// the alarm.
 func (w keyTxn) addSubmittedExit(exit *fsmpb.AllowExits_Exit) {
 	if HasExited(w.key(exit.GetPubkey())) {
 		return
@@ -61,7 +66,8 @@ func (w keyTxn) addSubmittedExit(exit *fsmpb.AllowExits_Exit) {
 	mustInsert(w.txn, tableSubmittedExits, row)
 }
 
-// dropRejectedExit keeps an exit from being sent later, when its caller was told that it had failed.
+// dropRejectedExit keeps an exit from being sent later, when its caller was told that it had
+// failed.
 func (w keyTxn) dropRejectedExit(c *fsmpb.DropRejectedExit) Result {
 	if exit := w.view().SubmittedExit(c.GetPubkey()); exit != nil && !exit.GetRequestedAgain() {
 		mustDelete(w.txn, tableSubmittedExits, exit)
@@ -78,8 +84,8 @@ func (w keyTxn) endSubmittedExit(k *fsmpb.Key) {
 	}
 }
 
-// keepSubmittedExits adds the exits of the discarded state to those of the backup. An exit whose key the backup lacks is kept
-// too, and is sent again if the key returns.
+// keepSubmittedExits adds the exits of the discarded state to those of the backup. An exit whose
+// key the backup lacks is kept too, and is sent again if the key returns.
 func (w keyTxn) keepSubmittedExits(old *entryTxn) {
 	for exit := range rowsFrom[*fsmpb.SubmittedExit](old.txn, tableSubmittedExits, nil) {
 		if !HasExited(w.key(exit.GetPubkey())) {

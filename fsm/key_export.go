@@ -6,8 +6,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// exportKeys retires keys before their secrets leave the cluster, so that the exported copy is the only one in use. Every
-// disclosure is recorded, even a repeated one.
+// exportKeys retires keys before their secrets leave the cluster, so that the exported copy is the
+// only one in use. Every disclosure is recorded, even a repeated one.
 func (w keyTxn) exportKeys(c *fsmpb.ExportKeys) Result {
 	if id := c.GetExportId(); id == "" || len(id) > maxName {
 		return Result{Refusal: refuseExportIDInvalid(maxName)}
@@ -27,8 +27,9 @@ func (w keyTxn) exportKeys(c *fsmpb.ExportKeys) Result {
 	return Result{}
 }
 
-// retireExported retires a key that is being exported, and stores the export's ID with the key. The ID makes a retry
-// recognizable: the same export can be repeated freely, whereas a different one needs the operator's confirmation.
+// retireExported retires a key that is being exported, and stores the export's ID with the key. The
+// ID makes a retry recognizable: the same export can be repeated freely, whereas a different one
+// needs the operator's confirmation.
 func (w keyTxn) retireExported(g *retirement, k *fsmpb.Key, id string) {
 	if k.GetRetiredReason() != RetiredExported {
 		w.retire(g, k, RetiredExported, id)
@@ -37,7 +38,8 @@ func (w keyTxn) retireExported(g *retirement, k *fsmpb.Key, id string) {
 	k = copyKey(k)
 	k.RetiredDetail = id
 	w.putKey(k)
-	// Mark the signing history as unknown, because a validator may have signed with the copy from the earlier export.
+	// Mark the signing history as unknown, because a validator may have signed with the copy from
+	// the earlier export.
 	w.markHistoryUnknown(k.GetPubkey())
 }
 
@@ -47,9 +49,10 @@ func repeatsExport(k *fsmpb.Key, c *fsmpb.ExportKeys) bool {
 	return isExported(k) && k.GetRetiredDetail() == c.GetExportId()
 }
 
-// CanReturn reports whether a retired key can be put back into use by importing it. That is allowed if the key was exported,
-// if it was retired because of a third-party deposit, or if an operator retired it after it was paid for or came from outside.
-// The validator of such a key may still be active, and needs no deposit from this cluster.
+// CanReturn reports whether a retired key can be put back into use by importing it. That is allowed
+// if the key was exported, if it was retired because of a third-party deposit, or if an operator
+// retired it after it was paid for or came from outside. The validator of such a key may still be
+// active, and needs no deposit from this cluster.
 func (v *View) CanReturn(k *fsmpb.Key) bool {
 	return (&entryTxn{txn: v.txn, meta: v.Meta()}).keys().canReimport(k)
 }
@@ -66,21 +69,22 @@ func (w keyTxn) canReimport(k *fsmpb.Key) bool {
 	return false
 }
 
-// reimportRetiredKey brings a retired key back when it is imported, and reports whether it did. The key is quarantined like a newly
-// imported one.
+// reimportRetiredKey brings a retired key back when it is imported, and reports whether it did. The
+// key is quarantined like a newly imported one.
 func (w keyTxn) reimportRetiredKey(old *fsmpb.Key, sealed []byte, pool uint32, check fsmpb.DepositCheck) bool {
 	d := w.deposit(old.GetPubkey())
 	countingPools := w.pools().poolsThatCount(old)
 	if w.follows(paidKeysReturn) && isExported(old) && isPlanned(d) {
-		// Only a paid key is exported. Its deposit looks lost because a restore forgot the transaction that replaced it.
+		// Only a paid key is exported. Its deposit looks lost because a restore forgot the
+		// transaction that replaced it.
 		w.skipNoncesOf(d)
 		w.deleteDeposit(d)
 		d = nil
 	}
 	depositIsOpen := d != nil && isOpenDeposit(d)
 	if !w.follows(retiredKeysReturn) || !w.canReimport(old) || depositIsOpen {
-		// Keep the key retired. In particular, bringing back a key whose deposit is not final could get that deposit signed
-		// again.
+		// Keep the key retired. In particular, bringing back a key whose deposit is not final could
+		// get that deposit signed again.
 		return false
 	}
 	k := copyKey(old)

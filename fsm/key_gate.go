@@ -196,8 +196,8 @@ func (g *keyGate) refuseExporter(k *fsmpb.Key, c *fsmpb.ExportKeys) *Refusal {
 	return g.refuseOutOfService(k)
 }
 
-// isWaitFinished reports whether a quarantined key's last user is known to have stopped long enough ago.
-// Such a key only waits for its deposit or its pool.
+// isWaitFinished reports whether a quarantined key's last user is known to have stopped long enough
+// ago. Such a key only waits for its deposit or its pool.
 func (g *keyGate) isWaitFinished(k *fsmpb.Key) bool {
 	mayRunElsewhere := useElsewhereIsWaitedOut.holdsIn(g.meta) && WaitsForChain(k)
 	return k.GetProof() != nil && !mayRunElsewhere && k.GetFreeAtMs() <= g.meta.GetClusterTimeMs()

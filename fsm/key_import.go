@@ -9,21 +9,23 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// maxEncryptedKeyBytes is the maximum length, in bytes, of an encrypted secret key. It leaves room for the 32 bytes of the key and
-// the overhead of the cipher.
+// maxEncryptedKeyBytes is the maximum length, in bytes, of an encrypted secret key. It leaves room
+// for the 32 bytes of the key and the overhead of the cipher.
 const maxEncryptedKeyBytes = 256
 
-// indexKeyFreeAt orders quarantined keys by the cluster time at which they become free. It has only the keys for which
-// [quarantineEnds] is true.
+// indexKeyFreeAt orders quarantined keys by the cluster time at which they become free. It has only
+// the keys for which [quarantineEnds] is true.
 const indexKeyFreeAt = "import_free_at"
 
-// Imported is the result of an ImportKeys command, with one element for each key. The element is true if the key was added or
-// brought back from retirement, and false if the key was left unchanged.
+// Imported is the result of an ImportKeys command, with one element for each key. The element is
+// true if the key was added or brought back from retirement, and false if the key was left
+// unchanged.
 type Imported []bool
 
-// importKeys adds keys that were created outside the cluster. Another validator client may be signing with them, so they are
-// quarantined until an operator confirms that this client is stopped. A key that already exists changes only if [View.CanReturn]
-// is true, so repeating the command is safe.
+// importKeys adds keys that were created outside the cluster. Another validator client may be
+// signing with them, so they are quarantined until an operator confirms that this client is
+// stopped. A key that already exists changes only if [View.CanReturn] is true, so repeating the
+// command is safe.
 func (w keyTxn) importKeys(c *fsmpb.ImportKeys) Result {
 	pool, refusal := w.pools().requirePool(c.GetPool())
 	if refusal != nil {
@@ -68,44 +70,51 @@ func (w keyTxn) importKeys(c *fsmpb.ImportKeys) Result {
 	return Result{Value: fresh}
 }
 
-// IsImportedOrAdopted reports whether the key was imported or adopted. An adopted key is derived from the seed, but its
-// deposit was discovered on the chain. The cluster never plans a deposit for either kind of key.
+// IsImportedOrAdopted reports whether the key was imported or adopted. An adopted key is derived
+// from the seed, but its deposit was discovered on the chain. The cluster never plans a deposit for
+// either kind of key.
 func IsImportedOrAdopted(k *fsmpb.Key) bool { return k.GetImported() || k.GetAdopted() != nil }
 
-// IsFromOutside reports whether a validator client outside the cluster may have the key. That applies to a key that was
-// imported, was found with an existing deposit, has returned from retirement, or is in quarantine because it ran elsewhere.
-// Only an operator can know whether such a client still uses the key.
+// IsFromOutside reports whether a validator client outside the cluster may have the key. That
+// applies to a key that was imported, was found with an existing deposit, has returned from
+// retirement, or is in quarantine because it ran elsewhere. Only an operator can know whether such
+// a client still uses the key.
 func IsFromOutside(k *fsmpb.Key) bool {
 	return IsImportedOrAdopted(k) || k.GetReturned() || k.GetProof().GetRanElsewhere()
 }
 
-// IsQuarantinedWithoutPod reports whether the key is in quarantine and belongs to no pod's allocation. That happens after a
-// restore, and to keys that may be in use outside the cluster (see [IsFromOutside]).
+// IsQuarantinedWithoutPod reports whether the key is in quarantine and belongs to no pod's
+// allocation. That happens after a restore, and to keys that may be in use outside the cluster (see
+// [IsFromOutside]).
 func IsQuarantinedWithoutPod(k *fsmpb.Key) bool {
 	return k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING && k.GetHolder() == nil
 }
 
-// QuarantinedWithoutPod iterates over the quarantined keys that belong to no pod's allocation, oldest first.
+// QuarantinedWithoutPod iterates over the quarantined keys that belong to no pod's allocation,
+// oldest first.
 func (v *View) QuarantinedWithoutPod() iter.Seq[*fsmpb.Key] {
 	return rows[*fsmpb.Key](v.txn, tableKeys, indexWithoutPod)
 }
 
-// IsQuarantinedSinceImport reports whether the key is in quarantine because it may be in use outside the cluster (see
-// [IsFromOutside]). It is false for a quarantine caused by a pod or a restore.
+// IsQuarantinedSinceImport reports whether the key is in quarantine because it may be in use
+// outside the cluster (see [IsFromOutside]). It is false for a quarantine caused by a pod or a
+// restore.
 func IsQuarantinedSinceImport(k *fsmpb.Key) bool {
 	return IsQuarantinedWithoutPod(k) && IsFromOutside(k) && !k.GetRestored()
 }
 
-// quarantineEnds reports whether a quarantined key only has to wait until the time [freeAt] to become free. It applies only to
-// keys outside any pod's allocation. There must be proof that the key's last user has stopped. The result is false while the
-// key waits for its deposit to be found, or for an admin to choose its pool.
+// quarantineEnds reports whether a quarantined key only has to wait until the time [freeAt] to
+// become free. It applies only to keys outside any pod's allocation. There must be proof that the
+// key's last user has stopped. The result is false while the key waits for its deposit to be found,
+// or for an admin to choose its pool.
 func quarantineEnds(k *fsmpb.Key) bool {
 	return IsQuarantinedWithoutPod(k) && k.GetProof() != nil && !WaitsForDeposit(k) && !IsUnplaced(k)
 }
 
-// confirmStopped records an operator's confirmation that no validator outside the cluster uses a quarantined key. The
-// quarantine then ends after c.WaitMs of cluster time. A second confirmation is ignored unless [replacesProof] accepts it.
-// Keys in an allocation need a [fsmpb.Release] instead.
+// confirmStopped records an operator's confirmation that no validator outside the cluster uses a
+// quarantined key. The quarantine then ends after c.WaitMs of cluster time. A second confirmation
+// is ignored unless [replacesProof] accepts it. Keys in an allocation need a [fsmpb.Release]
+// instead.
 func (w keyTxn) confirmStopped(c *fsmpb.ConfirmStopped) Result {
 	if c.GetProof().GetKind() != fsmpb.Proof_KIND_OPERATOR {
 		return Result{Refusal: refuseKeyProofInvalid(c.GetProof().GetKind())}
@@ -168,8 +177,8 @@ func (w keyTxn) endQuarantinesWithoutPod() {
 	}
 }
 
-// indexDepositCheck has the imported keys whose deposit was not found, grouped by their DepositCheck field (pending, missing
-// or waived).
+// indexDepositCheck has the imported keys whose deposit was not found, grouped by their
+// DepositCheck field (pending, missing or waived).
 const indexDepositCheck = "deposit_check"
 
 func lacksDeposit(k *fsmpb.Key) bool {
@@ -185,15 +194,15 @@ func (v *View) KeysWithDepositCheck(check fsmpb.DepositCheck) iter.Seq[*fsmpb.Ke
 	return rows[*fsmpb.Key](v.txn, tableKeys, indexDepositCheck, byte(check)) //nolint:gosec // there are few states
 }
 
-// WaitsForDeposit reports whether an imported key must stay in quarantine because its deposit has not been found. The owner of
-// such a key could still make the deposit and start the validator outside the cluster. If a pod had the key by then, both
-// would sign with it.
+// WaitsForDeposit reports whether an imported key must stay in quarantine because its deposit has
+// not been found. The owner of such a key could still make the deposit and start the validator
+// outside the cluster. If a pod had the key by then, both would sign with it.
 func WaitsForDeposit(k *fsmpb.Key) bool {
 	return lacksDeposit(k) && k.GetDepositCheck() != fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED
 }
 
-// firstDepositCheck returns the initial state of the search for an imported key's deposit. The search is pending if some
-// member has deposit settings, because such a member reads the chain.
+// firstDepositCheck returns the initial state of the search for an imported key's deposit. The
+// search is pending if some member has deposit settings, because such a member reads the chain.
 func (w keyTxn) firstDepositCheck() fsmpb.DepositCheck {
 	for m := range rowsFrom[*fsmpb.Member](w.txn, tableMembers, nil) {
 		if m.GetDepositSettings() != "" && w.follows(importsNeedADeposit) {
@@ -203,8 +212,8 @@ func (w keyTxn) firstDepositCheck() fsmpb.DepositCheck {
 	return fsmpb.DepositCheck_DEPOSIT_CHECK_UNSPECIFIED
 }
 
-// observeImports records the result of the search for the deposits of imported keys. Once a deposit was found, a later
-// report that it is missing is ignored.
+// observeImports records the result of the search for the deposits of imported keys. Once a deposit
+// was found, a later report that it is missing is ignored.
 func (w keyTxn) observeImports(c *fsmpb.ObserveImports) Result {
 	for _, pubkey := range c.GetDeposited() {
 		if k := w.key(pubkey); lacksDeposit(k) {
@@ -220,7 +229,8 @@ func (w keyTxn) observeImports(c *fsmpb.ObserveImports) Result {
 	return Result{}
 }
 
-// waiveDeposit allows an imported key to leave quarantine although its deposit was not found. Repeating the command is safe.
+// waiveDeposit allows an imported key to leave quarantine although its deposit was not found.
+// Repeating the command is safe.
 func (w keyTxn) waiveDeposit(c *fsmpb.WaiveDeposit) Result {
 	k := w.key(c.GetPubkey())
 	if !WaitsForDeposit(k) {

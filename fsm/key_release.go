@@ -243,8 +243,8 @@ func (w keyTxn) endQuarantine(a *fsmpb.Allocation) {
 	w.forgetKeystores(a)
 }
 
-// unblockRequest lets a pod's request for keys proceed. A request is blocked while another pod with the
-// same name but a different UID still has an allocation.
+// unblockRequest lets a pod's request for keys proceed. A request is blocked while another pod with
+// the same name but a different UID still has an allocation.
 func (w keyTxn) unblockRequest(p *fsmpb.Pod) {
 	if r := w.request(p); r.GetBlocked() {
 		r = copyRequest(r)

@@ -15,13 +15,15 @@ const (
 	RetiredExited    = "exited"
 	RetiredSlashed   = "slashed"
 	RetiredWithdrawn = "withdrawn"
-	// RetiredForeign means that a third party made the deposit, perhaps with its own withdrawal address.
+	// RetiredForeign means that a third party made the deposit, perhaps with its own withdrawal
+	// address.
 	RetiredForeign = "foreign"
-	// RetiredRestored means that the key's deposit transaction was restored from a backup and can no longer be included.
-	// Another deposit may have been signed after the backup, so signing a new one could pay twice.
+	// RetiredRestored means that the key's deposit transaction was restored from a backup and can
+	// no longer be included. Another deposit may have been signed after the backup, so signing a
+	// new one could pay twice.
 	RetiredRestored = "restored"
-	// RetiredCanceled means that the key's deposit transaction can no longer be included, and that the withdrawal credentials, the
-	// amount or the payer have changed since it was signed.
+	// RetiredCanceled means that the key's deposit transaction can no longer be included, and that
+	// the withdrawal credentials, the amount or the payer have changed since it was signed.
 	RetiredCanceled = "canceled"
 	// RetiredOperator means that an operator decided to retire the key.
 	RetiredOperator = "operator"
@@ -29,9 +31,9 @@ const (
 	RetiredExported = "exported"
 )
 
-// retireKeys takes keys out of use. A held key leaves its allocation. A reserved key leaves its request, which then gets
-// another key. A signed deposit continues, and an unsigned one is dropped. Keys that are already retired do not change, so
-// repeating the command is safe.
+// retireKeys takes keys out of use. A held key leaves its allocation. A reserved key leaves its
+// request, which then gets another key. A signed deposit continues, and an unsigned one is dropped.
+// Keys that are already retired do not change, so repeating the command is safe.
 func (w keyTxn) retireKeys(c *fsmpb.RetireKeys) Result {
 	if refusal := w.checkRetirement(c); refusal != nil {
 		return Result{Refusal: refusal}
@@ -54,8 +56,9 @@ func (w keyTxn) retireKeys(c *fsmpb.RetireKeys) Result {
 	return Result{}
 }
 
-// placeGenesisKeys gives the default pool to the genesis validators that an operator has retired before she chose their pool. No pool
-// has paid for them, and they usually belong to another team that shares the mnemonic.
+// placeGenesisKeys gives the default pool to the genesis validators that an operator has retired
+// before she chose their pool. No pool has paid for them, and they usually belong to another team
+// that shares the mnemonic.
 func (w keyTxn) placeGenesisKeys(pubkeys [][]byte) {
 	if !w.follows(retiredGenesisKeysNeedNoPool) {
 		return
@@ -69,8 +72,8 @@ func (w keyTxn) placeGenesisKeys(pubkeys [][]byte) {
 	}
 }
 
-// checkRetirement refuses unknown reasons and unknown keys. It also refuses an operator's retirement of a key in use, unless
-// the command is forced.
+// checkRetirement refuses unknown reasons and unknown keys. It also refuses an operator's
+// retirement of a key in use, unless the command is forced.
 func (w keyTxn) checkRetirement(c *fsmpb.RetireKeys) *Refusal {
 	frontRun := c.GetReason() == RetiredForeign && w.follows(frontRunKeysAreRetired)
 	canceled := c.GetReason() == RetiredCanceled && w.follows(newNoncesPayPresentTerms)
@@ -96,7 +99,8 @@ func (w keyTxn) checkRetirement(c *fsmpb.RetireKeys) *Refusal {
 	return nil
 }
 
-// refuseInUse returns a refusal if the key may still sign or has a signed deposit that is not final, and nil otherwise.
+// refuseInUse returns a refusal if the key may still sign or has a signed deposit that is not
+// final, and nil otherwise.
 func (w keyTxn) refuseInUse(k *fsmpb.Key) *Refusal {
 	switch k.GetState() {
 	case fsmpb.KeyState_KEY_STATE_HELD:
@@ -115,8 +119,9 @@ func (w keyTxn) refuseInUse(k *fsmpb.Key) *Refusal {
 	return nil
 }
 
-// retirement collects the keys that one command retires, and the pods whose requests or allocations still list those keys. The
-// pods are kept in slices, in the order of the command's keys, so that every node updates them in the same order.
+// retirement collects the keys that one command retires, and the pods whose requests or allocations
+// still list those keys. The pods are kept in slices, in the order of the command's keys, so that
+// every node updates them in the same order.
 type retirement struct {
 	// removed is the set of the retired public keys.
 	removed  map[string]bool
@@ -144,8 +149,9 @@ func addPod(list []*fsmpb.Pod, p *fsmpb.Pod) []*fsmpb.Pod {
 	return append(list, p)
 }
 
-// retire takes a key out of use and adds it to g. Every retirement goes through this function. If the key may be in a request
-// or an allocation, the caller must pass g to [keyTxn.detachRetiredKeys] afterwards.
+// retire takes a key out of use and adds it to g. Every retirement goes through this function. If
+// the key may be in a request or an allocation, the caller must pass g to
+// [keyTxn.detachRetiredKeys] afterwards.
 func (w keyTxn) retire(g *retirement, was *fsmpb.Key, reason, detail string) {
 	if was.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED {
 		return
@@ -173,8 +179,8 @@ func (w keyTxn) retire(g *retirement, was *fsmpb.Key, reason, detail string) {
 	w.recordRetirement(was, k)
 }
 
-// recordRetirement writes the audit record of a retirement. The record includes the key's last holder, because its
-// validator client may still be running.
+// recordRetirement writes the audit record of a retirement. The record includes the key's last
+// holder, because its validator client may still be running.
 func (w keyTxn) recordRetirement(was, k *fsmpb.Key) {
 	detail := audit.Retirement{Reason: k.GetRetiredReason(), Text: k.GetRetiredDetail()}
 	if h := was.GetHolder(); h != nil {
@@ -217,13 +223,15 @@ func (w keyTxn) removeFromRequest(p *fsmpb.Pod, removed map[string]bool) {
 	mustInsert(w.txn, tableRequests, r)
 }
 
-// removeFromAllocation removes keys from an allocation and gives the allocation a new fencing token. The remaining keys keep their
-// order, and an empty allocation is deleted. If the pod has a pending request, that request grows by the removed keys, so
-// that the pod still gets as many as it asked for.
+// removeFromAllocation removes keys from an allocation and gives the allocation a new fencing
+// token. The remaining keys keep their order, and an empty allocation is deleted. If the pod has a
+// pending request, that request grows by the removed keys, so that the pod still gets as many as it
+// asked for.
 func (w keyTxn) removeFromAllocation(p *fsmpb.Pod, removed map[string]bool) {
 	a := copyAllocation(w.allocation(p))
 	if w.follows(retiringRefillsThePod) {
-		// Storing the removed keys marks only their pool. That is not the pod's pool if a restore has moved them.
+		// Storing the removed keys marks only their pool. That is not the pod's pool if a restore
+		// has moved them.
 		w.markPoolChanged(a.GetPool())
 	}
 	countBefore := count32(a.GetKeys())
@@ -243,13 +251,13 @@ func (w keyTxn) removeFromAllocation(p *fsmpb.Pod, removed map[string]bool) {
 	mustInsert(w.txn, tableAllocations, a)
 }
 
-// FrontRun is the prefix of messages about a front-run deposit. It appears in a key's RetiredDetail and in the reason for
-// stopping a funding account. A deposit is front-run when a valid deposit with other withdrawal credentials is included
-// before it.
+// FrontRun is the prefix of messages about a front-run deposit. It appears in a key's RetiredDetail
+// and in the reason for stopping a funding account. A deposit is front-run when a valid deposit
+// with other withdrawal credentials is included before it.
 const FrontRun = "front-run: "
 
-// RetireFrontRun returns the command that retires a key whose deposit was front-run. A cluster that is too old for the reason
-// [RetiredForeign] gets a forced [RetiredOperator] instead.
+// RetireFrontRun returns the command that retires a key whose deposit was front-run. A cluster that
+// is too old for the reason [RetiredForeign] gets a forced [RetiredOperator] instead.
 func (v *View) RetireFrontRun(pubkey []byte, detail string) *fsmpb.Command {
 	c := &fsmpb.RetireKeys{Pubkeys: [][]byte{pubkey}, Reason: RetiredForeign, Detail: FrontRun + detail}
 	if !frontRunKeysAreRetired.holdsIn(v.Meta()) {
@@ -259,9 +267,9 @@ func (v *View) RetireFrontRun(pubkey []byte, detail string) *fsmpb.Command {
 	return fsmpb.NewCommand(c)
 }
 
-// stopAfterFrontRun stops the account that paid for a key whose deposit was front-run. The attacker knew the key's secret
-// before any pod did, and therefore probably has the seed. With the seed, the attacker could front-run every further
-// deposit.
+// stopAfterFrontRun stops the account that paid for a key whose deposit was front-run. The attacker
+// knew the key's secret before any pod did, and therefore probably has the seed. With the seed, the
+// attacker could front-run every further deposit.
 func (w keyTxn) stopAfterFrontRun(pubkey []byte, reason string) {
 	d := w.deposit(pubkey)
 	a := w.deposits().account(d.GetChainId(), d.GetAccount())
@@ -273,8 +281,8 @@ func (w keyTxn) stopAfterFrontRun(pubkey []byte, reason string) {
 // maxStatus is the maximum length of a validator's status, in bytes.
 const maxStatus = 64
 
-// observeValidators stores the beacon chain's data about validators, and pauses a pool after a slashing if the pool is
-// configured that way. Unknown public keys are skipped.
+// observeValidators stores the beacon chain's data about validators, and pauses a pool after a
+// slashing if the pool is configured that way. Unknown public keys are skipped.
 func (w keyTxn) observeValidators(c *fsmpb.ObserveValidators) Result {
 	for _, v := range c.GetValidators() {
 		if len(v.GetStatus()) > maxStatus {

@@ -12,15 +12,17 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// A retired key leaves its allocation, but its pod still has the keystore, and an import can bring the key back. So the key gets a
-// pause that lists the pod. The pause has no effect while the key is retired, and survives imports and restores like any other. A
-// restore lists pods in the same way (restore_keystores.go).
+// A retired key leaves its allocation, but its pod still has the keystore, and an import can bring
+// the key back. So the key gets a pause that lists the pod. The pause has no effect while the key
+// is retired, and survives imports and restores like any other. A restore lists pods in the same
+// way (restore_keystores.go).
 //
-// The end of a pod's quarantine takes the pod off every list. If the pod has no allocation left, nothing watches it, and an
-// operator confirms its stop with a release. A pause ends with its last pod, unless it has a further reason or comes from a
-// restore (OutlastsBlock).
+// The end of a pod's quarantine takes the pod off every list. If the pod has no allocation left,
+// nothing watches it, and an operator confirms its stop with a release. A pause ends with its last
+// pod, unless it has a further reason or comes from a restore (OutlastsBlock).
 
-// indexFormerHolder has the pauses that list one pod by that pod, and all that list several under severalPods.
+// indexFormerHolder has the pauses that list one pod by that pod, and all that list several under
+// severalPods.
 const indexFormerHolder = "former_holder"
 
 // severalPods begins no key of a pod, because a namespace is never empty.
@@ -41,8 +43,9 @@ func formerHolderKey(p *fsmpb.Pause) []byte {
 	return append(poolPodKey(p.GetPods()[0]), pauseKey(p.GetTarget())...)
 }
 
-// FormerHolders iterates over the keys and pods for which a pause remembers a keystore, after a retirement or a restore. A key
-// that a restore has discarded has only its public key, and [NoPool].
+// FormerHolders iterates over the keys and pods for which a pause remembers a keystore, after a
+// retirement or a restore. A key that a restore has discarded has only its public key, and
+// [NoPool].
 func (v *View) FormerHolders() iter.Seq2[*fsmpb.Key, *fsmpb.Pod] {
 	return func(yield func(*fsmpb.Key, *fsmpb.Pod) bool) {
 		for p := range v.Pauses() {
@@ -66,7 +69,8 @@ func (w keyTxn) pausesAwaiting(pod *fsmpb.Pod) []*fsmpb.Pause {
 	})
 }
 
-// rememberKeystore pauses a key that was just retired, if it can return and its former holder got keystores.
+// rememberKeystore pauses a key that was just retired, if it can return and its former holder got
+// keystores.
 func (w keyTxn) rememberKeystore(k *fsmpb.Key, holder *fsmpb.Pod) {
 	if !w.follows(keysRememberKeystores) || holder == nil || w.allocation(holder).GetRemote() || !w.canReimport(k) {
 		return
@@ -74,7 +78,8 @@ func (w keyTxn) rememberKeystore(k *fsmpb.Key, holder *fsmpb.Pod) {
 	w.signing().pauseForPod(KeyTarget(k.GetPubkey()), holder, fsmpb.Pause_BLOCK_RETIRED_IN_POD)
 }
 
-// confirmFormerHolder handles the release of a pod whose keystores are in no allocation. It reports whether a pause awaited that.
+// confirmFormerHolder handles the release of a pod whose keystores are in no allocation. It reports
+// whether a pause awaited that.
 func (w keyTxn) confirmFormerHolder(c *fsmpb.Release) bool {
 	a := &fsmpb.Allocation{Pod: &fsmpb.Pod{Namespace: c.GetNamespace(), Name: c.GetPod(), Uid: c.GetPodUid()}}
 	if c.GetProof().GetKind() != fsmpb.Proof_KIND_OPERATOR || len(w.pausesAwaiting(a.GetPod())) == 0 {
@@ -85,9 +90,10 @@ func (w keyTxn) confirmFormerHolder(c *fsmpb.Release) bool {
 	return true
 }
 
-// forgetKeystores takes the pod of an allocation off all pauses. The allocation has a proof of termination and was just deleted. The
-// proof alone is not enough, because a pod whose lease has expired can take its allocation back without replacing its keystores.
-// An allocation of the remote signer ends while its pod runs, so it shows nothing.
+// forgetKeystores takes the pod of an allocation off all pauses. The allocation has a proof of
+// termination and was just deleted. The proof alone is not enough, because a pod whose lease has
+// expired can take its allocation back without replacing its keystores. An allocation of the remote
+// signer ends while its pod runs, so it shows nothing.
 func (w keyTxn) forgetKeystores(a *fsmpb.Allocation) {
 	mayStillRun := a.GetRemote() && w.follows(pausesForgetStoppedPods)
 	if mayStillRun || !w.hasRows(tablePauses) {

@@ -15,8 +15,8 @@ import (
 // MaxSpareKeys is the maximum number of spare keys.
 const MaxSpareKeys = 10_000
 
-// Spares counts the spare keys, grouped by the progress of their deposits. A spare key is prepared in advance in the default
-// pool, and is not reserved for any pod's request.
+// Spares counts the spare keys, grouped by the progress of their deposits. A spare key is prepared
+// in advance in the default pool, and is not reserved for any pod's request.
 type Spares struct {
 	// Wanted is the configured number of spare keys.
 	Wanted int
@@ -48,8 +48,9 @@ func (w keyTxn) setSpareKeys(c *fsmpb.SetSpareKeys) Result {
 	return Result{}
 }
 
-// planSpareKeys plans deposits until there are enough spare keys or no generated key is left. If there are too many spare
-// keys, it drops unsigned deposits. It must run after [keyTxn.fillRequests], so that requests are served first.
+// planSpareKeys plans deposits until there are enough spare keys or no generated key is left. If
+// there are too many spare keys, it drops unsigned deposits. It must run after
+// [keyTxn.fillRequests], so that requests are served first.
 func (w keyTxn) planSpareKeys() {
 	wanted := int(w.deposits().depositStatus().GetSpareKeys())
 	have, planned := unreservedDeposits(w.txn, 0)
@@ -70,9 +71,9 @@ func (w keyTxn) planSpareKeys() {
 	}
 }
 
-// unreservedDeposits examines a pool's unfinished deposits whose keys are not reserved. It returns how many of them are
-// signed, and lists the ones that were never signed, oldest first. A deposit whose transactions were lost is in neither
-// group (see [depositTxn.maySign]).
+// unreservedDeposits examines a pool's unfinished deposits whose keys are not reserved. It returns
+// how many of them are signed, and lists the ones that were never signed, oldest first. A deposit
+// whose transactions were lost is in neither group (see [depositTxn.maySign]).
 func unreservedDeposits(txn *memdb.Txn, pool uint32) (signed int, planned []*fsmpb.Deposit) {
 	for k := range rows[*fsmpb.Key](txn, tableKeys, indexDepositing, poolKey(pool)...) {
 		d := rowByID[*fsmpb.Deposit](txn, tableDeposits, k.GetPubkey())
@@ -87,7 +88,8 @@ func unreservedDeposits(txn *memdb.Txn, pool uint32) (signed int, planned []*fsm
 	return signed, planned
 }
 
-// countFree counts the free keys of a pool that are neither reserved nor paused. It stops counting at the limit.
+// countFree counts the free keys of a pool that are neither reserved nor paused. It stops counting
+// at the limit.
 func countFree(txn *memdb.Txn, pool uint32, limit int) int {
 	return min(max(0, limit), countWithPrefix(txn, tableKeys, indexFree, poolKey(pool)))
 }
@@ -101,7 +103,8 @@ func (v *View) Spares() Spares {
 	}
 }
 
-// SpareShortfall returns how many keys must be generated as spare keys, in addition to [View.Shortfall].
+// SpareShortfall returns how many keys must be generated as spare keys, in addition to
+// [View.Shortfall].
 func (v *View) SpareShortfall() int {
 	wanted := int(v.DepositStatus().GetSpareKeys())
 	if wanted == 0 {

@@ -7,22 +7,27 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// supplyChanges says where a command may have changed the supply of keys or the demand for them. It decides whether
-// [keyTxn.assignKeys] runs after the command, and which pools it visits, so that a command does not pay for the other pools.
+// supplyChanges says where a command may have changed the supply of keys or the demand for them. It
+// decides whether [keyTxn.assignKeys] runs after the command, and which pools it visits, so that a
+// command does not pay for the other pools.
 //
-// Every write of a key marks itself. A write of a request, an allocation, a deposit or a pool is marked by its command, because an
-// additional mark would change when an entry of a released feature level assigns keys. A missing mark breaks an invariant of
-// key_assign.go, which the tests check after every command.
+// Every write of a key marks itself. A write of a request, an allocation, a deposit or a pool is
+// marked by its command, because an additional mark would change when an entry of a released
+// feature level assigns keys. A missing mark breaks an invariant of key_assign.go, which the tests
+// check after every command.
 type supplyChanges struct {
 	// pools has the IDs of the named pools that have changed.
 	pools []uint32
-	// due is set if the number of keys that are expected to become free may have changed (see [dueKeys]).
+	// due is set if the number of keys that are expected to become free may have changed (see
+	// [dueKeys]).
 	due bool
-	// generated is set if a key was stored in the state "generated", from which any pool can take it.
+	// generated is set if a key was stored in the state "generated", from which any pool can take
+	// it.
 	generated bool
 }
 
-// reassignAfterCommand runs after every command, and settles the changes that the command has not settled itself.
+// reassignAfterCommand runs after every command, and settles the changes that the command has not
+// settled itself.
 func (w keyTxn) reassignAfterCommand() {
 	poolChanged := len(w.supply.pools) > 0
 	depositsMayDiffer := w.supply.due && w.follows(requestsAwaitDueKeys) && !isRestoreOpen(w.meta)
@@ -47,20 +52,23 @@ func (w keyTxn) markKeyChanged(old, k *fsmpb.Key) {
 	w.markPoolChanged(PoolID(k))
 }
 
-// markQuarantineChanged notes that the keys of an allocation may have become due, or may have ceased to be due.
+// markQuarantineChanged notes that the keys of an allocation may have become due, or may have
+// ceased to be due.
 func (w keyTxn) markQuarantineChanged(a *fsmpb.Allocation) {
 	w.supply.due = true
 	w.markPoolChanged(a.GetPool())
 }
 
-// markPoolChanged notes that the next [keyTxn.assignKeys] must visit a named pool. The default pool is always visited.
+// markPoolChanged notes that the next [keyTxn.assignKeys] must visit a named pool. The default pool
+// is always visited.
 func (w keyTxn) markPoolChanged(pool uint32) {
 	if n := len(w.supply.pools); pool != 0 && (n == 0 || w.supply.pools[n-1] != pool) {
 		w.supply.pools = append(w.supply.pools, pool)
 	}
 }
 
-// markPoolsForGeneratedKeys marks the pools that could take a key that was just generated or given back.
+// markPoolsForGeneratedKeys marks the pools that could take a key that was just generated or given
+// back.
 func (w keyTxn) markPoolsForGeneratedKeys() {
 	if !w.supply.generated {
 		return
@@ -71,9 +79,10 @@ func (w keyTxn) markPoolsForGeneratedKeys() {
 	}
 }
 
-// poolsToVisit returns the IDs of the pools that assignKeys must process, in ascending order. Normally these are the pools
-// that have changed. However, a key that has no pool yet (see [IsUnplaced]) blocks deposits in every named pool. So if such a
-// key has changed, the result has all named pools.
+// poolsToVisit returns the IDs of the pools that assignKeys must process, in ascending order.
+// Normally these are the pools that have changed. However, a key that has no pool yet (see
+// [IsUnplaced]) blocks deposits in every named pool. So if such a key has changed, the result has
+// all named pools.
 func (w keyTxn) poolsToVisit() (pools []uint32) {
 	if !slices.Contains(w.supply.pools, unplacedPoolID) {
 		return slices.Compact(slices.Sorted(slices.Values(w.supply.pools)))
@@ -84,8 +93,8 @@ func (w keyTxn) poolsToVisit() (pools []uint32) {
 	return pools
 }
 
-// poolsNeedingKeys returns the pools in which a request still lacks keys, and the shared pools that have fewer keys than
-// configured.
+// poolsNeedingKeys returns the pools in which a request still lacks keys, and the shared pools that
+// have fewer keys than configured.
 func poolsNeedingKeys(txn *memdb.Txn) (pools []uint32) {
 	for r := range rows[*fsmpb.Request](txn, tableRequests, indexUnfilled) {
 		pools = append(pools, r.GetPool())

@@ -9,13 +9,14 @@ import (
 const (
 	// NoKeystores means that the key's pool does not allow secrets to leave the cluster.
 	NoKeystores Code = "no-keystores"
-	// RanElsewhere means that keystores are withheld because a key was used outside the cluster, or may have been used by a
-	// pod that a restored backup lacks. An operator has confirmed that this use has stopped, but the waiting period that
-	// follows is still running.
+	// RanElsewhere means that keystores are withheld because a key was used outside the cluster, or
+	// may have been used by a pod that a restored backup lacks. An operator has confirmed that this
+	// use has stopped, but the waiting period that follows is still running.
 	RanElsewhere Code = "ran-elsewhere"
 )
 
-// WithholdsKeystores returns why the holder of an allocation gets no keystores now, or nil if it gets them.
+// WithholdsKeystores returns why the holder of an allocation gets no keystores now, or nil if it
+// gets them.
 func (v *View) WithholdsKeystores(a *fsmpb.Allocation) *Refusal {
 	return v.gate().refuseKeystores(a)
 }
@@ -49,8 +50,8 @@ func (w keyTxn) anyPaused(pubkeys [][]byte) bool {
 	return slices.ContainsFunc(pubkeys, func(pubkey []byte) bool { return w.key(pubkey).GetPaused() })
 }
 
-// checkKeystoreRequests checks the pending requests for keystores. Such a request must not be in a pool that bans keystores,
-// and must not reserve a free key that is paused.
+// checkKeystoreRequests checks the pending requests for keystores. Such a request must not be in a
+// pool that bans keystores, and must not reserve a free key that is paused.
 func (c *invariantChecker) checkKeystoreRequests() {
 	for r := range c.view.Requests() {
 		if r.GetRemote() {

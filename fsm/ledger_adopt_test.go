@@ -21,14 +21,15 @@ func searchName(s *fsmpb.SeedSearch) string {
 	return string(accountKey(s.GetChainId(), s.GetContract())) + string(s.GetGenesisHash())
 }
 
-// adopt follows a part of the search. Keys that have a signed deposit, a holder or an import are not
-// adopted.
+// adopt follows a part of the search. Keys that have a signed deposit, a holder or an import are
+// not adopted.
 func (l *ledger) adopt(t rapid.TB, c *fsmpb.AdoptKeys, before *stateCopy) {
 	t.Helper()
 	name := searchName(c.GetSearch())
 	s := l.searches[name]
 	if start := c.GetSearch().GetStartBlock(); s == nil || l.latest != name || start < s.start {
-		s = &searched{start: start} // the search started again: another contract, or fewer known events
+		// the search started again: another contract, or fewer known events
+		s = &searched{start: start}
 		l.searches[name] = s
 	} else {
 		s.start = max(s.start, start)
@@ -59,8 +60,8 @@ func (l *ledger) seeFinal(b *fsmpb.FinalBlock) {
 	}
 }
 
-// checkIndexes checks that an index has at most one key, and is not used after the search has found a higher
-// one.
+// checkIndexes checks that an index has at most one key, and is not used after the search has found
+// a higher one.
 func (l *ledger) checkIndexes(t rapid.TB, after *stateCopy) {
 	t.Helper()
 	require.Equal(t, l.next, after.meta.GetNextIndex(), "an index was left out or used twice")

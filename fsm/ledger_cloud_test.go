@@ -103,7 +103,8 @@ func (l *cloudLedger) check(t rapid.TB, before *View, c *fsmpb.Command, res Resu
 	}
 }
 
-// checkCloudLevel checks that the level never changes, and that level 0 gives a leader nothing to do.
+// checkCloudLevel checks that the level never changes, and that level 0 gives a leader nothing to
+// do.
 func checkCloudLevel(t rapid.TB, before *View, cloud *fsmpb.LogicalCloud, after *View) {
 	t.Helper()
 	project := cloud.GetProject()
@@ -121,7 +122,8 @@ func checkCloudLevel(t rapid.TB, before *View, cloud *fsmpb.LogicalCloud, after 
 	}
 }
 
-// checkKept checks that every removal that should keep a namespace has protected it, and that no command ends a protection.
+// checkKept checks that every removal that should keep a namespace has protected it, and that no
+// command ends a protection.
 func checkKept(t rapid.TB, before *View, a *fsmpb.ActOnCloud, after *View) {
 	t.Helper()
 	for k := range after.AllKubernetesClusters() {

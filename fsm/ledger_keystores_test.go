@@ -30,7 +30,8 @@ func releasedPod(c *fsmpb.Release) string {
 	return nameAndUID(&fsmpb.Pod{Namespace: c.GetNamespace(), Name: c.GetPod(), Uid: c.GetPodUid()})
 }
 
-// stoppedPods returns the pods whose quarantine a command has ended with proof, and a former holder whose stop it confirms.
+// stoppedPods returns the pods whose quarantine a command has ended with proof, and a former holder
+// whose stop it confirms.
 func stoppedPods(before *stateCopy, c *fsmpb.Command, after *stateCopy) map[string]bool {
 	stopped := map[string]bool{}
 	for name, a := range before.allocations {
@@ -48,7 +49,8 @@ func stoppedPods(before *stateCopy, c *fsmpb.Command, after *stateCopy) map[stri
 	return stopped
 }
 
-// requireKeystoresFollowTheirPods checks that pauses forget every pod that has stopped, and no other.
+// requireKeystoresFollowTheirPods checks that pauses forget every pod that has stopped, and no
+// other.
 func requireKeystoresFollowTheirPods(t rapid.TB, before *stateCopy, c *fsmpb.Command, after *stateCopy) {
 	t.Helper()
 	if before.meta.GetFeatureLevel() < GenesisLevel || c.GetResumeSigning() != nil {
@@ -60,8 +62,8 @@ func requireKeystoresFollowTheirPods(t rapid.TB, before *stateCopy, c *fsmpb.Com
 	}
 }
 
-// TestAnySequenceOfFormerHolders draws only the commands that list pods in pauses and take them off. TestAnySequence has no
-// restores, and seldom gives a pause two pods or two reasons.
+// TestAnySequenceOfFormerHolders draws only the commands that list pods in pauses and take them
+// off. TestAnySequence has no restores, and seldom gives a pause two pods or two reasons.
 func TestAnySequenceOfFormerHolders(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

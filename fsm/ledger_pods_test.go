@@ -91,8 +91,8 @@ func (l *ledger) endLeases() {
 	}
 }
 
-// trackPods covers a pod's next UID, which gets its keys before the quarantine ends, if it gets all of them together
-// and imports their slashing protection or uses the remote signer.
+// trackPods covers a pod's next UID, which gets its keys before the quarantine ends, if it gets all
+// of them together and imports their slashing protection or uses the remote signer.
 func (l *ledger) trackPods(t rapid.TB, c *fsmpb.Command, before, after *stateCopy) {
 	t.Helper()
 	for name, h := range l.pods {

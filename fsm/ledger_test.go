@@ -92,7 +92,8 @@ func (w *stateCopy) planned() int {
 	return n
 }
 
-// due counts the unreserved keys that will be free by time alone, without those of one pod, less what requests lack.
+// due counts the unreserved keys that will be free by time alone, without those of one pod, less
+// what requests lack.
 func (w *stateCopy) due(without string) (n int) {
 	if w.meta.GetFeatureLevel() < PoolLevel {
 		return 0
@@ -118,7 +119,8 @@ func (w *stateCopy) due(without string) (n int) {
 	return max(0, n)
 }
 
-// isSetAside reports whether requests for keystores must leave a free key alone, because it is paused.
+// isSetAside reports whether requests for keystores must leave a free key alone, because it is
+// paused.
 func (w *stateCopy) isSetAside(k *fsmpb.Key) bool {
 	return w.meta.GetFeatureLevel() >= SafeguardLevel && slices.Contains(w.pauses, "key "+hexName(k.GetPubkey()))
 }
@@ -126,25 +128,30 @@ func (w *stateCopy) isSetAside(k *fsmpb.Key) bool {
 // ledger follows the accepted commands with plain maps, and checks the state after each of
 // them.
 type ledger struct {
-	clock             uint64
-	pods              map[string]*holding     // pod name → what it holds
-	ended             map[string]bool         // pods whose allocation the last command ended with proof
-	deposits          map[string]*paid        // public key → its deposit, once signed
-	nonces            map[string]string       // account and nonce → public key
-	last              map[string]string       // public key → last holder
-	terminationProven map[string]bool         // public keys with proof of termination of the last holder
-	waits             map[string]uint64       // public key → end of the wait after that proof, even if a successor took it earlier
-	births            map[string]uint64       // public key → derivation index
-	accounts          map[string]*accountUse  // accounts that were ever stopped
-	spares            int                     // wanted spare keys
-	retired           map[string]string       // public key → the first reason
-	seen              map[string]string       // public key → status of the validator
-	imports           map[string]*imported    // public key → what is known of it since its import or adoption
-	next              uint64                  // next unused index of the seed
-	searches          map[string]*searched    // contract → how far it was searched for deposits of the seed
-	latest            string                  // the contract that was searched last
-	final             *fsmpb.FinalBlock       // the block that every chain must have
-	tokens            map[string]*fsmpb.Token // ID → token that was created and not revoked
+	clock uint64
+	pods  map[string]*holding // pod name → what it holds
+	// pods whose allocation the last command ended with proof
+	ended    map[string]bool
+	deposits map[string]*paid  // public key → its deposit, once signed
+	nonces   map[string]string // account and nonce → public key
+	last     map[string]string // public key → last holder
+	// public keys with proof of termination of the last holder
+	terminationProven map[string]bool
+	// public key → end of the wait after that proof, even if a successor took it earlier
+	waits    map[string]uint64
+	births   map[string]uint64      // public key → derivation index
+	accounts map[string]*accountUse // accounts that were ever stopped
+	spares   int                    // wanted spare keys
+	retired  map[string]string      // public key → the first reason
+	seen     map[string]string      // public key → status of the validator
+	// public key → what is known of it since its import or adoption
+	imports map[string]*imported
+	next    uint64 // next unused index of the seed
+	// contract → how far it was searched for deposits of the seed
+	searches map[string]*searched
+	latest   string                  // the contract that was searched last
+	final    *fsmpb.FinalBlock       // the block that every chain must have
+	tokens   map[string]*fsmpb.Token // ID → token that was created and not revoked
 }
 
 type holding struct {

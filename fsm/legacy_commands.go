@@ -4,8 +4,9 @@ import "github.com/keysteward/keysteward/fsm/fsmpb"
 
 // This file keeps commands and fields out of a cluster whose feature level is too low for them.
 
-// Accepts returns an error for a command that needs a higher feature level than the cluster has. Proposers must call it,
-// because such a command in the log would stop every node of an older version.
+// Accepts returns an error for a command that needs a higher feature level than the cluster has.
+// Proposers must call it, because such a command in the log would stop every node of an older
+// version.
 func (v *View) Accepts(c *fsmpb.Command) error {
 	if v.Meta().GetFeatureLevel() == FeatureLevel {
 		return nil
@@ -19,9 +20,10 @@ func (v *View) Accepts(c *fsmpb.Command) error {
 
 // requireLevelOf refuses a command that needs a higher feature level than the cluster has.
 //
-// The refusal names a level that is missing. That text enters a hash on which all members must agree, even those that run older
-// versions. So the order of the checks must not change: RestoreLevel, then SignerLevel, then the command's own, higher level.
-// ObserveCluster skips the first two checks.
+// The refusal names a level that is missing. That text enters a hash on which all members must
+// agree, even those that run older versions. So the order of the checks must not change:
+// RestoreLevel, then SignerLevel, then the command's own, higher level. ObserveCluster skips the
+// first two checks.
 func (w *entryTxn) requireLevelOf(c *fsmpb.Command, row commandRow) *Refusal {
 	if w.meta.GetFeatureLevel() == FeatureLevel {
 		return nil
@@ -31,7 +33,8 @@ func (w *entryTxn) requireLevelOf(c *fsmpb.Command, row commandRow) *Refusal {
 			return w.requireLevel(level)
 		}
 	}
-	// The fields of earlier levels are left to their handlers, which ignore some of them and refuse others.
+	// The fields of earlier levels are left to their handlers, which ignore some of them and refuse
+	// others.
 	if level := fieldsLevel(c); level >= SafeguardLevel {
 		return w.requireLevel(max(row.level, level))
 	}
@@ -46,7 +49,8 @@ func (w *entryTxn) requireLevel(level uint32) *Refusal {
 	return refuseFeatureLevelLow(level, w.meta.GetFeatureLevel())
 }
 
-// recordsOfExits stands in for a command that the cluster does not know before [exitsAreLimited]. It only writes audit records.
+// recordsOfExits stands in for a command that the cluster does not know before [exitsAreLimited].
+// It only writes audit records.
 func recordsOfExits(c *fsmpb.AllowExits) []*fsmpb.Command {
 	var commands []*fsmpb.Command
 	for _, exit := range c.GetExits() {

@@ -7,11 +7,13 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// This file decides the restores of clusters below [GateLevel]. Those levels are released, so it must not change.
+// This file decides the restores of clusters below [GateLevel]. Those levels are released, so it
+// must not change.
 
 const pausedForExport = "was exported before a backup without it was restored"
 
-// keepSomeBlocks carries over pauses and exports, and with [restoresKeepSafeguards] some uses outside the cluster.
+// keepSomeBlocks carries over pauses and exports, and with [restoresKeepSafeguards] some uses
+// outside the cluster.
 func (w restoreTxn) keepSomeBlocks(old *entryTxn) {
 	if w.follows(restoresKeepSafeguards) {
 		w.keepUseElsewhere(old)
@@ -20,12 +22,13 @@ func (w restoreTxn) keepSomeBlocks(old *entryTxn) {
 	w.keepExports(old)
 }
 
-// keepUseElsewhere pauses the keys that a validator outside the cluster began to use after the backup, and may still use. Such
-// a key was exported and imported again, or was seen signing elsewhere. The discarded state (old) had it in quarantine, but
-// the backup knows nothing of that.
+// keepUseElsewhere pauses the keys that a validator outside the cluster began to use after the
+// backup, and may still use. Such a key was exported and imported again, or was seen signing
+// elsewhere. The discarded state (old) had it in quarantine, but the backup knows nothing of that.
 //
-// A key that the backup lacks can still appear later, through the search of the chain or another restore. Its pause takes
-// effect then. That also covers exported keys, which [restoreTxn.keepExports] can retire only if the backup has them.
+// A key that the backup lacks can still appear later, through the search of the chain or another
+// restore. Its pause takes effect then. That also covers exported keys, which
+// [restoreTxn.keepExports] can retire only if the backup has them.
 func (w restoreTxn) keepUseElsewhere(old *entryTxn) {
 	for was := range rowsFrom[*fsmpb.Key](old.txn, tableKeys, nil) {
 		k := w.key(was.GetPubkey())
@@ -41,8 +44,8 @@ func (w restoreTxn) keepUseElsewhere(old *entryTxn) {
 	}
 }
 
-// keepExports makes sure that a restore does not bring exported keys back into use. It retires every key that the discarded
-// state (old) lists as exported.
+// keepExports makes sure that a restore does not bring exported keys back into use. It retires
+// every key that the discarded state (old) lists as exported.
 func (w restoreTxn) keepExports(old *entryTxn) {
 	g := newRetirement()
 	for was := range rowsFrom[*fsmpb.Key](old.txn, tableKeys, nil) {
@@ -78,8 +81,9 @@ func (w restoreTxn) confirmWithoutBarrier(c *fsmpb.ConfirmRestore, waitMS uint64
 	})
 }
 
-// restartWaits restarts the quarantine of the pods that were released while the restore was unconfirmed. Their proof covers only
-// the pod in the backup. Another pod may have received the keys later, and may have signed until the confirmation.
+// restartWaits restarts the quarantine of the pods that were released while the restore was
+// unconfirmed. Their proof covers only the pod in the backup. Another pod may have received the
+// keys later, and may have signed until the confirmation.
 func (w restoreTxn) restartWaits(waitMS uint64) {
 	for _, a := range collectRows(rowsFrom[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
 		if a.GetProof() == nil {
@@ -94,8 +98,9 @@ func (w restoreTxn) restartWaits(waitMS uint64) {
 	}
 }
 
-// withholdRestoredKeystores makes the pods of the backup wait before they get their keystores again. Another pod may have signed
-// with those keys until the confirmation, and only that pod's own slashing protection knows what it signed.
+// withholdRestoredKeystores makes the pods of the backup wait before they get their keystores
+// again. Another pod may have signed with those keys until the confirmation, and only that pod's
+// own slashing protection knows what it signed.
 func (w restoreTxn) withholdRestoredKeystores(waitMS uint64) {
 	for _, a := range collectRows(rowsFrom[*fsmpb.Allocation](w.txn, tableAllocations, nil)) {
 		if a.GetRemote() {
@@ -115,10 +120,11 @@ func (w restoreTxn) signedInSharedPool(k *fsmpb.Key) bool {
 	return shared && w.view().SigningHistory(k.GetPubkey()) != nil && !WaitsForDeposit(k)
 }
 
-// resumeShared gives a key back to the pods of its shared pool as soon as a restore is confirmed. These pods sign only through
-// the remote signer, so they need not wait for the quarantine to end. The restore marked the key's signing history as unknown,
-// so the signer refuses anything that could conflict with a signature made after the backup. The waiting period (FreeAtMs)
-// still applies if the key leaves the pool. The caller stores the key.
+// resumeShared gives a key back to the pods of its shared pool as soon as a restore is confirmed.
+// These pods sign only through the remote signer, so they need not wait for the quarantine to end.
+// The restore marked the key's signing history as unknown, so the signer refuses anything that
+// could conflict with a signature made after the backup. The waiting period (FreeAtMs) still
+// applies if the key leaves the pool. The caller stores the key.
 func (w restoreTxn) resumeShared(k *fsmpb.Key) {
 	k.State = fsmpb.KeyState_KEY_STATE_SHARED
 	k.ProvenWallMs = max(k.GetProvenWallMs(), w.cmd.GetWallMs())

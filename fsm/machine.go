@@ -20,7 +20,8 @@ import (
 //     that this version cannot read is an error, because skipping it would make the node differ
 //     from the others.
 //   - A command other than BeginSession reaches its handler only if its session is the current one,
-//     and equals the entry's term ([entryTxn.checkPreconditions]). So a former leader's late command is refused.
+//     and equals the entry's term ([entryTxn.checkPreconditions]). So a former leader's late
+//     command is refused.
 
 // CommandVersion is the newest version of the command format that this program applies.
 const CommandVersion = 2
@@ -168,8 +169,8 @@ func (w *entryTxn) apply(c *fsmpb.Command) Result {
 	return row.handle(w, body)
 }
 
-// checkPreconditions refuses a command that belongs to another leadership session, that may not run during an
-// unconfirmed restore, or that needs a higher feature level.
+// checkPreconditions refuses a command that belongs to another leadership session, that may not run
+// during an unconfirmed restore, or that needs a higher feature level.
 func (w *entryTxn) checkPreconditions(c *fsmpb.Command, row commandRow) *Refusal {
 	switch {
 	case c.GetSession() != w.term || w.meta.GetSession() != w.term:

@@ -9,7 +9,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// reserverOf returns the pod whose request reserves the key, or nil if the key is unreserved. The pod has no UID.
+// reserverOf returns the pod whose request reserves the key, or nil if the key is unreserved. The
+// pod has no UID.
 func reserverOf(k *fsmpb.Key) *fsmpb.Pod {
 	namespace, name, ok := strings.Cut(k.GetReservedBy(), "/")
 	if !ok {
@@ -27,12 +28,12 @@ func (w *entryTxn) requestOf(k *fsmpb.Key) *fsmpb.Request {
 	return w.request(p)
 }
 
-// maxName is the maximum length, in bytes, of a namespace, a pod name or a UID. In Kubernetes they have at most 63, 253 and
-// 36 bytes.
+// maxName is the maximum length, in bytes, of a namespace, a pod name or a UID. In Kubernetes they
+// have at most 63, 253 and 36 bytes.
 const maxName = 253
 
-// checkPod refuses a pod whose namespace, name or UID is empty or too long. It also refuses slashes and zero bytes, because
-// they are the separators in "namespace/name" and in index keys.
+// checkPod refuses a pod whose namespace, name or UID is empty or too long. It also refuses slashes
+// and zero bytes, because they are the separators in "namespace/name" and in index keys.
 func checkPod(p *fsmpb.Pod) *Refusal {
 	for _, s := range []string{p.GetNamespace(), p.GetName(), p.GetUid()} {
 		if s == "" || len(s) > maxName || strings.ContainsAny(s, "/\x00") {
@@ -44,7 +45,8 @@ func checkPod(p *fsmpb.Pod) *Refusal {
 
 const maxStoredText = 1024
 
-// truncate cuts external text to [maxStoredText] bytes of valid UTF-8, so that it can be stored permanently.
+// truncate cuts external text to [maxStoredText] bytes of valid UTF-8, so that it can be stored
+// permanently.
 func truncate(s string) string {
 	s = s[:min(len(s), maxStoredText)]
 	// Checking is faster than converting.

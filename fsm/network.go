@@ -11,13 +11,14 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Deposits and signing histories mean something on one network only, so the network belongs to the data. It is known from results, and
-// never from a member's flags alone: the chain ID from the funding accounts, the genesis validators root from the first block or
-// attestation that was allowed, and the genesis time from a beacon node. Only an admin's SetNetwork changes what is known. A restore
-// brings the backup's record, which describes the backup's data.
+// Deposits and signing histories mean something on one network only, so the network belongs to the
+// data. It is known from results, and never from a member's flags alone: the chain ID from the
+// funding accounts, the genesis validators root from the first block or attestation that was
+// allowed, and the genesis time from a beacon node. Only an admin's SetNetwork changes what is
+// known. A restore brings the backup's record, which describes the backup's data.
 
-// Network returns the network to which the data belongs. A field is unset if it is unknown. So is the chain ID if there are funding
-// accounts on several chains, which versions up to 0.6.0 allowed.
+// Network returns the network to which the data belongs. A field is unset if it is unknown. So is
+// the chain ID if there are funding accounts on several chains, which versions up to 0.6.0 allowed.
 func (v *View) Network() *fsmpb.Network {
 	n := copyNetwork(v.Meta().GetNetwork())
 	if n.GetChainId() != 0 {
@@ -37,8 +38,8 @@ func copyNetwork(n *fsmpb.Network) *fsmpb.Network {
 	return &fsmpb.Network{ChainId: n.GetChainId(), GenesisValidatorsRoot: n.GetGenesisValidatorsRoot(), GenesisTime: n.GetGenesisTime()}
 }
 
-// Contradicts reports whether the data belongs to another network than the given one. What either side does not know is no
-// contradiction.
+// Contradicts reports whether the data belongs to another network than the given one. What either
+// side does not know is no contradiction.
 func (v *View) Contradicts(given *fsmpb.Network) bool {
 	recorded := v.Meta().GetNetwork()
 	if rootsDiffer(recorded.GetGenesisValidatorsRoot(), given.GetGenesisValidatorsRoot()) {
@@ -66,7 +67,8 @@ func rootsDiffer(a, b []byte) bool { return len(a) > 0 && len(b) > 0 && !bytes.E
 
 func timesDiffer(a, b uint64) bool { return a != 0 && b != 0 && a != b }
 
-// DescribeNetwork names what is known of a network. The text is part of audit records, so it must never change.
+// DescribeNetwork names what is known of a network. The text is part of audit records, so it must
+// never change.
 func DescribeNetwork(n *fsmpb.Network) string {
 	var parts []string
 	if id := n.GetChainId(); id != 0 {
@@ -114,7 +116,8 @@ func (w clusterTxn) setNetwork(c *fsmpb.SetNetwork) Result {
 	return Result{}
 }
 
-// observeGenesis records the first genesis time. A later one means that the network was reset, and must not replace it.
+// observeGenesis records the first genesis time. A later one means that the network was reset, and
+// must not replace it.
 func (w clusterTxn) observeGenesis(c *fsmpb.ObserveGenesis) Result {
 	if was := w.meta.GetNetwork(); was.GetGenesisTime() == 0 && c.GetGenesisTime() != 0 {
 		w.meta.Network = withGenesisTime(was, c.GetGenesisTime())
@@ -129,7 +132,8 @@ func withGenesisTime(n *fsmpb.Network, seconds uint64) *fsmpb.Network {
 	return n
 }
 
-// checkSignedRoot refuses signatures for another chain than the recorded one. Commands below [RevocationLevel] name none.
+// checkSignedRoot refuses signatures for another chain than the recorded one. Commands below
+// [RevocationLevel] name none.
 func (w clusterTxn) checkSignedRoot(root []byte) *Refusal {
 	if len(root) != 0 && len(root) != rootLength {
 		return refuseNetworkInvalid(len(root))
@@ -148,8 +152,9 @@ func (w clusterTxn) noteSignedRoot(root []byte) {
 	}
 }
 
-// SuitsAnyNetwork reports whether a leader may propose a command although its flags contradict the data. That holds for what
-// keeps the cluster running, repairs it, or stops validators, and for logical clouds. It does not hold for a new kind of command.
+// SuitsAnyNetwork reports whether a leader may propose a command although its flags contradict the
+// data. That holds for what keeps the cluster running, repairs it, or stops validators, and for
+// logical clouds. It does not hold for a new kind of command.
 func SuitsAnyNetwork(c *fsmpb.Command) bool {
 	switch c.GetBody().(type) {
 	case *fsmpb.Command_Tick, *fsmpb.Command_SetMember, *fsmpb.Command_RemoveMember, *fsmpb.Command_RaiseFeatureLevel,

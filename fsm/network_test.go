@@ -23,8 +23,8 @@ func drawGenesis(t *rapid.T, _ *stateCopy) proto.Message {
 	return &fsmpb.ObserveGenesis{GenesisTime: rapid.Uint64Range(0, 2).Draw(t, "genesis")}
 }
 
-// requireNetworkStays checks that only an admin changes the record, apart from the first signature and the first genesis time, and
-// that no signature contradicts it.
+// requireNetworkStays checks that only an admin changes the record, apart from the first signature
+// and the first genesis time, and that no signature contradicts it.
 func requireNetworkStays(t rapid.TB, before *fsmpb.Network, c *fsmpb.Command, res Result, after *fsmpb.Network) {
 	want := before
 	decisions, _ := res.Value.(SignatureDecisions)

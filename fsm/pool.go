@@ -13,10 +13,11 @@ import (
 
 // These names are reserved, so no named pool can have them.
 const (
-	// DefaultPool is the pool of keys that belong to no named pool. The servers' flags provide its settings.
+	// DefaultPool is the pool of keys that belong to no named pool. The servers' flags provide its
+	// settings.
 	DefaultPool = "default"
-	// NoPool is a placeholder pool for adopted keys, which are keys of the seed whose deposit was found on the chain. They
-	// stay in it until an admin chooses their real pool.
+	// NoPool is a placeholder pool for adopted keys, which are keys of the seed whose deposit was
+	// found on the chain. They stay in it until an admin chooses their real pool.
 	NoPool = "(none)"
 )
 
@@ -25,17 +26,19 @@ const (
 	MaxPools = 10_000
 	// MaxCopies is the maximum number of pods that serve one key of a shared pool.
 	MaxCopies = 3
-	// MaxGroups is the maximum number of groups into which the pods of one shared pool can be divided.
+	// MaxGroups is the maximum number of groups into which the pods of one shared pool can be
+	// divided.
 	MaxGroups = 32
 	// MaxGraffiti is the length of a block's graffiti in bytes.
 	MaxGraffiti = 32
 	// MaxBuilders is the maximum number of a pool's builders, as in the keymanager API.
 	MaxBuilders = 64
-	// MaxBiddingBytes limits the encoded size of a pool's builders, which each of its pods is sent every few seconds.
+	// MaxBiddingBytes limits the encoded size of a pool's builders, which each of its pods is sent
+	// every few seconds.
 	MaxBiddingBytes = 16 << 10
 
-	// A key's Origin field packs two IDs. The upper 16 bits are the ID of its pool. The lower 16 bits are the ID of its
-	// deposit terms (withdrawal credentials, amount and payer).
+	// A key's Origin field packs two IDs. The upper 16 bits are the ID of its pool. The lower 16
+	// bits are the ID of its deposit terms (withdrawal credentials, amount and payer).
 	termsBits = 16
 	maxTerms  = 1<<termsBits - 1
 	// unplacedPoolID is the pool ID of [NoPool].
@@ -46,15 +49,17 @@ const (
 	tablePools = "pools"
 	tableTerms = "deposit_terms"
 
-	// indexName exists in three tables. It orders pools by name, pods of shared pools by name, and [fsmpb.DepositTerms] by
-	// withdrawal credentials and amount.
+	// indexName exists in three tables. It orders pools by name, pods of shared pools by name, and
+	// [fsmpb.DepositTerms] by withdrawal credentials and amount.
 	indexName = "name"
 	// indexShortOfKeys has the shared pools that have fewer keys than their settings ask for.
 	indexShortOfKeys = "hungry"
-	// indexOfPool orders rows by pool. Three tables have an index with this name: allocations (only those in named pools),
-	// pods of shared pools, and validator exits that count toward a pool's daily exit limit.
+	// indexOfPool orders rows by pool. Three tables have an index with this name: allocations (only
+	// those in named pools), pods of shared pools, and validator exits that count toward a pool's
+	// daily exit limit.
 	indexOfPool = "pool"
-	// indexSharedOrUnplaced has the keys that are shared or have no pool yet (see [IsUnplaced]), ordered by pool.
+	// indexSharedOrUnplaced has the keys that are shared or have no pool yet (see [IsUnplaced]),
+	// ordered by pool.
 	indexSharedOrUnplaced = "place"
 )
 
@@ -81,11 +86,13 @@ func originIn(p *fsmpb.Pool) uint32 { return p.GetId()<<termsBits | p.GetTerms()
 
 func setPool(k *fsmpb.Key, pool uint32) { k.Origin = pool<<termsBits | k.GetOrigin()&maxTerms }
 
-// IsUnplaced reports whether a key is waiting for an admin to choose its pool. That happens when the cluster derives a key
-// from its seed and finds that the key already has a deposit on the chain. The key stays in quarantine until it has a pool.
+// IsUnplaced reports whether a key is waiting for an admin to choose its pool. That happens when
+// the cluster derives a key from its seed and finds that the key already has a deposit on the
+// chain. The key stays in quarantine until it has a pool.
 //
-// Even a retired key needs a pool, because a pool's key limit counts all keys that the pool has ever had. If the key were left
-// out, the pool would have room for one more, and the cluster would pay to replace a validator that has exited.
+// Even a retired key needs a pool, because a pool's key limit counts all keys that the pool has
+// ever had. If the key were left out, the pool would have room for one more, and the cluster would
+// pay to replace a validator that has exited.
 func IsUnplaced(k *fsmpb.Key) bool { return PoolID(k) == unplacedPoolID }
 
 func hasPools(txn *memdb.Txn) bool { return lowestRow[*fsmpb.Pool](txn, tablePools, indexID) != nil }
@@ -137,12 +144,14 @@ func (v *View) PoolName(id uint32) string {
 // PoolOf returns the name of a key's pool.
 func (v *View) PoolOf(k *fsmpb.Key) string { return v.PoolName(PoolID(k)) }
 
-// UnplacedKeys iterates over the keys that are waiting for an admin to choose their pool (see [IsUnplaced]).
+// UnplacedKeys iterates over the keys that are waiting for an admin to choose their pool (see
+// [IsUnplaced]).
 func (v *View) UnplacedKeys() iter.Seq[*fsmpb.Key] {
 	return rows[*fsmpb.Key](v.txn, tableKeys, indexSharedOrUnplaced, poolKey(unplacedPoolID)...)
 }
 
-// requirePool returns the pool that a command names, or refuses an unknown name. It returns nil for the default pool.
+// requirePool returns the pool that a command names, or refuses an unknown name. It returns nil for
+// the default pool.
 func (w poolTxn) requirePool(name string) (*fsmpb.Pool, *Refusal) {
 	if name == "" || name == DefaultPool || !w.follows(poolsExist) {
 		return nil, nil
@@ -153,7 +162,8 @@ func (w poolTxn) requirePool(name string) (*fsmpb.Pool, *Refusal) {
 	return nil, refusePoolUnknown(truncate(name))
 }
 
-// addToPoolCount adjusts the number of keys that a pool has ever had. It also undeletes the pool if it is marked as deleted.
+// addToPoolCount adjusts the number of keys that a pool has ever had. It also undeletes the pool if
+// it is marked as deleted.
 func (w poolTxn) addToPoolCount(pool uint32, by int) {
 	if p := poolByID(w.txn, pool); p != nil {
 		p = copyPool(p)
@@ -163,9 +173,9 @@ func (w poolTxn) addToPoolCount(pool uint32, by int) {
 	}
 }
 
-// remainingDeposits returns how many more deposits may be planned for a pool. A negative result means that planned deposits
-// must be dropped. While any key has no pool yet (see [IsUnplaced]), no named pool may plan a deposit, because that key
-// could belong to any of them.
+// remainingDeposits returns how many more deposits may be planned for a pool. A negative result
+// means that planned deposits must be dropped. While any key has no pool yet (see [IsUnplaced]), no
+// named pool may plan a deposit, because that key could belong to any of them.
 func remainingDeposits(txn *memdb.Txn, pool uint32) int {
 	if pool == 0 {
 		return math.MaxInt
@@ -196,9 +206,10 @@ func AllowsNamespace(p *fsmpb.Pool, namespace string) bool {
 	return slices.Contains(allowed, namespace) || slices.Contains(allowed, "*")
 }
 
-// checkPoolOfRequest checks a pod's request for keys against the rules of the pool. The pod's namespace must be allowed in the
-// pool, and the pod must have no keys of another pool. If the pool is shared, the pod cannot request more keys than it already
-// holds. If the pool bans keystores, the pod must use the remote signer.
+// checkPoolOfRequest checks a pod's request for keys against the rules of the pool. The pod's
+// namespace must be allowed in the pool, and the pod must have no keys of another pool. If the pool
+// is shared, the pod cannot request more keys than it already holds. If the pool bans keystores,
+// the pod must use the remote signer.
 func (w poolTxn) checkPoolOfRequest(c keyRequest, pool *fsmpb.Pool) *Refusal {
 	p := c.GetPod()
 	shared := pool.GetSettings().GetCopies() > 0
@@ -215,7 +226,8 @@ func (w poolTxn) checkPoolOfRequest(c keyRequest, pool *fsmpb.Pool) *Refusal {
 	return nil
 }
 
-// checkOnePool refuses a pod that holds or requests keys of another pool, or has joined another pool.
+// checkOnePool refuses a pod that holds or requests keys of another pool, or has joined another
+// pool.
 func (w poolTxn) checkOnePool(p *fsmpb.Pod, pool uint32) *Refusal {
 	v := w.view()
 	has := pool

@@ -2,8 +2,9 @@ package fsm
 
 import "github.com/keysteward/keysteward/fsm/fsmpb"
 
-// checkPools checks three things. Pods have only keys from their own pool. Each deposit has the withdrawal credentials and
-// amount that are recorded for its key. The cluster never pays for a key whose deposit data it gave to another party.
+// checkPools checks three things. Pods have only keys from their own pool. Each deposit has the
+// withdrawal credentials and amount that are recorded for its key. The cluster never pays for a key
+// whose deposit data it gave to another party.
 func (c *invariantChecker) checkPools() {
 	txn := c.view.txn
 	have := map[uint32]uint64{}
@@ -41,9 +42,9 @@ func (c *invariantChecker) checkPools() {
 	}
 }
 
-// isWithOtherPool reports whether a key and its holder's allocation are in different pools, which violates an invariant. Pods
-// with keystores are exempt once the cluster has been restored, because a restore can move a key to another pool while a pod
-// still has its keystore.
+// isWithOtherPool reports whether a key and its holder's allocation are in different pools, which
+// violates an invariant. Pods with keystores are exempt once the cluster has been restored, because
+// a restore can move a key to another pool while a pod still has its keystore.
 func (c *invariantChecker) isWithOtherPool(k *fsmpb.Key) bool {
 	h := k.GetHolder()
 	if h == nil {

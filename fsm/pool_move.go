@@ -21,8 +21,8 @@ func (w poolTxn) moveKeys(c *fsmpb.MoveKeys) Result {
 	return Result{}
 }
 
-// checkMoves validates a MoveKeys command. It returns the keys that still have to move, and the destination pool. That pool
-// is nil for [DefaultPool].
+// checkMoves validates a MoveKeys command. It returns the keys that still have to move, and the
+// destination pool. That pool is nil for [DefaultPool].
 func (w poolTxn) checkMoves(c *fsmpb.MoveKeys) ([]*fsmpb.Key, *fsmpb.Pool, *Refusal) {
 	pool, refusal := w.requirePool(c.GetPool())
 	if refusal != nil {
@@ -79,11 +79,12 @@ func (v *View) ForeseeMove(c *fsmpb.MoveKeys) (MoveEffects, *Refusal) {
 	return effects, refusal
 }
 
-// move puts keys into another pool. A pod that uses these keys through the remote signer loses them, unless the pod moves to
-// the new pool too. It does so if both mayFollow and movesWithKeys allow it.
+// move puts keys into another pool. A pod that uses these keys through the remote signer loses
+// them, unless the pod moves to the new pool too. It does so if both mayFollow and movesWithKeys
+// allow it.
 //
-// Keys cannot be taken away from a pod that has them as keystores. They stay in its allocation until the pod is proven to
-// have stopped. This case arises only during a restore.
+// Keys cannot be taken away from a pod that has them as keystores. They stay in its allocation
+// until the pod is proven to have stopped. This case arises only during a restore.
 func (w poolTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool, mayFollow func(*fsmpb.Pod) bool) {
 	var freed []*fsmpb.Key
 	for _, old := range keys {
@@ -116,8 +117,9 @@ func (w poolTxn) move(keys []*fsmpb.Key, pool *fsmpb.Pool, mayFollow func(*fsmpb
 	w.keys().endQuarantinesWithoutPod()
 }
 
-// movesWithKeys reports whether a pod changes its pool together with its keys. That happens if all of the pod's keys move, the
-// new pool allows the pod's namespace, and the pod has not joined a shared pool.
+// movesWithKeys reports whether a pod changes its pool together with its keys. That happens if all
+// of the pod's keys move, the new pool allows the pod's namespace, and the pod has not joined a
+// shared pool.
 func (w poolTxn) movesWithKeys(a *fsmpb.Allocation, moving map[string]bool, pool *fsmpb.Pool) bool {
 	someStay := slices.ContainsFunc(a.GetKeys(), func(pubkey []byte) bool { return !moving[string(pubkey)] })
 	allowed := pool == nil || AllowsNamespace(pool, a.GetPod().GetNamespace())
@@ -144,8 +146,8 @@ func holdersOf(keys []*fsmpb.Key) []*fsmpb.Pod {
 	return holders
 }
 
-// enterPool puts an existing key into a pool, which counts it unless it is among those of [poolTxn.poolsThatCount]. The caller
-// stores the key.
+// enterPool puts an existing key into a pool, which counts it unless it is among those of
+// [poolTxn.poolsThatCount]. The caller stores the key.
 func (w poolTxn) enterPool(k *fsmpb.Key, pool uint32, counting []uint32) {
 	if PoolID(k) != pool && w.follows(movesAreOrdered) {
 		others := slices.DeleteFunc(slices.Clone(counting), func(id uint32) bool { return id == pool })
@@ -159,8 +161,8 @@ func (w poolTxn) enterPool(k *fsmpb.Key, pool uint32, counting []uint32) {
 	w.addToPoolCount(pool, added)
 }
 
-// poolsThatCount returns the pools whose counts are known to include the key. In doubt a key counts again, because only a count that
-// is too low causes a payment.
+// poolsThatCount returns the pools whose counts are known to include the key. In doubt a key counts
+// again, because only a count that is too low causes a payment.
 func (w poolTxn) poolsThatCount(k *fsmpb.Key) []uint32 {
 	hasStake := w.deposit(k.GetPubkey()) != nil || IsImportedOrAdopted(k) || IsOfferedIndex(k)
 	if !w.follows(returnedKeysCountOnce) || !hasStake || k.GetRetiredReason() == RetiredCanceled {
@@ -173,8 +175,9 @@ func (w poolTxn) lastMove(k *fsmpb.Key) *fsmpb.LastMove {
 	return rowByID[*fsmpb.LastMove](w.txn, tableLastMoves, k.GetPubkey())
 }
 
-// checkNewPool refuses a move from a pool that bans keystores to one that allows them. It also refuses to move a key that
-// awaits another party's deposit, if the key's deposit data has different withdrawal credentials than the new pool.
+// checkNewPool refuses a move from a pool that bans keystores to one that allows them. It also
+// refuses to move a key that awaits another party's deposit, if the key's deposit data has
+// different withdrawal credentials than the new pool.
 func (w poolTxn) checkNewPool(k *fsmpb.Key, pool *fsmpb.Pool) *Refusal {
 	if !w.follows(poolsKeepTheirPromises) {
 		return nil
@@ -213,8 +216,9 @@ func (w poolTxn) checkMove(k *fsmpb.Key, pubkey []byte) *Refusal {
 	return w.refuseUnfinishedWait(k)
 }
 
-// refuseUnfinishedWait refuses to reassign a key before the end of its last quarantine period (FreeAtMs). Even a key that is
-// in use can have time left, if its current pods were allowed to skip the wait. That exemption does not extend to other pods.
+// refuseUnfinishedWait refuses to reassign a key before the end of its last quarantine period
+// (FreeAtMs). Even a key that is in use can have time left, if its current pods were allowed to
+// skip the wait. That exemption does not extend to other pods.
 func (w poolTxn) refuseUnfinishedWait(k *fsmpb.Key) *Refusal {
 	if k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
 		return refuseKeyInQuarantine(hexName(k.GetPubkey()))
@@ -222,8 +226,8 @@ func (w poolTxn) refuseUnfinishedWait(k *fsmpb.Key) *Refusal {
 	return nil
 }
 
-// takeKeysFromPod removes keys from the allocation of a pod that uses the remote signer. The caller must pass the returned keys to
-// [keyTxn.free].
+// takeKeysFromPod removes keys from the allocation of a pod that uses the remote signer. The caller
+// must pass the returned keys to [keyTxn.free].
 func (w poolTxn) takeKeysFromPod(a *fsmpb.Allocation, removed map[string]bool) (keys []*fsmpb.Key) {
 	for _, pubkey := range a.GetKeys() {
 		if removed[string(pubkey)] {
@@ -240,8 +244,8 @@ func (w poolTxn) takeKeysFromPod(a *fsmpb.Allocation, removed map[string]bool) (
 	return keys
 }
 
-// shrink handles a pod that now asks for fewer keys. It takes back keys from the end of the pod's allocation, or reduces the
-// pod's pending request.
+// shrink handles a pod that now asks for fewer keys. It takes back keys from the end of the pod's
+// allocation, or reduces the pod's pending request.
 func (w poolTxn) shrink(c keyRequest) *Refusal {
 	a := filterByUID(c.GetPod().GetUid(), w.allocation(c.GetPod()))
 	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD || count32(a.GetKeys()) <= c.GetKeys() {
@@ -266,8 +270,8 @@ func (w poolTxn) shrink(c keyRequest) *Refusal {
 	return nil
 }
 
-// lowerRequest lowers or withdraws the pod's pending request, so that the cluster does not pay for keys that the pod no
-// longer wants.
+// lowerRequest lowers or withdraws the pod's pending request, so that the cluster does not pay for
+// keys that the pod no longer wants.
 func (w poolTxn) lowerRequest(c keyRequest, has uint32) {
 	switch r := filterByUID(c.GetPod().GetUid(), w.request(c.GetPod())); {
 	case r.GetKeys() <= c.GetKeys():

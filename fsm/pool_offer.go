@@ -14,20 +14,22 @@ import (
 )
 
 const (
-	// FirstOfferedIndex is the first seed index of the keys that other parties pay for. The cluster never pays for a key at
-	// this index or above.
+	// FirstOfferedIndex is the first seed index of the keys that other parties pay for. The cluster
+	// never pays for a key at this index or above.
 	FirstOfferedIndex = 4_100_000_000
-	// MaxOffer is the maximum number of keys in one offer. An offer is a batch of keys whose deposits another party pays.
+	// MaxOffer is the maximum number of keys in one offer. An offer is a batch of keys whose
+	// deposits another party pays.
 	MaxOffer = 10_000
 )
 
-// OffersUnknown means that the cluster refuses to create deposit data for other parties, because it may have lost track of
-// deposit data that it created earlier.
+// OffersUnknown means that the cluster refuses to create deposit data for other parties, because it
+// may have lost track of deposit data that it created earlier.
 const OffersUnknown Code = "offers-unknown"
 
 const (
 	tableOffers = "offers"
-	// indexOffered has the keys that are waiting for another party's first deposit, ordered by pool and seed index.
+	// indexOffered has the keys that are waiting for another party's first deposit, ordered by pool
+	// and seed index.
 	indexOffered = "offered"
 )
 
@@ -36,26 +38,28 @@ func offerKey(pool uint32, id string) []byte { return append(poolKey(pool), id+"
 // IsOfferedIndex reports whether a key has a seed index from the range that other parties pay for.
 func IsOfferedIndex(k *fsmpb.Key) bool { return k.GetIndex() >= FirstOfferedIndex }
 
-// awaitsDeposit reports whether the cluster is waiting for another party to make the key's first deposit. That includes a
-// key that an operator has retired, because its deposit data is still valid.
+// awaitsDeposit reports whether the cluster is waiting for another party to make the key's first
+// deposit. That includes a key that an operator has retired, because its deposit data is still
+// valid.
 func awaitsDeposit(k *fsmpb.Key) bool {
 	return IsOfferedIndex(k) && k.GetOrigin()&maxTerms != 0 && k.GetAdopted() == nil &&
 		(k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED || k.GetRetiredReason() == RetiredOperator)
 }
 
-// wasFrontRun reports whether the key's first deposit had the wrong withdrawal credentials. It applies only to keys whose
-// deposits another party pays.
+// wasFrontRun reports whether the key's first deposit had the wrong withdrawal credentials. It
+// applies only to keys whose deposits another party pays.
 func wasFrontRun(k *fsmpb.Key) bool {
 	return IsOfferedIndex(k) && k.GetRetiredReason() == RetiredForeign
 }
 
-// AwaitedKeys iterates over the keys whose deposit data has left the cluster, and for which no deposit was found.
+// AwaitedKeys iterates over the keys whose deposit data has left the cluster, and for which no
+// deposit was found.
 func (v *View) AwaitedKeys() iter.Seq[*fsmpb.Key] {
 	return rows[*fsmpb.Key](v.txn, tableKeys, indexOffered)
 }
 
-// OfferedKeys iterates over a pool's keys that are waiting for another party's deposit. It goes by seed index, starting at
-// from.
+// OfferedKeys iterates over a pool's keys that are waiting for another party's deposit. It goes by
+// seed index, starting at from.
 func (v *View) OfferedKeys(pool uint32, from uint64) iter.Seq[*fsmpb.Key] {
 	return func(yield func(*fsmpb.Key) bool) {
 		must(v.txn.Ascend(tableKeys, indexOffered, inPoolOrder(pool, from), func(row any) bool {
@@ -65,9 +69,9 @@ func (v *View) OfferedKeys(pool uint32, from uint64) iter.Seq[*fsmpb.Key] {
 	}
 }
 
-// OfferDiffers reports whether the key awaits another party's deposit, and its deposit data has different withdrawal
-// credentials than the pool. The stake would then go to someone other than the pool's owner. Pass a nil pool for
-// [DefaultPool].
+// OfferDiffers reports whether the key awaits another party's deposit, and its deposit data has
+// different withdrawal credentials than the pool. The stake would then go to someone other than the
+// pool's owner. Pass a nil pool for [DefaultPool].
 func (v *View) OfferDiffers(k *fsmpb.Key, pool *fsmpb.Pool) bool {
 	return k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED && !hasPoolCredentials(v.TermsOf(k).GetCredentials(), pool)
 }
@@ -76,8 +80,8 @@ func hasPoolCredentials(credentials []byte, pool *fsmpb.Pool) bool {
 	return bytes.Equal(credentials, CredentialsOf(pool.GetSettings()))
 }
 
-// UnpaidOffers counts the keys of a pool whose deposit data was given to another party, and that have no known deposit. It
-// reads all keys.
+// UnpaidOffers counts the keys of a pool whose deposit data was given to another party, and that
+// have no known deposit. It reads all keys.
 func (v *View) UnpaidOffers(pool uint32) int {
 	n := 0
 	for o := range rows[*fsmpb.Offer](v.txn, tableOffers, indexID, poolKey(pool)...) {
@@ -91,21 +95,22 @@ func (v *View) UnpaidOffers(pool uint32) int {
 	return max(0, n)
 }
 
-// HasOffer reports whether the pool has an offer with this ID. An offer is a batch of keys whose deposits another party pays.
+// HasOffer reports whether the pool has an offer with this ID. An offer is a batch of keys whose
+// deposits another party pays.
 func (v *View) HasOffer(pool uint32, id string) bool {
 	return rowByID[*fsmpb.Offer](v.txn, tableOffers, offerKey(pool, id)) != nil
 }
 
-// OfferStart returns the first seed index of a batch of keys that another party pays for. For a batch that does not exist
-// yet, it returns the next unused index.
+// OfferStart returns the first seed index of a batch of keys that another party pays for. For a
+// batch that does not exist yet, it returns the next unused index.
 func (v *View) OfferStart(pool uint32, id string) uint64 {
 	return cmp.Or(rowByID[*fsmpb.Offer](v.txn, tableOffers, offerKey(pool, id)).GetFirstIndex(), nextOffer(v.Meta()))
 }
 
 func nextOffer(m *fsmpb.Meta) uint64 { return FirstOfferedIndex + m.GetOffers().GetUsed() }
 
-// mutableOffers returns w.meta.Offers for the caller to change. It first replaces that message with a copy, because earlier
-// views of the state share the original.
+// mutableOffers returns w.meta.Offers for the caller to change. It first replaces that message with
+// a copy, because earlier views of the state share the original.
 func (w poolTxn) mutableOffers() *fsmpb.Offers {
 	o := &fsmpb.Offers{}
 	proto.Merge(o, w.meta.GetOffers())
@@ -113,15 +118,16 @@ func (w poolTxn) mutableOffers() *fsmpb.Offers {
 	return o
 }
 
-// markOfferedIndexesUsed marks seed indexes as used, from [FirstOfferedIndex] up to and including index.
+// markOfferedIndexesUsed marks seed indexes as used, from [FirstOfferedIndex] up to and including
+// index.
 func (w poolTxn) markOfferedIndexesUsed(index uint64) {
 	if index >= nextOffer(w.meta) {
 		w.mutableOffers().Used = index + 1 - FirstOfferedIndex
 	}
 }
 
-// offerKeys adds keys that another party will pay for. A batch of such keys can span several commands. The first command
-// reserves the seed indexes for the whole batch.
+// offerKeys adds keys that another party will pay for. A batch of such keys can span several
+// commands. The first command reserves the seed indexes for the whole batch.
 func (w poolTxn) offerKeys(c *fsmpb.OfferKeys) Result {
 	pool, refusal := w.requirePool(c.GetPool())
 	if refusal != nil {
@@ -207,9 +213,10 @@ func checkOfferedKeys(list []*fsmpb.FoundKey) *Refusal {
 	return nil
 }
 
-// registerOffers adds back keys that the cluster has lost track of, for example through the restore of an older backup.
-// Another party has their deposit data and may still pay for them. The search for existing deposits of the seed's keys may
-// already have added such a key, without a pool. That key is now put into the command's pool.
+// registerOffers adds back keys that the cluster has lost track of, for example through the restore
+// of an older backup. Another party has their deposit data and may still pay for them. The search
+// for existing deposits of the seed's keys may already have added such a key, without a pool. That
+// key is now put into the command's pool.
 func (w poolTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 	pool, refusal := w.requirePool(c.GetPool())
 	if refusal == nil && pool == nil {
@@ -224,7 +231,8 @@ func (w poolTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 		if k != nil && !IsUnplaced(k) {
 			continue
 		}
-		// termsID cannot fail here, because checkTermsLimit has made sure that there is room for one new ID per key.
+		// termsID cannot fail here, because checkTermsLimit has made sure that there is room for
+		// one new ID per key.
 		terms, _ := w.termsID(f.GetStake().GetCredentials(), f.GetStake().GetAmountGwei(), true)
 		w.record(auditaction.KeyRegister, hexName(f.GetPubkey()), pool.GetName())
 		if k == nil {
@@ -250,8 +258,9 @@ func (w poolTxn) registerOffers(c *fsmpb.RegisterOffers) Result {
 	return Result{}
 }
 
-// observeOffers records the first valid deposit of each key that another party pays for. If the deposit's withdrawal
-// credentials differ from the recorded ones, the key is retired. An unknown key is added to the state.
+// observeOffers records the first valid deposit of each key that another party pays for. If the
+// deposit's withdrawal credentials differ from the recorded ones, the key is retired. An unknown
+// key is added to the state.
 func (w poolTxn) observeOffers(c *fsmpb.ObserveOffers) Result {
 	if refusal := checkOfferedKeys(c.GetFound()); refusal != nil {
 		return Result{Refusal: refusal}
@@ -277,11 +286,11 @@ func (w poolTxn) observeOffers(c *fsmpb.ObserveOffers) Result {
 	return Result{}
 }
 
-// adoptOffered adds an unknown key for which another party has made a deposit. The key goes into [NoPool], because the state
-// does not show which named pool it belonged to.
+// adoptOffered adds an unknown key for which another party has made a deposit. The key goes into
+// [NoPool], because the state does not show which named pool it belonged to.
 //
-// The cluster may have lost track of more such keys. It therefore refuses to create new batches of deposit data until an
-// operator has registered all earlier ones.
+// The cluster may have lost track of more such keys. It therefore refuses to create new batches of
+// deposit data until an operator has registered all earlier ones.
 func (w poolTxn) adoptOffered(f *fsmpb.FoundKey) {
 	if !w.keys().adopt(f) {
 		return
@@ -293,12 +302,13 @@ func (w poolTxn) adoptOffered(f *fsmpb.FoundKey) {
 	w.mutableOffers().Unknown = true
 }
 
-// acceptDeposit records the deposit that another party has made for a key. The caller must pass the result to [keyTxn.free].
+// acceptDeposit records the deposit that another party has made for a key. The caller must pass the
+// result to [keyTxn.free].
 //
-// The key becomes free only if the deposit is newer than this cluster's completed search for existing deposits of the seed's
-// keys. An older deposit may have been seen by an earlier cluster whose state is now lost. That cluster may have given the key
-// to a pod that still signs, so the key is quarantined. During an unconfirmed restore, [keyTxn.free] begins the quarantine
-// instead.
+// The key becomes free only if the deposit is newer than this cluster's completed search for
+// existing deposits of the seed's keys. An older deposit may have been seen by an earlier cluster
+// whose state is now lost. That cluster may have given the key to a pod that still signs, so the
+// key is quarantined. During an unconfirmed restore, [keyTxn.free] begins the quarantine instead.
 func (w poolTxn) acceptDeposit(k *fsmpb.Key, stake *fsmpb.Stake) []*fsmpb.Key {
 	k.Adopted = stake
 	w.record(auditaction.KeyDepositFound, hexName(k.GetPubkey()), hexName(stake.GetTxHash()))
@@ -322,11 +332,13 @@ func (w poolTxn) acceptDeposit(k *fsmpb.Key, stake *fsmpb.Stake) []*fsmpb.Key {
 	return nil
 }
 
-// retireOffered retires a key because its first deposit has the wrong withdrawal credentials. The first deposit determines who
-// can withdraw the stake, so the validator does not belong to the pool's owner.
+// retireOffered retires a key because its first deposit has the wrong withdrawal credentials. The
+// first deposit determines who can withdraw the stake, so the validator does not belong to the
+// pool's owner.
 func (w poolTxn) retireOffered(k *fsmpb.Key, stake *fsmpb.Stake) {
 	k = copyKey(k)
-	// Reset the state first. An operator may already have retired the key, and w.retire would then skip it.
+	// Reset the state first. An operator may already have retired the key, and w.retire would then
+	// skip it.
 	k.State = fsmpb.KeyState_KEY_STATE_OFFERED
 	k.Adopted = nil
 	detail := fmt.Sprintf("%sthe first deposit for offered key 0x%x has the withdrawal credentials 0x%x, in transaction 0x%x",
@@ -334,9 +346,9 @@ func (w poolTxn) retireOffered(k *fsmpb.Key, stake *fsmpb.Stake) {
 	w.keys().retire(newRetirement(), k, RetiredForeign, detail)
 }
 
-// approveDeposit allows the leader to sign deposit data for a key, with the withdrawal credentials that are recorded for the
-// key. For an imported key without a deposit, the first approval records the credentials, which in a named pool must be the
-// pool's.
+// approveDeposit allows the leader to sign deposit data for a key, with the withdrawal credentials
+// that are recorded for the key. For an imported key without a deposit, the first approval records
+// the credentials, which in a named pool must be the pool's.
 func (w poolTxn) approveDeposit(c *fsmpb.ApproveDeposit) Result {
 	k := w.key(c.GetPubkey())
 	t := termsOf(w.txn, k.GetOrigin())

@@ -17,7 +17,8 @@ import (
 // MaxPoolPods is the maximum number of pods in one shared pool.
 const MaxPoolPods = 1000
 
-// LostRace means that a signature was refused because another pod of the pool has signed a different message for the same duty.
+// LostRace means that a signature was refused because another pod of the pool has signed a
+// different message for the same duty.
 const LostRace = Code(signerreason.LostRace)
 
 const tablePoolPods = "pool_pods"
@@ -37,8 +38,8 @@ func (v *View) PoolPod(p *fsmpb.Pod) *fsmpb.PoolPod {
 	return rowByID[*fsmpb.PoolPod](v.txn, tablePoolPods, poolPodKey(p))
 }
 
-// PoolsOfPod returns the names of the pools that pods with this name use. A pod uses a pool if it holds or requests keys
-// from the pool, or has joined it.
+// PoolsOfPod returns the names of the pools that pods with this name use. A pod uses a pool if it
+// holds or requests keys from the pool, or has joined it.
 func (v *View) PoolsOfPod(namespace, name string) (pools []string) {
 	if a := v.Allocation(namespace, name); a != nil {
 		pools = append(pools, v.PoolName(a.GetPool()))
@@ -92,8 +93,8 @@ func (v *View) WatchShares() Changes { return v.watch(tablePools, tablePoolPods,
 // WatchPoolPods watches only the pods of shared pools.
 func (v *View) WatchPoolPods() Changes { return v.watch(tablePoolPods) }
 
-// setPoolPod records that a pod joins or leaves a shared pool, or changes its state. If the pool stops being shared, a pod
-// that has joined stays in it and can sign until it leaves.
+// setPoolPod records that a pod joins or leaves a shared pool, or changes its state. If the pool
+// stops being shared, a pod that has joined stays in it and can sign until it leaves.
 func (w poolTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 	requested := c.GetPod()
 	pool, refusal := w.requirePool(c.GetPool())
@@ -113,8 +114,8 @@ func (w poolTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 		}
 		return Result{}
 	case old == nil:
-		// Only a ready pod can join. Otherwise a delayed report that a pod has gone silent could add the pod again after it
-		// has left.
+		// Only a ready pod can join. Otherwise a delayed report that a pod has gone silent could
+		// add the pod again after it has left.
 		if refusal := w.checkJoin(p, pool); refusal != nil || requested.GetState() != fsmpb.PoolPod_STATE_READY {
 			return Result{Refusal: refusal}
 		}
@@ -150,8 +151,9 @@ func (w poolTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 	return Result{}
 }
 
-// RefuseTakenName refuses a pod if a pod with the same name and a different UID is in a shared pool. An access token can be
-// valid for every UID of a pod name. Its bearer must not get more keys by joining under several UIDs.
+// RefuseTakenName refuses a pod if a pod with the same name and a different UID is in a shared
+// pool. An access token can be valid for every UID of a pod name. Its bearer must not get more keys
+// by joining under several UIDs.
 func (v *View) RefuseTakenName(p *fsmpb.Pod) *Refusal {
 	for m := range v.PoolPodsNamed(p.GetNamespace(), p.GetName()) {
 		if uid := m.GetPod().GetUid(); uid != p.GetUid() {
@@ -161,7 +163,8 @@ func (v *View) RefuseTakenName(p *fsmpb.Pod) *Refusal {
 	return nil
 }
 
-// RefusePoolPod returns the reason why a pod cannot join a pool. It returns nil if the pod can join or has already joined.
+// RefusePoolPod returns the reason why a pod cannot join a pool. It returns nil if the pod can join
+// or has already joined.
 func (v *View) RefusePoolPod(name string, p *fsmpb.Pod) *Refusal {
 	pool := v.Pool(name)
 	m := v.PoolPod(p)
@@ -196,8 +199,8 @@ func PoolPodState(m *fsmpb.PoolPod) string {
 	return strings.ToLower(strings.TrimPrefix(m.GetState().String(), "STATE_"))
 }
 
-// updateSharedKeys updates the state of a pool's keys to match the pool's settings. In a shared pool, free keys become
-// shared. In any other pool, shared keys become free.
+// updateSharedKeys updates the state of a pool's keys to match the pool's settings. In a shared
+// pool, free keys become shared. In any other pool, shared keys become free.
 func (w poolTxn) updateSharedKeys(pool uint32) {
 	from := indexFree
 	state := fsmpb.KeyState_KEY_STATE_SHARED
@@ -210,8 +213,9 @@ func (w poolTxn) updateSharedKeys(pool uint32) {
 		k = copyKey(k)
 		k.State = state
 		if k.GetFreeAtMs() > w.meta.GetClusterTimeMs() {
-			// Another signer may have used the key, before a restore or outside the cluster, and the safety delay for that
-			// case has not passed yet. Quarantine the key for the rest of the delay.
+			// Another signer may have used the key, before a restore or outside the cluster, and
+			// the safety delay for that case has not passed yet. Quarantine the key for the rest of
+			// the delay.
 			w.keys().quarantineAfterOtherSigner(k, k.GetFreeAtMs(), false)
 		} else {
 			k.FreeAtMs = 0
@@ -220,7 +224,8 @@ func (w poolTxn) updateSharedKeys(pool uint32) {
 	}
 }
 
-// planShared plans deposits until a shared pool has its configured number of keys, and drops unsigned deposits beyond that number.
+// planShared plans deposits until a shared pool has its configured number of keys, and drops
+// unsigned deposits beyond that number.
 func (w poolTxn) planShared(pool uint32) {
 	shortfall := func() int { return sharedKeyShortfall(poolByID(w.txn, pool)) }
 	var planned []*fsmpb.Deposit
@@ -243,8 +248,9 @@ func sharedKeyShortfall(p *fsmpb.Pool) int {
 	return int(p.GetSettings().GetSharedKeys()) - int(p.GetCounted()) //nolint:gosec // keys are counted one by one
 }
 
-// signsInPool reports whether a pod may sign with a key because it has joined the key's pool. The key need not be assigned to
-// this particular pod, because the key's signing history prevents conflicts between pods.
+// signsInPool reports whether a pod may sign with a key because it has joined the key's pool. The
+// key need not be assigned to this particular pod, because the key's signing history prevents
+// conflicts between pods.
 func signsInPool(txn *memdb.Txn, p *fsmpb.Pod, k *fsmpb.Key) bool {
 	if PoolID(k) == 0 || rowByID[*fsmpb.PoolPod](txn, tablePoolPods, poolPodKey(p)).GetPool() != PoolID(k) {
 		return false
@@ -253,7 +259,8 @@ func signsInPool(txn *memdb.Txn, p *fsmpb.Pod, k *fsmpb.Key) bool {
 	case fsmpb.KeyState_KEY_STATE_SHARED:
 		return true
 	case fsmpb.KeyState_KEY_STATE_FREE:
-		// The pool is no longer shared, but its pods keep signing with the keys that have a signing history.
+		// The pool is no longer shared, but its pods keep signing with the keys that have a signing
+		// history.
 		return rowByID[*fsmpb.SigningHistory](txn, tableSigningHistory, k.GetPubkey()) != nil
 	case fsmpb.KeyState_KEY_STATE_HELD:
 		return rowByID[*fsmpb.Allocation](txn, tableAllocations, podKey(h.GetNamespace(), h.GetName())).GetRemote()
@@ -262,8 +269,9 @@ func signsInPool(txn *memdb.Txn, p *fsmpb.Pod, k *fsmpb.Key) bool {
 	}
 }
 
-// explainRace changes a [Slashable] refusal to [LostRace] if another pod of the pool probably signed first. That is assumed
-// if the request has the same slot or target epoch as the key's last signature, and pods have joined the key's pool.
+// explainRace changes a [Slashable] refusal to [LostRace] if another pod of the pool probably
+// signed first. That is assumed if the request has the same slot or target epoch as the key's last
+// signature, and pods have joined the key's pool.
 func explainRace(txn *memdb.Txn, h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, refusal *Refusal) *Refusal {
 	if refusal == nil || refusal.Code != Slashable {
 		return refusal

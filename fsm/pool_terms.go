@@ -17,8 +17,8 @@ func termsKey(t *fsmpb.DepositTerms) []byte {
 	return fmt.Appendf(nil, "%x %d %t ", t.GetCredentials(), t.GetAmountGwei(), t.GetExternal())
 }
 
-// TermsOf returns the withdrawal credentials and amount that the key's deposit must have, or nil if the leader's settings
-// apply.
+// TermsOf returns the withdrawal credentials and amount that the key's deposit must have, or nil if
+// the leader's settings apply.
 func (v *View) TermsOf(k *fsmpb.Key) *fsmpb.DepositTerms { return termsOf(v.txn, k.GetOrigin()) }
 
 func termsOf(txn *memdb.Txn, origin uint32) *fsmpb.DepositTerms {
@@ -34,8 +34,9 @@ func CredentialsOf(s *fsmpb.PoolSettings) []byte {
 	return append(prefix[:], s.GetWithdrawalAddress()...)
 }
 
-// correctUnsignedDeposits gives the pool's present terms to its deposits that were never signed. The others keep theirs, even
-// if all their transactions were lost: a signed deposit may be public, and anyone can pay it (deposit_canceled.go).
+// correctUnsignedDeposits gives the pool's present terms to its deposits that were never signed.
+// The others keep theirs, even if all their transactions were lost: a signed deposit may be public,
+// and anyone can pay it (deposit_canceled.go).
 func (w poolTxn) correctUnsignedDeposits(p *fsmpb.Pool) {
 	for _, d := range collectRows(rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(p.GetId())...)) {
 		if k := w.key(d.GetPubkey()); k.GetOrigin() != originIn(p) {
@@ -46,7 +47,8 @@ func (w poolTxn) correctUnsignedDeposits(p *fsmpb.Pool) {
 	}
 }
 
-// KeysWithFixedTerms iterates over a pool's keys whose deposits are not final, and no longer follow a change of the pool.
+// KeysWithFixedTerms iterates over a pool's keys whose deposits are not final, and no longer follow
+// a change of the pool.
 func (v *View) KeysWithFixedTerms(pool uint32) iter.Seq[*fsmpb.Key] {
 	return func(yield func(*fsmpb.Key) bool) {
 		for state := fsmpb.DepositState_DEPOSIT_STATE_PLANNED; state < fsmpb.DepositState_DEPOSIT_STATE_FINAL; state++ {
@@ -61,9 +63,9 @@ func (v *View) KeysWithFixedTerms(pool uint32) iter.Seq[*fsmpb.Key] {
 	}
 }
 
-// termsID returns the ID of a combination of withdrawal credentials, amount and payer (external means that another party
-// pays). It stores the combination if it is new. A refused command must write nothing, so call termsID after all other
-// checks.
+// termsID returns the ID of a combination of withdrawal credentials, amount and payer (external
+// means that another party pays). It stores the combination if it is new. A refused command must
+// write nothing, so call termsID after all other checks.
 func (w poolTxn) termsID(credentials []byte, amountGwei uint64, external bool) (uint32, *Refusal) {
 	t := &fsmpb.DepositTerms{Credentials: credentials, AmountGwei: amountGwei, External: external}
 	if known := firstWithPrefix[*fsmpb.DepositTerms](w.txn, tableTerms, indexName, termsKey(t)); known != nil {
@@ -79,13 +81,15 @@ func (w poolTxn) termsID(credentials []byte, amountGwei uint64, external bool) (
 	return t.GetId(), nil
 }
 
-// maxTermsOfPool limits how many combinations of withdrawal credentials and amount one pool can add. All pools draw from one
-// range of IDs, and a single pool's owner must not be able to exhaust it.
+// maxTermsOfPool limits how many combinations of withdrawal credentials and amount one pool can
+// add. All pools draw from one range of IDs, and a single pool's owner must not be able to exhaust
+// it.
 const maxTermsOfPool = 1000
 
-// termsOfPool returns the ID of a combination of withdrawal credentials and amount, for deposits that another party pays. It
-// stores the combination if it is new. A pool's admin can choose these values, so each pool may add at most [maxTermsOfPool]
-// combinations. The argument id is the pool's ID.
+// termsOfPool returns the ID of a combination of withdrawal credentials and amount, for deposits
+// that another party pays. It stores the combination if it is new. A pool's admin can choose these
+// values, so each pool may add at most [maxTermsOfPool] combinations. The argument id is the pool's
+// ID.
 func (w poolTxn) termsOfPool(id uint32, credentials []byte, amountGwei uint64) (uint32, *Refusal) {
 	pool := poolByID(w.txn, id)
 	key := termsKey(&fsmpb.DepositTerms{Credentials: credentials, AmountGwei: amountGwei, External: true})

@@ -373,8 +373,9 @@ func TestPoolCostsAKeyAtMost20Bytes(t *testing.T) {
 	require.LessOrEqual(t, stored("a")-stored(""), 20)
 }
 
-// BenchmarkAllocateAmongPools reports how many percent slower BenchmarkAllocateRelease is in a cluster with 1,000 pools, in
-// the pool default and in a named one. The cases take turns, so that a busy machine slows all alike.
+// BenchmarkAllocateAmongPools reports how many percent slower BenchmarkAllocateRelease is in a
+// cluster with 1,000 pools, in the pool default and in a named one. The cases take turns, so that a
+// busy machine slows all alike.
 func BenchmarkAllocateAmongPools(b *testing.B) {
 	pools := [...]string{DefaultPool, DefaultPool, "0"}
 	var replicas [len(pools)]*replica

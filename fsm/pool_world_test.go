@@ -15,9 +15,10 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// TestPoolsInAnyHistory lets admins, pods, the funding account and other payers act in any order, while backups are restored
-// over the cluster or into an empty one. The ledger is what no restore takes back: the chain, the deposit data that was handed
-// out, and signatures. Admins make any change, but name the true pool of an unplaced key, and all files.
+// TestPoolsInAnyHistory lets admins, pods, the funding account and other payers act in any order,
+// while backups are restored over the cluster or into an empty one. The ledger is what no restore
+// takes back: the chain, the deposit data that was handed out, and signatures. Admins make any
+// change, but name the true pool of an unplaced key, and all files.
 func TestPoolsInAnyHistory(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) { anyPools(t) })
@@ -31,19 +32,23 @@ type owners struct {
 
 	block, nonce, slot uint64
 	chain              map[string]*fsmpb.FoundKey // public key → its first deposit
-	paidFor            map[string]string          // public key → the pool for which the funding account paid
-	files              map[string]depositFile     // public key → the deposit data that was issued
-	roots              map[string]byte            // public key and slot → the block that was signed
+	// public key → the pool for which the funding account paid
+	paidFor map[string]string
+	files   map[string]depositFile // public key → the deposit data that was issued
+	roots   map[string]byte        // public key and slot → the block that was signed
 
 	// Of the present history.
 	settings map[string]*fsmpb.PoolSettings
-	planned  map[string][]byte // public key → the credentials for its planned deposit, which follow its pool until it is signed
-	owner    map[string]string // public key → pool
-	asked    map[string]string // UID → the pool that it last asked for
-	joined   map[string]string // UID → shared pool
+	// public key → the credentials for its planned deposit, which follow its pool until it is
+	// signed
+	planned map[string][]byte
+	owner   map[string]string // public key → pool
+	asked   map[string]string // UID → the pool that it last asked for
+	joined  map[string]string // UID → shared pool
 	// stoppedAt has the cluster time from which a key that ran elsewhere may become a keystore.
 	stoppedAt map[string]uint64
-	keystores map[string]string          // public key → the UID that got its keystore, and is not known to have stopped
+	// public key → the UID that got its keystore, and is not known to have stopped
+	keystores map[string]string
 	everHad   map[string]map[string]bool // pool → the public keys that were in it
 }
 
@@ -98,7 +103,8 @@ func (o *owners) reload() {
 	}
 }
 
-// checkCounts requires that a pool's count grows only by keys that are new to it, and covers all stakes that it ever had.
+// checkCounts requires that a pool's count grows only by keys that are new to it, and covers all
+// stakes that it ever had.
 func (o *owners) checkCounts(before *View, after proto.Message) {
 	hasStake := func(k *fsmpb.Key) bool { return k.GetImported() || o.chain[string(k.GetPubkey())] != nil }
 	for p := range o.view().Pools() {
@@ -121,7 +127,8 @@ func (o *owners) checkCounts(before *View, after proto.Message) {
 	}
 }
 
-// try applies a command, calls accepted unless it is refused, and compares the state with the ledger.
+// try applies a command, calls accepted unless it is refused, and compares the state with the
+// ledger.
 func (o *owners) try(body proto.Message, accepted func(value any)) {
 	before := o.view()
 	res := o.r.do(body)
@@ -252,7 +259,8 @@ func (o *owners) askAs(p *fsmpb.Pod, pool string) {
 	})
 }
 
-// checkDisclosure compares keystores that a pod got with the pauses, the bans and the keys that ran elsewhere.
+// checkDisclosure compares keystores that a pod got with the pauses, the bans and the keys that ran
+// elsewhere.
 func (o *owners) checkDisclosure(a *fsmpb.Allocation) {
 	for _, key := range a.GetKeys() {
 		pool := o.owner[string(key)]
@@ -530,7 +538,8 @@ func (o *owners) importKey(key []byte) {
 	})
 }
 
-// undoRetirement retires a key by mistake, and brings it back. The confirmation is about validators outside the cluster.
+// undoRetirement retires a key by mistake, and brings it back. The confirmation is about validators
+// outside the cluster.
 func (o *owners) undoRetirement() {
 	// Other steps too rarely add up to a keystore.
 	first := o.pod()
@@ -698,7 +707,8 @@ func (o *owners) restore() {
 	o.reload()
 }
 
-// movedSince reports whether an admin has moved the key in the present history, after the backup was made.
+// movedSince reports whether an admin has moved the key in the present history, after the backup
+// was made.
 func (o *owners) movedSince(present *View, k *fsmpb.Key, backup []byte) bool {
 	m := New()
 	require.NoError(o.t, m.Restore(bytes.NewReader(backup)))

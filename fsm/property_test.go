@@ -20,8 +20,8 @@ import (
 //   - After each command, the state passes [View.Check] and agrees with the [ledger], a simple
 //     model in plain maps.
 //   - A batch has the same results and effects as its commands one by one.
-//   - State machines that apply the same entries have the same hash, also after one is restored from
-//     another's snapshot.
+//   - State machines that apply the same entries have the same hash, also after one is restored
+//     from another's snapshot.
 //   - A view does not change after it was taken.
 //
 // Most draws fit the current state, because commands that are all refused would prove little.

@@ -8,8 +8,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/signerreason"
 )
 
-// Code says why a command was refused. The values must never change. They go into a hash that must be equal on all members,
-// and the API derives its problem types from them.
+// Code says why a command was refused. The values must never change. They go into a hash that must
+// be equal on all members, and the API derives its problem types from them.
 type Code string
 
 // These are the general codes of refusals. Others are declared beside the commands that use them.
@@ -20,7 +20,8 @@ const (
 	StaleFence Code = "stale-fence"
 	// NotFound means that the object of the command does not exist.
 	NotFound Code = "not-found"
-	// KeyInUse means that the key is held, shared, reserved or in quarantine, or has a pending deposit.
+	// KeyInUse means that the key is held, shared, reserved or in quarantine, or has a pending
+	// deposit.
 	KeyInUse Code = "key-in-use"
 	// Invalid means that a field of the command is invalid.
 	Invalid = Code(signerreason.Invalid)
@@ -32,7 +33,8 @@ const (
 	KeyringExists Code = "keyring-exists"
 	// StaleKeyring means that the keyring has changed since the command was created.
 	StaleKeyring Code = "stale-keyring"
-	// StaleSeal means that a ciphertext was encrypted with a data key that the cluster does not accept.
+	// StaleSeal means that a ciphertext was encrypted with a data key that the cluster does not
+	// accept.
 	StaleSeal Code = "stale-seal"
 	// StaleIndex means that the seed indexes or the keys are already in use.
 	StaleIndex Code = "stale-index"
@@ -42,8 +44,8 @@ const (
 	NotPlanned Code = "not-planned"
 	// ForeignChain means that the chain ID is recorded with a different genesis hash.
 	ForeignChain Code = "foreign-chain"
-	// AccountStopped means that the funding account was stopped, usually because another party uses it, and no operator has
-	// resumed deposits.
+	// AccountStopped means that the funding account was stopped, usually because another party uses
+	// it, and no operator has resumed deposits.
 	AccountStopped Code = "account-stopped"
 	// PoolShort means that the request allows no new deposits, and there are too few free keys.
 	PoolShort Code = "pool-short"
@@ -61,41 +63,46 @@ const (
 	WrongState Code = "wrong-state"
 	// Incomplete means that the logical cloud lacks something that it needs to be instantiated.
 	Incomplete Code = "incomplete"
-	// StaleGeneration means that the command refers to an outdated key or certificate request of a logical cloud.
+	// StaleGeneration means that the command refers to an outdated key or certificate request of a
+	// logical cloud.
 	StaleGeneration Code = "stale-generation"
-	// RestoreUnconfirmed means that a restore still blocks the command. Either no operator has confirmed the restore, or the
-	// funding account's next nonce is not known yet.
+	// RestoreUnconfirmed means that a restore still blocks the command. Either no operator has
+	// confirmed the restore, or the funding account's next nonce is not known yet.
 	RestoreUnconfirmed Code = "restore-unconfirmed"
 	// RestoreIncomplete means that the restore cannot be confirmed yet (see [Missing]).
 	RestoreIncomplete Code = "restore-incomplete"
-	// DamagedBackup means that the upload is not a backup, or is not the backup that the command describes.
+	// DamagedBackup means that the upload is not a backup, or is not the backup that the command
+	// describes.
 	DamagedBackup Code = "damaged-backup"
 	// NotHolder means that the pod does not hold the key through the remote signer.
 	NotHolder = Code(signerreason.NotHolder)
-	// CustodyFixed means that a pod tried to switch between holding its keys as keystores and using the remote signer.
+	// CustodyFixed means that a pod tried to switch between holding its keys as keystores and using
+	// the remote signer.
 	CustodyFixed Code = "custody-fixed"
 	// Slashable means that the signature could get the validator slashed.
 	Slashable = Code(signerreason.Slashable)
-	// HistoryUnknown means that the cluster does not know what the key has signed elsewhere. To rule out a conflict, the key
-	// may not sign until the current epoch has ended.
+	// HistoryUnknown means that the cluster does not know what the key has signed elsewhere. To
+	// rule out a conflict, the key may not sign until the current epoch has ended.
 	HistoryUnknown = Code(signerreason.HistoryUnknown)
-	// LowWatermark means that another party may have signed a conflicting message before the key came to the remote signer.
+	// LowWatermark means that another party may have signed a conflicting message before the key
+	// came to the remote signer.
 	LowWatermark = Code(signerreason.LowWatermark)
-	// ClockDiffers means that the slot of a message is too far from the current slot by the leader's clock.
+	// ClockDiffers means that the slot of a message is too far from the current slot by the
+	// leader's clock.
 	ClockDiffers = Code(signerreason.ClockDiffers)
 	// NotPending means that the deposit has no signed transaction that waits for inclusion.
 	NotPending Code = "not-pending"
 )
 
-// Refusal is the answer to a command that the state does not allow. Every node gives the same refusal. The command has
-// changed nothing except the audit log.
+// Refusal is the answer to a command that the state does not allow. Every node gives the same
+// refusal. The command has changed nothing except the audit log.
 type Refusal struct {
 	Code Code
-	// Detail is the exact reason with its arguments, such as "fence-outdated fence=3 pod=ns/a current=4". Package refusaltext
-	// turns it into a message for users.
+	// Detail is the exact reason with its arguments, such as "fence-outdated fence=3 pod=ns/a
+	// current=4". Package refusaltext turns it into a message for users.
 	Detail string
-	// text is the refusal as a sentence. Audit records store it instead of Detail while the cluster is below
-	// [RefusalCodeLevel].
+	// text is the refusal as a sentence. Audit records store it instead of Detail while the cluster
+	// is below [RefusalCodeLevel].
 	text string
 }
 
@@ -144,8 +151,8 @@ func (r refusalReason) refuse(values ...any) *Refusal {
 	return refusal
 }
 
-// reason0 to reason6 each register a reason and return a function that builds its refusals. The digit is the number of
-// arguments that this function takes, so the compiler checks every call.
+// reason0 to reason6 each register a reason and return a function that builds its refusals. The
+// digit is the number of arguments that this function takes, so the compiler checks every call.
 
 func reason0(code Code, name, arguments, text string) func() *Refusal {
 	r := newReason(code, name, arguments, text, 0)

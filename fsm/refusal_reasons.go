@@ -1,11 +1,12 @@
 package fsm
 
-// These are the reasons for which commands are refused. Each has a code, a name for [Refusal.Detail], and the names of its
-// arguments. An argument named _ is not recorded. The last string is a legacy message, which audit records store while the
-// cluster's feature level is below [RefusalCodeLevel]. It is empty for newer reasons.
+// These are the reasons for which commands are refused. Each has a code, a name for
+// [Refusal.Detail], and the names of its arguments. An argument named _ is not recorded. The last
+// string is a legacy message, which audit records store while the cluster's feature level is below
+// [RefusalCodeLevel]. It is empty for newer reasons.
 //
-// None of these strings may ever change, because they enter a hash on which all members must agree. Package refusaltext has
-// the messages that users read.
+// None of these strings may ever change, because they enter a hash on which all members must agree.
+// Package refusaltext has the messages that users read.
 var (
 	refuseAccountIncomplete = reason0(Invalid, "account-incomplete", "",
 		"an account needs a chain ID, a genesis hash, an address and a nonce below 2^63")

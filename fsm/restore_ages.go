@@ -13,16 +13,16 @@ import (
 
 // A restore replaces the running state, which is then called discarded, with a backup. Where they
 // differ about a pool, a logical cloud or a token, it must know whether the operator changed her
-// mind after the backup. If she did not, the backup's version is in force. If she did, the object is
-// disputed: both versions are kept, and until she chooses again, each field has the value that is
-// safe (Side in fsm.proto). This file tells the two cases apart.
+// mind after the backup. If she did not, the backup's version is in force. If she did, the object
+// is disputed: both versions are kept, and until she chooses again, each field has the value that
+// is safe (Side in fsm.proto). This file tells the two cases apart.
 //
 // A value dates from when the operator chose it, and not from when a restore brought it back. No
 // clock or counter orders two states, because a new cluster repeats the counters that follow its
 // backup. But every choice has an audit record, also in the backups of older releases, and each
 // record is about one topic, such as one pool. A restore drops the records that the backup lacks,
-// and notes their hashes; backups and later restores carry these notes on. A state has seen a choice
-// if it has the record or the note.
+// and notes their hashes; backups and later restores carry these notes on. A state has seen a
+// choice if it has the record or the note.
 //
 // For each topic, the first line that applies gives the age of the discarded state's version:
 //
@@ -91,7 +91,8 @@ const (
 	topicAny = ""
 )
 
-// maxDroppedChoices bounds the record of a restore. One choice of [topicAny] replaces a longer list.
+// maxDroppedChoices bounds the record of a restore. One choice of [topicAny] replaces a longer
+// list.
 const maxDroppedChoices = 1000
 
 // topicOf counts every action on a pool, a cloud or a token as a choice, also an unknown one,
@@ -131,7 +132,8 @@ func choiceOf(topic string, a *fsmpb.Audit) *fsmpb.Choice {
 	return &fsmpb.Choice{Topic: topic, Seq: a.GetSeq(), Hash: a.GetHash()}
 }
 
-// droppedChoices returns the choices that restores have dropped. A restore of an earlier feature level can have dropped any.
+// droppedChoices returns the choices that restores have dropped. A restore of an earlier feature
+// level can have dropped any.
 func droppedChoices(v *View) []*fsmpb.Choice {
 	if r := v.Meta().GetRestore(); r == nil || r.GetDated() {
 		return r.GetDroppedChoices()
@@ -142,7 +144,8 @@ func droppedChoices(v *View) []*fsmpb.Choice {
 	return nil // The oldest record that is kept stands for it.
 }
 
-// lastSharedRecord returns the number of the last audit record that both states keep, or 0 if there is none.
+// lastSharedRecord returns the number of the last audit record that both states keep, or 0 if there
+// is none.
 func lastSharedRecord(v, other *View) uint64 {
 	log := auditLogOf(other.txn)
 	for _, a := range slices.Backward(auditLogOf(v.txn).records) {
@@ -177,7 +180,8 @@ func hasRecordOf(v *View, c *fsmpb.Choice) bool {
 	return a != nil && bytes.Equal(a.GetHash(), c.GetHash())
 }
 
-// continuesBackup reports whether this state has the backup's last audit record, or is too far ahead to keep it.
+// continuesBackup reports whether this state has the backup's last audit record, or is too far
+// ahead to keep it.
 func (w restoreTxn) continuesBackup(backup *View) bool {
 	head := backup.AuditHead()
 	return head.Seq < w.meta.GetFirstAudit() || bytes.Equal(w.view().AuditBy(head.Seq).GetHash(), head.Hash)
@@ -189,7 +193,8 @@ type ageComparison struct {
 	allLater bool
 	// onlyDiscarded and onlyBackup have the choices that only one state has seen.
 	onlyDiscarded, onlyBackup map[string]bool
-	// fresh has those that were made in the running cluster since its last restore. No backup that lacks them can be later.
+	// fresh has those that were made in the running cluster since its last restore. No backup that
+	// lacks them can be later.
 	fresh map[string]bool
 }
 
@@ -243,8 +248,8 @@ func (a ageComparison) of(topics ...string) relativeAge {
 	return ageUnknown
 }
 
-// markDisputeAgesUnknown marks the disputes of an earlier feature level, which took every discarded state for the later one. That
-// is certain only for a cluster's first restore.
+// markDisputeAgesUnknown marks the disputes of an earlier feature level, which took every discarded
+// state for the later one. That is certain only for a cluster's first restore.
 func (w restoreTxn) markDisputeAgesUnknown(r *fsmpb.Restore) {
 	if !w.follows(valuesKeepTheirAge) || r.GetDated() || r.GetNumber() < 2 {
 		return

@@ -11,10 +11,12 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// A restore never frees a key that the running cluster had blocked, and names every secret that it discards.
+// A restore never frees a key that the running cluster had blocked, and names every secret that it
+// discards.
 //
-// A block says that a key may be in use outside the cluster. It is stored in the key's row, which a restore rolls back. Pauses
-// survive any restore, even for keys that the state lacks. So a pause stands in for each block that the restored row lacks.
+// A block says that a key may be in use outside the cluster. It is stored in the key's row, which a
+// restore rolls back. Pauses survive any restore, even for keys that the state lacks. So a pause
+// stands in for each block that the restored row lacks.
 
 // blockReasons are the reasons of those pauses.
 var blockReasons = map[fsmpb.Pause_Block]string{
@@ -24,7 +26,8 @@ var blockReasons = map[fsmpb.Pause_Block]string{
 	fsmpb.Pause_BLOCK_USED_OUTSIDE: "was used outside the cluster, and still in quarantine before the restore",
 }
 
-// blockOf returns the block of a key, which may be nil. An exit or a slashing is no block, because the chain reports it again.
+// blockOf returns the block of a key, which may be nil. An exit or a slashing is no block, because
+// the chain reports it again.
 func (w restoreTxn) blockOf(k *fsmpb.Key) fsmpb.Pause_Block {
 	knownOutside := k.GetReturned() || k.GetProof().GetRanElsewhere() || IsContradicted(k)
 	switch reason := k.GetRetiredReason(); {
@@ -40,8 +43,9 @@ func (w restoreTxn) blockOf(k *fsmpb.Key) fsmpb.Pause_Block {
 	return fsmpb.Pause_BLOCK_USED_OUTSIDE
 }
 
-// carryBlocks blocks every key that the discarded state had blocked. An exported key is retired, unless the backup lacks it or
-// has imported it again. Any other key is paused, so that an operator can still undo a mistaken retirement.
+// carryBlocks blocks every key that the discarded state had blocked. An exported key is retired,
+// unless the backup lacks it or has imported it again. Any other key is paused, so that an operator
+// can still undo a mistaken retirement.
 func (w restoreTxn) carryBlocks(backup *View, old *entryTxn) {
 	retired := newRetirement()
 	for was := range old.view().Keys(nil) {
@@ -62,15 +66,16 @@ func (w restoreTxn) carryBlocks(backup *View, old *entryTxn) {
 	w.keys().detachRetiredKeys(retired)
 }
 
-// needsPause reports whether the restored state lacks the block of a key. The key's row is was in the discarded state, and
-// saved in the backup.
+// needsPause reports whether the restored state lacks the block of a key. The key's row is was in
+// the discarded state, and saved in the backup.
 func (w restoreTxn) needsPause(block fsmpb.Pause_Block, was, saved *fsmpb.Key, old *entryTxn) bool {
 	own := w.blockOf(w.key(was.GetPubkey()))
 	blockedAlike := own == block || own == fsmpb.Pause_BLOCK_EXPORTED || own == fsmpb.Pause_BLOCK_RETIRED
 	// Both states have the same confirmation, and the barrier outlasts the rest of its wait.
 	sameConfirmation := saved.GetProof() != nil && saved.GetFence() == was.GetFence()
 	onlyWaits := was.GetProof() != nil && !WaitsForChain(was) && sameConfirmation
-	// A new cluster that got the seed adopts all keys of the backup, without knowing anything about them.
+	// A new cluster that got the seed adopts all keys of the backup, without knowing anything about
+	// them.
 	otherCluster := old.meta.GetClusterId() != w.meta.GetClusterId()
 	adoptedByOtherCluster := block == fsmpb.Pause_BLOCK_ADOPTED && saved != nil && otherCluster
 	return !blockedAlike && !onlyWaits && !adoptedByOtherCluster
@@ -87,8 +92,9 @@ func (w restoreTxn) pauseForBlock(block fsmpb.Pause_Block, was *fsmpb.Key) *fsmp
 	return p
 }
 
-// carryExport retires a key as exported, even if the backup has it retired for another reason. The key keeps the fence of its
-// export, by which a further restore tells whether its backup has a later import.
+// carryExport retires a key as exported, even if the backup has it retired for another reason. The
+// key keeps the fence of its export, by which a further restore tells whether its backup has a
+// later import.
 func (w restoreTxn) carryExport(retired *retirement, k, was *fsmpb.Key) {
 	w.keys().retire(retired, k, RetiredExported, was.GetRetiredDetail())
 	k = copyKey(w.key(k.GetPubkey()))
@@ -106,8 +112,8 @@ func (w restoreTxn) keepPauses(old *entryTxn) {
 	w.signing().markPausedKeys()
 }
 
-// mergePause adds a pause. Of two for one target, the stricter one stays. It then stands for more than its block, so only an
-// operator can end it.
+// mergePause adds a pause. Of two for one target, the stricter one stays. It then stands for more
+// than its block, so only an operator can end it.
 func (w restoreTxn) mergePause(p *fsmpb.Pause) {
 	present := cmp.Or(w.view().Pause(p.GetTarget()), p)
 	kept := p
@@ -124,7 +130,8 @@ func (w restoreTxn) mergePause(p *fsmpb.Pause) {
 	mustInsert(w.txn, tablePauses, kept)
 }
 
-// joinReasons adds the parts of another reason that the first lacks. Those about pods come back with the pods.
+// joinReasons adds the parts of another reason that the first lacks. Those about pods come back
+// with the pods.
 func joinReasons(reason, other string) string {
 	const also = "; also: "
 	parts := strings.Split(reason, also)
@@ -151,7 +158,8 @@ func outlastingBlock(p *fsmpb.Pause) *fsmpb.Pause {
 	return p
 }
 
-// endCarriedPause ends the pause that stands in for a block, if the key has one. The caller has just blocked the key's own row.
+// endCarriedPause ends the pause that stands in for a block, if the key has one. The caller has
+// just blocked the key's own row.
 func (w restoreTxn) endCarriedPause(pubkey []byte) {
 	if p := w.view().Pause(KeyTarget(pubkey)); hasBlock(p) && !p.GetOutlastsBlock() && !endsWithItsPods(p) {
 		mustDelete(w.txn, tablePauses, p)
@@ -159,8 +167,8 @@ func (w restoreTxn) endCarriedPause(pubkey []byte) {
 	}
 }
 
-// blockAdopted gives a key that was just adopted the block that it had before a restore. Other blocks stay pauses, because
-// the confirmation for adopted keys is about the cluster's own pods.
+// blockAdopted gives a key that was just adopted the block that it had before a restore. Other
+// blocks stay pauses, because the confirmation for adopted keys is about the cluster's own pods.
 func (w restoreTxn) blockAdopted(k *fsmpb.Key) {
 	switch p := w.view().Pause(KeyTarget(k.GetPubkey())); p.GetBlock() {
 	case fsmpb.Pause_BLOCK_EXPORTED:
@@ -181,8 +189,8 @@ func (w restoreTxn) keepRemotePods(old *entryTxn) {
 	}
 }
 
-// DiscardedImports iterates over the keys whose import would be undone if the backup replaced this state. The backup lacks
-// their secrets, or still has them retired.
+// DiscardedImports iterates over the keys whose import would be undone if the backup replaced this
+// state. The backup lacks their secrets, or still has them retired.
 func (v *View) DiscardedImports(backup *View) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for k := range v.Keys(nil) {
@@ -200,10 +208,12 @@ func (v *View) DiscardedImports(backup *View) iter.Seq[[]byte] {
 	}
 }
 
-// maxDiscardedImports is how many of those keys the record of a restore names. The answer to the restore names all.
+// maxDiscardedImports is how many of those keys the record of a restore names. The answer to the
+// restore names all.
 const maxDiscardedImports = 1000
 
-// noteDiscardedImports names those keys, and the ones that an earlier restore discarded and that are still missing.
+// noteDiscardedImports names those keys, and the ones that an earlier restore discarded and that
+// are still missing.
 func (w restoreTxn) noteDiscardedImports(backup *View, old *entryTxn) {
 	discarded := collectRows(old.view().DiscardedImports(backup))
 	for _, pubkey := range old.meta.GetRestore().GetFirstDiscardedImports() {
@@ -216,8 +226,9 @@ func (w restoreTxn) noteDiscardedImports(backup *View, old *entryTxn) {
 	w.mutableRestore().FirstDiscardedImports = slices.Clone(discarded[:min(len(discarded), maxDiscardedImports)])
 }
 
-// AwaitsImport reports whether a key whose import the last restore discarded is still out of use because of that. It is not if
-// the key had left the cluster again before the restore, or has been imported since.
+// AwaitsImport reports whether a key whose import the last restore discarded is still out of use
+// because of that. It is not if the key had left the cluster again before the restore, or has been
+// imported since.
 func (v *View) AwaitsImport(pubkey []byte) bool {
 	r := v.Meta().GetRestore()
 	if k := v.Key(pubkey); k != nil {

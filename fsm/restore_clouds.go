@@ -8,10 +8,12 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// After a restore, a cloud grants only what both states grant, and deletes no namespace, until it is applied again.
+// After a restore, a cloud grants only what both states grant, and deletes no namespace, until it
+// is applied again.
 //
-// Only the cloud's plan is narrowed. Its objects stay those of the backup, so an update brings back the backup's version, and what
-// is withheld shows as pending changes. A cloud of which nothing is left is terminated, and keeps its namespace.
+// Only the cloud's plan is narrowed. Its objects stay those of the backup, so an update brings back
+// the backup's version, and what is withheld shows as pending changes. A cloud of which nothing is
+// left is terminated, and keeps its namespace.
 
 // These entries of [fsmpb.DisputedCloud] are no part of a plan.
 const (
@@ -26,13 +28,14 @@ var settlingActions = []fsmpb.ActOnCloud_Action{
 	fsmpb.ActOnCloud_ACTION_INSTANTIATE, fsmpb.ActOnCloud_ACTION_UPDATE, fsmpb.ActOnCloud_ACTION_TERMINATE,
 }
 
-// KeepsNamespace reports whether the termination of a cloud would keep its namespace without being asked to.
+// KeepsNamespace reports whether the termination of a cloud would keep its namespace without being
+// asked to.
 func KeepsNamespace(c *fsmpb.LogicalCloud) bool {
 	return c.GetKeepNamespace() || c.GetDisputed() != nil
 }
 
-// narrowClouds compares each cloud with the discarded state, if that is one of this cluster. The argument later is false if that
-// state is known not to continue the backup.
+// narrowClouds compares each cloud with the discarded state, if that is one of this cluster. The
+// argument later is false if that state is known not to continue the backup.
 func (w restoreTxn) narrowClouds(old *entryTxn, order ageComparison, later bool) {
 	if old.meta.GetClusterId() != w.meta.GetClusterId() {
 		old = nil
@@ -95,8 +98,8 @@ func (w restoreTxn) keepKeptNamespaces(old *entryTxn) {
 	}
 }
 
-// compareRemovals reports whether the discarded state was still making each removal that the backup has begun. It names the
-// deletion as withheld, unless that state had finished the removal.
+// compareRemovals reports whether the discarded state was still making each removal that the backup
+// has begun. It names the deletion as withheld, unless that state had finished the removal.
 func (w restoreTxn) compareRemovals(c *fsmpb.LogicalCloud, old *entryTxn) (deletesAlike bool, withheld []string) {
 	deletesAlike = true
 	for _, row := range w.clouds().certificateRowsOf(c) {
@@ -112,8 +115,8 @@ func (w restoreTxn) compareRemovals(c *fsmpb.LogicalCloud, old *entryTxn) (delet
 	return deletesAlike, withheld
 }
 
-// useOfNamespace reports whether any cloud is leaving a namespace in a Kubernetes cluster, and whether any may be using it. The
-// state can be nil.
+// useOfNamespace reports whether any cloud is leaving a namespace in a Kubernetes cluster, and
+// whether any may be using it. The state can be nil.
 func (w restoreTxn) useOfNamespace(namespace string, at clusterLocation) (removing, used bool) {
 	if w.entryTxn == nil {
 		return false, true
@@ -131,7 +134,8 @@ func (w restoreTxn) useOfNamespace(namespace string, at clusterLocation) (removi
 	return removing, used
 }
 
-// suspendGroups takes all groups out of a plan. Like an identity, a group lets people in without any credential of this cluster.
+// suspendGroups takes all groups out of a plan. Like an identity, a group lets people in without
+// any credential of this cluster.
 func suspendGroups(c *fsmpb.LogicalCloud) (withheld []string) {
 	for _, group := range PlannedSettings(c).GetGroups() {
 		withheld = append(withheld, "group "+group)
@@ -143,7 +147,8 @@ func suspendGroups(c *fsmpb.LogicalCloud) (withheld []string) {
 	return withheld
 }
 
-// narrowGrants reduces a cloud that is up to what its version in the discarded state (was) also grants.
+// narrowGrants reduces a cloud that is up to what its version in the discarded state (was) also
+// grants.
 func (w restoreTxn) narrowGrants(c, was *fsmpb.LogicalCloud, old *entryTxn, later bool) []string {
 	n := planIntersection{plan: proto.CloneOf(planWithSettings(c)), discardedMayBeLater: later}
 	var left []*fsmpb.Certificate
@@ -173,8 +178,8 @@ func (w restoreTxn) narrowGrants(c, was *fsmpb.LogicalCloud, old *entryTxn, late
 	return n.withheld
 }
 
-// clustersLeft returns a cloud's main rows for the Kubernetes clusters in which the discarded state did not have it. A
-// registration that was moved since the backup counts as another cluster.
+// clustersLeft returns a cloud's main rows for the Kubernetes clusters in which the discarded state
+// did not have it. A registration that was moved since the backup counts as another cluster.
 func (w restoreTxn) clustersLeft(c *fsmpb.LogicalCloud, old *entryTxn) (left []*fsmpb.Certificate) {
 	for row := range w.view().Certificates(c.GetProject(), c.GetMetadata().GetName()) {
 		staysThere := func(was *fsmpb.Certificate) bool { return !was.GetRemoving() && sameLocation(was, row) }

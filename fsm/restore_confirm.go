@@ -37,15 +37,15 @@ func refuseDuringRestore(m *fsmpb.Meta) *Refusal {
 	return nil
 }
 
-// mutableRestore returns the record of the restore for the caller to change. It first replaces the record with a copy, because
-// earlier views of the state share the original.
+// mutableRestore returns the record of the restore for the caller to change. It first replaces the
+// record with a copy, because earlier views of the state share the original.
 func (w restoreTxn) mutableRestore() *fsmpb.Restore {
 	w.meta.Restore = proto.CloneOf(w.meta.GetRestore())
 	return w.meta.GetRestore()
 }
 
-// RestoreOpen reports whether a restore is unconfirmed. During that time no key is assigned, no new deposit is signed, and
-// nothing is applied to logical clouds.
+// RestoreOpen reports whether a restore is unconfirmed. During that time no key is assigned, no new
+// deposit is signed, and nothing is applied to logical clouds.
 func (v *View) RestoreOpen() bool { return isRestoreOpen(v.Meta()) }
 
 // RestoreMissing lists what is needed before the restore can be confirmed.
@@ -70,12 +70,13 @@ func missingForConfirmation(txn *memdb.Txn, meta *fsmpb.Meta, noDeposits bool) [
 	return list
 }
 
-// confirmRestore records an operator's confirmation of a restore, which lets the cluster assign keys and sign again.
-// Repeating the command is safe.
+// confirmRestore records an operator's confirmation of a restore, which lets the cluster assign
+// keys and sign again. Repeating the command is safe.
 //
-// Pods that use the remote signer get their keys back at once, and the keys without a pod become free or shared. Keys that a
-// pod had as keystores stay in quarantine until that pod asks for them again or is proven to have stopped. No secret leaves
-// the cluster before the barrier, c.WaitMs of cluster time from now.
+// Pods that use the remote signer get their keys back at once, and the keys without a pod become
+// free or shared. Keys that a pod had as keystores stay in quarantine until that pod asks for them
+// again or is proven to have stopped. No secret leaves the cluster before the barrier, c.WaitMs of
+// cluster time from now.
 func (w restoreTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	r := w.meta.GetRestore()
 	switch {
@@ -122,11 +123,13 @@ func (w restoreTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	return Result{}
 }
 
-// endRestoreQuarantine ends the quarantine that a restore imposed. It passes each such key to store, with the confirmation as its proof.
-// Keys with a pending deposit keep their Restored flag until the outcome of that deposit is known.
+// endRestoreQuarantine ends the quarantine that a restore imposed. It passes each such key to
+// store, with the confirmation as its proof. Keys with a pending deposit keep their Restored flag
+// until the outcome of that deposit is known.
 //
-// If the deposit transaction from the backup can no longer be included, its key is retired. A new deposit could pay twice,
-// because the cluster may already have signed one, with a later nonce, after the backup was made.
+// If the deposit transaction from the backup can no longer be included, its key is retired. A new
+// deposit could pay twice, because the cluster may already have signed one, with a later nonce,
+// after the backup was made.
 func (w restoreTxn) endRestoreQuarantine(c *fsmpb.ConfirmRestore, store func(*fsmpb.Key)) {
 	proof := &fsmpb.Proof{
 		Kind: fsmpb.Proof_KIND_OPERATOR, By: truncate(c.GetProof().GetBy()), Detail: truncate(c.GetProof().GetDetail()),
@@ -144,7 +147,8 @@ func (w restoreTxn) endRestoreQuarantine(c *fsmpb.ConfirmRestore, store func(*fs
 	w.keys().endQuarantinesWithoutPod()
 }
 
-// confirmToken reactivates a token that a restore suspended. The result is the resulting [*fsmpb.Token].
+// confirmToken reactivates a token that a restore suspended. The result is the resulting
+// [*fsmpb.Token].
 func (w restoreTxn) confirmToken(c *fsmpb.ConfirmToken) Result {
 	t := rowByID[*fsmpb.Token](w.txn, tableTokens, []byte(c.GetId()))
 	switch {

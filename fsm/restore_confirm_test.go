@@ -379,8 +379,8 @@ func TestRestoreEndsTheSessionWithinABatch(t *testing.T) {
 	require.NoError(t, r.View().Check())
 }
 
-// An instantiated cloud gets a new generation, but no key before the restore is confirmed. Others do not
-// change.
+// An instantiated cloud gets a new generation, but no key before the restore is confirmed. Others
+// do not change.
 func TestCloudsAfterARestore(t *testing.T) {
 	t.Parallel()
 	r := restored(t, func(r *replica) {

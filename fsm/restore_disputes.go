@@ -9,10 +9,11 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// A disputed value moves no money. That is derived from the dispute at each use, so it also holds for the disputes that an earlier
-// feature level has opened, or that a backup brings along.
+// A disputed value moves no money. That is derived from the dispute at each use, so it also holds
+// for the disputes that an earlier feature level has opened, or that a backup brings along.
 
-// DisputesOwner reports whether withdrawal credentials have an address about which the two versions of the key's pool disagree.
+// DisputesOwner reports whether withdrawal credentials have an address about which the two versions
+// of the key's pool disagree.
 func (v *View) DisputesOwner(k *fsmpb.Key, credentials []byte) bool {
 	p := v.PoolByID(PoolID(k))
 	owns := func(s *fsmpb.PoolSettings) bool { return bytes.HasSuffix(credentials, s.GetWithdrawalAddress()) }
@@ -34,7 +35,8 @@ func BiddingOf(p *fsmpb.Pool) *fsmpb.Bidding {
 	return commonBidding(p.GetSettings().GetBidding(), p.GetDisputed().GetDiscarded().GetBidding())
 }
 
-// commonBidding returns an empty list only if both have one, because that ends Prysm's registrations with relays even before Gloas.
+// commonBidding returns an empty list only if both have one, because that ends Prysm's
+// registrations with relays even before Gloas.
 func commonBidding(a, b *fsmpb.Bidding) *fsmpb.Bidding {
 	if a == nil || b == nil {
 		return nil

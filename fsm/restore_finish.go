@@ -11,13 +11,14 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// The files restore_*.go replace the state with a backup, which has the format of a snapshot. This is done with commands in
-// the log, and not with Raft's own restore. If the leader died during a Raft restore, it would leave a node whose log and
-// state disagree.
+// The files restore_*.go replace the state with a backup, which has the format of a snapshot. This
+// is done with commands in the log, and not with Raft's own restore. If the leader died during a
+// Raft restore, it would leave a node whose log and state disagree.
 //
-// The chain, the pods and Kubernetes do not go back in time with the state. Three terms are used below. The restored state
-// comes from the backup. The discarded state is the one that it replaces, and may be empty. The lost history is everything
-// that happened after the backup was made. The discarded state may reflect all, some or none of the lost history.
+// The chain, the pods and Kubernetes do not go back in time with the state. Three terms are used
+// below. The restored state comes from the backup. The discarded state is the one that it replaces,
+// and may be empty. The lost history is everything that happened after the backup was made. The
+// discarded state may reflect all, some or none of the lost history.
 //
 // # States and transitions
 //
@@ -29,43 +30,51 @@ import (
 //	unconfirmed  (the same)   AdoptKeys       The seed search adopts the keys that the lost history paid for.
 //	unconfirmed  confirmed    ConfirmRestore  An operator vouches for the pods. The restored keys can now leave quarantine.
 //
-// The seed search looks on the chain for deposits of keys that derive from the cluster's seed. A funding account is settled
-// once its next nonce is known again.
+// The seed search looks on the chain for deposits of keys that derive from the cluster's seed. A
+// funding account is settled once its next nonce is known again.
 //
-// ConfirmRestore is refused until the accounts are settled and the seed search has finished. [View.RestoreMissing] lists
-// what is still needed, and a cluster that never made a deposit needs no search. Tokens stay suspended until each is
-// confirmed by a ConfirmToken.
+// ConfirmRestore is refused until the accounts are settled and the seed search has finished.
+// [View.RestoreMissing] lists what is still needed, and a cluster that never made a deposit needs
+// no search. Tokens stay suspended until each is confirmed by a ConfirmToken.
 //
 // # Invariants
 //
-//   - While a restore is unconfirmed, no key is generated, free, held or shared, no request is pending, no new deposit is
-//     planned, and no logical cloud has a key. The table of commands says which commands may run.
-//   - Fences, generations and seed indexes jump ahead of both states, so that the numbers of the lost history are not reused.
-//   - A deposit that was signed before the backup may be sent again or replaced, but never gets a new nonce. Whatever
-//     happened after the backup, its nonce is either still reserved for it or already used. If the deposit can no longer be
-//     included, its key is retired.
-//   - Signing histories do not decrease. A key or an account that either state had blocked stays blocked (restore_blocks.go).
-//   - No transaction is signed until an operator asks for the confirmation, and no key is paid for in place of one that only
-//     waits for an operator (restore_money.go).
-//   - A keystore that the discarded state knew in a pod is listed for that pod, or paused (restore_keystores.go).
-//   - An order that the restore may have brought back is not paid before an operator resumes deposits (restore_hold.go).
-//   - Nothing that an operator had taken back is granted, redirected or deleted without her choice (restore_revocations.go).
-//   - Unknown pods may have signed until the confirmation. That fact is stored once, in the record of the restore. The gate
-//     derives the wait for secrets from it (key_gate.go), and the signer its watermark (restore_watermark.go).
+//   - While a restore is unconfirmed, no key is generated, free, held or shared, no request is
+//     pending, no new deposit is planned, and no logical cloud has a key. The table of commands
+//     says which commands may run.
+//   - Fences, generations and seed indexes jump ahead of both states, so that the numbers of the
+//     lost history are not reused.
+//   - A deposit that was signed before the backup may be sent again or replaced, but never gets a
+//     new nonce. Whatever happened after the backup, its nonce is either still reserved for it or
+//     already used. If the deposit can no longer be included, its key is retired.
+//   - Signing histories do not decrease. A key or an account that either state had blocked stays
+//     blocked (restore_blocks.go).
+//   - No transaction is signed until an operator asks for the confirmation, and no key is paid for
+//     in place of one that only waits for an operator (restore_money.go).
+//   - A keystore that the discarded state knew in a pod is listed for that pod, or paused
+//     (restore_keystores.go).
+//   - An order that the restore may have brought back is not paid before an operator resumes
+//     deposits (restore_hold.go).
+//   - Nothing that an operator had taken back is granted, redirected or deleted without her choice
+//     (restore_revocations.go).
+//   - Unknown pods may have signed until the confirmation. That fact is stored once, in the record
+//     of the restore. The gate derives the wait for secrets from it (key_gate.go), and the signer
+//     its watermark (restore_watermark.go).
 //
-// One case is not covered. A transaction of the lost history can reappear later and take a nonce. That cannot pay for a key
-// twice. The cluster then stops making deposits from that funding account.
+// One case is not covered. A transaction of the lost history can reappear later and take a nonce.
+// That cannot pay for a key twice. The cluster then stops making deposits from that funding
+// account.
 
 // Restored is the result of a FinishRestore command. It is the number of the restore.
 type Restored uint64
 
-// finishRestore replaces the state with the uploaded backup, after [restoreTxn.rewind] has made the backup safe to use. It also
-// ends the leadership session. Repeating the last restore changes nothing. If the command is refused, the uploaded backup
-// stays stored.
+// finishRestore replaces the state with the uploaded backup, after [restoreTxn.rewind] has made the
+// backup safe to use. It also ends the leadership session. Repeating the last restore changes
+// nothing. If the command is refused, the uploaded backup stays stored.
 //
-// All versions of the program must reach the same result, so this command does not validate the backup. The leader calls
-// [CheckBackup] before it proposes the command. A node that cannot read the backup stops, as it does for an unreadable
-// entry.
+// All versions of the program must reach the same result, so this command does not validate the
+// backup. The leader calls [CheckBackup] before it proposes the command. A node that cannot read
+// the backup stops, as it does for an unreadable entry.
 func (w restoreTxn) finishRestore(c *fsmpb.FinishRestore) Result {
 	if r := w.meta.GetRestore(); r.GetId() != "" && r.GetId() == c.GetRestoreId() {
 		return Result{Value: Restored(r.GetNumber())}
@@ -90,8 +99,8 @@ func (w restoreTxn) finishRestore(c *fsmpb.FinishRestore) Result {
 	return Result{Value: Restored(w.meta.GetRestore().GetNumber())}
 }
 
-// checkFinish refuses a restore if the backup was not uploaded, or if the restore would overwrite existing data without the
-// operator's consent.
+// checkFinish refuses a restore if the backup was not uploaded, or if the restore would overwrite
+// existing data without the operator's consent.
 func (w restoreTxn) checkFinish(c *fsmpb.FinishRestore) *Refusal {
 	s := w.meta.GetStaging()
 	currentID := w.meta.GetClusterId()
@@ -141,8 +150,8 @@ func decodeSnapshot(in io.Reader) (*store, error) {
 	return s, nil
 }
 
-// checkIdentity refuses a backup whose cluster ID or Raft index differs from the given ones, or that needs a higher feature
-// level than the cluster has.
+// checkIdentity refuses a backup whose cluster ID or Raft index differs from the given ones, or
+// that needs a higher feature level than the cluster has.
 func (s *store) checkIdentity(clusterID string, index uint64, level uint32) *Refusal {
 	m := s.view().Meta()
 	switch {
@@ -154,12 +163,13 @@ func (s *store) checkIdentity(clusterID string, index uint64, level uint32) *Ref
 	return nil
 }
 
-// CheckBackup returns the state in a backup. It checks the invariants ([View.Check]), because a state that violates them could
-// crash every node again and again. The argument level is the cluster's feature level. The error wraps a [*Refusal], [ErrDamaged] or
-// [ErrUnknownCommand].
+// CheckBackup returns the state in a backup. It checks the invariants ([View.Check]), because a
+// state that violates them could crash every node again and again. The argument level is the
+// cluster's feature level. The error wraps a [*Refusal], [ErrDamaged] or [ErrUnknownCommand].
 //
-// The leader calls CheckBackup before it proposes a restore. The check is not part of applying the command, because its
-// result depends on the version of the program, which can differ between members.
+// The leader calls CheckBackup before it proposes a restore. The check is not part of applying the
+// command, because its result depends on the version of the program, which can differ between
+// members.
 func CheckBackup(in io.Reader, clusterID string, index uint64, level uint32) (*View, error) {
 	s, err := checkBackup(in, clusterID, index, level)
 	if err != nil {
@@ -182,26 +192,27 @@ func checkBackup(in io.Reader, clusterID string, index uint64, level uint32) (*s
 	return s, nil
 }
 
-// These constants say how far a restore advances the counters for fencing tokens, generations of logical clouds and key
-// derivation indexes. The jump skips the numbers that may have been used since the backup was made. Fencing tokens and
-// generations are also raised to a minimum that is computed from the wall clock. That keeps two clusters that are restored
-// from the same backup from using the same numbers.
+// These constants say how far a restore advances the counters for fencing tokens, generations of
+// logical clouds and key derivation indexes. The jump skips the numbers that may have been used
+// since the backup was made. Fencing tokens and generations are also raised to a minimum that is
+// computed from the wall clock. That keeps two clusters that are restored from the same backup from
+// using the same numbers.
 const (
 	latestWallMS = 1 << 44
-	// fenceShift reserves 2^8 fencing tokens for each millisecond of the wall clock. The clock is capped at latestWallMS, so
-	// the tokens stay below 2^53.
+	// fenceShift reserves 2^8 fencing tokens for each millisecond of the wall clock. The clock is
+	// capped at latestWallMS, so the tokens stay below 2^53.
 	fenceShift     = 8
 	fenceLeap      = 1 << 32
 	generationLeap = 1 << 20
 
-	// IndexLeap is the number of key derivation indexes that a restore skips, because they may have been used after the
-	// backup.
+	// IndexLeap is the number of key derivation indexes that a restore skips, because they may have
+	// been used after the backup.
 	IndexLeap = 100_000
 )
 
-// skipUsedNumbers makes sure that a restore reuses no fencing token, generation or seed index. It advances these counters
-// past their values in both the backup and the discarded state (old). The discarded state matters because the same backup may
-// be restored twice.
+// skipUsedNumbers makes sure that a restore reuses no fencing token, generation or seed index. It
+// advances these counters past their values in both the backup and the discarded state (old). The
+// discarded state matters because the same backup may be restored twice.
 func (w restoreTxn) skipUsedNumbers(old *entryTxn) *Refusal {
 	was := old.meta
 	r := w.meta.GetRestore()
@@ -225,8 +236,9 @@ func (w restoreTxn) skipUsedNumbers(old *entryTxn) *Refusal {
 	return nil
 }
 
-// keepMembership copies the data that a restore must not roll back from the state that is being replaced (old): the members,
-// the feature level, and the running hash with which members check that their states agree.
+// keepMembership copies the data that a restore must not roll back from the state that is being
+// replaced (old): the members, the feature level, and the running hash with which members check
+// that their states agree.
 func (w restoreTxn) keepMembership(old *entryTxn) {
 	for _, m := range collectRows(rowsFrom[*fsmpb.Member](w.txn, tableMembers, nil)) {
 		mustDelete(w.txn, tableMembers, m)
@@ -241,8 +253,8 @@ func (w restoreTxn) keepMembership(old *entryTxn) {
 	w.meta.SessionNode = ""
 }
 
-// recordRestore writes the audit record of the restore. The record states where the audit logs of the backup and of the
-// discarded state ended.
+// recordRestore writes the audit record of the restore. The record states where the audit logs of
+// the backup and of the discarded state ended.
 func (w restoreTxn) recordRestore(c *fsmpb.FinishRestore, old *entryTxn) {
 	detail := audit.Restore{
 		Number:      w.meta.GetRestore().GetNumber(),
@@ -265,14 +277,15 @@ func (w restoreTxn) beginRestore(c *fsmpb.FinishRestore, old *entryTxn) {
 	}
 }
 
-// hasDeposited reports whether the state shows that the cluster has made deposits or searched for them.
+// hasDeposited reports whether the state shows that the cluster has made deposits or searched for
+// them.
 func (w restoreTxn) hasDeposited() bool {
 	return w.meta.GetSeedSearch() != nil || w.meta.GetFinalBlock() != nil ||
 		w.hasRows(tableAccounts) || w.hasRows(tableDeposits)
 }
 
-// checkRestore checks that nothing can be assigned, signed or applied while a restore is unconfirmed, and that each key's
-// Restored flag is consistent with the key's state.
+// checkRestore checks that nothing can be assigned, signed or applied while a restore is
+// unconfirmed, and that each key's Restored flag is consistent with the key's state.
 func (c *invariantChecker) checkRestore() {
 	open := isRestoreOpen(c.meta)
 	for k := range c.view.Keys(nil) {
@@ -324,9 +337,10 @@ func (c *invariantChecker) checkRestoredMark(open bool, k *fsmpb.Key) {
 	}
 }
 
-// checkQuarantinedMark checks a quarantined key that belongs to no pod. Such a quarantine has only two valid causes: a
-// validator client outside the cluster may have the key, or a restore has set the key's Restored flag. In the second case,
-// the key must have no proof of termination while the restore is unconfirmed (open), and must have one afterwards.
+// checkQuarantinedMark checks a quarantined key that belongs to no pod. Such a quarantine has only
+// two valid causes: a validator client outside the cluster may have the key, or a restore has set
+// the key's Restored flag. In the second case, the key must have no proof of termination while the
+// restore is unconfirmed (open), and must have one afterwards.
 func (c *invariantChecker) checkQuarantinedMark(open bool, k *fsmpb.Key) {
 	withoutCause := !k.GetRestored() && !IsFromOutside(k)
 	proofMismatch := k.GetRestored() && open == (k.GetProof() != nil)

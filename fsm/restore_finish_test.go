@@ -65,7 +65,8 @@ func TestWhatIsDecidedBeforeARestore(t *testing.T) {
 func TestApplyDoesNotJudgeABackup(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	data := rewritten(t, r.View(), func(m *fsmpb.Meta) { m.AuditAnchor = []byte{1} }) // which Check finds
+	// which Check finds
+	data := rewritten(t, r.View(), func(m *fsmpb.Meta) { m.AuditAnchor = []byte{1} })
 	m := New()
 	require.NoError(t, m.Restore(bytes.NewReader(data)))
 	require.Error(t, m.View().Check())

@@ -8,11 +8,13 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// ErrNotRestorable says that a backup is valid, but that the state machine would refuse its restore.
+// ErrNotRestorable says that a backup is valid, but that the state machine would refuse its
+// restore.
 var ErrNotRestorable = errors.New("the backup cannot be restored")
 
-// ForeseeRestore is [CheckBackup], and also returns the state that restoring the backup over this one would give. It changes
-// nothing. The command is built by a function, because it depends on the backup's state.
+// ForeseeRestore is [CheckBackup], and also returns the state that restoring the backup over this
+// one would give. It changes nothing. The command is built by a function, because it depends on the
+// backup's state.
 func (v *View) ForeseeRestore(
 	in io.Reader, clusterID string, index uint64, command func(backup *View) *fsmpb.FinishRestore,
 ) (backup, restored *View, err error) {

@@ -48,7 +48,8 @@ func (n *planIntersection) narrowTo(was *fsmpb.CloudPlan) {
 	}
 }
 
-// narrowEach pairs two lists by name. For each entry it keeps what both returns, which is nil if nothing is common.
+// narrowEach pairs two lists by name. For each entry it keeps what both returns, which is nil if
+// nothing is common.
 func narrowEach[M any, P interface {
 	*M
 	proto.Message
@@ -68,7 +69,8 @@ func narrowEach[M any, P interface {
 	return kept
 }
 
-// The following functions compare one part of a cloud's plan in the backup (a) with that part in the discarded state (b).
+// The following functions compare one part of a cloud's plan in the backup (a) with that part in
+// the discarded state (b).
 
 func commonUser(a, b *fsmpb.CloudUser) *fsmpb.CloudUser {
 	if differIn(fsmpb.Side_SIDE_ALIKE, a.GetIdentity().ProtoReflect(), b.GetIdentity().ProtoReflect()) {
@@ -85,7 +87,8 @@ func commonRole(a, b *fsmpb.ClusterRoleGrant) *fsmpb.ClusterRoleGrant {
 	return &fsmpb.ClusterRoleGrant{Name: a.GetName(), Users: users, Groups: groups}
 }
 
-// commonSubjects returns to whom both grants apply, and whether that is anybody. A grant without names applies to everybody.
+// commonSubjects returns to whom both grants apply, and whether that is anybody. A grant without
+// names applies to everybody.
 func commonSubjects(a, b rbacSubjects) (users, groups []string, some bool) {
 	switch {
 	case len(b.GetUsers())+len(b.GetGroups()) == 0:
@@ -98,7 +101,8 @@ func commonSubjects(a, b rbacSubjects) (users, groups []string, some bool) {
 	return users, groups, len(users)+len(groups) > 0
 }
 
-// commonNames is [intersection] for lists that allow everything if they are empty. It also reports whether anything is common.
+// commonNames is [intersection] for lists that allow everything if they are empty. It also reports
+// whether anything is common.
 func commonNames(a, b []string) (names []string, some bool) {
 	switch {
 	case len(b) == 0:
@@ -142,7 +146,8 @@ func apiGroupsOf(p *fsmpb.UserPermission) []string {
 	return p.GetApiGroups()
 }
 
-// addQuotas adds the discarded state's quotas to the backup's. Kubernetes enforces all of them, so the lower limit holds.
+// addQuotas adds the discarded state's quotas to the backup's. Kubernetes enforces all of them, so
+// the lower limit holds.
 func (n *planIntersection) addQuotas(others []*fsmpb.ClusterQuota) {
 	has := func(fits func(*fsmpb.ClusterQuota) bool) bool { return slices.ContainsFunc(n.plan.GetQuotas(), fits) }
 	for _, other := range others {
@@ -161,8 +166,9 @@ func (n *planIntersection) addQuotas(others []*fsmpb.ClusterQuota) {
 	}
 }
 
-// keepRunningSettings keeps the labels, annotations and defaults of the later state. Admission policies can give any of them a
-// meaning, so only the latest are known not to have been taken back. The exception is Pod Security, whose levels have an order.
+// keepRunningSettings keeps the labels, annotations and defaults of the later state. Admission
+// policies can give any of them a meaning, so only the latest are known not to have been taken
+// back. The exception is Pod Security, whose levels have an order.
 func (n *planIntersection) keepRunningSettings(other *fsmpb.CloudSettings) {
 	const enforce = "pod-security.kubernetes.io/enforce"
 	s := n.plan.GetSettings()

@@ -12,12 +12,14 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Confirming a restore resumes signing. Paying is a second decision, because a backup also brings back what the operator has
-// withdrawn or corrected since.
+// Confirming a restore resumes signing. Paying is a second decision, because a backup also brings
+// back what the operator has withdrawn or corrected since.
 //
-// The record of the restore can hold all new payments. The hold belongs to no account, so it also covers accounts that are opened
-// later. Transactions that are already signed are still sent and replaced. A further restore keeps the hold of either state. Only a
-// ResumeDeposits after the confirmation ends it, because pods cannot ask for keys earlier, and nobody could see what would be paid.
+// The record of the restore can hold all new payments. The hold belongs to no account, so it also
+// covers accounts that are opened later. Transactions that are already signed are still sent and
+// replaced. A further restore keeps the hold of either state. Only a ResumeDeposits after the
+// confirmation ends it, because pods cannot ask for keys earlier, and nobody could see what would
+// be paid.
 
 // HeldStop begins the reason that [View.StopOf] gives for a hold.
 const HeldStop = "payments are held after a restore"
@@ -25,7 +27,8 @@ const HeldStop = "payments are held after a restore"
 // maxHoldReasons bounds the reasons that a series of restores collects.
 const maxHoldReasons = 10
 
-// CanHoldPayments reports whether the cluster's feature level lets the confirmation of a restore hold payments.
+// CanHoldPayments reports whether the cluster's feature level lets the confirmation of a restore
+// hold payments.
 func (v *View) CanHoldPayments() bool { return restoresHoldPayments.holdsIn(v.Meta()) }
 
 // PaymentsHeld reports whether a confirmed restore holds all new payments.
@@ -35,8 +38,9 @@ func paymentsHeld(m *fsmpb.Meta) bool {
 	return len(m.GetRestore().GetHoldReasons()) > 0 && !isRestoreOpen(m)
 }
 
-// StopOf returns why an account pays nothing until an operator resumes deposits, or nil if there is no such reason. It joins the
-// account's own stop and the hold of a restore. The account may be nil.
+// StopOf returns why an account pays nothing until an operator resumes deposits, or nil if there is
+// no such reason. It joins the account's own stop and the hold of a restore. The account may be
+// nil.
 func (v *View) StopOf(a *fsmpb.Account) *fsmpb.Stop { return stopOf(v.Meta(), a) }
 
 func stopOf(m *fsmpb.Meta, a *fsmpb.Account) *fsmpb.Stop {
@@ -66,7 +70,8 @@ func (w restoreTxn) holdPayments(reason string) {
 	w.record(auditaction.RestoreHold, w.meta.GetClusterId(), reason)
 }
 
-// holdFor holds payments if there are any names. The format has one verb, for the first few of them.
+// holdFor holds payments if there are any names. The format has one verb, for the first few of
+// them.
 func (w restoreTxn) holdFor(format string, names []string) {
 	const named = 3
 	if len(names) == 0 {
@@ -79,7 +84,8 @@ func (w restoreTxn) holdFor(format string, names []string) {
 	w.holdPayments(truncate(fmt.Sprintf(format, list)))
 }
 
-// holdDoubtfulPayments holds payments if the restored state could pay for something that the operator no longer wants.
+// holdDoubtfulPayments holds payments if the restored state could pay for something that the
+// operator no longer wants.
 func (w restoreTxn) holdDoubtfulPayments(backup *View, old *entryTxn) {
 	w.holdFor("the restore reverted what is paid for pool %s", w.revertedPools(old))
 	w.holdFor(heldForOrders, poolsWithOrders(backup))
@@ -97,7 +103,8 @@ const (
 	heldForImports = "the restore undid the import of key %s"
 )
 
-// holdAfterUpgrade applies to an unconfirmed restore of an earlier feature level the reasons that the state still shows.
+// holdAfterUpgrade applies to an unconfirmed restore of an earlier feature level the reasons that
+// the state still shows.
 func (w restoreTxn) holdAfterUpgrade() {
 	w.holdFor(heldForOrders, poolsWithOrders(w.view()))
 	w.holdFor(heldForImports, keyNames(w.meta.GetRestore().GetFirstDiscardedImports()))
@@ -117,7 +124,8 @@ func poolsWithOrders(v *View) (pools []string) {
 	return slices.Compact(pools)
 }
 
-// revertedPools names the pools that can pay for something that they could not in the discarded state.
+// revertedPools names the pools that can pay for something that they could not in the discarded
+// state.
 func (w restoreTxn) revertedPools(old *entryTxn) (names []string) {
 	for p := range w.view().Pools() {
 		was := poolByName(old.txn, p.GetName())
@@ -156,8 +164,9 @@ func paymentSettings(s *fsmpb.PoolSettings) *fsmpb.PoolSettings {
 	return s
 }
 
-// revertedReleases names the pods that have a key again which other pods had, or could wait for. Those would now cause deposits.
-// The release can even be older than the backup, because a restore discards every proof of termination.
+// revertedReleases names the pods that have a key again which other pods had, or could wait for.
+// Those would now cause deposits. The release can even be older than the backup, because a restore
+// discards every proof of termination.
 func (w restoreTxn) revertedReleases(backup *View, old *entryTxn) (pods []string) {
 	sameCluster := old.meta.GetClusterId() == w.meta.GetClusterId()
 	for a := range w.view().Allocations() {
@@ -180,7 +189,8 @@ func (w restoreTxn) revertedReleases(backup *View, old *entryTxn) (pods []string
 	return pods
 }
 
-// revertedImports returns the imported keys that pods can no longer wait for: the restored state lacks them, or their deposits.
+// revertedImports returns the imported keys that pods can no longer wait for: the restored state
+// lacks them, or their deposits.
 func (w restoreTxn) revertedImports(backup *View, old *entryTxn) [][]byte {
 	pubkeys := collectRows(old.view().DiscardedImports(backup))
 	for k := range w.view().QuarantinedWithoutPod() {

@@ -70,7 +70,8 @@ func TestHoldCoversLaterAccountsAndEndsOnlyAfterTheConfirmation(t *testing.T) {
 	require.Error(t, r.do(resumeAt(4)).Err(), "the operator saw an earlier stop")
 
 	r.ok(resumeAt(5))
-	r.ok(&fsmpb.ConfirmRestore{Number: 1, Proof: proof(), HoldDeposits: true}) // A late repetition changes nothing.
+	// A late repetition changes nothing.
+	r.ok(&fsmpb.ConfirmRestore{Number: 1, Proof: proof(), HoldDeposits: true})
 	r.ok(pay)
 }
 

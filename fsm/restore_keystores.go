@@ -9,8 +9,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// carryKeystores pauses every key whose keystore the discarded state knew in a pod, unless that pod was proven to have stopped, or
-// has the keystore in the restored state too. It runs after the pauses of both states were merged.
+// carryKeystores pauses every key whose keystore the discarded state knew in a pod, unless that pod
+// was proven to have stopped, or has the keystore in the restored state too. It runs after the
+// pauses of both states were merged.
 func (w restoreTxn) carryKeystores(backup *View, old *entryTxn) {
 	if w.follows(pausesForgetStoppedPods) {
 		w.recordCarriedPods(backup)
@@ -34,7 +35,8 @@ func (w restoreTxn) carryKeystores(backup *View, old *entryTxn) {
 	}
 }
 
-// recordCarriedPods records the pauses with pods that came from the discarded state, because its audit records are lost.
+// recordCarriedPods records the pauses with pods that came from the discarded state, because its
+// audit records are lost.
 func (w restoreTxn) recordCarriedPods(backup *View) {
 	for _, p := range collectRows(rows[*fsmpb.Pause](w.txn, tablePauses, indexFormerHolder)) {
 		if p.GetReason() != backup.Pause(p.GetTarget()).GetReason() {

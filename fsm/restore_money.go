@@ -11,10 +11,12 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// This file keeps a restore from costing money: by a rehearsal that sends transactions of its own, by a funding account that
-// is no longer stopped, or by paid keys that the restored state never learns of.
+// This file keeps a restore from costing money: by a rehearsal that sends transactions of its own,
+// by a funding account that is no longer stopped, or by paid keys that the restored state never
+// learns of.
 
-// allowReplacements records that an operator has asked for the confirmation of a restore. Repeating it changes nothing.
+// allowReplacements records that an operator has asked for the confirmation of a restore. Repeating
+// it changes nothing.
 func (w restoreTxn) allowReplacements(c *fsmpb.AllowReplacements) Result {
 	r := w.meta.GetRestore()
 	if r == nil || r.GetNumber() != c.GetNumber() {
@@ -27,8 +29,9 @@ func (w restoreTxn) allowReplacements(c *fsmpb.AllowReplacements) Result {
 	return Result{}
 }
 
-// MayReplace reports whether stuck transactions may be replaced. An unconfirmed restore may be a rehearsal beside the real
-// cluster, which would take a replacement for another party's transaction and pay for a further key.
+// MayReplace reports whether stuck transactions may be replaced. An unconfirmed restore may be a
+// rehearsal beside the real cluster, which would take a replacement for another party's transaction
+// and pay for a further key.
 func (v *View) MayReplace() bool { return refuseRehearsal(v.Meta()) == nil }
 
 func refuseRehearsal(m *fsmpb.Meta) *Refusal {
@@ -38,8 +41,9 @@ func refuseRehearsal(m *fsmpb.Meta) *Refusal {
 	return refuseDuringRestore(m)
 }
 
-// keepAccounts stops the funding accounts that the discarded state had stopped. It also adds the accounts that the cluster
-// began to use after the backup, so that their nonces are compared with the keys that are found.
+// keepAccounts stops the funding accounts that the discarded state had stopped. It also adds the
+// accounts that the cluster began to use after the backup, so that their nonces are compared with
+// the keys that are found.
 func (w restoreTxn) keepAccounts(old *entryTxn) {
 	for was := range old.view().Accounts() {
 		usedByUs := old.meta.GetClusterId() == w.meta.GetClusterId() && was.GetNextNonce() > was.GetFirstNonce()
@@ -58,12 +62,13 @@ func (w restoreTxn) keepAccounts(old *entryTxn) {
 	}
 }
 
-// prepareSearch records what the search for paid keys needs to know: which seed indexes it can leave out, and how many nonces
-// were spent on stake changes and so belong to no key.
+// prepareSearch records what the search for paid keys needs to know: which seed indexes it can
+// leave out, and how many nonces were spent on stake changes and so belong to no key.
 func (w restoreTxn) prepareSearch(backup *View, old *entryTxn) {
 	r := w.mutableRestore()
 	if earlier := backup.Meta().GetRestore(); earlier.GetOpen() {
-		// That restore dropped unpaid keys, so the backup's keys no longer show which indexes are unused.
+		// That restore dropped unpaid keys, so the backup's keys no longer show which indexes are
+		// unused.
 		r.Gaps = append(slices.Clone(earlier.GetGaps()), &fsmpb.IndexRange{From: earlier.GetFirstIndex(), To: earlier.GetNextIndex()})
 		r.SkippedNonces = earlier.GetSkippedNonces()
 		r.ExplainedNonces = min(earlier.GetExplainedNonces(), earlier.GetSkippedNonces())
@@ -79,7 +84,8 @@ func (w restoreTxn) prepareSearch(backup *View, old *entryTxn) {
 	}
 }
 
-// indexGaps returns the long ranges of seed indexes that a state has passed without having a key there.
+// indexGaps returns the long ranges of seed indexes that a state has passed without having a key
+// there.
 func indexGaps(v *View) (gaps []*fsmpb.IndexRange) {
 	const longGap = IndexLeap / 10
 	used := []uint64{v.Meta().GetNextIndex()}
@@ -99,21 +105,23 @@ func indexGaps(v *View) (gaps []*fsmpb.IndexRange) {
 	return gaps
 }
 
-// countsNonces reports whether the nonces of the lost history are being compared with the keys that are found.
+// countsNonces reports whether the nonces of the lost history are being compared with the keys that
+// are found.
 func (w restoreTxn) countsNonces() bool {
 	return w.follows(restoresCountNonces) && isRestoreOpen(w.meta)
 }
 
-// explainNonce notes that an adopted key accounts for a skipped nonce. It does not if another party paid for the key, or if the
-// backup already has the nonce in the key's deposit d.
+// explainNonce notes that an adopted key accounts for a skipped nonce. It does not if another party
+// paid for the key, or if the backup already has the nonce in the key's deposit d.
 func (w restoreTxn) explainNonce(f *fsmpb.FoundKey, d *fsmpb.Deposit) {
 	if w.countsNonces() && f.GetIndex() < FirstOfferedIndex && !isPending(d) {
 		w.mutableRestore().ExplainedNonces++
 	}
 }
 
-// UnexplainedNonces returns how many transactions the funding accounts sent after the backup for which no key has been found.
-// Each may have paid for a key that the cluster lacks, or be a top-up or another party's transaction.
+// UnexplainedNonces returns how many transactions the funding accounts sent after the backup for
+// which no key has been found. Each may have paid for a key that the cluster lacks, or be a top-up
+// or another party's transaction.
 func UnexplainedNonces(r *fsmpb.Restore) uint64 {
 	return r.GetSkippedNonces() - min(r.GetSkippedNonces(), r.GetExplainedNonces())
 }
@@ -121,7 +129,8 @@ func UnexplainedNonces(r *fsmpb.Restore) uint64 {
 // UnexplainedStop begins the reason for stopping an account after such transactions.
 const UnexplainedStop = "the restore found no key"
 
-// stopForUnexplainedNonces stops new deposits until an operator has checked those transactions. Signing does not wait for that.
+// stopForUnexplainedNonces stops new deposits until an operator has checked those transactions.
+// Signing does not wait for that.
 func (w restoreTxn) stopForUnexplainedNonces() {
 	n := UnexplainedNonces(w.meta.GetRestore())
 	if n == 0 {
@@ -136,9 +145,10 @@ func (w restoreTxn) stopForUnexplainedNonces() {
 	}
 }
 
-// settleAccount records the next nonce of a funding account after a restore. It skips the nonces of transactions that were
-// sent after the backup was made. If the restore is still unconfirmed, it also restarts the search for existing deposits of
-// the seed's keys. The earlier search may have missed those transactions, if they were included after it began.
+// settleAccount records the next nonce of a funding account after a restore. It skips the nonces of
+// transactions that were sent after the backup was made. If the restore is still unconfirmed, it
+// also restarts the search for existing deposits of the seed's keys. The earlier search may have
+// missed those transactions, if they were included after it began.
 func (w restoreTxn) settleAccount(c *fsmpb.SettleAccount) Result {
 	a := w.deposits().account(c.GetChainId(), c.GetAccount())
 	switch next := c.GetNextNonce(); {
@@ -171,8 +181,8 @@ func (w restoreTxn) settleAccount(c *fsmpb.SettleAccount) Result {
 	return Result{}
 }
 
-// addSkippedNonces adds the inclusive range [from, to] to the account's sorted list of skipped nonces. A skipped nonce is used up, but
-// belongs to no deposit in this state.
+// addSkippedNonces adds the inclusive range [from, to] to the account's sorted list of skipped
+// nonces. A skipped nonce is used up, but belongs to no deposit in this state.
 func addSkippedNonces(a *fsmpb.Account, from, to uint64) {
 	at, _ := slices.BinarySearchFunc(a.GetGivenUp(), from, func(r *fsmpb.NonceRange, n uint64) int {
 		if r.GetFirst() < n {

@@ -9,15 +9,17 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// keepPools runs during a restore, so that pools created after the backup are not lost. It copies them from the state that is
-// being replaced (old), provided that old has the same seed or cluster ID as the backup. If the seed is the same, it also
-// copies the keys whose deposits other parties pay.
+// keepPools runs during a restore, so that pools created after the backup are not lost. It copies
+// them from the state that is being replaced (old), provided that old has the same seed or cluster
+// ID as the backup. If the seed is the same, it also copies the keys whose deposits other parties
+// pay.
 //
-// A copied pool lacks the keys that were imported or moved into it. Its SharedKeys setting is therefore reset to 0, so that
-// the cluster does not pay to replace those keys.
+// A copied pool lacks the keys that were imported or moved into it. Its SharedKeys setting is
+// therefore reset to 0, so that the cluster does not pay to replace those keys.
 //
-// keepPools also removes all pods from shared pools. Finally, other parties may have received deposit data that the restored
-// state does not know. So keepPools blocks new deposit data for them until an operator has registered all earlier data.
+// keepPools also removes all pods from shared pools. Finally, other parties may have received
+// deposit data that the restored state does not know. So keepPools blocks new deposit data for them
+// until an operator has registered all earlier data.
 func (w restoreTxn) keepPools(old *entryTxn, sameCluster bool) {
 	for _, m := range collectRows(rowsFrom[*fsmpb.PoolPod](w.txn, tablePoolPods, nil)) {
 		mustDelete(w.txn, tablePoolPods, m)
@@ -41,8 +43,8 @@ func (w restoreTxn) keepPools(old *entryTxn, sameCluster bool) {
 		s := proto.CloneOf(p.GetSettings())
 		s.SharedKeys = 0
 		s.NoKeystores = s.GetNoKeystores() || kept.GetSettings().GetNoKeystores()
-		// If storePool refuses because a limit is reached, skip the pool. It is then lost, like other changes made after the
-		// backup.
+		// If storePool refuses because a limit is reached, skip the pool. It is then lost, like
+		// other changes made after the backup.
 		refusal := w.pools().storePool(p.GetName(), s)
 		if refusal == nil && p.GetDeleted() {
 			deleted = append(deleted, p.GetName())
@@ -61,11 +63,12 @@ func (w restoreTxn) keepPools(old *entryTxn, sameCluster bool) {
 	}
 }
 
-// keepOffered preserves a key across a restore if another party pays the key's deposit. It copies the key from the state that
-// is being replaced (old). The copy starts out as unpaid, so that its deposit is looked up on the chain and verified again.
+// keepOffered preserves a key across a restore if another party pays the key's deposit. It copies
+// the key from the state that is being replaced (old). The copy starts out as unpaid, so that its
+// deposit is looked up on the chain and verified again.
 //
-// A retired key stays retired. Its validator may have a different owner, and the cluster must not create deposit data for
-// such a validator.
+// A retired key stays retired. Its validator may have a different owner, and the cluster must not
+// create deposit data for such a validator.
 func (w restoreTxn) keepOffered(old *entryTxn, was *fsmpb.Key) {
 	pool := poolByName(w.txn, poolByID(old.txn, PoolID(was)).GetName())
 	t := termsOf(old.txn, was.GetOrigin())
@@ -81,7 +84,8 @@ func (w restoreTxn) keepOffered(old *entryTxn, was *fsmpb.Key) {
 	}
 }
 
-// samePool translates a pool's ID from the state before a restore (old) to the restored state. Pools are matched by name.
+// samePool translates a pool's ID from the state before a restore (old) to the restored state.
+// Pools are matched by name.
 func (w restoreTxn) samePool(old *entryTxn, id uint32) (_ uint32, exists bool) {
 	if id == 0 || id == unplacedPoolID {
 		return id, true
@@ -90,9 +94,9 @@ func (w restoreTxn) samePool(old *entryTxn, id uint32) (_ uint32, exists bool) {
 	return pool.GetId(), pool != nil
 }
 
-// keepKeystoreBans makes sure that restoring an older backup does not turn off a pool's NoKeystores setting, which bans
-// giving out the pool's keys as keystores. It copies the ban from the state that is being replaced (old). It also keeps the
-// record of who last lifted a ban.
+// keepKeystoreBans makes sure that restoring an older backup does not turn off a pool's NoKeystores
+// setting, which bans giving out the pool's keys as keystores. It copies the ban from the state
+// that is being replaced (old). It also keeps the record of who last lifted a ban.
 func (w restoreTxn) keepKeystoreBans(old *entryTxn) {
 	for was := range rowsFrom[*fsmpb.Pool](old.txn, tablePools, nil) {
 		kept := poolByName(w.txn, was.GetName())
@@ -109,11 +113,12 @@ func (w restoreTxn) keepKeystoreBans(old *entryTxn) {
 	}
 }
 
-// keepMoves makes sure that a restore returns no key to its former owner. If a key was moved to another pool after the
-// backup, keepMoves repeats that move.
+// keepMoves makes sure that a restore returns no key to its former owner. If a key was moved to
+// another pool after the backup, keepMoves repeats that move.
 //
-// The discarded state (old) is not always newer than the backup, because it may itself come from an older backup. So the moves
-// are compared by their fencing tokens: the higher token marks the later move.
+// The discarded state (old) is not always newer than the backup, because it may itself come from an
+// older backup. So the moves are compared by their fencing tokens: the higher token marks the later
+// move.
 func (w restoreTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 	moved := make(map[uint32][]*fsmpb.Key)
 	for was := range rowsFrom[*fsmpb.Key](old.txn, tableKeys, nil) {
@@ -123,8 +128,9 @@ func (w restoreTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 			continue
 		}
 		if IsUnplaced(k) && IsOfferedIndex(k) {
-			// Another party paid for this key, and the restored state has it in no pool. Leave it that way: without the key's
-			// original deposit data, we cannot verify that the deposit on the chain has the right withdrawal credentials.
+			// Another party paid for this key, and the restored state has it in no pool. Leave it
+			// that way: without the key's original deposit data, we cannot verify that the deposit
+			// on the chain has the right withdrawal credentials.
 			continue
 		}
 		lastMove := old.pools().lastMove(was)
@@ -134,21 +140,23 @@ func (w restoreTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 			countingPools := w.pools().lastMove(k).GetFormerPools()
 			mustInsert(w.txn, tableLastMoves, &fsmpb.LastMove{Pubkey: k.GetPubkey(), Fence: lastMove.GetFence(), FormerPools: countingPools})
 		}
-		// Before the rule movesAreOrdered, moves recorded no fencing token, so they cannot be ordered that way. Take
-		// the pool from old only if old is certainly newer than the backup, which is so if no other restore lies between
-		// them.
+		// Before the rule movesAreOrdered, moves recorded no fencing token, so they cannot be
+		// ordered that way. Take the pool from old only if old is certainly newer than the backup,
+		// which is so if no other restore lies between them.
 		movedWithoutRecord := noRestoreSince && lastMove == nil && w.pools().lastMove(k) == nil
 		if pool != PoolID(k) && (movedLater || movedWithoutRecord) {
 			moved[pool] = append(moved[pool], k)
 		}
 	}
 	for _, pool := range slices.Sorted(maps.Keys(moved)) {
-		// A pod may have lost its keys before they were moved. It must not get them back from their new owner.
+		// A pod may have lost its keys before they were moved. It must not get them back from their
+		// new owner.
 		w.pools().move(moved[pool], w.view().PoolByID(pool), func(p *fsmpb.Pod) bool { return w.wasInPool(old, p, pool) })
 	}
 }
 
-// wasInPool reports whether a pod with this name had keys of the pool just before the restore, in the state old.
+// wasInPool reports whether a pod with this name had keys of the pool just before the restore, in
+// the state old.
 func (w restoreTxn) wasInPool(old *entryTxn, p *fsmpb.Pod, pool uint32) bool {
 	a := old.allocation(p)
 	if a == nil {

@@ -13,14 +13,17 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// A restore grants, redirects and deletes nothing that the operator had taken back, unless she chooses so.
+// A restore grants, redirects and deletes nothing that the operator had taken back, unless she
+// chooses so.
 //
-// It cannot simply keep the discarded state's settings, because it may be meant to undo an attacker's. So where the states
-// disagree, the safe side of each field is in force ([fsmpb.Side]), and the row is marked as disputed. The mark keeps what the
-// operator needs in order to choose. It survives further restores, and ends when she applies the row again, in either version.
-// What the backup has since replaced is not disputed (restore_ages.go).
+// It cannot simply keep the discarded state's settings, because it may be meant to undo an
+// attacker's. So where the states disagree, the safe side of each field is in force ([fsmpb.Side]),
+// and the row is marked as disputed. The mark keeps what the operator needs in order to choose. It
+// survives further restores, and ends when she applies the row again, in either version. What the
+// backup has since replaced is not disputed (restore_ages.go).
 
-// keepRevocations runs after the pools of the discarded state (old) were copied, and before the clouds get new generations.
+// keepRevocations runs after the pools of the discarded state (old) were copied, and before the
+// clouds get new generations.
 func (w restoreTxn) keepRevocations(c *fsmpb.FinishRestore, backup *View, old *entryTxn) {
 	order := w.compareAges(backup, old)
 	w.markDisputeAgesUnknown(backup.Meta().GetRestore())
@@ -35,11 +38,13 @@ func (w restoreTxn) keepRevocations(c *fsmpb.FinishRestore, backup *View, old *e
 	}
 }
 
-// KeepsRevocations reports whether the cluster's feature level lets a restore keep what was taken back.
+// KeepsRevocations reports whether the cluster's feature level lets a restore keep what was taken
+// back.
 func (v *View) KeepsRevocations() bool { return restoresKeepRevocations.holdsIn(v.Meta()) }
 
-// narrowPools compares each pool with the discarded one of its name. That also counts if the discarded state is another
-// cluster's, because an operator may have applied her present files to the new cluster.
+// narrowPools compares each pool with the discarded one of its name. That also counts if the
+// discarded state is another cluster's, because an operator may have applied her present files to
+// the new cluster.
 func (w restoreTxn) narrowPools(backup *View, old *entryTxn, order ageComparison) {
 	for _, p := range collectRows(w.view().Pools()) {
 		p = copyPool(p)
@@ -60,7 +65,8 @@ func (w restoreTxn) narrowPools(backup *View, old *entryTxn, order ageComparison
 	}
 }
 
-// deletePoolAgain handles a pool that the backup has deleted, and that keepPools took for a new one of that name.
+// deletePoolAgain handles a pool that the backup has deleted, and that keepPools took for a new one
+// of that name.
 func (w restoreTxn) deletePoolAgain(p *fsmpb.Pool, itsAge relativeAge) {
 	p.Deleted = itsAge == ageOlder
 	for k := range w.view().Keys(nil) {
@@ -76,7 +82,8 @@ func (w restoreTxn) deletePoolAgain(p *fsmpb.Pool, itsAge relativeAge) {
 }
 
 func narrowPool(p, was *fsmpb.Pool, unordered bool) {
-	// The settings of a disputed pool are a restore's doing. What the operator last chose is in the dispute.
+	// The settings of a disputed pool are a restore's doing. What the operator last chose is in the
+	// dispute.
 	chosen := cmp.Or(was.GetDisputed().GetDiscarded(), was.GetSettings())
 	deleted := was.GetDeleted() || was.GetDisputed().GetDeleted()
 	saved := p.GetSettings()
@@ -99,7 +106,8 @@ func narrowPool(p, was *fsmpb.Pool, unordered bool) {
 	}
 }
 
-// mergeRivalVersions makes one version of two, either of which can be the latest. It disagrees with the backup's wherever one of them does.
+// mergeRivalVersions makes one version of two, either of which can be the latest. It disagrees with
+// the backup's wherever one of them does.
 func mergeRivalVersions(saved, a, b *fsmpb.PoolSettings) *fsmpb.PoolSettings {
 	if proto.Equal(b, saved) {
 		return a
@@ -148,8 +156,9 @@ func keepCommon(list, other protoreflect.List) {
 	list.Truncate(kept)
 }
 
-// takeKeysFromBarredPods keeps the confirmation from giving keys back to pods of the remote signer in a namespace that the pool no
-// longer allows. A pod that none of the states had released keeps its keys, as it did when its namespace was removed.
+// takeKeysFromBarredPods keeps the confirmation from giving keys back to pods of the remote signer
+// in a namespace that the pool no longer allows. A pod that none of the states had released keeps
+// its keys, as it did when its namespace was removed.
 func (w restoreTxn) takeKeysFromBarredPods(p *fsmpb.Pool, states []*View) {
 	allocations := rows[*fsmpb.Allocation](w.txn, tableAllocations, indexOfPool, poolKey(p.GetId())...)
 	for _, a := range collectRows(allocations) {
@@ -169,7 +178,8 @@ func (w restoreTxn) takeKeysFromBarredPods(p *fsmpb.Pool, states []*View) {
 	}
 }
 
-// FeeRecipientReverted reports whether a disputed pool has another fee recipient than it had before the restore.
+// FeeRecipientReverted reports whether a disputed pool has another fee recipient than it had before
+// the restore.
 func FeeRecipientReverted(p *fsmpb.Pool) bool {
 	discarded := p.GetDisputed().GetDiscarded().GetFeeRecipient()
 	return p.GetDisputed() != nil && !bytes.Equal(discarded, p.GetSettings().GetFeeRecipient())
@@ -195,8 +205,9 @@ func (w restoreTxn) keepFeeRecipients() {
 	}
 }
 
-// markRevokedTokens marks the tokens that the discarded state of this cluster no longer accepted. If that state is older than the
-// backup, it lacks tokens that nobody has revoked, so only its audit records count.
+// markRevokedTokens marks the tokens that the discarded state of this cluster no longer accepted.
+// If that state is older than the backup, it lacks tokens that nobody has revoked, so only its
+// audit records count.
 func (w restoreTxn) markRevokedTokens(old *entryTxn, order ageComparison, later bool) {
 	if old.meta.GetClusterId() != w.meta.GetClusterId() {
 		return
@@ -223,7 +234,8 @@ func (w restoreTxn) markRevokedTokens(old *entryTxn, order ageComparison, later 
 	}
 }
 
-// allowsOtherwise reports whether a token was bound since the backup, or created again with other rights or an earlier expiry.
+// allowsOtherwise reports whether a token was bound since the backup, or created again with other
+// rights or an earlier expiry.
 func allowsOtherwise(t, was *fsmpb.Token, later bool) bool {
 	end := was.GetExpiresWallMs()
 	outlives := end != 0 && (t.GetExpiresWallMs() == 0 || t.GetExpiresWallMs() > end)
@@ -231,16 +243,19 @@ func allowsOtherwise(t, was *fsmpb.Token, later bool) bool {
 	return differIn(fsmpb.Side_SIDE_ALIKE, t.ProtoReflect(), was.ProtoReflect()) || (later && createdAgain && outlives)
 }
 
-// mayHaveSeen reports whether this state continues the backup's history, or has replaced a state that may have.
+// mayHaveSeen reports whether this state continues the backup's history, or has replaced a state
+// that may have.
 func (w restoreTxn) mayHaveSeen(backup *View) bool {
 	return w.continuesBackup(backup) || w.meta.GetRestore().GetReplacedCluster() == w.meta.GetClusterId()
 }
 
-// RemovedKEKs returns the IDs of the key-encryption keys whose removal a restore has undone. Until they are removed again, their
-// holders can derive the root key, and with it the keys of backups and of browser sessions.
+// RemovedKEKs returns the IDs of the key-encryption keys whose removal a restore has undone. Until
+// they are removed again, their holders can derive the root key, and with it the keys of backups
+// and of browser sessions.
 func (v *View) RemovedKEKs() []string { return v.Meta().GetRestore().GetRemovedKeks() }
 
-// settleRemovedKEK takes a key off that list when it is removed again, or when an operator adds it on purpose.
+// settleRemovedKEK takes a key off that list when it is removed again, or when an operator adds it
+// on purpose.
 func (w restoreTxn) settleRemovedKEK(c *fsmpb.UpdateKeyring) {
 	settles := c.GetChange() == fsmpb.UpdateKeyring_CHANGE_REMOVE || c.GetChange() == fsmpb.UpdateKeyring_CHANGE_ADD
 	i := slices.Index(w.meta.GetRestore().GetRemovedKeks(), strings.TrimSuffix(c.GetKey(), ByForce))

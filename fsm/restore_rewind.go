@@ -9,9 +9,9 @@ import (
 // CodeRestored is the code of allocations that a restore has quarantined.
 const CodeRestored = "restored"
 
-// rewind makes the restored state (w) safe to use in place of the discarded state (old). What happened after the backup is
-// unknown, so everything that may have been reassigned since then is blocked until the restore is confirmed.
-// [restoreRules] lists what happens to each table.
+// rewind makes the restored state (w) safe to use in place of the discarded state (old). What
+// happened after the backup is unknown, so everything that may have been reassigned since then is
+// blocked until the restore is confirmed. [restoreRules] lists what happens to each table.
 func (w restoreTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) *Refusal {
 	sameCluster := w.meta.GetClusterId() == old.meta.GetClusterId()
 	noRestoreSince := w.meta.GetRestore().GetId() == old.meta.GetRestore().GetId()
@@ -77,9 +77,10 @@ func (w restoreTxn) rewind(c *fsmpb.FinishRestore, backup *View, old *entryTxn) 
 	return nil
 }
 
-// rewindKey makes sure that a key from the backup is not used until the restore is confirmed. It quarantines the key or sets
-// its Restored flag. A key that still waits for the cluster to sign its first deposit transaction is deleted instead. The
-// key's allocation is handled by rewindAllocation.
+// rewindKey makes sure that a key from the backup is not used until the restore is confirmed. It
+// quarantines the key or sets its Restored flag. A key that still waits for the cluster to sign its
+// first deposit transaction is deleted instead. The key's allocation is handled by
+// rewindAllocation.
 func (w restoreTxn) rewindKey(old *fsmpb.Key) {
 	k := copyKey(old)
 	k.ReservedBy = ""
@@ -105,21 +106,24 @@ func (w restoreTxn) rewindKey(old *fsmpb.Key) {
 		k.State = fsmpb.KeyState_KEY_STATE_RESTING
 	case fsmpb.KeyState_KEY_STATE_RESTING:
 		if WaitsForChain(k) && k.GetProof().GetRanElsewhere() {
-			// This key was seen signing outside the cluster. An operator confirmed that the other validator had stopped, but
-			// the check on the beacon chain was unfinished. Pause the key, so that an operator must confirm it again.
+			// This key was seen signing outside the cluster. An operator confirmed that the other
+			// validator had stopped, but the check on the beacon chain was unfinished. Pause the
+			// key, so that an operator must confirm it again.
 			w.quarantineWithoutPod(k)
 			w.pauseUntilStoppedElsewhere(k, pausedForCheck)
 			return
 		}
 		if WaitsForChain(k) {
-			// An operator confirmed that this key's validator had stopped, but the check on the beacon chain was unfinished.
-			// Require a new confirmation. Otherwise confirming the restore would free the key without that check.
+			// An operator confirmed that this key's validator had stopped, but the check on the
+			// beacon chain was unfinished. Require a new confirmation. Otherwise confirming the
+			// restore would free the key without that check.
 			k.Fence = w.nextFence()
 			k.Proof = nil
 			k.FreeAtMs = 0
 		}
 		if k.GetHolder() == nil && k.GetProof() != nil {
-			// Restart the quarantine. It may have ended after the backup was made, and a pod may then have received the key.
+			// Restart the quarantine. It may have ended after the backup was made, and a pod may
+			// then have received the key.
 			w.quarantineWithoutPod(k)
 			return
 		}
@@ -130,21 +134,23 @@ func (w restoreTxn) rewindKey(old *fsmpb.Key) {
 
 const pausedForCheck = "ran elsewhere, and a restore interrupted the check that it has stopped"
 
-// pauseUntilStoppedElsewhere pauses a key until an operator confirms that no validator outside the cluster uses it.
+// pauseUntilStoppedElsewhere pauses a key until an operator confirms that no validator outside the
+// cluster uses it.
 func (w restoreTxn) pauseUntilStoppedElsewhere(k *fsmpb.Key, reason string) {
 	mustInsert(w.txn, tablePauses, &fsmpb.Pause{
 		Target: KeyTarget(k.GetPubkey()), Cause: fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, WallMs: w.cmd.GetWallMs(), Reason: reason,
 	})
 }
 
-// dropKey deletes a key that was derived from the seed and never paid for. Such a key has no ciphertext, so only the count
-// of keys changes.
+// dropKey deletes a key that was derived from the seed and never paid for. Such a key has no
+// ciphertext, so only the count of keys changes.
 func (w restoreTxn) dropKey(k *fsmpb.Key) {
 	w.meta.KeyCounts[k.GetState()]--
 	mustDelete(w.txn, tableKeys, k)
 }
 
-// quarantineWithoutPod gives a key a new fencing token and quarantines it until the restore is confirmed.
+// quarantineWithoutPod gives a key a new fencing token and quarantines it until the restore is
+// confirmed.
 func (w restoreTxn) quarantineWithoutPod(k *fsmpb.Key) {
 	k.State = fsmpb.KeyState_KEY_STATE_RESTING
 	k.Holder = nil
@@ -155,8 +161,8 @@ func (w restoreTxn) quarantineWithoutPod(k *fsmpb.Key) {
 	w.putKey(k)
 }
 
-// rewindAllocation quarantines an allocation. An earlier proof of termination no longer counts, because another pod may have
-// had the keys since the backup.
+// rewindAllocation quarantines an allocation. An earlier proof of termination no longer counts,
+// because another pod may have had the keys since the backup.
 func (w restoreTxn) rewindAllocation(old *fsmpb.Allocation) {
 	a := copyAllocation(old)
 	a.State = fsmpb.AllocationState_ALLOCATION_STATE_RESTING
@@ -171,9 +177,10 @@ func (w restoreTxn) rewindAllocation(old *fsmpb.Allocation) {
 	mustInsert(w.txn, tableAllocations, a)
 }
 
-// rewindClouds starts a new generation of credentials for every logical cloud that is applied or being applied. This discards
-// the keys and certificates that the backup has for those clouds. Kubernetes may still have objects from generations that
-// began after the backup. The periodic drift check removes them later.
+// rewindClouds starts a new generation of credentials for every logical cloud that is applied or
+// being applied. This discards the keys and certificates that the backup has for those clouds.
+// Kubernetes may still have objects from generations that began after the backup. The periodic
+// drift check removes them later.
 func (w restoreTxn) rewindClouds() {
 	for _, o := range collectRows(objectsUnder(w.txn, kindCloud)) {
 		if !IsUp(o.GetCloud()) {

@@ -8,23 +8,27 @@ const (
 	fromBackup restorePolicy = iota + 1
 	// fromDiscarded data keeps its value in the running cluster.
 	fromDiscarded
-	// merged data combines both, so that whatever stops signing or paying in either state still does.
+	// merged data combines both, so that whatever stops signing or paying in either state still
+	// does.
 	merged
-	// madeSafe data comes from the backup, and is changed because the lost history may have used it.
+	// madeSafe data comes from the backup, and is changed because the lost history may have used
+	// it.
 	madeSafe
 	// dropped data is in the restored state from neither.
 	dropped
 )
 
-// restoreRule has the policy for a table's rows. If their fields have different policies, it lists the names of all fields.
+// restoreRule has the policy for a table's rows. If their fields have different policies, it lists
+// the names of all fields.
 type restoreRule struct {
 	rows   restorePolicy
 	fields map[restorePolicy]string
 }
 
-// restoreRules declares what [restoreTxn.rewind] does. A fact about the outside world must be merged, because a fact that a
-// restore forgets no longer forbids anything. Tests require a rule for every table and field, and compare each restore of the
-// model with the rules. The fields that an operator sets also declare their [fsmpb.Side].
+// restoreRules declares what [restoreTxn.rewind] does. A fact about the outside world must be
+// merged, because a fact that a restore forgets no longer forbids anything. Tests require a rule
+// for every table and field, and compare each restore of the model with the rules. The fields that
+// an operator sets also declare their [fsmpb.Side].
 var restoreRules = map[string]restoreRule{
 	tableMeta: {madeSafe, map[restorePolicy]string{
 		fromBackup: "cluster_id cluster_time_ms next_request next_deposit final_block network seal next_signing_refusal " +
@@ -44,7 +48,8 @@ var restoreRules = map[string]restoreRule{
 	tableSuspensions: {rows: merged}, // keepSuspensions
 	tablePersonMarks: {rows: merged}, // keepSuspensions
 
-	tableKeys: {madeSafe, map[restorePolicy]string{ // rewindKey, carryBlocks, keepOffered, keepMoves
+	tableKeys: {madeSafe, map[restorePolicy]string{
+		// rewindKey, carryBlocks, keepOffered, keepMoves
 		fromBackup: "pubkey ordinal index imported sealed returned proven_second validator_status validator_index effective_balance_gwei",
 		merged:     "state retired_reason retired_detail paused origin adopted",
 		madeSafe:   "restored holder fence proof proof_fence proven_wall_ms free_at_ms deposit_check",

@@ -23,8 +23,8 @@ const (
 // tableStaging has the uploaded parts of a backup, by sequence.
 const tableStaging = "staging"
 
-// stageRestore stores the next part of a backup. Storing part 0 discards any earlier upload. Repeating the newest part
-// changes nothing.
+// stageRestore stores the next part of a backup. Storing part 0 discards any earlier upload.
+// Repeating the newest part changes nothing.
 func (w restoreTxn) stageRestore(c *fsmpb.StageRestore) Result {
 	s := w.meta.GetStaging()
 	n := len(c.GetData())
@@ -56,7 +56,8 @@ func (w restoreTxn) stageRestore(c *fsmpb.StageRestore) Result {
 	return Result{}
 }
 
-// abandonRestore discards the upload with the command's restore ID. If the command has no ID, it discards any upload.
+// abandonRestore discards the upload with the command's restore ID. If the command has no ID, it
+// discards any upload.
 func (w restoreTxn) abandonRestore(c *fsmpb.AbandonRestore) Result {
 	s := w.meta.GetStaging()
 	namesAnother := c.GetRestoreId() != "" && c.GetRestoreId() != s.GetRestoreId()

@@ -9,18 +9,18 @@ type ChainTime struct {
 	WallMS int64
 }
 
-// RestoreWatermark returns a slot of the last epoch for which the history that the last restore lost can have signed. It
-// returns 0 if there was no restore.
+// RestoreWatermark returns a slot of the last epoch for which the history that the last restore
+// lost can have signed. It returns 0 if there was no restore.
 func (v *View) RestoreWatermark(now ChainTime) uint64 {
 	return uint64(max(0, restoreEnd(v.Meta(), now)))
 }
 
-// restoreEnd returns the last slot for which the history that the last restore lost can have signed, or [beforeGenesis] if
-// there is none.
+// restoreEnd returns the last slot for which the history that the last restore lost can have
+// signed, or [beforeGenesis] if there is none.
 //
-// It assumes that the lost history signed until the confirmation. The signer of every release accepts messages up
-// to the end of the next epoch, so the watermark covers that epoch too. This is unnecessary if a whole epoch was seen to pass
-// without a signature.
+// It assumes that the lost history signed until the confirmation. The signer of every release
+// accepts messages up to the end of the next epoch, so the watermark covers that epoch too. This is
+// unnecessary if a whole epoch was seen to pass without a signature.
 func restoreEnd(m *fsmpb.Meta, now ChainTime) int64 {
 	r := m.GetRestore()
 	if r == nil {
@@ -33,7 +33,8 @@ func restoreEnd(m *fsmpb.Meta, now ChainTime) int64 {
 	if r.GetOpen() {
 		return slotBefore(last, 0, now.SlotMS)
 	}
-	// Wall clocks can be wrong, and cluster time stops without a leader. The shorter time gives the later watermark.
+	// Wall clocks can be wrong, and cluster time stops without a leader. The shorter time gives the
+	// later watermark.
 	byWall := uint64(max(0, now.WallMS-r.GetConfirmedWallMs()))
 	confirmedMS := uint64(max(1, r.GetConfirmedSecond())-1) * 1000
 	byCluster := m.GetClusterTimeMs() - min(m.GetClusterTimeMs(), confirmedMS)

@@ -4,8 +4,9 @@ import "github.com/keysteward/keysteward/fsm/fsmpb"
 
 // A rule is a decision that some feature level has changed. Its value is that level.
 //
-// In a cluster that is up to date every rule holds, so read w.follows(rule) as true. The other side decides the entries that
-// were written at a lower level. It must never change, and the functions that only it needs are in the files legacy_*.go.
+// In a cluster that is up to date every rule holds, so read w.follows(rule) as true. The other side
+// decides the entries that were written at a lower level. It must never change, and the functions
+// that only it needs are in the files legacy_*.go.
 type rule uint32
 
 func (r rule) holdsAt(level uint32) bool { return level >= uint32(r) }
@@ -52,7 +53,8 @@ const (
 	proofsAreDated rule = PoolLevel
 	// If one pod may skip the wait of a key, the wait still applies to other pods.
 	keysKeepTheirWait rule = PoolLevel
-	// An unknown signing history gets its watermark where the last user stopped. Before, it got it at the present.
+	// An unknown signing history gets its watermark where the last user stopped. Before, it got it
+	// at the present.
 	watermarksFollowProofs rule = PoolLevel
 	// A refused signature names a watermark or a lost race as its cause.
 	conflictsAreExplained rule = PoolLevel
@@ -62,7 +64,8 @@ const (
 	remoteUIDsAreUnique rule = PoolLevel
 	// A pod that has used the remote signer gets no keystores after its allocation has ended.
 	remotePodsAreRemembered rule = PoolLevel
-	// A cloud is removed from a cluster when its reference is pointed at another. Before, the check for drift removed it.
+	// A cloud is removed from a cluster when its reference is pointed at another. Before, the check
+	// for drift removed it.
 	cloudsLeaveFormerClusters rule = PoolLevel
 	// The removal of a cloud from a cluster records the leader's remarks.
 	removalsKeepRemarks rule = PoolLevel
@@ -76,7 +79,8 @@ const (
 	pausedKeysAreSetAside rule = SafeguardLevel
 	// A pod that has left the remote signer can still be paused.
 	formerPodsCanBePaused rule = SafeguardLevel
-	// A key that ran outside the cluster has a quarantine, which begins when that use is confirmed to have ended.
+	// A key that ran outside the cluster has a quarantine, which begins when that use is confirmed
+	// to have ended.
 	useElsewhereIsWaitedOut rule = SafeguardLevel
 	// Exits count towards a daily limit.
 	exitsAreLimited rule = SafeguardLevel
@@ -90,11 +94,13 @@ const (
 	podNamesAreExclusive rule = SafeguardLevel
 	// A pod of a shared pool records its group, and whether it works.
 	poolPodsHaveGroups rule = SafeguardLevel
-	// When a held key is retired, keys are assigned again in the pod's pool, and not only in the key's.
+	// When a held key is retired, keys are assigned again in the pod's pool, and not only in the
+	// key's.
 	retiringRefillsThePod rule = SafeguardLevel
 	// A restore keeps later pools, bans, moves, counted exits and uses elsewhere.
 	restoresKeepSafeguards rule = SafeguardLevel
-	// After a restore all keystores wait, but shared keys sign at once. [restoresEndInABarrier] replaces this rule.
+	// After a restore all keystores wait, but shared keys sign at once. [restoresEndInABarrier]
+	// replaces this rule.
 	restoresDelayKeystores rule = SafeguardLevel
 )
 
@@ -102,7 +108,8 @@ const (
 const (
 	// A restore carries over every block of a key or an account.
 	restoresCarryBlocks rule = GateLevel
-	// One barrier and one watermark follow a restore. Before, each key and allocation had its own wait.
+	// One barrier and one watermark follow a restore. Before, each key and allocation had its own
+	// wait.
 	restoresEndInABarrier rule = GateLevel
 	// Each nonce that was used after the backup must be explained by a key.
 	restoresCountNonces rule = GateLevel
@@ -112,7 +119,8 @@ const (
 	rehearsalsPayNothing rule = GateLevel
 	// An export waits for the last user of the key, like a keystore.
 	exportsWait rule = GateLevel
-	// A paid key that an operator has retired can be imported again. So can an exported key whose deposit a restore forgot.
+	// A paid key that an operator has retired can be imported again. So can an exported key whose
+	// deposit a restore forgot.
 	paidKeysReturn rule = GateLevel
 	// An imported key waits until its deposit is found, even if the cluster only reads the chain.
 	allImportsNeedADeposit rule = GateLevel
@@ -120,11 +128,13 @@ const (
 
 // These rules came with [HoldLevel].
 const (
-	// A restore holds new payments if it may have brought back an order that the operator no longer wants.
+	// A restore holds new payments if it may have brought back an order that the operator no longer
+	// wants.
 	restoresHoldPayments rule = HoldLevel
 	// A restore pauses the keys whose keystores it would forget in a pod.
 	restoresRememberKeystores rule = HoldLevel
-	// A deposit that was never signed gets the present credentials and amount of its pool. Before, it kept those of its plan.
+	// A deposit that was never signed gets the present credentials and amount of its pool. Before,
+	// it kept those of its plan.
 	unsignedDepositsFollowTheirPool rule = HoldLevel
 	// At the limit of tokens, those that expired first make room for a new one.
 	expiredTokensAreEvicted rule = HoldLevel
@@ -136,7 +146,8 @@ const (
 const (
 	// A restore grants, redirects and deletes nothing that the discarded state had taken back.
 	restoresKeepRevocations rule = RevocationLevel
-	// A lost deposit is signed again only if its terms are still the present ones. Otherwise its key is retired.
+	// A lost deposit is signed again only if its terms are still the present ones. Otherwise its
+	// key is retired.
 	newNoncesPayPresentTerms rule = RevocationLevel
 	// The service account of a new generation has its user in its name.
 	accountsNameTheirUsers rule = RevocationLevel
@@ -146,13 +157,15 @@ const (
 const (
 	// An audit record that changes a pod's keys lists them.
 	recordsListKeys rule = HistoryLevel
-	// A key remembers the pod that has its keystore, also while it is retired, until that pod is proven stopped.
+	// A key remembers the pod that has its keystore, also while it is retired, until that pod is
+	// proven stopped.
 	keysRememberKeystores rule = HistoryLevel
 	// A key that is imported again goes to its former pool unless another is named.
 	keysReturnToTheirPool rule = HistoryLevel
 	// A key that returns to a pool counts there once.
 	returnedKeysCountOnce rule = HistoryLevel
-	// No deposit data has other credentials than the key's named pool, even if the key is imported, or offered and retired.
+	// No deposit data has other credentials than the key's named pool, even if the key is imported,
+	// or offered and retired.
 	depositDataPaysThePool rule = HistoryLevel
 	// A restore disputes no value that is known to be older than the backup's.
 	valuesKeepTheirAge rule = HistoryLevel
@@ -160,7 +173,8 @@ const (
 	disputesMoveNoMoney rule = HistoryLevel
 	// A further reason to stop deposits does not erase an earlier one.
 	stopsKeepTheirReasons rule = HistoryLevel
-	// The suspension of an address also has the subjects that used it, and lifting a suspension revives no session.
+	// The suspension of an address also has the subjects that used it, and lifting a suspension
+	// revives no session.
 	suspensionsFollowThePerson rule = HistoryLevel
 )
 
@@ -168,11 +182,13 @@ const (
 const (
 	// A watermark's source is stored apart from those that were signed or imported.
 	sourcesAreAssumed rule = GenesisLevel
-	// A key whose other signers stopped before genesis gets no watermark. Before, it could not sign in epoch 0.
+	// A key whose other signers stopped before genesis gets no watermark. Before, it could not sign
+	// in epoch 0.
 	watermarksBeginAtGenesis rule = GenesisLevel
 	// A genesis validator that an operator retires does not wait for a pool.
 	retiredGenesisKeysNeedNoPool rule = GenesisLevel
-	// Every pause forgets a pod that is proven stopped, also if it has several pods or reasons, or comes from a restore.
+	// Every pause forgets a pod that is proven stopped, also if it has several pods or reasons, or
+	// comes from a restore.
 	pausesForgetStoppedPods rule = GenesisLevel
 	// If a restore keeps the backup's pause of a target, it adds the reasons of the discarded one.
 	mergedPausesKeepReasons rule = GenesisLevel

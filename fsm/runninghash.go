@@ -13,8 +13,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// ErrDiverged means that the state of this replica differs from the majority's state at the same log index. Either this
-// replica's log had a different entry, or applying an entry gave a different result.
+// ErrDiverged means that the state of this replica differs from the majority's state at the same
+// log index. Either this replica's log had a different entry, or applying an entry gave a different
+// result.
 var ErrDiverged = errors.New("this node differs from the others")
 
 // resetRunningHash restarts the running hash with the entry that is being applied.
@@ -23,9 +24,10 @@ func (w *entryTxn) resetRunningHash() {
 	w.meta.Mark = nil
 }
 
-// updateRunningHash adds the entry and its outcome to the running hash. The outcome consists of the answers, the counters
-// and the newest audit record, whose hash covers all earlier records. The counters are listed one by one, so that a field
-// that a later version adds to Meta does not change the hash.
+// updateRunningHash adds the entry and its outcome to the running hash. The outcome consists of the
+// answers, the counters and the newest audit record, whose hash covers all earlier records. The
+// counters are listed one by one, so that a field that a later version adds to Meta does not change
+// the hash.
 func (w *entryTxn) updateRunningHash(entry []byte, results []Result) {
 	if len(w.meta.GetRunningHash()) == 0 {
 		return
@@ -75,16 +77,16 @@ func hashNumbers(h hash.Hash, list ...uint64) {
 	_, _ = h.Write(b)
 }
 
-// checkpoint saves the current running hash and log index, so that a later checkpoint can verify them.
-// [entryTxn.checkDivergence] has already checked the previously saved hash.
+// checkpoint saves the current running hash and log index, so that a later checkpoint can verify
+// them. [entryTxn.checkDivergence] has already checked the previously saved hash.
 func (w *entryTxn) checkpoint(*fsmpb.Checkpoint) Result {
 	w.meta.Mark = &fsmpb.Mark{Index: w.index, Hash: w.meta.GetRunningHash()}
 	return Result{}
 }
 
-// checkDivergence compares the hash that this replica saved at the last checkpoint with the majority's hash, which a
-// Checkpoint command carries. If they differ, it returns an error that wraps [ErrDiverged]. This is an error and not a
-// refusal, because the node must stop answering.
+// checkDivergence compares the hash that this replica saved at the last checkpoint with the
+// majority's hash, which a Checkpoint command carries. If they differ, it returns an error that
+// wraps [ErrDiverged]. This is an error and not a refusal, because the node must stop answering.
 func (w *entryTxn) checkDivergence(c *fsmpb.Command) error {
 	confirmed := c.GetCheckpoint().GetConfirmed()
 	mark := w.meta.GetMark()

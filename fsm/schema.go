@@ -8,7 +8,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// These are the tables of the state. Rows are immutable protobuf messages, so a change inserts a modified copy.
+// These are the tables of the state. Rows are immutable protobuf messages, so a change inserts a
+// modified copy.
 const (
 	tableMeta        = "meta"
 	tableMembers     = "members"
@@ -27,7 +28,8 @@ const (
 	tableRemotePods      = "remote_pods"
 )
 
-// These are the indexes. An index other than indexID may be partial: it omits the rows that do not qualify.
+// These are the indexes. An index other than indexID may be partial: it omits the rows that do not
+// qualify.
 const (
 	indexID = memdb.IDIndex
 	// indexFree has the free keys that are neither reserved nor paused, by pool, oldest first.
@@ -48,11 +50,14 @@ const (
 	indexRestored = "restored"
 	// indexDataKeyVersion has the keys and objects that contain a ciphertext, by data key version.
 	indexDataKeyVersion = "sealed"
-	// indexUnfilled has the requests that are not blocked and have yet to reserve keys, by pool, oldest first.
+	// indexUnfilled has the requests that are not blocked and have yet to reserve keys, by pool,
+	// oldest first.
 	indexUnfilled = "unfilled"
-	// indexFreeAt has the quarantined allocations that have a proof of termination, ordered by when the quarantine ends.
+	// indexFreeAt has the quarantined allocations that have a proof of termination, ordered by when
+	// the quarantine ends.
 	indexFreeAt = "free_at"
-	// indexLease has the allocations that have a lease and no proof of termination, ordered by when the lease expires.
+	// indexLease has the allocations that have a lease and no proof of termination, ordered by when
+	// the lease expires.
 	indexLease = "lease"
 	// indexState has the deposits that are not final, by state, oldest first.
 	indexState = "state"
@@ -60,9 +65,11 @@ const (
 	indexHash = "hash"
 	// indexUID has the allocations and requests that use the remote signer, by the pod's UID.
 	indexUID = "uid"
-	// indexOrder orders rows from oldest to newest. It exists in tableSigningRefusals, tableRemotePods and tableCountedExits.
+	// indexOrder orders rows from oldest to newest. It exists in tableSigningRefusals,
+	// tableRemotePods and tableCountedExits.
 	indexOrder = "order"
-	// indexDue has the quarantined allocations and keys that are expected to become free (see [dueKeys]), ordered by pool.
+	// indexDue has the quarantined allocations and keys that are expected to become free (see
+	// [dueKeys]), ordered by pool.
 	indexDue = "due"
 )
 
@@ -228,7 +235,8 @@ func stateKey(s fsmpb.DepositState) []byte {
 	return []byte{byte(s)} //nolint:gosec // there are few states
 }
 
-// podKey identifies a pod by namespace and name, without its UID. The key is unambiguous because names contain no zero byte.
+// podKey identifies a pod by namespace and name, without its UID. The key is unambiguous because
+// names contain no zero byte.
 func podKey(namespace, name string) []byte { return []byte(namespace + "\x00" + name + "\x00") }
 
 func accountKey(chainID uint64, address []byte) []byte { return append(orderKey(chainID), address...) }

@@ -21,7 +21,8 @@ const (
 	poolPattern = `[a-z]+`
 )
 
-// scriptArgs reads the arguments of one command. Reading an argument removes it, so those that remain are unknown or repeated.
+// scriptArgs reads the arguments of one command. Reading an argument removes it, so those that
+// remain are unknown or repeated.
 type scriptArgs struct {
 	t      rapid.TB
 	unread []datadriven.CmdArg

@@ -46,7 +46,8 @@ func (p *phrases) addIf(condition bool, format string, args ...any) {
 
 func (p *phrases) join() string { return strings.Join(*p, ", ") }
 
-// keyNumbers has the number of each key that a script has met, by its [hexName]. Key k1 has the seed index 0.
+// keyNumbers has the number of each key that a script has met, by its [hexName]. Key k1 has the
+// seed index 0.
 type keyNumbers map[string]uint64
 
 // add returns the public key with this number.

@@ -32,7 +32,8 @@ func (s *script) signingRoot(numbers ...uint64) []byte {
 	return sumOf(message)
 }
 
-// decide returns one line for each key. Where a node would answer without a log entry, that answer must be the same.
+// decide returns one line for each key. Where a node would answer without a log entry, that answer
+// must be the same.
 func (s *script) decide(request *fsmpb.SigningRequest) string {
 	keys := s.keys()
 	pod := s.pod()
@@ -48,7 +49,8 @@ func (s *script) decide(request *fsmpb.SigningRequest) string {
 			require.Equal(s.t, refusal, foreseen)
 		}
 		if refusal != nil {
-			// Only a pod's first refusal with each code is stored, which is of no interest to a script.
+			// Only a pod's first refusal with each code is stored, which is of no interest to a
+			// script.
 			s.noEffect = false
 		}
 		lines = append(lines, refusalOr(refusal, "signed with "+hexName(keys[i])))

@@ -16,8 +16,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// The files script_*_test.go interpret the scripts in testdata/rules, whose README.md explains the commands. The interpreter
-// decides nothing: it builds log entries, and prints what the state machine answers and stores.
+// The files script_*_test.go interpret the scripts in testdata/rules, whose README.md explains the
+// commands. The interpreter decides nothing: it builds log entries, and prints what the state
+// machine answers and stores.
 
 const rulesFolder = "testdata/rules"
 

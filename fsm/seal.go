@@ -18,7 +18,8 @@ import (
 
 const (
 	firstVersion = 1
-	// versionBytes is the length of the big-endian data key version with which every ciphertext begins.
+	// versionBytes is the length of the big-endian data key version with which every ciphertext
+	// begins.
 	versionBytes = 4
 	// maxReencrypted is the maximum number of ciphertexts in one Reseal command.
 	maxReencrypted = 512
@@ -26,7 +27,8 @@ const (
 	maxKeyring = 256 << 10
 )
 
-// DataKeyVersion returns the version of the data key that encrypted a ciphertext, or 0 if the ciphertext is too short.
+// DataKeyVersion returns the version of the data key that encrypted a ciphertext, or 0 if the
+// ciphertext is too short.
 func DataKeyVersion(sealed []byte) uint32 {
 	if len(sealed) < versionBytes {
 		return 0
@@ -36,12 +38,13 @@ func DataKeyVersion(sealed []byte) uint32 {
 
 func hasCiphertext(k *fsmpb.Key) bool { return len(k.GetSealed()) > 0 }
 
-// checkCiphertext refuses a ciphertext that was encrypted with an outdated or unknown data key. While the cluster has no
-// keyring, every data key version is accepted.
+// checkCiphertext refuses a ciphertext that was encrypted with an outdated or unknown data key.
+// While the cluster has no keyring, every data key version is accepted.
 //
-// The data key must be in the keyring, so that the cluster can decrypt the ciphertext. It must not predate the last removal
-// of a key-encryption key, because the removed key could still decrypt it. The ciphertext must not predate the last restore,
-// because the restored keyring may have a different data key with the same version.
+// The data key must be in the keyring, so that the cluster can decrypt the ciphertext. It must not
+// predate the last removal of a key-encryption key, because the removed key could still decrypt it.
+// The ciphertext must not predate the last restore, because the restored keyring may have a
+// different data key with the same version.
 func (w sealTxn) checkCiphertext(sealed []byte) *Refusal {
 	if refusal := w.checkKeyringRestore(StaleSeal); refusal != nil {
 		return refusal
@@ -76,8 +79,8 @@ func (w sealTxn) sealState() *fsmpb.SealState {
 	return w.meta.GetSeal()
 }
 
-// countCiphertext updates the number of ciphertexts per data key version when one ciphertext (old) is replaced by another
-// (sealed). Either may be nil.
+// countCiphertext updates the number of ciphertexts per data key version when one ciphertext (old)
+// is replaced by another (sealed). Either may be nil.
 func (w sealTxn) countCiphertext(old, sealed []byte) {
 	if bytes.Equal(old, sealed) {
 		return
@@ -103,8 +106,8 @@ func versionUse(s *fsmpb.SealState, version uint32) *fsmpb.DataKeyUse {
 	return s.GetVersions()[i]
 }
 
-// countAllCiphertexts counts the ciphertexts per data key version. It is needed for snapshots from older program versions,
-// which did not store these counts.
+// countAllCiphertexts counts the ciphertexts per data key version. It is needed for snapshots from
+// older program versions, which did not store these counts.
 func countAllCiphertexts(txn *memdb.Txn) {
 	meta := rowByID[*fsmpb.Meta](txn, tableMeta, []byte{0})
 	if meta.GetSeal() != nil || rowByID[*fsmpb.Secret](txn, tableSecrets, []byte(SecretKeyring)) == nil {
@@ -157,8 +160,9 @@ var keyringChanges = map[fsmpb.UpdateKeyring_Change]auditaction.Action{
 	fsmpb.UpdateKeyring_CHANGE_PRUNE:  auditaction.KeyringPrune,
 }
 
-// updateKeyring replaces the keyring. The new keyring must be derived from the current one, and versions can only grow. A
-// data key cannot be dropped while it is in use, because the secrets that it encrypts would become unreadable.
+// updateKeyring replaces the keyring. The new keyring must be derived from the current one, and
+// versions can only grow. A data key cannot be dropped while it is in use, because the secrets that
+// it encrypts would become unreadable.
 func (w sealTxn) updateKeyring(c *fsmpb.UpdateKeyring) Result {
 	if refusal := w.checkKeyringRestore(StaleKeyring); refusal != nil {
 		return Result{Refusal: refusal}
@@ -197,7 +201,8 @@ func (w sealTxn) updateKeyring(c *fsmpb.UpdateKeyring) Result {
 	return Result{}
 }
 
-// oldestInUse returns the lowest data key version that has a ciphertext, or the current version if none has.
+// oldestInUse returns the lowest data key version that has a ciphertext, or the current version if
+// none has.
 func (w sealTxn) oldestInUse() uint32 {
 	for _, t := range w.meta.GetSeal().GetVersions() {
 		if t.GetRecords() > 0 {
@@ -207,11 +212,13 @@ func (w sealTxn) oldestInUse() uint32 {
 	return w.meta.GetSeal().GetCurrentVersion()
 }
 
-// Resealed is the result of a Reseal command, which stores re-encrypted secrets. It counts the ciphertexts that were replaced.
+// Resealed is the result of a Reseal command, which stores re-encrypted secrets. It counts the
+// ciphertexts that were replaced.
 type Resealed int
 
-// storeReencrypted stores secrets that the leader has re-encrypted with the current data key. It skips a secret whose ciphertext has
-// changed since the leader read it, so repeating the command is safe.
+// storeReencrypted stores secrets that the leader has re-encrypted with the current data key. It
+// skips a secret whose ciphertext has changed since the leader read it, so repeating the command is
+// safe.
 func (w sealTxn) storeReencrypted(c *fsmpb.Reseal) Result {
 	if n := len(c.GetRecords()); n == 0 || n > maxReencrypted {
 		return Result{Refusal: refuseCiphertextCountInvalid(n, maxReencrypted)}
@@ -298,8 +305,8 @@ func (w sealTxn) storeReencryptedObject(r *fsmpb.Resealed, same func([]byte) boo
 	return true
 }
 
-// EncryptedBelow iterates over the imported keys that are encrypted with a data key older than the given version. The oldest
-// data key comes first.
+// EncryptedBelow iterates over the imported keys that are encrypted with a data key older than the
+// given version. The oldest data key comes first.
 func (v *View) EncryptedBelow(version uint32) iter.Seq[*fsmpb.Key] {
 	return func(yield func(*fsmpb.Key) bool) {
 		for k := range rows[*fsmpb.Key](v.txn, tableKeys, indexDataKeyVersion) {
@@ -369,8 +376,8 @@ func (w sealTxn) installKeyring(c *fsmpb.InstallKeyring) Result {
 	return Result{}
 }
 
-// installSeed stores the seed. Repeating it with the same fingerprint changes nothing. A different seed is refused, because
-// keys were derived from the existing one.
+// installSeed stores the seed. Repeating it with the same fingerprint changes nothing. A different
+// seed is refused, because keys were derived from the existing one.
 func (w sealTxn) installSeed(c *fsmpb.InstallSeed) Result {
 	if len(c.GetSealed()) == 0 || c.GetFingerprint() == "" {
 		return Result{Refusal: refuseSeedInvalid()}

@@ -55,7 +55,8 @@ func TestRotation(t *testing.T) {
 	require.Equal(t, "f", r.View().Secret(SecretSeed).GetFingerprint())
 	require.Empty(t, collect(r.View().EncryptedBelow(2)))
 
-	r.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(2), Sealed: ciphertextUnder(1, "late")}}}) // version 1 still exists
+	// version 1 still exists
+	r.ok(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(2), Sealed: ciphertextUnder(1, "late")}}})
 	require.Len(t, collect(r.View().EncryptedBelow(2)), 1)
 	r.refused(StaleKeyring, r.keyring(2, 2, prune))
 	late := reencrypted(ciphertextUnder(1, "late"), 2)

@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// MaxTickMS is the maximum cluster time, in milliseconds, that one [fsmpb.Tick] adds. So a jump of the leader's clock can
-// shorten a quarantine or a lease by at most this much.
+// MaxTickMS is the maximum cluster time, in milliseconds, that one [fsmpb.Tick] adds. So a jump of
+// the leader's clock can shorten a quarantine or a lease by at most this much.
 const MaxTickMS = 60_000
 
 // beginSession starts the leadership session of the entry's Raft term. The result is that term.
@@ -26,8 +26,8 @@ func (w clusterTxn) beginSession(b *fsmpb.BeginSession) Result {
 	return Result{Value: w.term}
 }
 
-// tick advances cluster time. It then ends the leases and quarantines that have run out, and forgets exits that no longer
-// count toward the daily limit.
+// tick advances cluster time. It then ends the leases and quarantines that have run out, and
+// forgets exits that no longer count toward the daily limit.
 func (w clusterTxn) tick(t *fsmpb.Tick) Result {
 	w.meta.ClusterTimeMs += min(t.GetElapsedMs(), MaxTickMS)
 	w.keys().expireCountedExits()

@@ -184,9 +184,9 @@ func decideMessage(
 	return decideBlock(h, r.GetBlock())
 }
 
-// decideAfterOtherSigners decides whether a key may sign a message after another party may have used the
-// key. It first sets a low watermark in the key's signing history, and then checks the message
-// against that history.
+// decideAfterOtherSigners decides whether a key may sign a message after another party may have
+// used the key. It first sets a low watermark in the key's signing history, and then checks the
+// message against that history.
 //
 // The current slot is the request's slot or the leader's slot, whichever is later. If those two
 // slots differ by more than an epoch, one clock is wrong, and nothing is stored.
@@ -209,9 +209,9 @@ func (w signingTxn) decideAfterOtherSigners(
 	return cmp.Or(next, raised), explainWatermark(raised, r, refusal)
 }
 
-// historyAfterOtherSigners returns an unknown history with a low watermark at the end of the epoch in which the
-// other party was proven to have stopped. If that was before genesis, the party can have signed
-// nothing, and no watermark is needed.
+// historyAfterOtherSigners returns an unknown history with a low watermark at the end of the epoch
+// in which the other party was proven to have stopped. If that was before genesis, the party can
+// have signed nothing, and no watermark is needed.
 //
 // That epoch is not computed from the proof's timestamp, because the clock may have been wrong.
 // Instead, the time that has passed since the proof is subtracted from the current slot, and a
@@ -256,10 +256,10 @@ func slotBefore(slot, ms, slotMS uint64) int64 {
 	return int64(slot - passed) //nolint:gosec // slots are far below 2^63
 }
 
-// msSinceOtherSignersStopped returns how many milliseconds ago the key's previous signer was proven to have
-// stopped, or 0 if that is unknown. Wall clocks can be wrong and cluster time advances in steps, so
-// it measures with both and returns the shorter time. That is the safe choice, because it leads to
-// a later watermark.
+// msSinceOtherSignersStopped returns how many milliseconds ago the key's previous signer was proven
+// to have stopped, or 0 if that is unknown. Wall clocks can be wrong and cluster time advances in
+// steps, so it measures with both and returns the shorter time. That is the safe choice, because it
+// leads to a later watermark.
 func (w signingTxn) msSinceOtherSignersStopped(k *fsmpb.Key) uint64 {
 	restore := w.meta.GetRestore()
 	second := max(k.GetProvenSecond(), restore.GetConfirmedSecond())

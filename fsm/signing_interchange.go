@@ -9,10 +9,11 @@ import (
 
 // This file exchanges signing histories with signers outside the cluster (EIP-3076).
 
-// importHistory merges slashing protection data from other validator clients into the keys' signing histories. The data may be
-// incomplete, so each history is marked as unknown. For such a history, the signer sets a low watermark that covers everything
-// the key could have signed so far. That would make a running validator miss duties, so the import is refused if pods use one
-// of the keys through the remote signer.
+// importHistory merges slashing protection data from other validator clients into the keys' signing
+// histories. The data may be incomplete, so each history is marked as unknown. For such a history,
+// the signer sets a low watermark that covers everything the key could have signed so far. That
+// would make a running validator miss duties, so the import is refused if pods use one of the keys
+// through the remote signer.
 func (w signingTxn) importHistory(c *fsmpb.ImportHistory) Result {
 	for _, h := range c.GetHistories() {
 		if refusal := w.checkImportedHistory(h); refusal != nil {
@@ -56,14 +57,17 @@ func (w signingTxn) checkImportedHistory(h *fsmpb.SigningHistory) *Refusal {
 	return nil
 }
 
-// isRoot reports whether b is a valid signing root. An empty root is valid, and means that the root is unknown.
+// isRoot reports whether b is a valid signing root. An empty root is valid, and means that the root
+// is unknown.
 func isRoot(b []byte) bool { return len(b) == 0 || len(b) == rootLength }
 
-// HistoryForOthers returns a key's slashing protection history for a signer outside the cluster. If the stored history may be
-// incomplete, the result covers everything that the key could have signed up to the current slot.
+// HistoryForOthers returns a key's slashing protection history for a signer outside the cluster. If
+// the stored history may be incomplete, the result covers everything that the key could have signed
+// up to the current slot.
 //
-// A retired key may be signing elsewhere, so its history counts as incomplete. Exporting a key also retires it, but that
-// export must still get the exact history. A retirement is therefore ignored if the export with the ID exportID caused it.
+// A retired key may be signing elsewhere, so its history counts as incomplete. Exporting a key also
+// retires it, but that export must still get the exact history. A retirement is therefore ignored
+// if the export with the ID exportID caused it.
 func (v *View) HistoryForOthers(k *fsmpb.Key, exportID string, now ChainTime) *fsmpb.SigningHistory {
 	h := v.SigningHistory(k.GetPubkey())
 	if h == nil {

@@ -71,8 +71,9 @@ func (w signingTxn) noteOutsideSigner(h *fsmpb.SigningHistory) {
 	h.OutsideBound = nil
 }
 
-// historyWithOutsideBound returns the history with a confirmation for the key's signers outside the cluster,
-// or nil if the key needs none. A pod may hold the keystore, because they stopped before it got it.
+// historyWithOutsideBound returns the history with a confirmation for the key's signers outside the
+// cluster, or nil if the key needs none. A pod may hold the keystore, because they stopped before
+// it got it.
 func (w signingTxn) historyWithOutsideBound(
 	k *fsmpb.Key, h *fsmpb.SigningHistory, bound *fsmpb.SourceBound, now ChainTime,
 ) (*fsmpb.SigningHistory, *Refusal) {

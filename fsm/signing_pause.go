@@ -31,7 +31,8 @@ func PodTarget(p *fsmpb.Pod) *fsmpb.PauseTarget {
 	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_POD, Name: p.FullName()}
 }
 
-// PodInPoolTarget returns the pause target that stops pods with this name from signing with the keys of one pool.
+// PodInPoolTarget returns the pause target that stops pods with this name from signing with the
+// keys of one pool.
 func PodInPoolTarget(p *fsmpb.Pod, pool string) *fsmpb.PauseTarget {
 	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_POD, Name: p.FullName(), Pool: pool}
 }
@@ -46,17 +47,20 @@ func KeyTarget(pubkey []byte) *fsmpb.PauseTarget {
 	return &fsmpb.PauseTarget{Scope: fsmpb.PauseTarget_SCOPE_KEY, Name: hexName(pubkey)}
 }
 
-// TargetsOf returns the pause targets that cover this pod's use of this key, from narrowest to widest.
+// TargetsOf returns the pause targets that cover this pod's use of this key, from narrowest to
+// widest.
 func (v *View) TargetsOf(p *fsmpb.Pod, k *fsmpb.Key) []*fsmpb.PauseTarget {
 	return append([]*fsmpb.PauseTarget{KeyTarget(k.GetPubkey())}, TargetsOfPod(p, v.PoolOf(k))...)
 }
 
-// TargetsOfPod returns the pause targets that cover this pod's use of all keys in the pool, from narrowest to widest.
+// TargetsOfPod returns the pause targets that cover this pod's use of all keys in the pool, from
+// narrowest to widest.
 func TargetsOfPod(p *fsmpb.Pod, pool string) []*fsmpb.PauseTarget {
 	return []*fsmpb.PauseTarget{PodInPoolTarget(p, pool), PodTarget(p), PoolTarget(pool), AllTarget()}
 }
 
-// FirstPause checks the targets in order, and returns the first pause that it finds. It returns nil if no target is paused.
+// FirstPause checks the targets in order, and returns the first pause that it finds. It returns nil
+// if no target is paused.
 func (v *View) FirstPause(targets []*fsmpb.PauseTarget) *fsmpb.Pause {
 	for _, t := range targets {
 		if found := v.Pause(t); found != nil {
@@ -66,8 +70,8 @@ func (v *View) FirstPause(targets []*fsmpb.PauseTarget) *fsmpb.Pause {
 	return nil
 }
 
-// TargetName returns "all", or the scope and the name, such as "pod ns/a" or "pod ns/a in pool b". Audit records use it as
-// their object, so it must not change.
+// TargetName returns "all", or the scope and the name, such as "pod ns/a" or "pod ns/a in pool b".
+// Audit records use it as their object, so it must not change.
 func TargetName(t *fsmpb.PauseTarget) string {
 	scope := strings.ToLower(strings.TrimPrefix(t.GetScope().String(), "SCOPE_"))
 	if t.GetPool() != "" {
@@ -112,7 +116,8 @@ func (v *View) Pause(t *fsmpb.PauseTarget) *fsmpb.Pause {
 	return rowByID[*fsmpb.Pause](v.txn, tablePauses, pauseKey(t))
 }
 
-// PauseOf returns the narrowest pause that stops the pod from signing with the key, or nil if there is none. The pod may be nil.
+// PauseOf returns the narrowest pause that stops the pod from signing with the key, or nil if there
+// is none. The pod may be nil.
 func (v *View) PauseOf(p *fsmpb.Pod, k *fsmpb.Key) *fsmpb.Pause {
 	return pauseOf(v.txn, p, k.GetPubkey())
 }
@@ -125,7 +130,8 @@ func pauseOf(txn *memdb.Txn, p *fsmpb.Pod, pubkey []byte) *fsmpb.Pause {
 	return v.FirstPause(v.TargetsOf(p, v.Key(pubkey)))
 }
 
-// PausedKey returns the key that a target names. It returns nil if the key is unknown or the target has another scope.
+// PausedKey returns the key that a target names. It returns nil if the key is unknown or the target
+// has another scope.
 func (v *View) PausedKey(t *fsmpb.PauseTarget) *fsmpb.Key {
 	pubkey, err := hex.DecodeString(strings.TrimPrefix(t.GetName(), "0x"))
 	if t.GetScope() != fsmpb.PauseTarget_SCOPE_KEY || err != nil || hexName(pubkey) != t.GetName() {
@@ -134,7 +140,8 @@ func (v *View) PausedKey(t *fsmpb.PauseTarget) *fsmpb.Key {
 	return v.Key(pubkey)
 }
 
-// RefusePaused returns a refusal if a pause stops the pod from signing with the key. The pod may be nil.
+// RefusePaused returns a refusal if a pause stops the pod from signing with the key. The pod may be
+// nil.
 func (v *View) RefusePaused(p *fsmpb.Pod, pubkey []byte) *Refusal {
 	return refusePaused(v.txn, p, pubkey)
 }
@@ -146,8 +153,8 @@ func refusePaused(txn *memdb.Txn, p *fsmpb.Pod, pubkey []byte) *Refusal {
 	return nil
 }
 
-// pauseSigning pauses the targets. It refuses a target that does not exist, so that a mistyped name does not look like a
-// successful pause. A target that is already paused keeps its reason.
+// pauseSigning pauses the targets. It refuses a target that does not exist, so that a mistyped name
+// does not look like a successful pause. A target that is already paused keeps its reason.
 func (w signingTxn) pauseSigning(c *fsmpb.PauseSigning) Result {
 	if n := len(c.GetTargets()); n == 0 || n > MaxPauseTargets || c.GetReason() == "" {
 		return Result{Refusal: refusePauseInvalid(n, MaxPauseTargets)}
@@ -180,16 +187,17 @@ func (w signingTxn) targetExists(t *fsmpb.PauseTarget) bool {
 		if inAnyPool || slices.Contains(pools, t.GetPool()) || v.Pause(t) != nil {
 			return true
 		}
-		// Also accept a pod that has used the remote signer before, because it can rejoin a shared pool at any time.
+		// Also accept a pod that has used the remote signer before, because it can rejoin a shared
+		// pool at any time.
 		return t.GetPool() == "" && w.follows(formerPodsCanBePaused) && w.wasRemote(t.GetName())
 	default:
 		return v.PausedKey(t) != nil
 	}
 }
 
-// pause pauses signing for a target. If the target is already paused, the existing pause stays, with one exception: an
-// automatic pause replaces a pause with a different cause. The automatic cause must be stored, because it can require an
-// operator's confirmation before signing resumes.
+// pause pauses signing for a target. If the target is already paused, the existing pause stays,
+// with one exception: an automatic pause replaces a pause with a different cause. The automatic
+// cause must be stored, because it can require an operator's confirmation before signing resumes.
 func (w signingTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason string) {
 	if old := w.view().Pause(t); old != nil && (old.GetCause() == cause || cause == fsmpb.Pause_CAUSE_OPERATOR) {
 		if hasBlock(old) {
@@ -204,7 +212,8 @@ func (w signingTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason 
 	w.markPausedKey(t)
 }
 
-// addReason gives a further reason to a pause that stands for a block. One command ends both, so the operator must see both.
+// addReason gives a further reason to a pause that stands for a block. One command ends both, so
+// the operator must see both.
 func (w signingTxn) addReason(old *fsmpb.Pause, reason string) {
 	p := outlastingBlock(old)
 	if further := "; also: " + reason; w.follows(keysRememberKeystores) && !strings.Contains(p.GetReason(), further) {
@@ -219,7 +228,8 @@ func (w signingTxn) addReason(old *fsmpb.Pause, reason string) {
 
 const hadKeystore = "had its keystore in pod "
 
-// These texts end the reason that a pause has for each of its pods. The last is the shortest, so it never displaces a further reason.
+// These texts end the reason that a pause has for each of its pods. The last is the shortest, so it
+// never displaces a further reason.
 const (
 	whenRetired   = "when it was retired"
 	beforeRestore = "before the restore"
@@ -230,8 +240,9 @@ func keystoreReason(pod *fsmpb.Pod, when string) string {
 	return hadKeystore + pod.FullName() + " (UID " + pod.GetUid() + ") " + when
 }
 
-// pauseForPod pauses a key whose keystore a pod may still have, or adds the pod to the key's pause. The pause outlasts an adoption or
-// an import of the key, because the confirmations for those do not name the pod.
+// pauseForPod pauses a key whose keystore a pod may still have, or adds the pod to the key's pause.
+// The pause outlasts an adoption or an import of the key, because the confirmations for those do
+// not name the pod.
 func (w signingTxn) pauseForPod(key *fsmpb.PauseTarget, pod *fsmpb.Pod, block fsmpb.Pause_Block) {
 	present := w.view().Pause(key)
 	if pauseListsPod(present, pod) {
@@ -248,7 +259,8 @@ func (w signingTxn) pauseForPod(key *fsmpb.PauseTarget, pod *fsmpb.Pod, block fs
 		p = outlastingBlock(present)
 	}
 	if w.follows(pausesForgetStoppedPods) {
-		// A restore does not check paused keys for activity, so its pause must end with a resume, which does.
+		// A restore does not check paused keys for activity, so its pause must end with a resume,
+		// which does.
 		p.OutlastsBlock = byRestore || (present != nil && !endsWithItsPods(present))
 	}
 	p.Cause = fsmpb.Pause_CAUSE_RUNS_ELSEWHERE
@@ -262,8 +274,9 @@ func (w signingTxn) pauseForPod(key *fsmpb.PauseTarget, pod *fsmpb.Pod, block fs
 	}
 }
 
-// forgetPod takes a stopped pod off a pause, which ends if nothing else holds it. The key gets the wait of c, because the last of
-// several pods may end the pause earlier. If only a resume can end it, that starts the wait, together with its check of the chain.
+// forgetPod takes a stopped pod off a pause, which ends if nothing else holds it. The key gets the
+// wait of c, because the last of several pods may end the pause earlier. If only a resume can end
+// it, that starts the wait, together with its check of the chain.
 func (w signingTxn) forgetPod(old *fsmpb.Pause, pod *fsmpb.Pod, c *fsmpb.ResumeSigning) {
 	if endsWithItsPods(old) && len(old.GetPods()) == 1 {
 		w.endPause(old, c, "pod "+pod.FullName()+" was proven to have stopped")
@@ -281,17 +294,17 @@ func (w signingTxn) forgetPod(old *fsmpb.Pause, pod *fsmpb.Pod, c *fsmpb.ResumeS
 	w.record(auditaction.SigningPause, TargetName(p.GetTarget()), p.GetReason())
 }
 
-// hasOwnPause reports whether this key is paused individually, and not just through its pod or pool. [entryTxn.putKey]
-// stores the answer in the key's field Paused.
+// hasOwnPause reports whether this key is paused individually, and not just through its pod or
+// pool. [entryTxn.putKey] stores the answer in the key's field Paused.
 func (w signingTxn) hasOwnPause(k *fsmpb.Key) bool {
 	return w.follows(pausedKeysAreSetAside) && w.hasRows(tablePauses) && w.view().Pause(KeyTarget(k.GetPubkey())) != nil
 }
 
-// markPausedKey updates a key's Paused field after the key's pause has begun or ended. It does nothing unless t targets a
-// single key.
+// markPausedKey updates a key's Paused field after the key's pause has begun or ended. It does
+// nothing unless t targets a single key.
 //
-// A newly paused key may be reserved for a pod that is still waiting for its keystores. That reservation is canceled, so that
-// the pod gets a different key.
+// A newly paused key may be reserved for a pod that is still waiting for its keystores. That
+// reservation is canceled, so that the pod gets a different key.
 func (w signingTxn) markPausedKey(t *fsmpb.PauseTarget) {
 	old := w.view().PausedKey(t)
 	if old == nil || old.GetPaused() == w.hasOwnPause(old) {
@@ -304,16 +317,17 @@ func (w signingTxn) markPausedKey(t *fsmpb.PauseTarget) {
 	w.putKey(k)
 }
 
-// markPausedKeys updates the Paused field of every key that is paused individually. That is needed after a restore, and for
-// pauses that were created before [pausedKeysAreSetAside].
+// markPausedKeys updates the Paused field of every key that is paused individually. That is needed
+// after a restore, and for pauses that were created before [pausedKeysAreSetAside].
 func (w signingTxn) markPausedKeys() {
 	for _, p := range collectRows(w.view().Pauses()) {
 		w.markPausedKey(p.GetTarget())
 	}
 }
 
-// pauseOnSlashing pauses the key's pool if the key has changed from active to slashed and the pool's settings ask for that.
-// A key that was already slashed when the cluster first saw it pauses nothing.
+// pauseOnSlashing pauses the key's pool if the key has changed from active to slashed and the
+// pool's settings ask for that. A key that was already slashed when the cluster first saw it pauses
+// nothing.
 func (w signingTxn) pauseOnSlashing(old, k *fsmpb.Key) {
 	if !isSlashedAndInUse(k) || isSlashedAndInUse(old) || !strings.HasPrefix(old.GetValidatorStatus(), "active_") {
 		return
@@ -345,7 +359,8 @@ func (w signingTxn) resumeSigning(c *fsmpb.ResumeSigning) Result {
 	return Result{}
 }
 
-// endPause deletes a pause. If it was for a key that ran elsewhere, the wait of c begins, and the evidence is recorded.
+// endPause deletes a pause. If it was for a key that ran elsewhere, the wait of c begins, and the
+// evidence is recorded.
 func (w signingTxn) endPause(p *fsmpb.Pause, c *fsmpb.ResumeSigning, evidence string) {
 	mustDelete(w.txn, tablePauses, p)
 	detail := ""

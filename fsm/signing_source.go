@@ -10,20 +10,23 @@ import (
 
 // This file handles the source epoch that a watermark assumes.
 //
-// A former signer that stopped in epoch 100 may have voted with the source 99. A later vote with a lower source would surround
-// that one, so the watermark assumes it. If the chain has justified only epoch 90, the key cannot attest until the chain
-// justifies again, and a chain that needs this key never will.
+// A former signer that stopped in epoch 100 may have voted with the source 99. A later vote with a
+// lower source would surround that one, so the watermark assumes it. If the chain has justified
+// only epoch 90, the key cannot attest until the chain justifies again, and a chain that needs this
+// key never will.
 //
-// The assumption is right if the former signer followed another chain, which only the operator can know. If she confirms that it
-// followed the chain of the servers' beacon nodes, its source was at most 90. That holds only for votes up to the epoch of the
-// beacon nodes' head, so the head must be in epoch 100 or later.
+// The assumption is right if the former signer followed another chain, which only the operator can
+// know. If she confirms that it followed the chain of the servers' beacon nodes, its source was at
+// most 90. That holds only for votes up to the epoch of the beacon nodes' head, so the head must be
+// in epoch 100 or later.
 //
 // A history therefore keeps three things apart:
 //
 //   - Attestation.Source was signed or imported. It never decreases.
-//   - AssumedSource comes from a watermark. A confirmation lowers it, and the next signed attestation ends it.
-//   - SourceBound is a confirmation for a history that has no watermark yet. It says nothing about a later signer, so every
-//     change of the history deletes it ([copyHistory]).
+//   - AssumedSource comes from a watermark. A confirmation lowers it, and the next signed
+//     attestation ends it.
+//   - SourceBound is a confirmation for a history that has no watermark yet. It says nothing about
+//     a later signer, so every change of the history deletes it ([copyHistory]).
 
 // indexAssumed has the histories with an assumed source, the highest first.
 const indexAssumed = "assumed"
@@ -93,8 +96,9 @@ type ChainConfirmed struct {
 	HighestJustified uint64
 }
 
-// confirmChain records an operator's confirmation that the keys' former signers followed the chain of the servers' beacon nodes.
-// If one key is refused, none is changed. Repeating the command changes nothing more.
+// confirmChain records an operator's confirmation that the keys' former signers followed the chain
+// of the servers' beacon nodes. If one key is refused, none is changed. Repeating the command
+// changes nothing more.
 func (w signingTxn) confirmChain(c *fsmpb.ConfirmChain) Result {
 	if c.GetKeystores() {
 		return w.confirmKeystores(c)
@@ -200,7 +204,8 @@ func (w signingTxn) keysToConfirm(c *fsmpb.ConfirmChain) (keys []*fsmpb.Key, _ *
 	}
 	if c.GetAll() || c.GetPool() != "" {
 		for k := range w.view().Keys(nil) {
-			// A retired key can have gone on signing elsewhere, which says nothing about the others.
+			// A retired key can have gone on signing elsewhere, which says nothing about the
+			// others.
 			if k.GetRetiredReason() == "" && (c.GetAll() || PoolID(k) == pool.GetId()) {
 				keys = append(keys, k)
 			}
@@ -221,13 +226,15 @@ func (w signingTxn) keysToConfirm(c *fsmpb.ConfirmChain) (keys []*fsmpb.Key, _ *
 	return keys, nil
 }
 
-// otherSignersHaveStopped reports whether the key is in use or about to be, and all its signers but the remote signer have stopped.
+// otherSignersHaveStopped reports whether the key is in use or about to be, and all its signers but
+// the remote signer have stopped.
 func (w signingTxn) otherSignersHaveStopped(k *fsmpb.Key) bool {
 	confirmedStopped := IsQuarantinedWithoutPod(k) && k.GetProof() != nil && !IsContradicted(k)
 	return confirmedStopped || k.GetState() == fsmpb.KeyState_KEY_STATE_FREE || w.view().IsWithSigner(k)
 }
 
-// nextWatermark returns the history against which the remote signer would now decide a message of the key.
+// nextWatermark returns the history against which the remote signer would now decide a message of
+// the key.
 func (w signingTxn) nextWatermark(k *fsmpb.Key, now ChainTime) *fsmpb.SigningHistory {
 	h := w.view().SigningHistory(k.GetPubkey())
 	switch {
@@ -248,7 +255,8 @@ func withSourceBound(h *fsmpb.SigningHistory, bound *fsmpb.SourceBound) *fsmpb.S
 	return next
 }
 
-// dropSourceBound deletes a confirmation, because the key has or has had a signer that it does not cover.
+// dropSourceBound deletes a confirmation, because the key has or has had a signer that it does not
+// cover.
 func (w signingTxn) dropSourceBound(pubkey []byte) {
 	if h := w.signingHistory(pubkey); h.GetSourceBound() != nil || h.GetOutsideBound() != nil {
 		h = copyHistory(h)
@@ -257,7 +265,8 @@ func (w signingTxn) dropSourceBound(pubkey []byte) {
 	}
 }
 
-// checkAssumedSources checks that only a watermark has an assumed source, and that only a history without one has a bound.
+// checkAssumedSources checks that only a watermark has an assumed source, and that only a history
+// without one has a bound.
 func (c *invariantChecker) checkAssumedSources() {
 	for h := range rowsFrom[*fsmpb.SigningHistory](c.view.txn, tableSigningHistory, nil) {
 		last := h.GetAttestation()

@@ -21,7 +21,8 @@ func drawConfirmChain(t *rapid.T, w *stateCopy) proto.Message {
 	}
 }
 
-// movedIn returns a cluster whose pod has an imported key. The former signer was confirmed to have stopped some slots ago.
+// movedIn returns a cluster whose pod has an imported key. The former signer was confirmed to have
+// stopped some slots ago.
 func movedIn(t rapid.TB, level uint32, slotsAgo uint64, history *fsmpb.SigningHistory) (*replica, []byte) {
 	t.Helper()
 	r := newReplicaOf(t, "c", level)

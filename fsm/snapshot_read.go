@@ -19,12 +19,12 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// maxRecord is the maximum length of a snapshot record, in bytes. It is enough for an allocation of MaxKeysPerPod keys, and
-// for any row that a command of maxCommand bytes creates.
+// maxRecord is the maximum length of a snapshot record, in bytes. It is enough for an allocation of
+// MaxKeysPerPod keys, and for any row that a command of maxCommand bytes creates.
 const maxRecord = 8 << 20
 
-// Restore replaces the state with a stream that [View.WriteTo] wrote. After an error the state is unchanged. The error wraps
-// [ErrDamaged] if the stream is malformed.
+// Restore replaces the state with a stream that [View.WriteTo] wrote. After an error the state is
+// unchanged. The error wraps [ErrDamaged] if the stream is malformed.
 func (m *StateMachine) Restore(in io.Reader) error {
 	s := newStore()
 	txn := s.db.Txn(true)
@@ -37,8 +37,8 @@ func (m *StateMachine) Restore(in io.Reader) error {
 	return nil
 }
 
-// readSnapshot reads a snapshot into the transaction. One goroutine decodes records while the calling one inserts rows. The
-// result and any error are the same as if both steps ran in sequence.
+// readSnapshot reads a snapshot into the transaction. One goroutine decodes records while the
+// calling one inserts rows. The result and any error are the same as if both steps ran in sequence.
 func readSnapshot(txn *memdb.Txn, in io.Reader) error {
 	var readErr error
 	parts := make(chan []tableRow, partsAhead)
@@ -73,8 +73,9 @@ func insertRows(txn *memdb.Txn, parts <-chan []tableRow) error {
 	return nil
 }
 
-// checkMeta validates the Meta row of a snapshot. The row must exist, and its lists of key and deposit counts must have the
-// lengths that other code relies on. This program must also support the row's feature level.
+// checkMeta validates the Meta row of a snapshot. The row must exist, and its lists of key and
+// deposit counts must have the lengths that other code relies on. This program must also support
+// the row's feature level.
 func checkMeta(txn *memdb.Txn) error {
 	meta := rowByID[*fsmpb.Meta](txn, tableMeta, []byte{0})
 	if meta == nil {
@@ -104,8 +105,8 @@ func insertRow(txn *memdb.Txn, table string, row any, common *deduplicator, log 
 	return nil
 }
 
-// isWellFormed checks the properties of a single row that other code relies on. [View.Check] checks whether the rows are
-// consistent with each other.
+// isWellFormed checks the properties of a single row that other code relies on. [View.Check] checks
+// whether the rows are consistent with each other.
 func isWellFormed(row any) bool {
 	switch r := row.(type) {
 	case *fsmpb.Key:
@@ -132,8 +133,8 @@ func isKnownState(states map[int32]string, state int32) bool {
 	return states[state] != "" && state != 0
 }
 
-// isWellFormedOther checks that a signing history, an object or a certificate row has the fields that other code relies on.
-// It accepts all other rows.
+// isWellFormedOther checks that a signing history, an object or a certificate row has the fields
+// that other code relies on. It accepts all other rows.
 func isWellFormedOther(row any) bool {
 	switch r := row.(type) {
 	case *fsmpb.SigningHistory:
@@ -183,8 +184,8 @@ func rowOfRecord(rec *fsmpb.Record) (string, any) {
 	return rowOfLaterRecord(rec)
 }
 
-// rowOfLaterRecord returns the table and the row for a snapshot record. It handles the tables that exist from [SignerLevel]
-// on.
+// rowOfLaterRecord returns the table and the row for a snapshot record. It handles the tables that
+// exist from [SignerLevel] on.
 func rowOfLaterRecord(rec *fsmpb.Record) (string, any) {
 	switch r := rec.GetRecord().(type) {
 	case *fsmpb.Record_SigningHistory:
@@ -221,8 +222,8 @@ func rowOfLaterRecord(rec *fsmpb.Record) (string, any) {
 	return "", nil
 }
 
-// The reading goroutine sends decoded rows in batches. It may run far ahead of the inserting goroutine, so that it can
-// decode the deposits while the indexes of the keys are being built.
+// The reading goroutine sends decoded rows in batches. It may run far ahead of the inserting
+// goroutine, so that it can decode the deposits while the indexes of the keys are being built.
 const (
 	rowsInPart = 1024
 	partsAhead = 1024
@@ -281,7 +282,8 @@ func (r *recordReader) nextPart() ([]tableRow, error) {
 	return part, nil
 }
 
-// recordReader reads snapshot records. Its hash covers every record except the one that was read last.
+// recordReader reads snapshot records. Its hash covers every record except the one that was read
+// last.
 type recordReader struct {
 	in  *bufio.Reader
 	sum hash.Hash
@@ -290,8 +292,8 @@ type recordReader struct {
 	records uint64
 }
 
-// next decodes the next record, and returns either the record or only the row inside it. It returns only the row for keys and
-// finalized deposits, because they are numerous and that is faster.
+// next decodes the next record, and returns either the record or only the row inside it. It returns
+// only the row for keys and finalized deposits, because they are numerous and that is faster.
 func (r *recordReader) next() (*fsmpb.Record, any, error) {
 	encoded, err := r.read()
 	if err != nil {
@@ -350,8 +352,9 @@ func (r *recordReader) length() (uint64, error) {
 	return size, nil
 }
 
-// decodeFrequentRow is the fast path for decoding the most common records: keys and finalized deposits. It returns the row inside the
-// record. It returns nil for other records, and for any record that this program would have encoded differently.
+// decodeFrequentRow is the fast path for decoding the most common records: keys and finalized
+// deposits. It returns the row inside the record. It returns nil for other records, and for any
+// record that this program would have encoded differently.
 func decodeFrequentRow(record []byte) (any, error) {
 	number, kind, n := protowire.ConsumeTag(record)
 	uncommon := number != keyRecord && number != depositRecord

@@ -10,9 +10,10 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// deduplicator deduplicates values while a snapshot is loaded, to save memory. All keys of one pod point to the same Pod message,
-// and rows that refer to a key reuse the public key bytes of that key's row. Rows that are created by commands share these
-// values too, but decoding alone would give each row its own copy.
+// deduplicator deduplicates values while a snapshot is loaded, to save memory. All keys of one pod
+// point to the same Pod message, and rows that refer to a key reuse the public key bytes of that
+// key's row. Rows that are created by commands share these values too, but decoding alone would
+// give each row its own copy.
 type deduplicator struct {
 	txn  *memdb.Txn
 	pods map[podIdentity]*fsmpb.Pod
@@ -43,7 +44,8 @@ func (s *deduplicator) deduplicate(row any) {
 	}
 }
 
-// pod deduplicates Pod messages. It returns an earlier message that is equal to p, or p itself if there is none.
+// pod deduplicates Pod messages. It returns an earlier message that is equal to p, or p itself if
+// there is none.
 func (s *deduplicator) pod(p *fsmpb.Pod) *fsmpb.Pod {
 	if p == nil || len(p.ProtoReflect().GetUnknown()) > 0 {
 		return p
@@ -83,9 +85,9 @@ type wireField struct {
 	encoded []byte
 }
 
-// canonicalFields calls visit for each field of a message. It returns false if visit does, or if a field is unexpected, out
-// of order or empty. The string types has one character for each field number: b for bytes, * for repeated bytes, n for a
-// number, and ? for a field that must not occur.
+// canonicalFields calls visit for each field of a message. It returns false if visit does, or if a
+// field is unexpected, out of order or empty. The string types has one character for each field
+// number: b for bytes, * for repeated bytes, n for a number, and ? for a field that must not occur.
 func canonicalFields(message []byte, types string, visit func(wireField) bool) bool {
 	for last := protowire.Number(0); len(message) > 0; {
 		number, kind, tag := protowire.ConsumeTag(message)
@@ -107,8 +109,8 @@ func canonicalFields(message []byte, types string, visit func(wireField) bool) b
 	return true
 }
 
-// canonicalField reads the value that follows a field's tag, and returns its encoded length as n. If n is not positive, the
-// field has another type, is empty, or is not in its shortest encoding.
+// canonicalField reads the value that follows a field's tag, and returns its encoded length as n.
+// If n is not positive, the field has another type, is empty, or is not in its shortest encoding.
 func canonicalField(left []byte, want byte, kind protowire.Type) (value uint64, b []byte, n int) {
 	switch {
 	case want == 'n' && kind == protowire.VarintType:

@@ -54,8 +54,9 @@ func (v *View) Hash() [sha256.Size]byte {
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// recordsWith iterates over all records of the state. The callback packed is optional. If it is set, each [packedDeposit]
-// goes to the callback instead of being yielded, and the callback can end the iteration by returning false.
+// recordsWith iterates over all records of the state. The callback packed is optional. If it is
+// set, each [packedDeposit] goes to the callback instead of being yielded, and the callback can end
+// the iteration by returning false.
 func (v *View) recordsWith(packed func(*packedDeposit) bool) iter.Seq[*fsmpb.Record] {
 	return func(yield func(*fsmpb.Record) bool) {
 		_ = yield(&fsmpb.Record{Record: &fsmpb.Record_Meta{Meta: v.Meta()}}) &&
@@ -97,7 +98,8 @@ func yieldRows[T any](v *View, table string, yield func(*fsmpb.Record) bool, wra
 	return true
 }
 
-// yieldLaterTables yields the rows of the tables that exist from [SignerLevel] on, and reports whether to continue.
+// yieldLaterTables yields the rows of the tables that exist from [SignerLevel] on, and reports
+// whether to continue.
 func (v *View) yieldLaterTables(yield func(*fsmpb.Record) bool) bool {
 	return yieldRows(v, tableSigningHistory, yield, func(h *fsmpb.SigningHistory) *fsmpb.Record {
 		return &fsmpb.Record{Record: &fsmpb.Record_SigningHistory{SigningHistory: h}}

@@ -1,11 +1,12 @@
 package fsm
 
-// Each subject of the state has its own type of transaction. Its methods are in the files that begin with its name. They call
-// each other and the methods of [entryTxn] directly, and another subject as in w.keys().free(…). A type's comment names all
-// that the others call, so every other method can change without regard to them. A test keeps these comments complete.
+// Each subject of the state has its own type of transaction. Its methods are in the files that
+// begin with its name. They call each other and the methods of [entryTxn] directly, and another
+// subject as in w.keys().free(…). A type's comment names all that the others call, so every other
+// method can change without regard to them. A test keeps these comments complete.
 //
-// The subjects are not packages, because keys, pools, deposits and signing call each other. Logical clouds and those four share
-// no reference. Only restores and the seal know both.
+// The subjects are not packages, because keys, pools, deposits and signing call each other. Logical
+// clouds and those four share no reference. Only restores and the seal know both.
 type subjectTxn interface{ ~struct{ *entryTxn } }
 
 func (w *entryTxn) cluster() clusterTxn  { return clusterTxn{w} }
@@ -18,31 +19,40 @@ func (w *entryTxn) restores() restoreTxn { return restoreTxn{w} }
 func (w *entryTxn) seal() sealTxn        { return sealTxn{w} }
 func (w *entryTxn) tokens() tokenTxn     { return tokenTxn{w} }
 
-// clusterTxn has the leadership sessions, cluster time, the members, the feature level and the network. Its files are session.go,
-// feature.go and network.go. It offers signing the check of the chain (checkSignedRoot, noteSignedRoot).
+// clusterTxn has the leadership sessions, cluster time, the members, the feature level and the
+// network. Its files are session.go, feature.go and network.go. It offers signing the check of the
+// chain (checkSignedRoot, noteSignedRoot).
 type clusterTxn struct{ *entryTxn }
 
 // keyTxn takes validator keys through their states, and assigns them to pods. It offers:
 //
-//   - Entry and exit of a key: adopt, firstDepositCheck, free, retire, retireExported, detachRetiredKeys and refuseInUse.
-//   - Assignment: assignKeys, and the notes that say when it is due (markKeyChanged, markPoolChanged, reassignAfterCommand).
-//   - Requests: allocateKeys, grantIfReady, trimReservations, withdrawRequest, withdrawKeystoreRequests, leaveRequest, takeFromRequest and dropPlannedDeposit.
+//   - Entry and exit of a key: adopt, firstDepositCheck, free, retire, retireExported,
+//     detachRetiredKeys and refuseInUse.
+//   - Assignment: assignKeys, and the notes that say when it is due (markKeyChanged,
+//     markPoolChanged, reassignAfterCommand).
+//   - Requests: allocateKeys, grantIfReady, trimReservations, withdrawRequest,
+//     withdrawKeystoreRequests, leaveRequest, takeFromRequest and dropPlannedDeposit.
 //   - Allocations: resumeHolding, removeFromAllocation and recordRemoval.
-//   - Quarantines: quarantineAfterOtherSigner, confirmStoppedElsewhere, prolongWait, endLeases, endQuarantine and
-//     endQuarantinesWithoutPod.
+//   - Quarantines: quarantineAfterOtherSigner, confirmStoppedElsewhere, prolongWait, endLeases,
+//     endQuarantine and endQuarantinesWithoutPod.
 //   - The gate, which says whether a key may be used: gate.
-//   - Validators' exits: countExits and expireCountedExits, and for restores keepCountedExits and keepSubmittedExits.
+//   - Validators' exits: countExits and expireCountedExits, and for restores keepCountedExits and
+//     keepSubmittedExits.
 //   - For the invariants, the key that a request would get next: firstAvailable and firstPaidKey.
 type keyTxn struct{ *entryTxn }
 
-// poolTxn has the pools' settings and counts, moves between pools, offered keys and shared pools. It offers:
+// poolTxn has the pools' settings and counts, moves between pools, offered keys and shared pools.
+// It offers:
 //
 //   - To requests: requirePool, checkPoolOfRequest and shrink.
-//   - To the supply of keys: addToPoolCount, planShared, updateSharedKeys, adoptOffered, enterPool and poolsThatCount.
-//   - To restores, which repeat later changes: storePool, markDeleted, termsID, addOffered, lastMove, move and takeKeysFromPod.
+//   - To the supply of keys: addToPoolCount, planShared, updateSharedKeys, adoptOffered, enterPool
+//     and poolsThatCount.
+//   - To restores, which repeat later changes: storePool, markDeleted, termsID, addOffered,
+//     lastMove, move and takeKeysFromPod.
 type poolTxn struct{ *entryTxn }
 
-// depositTxn has the funding accounts, their deposits and their stake changes. Only its own commands sign a transaction. It offers:
+// depositTxn has the funding accounts, their deposits and their stake changes. Only its own
+// commands sign a transaction. It offers:
 //
 //   - Planning: planDeposit, firstUnpaidDeposit, maySign and retireCanceledDeposits.
 //   - Accounts: account, checkGenesis, moveNonce, and their stops (recordStop, addStop).
@@ -50,25 +60,29 @@ type poolTxn struct{ *entryTxn }
 //   - To restores: rewindStakeChanges.
 type depositTxn struct{ *entryTxn }
 
-// signingTxn decides the remote signer's signatures, and has the signing histories and the pauses. It offers:
+// signingTxn decides the remote signer's signatures, and has the signing histories and the pauses.
+// It offers:
 //
-//   - Custody, which keeps a pod to either keystores or the signer: checkCustody, beginCustody and rememberRemote.
+//   - Custody, which keeps a pod to either keystores or the signer: checkCustody, beginCustody and
+//     rememberRemote.
 //   - The former record of justified epochs: noteOutsideSigner and forgetFormerJustified.
-//   - Pauses: pause, pauseOnSlashing, pauseForPod, forgetPod, and a key's mark of its own pause (hasOwnPause, markPausedKey,
-//     markPausedKeys).
+//   - Pauses: pause, pauseOnSlashing, pauseForPod, forgetPod, and a key's mark of its own pause
+//     (hasOwnPause, markPausedKey, markPausedKeys).
 //   - Histories: signingHistory and dropSourceBound.
 //   - To restores: rewindHistories and resumeRemote.
 type signingTxn struct{ *entryTxn }
 
-// cloudTxn has the logical clouds, their objects, their Kubernetes clusters and their certificates. It offers:
+// cloudTxn has the logical clouds, their objects, their Kubernetes clusters and their certificates.
+// It offers:
 //
 //   - Objects: object, cloud and putObject, and for the seal storeReencryptedProvider.
-//   - To restores, the steps of a cloud's life: nextGeneration, beginGeneration, terminate, appendAction, updateCloudState, certificateRowsOf,
-//     removeRow, keepNamespace and suspendIdentities.
+//   - To restores, the steps of a cloud's life: nextGeneration, beginGeneration, terminate,
+//     appendAction, updateCloudState, certificateRowsOf, removeRow, keepNamespace and
+//     suspendIdentities.
 type cloudTxn struct{ *entryTxn }
 
-// restoreTxn uploads, applies and confirms the restore of a backup. It calls most other subjects, and offers them what a later
-// command must tell an earlier restore:
+// restoreTxn uploads, applies and confirms the restore of a backup. It calls most other subjects,
+// and offers them what a later command must tell an earlier restore:
 //
 //   - Keys: blockAdopted, endCarriedPause, explainNonce, quarantineWithoutPod and samePool.
 //   - The restore's record: mutableRestore, holdAfterUpgrade and settleRemovedKEK.
@@ -76,10 +90,11 @@ type cloudTxn struct{ *entryTxn }
 //   - The end of an upload: dropStaged.
 type restoreTxn struct{ *entryTxn }
 
-// sealTxn has the keyring, the seed and the count of ciphertexts for each data key. It offers the stored secrets (secret), and what
-// every writer of a ciphertext must call (checkCiphertext, countCiphertext).
+// sealTxn has the keyring, the seed and the count of ciphertexts for each data key. It offers the
+// stored secrets (secret), and what every writer of a ciphertext must call (checkCiphertext,
+// countCiphertext).
 type sealTxn struct{ *entryTxn }
 
-// tokenTxn has the access tokens and the suspensions of people. It offers restores keepSuspensions. The commands of clouds reach
-// revokeFormerUsers through [revokingFormerUsers].
+// tokenTxn has the access tokens and the suspensions of people. It offers restores keepSuspensions.
+// The commands of clouds reach revokeFormerUsers through [revokingFormerUsers].
 type tokenTxn struct{ *entryTxn }

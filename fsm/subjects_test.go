@@ -15,7 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// reference is a use of a name that this package declares. For a method, receiver is the name of its type.
+// reference is a use of a name that this package declares. For a method, receiver is the name of
+// its type.
 type reference struct{ name, receiver, usedIn, declaredIn string }
 
 type packageSource struct {
@@ -24,7 +25,8 @@ type packageSource struct {
 	comments map[string]string
 }
 
-// readSource resolves the package's own names. It loads no imports, and so ignores the errors of the type checker.
+// readSource resolves the package's own names. It loads no imports, and so ignores the errors of
+// the type checker.
 var readSource = sync.OnceValues(func() (source packageSource, err error) {
 	positions := token.NewFileSet()
 	names, _ := filepath.Glob("*.go")

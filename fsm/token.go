@@ -50,7 +50,8 @@ func (v *View) Token(id string) *fsmpb.Token {
 	return rowByID[*fsmpb.Token](v.txn, tableTokens, []byte(id))
 }
 
-// TokenBySHA256 returns the access token with the hash, or nil if there is none. It may have expired.
+// TokenBySHA256 returns the access token with the hash, or nil if there is none. It may have
+// expired.
 func (v *View) TokenBySHA256(hash [sha256.Size]byte) *fsmpb.Token {
 	for t := range rows[*fsmpb.Token](v.txn, tableTokens, indexHash, hash[:]...) {
 		return t
@@ -63,14 +64,15 @@ func (v *View) Tokens(from string) iter.Seq[*fsmpb.Token] {
 	return rowsFrom[*fsmpb.Token](v.txn, tableTokens, []byte(from))
 }
 
-// tokenID returns the first bytes of the token's hash in hex. They reveal nothing about the token, which is 32 random bytes.
+// tokenID returns the first bytes of the token's hash in hex. They reveal nothing about the token,
+// which is 32 random bytes.
 func tokenID(t *fsmpb.Token) string {
 	const part = 8
 	return hex.EncodeToString(t.GetSha256()[:min(part, len(t.GetSha256()))])
 }
 
-// createToken stores an access token. The result is the stored [*fsmpb.Token]. Repeating it with the same content changes
-// nothing.
+// createToken stores an access token. The result is the stored [*fsmpb.Token]. Repeating it with
+// the same content changes nothing.
 func (w tokenTxn) createToken(c *fsmpb.CreateToken) Result {
 	requested := c.GetToken()
 	if c.GetBind() {
@@ -117,9 +119,9 @@ func (w tokenTxn) createToken(c *fsmpb.CreateToken) Result {
 	return Result{Value: t}
 }
 
-// enforceTokenLimits enforces the limits on the number of tokens before t is stored. If t belongs to a user who already has
-// MaxUserTokens, that user's oldest token is revoked. If the cluster has too many tokens, those that expired first are revoked.
-// t is refused if that would not be enough.
+// enforceTokenLimits enforces the limits on the number of tokens before t is stored. If t belongs
+// to a user who already has MaxUserTokens, that user's oldest token is revoked. If the cluster has
+// too many tokens, those that expired first are revoked. t is refused if that would not be enough.
 func (w tokenTxn) enforceTokenLimits(t *fsmpb.Token) *Refusal {
 	n := 0
 	var own, expired []*fsmpb.Token
@@ -150,9 +152,9 @@ func (w tokenTxn) enforceTokenLimits(t *fsmpb.Token) *Refusal {
 	return nil
 }
 
-// extendTokens postpones the expiry of tokens, including expired ones. It never shortens a token's life, so a command that
-// arrives late cannot undo a later one. A suspended token stays suspended. The result is a slice with the stored
-// [*fsmpb.Token] for each ID.
+// extendTokens postpones the expiry of tokens, including expired ones. It never shortens a token's
+// life, so a command that arrives late cannot undo a later one. A suspended token stays suspended.
+// The result is a slice with the stored [*fsmpb.Token] for each ID.
 func (w tokenTxn) extendTokens(c *fsmpb.ExtendTokens) Result {
 	expires := c.GetExpiresWallMs()
 	if expires < 0 {
@@ -268,11 +270,12 @@ func (c *invariantChecker) checkTokens() {
 }
 
 const (
-	// MaxUserTokens is the maximum number of tokens for one user of a cloud. Scripts create a token with every kubeconfig, so a
-	// further token replaces the oldest one instead of being refused.
+	// MaxUserTokens is the maximum number of tokens for one user of a cloud. Scripts create a token
+	// with every kubeconfig, so a further token replaces the oldest one instead of being refused.
 	MaxUserTokens = 32
-	// reservedTokens is how many of the MaxTokens places are kept for roles other than "user". Operators can create user
-	// tokens, and without this reserve they could leave no room for any other token.
+	// reservedTokens is how many of the MaxTokens places are kept for roles other than "user".
+	// Operators can create user tokens, and without this reserve they could leave no room for any
+	// other token.
 	reservedTokens = 1000
 
 	roleUser = "user"
@@ -293,8 +296,8 @@ func namesUser(cloud *fsmpb.LogicalCloud, user string) bool {
 	return isMainUser || slices.Contains(cloud.GetUsers(), user)
 }
 
-// setTokenUser binds a token to a user of a cloud. An empty user means the cloud's default user. The token stores that
-// user's actual name, because the default can change.
+// setTokenUser binds a token to a user of a cloud. An empty user means the cloud's default user.
+// The token stores that user's actual name, because the default can change.
 func (w tokenTxn) setTokenUser(t *fsmpb.Token, cloud, user string) *Refusal {
 	o := w.clouds().cloud(t.GetProjects()[0], cloud)
 	user = cmp.Or(user, o.GetCloud().GetUser())
@@ -311,8 +314,9 @@ func (w tokenTxn) setTokenUser(t *fsmpb.Token, cloud, user string) *Refusal {
 	return nil
 }
 
-// bindToken binds a token that has no cloud yet to the default user of the given cloud. The result is the stored
-// [*fsmpb.Token]. If an earlier command has already bound the token, it stays unchanged and may refer to a different cloud.
+// bindToken binds a token that has no cloud yet to the default user of the given cloud. The result
+// is the stored [*fsmpb.Token]. If an earlier command has already bound the token, it stays
+// unchanged and may refer to a different cloud.
 func (w tokenTxn) bindToken(requested *fsmpb.Token) Result {
 	t := rowByID[*fsmpb.Token](w.txn, tableTokens, []byte(requested.GetId()))
 	switch {
@@ -330,9 +334,10 @@ func (w tokenTxn) bindToken(requested *fsmpb.Token) Result {
 	return Result{Value: t}
 }
 
-// revokingFormerUsers wraps a handler that changes or deletes an object. If the handler removes users from a cloud or
-// deletes the cloud, the wrapper revokes those users' tokens. Otherwise an old token would be valid for a later user or
-// cloud with the same name. It also revokes the tokens of users who have got an identity.
+// revokingFormerUsers wraps a handler that changes or deletes an object. If the handler removes
+// users from a cloud or deletes the cloud, the wrapper revokes those users' tokens. Otherwise an
+// old token would be valid for a later user or cloud with the same name. It also revokes the tokens
+// of users who have got an identity.
 func revokingFormerUsers[T interface{ GetObject() *fsmpb.Object }](handle func(cloudTxn, T) Result) func(cloudTxn, T) Result {
 	return func(w cloudTxn, c T) Result {
 		result := handle(w, c)

@@ -10,8 +10,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// A suspension bars a person whom the OIDC provider still knows, or whose session has not ended yet. It is independent of the roles
-// file and of all clouds, so no project can grant around it. Only an admin lifts it: a restore keeps those of both states.
+// A suspension bars a person whom the OIDC provider still knows, or whose session has not ended
+// yet. It is independent of the roles file and of all clouds, so no project can grant around it.
+// Only an admin lifts it: a restore keeps those of both states.
 
 const tableSuspensions = "suspensions"
 
@@ -36,13 +37,15 @@ func (v *View) Suspensions() iter.Seq[*fsmpb.Suspension] {
 	return rowsFrom[*fsmpb.Suspension](v.txn, tableSuspensions, nil)
 }
 
-// IsSuspended reports whether a person has lost her logical clouds: a suspension names her, or has found her subject.
+// IsSuspended reports whether a person has lost her logical clouds: a suspension names her, or has
+// found her subject.
 func (v *View) IsSuspended(email, subject string) bool {
 	return v.SuspensionNames(email, subject) || v.personMark("", subject).GetFound() > 0
 }
 
-// SuspensionNames reports whether an admin has suspended this address, in any letter case, or this subject. Either can be empty.
-// Only that ends a role, because the admin of a Kubernetes cluster can make a suspension find any subject.
+// SuspensionNames reports whether an admin has suspended this address, in any letter case, or this
+// subject. Either can be empty. Only that ends a role, because the admin of a Kubernetes cluster
+// can make a suspension find any subject.
 func (v *View) SuspensionNames(email, subject string) bool {
 	return v.suspension(strings.ToLower(email), "") != nil || v.suspension("", subject) != nil
 }
@@ -55,8 +58,8 @@ func namesOnePerson(email, subject string) bool {
 	return (email == "") != (subject == "") && len(email+subject) <= maxPersonBytes
 }
 
-// setSuspension changes nothing when it is repeated. The proposer lowers the case of the address, because the result of that
-// depends on a program's version of Unicode.
+// setSuspension changes nothing when it is repeated. The proposer lowers the case of the address,
+// because the result of that depends on a program's version of Unicode.
 func (w tokenTxn) setSuspension(c *fsmpb.SetSuspension) Result {
 	if !namesOnePerson(c.GetEmail(), c.GetSubject()) {
 		return Result{Refusal: refuseSuspensionInvalid(maxPersonBytes)}

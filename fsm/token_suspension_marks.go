@@ -13,21 +13,25 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Marks answer two questions for each request of a person: has a suspension found her subject, and was one of hers lifted since
-// she signed in? Her session carries the stamp that she had then, so no clocks are compared.
+// Marks answer two questions for each request of a person: has a suspension found her subject, and
+// was one of hers lifted since she signed in? Her session carries the stamp that she had then, so
+// no clocks are compared.
 
 const tablePersonMarks = "person_marks"
 
 // MaxFoundSubjects is the number of subjects up to which commands extend one suspension.
 const MaxFoundSubjects = 32
 
-// maxIdleMarks limits the marks that only end sessions. A session lasts at most a day, so the oldest have no effect.
+// maxIdleMarks limits the marks that only end sessions. A session lasts at most a day, so the
+// oldest have no effect.
 const maxIdleMarks = 2 * MaxSuspensions
 
-// SuspensionsFollowThePerson reports whether the cluster's feature level lets a suspension store subjects, and end sessions for good.
+// SuspensionsFollowThePerson reports whether the cluster's feature level lets a suspension store
+// subjects, and end sessions for good.
 func (v *View) SuspensionsFollowThePerson() bool { return suspensionsFollowThePerson.holdsIn(v.Meta()) }
 
-// ResumeStamp returns a number that grows whenever a suspension of this address or subject is lifted.
+// ResumeStamp returns a number that grows whenever a suspension of this address or subject is
+// lifted.
 func (v *View) ResumeStamp(email, subject string) int64 {
 	ofAddress := v.personMark(strings.ToLower(email), "")
 	return max(ofAddress.GetResumed(), v.personMark("", subject).GetResumed())
@@ -50,7 +54,8 @@ func (w tokenTxn) changeMark(email, subject string, change func(*fsmpb.PersonMar
 	mustInsert(w.txn, tablePersonMarks, mark)
 }
 
-// extendSuspension ignores the subjects that it cannot store, because a forged one must not prevent a suspension.
+// extendSuspension ignores the subjects that it cannot store, because a forged one must not prevent
+// a suspension.
 func (w tokenTxn) extendSuspension(s *fsmpb.Suspension, c *fsmpb.SetSuspension) *fsmpb.Suspension {
 	if s.GetEmail() == "" || !w.follows(suspensionsFollowThePerson) {
 		return s

@@ -142,7 +142,8 @@ func TestTokensThatAreRefused(t *testing.T) {
 	r.refused(NotFound, &fsmpb.RevokeToken{})
 }
 
-// fillTokens stores the maximum number of tokens. The first ones expire at these times, and the others never.
+// fillTokens stores the maximum number of tokens. The first ones expire at these times, and the
+// others never.
 func (r *replica) fillTokens(expiries ...int64) (tokens []*fsmpb.Token) {
 	// Commands would be slow, because createToken counts all tokens each time.
 	txn := r.store.Load().db.Txn(true)

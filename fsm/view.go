@@ -11,8 +11,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/memdb"
 )
 
-// View is an immutable snapshot of the state at one applied index. It is cheap to create and safe for concurrent use.
-// Callers must not modify the rows that it returns.
+// View is an immutable snapshot of the state at one applied index. It is cheap to create and safe
+// for concurrent use. Callers must not modify the rows that it returns.
 type View struct {
 	txn  *memdb.Txn
 	from *store
@@ -23,7 +23,8 @@ func (m *StateMachine) View() *View { return m.store.Load().view() }
 
 func (s *store) view() *View { return &View{txn: s.db.Txn(false), from: s} }
 
-// Meta returns the cluster-wide values of the state, such as its counters, cluster time and feature level.
+// Meta returns the cluster-wide values of the state, such as its counters, cluster time and feature
+// level.
 func (v *View) Meta() *fsmpb.Meta { return rowByID[*fsmpb.Meta](v.txn, tableMeta, []byte{0}) }
 
 // Key returns the key with the public key (48 bytes), or nil if it is unknown.
@@ -77,15 +78,15 @@ func (v *View) Deposits(from []byte) iter.Seq[*fsmpb.Deposit] {
 	return rowsFrom[*fsmpb.Deposit](v.txn, tableDeposits, from)
 }
 
-// DepositsIn iterates over the deposits in one state, oldest first. It yields nothing for finalized deposits, because they
-// are not indexed by state.
+// DepositsIn iterates over the deposits in one state, oldest first. It yields nothing for finalized
+// deposits, because they are not indexed by state.
 func (v *View) DepositsIn(state fsmpb.DepositState) iter.Seq[*fsmpb.Deposit] {
 	return rows[*fsmpb.Deposit](v.txn, tableDeposits, indexState, stateKey(state)...)
 }
 
-// ToSign iterates over the planned deposits that may be signed, in signing order. Pools are served round-robin, continuing
-// after the pool that got the last deposit. Within a pool, deposits for requests come before deposits for spare keys, and
-// older deposits come first.
+// ToSign iterates over the planned deposits that may be signed, in signing order. Pools are served
+// round-robin, continuing after the pool that got the last deposit. Within a pool, deposits for
+// requests come before deposits for spare keys, and older deposits come first.
 func (v *View) ToSign() iter.Seq[*fsmpb.Deposit] {
 	return func(yield func(*fsmpb.Deposit) bool) {
 		named := hasPools(v.txn)
@@ -118,8 +119,8 @@ func (v *View) ToSign() iter.Seq[*fsmpb.Deposit] {
 	}
 }
 
-// lastPaidPool returns the pool that was served last in the round-robin of [View.ToSign]. It takes the pool from the deposit
-// with the highest nonce among those that are signed but not finalized.
+// lastPaidPool returns the pool that was served last in the round-robin of [View.ToSign]. It takes
+// the pool from the deposit with the highest nonce among those that are signed but not finalized.
 func (v *View) lastPaidPool() uint32 {
 	var last *fsmpb.Deposit
 	for _, state := range []fsmpb.DepositState{
@@ -134,7 +135,8 @@ func (v *View) lastPaidPool() uint32 {
 	return PoolID(v.Key(last.GetPubkey()))
 }
 
-// DepositStatus returns the reason why deposits are waiting. Its code is empty if they are not waiting.
+// DepositStatus returns the reason why deposits are waiting. Its code is empty if they are not
+// waiting.
 func (v *View) DepositStatus() *fsmpb.DepositStatus {
 	return rowByID[*fsmpb.DepositStatus](v.txn, tableStatus, []byte{0})
 }
@@ -175,7 +177,8 @@ func rowsFrom[T any](txn *memdb.Txn, table string, from []byte) iter.Seq[T] {
 	}
 }
 
-// Changes watches a set of tables or rows for changes made after a [View] was taken. It may also report unrelated changes.
+// Changes watches a set of tables or rows for changes made after a [View] was taken. It may also
+// report unrelated changes.
 type Changes struct {
 	chans []<-chan struct{}
 }
@@ -193,16 +196,16 @@ func (v *View) WatchPod(namespace, name string) Changes {
 	return c
 }
 
-// WatchWaiting watches everything that affects a pod that is waiting for keys: its allocation, its request, the deposit
-// status, the seed and the pauses.
+// WatchWaiting watches everything that affects a pod that is waiting for keys: its allocation, its
+// request, the deposit status, the seed and the pauses.
 func (v *View) WatchWaiting(namespace, name string) Changes {
 	c := v.watch(tableStatus, tableSecrets, tablePauses)
 	c.chans = append(c.chans, v.WatchPod(namespace, name).chans...)
 	return c
 }
 
-// WatchWork watches the tables that the deposit controller depends on: requests, deposits, stake changes, keys, secrets and
-// pools.
+// WatchWork watches the tables that the deposit controller depends on: requests, deposits, stake
+// changes, keys, secrets and pools.
 func (v *View) WatchWork() Changes {
 	return v.watch(tableRequests, tableDeposits, tableStakeChanges, tableKeys, tableSecrets, tablePools)
 }
@@ -224,7 +227,8 @@ func (v *View) WatchSigner() Changes {
 // WatchSecrets watches the keyring and the seed.
 func (v *View) WatchSecrets() Changes { return v.watch(tableSecrets) }
 
-// WatchReplaced watches for a replacement of the whole state by a restored backup or by another member's snapshot.
+// WatchReplaced watches for a replacement of the whole state by a restored backup or by another
+// member's snapshot.
 func (v *View) WatchReplaced() Changes { return Changes{chans: []<-chan struct{}{v.from.replaced}} }
 
 func (v *View) watch(tables ...string) Changes {
@@ -239,7 +243,8 @@ func (v *View) watch(tables ...string) Changes {
 	return c
 }
 
-// Wait blocks until a watched table or row has changed, or until done is closed. It reports whether something changed.
+// Wait blocks until a watched table or row has changed, or until done is closed. It reports whether
+// something changed.
 func (c Changes) Wait(done <-chan struct{}) bool {
 	cases := make([]reflect.SelectCase, 0, len(c.chans)+1)
 	for _, ch := range append(c.chans[:len(c.chans):len(c.chans)], done) {

@@ -10,8 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// failingSeeds has a history that fails without each rule, unless one of rareHistories does. It only saves time: if a seed is missing
-// or no longer fails, the test searches, and logs the one that it finds.
+// failingSeeds has a history that fails without each rule, unless one of rareHistories does. It
+// only saves time: if a seed is missing or no longer fails, the test searches, and logs the one
+// that it finds.
 var failingSeeds = map[string]int{
 	"a later import counts":       61,
 	"absent keys are blocked":     120,

@@ -9,7 +9,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// This file adds a beacon chain that stops justifying, and signers that follow another chain, which justifies every epoch.
+// This file adds a beacon chain that stops justifying, and signers that follow another chain, which
+// justifies every epoch.
 
 const stalledVote = "vote after a confirmed chain"
 
@@ -20,7 +21,8 @@ func (w *world) epoch() uint64 { return (w.slot - min(w.slot, w.genesis)) / test
 
 func epochBefore(epoch uint64) uint64 { return max(epoch, 1) - 1 }
 
-// unusedEpoch is the first epoch for which nothing can have been signed yet. The chain's future may only change from there on.
+// unusedEpoch is the first epoch for which nothing can have been signed yet. The chain's future may
+// only change from there on.
 func (w *world) unusedEpoch() uint64 { return w.epoch() + 3 }
 
 // justifiedIn returns the source of the chain's attestations in an epoch.
@@ -49,8 +51,9 @@ func (w *world) healChain() {
 	}
 }
 
-// confirmChain is "keys history confirm-chain". The operator's word is true: she names no key that has voted on another chain.
-// She knows nothing of its later signers, and the servers' beacon node can lag by epochs.
+// confirmChain is "keys history confirm-chain". The operator's word is true: she names no key that
+// has voted on another chain. She knows nothing of its later signers, and the servers' beacon node
+// can lag by epochs.
 func (w *world) confirmChain() {
 	head := w.slot - pick(w, []uint64{0, 0, 1, 3 * testSlotsPerEpoch})
 	c := &fsmpb.ConfirmChain{
@@ -79,7 +82,8 @@ func (w *world) noteVote(key []byte, a *fsmpb.SignedAttestation) {
 	}
 }
 
-// rejoin lets the keys of the remote signer vote again on a chain that has stalled, as the manual says.
+// rejoin lets the keys of the remote signer vote again on a chain that has stalled, as the manual
+// says.
 func (w *world) rejoin() {
 	w.straying = false
 	w.confirm()
@@ -138,7 +142,8 @@ func (h *story) add(choices ...string) {
 	}
 }
 
-// stalledIncident returns a history in which keys change their signers while the chain justifies nothing.
+// stalledIncident returns a history in which keys change their signers while the chain justifies
+// nothing.
 func stalledIncident(seed uint64) []step {
 	h := newStory(seed, 3)
 	h.add(stalledOpenings...)

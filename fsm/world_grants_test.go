@@ -12,10 +12,12 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// The judge of this file is one sentence: after any restore and the steps that "restore status" prints, nothing that the operator
-// had taken back is in force without her choice. She takes back one thing of every kind.
+// The judge of this file is one sentence: after any restore and the steps that "restore status"
+// prints, nothing that the operator had taken back is in force without her choice. She takes back
+// one thing of every kind.
 
-// A right is something that the operator can take back, such as "group ops". Its first word is its kind.
+// A right is something that the operator can take back, such as "group ops". Its first word is its
+// kind.
 type right string
 
 func (r right) harm() harm {
@@ -32,7 +34,8 @@ type grants struct {
 	takenBack map[right]bool
 	// labeled has the generation on the namespace in each Kubernetes cluster.
 	labeled map[string]uint64
-	// keptRecipients is set if the last confirmation asked for the fee recipients from before the restore.
+	// keptRecipients is set if the last confirmation asked for the fee recipients from before the
+	// restore.
 	keptRecipients bool
 }
 
@@ -269,7 +272,8 @@ func (w *world) replaceFeeRecipient() {
 	}
 }
 
-// chooseUnorderedRecipients applies the pools for which "restore status" advises neither fee recipient.
+// chooseUnorderedRecipients applies the pools for which "restore status" advises neither fee
+// recipient.
 func (w *world) chooseUnorderedRecipients() {
 	for p := range w.view().Pools() {
 		if FeeRecipientReverted(p) && p.GetDisputed().GetUnordered() {
@@ -353,7 +357,8 @@ func (w *world) rightsInForce() (rights []right) {
 			rights = append(rights, right("namespace "+p.GetName()))
 		}
 		rights = append(rights, rightsOfBuilders(BiddingOf(p))...)
-		// To confirm without the flag, while the status names both addresses, is to choose the backup's.
+		// To confirm without the flag, while the status names both addresses, is to choose the
+		// backup's.
 		named := cmp.Or(p.GetDisputed().GetDiscarded(), p.GetSettings())
 		if w.keptRecipients || proto.Equal(named, p.GetSettings()) {
 			rights = append(rights, right(fmt.Sprintf("fee-recipient %x", p.GetSettings().GetFeeRecipient())))
@@ -368,7 +373,8 @@ func (w *world) rightsInForce() (rights []right) {
 	return append(rights, rightsOf(w.storedCloud().GetPlan(), clusters)...)
 }
 
-// checkRights runs after every step. While a restore is open, only tokens and the keyring are in use, and they are judged later.
+// checkRights runs after every step. While a restore is open, only tokens and the keyring are in
+// use, and they are judged later.
 func (w *world) checkRights() {
 	if len(w.takenBack) == 0 || w.view().RestoreOpen() {
 		return

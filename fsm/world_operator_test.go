@@ -6,9 +6,11 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// memory is what the operator has told the running cluster, or has seen it report. It is lost with the cluster's disks.
+// memory is what the operator has told the running cluster, or has seen it report. It is lost with
+// the cluster's disks.
 type memory struct {
-	// outside has the keys of which the cluster knows that they are used outside, and how it learned that.
+	// outside has the keys of which the cluster knows that they are used outside, and how it
+	// learned that.
 	outside map[string]departure
 	paused  map[string]bool
 	banned  bool
@@ -54,8 +56,8 @@ func (w *world) releaseRunning() {
 	w.try(&fsmpb.Release{Namespace: "ns", Pod: a.GetPod().GetName(), Fence: a.GetFence()})
 }
 
-// export tries any key with --force. The operator heeds the warning that a key runs elsewhere, unless the cluster
-// knew that the key had left, and so would have refused.
+// export tries any key with --force. The operator heeds the warning that a key runs elsewhere,
+// unless the cluster knew that the key had left, and so would have refused.
 func (w *world) export() {
 	key := pick(w, w.keys(func(k *fsmpb.Key) bool {
 		warned := w.view().Pause(KeyTarget(k.GetPubkey())).GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE
@@ -127,7 +129,8 @@ func (w *world) bringBack() {
 	}
 }
 
-// importKey imports into a cluster that reads the chain, although no member has announced that it pays.
+// importKey imports into a cluster that reads the chain, although no member has announced that it
+// pays.
 func (w *world) importKey(key []byte) bool {
 	c := importOf(key)
 	c.ReadsChain = true
@@ -139,8 +142,9 @@ func (w *world) importKey(key []byte) bool {
 	return fresh[0]
 }
 
-// confirmStopped is --all-adopted, which is about pods that the cluster has forgotten, and --all-imported, which is about the
-// earlier users of keys that are moving in. Both also cover parties that the cluster cannot know of.
+// confirmStopped is --all-adopted, which is about pods that the cluster has forgotten, and
+// --all-imported, which is about the earlier users of keys that are moving in. Both also cover
+// parties that the cluster cannot know of.
 func (w *world) confirmStopped() {
 	for _, k := range w.keys(IsQuarantinedSinceImport) {
 		key := k.GetPubkey()
@@ -159,7 +163,8 @@ func (w *world) confirmStopped() {
 	}
 }
 
-// checkChain finds every awaited key quiet, because a validator that was not stopped may just be down.
+// checkChain finds every awaited key quiet, because a validator that was not stopped may just be
+// down.
 func (w *world) checkChain() {
 	for _, k := range w.keys(WaitsForChain) {
 		w.try(&fsmpb.ObserveActivity{Epoch: w.epoch(), Quiet: w.r.finding(k.GetPubkey())})
@@ -185,7 +190,8 @@ func (w *world) pause() {
 	}
 }
 
-// resume ends the pauses of all keys. The operator stops the other validator only if the cluster asks for that.
+// resume ends the pauses of all keys. The operator stops the other validator only if the cluster
+// asks for that.
 func (w *world) resume() {
 	for _, k := range w.keys((*fsmpb.Key).GetPaused) {
 		c := &fsmpb.ResumeSigning{Targets: targets(KeyTarget(k.GetPubkey())), WaitMs: worldWaitMS, CheckChain: w.oneIn(3)}
@@ -215,7 +221,8 @@ func (w *world) banKeystores() { w.banned = w.changePool(sharedPool, noKeystores
 
 func (w *world) spares() { w.try(&fsmpb.SetSpareKeys{Keys: w.random.Uint32N(3)}) }
 
-// repair does all that the manual asks for. Afterwards, every key with a deposit must be usable or retired.
+// repair does all that the manual asks for. Afterwards, every key with a deposit must be usable or
+// retired.
 func (w *world) repair() {
 	w.confirm()
 	w.mine()

@@ -10,16 +10,19 @@ import (
 
 const firstNonce = 5
 
-// payments are the transactions of the funding account in all histories. Whatever the chain includes is final.
+// payments are the transactions of the funding account in all histories. Whatever the chain
+// includes is final.
 type payments struct {
-	// mempool has every transaction that was ever signed. Any of them can be included once its nonce is next.
+	// mempool has every transaction that was ever signed. Any of them can be included once its
+	// nonce is next.
 	mempool []*transaction
 	chain   []*transaction
 	paidFor map[string]string
 	// unfunded has the imported keys without a deposit.
 	unfunded  map[string]bool
 	generated map[uint64]bool
-	// idle has the keys that have been in quarantine without a pod since the last restore was confirmed.
+	// idle has the keys that have been in quarantine without a pod since the last restore was
+	// confirmed.
 	idle map[string]bool
 	// rehearsing is set from a restore until the operator asks for its confirmation.
 	rehearsing bool
@@ -135,7 +138,8 @@ func (w *world) lead() {
 	w.stopped = w.stopped || w.view().StopOf(w.account()) != nil
 }
 
-// included returns the transaction that took the nonce of the attempts, or nil if the nonce is unused.
+// included returns the transaction that took the nonce of the attempts, or nil if the nonce is
+// unused.
 func (w *world) included(attempts []*fsmpb.Attempt) *transaction {
 	if len(attempts) == 0 || attempts[0].GetNonce() >= w.nextNonce() {
 		return nil
@@ -174,8 +178,8 @@ func (w *world) lookUpImports() {
 	}
 }
 
-// settleAndSearch learns the next nonce once no transaction is pending, and then searches for paid keys. Any search is bounded,
-// and this one ends soon after the next index.
+// settleAndSearch learns the next nonce once no transaction is pending, and then searches for paid
+// keys. Any search is bounded, and this one ends soon after the next index.
 func (w *world) settleAndSearch() {
 	if slices.ContainsFunc(w.mempool, func(tx *transaction) bool { return !tx.hidden && tx.nonce == w.nextNonce() }) {
 		return
@@ -233,7 +237,8 @@ func (w *world) signDeposits() {
 	}
 }
 
-// needsKey reports whether a pool would still lack a key if the operator had already cleared all idle ones.
+// needsKey reports whether a pool would still lack a key if the operator had already cleared all
+// idle ones.
 func (w *world) needsKey(v *View, pool string) bool {
 	lacking := int(v.Pool(pool).GetSettings().GetSharedKeys())
 	if pool == DefaultPool {

@@ -40,8 +40,9 @@ func (w *world) startTwin() {
 	}
 }
 
-// loseDisks forgets what only the running cluster knew. That includes the numbers that earlier restores skipped, so the next
-// cluster may use the seed indexes of a lost one again. It finds their deposits, unless those reappear after the search.
+// loseDisks forgets what only the running cluster knew. That includes the numbers that earlier
+// restores skipped, so the next cluster may use the seed indexes of a lost one again. It finds
+// their deposits, unless those reappear after the search.
 func (w *world) loseDisks() {
 	w.memory = newMemory()
 	w.untold = true
@@ -63,7 +64,8 @@ func (w *world) totalLoss() {
 	w.restore(w.latestBackup(w.random.IntN(2)))
 }
 
-// totalLossAndTwoRestores restores the last two backups in either order. What the newer one knows must hold afterwards.
+// totalLossAndTwoRestores restores the last two backups in either order. What the newer one knows
+// must hold afterwards.
 func (w *world) totalLossAndTwoRestores() {
 	older := w.latestBackup(1)
 	newer := w.latestBackup(0)
@@ -153,7 +155,8 @@ func (w *world) checkRestoredKeys(b worldBackup, discarded *View) {
 		key := was.GetPubkey()
 		k := w.view().Key(key)
 		importUndone := was.GetReturned() && was.GetRetiredReason() == "" && w.view().CanReturn(k)
-		// Level 6 names nothing. Judging that here too would end each history before an old export can do harm.
+		// Level 6 names nothing. Judging that here too would end each history before an old export
+		// can do harm.
 		if (was.GetImported() && k == nil) || (importUndone && w.level >= GateLevel) {
 			requireNamed(key)
 		}
@@ -163,8 +166,8 @@ func (w *world) checkRestoredKeys(b worldBackup, discarded *View) {
 	}
 }
 
-// confirm is "restore confirm --validators-stopped --wait". An operator adds --hold-deposits, but an old script does not. After
-// a loss of disks, the script's user has to check the state first.
+// confirm is "restore confirm --validators-stopped --wait". An operator adds --hold-deposits, but
+// an old script does not. After a loss of disks, the script's user has to check the state first.
 func (w *world) confirm() {
 	if !w.view().RestoreOpen() {
 		return
@@ -207,9 +210,9 @@ func (w *world) confirm() {
 	}
 }
 
-// stopUnlisted stops the pods that have keystores which the cluster does not list for them, as far as the operator finds them.
-// The operator looks for validators outside only if the cluster that knew of them is lost, and leaves those alone whose keys the
-// restored one shows as blocked.
+// stopUnlisted stops the pods that have keystores which the cluster does not list for them, as far
+// as the operator finds them. The operator looks for validators outside only if the cluster that
+// knew of them is lost, and leaves those alone whose keys the restored one shows as blocked.
 func (w *world) stopUnlisted() {
 	w.stop(func(c *secretCopy) bool {
 		return c.party != outsider && !c.overlooked && w.view().Key([]byte(c.key)).GetHolder().GetUid() != c.party

@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// outsider is the party that uses a key outside the cluster. The other parties are pods, by their UIDs.
+// outsider is the party that uses a key outside the cluster. The other parties are pods, by their
+// UIDs.
 const outsider = "outsider"
 
 // users are the parties that sign, and what they have signed.
@@ -34,7 +35,8 @@ type secretCopy struct {
 	history   *fsmpb.SigningHistory
 	// watermarked clients have imported slashing protection, and may therefore try any source.
 	watermarked bool
-	// overlooked copies are in pods that the operator stops only if the cluster names them, as long as it has its disks.
+	// overlooked copies are in pods that the operator stops only if the cluster names them, as long
+	// as it has its disks.
 	overlooked bool
 }
 
@@ -57,7 +59,8 @@ func (w *world) stop(fits func(*secretCopy) bool) {
 	}
 }
 
-// start runs a validator client with a copy of the secret. A party keeps its own slashing protection across restarts.
+// start runs a validator client with a copy of the secret. A party keeps its own slashing
+// protection across restarts.
 func (w *world) start(started *secretCopy) {
 	started.running = true
 	for _, c := range w.copies {
@@ -83,8 +86,8 @@ func (w *world) checkUse(key []byte, party string) {
 	}
 }
 
-// giveSecretTo judges a secret that leaves the cluster. Only a successor with slashing protection may skip a wait, and only the
-// one for a pod of its own name.
+// giveSecretTo judges a secret that leaves the cluster. Only a successor with slashing protection
+// may skip a wait, and only the one for a pod of its own name.
 func (w *world) giveSecretTo(to *secretCopy) {
 	key := []byte(to.key)
 	w.checkUse(key, to.party)
@@ -106,7 +109,8 @@ func (w *world) historyForOthers(key []byte, exportID string) *fsmpb.SigningHist
 	return w.view().HistoryForOthers(w.view().Key(key), exportID, now)
 }
 
-// askKeystores asks for the pod a, which imports slashing protection, or for the pod b, which does not.
+// askKeystores asks for the pod a, which imports slashing protection, or for the pod b, which does
+// not.
 func (w *world) askKeystores(name string) {
 	p := w.pod(name)
 	protected := name == "a"
@@ -128,7 +132,8 @@ func (w *world) askKeystores(name string) {
 	}
 }
 
-// signedRecently is the API's reason to let a pod without slashing protection wait for keys of the remote signer.
+// signedRecently is the API's reason to let a pod without slashing protection wait for keys of the
+// remote signer.
 func (w *world) signedRecently(key []byte) bool {
 	h := w.view().SigningHistory(key)
 	return max(h.GetAttestation().GetTarget(), h.GetBlock().GetSlot()/testSlotsPerEpoch)+1 >= w.epoch()
@@ -243,8 +248,9 @@ func (w *world) publish(key string, r *fsmpb.SigningRequest) {
 	w.signed[key] = append(w.signed[key], r)
 }
 
-// startOutside lets the owner run a key with a keystore of its own. The cluster cannot protect that start, so the owner knows
-// all earlier signatures, and the pods that the cluster names for the key are stopped first.
+// startOutside lets the owner run a key with a keystore of its own. The cluster cannot protect that
+// start, so the owner knows all earlier signatures, and the pods that the cluster names for the key
+// are stopped first.
 func (w *world) startOutside(key []byte) {
 	w.stopNamedPods(key)
 	var history *fsmpb.SigningHistory

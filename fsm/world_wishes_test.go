@@ -14,7 +14,8 @@ import (
 // customerPool is a pool whose keys are paid for when its pod asks.
 const customerPool = "customer"
 
-// wishes is what the operator wants. No restore changes it, and it is never read from the cluster's state.
+// wishes is what the operator wants. No restore changes it, and it is never read from the cluster's
+// state.
 type wishes struct {
 	// manifests has the files that the operator applies.
 	manifests map[string]*fsmpb.PoolSettings
@@ -22,7 +23,8 @@ type wishes struct {
 	deletedPods map[string]bool
 	// brought has the keys that were imported so that no deposit is needed.
 	brought map[string]bool
-	// untold is set while the cluster can know of no reason to doubt its backup, because its disks were lost.
+	// untold is set while the cluster can know of no reason to doubt its backup, because its disks
+	// were lost.
 	untold bool
 }
 
@@ -66,7 +68,8 @@ func (w *world) askForCustomer() {
 	w.try(&fsmpb.AllocateToSigner{Pod: w.pod("c"), Keys: 1 + w.random.Uint32N(2), Pool: customerPool})
 }
 
-// review tells a restored cluster again what the operator wants. The imported keys that it lacks are given up.
+// review tells a restored cluster again what the operator wants. The imported keys that it lacks
+// are given up.
 func (w *world) review() {
 	w.applyManifests()
 	deleted := w.listedDeletedPods(w.view())
@@ -84,7 +87,8 @@ func (w *world) listedDeletedPods(v *View) []*fsmpb.Allocation {
 	})
 }
 
-// checkWanted judges the first transaction for a key by what the operator wants. The state before it is v.
+// checkWanted judges the first transaction for a key by what the operator wants. The state before
+// it is v.
 func (w *world) checkWanted(v *View, pool string, s *fsmpb.SignedDeposit) {
 	if manifest := w.manifests[pool]; manifest != nil {
 		w.forbid(!bytes.Equal(s.GetCredentials(), CredentialsOf(manifest)), wrongOwner, "pool %s", pool)

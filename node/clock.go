@@ -9,12 +9,13 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// tick advances cluster time: at every interval it proposes the time that has elapsed on the monotonic clock. Time without a
-// leader is not counted.
+// tick advances cluster time: at every interval it proposes the time that has elapsed on the
+// monotonic clock. Time without a leader is not counted.
 //
-// tick also detects a leader that keeps its leadership but cannot commit: after several failed ticks in a row, the node
-// stops. tick counts the failures instead of measuring how long they last, so that a node does not stop merely because its
-// process was paused. A leader that lacks processor time, or that has applied other entries meanwhile, is only slow.
+// tick also detects a leader that keeps its leadership but cannot commit: after several failed
+// ticks in a row, the node stops. tick counts the failures instead of measuring how long they last,
+// so that a node does not stop merely because its process was paused. A leader that lacks processor
+// time, or that has applied other entries meanwhile, is only slow.
 func (s *Session) tick(ctx context.Context) {
 	ticker := time.NewTicker(s.node.cfg.TickInterval)
 	defer ticker.Stop()
@@ -30,7 +31,8 @@ func (s *Session) tick(ctx context.Context) {
 		now := time.Now()
 		applied := s.node.replica.applied.Load()
 		err := s.logTick(ctx, now.Sub(last))
-		// Treat a tick with an unknown outcome as applied, so that the same time is never counted twice.
+		// Treat a tick with an unknown outcome as applied, so that the same time is never counted
+		// twice.
 		if err == nil || errors.Is(err, ErrUnknownOutcome) {
 			last = now
 		}

@@ -16,7 +16,8 @@ import (
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
-// appliedEntry holds the results of the commands in one log entry, and the times at which applying it began and ended.
+// appliedEntry holds the results of the commands in one log entry, and the times at which applying
+// it began and ended.
 type appliedEntry struct {
 	results      []fsm.Result
 	began, ended time.Time
@@ -27,7 +28,8 @@ type entryTiming struct {
 	index uint64
 	// enqueued is when the entry was passed to Raft.
 	enqueued time.Time
-	// began and ended are when the state machine began and finished applying the entry. They are zero if it was not applied.
+	// began and ended are when the state machine began and finished applying the entry. They are
+	// zero if it was not applied.
 	began time.Time
 	ended time.Time
 }
@@ -95,7 +97,8 @@ func (s *Session) recordOutcome(ctx context.Context, span trace.Span, cmd *fsmpb
 	}
 	level := n.cfg.RequestLevel
 	if cmd.GetRequestId() == "" {
-		level = min(level, slog.LevelDebug) // Controllers log their own work, so their commands need only debug level.
+		// Controllers log their own work, so their commands need only debug level.
+		level = min(level, slog.LevelDebug)
 	}
 	if cmd.GetTick() != nil || !n.log.Enabled(ctx, level) {
 		return
@@ -104,8 +107,8 @@ func (s *Session) recordOutcome(ctx context.Context, span trace.Span, cmd *fsmpb
 		slog.String("kind", kindOf(cmd)), slog.String("request_id", cmd.GetRequestId()), slog.String("outcome", result),
 		slog.Uint64("session", s.term), slog.Duration("took", took),
 	}
-	// The Raft index is known only if the entry was applied. An applied entry always has the term of the leadership session
-	// that proposed it, so s.term is the entry's term.
+	// The Raft index is known only if the entry was applied. An applied entry always has the term
+	// of the leadership session that proposed it, so s.term is the entry's term.
 	if o.timing.index > 0 {
 		attributes = append(attributes, slog.Uint64("index", o.timing.index), slog.Uint64("term", s.term))
 	}
@@ -115,7 +118,8 @@ func (s *Session) recordOutcome(ctx context.Context, span trace.Span, cmd *fsmpb
 	n.log.LogAttrs(ctx, level, "command", attributes...)
 }
 
-// trace adds a child span for each step of a command: waiting in the queue, being committed, and being applied.
+// trace adds a child span for each step of a command: waiting in the queue, being committed, and
+// being applied.
 func (s *Session) trace(ctx context.Context, span trace.Span, cmd *fsmpb.Command, began time.Time, o outcome) {
 	span.SetAttributes(
 		attribute.String("keysteward.command", kindOf(cmd)), attribute.String("keysteward.request_id", cmd.GetRequestId()),
@@ -134,8 +138,8 @@ func (s *Session) trace(ctx context.Context, span trace.Span, cmd *fsmpb.Command
 	step("apply", o.timing.began, o.timing.ended)
 }
 
-// recordTraceOrigin records which request asked for a pod's keys or acted on a logical cloud. The controller that later does the
-// work can then refer to that request.
+// recordTraceOrigin records which request asked for a pod's keys or acted on a logical cloud. The
+// controller that later does the work can then refer to that request.
 func (n *Node) recordTraceOrigin(ctx context.Context, cmd *fsmpb.Command, o outcome) {
 	object := ""
 	switch b := cmd.GetBody().(type) {

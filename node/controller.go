@@ -38,8 +38,8 @@ func (c controllerFunc) Name() string { return c.name }
 // Run implements Controller.
 func (c controllerFunc) Run(ctx context.Context, s *Session) error { return c.run(ctx, s) }
 
-// runController runs a controller, and restarts it whenever it returns before the session has ended. It first waits until
-// the controller has returned from the previous session.
+// runController runs a controller, and restarts it whenever it returns before the session has
+// ended. It first waits until the controller has returned from the previous session.
 func (s *Session) runController(ctx context.Context, controller Controller) {
 	stopped := make(chan struct{})
 	defer close(stopped)
@@ -66,9 +66,9 @@ func (s *Session) runController(ctx context.Context, controller Controller) {
 
 const controllerRestartDelay = time.Second
 
-// claimController keeps a controller from running twice at once. It waits until the controller's previous run has stopped, and
-// then registers the new run. The caller must close the channel stopped when the new run ends. claimController returns false
-// if the context ends first.
+// claimController keeps a controller from running twice at once. It waits until the controller's
+// previous run has stopped, and then registers the new run. The caller must close the channel
+// stopped when the new run ends. claimController returns false if the context ends first.
 func (n *Node) claimController(ctx context.Context, name string, stopped <-chan struct{}) bool {
 	for {
 		stored, running := n.controllerDone.LoadOrStore(name, stopped)
@@ -98,9 +98,10 @@ func (n *Node) activeControllers() string {
 
 const confirmInterval = 500 * time.Millisecond
 
-// AfterRestoreConfirmed wraps a controller so that it does not start while a restore awaits the operator's confirmation.
-// Until then, the restored state may not match the pods and clouds that really exist. Checking at the start is enough,
-// because every restore begins a new leadership session, which restarts all controllers.
+// AfterRestoreConfirmed wraps a controller so that it does not start while a restore awaits the
+// operator's confirmation. Until then, the restored state may not match the pods and clouds that
+// really exist. Checking at the start is enough, because every restore begins a new leadership
+// session, which restarts all controllers.
 func AfterRestoreConfirmed(controller Controller) Controller {
 	return ControllerFunc(controller.Name(), func(ctx context.Context, s *Session) error {
 		if s.View().RestoreOpen() {

@@ -22,8 +22,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
-// Kinds of damage to the files of a stopped node, and the errors at its next start. internal/datadir/DESIGN.md
-// has the same table.
+// Kinds of damage to the files of a stopped node, and the errors at its next start.
+// internal/datadir/DESIGN.md has the same table.
 func TestDamageIsRefused(t *testing.T) {
 	t.Parallel()
 	whole := sharedFolder(t)
@@ -357,7 +357,8 @@ func usedFolder(t *testing.T, options ...func(*member)) (path string) {
 	return m.cfg.DataDir
 }
 
-// sharedFolder is like usedFolder for a test with subtests, which cannot run in virtual time itself.
+// sharedFolder is like usedFolder for a test with subtests, which cannot run in virtual time
+// itself.
 func sharedFolder(t *testing.T) string {
 	t.Helper()
 	path := t.TempDir()

@@ -41,7 +41,8 @@ func (n *Node) spaceCheck() Check {
 	return Check{Name: "disk", OK: ok, Detail: detail}
 }
 
-// DiskHangs returns an error while this node's disk has not answered for so long that the node should serve no client.
+// DiskHangs returns an error while this node's disk has not answered for so long that the node
+// should serve no client.
 func (n *Node) DiskHangs() error {
 	waited, hangs := n.raft.DiskHangs()
 	if !hangs {
@@ -55,7 +56,8 @@ func (n *Node) DiskHangs() error {
 // since the node opened it. Nothing may be written into the new folder.
 func (n *Node) FolderLost() error { return n.folder.Lost() }
 
-// lostFolderWait is how long a node that has lost its data folder tries to transfer leadership before it stops.
+// lostFolderWait is how long a node that has lost its data folder tries to transfer leadership
+// before it stops.
 const lostFolderWait = 2 * time.Second
 
 // stopWithoutFolder transfers leadership and stops the node.
@@ -70,8 +72,8 @@ func (n *Node) stopWithoutFolder(ctx context.Context, lost error) {
 	n.fail(lost)
 }
 
-// diskFailed stops the node. It logs the error immediately, because the same failure may make Raft panic before the node has
-// stopped.
+// diskFailed stops the node. It logs the error immediately, because the same failure may make Raft
+// panic before the node has stopped.
 func (n *Node) diskFailed(err error) {
 	if lost := n.folder.Lost(); lost != nil {
 		err = fmt.Errorf("%w: %w", err, lost)

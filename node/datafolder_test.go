@@ -74,8 +74,8 @@ var lossesOfFolder = map[string]func(t *testing.T, folder string) (names string)
 	},
 }
 
-// A leader that loses its data folder transfers leadership and stops. It writes nothing into a folder
-// that replaces it.
+// A leader that loses its data folder transfers leadership and stops. It writes nothing into a
+// folder that replaces it.
 func TestLeaderStopsWithoutItsDataFolder(t *testing.T) {
 	t.Parallel()
 	for name, lose := range lossesOfFolder {

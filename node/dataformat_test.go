@@ -15,8 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
-// promised returns the term and vote of a stopped node: from its store, and from the copy that earlier
-// versions use.
+// promised returns the term and vote of a stopped node: from its store, and from the copy that
+// earlier versions use.
 func promised(t *testing.T, path string) (stable, copied stablestore.Values) {
 	t.Helper()
 	stable, err := stablestore.Read(path)

@@ -40,7 +40,8 @@ func (f *freezableLog) TestWrite() error {
 	return f.DiskLog.TestWrite()
 }
 
-// freezableCluster returns a cluster of three, and a function that freezes a member's log until thaw is called.
+// freezableCluster returns a cluster of three, and a function that freezes a member's log until
+// thaw is called.
 func freezableCluster(t *testing.T) (c *testCluster, freeze func(*member) (thaw func())) {
 	t.Helper()
 	logs := map[*member]*freezableLog{}
@@ -179,7 +180,8 @@ func TestLeaderKeepsOfficeIfOthersAreSealed(t *testing.T) {
 	})
 }
 
-// fillableLog fails while it is full, and reports that to its node as package raftlog does. TestDiskIsFull has a real disk.
+// fillableLog fails while it is full, and reports that to its node as package raftlog does.
+// TestDiskIsFull has a real disk.
 type fillableLog struct {
 	consensus.DiskLog
 

@@ -35,8 +35,8 @@ func fill(t *testing.T, folder string) {
 	require.ErrorIs(t, err, unix.ENOSPC)
 }
 
-// A full disk stops the node with an error. The others continue, and the node can restart once there is
-// space.
+// A full disk stops the node with an error. The others continue, and the node can restart once
+// there is space.
 func TestDiskIsFull(t *testing.T) {
 	t.Parallel()
 	for name, leads := range map[string]bool{"of the leader": true, "of a follower": false} {

@@ -12,11 +12,13 @@ import (
 
 const diskInterval = 2 * time.Second
 
-// watchDisk periodically checks the data folder and all other reasons why the node can be unfit to lead.
+// watchDisk periodically checks the data folder and all other reasons why the node can be unfit to
+// lead.
 //
-// An unfit leader transfers leadership early, for two reasons. If its disk filled up, the leader would stop, and clients
-// would have to wait for an election. If its certificates expired, it would stay connected to the members, but clients could
-// not reach it. If no other voter is fit, the node continues to lead.
+// An unfit leader transfers leadership early, for two reasons. If its disk filled up, the leader
+// would stop, and clients would have to wait for an election. If its certificates expired, it would
+// stay connected to the members, but clients could not reach it. If no other voter is fit, the node
+// continues to lead.
 func (n *Node) watchDisk(ctx context.Context) {
 	for unfitChecks := 0; ; {
 		n.disk.Refresh()
@@ -26,13 +28,14 @@ func (n *Node) watchDisk(ctx context.Context) {
 		}
 		reason := n.unfitReason()
 		unfitChecks++
-		// Try no transfer if the node is healthy or does not lead. A leader whose disk hangs cannot transfer leadership
-		// either; package consensus handles that case.
+		// Try no transfer if the node is healthy or does not lead. A leader whose disk hangs cannot
+		// transfer leadership either; package consensus handles that case.
 		if reason == "" || n.session.Load() == nil || n.DiskHangs() != nil {
 			unfitChecks = 0
 		}
-		// Back off exponentially: try a transfer at the 1st, 2nd, 4th, 8th, … failed check in a row. The other nodes may have
-		// the same problem, for example if all certificates expire together, and then transfers do not help.
+		// Back off exponentially: try a transfer at the 1st, 2nd, 4th, 8th, … failed check in a
+		// row. The other nodes may have the same problem, for example if all certificates expire
+		// together, and then transfers do not help.
 		if unfitChecks > 0 && unfitChecks&(unfitChecks-1) == 0 {
 			n.transferToFit(ctx, reason, !n.disk.IsLow())
 		}
@@ -65,8 +68,9 @@ func (n *Node) unfitReason() string {
 	return ""
 }
 
-// transferToFit transfers leadership to a voter whose last report showed no problem. If ignoreSilent is true, voters that
-// have stopped answering are candidates too, because the cause may be this leader's own invalid certificate.
+// transferToFit transfers leadership to a voter whose last report showed no problem. If
+// ignoreSilent is true, voters that have stopped answering are candidates too, because the cause
+// may be this leader's own invalid certificate.
 func (n *Node) transferToFit(ctx context.Context, reason string, ignoreSilent bool) {
 	n.log.Warn("transferring leadership: leader unhealthy", "reason", reason)
 	err := n.transferTo(ctx, func(s raft.Server) bool {
@@ -80,12 +84,13 @@ func (n *Node) transferToFit(ctx context.Context, reason string, ignoreSilent bo
 
 const sealInterval = 500 * time.Millisecond
 
-// watchSeal keeps leadership away from this node while it is sealed (it cannot decrypt secrets) or unfit to lead, for example
-// because its disk hangs. It lengthens the node's election timeout, so that other nodes win elections. If the node already
-// leads and is sealed at two checks in a row, it transfers leadership.
+// watchSeal keeps leadership away from this node while it is sealed (it cannot decrypt secrets) or
+// unfit to lead, for example because its disk hangs. It lengthens the node's election timeout, so
+// that other nodes win elections. If the node already leads and is sealed at two checks in a row,
+// it transfers leadership.
 //
-// The heartbeat timeout stays the same. A follower votes for no other node until that timeout has expired, so a longer one
-// would delay the election of a healthy node too.
+// The heartbeat timeout stays the same. A follower votes for no other node until that timeout has
+// expired, so a longer one would delay the election of a healthy node too.
 func (n *Node) watchSeal(ctx context.Context) {
 	for sealed := 0; ; {
 		reason, usable := n.cfg.Sealer.Usable(n.View())
@@ -115,8 +120,8 @@ func (n *Node) starved() bool {
 	return n.raft.Starved()
 }
 
-// DiskSpeedCheck fails while a sync takes longer than the heartbeat timeout is made for. It must not decide readiness, because all
-// nodes may have such disks.
+// DiskSpeedCheck fails while a sync takes longer than the heartbeat timeout is made for. It must
+// not decide readiness, because all nodes may have such disks.
 func (n *Node) DiskSpeedCheck() Check {
 	took := n.raft.SyncTime()
 	limit := n.cfg.HeartbeatTimeout / 5

@@ -35,8 +35,8 @@ func disk(t *testing.T, n *Node) Check {
 	return Check{}
 }
 
-// A leader whose disk is nearly full transfers leadership to a member with space. Without one it keeps
-// leading.
+// A leader whose disk is nearly full transfers leadership to a member with space. Without one it
+// keeps leading.
 func TestLeaderWithoutSpaceTransfersLeadership(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
@@ -110,8 +110,8 @@ func TestUnhealthyLeaderTransfersLeadership(t *testing.T) {
 	})
 }
 
-// A leader that becomes sealed transfers leadership to an unsealed member, and does not lead again until
-// it is unsealed.
+// A leader that becomes sealed transfers leadership to an unsealed member, and does not lead again
+// until it is unsealed.
 func TestSealedLeaderTransfersLeadership(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {

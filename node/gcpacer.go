@@ -29,7 +29,8 @@ func PaceGarbageCollection() {
 // gcPacer adjusts GOGC to the size of the heap after each collection.
 type gcPacer struct {
 	percent int
-	_       [32]byte // The pacer runs as a finalizer. It is padded because Go may never finalize very small objects.
+	// The pacer runs as a finalizer. It is padded because Go may never finalize very small objects.
+	_ [32]byte
 }
 
 func (p *gcPacer) adjust() {

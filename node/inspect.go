@@ -21,8 +21,8 @@ type Inspection struct {
 	ClusterID string
 	// Members are the members of the newest configuration in the log, which may not be committed.
 	Members []Member
-	// LastTerm and LastIndex identify the newest log entry. To find the node with the most recent data, compare LastTerm first
-	// and then LastIndex.
+	// LastTerm and LastIndex identify the newest log entry. To find the node with the most recent
+	// data, compare LastTerm first and then LastIndex.
 	LastTerm, LastIndex uint64
 	// LastAt is when the leader appended that entry, or zero if that is unknown.
 	LastAt time.Time
@@ -70,7 +70,8 @@ func openStopped(dataDir string, log *slog.Logger) (*stoppedNode, error) {
 	return s, nil
 }
 
-// offlineStores returns the settings for the stores of a stopped node. Their callers see every error, so none needs a callback.
+// offlineStores returns the settings for the stores of a stopped node. Their callers see every
+// error, so none needs a callback.
 func offlineStores(log *slog.Logger) datadir.StoreConfig {
 	return datadir.StoreConfig{
 		Logger: log, RaftLogger: consensus.NewLogger(log, func() bool { return false }),

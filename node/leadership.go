@@ -198,8 +198,8 @@ func (n *Node) beginSession(ctx context.Context) (uint64, error) {
 	return term, err
 }
 
-// retryUntilCommitted repeats a Raft operation of a new leader until it succeeds. A leader that cannot
-// commit for CommitTimeout does not recover, so the process must restart. The context ends
+// retryUntilCommitted repeats a Raft operation of a new leader until it succeeds. A leader that
+// cannot commit for CommitTimeout does not recover, so the process must restart. The context ends
 // when leadership is lost.
 func (n *Node) retryUntilCommitted(ctx context.Context, what string, op func() error) error {
 	deadline := time.Now().Add(n.cfg.CommitTimeout)
@@ -212,7 +212,8 @@ func (n *Node) retryUntilCommitted(ctx context.Context, what string, op func() e
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if n.replica.applied.Load() > applied { // Raft takes no entries while it replays a long log.
+		if n.replica.applied.Load() > applied {
+			// Raft takes no entries while it replays a long log.
 			deadline = time.Now().Add(n.cfg.CommitTimeout)
 		}
 		stuck := time.Now().After(deadline) && cannotCommit(err) && !n.starved()

@@ -16,8 +16,9 @@ import (
 // Configuration is the Raft configuration as this node knows it. It may not be committed
 // yet, and other nodes may have another one.
 type Configuration struct {
-	// Index is the log index of the newest committed configuration, or 0 if this node does not lead. Callers pass Index to a
-	// membership change, which then fails if the configuration has changed in the meantime.
+	// Index is the log index of the newest committed configuration, or 0 if this node does not
+	// lead. Callers pass Index to a membership change, which then fails if the configuration has
+	// changed in the meantime.
 	Index   uint64
 	Members []Member
 }
@@ -28,8 +29,8 @@ type Member struct {
 	// Address has the form host:port.
 	Address string
 	Voter   bool
-	// Stored is normally empty. If the member has moved (see [Node.UseAddress]), Address is its new address, and Stored is the
-	// old one that the Raft configuration still contains.
+	// Stored is normally empty. If the member has moved (see [Node.UseAddress]), Address is its new
+	// address, and Stored is the old one that the Raft configuration still contains.
 	Stored string
 }
 
@@ -69,11 +70,12 @@ func (c Configuration) Without(id string) Configuration {
 	return less
 }
 
-// Configuration returns the newest configuration. It has no members until the node is part of a cluster.
+// Configuration returns the newest configuration. It has no members until the node is part of a
+// cluster.
 //
-// The Raft library does not return the index of a configuration, so Index is the index of the newest committed
-// configuration. Index is read before Members, so it can be outdated but never too new. A membership change with an outdated
-// index fails safely.
+// The Raft library does not return the index of a configuration, so Index is the index of the
+// newest committed configuration. Index is read before Members, so it can be outdated but never too
+// new. A membership change with an outdated index fails safely.
 func (n *Node) Configuration() (Configuration, error) {
 	var c Configuration
 	if n.raft.State() == raft.Leader {
@@ -113,25 +115,26 @@ func (n *Node) membersIndex() uint64 {
 // changeTimeout is how long a configuration change waits for the previous change to finish.
 const changeTimeout = 2 * time.Second
 
-// AddNonvoter adds a non-voting member if the configuration still has the given index. Adding a member twice has no effect.
-// The error wraps [ErrUnknownOutcome] if the member may have been added. After any other error nothing was changed; the
-// error wraps [ErrNotLeader] if this node does not lead.
+// AddNonvoter adds a non-voting member if the configuration still has the given index. Adding a
+// member twice has no effect. The error wraps [ErrUnknownOutcome] if the member may have been
+// added. After any other error nothing was changed; the error wraps [ErrNotLeader] if this node
+// does not lead.
 func (n *Node) AddNonvoter(id, address string, index uint64) error {
 	return n.changeMembers("add "+id, index, func() raft.IndexFuture {
 		return n.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(address), index, changeTimeout)
 	})
 }
 
-// Promote makes a member a voter. See [Node.AddNonvoter] for the index and the errors. The member should have caught up,
-// since the quorum may depend on it immediately.
+// Promote makes a member a voter. See [Node.AddNonvoter] for the index and the errors. The member
+// should have caught up, since the quorum may depend on it immediately.
 func (n *Node) Promote(id, address string, index uint64) error {
 	return n.changeMembers("promote "+id, index, func() raft.IndexFuture {
 		return n.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(address), index, changeTimeout)
 	})
 }
 
-// Remove removes a member. See [Node.AddNonvoter] for the index and the errors. The caller must check that the remaining
-// members have a quorum.
+// Remove removes a member. See [Node.AddNonvoter] for the index and the errors. The caller must
+// check that the remaining members have a quorum.
 func (n *Node) Remove(id string, index uint64) error {
 	return n.changeMembers("remove "+id, index, func() raft.IndexFuture {
 		return n.raft.RemoveServer(raft.ServerID(id), index, changeTimeout)
@@ -155,7 +158,8 @@ func (n *Node) changeMembers(what string, index uint64, begin func() raft.IndexF
 	}
 }
 
-// MembershipCode says why a membership change or a leadership transfer failed. The values are stable.
+// MembershipCode says why a membership change or a leadership transfer failed. The values are
+// stable.
 type MembershipCode string
 
 // These are the codes of a [MembershipError].
@@ -164,20 +168,23 @@ const (
 	NotMember MembershipCode = "not-a-member"
 	// QuorumAtRisk means that too few of the remaining voters are reachable to form a majority.
 	QuorumAtRisk MembershipCode = "quorum-at-risk"
-	// LessTolerant means that the cluster would tolerate fewer failures, and that the change was not forced.
+	// LessTolerant means that the cluster would tolerate fewer failures, and that the change was
+	// not forced.
 	LessTolerant MembershipCode = "less-tolerant"
 	// CannotJoin means that the node cannot join in its present state.
 	CannotJoin MembershipCode = "not-let-in"
 	// NotCaughtUp means that the member is not ready to vote.
 	NotCaughtUp MembershipCode = "not-caught-up"
-	// CannotLead means that leadership could not be transferred to the named voter or, if none was named, to any voter.
+	// CannotLead means that leadership could not be transferred to the named voter or, if none was
+	// named, to any voter.
 	CannotLead MembershipCode = "can-not-lead"
-	// MembersBusy means that another configuration change was made at the same time. The request can be repeated.
+	// MembersBusy means that another configuration change was made at the same time. The request
+	// can be repeated.
 	MembersBusy MembershipCode = "members-busy"
 )
 
-// MembershipError says that a membership change or a leadership transfer failed. Detail tells the operator why, and what to
-// do.
+// MembershipError says that a membership change or a leadership transfer failed. Detail tells the
+// operator why, and what to do.
 type MembershipError struct {
 	Code   MembershipCode
 	Detail string
@@ -197,12 +204,13 @@ type Requester struct {
 	RequestID string
 }
 
-// Tolerance returns how many more voters can fail before the quorum is lost. voters is the total number of voters, and
-// silent is the number that have already failed.
+// Tolerance returns how many more voters can fail before the quorum is lost. voters is the total
+// number of voters, and silent is the number that have already failed.
 func Tolerance(voters, silent int) int { return max(0, voters-silent-(voters/2+1)) }
 
-// UseAddress makes this node reach a member at another address, until that member's address in the configuration changes or
-// the process ends. The caller must have verified that the member answers at the address.
+// UseAddress makes this node reach a member at another address, until that member's address in the
+// configuration changes or the process ends. The caller must have verified that the member answers
+// at the address.
 func (n *Node) UseAddress(m Member, address string) {
 	stored := m.Address
 	if m.Stored != "" {
@@ -211,12 +219,13 @@ func (n *Node) UseAddress(m Member, address string) {
 	n.raft.UseAddress(raft.ServerID(m.ID), raft.ServerAddress(stored), raft.ServerAddress(address))
 }
 
-// StoreAddress writes the address of a moved member into the configuration. See [Node.AddNonvoter] for the index and the
-// errors.
+// StoreAddress writes the address of a moved member into the configuration. See [Node.AddNonvoter]
+// for the index and the errors.
 //
-// Raft rejects two members with the same address and changes one member at a time, so two members that swapped addresses would
-// block each other. If the address is taken, StoreAddress therefore first stores an equivalent spelling with a zero before the
-// port, such as host:08300. A later call stores the usual spelling.
+// Raft rejects two members with the same address and changes one member at a time, so two members
+// that swapped addresses would block each other. If the address is taken, StoreAddress therefore
+// first stores an equivalent spelling with a zero before the port, such as host:08300. A later call
+// stores the usual spelling.
 func (n *Node) StoreAddress(m Member, index uint64) (changed bool, err error) {
 	address := m.Address
 	if slices.ContainsFunc(n.raft.StoredServers(), func(s raft.Server) bool { return string(s.Address) == address }) {
@@ -234,8 +243,9 @@ func (n *Node) StoreAddress(m Member, index uint64) (changed bool, err error) {
 	return true, nil
 }
 
-// ClusterID returns the ID of the cluster that the node belongs to or is joining. The ID is known even before the log is
-// applied. It is empty on a new node, and before the cluster's first leadership session.
+// ClusterID returns the ID of the cluster that the node belongs to or is joining. The ID is known
+// even before the log is applied. It is empty on a new node, and before the cluster's first
+// leadership session.
 func (n *Node) ClusterID() string {
 	if id := n.View().Meta().GetClusterId(); id != "" {
 		return id

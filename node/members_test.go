@@ -37,7 +37,8 @@ func (m *member) configuration() Configuration {
 	return c
 }
 
-// Members are added and removed one by one. Changes based on an outdated configuration are rejected.
+// Members are added and removed one by one. Changes based on an outdated configuration are
+// rejected.
 func TestMembersChange(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
@@ -207,7 +208,8 @@ func TestMemberWithANewAddressIsFound(t *testing.T) {
 		}
 		for _, name := range []string{"n1", "n2", "n3"} {
 			m := newMember(t, c.wires, name)
-			m.cfg.rpcTimeout = 2 * rafttest.HeartbeatTimeout // the program at the old address never answers
+			// the program at the old address never answers
+			m.cfg.rpcTimeout = 2 * rafttest.HeartbeatTimeout
 			open(m)
 			c.members = append(c.members, m)
 			servers = append(servers, raft.Server{ID: raft.ServerID(m.ID()), Address: raft.ServerAddress(name + ".test:8300")})

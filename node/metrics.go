@@ -18,8 +18,8 @@ import (
 
 type metrics struct {
 	commands *prometheus.CounterVec
-	// counters maps a commandKey to its counter in commands. This cache avoids building and hashing the labels for every
-	// command.
+	// counters maps a commandKey to its counter in commands. This cache avoids building and hashing
+	// the labels for every command.
 	counters         sync.Map
 	commandDuration  prometheus.Histogram
 	entryCommands    prometheus.Histogram
@@ -88,7 +88,8 @@ func (m *metrics) countCommand(cmd *fsmpb.Command, outcome string) {
 	counter.(prometheus.Counter).Inc()
 }
 
-// observeEntry records the metrics of one log entry: its number of commands, and how long it took to commit and apply.
+// observeEntry records the metrics of one log entry: its number of commands, and how long it took
+// to commit and apply.
 func (m *metrics) observeEntry(commands int, timing entryTiming) {
 	m.entryCommands.Observe(float64(commands))
 	if !timing.began.IsZero() {
@@ -109,8 +110,8 @@ func (m *metrics) observeSnapshot(err error, took time.Duration) {
 	m.snapshotDuration.WithLabelValues(result).Observe(took.Seconds())
 }
 
-// watchElections counts elections and updates the leaderSignal until the node closes. It can miss events, because Raft drops
-// them when the channel is full.
+// watchElections counts elections and updates the leaderSignal until the node closes. It can miss
+// events, because Raft drops them when the channel is full.
 func (n *Node) watchElections() {
 	seen := make(chan raft.Observation, 64)
 	observer := raft.NewObserver(seen, false, func(o *raft.Observation) bool {
@@ -232,7 +233,8 @@ func (c collector) collectDisk(emit gauge.Tell) {
 	if hangs {
 		return // Reading the data folder could block the scrape.
 	}
-	if list, err := c.n.folder.Snapshots.List(); err == nil && len(list) > 0 { // The newest snapshot comes first.
+	if list, err := c.n.folder.Snapshots.List(); err == nil && len(list) > 0 {
+		// The newest snapshot comes first.
 		emit(descSnapIndex, float64(list[0].Index))
 		emit(descSnapSize, float64(list[0].Size))
 		if at, ok := snapshotTime(list[0].ID); ok {
@@ -244,7 +246,8 @@ func (c collector) collectDisk(emit gauge.Tell) {
 	}
 }
 
-// LastSnapshot returns when the newest snapshot was created, or the zero time if there is none or the disk hangs.
+// LastSnapshot returns when the newest snapshot was created, or the zero time if there is none or
+// the disk hangs.
 func (n *Node) LastSnapshot() time.Time {
 	if n.DiskHangs() != nil {
 		return time.Time{}
@@ -257,7 +260,8 @@ func (n *Node) LastSnapshot() time.Time {
 	return time.Time{}
 }
 
-// snapshotTime reads the creation time from a snapshot ID, which has the form TERM-INDEX-MILLISECONDS.
+// snapshotTime reads the creation time from a snapshot ID, which has the form
+// TERM-INDEX-MILLISECONDS.
 func snapshotTime(id string) (at time.Time, ok bool) {
 	ms, err := strconv.ParseInt(id[strings.LastIndexByte(id, '-')+1:], 10, 64)
 	return time.UnixMilli(ms), err == nil
@@ -270,7 +274,8 @@ type CommitMinute struct {
 	Median, P99 time.Duration
 }
 
-// The histogram's buckets range from 10 µs to 38 s. Each upper bound is 10 % above the previous one.
+// The histogram's buckets range from 10 µs to 38 s. Each upper bound is 10 % above the previous
+// one.
 const (
 	firstCommitBucket = 10 * time.Microsecond
 	commitBucketRatio = 1.1
@@ -323,6 +328,6 @@ func (h *commitHistogram) percentile(p int64) time.Duration {
 	return time.Duration(float64(firstCommitBucket) * math.Pow(commitBucketRatio, float64(bucket)))
 }
 
-// Commits returns commit statistics for each minute of the last hour, oldest first. It omits the minutes in which this node
-// committed nothing.
+// Commits returns commit statistics for each minute of the last hour, oldest first. It omits the
+// minutes in which this node committed nothing.
 func (n *Node) Commits() []CommitMinute { return n.metrics.commits.lastHour(time.Now()) }

@@ -5,17 +5,20 @@ import (
 	"fmt"
 )
 
-// ErrMissedRestore means that a restore or a recovery has replaced the state on other members, but not on this node. This
-// node's state may be wrong about which pods hold keys and about what the keys have signed.
+// ErrMissedRestore means that a restore or a recovery has replaced the state on other members, but
+// not on this node. This node's state may be wrong about which pods hold keys and about what the
+// keys have signed.
 var ErrMissedRestore = errors.New("this node missed a restore")
 
 func (n *Node) appliedRestore() uint64 { return n.View().Meta().GetRestore().GetNumber() }
 
-// LastRestore returns the number of the latest restore that this node has applied or that another member has reported.
+// LastRestore returns the number of the latest restore that this node has applied or that another
+// member has reported.
 func (n *Node) LastRestore() uint64 { return max(n.appliedRestore(), n.folder.ReportedRestore()) }
 
-// RecordRestore stores the number of the latest restore that another member knows of (its [Node.LastRestore]). If the write
-// fails, the number still takes effect in memory, and the next call tries again to store it.
+// RecordRestore stores the number of the latest restore that another member knows of (its
+// [Node.LastRestore]). If the write fails, the number still takes effect in memory, and the next
+// call tries again to store it.
 func (n *Node) RecordRestore(member string, number uint64) error {
 	applied := n.appliedRestore()
 	if number <= applied {

@@ -10,8 +10,9 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// ErrWrongNetwork means that this node's flags name another Ethereum network than the one to which the cluster's data belongs. The
-// node still votes. It leads if no other can, so that an admin can correct the record, but signs, pays and assigns nothing.
+// ErrWrongNetwork means that this node's flags name another Ethereum network than the one to which
+// the cluster's data belongs. The node still votes. It leads if no other can, so that an admin can
+// correct the record, but signs, pays and assigns nothing.
 var ErrWrongNetwork = errors.New("this node's flags name another network than its data")
 
 // NetworkCheck names the readiness check that fails while [Config.Network] contradicts the state.
@@ -22,8 +23,8 @@ type otherChainError struct{ error }
 
 func (otherChainError) Is(target error) bool { return target == ErrWrongNetwork }
 
-// WrongNetwork returns an error that is an [ErrWrongNetwork] while [Config.Network] contradicts the state, or [Config.CheckChain]
-// fails.
+// WrongNetwork returns an error that is an [ErrWrongNetwork] while [Config.Network] contradicts the
+// state, or [Config.CheckChain] fails.
 func (n *Node) WrongNetwork() error {
 	view := n.View()
 	if check := n.cfg.CheckChain; check != nil {
@@ -53,7 +54,8 @@ func (n *Node) networkCheck() Check {
 
 const networkInterval = 500 * time.Millisecond
 
-// OnOwnNetwork wraps a controller that talks to a chain, so that it runs only while [Node.WrongNetwork] returns nil.
+// OnOwnNetwork wraps a controller that talks to a chain, so that it runs only while
+// [Node.WrongNetwork] returns nil.
 func OnOwnNetwork(controller Controller) Controller {
 	return ControllerFunc(controller.Name(), func(ctx context.Context, s *Session) error {
 		for s.node.WrongNetwork() != nil {

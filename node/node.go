@@ -38,16 +38,18 @@ type Node struct {
 	leader   leaderSignal
 	caughtUp atomic.Bool
 	leaving  atomic.Bool
-	// transfers counts how many times in a row this node has tried to transfer leadership because it was not eligible to lead.
-	// lastTransfer is the time of the latest attempt.
+	// transfers counts how many times in a row this node has tried to transfer leadership because
+	// it was not eligible to lead. lastTransfer is the time of the latest attempt.
 	transfers    int
 	lastTransfer time.Time
-	// reports maps a node ID to its lastReport. leaderships counts how often this node has begun to work as the leader.
+	// reports maps a node ID to its lastReport. leaderships counts how often this node has begun to
+	// work as the leader.
 	reports     sync.Map
 	leaderships atomic.Uint64
 
 	controllers []Controller
-	// controllerDone maps the name of each running controller to a channel that is closed when it stops.
+	// controllerDone maps the name of each running controller to a channel that is closed when it
+	// stops.
 	controllerDone sync.Map
 	// ctx is canceled when the node closes or fails.
 	ctx     context.Context
@@ -60,9 +62,9 @@ type Node struct {
 	failed      chan error
 }
 
-// Open opens the node's data folder and connects to the members that are listed in its log. The node then votes and
-// replicates, but opens no leadership session before Start. The node owns the link: Close closes it, and so does Open if it
-// fails.
+// Open opens the node's data folder and connects to the members that are listed in its log. The
+// node then votes and replicates, but opens no leadership session before Start. The node owns the
+// link: Close closes it, and so does Open if it fails.
 func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	cfg.RaftAdvertise = link.Advertised()
 	failpoint.SetNode(cfg.Name)
@@ -106,8 +108,8 @@ func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	return n, nil
 }
 
-// Start allows the node to lead. The controllers run in each of the node's leadership sessions. Only the first call has an
-// effect.
+// Start allows the node to lead. The controllers run in each of the node's leadership sessions.
+// Only the first call has an effect.
 func (n *Node) Start(controllers ...Controller) {
 	n.lifecycleMu.Lock()
 	defer n.lifecycleMu.Unlock()
@@ -169,7 +171,8 @@ func (n *Node) Bootstrap(servers []raft.Server) error {
 		return err
 	}
 	bootstrapped := make(chan error, 1)
-	// This goroutine leaks if a disk failure ends Raft's main loop, because Raft then never answers.
+	// This goroutine leaks if a disk failure ends Raft's main loop, because Raft then never
+	// answers.
 	go func() { bootstrapped <- n.raft.BootstrapCluster(raft.Configuration{Servers: servers}).Error() }()
 	select {
 	case err := <-bootstrapped:
@@ -191,7 +194,8 @@ func (n *Node) shutDown() error {
 	n.lifecycleMu.Lock()
 	n.stop()
 	n.lifecycleMu.Unlock()
-	// Wait for the session to end before stopping Raft, because Raft may never answer the requests that are pending when it stops.
+	// Wait for the session to end before stopping Raft, because Raft may never answer the requests
+	// that are pending when it stops.
 	err := n.awaitRunning()
 	return errors.Join(err, n.raft.Close(), n.folder.Close())
 }

@@ -90,8 +90,8 @@ func TestBootstrapOfOldNode(t *testing.T) {
 	})
 }
 
-// An entry that cannot be applied stops the node. Later entries are not applied, read or stored in a
-// snapshot.
+// An entry that cannot be applied stops the node. Later entries are not applied, read or stored in
+// a snapshot.
 func TestEntryThatCanNotBeApplied(t *testing.T) {
 	t.Parallel()
 	newer, err := proto.Marshal(&fsmpb.Batch{Commands: []*fsmpb.Command{{Version: fsm.CommandVersion + 1}}})

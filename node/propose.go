@@ -24,25 +24,27 @@ const MaxCommandBytes = 1 << 20
 const (
 	// maxBatch is the maximum number of commands in one log entry.
 	maxBatch = 256
-	// maxBatchBytes limits the size of a log entry: once an entry has reached this size, no more commands are added.
+	// maxBatchBytes limits the size of a log entry: once an entry has reached this size, no more
+	// commands are added.
 	maxBatchBytes = 512 << 10
-	// queueLength is the capacity of the proposal queue. With an unbuffered queue, each proposer would be woken twice.
+	// queueLength is the capacity of the proposal queue. With an unbuffered queue, each proposer
+	// would be woken twice.
 	queueLength    = 2 * maxBatch
 	enqueueTimeout = 5 * time.Second
 )
 
 // proposal is a command that waits for its outcome.
 type proposal struct {
-	// cmd is the encoded command. The proposing goroutine encodes it, so that an encoding error cannot affect the other
-	// commands in the same log entry.
+	// cmd is the encoded command. The proposing goroutine encodes it, so that an encoding error
+	// cannot affect the other commands in the same log entry.
 	cmd []byte
 	// done is buffered, because the proposer may have stopped waiting.
 	done    chan outcome
 	claimed atomic.Bool
 }
 
-// claim takes ownership of the proposal, and succeeds only once. Either coalesce claims the proposal and later answers it,
-// or the proposer claims it to withdraw it.
+// claim takes ownership of the proposal, and succeeds only once. Either coalesce claims the
+// proposal and later answers it, or the proposer claims it to withdraw it.
 func (p *proposal) claim() bool { return p.claimed.CompareAndSwap(false, true) }
 
 type outcome struct {
@@ -52,12 +54,12 @@ type outcome struct {
 	timing entryTiming
 }
 
-// Propose replicates and applies a command, and returns the command's result. It takes ownership of the command and sets its
-// version, session and wall clock time.
+// Propose replicates and applies a command, and returns the command's result. It takes ownership of
+// the command and sets its version, session and wall clock time.
 //
-// If the state machine refused the command, the error wraps a *fsm.Refusal. If the command may have been applied, the error
-// wraps [ErrUnknownOutcome]. After any other error, such as [ErrNotLeader], [ErrTooLarge] or the context's error, nothing
-// has happened.
+// If the state machine refused the command, the error wraps a *fsm.Refusal. If the command may have
+// been applied, the error wraps [ErrUnknownOutcome]. After any other error, such as [ErrNotLeader],
+// [ErrTooLarge] or the context's error, nothing has happened.
 func (n *Node) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
 	s := n.session.Load()
 	if s == nil || n.leaving.Load() {
@@ -66,8 +68,8 @@ func (n *Node) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
 	return s.Propose(ctx, cmd)
 }
 
-// Propose replicates and applies a command within this leadership session. Once the session has ended, its commands are
-// refused. See [Node.Propose] for the result and the errors.
+// Propose replicates and applies a command within this leadership session. Once the session has
+// ended, its commands are refused. See [Node.Propose] for the result and the errors.
 func (s *Session) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
 	began := time.Now()
 	ctx, span := tracing.Continue(ctx, s.node.cfg.Tracer, "propose")
@@ -98,8 +100,8 @@ func (s *Session) propose(ctx context.Context, cmd *fsmpb.Command) outcome {
 
 // submit queues a proposal and waits for its outcome.
 func (s *Session) submit(ctx context.Context, p *proposal) outcome {
-	// Check the context before queuing. A controller of an ended session may still be running, and its canceled context keeps
-	// its commands out of a later session.
+	// Check the context before queuing. A controller of an ended session may still be running, and
+	// its canceled context keeps its commands out of a later session.
 	if ctx.Err() == nil && s.addToQueue(ctx, p) {
 		select {
 		case o := <-p.done:
@@ -109,14 +111,16 @@ func (s *Session) submit(ctx context.Context, p *proposal) outcome {
 		}
 	}
 	if p.claim() {
-		// The withdrawn proposal can stay in the queue for a long time, so release the command's memory now.
+		// The withdrawn proposal can stay in the queue for a long time, so release the command's
+		// memory now.
 		p.cmd = nil
 		if ctx.Err() != nil {
 			return outcome{err: fmt.Errorf("command not proposed: %w", ctx.Err())}
 		}
 		return outcome{err: ErrNotLeader}
 	}
-	// coalesce has claimed the proposal, and it answers every claimed proposal even if the session ends.
+	// coalesce has claimed the proposal, and it answers every claimed proposal even if the session
+	// ends.
 	select {
 	case o := <-p.done:
 		return o
@@ -125,7 +129,8 @@ func (s *Session) submit(ctx context.Context, p *proposal) outcome {
 	}
 }
 
-// addToQueue adds a proposal to the queue. It returns false if the session or the context ends while the queue is full.
+// addToQueue adds a proposal to the queue. It returns false if the session or the context ends
+// while the queue is full.
 func (s *Session) addToQueue(ctx context.Context, p *proposal) bool {
 	select {
 	case s.queue <- p:
@@ -136,8 +141,8 @@ func (s *Session) addToQueue(ctx context.Context, p *proposal) bool {
 	return false
 }
 
-// coalesce combines waiting commands into log entries, and passes one entry at a time to Raft. It returns when the session
-// has ended and the outcome of the last entry has been delivered.
+// coalesce combines waiting commands into log entries, and passes one entry at a time to Raft. It
+// returns when the session has ended and the outcome of the last entry has been delivered.
 func (s *Session) coalesce(ctx context.Context) {
 	for {
 		select {
@@ -153,7 +158,8 @@ func (s *Session) coalesce(ctx context.Context) {
 	}
 }
 
-// collectBatch claims and returns the proposals that are waiting now, as many as fit into one log entry.
+// collectBatch claims and returns the proposals that are waiting now, as many as fit into one log
+// entry.
 func (s *Session) collectBatch(first *proposal) []*proposal {
 	batch := []*proposal{first}
 	size := len(first.cmd)
@@ -171,8 +177,8 @@ func (s *Session) collectBatch(first *proposal) []*proposal {
 	return batch
 }
 
-// PointEnqueue is the failpoint between taking commands from the queue and passing them to Raft. Fault tests hold a leader
-// here until it has lost and regained leadership.
+// PointEnqueue is the failpoint between taking commands from the queue and passing them to Raft.
+// Fault tests hold a leader here until it has lost and regained leadership.
 const PointEnqueue failpoint.Name = "enqueue"
 
 // enqueue passes an encoded [fsmpb.Batch] to Raft.
@@ -219,7 +225,8 @@ func refusalError(r *fsm.Refusal) error {
 	}
 }
 
-// readableRefusal is a refusal whose error message uses the wording for users from package refusaltext.
+// readableRefusal is a refusal whose error message uses the wording for users from package
+// refusaltext.
 type readableRefusal struct{ *fsm.Refusal }
 
 func (r readableRefusal) Error() string {
@@ -228,8 +235,8 @@ func (r readableRefusal) Error() string {
 
 func (r readableRefusal) Unwrap() error { return r.Refusal }
 
-// awaitResults waits for the results of a log entry. Only an error that wraps ErrNotLeader guarantees that the entry was not
-// written.
+// awaitResults waits for the results of a log entry. Only an error that wraps ErrNotLeader
+// guarantees that the entry was not written.
 func awaitResults(future raft.ApplyFuture, want int) ([]fsm.Result, error) {
 	err := future.Error()
 	switch {
@@ -246,13 +253,13 @@ func awaitResults(future raft.ApplyFuture, want int) ([]fsm.Result, error) {
 	return entry.results, nil
 }
 
-// These are the errors of proposals and reads. If the state machine refuses a command, the error wraps a *fsm.Refusal
-// instead.
+// These are the errors of proposals and reads. If the state machine refuses a command, the error
+// wraps a *fsm.Refusal instead.
 var (
 	// ErrNotLeader means that this node has no leadership session. Nothing was changed.
 	ErrNotLeader = errors.New("not the leader")
-	// ErrUnknownOutcome means that the command may have been applied, or may still be applied later. Every command can be
-	// repeated safely.
+	// ErrUnknownOutcome means that the command may have been applied, or may still be applied
+	// later. Every command can be repeated safely.
 	ErrUnknownOutcome = errors.New("outcome unknown")
 	// ErrTooLarge means that the command exceeds MaxCommandBytes. Nothing was changed.
 	ErrTooLarge = errors.New("command too large")

@@ -286,7 +286,8 @@ func TestWithdrawnCommandsAreNotWritten(t *testing.T) {
 	})
 }
 
-// holdProposals returns a cluster with an entry in flight that is not committed until release is called.
+// holdProposals returns a cluster with an entry in flight that is not committed until release is
+// called.
 func holdProposals(t *testing.T) (c *testCluster, leader *member, release func()) {
 	t.Helper()
 	c, freeze := freezableCluster(t)

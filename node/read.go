@@ -19,9 +19,9 @@ func (n *Node) ReadBarrier(ctx context.Context) error {
 	return n.awaitTracedRound(ctx, func(s *Session) chan chan error { return s.readers })
 }
 
-// Barrier waits until this leader has applied every entry in its log. Unlike [Node.ReadBarrier], it also waits for entries
-// that are not committed yet. Use it before reading the state in order to decide which command to propose. Concurrent callers
-// share one log entry.
+// Barrier waits until this leader has applied every entry in its log. Unlike [Node.ReadBarrier], it
+// also waits for entries that are not committed yet. Use it before reading the state in order to
+// decide which command to propose. Concurrent callers share one log entry.
 func (n *Node) Barrier(ctx context.Context) error {
 	return n.awaitTracedRound(ctx, func(s *Session) chan chan error { return s.barriers })
 }
@@ -56,8 +56,8 @@ func (n *Node) awaitRound(ctx context.Context, queue func(*Session) chan chan er
 	}
 }
 
-// serveInRounds answers the requests in queue in batches. It collects all waiting requests, calls round once, and sends the
-// result to each of them.
+// serveInRounds answers the requests in queue in batches. It collects all waiting requests, calls
+// round once, and sends the result to each of them.
 func serveInRounds(ctx context.Context, queue <-chan chan error, round func() error) {
 	for {
 		var waiting []chan error
@@ -82,9 +82,10 @@ func serveInRounds(ctx context.Context, queue <-chan chan error, round func() er
 	}
 }
 
-// serveReaders answers linearizable reads until the context ends. For each batch of reads, it verifies that this node still
-// leads by asking the voters for their terms. If no majority confirms the term, it falls back to committing a Raft barrier.
-// That happens when members run an older version, report another term, or answer too late.
+// serveReaders answers linearizable reads until the context ends. For each batch of reads, it
+// verifies that this node still leads by asking the voters for their terms. If no majority confirms
+// the term, it falls back to committing a Raft barrier. That happens when members run an older
+// version, report another term, or answer too late.
 func (s *Session) serveReaders(ctx context.Context) {
 	reads := s.node.raft.NewReadIndex(s.term)
 	defer reads.Close()
@@ -96,7 +97,8 @@ func (s *Session) serveReaders(ctx context.Context) {
 	})
 }
 
-// confirmRead reports whether this node still leads, and has applied all that was committed before the call.
+// confirmRead reports whether this node still leads, and has applied all that was committed before
+// the call.
 func (s *Session) confirmRead(ctx context.Context, reads *consensus.ReadIndex) bool {
 	n := s.node
 	failpoint.BeforeRaft()
@@ -125,7 +127,8 @@ func (s *Session) barrier() error {
 	}
 	if err == nil {
 		if entry, ok := future.(raft.IndexFuture); ok {
-			s.node.replica.advance(entry.Index()) // Raft does not pass barriers to the state machine, so record the index here.
+			// Raft does not pass barriers to the state machine, so record the index here.
+			s.node.replica.advance(entry.Index())
 		}
 		return nil
 	}

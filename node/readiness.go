@@ -8,8 +8,8 @@ import (
 	"github.com/keysteward/keysteward/node/internal/datadir"
 )
 
-// Checks returns the node's readiness checks. The node is ready if all of them pass. They are not liveness checks: for
-// example, a node without a leader is alive but not ready.
+// Checks returns the node's readiness checks. The node is ready if all of them pass. They are not
+// liveness checks: for example, a node without a leader is alive but not ready.
 func (n *Node) Checks() []Check {
 	s := n.Status()
 	reason, usable := n.cfg.Sealer.Usable(n.View())
@@ -31,7 +31,8 @@ func (n *Node) Checks() []Check {
 	return checks
 }
 
-// diskCheck fails if the data folder was deleted or replaced, or if its disk hangs. Otherwise it checks the free disk space.
+// diskCheck fails if the data folder was deleted or replaced, or if its disk hangs. Otherwise it
+// checks the free disk space.
 func (n *Node) diskCheck() Check {
 	if err := n.folder.LastPoll(); err != nil {
 		return Check{Name: "disk", Detail: datadir.WithNextStep(err).Error()}
@@ -42,7 +43,8 @@ func (n *Node) diskCheck() Check {
 	return n.spaceCheck()
 }
 
-// memberCheck passes only for a voter, because a rolling restart must not count a non-voting member as available.
+// memberCheck passes only for a voter, because a rolling restart must not count a non-voting member
+// as available.
 func memberCheck(s Status) Check {
 	c := Check{Name: "member", Detail: "not part of a cluster"}
 	for _, p := range s.Peers {
@@ -75,9 +77,10 @@ func (n *Node) leaderDetail(s Status) string {
 	return fmt.Sprintf("%s was elected but has no session: %s", s.ElectedID, pick(ok, "starting", reason))
 }
 
-// caughtUpCheck passes once the node has applied everything that was committed when it first heard from a leader. The goal
-// is the leader's commit index. This node's own commit index covers only the entries that it has received, and would make a
-// lagging node look up to date. The check also fails while another member reports a restore that this node has not applied.
+// caughtUpCheck passes once the node has applied everything that was committed when it first heard
+// from a leader. The goal is the leader's commit index. This node's own commit index covers only
+// the entries that it has received, and would make a lagging node look up to date. The check also
+// fails while another member reports a restore that this node has not applied.
 func (n *Node) caughtUpCheck(s Status, goal uint64) Check {
 	if err := n.MissedRestore(); err != nil {
 		return Check{Name: "caught-up", Detail: err.Error()}
@@ -107,11 +110,12 @@ func pick(ok bool, yes, no string) string {
 	return no
 }
 
-// maxWaitShare is the share of its time that a node may wait for a processor without reporting that.
+// maxWaitShare is the share of its time that a node may wait for a processor without reporting
+// that.
 const maxWaitShare = 0.25
 
-// ProcessorCheck fails while this node lacks processor time. It must not decide readiness, because the other nodes would then
-// get this node's clients too.
+// ProcessorCheck fails while this node lacks processor time. It must not decide readiness, because
+// the other nodes would then get this node's clients too.
 func (n *Node) ProcessorCheck() Check { return processorCheck(n.raft.ProcessorWaitShare()) }
 
 func processorCheck(share float64) Check {
@@ -121,12 +125,13 @@ func processorCheck(share float64) Check {
 // CommitsCheck names the readiness check that fails while this node sees no write committed.
 const CommitsCheck = "commits"
 
-// commitTimeouts is how long writes may wait before a node is not ready, in heartbeat timeouts. That is time enough to replace a
-// leader that commits nothing.
+// commitTimeouts is how long writes may wait before a node is not ready, in heartbeat timeouts.
+// That is time enough to replace a leader that commits nothing.
 const commitTimeouts = 10
 
-// WritesCommit returns the check [CommitsCheck]. It fails if writes stall, for any cause. The leader says how long its entries have
-// waited. Every leader also writes a tick in each TickInterval, so a node that applies nothing for longer fails without being told.
+// WritesCommit returns the check [CommitsCheck]. It fails if writes stall, for any cause. The
+// leader says how long its entries have waited. Every leader also writes a tick in each
+// TickInterval, so a node that applies nothing for longer fails without being told.
 func (n *Node) WritesCommit() Check {
 	limit := commitTimeouts * n.cfg.HeartbeatTimeout
 	if waited := n.raft.CommitWait(); waited >= limit {
@@ -138,11 +143,12 @@ func (n *Node) WritesCommit() Check {
 	return Check{Name: CommitsCheck, OK: true, Detail: "no write is overdue"}
 }
 
-// readinessInterval is how often LogReadiness runs the checks. A failure that is seen only once, such as during a leader
-// change, is not logged.
+// readinessInterval is how often LogReadiness runs the checks. A failure that is seen only once,
+// such as during a leader change, is not logged.
 const readinessInterval = time.Second
 
-// LogReadiness runs the readiness checks until the context ends. It logs when a check begins to fail and when it recovers.
+// LogReadiness runs the readiness checks until the context ends. It logs when a check begins to
+// fail and when it recovers.
 func (n *Node) LogReadiness(ctx context.Context) {
 	ticker := time.NewTicker(readinessInterval)
 	defer ticker.Stop()

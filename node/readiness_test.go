@@ -121,7 +121,8 @@ func TestLag(t *testing.T) {
 		require.Equal(t, 1, leader.Status().FailureTolerance(), "who was not asked is not lost")
 		leader.RecordReport(follower.ID(), MemberReport{Applied: leader.Status().AppliedIndex - 3})
 		require.GreaterOrEqual(t, lag(follower), int64(3))
-		leader.RecordReport(follower.ID(), MemberReport{Applied: 1 << 62}) // ahead of the leader's own index
+		// ahead of the leader's own index
+		leader.RecordReport(follower.ID(), MemberReport{Applied: 1 << 62})
 		require.EqualValues(t, 0, lag(follower))
 		eventually(t, "who answers is not asked first", func() bool { return leader.transferCandidates()[0].ID == raft.ServerID(follower.ID()) })
 		leader.RecordNoAnswer(follower.ID())

@@ -20,10 +20,12 @@ import (
 	"github.com/keysteward/keysteward/node/raftlog"
 )
 
-// Recovery holds the parameters of [Recover], which turns a stopped node into a single-member cluster.
+// Recovery holds the parameters of [Recover], which turns a stopped node into a single-member
+// cluster.
 type Recovery struct {
 	DataDir string
-	// Address is where other members reach the node after the recovery. If it is empty, the node keeps its address.
+	// Address is where other members reach the node after the recovery. If it is empty, the node
+	// keeps its address.
 	Address string
 	// By is the operator, for the audit record.
 	By     string
@@ -33,7 +35,8 @@ type Recovery struct {
 
 // Recovered is the result of a [Recovery].
 type Recovered struct {
-	// Before describes the data folder before the recovery. Copy is the path of a copy of that data.
+	// Before describes the data folder before the recovery. Copy is the path of a copy of that
+	// data.
 	Before Inspection
 	Copy   string
 	// Term and Index identify the snapshot from which the node continues.
@@ -43,10 +46,10 @@ type Recovered struct {
 
 var errNotMember = errors.New("this node is not a member according to its own data: it was removed, or never joined")
 
-// Recover makes a node the only member of its cluster after the quorum was lost. Every entry in its log counts as committed,
-// and entries that only the other nodes had are lost. Nobody knows what the lost entries changed, so the state is treated
-// like a restored backup: see quarantineAll. Recover copies the data before it changes anything. Recover can be repeated
-// after any failure.
+// Recover makes a node the only member of its cluster after the quorum was lost. Every entry in its
+// log counts as committed, and entries that only the other nodes had are lost. Nobody knows what
+// the lost entries changed, so the state is treated like a restored backup: see quarantineAll.
+// Recover copies the data before it changes anything. Recover can be repeated after any failure.
 //
 // The error wraps [ErrNotOwner] if another user owns the data.
 func Recover(r Recovery) (done Recovered, err error) {
@@ -88,8 +91,9 @@ func Recover(r Recovery) (done Recovered, err error) {
 	return done, s.folder.ForgetRestore()
 }
 
-// replaceData writes a snapshot with this node as the only member, and then empties the log. If the process crashes between
-// these steps, the node can still start, because the snapshot is newer than the log.
+// replaceData writes a snapshot with this node as the only member, and then empties the log. If the
+// process crashes between these steps, the node can still start, because the snapshot is newer than
+// the log.
 func (s *stoppedNode) replaceData(done Recovered) error {
 	if err := s.folder.Stable.SetUint64([]byte(raftlog.KeyCurrentTerm), done.Term); err != nil {
 		return fmt.Errorf("current term: %w", err)
@@ -117,12 +121,13 @@ func (s *stoppedNode) replaceData(done Recovered) error {
 	return s.folder.RecordCluster(s.inspection.ClusterID)
 }
 
-// quarantineAll makes the state of a surviving node safe to use after the other nodes were lost. Like a backup, that state may
-// lack the latest log entries, so it gets the same precautions. Until an operator confirms the restore, keys are in quarantine
-// and tokens are suspended. Funding accounts and deposits are checked again.
+// quarantineAll makes the state of a surviving node safe to use after the other nodes were lost.
+// Like a backup, that state may lack the latest log entries, so it gets the same precautions. Until
+// an operator confirms the restore, keys are in quarantine and tokens are suspended. Funding
+// accounts and deposits are checked again.
 //
-// quarantineAll begins a leadership session with the given term, and restores the state as if it were a backup made with its last
-// entry. It returns the log index of the resulting state.
+// quarantineAll begins a leadership session with the given term, and restores the state as if it
+// were a backup made with its last entry. It returns the log index of the resulting state.
 func (s *stoppedNode) quarantineAll(term uint64, r Recovery) (index uint64, err error) {
 	var state bytes.Buffer
 	view := s.stateMachine.View()
@@ -134,7 +139,8 @@ func (s *stoppedNode) quarantineAll(term uint64, r Recovery) (index uint64, err 
 	id := fmt.Sprintf("recovery-%d-%s", term, s.inspection.NodeID)
 	a := &offlineApplier{stateMachine: s.stateMachine, index: s.inspection.LastIndex, term: term, session: term, recovery: r}
 	a.apply(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: s.inspection.NodeID}))
-	// Raise the level only as far as a restore needs. The rest is for the server, which knows --max-feature-level.
+	// Raise the level only as far as a restore needs. The rest is for the server, which knows
+	// --max-feature-level.
 	a.apply(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.RestoreLevel}))
 	sequence := uint32(0)
 	for part := range slices.Chunk(state.Bytes(), fsm.MaxStagePart) {

@@ -27,8 +27,8 @@ func (m *member) recover(address string) (Recovered, error) {
 	return Recover(Recovery{DataDir: m.cfg.DataDir, Address: address, By: "alice", Logger: logTo(m.journal), Now: time.Unix(1_700_000_000, 0)})
 }
 
-// Two of three members are lost permanently. The inspection shows which node has the newest entry. It
-// becomes the only member, keeps its state under a higher term, and accepts new members.
+// Two of three members are lost permanently. The inspection shows which node has the newest entry.
+// It becomes the only member, keeps its state under a higher term, and accepts new members.
 func TestRecoverFromLostQuorum(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
@@ -84,7 +84,8 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 		require.Equal(t, found.ClusterID, left.View().Meta().GetClusterId())
 		eventually(t, "it writes", func() bool { _, err := left.Propose(t.Context(), write("after")); return err == nil })
 
-		fresh := newMember(t, c.wires, behind.cfg.Name) // a lost node with an empty disk, at its old address
+		// a lost node with an empty disk, at its old address
+		fresh := newMember(t, c.wires, behind.cfg.Name)
 		fresh.address = behind.address
 		fresh.up()
 		c.members = []*member{left, fresh}

@@ -18,8 +18,8 @@ import (
 // snapshotRetry is the pause after a failed snapshot.
 const snapshotRetry = time.Minute
 
-// Snapshot writes a snapshot now and returns when it is on disk. It does nothing if nothing was applied since the last
-// snapshot.
+// Snapshot writes a snapshot now and returns when it is on disk. It does nothing if nothing was
+// applied since the last snapshot.
 func (n *Node) Snapshot() error {
 	if err := n.raft.Snapshot().Error(); err != nil && err != raft.ErrNothingNewToSnapshot { //nolint:errorlint // the library's own, unwrapped
 		return fmt.Errorf("snapshot: %w", err)
@@ -29,7 +29,8 @@ func (n *Node) Snapshot() error {
 
 // snapshotWhenDue keeps the replay after a restart short (see [replayCost]).
 func (n *Node) snapshotWhenDue(ctx context.Context) {
-	// After a power cut, all validators wait for this replay, so it does not share the processor with a snapshot.
+	// After a power cut, all validators wait for this replay, so it does not share the processor
+	// with a snapshot.
 	for stored := n.raft.LastIndex(); n.replica.applied.Load() < stored; {
 		if sleep.For(ctx, time.Second) != nil {
 			return
@@ -41,7 +42,8 @@ func (n *Node) snapshotWhenDue(ctx context.Context) {
 			return
 		case <-n.replica.cost.due:
 		}
-		// A snapshot can take longer than the node waits for its goroutines when it closes. Raft waits for it then.
+		// A snapshot can take longer than the node waits for its goroutines when it closes. Raft
+		// waits for it then.
 		result := make(chan error, 1)
 		go func() { result <- n.Snapshot() }()
 		select {
@@ -61,15 +63,17 @@ const (
 	entryReadTime = 10 * time.Microsecond
 )
 
-// replayCost estimates how long a restart would take to apply the log again, from how long that took the first time. A snapshot is
-// due when that is as long as the last snapshot took to read or to encode. So a restart takes at most about twice as long as it
-// must, and snapshots cost about as much processor time as the commands, whichever commands they are.
+// replayCost estimates how long a restart would take to apply the log again, from how long that
+// took the first time. A snapshot is due when that is as long as the last snapshot took to read or
+// to encode. So a restart takes at most about twice as long as it must, and snapshots cost about as
+// much processor time as the commands, whichever commands they are.
 type replayCost struct {
 	// due is signaled by each entry beyond the budget.
 	due chan struct{}
 
 	mu sync.Mutex
-	// total is the cost of all entries so far, and dueAt the total at which the next snapshot is due.
+	// total is the cost of all entries so far, and dueAt the total at which the next snapshot is
+	// due.
 	total, dueAt time.Duration
 }
 
@@ -92,12 +96,14 @@ func (c *replayCost) soFar() time.Duration {
 	return c.total
 }
 
-// noteSnapshot notes a snapshot that was written or read. covered is the result of soFar at its last entry.
+// noteSnapshot notes a snapshot that was written or read. covered is the result of soFar at its
+// last entry.
 func (c *replayCost) noteSnapshot(covered, took time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	budget := max(took, minReplayBudget)
-	// All members apply the same entries. If they wrote their snapshots together, every majority would be slow.
+	// All members apply the same entries. If they wrote their snapshots together, every majority
+	// would be slow.
 	c.dueAt = covered + budget - rand.N(budget/4) //nolint:gosec // it is no secret
 	select {
 	case <-c.due:
@@ -123,9 +129,9 @@ const (
 	maxSyncThrottle = 20 * time.Millisecond
 )
 
-// pacedWriter writes and syncs a snapshot in pieces, because a single sync of the whole snapshot would delay writes to the
-// log, and clients wait for those writes. After each piece it sleeps for as long as the piece took, up to maxSyncThrottle, so that
-// a snapshot uses about half a core.
+// pacedWriter writes and syncs a snapshot in pieces, because a single sync of the whole snapshot
+// would delay writes to the log, and clients wait for those writes. After each piece it sleeps for
+// as long as the piece took, up to maxSyncThrottle, so that a snapshot uses about half a core.
 type pacedWriter struct {
 	out   io.Writer
 	sync  func()
@@ -159,8 +165,8 @@ func snapshotFile(dataDir, id string) string {
 	return filepath.Join(dataDir, "snapshots", id+".tmp", "state.bin")
 }
 
-// syncSnapshot returns a function that syncs the part of a snapshot that has been written so far. The function ignores
-// errors, because the Raft library syncs the complete file at the end.
+// syncSnapshot returns a function that syncs the part of a snapshot that has been written so far.
+// The function ignores errors, because the Raft library syncs the complete file at the end.
 func syncSnapshot(dataDir string, id func() string) func() {
 	return func() {
 		f, err := os.Open(snapshotFile(dataDir, id()))

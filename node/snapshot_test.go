@@ -59,8 +59,8 @@ func TestCostlyEntriesCauseASnapshot(t *testing.T) {
 	}
 }
 
-// TestPacedWriter: with writes of any size, all data is written, every part is synced, and pauses are
-// not longer than the writes.
+// TestPacedWriter: with writes of any size, all data is written, every part is synced, and pauses
+// are not longer than the writes.
 func TestPacedWriter(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {

@@ -14,17 +14,19 @@ import (
 type Status struct {
 	NodeID   string
 	IsLeader bool
-	// LeaderID and LeaderAPI are the leader's ID and advertised URL. They are empty until the leader has opened its session.
+	// LeaderID and LeaderAPI are the leader's ID and advertised URL. They are empty until the
+	// leader has opened its session.
 	LeaderID  string
 	LeaderAPI string
-	// ElectedID is the ID of the node that Raft has elected, even if that node has not opened its leadership session yet.
+	// ElectedID is the ID of the node that Raft has elected, even if that node has not opened its
+	// leadership session yet.
 	ElectedID string
 	Term      uint64
 	// AppliedIndex and CommitIndex are Raft indexes.
 	AppliedIndex uint64
 	CommitIndex  uint64
-	// LastContact is the time since the last message from the leader. It is 0 on the leader, and negative if there was no
-	// message.
+	// LastContact is the time since the last message from the leader. It is 0 on the leader, and
+	// negative if there was no message.
 	LastContact time.Duration
 	// Sealed is true if this node has no usable key-encryption key. A sealed node cannot lead.
 	Sealed bool
@@ -45,8 +47,8 @@ type Peer struct {
 	Raft  string
 	API   string
 	Voter bool
-	// Moved is true if the peer has moved to a new address that is not in the Raft configuration yet. The field Raft holds the
-	// new address.
+	// Moved is true if the peer has moved to a new address that is not in the Raft configuration
+	// yet. The field Raft holds the new address.
 	Moved bool
 	// DepositSettings are the deposit settings that the peer has announced.
 	DepositSettings string
@@ -60,20 +62,23 @@ type Peer struct {
 	LowDisk bool
 	// DiskHangs is true if this node leads and the peer reported that its disk does not answer.
 	DiskHangs bool
-	// Heard is the time of the last contact, or zero if that is unknown. On a leader, it is when the peer last reported its
-	// status. On a follower, it is when the leader's last message arrived, and it is set only for the leader and the follower
-	// itself.
+	// Heard is the time of the last contact, or zero if that is unknown. On a leader, it is when
+	// the peer last reported its status. On a follower, it is when the leader's last message
+	// arrived, and it is set only for the leader and the follower itself.
 	Heard time.Time
-	// FeatureLevel is the highest feature level that the peer supports. It is 0 if unknown or if this node does not lead.
+	// FeatureLevel is the highest feature level that the peer supports. It is 0 if unknown or if
+	// this node does not lead.
 	FeatureLevel uint32
-	// Mark is the log index and the running hash at the last checkpoint that the peer has applied. Members compare these
-	// hashes to detect diverging states. Mark is nil if unknown or if this node does not lead.
+	// Mark is the log index and the running hash at the last checkpoint that the peer has applied.
+	// Members compare these hashes to detect diverging states. Mark is nil if unknown or if this
+	// node does not lead.
 	Mark *fsmpb.Mark
 }
 
-// FailureTolerance returns how many more voters can fail before the cluster stops. At least one unsealed voter must remain,
-// because a sealed node cannot lead. Only the leader knows which members are unreachable, sealed or without a
-// working disk. On other nodes, all members count as healthy.
+// FailureTolerance returns how many more voters can fail before the cluster stops. At least one
+// unsealed voter must remain, because a sealed node cannot lead. Only the leader knows which
+// members are unreachable, sealed or without a working disk. On other nodes, all members count as
+// healthy.
 func (s Status) FailureTolerance() int {
 	voters := 0
 	failed := 0
@@ -93,10 +98,12 @@ func (s Status) FailureTolerance() int {
 	return max(0, min(Tolerance(voters, failed), leaders-1))
 }
 
-// MaxPromotionLag is how many log entries a member may be behind the leader and still be promoted to voter.
+// MaxPromotionLag is how many log entries a member may be behind the leader and still be promoted
+// to voter.
 const MaxPromotionLag = 64
 
-// Waiting returns why a member does not vote yet, or "" for a voter. Only a leader knows the member's progress.
+// Waiting returns why a member does not vote yet, or "" for a voter. Only a leader knows the
+// member's progress.
 func (p Peer) Waiting() string {
 	switch {
 	case p.Voter:
@@ -149,8 +156,9 @@ func (n *Node) Status() Status {
 	return s
 }
 
-// inSession reports whether the winner of the Raft election is ready to serve requests, as far as this node knows. The winner
-// must first open its leadership session, by committing a BeginSession command.
+// inSession reports whether the winner of the Raft election is ready to serve requests, as far as
+// this node knows. The winner must first open its leadership session, by committing a BeginSession
+// command.
 func inSession(view *fsm.View, s Status) bool {
 	if s.ElectedID == s.NodeID {
 		return s.IsLeader
@@ -169,7 +177,8 @@ func (n *Node) peer(server raft.Server, s Status) Peer {
 		p.Heard = n.raft.LastContact()
 	}
 	if heard, ok := n.lastReportOf(p.ID); ok && s.IsLeader {
-		// LowDisk is kept even if the member has stopped answering, because a full disk may be the reason.
+		// LowDisk is kept even if the member has stopped answering, because a full disk may be the
+		// reason.
 		p.Heard = heard.at
 		p.LowDisk = heard.LowDisk
 		p.Silent = heard.silent
@@ -221,14 +230,16 @@ type MemberReport struct {
 	// Unfit is true if another node should lead, for example because clients cannot connect
 	// to this one.
 	Unfit bool
-	// FeatureLevel is the highest feature level that the member supports. It is 0 for versions without feature levels.
+	// FeatureLevel is the highest feature level that the member supports. It is 0 for versions
+	// without feature levels.
 	FeatureLevel uint32
-	// Mark is the log index and the state machine's running hash at the member's last checkpoint. Comparing marks shows
-	// whether members have diverged. It may be nil.
+	// Mark is the log index and the state machine's running hash at the member's last checkpoint.
+	// Comparing marks shows whether members have diverged. It may be nil.
 	Mark *fsmpb.Mark
 }
 
-// lastReport is the latest status that a member has reported. silent is true if a later request to the member has failed.
+// lastReport is the latest status that a member has reported. silent is true if a later request to
+// the member has failed.
 type lastReport struct {
 	MemberReport
 
@@ -238,8 +249,8 @@ type lastReport struct {
 	leadership uint64
 }
 
-// lastReportOf returns a member's last report. It returns false if this node has not polled the member since it became the
-// leader.
+// lastReportOf returns a member's last report. It returns false if this node has not polled the
+// member since it became the leader.
 func (n *Node) lastReportOf(nodeID string) (h lastReport, ok bool) {
 	h, ok = n.anyReportOf(nodeID)
 	if !ok || h.leadership != n.leaderships.Load() {
@@ -255,13 +266,14 @@ func (n *Node) anyReportOf(nodeID string) (h lastReport, ok bool) {
 	return h, ok
 }
 
-// RecordReport stores the status that a member has reported. The leader derives the member's lag from it.
+// RecordReport stores the status that a member has reported. The leader derives the member's lag
+// from it.
 func (n *Node) RecordReport(nodeID string, what MemberReport) {
 	n.reports.Store(nodeID, lastReport{MemberReport: what, at: time.Now(), leadership: n.leaderships.Load()})
 }
 
-// RecordNoAnswer records that a member did not answer a status poll. The member is then shown as [Peer.Silent], and
-// does not count as available.
+// RecordNoAnswer records that a member did not answer a status poll. The member is then shown as
+// [Peer.Silent], and does not count as available.
 func (n *Node) RecordNoAnswer(nodeID string) {
 	h, _ := n.lastReportOf(nodeID)
 	h.silent = true // The member's last answer is kept.

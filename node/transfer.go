@@ -14,8 +14,9 @@ import (
 
 var errNoCandidate = errors.New("no other voter can lead")
 
-// mayLead reports whether this node may start working as the leader, and if not, why. A node that is shutting down or cannot
-// decrypt the cluster's secrets must not lead, even if Raft has elected it.
+// mayLead reports whether this node may start working as the leader, and if not, why. A node that
+// is shutting down or cannot decrypt the cluster's secrets must not lead, even if Raft has elected
+// it.
 func (n *Node) mayLead() (reason string, ok bool) {
 	if n.leaving.Load() {
 		return "shutting down", false
@@ -26,9 +27,9 @@ func (n *Node) mayLead() (reason string, ok bool) {
 // maxTransferPause is the longest time between two leadership transfers, in heartbeat timeouts.
 const maxTransferPause = 8
 
-// awaitEligible blocks a newly elected leader until [Node.mayLead] allows it to work. Meanwhile it tries to transfer
-// leadership to another voter. The attempts back off, because nodes that are all sealed would otherwise pass leadership around
-// in a tight loop.
+// awaitEligible blocks a newly elected leader until [Node.mayLead] allows it to work. Meanwhile it
+// tries to transfer leadership to another voter. The attempts back off, because nodes that are all
+// sealed would otherwise pass leadership around in a tight loop.
 func (n *Node) awaitEligible(ctx context.Context) error {
 	err := n.retryUntilCommitted(ctx, "barrier", func() error { return n.raft.Barrier(n.cfg.CommitTimeout).Error() })
 	if err != nil {
@@ -55,7 +56,8 @@ func (n *Node) awaitEligible(ctx context.Context) error {
 	}
 }
 
-// transferDue reports whether it is time for the next leadership transfer. If so, it counts that attempt.
+// transferDue reports whether it is time for the next leadership transfer. If so, it counts that
+// attempt.
 func (n *Node) transferDue() bool {
 	if n.transfers > 0 && time.Since(n.lastTransfer) < n.cfg.HeartbeatTimeout*time.Duration(n.transfers) {
 		return false
@@ -65,8 +67,9 @@ func (n *Node) transferDue() bool {
 	return true
 }
 
-// transferToAny offers leadership to the other voters in the order of [Node.transferCandidates]. With
-// this order, repeated transfers reach every voter, instead of alternating between two that are not eligible.
+// transferToAny offers leadership to the other voters in the order of [Node.transferCandidates].
+// With this order, repeated transfers reach every voter, instead of alternating between two that
+// are not eligible.
 func (n *Node) transferToAny(ctx context.Context) error {
 	return n.transferTo(ctx, func(raft.Server) bool { return true })
 }
@@ -86,8 +89,8 @@ func (n *Node) transferTo(ctx context.Context, accept func(raft.Server) bool) er
 	return errors.Join(failures...)
 }
 
-// TransferLeadership transfers leadership to another voter for which accept returns true. It does nothing if this node does
-// not lead. The node may lead again later.
+// TransferLeadership transfers leadership to another voter for which accept returns true. It does
+// nothing if this node does not lead. The node may lead again later.
 func (n *Node) TransferLeadership(ctx context.Context, accept func(id string) bool) error {
 	if n.raft.State() != raft.Leader {
 		return nil
@@ -104,17 +107,21 @@ type fitness int
 
 const (
 	fit fitness = iota
-	// fitButSlow is for a member with a slow disk, or one that has much to apply before it can work.
+	// fitButSlow is for a member with a slow disk, or one that has much to apply before it can
+	// work.
 	fitButSlow
 	fitnessUnknown
-	// unfitToLead is for a member that would transfer leadership again, or that takes no new connections.
+	// unfitToLead is for a member that would transfer leadership again, or that takes no new
+	// connections.
 	unfitToLead
 	unableToLead
-	// absent comes last, because a transfer to a member that answers no heartbeats blocks all commands until it times out.
+	// absent comes last, because a transfer to a member that answers no heartbeats blocks all
+	// commands until it times out.
 	absent
 )
 
-// maxTransferLag is how many entries a fit member's report may be behind the leader. The report can be a second old.
+// maxTransferLag is how many entries a fit member's report may be behind the leader. The report can
+// be a second old.
 const maxTransferLag = 5000
 
 func (n *Node) fitnessOf(s raft.Server) fitness {
@@ -133,8 +140,8 @@ func (n *Node) fitnessOf(s raft.Server) fitness {
 	return fit
 }
 
-// transferCandidates returns the other voters, the fittest first. Equally fit voters keep the order of the Raft configuration,
-// beginning after this node.
+// transferCandidates returns the other voters, the fittest first. Equally fit voters keep the order
+// of the Raft configuration, beginning after this node.
 func (n *Node) transferCandidates() []raft.Server {
 	servers := n.raft.Servers()
 	i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == n.ID() })
@@ -182,8 +189,8 @@ func (n *Node) spawn(f func()) bool {
 	return true
 }
 
-// transferBeforeStop transfers the leadership of a node that is stopping. It tries until a transfer succeeds, and turns to an
-// unfit voter only if there is no other.
+// transferBeforeStop transfers the leadership of a node that is stopping. It tries until a transfer
+// succeeds, and turns to an unfit voter only if there is no other.
 func (n *Node) transferBeforeStop(ctx context.Context) error {
 	if len(n.transferCandidates()) == 0 {
 		return errNoCandidate

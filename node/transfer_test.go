@@ -88,7 +88,8 @@ func TestStoppingLeaderTransfersToFitMember(t *testing.T) {
 				others := c.others(old)
 				old.RecordReport(others[position].ID(), MemberReport{})
 				old.RecordReport(others[1-position].ID(), report)
-				old.leaderships.Add(1) // In a rolling restart, the reports can be older than the leadership.
+				// In a rolling restart, the reports can be older than the leadership.
+				old.leaderships.Add(1)
 				require.NoError(t, old.StepDown(t.Context()))
 				require.Equal(t, others[position].ID(), c.leader(old).ID(), name)
 			})

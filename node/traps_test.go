@@ -20,11 +20,11 @@ import (
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
-// These tests show on whole members that problems of the Raft library do no harm. Each fails without its
-// workaround, which internal/consensus/DESIGN.md names.
+// These tests show on whole members that problems of the Raft library do no harm. Each fails
+// without its workaround, which internal/consensus/DESIGN.md names.
 
-// A heartbeat of another leader must not raise the term concurrently with this leader's main loop, which
-// would then write entries in a term that it never led.
+// A heartbeat of another leader must not raise the term concurrently with this leader's main loop,
+// which would then write entries in a term that it never led.
 func TestTrapHeartbeatRaisesTheTerm(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
@@ -100,9 +100,9 @@ func (c *testCluster) electNow(from *raft.NetworkTransport, m *member) {
 	})
 }
 
-// A replaced leader that does not know it yet must not answer linearizable reads: responses that its
-// followers sent earlier prove nothing. (VerifyLeader counts them, and read stale data in ten of ten
-// trials.)
+// A replaced leader that does not know it yet must not answer linearizable reads: responses that
+// its followers sent earlier prove nothing. (VerifyLeader counts them, and read stale data in ten
+// of ten trials.)
 func TestTrapStaleReadDuringATransfer(t *testing.T) {
 	t.Parallel()
 	for trial := range 10 {
@@ -148,7 +148,8 @@ func staleReadTrial(t *testing.T) {
 	answer := make(chan error, 1)
 	asked := time.Now()
 	go func() { answer <- old.ReadBarrier(t.Context()) }()
-	// A barrier is visible in the leader's log. Other kinds of reads are not, so they get some time.
+	// A barrier is visible in the leader's log. Other kinds of reads are not, so they get some
+	// time.
 	eventually(t, "it was asked", func() bool { return old.raft.LastIndex() > before || time.Since(asked) > 100*time.Millisecond })
 	for _, g := range gates {
 		g.Set(false, false)
@@ -187,7 +188,8 @@ func TestTrapWipedDiskUnderTheSameName(t *testing.T) {
 	})
 }
 
-// While a transfer hangs, the library refuses all entries, even after the node has lost leadership and won it again.
+// While a transfer hangs, the library refuses all entries, even after the node has lost leadership
+// and won it again.
 func TestTrapTransferThatHangs(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {
@@ -211,7 +213,8 @@ func TestTrapTransferThatHangs(t *testing.T) {
 		go func() {
 			hangs <- old.raft.LeadershipTransferToServer(raft.ServerID(heir.ID()), raft.ServerAddress(heir.address)).Error()
 		}()
-		eventually(t, "it refuses", func() bool { // a change that is rejected anyway, so that nothing is logged
+		eventually(t, "it refuses", func() bool {
+			// a change that is rejected anyway, so that nothing is logged
 			return errors.Is(old.raft.AddNonvoter("x-1", "127.0.0.1:1", 1<<40, time.Second).Error(), raft.ErrLeadershipTransferInProgress)
 		})
 		// It loses leadership and is elected again.

@@ -12,8 +12,8 @@ type tokenHash = [sha256.Size]byte
 // accessToken is a token of the token file or of the replicated state.
 type accessToken struct {
 	caller Caller
-	// created is zero for a token from the token file. extended is zero if the token was never extended, and expires is zero
-	// if the token never expires.
+	// created is zero for a token from the token file. extended is zero if the token was never
+	// extended, and expires is zero if the token never expires.
 	created, extended, expires time.Time
 	suspended                  bool
 }

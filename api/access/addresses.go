@@ -9,8 +9,9 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// Addresses says whether the provider gives people's addresses: it has the last time at which any member served each kind of
-// session. Members of different versions exchange it, so its JSON must stay compatible.
+// Addresses says whether the provider gives people's addresses: it has the last time at which any
+// member served each kind of session. Members of different versions exchange it, so its JSON must
+// stay compatible.
 type Addresses struct {
 	Given time.Time `json:"given,omitzero"`
 	// AsSubject is for sessions whose address is their subject. They do not count as Given.
@@ -29,7 +30,8 @@ func (a Addresses) AreGiven() bool {
 	return a.MayDiffer() || failpoint.Now().Sub(a.AsSubject) < AddressMemory
 }
 
-// MayDiffer reports whether a member has recently seen a sign that a subject does not tell the address.
+// MayDiffer reports whether a member has recently seen a sign that a subject does not tell the
+// address.
 func (a Addresses) MayDiffer() bool { return failpoint.Now().Sub(a.Given) < AddressMemory }
 
 // IsOnlySubject reports whether the subjects that have used an address are that address itself. A
@@ -37,7 +39,8 @@ func (a Addresses) MayDiffer() bool { return failpoint.Now().Sub(a.Given) < Addr
 func IsOnlySubject(address string, subjects []string) bool {
 	address = strings.ToLower(address)
 	isOther := func(subject string) bool {
-		subject = strings.ToLower(subject) // Unicode case folding would match more than a suspension does.
+		// Unicode case folding would match more than a suspension does.
+		subject = strings.ToLower(subject)
 		return subject != address
 	}
 	return len(subjects) > 0 && !slices.ContainsFunc(subjects, isOther)
@@ -81,5 +84,6 @@ func (g *Gate) Addresses() Addresses {
 // the subjects so far, because its failure can hide one that does not.
 func (g *Gate) NoteUserInfoAddresses() { g.addresses.add(Addresses{Given: failpoint.Now()}) }
 
-// LastWithoutAddress returns when a member last served a person whom no suspension by address can match, or the zero time.
+// LastWithoutAddress returns when a member last served a person whom no suspension by address can
+// match, or the zero time.
 func (g *Gate) LastWithoutAddress() time.Time { return g.Addresses().Lacking }

@@ -15,8 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
-// authenticate identifies the caller. It uses the first credential that the request has: the bearer token, a valid session
-// cookie, or the client certificate.
+// authenticate identifies the caller. It uses the first credential that the request has: the bearer
+// token, a valid session cookie, or the client certificate.
 func (g *Gate) authenticate(r *http.Request, remote string, rule Rule) (Caller, error) {
 	if d := delegationOf(r); d != nil {
 		return g.authenticateDelegated(r.Context(), d, remote, rule)
@@ -50,9 +50,9 @@ func (g *Gate) callerOfCertificate(certificate *x509.Certificate, remote string,
 	return caller, nil
 }
 
-// authenticateToken identifies the caller of a bearer token of any kind. Access tokens are looked up before any rate
-// limit applies, so that callers with wrong tokens cannot lock out callers with valid tokens. That lookup is cheap, unlike a
-// token review by Kubernetes.
+// authenticateToken identifies the caller of a bearer token of any kind. Access tokens are looked
+// up before any rate limit applies, so that callers with wrong tokens cannot lock out callers with
+// valid tokens. That lookup is cheap, unlike a token review by Kubernetes.
 func (g *Gate) authenticateToken(ctx context.Context, token, remote string, rule Rule) (Caller, error) {
 	hash := sha256.Sum256([]byte(token))
 	if g.isCommandLine(token) && !g.hasToken(hash) {
@@ -75,8 +75,8 @@ func (g *Gate) authenticateToken(ctx context.Context, token, remote string, rule
 	return g.authenticatePod(ctx, token, remote, rule)
 }
 
-// checkToken records the use of a token, and rejects it if it is suspended or has expired. The error can name the token,
-// because the caller has shown that it knows the secret.
+// checkToken records the use of a token, and rejects it if it is suspended or has expired. The
+// error can name the token, because the caller has shown that it knows the secret.
 func (g *Gate) checkToken(t accessToken, remote string, rule Rule) error {
 	now := failpoint.Now()
 	g.uses.recordToken(t, rule, now)
@@ -96,8 +96,8 @@ func (g *Gate) checkToken(t accessToken, remote string, rule Rule) error {
 	return nil
 }
 
-// rejectInvalidToken rejects a token that this node found invalid without asking Kubernetes. If too many invalid tokens have
-// arrived, it tells the caller to wait instead.
+// rejectInvalidToken rejects a token that this node found invalid without asking Kubernetes. If too
+// many invalid tokens have arrived, it tells the caller to wait instead.
 func (g *Gate) rejectInvalidToken(remote, reason, detail string) error {
 	if wait := g.logins.localRejections.record(remote); wait > 0 {
 		return g.tooManyLogins(remote, wait)
@@ -109,7 +109,8 @@ func (g *Gate) tooManyLogins(remote string, wait time.Duration) error {
 	return g.denyTemporarily(remote, "too-many-logins", wait, "too many unknown tokens from this address, or in total")
 }
 
-// HasBearer reports whether a request has a bearer token. If it has one, its other credentials are ignored.
+// HasBearer reports whether a request has a bearer token. If it has one, its other credentials are
+// ignored.
 func HasBearer(r *http.Request) bool {
 	if d := delegationOf(r); d != nil {
 		return d.Kind == kindBearer
@@ -127,7 +128,8 @@ func bearerToken(r *http.Request) (token string, given bool) {
 	return strings.TrimSpace(token), true
 }
 
-// certificateOf returns the client certificate that the TLS handshake has verified, or nil if there is none.
+// certificateOf returns the client certificate that the TLS handshake has verified, or nil if there
+// is none.
 func certificateOf(r *http.Request) *x509.Certificate {
 	if r.TLS == nil || len(r.TLS.VerifiedChains) == 0 || len(r.TLS.VerifiedChains[0]) == 0 {
 		return nil

@@ -8,11 +8,13 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// BroadGrant describes credentials that can take keys from more than one pool. They are either one rule of the --pods flag, or
-// the access tokens of one namespace. Credentials without a pool restriction can always use the default pool. So they count as
-// broad as soon as a second pool allows their namespace.
+// BroadGrant describes credentials that can take keys from more than one pool. They are either one
+// rule of the --pods flag, or the access tokens of one namespace. Credentials without a pool
+// restriction can always use the default pool. So they count as broad as soon as a second pool
+// allows their namespace.
 type BroadGrant struct {
-	// Rule is the entry of the --pods flag, as NAMESPACE/SERVICEACCOUNT. It is empty if the grant consists of access tokens.
+	// Rule is the entry of the --pods flag, as NAMESPACE/SERVICEACCOUNT. It is empty if the grant
+	// consists of access tokens.
 	Rule      string
 	Namespace string
 	// Tokens lists the names of the access tokens, sorted.
@@ -21,8 +23,8 @@ type BroadGrant struct {
 	Pools []string
 }
 
-// BroadGrants returns the rules and tokens that can take keys from several pools. It leaves out admins and operators without
-// any limit, because they are meant to have that access.
+// BroadGrants returns the rules and tokens that can take keys from several pools. It leaves out
+// admins and operators without any limit, because they are meant to have that access.
 func (g *Gate) BroadGrants(view *fsm.View, now time.Time) (grants []BroadGrant) {
 	named := poolsByNamespace(view)
 	if len(named) == 0 {
@@ -42,8 +44,8 @@ func (g *Gate) BroadGrants(view *fsm.View, now time.Time) (grants []BroadGrant) 
 	return grants
 }
 
-// tokensWithoutPool maps each namespace to the names of the unexpired tokens that are scoped to it, may request keys, and have no
-// pool restriction.
+// tokensWithoutPool maps each namespace to the names of the unexpired tokens that are scoped to it,
+// may request keys, and have no pool restriction.
 func (g *Gate) tokensWithoutPool(view *fsm.View, now time.Time) map[string][]string {
 	tokens := make(map[string][]string)
 	add := func(c Caller) {
@@ -67,8 +69,8 @@ func (g *Gate) tokensWithoutPool(view *fsm.View, now time.Time) map[string][]str
 	return tokens
 }
 
-// namespacePools maps a namespace to the pools that its pods may use, apart from the default pool. Pools that allow all
-// namespaces are stored under the key [anyName].
+// namespacePools maps a namespace to the pools that its pods may use, apart from the default pool.
+// Pools that allow all namespaces are stored under the key [anyName].
 type namespacePools map[string][]string
 
 func poolsByNamespace(view *fsm.View) namespacePools {
@@ -81,7 +83,8 @@ func poolsByNamespace(view *fsm.View) namespacePools {
 	return pools
 }
 
-// reachedFrom returns the pools that the pods of a namespace may use. For [anyName] it returns the pools of all namespaces.
+// reachedFrom returns the pools that the pods of a namespace may use. For [anyName] it returns the
+// pools of all namespaces.
 func (n namespacePools) reachedFrom(namespace string) []string {
 	named := slices.Concat(n[namespace], n[anyName])
 	if namespace == anyName {

@@ -16,8 +16,9 @@ import (
 // Role determines which operations a caller may use.
 type Role string
 
-// These are the roles. An admin can do everything, an operator manages allocations, and a viewer reads what is not secret. A
-// pod manages its own allocation. A user gets only its own credentials for logical clouds.
+// These are the roles. An admin can do everything, an operator manages allocations, and a viewer
+// reads what is not secret. A pod manages its own allocation. A user gets only its own credentials
+// for logical clouds.
 const (
 	RoleAdmin    Role = "admin"
 	RoleOperator Role = "operator"
@@ -39,20 +40,21 @@ const (
 
 // Caller is the sender of a request, with its role and its limits.
 type Caller struct {
-	// Name is the name of the token, certificate or OIDC user, or NAMESPACE/NAME of the pod. It is "anonymous" on routes that
-	// need no authentication.
+	// Name is the name of the token, certificate or OIDC user, or NAMESPACE/NAME of the pod. It is
+	// "anonymous" on routes that need no authentication.
 	Name string
 	Role Role
 	// Remote is the host that the request came from.
 	Remote string
-	// Namespaces, Projects and Pools limit the caller. If all three are empty, an admin, operator or viewer has access to the
-	// whole cluster. If both Namespaces and Pools are set, a pod must match both.
+	// Namespaces, Projects and Pools limit the caller. If all three are empty, an admin, operator
+	// or viewer has access to the whole cluster. If both Namespaces and Pools are set, a pod must
+	// match both.
 	Namespaces, Projects, Pools []string
 	// Method is how the caller authenticated. Credential is the ID of its token, the serial number
 	// of its certificate, or the UID and service account of its pod.
 	Method, Credential string
-	// Pod is set if the caller has the role pod. If the caller used an access token, the UID is empty, and the token is valid
-	// for every pod with that namespace and name.
+	// Pod is set if the caller has the role pod. If the caller used an access token, the UID is
+	// empty, and the token is valid for every pod with that namespace and name.
 	Pod *podtoken.Pod
 	// MaxKeys is the maximum number of keys that the pod may request.
 	MaxKeys int
@@ -66,11 +68,12 @@ type Caller struct {
 	state func() *fsm.View // state is used to look up the pools of pods and keys.
 }
 
-// forPod restricts a caller whose access token has the role "pod" to the named pod in the token's only namespace. Callers with
-// other roles are returned unchanged.
+// forPod restricts a caller whose access token has the role "pod" to the named pod in the token's
+// only namespace. Callers with other roles are returned unchanged.
 //
-// The restricted caller gets no keystores, because its token is not tied to a pod UID. If keystores were allowed, the caller
-// could claim another UID to switch its keys between keystores and the remote signer.
+// The restricted caller gets no keystores, because its token is not tied to a pod UID. If keystores
+// were allowed, the caller could claim another UID to switch its keys between keystores and the
+// remote signer.
 func (c Caller) forPod(name string, maxKeys int) Caller {
 	if c.Role == RolePod {
 		c.Pod = &podtoken.Pod{Namespace: c.Namespaces[0], Name: name}
@@ -81,8 +84,8 @@ func (c Caller) forPod(name string, maxKeys int) Caller {
 	return c
 }
 
-// OfPod returns the suffix " of pod NAMESPACE/NAME", which messages append to a token's name. It is empty if the caller is not
-// a pod.
+// OfPod returns the suffix " of pod NAMESPACE/NAME", which messages append to a token's name. It is
+// empty if the caller is not a pod.
 func (c Caller) OfPod() string {
 	if c.Pod == nil {
 		return ""
@@ -116,8 +119,9 @@ func (c Caller) Sees(namespace, pod string) bool {
 	return c.mayActForPod(namespace, pod) && len(c.state().PoolsOfPod(namespace, pod)) > 0
 }
 
-// mayActForPod reports whether the caller may act for a pod. Unlike [Caller.Sees], it also accepts a pod that belongs to no pool
-// yet. A caller that is limited to pools must have access to every pool that the pod belongs to.
+// mayActForPod reports whether the caller may act for a pod. Unlike [Caller.Sees], it also accepts
+// a pod that belongs to no pool yet. A caller that is limited to pools must have access to every
+// pool that the pod belongs to.
 func (c Caller) mayActForPod(namespace, pod string) bool {
 	return c.allowsPodName(namespace, pod) && (len(c.Pools) == 0 || c.Pod != nil ||
 		!slices.ContainsFunc(c.state().PoolsOfPod(namespace, pod), func(pool string) bool { return !c.InPool(pool) }))
@@ -128,19 +132,21 @@ func (c Caller) SeesInPool(namespace, pod, pool string) bool {
 	return c.allowsPodName(namespace, pod) && c.InPool(pool)
 }
 
-// InPool reports whether the caller may use the named pool, or a part of it. An empty name means the default pool.
+// InPool reports whether the caller may use the named pool, or a part of it. An empty name means
+// the default pool.
 func (c Caller) InPool(name string) bool {
 	return len(c.Pools) == 0 || slices.Contains(c.Pools, cmp.Or(name, fsm.DefaultPool))
 }
 
-// HasPool reports whether the caller has access to a whole pool. It returns false for a caller that is limited to namespaces
-// or to one pod.
+// HasPool reports whether the caller has access to a whole pool. It returns false for a caller that
+// is limited to namespaces or to one pod.
 func (c Caller) HasPool(name string) bool {
 	hasWholePool := c.Pod == nil && len(c.Namespaces) == 0 && len(c.Pools) > 0 && c.InPool(name)
 	return !c.Limited() || hasWholePool
 }
 
-// allowsPodName reports whether the caller's limits allow a pod's namespace and name. It does not check the pod's pools.
+// allowsPodName reports whether the caller's limits allow a pod's namespace and name. It does not
+// check the pod's pools.
 func (c Caller) allowsPodName(namespace, pod string) bool {
 	switch {
 	case !c.Limited():
@@ -164,10 +170,11 @@ func (c Caller) SeesProject(project string) bool {
 	return !c.Limited() || hasProject
 }
 
-// SeesKey reports whether the caller may read information about a key. A caller that is limited to pools never sees the keys
-// of other pools. If it has access to a whole pool, it sees all keys of that pool. Otherwise a limited caller sees a key if
-// one of its pods holds the key, has reserved it, or held it before the key's quarantine. It also sees retired keys, because
-// a key's last holder must be able to find out that the key was retired.
+// SeesKey reports whether the caller may read information about a key. A caller that is limited to
+// pools never sees the keys of other pools. If it has access to a whole pool, it sees all keys of
+// that pool. Otherwise a limited caller sees a key if one of its pods holds the key, has reserved
+// it, or held it before the key's quarantine. It also sees retired keys, because a key's last
+// holder must be able to find out that the key was retired.
 func (c Caller) SeesKey(k *fsmpb.Key) bool {
 	if len(c.Pools) > 0 {
 		if pool := c.state().PoolOf(k); c.HasPool(pool) || !c.InPool(pool) {
@@ -184,7 +191,8 @@ func (c Caller) SeesKey(k *fsmpb.Key) bool {
 	return reserved && c.Sees(namespace, pod)
 }
 
-// Limits describes the caller's limits in words that can follow "limited", such as "to the pools a, b".
+// Limits describes the caller's limits in words that can follow "limited", such as "to the pools a,
+// b".
 func (c Caller) Limits() string {
 	var parts []string
 	if c.Pod != nil {

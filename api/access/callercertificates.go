@@ -32,8 +32,8 @@ func (c CallerCertificate) lifetime() time.Duration { return c.Expires.Sub(c.Iss
 // Notice returns when the warnings about the expiry begin.
 func (c CallerCertificate) Notice() time.Time { return c.Expires.Add(-c.lifetime() / noticeDivisor) }
 
-// needsExpiryWarning reports whether the expiry is announced. A short-lived certificate is usually renewed by a program, so it counts only if
-// it is still used shortly before its end.
+// needsExpiryWarning reports whether the expiry is announced. A short-lived certificate is usually
+// renewed by a program, so it counts only if it is still used shortly before its end.
 func (c CallerCertificate) needsExpiryWarning(now time.Time) bool {
 	if c.lifetime() <= temporaryLifetime {
 		return !c.Last.Before(c.Notice()) && now.Before(c.Expires)
@@ -41,8 +41,8 @@ func (c CallerCertificate) needsExpiryWarning(now time.Time) bool {
 	return !now.Before(c.Notice())
 }
 
-// callerCertificates has the certificate that each caller has used last. A certificate cannot be extended or revoked, so the use
-// of its successor is what ends a warning.
+// callerCertificates has the certificate that each caller has used last. A certificate cannot be
+// extended or revoked, so the use of its successor is what ends a warning.
 type callerCertificates struct {
 	mu   sync.Mutex
 	last map[certificateOwner]CallerCertificate
@@ -73,7 +73,8 @@ func (t *callerCertificates) add(c CallerCertificate) {
 	}
 }
 
-// inUse forgets the certificates that are no longer used, and returns the others, the most recently used first.
+// inUse forgets the certificates that are no longer used, and returns the others, the most recently
+// used first.
 func (t *callerCertificates) inUse(now time.Time) []CallerCertificate {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -18,8 +18,9 @@ import (
 // ErrCertificateRoles is wrapped by every error about a certificate roles file.
 var ErrCertificateRoles = errors.New("invalid certificate roles file")
 
-// certificateRolePrefix marks an organization in a client certificate as a role, as in keysteward:admin. Roles are taken
-// from the organization only if there is no certificate roles file.
+// certificateRolePrefix marks an organization in a client certificate as a role, as in
+// keysteward:admin. Roles are taken from the organization only if there is no certificate roles
+// file.
 const certificateRolePrefix = "keysteward:"
 
 // CertificateRoles maps client certificates to callers:
@@ -27,12 +28,13 @@ const certificateRolePrefix = "keysteward:"
 //	{"certificates":[{"organization":"platform","role":"operator","namespaces":["staging"]},
 //	                 {"uri":"spiffe://example.org/ci","name":"ci","role":"viewer"}]}
 //
-// An entry sets at least one of commonName, organization, dnsName, email and uri. It matches a certificate that has every
-// value that the entry sets. The first matching entry applies, and a certificate that matches none is rejected. The file is
-// reloaded in the same way as the file of [Tokens]. If it is removed, all certificates are rejected.
+// An entry sets at least one of commonName, organization, dnsName, email and uri. It matches a
+// certificate that has every value that the entry sets. The first matching entry applies, and a
+// certificate that matches none is rejected. The file is reloaded in the same way as the file of
+// [Tokens]. If it is removed, all certificates are rejected.
 //
-// A nil CertificateRoles takes the role from the certificate's organization: keysteward:admin, keysteward:operator or
-// keysteward:viewer.
+// A nil CertificateRoles takes the role from the certificate's organization: keysteward:admin,
+// keysteward:operator or keysteward:viewer.
 type CertificateRoles struct {
 	file *watchedFile[[]certificateEntry]
 }
@@ -84,8 +86,8 @@ func parseCertificateRoles(data []byte) (none parsedFile[[]certificateEntry], _ 
 	return parsedFile[[]certificateEntry]{withoutIgnoredEntries(file.Certificates, empty), empty.describe(data, "certificates", "certificate")}, nil
 }
 
-// Lookup returns the caller for a certificate that the TLS handshake has verified. It checks the expiry again, because
-// connections can outlast the certificate.
+// Lookup returns the caller for a certificate that the TLS handshake has verified. It checks the
+// expiry again, because connections can outlast the certificate.
 func (r *CertificateRoles) Lookup(c *x509.Certificate, now time.Time) (Caller, error) {
 	if now.After(c.NotAfter) {
 		return Caller{}, fmt.Errorf("the client certificate of %s expired at %s: issue a new one with %s",
@@ -112,7 +114,8 @@ func (r *CertificateRoles) Lookup(c *x509.Certificate, now time.Time) (Caller, e
 }
 
 func (e certificateEntry) matches(c *x509.Certificate) bool {
-	// The NFC form of a value matches too, because an editor may have saved accented letters in decomposed form.
+	// The NFC form of a value matches too, because an editor may have saved accented letters in
+	// decomposed form.
 	has := func(want string, all []string) bool {
 		return want == "" || slices.Contains(all, want) || slices.Contains(all, norm.NFC.String(want))
 	}
@@ -124,7 +127,8 @@ func (e certificateEntry) matches(c *x509.Certificate) bool {
 		has(e.DNSName, c.DNSNames) && has(e.Email, c.EmailAddresses) && has(e.URI, uris)
 }
 
-// callerByOrganization takes the caller's role from the certificate's organizations. Exactly one of them must name a role.
+// callerByOrganization takes the caller's role from the certificate's organizations. Exactly one of
+// them must name a role.
 func callerByOrganization(c *x509.Certificate, caller Caller) (Caller, error) {
 	for _, organization := range c.Subject.Organization {
 		role, names := strings.CutPrefix(organization, certificateRolePrefix)
@@ -146,7 +150,8 @@ func callerByOrganization(c *x509.Certificate, caller Caller) (Caller, error) {
 	return checkCallerName(c, caller)
 }
 
-// checkCallerName returns the caller unchanged, or an error if the caller's name is not safe to use in logs and audit records.
+// checkCallerName returns the caller unchanged, or an error if the caller's name is not safe to use
+// in logs and audit records.
 func checkCallerName(c *x509.Certificate, caller Caller) (Caller, error) {
 	if !TokenName.MatchString(caller.Name) {
 		return Caller{}, fmt.Errorf("the client certificate of %s has an invalid common name: expected A-Z a-z 0-9 . _ : @ / -", quotedSubject(c))

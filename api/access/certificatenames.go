@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// certificateNames has the parts of a certificate that [CertificateRoles.Lookup] needs. A whole certificate may not fit into
-// a cookie.
+// certificateNames has the parts of a certificate that [CertificateRoles.Lookup] needs. A whole
+// certificate may not fit into a cookie.
 type certificateNames struct {
 	SHA256        []byte    `json:"sha256"`
 	Serial        *big.Int  `json:"serial"`

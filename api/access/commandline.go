@@ -12,9 +12,10 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// The command line gets a copy of a person's browser session, in two steps. The browser passes it a code on loopback (RFC 8252),
-// and it exchanges that code and its verifier (RFC 7636) for a bearer token. Both are encrypted like cookies, so any node can
-// serve any step. Each has its own purpose of encryption, so none of the three can stand in for another.
+// The command line gets a copy of a person's browser session, in two steps. The browser passes it a
+// code on loopback (RFC 8252), and it exchanges that code and its verifier (RFC 7636) for a bearer
+// token. Both are encrypted like cookies, so any node can serve any step. Each has its own purpose
+// of encryption, so none of the three can stand in for another.
 const (
 	codePurpose        = "code for the command line"
 	commandLinePurpose = "session of the command line"
@@ -24,14 +25,15 @@ const (
 )
 
 type signInCode struct {
-	// Session keeps the end of the browser's session. A later end would let access outlast a disabled account by two sessions.
+	// Session keeps the end of the browser's session. A later end would let access outlast a
+	// disabled account by two sessions.
 	Session   session   `json:"session"`
 	Challenge string    `json:"challenge"`
 	Expires   time.Time `json:"expires"`
 }
 
-// NewCode returns a code for the command line that knows the verifier of codeChallenge. The request must have passed [Gate.Admit],
-// with the browser session of a person.
+// NewCode returns a code for the command line that knows the verifier of codeChallenge. The request
+// must have passed [Gate.Admit], with the browser session of a person.
 func (g *Gate) NewCode(r *http.Request, codeChallenge string) (string, error) {
 	s, valid := g.sessionOfCookie(r)
 	if !valid || s.User == nil || HasBearer(r) {
@@ -44,8 +46,8 @@ func (g *Gate) NewCode(r *http.Request, codeChallenge string) (string, error) {
 	return g.cookies.encrypt(codePurpose, signInCode{Session: s, Challenge: codeChallenge, Expires: failpoint.Now().Add(codeLifetime)})
 }
 
-// RedeemCode returns the bearer token for a code, and whose it is. Repeating it within the code's life gives the same session, so
-// a lost answer does no harm.
+// RedeemCode returns the bearer token for a code, and whose it is. Repeating it within the code's
+// life gives the same session, so a lost answer does no harm.
 func (g *Gate) RedeemCode(r *http.Request, code, verifier string) (_ Caller, token string, err error) {
 	if err := g.cookies.requireSharedKey(); err != nil {
 		return Caller{}, "", err
@@ -87,7 +89,8 @@ func (g *Gate) authenticateCommandLine(ctx context.Context, token, remote string
 	return g.callerOfCommandLine(ctx, s, remote)
 }
 
-// callerOfCommandLine gives every person the role user. The session lies in a file, which must not be worth an admin's rights.
+// callerOfCommandLine gives every person the role user. The session lies in a file, which must not
+// be worth an admin's rights.
 func (g *Gate) callerOfCommandLine(ctx context.Context, s session, remote string) (Caller, error) {
 	if !failpoint.Now().Before(s.Expires) {
 		return Caller{}, g.Deny(remote, "ended-session",

@@ -15,25 +15,28 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 )
 
-// Cookies encrypts the values of browser cookies with AES-256-GCM. All unsealed cluster members use the same key, so a
-// cookie needs no replicated state and works without a leader.
+// Cookies encrypts the values of browser cookies with AES-256-GCM. All unsealed cluster members use
+// the same key, so a cookie needs no replicated state and works without a leader.
 type Cookies struct {
-	sharedKey func() ([]byte, error) // sharedKey returns the key that all members have. It can be nil.
-	// localKey is a random key of this process. It is used while the shared key is unavailable, so that an operator can sign in to a
-	// sealed node and see why it is sealed.
+	// sharedKey returns the key that all members have. It can be nil.
+	sharedKey func() ([]byte, error)
+	// localKey is a random key of this process. It is used while the shared key is unavailable, so
+	// that an operator can sign in to a sealed node and see why it is sealed.
 	localKey []byte
 }
 
-// Each cookie value is encrypted with its own key, derived with a random salt. No key is used twice, so the GCM nonce can
-// always be zero. A single key with random nonces would be safe for only a limited number of messages. An attacker could
-// exceed that number, because anybody can make the node encrypt a value by starting a sign-in.
+// Each cookie value is encrypted with its own key, derived with a random salt. No key is used
+// twice, so the GCM nonce can always be zero. A single key with random nonces would be safe for
+// only a limited number of messages. An attacker could exceed that number, because anybody can make
+// the node encrypt a value by starting a sign-in.
 const (
 	keyBytes   = 32
 	saltBytes  = 24
 	nonceBytes = 12
 )
 
-// maxCookie is the maximum length of a cookie's value in bytes. Browsers drop cookies that are much longer.
+// maxCookie is the maximum length of a cookie's value in bytes. Browsers drop cookies that are much
+// longer.
 const maxCookie = 4000
 
 func newCookies(shared func() ([]byte, error)) *Cookies {
@@ -52,7 +55,8 @@ func (c *Cookies) keys() [][]byte {
 	return [][]byte{c.localKey}
 }
 
-// requireSharedKey makes a client try another node, where this one would wrongly say that a session is unknown.
+// requireSharedKey makes a client try another node, where this one would wrongly say that a session
+// is unknown.
 func (c *Cookies) requireSharedKey() error {
 	if c.sharedKey == nil {
 		return nil
@@ -123,19 +127,20 @@ func (c *Cookies) New(r *http.Request, name string, value any, life time.Duratio
 	return cookie, nil
 }
 
-// Read decrypts the named cookie into the given value. It reports whether the request has that cookie and the cookie was
-// created by [Cookies.New].
+// Read decrypts the named cookie into the given value. It reports whether the request has that
+// cookie and the cookie was created by [Cookies.New].
 func (c *Cookies) Read(r *http.Request, name string, into any) bool {
 	cookie, err := r.Cookie(ExpiredCookie(r, name).Name)
 	return err == nil && c.decrypt(name, cookie.Value, into)
 }
 
-// ExpiredCookie returns a cookie that removes the named cookie from the browser. Its name and attributes are also the
-// template for new cookies.
+// ExpiredCookie returns a cookie that removes the named cookie from the browser. Its name and
+// attributes are also the template for new cookies.
 func ExpiredCookie(r *http.Request, name string) *http.Cookie {
 	secure := r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https"
 	if secure {
-		name = "__Host-" + name // With this prefix, other hosts of the domain cannot set the cookie.
+		// With this prefix, other hosts of the domain cannot set the cookie.
+		name = "__Host-" + name
 	}
 	//nolint:gosec // plain HTTP is for loopback only
 	return &http.Cookie{Name: name, Path: "/", MaxAge: -1, HttpOnly: true, Secure: secure, SameSite: http.SameSiteStrictMode}

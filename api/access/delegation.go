@@ -15,20 +15,23 @@ import (
 type Audience string
 
 const (
-	// AnyLeader includes the versions up to feature level 6, which take every delegation for a browser session.
+	// AnyLeader includes the versions up to feature level 6, which take every delegation for a
+	// browser session.
 	AnyLeader Audience = "forwarded request"
 	// CurrentLeader excludes those versions. They reject the request before they act on it.
 	CurrentLeader Audience = "forwarded request with its kind of credential"
 )
 
-// delegationLifetime is how long a delegation is valid. It is generous because the members' clocks can differ.
+// delegationLifetime is how long a delegation is valid. It is generous because the members' clocks
+// can differ.
 const delegationLifetime = 5 * time.Minute
 
 // credentialKind says what the caller of a forwarded request showed to the follower.
 type credentialKind string
 
 const (
-	// kindUnstated comes from followers of older versions. It counts as a session, which is the most restricted kind.
+	// kindUnstated comes from followers of older versions. It counts as a session, which is the
+	// most restricted kind.
 	kindUnstated    credentialKind = ""
 	kindSession     credentialKind = "session"
 	kindBearer      credentialKind = "bearer"
@@ -36,13 +39,15 @@ const (
 	kindNone        credentialKind = "none"
 )
 
-// delegation accompanies a request that a follower forwards to the leader. It is encrypted like a cookie. It has the caller's
-// credential but no role, so the leader must authenticate the caller by its own state and files.
+// delegation accompanies a request that a follower forwards to the leader. It is encrypted like a
+// cookie. It has the caller's credential but no role, so the leader must authenticate the caller by
+// its own state and files.
 type delegation struct {
 	Kind credentialKind `json:"kind,omitempty"`
 	// Session refers to the credential, of whatever kind. Its expiry is that of the delegation.
 	Session session `json:"session"`
-	// WholeToken is the token of a pod or of a command line's session. Of an access token, only the hash is sent.
+	// WholeToken is the token of a pod or of a command line's session. Of an access token, only the
+	// hash is sent.
 	WholeToken string `json:"podToken,omitempty"`
 	Remote     string `json:"remote"`
 	// Request ties the delegation to one method and URL. Older versions omit it.
@@ -64,8 +69,9 @@ func requestDigest(r *http.Request) []byte {
 	return sum[:]
 }
 
-// Delegate returns an encrypted text that describes the credential of a request. The request must have passed [Gate.Admit].
-// The member that receives the forwarded request passes the text to [Gate.Delegated].
+// Delegate returns an encrypted text that describes the credential of a request. The request must
+// have passed [Gate.Admit]. The member that receives the forwarded request passes the text to
+// [Gate.Delegated].
 func (g *Gate) Delegate(r *http.Request, to Audience) (string, error) {
 	d := g.describeCredential(r)
 	d.Session.Expires = failpoint.Now().Add(delegationLifetime)
@@ -74,7 +80,8 @@ func (g *Gate) Delegate(r *http.Request, to Audience) (string, error) {
 	return g.cookies.encrypt(string(to), d)
 }
 
-// describeCredential chooses among the credentials of a request in the same order as [Gate.authenticate].
+// describeCredential chooses among the credentials of a request in the same order as
+// [Gate.authenticate].
 func (g *Gate) describeCredential(r *http.Request) delegation {
 	if token, given := bearerToken(r); given {
 		hash := sha256.Sum256([]byte(token))
@@ -93,9 +100,9 @@ func (g *Gate) describeCredential(r *http.Request) delegation {
 	return delegation{Kind: kindNone}
 }
 
-// Delegated returns a copy of a forwarded request whose only credential is the delegation in text. r must have the original
-// method and URL. Delegated checks that the text is authentic, belongs to this request and has not expired: the request must
-// still pass [Gate.Admit].
+// Delegated returns a copy of a forwarded request whose only credential is the delegation in text.
+// r must have the original method and URL. Delegated checks that the text is authentic, belongs to
+// this request and has not expired: the request must still pass [Gate.Admit].
 func (g *Gate) Delegated(r *http.Request, text string) (_ *http.Request, valid bool) {
 	d := new(delegation)
 	authentic := g.cookies.decrypt(string(CurrentLeader), text, d) || g.cookies.decrypt(string(AnyLeader), text, d)
@@ -126,7 +133,8 @@ func (g *Gate) authenticateDelegated(ctx context.Context, d *delegation, remote 
 // IsDelegated reports whether another member forwarded the request.
 func IsDelegated(r *http.Request) bool { return delegationOf(r) != nil }
 
-// IsFromOlderFollower reports whether a member forwarded the request without stating the kind of its credential.
+// IsFromOlderFollower reports whether a member forwarded the request without stating the kind of
+// its credential.
 func IsFromOlderFollower(r *http.Request) bool {
 	d := delegationOf(r)
 	return d != nil && d.Kind == kindUnstated

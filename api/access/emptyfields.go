@@ -11,9 +11,10 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// An empty value never grants. A field of an entry can be present but empty because a template's variable was not set, or because
-// its last name was deleted. If it counted as absent, the entry would match more callers or give them more. So such an entry
-// is ignored. The rest of the file still applies, because earlier versions have accepted it and a server must survive its upgrade.
+// An empty value never grants. A field of an entry can be present but empty because a template's
+// variable was not set, or because its last name was deleted. If it counted as absent, the entry
+// would match more callers or give them more. So such an entry is ignored. The rest of the file
+// still applies, because earlier versions have accepted it and a server must survive its upgrade.
 
 // IgnoredEntry is an entry of a server's file that is ignored, because one of its fields is empty.
 type IgnoredEntry struct {
@@ -41,8 +42,8 @@ func (g *Gate) IgnoredEntries() (all []IgnoredEntry) {
 // emptyFields maps the position of each entry that must be ignored to its empty field.
 type emptyFields map[int]string
 
-// findEmptyFields reads the entries of the member list in a file that has been decoded without an error. The fields in narrowing
-// restrict an entry, in addition to the limits that all files have.
+// findEmptyFields reads the entries of the member list in a file that has been decoded without an
+// error. The fields in narrowing restrict an entry, in addition to the limits that all files have.
 func findEmptyFields(data []byte, list string, narrowing ...string) emptyFields {
 	var file map[string][]map[string]any
 	_ = json.Unmarshal(data, &file) // decodeFile has reported all faults.
@@ -81,7 +82,8 @@ func emptyField(entry map[string]any, narrowing []string) string {
 	return ""
 }
 
-// describe names the entries in the order of the file. The noun is that of one entry of the member list.
+// describe names the entries in the order of the file. The noun is that of one entry of the member
+// list.
 func (e emptyFields) describe(data []byte, list, noun string) (ignored []IgnoredEntry) {
 	const limit = 100 // Finding a line reads the file again.
 	for _, i := range slices.Sorted(maps.Keys(e))[:min(len(e), limit)] {

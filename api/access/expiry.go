@@ -10,25 +10,31 @@ import (
 )
 
 const (
-	// noticeDivisor is the divisor for the warning period: an expiry is announced during the last 1/6 of a credential's
-	// lifetime.
+	// noticeDivisor is the divisor for the warning period: an expiry is announced during the last
+	// 1/6 of a credential's lifetime.
 	noticeDivisor = 6
-	// inUseDivisor sets how long a token counts as in use after its last request: for its lifetime divided by inUseDivisor. For a
-	// 90-day token that is 30 days, which bridges the gap between the runs of a monthly job.
+	// inUseDivisor sets how long a token counts as in use after its last request: for its lifetime
+	// divided by inUseDivisor. For a 90-day token that is 30 days, which bridges the gap between
+	// the runs of a monthly job.
 	inUseDivisor = 3
-	// temporaryLifetime is the lifetime up to which a token counts as temporary, which means that its owner expects it to expire.
+	// temporaryLifetime is the lifetime up to which a token counts as temporary, which means that
+	// its owner expects it to expire.
 	temporaryLifetime = 24 * time.Hour
-	// fileTokenLifetime is the lifetime assumed for tokens from the token file, because that file has no creation times.
+	// fileTokenLifetime is the lifetime assumed for tokens from the token file, because that file
+	// has no creation times.
 	fileTokenLifetime = 90 * 24 * time.Hour
-	// maxValidatorRequestGap is the longest time between two requests of a running validator client. It is more than an epoch.
+	// maxValidatorRequestGap is the longest time between two requests of a running validator
+	// client. It is more than an epoch.
 	maxValidatorRequestGap = 10 * time.Minute
 )
 
-// ExpiringToken is an access token that is still needed, and that has expired or is in the last sixth of its life.
+// ExpiringToken is an access token that is still needed, and that has expired or is in the last
+// sixth of its life.
 type ExpiringToken struct {
 	// Caller has the token's name and limits. Its Credential is the token's ID.
 	Caller Caller
-	// Notice is when the warnings about the expiry began. They cover the last sixth of the token's lifetime.
+	// Notice is when the warnings about the expiry began. They cover the last sixth of the token's
+	// lifetime.
 	Notice, Expires time.Time
 	// InFile means that the token is from the token file, and not from the replicated state.
 	InFile bool
@@ -36,7 +42,8 @@ type ExpiringToken struct {
 	StopsDuties bool
 }
 
-// ExpiringTokens returns the tokens that need to be extended or revoked, in the order of their expiry.
+// ExpiringTokens returns the tokens that need to be extended or revoked, in the order of their
+// expiry.
 func (g *Gate) ExpiringTokens(view *fsm.View, now time.Time) (list []ExpiringToken) {
 	uses := g.uses.all()
 	for t := range g.accessTokens(view) {
@@ -59,7 +66,8 @@ func (g *Gate) ExpiringTokens(view *fsm.View, now time.Time) (list []ExpiringTok
 	return list
 }
 
-// accessTokens iterates over the tokens of the token file and of the state. If both have a token, the file's entry counts.
+// accessTokens iterates over the tokens of the token file and of the state. If both have a token,
+// the file's entry counts.
 func (g *Gate) accessTokens(view *fsm.View) iter.Seq[accessToken] {
 	return func(yield func(accessToken) bool) {
 		inFile := g.cfg.Tokens.all()
@@ -86,8 +94,9 @@ func (t accessToken) lifetime() time.Duration {
 
 func (t accessToken) warningStart() time.Time { return t.expires.Add(-t.lifetime() / noticeDivisor) }
 
-// isInUse reports whether the token is still in use, so that its expiry deserves a warning. A pod's token counts as in use
-// even without requests, because a stopped pod needs the token at its next start.
+// isInUse reports whether the token is still in use, so that its expiry deserves a warning. A pod's
+// token counts as in use even without requests, because a stopped pod needs the token at its next
+// start.
 func (t accessToken) isInUse(use TokenUse, now time.Time) bool {
 	inUse := func(last time.Time) bool {
 		return now.Sub(last) < max(t.lifetime()/inUseDivisor, maxValidatorRequestGap)
@@ -101,7 +110,8 @@ func (t accessToken) isInUse(use TokenUse, now time.Time) bool {
 	return inUse(use.Last)
 }
 
-// MayServe reports whether a pod that authenticates with this token could be using keys of the named pool.
+// MayServe reports whether a pod that authenticates with this token could be using keys of the
+// named pool.
 func (t ExpiringToken) MayServe(view *fsm.View, pool string) bool {
 	namespaces := t.Caller.Namespaces
 	if pod := t.Caller.Pod; pod != nil {

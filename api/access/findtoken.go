@@ -9,7 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// Freshness says whether this node's state is recent enough to check callers. Package node implements it.
+// Freshness says whether this node's state is recent enough to check callers. Package node
+// implements it.
 type Freshness interface {
 	// Current reports whether the state is at most a few seconds behind the leader's.
 	Current() bool
@@ -30,15 +31,16 @@ func (u unreplicatedFreshness) LeadersToken(_ context.Context, hash tokenHash) (
 	return u.gate.state().TokenBySHA256(hash), nil
 }
 
-// findToken looks an access token up in the token file, then in the replicated state. It compares hashes, so its timing reveals
-// nothing about tokens.
+// findToken looks an access token up in the token file, then in the replicated state. It compares
+// hashes, so its timing reveals nothing about tokens.
 func (g *Gate) findToken(ctx context.Context, hash tokenHash, remote string, rule Rule) (_ accessToken, known bool, err error) {
 	if t, inFile := g.cfg.Tokens.all()[hash]; inFile {
 		return t, true, nil
 	}
 	var stored *fsmpb.Token
 	if rule.signing {
-		// The signer needs more than the token to be current, so it updates the whole state. See [Holders.StateIsCurrent].
+		// The signer needs more than the token to be current, so it updates the whole state. See
+		// [Holders.StateIsCurrent].
 		stored = g.state().TokenBySHA256(hash)
 	} else {
 		stored, err = g.currentToken(ctx, hash, remote)
@@ -49,8 +51,9 @@ func (g *Gate) findToken(ctx context.Context, hash tokenHash, remote string, rul
 	return storedToken(stored), true, nil
 }
 
-// currentToken returns a token of the replicated state, or nil. This node decides alone only that a token is valid, and only
-// while its state is current. All else is for the leader, because a token can have been created or extended a moment ago.
+// currentToken returns a token of the replicated state, or nil. This node decides alone only that a
+// token is valid, and only while its state is current. All else is for the leader, because a token
+// can have been created or extended a moment ago.
 func (g *Gate) currentToken(ctx context.Context, hash tokenHash, remote string) (*fsmpb.Token, error) {
 	freshness := g.cfg.Freshness
 	current := freshness.Current()
@@ -65,7 +68,8 @@ func (g *Gate) currentToken(ctx context.Context, hash tokenHash, remote string) 
 	if leaders, err := freshness.LeadersToken(ctx, hash); err == nil {
 		return leaders, nil
 	}
-	// Operators need the status most when there is no leader. Without one, a node changes nothing and discloses no secret.
+	// Operators need the status most when there is no leader. Without one, a node changes nothing
+	// and discloses no secret.
 	if freshness.WasCurrent() {
 		if latest := g.state().TokenBySHA256(hash); latest != nil {
 			return latest, nil
@@ -82,7 +86,8 @@ func (g *Gate) hasToken(hash tokenHash) bool {
 	return inFile || g.state().TokenBySHA256(hash) != nil
 }
 
-// StateIsCurrent reports whether [Holders.Authenticate] can rely on this node's state. If not, update the state first.
+// StateIsCurrent reports whether [Holders.Authenticate] can rely on this node's state. If not,
+// update the state first.
 func (h *Holders) StateIsCurrent() bool { return h.gate.cfg.Freshness.Current() }
 
 // StateFellBehind reports whether this node's state was current, and no longer is.

@@ -1,8 +1,8 @@
 // Package access authenticates and authorizes callers: access tokens (tokenfile.go), client
 // certificates (certificate.go), pod tokens (podtoken.go, podrules.go), roles and limits
-// (permit.go, caller.go), sessions (session.go, commandline.go), limits on wrong tokens (logins.go),
-// and limits on what one credential may use (limits.go).
-// Every request passes the [Gate].
+// (permit.go, caller.go), sessions (session.go, commandline.go), limits on wrong tokens
+// (logins.go), and limits on what one credential may use (limits.go). Every request passes the
+// [Gate].
 package access
 
 import (
@@ -24,41 +24,45 @@ import (
 	"github.com/keysteward/keysteward/node/ratelimit"
 )
 
-// The rate limit protects a node from faulty callers. Callers that work correctly stay far below it.
+// The rate limit protects a node from faulty callers. Callers that work correctly stay far below
+// it.
 const (
 	// DefaultRateLimit is the default number of requests per second that one caller may send.
 	DefaultRateLimit = 500
-	// rateBurst is how many seconds' worth of requests a caller may send at once. It lets many pods that share one token start
-	// at the same time.
+	// rateBurst is how many seconds' worth of requests a caller may send at once. It lets many pods
+	// that share one token start at the same time.
 	rateBurst = 4
 )
 
 // Config configures a [Gate].
 type Config struct {
-	// Tokens are the access tokens from the file that --token-hashes specifies. It is nil if there is no such file.
+	// Tokens are the access tokens from the file that --token-hashes specifies. It is nil if there
+	// is no such file.
 	Tokens *Tokens
-	// Certificates maps client certificates to callers. If it is nil, a certificate's organization field determines the
-	// caller's role.
+	// Certificates maps client certificates to callers. If it is nil, a certificate's organization
+	// field determines the caller's role.
 	Certificates *CertificateRoles
 	// Renewed is a client certificate that a program renews. It can be nil.
 	Renewed *RenewedCertificate
-	// PodTokens verifies the service-account tokens of pods. If it is nil, such tokens are rejected.
+	// PodTokens verifies the service-account tokens of pods. If it is nil, such tokens are
+	// rejected.
 	PodTokens PodTokens
 	// Pods lists the pods that may request keys. It is required if PodTokens is set.
 	Pods PodRules
-	// AllowedNamespaces is an additional restriction: a pod that matches Pods must also be in one of these namespaces. An
-	// empty list allows all namespaces.
+	// AllowedNamespaces is an additional restriction: a pod that matches Pods must also be in one
+	// of these namespaces. An empty list allows all namespaces.
 	AllowedNamespaces []string
-	// PodRefused is called when a pod has authenticated but may not request keys. It must not block. It can be nil.
+	// PodRefused is called when a pod has authenticated but may not request keys. It must not
+	// block. It can be nil.
 	PodRefused func(pod podtoken.Pod, why string)
-	// RateLimit is the number of requests per second that one caller may send. A caller may send four seconds' worth at once. 0
-	// disables the limit.
+	// RateLimit is the number of requests per second that one caller may send. A caller may send
+	// four seconds' worth at once. 0 disables the limit.
 	RateLimit int
-	// LeaseDuration is how long a pod's lease on its keys lasts, or 0 if leases are disabled. Short leases must be renewed
-	// more often, so they raise the rate limit for pods' changes.
+	// LeaseDuration is how long a pod's lease on its keys lasts, or 0 if leases are disabled. Short
+	// leases must be renewed more often, so they raise the rate limit for pods' changes.
 	LeaseDuration time.Duration
-	// SessionKey returns 32 secret bytes that all members share. If it is nil or fails, sessions are
-	// valid on this node only.
+	// SessionKey returns 32 secret bytes that all members share. If it is nil or fails, sessions
+	// are valid on this node only.
 	SessionKey func() ([]byte, error)
 	// SessionDuration is how long a browser session is valid. 0 means [DefaultSessionDuration].
 	SessionDuration time.Duration
@@ -82,28 +86,32 @@ func (c Config) check() error {
 
 // Gate authenticates and authorizes all callers.
 type Gate struct {
-	cfg   Config
-	state func() *fsm.View // state returns the state of this node, which contains the access tokens.
-	// requestLimit limits the requests of each caller, and is nil if there is no limit. logins limits wrong tokens.
+	cfg Config
+	// state returns the state of this node, which contains the access tokens.
+	state func() *fsm.View
+	// requestLimit limits the requests of each caller, and is nil if there is no limit. logins
+	// limits wrong tokens.
 	requestLimit *ratelimit.Buckets
 	logins       *loginLimiter
 	limits       credentialLimits
 
 	denied *prometheus.CounterVec // denied counts denied requests by reason.
-	// logLimit limits the log messages about denied requests. unlogged counts the messages that were omitted since the last
-	// one.
+	// logLimit limits the log messages about denied requests. unlogged counts the messages that
+	// were omitted since the last one.
 	logLimit *rate.Limiter
 	unlogged atomic.Int64
 
 	cookies *Cookies
 	origins http.CrossOriginProtection
 
-	uses *useTable // uses records when credentials were used, so that only those in use get expiry warnings.
+	// uses records when credentials were used, so that only those in use get expiry warnings.
+	uses *useTable
 
 	addresses addressTable
 }
 
-// NewGate creates a gate that accepts the access tokens in the token file and in the replicated state.
+// NewGate creates a gate that accepts the access tokens in the token file and in the replicated
+// state.
 func NewGate(cfg Config, state func() *fsm.View, registry prometheus.Registerer) (*Gate, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
@@ -125,8 +133,9 @@ func NewGate(cfg Config, state func() *fsm.View, registry prometheus.Registerer)
 	return g, registry.Register(g.denied)
 }
 
-// Admit authenticates the caller, and checks its rate limit and its role. skipRateLimit turns off the rate limit, but only
-// for requests that the rule allows without authentication. It is meant for health probes and metrics scrapers.
+// Admit authenticates the caller, and checks its rate limit and its role. skipRateLimit turns off
+// the rate limit, but only for requests that the rule allows without authentication. It is meant
+// for health probes and metrics scrapers.
 func (g *Gate) Admit(r *http.Request, rule Rule, skipRateLimit bool) (Caller, error) {
 	remote := remoteHost(r)
 	if err := g.checkOrigin(r, remote); err != nil {
@@ -158,9 +167,9 @@ func remoteHost(r *http.Request) string {
 	return r.RemoteAddr
 }
 
-// AdmitAgain repeats the checks for a request that was admitted earlier, such as one that waits for keys. Since then its
-// token may have been revoked, its certificate may have expired, or its pod may have been deleted. The repetition does not
-// count toward the rate limit.
+// AdmitAgain repeats the checks for a request that was admitted earlier, such as one that waits for
+// keys. Since then its token may have been revoked, its certificate may have expired, or its pod
+// may have been deleted. The repetition does not count toward the rate limit.
 func (g *Gate) AdmitAgain(r *http.Request, rule Rule, before Caller) (Caller, error) {
 	caller, err := g.authenticate(r, before.Remote, rule)
 	if err != nil {
@@ -191,8 +200,8 @@ func (g *Gate) checkRateLimit(c Caller) error {
 	return g.denyTemporarily(c.Remote, tooManyRequests, wait, "%s sends more than %d requests per second", c.Name, g.cfg.RateLimit)
 }
 
-// deniedRequest is the error for a denied request. It wraps the problem that is sent to the caller, and adds the address and
-// the reason that [Gate.LogDenied] logs.
+// deniedRequest is the error for a denied request. It wraps the problem that is sent to the caller,
+// and adds the address and the reason that [Gate.LogDenied] logs.
 type deniedRequest struct {
 	*problem.Problem
 	remote, reason string
@@ -203,8 +212,9 @@ func (r *deniedRequest) Unwrap() error { return r.Problem }
 
 const unknownToken = "unknown-token"
 
-// ErrUnknownToken lets errors.Is detect that a request was denied because this node does not know its token. A sender of too
-// many wrong tokens gets a rate limit error instead, which does not match ErrUnknownToken.
+// ErrUnknownToken lets errors.Is detect that a request was denied because this node does not know
+// its token. A sender of too many wrong tokens gets a rate limit error instead, which does not
+// match ErrUnknownToken.
 var ErrUnknownToken = errors.New("unknown token")
 
 const expiredToken = "expired-token"
@@ -219,7 +229,8 @@ const suspendedPerson = "suspended-person"
 // ErrSuspended matches the error for a person whom an admin has suspended.
 var ErrSuspended = errors.New("suspended person")
 
-// DependsOnState reports whether a newer state could lift a denial, because the token was just created, extended or confirmed.
+// DependsOnState reports whether a newer state could lift a denial, because the token was just
+// created, extended or confirmed.
 func DependsOnState(err error) bool {
 	denied, isDenied := errors.AsType[*deniedRequest](err)
 	return isDenied && slices.Contains([]string{unknownToken, expiredToken, suspendedToken}, denied.reason)
@@ -233,7 +244,8 @@ func (r *deniedRequest) Is(target error) bool {
 	return unknown || expired || suspended
 }
 
-// Deny counts a denied request and returns its error. [Gate.LogDenied] logs that error when the request is answered.
+// Deny counts a denied request and returns its error. [Gate.LogDenied] logs that error when the
+// request is answered.
 func (g *Gate) Deny(remote, reason string, p *problem.Problem) error {
 	g.denied.WithLabelValues(reason).Inc()
 	return &deniedRequest{p, remote, reason}
@@ -246,7 +258,8 @@ func (g *Gate) denyTemporarily(remote, reason string, wait time.Duration, format
 	return g.Deny(remote, reason, p)
 }
 
-// LogDenied logs err if it comes from a denied request, and ignores other errors. The log messages are rate-limited.
+// LogDenied logs err if it comes from a denied request, and ignores other errors. The log messages
+// are rate-limited.
 func (g *Gate) LogDenied(err error, requestID string, log *slog.Logger) {
 	var r *deniedRequest
 	if !errors.As(err, &r) {

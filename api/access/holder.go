@@ -19,29 +19,33 @@ import (
 
 // These are the errors of [Holder.PodFor].
 var (
-	// ErrNoHolder means that the caller's pod holds no keys that it may use through the remote signer.
+	// ErrNoHolder means that the caller's pod holds no keys that it may use through the remote
+	// signer.
 	ErrNoHolder = errors.New("no keys with the remote signer")
 	// ErrNotVisible means that the key does not exist, or that the caller has no access to it.
 	ErrNotVisible = errors.New("unknown key")
-	// ErrAmbiguous means that the caller gave only a UID, and has access to several pods with that UID.
+	// ErrAmbiguous means that the caller gave only a UID, and has access to several pods with that
+	// UID.
 	ErrAmbiguous = errors.New("several pods have the UID")
 )
 
-// Holders authenticates the callers of the remote signer. Validator clients use HTTP Basic authentication.
+// Holders authenticates the callers of the remote signer. Validator clients use HTTP Basic
+// authentication.
 //
-// A pod sends its service-account token as the password or as a bearer token. Other callers send an access token or a client
-// certificate, and use the user name to say which pod holds the keys: either UID or NAMESPACE/POD/UID. An access token with
-// the role "pod" already identifies its pod, so it needs no user name.
+// A pod sends its service-account token as the password or as a bearer token. Other callers send an
+// access token or a client certificate, and use the user name to say which pod holds the keys:
+// either UID or NAMESPACE/POD/UID. An access token with the role "pod" already identifies its pod,
+// so it needs no user name.
 //
-// A caller that does not specify a pod is called a tool. Examples are a monitoring program and the software of a staking
-// protocol.
+// A caller that does not specify a pod is called a tool. Examples are a monitoring program and the
+// software of a staking protocol.
 type Holders struct {
 	gate  *Gate
 	state func() *fsm.View
 }
 
-// Holders returns the authenticator for validator clients. It applies no rate limit to requests, because all keys of a pod
-// can sign at the same time. The limits that do apply are in limits.go.
+// Holders returns the authenticator for validator clients. It applies no rate limit to requests,
+// because all keys of a pod can sign at the same time. The limits that do apply are in limits.go.
 func (g *Gate) Holders() *Holders { return &Holders{gate: g, state: g.state} }
 
 // holderRule lists the roles that may ask for signatures.
@@ -53,14 +57,15 @@ const noPodText = "give the UID of the pod that holds the keys, or NAMESPACE/POD
 // Holder is an authenticated caller of the remote signer.
 type Holder struct {
 	caller Caller
-	// namedPod is the pod that the credential or the user name identifies. The pod's name or UID can be missing. It is nil
-	// if the caller specified no pod.
+	// namedPod is the pod that the credential or the user name identifies. The pod's name or UID
+	// can be missing. It is nil if the caller specified no pod.
 	namedPod *fsmpb.Pod
 	gate     *Gate
 	state    func() *fsm.View
 }
 
-// Authenticate identifies the caller and the pod that it names. It returns a [problem.Problem] if the caller is denied.
+// Authenticate identifies the caller and the pod that it names. It returns a [problem.Problem] if
+// the caller is denied.
 func (h *Holders) Authenticate(r *http.Request) (Holder, error) {
 	remote := remoteHost(r)
 	user, _, basic := r.BasicAuth()
@@ -89,8 +94,8 @@ func (h *Holders) Authenticate(r *http.Request) (Holder, error) {
 	return Holder{caller: caller, namedPod: named, gate: h.gate, state: h.state}, nil
 }
 
-// authenticateHolder identifies a caller of the remote signer. Besides the usual credentials, it accepts a token as the
-// password of HTTP Basic authentication.
+// authenticateHolder identifies a caller of the remote signer. Besides the usual credentials, it
+// accepts a token as the password of HTTP Basic authentication.
 func (g *Gate) authenticateHolder(r *http.Request, rule Rule) (Caller, error) {
 	if _, password, _ := r.BasicAuth(); password != "" {
 		return g.authenticateToken(r.Context(), password, remoteHost(r), rule)
@@ -98,9 +103,10 @@ func (g *Gate) authenticateHolder(r *http.Request, rule Rule) (Caller, error) {
 	return g.authenticate(r, remoteHost(r), rule)
 }
 
-// AdmitJoin authenticates the caller again before pod p joins a shared pool. A pod token gets a fresh review by Kubernetes,
-// because a deleted pod could otherwise join and take keys from running pods. If p has already joined, AdmitJoin returns false
-// and no error, without waiting for Kubernetes.
+// AdmitJoin authenticates the caller again before pod p joins a shared pool. A pod token gets a
+// fresh review by Kubernetes, because a deleted pod could otherwise join and take keys from running
+// pods. If p has already joined, AdmitJoin returns false and no error, without waiting for
+// Kubernetes.
 func (h Holder) AdmitJoin(r *http.Request, p *fsmpb.Pod) (admitted bool, err error) {
 	if h.state().PoolPod(p) != nil {
 		return false, nil
@@ -128,8 +134,8 @@ func (h Holder) IsTool() bool { return h.namedPod == nil }
 // Caller returns the authenticated caller.
 func (h Holder) Caller() Caller { return h.caller }
 
-// VisibleKeys iterates over the keys that the caller may see. It skips retired keys, and newly generated keys for which no
-// deposit is planned yet.
+// VisibleKeys iterates over the keys that the caller may see. It skips retired keys, and newly
+// generated keys for which no deposit is planned yet.
 func (h Holder) VisibleKeys() iter.Seq[*fsmpb.Key] {
 	return func(yield func(*fsmpb.Key) bool) {
 		for k := range h.state().Keys(nil) {
@@ -142,8 +148,8 @@ func (h Holder) VisibleKeys() iter.Seq[*fsmpb.Key] {
 	}
 }
 
-// MayOperate checks whether the caller may ask the signer to sign an exit or a deposit with a key. The caller needs access
-// to the key's whole pool, and one of the rule's roles.
+// MayOperate checks whether the caller may ask the signer to sign an exit or a deposit with a key.
+// The caller needs access to the key's whole pool, and one of the rule's roles.
 func (h Holder) MayOperate(rule Rule, pubkey []byte) error {
 	view := h.state()
 	if k := view.Key(pubkey); k == nil || !h.caller.HasPool(view.PoolOf(k)) {
@@ -152,8 +158,9 @@ func (h Holder) MayOperate(rule Rule, pubkey []byte) error {
 	return h.gate.checkRole(h.caller, rule)
 }
 
-// PodIn returns the pod for which the caller signs, and checks that the caller may use the pool. Unlike [Holder.Pod], it
-// accepts a pod that is joining a shared pool and is not in the state yet. The caller must give the full name of such a pod.
+// PodIn returns the pod for which the caller signs, and checks that the caller may use the pool.
+// Unlike [Holder.Pod], it accepts a pod that is joining a shared pool and is not in the state yet.
+// The caller must give the full name of such a pod.
 func (h Holder) PodIn(pool string) (*fsmpb.Pod, error) {
 	p := h.namedPod
 	switch {
@@ -171,8 +178,8 @@ func (h Holder) PodIn(pool string) (*fsmpb.Pod, error) {
 	return p, nil
 }
 
-// podOfUser parses a user name of the form UID or NAMESPACE/POD/UID. The name ends up in the log, so it is validated as
-// strictly as the pod of an allocation.
+// podOfUser parses a user name of the form UID or NAMESPACE/POD/UID. The name ends up in the log,
+// so it is validated as strictly as the pod of an allocation.
 func podOfUser(user string) (p *fsmpb.Pod, valid bool) {
 	switch parts := strings.SplitN(user, "/", 3); len(parts) {
 	case 1:
@@ -189,8 +196,9 @@ func (h *Holders) LogDenied(err error, requestID string, log *slog.Logger) {
 	h.gate.LogDenied(err, requestID, log)
 }
 
-// Named returns the caller's pod for use in failure reports. The result includes the pod's namespace and name only if the
-// caller has access to that pod. It is nil if the caller has not specified a pod.
+// Named returns the caller's pod for use in failure reports. The result includes the pod's
+// namespace and name only if the caller has access to that pod. It is nil if the caller has not
+// specified a pod.
 func (h Holder) Named() *fsmpb.Pod {
 	if h.namedPod == nil {
 		return nil
@@ -201,8 +209,8 @@ func (h Holder) Named() *fsmpb.Pod {
 	return &fsmpb.Pod{Uid: h.namedPod.GetUid()}
 }
 
-// pods returns the pods that match the UID or name that the caller has specified. It leaves out pods that the caller has no
-// access to.
+// pods returns the pods that match the UID or name that the caller has specified. It leaves out
+// pods that the caller has no access to.
 func (h Holder) pods() []*fsmpb.Pod {
 	pods := []*fsmpb.Pod{h.namedPod}
 	namespace := h.namedPod.GetNamespace()
@@ -219,8 +227,8 @@ func (h Holder) pods() []*fsmpb.Pod {
 	return slices.DeleteFunc(pods, func(p *fsmpb.Pod) bool { return !h.caller.Sees(p.GetNamespace(), p.GetName()) })
 }
 
-// Pod returns the pod for which the caller signs. It returns nil if there is no such pod, or if the caller has no access to
-// it.
+// Pod returns the pod for which the caller signs. It returns nil if there is no such pod, or if the
+// caller has no access to it.
 func (h Holder) Pod() (*fsmpb.Pod, error) {
 	switch pods := h.pods(); len(pods) {
 	case 0:
@@ -232,8 +240,9 @@ func (h Holder) Pod() (*fsmpb.Pod, error) {
 		ErrAmbiguous, h.namedPod.GetUid())
 }
 
-// PodFor returns the pod for which the caller signs with the given key. If several pods have the caller's UID, it chooses the
-// pod that holds the key. An error names the key's current holder only if the caller has access to that pod.
+// PodFor returns the pod for which the caller signs with the given key. If several pods have the
+// caller's UID, it chooses the pod that holds the key. An error names the key's current holder only
+// if the caller has access to that pod.
 func (h Holder) PodFor(pubkey []byte) (*fsmpb.Pod, error) {
 	pods := h.pods()
 	if len(pods) == 1 {

@@ -9,25 +9,27 @@ import (
 	"github.com/keysteward/keysteward/node/ratelimit"
 )
 
-// These limits keep one credential from exhausting the resources of a node. No limit is counted per pod UID, because a caller
-// can make up UIDs. Callers that work correctly stay below the limits.
+// These limits keep one credential from exhausting the resources of a node. No limit is counted per
+// pod UID, because a caller can make up UIDs. Callers that work correctly stay below the limits.
 const (
-	// CredentialMemory is how many bytes the open requests of one credential may use on one node. It is enough for the
-	// largest block, together with the attestations of a slot.
+	// CredentialMemory is how many bytes the open requests of one credential may use on one node.
+	// It is enough for the largest block, together with the attestations of a slot.
 	CredentialMemory = 96 << 20
-	// RequestMemory is the estimated number of bytes that a request needs for its headers, buffers and stack. Charging it
-	// against [CredentialMemory] also caps the number of concurrent requests per credential. That cap is below the server's
-	// default connection limit, so one credential cannot occupy all connections.
+	// RequestMemory is the estimated number of bytes that a request needs for its headers, buffers
+	// and stack. Charging it against [CredentialMemory] also caps the number of concurrent requests
+	// per credential. That cap is below the server's default connection limit, so one credential
+	// cannot occupy all connections.
 	RequestMemory = 32 << 10
 
-	// These constants limit the status reports of pods, because each report is a request to the leader. A signer-proxy
-	// normally reports once a second, and whenever its keys change.
+	// These constants limit the status reports of pods, because each report is a request to the
+	// leader. A signer-proxy normally reports once a second, and whenever its keys change.
 	reportsPerSecond = 10
 	reportsBurst     = 30
 	reportingPods    = 200
 
-	// These constants limit the changes that pods make, because each change is a Raft log entry. A pod normally makes a few
-	// changes when it starts and stops, and ten renewals per lease duration.
+	// These constants limit the changes that pods make, because each change is a Raft log entry. A
+	// pod normally makes a few changes when it starts and stops, and ten renewals per lease
+	// duration.
 	changesPerSecond = 1
 	changesBurst     = 100
 	changesPerLease  = 20
@@ -59,15 +61,17 @@ func newCredentialLimits(lease time.Duration) credentialLimits {
 	}
 }
 
-// BodyMemory estimates the bytes of memory needed for a body of the given length. The body is held twice: as text and parsed.
+// BodyMemory estimates the bytes of memory needed for a body of the given length. The body is held
+// twice: as text and parsed.
 func BodyMemory(length int64) int64 { return 2 * length }
 
-// AnswerMemory estimates the bytes of memory that an answer of the given length occupies until the caller has read it. The
-// estimate is capped below [CredentialMemory], so that an answer of any length can be sent.
+// AnswerMemory estimates the bytes of memory that an answer of the given length occupies until the
+// caller has read it. The estimate is capped below [CredentialMemory], so that an answer of any
+// length can be sent.
 func AnswerMemory(length int64) int64 { return min(BodyMemory(length), CredentialMemory/3) }
 
-// Reserve charges memory to the caller's credential, or denies the request if the credential has too little left. After a
-// success, the caller must call release exactly once.
+// Reserve charges memory to the caller's credential, or denies the request if the credential has
+// too little left. After a success, the caller must call release exactly once.
 func (g *Gate) Reserve(c Caller, bytes int64) (release func(), err error) {
 	release, ok := g.limits.memory.Take(c.Key(), bytes)
 	if !ok {
@@ -77,8 +81,8 @@ func (g *Gate) Reserve(c Caller, bytes int64) (release func(), err error) {
 	return release, nil
 }
 
-// LimitChanges rate-limits the commands that a caller proposes for one pod. It applies only to callers whose access is
-// restricted to a part of the cluster (see [Caller.Limited]).
+// LimitChanges rate-limits the commands that a caller proposes for one pod. It applies only to
+// callers whose access is restricted to a part of the cluster (see [Caller.Limited]).
 func (g *Gate) LimitChanges(c Caller, o Object) error {
 	if !c.Limited() || o.Pod == "" {
 		return nil
@@ -108,7 +112,8 @@ func (h Holder) LimitReports(p *fsmpb.Pod) error {
 	return nil
 }
 
-// LimitOf returns the name of the exceeded limit that caused err, such as "too-many-reports". It returns "" for other errors.
+// LimitOf returns the name of the exceeded limit that caused err, such as "too-many-reports". It
+// returns "" for other errors.
 func LimitOf(err error) string {
 	var denied *deniedRequest
 	if !errors.As(err, &denied) {

@@ -11,8 +11,8 @@ import (
 
 // These limits protect a node from faulty callers. Callers that work correctly stay far below them.
 const (
-	// These constants limit how many wrong tokens are tolerated per second and in one burst, both for one address and for
-	// all addresses together.
+	// These constants limit how many wrong tokens are tolerated per second and in one burst, both
+	// for one address and for all addresses together.
 	failuresPerAddress   = 5
 	failuresBurst        = 50
 	failuresInTotal      = 100
@@ -20,19 +20,22 @@ const (
 
 	// maxVerified is the maximum number of valid pod tokens that are remembered.
 	maxVerified = 20_000
-	// verifiedFor is how long a pod token is exempt from these rate limits after it was found to be valid.
+	// verifiedFor is how long a pod token is exempt from these rate limits after it was found to be
+	// valid.
 	verifiedFor = 10 * time.Minute
 )
 
-// loginLimiter limits the work that wrong tokens cause. It does not affect valid access tokens, because those are looked up before
-// any rate limit applies.
+// loginLimiter limits the work that wrong tokens cause. It does not affect valid access tokens,
+// because those are looked up before any rate limit applies.
 type loginLimiter struct {
-	// localRejections counts the tokens that were rejected without a request to Kubernetes, and reviews counts those that Kubernetes
-	// rejected. The two are counted separately, so that the cheap local rejections do not delay the token reviews of pods.
+	// localRejections counts the tokens that were rejected without a request to Kubernetes, and
+	// reviews counts those that Kubernetes rejected. The two are counted separately, so that the
+	// cheap local rejections do not delay the token reviews of pods.
 	localRejections, failedReviews failureLimiter
 
-	// verified remembers valid pod tokens by their hash. Each token is exempt from the rate limits until the stored time.
-	// Otherwise a faulty caller could lock out the pods that share its address.
+	// verified remembers valid pod tokens by their hash. Each token is exempt from the rate limits
+	// until the stored time. Otherwise a faulty caller could lock out the pods that share its
+	// address.
 	seed     maphash.Seed
 	mu       sync.Mutex
 	verified map[uint64]time.Time
@@ -57,7 +60,8 @@ func (f failureLimiter) record(remote string) (wait time.Duration) {
 	return max(f.addresses.Take(addressPrefix(remote), now), f.all.Take("", now))
 }
 
-// retryAfter returns how long the caller must wait before another failure is tolerated. It records nothing.
+// retryAfter returns how long the caller must wait before another failure is tolerated. It records
+// nothing.
 func (f failureLimiter) retryAfter(remote string) time.Duration {
 	now := time.Now()
 	return max(f.addresses.Empty(addressPrefix(remote), now), f.all.Empty("", now))
@@ -67,9 +71,9 @@ func newLoginLimiter() *loginLimiter {
 	return &loginLimiter{localRejections: newFailureLimiter(), failedReviews: newFailureLimiter(), seed: maphash.MakeSeed(), verified: make(map[uint64]time.Time)}
 }
 
-// reviewWait returns how long an address must wait before Kubernetes reviews another of its tokens, or 0 if it need not
-// wait. The limit for all addresses together is enforced only if this address has recently sent a token that Kubernetes
-// rejected.
+// reviewWait returns how long an address must wait before Kubernetes reviews another of its tokens,
+// or 0 if it need not wait. The limit for all addresses together is enforced only if this address
+// has recently sent a token that Kubernetes rejected.
 func (l *loginLimiter) reviewWait(remote, token string) time.Duration {
 	now := time.Now()
 	wait := l.failedReviews.addresses.Empty(addressPrefix(remote), now)
@@ -101,8 +105,9 @@ func (l *loginLimiter) rememberVerified(token string) {
 	l.verified[name] = time.Now().Add(verifiedFor)
 }
 
-// addressPrefix returns the part of an address that its owner cannot change at will. That is a whole IPv4 address, but only the
-// /64 prefix of an IPv6 address, because one host can use all addresses with that prefix.
+// addressPrefix returns the part of an address that its owner cannot change at will. That is a
+// whole IPv4 address, but only the /64 prefix of an IPv6 address, because one host can use all
+// addresses with that prefix.
 func addressPrefix(remote string) string {
 	address, err := netip.ParseAddr(remote)
 	if err != nil || address.Unmap().Is4() {

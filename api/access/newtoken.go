@@ -11,8 +11,8 @@ import (
 // tokenPrefix lets secret scanners recognize leaked tokens.
 const tokenPrefix = "kst_"
 
-// NewToken generates a bearer token from 32 random bytes. It also returns the token's SHA-256 hash, which is what a token
-// file stores.
+// NewToken generates a bearer token from 32 random bytes. It also returns the token's SHA-256 hash,
+// which is what a token file stores.
 func NewToken() (token, sha256hex string) {
 	var secret [32]byte
 	_, _ = rand.Read(secret[:]) // rand.Read never fails.

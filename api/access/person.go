@@ -16,28 +16,33 @@ type User struct {
 	// Email is empty unless the provider has verified it.
 	Email  string   `json:"email,omitempty"`
 	Groups []string `json:"groups,omitempty"`
-	// UnverifiedEmail is the address that the provider has not verified. It grants nothing, but a suspension matches it.
+	// UnverifiedEmail is the address that the provider has not verified. It grants nothing, but a
+	// suspension matches it.
 	UnverifiedEmail string `json:"unverified,omitempty"`
 	// Teams and OmittedGroups are set in a session; see teams.go.
 	Teams         []byte `json:"teams,omitempty"`
 	OmittedGroups int    `json:"omitted,omitempty"`
-	// SignedIn tells her sessions apart, also in forwarded requests. It is in nanoseconds since 1970, and 0 up to version 0.6.0.
+	// SignedIn tells her sessions apart, also in forwarded requests. It is in nanoseconds since
+	// 1970, and 0 up to version 0.6.0.
 	SignedIn int64 `json:"at,omitempty"`
 	// ResumeStamp is the value of [fsm.View.ResumeStamp] when she signed in.
 	ResumeStamp int64 `json:"resumed,omitempty"`
-	// Incomplete means that the provider has left out a claim by which clouds name people, or has failed to give it.
+	// Incomplete means that the provider has left out a claim by which clouds name people, or has
+	// failed to give it.
 	Incomplete bool `json:"incomplete,omitempty"`
-	// AddressUnknown means that she has no address because UserInfo has failed. A suspended address can bar such people.
+	// AddressUnknown means that she has no address because UserInfo has failed. A suspended address
+	// can bar such people.
 	AddressUnknown bool `json:"addressUnknown,omitempty"`
-	// WantedCloud is PROJECT/NAME of the logical cloud whose groups a new session must hold. It can be empty.
+	// WantedCloud is PROJECT/NAME of the logical cloud whose groups a new session must hold. It can
+	// be empty.
 	WantedCloud string `json:"-"`
 }
 
 // notInUserName matches what is invisible, and the Kelvin sign, whose lower case is the letter k.
 var notInUserName = regexp.MustCompile(`[^\pL\pM\pN\pP\pS ]|\x{212A}`)
 
-// name returns the user's email address or subject for logs and audit records. Admins copy it from there to suspend her. So it is
-// either exact, or has characters that no address can have.
+// name returns the user's email address or subject for logs and audit records. Admins copy it from
+// there to suspend her. So it is either exact, or has characters that no address can have.
 func (u User) name() string {
 	const limit = 255
 	escape := func(found string) string { return fmt.Sprintf("<%U>", []rune(found)[0]) }
@@ -48,10 +53,12 @@ func (u User) name() string {
 	return name
 }
 
-// LacksAddress reports whether the provider gave no claim "email". A subject with an @ need not be her address.
+// LacksAddress reports whether the provider gave no claim "email". A subject with an @ need not be
+// her address.
 func (u User) LacksAddress() bool { return u.Email == "" && u.UnverifiedEmail == "" }
 
-// Address returns the address that a suspension matches, or "" if there is none. Some providers have it only as the subject.
+// Address returns the address that a suspension matches, or "" if there is none. Some providers
+// have it only as the subject.
 func (u User) Address() string {
 	if u.LacksAddress() && strings.Contains(u.Subject, "@") {
 		return u.Subject
@@ -59,8 +66,9 @@ func (u User) Address() string {
 	return cmp.Or(u.Email, u.UnverifiedEmail)
 }
 
-// hasEmail ignores letter case. Unicode case folding would also match different addresses, such as those with σ and with ς. The
-// lengths are compared because the Kelvin sign has the letter k as its lower case.
+// hasEmail ignores letter case. Unicode case folding would also match different addresses, such as
+// those with σ and with ς. The lengths are compared because the Kelvin sign has the letter k as its
+// lower case.
 func (u User) hasEmail(email string) bool {
 	own := strings.ToLower(u.Email)
 	other := strings.ToLower(email)

@@ -18,24 +18,26 @@ var ErrPodRules = errors.New("invalid pod rule")
 // anyName matches all namespaces or service accounts.
 const anyName = "*"
 
-// PodRules lists the pods that may request keys, and how many keys each may request. Being authenticated by Kubernetes is
-// not enough to get keys, because each key costs a deposit.
+// PodRules lists the pods that may request keys, and how many keys each may request. Being
+// authenticated by Kubernetes is not enough to get keys, because each key costs a deposit.
 type PodRules []podRule
 
 type podRule struct {
 	namespace, account string // Either name can be anyName.
 	keys               int
-	remoteOnly         bool     // The pods get no keystores.
-	pools              []string // If set, the pods may use only these pools. Otherwise any pool that allows their namespace.
+	remoteOnly         bool // The pods get no keystores.
+	// If set, the pods may use only these pools. Otherwise any pool that allows their namespace.
+	pools []string
 }
 
 // podRuleSyntax describes the form of a rule in error messages.
 const podRuleSyntax = "NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote][:pool=NAME]"
 
-// ParsePodRules parses entries of the form NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote][:pool=NAME]. An asterisk in place of
-// either name matches all names. MAXKEYS limits the keys of one pod. It must be between 1 and maxKeys, and defaults to
-// maxKeys. With :remote, the pods get no keystores. With :pool, which can be repeated, they may use only the named pools.
-// The first entry that matches a pod applies. Errors wrap [ErrPodRules].
+// ParsePodRules parses entries of the form NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote][:pool=NAME].
+// An asterisk in place of either name matches all names. MAXKEYS limits the keys of one pod. It
+// must be between 1 and maxKeys, and defaults to maxKeys. With :remote, the pods get no keystores.
+// With :pool, which can be repeated, they may use only the named pools. The first entry that
+// matches a pod applies. Errors wrap [ErrPodRules].
 func ParsePodRules(entries []string, maxKeys int) (PodRules, error) {
 	var rules PodRules
 	for _, entry := range entries {

@@ -14,12 +14,13 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// renewalSlack is how long after the start of a certificate's validity its predecessor may still be used. CAs date a certificate back
-// by up to an hour, and its holder needs time to notice it.
+// renewalSlack is how long after the start of a certificate's validity its predecessor may still be
+// used. CAs date a certificate back by up to an hour, and its holder needs time to notice it.
 const renewalSlack = 2 * time.Hour
 
-// RenewedCertificate is a file with the current certificate of a caller, which a program renews. It grants no access. It lets a
-// node tell whether the renewal works, however rarely that caller connects.
+// RenewedCertificate is a file with the current certificate of a caller, which a program renews. It
+// grants no access. It lets a node tell whether the renewal works, however rarely that caller
+// connects.
 type RenewedCertificate struct {
 	file *reload.Value[*x509.Certificate]
 }
@@ -47,7 +48,8 @@ func OpenRenewedCertificate(path string, log *slog.Logger) (*RenewedCertificate,
 	return &RenewedCertificate{file: file}, nil
 }
 
-// withRenewed adds the renewed certificate to those in use. It removes the predecessor, unless that was used after the renewal.
+// withRenewed adds the renewed certificate to those in use. It removes the predecessor, unless that
+// was used after the renewal.
 func (g *Gate) withRenewed(inUse []CallerCertificate, now time.Time) []CallerCertificate {
 	if g.cfg.Renewed == nil {
 		return inUse

@@ -18,8 +18,9 @@ const DefaultSessionDuration = 4 * time.Hour
 // SessionCookie is the name of the session's cookie.
 const SessionCookie = "keysteward-session"
 
-// session is the content of a session cookie. It refers to exactly one credential: a token, a certificate or an OIDC user.
-// It contains no role: the role is looked up for each request, so a session ends when its credential is revoked.
+// session is the content of a session cookie. It refers to exactly one credential: a token, a
+// certificate or an OIDC user. It contains no role: the role is looked up for each request, so a
+// session ends when its credential is revoked.
 type session struct {
 	Expires     time.Time         `json:"expires"`
 	TokenHash   []byte            `json:"token,omitempty"`
@@ -30,8 +31,9 @@ type session struct {
 // Cookies returns the encrypter for the cookies of this node.
 func (g *Gate) Cookies() *Cookies { return g.cookies }
 
-// SignIn starts a session for an access token, and returns the session's cookie. If token is empty, it uses the request's
-// bearer token or client certificate. An existing session cookie is not accepted as a credential here.
+// SignIn starts a session for an access token, and returns the session's cookie. If token is empty,
+// it uses the request's bearer token or client certificate. An existing session cookie is not
+// accepted as a credential here.
 func (g *Gate) SignIn(r *http.Request, token string) (Caller, *http.Cookie, error) {
 	token = strings.TrimSpace(token)
 	if token == "" {
@@ -44,7 +46,8 @@ func (g *Gate) SignIn(r *http.Request, token string) (Caller, *http.Cookie, erro
 	return g.beginSession(r, s)
 }
 
-// SignInUser starts a session for a user whom the OIDC provider has authenticated, and returns the session's cookie.
+// SignInUser starts a session for a user whom the OIDC provider has authenticated, and returns the
+// session's cookie.
 func (g *Gate) SignInUser(r *http.Request, u User) (Caller, *http.Cookie, error) {
 	u.SignedIn = failpoint.Now().UnixNano()
 	u.ResumeStamp = g.state().ResumeStamp(u.Address(), u.Subject)
@@ -84,8 +87,9 @@ func (g *Gate) beginSession(r *http.Request, s session) (Caller, *http.Cookie, e
 	return caller, cookie, err
 }
 
-// sessionOf returns the session of a request, and whether it is valid. For a forwarded request it returns the session that
-// the forwarding member sent along. A request with a bearer token has no session.
+// sessionOf returns the session of a request, and whether it is valid. For a forwarded request it
+// returns the session that the forwarding member sent along. A request with a bearer token has no
+// session.
 func (g *Gate) sessionOf(r *http.Request) (s session, valid bool) {
 	if d := delegationOf(r); d != nil {
 		if !d.isSession() {
@@ -99,14 +103,15 @@ func (g *Gate) sessionOf(r *http.Request) (s session, valid bool) {
 	return g.sessionOfCookie(r)
 }
 
-// sessionOfCookie returns the session in the request's cookie, and whether it is valid. It is a separate function because s
-// escapes to the heap, and requests with a bearer token should not pay for that allocation.
+// sessionOfCookie returns the session in the request's cookie, and whether it is valid. It is a
+// separate function because s escapes to the heap, and requests with a bearer token should not pay
+// for that allocation.
 func (g *Gate) sessionOfCookie(r *http.Request) (s session, valid bool) {
 	if !g.cookies.Read(r, SessionCookie, &s) || !failpoint.Now().Before(s.Expires) {
 		return session{}, false
 	}
-	// If the session was started with a client certificate, the browser must present that certificate on every request. This
-	// way the TLS handshake checks that its CA is still trusted.
+	// If the session was started with a client certificate, the browser must present that
+	// certificate on every request. This way the TLS handshake checks that its CA is still trusted.
 	if s.Certificate != nil && !s.Certificate.describes(certificateOf(r)) {
 		return session{}, false
 	}
@@ -119,14 +124,15 @@ func HasSession(r *http.Request) bool {
 	return err == nil
 }
 
-// SessionEnd returns when the request's session expires, or the zero time if it has no valid session.
+// SessionEnd returns when the request's session expires, or the zero time if it has no valid
+// session.
 func (g *Gate) SessionEnd(r *http.Request) time.Time {
 	s, _ := g.sessionOf(r)
 	return s.Expires
 }
 
-// callerOfSession returns the caller for the credential that a session was started with. It also returns when the credential
-// expires, or the zero time if it never does.
+// callerOfSession returns the caller for the credential that a session was started with. It also
+// returns when the credential expires, or the zero time if it never does.
 func (g *Gate) callerOfSession(ctx context.Context, s session, remote string, rule Rule) (caller Caller, expires time.Time, err error) {
 	switch {
 	case s.Certificate != nil:
@@ -148,7 +154,8 @@ func (g *Gate) callerOfSession(ctx context.Context, s session, remote string, ru
 	return t.caller, t.expires, g.checkToken(t, remote, rule)
 }
 
-// callerOfPerson answers a suspended person with 403, because 401 would make her programs sign in again.
+// callerOfPerson answers a suspended person with 403, because 401 would make her programs sign in
+// again.
 func (g *Gate) callerOfPerson(u User, remote string) (Caller, error) {
 	state := g.state()
 	if state.SuspensionNames(u.Address(), u.Subject) {
@@ -165,8 +172,9 @@ func (g *Gate) callerOfPerson(u User, remote string) (Caller, error) {
 	return Caller{}, g.Deny(remote, "oidc", challengeProblem("", "no entry of --oidc-roles matches the user "+u.name()))
 }
 
-// checkOrigin protects against cross-site request forgery. Browsers add cookies and client certificates automatically, even
-// to requests that another site triggers. They never add a bearer token, so requests with one need no check.
+// checkOrigin protects against cross-site request forgery. Browsers add cookies and client
+// certificates automatically, even to requests that another site triggers. They never add a bearer
+// token, so requests with one need no check.
 func (g *Gate) checkOrigin(r *http.Request, remote string) error {
 	if _, given := bearerToken(r); given || g.origins.Check(r) == nil {
 		return nil

@@ -13,12 +13,14 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// A session must fit into a cookie, and a person can be in hundreds of groups. It therefore holds the names of the groups in the
-// roles file, and then, in the room that is left, digests of those that logical clouds name. Whatever a project puts into its
-// clouds, every person keeps her role and can still sign in.
+// A session must fit into a cookie, and a person can be in hundreds of groups. It therefore holds
+// the names of the groups in the roles file, and then, in the room that is left, digests of those
+// that logical clouds name. Whatever a project puts into its clouds, every person keeps her role
+// and can still sign in.
 
 const (
-	// teamBytes is the length of a digest. To pass for another group, a name would have to match its 96 bits.
+	// teamBytes is the length of a digest. To pass for another group, a name would have to match
+	// its 96 bits.
 	teamBytes = 12
 	// sessionOverhead is the room for the salt, the tag, the expiry and the names of fields.
 	sessionOverhead = 200

@@ -28,12 +28,12 @@ var TokenName = regexp.MustCompile(`^[A-Za-z0-9._:@/-]{1,128}$`)
 //	{"tokens":[{"name":"ci","role":"operator","sha256":"<64 hex digits>",
 //	            "namespaces":["staging"],"expires":"2027-01-31T00:00:00Z"}]}
 //
-// These tokens give access before the cluster has stored any tokens, or after all stored tokens are lost. The file is
-// reloaded when it changes. If it becomes invalid, the previous version stays in use. If it is removed, its tokens are
-// rejected. A nil Tokens contains no tokens.
+// These tokens give access before the cluster has stored any tokens, or after all stored tokens are
+// lost. The file is reloaded when it changes. If it becomes invalid, the previous version stays in
+// use. If it is removed, its tokens are rejected. A nil Tokens contains no tokens.
 //
-// The file may be readable by all users, because the hash of 32 random bytes reveals nothing. It must not be writable by
-// anyone but its owner.
+// The file may be readable by all users, because the hash of 32 random bytes reveals nothing. It
+// must not be writable by anyone but its owner.
 type Tokens struct {
 	file *watchedFile[map[tokenHash]accessToken]
 }
@@ -77,8 +77,8 @@ func (t *Tokens) all() map[tokenHash]accessToken {
 	return t.file.current()
 }
 
-// decodeFile decodes the JSON of a configuration file. It rejects unknown fields, because a misspelled field name would
-// otherwise remove a limit.
+// decodeFile decodes the JSON of a configuration file. It rejects unknown fields, because a
+// misspelled field name would otherwise remove a limit.
 func decodeFile(data []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()

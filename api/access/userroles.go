@@ -12,7 +12,8 @@ import (
 
 const byOIDC = "oidc"
 
-// SubjectOf returns the subject of an audit record's caller, or "" unless that is a person who has signed in.
+// SubjectOf returns the subject of an audit record's caller, or "" unless that is a person who has
+// signed in.
 func SubjectOf(c *fsmpb.Caller) string {
 	if c.GetMethod() != byOIDC {
 		return ""
@@ -25,10 +26,11 @@ func SubjectOf(c *fsmpb.Caller) string {
 //	{"users":[{"email":"ada@example.org","role":"admin"},
 //	          {"group":"staking","role":"operator","namespaces":["staging"]}]}
 //
-// An entry sets at least one of subject, email and group. It matches a user who has every value that the entry sets. The
-// first matching entry applies. If it sets "combine", later matching entries add their names to its limit, provided that they
-// have the same role and the same single kind of limit. The file is reloaded in the same way as the file of [Tokens]. A nil
-// UserRoles matches no user.
+// An entry sets at least one of subject, email and group. It matches a user who has every value
+// that the entry sets. The first matching entry applies. If it sets "combine", later matching
+// entries add their names to its limit, provided that they have the same role and the same single
+// kind of limit. The file is reloaded in the same way as the file of [Tokens]. A nil UserRoles
+// matches no user.
 type UserRoles struct {
 	file *watchedFile[[]userEntry]
 }
@@ -51,8 +53,9 @@ func (e userEntry) matches(u User) bool {
 	return subjectFits && emailFits && groupFits
 }
 
-// onlyLimit returns the name of the entry's limit, or "" unless it has exactly one. Entries with two kinds of limit cannot be
-// combined, because the union of each kind would allow pairs that neither entry does.
+// onlyLimit returns the name of the entry's limit, or "" unless it has exactly one. Entries with
+// two kinds of limit cannot be combined, because the union of each kind would allow pairs that
+// neither entry does.
 func (e userEntry) onlyLimit() string {
 	switch all := len(e.Namespaces) + len(e.Projects) + len(e.Pools); all {
 	case 0:

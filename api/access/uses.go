@@ -10,15 +10,15 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// maxSharedUses keeps a member's report to the other members small: it lists at most this many tokens and this many
-// certificates.
+// maxSharedUses keeps a member's report to the other members small: it lists at most this many
+// tokens and this many certificates.
 const maxSharedUses = 300
 
 // maxSharedCallers is the same limit for the certificates of callers, whose records are longer.
 const maxSharedCallers = 100
 
-// Uses lists the recently used credentials that may need an expiry warning. Members of different versions exchange this list,
-// so its JSON must stay compatible.
+// Uses lists the recently used credentials that may need an expiry warning. Members of different
+// versions exchange this list, so its JSON must stay compatible.
 type Uses struct {
 	Tokens       []TokenUse          `json:"tokens,omitempty"`
 	Certificates []CertificateUse    `json:"certificates,omitempty"`
@@ -27,16 +27,19 @@ type Uses struct {
 	Addresses Addresses `json:"addresses,omitzero"`
 }
 
-// TokenUse says when an access token was last sent to any member, whether it was accepted or had expired.
+// TokenUse says when an access token was last sent to any member, whether it was accepted or had
+// expired.
 type TokenUse struct {
 	ID   string    `json:"id"`
 	Last time.Time `json:"last"`
-	// ByValidator is when the token was last sent to the remote signer or to renew a lease. It is zero if that never happened.
+	// ByValidator is when the token was last sent to the remote signer or to renew a lease. It is
+	// zero if that never happened.
 	ByValidator time.Time `json:"byValidator,omitzero"`
 }
 
-// CertificateUse records that a validator still uses a client certificate that expires soon, so that operators can be warned.
-// "Soon" means that the certificate is in the last sixth of its lifetime.
+// CertificateUse records that a validator still uses a client certificate that expires soon, so
+// that operators can be warned. "Soon" means that the certificate is in the last sixth of its
+// lifetime.
 type CertificateUse struct {
 	Name    string    `json:"name"`
 	Serial  string    `json:"serial"`
@@ -44,9 +47,9 @@ type CertificateUse struct {
 	Last    time.Time `json:"last"`
 }
 
-// useTable records in memory when each credential was last used. It is not in the Raft log, because every read would then
-// cause a write. Instead the members pass the token records on to each other, so those are lost only if all members stop at
-// once.
+// useTable records in memory when each credential was last used. It is not in the Raft log, because
+// every read would then cause a write. Instead the members pass the token records on to each other,
+// so those are lost only if all members stop at once.
 type useTable struct {
 	mu           sync.Mutex
 	tokens       map[string]TokenUse
@@ -78,8 +81,8 @@ func laterOf(a, b time.Time) time.Time {
 	return b
 }
 
-// needsUseRecords reports whether requests with the token must be recorded for expiry warnings. A pod's unexpired token needs no
-// records, because it always counts as in use.
+// needsUseRecords reports whether requests with the token must be recorded for expiry warnings. A
+// pod's unexpired token needs no records, because it always counts as in use.
 func (t accessToken) needsUseRecords(now time.Time) bool {
 	return !t.expires.IsZero() && (t.caller.Role != RolePod || t.hasExpired(now))
 }
@@ -108,8 +111,9 @@ func (u *useTable) recordCertificate(c *x509.Certificate, caller Caller, rule Ru
 	u.certificates[caller.Credential] = CertificateUse{Name: caller.Name, Serial: caller.Credential, Expires: c.NotAfter, Last: now}
 }
 
-// Uses returns the recently used tokens and certificates that may need an expiry warning. This node sends the list to the
-// other members. As a side effect, Uses deletes the usage records that can no longer lead to a warning.
+// Uses returns the recently used tokens and certificates that may need an expiry warning. This node
+// sends the list to the other members. As a side effect, Uses deletes the usage records that can no
+// longer lead to a warning.
 func (g *Gate) Uses(view *fsm.View, now time.Time) Uses {
 	obsolete := g.uses.all()
 	uses := Uses{Addresses: g.Addresses()}
@@ -130,9 +134,9 @@ func (g *Gate) Uses(view *fsm.View, now time.Time) Uses {
 	return uses
 }
 
-// prune prunes the usage records. It deletes those of the tokens in the map obsolete, unless a token was used again after the
-// map was built. It also deletes those of certificates that validators have stopped sending. It returns the remaining
-// certificate records.
+// prune prunes the usage records. It deletes those of the tokens in the map obsolete, unless a
+// token was used again after the map was built. It also deletes those of certificates that
+// validators have stopped sending. It returns the remaining certificate records.
 func (u *useTable) prune(obsolete map[string]TokenUse, now time.Time) []CertificateUse {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -141,7 +145,8 @@ func (u *useTable) prune(obsolete map[string]TokenUse, now time.Time) []Certific
 	return slices.Collect(maps.Values(u.certificates))
 }
 
-// LearnUses adds the uses of tokens, sessions and callers' certificates that another member has reported.
+// LearnUses adds the uses of tokens, sessions and callers' certificates that another member has
+// reported.
 func (g *Gate) LearnUses(uses Uses) {
 	g.addresses.add(uses.Addresses)
 	for _, c := range uses.Callers {

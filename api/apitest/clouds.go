@@ -35,7 +35,8 @@ func (s CloudSecrets) PutCluster(
 	return o, err
 }
 
-// PutProvider masks the settings for EMCO's rsync service and proposes the command that stores the cluster provider.
+// PutProvider masks the settings for EMCO's rsync service and proposes the command that stores the
+// cluster provider.
 func (s CloudSecrets) PutProvider(
 	ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string,
 ) (*fsmpb.Object, error) {
@@ -77,8 +78,8 @@ func (s *State) RequestCertificate(project, cloud, reference string) {
 	}))
 }
 
-// ObserveCertificate simulates the leader's report about a cloud's certificate or objects. reference selects the Kubernetes
-// cluster that the report is about.
+// ObserveCertificate simulates the leader's report about a cloud's certificate or objects.
+// reference selects the Kubernetes cluster that the report is about.
 func (s *State) ObserveCertificate(
 	project, cloud, reference string, kind fsmpb.CertificateObservation_Kind, change ...func(*fsmpb.CertificateObservation),
 ) {
@@ -96,7 +97,8 @@ func (s *State) ObserveCertificate(
 	}))
 }
 
-// NoClusters stands in for the leader's connections to Kubernetes clusters. No cluster is reachable through it.
+// NoClusters stands in for the leader's connections to Kubernetes clusters. No cluster is reachable
+// through it.
 type NoClusters struct{}
 
 var errUnreachable = &controller.Problem{Code: controller.CodeUnreachable, Detail: "connection refused"}

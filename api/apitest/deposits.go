@@ -67,7 +67,8 @@ func (s *State) SignDeposits(seed *validator.Seed) {
 	s.Must(fsmpb.NewCommand(c))
 }
 
-// ObserveDeposits reports the same kind of observation for all given deposits. Each deposit is in a block of its own.
+// ObserveDeposits reports the same kind of observation for all given deposits. Each deposit is in a
+// block of its own.
 func (s *State) ObserveDeposits(kind fsmpb.Observation_Kind, deposits ...*fsmpb.Deposit) {
 	c := &fsmpb.ObserveDeposits{}
 	for _, d := range deposits {
@@ -79,8 +80,8 @@ func (s *State) ObserveDeposits(kind fsmpb.Observation_Kind, deposits ...*fsmpb.
 	s.Must(fsmpb.NewCommand(c))
 }
 
-// AdoptKey simulates finding an existing deposit on the chain for the key with the given index. Such a deposit was made
-// before the cluster got the seed.
+// AdoptKey simulates finding an existing deposit on the chain for the key with the given index.
+// Such a deposit was made before the cluster got the seed.
 func (s *State) AdoptKey(seed *validator.Seed, index uint64) {
 	public := signingKey(seed, index).PublicKey()
 	s.Must(fsmpb.NewCommand(&fsmpb.AdoptKeys{

@@ -2,7 +2,8 @@ package apitest
 
 import "github.com/keysteward/keysteward/api/wire"
 
-// FullPool returns a pool that sets every field, for the tests with real clients. Its pods must claim the group east or west.
+// FullPool returns a pool that sets every field, for the tests with real clients. Its pods must
+// claim the group east or west.
 func FullPool(withdrawalAddress, feeRecipient string) wire.PoolSpec {
 	const builderKey = "0xa99a76ed7796f7be22d5b7e85deeb7c5677e88e511e0b337618f8c4eb61349b4bf2d153f649f7b53359fe8b94a38e44c"
 	return wire.PoolSpec{

@@ -48,7 +48,8 @@ func (s Sealer) ImportKeys(
 	return added, err
 }
 
-// InstallSeed proposes the fingerprint of a seed. Keys are still derived from s.Seed, not from the given seed.
+// InstallSeed proposes the fingerprint of a seed. Keys are still derived from s.Seed, not from the
+// given seed.
 func (s Sealer) InstallSeed(ctx context.Context, seed *validator.Seed, caller *fsmpb.Caller, requestID string) error {
 	install := &fsmpb.InstallSeed{Sealed: []byte("ciphertext"), Fingerprint: seed.Fingerprint()}
 	_, err := s.Propose(ctx, &fsmpb.Command{Caller: caller, RequestId: requestID, Body: fsmpb.BodyOf(install)})

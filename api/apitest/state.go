@@ -1,5 +1,5 @@
-// Package apitest has fakes for tests of the API and its clients: the real state machine without Raft, secrets without
-// encryption, and helpers that simulate the leader's controllers.
+// Package apitest has fakes for tests of the API and its clients: the real state machine without
+// Raft, secrets without encryption, and helpers that simulate the leader's controllers.
 package apitest
 
 import (

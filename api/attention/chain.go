@@ -31,7 +31,8 @@ var (
 		when:  "the last block that was signed for a pod of a shared pool [was lost](../validators/shared-pools.md#results-of-a-pod)",
 		notes: []string{"The item ends after an hour, with a good block of the pod or a new leader, or when the pod is paused or leaves."},
 	})
-	// BlockMissed fires no alert, because one missed block can be bad luck. Repeated ones are [ProposalsFailing].
+	// BlockMissed fires no alert, because one missed block can be bad luck. Repeated ones are
+	// [ProposalsFailing].
 	BlockMissed = declare(Kind{
 		code: "block-missed", severity: warning, area: wire.AreaKeys,
 		alert: noAlert, runbook: "blocks-are-lost",

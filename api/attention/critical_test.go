@@ -10,12 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Alerts are off by default, so status must show all that a critical one reports. An alert that reads the attention list cannot
-// differ from it. For any other, each metric needs an item that names the same cause.
+// Alerts are off by default, so status must show all that a critical one reports. An alert that
+// reads the attention list cannot differ from it. For any other, each metric needs an item that
+// names the same cause.
 func TestEveryCriticalAlertHasAnItem(t *testing.T) {
 	t.Parallel()
 	shownBy := map[string]*Kind{
-		"KeystewardScrapeFails keysteward_leader":                 nil, // Only Prometheus knows that it cannot scrape.
+		// Only Prometheus knows that it cannot scrape.
+		"KeystewardScrapeFails keysteward_leader":                 nil,
 		"KeystewardNoLeader keysteward_attention":                 NoLeader,
 		"KeystewardSealed keysteward_sealed":                      MemberSealed,
 		"KeystewardSealed keysteward_key_encryption_keys_failing": MemberKEK,

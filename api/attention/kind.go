@@ -1,6 +1,7 @@
-// Package attention declares the kinds of problems that need a person. Package overview finds the problems themselves, which
-// are called items. The metric keysteward_attention, the tables in docs/operate/monitoring.md and the codes of the Helm chart's
-// alerts are built from the declarations.
+// Package attention declares the kinds of problems that need a person. Package overview finds the
+// problems themselves, which are called items. The metric keysteward_attention, the tables in
+// docs/operate/monitoring.md and the codes of the Helm chart's alerts are built from the
+// declarations.
 package attention
 
 import (
@@ -9,7 +10,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// Kind is what all items with one code have in common. Each kind exists once, so pointers can be compared.
+// Kind is what all items with one code have in common. Each kind exists once, so pointers can be
+// compared.
 type Kind struct {
 	code     string
 	severity wire.Severity
@@ -41,7 +43,8 @@ func declare(k Kind) *Kind {
 // All returns every kind.
 func All() []*Kind { return slices.Clone(allKinds) }
 
-// Of returns the kind of an item. It returns nil for an unknown code, such as one of a newer server.
+// Of returns the kind of an item. It returns nil for an unknown code, such as one of a newer
+// server.
 func Of(item wire.AttentionItem) *Kind {
 	for _, k := range allKinds {
 		if k.code == item.Code {
@@ -60,13 +63,15 @@ func (k *Kind) Severity() wire.Severity { return k.severity }
 // Area returns the view of the web page that lists the items.
 func (k *Kind) Area() wire.Area { return k.area }
 
-// Alert returns the alert of the Helm chart that reports the items or their cause, or "" if they fire none.
+// Alert returns the alert of the Helm chart that reports the items or their cause, or "" if they
+// fire none.
 func (k *Kind) Alert() string { return k.alert }
 
 // Runbook returns the anchor of the section in docs/runbook.md that says what to do.
 func (k *Kind) Runbook() string { return k.runbook }
 
-// When completes the sentence "An item is listed when", in Markdown with links relative to docs/operate.
+// When completes the sentence "An item is listed when", in Markdown with links relative to
+// docs/operate.
 func (k *Kind) When() string { return k.when }
 
 // Notes returns the exceptions and details of [Kind.When], as sentences in Markdown.

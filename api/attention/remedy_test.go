@@ -30,8 +30,8 @@ func runbookSections(t *testing.T) map[string]string {
 	return sections
 }
 
-// remedyIn returns what a section says about a code: its row if a table names it, else the whole section. It returns "" if the
-// section does not name the code.
+// remedyIn returns what a section says about a code: its row if a table names it, else the whole
+// section. It returns "" if the section does not name the code.
 func remedyIn(section, code string) string {
 	for line := range strings.Lines(section) {
 		if !strings.Contains(line, "`"+code+"`") {

@@ -10,13 +10,15 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// sharedByProjects tells the authorization check that a route concerns logical clouds, but no particular project. Such a
-// route either reads objects that all projects share, or filters its result down to the caller's projects.
+// sharedByProjects tells the authorization check that a route concerns logical clouds, but no
+// particular project. Such a route either reads objects that all projects share, or filters its
+// result down to the caller's projects.
 func sharedByProjects(*httpserver.Call) (access.Object, error) {
 	return access.Object{Clouds: true}, nil
 }
 
-// projectOfPath is the Access.Object of routes that have a project in their path. The caller needs access to that project.
+// projectOfPath is the Access.Object of routes that have a project in their path. The caller needs
+// access to that project.
 func projectOfPath(c *httpserver.Call) (access.Object, error) {
 	names, err := pathNames(c, projectParam)
 	if err != nil {
@@ -25,8 +27,8 @@ func projectOfPath(c *httpserver.Call) (access.Object, error) {
 	return access.Object{Clouds: true, Project: names[0]}, nil
 }
 
-// projectOfBody is the Access.Object of the route that creates a project. The caller needs access to the project that is
-// named in the request body.
+// projectOfBody is the Access.Object of the route that creates a project. The caller needs access
+// to the project that is named in the request body.
 func projectOfBody(c *httpserver.Call) (access.Object, error) {
 	body, err := httpserver.JSONBody(c)
 	if err != nil {
@@ -36,8 +38,8 @@ func projectOfBody(c *httpserver.Call) (access.Object, error) {
 	return access.Object{Clouds: true, Project: name}, body.Finish(false)
 }
 
-// kubeconfigReaders is the access rule for getting kubeconfigs. Admins and operators get all in their projects, and others only
-// their own.
+// kubeconfigReaders is the access rule for getting kubeconfigs. Admins and operators get all in
+// their projects, and others only their own.
 var kubeconfigReaders = httpserver.Access{
 	Rule:   access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleUser}, People: true},
 	Object: ownKubeconfig,
@@ -50,7 +52,8 @@ func ownKubeconfig(c *httpserver.Call) (access.Object, error) {
 	return kubeconfigOfToken(c)
 }
 
-// ownerOnly returns the caller if it is a person who gets only her own kubeconfigs in the path's project, and nil otherwise.
+// ownerOnly returns the caller if it is a person who gets only her own kubeconfigs in the path's
+// project, and nil otherwise.
 func ownerOnly(c *httpserver.Call) *access.User {
 	if slices.Contains(access.Changers.Roles, c.Caller.Role) && c.Caller.SeesProject(c.Param(projectParam)) {
 		return nil
@@ -58,7 +61,8 @@ func ownerOnly(c *httpserver.Call) *access.User {
 	return c.Caller.Person
 }
 
-// kubeconfigOfPerson restricts a person to the users that name her. The refusal does not say whether the cloud exists.
+// kubeconfigOfPerson restricts a person to the users that name her. The refusal does not say
+// whether the cloud exists.
 func kubeconfigOfPerson(c *httpserver.Call) (access.Object, error) {
 	names, err := pathNames(c, cloudParams...)
 	if err != nil {
@@ -83,8 +87,9 @@ func kubeconfigOfPerson(c *httpserver.Call) (access.Object, error) {
 		who, what, names[0], names[1], teamHint(c.Caller.Person, names[0], names[1])))
 }
 
-// kubeconfigOfToken restricts a caller with the role "user" to the cloud and the user that are stored in its access token. If
-// the token has no cloud yet, its first request binds it to the requested cloud.
+// kubeconfigOfToken restricts a caller with the role "user" to the cloud and the user that are
+// stored in its access token. If the token has no cloud yet, its first request binds it to the
+// requested cloud.
 func kubeconfigOfToken(c *httpserver.Call) (access.Object, error) {
 	o, err := projectOfPath(c)
 	if err != nil || c.Caller.Role != access.RoleUser || !c.Caller.SeesProject(o.Project) {

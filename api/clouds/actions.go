@@ -11,7 +11,8 @@ import (
 
 const keepNamespaceParam = "keepNamespace"
 
-// actionHandler returns the handler of an action on a logical cloud. The leader's controller applies the action to the clusters.
+// actionHandler returns the handler of an action on a logical cloud. The leader's controller
+// applies the action to the clusters.
 func (s *Service) actionHandler(action fsmpb.ActOnCloud_Action) handler {
 	return func(c *httpserver.Call) (httpserver.Answer, error) {
 		names, err := pathNames(c, cloudParams...)
@@ -39,15 +40,16 @@ func (s *Service) actionHandler(action fsmpb.ActOnCloud_Action) handler {
 	}
 }
 
-// noOpStates lists, for each action, the cloud states in which the action succeeds but does nothing. This matches the
-// behavior of EMCO.
+// noOpStates lists, for each action, the cloud states in which the action succeeds but does
+// nothing. This matches the behavior of EMCO.
 var noOpStates = map[fsmpb.ActOnCloud_Action][]wire.CloudState{
 	fsmpb.ActOnCloud_ACTION_TERMINATE: {wire.CloudStateCreated},
 	fsmpb.ActOnCloud_ACTION_UPDATE:    {wire.CloudStateCreated, wire.CloudStateTerminated},
 }
 
-// findCloudIf returns the cloud named in the request path if holds is true for that cloud, and nil otherwise. A former leader may
-// have outdated state, so findCloudIf confirms this node's leadership and calls holds again before it returns a cloud.
+// findCloudIf returns the cloud named in the request path if holds is true for that cloud, and nil
+// otherwise. A former leader may have outdated state, so findCloudIf confirms this node's
+// leadership and calls holds again before it returns a cloud.
 func findCloudIf(c *httpserver.Call, holds func(*fsmpb.LogicalCloud) bool) (*fsmpb.LogicalCloud, error) {
 	find := func() *fsmpb.LogicalCloud {
 		if k := c.Node().View().Cloud(c.Param(projectParam), c.Param(cloudParam)); holds(k) {

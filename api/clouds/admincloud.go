@@ -8,8 +8,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// readAdminCloud reads the spec of an admin cloud, which EMCO calls level 0. Such a cloud is only a list of the clusters
-// that a project uses. As in EMCO, the namespace, the user and the labels are ignored.
+// readAdminCloud reads the spec of an admin cloud, which EMCO calls level 0. Such a cloud is only a
+// list of the clusters that a project uses. As in EMCO, the namespace, the user and the labels are
+// ignored.
 func readAdminCloud(spec *jsonbody.Object, k *fsmpb.LogicalCloud) error {
 	k.Admin = true
 	spec.Text("namespace")
@@ -21,12 +22,14 @@ func readAdminCloud(spec *jsonbody.Object, k *fsmpb.LogicalCloud) error {
 func adminCloudOf(k *fsmpb.LogicalCloud) wire.LogicalCloud {
 	w := wire.LogicalCloud{Metadata: metadataOf(k.GetMetadata()), Spec: wire.LogicalCloudSpec{Level: "0"}}
 	if k.GetGeneration() != 0 {
-		w.Spec.Namespace = "default" // EMCO reports the namespace of the registered kubeconfig here.
+		// EMCO reports the namespace of the registered kubeconfig here.
+		w.Spec.Namespace = "default"
 	}
 	return w
 }
 
-// refuseAdminClouds wraps a handler so that it refuses admin clouds (EMCO's level 0), because they have no credentials.
+// refuseAdminClouds wraps a handler so that it refuses admin clouds (EMCO's level 0), because they
+// have no credentials.
 func refuseAdminClouds(handle handler) handler {
 	return func(c *httpserver.Call) (httpserver.Answer, error) {
 		k, err := findCloudIf(c, (*fsmpb.LogicalCloud).GetAdmin)

@@ -16,7 +16,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// These constants limit a cloud's annotations. Kubernetes allows 256 KiB, which all parties in the namespace share.
+// These constants limit a cloud's annotations. Kubernetes allows 256 KiB, which all parties in the
+// namespace share.
 const (
 	maxAnnotations     = 64
 	maxAnnotationBytes = 64 << 10
@@ -54,8 +55,8 @@ func checkAnnotation(name string) error {
 	return nil
 }
 
-// mayAnnotate keeps a caller with restricted access from changing annotations. They can choose the Kubernetes nodes of a namespace,
-// or the roles that its pods get from a cloud provider.
+// mayAnnotate keeps a caller with restricted access from changing annotations. They can choose the
+// Kubernetes nodes of a namespace, or the roles that its pods get from a cloud provider.
 func mayAnnotate(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
 	old := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName())
 	if !c.Caller.Limited() || maps.Equal(k.GetAnnotations(), old.GetAnnotations()) {

@@ -15,7 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// addressRetention is how long an audit record ties an address to a subject. Addresses pass to other people.
+// addressRetention is how long an audit record ties an address to a subject. Addresses pass to
+// other people.
 const addressRetention = access.AddressMemory
 
 func ageOf(a *fsmpb.Audit) time.Duration { return failpoint.Now().Sub(time.UnixMilli(a.GetWallMs())) }
@@ -36,7 +37,8 @@ type auditTrail struct {
 	// names are all that she had as a caller, in lower case.
 	names     map[string]bool
 	downloads []wire.PersonDownloads
-	// renamed has her subjects that can have a session which no suspension names. keepsRole has those that are more than a user there.
+	// renamed has her subjects that can have a session which no suspension names. keepsRole has
+	// those that are more than a user there.
 	renamed, keepsRole map[string]bool
 }
 
@@ -73,8 +75,8 @@ func (t *auditTrail) addDownloads(d wire.PersonDownloads) {
 	}
 }
 
-// tokens returns the access tokens that have one of her names, or that a caller with such a name has created. A token
-// can create tokens, so its name counts too.
+// tokens returns the access tokens that have one of her names, or that a caller with such a name
+// has created. A token can create tokens, so its name counts too.
 func (t *auditTrail) tokens(v *fsm.View) (list []wire.PersonToken) {
 	created := make(map[string][]string)
 	for token := range v.Tokens("") {

@@ -13,8 +13,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// pendingChanges lists the edits to an instantiated cloud that have not been rolled out yet. It compares the cloud's current
-// settings with its plan, which is the version that is applied to the clusters.
+// pendingChanges lists the edits to an instantiated cloud that have not been rolled out yet. It
+// compares the cloud's current settings with its plan, which is the version that is applied to the
+// clusters.
 func pendingChanges(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudChange {
 	if !fsm.IsUp(k) || k.GetAdmin() {
 		return nil
@@ -74,7 +75,8 @@ func changedSettings(planned, wanted *fsmpb.CloudSettings) []wire.CloudChange {
 	return list
 }
 
-// diffEntries lists the entries that were removed, added or changed between planned and wanted. The removals come first.
+// diffEntries lists the entries that were removed, added or changed between planned and wanted. The
+// removals come first.
 func diffEntries[T any](kind string, planned, wanted map[string]T, same func(T, T) bool) []wire.CloudChange {
 	var list []wire.CloudChange
 	for _, name := range slices.Sorted(maps.Keys(planned)) {

@@ -1,5 +1,6 @@
-// Package clouds serves the API under /v2: projects, Kubernetes clusters, logical clouds and everything below them, and the
-// kubeconfigs of their users. The API is compatible with EMCO, the Edge Multi-Cluster Orchestrator.
+// Package clouds serves the API under /v2: projects, Kubernetes clusters, logical clouds and
+// everything below them, and the kubeconfigs of their users. The API is compatible with EMCO, the
+// Edge Multi-Cluster Orchestrator.
 package clouds
 
 import (
@@ -21,33 +22,41 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// Secrets encrypts and decrypts the secrets of logical clouds. On a sealed node, its errors wrap [node.ErrSealed].
+// Secrets encrypts and decrypts the secrets of logical clouds. On a sealed node, its errors wrap
+// [node.ErrSealed].
 type Secrets interface {
-	// PutCluster encrypts the kubeconfig and adds it to the Kubernetes cluster in put. It then proposes put on behalf of the
-	// caller, and returns the stored object. It does not zero the kubeconfig.
+	// PutCluster encrypts the kubeconfig and adds it to the Kubernetes cluster in put. It then
+	// proposes put on behalf of the caller, and returns the stored object. It does not zero the
+	// kubeconfig.
 	PutCluster(ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error)
-	// PutProvider encrypts config, the settings for connecting to EMCO's rsync service, and adds it to the cluster provider in
-	// put. It then proposes put on behalf of the caller, and returns the stored object.
+	// PutProvider encrypts config, the settings for connecting to EMCO's rsync service, and adds it
+	// to the cluster provider in put. It then proposes put on behalf of the caller, and returns the
+	// stored object.
 	PutProvider(ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error)
-	// NextKey generates the cloud's next private key if the action starts a new generation of the cloud. This lets one log
-	// entry contain both the action and the key. If NextKey returns nil, the leader's controller generates the key later.
+	// NextKey generates the cloud's next private key if the action starts a new generation of the
+	// cloud. This lets one log entry contain both the action and the key. If NextKey returns nil,
+	// the leader's controller generates the key later.
 	NextKey(project, cloud string, action fsmpb.ActOnCloud_Action) *fsmpb.InstallCloudKey
-	// CloudKey decrypts the private key of a cloud (PKCS#8, DER). The caller must zero the key after use.
+	// CloudKey decrypts the private key of a cloud (PKCS#8, DER). The caller must zero the key
+	// after use.
 	CloudKey(ctx context.Context, cloud *fsmpb.LogicalCloud) ([]byte, error)
 }
 
 // Clusters are the leader's connections to Kubernetes clusters; see [controller.Controller].
 type Clusters interface {
-	// Check tests the connection to a cluster, Keysteward's permissions there, and the cluster's certificate signer.
+	// Check tests the connection to a cluster, Keysteward's permissions there, and the cluster's
+	// certificate signer.
 	Check(ctx context.Context, provider, cluster string) controller.Report
-	// Catalog returns the API resources and ClusterRoles of a cluster, or nil if the cluster does not answer.
+	// Catalog returns the API resources and ClusterRoles of a cluster, or nil if the cluster does
+	// not answer.
 	Catalog(ctx context.Context, provider, cluster string, fresh bool) *apiresources.Catalog
-	// Token requests a service-account token for a user of a cloud. row is the record that identifies the user and the
-	// Kubernetes cluster.
+	// Token requests a service-account token for a user of a cloud. row is the record that
+	// identifies the user and the Kubernetes cluster.
 	Token(ctx context.Context, row *fsmpb.Certificate) (string, error)
 }
 
-// liveClusters has the methods that came after [Clusters] was released. Their routes answer 404 if an implementation lacks them.
+// liveClusters has the methods that came after [Clusters] was released. Their routes answer 404 if
+// an implementation lacks them.
 type liveClusters interface {
 	MoveClouds(ctx context.Context, provider, cluster string, caller *fsmpb.Caller) controller.Report
 	NamespaceFate(ctx context.Context, view *fsm.View, row *fsmpb.Certificate, keep bool) controller.NamespaceFate
@@ -63,8 +72,9 @@ func (s *Service) liveClusters() (liveClusters, error) {
 	return live, nil
 }
 
-// minExpiration and maxExpiration bound the lifetime of a certificate, in seconds. Kubernetes requires at least 600 seconds,
-// and the maximum is ten years. maxLabels is the maximum number of labels on a cloud's namespace.
+// minExpiration and maxExpiration bound the lifetime of a certificate, in seconds. Kubernetes
+// requires at least 600 seconds, and the maximum is ten years. maxLabels is the maximum number of
+// labels on a cloud's namespace.
 const (
 	minExpiration = 600
 	maxExpiration = 10 * 365 * 24 * 60 * 60
@@ -181,9 +191,10 @@ func checkCloudNamespace(o *jsonbody.Object, namespace string) {
 	}
 }
 
-// mayHaveNamespace checks that the caller may use the cloud's namespace. It only affects callers whose access is restricted,
-// for example to certain projects or namespaces. Such a caller also cannot move a cloud to another namespace, because the
-// cloud's user permissions would still apply to the old one.
+// mayHaveNamespace checks that the caller may use the cloud's namespace. It only affects callers
+// whose access is restricted, for example to certain projects or namespaces. Such a caller also
+// cannot move a cloud to another namespace, because the cloud's user permissions would still apply
+// to the old one.
 func mayHaveNamespace(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
 	if !c.Caller.Limited() {
 		return nil

@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// maxKubeconfig is the maximum size of an uploaded kubeconfig in bytes. It leaves room for base64 encoding and line
-	// breaks.
+	// maxKubeconfig is the maximum size of an uploaded kubeconfig in bytes. It leaves room for
+	// base64 encoding and line breaks.
 	maxKubeconfig = kubeconfig.MaxSize * 3 / 2
-	// maxFormMetadata is the maximum size of the form part "metadata" in bytes. The longest valid metadata fits even with
-	// JSON escapes.
+	// maxFormMetadata is the maximum size of the form part "metadata" in bytes. The longest valid
+	// metadata fits even with JSON escapes.
 	maxFormMetadata = 32 << 10
 )
 
@@ -28,7 +28,8 @@ const (
 type clusterForm struct {
 	// metadata is the form part "metadata", normalized to the shape {"metadata":{"name":…}}.
 	metadata *jsonbody.Object
-	// file is the kubeconfig, which is secret. The caller of readClusterForm must zero it after use.
+	// file is the kubeconfig, which is secret. The caller of readClusterForm must zero it after
+	// use.
 	file []byte
 }
 
@@ -108,7 +109,8 @@ func metadataPart(text []byte) (*jsonbody.Object, error) {
 	return jsonbody.Parse(slices.Concat([]byte(`{"metadata":`), jsonbody.Unmarked(text), []byte(`}`)))
 }
 
-// readPart reads a part of limited size. An empty part yields an empty slice, because nil stands for a missing part.
+// readPart reads a part of limited size. An empty part yields an empty slice, because nil stands
+// for a missing part.
 func readPart(part io.Reader, name string, maxLength int64) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(part, maxLength+1))
 	switch {

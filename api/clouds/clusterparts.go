@@ -45,8 +45,8 @@ func clusterLabelOf(l *fsmpb.ClusterLabel) wire.ClusterLabel {
 	return wire.ClusterLabel{ClusterLabel: metadataName(l)}
 }
 
-// listClusters lists the Kubernetes clusters of a provider. With the parameter "label" it returns only the names of the
-// clusters that have the label, as EMCO does.
+// listClusters lists the Kubernetes clusters of a provider. With the parameter "label" it returns
+// only the names of the clusters that have the label, as EMCO does.
 func listClusters(c *httpserver.Call) (httpserver.Answer, error) {
 	withLabels, err := c.Flag("withLabels")
 	if err != nil {
@@ -98,8 +98,8 @@ var clusterKeyValues = objectHandlers[*fsmpb.ClusterKeyValues, wire.KeyValues]{
 	showStored: keyValuesOf[*fsmpb.ClusterKeyValues],
 }
 
-// getClusterKeyValues returns key-value pairs of a cluster. With the parameter "key" it returns only the first value of
-// that key.
+// getClusterKeyValues returns key-value pairs of a cluster. With the parameter "key" it returns
+// only the first value of that key.
 func getClusterKeyValues(c *httpserver.Call) (httpserver.Answer, error) {
 	answer, err := clusterKeyValues.get(c)
 	all, found := answer.Body.(wire.KeyValues)

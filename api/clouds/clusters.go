@@ -31,8 +31,8 @@ var kubernetesClusters = objectHandlers[*fsmpb.KubernetesCluster, wire.Kubernete
 		return &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{Provider: parents[0], Metadata: m}}}
 	},
 	show: func(c *httpserver.Call, k *fsmpb.KubernetesCluster) wire.KubernetesCluster {
-		// Callers with restricted access, for example to certain projects, see only the metadata. They need the Kubernetes
-		// cluster's name to add it to their logical clouds.
+		// Callers with restricted access, for example to certain projects, see only the metadata.
+		// They need the Kubernetes cluster's name to add it to their logical clouds.
 		if c.Caller.Limited() {
 			return wire.KubernetesCluster{Metadata: metadataOf(k.GetMetadata())}
 		}
@@ -63,7 +63,8 @@ func kubernetesClusterOf(k *fsmpb.KubernetesCluster) wire.KubernetesCluster {
 	return w
 }
 
-// healthReason returns why the leader cannot use a cluster, or the zero value if no problem is recorded.
+// healthReason returns why the leader cannot use a cluster, or the zero value if no problem is
+// recorded.
 func healthReason(k *fsmpb.KubernetesCluster) wire.WaitReason {
 	h := k.GetHealth()
 	if h.GetCode() == "" {
@@ -72,8 +73,8 @@ func healthReason(k *fsmpb.KubernetesCluster) wire.WaitReason {
 	return wire.WaitReason{Code: h.GetCode(), Message: h.GetDetail(), Since: httpserver.Time(h.GetSinceWallMs())}
 }
 
-// readClusterSpec reads the spec of a Kubernetes cluster. If the spec has no user endpoint, the endpoint that is already
-// stored for the cluster is kept.
+// readClusterSpec reads the spec of a Kubernetes cluster. If the spec has no user endpoint, the
+// endpoint that is already stored for the cluster is kept.
 func readClusterSpec(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.KubernetesCluster) {
 	const maxURL = 2048
 	k.UserEndpoint = c.Node().View().KubernetesCluster(k.GetProvider(), k.GetMetadata().GetName()).GetUserEndpoint()
@@ -92,8 +93,8 @@ func readClusterSpec(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.Kuberne
 	_ = spec.Finish(true)
 }
 
-// checkGitOps rejects GitOps settings. Empty GitOps fields are accepted, because EMCO includes them for clusters that use a
-// kubeconfig.
+// checkGitOps rejects GitOps settings. Empty GitOps fields are accepted, because EMCO includes them
+// for clusters that use a kubeconfig.
 func checkGitOps(o *jsonbody.Object) {
 	for _, field := range []string{"gitOpsType", "gitOpsReferenceObject", "gitOpsResourceObject"} {
 		if o.Text(field) != "" {
@@ -130,7 +131,8 @@ func answerCheck(c *httpserver.Call, check func(context.Context, string, string)
 		return httpserver.Answer{}, problem.New(problem.NotFound, "Kubernetes cluster %s does not exist", name)
 	}
 	r := check(c.Context(), parents[0], name)
-	// If this node lost its leadership meanwhile, the caller must ask the next leader instead of blaming the Kubernetes cluster.
+	// If this node lost its leadership meanwhile, the caller must ask the next leader instead of
+	// blaming the Kubernetes cluster.
 	if len(r.Problems) > 0 {
 		if err := c.Barrier(); err != nil {
 			return httpserver.Answer{}, err
@@ -188,7 +190,8 @@ func (s *Service) putCluster(c *httpserver.Call, replace bool) (httpserver.Answe
 	return kubernetesClusters.answerStored(kept, replace), nil
 }
 
-// badKubeconfig converts a kubeconfig error to a problem for the caller. The problem does not quote any secrets.
+// badKubeconfig converts a kubeconfig error to a problem for the caller. The problem does not quote
+// any secrets.
 func badKubeconfig(err error) error {
 	var refused *kubeconfig.Refused
 	if !errors.As(err, &refused) {

@@ -15,7 +15,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// readDefaults reads the default resource requests and limits, which apply to containers that do not specify their own.
+// readDefaults reads the default resource requests and limits, which apply to containers that do
+// not specify their own.
 func readDefaults(spec *jsonbody.Object, k *fsmpb.LogicalCloud) {
 	read := func(field string) map[string]string {
 		o := spec.Object(field)
@@ -24,8 +25,8 @@ func readDefaults(spec *jsonbody.Object, k *fsmpb.LogicalCloud) {
 			if !slices.Contains([]string{"cpu", "memory", "ephemeral-storage"}, name) {
 				o.Fail(problem.QuoteName(name), "expected cpu, memory or ephemeral-storage")
 			}
-			// Reject amounts that Kubernetes would round up to a multiple of 1m. The rounded value would differ from the
-			// stored value and look like drift.
+			// Reject amounts that Kubernetes would round up to a multiple of 1m. The rounded value
+			// would differ from the stored value and look like drift.
 			if amount := readQuantity(o, name, all[name]); !amount.RoundUp(resource.Milli) {
 				o.Fail(name, "%s is more precise than 1m", problem.Quote(all[name]))
 			}
@@ -73,15 +74,16 @@ func amountRemarks(k *fsmpb.LogicalCloud) []string {
 	return list
 }
 
-// exceeds reports whether amount is greater than limit. It returns false if either is missing or invalid.
+// exceeds reports whether amount is greater than limit. It returns false if either is missing or
+// invalid.
 func exceeds(amount, limit string) bool {
 	a, badAmount := resource.ParseQuantity(amount)
 	l, badLimit := resource.ParseQuantity(limit)
 	return badAmount == nil && badLimit == nil && a.Cmp(l) > 0
 }
 
-// defaultsRemarks warns about quotas in the cloud's plan that would make Kubernetes reject a pod without its own resource
-// requests and limits.
+// defaultsRemarks warns about quotas in the cloud's plan that would make Kubernetes reject a pod
+// without its own resource requests and limits.
 func defaultsRemarks(k *fsmpb.LogicalCloud) (list []string) {
 	s := fsm.PlannedSettings(k)
 	for _, q := range k.GetPlan().GetQuotas() {

@@ -21,8 +21,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
-// These constants limit how often a caller can get the same kubeconfig. Each disclosure creates an audit record, so a client
-// in a loop would push all other records out of the audit log.
+// These constants limit how often a caller can get the same kubeconfig. Each disclosure creates an
+// audit record, so a client in a loop would push all other records out of the audit log.
 const (
 	disclosuresPerSecond = 1
 	disclosuresBurst     = 300
@@ -31,8 +31,8 @@ const (
 // tokenTimeout limits the total time to request the tokens of one kubeconfig.
 const tokenTimeout = 10 * time.Second
 
-// answerKubeconfig answers with the kubeconfig. If held is true, the request has been waiting, so the caller's access is
-// checked again first.
+// answerKubeconfig answers with the kubeconfig. If held is true, the request has been waiting, so
+// the caller's access is checked again first.
 func (s *Service) answerKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState, held bool) (httpserver.Answer, error) {
 	if held {
 		if err := c.AdmitAgain(); err != nil {
@@ -45,8 +45,8 @@ func (s *Service) answerKubeconfig(c *httpserver.Call, want kubeconfigRequest, g
 	return s.discloseKubeconfig(c, want, got)
 }
 
-// discloseKubeconfig writes an audit record that the kubeconfig is being disclosed, and then decrypts the cloud's key. If
-// the cloud has changed in the meantime, it tries once more.
+// discloseKubeconfig writes an audit record that the kubeconfig is being disclosed, and then
+// decrypts the cloud's key. If the cloud has changed in the meantime, it tries once more.
 func (s *Service) discloseKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState) (httpserver.Answer, error) {
 	// A sealed node must fail before the disclosure is recorded.
 	if err := c.RequireUnsealed(); err != nil {
@@ -83,8 +83,8 @@ func (s *Service) discloseKubeconfig(c *httpserver.Call, want kubeconfigRequest,
 	return now.withWarnings(yamlAnswer(text)), nil
 }
 
-// recordKubeconfig records the disclosure in the Raft log. It then looks the kubeconfig up again and returns the new result,
-// because the key may have been re-encrypted meanwhile.
+// recordKubeconfig records the disclosure in the Raft log. It then looks the kubeconfig up again
+// and returns the new result, because the key may have been re-encrypted meanwhile.
 func recordKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState) (kubeconfigState, error) {
 	d := &fsmpb.DiscloseKubeconfig{Project: want.project, Cloud: want.cloud, Generation: got.cloud.GetGeneration()}
 	for _, row := range got.rows {
@@ -101,7 +101,8 @@ func recordKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfig
 	return now, nil
 }
 
-// renderKubeconfig builds the kubeconfig from the decrypted key or from new tokens. It zeroes the key afterwards.
+// renderKubeconfig builds the kubeconfig from the decrypted key or from new tokens. It zeroes the
+// key afterwards.
 func (s *Service) renderKubeconfig(ctx context.Context, got kubeconfigState, owner *access.User) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
 	defer cancel()
@@ -122,7 +123,8 @@ func (s *Service) renderKubeconfig(ctx context.Context, got kubeconfigState, own
 		}
 	}
 	yaml, err := kubeconfig.Render(got.cloud.GetUser(), got.cloud.GetNamespace(), entries)
-	// Render fails, for example, if a certificate belongs to another key. Nothing is disclosed then.
+	// Render fails, for example, if a certificate belongs to another key. Nothing is disclosed
+	// then.
 	if err != nil {
 		return nil, fmt.Errorf("kubeconfig of logical cloud %s: %w", name, err)
 	}
@@ -149,8 +151,8 @@ func pendingToken(reference string, err error) error {
 	}}
 }
 
-// keyPEM returns the decrypted key of the cloud's user in PEM, or nil if the user authenticates with tokens instead of a
-// certificate.
+// keyPEM returns the decrypted key of the cloud's user in PEM, or nil if the user authenticates
+// with tokens instead of a certificate.
 func (s *Service) keyPEM(ctx context.Context, cloud *fsmpb.LogicalCloud) ([]byte, error) {
 	if cloud.GetKey() == nil {
 		return nil, nil
@@ -168,8 +170,8 @@ func (s *Service) keyPEM(ctx context.Context, cloud *fsmpb.LogicalCloud) ([]byte
 	return key.PEM(), nil
 }
 
-// entries returns a kubeconfig entry for each cluster reference. If key is nil, as it is for the exec plugin, the entries
-// have no credentials.
+// entries returns a kubeconfig entry for each cluster reference. If key is nil, as it is for the
+// exec plugin, the entries have no credentials.
 func (got kubeconfigState) entries(key []byte) []kubeconfig.Entry {
 	entries := make([]kubeconfig.Entry, len(got.rows))
 	for i, row := range got.rows {
@@ -186,7 +188,8 @@ func (got kubeconfigState) entries(key []byte) []kubeconfig.Entry {
 	return entries
 }
 
-// answerWithoutKey answers the requests that disclose no key: HEAD requests, and requests for a kubeconfig with the exec plugin.
+// answerWithoutKey answers the requests that disclose no key: HEAD requests, and requests for a
+// kubeconfig with the exec plugin.
 func answerWithoutKey(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState) (httpserver.Answer, error) {
 	if !want.exec {
 		a := got.withWarnings(yamlAnswer(nil))
@@ -207,8 +210,9 @@ func answerWithoutKey(c *httpserver.Call, want kubeconfigRequest, got kubeconfig
 	return got.withWarnings(yamlAnswer(text)), nil
 }
 
-// credentialVersion identifies the credential of a kubeconfig for one cluster: a certificate by its serial number, and the tokens of a user
-// with an identity by their service account. A suspension that was lifted may have replaced that account under the same name.
+// credentialVersion identifies the credential of a kubeconfig for one cluster: a certificate by its
+// serial number, and the tokens of a user with an identity by their service account. A suspension
+// that was lifted may have replaced that account under the same name.
 func (got kubeconfigState) credentialVersion(v *fsm.View) string {
 	switch {
 	case len(got.rows) != 1:
@@ -216,7 +220,8 @@ func (got kubeconfigState) credentialVersion(v *fsm.View) string {
 	case !fsm.HasIdentity(got.cloud, got.cloud.GetGeneration()):
 		return got.rows[0].GetSerial()
 	case v.Meta().GetLiftedSuspensions() == 0:
-		return controller.AccountName(v, got.rows[0]) // Version 0.6.0 keeps a token only if this is its account's name.
+		// Version 0.6.0 keeps a token only if this is its account's name.
+		return controller.AccountName(v, got.rows[0])
 	}
 	return fmt.Sprint(controller.AccountName(v, got.rows[0]), "-", v.Meta().GetLiftedSuspensions())
 }

@@ -15,9 +15,11 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// A dry run has no checks of its own. It runs the handlers of the real requests, and the state machine, on a copy of the state.
+// A dry run has no checks of its own. It runs the handlers of the real requests, and the state
+// machine, on a copy of the state.
 
-// dryRunMatchTimeout limits all waits of a dry run for Kubernetes clusters together; see [matchTimeout].
+// dryRunMatchTimeout limits all waits of a dry run for Kubernetes clusters together; see
+// [matchTimeout].
 const dryRunMatchTimeout = 5 * time.Second
 
 var dryRunActions = map[wire.DryRunCloudAction]fsmpb.ActOnCloud_Action{
@@ -94,7 +96,8 @@ func (r dryRun) checkRequest(body wire.DryRun) error {
 	return nil
 }
 
-// tryCloud returns the refusals for one cloud, without those that could be mere consequences of others.
+// tryCloud returns the refusals for one cloud, without those that could be mere consequences of
+// others.
 func (r dryRun) tryCloud(ctx context.Context, cloud wire.DryRunCloud) (refusals []string) {
 	if err := r.prepare(cloud); err != nil {
 		return []string{r.call.ProblemOf(err).Detail}
@@ -119,7 +122,8 @@ func (r dryRun) tryCloud(ctx context.Context, cloud wire.DryRunCloud) (refusals 
 	return nil
 }
 
-// prepare creates a missing project and finishes a termination, because "keysteward apply" does the one and waits for the other.
+// prepare creates a missing project and finishes a termination, because "keysteward apply" does the
+// one and waits for the other.
 func (r dryRun) prepare(cloud wire.DryRunCloud) error {
 	view := r.sandbox.View()
 	if view.Project(cloud.Project) == nil {

@@ -29,8 +29,8 @@ func idempotencyKey(r *http.Request) (string, error) {
 	return key, nil
 }
 
-// idempotencyHash returns a hash of the caller's name and the Idempotency-Key header. The hash is used to recognize a retry of a
-// create request. It returns "" if the request has no such header.
+// idempotencyHash returns a hash of the caller's name and the Idempotency-Key header. The hash is
+// used to recognize a retry of a create request. It returns "" if the request has no such header.
 func idempotencyHash(c *httpserver.Call) (string, error) {
 	key, err := idempotencyKey(c.Request())
 	if key == "" || err != nil {

@@ -15,16 +15,19 @@ import (
 )
 
 var (
-	// emailPattern excludes what comes along when an address is copied: a name, "mailto:", a second address, or an invisible character.
+	// emailPattern excludes what comes along when an address is copied: a name, "mailto:", a second
+	// address, or an invisible character.
 	emailPattern = regexp.MustCompile(`^[^@<>,;:*\pZ\pC]+@[\pL\pN._-]+$`)
 	// subjectPattern follows OpenID Connect Core, section 2: at most 255 characters of ASCII.
 	subjectPattern  = regexp.MustCompile(`^[!-~]([ -~]{0,253}[!-~])?$`)
 	teamNamePattern = regexp.MustCompile(`^[A-Za-z0-9][\w.@+-]*$`)
-	// groupPattern allows paths and distinguished names, but no invisible character and no space at either end.
+	// groupPattern allows paths and distinguished names, but no invisible character and no space at
+	// either end.
 	groupPattern = regexp.MustCompile(`^[^\pZ\pC](( |[^\pZ\pC])*[^\pZ\pC])?$`)
 )
 
-// readIdentities returns nil if the field is absent or null, which makes the state machine keep the cloud's identities.
+// readIdentities returns nil if the field is absent or null, which makes the state machine keep the
+// cloud's identities.
 func readIdentities(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.LogicalCloud) *fsmpb.Identities {
 	stored := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName())
 	given := spec.Has("identities")
@@ -91,7 +94,8 @@ func checkPerson(email, subject string) (field, fault string) {
 	return "", ""
 }
 
-// isEmailAddress checks the lengths itself. In the pattern, each permitted character would take a copy of the Unicode tables.
+// isEmailAddress checks the lengths itself. In the pattern, each permitted character would take a
+// copy of the Unicode tables.
 func isEmailAddress(text string) bool {
 	const (
 		maxName   = 64

@@ -21,12 +21,13 @@ import (
 // kubeconfigRequest describes which kubeconfig the caller asks for.
 type kubeconfigRequest struct {
 	project, cloud string
-	// reference selects one of the cloud's cluster references. If it is empty, the kubeconfig covers all of them.
+	// reference selects one of the cloud's cluster references. If it is empty, the kubeconfig
+	// covers all of them.
 	reference string
 	// user selects a user of the cloud. If it is empty, the default user is meant.
 	user string
-	// owner is set if the user must name this person. It is checked with each state from which an answer can come, because the
-	// user can pass to another person while the request runs.
+	// owner is set if the user must name this person. It is checked with each state from which an
+	// answer can come, because the user can pass to another person while the request runs.
 	owner *access.User
 	// exec is set if the kubeconfig uses the exec plugin instead of a key.
 	exec bool
@@ -34,10 +35,11 @@ type kubeconfigRequest struct {
 	discloses bool
 }
 
-// kubeconfigState is the data from the replicated state that is needed to answer a kubeconfigRequest. The kubeconfig is
-// ready if pending is nil.
+// kubeconfigState is the data from the replicated state that is needed to answer a
+// kubeconfigRequest. The kubeconfig is ready if pending is nil.
 type kubeconfigState struct {
-	// cloud is the logical cloud with the requested user's name, generation and key. See [fsm.View.CloudFor].
+	// cloud is the logical cloud with the requested user's name, generation and key. See
+	// [fsm.View.CloudFor].
 	cloud    *fsmpb.LogicalCloud
 	rows     []*fsmpb.Certificate
 	clusters []*fsmpb.KubernetesCluster
@@ -46,14 +48,14 @@ type kubeconfigState struct {
 	warnings []string
 }
 
-// getKubeconfig returns the handler for a kubeconfig route. params lists the route's path parameters: the project, the cloud
-// and optionally a cluster reference.
+// getKubeconfig returns the handler for a kubeconfig route. params lists the route's path
+// parameters: the project, the cloud and optionally a cluster reference.
 func (s *Service) getKubeconfig(params ...string) func(*httpserver.Call) (httpserver.Answer, error) {
 	return func(c *httpserver.Call) (httpserver.Answer, error) { return s.kubeconfig(c, params) }
 }
 
-// kubeconfig answers with a kubeconfig. If the kubeconfig is not ready within the time that the caller is willing to wait,
-// the answer says what is still pending.
+// kubeconfig answers with a kubeconfig. If the kubeconfig is not ready within the time that the
+// caller is willing to wait, the answer says what is still pending.
 func (s *Service) kubeconfig(c *httpserver.Call, params []string) (httpserver.Answer, error) {
 	wait, err := c.Wait()
 	if err != nil {
@@ -102,13 +104,15 @@ func readKubeconfigRequest(c *httpserver.Call, params []string) (want kubeconfig
 	return want, err
 }
 
-// requestedUser returns the user whose kubeconfig is requested, or "" for the cloud's default user. It must read c.Query and
-// not the request's URL: if the caller is tied to one user, ownKubeconfig has put that user's name into c.Query.
+// requestedUser returns the user whose kubeconfig is requested, or "" for the cloud's default user.
+// It must read c.Query and not the request's URL: if the caller is tied to one user, ownKubeconfig
+// has put that user's name into c.Query.
 func requestedUser(c *httpserver.Call) string { return c.Query.Get("user") }
 
-// findKubeconfig looks the kubeconfig up in this node's state. A former leader may have old state, so the lookup is repeated
-// after a Barrier. The Barrier is skipped if the answer will contain a secret. Such an answer needs a committed audit
-// record, and that commit proves that this node is the leader.
+// findKubeconfig looks the kubeconfig up in this node's state. A former leader may have old state,
+// so the lookup is repeated after a Barrier. The Barrier is skipped if the answer will contain a
+// secret. Such an answer needs a committed audit record, and that commit proves that this node is
+// the leader.
 func findKubeconfig(c *httpserver.Call, want kubeconfigRequest) (*fsm.View, kubeconfigState, error) {
 	view := c.Node().View()
 	got, err := decideKubeconfig(view, want, failpoint.Now())
@@ -126,8 +130,8 @@ func findKubeconfig(c *httpserver.Call, want kubeconfigRequest) (*fsm.View, kube
 	return view, got, err
 }
 
-// decideKubeconfig collects the data for a kubeconfig. If the kubeconfig is not ready yet, it sets pending in the result. If
-// waiting would not help, it returns an error.
+// decideKubeconfig collects the data for a kubeconfig. If the kubeconfig is not ready yet, it sets
+// pending in the result. If waiting would not help, it returns an error.
 func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubeconfigState, error) {
 	k := v.Cloud(want.project, want.cloud)
 	switch {
@@ -172,8 +176,8 @@ func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubec
 	return got, nil
 }
 
-// addCluster appends the certificate record and the Kubernetes cluster for one of the cloud's cluster references. It updates
-// got.pending if the credential for that cluster is not ready.
+// addCluster appends the certificate record and the Kubernetes cluster for one of the cloud's
+// cluster references. It updates got.pending if the credential for that cluster is not ready.
 func (got *kubeconfigState) addCluster(v *fsm.View, want kubeconfigRequest, reference string, now time.Time) error {
 	row := v.CertificateFor(want.project, want.cloud, reference, got.cloud.GetGeneration())
 	cluster := v.KubernetesCluster(row.GetProvider(), row.GetCluster())
@@ -219,7 +223,8 @@ func pendingKubeconfig(user wire.CloudUserStatus, row *fsmpb.Certificate) *wire.
 	}
 }
 
-// answerPending answers 202. Retry-After is short if the cloud is making normal progress, and longer if a problem blocks it.
+// answerPending answers 202. Retry-After is short if the cloud is making normal progress, and
+// longer if a problem blocks it.
 func answerPending(p *wire.PendingKubeconfig) httpserver.Answer {
 	retry := time.Second
 	if p.Reason != string(p.Step) {

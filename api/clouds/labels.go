@@ -19,7 +19,8 @@ import (
 // readLabels reads the labels of a cloud's namespace.
 func readLabels(o *jsonbody.Object, stored *fsmpb.LogicalCloud) map[string]string {
 	level := stored.GetLabels()[podSecurity+"enforce"]
-	if level != "" && o.Has("labels") && !o.HasValue("labels") { // Clients of EMCO send null for a cloud without labels.
+	if level != "" && o.Has("labels") && !o.HasValue("labels") {
+		// Clients of EMCO send null for a cloud without labels.
 		o.Fail("labels", "empty, so the cloud's Pod Security level would be removed: send all labels that it should keep, such as %q: %q. "+
 			"A request without the field removes them all", podSecurity+"enforce", level)
 	}
@@ -76,9 +77,10 @@ func checkPodSecurity(mode, value string) error {
 	return nil
 }
 
-// maySetPodSecurity checks that the caller may change the Pod Security level that a cloud's namespace enforces. A caller with
-// restricted access, for example to certain projects, may change it only to the strictest level. Any other level may be weaker
-// than the Kubernetes cluster's default, and a privileged pod can take over its Kubernetes node.
+// maySetPodSecurity checks that the caller may change the Pod Security level that a cloud's
+// namespace enforces. A caller with restricted access, for example to certain projects, may change
+// it only to the strictest level. Any other level may be weaker than the Kubernetes cluster's
+// default, and a privileged pod can take over its Kubernetes node.
 func maySetPodSecurity(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
 	if !c.Caller.Limited() {
 		return nil

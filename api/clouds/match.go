@@ -15,10 +15,12 @@ import (
 )
 
 const (
-	// matchTimeout is how long a request waits for the Kubernetes clusters to list their API resources. If they do not
-	// answer in time, the change is accepted. A mismatch then appears later as a remark in the cloud's status.
+	// matchTimeout is how long a request waits for the Kubernetes clusters to list their API
+	// resources. If they do not answer in time, the change is accepted. A mismatch then appears
+	// later as a remark in the cloud's status.
 	matchTimeout = 2 * time.Second
-	// sampledClusters is how many of the registered Kubernetes clusters are checked if a cloud does not refer to any cluster yet.
+	// sampledClusters is how many of the registered Kubernetes clusters are checked if a cloud does
+	// not refer to any cluster yet.
 	sampledClusters = 3
 )
 
@@ -42,18 +44,18 @@ func (s *Service) matchPermission(c *httpserver.Call, p *fsmpb.UserPermission) e
 	})
 }
 
-// matchQuota checks that the Kubernetes clusters know the resources that a quota names. Names in the removed API group
-// "extensions", such as count/deployments.extensions, are accepted because EMCO's examples use them. They only cause a remark
-// in the cloud's status.
+// matchQuota checks that the Kubernetes clusters know the resources that a quota names. Names in
+// the removed API group "extensions", such as count/deployments.extensions, are accepted because
+// EMCO's examples use them. They only cause a remark in the cloud's status.
 func (s *Service) matchQuota(c *httpserver.Call, q *fsmpb.ClusterQuota) error {
 	return s.rejectUnknownNames(c, q.GetProject(), q.GetCloud(), "spec", func(in *apiresources.Catalog) []apiresources.Mismatch {
 		return slices.DeleteFunc(in.Quota(q.GetHard()), func(m apiresources.Mismatch) bool { return strings.HasSuffix(m.Name, ".extensions") })
 	})
 }
 
-// matchClusterRoles checks that newly granted ClusterRoles exist. Earlier grants are not checked, so that a deleted
-// ClusterRole cannot block a change such as the removal of a user. Only the cloud's own clusters are checked, because
-// ClusterRoles differ between clusters.
+// matchClusterRoles checks that newly granted ClusterRoles exist. Earlier grants are not checked,
+// so that a deleted ClusterRole cannot block a change such as the removal of a user. Only the
+// cloud's own clusters are checked, because ClusterRoles differ between clusters.
 func (s *Service) matchClusterRoles(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
 	project := k.GetProject()
 	name := k.GetMetadata().GetName()
@@ -71,9 +73,10 @@ func (s *Service) matchClusterRoles(c *httpserver.Call, k *fsmpb.LogicalCloud) e
 	})
 }
 
-// rejectUnknownNames rejects resource or role names that none of the cloud's reachable Kubernetes clusters knows. The function find looks
-// the names up in one cluster's catalog of API resources and ClusterRoles. A name is accepted if a later installation could
-// make it valid. The catalogs are cached, so match fetches them again before it rejects a name.
+// rejectUnknownNames rejects resource or role names that none of the cloud's reachable Kubernetes
+// clusters knows. The function find looks the names up in one cluster's catalog of API resources
+// and ClusterRoles. A name is accepted if a later installation could make it valid. The catalogs
+// are cached, so match fetches them again before it rejects a name.
 func (s *Service) rejectUnknownNames(c *httpserver.Call, project, cloud, field string, find matcher) error {
 	ctx, cancel := context.WithTimeout(c.Context(), matchTimeout)
 	defer cancel()
@@ -103,8 +106,8 @@ func referencedClusters(v *fsm.View, project, cloud string) []*fsmpb.KubernetesC
 	return list
 }
 
-// mismatches returns the names that are invalid in every cluster that answers. It leaves out names that could become valid
-// when something is installed later.
+// mismatches returns the names that are invalid in every cluster that answers. It leaves out names
+// that could become valid when something is installed later.
 func (s *Service) mismatches(ctx context.Context, clusters []*fsmpb.KubernetesCluster, find matcher, fresh bool) []apiresources.Mismatch {
 	var common []apiresources.Mismatch
 	for _, k := range clusters {

@@ -10,11 +10,12 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// maxMembers is the maximum length of a cloud's lists of additional users, groups and ClusterRoles. It applies to each list
-// separately.
+// maxMembers is the maximum length of a cloud's lists of additional users, groups and ClusterRoles.
+// It applies to each list separately.
 const maxMembers = wire.MaxCloudMembers
 
-// readMembers reads a cloud's additional users, its groups, and the ClusterRoles that are granted to them.
+// readMembers reads a cloud's additional users, its groups, and the ClusterRoles that are granted
+// to them.
 func readMembers(spec *jsonbody.Object, k *fsmpb.LogicalCloud) {
 	k.Users = memberNames(spec, "users")
 	k.Groups = memberNames(spec, "groups")
@@ -52,8 +53,8 @@ func memberNames(o *jsonbody.Object, field string) []string {
 	return names
 }
 
-// readSubjects reads the users and groups to which a permission or a ClusterRole is granted. If k is not nil, they must be
-// users and groups of the cloud k.
+// readSubjects reads the users and groups to which a permission or a ClusterRole is granted. If k
+// is not nil, they must be users and groups of the cloud k.
 func readSubjects(o *jsonbody.Object, k *fsmpb.LogicalCloud) (users, groups []string) {
 	if !o.HasValue("users") && !o.HasValue("groups") {
 		const effect = "everybody in the cloud would get it"

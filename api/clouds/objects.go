@@ -20,36 +20,41 @@ type hasMetadata interface {
 
 // objectHandlers has the handlers for one kind of object under /v2.
 type objectHandlers[P hasMetadata, W any] struct {
-	// kindName is the name of this kind of object, such as "logical cloud". The state machine uses the same name.
+	// kindName is the name of this kind of object, such as "logical cloud". The state machine uses
+	// the same name.
 	kindName string
-	// parentParams lists the path parameters of the parent objects, outermost first. nameParam is the path parameter of the object itself.
+	// parentParams lists the path parameters of the parent objects, outermost first. nameParam is
+	// the path parameter of the object itself.
 	parentParams []string
 	nameParam    string
-	// The function all iterates over the objects of a parent, sorted by name. The function one returns a single object, or nil
-	// if the object does not exist.
+	// The function all iterates over the objects of a parent, sorted by name. The function one
+	// returns a single object, or nil if the object does not exist.
 	all func(v *fsm.View, parents []string) iter.Seq[P]
 	one func(v *fsm.View, parents []string, name string) P
-	// fromObject extracts the message of type P from a stored object. newObject creates an object that has
-	// only its metadata and the names of its parents.
+	// fromObject extracts the message of type P from a stored object. newObject creates an object
+	// that has only its metadata and the names of its parents.
 	fromObject func(*fsmpb.Object) P
 	newObject  func(parents []string, m *fsmpb.Metadata) *fsmpb.Object
 	// readSpec reads all fields of the request body except the metadata.
 	readSpec func(c *httpserver.Call, body *jsonbody.Object, o P) error
-	// check tests whether the resources or ClusterRoles that an object names exist in the Kubernetes clusters. It runs after
-	// the object has passed validation. It may be nil.
+	// check tests whether the resources or ClusterRoles that an object names exist in the
+	// Kubernetes clusters. It runs after the object has passed validation. It may be nil.
 	check func(c *httpserver.Call, o P) error
-	// show converts an object to its API form when it is read. showStored does the same after the object was created or replaced.
+	// show converts an object to its API form when it is read. showStored does the same after the
+	// object was created or replaced.
 	show       func(c *httpserver.Call, o P) W
 	showStored func(o P) W
-	// guarded is set if a caller that is limited to certain projects needs a permission check that reads the replicated state.
-	// Call.Guard then serializes the changes of such callers, so that one change cannot invalidate the check of another.
+	// guarded is set if a caller that is limited to certain projects needs a permission check that
+	// reads the replicated state. Call.Guard then serializes the changes of such callers, so that
+	// one change cannot invalidate the check of another.
 	guarded bool
 	// awaitsTermination is set if the object cannot be deleted while its cloud is Terminating.
 	awaitsTermination bool
-	// putCreates is set if a PUT also creates the object. Such a PUT always answers 201, as in EMCO.
+	// putCreates is set if a PUT also creates the object. Such a PUT always answers 201, as in
+	// EMCO.
 	putCreates bool
-	// readMetadata reads the object's name, for kinds whose request body does not put the name in the field "metadata". It may
-	// be nil.
+	// readMetadata reads the object's name, for kinds whose request body does not put the name in
+	// the field "metadata". It may be nil.
 	readMetadata func(body *jsonbody.Object) *fsmpb.Metadata
 }
 
@@ -58,8 +63,9 @@ func (k objectHandlers[P, W]) checkedBy(check func(*httpserver.Call, P) error) o
 	return k
 }
 
-// namesInPath reads the names of the parent objects from the request path. If own is true, it also reads the name of the object
-// itself. An invalid name yields 404, because no object can have such a name.
+// namesInPath reads the names of the parent objects from the request path. If own is true, it also
+// reads the name of the object itself. An invalid name yields 404, because no object can have such
+// a name.
 func (k objectHandlers[P, W]) namesInPath(c *httpserver.Call, own bool) (parents []string, name string, err error) {
 	parents, err = pathNames(c, k.parentParams...)
 	if err != nil || !own {
@@ -194,7 +200,8 @@ func (k objectHandlers[P, W]) exists(c *httpserver.Call) bool {
 	return err == nil && k.one(c.Node().View(), parents, name) != none
 }
 
-// answerStored returns the answer to a create or replace request. The answer contains the object as it was stored.
+// answerStored returns the answer to a create or replace request. The answer contains the object as
+// it was stored.
 func (k objectHandlers[P, W]) answerStored(o *fsmpb.Object, replace bool) httpserver.Answer {
 	a := httpserver.OK(k.showStored(k.fromObject(o)))
 	if !replace || k.putCreates {
@@ -203,7 +210,8 @@ func (k objectHandlers[P, W]) answerStored(o *fsmpb.Object, replace bool) httpse
 	return a
 }
 
-// objectFromRequest builds an object from the names in the path, the metadata in the body and the idempotency key.
+// objectFromRequest builds an object from the names in the path, the metadata in the body and the
+// idempotency key.
 func (k objectHandlers[P, W]) objectFromRequest(c *httpserver.Call, body *jsonbody.Object, replace bool) (*fsmpb.Object, error) {
 	parents, name, err := k.namesInPath(c, replace)
 	if err != nil {

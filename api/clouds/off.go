@@ -5,7 +5,8 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 )
 
-// TurnedOff replaces each route with one that refuses every request, saying that logical clouds are turned off.
+// TurnedOff replaces each route with one that refuses every request, saying that logical clouds are
+// turned off.
 func TurnedOff(routes []httpserver.Route) (off []httpserver.Route) {
 	refuse := func(*httpserver.Call) (httpserver.Answer, error) {
 		return httpserver.Answer{}, problem.New(problem.TurnedOff,

@@ -14,13 +14,15 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// People fetch several tokens an hour for each cluster, which would push all else out of the audit log. So only the first one of a
-// person, a cloud's user and a session is recorded. The leader remembers that in memory, and another leader records it again.
+// People fetch several tokens an hour for each cluster, which would push all else out of the audit
+// log. So only the first one of a person, a cloud's user and a session is recorded. The leader
+// remembers that in memory, and another leader records it again.
 
 // longestSession is the highest value of --session-duration.
 const longestSession = 24 * time.Hour
 
-// peopleClusters has the methods for people, which came after [Clusters] was released. Without them there are no teams.
+// peopleClusters has the methods for people, which came after [Clusters] was released. Without them
+// there are no teams.
 type peopleClusters interface {
 	PersonToken(ctx context.Context, row *fsmpb.Certificate, p controller.Person) (string, error)
 	SweepSuspendedAfter(ctx context.Context, view *fsm.View, note controller.NoteHolders) []controller.Sweep
@@ -28,7 +30,8 @@ type peopleClusters interface {
 
 var _ peopleClusters = (*controller.Controller)(nil)
 
-// token returns a token of the row's user. owner is nil unless the caller has that user through an identity.
+// token returns a token of the row's user. owner is nil unless the caller has that user through an
+// identity.
 func (s *Service) token(ctx context.Context, cloud *fsmpb.LogicalCloud, row *fsmpb.Certificate, owner *access.User) (string, error) {
 	people, knowsPeople := s.clusters.(peopleClusters)
 	switch {
@@ -57,8 +60,9 @@ func (s *Service) recordOnce(c *httpserver.Call, want kubeconfigRequest, got kub
 	return now, err
 }
 
-// confirmOwner runs after a person's tokens were issued. It proves that this node still leads, and that she was neither suspended
-// nor removed meanwhile. So a suspension either withholds the tokens, or comes later and finds their accounts.
+// confirmOwner runs after a person's tokens were issued. It proves that this node still leads, and
+// that she was neither suspended nor removed meanwhile. So a suspension either withholds the
+// tokens, or comes later and finds their accounts.
 func confirmOwner(c *httpserver.Call, want kubeconfigRequest) error {
 	want.discloses = false
 	if _, _, err := findKubeconfig(c, want); err != nil {
@@ -67,7 +71,8 @@ func confirmOwner(c *httpserver.Call, want kubeconfigRequest) error {
 	return c.AdmitAgain()
 }
 
-// teamHint tells a person why her session may lack a group. It does not depend on the cloud, whose existence she must not learn.
+// teamHint tells a person why her session may lack a group. It does not depend on the cloud, whose
+// existence she must not learn.
 func teamHint(person *access.User, project, cloud string) string {
 	if person.Incomplete {
 		return "the identity provider did not give your groups or your address: sign in again with keysteward login, " +

@@ -16,7 +16,8 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/apiresources"
 )
 
-// These constants limit the number of entries in each list of a permission, and the length of one entry in bytes.
+// These constants limit the number of entries in each list of a permission, and the length of one
+// entry in bytes.
 const (
 	maxRuleEntries = 64
 	maxRuleEntry   = 253
@@ -46,7 +47,8 @@ func permissionOf(p *fsmpb.UserPermission) wire.UserPermission {
 	}}
 }
 
-// readPermission reads a permission. It becomes the rule of a Role or, if it has no namespace, of a ClusterRole.
+// readPermission reads a permission. It becomes the rule of a Role or, if it has no namespace, of a
+// ClusterRole.
 func readPermission(c *httpserver.Call, body *jsonbody.Object, p *fsmpb.UserPermission) error {
 	spec := body.Object("spec")
 	p.Namespace = spec.Text("namespace")
@@ -78,7 +80,8 @@ func readPermission(c *httpserver.Call, body *jsonbody.Object, p *fsmpb.UserPerm
 	return mayPermit(c, p)
 }
 
-// checkRule rejects names that Kubernetes would accept in an RBAC rule, but that can never match anything.
+// checkRule rejects names that Kubernetes would accept in an RBAC rule, but that can never match
+// anything.
 func checkRule(spec *jsonbody.Object, p *fsmpb.UserPermission) {
 	each := func(field string, names []string, check func(string) error) {
 		for _, name := range names {
@@ -109,8 +112,9 @@ func checkEntries(o *jsonbody.Object, field string, entries []string, empty bool
 	}
 }
 
-// mayPermit checks that the caller may add the permission p to a logical cloud. A caller with restricted access, for example
-// to some projects, may grant permissions only within the cloud's own namespace.
+// mayPermit checks that the caller may add the permission p to a logical cloud. A caller with
+// restricted access, for example to some projects, may grant permissions only within the cloud's
+// own namespace.
 func mayPermit(c *httpserver.Call, p *fsmpb.UserPermission) error {
 	if !c.Caller.Limited() {
 		return nil

@@ -17,7 +17,8 @@ const (
 	cloudPath    = projectPath + "/logical-clouds/{cloud}"
 )
 
-// These access rules are checked per project. sharedReaders covers the objects that all projects share.
+// These access rules are checked per project. sharedReaders covers the objects that all projects
+// share.
 var (
 	projectCreators = httpserver.Access{Rule: access.Changers, Object: projectOfBody}
 	projectChangers = httpserver.Access{Rule: access.Changers, Object: projectOfPath}
@@ -51,8 +52,8 @@ func New(secrets Secrets, clusters Clusters) *Service {
 	}
 }
 
-// Routes returns the operations under /v2. A browser session can download kubeconfigs, so it may not change what they give
-// access to: that could be the namespace in which Keysteward itself runs.
+// Routes returns the operations under /v2. A browser session can download kubeconfigs, so it may
+// not change what they give access to: that could be the namespace in which Keysteward itself runs.
 func (s *Service) Routes() []httpserver.Route {
 	const (
 		get  = http.MethodGet

@@ -103,8 +103,8 @@ func readTLS(parent *jsonbody.Object, name string) *rsync.TLS {
 	return t
 }
 
-// parseKubeconfig parses an uploaded kubeconfig. If the cluster is reached through EMCO's rsync service, the credentials in
-// the kubeconfig are discarded, because rsync has its own.
+// parseKubeconfig parses an uploaded kubeconfig. If the cluster is reached through EMCO's rsync
+// service, the credentials in the kubeconfig are discarded, because rsync has its own.
 func parseKubeconfig(c *httpserver.Call, k *fsmpb.KubernetesCluster, file []byte) (kubeconfig.Cluster, error) {
 	if c.Node().View().ClusterProvider(k.GetProvider()).GetRsync() != nil {
 		return kubeconfig.ParseAddress(file)
@@ -112,8 +112,8 @@ func parseKubeconfig(c *httpserver.Call, k *fsmpb.KubernetesCluster, file []byte
 	return kubeconfig.Parse(file)
 }
 
-// readCSRStatus reads how the status of CSRs is observed in a cluster. If the spec omits the field, the cluster keeps its
-// stored setting.
+// readCSRStatus reads how the status of CSRs is observed in a cluster. If the spec omits the field,
+// the cluster keeps its stored setting.
 func readCSRStatus(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.KubernetesCluster) {
 	switch source := spec.Text("csrStatus"); source {
 	case "":

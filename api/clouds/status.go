@@ -79,9 +79,9 @@ func cloudStatus(v *fsm.View, project, name string) (wire.LogicalCloudStatus, er
 	return w, nil
 }
 
-// clusterStatuses returns a logical cloud's status in each Kubernetes cluster that it references. After a reference is
-// deleted, its cluster stays in the list while the cloud is being removed from it. The cluster stays even longer if there are
-// remarks about objects that were left behind.
+// clusterStatuses returns a logical cloud's status in each Kubernetes cluster that it references.
+// After a reference is deleted, its cluster stays in the list while the cloud is being removed from
+// it. The cluster stays even longer if there are remarks about objects that were left behind.
 func clusterStatuses(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudClusterStatus {
 	project := k.GetProject()
 	name := k.GetMetadata().GetName()
@@ -103,8 +103,9 @@ func clusterStatuses(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudClusterStat
 	return list
 }
 
-// clusterStatus returns the status of a cloud in one cluster. Its Step and Reason come from the first user whose credential is
-// not ready. If all users are ready, they describe the rollout of the cloud's Kubernetes objects.
+// clusterStatus returns the status of a cloud in one cluster. Its Step and Reason come from the
+// first user whose credential is not ready. If all users are ready, they describe the rollout of
+// the cloud's Kubernetes objects.
 func clusterStatus(v *fsm.View, k *fsmpb.LogicalCloud, main *fsmpb.Certificate, now time.Time) wire.CloudClusterStatus {
 	w := wire.CloudClusterStatus{
 		Reference: main.GetReference(), ClusterProvider: main.GetProvider(), Cluster: main.GetCluster(),
@@ -160,7 +161,8 @@ func userStatus(v *fsm.View, row *fsmpb.Certificate, now time.Time) wire.CloudUs
 	ready := isValid(row, now) && !controller.RefusesUsers(cluster)
 	reason := reasonOf(row, now)
 	if !ready {
-		// The leader can record a cluster's fault some seconds before it has noted that fault for each user.
+		// The leader can record a cluster's fault some seconds before it has noted that fault for
+		// each user.
 		reason = cmp.Or(reason, health)
 	}
 	return wire.CloudUserStatus{
@@ -174,8 +176,8 @@ func userStatus(v *fsm.View, row *fsmpb.Certificate, now time.Time) wire.CloudUs
 	}
 }
 
-// movedRemark warns that users' kubeconfigs may be outdated. It does so if the Kubernetes cluster's CA or address has changed
-// since the cloud was last instantiated or had its key rotated.
+// movedRemark warns that users' kubeconfigs may be outdated. It does so if the Kubernetes cluster's
+// CA or address has changed since the cloud was last instantiated or had its key rotated.
 func movedRemark(k *fsmpb.LogicalCloud, cluster *fsmpb.KubernetesCluster) []string {
 	for _, a := range k.GetActions() {
 		if at := cluster.GetMovedWallMs(); a.GetGeneration() == k.GetGeneration() && a.GetWallMs() < at {
@@ -187,8 +189,8 @@ func movedRemark(k *fsmpb.LogicalCloud, cluster *fsmpb.KubernetesCluster) []stri
 	return nil
 }
 
-// hasAccount reports whether the user's service account has been created in the Kubernetes cluster. row identifies the user
-// and the cluster.
+// hasAccount reports whether the user's service account has been created in the Kubernetes cluster.
+// row identifies the user and the cluster.
 func hasAccount(v *fsm.View, row *fsmpb.Certificate) bool {
 	return row.GetAccountRevision() != 0 &&
 		v.Certificate(row.GetProject(), row.GetCloud(), row.GetReference()).GetApplied() >= row.GetAccountRevision()

@@ -48,7 +48,8 @@ func excludes(filter []string, name string) bool {
 	return len(filter) > 0 && !slices.Contains(filter, name)
 }
 
-// applyTo applies the query's filters to the status w, and fills in the fields that EMCO clients expect.
+// applyTo applies the query's filters to the status w, and fills in the fields that EMCO clients
+// expect.
 func (q statusQuery) applyTo(v *fsm.View, w *wire.LogicalCloudStatus) error {
 	w.States = stateHistory(v, w)
 	w.Name = w.Cloud
@@ -58,7 +59,8 @@ func (q statusQuery) applyTo(v *fsm.View, w *wire.LogicalCloudStatus) error {
 	switch {
 	case !slices.ContainsFunc(w.States.Actions, func(a wire.CloudStateChange) bool { return a.Instance == q.instance }):
 		return problem.BadField("instance", "%s is not an instance in states.actions", problem.Quote(q.instance))
-	// The state keeps no details about earlier generations of a cloud, so they are reported as terminated.
+	// The state keeps no details about earlier generations of a cloud, so they are reported as
+	// terminated.
 	case q.instance != "" && q.instance != w.States.Statusctxid:
 		w.DeployedStatus = wire.CloudStateTerminated
 		w.Clusters = nil
@@ -73,8 +75,8 @@ func (q statusQuery) applyTo(v *fsm.View, w *wire.LogicalCloudStatus) error {
 	return nil
 }
 
-// emcoApp is the application name in a cloud's status. EMCO groups the status by application, and a logical cloud has only
-// this one.
+// emcoApp is the application name in a cloud's status. EMCO groups the status by application, and a
+// logical cloud has only this one.
 const emcoApp = "logical-cloud"
 
 func (q statusQuery) addLists(w *wire.LogicalCloudStatus) {
@@ -91,7 +93,8 @@ func (q statusQuery) addLists(w *wire.LogicalCloudStatus) {
 	}
 }
 
-// stateHistory returns the cloud's actions as EMCO's state changes. What EMCO calls an instance is a generation here.
+// stateHistory returns the cloud's actions as EMCO's state changes. What EMCO calls an instance is
+// a generation here.
 func stateHistory(v *fsm.View, w *wire.LogicalCloudStatus) wire.CloudStates {
 	last := wire.CloudStateChange{State: "Created", Time: httpserver.Time(v.CloudCreatedAt(w.Project, w.Cloud))}
 	list := []wire.CloudStateChange{last}

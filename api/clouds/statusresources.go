@@ -13,8 +13,8 @@ import (
 	controller "github.com/keysteward/keysteward/node/clouds"
 )
 
-// objectState is the state of an object in a cluster, expressed as the two values that EMCO reports: the deployed status and
-// the ready status.
+// objectState is the state of an object in a cluster, expressed as the two values that EMCO
+// reports: the deployed status and the ready status.
 type objectState struct{ deployed, ready string }
 
 var (
@@ -45,8 +45,8 @@ func (q statusQuery) addResources(v *fsm.View, w *wire.LogicalCloudStatus) {
 	}
 }
 
-// readyStatus summarizes the readiness of a cloud. It ignores the clusters that the cloud is leaving or has left, and the
-// clusters that will not be used before the cloud's next update.
+// readyStatus summarizes the readiness of a cloud. It ignores the clusters that the cloud is
+// leaving or has left, and the clusters that will not be used before the cloud's next update.
 func readyStatus(w *wire.LogicalCloudStatus) string {
 	waits := func(c wire.CloudClusterStatus) bool {
 		isLeft := c.Step == wire.CloudStepRemove || c.Step == wire.CloudStepRemoved
@@ -61,8 +61,8 @@ func readyStatus(w *wire.LogicalCloudStatus) string {
 	return objectApplied.ready
 }
 
-// resourcesIn returns the cloud's objects in one cluster, and the CSRs of its users. row is the record of the cloud's
-// progress in that cluster, or nil if there is no record yet.
+// resourcesIn returns the cloud's objects in one cluster, and the CSRs of its users. row is the
+// record of the cloud's progress in that cluster, or nil if there is no record yet.
 func (q statusQuery) resourcesIn(v *fsm.View, row *fsmpb.Certificate, c wire.CloudClusterStatus) []wire.CloudResource {
 	list := []wire.CloudResource{}
 	add := func(kind schema.GroupVersionKind, name string, p objectState) {
@@ -92,8 +92,8 @@ func (q statusQuery) resourcesIn(v *fsm.View, row *fsmpb.Certificate, c wire.Clo
 	return list
 }
 
-// objectStateOf returns the state of a cloud's objects in one cluster. All objects share one state, because the leader does
-// not report them individually.
+// objectStateOf returns the state of a cloud's objects in one cluster. All objects share one state,
+// because the leader does not report them individually.
 func objectStateOf(row *fsmpb.Certificate) objectState {
 	switch {
 	case row.GetRemoved():

@@ -19,8 +19,8 @@ func isValid(row *fsmpb.Certificate, now time.Time) bool {
 	return row.GetPem() != "" && now.Before(time.UnixMilli(row.GetNotAfterWallMs()))
 }
 
-// reasonOf returns why the work on a certificate record is waiting or has failed. It returns the zero value if nothing is
-// wrong.
+// reasonOf returns why the work on a certificate record is waiting or has failed. It returns the
+// zero value if nothing is wrong.
 func reasonOf(row *fsmpb.Certificate, now time.Time) wire.WaitReason {
 	w := wire.WaitReason{Code: row.GetCode(), Message: row.GetDetail(), Since: httpserver.Time(row.GetSinceWallMs())}
 	expired := row.GetPem() != "" && !isValid(row, now)
@@ -43,8 +43,8 @@ func reasonOf(row *fsmpb.Certificate, now time.Time) wire.WaitReason {
 	return w
 }
 
-// nextStep returns the next step that a cloud has to complete in one cluster. row is nil if the cloud was never applied to
-// that cluster.
+// nextStep returns the next step that a cloud has to complete in one cluster. row is nil if the
+// cloud was never applied to that cluster.
 func nextStep(k *fsmpb.LogicalCloud, row *fsmpb.Certificate) wire.CloudStep {
 	switch {
 	case k.GetAdmin() && fsm.IsUp(k):

@@ -18,8 +18,9 @@ import (
 
 const deleteAccountsTimeout = 10 * time.Second
 
-// suspender carries out one request to suspend a person. Her address can have been another, so it looks for her subjects: in the
-// audit log, which also knows of clusters that are down, and on her service accounts.
+// suspender carries out one request to suspend a person. Her address can have been another, so it
+// looks for her subjects: in the audit log, which also knows of clusters that are down, and on her
+// service accounts.
 type suspender struct {
 	call   *httpserver.Call
 	person wire.Person
@@ -45,7 +46,8 @@ func (s *Service) suspend(c *httpserver.Call, p wire.Person) (httpserver.Answer,
 		known := len(r.stored.GetSubjects())
 		r.deleteAccounts(people, &result)
 		if len(r.stored.GetSubjects()) > known {
-			r.deleteAccounts(people, &result) // One cluster may have finished before another revealed a subject.
+			// One cluster may have finished before another revealed a subject.
+			r.deleteAccounts(people, &result)
 		}
 	}
 	view := c.Node().View()
@@ -100,7 +102,8 @@ func (s *suspender) recordHolders(holders []controller.Person) error {
 	return s.store(found)
 }
 
-// renamedSubjects returns her subjects that can have a session under an address which is not suspended.
+// renamedSubjects returns her subjects that can have a session under an address which is not
+// suspended.
 func (s *suspender) renamedSubjects(v *fsm.View, t *auditTrail) (subjects []string) {
 	for _, subject := range s.subjects {
 		if t.renamed[subject] || s.holdsUnderAnotherAddress(v, subject) {
@@ -156,7 +159,8 @@ func sameAddress(a, b string) bool {
 	return a != "" && a == b
 }
 
-// withSubject adds a valid subject to a set. The set gets one more than a suspension stores, so that an overflow is reported.
+// withSubject adds a valid subject to a set. The set gets one more than a suspension stores, so
+// that an overflow is reported.
 func withSubject(set []string, subject string) []string {
 	if len(set) > fsm.MaxFoundSubjects || slices.Contains(set, subject) || !subjectPattern.MatchString(subject) {
 		return set

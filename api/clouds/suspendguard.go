@@ -16,9 +16,10 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// While any address is suspended, a person cannot sign in if UserInfo fails to give hers (package signin). With a provider that
-// never gives addresses, such a suspension bars everybody. But a suspension is urgent, so any sign of an address lets it through.
-// So does an address that is known as a subject, which needs no UserInfo.
+// While any address is suspended, a person cannot sign in if UserInfo fails to give hers (package
+// signin). With a provider that never gives addresses, such a suspension bars everybody. But a
+// suspension is urgent, so any sign of an address lets it through. So does an address that is known
+// as a subject, which needs no UserInfo.
 
 // holdersTimeout limits the wait for the clusters, because it delays the suspension.
 const holdersTimeout = 3 * time.Second
@@ -50,11 +51,13 @@ func (s *Service) givesNoAddresses(c *httpserver.Call, view *fsm.View) bool {
 	case isRecent(seen.Lacking):
 		return isRecent(seen.Unknown)
 	}
-	// No member has served a person since they all started. Audit records lack unverified addresses, but service accounts have them.
+	// No member has served a person since they all started. Audit records lack unverified
+	// addresses, but service accounts have them.
 	return hasPeople && s.holdersLackAddresses(c.Context(), view)
 }
 
-// recordedPeople reports whether recent audit records have people as callers, and whether some of those have an address.
+// recordedPeople reports whether recent audit records have people as callers, and whether some of
+// those have an address.
 func recordedPeople(v *fsm.View) (hasPeople, hasAddresses bool) {
 	for a := range v.Audit(0) {
 		subject := access.SubjectOf(a.GetCaller())
@@ -70,7 +73,8 @@ func recordedPeople(v *fsm.View) (hasPeople, hasAddresses bool) {
 	return hasPeople, false
 }
 
-// holdersLackAddresses reports whether people have service accounts, and none of those has an address.
+// holdersLackAddresses reports whether people have service accounts, and none of those has an
+// address.
 func (s *Service) holdersLackAddresses(ctx context.Context, view *fsm.View) bool {
 	people, knowsPeople := s.clusters.(peopleClusters)
 	if !knowsPeople {

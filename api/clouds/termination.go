@@ -10,17 +10,17 @@ import (
 	controller "github.com/keysteward/keysteward/node/clouds"
 )
 
-// terminationWait is how long a request to delete a logical cloud waits until the cloud's objects are deleted from its
-// Kubernetes clusters. It is longer than Kubernetes usually takes to delete a namespace with pods, and shorter than the usual
-// proxy timeout of one minute.
+// terminationWait is how long a request to delete a logical cloud waits until the cloud's objects
+// are deleted from its Kubernetes clusters. It is longer than Kubernetes usually takes to delete a
+// namespace with pods, and shorter than the usual proxy timeout of one minute.
 const terminationWait = 45 * time.Second
 
-// awaitTermination delays a deletion while the cloud in the path is being removed from healthy clusters. This is needed
-// because `emcoctl delete` sends the deletion right after the termination.
+// awaitTermination delays a deletion while the cloud in the path is being removed from healthy
+// clusters. This is needed because `emcoctl delete` sends the deletion right after the termination.
 func awaitTermination(c *httpserver.Call) error {
 	if strings.HasPrefix(c.Request().UserAgent(), "keysteward") {
-		// Keysteward's own clients must not be delayed. Their released versions time out after 10 seconds and would report
-		// an unknown outcome.
+		// Keysteward's own clients must not be delayed. Their released versions time out after 10
+		// seconds and would report an unknown outcome.
 		return nil
 	}
 	slot := c.HoldSlot()

@@ -19,7 +19,8 @@ const (
 	maxWarningBytes = 1000
 )
 
-// kubeconfigWarning returns why the kubeconfig of the row's user may not work in the row's cluster, or "" if nothing is known.
+// kubeconfigWarning returns why the kubeconfig of the row's user may not work in the row's cluster,
+// or "" if nothing is known.
 func kubeconfigWarning(v *fsm.View, row *fsmpb.Certificate, now time.Time) string {
 	main := v.Certificate(row.GetProject(), row.GetCloud(), row.GetReference())
 	cluster := v.KubernetesCluster(row.GetProvider(), row.GetCluster())
@@ -41,7 +42,8 @@ func kubeconfigWarning(v *fsm.View, row *fsmpb.Certificate, now time.Time) strin
 	return ""
 }
 
-// withWarnings adds the warnings to an answer. They are headers, because a caller with the role "user" cannot read the status.
+// withWarnings adds the warnings to an answer. They are headers, because a caller with the role
+// "user" cannot read the status.
 func (got kubeconfigState) withWarnings(a httpserver.Answer) httpserver.Answer {
 	for _, warning := range got.warnings[:min(len(got.warnings), maxWarnings)] {
 		words := strings.FieldsFunc(warning, unicode.IsControl)

@@ -48,12 +48,13 @@ var proofPhrases = map[string]string{
 	fsmpb.Proof_KIND_REMOTE_SIGNER.String():  "refused from now on by the ",
 }
 
-// searchedDetail does the part of [detailOf] that is cheap enough for a search through all records. It removes the ordinals of
-// keys, which would show a caller with limits how many keys others have.
+// searchedDetail does the part of [detailOf] that is cheap enough for a search through all records.
+// It removes the ordinals of keys, which would show a caller with limits how many keys others have.
 func searchedDetail(a *fsmpb.Audit) string {
 	detail, _ := audit.CutKeyList(a.GetAction(), a.GetDetail())
 	action := auditaction.Named(a.GetAction())
-	if action == auditaction.KeysGenerate || action == auditaction.KeysOffer { // A validator has an index too.
+	if action == auditaction.KeysGenerate || action == auditaction.KeysOffer {
+		// A validator has an index too.
 		return strings.Replace(detail, " from index ", " from seed index ", 1)
 	}
 	if !strings.HasSuffix(a.GetAction(), ".proof") {

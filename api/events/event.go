@@ -1,8 +1,8 @@
-// Package events turns audit records into events that all roles can read. It serves them as a list and as a stream of
-// server-sent events.
+// Package events turns audit records into events that all roles can read. It serves them as a list
+// and as a stream of server-sent events.
 //
-// Audit records are replicated, so every node has the same events with the same IDs. A stream only remembers its position in
-// the records, and needs no queue.
+// Audit records are replicated, so every node has the same events with the same IDs. A stream only
+// remembers its position in the records, and needs no queue.
 package events
 
 import (
@@ -20,22 +20,26 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// audience says which callers see an event. A caller that is not limited to namespaces, projects or pools sees every event,
-// except that the audience adminsOnly also requires the admin role.
+// audience says which callers see an event. A caller that is not limited to namespaces, projects or
+// pools sees every event, except that the audience adminsOnly also requires the admin role.
 type audience int
 
 const (
-	adminsOnly       audience = iota // Only admins see the event. This is the default for unknown actions.
-	unlimitedCallers                 // Only callers with access to the whole cluster see the event.
-	podViewers                       // The object is a pod. Callers that see the pod see the event.
-	keyViewers                       // The object is a key. Callers that currently have access to the key see the event.
-	poolViewers                      // The object is a pool. Callers with access to the pool see the event.
-	projectViewers                   // The object is in a project. Callers that see the project see the event.
+	// Only admins see the event. This is the default for unknown actions.
+	adminsOnly       audience = iota
+	unlimitedCallers          // Only callers with access to the whole cluster see the event.
+	podViewers                // The object is a pod. Callers that see the pod see the event.
+	// The object is a key. Callers that currently have access to the key see the event.
+	keyViewers
+	// The object is a pool. Callers with access to the pool see the event.
+	poolViewers
+	// The object is in a project. Callers that see the project see the event.
+	projectViewers
 	allCallers
 )
 
-// topics says which area an event belongs to, and who may see it. The map key is the prefix of the audit action, such as
-// "pool" for "pool.put".
+// topics says which area an event belongs to, and who may see it. The map key is the prefix of the
+// audit action, such as "pool" for "pool.put".
 var topics = map[string]struct {
 	area wire.Area
 	audience
@@ -89,8 +93,8 @@ func callerSees(view *fsm.View, c *access.Caller, a *fsmpb.Audit) bool {
 	}
 }
 
-// hidesDetail reports whether the record's author and detail must be hidden from the caller. These fields can mention
-// something outside the caller's limits, such as an earlier holder of a key.
+// hidesDetail reports whether the record's author and detail must be hidden from the caller. These
+// fields can mention something outside the caller's limits, such as an earlier holder of a key.
 func hidesDetail(c *access.Caller, a *fsmpb.Audit) bool {
 	if !c.Limited() {
 		return false
@@ -100,8 +104,8 @@ func hidesDetail(c *access.Caller, a *fsmpb.Audit) bool {
 	return who == keyViewers || mayBeOfOtherPool || refusalOf(a) != ""
 }
 
-// namesPoolOf reports whether the record says that it is about one of the caller's pools. Records of
-// allocations name no pool, so they can be about an earlier pod of the same name in another.
+// namesPoolOf reports whether the record says that it is about one of the caller's pools. Records
+// of allocations name no pool, so they can be about an earlier pod of the same name in another.
 func namesPoolOf(c *access.Caller, a *fsmpb.Audit) bool {
 	action := auditaction.Named(a.GetAction())
 	if action != auditaction.PoolPod && action != auditaction.PoolLeave {
@@ -127,8 +131,8 @@ func refusalOf(a *fsmpb.Audit) string {
 	return ""
 }
 
-// authorOf returns the name of the record's caller. A leader that acts on its own can have none, and has its node ID in place of
-// an address.
+// authorOf returns the name of the record's caller. A leader that acts on its own can have none,
+// and has its node ID in place of an address.
 func authorOf(view *fsm.View, a *fsmpb.Audit) string {
 	if name := a.GetCaller().GetName(); name != "" {
 		return name

@@ -23,8 +23,8 @@ func listKeyEvents(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(OfKey(c.View, k)), nil
 }
 
-// FindKey returns the key that a field of a request names. An unknown key is an error, so that it does not look like a key
-// that no pod has had.
+// FindKey returns the key that a field of a request names. An unknown key is an error, so that it
+// does not look like a key that no pod has had.
 func FindKey(view *fsm.View, field, text string) (*fsmpb.Key, error) {
 	pubkey, err := validator.ParsePublicKey(text)
 	if err != nil {
@@ -37,7 +37,8 @@ func FindKey(view *fsm.View, field, text string) (*fsmpb.Key, error) {
 	return k, nil
 }
 
-// OfKey returns a key's events, oldest first. It hides nothing, so it is only for callers who may read audit records.
+// OfKey returns a key's events, oldest first. It hides nothing, so it is only for callers who may
+// read audit records.
 func OfKey(view *fsm.View, k *fsmpb.Key) wire.KeyEvents {
 	found := view.RecordsOfKey(k)
 	answer := wire.KeyEvents{Events: []wire.Event{}, Notes: historyGaps(view, found)}
@@ -65,7 +66,8 @@ func OfKey(view *fsm.View, k *fsmpb.Key) wire.KeyEvents {
 	return answer
 }
 
-// groupRepeats groups consecutive records that say the same, such as the downloads of a pod that keeps restarting.
+// groupRepeats groups consecutive records that say the same, such as the downloads of a pod that
+// keeps restarting.
 func groupRepeats(records []*fsmpb.Audit) (groups [][]*fsmpb.Audit) {
 	content := func(a *fsmpb.Audit) [5]string {
 		return [...]string{a.GetAction(), a.GetObject(), a.GetDetail(), a.GetCaller().GetName(), a.GetCaller().GetRemote()}

@@ -20,7 +20,8 @@ type Filter struct {
 	// Before selects the events with a lower sequence number.
 	Before uint64
 	Area   wire.Area
-	// Search is a text that must occur in the summary, title, action, object, detail or caller. Letter case is ignored.
+	// Search is a text that must occur in the summary, title, action, object, detail or caller.
+	// Letter case is ignored.
 	Search string
 	// Namespace selects the events of its pods. Pod narrows that to one pod.
 	Namespace, Pod string
@@ -28,8 +29,8 @@ type Filter struct {
 	Limit int
 }
 
-// List returns the events that the caller can see, newest first. nextBefore is the Filter.Before for the next page, or 0 on
-// the last page.
+// List returns the events that the caller can see, newest first. nextBefore is the Filter.Before
+// for the next page, or 0 on the last page.
 func List(view *fsm.View, caller access.Caller, f Filter) (list []wire.Event, nextBefore uint64) {
 	history := headOf(view).history
 	for r := range selectRecords(view, caller, f) {
@@ -41,7 +42,8 @@ func List(view *fsm.View, caller access.Caller, f Filter) (list []wire.Event, ne
 	return list, 0
 }
 
-// selectRecords iterates over the records that pass the filter and that the caller can see, newest first.
+// selectRecords iterates over the records that pass the filter and that the caller can see, newest
+// first.
 func selectRecords(view *fsm.View, caller access.Caller, f Filter) iter.Seq[record] {
 	end := headOf(view).seq + 1
 	search := strings.ToLower(f.Search)
@@ -88,11 +90,13 @@ func (r record) mentions(view *fsm.View, lowerCase string) bool {
 	if !r.detailHidden && anyContains(lowerCase, searchedDetail(r.Audit), authorOf(view, r.Audit)) {
 		return true
 	}
-	// A summary has no key that the record lacks, so the frequent search for a key need not build it.
+	// A summary has no key that the record lacks, so the frequent search for a key need not build
+	// it.
 	return !strings.HasPrefix(lowerCase, "0x") && anyContains(lowerCase, r.summary(view))
 }
 
-// newestFirst iterates backward over the records. It reads them in blocks, because the state can only iterate forward.
+// newestFirst iterates backward over the records. It reads them in blocks, because the state can
+// only iterate forward.
 func newestFirst(view *fsm.View, before uint64) iter.Seq[*fsmpb.Audit] {
 	const size = 256
 	return func(yield func(*fsmpb.Audit) bool) {
@@ -116,7 +120,8 @@ func newestFirst(view *fsm.View, before uint64) iter.Seq[*fsmpb.Audit] {
 
 func anyContains(lowerCase string, texts ...string) bool {
 	return slices.ContainsFunc(texts, func(text string) bool {
-		if !strings.HasPrefix(text, "0x") || strings.Contains(text, " ") { // Keys and hashes are already in lower case.
+		if !strings.HasPrefix(text, "0x") || strings.Contains(text, " ") {
+			// Keys and hashes are already in lower case.
 			text = strings.ToLower(text)
 		}
 		return strings.Contains(text, lowerCase)

@@ -11,11 +11,12 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// position marks a point in the audit log, just after one record. Its string form is used as the event ID.
+// position marks a point in the audit log, just after one record. Its string form is used as the
+// event ID.
 type position struct {
-	// history tells apart audit logs that use the same sequence numbers. It differs between clusters, and changes with each
-	// restore, because a restore reuses sequence numbers. It is empty if the cluster has not been created yet, or if the
-	// client gave only a sequence number.
+	// history tells apart audit logs that use the same sequence numbers. It differs between
+	// clusters, and changes with each restore, because a restore reuses sequence numbers. It is
+	// empty if the cluster has not been created yet, or if the client gave only a sequence number.
 	history string
 	seq     uint64
 }
@@ -45,5 +46,6 @@ func headOf(view *fsm.View) position {
 	return position{hex.EncodeToString(sum[:4]), m.GetNextAudit()}
 }
 
-// LastID returns the ID of the newest event. A client that has seen this view can start its event stream after that ID.
+// LastID returns the ID of the newest event. A client that has seen this view can start its event
+// stream after that ID.
 func LastID(view *fsm.View) string { return headOf(view).String() }

@@ -30,8 +30,8 @@ type Row struct {
 	By string
 }
 
-// Story is [List] with neighboring events of one kind folded into one row. Filter.Limit counts rows,
-// and a page never ends within one.
+// Story is [List] with neighboring events of one kind folded into one row. Filter.Limit counts
+// rows, and a page never ends within one.
 func Story(view *fsm.View, caller access.Caller, f Filter) (rows []Row, nextBefore uint64) {
 	history := headOf(view).history
 	var open *rowBuilder
@@ -130,7 +130,8 @@ func (b *rowBuilder) add(view *fsm.View, history string, r record) {
 	}
 }
 
-// depositCount returns how many deposits took the record's step. A record without an object is of a batch.
+// depositCount returns how many deposits took the record's step. A record without an object is of a
+// batch.
 func (r record) depositCount() int {
 	number, _, _ := strings.Cut(r.detail(), " ")
 	if r.GetObject() != "" {

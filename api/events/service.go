@@ -23,7 +23,8 @@ type Service struct {
 	attention func(access.Caller) (leader string, items int)
 	nodeID    func() string
 	streams   atomic.Int64
-	// recent caches the newest events in encoded form, so that all streams share one encoding of each event.
+	// recent caches the newest events in encoded form, so that all streams share one encoding of
+	// each event.
 	recent [1024]atomic.Pointer[encodedEvent]
 }
 
@@ -32,8 +33,9 @@ type encodedEvent struct {
 	frame  []byte
 }
 
-// New creates the service and registers the metric of open streams. For every heartbeat of a stream, the service calls
-// attention to get the leader and the number of items that need the caller's attention.
+// New creates the service and registers the metric of open streams. For every heartbeat of a
+// stream, the service calls attention to get the leader and the number of items that need the
+// caller's attention.
 func New(server httpserver.Config, attention func(access.Caller) (leader string, items int)) (*Service, error) {
 	s := &Service{attention: attention, nodeID: sync.OnceValue(func() string { return server.Node.Status().NodeID })}
 	return s, server.Registry.Register(prometheus.NewGaugeFunc(
@@ -107,7 +109,8 @@ func (s *Service) changeFrame(view *fsm.View, history string, a *fsmpb.Audit, hi
 	return f
 }
 
-// encodeFrame encodes one server-sent event. Every event has an ID, so that a client that got only heartbeats can resume too.
+// encodeFrame encodes one server-sent event. Every event has an ID, so that a client that got only
+// heartbeats can resume too.
 func encodeFrame(name string, at position, data any) []byte {
 	line, err := json.Marshal(data)
 	if err != nil { // Encoding fails for a time beyond the year 9999.

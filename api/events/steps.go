@@ -7,8 +7,8 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// Steps has the time of each step of a deposit. A time is zero if the step has not happened, or if it happened before the
-// cluster reached feature level 4.
+// Steps has the time of each step of a deposit. A time is zero if the step has not happened, or if
+// it happened before the cluster reached feature level 4.
 type Steps struct{ Planned, Signed, Sent, Replaced, Included, Final time.Time }
 
 // DepositSteps returns the times of the key's deposit.

@@ -15,11 +15,12 @@ import (
 
 const (
 	heartbeatInterval = 2 * time.Second
-	// writeInterval is the interval at which new events are sent. Sending them in batches saves system calls in a busy cluster.
+	// writeInterval is the interval at which new events are sent. Sending them in batches saves
+	// system calls in a busy cluster.
 	writeInterval = 300 * time.Millisecond
 	writeTimeout  = 10 * time.Second
-	// writeBytes is how much output a stream buffers before it writes. This way a long backlog of events is not encoded all
-	// at once.
+	// writeBytes is how much output a stream buffers before it writes. This way a long backlog of
+	// events is not encoded all at once.
 	writeBytes = 32 << 10
 )
 
@@ -36,8 +37,8 @@ func (s *stream) run(ctx context.Context, follow bool) {
 	s.pending = []byte("retry: 1000\n") // A browser reconnects after this many milliseconds.
 	var heartbeat time.Time
 	for ctx.Err() == nil {
-		// Read the state first and check the caller afterward. This way the caller never gets an event that happened after
-		// its token was revoked.
+		// Read the state first and check the caller afterward. This way the caller never gets an
+		// event that happened after its token was revoked.
 		view := s.call.Node().View()
 		if err := s.call.AdmitAgain(); err != nil {
 			s.end(err)
@@ -63,16 +64,18 @@ func waitForChanges(ctx context.Context, changes fsm.Changes, until time.Time) {
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	now := time.Now()
-	select { // All streams wake at the same multiples of writeInterval, which is cheaper than waking them one by one.
+	select {
+	// All streams wake at the same multiples of writeInterval, which is cheaper than waking them
+	// one by one.
 	case <-time.After(now.Truncate(writeInterval).Add(writeInterval).Sub(now)):
 		changes.Wait(ctx.Done())
 	case <-ctx.Done():
 	}
 }
 
-// addChanges buffers events for the audit records that the client has not seen yet, which are those after s.at. It returns
-// false if the buffer filled up before the newest record. A client that reconnects from another node can be ahead of this
-// node. In that case s.at is left unchanged.
+// addChanges buffers events for the audit records that the client has not seen yet, which are those
+// after s.at. It returns false if the buffer filled up before the newest record. A client that
+// reconnects from another node can be ahead of this node. In that case s.at is left unchanged.
 func (s *stream) addChanges(view *fsm.View) (complete bool) {
 	head := headOf(view)
 	oldest := view.AuditAnchor().Seq

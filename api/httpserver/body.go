@@ -19,9 +19,10 @@ import (
 // MaxBody is the maximum size of a body in bytes.
 const MaxBody = 1 << 20
 
-// reserveMemory charges the request and its body to the memory quota of the caller's credential. The quota applies only to
-// callers with access to just a part of the cluster, such as one pool. Every request has a fixed minimum cost, so the quota
-// also keeps such a caller from occupying all connections or all slots for long polls.
+// reserveMemory charges the request and its body to the memory quota of the caller's credential.
+// The quota applies only to callers with access to just a part of the cluster, such as one pool.
+// Every request has a fixed minimum cost, so the quota also keeps such a caller from occupying all
+// connections or all slots for long polls.
 func (c *Call) reserveMemory() (release func(), err error) {
 	if !c.Caller.Limited() {
 		return func() {}, nil
@@ -33,8 +34,9 @@ func (c *Call) reserveMemory() (release func(), err error) {
 	return c.server.gate.Reserve(c.Caller, access.RequestMemory+access.BodyMemory(length))
 }
 
-// reserveAnswer charges the response to a GET request to the caller's memory quota, if one applies (see [Call.reserveMemory]).
-// Other methods are exempt, because a caller must always learn the result of a change that it has made.
+// reserveAnswer charges the response to a GET request to the caller's memory quota, if one applies
+// (see [Call.reserveMemory]). Other methods are exempt, because a caller must always learn the
+// result of a change that it has made.
 func (c *Call) reserveAnswer(length int) (release func(), err error) {
 	if !c.Caller.Limited() || c.route.Method != http.MethodGet {
 		return func() {}, nil
@@ -53,7 +55,8 @@ func WithBody[T any](handle func(*Call, T) (Answer, error)) func(*Call) (Answer,
 	}
 }
 
-// Body decodes the JSON body of the request. Calling it again for the same request returns the same value.
+// Body decodes the JSON body of the request. Calling it again for the same request returns the same
+// value.
 func Body[T any](c *Call) (*T, error) {
 	if c.body != nil {
 		body, isT := c.body.(*T)
@@ -71,7 +74,8 @@ func Body[T any](c *Call) (*T, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The decoded value does not show which fields were absent, and which were empty. Like Decode, this tolerates invalid UTF-8.
+	// The decoded value does not show which fields were absent, and which were empty. Like Decode,
+	// this tolerates invalid UTF-8.
 	fields, err := jsonbody.Parse(bytes.ToValidUTF8(jsonbody.Unmarked(data), []byte("?")))
 	if err != nil {
 		return nil, err
@@ -97,9 +101,9 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 func readAll(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBody))
 	if err == nil {
-		// Remove the read deadline that connectionLimiter.trackRequests has set, because it would cut off a request that waits for a state
-		// change. After a read error the deadline must stay, because net/http then reads the rest of the body before it
-		// answers.
+		// Remove the read deadline that connectionLimiter.trackRequests has set, because it would
+		// cut off a request that waits for a state change. After a read error the deadline must
+		// stay, because net/http then reads the rest of the body before it answers.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
 	}
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
@@ -126,9 +130,10 @@ func RawBody(c *Call) ([]byte, error) { return readBody(c.Response(), c.Request(
 
 // JSONBody parses the body as one object. Each call returns a fresh copy.
 //
-// Requests must declare a JSON Content-Type, which an HTML form cannot do. That prevents cross-site request forgery with
-// cookies or client certificates, which a browser sends automatically. A browser never adds a bearer token, so a request with
-// a token may have any Content-Type, as in EMCO.
+// Requests must declare a JSON Content-Type, which an HTML form cannot do. That prevents cross-site
+// request forgery with cookies or client certificates, which a browser sends automatically. A
+// browser never adds a bearer token, so a request with a token may have any Content-Type, as in
+// EMCO.
 func JSONBody(c *Call) (*jsonbody.Object, error) {
 	data, read := c.body.([]byte)
 	if !read {

@@ -33,14 +33,16 @@ type Call struct {
 	callerName string
 	Caller     access.Caller
 	Query      url.Values
-	// Object is the resource that the caller's access was checked against. The zero value means the whole cluster.
+	// Object is the resource that the caller's access was checked against. The zero value means the
+	// whole cluster.
 	Object access.Object
 	// body caches the request body once [Body] or [JSONBody] has read it.
 	body any
-	// absent has the fields that the body of [Body] lacks. The value says whether openapi.yaml requires the field.
+	// absent has the fields that the body of [Body] lacks. The value says whether openapi.yaml
+	// requires the field.
 	absent map[string]bool
-	// View is the state from which a read is answered, and AgeMs is an upper bound on the age of that state in milliseconds.
-	// View is nil on routes that are not reads.
+	// View is the state from which a read is answered, and AgeMs is an upper bound on the age of
+	// that state in milliseconds. View is nil on routes that are not reads.
 	View  *fsm.View
 	AgeMs int64
 	// sandbox replaces the replicated state, if it is set.
@@ -50,8 +52,8 @@ type Call struct {
 // Context returns the request's context, which is canceled when the client disconnects.
 func (c *Call) Context() context.Context { return c.echo.Request().Context() }
 
-// UntilShutdown returns a context that is canceled when the client disconnects or the server stops. It is meant for endless
-// answers, such as event streams.
+// UntilShutdown returns a context that is canceled when the client disconnects or the server stops.
+// It is meant for endless answers, such as event streams.
 func (c *Call) UntilShutdown() (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(c.Context())
 	forget := context.AfterFunc(c.server.holds.stopping, cancel)
@@ -61,8 +63,8 @@ func (c *Call) UntilShutdown() (context.Context, context.CancelFunc) {
 // Request returns the HTTP request.
 func (c *Call) Request() *http.Request { return c.echo.Request() }
 
-// Response returns the response writer. Use it only to set deadlines and limits: handlers return an [Answer] instead of
-// writing.
+// Response returns the response writer. Use it only to set deadlines and limits: handlers return an
+// [Answer] instead of writing.
 func (c *Call) Response() http.ResponseWriter { return c.echo.Response().Writer }
 
 // RequestID returns the request ID that the client sent, or a generated one.
@@ -79,17 +81,19 @@ func (c *Call) Node() Node {
 	return c.server.cfg.Node
 }
 
-// Shares returns the component that distributes the keys of shared pools among pods. It is nil if the remote signer is
-// disabled.
+// Shares returns the component that distributes the keys of shared pools among pods. It is nil if
+// the remote signer is disabled.
 func (c *Call) Shares() *shares.Shares { return c.server.cfg.Shares }
 
-// PodsOf returns the pods that a key is assigned to. It leaves out the pods that the caller may not see.
+// PodsOf returns the pods that a key is assigned to. It leaves out the pods that the caller may not
+// see.
 func (c *Call) PodsOf(k *fsmpb.Key) []*fsmpb.Pod {
 	return slices.DeleteFunc(c.Shares().PodsOf(k), func(p *fsmpb.Pod) bool { return !c.Caller.Sees(p.GetNamespace(), p.GetName()) })
 }
 
-// Lists reports whether key k appears when the caller lists keys. The list has the keys that the caller has access to, and the
-// keys of shared pools that are assigned to the caller's pods. Being listed gives the caller no right to act on a key.
+// Lists reports whether key k appears when the caller lists keys. The list has the keys that the
+// caller has access to, and the keys of shared pools that are assigned to the caller's pods. Being
+// listed gives the caller no right to act on a key.
 func (c *Call) Lists(k *fsmpb.Key) bool {
 	if c.Caller.SeesKey(k) {
 		return true
@@ -103,8 +107,8 @@ func (c *Call) Log() *slog.Logger {
 		"route", c.route.Path, "request_id", c.RequestID())
 }
 
-// permit determines the request's object and checks the caller's access to it. Nothing else sets [Call].Object, so a handler
-// cannot use an object that was not checked.
+// permit determines the request's object and checks the caller's access to it. Nothing else sets
+// [Call].Object, so a handler cannot use an object that was not checked.
 func (c *Call) permit(a Access) (err error) {
 	var o access.Object
 	if a.Object != nil {
@@ -117,8 +121,8 @@ func (c *Call) permit(a Access) (err error) {
 	return c.server.gate.Permit(c.Caller, o)
 }
 
-// AdmitAgain authenticates and authorizes the caller again. Use it after a request has waited, because the caller may have
-// lost its access in the meantime.
+// AdmitAgain authenticates and authorizes the caller again. Use it after a request has waited,
+// because the caller may have lost its access in the meantime.
 func (c *Call) AdmitAgain() (err error) {
 	a := c.route.access
 	c.Caller, err = c.server.gate.AdmitAgain(c.Request(), a.Rule, c.Caller)
@@ -133,7 +137,8 @@ func (c *Call) Deny(reason string, p *problem.Problem) error {
 	return c.server.gate.Deny(c.Caller.Remote, reason, p)
 }
 
-// DenyAccess denies a request for something outside the pod, namespaces, projects or pools to which the caller is restricted.
+// DenyAccess denies a request for something outside the pod, namespaces, projects or pools to which
+// the caller is restricted.
 func (c *Call) DenyAccess(what string) error { return c.server.gate.DenyAccess(c.Caller, what) }
 
 // DenyRepeat denies a request that was repeated too often, and tells the client how long to wait.
@@ -161,7 +166,8 @@ func (c *Call) Propose(cmd *fsmpb.Command) (any, error) {
 	return Await(c, func(ctx context.Context) (any, error) { return c.Node().Propose(ctx, cmd) })
 }
 
-// Await calls propose with a timeout. After the timeout the outcome is unknown: the command may still be applied.
+// Await calls propose with a timeout. After the timeout the outcome is unknown: the command may
+// still be applied.
 func Await[T any](c *Call, propose func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(c.Context(), proposeTimeout)
 	defer cancel()
@@ -192,9 +198,10 @@ func (c *Call) Change(cmd *fsmpb.Command) (Answer, error) {
 	return Answer{Status: http.StatusNoContent}, err
 }
 
-// Guard prevents a race between a permission check that reads the state and the change that the check allows. It takes one
-// lock that all callers with restricted access share (see [access.Caller.Limited]), so none of them can modify the state in
-// between. Guard also confirms that this node is the leader. It does nothing for an unrestricted caller.
+// Guard prevents a race between a permission check that reads the state and the change that the
+// check allows. It takes one lock that all callers with restricted access share (see
+// [access.Caller.Limited]), so none of them can modify the state in between. Guard also confirms
+// that this node is the leader. It does nothing for an unrestricted caller.
 func (c *Call) Guard() (release func(), err error) {
 	if !c.Caller.Limited() || c.sandbox != nil {
 		return func() {}, nil

@@ -15,10 +15,10 @@ import (
 // DefaultMaxConnections limits the open connections of a server.
 const DefaultMaxConnections = 4096
 
-// connectionLimiter limits the number of open connections. At the limit, an idle connection is closed to make room for a new one.
-// A connection is busy only while a completely received request waits for its answer. It counts as idle during the
-// handshake, the headers and the body, so clients that merely occupy a connection cannot lock out clients that send
-// requests.
+// connectionLimiter limits the number of open connections. At the limit, an idle connection is
+// closed to make room for a new one. A connection is busy only while a completely received request
+// waits for its answer. It counts as idle during the handshake, the headers and the body, so
+// clients that merely occupy a connection cannot lock out clients that send requests.
 type connectionLimiter struct {
 	limit  int
 	closed *prometheus.CounterVec // closed counts closed connections by reason.
@@ -50,8 +50,8 @@ func (c *connectionLimiter) count() float64 {
 	return float64(c.open)
 }
 
-// LimitConnections returns a listener that keeps the server at no more than limit connections. At the limit, a new
-// connection replaces the one that has been idle longest.
+// LimitConnections returns a listener that keeps the server at no more than limit connections. At
+// the limit, a new connection replaces the one that has been idle longest.
 func LimitConnections(server *http.Server, ln net.Listener, limit int) net.Listener {
 	return newConnectionLimiter(limit).limitListener(server, ln)
 }
@@ -80,8 +80,8 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 	}
 }
 
-// admit counts a new connection. At the limit it closes an idle connection first. If none is idle, it closes the new
-// connection and returns nil.
+// admit counts a new connection. At the limit it closes an idle connection first. If none is idle,
+// it closes the new connection and returns nil.
 func (c *connectionLimiter) admit(raw net.Conn) *countedConn {
 	c.mu.Lock()
 	var evicted *countedConn
@@ -126,8 +126,9 @@ func (c *countedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// CloseWrite passes a half-close on to the TCP connection. net/http uses it after it has answered a request that it did not
-// read completely. Without it, the client would get a reset instead of the answer.
+// CloseWrite passes a half-close on to the TCP connection. net/http uses it after it has answered a
+// request that it did not read completely. Without it, the client would get a reset instead of the
+// answer.
 func (c *countedConn) CloseWrite() error {
 	if tcp, ok := c.Conn.(*net.TCPConn); ok {
 		return tcp.CloseWrite()
@@ -147,8 +148,9 @@ func (c *countedConn) unregister() {
 	}
 }
 
-// addBusy adjusts the number of requests that await an answer, and updates the list of idle connections. change is 1 when a
-// request has been fully received, and -1 when it has been answered.
+// addBusy adjusts the number of requests that await an answer, and updates the list of idle
+// connections. change is 1 when a request has been fully received, and -1 when it has been
+// answered.
 func (c *countedConn) addBusy(change int) {
 	c.limiter.mu.Lock()
 	defer c.limiter.mu.Unlock()
@@ -177,9 +179,9 @@ func (c *connectionLimiter) connContext(ctx context.Context, nc net.Conn) contex
 	return ctx
 }
 
-// trackRequests tracks the requests that wait for an answer, and sets a read deadline for the body. A handler that reads the body
-// removes the deadline. If the body is not read, as in a denied request, the deadline limits how long net/http drains it to
-// reuse the connection.
+// trackRequests tracks the requests that wait for an answer, and sets a read deadline for the body.
+// A handler that reads the body removes the deadline. If the body is not read, as in a denied
+// request, the deadline limits how long net/http drains it to reuse the connection.
 func (c *connectionLimiter) trackRequests(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		counted, _ := r.Context().Value(connKey{}).(*countedConn)
@@ -200,12 +202,14 @@ func (c *connectionLimiter) trackRequests(next http.Handler) http.Handler {
 	})
 }
 
-// trackedBody wraps a request body, and marks the connection as busy once the body has been read completely.
+// trackedBody wraps a request body, and marks the connection as busy once the body has been read
+// completely.
 type trackedBody struct {
 	io.ReadCloser
 	conn *countedConn
 
-	mu       sync.Mutex // mu is needed because goroutines other than the handler's can read the body.
+	// mu is needed because goroutines other than the handler's can read the body.
+	mu       sync.Mutex
 	complete bool
 	done     bool
 }

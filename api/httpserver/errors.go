@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// problemOf converts an error to the problem that the caller gets. The details of an unexpected error are logged, but not
-// sent.
+// problemOf converts an error to the problem that the caller gets. The details of an unexpected
+// error are logged, but not sent.
 func (s *Server) problemOf(err error, r *http.Request) *problem.Problem {
 	var p *problem.Problem
 	var refusal *fsm.Refusal
@@ -52,7 +52,8 @@ func isForLeader(err error) bool {
 // statusClientGone is the status that metrics and logs show if the client has disconnected.
 const statusClientGone = 499
 
-// confirmRetry is the Retry-After value for requests that are refused because an operator has not yet confirmed a restore.
+// confirmRetry is the Retry-After value for requests that are refused because an operator has not
+// yet confirmed a restore.
 const confirmRetry = 30 * time.Second
 
 func refusalProblem(r *fsm.Refusal) *problem.Problem {

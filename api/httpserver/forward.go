@@ -21,21 +21,24 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// ForwardPath is the URL path on the Raft port where [Server.ServeForwarded] receives requests from other members.
+// ForwardPath is the URL path on the Raft port where [Server.ServeForwarded] receives requests from
+// other members.
 const ForwardPath = "/peer/v1/api"
 
-// These headers carry the original method, URL and caller. The forwarded request itself is always a POST.
+// These headers carry the original method, URL and caller. The forwarded request itself is always a
+// POST.
 const (
 	methodHeader = "Keysteward-Method"
 	targetHeader = "Keysteward-Target"
 	callerHeader = "Keysteward-Caller"
 )
 
-// formerLeaderGrace is how long a follower still waits for the answer of a node that no longer leads. The request itself may have
-// transferred the leadership.
+// formerLeaderGrace is how long a follower still waits for the answer of a node that no longer
+// leads. The request itself may have transferred the leadership.
 const formerLeaderGrace = 3 * time.Second
 
-// shouldForward reports whether this node fetches the leader's answer instead of redirecting the caller. No request is forwarded twice.
+// shouldForward reports whether this node fetches the leader's answer instead of redirecting the
+// caller. No request is forwarded twice.
 func (c *Call) shouldForward() bool {
 	if c.server.cfg.Members == nil || access.IsDelegated(c.Request()) {
 		return false
@@ -48,13 +51,14 @@ func (c *Call) shouldForward() bool {
 	return wanted || c.cannotRedirect()
 }
 
-// cannotRedirect reports whether a redirect is of no use to the caller. A browser cannot follow one, because the leader has
-// another origin.
+// cannotRedirect reports whether a redirect is of no use to the caller. A browser cannot follow
+// one, because the leader has another origin.
 func (c *Call) cannotRedirect() bool {
 	return c.route.forwarded || c.Context().Value(outerCallerKey{}) != nil || c.inSession()
 }
 
-// redirectOr is the result of a request that cannot be forwarded: a redirect if the caller might follow it, or else err.
+// redirectOr is the result of a request that cannot be forwarded: a redirect if the caller might
+// follow it, or else err.
 func (c *Call) redirectOr(err error) error {
 	if c.cannotRedirect() {
 		return err
@@ -66,8 +70,8 @@ func leaderChangedError() error {
 	return problem.New(problem.NoLeader, "the leader has just changed: repeat the request")
 }
 
-// forward sends the request to the leader, and relays the leader's answer. It never repeats the request, because only the caller
-// knows whether that is safe.
+// forward sends the request to the leader, and relays the leader's answer. It never repeats the
+// request, because only the caller knows whether that is safe.
 func (c *Call) forward() error {
 	if err := c.RequireUnsealed(); err != nil {
 		return c.redirectOr(err)
@@ -152,18 +156,21 @@ var headersForFollower = []string{
 	"Connection", "Proxy-Connection", "Keep-Alive", "Te", "Upgrade", "Expect", "Content-Length",
 }
 
-// headersForLeader passes on all other headers, so that a handler sees the same request whichever node received it.
+// headersForLeader passes on all other headers, so that a handler sees the same request whichever
+// node received it.
 func headersForLeader(in *http.Request) http.Header {
 	header := in.Header.Clone()
 	for _, name := range headersForFollower {
 		header.Del(name)
 	}
-	header.Set("User-Agent", in.UserAgent()) // An empty value keeps the transport from adding its own.
+	// An empty value keeps the transport from adding its own.
+	header.Set("User-Agent", in.UserAgent())
 	return header
 }
 
-// askLeader waits for the beginning of the leader's answer. That has no time limit, because a restore can take an hour. Instead
-// it calls cancel if the leader is replaced, which is what happens to a leader that hangs.
+// askLeader waits for the beginning of the leader's answer. That has no time limit, because a
+// restore can take an hour. Instead it calls cancel if the leader is replaced, which is what
+// happens to a leader that hangs.
 func (c *Call) askLeader(request *http.Request, leader string, cancel func()) (*http.Response, error) {
 	waiting, answered := context.WithCancel(request.Context())
 	defer answered()
@@ -195,7 +202,8 @@ func cancelIfReplaced(ctx context.Context, n Node, leader string, cancel func())
 	}
 }
 
-// ServeForwarded answers a request that a follower has forwarded. The request goes through all checks again.
+// ServeForwarded answers a request that a follower has forwarded. The request goes through all
+// checks again.
 func (s *Server) ServeForwarded(w http.ResponseWriter, r *http.Request) {
 	inner, valid := s.originalRequest(r)
 	if !valid {

@@ -10,15 +10,16 @@ import (
 )
 
 const (
-	// maxForwarded is how many requests a follower forwards at once. Each takes one of the 1,024 connections of the leader's
-	// Raft port, which replication and signing need too.
+	// maxForwarded is how many requests a follower forwards at once. Each takes one of the 1,024
+	// connections of the leader's Raft port, which replication and signing need too.
 	maxForwarded = 128
 	// slotTimeout is how long a further request waits for its turn.
 	slotTimeout = 5 * time.Second
 )
 
-// forwardSlots limits the requests that are forwarded at once. Long polls get half of the slots, and a quarter is kept for the
-// cluster's operators, so that waiting pods block neither the renewal of a lease nor a pause.
+// forwardSlots limits the requests that are forwarded at once. Long polls get half of the slots,
+// and a quarter is kept for the cluster's operators, so that waiting pods block neither the renewal
+// of a lease nor a pause.
 type forwardSlots struct {
 	all, ordinary, longPolls chan struct{}
 }
@@ -28,7 +29,8 @@ func newForwardSlots(maxConnections int) forwardSlots {
 	return forwardSlots{all: make(chan struct{}, n), ordinary: make(chan struct{}, n*3/4), longPolls: make(chan struct{}, n/2)}
 }
 
-// acquire takes a slot. A long poll that finds none is turned into a request that the leader answers at once.
+// acquire takes a slot. A long poll that finds none is turned into a request that the leader
+// answers at once.
 func (s forwardSlots) acquire(c *Call) (leave func(), err error) {
 	var taken []chan struct{}
 	leave = func() {

@@ -19,13 +19,13 @@ type forwardedBody struct {
 	length  int64 // length is -1 if it is unknown.
 
 	mu sync.Mutex
-	// caller sets the deadlines of a body that is streamed. It is nil once the handler has returned, after which the transport
-	// may still read.
+	// caller sets the deadlines of a body that is streamed. It is nil once the handler has
+	// returned, after which the transport may still read.
 	caller *http.ResponseController
 }
 
-// bodyToForward streams a large body, such as a backup. It reads a small one first, so that a slow sender occupies no
-// connection to the leader.
+// bodyToForward streams a large body, such as a backup. It reads a small one first, so that a slow
+// sender occupies no connection to the leader.
 func (c *Call) bodyToForward() (*forwardedBody, error) {
 	in := c.Request()
 	mayBeLarge := in.ContentLength < 0 || in.ContentLength > MaxBody
@@ -36,17 +36,20 @@ func (c *Call) bodyToForward() (*forwardedBody, error) {
 	return &forwardedBody{content: bytes.NewReader(data), length: int64(len(data))}, err
 }
 
-// attachTo gives every request a body that cannot be read twice, even an empty one. If a connection breaks, Go's transport
-// repeats a request without such a body whenever its headers suggest that this is safe, as Idempotency-Key does.
+// attachTo gives every request a body that cannot be read twice, even an empty one. If a connection
+// breaks, Go's transport repeats a request without such a body whenever its headers suggest that
+// this is safe, as Idempotency-Key does.
 func (b *forwardedBody) attachTo(r *http.Request) {
 	r.Body = io.NopCloser(b)
 	r.GetBody = nil
 	r.ContentLength = b.length
 	if b.length == 0 {
-		r.TransferEncoding = []string{"identity"} // In chunks, the leader would see a body of unknown length.
+		// In chunks, the leader would see a body of unknown length.
+		r.TransferEncoding = []string{"identity"}
 	}
 	if b.caller != nil {
-		r.Header.Set("Expect", "100-continue") // The leader can refuse before the caller sends the body.
+		// The leader can refuse before the caller sends the body.
+		r.Header.Set("Expect", "100-continue")
 	}
 }
 
@@ -74,8 +77,8 @@ func (b *forwardedBody) detach() {
 	b.caller = nil
 }
 
-// relay streams the leader's answer to the caller, and calls cancel if it stalls. If the answer breaks off, so does the caller's
-// connection: otherwise half a backup would look complete.
+// relay streams the leader's answer to the caller, and calls cancel if it stalls. If the answer
+// breaks off, so does the caller's connection: otherwise half a backup would look complete.
 func (c *Call) relay(answer *http.Response, cancel func()) {
 	answer.Header.Del("Connection")
 	if c.Request().Method == http.MethodHead {

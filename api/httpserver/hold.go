@@ -10,11 +10,12 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// leadershipCheckInterval is how often a node checks that it is still the leader while requests are waiting for a state
-// change. All waiting requests share one check.
+// leadershipCheckInterval is how often a node checks that it is still the leader while requests are
+// waiting for a state change. All waiting requests share one check.
 const leadershipCheckInterval = 250 * time.Millisecond
 
-// heldRequests tracks the held requests. A held request is a long poll: it stays open until the state changes.
+// heldRequests tracks the held requests. A held request is a long poll: it stays open until the
+// state changes.
 type heldRequests struct {
 	node  Node
 	limit int
@@ -41,21 +42,24 @@ type leadershipWatch struct {
 	done chan struct{}
 }
 
-// HoldSlot is one request's place among the limited number of requests that may wait for a state change. The request keeps
-// the place between calls of Hold, so it does not lose the place when an irrelevant change wakes it up.
+// HoldSlot is one request's place among the limited number of requests that may wait for a state
+// change. The request keeps the place between calls of Hold, so it does not lose the place when an
+// irrelevant change wakes it up.
 type HoldSlot struct {
 	holds *heldRequests
 	lost  context.Context
 }
 
-// HoldSlot returns a [HoldSlot] with which the request can wait for state changes. The caller must release it with Leave.
+// HoldSlot returns a [HoldSlot] with which the request can wait for state changes. The caller must
+// release it with Leave.
 func (c *Call) HoldSlot() *HoldSlot { return &HoldSlot{holds: c.server.holds} }
 
-// Stopping reports whether the server is shutting down. Requests can then no longer wait for changes.
+// Stopping reports whether the server is shutting down. Requests can then no longer wait for
+// changes.
 func (s *HoldSlot) Stopping() bool { return s.holds.stopping.Err() != nil }
 
-// Hold waits until one of the given changes happens, and then returns true. It returns false if the client disconnects, the
-// timeout expires, the server stops, or this node is no longer the leader.
+// Hold waits until one of the given changes happens, and then returns true. It returns false if the
+// client disconnects, the timeout expires, the server stops, or this node is no longer the leader.
 func (s *HoldSlot) Hold(ctx context.Context, changes fsm.Changes, timeout time.Duration) (bool, error) {
 	if s.lost == nil {
 		lost, err := s.holds.acquire()

@@ -13,11 +13,12 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// outerCallerKey is the context key under which [Call.Invoke] stores the caller of the outer request.
+// outerCallerKey is the context key under which [Call.Invoke] stores the caller of the outer
+// request.
 type outerCallerKey struct{}
 
-// admit authenticates the caller. An internal GET request made by [Call.Invoke] does not count toward the rate limit, because
-// the outer request has already been counted.
+// admit authenticates the caller. An internal GET request made by [Call.Invoke] does not count
+// toward the rate limit, because the outer request has already been counted.
 func (c *Call) admit(r *Route) (access.Caller, error) {
 	outer, invoked := c.Context().Value(outerCallerKey{}).(access.Caller)
 	if invoked && r.Method == http.MethodGet && r.access.Open == nil {
@@ -26,14 +27,15 @@ func (c *Call) admit(r *Route) (access.Caller, error) {
 	return c.server.gate.Admit(c.Request(), r.access.Rule, r.servedBy == WithoutState)
 }
 
-// Invoke runs an operation of the API with the caller's credentials, on the leader if the operation requires that. body is
-// sent as JSON, and the answer is decoded into the last argument. Either can be nil. The operation's errors are of type
-// *[problem.Problem].
+// Invoke runs an operation of the API with the caller's credentials, on the leader if the operation
+// requires that. body is sent as JSON, and the answer is decoded into the last argument. Either can
+// be nil. The operation's errors are of type *[problem.Problem].
 func (c *Call) Invoke(method, target string, body, into any) error {
 	return c.InvokeContext(c.Context(), method, target, body, into)
 }
 
-// InvokeContext is [Call.Invoke] with a context that is derived from [Call.Context], such as one with a deadline.
+// InvokeContext is [Call.Invoke] with a context that is derived from [Call.Context], such as one
+// with a deadline.
 func (c *Call) InvokeContext(ctx context.Context, method, target string, body, into any) (err error) {
 	var data []byte
 	if body != nil {
@@ -85,7 +87,8 @@ func (a *bufferedAnswer) problem() *problem.Problem {
 		return problem.New(problem.Internal, "status %d: %s", a.status, w.Detail)
 	}
 	kind := problem.All[i]
-	// Do not pass a redirect on. Its URL would be the internally invoked operation, not the URL that the caller requested.
+	// Do not pass a redirect on. Its URL would be the internally invoked operation, not the URL
+	// that the caller requested.
 	if kind == problem.NotLeader {
 		return problem.New(problem.NoLeader, "this node is not the leader: try again, or use the leader's address")
 	}

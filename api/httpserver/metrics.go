@@ -12,7 +12,8 @@ import (
 type metrics struct {
 	requests *prometheus.CounterVec
 	duration *prometheus.HistogramVec
-	// series maps a seriesKey to its series, so that the labels are not validated and hashed for every request.
+	// series maps a seriesKey to its series, so that the labels are not validated and hashed for
+	// every request.
 	series sync.Map
 }
 

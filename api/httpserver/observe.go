@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
-// observe calls answer, and records metrics, a trace span and a log line for the request. If answer fails, observe also
-// sends the error response, because it needs the resulting status code.
+// observe calls answer, and records metrics, a trace span and a log line for the request. If answer
+// fails, observe also sends the error response, because it needs the resulting status code.
 func (c *Call) observe(answer func(*Call) error) {
 	start := time.Now()
 	span := c.server.beginSpan(c.echo)
@@ -28,8 +28,8 @@ func (c *Call) observe(answer func(*Call) error) {
 	c.endSpan(span)
 }
 
-// logRequest writes the access log. It logs the route instead of the path and query, because those can contain secrets by
-// mistake.
+// logRequest writes the access log. It logs the route instead of the path and query, because those
+// can contain secrets by mistake.
 func (c *Call) logRequest(took time.Duration) {
 	request := c.Request()
 	s := c.server
@@ -51,8 +51,8 @@ func (c *Call) logRequest(took time.Duration) {
 	s.cfg.Logger.LogAttrs(request.Context(), level, "request", attributes...)
 }
 
-// beginSpan starts a span that continues the trace from the traceparent header. It returns nil if tracing is off, and for
-// health probes and metrics scrapes.
+// beginSpan starts a span that continues the trace from the traceparent header. It returns nil if
+// tracing is off, and for health probes and metrics scrapes.
 func (s *Server) beginSpan(e echo.Context) trace.Span {
 	request := e.Request()
 	if s.cfg.Tracer == nil || !strings.HasPrefix(e.Path(), "/v") {
@@ -63,7 +63,8 @@ func (s *Server) beginSpan(e echo.Context) trace.Span {
 	return span
 }
 
-// endSpan ends the span, with the name and attributes that the OpenTelemetry conventions for HTTP define.
+// endSpan ends the span, with the name and attributes that the OpenTelemetry conventions for HTTP
+// define.
 func (c *Call) endSpan(span trace.Span) {
 	if span == nil {
 		return

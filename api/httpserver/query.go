@@ -18,8 +18,8 @@ const (
 	maxLimit     = 10_000
 )
 
-// parseKnownQuery rejects unknown and repeated parameters: a misspelled `confirmStopped` must not be
-// ignored.
+// parseKnownQuery rejects unknown and repeated parameters: a misspelled `confirmStopped` must not
+// be ignored.
 func parseKnownQuery(u *url.URL, known, lists []string) (url.Values, error) {
 	query, err := url.ParseQuery(u.RawQuery)
 	if err != nil {
@@ -36,7 +36,8 @@ func parseKnownQuery(u *url.URL, known, lists []string) (url.Values, error) {
 	return query, nil
 }
 
-// Wait returns the query parameter "wait", which says how long the request may wait for a state change.
+// Wait returns the query parameter "wait", which says how long the request may wait for a state
+// change.
 func (c *Call) Wait() (time.Duration, error) {
 	if !c.Query.Has(waitParam) {
 		return 0, nil

@@ -40,15 +40,16 @@ func (c *Call) selectView(byDefault string) error {
 	return problem.BadField(consistencyParam, "%s must be linearizable or stale", problem.Quote(consistency))
 }
 
-// readStale sets c.View to this node's own state, which may lag behind the leader's. The response reports the state's age,
-// which is the time since the last contact with a leader. The age is measured before the state is read, so that the state is
-// never older than reported.
+// readStale sets c.View to this node's own state, which may lag behind the leader's. The response
+// reports the state's age, which is the time since the last contact with a leader. The age is
+// measured before the state is read, so that the state is never older than reported.
 func (c *Call) readStale() {
 	age := AgeMs(c.Node())
 	c.setView(c.Node().View(), age)
 }
 
-// AgeMs returns the milliseconds since the node's last contact with a leader, or -1 if there was none.
+// AgeMs returns the milliseconds since the node's last contact with a leader, or -1 if there was
+// none.
 func AgeMs(n Node) int64 {
 	if contact := n.LastContact(); contact >= 0 {
 		return contact.Milliseconds()
@@ -64,11 +65,13 @@ func (c *Call) setView(view *fsm.View, ageMs int64) {
 	h.Set(ageHeader, strconv.FormatInt(ageMs, 10))
 }
 
-// Barrier confirms that this node is still the leader and that its state is up to date. It gives up after barrierTimeout.
+// Barrier confirms that this node is still the leader and that its state is up to date. It gives up
+// after barrierTimeout.
 func (c *Call) Barrier() error { return c.confirmLeadership(Node.Barrier) }
 
-// ReadBarrier confirms that this node is still the leader and has applied all committed entries. It usually adds no log entry.
-// Use [Call.Barrier] instead if the result of the read leads to a change.
+// ReadBarrier confirms that this node is still the leader and has applied all committed entries. It
+// usually adds no log entry. Use [Call.Barrier] instead if the result of the read leads to a
+// change.
 func (c *Call) ReadBarrier() error { return c.confirmLeadership(Node.ReadBarrier) }
 
 func (c *Call) confirmLeadership(barrier func(Node, context.Context) error) error {

@@ -22,8 +22,8 @@ var (
 	jsonContent = []string{JSONType}
 )
 
-// newCall creates the call, and sets the request ID and the common headers. It uses the client's request ID if that is
-// valid.
+// newCall creates the call, and sets the request ID and the common headers. It uses the client's
+// request ID if that is valid.
 func (s *Server) newCall(e echo.Context, r *Route) *Call {
 	id := e.Request().Header.Get(echo.HeaderXRequestID)
 	if id == "" || !saneRequestID.MatchString(id) {
@@ -38,8 +38,8 @@ func (s *Server) newCall(e echo.Context, r *Route) *Call {
 	return &Call{server: s, echo: e, route: r, id: id}
 }
 
-// recoverPanic turns a panic into an internal error. If the panic value is neither an error nor a string, only its type is
-// logged, because the value may contain secrets.
+// recoverPanic turns a panic into an internal error. If the panic value is neither an error nor a
+// string, only its type is logged, because the value may contain secrets.
 func (c *Call) recoverPanic(answer func(*Call) error) (err error) {
 	defer func() {
 		v := recover()

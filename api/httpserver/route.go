@@ -29,7 +29,8 @@ type Route struct {
 	needsNetwork, anyNetwork bool
 }
 
-// NewRoute creates a route that accepts the given query parameters. Reads also accept the parameter `consistency`.
+// NewRoute creates a route that accepts the given query parameters. Reads also accept the parameter
+// `consistency`.
 func NewRoute(method, path string, who Access, by servedBy, handle func(*Call) (Answer, error), query ...string) Route {
 	if by == Reads || by == StaleReads {
 		query = append(query, consistencyParam)
@@ -37,7 +38,8 @@ func NewRoute(method, path string, who Access, by servedBy, handle func(*Call) (
 	return Route{Method: method, Path: path, access: who, servedBy: by, Query: query, handle: handle}
 }
 
-// Roles returns the roles that may call the route. The lists in openapi.yaml are generated from them.
+// Roles returns the roles that may call the route. The lists in openapi.yaml are generated from
+// them.
 func (r Route) Roles() []access.Role { return slices.Clone(r.access.Roles) }
 
 // WithLists adds query parameters that can be repeated.
@@ -53,7 +55,8 @@ func (r Route) Forwarded() Route {
 	return r
 }
 
-// OnOwnNetwork makes a leader whose flags contradict the data's network refuse those of the routes that run only on the leader.
+// OnOwnNetwork makes a leader whose flags contradict the data's network refuse those of the routes
+// that run only on the leader.
 func OnOwnNetwork(routes []Route) []Route {
 	for i, r := range routes {
 		routes[i].needsNetwork = r.servedBy == OnLeader && !r.anyNetwork
@@ -76,19 +79,21 @@ func (c *Call) handle() (Answer, error) {
 	return c.route.handle(c)
 }
 
-// OnError lets the route answer errors itself, for example with an HTML page. The error can occur early, so the Caller and
-// View fields of the call may still be unset. If the function returns an error, that error is sent as a problem.
+// OnError lets the route answer errors itself, for example with an HTML page. The error can occur
+// early, so the Caller and View fields of the call may still be unset. If the function returns an
+// error, that error is sent as a problem.
 func (r Route) OnError(answer func(*Call, *problem.Problem) (Answer, error)) Route {
 	r.onError = answer
 	return r
 }
 
-// Access defines which callers may use a route; the zero value denies all requests. Each route completes it with
-// [Access.WithSessions] or [Access.NoSessions].
+// Access defines which callers may use a route; the zero value denies all requests. Each route
+// completes it with [Access.WithSessions] or [Access.NoSessions].
 type Access struct {
 	access.Rule
-	// Object returns the resource that the request accesses, so that it can be checked against the caller's limits. If
-	// Object is nil, the request needs access to the whole cluster, and limited callers are denied.
+	// Object returns the resource that the request accesses, so that it can be checked against the
+	// caller's limits. If Object is nil, the request needs access to the whole cluster, and limited
+	// callers are denied.
 	Object func(*Call) (access.Object, error)
 
 	sessions sessionUse
@@ -97,8 +102,8 @@ type Access struct {
 // Public routes need no authentication.
 var Public = Access{Rule: access.Rule{Open: func(*http.Request) bool { return true }}}.WithSessions()
 
-// OwnOnly is an Access.Object function that skips the check of the caller's limits. The route's handler must then filter the
-// answer itself, so that it contains only what the caller may read.
+// OwnOnly is an Access.Object function that skips the check of the caller's limits. The route's
+// handler must then filter the answer itself, so that it contains only what the caller may read.
 func OwnOnly(*Call) (access.Object, error) { return access.Object{Filtered: true}, nil }
 
 // echoPath is the path in echo's syntax: /v1/keys/:pubkey.
@@ -108,8 +113,8 @@ func (r Route) echoPath() string {
 
 func (s *Server) router(routes []Route) *echo.Echo {
 	e := echo.New()
-	// Only the router's own errors arrive here. All unknown paths and methods share one metric label, because callers could
-	// otherwise fill the memory with new labels.
+	// Only the router's own errors arrive here. All unknown paths and methods share one metric
+	// label, because callers could otherwise fill the memory with new labels.
 	none := &Route{Method: "none", Path: "none"}
 	e.HTTPErrorHandler = func(err error, e echo.Context) {
 		s.newCall(e, none).observe(func(*Call) error { return err })
@@ -132,7 +137,8 @@ func (s *Server) router(routes []Route) *echo.Echo {
 			if e.Request().Method != http.MethodOptions {
 				return next(e)
 			}
-			s.newCall(e, none).observe(func(*Call) error { return next(e) }) // The router itself answers OPTIONS.
+			// The router itself answers OPTIONS.
+			s.newCall(e, none).observe(func(*Call) error { return next(e) })
 			return nil
 		}
 	})
@@ -187,7 +193,8 @@ func (c *Call) serve() error {
 		}
 		return err
 	}
-	// A node that was elected while the request waited has applied more of the log, which may have revoked the token.
+	// A node that was elected while the request waited has applied more of the log, which may have
+	// revoked the token.
 	electedSince := !admittedAsLeader && c.Node().Leads()
 	if electedSince && caller.Method != "" {
 		err = c.AdmitAgain()
@@ -199,7 +206,8 @@ func (c *Call) serve() error {
 	}
 	a, err := c.handle()
 	if isForLeader(err) && c.shouldForward() {
-		return leaderChangedError() // The handler has consumed the body, so it is too late to forward.
+		// The handler has consumed the body, so it is too late to forward.
+		return leaderChangedError()
 	}
 	if err != nil {
 		return err

@@ -21,8 +21,8 @@ const (
 	headerTimeout = 10 * time.Second
 	// BodyTimeout limits the time to read a body.
 	BodyTimeout = 30 * time.Second
-	// writeTimeout allows for the longest time that a request may wait for a state change, plus one minute for a slow
-	// client.
+	// writeTimeout allows for the longest time that a request may wait for a state change, plus one
+	// minute for a slow client.
 	writeTimeout = MaxWait + time.Minute
 	idleTimeout  = 2 * time.Minute
 	drainTimeout = 10 * time.Second
@@ -30,19 +30,21 @@ const (
 	// MaxHeaderBytes limits the headers of a request.
 	MaxHeaderBytes = 32 << 10
 
-	// These are the HTTP/2 settings: the concurrent requests per connection, and the timing of pings on silent connections.
+	// These are the HTTP/2 settings: the concurrent requests per connection, and the timing of
+	// pings on silent connections.
 	maxStreams  = 100
 	pingAfter   = 30 * time.Second
 	pingTimeout = 15 * time.Second
 )
 
-// Serve answers requests until ctx ends. It then wakes the requests that are waiting for a state change, waits up to 10
-// seconds for open requests, closes the remaining connections and returns nil. It always closes the listener.
+// Serve answers requests until ctx ends. It then wakes the requests that are waiting for a state
+// change, waits up to 10 seconds for open requests, closes the remaining connections and returns
+// nil. It always closes the listener.
 //
 // With a tlsConfig, it accepts TLS 1.3, and TLS 1.2 with [outside.CipherSuites], because many
 // gateways offer no more to their backends. Without one, Serve uses plain HTTP, and returns
-// [ErrPlainHTTP] unless the address is a loopback address. If Serve is called for several listeners,
-// Config.MaxConnections applies to all of them together.
+// [ErrPlainHTTP] unless the address is a loopback address. If Serve is called for several
+// listeners, Config.MaxConnections applies to all of them together.
 func (s *Server) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Config) error {
 	if tlsConfig == nil && !IsLoopback(ln.Addr().String()) {
 		_ = ln.Close()

@@ -1,7 +1,8 @@
-// Package httpserver is the HTTP server of the API. The method serve in route.go takes each request through these steps:
-// authorization (package access), query parameters (query.go), the choice of node (redirect.go) and state (reads.go), the
-// handler of its [Route], and the answer. errors.go converts all errors to problems. Handlers propose commands with their
-// [Call], which adds the caller for the audit log.
+// Package httpserver is the HTTP server of the API. The method serve in route.go takes each request
+// through these steps: authorization (package access), query parameters (query.go), the choice of
+// node (redirect.go) and state (reads.go), the handler of its [Route], and the answer. errors.go
+// converts all errors to problems. Handlers propose commands with their [Call], which adds the
+// caller for the audit log.
 package httpserver
 
 import (
@@ -22,7 +23,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
-// DefaultMaxHeld is the default for Config.MaxHeld, the number of requests that may wait for a state change at one time.
+// DefaultMaxHeld is the default for Config.MaxHeld, the number of requests that may wait for a
+// state change at one time.
 const DefaultMaxHeld = 10_000
 
 // Config configures a [Server].
@@ -32,13 +34,14 @@ type Config struct {
 	Sealed func() (reason string, sealed bool)
 	// WrongNetwork works like [node.Node.WrongNetwork]. It can be nil.
 	WrongNetwork func() error
-	// MaxHeld is how many requests may wait for a state change (?wait) at one time. 0 means [DefaultMaxHeld].
+	// MaxHeld is how many requests may wait for a state change (?wait) at one time. 0 means
+	// [DefaultMaxHeld].
 	MaxHeld int
 	// MaxConnections limits the open connections. 0 means [DefaultMaxConnections].
 	MaxConnections int
 	Logger         *slog.Logger
-	// RequestLevel is the log level of the access log. Health probes and metrics scrapes are logged at debug level, or at
-	// RequestLevel if that is lower.
+	// RequestLevel is the log level of the access log. Health probes and metrics scrapes are logged
+	// at debug level, or at RequestLevel if that is lower.
 	RequestLevel slog.Level
 	// Tracer creates spans of requests; it can be nil.
 	Tracer trace.Tracer
@@ -46,9 +49,11 @@ type Config struct {
 	Registry *prometheus.Registry
 	// Shares assigns the keys of shared pools to pods. It is nil if the remote signer is disabled.
 	Shares *shares.Shares
-	// Members sends requests to other members. If it is nil, all callers are redirected to the leader.
+	// Members sends requests to other members. If it is nil, all callers are redirected to the
+	// leader.
 	Members http.RoundTripper
-	// ForwardToLeader makes a follower forward the requests that do not say whether they want a redirect.
+	// ForwardToLeader makes a follower forward the requests that do not say whether they want a
+	// redirect.
 	ForwardToLeader bool
 }
 
@@ -60,25 +65,27 @@ type Node interface {
 	Leads() bool
 	// AwaitLeader waits for the result of a leader election if one has just begun.
 	AwaitLeader(ctx context.Context) (changed <-chan struct{})
-	// LastContact returns the time since the last contact with a leader. It is much faster than Status().LastContact.
+	// LastContact returns the time since the last contact with a leader. It is much faster than
+	// Status().LastContact.
 	LastContact() time.Duration
 	// View returns the state that this node has applied so far.
 	View() *fsm.View
-	// ReadBarrier returns once this node has applied everything that was committed before the call. It returns
-	// [node.ErrNotLeader] if this node is not the leader.
+	// ReadBarrier returns once this node has applied everything that was committed before the call.
+	// It returns [node.ErrNotLeader] if this node is not the leader.
 	ReadBarrier(ctx context.Context) error
-	// Barrier returns once this node has applied all earlier log entries. Unlike ReadBarrier, it also waits for entries that
-	// are not committed yet.
+	// Barrier returns once this node has applied all earlier log entries. Unlike ReadBarrier, it
+	// also waits for entries that are not committed yet.
 	Barrier(ctx context.Context) error
-	// Propose replicates a command and returns its result. It fills in the command's version, leadership session and wall
-	// clock time. Errors wrap [fsm.Refusal], or are [node.ErrNotLeader], [node.ErrUnknownOutcome] or [node.ErrTooLarge].
+	// Propose replicates a command and returns its result. It fills in the command's version,
+	// leadership session and wall clock time. Errors wrap [fsm.Refusal], or are
+	// [node.ErrNotLeader], [node.ErrUnknownOutcome] or [node.ErrTooLarge].
 	Propose(ctx context.Context, cmd *fsmpb.Command) (any, error)
 	// Checks returns the results of the readiness checks.
 	Checks() []node.Check
 }
 
-// Server answers HTTP requests. It cannot be restarted, because long polling (?wait) stays disabled once a call of Serve has
-// returned.
+// Server answers HTTP requests. It cannot be restarted, because long polling (?wait) stays disabled
+// once a call of Serve has returned.
 type Server struct {
 	cfg     Config
 	gate    *access.Gate

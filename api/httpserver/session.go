@@ -16,7 +16,8 @@ func (c *Call) SignIn(token string) error {
 	return c.beginSession(c.server.gate.SignIn(c.Request(), token))
 }
 
-// SignInUser begins a browser session for a user whom the OIDC provider has authenticated, and sets c.Caller.
+// SignInUser begins a browser session for a user whom the OIDC provider has authenticated, and sets
+// c.Caller.
 func (c *Call) SignInUser(u access.User) error {
 	return c.beginSession(c.server.gate.SignInUser(c.Request(), u))
 }
@@ -31,7 +32,8 @@ func (c *Call) beginSession(caller access.Caller, cookie *http.Cookie, err error
 	return nil
 }
 
-// NewCode returns the code with which a browser passes its session to the command line. See [access.Gate.NewCode].
+// NewCode returns the code with which a browser passes its session to the command line. See
+// [access.Gate.NewCode].
 func (c *Call) NewCode(challenge string) (string, error) {
 	return c.server.gate.NewCode(c.Request(), challenge)
 }
@@ -79,7 +81,8 @@ func (c *Call) Addresses() access.Addresses { return c.server.gate.Addresses() }
 
 func (c *Call) inSession() bool { return !c.server.gate.SessionEnd(c.Request()).IsZero() }
 
-// sessionUse says whether a browser session may use a route. A route that does not say it denies sessions.
+// sessionUse says whether a browser session may use a route. A route that does not say it denies
+// sessions.
 type sessionUse int
 
 const (
@@ -88,8 +91,9 @@ const (
 	sessionsDenied
 )
 
-// WithSessions lets browser sessions use the route. A cookie is easier to steal than the credential behind it, so the route
-// must neither redirect money nor give lasting access to the cluster or its validator keys.
+// WithSessions lets browser sessions use the route. A cookie is easier to steal than the credential
+// behind it, so the route must neither redirect money nor give lasting access to the cluster or its
+// validator keys.
 func (a Access) WithSessions() Access {
 	a.sessions = sessionsAllowed
 	return a
@@ -114,8 +118,8 @@ func CheckRoutes(routes []Route) error {
 
 func (c *Call) checkSession(r *Route) error {
 	if r.forwarded && access.IsFromOlderFollower(c.Request()) {
-		// Skip the check, because every request from such a follower looks like a browser session here. The follower
-		// saw the real credential, and has already made this check.
+		// Skip the check, because every request from such a follower looks like a browser session
+		// here. The follower saw the real credential, and has already made this check.
 		return nil
 	}
 	if r.access.sessions != sessionsAllowed && c.inSession() {

@@ -20,7 +20,8 @@ func Hex(b []byte) string {
 	return string(hex.AppendEncode(append(buf[:0], "0x"...), b))
 }
 
-// Time converts Unix milliseconds to a time in UTC. It converts 0 to the zero time, which is omitted from JSON answers.
+// Time converts Unix milliseconds to a time in UTC. It converts 0 to the zero time, which is
+// omitted from JSON answers.
 func Time(ms int64) time.Time {
 	if ms == 0 {
 		return time.Time{}

@@ -51,8 +51,9 @@ func fieldNameProblem(err error) error {
 	return problem.BadField(problem.QuoteName(field.FieldPath()), "unknown field")
 }
 
-// invalidBase64Path returns the path of the field that has invalid base64, because the decoder's error does not include the path. It
-// finds the field by looking for a value that is a string in data but null in the decoded body.
+// invalidBase64Path returns the path of the field that has invalid base64, because the decoder's
+// error does not include the path. It finds the field by looking for a value that is a string in
+// data but null in the decoded body.
 func invalidBase64Path(data []byte, body any) string {
 	var given, got map[string]json.RawMessage
 	decoded, err := json.Marshal(body)
@@ -105,14 +106,15 @@ func checkWellFormed(data []byte, kind problem.Kind) error {
 	return nil
 }
 
-// fieldTypeProblem converts a decoding error to a problem. The JSON must already be known to be syntactically valid.
+// fieldTypeProblem converts a decoding error to a problem. The JSON must already be known to be
+// syntactically valid.
 func fieldTypeProblem(err error) error {
 	var wrong *json.UnmarshalTypeError
 	if !errors.As(err, &wrong) {
 		return problem.New(problem.MalformedBody, "unexpected body: %v", textfile.JSONError(err, nil))
 	}
-	// The decoder's field path includes the Go names of embedded structs, which must be removed. They start with a capital
-	// letter, and the API's field names never do.
+	// The decoder's field path includes the Go names of embedded structs, which must be removed.
+	// They start with a capital letter, and the API's field names never do.
 	path := slices.DeleteFunc(strings.Split(wrong.Field, "."), func(name string) bool {
 		return name != "" && name[0] >= 'A' && name[0] <= 'Z'
 	})
@@ -131,7 +133,8 @@ func fieldTypeProblem(err error) error {
 		want = "an object"
 	}
 	kind := wrong.Value
-	if len(kind) > len("number -1234567.89") { // A longer number is not quoted, because it could be a secret.
+	if len(kind) > len("number -1234567.89") {
+		// A longer number is not quoted, because it could be a secret.
 		kind = "number"
 	}
 	return problem.BadField(strings.Join(path, "."), "unexpected %s: expected %s", kind, want)

@@ -12,8 +12,9 @@ func (o *Object) HasValue(name string) bool {
 	return slices.ContainsFunc(o.spellings(name), func(member string) bool { return !emptyValue.Match(o.members[member]) })
 }
 
-// RefuseEmpty fails if a member is present but empty, as when a script's variable was not set. Call it before reading a member whose
-// absence grants or deletes more than a value would. The effect says what its absence means.
+// RefuseEmpty fails if a member is present but empty, as when a script's variable was not set. Call
+// it before reading a member whose absence grants or deletes more than a value would. The effect
+// says what its absence means.
 func (o *Object) RefuseEmpty(name, effect string) {
 	if o.Has(name) && !o.HasValue(name) {
 		o.Fail(name, "empty, so %s: give it a value, or omit the field", effect)

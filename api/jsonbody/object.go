@@ -1,5 +1,5 @@
-// Package jsonbody reads JSON bodies strictly: it rejects unknown and duplicate names. The standard decoder would ignore a
-// misspelled name, and would use the last of two values.
+// Package jsonbody reads JSON bodies strictly: it rejects unknown and duplicate names. The standard
+// decoder would ignore a misspelled name, and would use the last of two values.
 package jsonbody
 
 import (
@@ -15,10 +15,10 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 )
 
-// Object is a JSON object in a request body under /v2. Reading a member removes it, so the members that remain at the end
-// are the unknown ones. The first error is kept for [Object.Finish], so that callers need not check for an error after each
-// member. A null value counts as absent, because some clients send null for absent members. Names match in any letter case,
-// as in EMCO.
+// Object is a JSON object in a request body under /v2. Reading a member removes it, so the members
+// that remain at the end are the unknown ones. The first error is kept for [Object.Finish], so that
+// callers need not check for an error after each member. A null value counts as absent, because
+// some clients send null for absent members. Names match in any letter case, as in EMCO.
 type Object struct {
 	path     string // path precedes member names in errors. It is empty or ends with a dot.
 	members  map[string]json.RawMessage
@@ -63,7 +63,8 @@ func (o *Object) parse(raw json.RawMessage) bool {
 	return true
 }
 
-// Fail records an error for the named member. It does nothing if an error has already been recorded.
+// Fail records an error for the named member. It does nothing if an error has already been
+// recorded.
 func (o *Object) Fail(name, format string, args ...any) {
 	if *o.firstErr == nil {
 		*o.firstErr = problem.BadField(o.path+name, format, args...)
@@ -208,7 +209,8 @@ func (o *Object) Objects(name string) []string {
 	return texts
 }
 
-// ObjectMap reads all members as objects, in the order of their names. It returns nil if o itself is absent.
+// ObjectMap reads all members as objects, in the order of their names. It returns nil if o itself
+// is absent.
 func (o *Object) ObjectMap() iter.Seq2[string, *Object] {
 	if o.members == nil {
 		return nil

@@ -19,12 +19,12 @@ const (
 	PodUIDWanted = "expected 1 to 128 of A-Z a-z 0-9 . _ -"
 )
 
-// IsLabel reports whether a name is an RFC 1123 label, such as a namespace. It avoids regular expressions for speed, because
-// most requests contain such names.
+// IsLabel reports whether a name is an RFC 1123 label, such as a namespace. It avoids regular
+// expressions for speed, because most requests contain such names.
 func IsLabel(name string) bool { return len(name) <= maxLabel && isPart(name) }
 
-// IsSubdomain reports whether a name is an RFC 1123 subdomain. Like Kubernetes, it does not limit the length of the
-// individual parts.
+// IsSubdomain reports whether a name is an RFC 1123 subdomain. Like Kubernetes, it does not limit
+// the length of the individual parts.
 func IsSubdomain(name string) bool {
 	if len(name) > maxSubdomain {
 		return false

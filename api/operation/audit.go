@@ -16,7 +16,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// listAudit returns one page of audit records, along with the data that a client needs to verify the hash chain.
+// listAudit returns one page of audit records, along with the data that a client needs to verify
+// the hash chain.
 func (s *Service) listAudit(c *httpserver.Call) (httpserver.Answer, error) {
 	from, err := fromSeq(c)
 	if err != nil {
@@ -49,7 +50,8 @@ func (s *Service) listAudit(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(page), nil
 }
 
-// recordsFrom returns the records from a sequence number on. The query parameter "key" selects those of one key.
+// recordsFrom returns the records from a sequence number on. The query parameter "key" selects
+// those of one key.
 func recordsFrom(c *httpserver.Call, from uint64) (iter.Seq[*fsmpb.Audit], error) {
 	if !c.Query.Has("key") {
 		return c.View.Audit(from), nil
@@ -62,7 +64,8 @@ func recordsFrom(c *httpserver.Call, from uint64) (iter.Seq[*fsmpb.Audit], error
 	return slices.Values(records), nil
 }
 
-// fromSeq returns the query parameter "from", which is the sequence number of the first record to list.
+// fromSeq returns the query parameter "from", which is the sequence number of the first record to
+// list.
 func fromSeq(c *httpserver.Call) (uint64, error) {
 	if !c.Query.Has("from") {
 		return 0, nil
@@ -79,7 +82,8 @@ const (
 	maxFilter = 1024
 )
 
-// auditFilter returns a function that matches audit records against the query parameters "action", "caller" and "object".
+// auditFilter returns a function that matches audit records against the query parameters "action",
+// "caller" and "object".
 func auditFilter(c *httpserver.Call) (func(*fsmpb.Audit) bool, error) {
 	for name, maxLength := range map[string]int{"action": maxAction, "caller": maxFilter, "object": maxFilter} {
 		if v := c.Query.Get(name); c.Query.Has(name) && (v == "" || len(v) > maxLength) {

@@ -22,19 +22,22 @@ import (
 )
 
 const (
-	// maxConcurrentBackups limits concurrent backups, because each one keeps its version of the state in memory.
+	// maxConcurrentBackups limits concurrent backups, because each one keeps its version of the
+	// state in memory.
 	maxConcurrentBackups = 2
 	// stallTimeout is how long the transfer of a backup, in either direction, may make no progress.
 	stallTimeout = time.Minute
-	// listTimeout limits the time for reading the manifests of stored backups, so that the client gets a partial answer instead
-	// of none.
+	// listTimeout limits the time for reading the manifests of stored backups, so that the client
+	// gets a partial answer instead of none.
 	listTimeout = 20 * time.Second
 )
 
-// downloadBackup streams a backup. The secrets in a backup are encrypted, so it does not count as a disclosure of keys.
+// downloadBackup streams a backup. The secrets in a backup are encrypted, so it does not count as a
+// disclosure of keys.
 //
-// The leader writes an audit record before it sends the first byte. If the caller asks for a stale read, any other node can
-// also create a backup, even if there is no leader. Such a node cannot write audit records, so it only logs a message.
+// The leader writes an audit record before it sends the first byte. If the caller asks for a stale
+// read, any other node can also create a backup, even if there is no leader. Such a node cannot
+// write audit records, so it only logs a message.
 func (s *Service) downloadBackup(c *httpserver.Call) (httpserver.Answer, error) {
 	creator := create.Creator{KeySource: s.cfg.Seal, Node: c.Node().Status().NodeID, Program: s.cfg.Version}
 	b, err := creator.Prepare(c.View, time.Now())
@@ -66,7 +69,8 @@ func (s *Service) downloadBackup(c *httpserver.Call) (httpserver.Answer, error) 
 	return a, nil
 }
 
-// recordBackup writes the audit record for a backup. It does nothing unless this node is the leader.
+// recordBackup writes the audit record for a backup. It does nothing unless this node is the
+// leader.
 func recordBackup(c *httpserver.Call, m *backup.Manifest) error {
 	if !c.Node().Status().IsLeader {
 		return nil

@@ -22,7 +22,8 @@ func (s *Service) getCluster(c *httpserver.Call) (httpserver.Answer, error) {
 		Nodes:            make([]wire.Node, 0, len(status.Peers)),
 	}
 	if c.Caller.Role == access.RoleUser && c.Caller.Person != nil {
-		// That can be everyone in a company. They need the cluster's ID, and no members, because followers forward for them.
+		// That can be everyone in a company. They need the cluster's ID, and no members, because
+		// followers forward for them.
 		return httpserver.OK(w), nil
 	}
 	w.Network = networkOf(c.View)

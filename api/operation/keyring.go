@@ -17,7 +17,8 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// keyringTimeout limits a change of the keyring, which can involve calls to a remote service that holds a key-encryption key.
+// keyringTimeout limits a change of the keyring, which can involve calls to a remote service that
+// holds a key-encryption key.
 const keyringTimeout = 30 * time.Second
 
 // getKeyring returns the keyring in this node's state.
@@ -47,7 +48,8 @@ func (s *Service) getKeyring(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(w), nil
 }
 
-// listKEKs lists the key-encryption keys that wrap the root key, and also any others that members are configured with.
+// listKEKs lists the key-encryption keys that wrap the root key, and also any others that members
+// are configured with.
 func listKEKs(view *fsm.View) []wire.SealKey {
 	byID := make(map[string]*wire.SealKey)
 	get := func(id string) *wire.SealKey {
@@ -131,8 +133,8 @@ func (s *Service) changeKeyring(c *httpserver.Call, change func(context.Context,
 	return httpserver.Answer{Status: http.StatusNoContent}, nil
 }
 
-// keyringProblem converts errors of the keyring to problems. The error texts are safe to send to the caller, because they
-// mention keys and members but contain no secrets.
+// keyringProblem converts errors of the keyring to problems. The error texts are safe to send to
+// the caller, because they mention keys and members but contain no secrets.
 func keyringProblem(err error) error {
 	switch {
 	case errors.Is(err, seal.ErrUnknownKey):

@@ -48,8 +48,8 @@ func (s *Service) transferLeadership(c *httpserver.Call, body wire.Transfer) (ht
 	})
 }
 
-// changeMembers runs a membership change and logs its outcome. Rejected changes are logged too, because the audit records do
-// not contain them.
+// changeMembers runs a membership change and logs its outcome. Rejected changes are logged too,
+// because the audit records do not contain them.
 func (s *Service) changeMembers(
 	c *httpserver.Call, change func(context.Context, node.Requester) (httpserver.Answer, error),
 ) (httpserver.Answer, error) {
@@ -69,7 +69,8 @@ func (s *Service) changeMembers(
 	return a, nil
 }
 
-// membershipProblem converts a [node.MembershipError] to a problem. It returns other errors unchanged.
+// membershipProblem converts a [node.MembershipError] to a problem. It returns other errors
+// unchanged.
 func membershipProblem(err error) error {
 	var k *node.MembershipError
 	if !errors.As(err, &k) {

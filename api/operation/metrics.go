@@ -88,8 +88,8 @@ func collectRestore(view *fsm.View, send gauge.Tell) {
 	}
 }
 
-// dataKeyStats returns how many secrets are still encrypted with a previous data key, and the age of the current data key in
-// seconds.
+// dataKeyStats returns how many secrets are still encrypted with a previous data key, and the age
+// of the current data key in seconds.
 func dataKeyStats(m *fsmpb.Meta) (outdated, age float64) {
 	s := m.GetSeal()
 	for _, t := range s.GetVersions() {

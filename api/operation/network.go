@@ -54,7 +54,8 @@ func (s *Service) setNetwork(c *httpserver.Call, body wire.Network) (httpserver.
 	return httpserver.OK(networkOf(c.Node().View())), nil
 }
 
-// knowsGenesisTime also accepts the answer of a beacon node, because the leader may have started with the time that is to be corrected.
+// knowsGenesisTime also accepts the answer of a beacon node, because the leader may have started
+// with the time that is to be corrected.
 func (s *Service) knowsGenesisTime(seconds uint64) bool {
 	answered := s.cfg.GenesisAnswers != nil && s.cfg.GenesisAnswers(seconds) > 0
 	return answered || s.cfg.Network.GetGenesisTime() == seconds

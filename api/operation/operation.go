@@ -31,10 +31,12 @@ type Config struct {
 	Restorer *restore.Restorer
 	// Backups reports the status of scheduled backups; it can be nil.
 	Backups func() schedule.Status
-	// CheckRestored is called before a restore is confirmed. It returns an error if validators from before the restore may
-	// still be running. It reports quiet if it saw a whole epoch without their signatures. It is nil without a beacon node.
+	// CheckRestored is called before a restore is confirmed. It returns an error if validators from
+	// before the restore may still be running. It reports quiet if it saw a whole epoch without
+	// their signatures. It is nil without a beacon node.
 	CheckRestored func(view *fsm.View, now time.Time) (quiet bool, err error)
-	// DefaultPool has the amount and withdrawal address that the status of a restore shows for the default pool.
+	// DefaultPool has the amount and withdrawal address that the status of a restore shows for the
+	// default pool.
 	DefaultPool wire.PoolSpec
 	// Network is what this node's flags say about the network. It is nil if they say nothing.
 	Network *fsmpb.Network
@@ -48,8 +50,8 @@ type Config struct {
 	Version string
 }
 
-// Members changes the membership, and works on the leader only. Its methods return a [node.MembershipError], or the same
-// errors as [httpserver.Node].Propose.
+// Members changes the membership, and works on the leader only. Its methods return a
+// [node.MembershipError], or the same errors as [httpserver.Node].Propose.
 type Members interface {
 	// Join adds the node at an address (host:port).
 	Join(ctx context.Context, by node.Requester, address string) (node.Member, error)
@@ -57,8 +59,8 @@ type Members interface {
 	Remove(ctx context.Context, by node.Requester, id string, force bool) error
 	// Promote makes a member a voter if it has caught up.
 	Promote(ctx context.Context, by node.Requester, id string) error
-	// Transfer transfers the leadership to the member with the given ID. If the ID is empty, any member can take over.
-	// Transfer returns the new leader if one is already known.
+	// Transfer transfers the leadership to the member with the given ID. If the ID is empty, any
+	// member can take over. Transfer returns the new leader if one is already known.
 	Transfer(ctx context.Context, by node.Requester, to string) (leader string, err error)
 }
 
@@ -82,7 +84,8 @@ type Seal interface {
 type Service struct {
 	cfg    Config
 	server httpserver.Config
-	// quarantineAfterProof is how long keystores and exports wait after a restore is confirmed. It is measured in cluster time.
+	// quarantineAfterProof is how long keystores and exports wait after a restore is confirmed. It
+	// is measured in cluster time.
 	quarantineAfterProof time.Duration
 	// backupSlots limits concurrent backups.
 	backupSlots chan struct{}

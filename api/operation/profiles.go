@@ -12,12 +12,13 @@ import (
 	"github.com/keysteward/keysteward/api/problem"
 )
 
-// instantProfiles are the profiles that are returned at once, without a recording period. The "block" and "mutex" profiles
-// are empty without --profile-contention. The "cmdline" profile is left out, because only the owner of the host should
-// see the flags.
+// instantProfiles are the profiles that are returned at once, without a recording period. The
+// "block" and "mutex" profiles are empty without --profile-contention. The "cmdline" profile is
+// left out, because only the owner of the host should see the flags.
 var instantProfiles = []string{"allocs", "block", "goroutine", "heap", "mutex", "threadcreate"}
 
-// maxProfileTime is the longest recording period. It is shorter than the write timeout of the server.
+// maxProfileTime is the longest recording period. It is shorter than the write timeout of the
+// server.
 const maxProfileTime = time.Minute
 
 // profiles lists the profiles as an HTML page.
@@ -29,8 +30,8 @@ func (s *Service) profiles(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.Answer{Handler: http.HandlerFunc(pprof.Index)}, nil
 }
 
-// profile returns a snapshot profile, or records a profile for as long as the query parameter "seconds" says. Profiles
-// contain stacks and numbers, but no memory contents.
+// profile returns a snapshot profile, or records a profile for as long as the query parameter
+// "seconds" says. Profiles contain stacks and numbers, but no memory contents.
 func (s *Service) profile(c *httpserver.Call) (httpserver.Answer, error) {
 	name := c.Param("profile")
 	seconds := c.Request().URL.Query().Get("seconds")
@@ -52,7 +53,8 @@ func (s *Service) profile(c *httpserver.Call) (httpserver.Answer, error) {
 	})}, s.beginProfile()
 }
 
-// beginProfile fails if another CPU profile or trace is being recorded. The runtime also allows only one of each at a time.
+// beginProfile fails if another CPU profile or trace is being recorded. The runtime also allows
+// only one of each at a time.
 func (s *Service) beginProfile() error {
 	select {
 	case s.profileSlots <- struct{}{}:

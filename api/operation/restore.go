@@ -20,7 +20,8 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// restoreTimeout is how long a restore may take after the last byte of the backup has been received.
+// restoreTimeout is how long a restore may take after the last byte of the backup has been
+// received.
 const restoreTimeout = time.Hour
 
 // restoreUpload restores the backup in the body of the request.
@@ -46,8 +47,8 @@ func (s *Service) restoreStored(c *httpserver.Call) (httpserver.Answer, error) {
 	return s.restoreFrom(c, in)
 }
 
-// restoreFrom restores a backup from the given reader. It changes nothing until the whole backup has been received and
-// checked.
+// restoreFrom restores a backup from the given reader. It changes nothing until the whole backup
+// has been received and checked.
 func (s *Service) restoreFrom(c *httpserver.Call, in io.Reader) (httpserver.Answer, error) {
 	force, badForce := c.Flag("forceOlder")
 	dryRun, badDryRun := c.Flag("dryRun")
@@ -67,7 +68,8 @@ func (s *Service) restoreFrom(c *httpserver.Call, in io.Reader) (httpserver.Answ
 	}
 	defer func() { _ = file.Close() }()
 	_ = deadlines.SetReadDeadline(time.Time{})
-	// The checks below decide whether the present state may be discarded, so that state must be up to date.
+	// The checks below decide whether the present state may be discarded, so that state must be up
+	// to date.
 	if err := c.Barrier(); err != nil {
 		return httpserver.Answer{}, err
 	}

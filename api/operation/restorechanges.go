@@ -39,7 +39,8 @@ func restoreChanges(running, restored *fsm.View) []wire.RestoreChange {
 	return append(list, listDisputes(restored)...)
 }
 
-// submittedExits names the exits that outlast a restore, or returns nil. One whose key the backup lacks is sent when the key is back.
+// submittedExits names the exits that outlast a restore, or returns nil. One whose key the backup
+// lacks is sent when the key is back.
 func submittedExits(running, restored *fsm.View) *[]string {
 	keys := make(map[string]bool)
 	for k := range running.AwaitedExits() {
@@ -113,7 +114,8 @@ func clustersOf(view *fsm.View) map[string]fieldTexts {
 	return all
 }
 
-// cloudsOf describes the clouds as an operator has written them. Their disputes say what of that is not in force.
+// cloudsOf describes the clouds as an operator has written them. Their disputes say what of that is
+// not in force.
 func cloudsOf(view *fsm.View) map[string]fieldTexts {
 	all := make(map[string]fieldTexts)
 	for c := range view.AllClouds() {
@@ -162,7 +164,8 @@ func keksOf(view *fsm.View) map[string]fieldTexts {
 	return all
 }
 
-// fieldsOf describes a message of the state. It reads the fields by reflection, so that a new setting is never left out.
+// fieldsOf describes a message of the state. It reads the fields by reflection, so that a new
+// setting is never left out.
 func fieldsOf(m proto.Message, except ...string) fieldTexts {
 	f := make(fieldTexts)
 	for field, value := range m.ProtoReflect().Range {

@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// confirmRestore handles the operator's confirmation of a restore. The restored keys cannot leave quarantine before this
-// confirmation.
+// confirmRestore handles the operator's confirmation of a restore. The restored keys cannot leave
+// quarantine before this confirmation.
 func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (httpserver.Answer, error) {
 	if !body.ValidatorsStopped {
 		return httpserver.Answer{}, problem.BadField("validatorsStopped",
@@ -29,7 +29,8 @@ func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (htt
 		return httpserver.Answer{}, err
 	}
 	if !c.Node().View().MayReplace() {
-		// Asking counts even if the confirmation is refused, because it may be waiting for a stuck transaction.
+		// Asking counts even if the confirmation is refused, because it may be waiting for a stuck
+		// transaction.
 		allow := &fsmpb.AllowReplacements{Number: uint64(body.Number)}
 		if _, err := c.Propose(fsmpb.NewCommand(allow)); err != nil {
 			return httpserver.Answer{}, err
@@ -48,7 +49,8 @@ func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (htt
 	confirmation.Proof = &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: c.Caller.Name, Detail: detail}
 	answer, err := c.Change(cmd)
 	if err == nil && body.HoldDeposits && !c.Node().View().PaymentsHeld() {
-		// Confirming again changes nothing, because a late repetition must not undo a "deposits resume".
+		// Confirming again changes nothing, because a late repetition must not undo a "deposits
+		// resume".
 		return httpserver.Answer{}, problem.New(problem.WrongState, "restore %d was already confirmed by %s, and payments are not held: "+
 			"see keysteward deposits list", body.Number, c.Node().View().Meta().GetRestore().GetConfirmedBy())
 	}

@@ -15,7 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// listDisputes lists what restores would have brought back although it was taken back, as long as an operator has not decided.
+// listDisputes lists what restores would have brought back although it was taken back, as long as
+// an operator has not decided.
 func listDisputes(view *fsm.View) (list []wire.RestoreChange) {
 	add := func(kind, name string, details ...string) {
 		list = append(list, wire.RestoreChange{Operation: wire.RestoreDispute, Kind: kind, Name: name, Details: details})
@@ -100,7 +101,8 @@ func cloudName(c *fsmpb.LogicalCloud) string { return c.GetProject() + "/" + c.G
 
 func orNone(value string) string { return cmp.Or(value, "(none)") }
 
-// addFeeRecipients adds what the operator needs to know about fee recipients before the confirmation lets pools sign for them.
+// addFeeRecipients adds what the operator needs to know about fee recipients before the
+// confirmation lets pools sign for them.
 func addFeeRecipients(w *wire.Restore, view *fsm.View) {
 	uncompared := w.ReplacedCluster != view.Meta().GetClusterId() || view.Meta().GetRestore().GetUncompared()
 	if uncompared {

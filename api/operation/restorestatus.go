@@ -100,8 +100,8 @@ func addKeysOfRestore(w *wire.Restore, view *fsm.View) {
 	}
 }
 
-// pauseMatters reports whether a pause has kept a key out of use since the restore. The search for deposits can still bring an
-// absent key.
+// pauseMatters reports whether a pause has kept a key out of use since the restore. The search for
+// deposits can still bring an absent key.
 func pauseMatters(view *fsm.View, p *fsmpb.Pause) bool {
 	k := view.PausedKey(p.GetTarget())
 	carried := p.GetBlock() != fsmpb.Pause_BLOCK_UNSPECIFIED && p.GetBlock() != fsmpb.Pause_BLOCK_RETIRED_IN_POD

@@ -64,7 +64,8 @@ func (s *Service) createToken(c *httpserver.Call, body wire.NewToken) (httpserve
 	return answerToken(c, fsmpb.NewCommand(&fsmpb.CreateToken{Token: token}))
 }
 
-// expiryWallMs checks a requested expiry and converts it for a command. The zero time, which means no expiry, becomes 0.
+// expiryWallMs checks a requested expiry and converts it for a command. The zero time, which means
+// no expiry, becomes 0.
 func expiryWallMs(expires time.Time) (int64, error) {
 	switch {
 	case expires.IsZero():
@@ -75,8 +76,9 @@ func expiryWallMs(expires time.Time) (int64, error) {
 	return expires.UnixMilli(), nil
 }
 
-// extendTokens postpones the expiry of tokens. Only admins without limits may call it. Such an admin may even extend its own
-// token, because it could just as well create a new token with any expiry.
+// extendTokens postpones the expiry of tokens. Only admins without limits may call it. Such an
+// admin may even extend its own token, because it could just as well create a new token with any
+// expiry.
 func (s *Service) extendTokens(c *httpserver.Call, body wire.TokenExtension) (httpserver.Answer, error) {
 	switch {
 	case len(body.IDs) == 0 || len(body.IDs) > fsm.MaxTokens:
@@ -99,7 +101,8 @@ func (s *Service) extendTokens(c *httpserver.Call, body wire.TokenExtension) (ht
 	return httpserver.OK(list), err
 }
 
-// checkPodToken validates the fields of a new token that are required for the role "pod" and forbidden for other roles.
+// checkPodToken validates the fields of a new token that are required for the role "pod" and
+// forbidden for other roles.
 func checkPodToken(c *httpserver.Call, body wire.NewToken) error {
 	switch level := c.Node().View().Meta().GetFeatureLevel(); {
 	case body.Role != wire.TokenRolePod && (body.Pod != "" || body.MaxKeys != 0):

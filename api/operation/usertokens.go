@@ -11,8 +11,9 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// userTokenRoutes returns the routes for the access tokens of a logical cloud's users. Operators may use them too, because
-// such a token gives access only to kubeconfigs that the operator can already get.
+// userTokenRoutes returns the routes for the access tokens of a logical cloud's users. Operators
+// may use them too, because such a token gives access only to kubeconfigs that the operator can
+// already get.
 func (s *Service) userTokenRoutes() []httpserver.Route {
 	const path = "/v2/projects/{project}/logical-clouds/{cloud}/tokens"
 	who := httpserver.Access{Rule: access.Changers, Object: func(c *httpserver.Call) (access.Object, error) {
@@ -58,7 +59,9 @@ func (s *Service) createUserToken(c *httpserver.Call, body wire.NewToken) (https
 func (s *Service) revokeUserToken(c *httpserver.Call) (httpserver.Answer, error) {
 	id, err := pathTokenID(c)
 	if err == nil {
-		err = c.Barrier() // Verify the leadership first, because a deposed leader may wrongly report the token as unknown.
+		// Verify the leadership first, because a deposed leader may wrongly report the token as
+		// unknown.
+		err = c.Barrier()
 	}
 	if err != nil {
 		return httpserver.Answer{}, err

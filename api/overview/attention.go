@@ -10,27 +10,30 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// maxPerCode is the maximum number of listed items with the same code. It keeps the list readable when, for example, all
-// pods wait for keys.
+// maxPerCode is the maximum number of listed items with the same code. It keeps the list readable
+// when, for example, all pods wait for keys.
 const maxPerCode = 20
 
-// item is a problem that needs a person's attention. It has the content of a [wire.AttentionItem], and the rules for when
-// and to whom it is shown.
+// item is a problem that needs a person's attention. It has the content of a [wire.AttentionItem],
+// and the rules for when and to whom it is shown.
 type item struct {
 	kind                         *attention.Kind
 	object                       string
 	title, text, action, command string
-	// since is when the problem began. It is zero if the state does not record the start time. In that case [Service.itemsPastGrace]
-	// fills it in.
+	// since is when the problem began. It is zero if the state does not record the start time. In
+	// that case [Service.itemsPastGrace] fills it in.
 	since time.Time
-	// age is how long the problem has already lasted when this node first notices it. It is used only if since is zero.
+	// age is how long the problem has already lasted when this node first notices it. It is used
+	// only if since is zero.
 	age time.Duration
 	// grace is how long the problem may last before the item is shown.
 	grace time.Duration
-	// visibleToLimited decides whether the item is shown to a caller who can access only part of the cluster, such as one pool. If it
-	// is nil, the item is hidden from all such callers. Callers with access to the whole cluster always see the item.
+	// visibleToLimited decides whether the item is shown to a caller who can access only part of
+	// the cluster, such as one pool. If it is nil, the item is hidden from all such callers.
+	// Callers with access to the whole cluster always see the item.
 	visibleToLimited func(*access.Caller) bool
-	// summedUpFor hides the item from the callers who see another item that includes it. It may be nil.
+	// summedUpFor hides the item from the callers who see another item that includes it. It may be
+	// nil.
 	summedUpFor func(*access.Caller) bool
 	// standIns are the items of causes that account for all of this one.
 	standIns []*item
@@ -51,8 +54,8 @@ func seesPod(namespace, name string) func(*access.Caller) bool {
 	return func(c *access.Caller) bool { return c.Sees(namespace, name) }
 }
 
-// itemsPastGrace returns the attention items that have lasted at least their grace period. An item without a start time gets the time at
-// which this node first noticed it.
+// itemsPastGrace returns the attention items that have lasted at least their grace period. An item
+// without a start time gets the time at which this node first noticed it.
 func (s *Service) itemsPastGrace(now time.Time, items []item) (due []item) {
 	seen := make(map[itemKey]time.Time, len(items))
 	for _, it := range items {

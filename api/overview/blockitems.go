@@ -15,7 +15,8 @@ import (
 // blockRetention is how long a lost or wrongly paid block stays on the attention list.
 const blockRetention = time.Hour
 
-// signaturesOf says which pods of shared pools got the block of a slot signed, as far as the members remember.
+// signaturesOf says which pods of shared pools got the block of a slot signed, as far as the
+// members remember.
 func (ov *fullOverview) signaturesOf(slot uint64) (signed []shares.SignedBlock) {
 	for _, member := range ov.cluster.Members {
 		for _, b := range ov.reports[member.ID].Blocks {
@@ -27,9 +28,10 @@ func (ov *fullOverview) signaturesOf(slot uint64) (signed []shares.SignedBlock) 
 	return signed
 }
 
-// mispaidBlocks returns the blocks whose fees did not go to their pool's fee recipient. In a shared pool, several pods can use one
-// key, so the key does not identify the proposing pod. mispaidBlocks looks that pod up in the members' lists of recently signed
-// blocks, and leaves it empty if the block is no longer listed.
+// mispaidBlocks returns the blocks whose fees did not go to their pool's fee recipient. In a shared
+// pool, several pods can use one key, so the key does not identify the proposing pod. mispaidBlocks
+// looks that pod up in the members' lists of recently signed blocks, and leaves it empty if the
+// block is no longer listed.
 func (ov *fullOverview) mispaidBlocks() []beacon.Proposal {
 	list := slices.Clone(ov.chain.Mispaid)
 	for i := range list {
@@ -41,8 +43,8 @@ func (ov *fullOverview) mispaidBlocks() []beacon.Proposal {
 	return list
 }
 
-// mispaidItems returns attention items for recent blocks that paid their fees to the wrong address. Each pod or pool gets one
-// item, about its latest such block.
+// mispaidItems returns attention items for recent blocks that paid their fees to the wrong address.
+// Each pod or pool gets one item, about its latest such block.
 func (ov *fullOverview) mispaidItems() (items []item) {
 	if ov.chain == nil {
 		return nil

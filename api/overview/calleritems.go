@@ -9,7 +9,8 @@ import (
 
 const renewalAdvice = "With the chart, the renewal has failed: see docs/start/kubernetes.md#certificates."
 
-// certificateItems returns the items about the client certificates of validators, and of the API's other callers.
+// certificateItems returns the items about the client certificates of validators, and of the API's
+// other callers.
 func (ov *fullOverview) certificateItems(callers []access.CallerCertificate) []item {
 	ofValidators := ov.clientCertificateItems()
 	var items []item

@@ -14,7 +14,8 @@ import (
 
 // One fault often causes others: without a leader no pod attests, and the operator must not be sent
 // to the pods. But an explanation for some keys must never silence an alert about others. A true
-// alert with a poor explanation costs minutes, while a missing one costs duties until someone looks.
+// alert with a poor explanation costs minutes, while a missing one costs duties until someone
+// looks.
 
 // cause is a circumstance that can explain items. It has either rulesOut or find.
 type cause struct {
@@ -83,8 +84,8 @@ func kindsOf(area wire.Area) []*attention.Kind {
 	return slices.DeleteFunc(attention.All(), func(k *attention.Kind) bool { return k.Area() != area })
 }
 
-// dropImpossibleItems drops the items whose fault cannot exist. It comes before [Service.itemsPastGrace], so
-// that their grace periods have not begun.
+// dropImpossibleItems drops the items whose fault cannot exist. It comes before
+// [Service.itemsPastGrace], so that their grace periods have not begun.
 func (f *causeFacts) dropImpossibleItems(items []item) []item {
 	for _, c := range causes {
 		if c.rulesOut != nil && c.rulesOut(f) {
@@ -125,8 +126,8 @@ func (f *causeFacts) applyCauses() {
 	f.unfoldHiddenPools()
 }
 
-// unfoldHiddenPools lists the pods that a stopped pool sums up, once that item has a stand-in. A pod
-// that failed before the cause would otherwise be hidden with it.
+// unfoldHiddenPools lists the pods that a stopped pool sums up, once that item has a stand-in. A
+// pod that failed before the cause would otherwise be hidden with it.
 func (ov *fullOverview) unfoldHiddenPools() {
 	isHiddenPool := func(it item) bool { return it.kind == attention.PoolStopped && len(it.standIns) > 0 }
 	if !slices.ContainsFunc(ov.items, isHiddenPool) {

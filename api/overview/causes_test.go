@@ -133,7 +133,8 @@ type probe struct {
 
 type cells map[*attention.Kind][]probe
 
-// causeCase has the cells of one cause. Each needs a probe that the cause acts on, and one that stays.
+// causeCase has the cells of one cause. Each needs a probe that the cause acts on, and one that
+// stays.
 type causeCase struct {
 	arrange func(*scene)
 	says    string

@@ -15,7 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
 
-// Chain returns the newest summary of duties on the chain that any member has reported, or nil if there is none.
+// Chain returns the newest summary of duties on the chain that any member has reported, or nil if
+// there is none.
 func (r *Reports) Chain() (newest *beacon.Summary) {
 	for _, report := range r.all() {
 		if s := report.Chain; s != nil && (newest == nil || s.IsNewerThan(newest)) {
@@ -25,15 +26,18 @@ func (r *Reports) Chain() (newest *beacon.Summary) {
 	return newest
 }
 
-// summaryMaxAgeEpochs is the number of epochs after which a summary of validator duties counts as outdated. The count starts at
-// the end of the summarized epoch. Normally the next summary arrives after two epochs.
+// summaryMaxAgeEpochs is the number of epochs after which a summary of validator duties counts as
+// outdated. The count starts at the end of the summarized epoch. Normally the next summary arrives
+// after two epochs.
 const summaryMaxAgeEpochs = 4
 
-// scansAfterOutage is the number of scans for silent keys in each epoch while pods recover from an outage.
+// scansAfterOutage is the number of scans for silent keys in each epoch while pods recover from an
+// outage.
 const scansAfterOutage = 8
 
-// silentKeyScan describes the keys for which the remote signer has signed no attestation in two epochs. Finding them needs a scan
-// of all keys that use the remote signer, so it is done only once per epoch, except after an outage.
+// silentKeyScan describes the keys for which the remote signer has signed no attestation in two
+// epochs. Finding them needs a scan of all keys that use the remote signer, so it is done only once
+// per epoch, except after an outage.
 type silentKeyScan struct {
 	epoch     uint64
 	scannedAt time.Time
@@ -43,12 +47,14 @@ type silentKeyScan struct {
 	dueEpochs map[string]uint64
 }
 
-// SilentKeys returns the set of public keys, as raw bytes, that wire.Duties.SilentKeys counts. The caller must not change it.
+// SilentKeys returns the set of public keys, as raw bytes, that wire.Duties.SilentKeys counts. The
+// caller must not change it.
 func (s *Service) SilentKeys() map[string]bool { return s.currentOverview(time.Second).silentKeys }
 
-// addChainSummary adds the newest summary of performed and missed validator duties to the overview. It returns warnings for the
-// operator (attention items), including one if duties cannot be read from the beacon chain. Without a recent summary, it uses
-// the remote signer's signing history instead, and warns about pods that have stopped attesting.
+// addChainSummary adds the newest summary of performed and missed validator duties to the overview.
+// It returns warnings for the operator (attention items), including one if duties cannot be read
+// from the beacon chain. Without a recent summary, it uses the remote signer's signing history
+// instead, and warns about pods that have stopped attesting.
 func (s *Service) addChainSummary(next *fullOverview, view *fsm.View) (items []item) {
 	next.chain = s.cfg.Reports.Chain()
 	if next.chain != nil {
@@ -69,7 +75,8 @@ func (s *Service) addChainSummary(next *fullOverview, view *fsm.View) (items []i
 	if next.chain != nil && next.at.Sub(next.chain.Ended) < summaryMaxAgeEpochs*s.cfg.Epoch {
 		return items
 	}
-	if next.chain != nil { // The details of the last epoch are outdated, but the totals of the day are still correct.
+	if next.chain != nil {
+		// The details of the last epoch are outdated, but the totals of the day are still correct.
 		old := next.chain
 		next.chain = &beacon.Summary{
 			Epoch: old.Epoch, Began: old.Began, Ended: old.Ended, Hours: old.Hours, Missed: old.Missed, Mispaid: old.Mispaid,
@@ -91,11 +98,12 @@ func (s *Service) addChainSummary(next *fullOverview, view *fsm.View) (items []i
 	return append(items, s.silentScan.items...)
 }
 
-// findSilentKeys finds the keys for which the remote signer has signed no attestation in the given epoch or the two before it.
-// The argument since is the start of that period. Pods that got their keys later are skipped, as are keys that were
-// paused later.
+// findSilentKeys finds the keys for which the remote signer has signed no attestation in the given
+// epoch or the two before it. The argument since is the start of that period. Pods that got their
+// keys later are skipped, as are keys that were paused later.
 //
-// A new key that has never signed is counted, but raises no warning, because its validator may still wait for activation.
+// A new key that has never signed is counted, but raises no warning, because its validator may
+// still wait for activation.
 func findSilentKeys(view *fsm.View, paused recentPauses, epoch uint64, since time.Time) silentKeyScan {
 	found := silentKeyScan{epoch: epoch, keys: make(map[string]bool)}
 	for a := range view.Allocations() {
@@ -167,8 +175,8 @@ func (s *silentKeyScan) markSilent(j *healthEvaluator, k *fsmpb.Key, r keyResult
 	return s.epoch >= due
 }
 
-// missReason returns why a group of keys missed duties. If the keys did not sign, it uses the members' reports to tell
-// whether the remote signer refused the pod's requests or was never asked.
+// missReason returns why a group of keys missed duties. If the keys did not sign, it uses the
+// members' reports to tell whether the remote signer refused the pod's requests or was never asked.
 func (ov *fullOverview) missReason(g beacon.Group, refusals []wire.SigningRefusals) wire.MissReason {
 	switch {
 	case g.Why != beacon.WhyNotSigned:
@@ -231,8 +239,8 @@ func (ov *fullOverview) chainDuties(view *fsm.View, c *access.Caller) (d wire.Ch
 
 const hoursOfDay = 24
 
-// poolDays sums up the done and missed duties of each pool that the caller has access to. It covers 24 hours, starting at the
-// time first.
+// poolDays sums up the done and missed duties of each pool that the caller has access to. It covers
+// 24 hours, starting at the time first.
 func (ov *fullOverview) poolDays(c *access.Caller, first time.Time) []wire.PoolDay {
 	days := map[string]wire.PoolDay{}
 	for _, h := range ov.chain.Hours {
@@ -254,16 +262,16 @@ func (ov *fullOverview) poolDays(c *access.Caller, first time.Time) []wire.PoolD
 	return slices.SortedFunc(maps.Values(days), func(a, b wire.PoolDay) int { return cmp.Compare(a.Pool, b.Pool) })
 }
 
-// addDay adds the duty counts of 24 hours to d, starting at the time first. It also records when the data begins, and how many
-// epochs since then were not read from the chain.
+// addDay adds the duty counts of 24 hours to d, starting at the time first. It also records when
+// the data begins, and how many epochs since then were not read from the chain.
 func (ov *fullOverview) addDay(d *wire.ChainDuties, first time.Time) {
 	for i := range hoursOfDay {
 		d.Hours = append(d.Hours, wire.ChainHour{Start: first.Add(time.Duration(i) * time.Hour)})
 	}
 	var day beacon.Counts
 	read := 0
-	// exact becomes false if an hour does not say which epochs it includes, as in reports from version 9b7ab5f5. The unread
-	// epochs cannot be counted then.
+	// exact becomes false if an hour does not say which epochs it includes, as in reports from
+	// version 9b7ab5f5. The unread epochs cannot be counted then.
 	exact := true
 	for _, h := range ov.chain.Hours {
 		i := int(h.Start.Sub(first) / time.Hour)

@@ -91,8 +91,8 @@ func (ov *fullOverview) dutyItems(view *fsm.View) (items []item) {
 		case g.Failing == 0 && g.FailingSync > 0:
 			items = append(items, ov.syncItem(view, g))
 		case g.Failing == 0, why == wire.MissReasonPaused:
-			// Report nothing if no key is failing, or if signing is paused. The second check is needed because Keysteward version
-			// 9b7ab5f5 counts paused keys as failing.
+			// Report nothing if no key is failing, or if signing is paused. The second check is
+			// needed because Keysteward version 9b7ab5f5 counts paused keys as failing.
 		case g.Pod == "" && why != wire.MissReasonUnassigned: // The keys belong to a shared pool.
 			items = append(items, poolMissedDutiesItem(g.Pool, ov.missedText(g, why)))
 		case g.Pod == "":
@@ -104,7 +104,8 @@ func (ov *fullOverview) dutyItems(view *fsm.View) (items []item) {
 			})
 		default:
 			it := missedDutiesItem(&fsmpb.Pod{Namespace: g.Namespace, Name: g.Pod}, ov.missedText(g, why))
-			if stopped[g.Pool] && failingPods[g.Pool] > 1 { // Pods that stop together have one cause.
+			if stopped[g.Pool] && failingPods[g.Pool] > 1 {
+				// Pods that stop together have one cause.
 				it.summedUpFor = hasPool(g.Pool)
 			}
 			items = append(items, it)
@@ -117,7 +118,8 @@ func (ov *fullOverview) dutyItems(view *fsm.View) (items []item) {
 		it.pool = pool
 		items = append(items, it)
 	}
-	if ov.chain.Elsewhere > 0 && len(ov.chain.ElsewhereByPool) == 0 { // Earlier Keysteward versions report no counts per pool.
+	if ov.chain.Elsewhere > 0 && len(ov.chain.ElsewhereByPool) == 0 {
+		// Earlier Keysteward versions report no counts per pool.
 		items = append(items, manyElsewhereItem(ov.chain.Elsewhere, ov.chain.Epoch, "--all"))
 	}
 	return items
@@ -133,8 +135,8 @@ func manyElsewhereItem(keys int, epoch uint64, target ...string) item {
 	}
 }
 
-// signedInQuarantineItems returns one item for each pool with keys that signed after an operator had confirmed that their
-// validator client was stopped.
+// signedInQuarantineItems returns one item for each pool with keys that signed after an operator
+// had confirmed that their validator client was stopped.
 func (sc *stateScan) signedInQuarantineItems(view *fsm.View) (items []item) {
 	for _, pool := range slices.Sorted(maps.Keys(sc.signedInQuarantine)) {
 		items = append(items, signedInQuarantineItem(view.PoolName(pool), sc.signedInQuarantine[pool]))

@@ -10,7 +10,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// clockItems also uses what other members see, because an older member without the signer does not check its own clock.
+// clockItems also uses what other members see, because an older member without the signer does not
+// check its own clock.
 func (ov *fullOverview) clockItems(m wire.MemberFigures) []item {
 	var differences []string
 	for _, other := range ov.cluster.Members {

@@ -15,15 +15,16 @@ import (
 )
 
 const (
-	// cloudGrace is how long a problem with a Kubernetes cluster may last before it is listed. It is longer than a restart of
-	// the API server.
+	// cloudGrace is how long a problem with a Kubernetes cluster may last before it is listed. It
+	// is longer than a restart of the API server.
 	cloudGrace = time.Minute
-	// credentialNotice is how far in advance the attention list warns that a Kubernetes cluster's credential will expire.
+	// credentialNotice is how far in advance the attention list warns that a Kubernetes cluster's
+	// credential will expire.
 	credentialNotice = 14 * 24 * time.Hour
 )
 
-// checkClouds adds items for the logical clouds that have a problem in one Kubernetes cluster. It lists such a problem once,
-// even if several users of the cloud are affected.
+// checkClouds adds items for the logical clouds that have a problem in one Kubernetes cluster. It
+// lists such a problem once, even if several users of the cloud are affected.
 func (sc *stateScan) checkClouds(rows iter.Seq[*fsmpb.Certificate]) {
 	listed := make(map[string]bool)
 	for row := range rows {
@@ -75,7 +76,8 @@ func (sc *stateScan) cloudItem(row *fsmpb.Certificate) (_ item, due bool) {
 	return it, true
 }
 
-// checkIdentities adds one item for each project, because a restore suspends the identities of all clouds together.
+// checkIdentities adds one item for each project, because a restore suspends the identities of all
+// clouds together.
 func (sc *stateScan) checkIdentities(view *fsm.View) {
 	listed := make(map[string]bool)
 	for cloud := range view.AllClouds() {

@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// electionGrace is how long the overview waits before it reports a missing leader, an unreachable member or a sealed
-	// member. A normal leader election takes less time.
+	// electionGrace is how long the overview waits before it reports a missing leader, an
+	// unreachable member or a sealed member. A normal leader election takes less time.
 	electionGrace = 5 * time.Second
-	// memberGrace is how long the overview waits before it reports a member's problems that electionGrace does not cover. A
-	// node normally starts in less time.
+	// memberGrace is how long the overview waits before it reports a member's problems that
+	// electionGrace does not cover. A node normally starts in less time.
 	memberGrace = 30 * time.Second
 )
 
@@ -97,7 +97,8 @@ func (ov *fullOverview) memberItems() (items []item) {
 	return items
 }
 
-// reportedElsewhere reports whether a failing check is part of another item than that of [checkItem].
+// reportedElsewhere reports whether a failing check is part of another item than that of
+// [checkItem].
 func (r receivedReport) reportedElsewhere(check string) bool {
 	switch check {
 	case node.CommitsCheck, clockCheck:
@@ -132,7 +133,8 @@ func (ov *fullOverview) unreachableItem(m wire.MemberFigures) item {
 	return it
 }
 
-// AuthoritiesCheck names the check in a member's report that fails if its certificate authorities are unsafe or unusable.
+// AuthoritiesCheck names the check in a member's report that fails if its certificate authorities
+// are unsafe or unusable.
 const AuthoritiesCheck = "authorities"
 
 // ChainCheck names the check in a member's report that fails if what its beacon nodes have answered
@@ -243,8 +245,8 @@ func (ov *fullOverview) restoreItems(view *fsm.View) []item {
 	return []item{it}
 }
 
-// withReason completes a sentence with a colon, the detail and a period. The detail is worded like an error message, and can
-// be empty.
+// withReason completes a sentence with a colon, the detail and a period. The detail is worded like
+// an error message, and can be empty.
 func withReason(sentence, detail string) string {
 	if detail == "" {
 		return sentence + "."

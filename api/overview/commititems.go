@@ -8,8 +8,9 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// commitStallReason returns why writes do not commit, or "" if they do. The member that is furthest ahead decides, and so does the leader: one
-// that is behind them may only lack a commit that has happened.
+// commitStallReason returns why writes do not commit, or "" if they do. The member that is furthest
+// ahead decides, and so does the leader: one that is behind them may only lack a commit that has
+// happened.
 func (ov *fullOverview) commitStallReason(status node.Status) (detail string) {
 	var newest uint64
 	for _, r := range ov.reports {
@@ -30,7 +31,8 @@ func (ov *fullOverview) commitStallReason(status node.Status) (detail string) {
 	return detail
 }
 
-// commitItems needs no grace, because the check has one. Without an elected leader, the item for that says the same.
+// commitItems needs no grace, because the check has one. Without an elected leader, the item for
+// that says the same.
 func (ov *fullOverview) commitItems(status node.Status) (items []item) {
 	if status.ElectedID == "" {
 		return nil

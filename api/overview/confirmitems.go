@@ -16,8 +16,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// settingsGrace is how long members may have different settings for confirming attestations before an attention item appears.
-// It leaves time for a rolling update.
+// settingsGrace is how long members may have different settings for confirming attestations before
+// an attention item appears. It leaves time for a rolling update.
 const settingsGrace = 5 * time.Minute
 
 // signers iterates over the names and reports of the reachable members that have a remote signer.
@@ -48,9 +48,10 @@ func (ov *fullOverview) confirmations() (list []wire.Confirmation) {
 	return list
 }
 
-// confirmationItems returns the problems with attestation confirmation that need an operator's attention. Confirmation means
-// that the remote signer checks an attestation against beacon nodes before signing it. Attestations that this check refused
-// are reported by [fullOverview.refusalItems] instead.
+// confirmationItems returns the problems with attestation confirmation that need an operator's
+// attention. Confirmation means that the remote signer checks an attestation against beacon nodes
+// before signing it. Attestations that this check refused are reported by
+// [fullOverview.refusalItems] instead.
 func (ov *fullOverview) confirmationItems() (items []item) {
 	differing := make(map[string]beacon.View)
 	bySettings := make(map[string][]string)
@@ -88,8 +89,8 @@ func (ov *fullOverview) confirmationItems() (items []item) {
 	return items
 }
 
-// adviceOnSyncing continues the action of an item about refused attestations. It is empty unless a beacon node is syncing, or
-// has fallen silent while it was against.
+// adviceOnSyncing continues the action of an item about refused attestations. It is empty unless a
+// beacon node is syncing, or has fallen silent while it was against.
 func (ov *fullOverview) adviceOnSyncing() string {
 	for _, r := range ov.signers() {
 		for _, v := range r.Views {
@@ -127,7 +128,8 @@ func unconfirmedVoteItems(member string, r beacon.ConfirmReport) (items []item) 
 	return items
 }
 
-// unverifiedItems names the members that fail votes because their beacon nodes say nothing about them.
+// unverifiedItems names the members that fail votes because their beacon nodes say nothing about
+// them.
 func (ov *fullOverview) unverifiedItems(view *fsm.View, epoch time.Duration) (items []item) {
 	isSignificant := func(r wire.SigningRefusals) bool {
 		isOneLateBlock := r.Reason == string(signerreason.Unavailable) && r.Last.Sub(r.First) < conflictGrace
@@ -148,8 +150,8 @@ func (ov *fullOverview) unverifiedItems(view *fsm.View, epoch time.Duration) (it
 	return items
 }
 
-// wentToAnotherMember reports whether only members without beacon nodes have refused a pod's votes, and only briefly, while another
-// member can confirm them. The proxy then takes them there.
+// wentToAnotherMember reports whether only members without beacon nodes have refused a pod's votes,
+// and only briefly, while another member can confirm them. The proxy then takes them there.
 func (ov *fullOverview) wentToAnotherMember(r wire.SigningRefusals) bool {
 	if !allUnverified(r) || r.Last.Sub(r.First) >= conflictGrace {
 		return false

@@ -10,8 +10,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// blsDepositItems warns if the cluster creates validators with BLS credentials on a chain that will burn such deposits. A custom
-// network may never get that fork, so there the item needs evidence of one.
+// blsDepositItems warns if the cluster creates validators with BLS credentials on a chain that will
+// burn such deposits. A custom network may never get that fork, so there the item needs evidence of
+// one.
 func (ov *fullOverview) blsDepositItems(view *fsm.View, cfg Config) []item {
 	isUnknown := func(f beacon.Fork) bool { return f.Name != "" && !f.IsKnown() }
 	held := waiting.Code(view.DepositStatus().GetCode()) == waiting.BLSCredentials

@@ -18,12 +18,13 @@ import (
 
 const depositsListCommand = "keysteward deposits list"
 
-// depositAdvice is keyed by the reason why deposits are waiting. Its entries override the default grace period and the
-// suggested action in [stateScan.waitingItem].
+// depositAdvice is keyed by the reason why deposits are waiting. Its entries override the default
+// grace period and the suggested action in [stateScan.waitingItem].
 var depositAdvice = map[waiting.Code]struct {
 	grace  time.Duration
 	action string
-	// intended marks a reason that results from the configuration. Such a reason is listed only while pods wait for keys.
+	// intended marks a reason that results from the configuration. Such a reason is listed only
+	// while pods wait for keys.
 	intended bool
 }{
 	waiting.Unconfigured:     {intended: true, action: "Set --execution-rpc on the servers, or import keys."},
@@ -42,8 +43,8 @@ func (sc *stateScan) podsWait(caller *access.Caller) bool {
 	return slices.ContainsFunc(sc.largestNamespaces, func(n *namespaceCounts) bool { return n.waitingPods > 0 && caller.Sees(n.name, "") })
 }
 
-// awaitsSetup reports whether a cluster is meant for validators, because it has a network or a pool, but has no key yet. A
-// cluster whose keys are all imported works without a seed.
+// awaitsSetup reports whether a cluster is meant for validators, because it has a network or a
+// pool, but has no key yet. A cluster whose keys are all imported works without a seed.
 func awaitsSetup(view *fsm.View, network string) bool {
 	// A node that has not received the cluster's state yet cannot know what is missing.
 	hasState := view.Meta().GetClusterId() != ""
@@ -101,7 +102,8 @@ var stopAdvice = map[fsm.StopKind]struct{ text, action string }{
 // searchGrace lets the search for genesis validators find its first key.
 const searchGrace = 30 * time.Second
 
-// cannotSearch reports whether the seed was never searched for deposits, and the leader cannot do so.
+// cannotSearch reports whether the seed was never searched for deposits, and the leader cannot do
+// so.
 func (ov *fullOverview) cannotSearch(view *fsm.View) bool {
 	return ov.reports[ov.cluster.Leader].WithoutExecution && !view.Meta().GetSeedSearch().GetDone()
 }
@@ -163,8 +165,8 @@ func (sc *stateScan) waitingItem(status *fsmpb.DepositStatus) item {
 	it.title = "Funding account is low"
 	it.grace = 0
 	it.action = "Send ETH to the funding account. Deposits then continue automatically."
-	// Show the missing amount only if it is positive. It can be zero, because the stored balance can be older than the report
-	// that funds are insufficient.
+	// Show the missing amount only if it is positive. It can be zero, because the stored balance
+	// can be older than the report that funds are insufficient.
 	if missing := parseWei(f.GetMissingWei()); missing.Sign() > 0 {
 		it.text = format.Count(int(httpserver.Int(f.GetWaiting())), "deposit waits", "deposits wait") + " for money."
 		it.action = fmt.Sprintf("Send at least %s ETH to %s. Deposits then continue automatically.",

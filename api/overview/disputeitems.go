@@ -14,8 +14,8 @@ import (
 
 const adviceChooseVersion = "Apply your present file. If the restore is meant to undo the change, run keysteward restore accept."
 
-// disputeItems reports what restores would have brought back although it was taken back. A revoked token raises none, because it
-// stays without effect.
+// disputeItems reports what restores would have brought back although it was taken back. A revoked
+// token raises none, because it stays without effect.
 func disputeItems(view *fsm.View) (items []item) {
 	restore := view.Meta().GetRestore()
 	if restore == nil {

@@ -18,8 +18,8 @@ type overdueExits struct {
 	submitted time.Time
 }
 
-// overdueExitItems returns one item for each pool with submitted exits that the chain still lacks. It needs only the replicated
-// state, so a change of the leader neither ends nor delays an item.
+// overdueExitItems returns one item for each pool with submitted exits that the chain still lacks.
+// It needs only the replicated state, so a change of the leader neither ends nor delays an item.
 func overdueExitItems(view *fsm.View, now time.Time, epoch time.Duration) (items []item) {
 	overdueAfter := beacon.ExitOverdueAfter(epoch)
 	byPool := make(map[string]overdueExits)

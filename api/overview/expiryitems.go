@@ -19,8 +19,8 @@ const maxNamedTokens = 5
 // tokenGroup has the tokens that share an attention item, in the order of their expiry.
 type tokenGroup []access.ExpiringToken
 
-// tokenItems returns the items about expiring tokens. The tokens of pods are often created together, so those with the same
-// namespace, pools and state share one item.
+// tokenItems returns the items about expiring tokens. The tokens of pods are often created
+// together, so those with the same namespace, pools and state share one item.
 func (ov *fullOverview) tokenItems() (items []item) {
 	type groupKey struct {
 		id, namespace, pools string
@@ -68,7 +68,8 @@ func (g tokenGroup) item(now time.Time) item {
 	return it
 }
 
-// singularOrPlural returns the singular wording if the group has one token, and the plural wording otherwise.
+// singularOrPlural returns the singular wording if the group has one token, and the plural wording
+// otherwise.
 func (g tokenGroup) singularOrPlural(one, several string) string {
 	if len(g) == 1 {
 		return one
@@ -103,9 +104,10 @@ func (g tokenGroup) action() string {
 		"Extend them: their holders need no change. Revoke those that are no longer needed.")
 }
 
-// command returns the CLI command that extends the group's tokens. It returns "" if they are defined in the token file. The
-// command names up to maxNamedTokens tokens individually. For a larger group it selects all pod tokens of a namespace. That
-// covers the group, because a larger group contains only tokens of pods in one namespace.
+// command returns the CLI command that extends the group's tokens. It returns "" if they are
+// defined in the token file. The command names up to maxNamedTokens tokens individually. For a
+// larger group it selects all pod tokens of a namespace. That covers the group, because a larger
+// group contains only tokens of pods in one namespace.
 func (g tokenGroup) command(expired bool) string {
 	words := []string{"keysteward", "tokens", "extend"}
 	switch {
@@ -123,8 +125,9 @@ func (g tokenGroup) command(expired bool) string {
 	return shell.Join(words...)
 }
 
-// visibleToLimited reports whether the expiry warning for these tokens is shown to a caller with restricted access. Every token in the
-// group must be the caller's own, or belong to a pod that the caller may see.
+// visibleToLimited reports whether the expiry warning for these tokens is shown to a caller with
+// restricted access. Every token in the group must be the caller's own, or belong to a pod that the
+// caller may see.
 func (g tokenGroup) visibleToLimited(c *access.Caller) bool {
 	return !slices.ContainsFunc(g, func(t access.ExpiringToken) bool {
 		pod := t.Caller.Pod
@@ -132,8 +135,8 @@ func (g tokenGroup) visibleToLimited(c *access.Caller) bool {
 	})
 }
 
-// explainByExpiredTokens checks whether expired tokens may explain why a pool lacks working validator clients. If so, it changes the
-// pool's attention item to advise extending those tokens.
+// explainByExpiredTokens checks whether expired tokens may explain why a pool lacks working
+// validator clients. If so, it changes the pool's attention item to advise extending those tokens.
 func (ov *fullOverview) explainByExpiredTokens(it *item, view *fsm.View, pool string) {
 	var refused tokenGroup
 	for _, t := range ov.tokens {
@@ -153,13 +156,13 @@ func (ov *fullOverview) explainByExpiredTokens(it *item, view *fsm.View, pool st
 	}
 }
 
-// clientCertificateItems returns an attention item for each expiring client certificate that a validator uses. A certificate
-// is listed once, even if several members report it.
+// clientCertificateItems returns an attention item for each expiring client certificate that a
+// validator uses. A certificate is listed once, even if several members report it.
 func (ov *fullOverview) clientCertificateItems() (items []item) {
 	bySerial := make(map[string]access.CertificateUse)
 	for _, m := range ov.cluster.Members {
-		// Skip an unreachable member. Its last report is stale, and would keep warning about certificates that have been
-		// replaced since.
+		// Skip an unreachable member. Its last report is stale, and would keep warning about
+		// certificates that have been replaced since.
 		if m.State == wire.MemberStateUnreachable {
 			continue
 		}

@@ -18,7 +18,8 @@ import (
 
 const maxNamespaces = 100
 
-// These are the API's names of the key states and of the pending deposit states. State number n is at index n-1.
+// These are the API's names of the key states and of the pending deposit states. State number n is
+// at index n-1.
 var (
 	keyStates = []wire.KeyState{
 		wire.KeyStateGenerated, wire.KeyStateDepositing, wire.KeyStateFree, wire.KeyStateHeld, wire.KeyStateResting, wire.KeyStateRetired,
@@ -33,8 +34,8 @@ func addCounts[S ~string](to map[string]int64, names []S, counts []uint64) {
 		if i+1 < len(counts) {
 			n = counts[i+1]
 		}
-		// The key states "offered" and "shared" occur only if pools are used, so their counts are omitted when they are
-		// zero.
+		// The key states "offered" and "shared" occur only if pools are used, so their counts are
+		// omitted when they are zero.
 		if n > 0 || i < int(fsmpb.KeyState_KEY_STATE_RETIRED) {
 			to[string(name)] += httpserver.Int(n)
 		}
@@ -74,9 +75,9 @@ func (sc *stateScan) keyFigures(view *fsm.View, caller *access.Caller) (wire.Key
 	return k, d
 }
 
-// addPools adds the list of pools to the key statistics k. If the caller's access is restricted to certain pools, addPools
-// also counts the caller's keys and pods. The cached counts cannot be used for that, because they are grouped by namespace
-// only.
+// addPools adds the list of pools to the key statistics k. If the caller's access is restricted to
+// certain pools, addPools also counts the caller's keys and pods. The cached counts cannot be used
+// for that, because they are grouped by namespace only.
 func addPools(k *wire.KeyFigures, view *fsm.View, caller *access.Caller, pools []wire.Pool) {
 	k.Pools = pools
 	if len(pools) == 1 && pools[0].Name == fsm.DefaultPool {
@@ -102,9 +103,9 @@ func addPools(k *wire.KeyFigures, view *fsm.View, caller *access.Caller, pools [
 	}
 }
 
-// addShares adds shared pools to the key statistics k, for a caller that may see only part of the cluster. It counts the
-// shared keys that are assigned to the caller's pods, and the pods in the caller's pools. The cached counts do not say which
-// caller these keys and pods belong to.
+// addShares adds shared pools to the key statistics k, for a caller that may see only part of the
+// cluster. It counts the shared keys that are assigned to the caller's pods, and the pods in the
+// caller's pools. The cached counts do not say which caller these keys and pods belong to.
 func addShares(k *wire.KeyFigures, view *fsm.View, caller *access.Caller, all *shares.Shares) {
 	if !caller.Limited() {
 		return
@@ -170,7 +171,8 @@ func (s *Service) moneyFigures(f *fsmpb.Funds) wire.Money {
 	}
 	m.MaxFeeWei = strconv.FormatUint(s.cfg.MaxFeeWei, 10)
 	if left.Sub(left, parseWei(f.GetWaitingWei())).Sign() > 0 {
-		m.KeysLeft = math.MaxInt64 // On a test chain, the balance can be so large that the number of keys overflows.
+		// On a test chain, the balance can be so large that the number of keys overflows.
+		m.KeysLeft = math.MaxInt64
 		if left.Div(left, s.cfg.KeyCost(parseWei(f.GetGasPriceWei()))).IsInt64() {
 			m.KeysLeft = left.Int64()
 		}
@@ -187,7 +189,8 @@ func failingPods(objects []wire.ObjectHealth) (n int) {
 	return n
 }
 
-// commitTimes merges the members' commit times of the last hour. If a minute had two leaders, it uses the slower times.
+// commitTimes merges the members' commit times of the last hour. If a minute had two leaders, it
+// uses the slower times.
 func (ov *fullOverview) commitTimes() []wire.CommitMinute {
 	minutes := make(map[int64]wire.CommitMinute)
 	for _, r := range ov.reports {

@@ -56,8 +56,8 @@ func (ov *fullOverview) outlookItems(epoch time.Duration) (items []item) {
 	return items
 }
 
-// outdatedItems names the pods that ask with a superseded fork version, and those that attest but ask for none of the fork's new
-// messages. Each pod gets one item.
+// outdatedItems names the pods that ask with a superseded fork version, and those that attest but
+// ask for none of the fork's new messages. Each pod gets one item.
 func (ov *fullOverview) outdatedItems(view *fsm.View, epoch time.Duration) (items []item) {
 	named := make(map[string]bool)
 	add := func(p *fsmpb.Pod, since time.Time, predicate, text string) {

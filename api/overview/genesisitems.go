@@ -18,7 +18,8 @@ import (
 // firstBlockGrace is how long after genesis the execution chain may take to show its first block.
 const firstBlockGrace = time.Minute
 
-// epochsAfterRestore is how long the remote signer may still refuse duties after a restore was confirmed.
+// epochsAfterRestore is how long the remote signer may still refuse duties after a restore was
+// confirmed.
 const epochsAfterRestore = 3
 
 // reasonBehind marks the item about a beacon node whose head is old.

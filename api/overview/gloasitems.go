@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/signer"
 )
 
-// gloasDate returns the latest date of Gloas that this version or a beacon node knows, because a fork is only ever postponed. It
-// is zero if none knows one.
+// gloasDate returns the latest date of Gloas that this version or a beacon node knows, because a
+// fork is only ever postponed. It is zero if none knows one.
 func (s *Service) gloasDate(o beacon.Outlook) (latest beacon.Fork) {
 	if !s.cfg.Gloas.IsZero() && s.cfg.Epoch > 0 {
 		epoch := uint64(max(0, s.cfg.Gloas.Sub(s.cfg.Genesis)/s.cfg.Epoch))
@@ -27,12 +27,14 @@ func (s *Service) gloasDate(o beacon.Outlook) (latest beacon.Fork) {
 	return latest
 }
 
-// isGloasNear reports whether the fork is at most two weeks away, or as old. A chain that begins with it has nothing to prepare.
+// isGloasNear reports whether the fork is at most two weeks away, or as old. A chain that begins
+// with it has nothing to prepare.
 func (ov *fullOverview) isGloasNear() bool {
 	return ov.gloas.Epoch > 0 && ov.gloas.At.Sub(ov.at).Abs() <= beacon.ForkNotice
 }
 
-// clientNotes returns what the reachable members say of validator clients. A pod can have several notes.
+// clientNotes returns what the reachable members say of validator clients. A pod can have several
+// notes.
 func (ov *fullOverview) clientNotes() (notes []signer.ClientNote) {
 	for _, m := range ov.cluster.Members {
 		if r := ov.reports[m.ID]; !r.unreachable {

@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/epochs"
 )
 
-// gridBuilder has the facts from which the cells of one grid are made. What the cluster has signed comes
-// first, and what has reached the chain overrides it.
+// gridBuilder has the facts from which the cells of one grid are made. What the cluster has signed
+// comes first, and what has reached the chain overrides it.
 type gridBuilder struct {
 	*Service
 

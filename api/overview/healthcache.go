@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// reusePerKey is how much longer counted results are reused for each key in use beyond rowsWithoutReuse.
-	// With 100,000 keys that makes about ten seconds. Pauses and items do not wait for it.
+	// reusePerKey is how much longer counted results are reused for each key in use beyond
+	// rowsWithoutReuse. With 100,000 keys that makes about ten seconds. Pauses and items do not
+	// wait for it.
 	reusePerKey = 100 * time.Microsecond
 	// unwatchedFactor is how much more rarely results are counted while no request needs them.
 	unwatchedFactor = 6
@@ -27,7 +28,8 @@ func (sc *stateScan) resultsLifetime() time.Duration {
 	return time.Duration(keys-rowsWithoutReuse) * reusePerKey
 }
 
-// resultsCache keeps the results of pods and pools in a large cluster. They are the same for all callers.
+// resultsCache keeps the results of pods and pools in a large cluster. They are the same for all
+// callers.
 type resultsCache struct {
 	mu    sync.Mutex
 	since time.Time

@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// poolItemKinds has the kinds whose object can be the name of a pool. Other kinds name members, hosts
-// or forks, which may be called like a pool.
+// poolItemKinds has the kinds whose object can be the name of a pool. Other kinds name members,
+// hosts or forks, which may be called like a pool.
 var poolItemKinds = notAttestingAnd(
 	attention.KeysIdle, attention.VotesWrong, attention.SourceNotJustified, attention.BlockMissed,
 	attention.PayloadLost, attention.ProposalsFailing, attention.BlockPaidElsewhere,
@@ -99,7 +99,8 @@ func (e *healthEvaluator) pausedHealth(p *fsmpb.Pause) wire.Health {
 	return h
 }
 
-// signerOutageItems returns the item which says that the remote signer signs nothing, if the object needs it.
+// signerOutageItems returns the item which says that the remote signer signs nothing, if the object
+// needs it.
 func (e *healthEvaluator) signerOutageItems(r keyResults) []*item {
 	if it := e.outageItem(); it != nil && r.remote > 0 {
 		return []*item{it}
@@ -107,7 +108,8 @@ func (e *healthEvaluator) signerOutageItems(r keyResults) []*item {
 	return nil
 }
 
-// visibleItems adds the stand-ins, and keeps each item that the caller sees once, the most urgent first.
+// visibleItems adds the stand-ins, and keeps each item that the caller sees once, the most urgent
+// first.
 func (e *healthEvaluator) visibleItems(items []*item) (shown []*item) {
 	seen := make(map[itemKey]bool, len(items))
 	for _, own := range items {
@@ -131,7 +133,8 @@ func (e *healthEvaluator) visibleItems(items []*item) (shown []*item) {
 // explainedByPause has the critical kinds that say only that nothing is signed.
 var explainedByPause = notAttestingAnd(attention.NoLeader, attention.WritesStalled, attention.SourceNotJustified)
 
-// impliedState returns the best state that an object with this item can have, given its own results.
+// impliedState returns the best state that an object with this item can have, given its own
+// results.
 func (it *item) impliedState(own wire.HealthState) wire.HealthState {
 	isCritical := it.kind.Severity() == wire.SeverityCritical
 	switch {

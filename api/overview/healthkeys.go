@@ -52,8 +52,8 @@ func (e *healthEvaluator) keyHealth(k *fsmpb.Key) wire.Health {
 	return e.worsenByItems(e.healthFromResults(r), slices.Concat(items, e.itemsAffectingKey(k, u, r), e.signerOutageItems(r)))
 }
 
-// narrowToKey replaces the results of a pod or pool that misses duties with those of one key, if the
-// leader knows them.
+// narrowToKey replaces the results of a pod or pool that misses duties with those of one key, if
+// the leader knows them.
 func (e *healthEvaluator) narrowToKey(u *keyUser, k *fsmpb.Key) {
 	if !e.asksLeader || u.onChain.Failing == 0 {
 		return
@@ -105,7 +105,8 @@ func (e *healthEvaluator) itemsAffectingKey(k *fsmpb.Key, u *keyUser, r keyResul
 	if k.GetState() != keyStateHeld {
 		items = append(items, e.lackingCopiesItems(k)...)
 	}
-	// A key that has just attested is not among those that miss duties, unless signing is not enough.
+	// A key that has just attested is not among those that miss duties, unless signing is not
+	// enough.
 	isCleared := u.remote && e.at.Sub(r.lastSigned) < silentEpochs*e.epoch && u.onChain.Why != beacon.WhyLate
 	if u.isOfKey {
 		isCleared = r.count[outcomeAttesting] > 0

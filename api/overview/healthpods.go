@@ -156,8 +156,8 @@ func (e *healthEvaluator) itemsAffectingPod(h shares.Holding, r keyResults, own 
 	return items
 }
 
-// sharingPodHealth judges a pod of a shared pool by its own work, because its twin's signatures would
-// make it look healthy. A new leader has no record yet, so the replicated state comes first.
+// sharingPodHealth judges a pod of a shared pool by its own work, because its twin's signatures
+// would make it look healthy. A new leader has no record yet, so the replicated state comes first.
 func (e *healthEvaluator) sharingPodHealth(m *fsmpb.PoolPod, ofKeys wire.Health) wire.Health {
 	pool := e.view.PoolName(m.GetPool())
 	changed := httpserver.Time(m.GetSinceWallMs())

@@ -67,7 +67,8 @@ func poolTargets(name string) []*fsmpb.PauseTarget {
 	return []*fsmpb.PauseTarget{fsm.PoolTarget(name), fsm.AllTarget()}
 }
 
-// sharedPoolUser describes the pods of a shared pool as one user. It returns a pause if none may sign.
+// sharedPoolUser describes the pods of a shared pool as one user. It returns a pause if none may
+// sign.
 func (e *healthEvaluator) sharedPoolUser(pool *fsmpb.Pool) (*keyUser, *fsmpb.Pause) {
 	name := pool.GetName()
 	u := &keyUser{remote: true, onChain: e.chainDutiesOf(beacon.Holder{Pool: name})}

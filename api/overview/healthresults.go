@@ -186,7 +186,8 @@ func (e *healthEvaluator) outcomeOf(k *fsmpb.Key, u *keyUser, signed time.Time, 
 	return outcomeMissing
 }
 
-// outcomeInKeystore judges a key by its pod, because only the leader knows the results of single keys.
+// outcomeInKeystore judges a key by its pod, because only the leader knows the results of single
+// keys.
 func (e *healthEvaluator) outcomeInKeystore(g beacon.Group, isNew bool) keyOutcome {
 	switch {
 	case g.Attested > 0 && g.Failing == 0:

@@ -13,18 +13,19 @@ import (
 
 const (
 	maxLeaders = 10
-	// pastEventRetention is how long the overview warns about a past event. Such a warning must expire, because there is no command
-	// with which an operator could resolve it.
+	// pastEventRetention is how long the overview warns about a past event. Such a warning must
+	// expire, because there is no command with which an operator could resolve it.
 	pastEventRetention = 24 * time.Hour
 )
 
-// auditHistory collects past leaders and past events from the audit records, which are the only source for them. It reads each
-// record once.
+// auditHistory collects past leaders and past events from the audit records, which are the only
+// source for them. It reads each record once.
 type auditHistory struct {
 	cluster string
 	restore uint64
 	next    uint64
-	leaders []wire.Leadership // leaders lists past leaders, newest first. Their names are not filled in.
+	// leaders lists past leaders, newest first. Their names are not filled in.
+	leaders []wire.Leadership
 	events  []item
 }
 
@@ -50,8 +51,8 @@ func (h *auditHistory) read(view *fsm.View, now time.Time) {
 	h.events = slices.DeleteFunc(h.events, func(it item) bool { return now.Sub(it.since) > pastEventRetention })
 }
 
-// namedLeaders returns the past leaders with their names. Names are looked up here and not when the record is read, because
-// the first leader announces its name only after its election.
+// namedLeaders returns the past leaders with their names. Names are looked up here and not when the
+// record is read, because the first leader announces its name only after its election.
 func (h *auditHistory) namedLeaders(view *fsm.View) []wire.Leadership {
 	list := slices.Clone(h.leaders)
 	for i := range list {

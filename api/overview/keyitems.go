@@ -16,14 +16,15 @@ import (
 )
 
 const (
-	// quarantineGrace is how long quarantined keys may wait for proof that their pod has stopped. After that time, an
-	// attention item appears. A pod normally terminates sooner.
+	// quarantineGrace is how long quarantined keys may wait for proof that their pod has stopped.
+	// After that time, an attention item appears. A pod normally terminates sooner.
 	quarantineGrace = 2 * time.Minute
-	// requestGrace is how long a pod may wait for keys before an attention item appears. A deposit is normally finalized
-	// sooner.
+	// requestGrace is how long a pod may wait for keys before an attention item appears. A deposit
+	// is normally finalized sooner.
 	requestGrace = time.Hour
-	// conflictGrace is how long a pod's signing requests may be refused before an attention item appears. Brief refusals are
-	// normal, because a pod that is being deleted keeps using its former keys for a moment.
+	// conflictGrace is how long a pod's signing requests may be refused before an attention item
+	// appears. Brief refusals are normal, because a pod that is being deleted keeps using its
+	// former keys for a moment.
 	conflictGrace = time.Minute
 )
 
@@ -88,11 +89,13 @@ func (ov *fullOverview) unconfirmedItems() []item {
 	return []item{it}
 }
 
-// conflictItems returns one item for each pod with a [Conflict], even if several members report that pod.
+// conflictItems returns one item for each pod with a [Conflict], even if several members report
+// that pod.
 func (ov *fullOverview) conflictItems() (items []item) {
 	pods := make(map[string]Conflict)
 	for _, m := range ov.cluster.Members {
-		// Skip an unreachable member. Its last report is never replaced, so the conflicts in it would never expire.
+		// Skip an unreachable member. Its last report is never replaced, so the conflicts in it
+		// would never expire.
 		if m.State == wire.MemberStateUnreachable {
 			continue
 		}

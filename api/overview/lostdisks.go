@@ -11,14 +11,15 @@ import (
 
 const quorumRunbook = `follow "The quorum is lost" in docs/runbook.md.`
 
-// hasLostDisk reports whether the node that answers at a member's address is that member with an empty data folder. The folder
-// holds the ID, so such a node has the same name but a new ID.
+// hasLostDisk reports whether the node that answers at a member's address is that member with an
+// empty data folder. The folder holds the ID, so such a node has the same name but a new ID.
 func hasLostDisk(member, answering string) bool {
 	name := node.NameOf(member)
 	return name != "" && answering != member && node.NameOf(answering) == name
 }
 
-// notBootstrapped begins the readiness check of a bootstrapping node as long as no node that it reaches has data.
+// notBootstrapped begins the readiness check of a bootstrapping node as long as no node that it
+// reaches has data.
 const notBootstrapped = "cluster not bootstrapped yet: "
 
 // explainEmptyNode rewrites the item about a missing leader on a node that has no data.
@@ -36,7 +37,8 @@ func explainEmptyNode(it *item, checks []node.Check) {
 	it.action += " If a majority of the nodes lost their disks, " + quorumRunbook
 }
 
-// explainByLostDisks rewrites the item about a missing leader if starting nodes or repairing the network cannot help.
+// explainByLostDisks rewrites the item about a missing leader if starting nodes or repairing the
+// network cannot help.
 func (ov *fullOverview) explainByLostDisks(it *item) {
 	voters := 0
 	var lost []string

@@ -10,7 +10,8 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// maxLag is how many log entries a member may lag behind and still count as healthy. Some lag is normal under load.
+// maxLag is how many log entries a member may lag behind and still count as healthy. Some lag is
+// normal under load.
 const maxLag = 1000
 
 // These are names of readiness checks.
@@ -84,8 +85,8 @@ func memberState(p node.Peer, leader string) wire.MemberState {
 	return wire.MemberStateInSync
 }
 
-// withoutDetails redacts the figures for a caller with access to just a part of the cluster. It keeps only what such a caller
-// can also read from /v1/cluster.
+// withoutDetails redacts the figures for a caller with access to just a part of the cluster. It
+// keeps only what such a caller can also read from /v1/cluster.
 func withoutDetails(f wire.ClusterFigures) wire.ClusterFigures {
 	f.Members = slices.Clone(f.Members)
 	f.Backups = wire.Backups{}

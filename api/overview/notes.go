@@ -9,7 +9,8 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// A note says what an operator should know, but may have chosen or cannot change. Unlike an item, it raises no alert.
+// A note says what an operator should know, but may have chosen or cannot change. Unlike an item,
+// it raises no alert.
 
 // poolNotes is about the pools that the caller sees.
 func (ov *fullOverview) poolNotes(pools []wire.Pool) (notes []string) {

@@ -8,8 +8,9 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// AttentionOf lists the items about the given objects that the caller sees. Unlike [Service.Attention], it omits none of them
-// because many other objects have the same problem. Its result can be up to a second old.
+// AttentionOf lists the items about the given objects that the caller sees. Unlike
+// [Service.Attention], it omits none of them because many other objects have the same problem. Its
+// result can be up to a second old.
 func (s *Service) AttentionOf(c access.Caller, objects ...string) wire.Attention {
 	own := &fullOverview{stateScan: &stateScan{}}
 	last := s.currentOverview(time.Second)

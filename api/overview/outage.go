@@ -10,7 +10,8 @@ func (ov *fullOverview) outageItem() *item {
 	return ov.firstItem(attention.NoLeader, attention.WritesStalled)
 }
 
-// outageHeadline returns the headline of a cluster that cannot work. It is empty unless an item reports that.
+// outageHeadline returns the headline of a cluster that cannot work. It is empty unless an item
+// reports that.
 func (ov *fullOverview) outageHeadline() string {
 	it := ov.outageItem()
 	switch {

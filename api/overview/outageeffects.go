@@ -9,14 +9,15 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// recoveryEpochs is how long the effects of an outage can show: a client needs that long to sign with all its keys again, and the
-// chain is read an epoch later.
+// recoveryEpochs is how long the effects of an outage can show: a client needs that long to sign
+// with all its keys again, and the chain is read an epoch later.
 const recoveryEpochs = beacon.SettlingEpochs + 1
 
 // outageGap is the longest time between two sightings of one outage.
 const outageGap = 3 * reportInterval
 
-// lastOutage is the last period in which this node had no working leader. The node may only have been cut off, or have just started.
+// lastOutage is the last period in which this node had no working leader. The node may only have
+// been cut off, or have just started.
 type lastOutage struct{ from, to time.Time }
 
 func (o *lastOutage) isRecent(now time.Time, epoch time.Duration) bool {

@@ -10,7 +10,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
 
-// outlookAt brings the leader's last reading up to a time: forks begin on schedule, and an old finality says nothing.
+// outlookAt brings the leader's last reading up to a time: forks begin on schedule, and an old
+// finality says nothing.
 func outlookAt(o beacon.Outlook, now time.Time, epoch time.Duration) beacon.Outlook {
 	for len(o.Scheduled) > 0 && !o.Scheduled[0].At.After(now) {
 		o.Fork = o.Scheduled[0]

@@ -1,8 +1,9 @@
-// Package overview computes the cluster's main figures and the attention list, which is the list of problems that need a
-// person to act. The web page, keysteward status and the alerts all use it.
+// Package overview computes the cluster's main figures and the attention list, which is the list of
+// problems that need a person to act. The web page, keysteward status and the alerts all use it.
 //
-// The package works without a leader. Its sources are this node's state (statescan.go, history.go) and what the members report
-// about themselves (reports.go). The files named *items.go contain the rules that produce attention items.
+// The package works without a leader. Its sources are this node's state (statescan.go, history.go)
+// and what the members report about themselves (reports.go). The files named *items.go contain the
+// rules that produce attention items.
 package overview
 
 import (
@@ -27,8 +28,8 @@ type Config struct {
 	Network string
 	// WithoutClouds is set if logical clouds are turned off.
 	WithoutClouds bool
-	// KeyCost returns how much the funding account needs for one more deposit at the given gas price. Both values are in
-	// wei.
+	// KeyCost returns how much the funding account needs for one more deposit at the given gas
+	// price. Both values are in wei.
 	KeyCost   func(gasPrice *big.Int) *big.Int
 	MaxFeeWei uint64
 	Reports   *Reports
@@ -38,7 +39,8 @@ type Config struct {
 	Gate *access.Gate
 	// SignIn reports why people cannot sign in.
 	SignIn signInService
-	// LearnBackup is called for each member's report, with the newest scheduled backup in that report.
+	// LearnBackup is called for each member's report, with the newest scheduled backup in that
+	// report.
 	LearnBackup func(wire.ScheduledBackup)
 	// MaxExitsPerDay is the daily limit of exits for each pool. 0 means no limit.
 	MaxExitsPerDay uint32
@@ -47,10 +49,12 @@ type Config struct {
 	// Genesis is the start of the beacon chain, and Epoch is the length of an epoch.
 	Genesis time.Time
 	Epoch   time.Duration
-	// Epochs remembers what was signed in the latest epochs, and KeyEpochs what a key did on the chain.
+	// Epochs remembers what was signed in the latest epochs, and KeyEpochs what a key did on the
+	// chain.
 	Epochs    *epochs.Ledger
 	KeyEpochs KeyEpochs
-	// Gloas is the published time of that fork on a public network. An outdated beacon node does not know it.
+	// Gloas is the published time of that fork on a public network. An outdated beacon node does
+	// not know it.
 	Gloas time.Time
 }
 
@@ -66,16 +70,16 @@ type Service struct {
 	silentScan silentKeyScan
 	outage     lastOutage
 	recipients beacon.RecipientChanges
-	// firstSeen records when this node first noticed each problem on the attention list. That time is shown as the start of the
-	// problem if the replicated state does not say when it began.
+	// firstSeen records when this node first noticed each problem on the attention list. That time
+	// is shown as the start of the problem if the replicated state does not say when it began.
 	firstSeen map[itemKey]time.Time
 
 	resultsCache  resultsCache
 	healthChanges stateChanges
 }
 
-// fullOverview is the overview at one time, before it is filtered for a caller. All callers share it, so it is never modified
-// once it is complete.
+// fullOverview is the overview at one time, before it is filtered for a caller. All callers share
+// it, so it is never modified once it is complete.
 type fullOverview struct {
 	*stateScan
 	at      time.Time
@@ -92,22 +96,25 @@ type fullOverview struct {
 	standstill *beacon.Standstill
 	// recipientChanged says when each pool last changed its fee recipient.
 	recipientChanged map[string]time.Time
-	// silentKeys has the keys that have not signed an attestation recently. It is a fallback, and is set only if the field
-	// chain is missing or outdated.
-	silentKeys    map[string]bool
-	tokens        []access.ExpiringToken
-	items         []item // items lists further attention items, in addition to those from the scan of the state (scanItems).
+	// silentKeys has the keys that have not signed an attestation recently. It is a fallback, and
+	// is set only if the field chain is missing or outdated.
+	silentKeys map[string]bool
+	tokens     []access.ExpiringToken
+	// items lists further attention items, in addition to those from the scan of the state
+	// (scanItems).
+	items         []item
 	itemsByObject itemIndex
 	lastPaused    recentPauses
 	// resultsReuse is how long counted results stay valid. It is not positive in a small cluster.
 	resultsReuse time.Duration
 }
 
-// New creates the service and registers the metrics of the attention list. Call it before cfg.Reports runs or serves requests.
+// New creates the service and registers the metrics of the attention list. Call it before
+// cfg.Reports runs or serves requests.
 func New(cfg Config, server httpserver.Config) (*Service, error) {
 	s := &Service{cfg: cfg, node: server.Node, shares: server.Shares, last: &fullOverview{stateScan: &stateScan{}}}
-	// Recompute the overview whenever the members' reports have been collected. Otherwise a problem would be noticed, and get
-	// its start time, only when a caller asks for the overview.
+	// Recompute the overview whenever the members' reports have been collected. Otherwise a problem
+	// would be noticed, and get its start time, only when a caller asks for the overview.
 	if cfg.Reports != nil {
 		cfg.Reports.onCollected = func() {
 			for _, r := range cfg.Reports.all() {
@@ -195,15 +202,16 @@ func (s *Service) Attention(c access.Caller) wire.Attention {
 	return s.currentOverview(0).attention(&c)
 }
 
-// Summary returns the leader's ID and the number of attention items that the caller sees. It is meant to be called often,
-// and its result can be up to a second old.
+// Summary returns the leader's ID and the number of attention items that the caller sees. It is
+// meant to be called often, and its result can be up to a second old.
 func (s *Service) Summary(c access.Caller) (leader string, items int) {
 	last := s.currentOverview(time.Second)
 	last.eachItem(&c, func(*item) { items++ })
 	return last.cluster.Leader, items
 }
 
-// Overview returns the figures that the caller can see. The slices in the result are shared, and must not be modified.
+// Overview returns the figures that the caller can see. The slices in the result are shared, and
+// must not be modified.
 func (s *Service) Overview(c access.Caller) wire.Overview {
 	last := s.currentOverview(0)
 	view := s.node.View()

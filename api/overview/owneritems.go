@@ -16,12 +16,13 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// keystoresNotice is how long the attention list reports that a pool has been changed to allow keystores again.
+// keystoresNotice is how long the attention list reports that a pool has been changed to allow
+// keystores again.
 const keystoresNotice = 24 * time.Hour
 
-// ownerItems returns warnings about the safeguards that protect pool owners. It reports pools that have reached their daily
-// limit of validator exits, pools whose ban on keystores was recently lifted, and credentials that can take keys from several
-// pools.
+// ownerItems returns warnings about the safeguards that protect pool owners. It reports pools that
+// have reached their daily limit of validator exits, pools whose ban on keystores was recently
+// lifted, and credentials that can take keys from several pools.
 func (s *Service) ownerItems(view *fsm.View, now time.Time) (items []item) {
 	for _, pool := range slices.AppendSeq([]*fsmpb.Pool{nil}, view.Pools()) {
 		name := view.PoolName(pool.GetId())
@@ -85,11 +86,13 @@ func broadGrantItem(g access.BroadGrant) item {
 	return it
 }
 
-// refusedExitItems returns one item for each validator whose exit was refused, even if several members refused it.
+// refusedExitItems returns one item for each validator whose exit was refused, even if several
+// members refused it.
 func (ov *fullOverview) refusedExitItems() (items []item) {
 	latest := make(map[[2]string]RefusedExit)
 	for _, m := range ov.cluster.Members {
-		// Skip an unreachable member. Its last report is never replaced, so the refusals in it would never expire.
+		// Skip an unreachable member. Its last report is never replaced, so the refusals in it
+		// would never expire.
 		if m.State == wire.MemberStateUnreachable {
 			continue
 		}

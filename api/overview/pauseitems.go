@@ -13,8 +13,9 @@ import (
 	"github.com/keysteward/keysteward/node/shell"
 )
 
-// pauseItems returns the overview's warnings (items) about paused signing, one for each pause. An item's field object names
-// what is paused, such as a key or a pool. If operators have paused many keys of one pool, those pauses share one item.
+// pauseItems returns the overview's warnings (items) about paused signing, one for each pause. An
+// item's field object names what is paused, such as a key or a pool. If operators have paused many
+// keys of one pool, those pauses share one item.
 func pauseItems(view *fsm.View) (items []item) {
 	keysByPool := make(map[string][]*fsmpb.Pause)
 	for p := range view.Pauses() {

@@ -16,7 +16,8 @@ import (
 
 const adviceKeepOtherPods = " Do not stop the pool's other pods until then."
 
-// resultsOf returns the leader's record of a pod. It returns nil if there is none, or if the pod is paused, which has its own item.
+// resultsOf returns the leader's record of a pod. It returns nil if there is none, or if the pod is
+// paused, which has its own item.
 func (ov *fullOverview) resultsOf(view *fsm.View, pool string, m *fsmpb.PoolPod) *shares.Results {
 	i := slices.IndexFunc(ov.coverage(), func(c shares.Coverage) bool { return c.Pool == pool })
 	if i < 0 || m == nil || view.FirstPause(fsm.TargetsOfPod(m.GetPod(), pool)) != nil {

@@ -14,8 +14,9 @@ import (
 	"github.com/keysteward/keysteward/node/shell"
 )
 
-// These constants say how long a shared pool may lack working pods before an attention item appears. They are longer than
-// normal interruptions: a pod starts within seconds, and is replaced within minutes.
+// These constants say how long a shared pool may lack working pods before an attention item
+// appears. They are longer than normal interruptions: a pod starts within seconds, and is replaced
+// within minutes.
 const (
 	unservedGrace = 30 * time.Second
 	copiesGrace   = 5 * time.Minute
@@ -27,7 +28,8 @@ func hasPool(name string) func(*access.Caller) bool {
 
 func (ov *fullOverview) coverage() []shares.Coverage { return ov.reports[ov.cluster.Leader].Coverage }
 
-// isStarting reports whether a pool has no broken pod, but one that has yet to attest for the first time.
+// isStarting reports whether a pool has no broken pod, but one that has yet to attest for the first
+// time.
 func isStarting(view *fsm.View, pool string) (starting bool) {
 	for m := range view.AllPoolPods() {
 		if view.PoolName(m.GetPool()) != pool {
@@ -77,7 +79,8 @@ func (ov *fullOverview) poolItems(view *fsm.View, epoch time.Duration) (items []
 			it.text += " Failed or silent: " + firstNames(names) + "."
 		}
 		if isStarting(view, c.Pool) {
-			// With its own title, this wait does not count toward the shorter grace that follows it.
+			// With its own title, this wait does not count toward the shorter grace that follows
+			// it.
 			it.title += " yet"
 			it.grace += beacon.SettlingEpochs * epoch
 		}

@@ -7,7 +7,8 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// Unused returns the products of which the page and the command line say nothing, because the cluster does not use them.
+// Unused returns the products of which the page and the command line say nothing, because the
+// cluster does not use them.
 func (s *Service) Unused(view *fsm.View) wire.Unused {
 	// A node that has not received the cluster's state yet cannot know what is in use.
 	hasState := view.Meta().GetClusterId() != ""
@@ -22,7 +23,8 @@ func hasValidatorData(view *fsm.View) bool {
 	hasNetwork := view.Meta().GetNetwork() != nil || hasAny(view.Accounts())
 	hasKeys := view.Secret(fsm.SecretSeed) != nil || hasAny(view.Keys(nil))
 	wantsKeys := hasAny(view.Pools()) || hasAny(view.Requests())
-	hadKeys := len(view.Meta().GetRestore().GetFirstDiscardedImports()) > 0 // Their keystores may still sign.
+	// Their keystores may still sign.
+	hadKeys := len(view.Meta().GetRestore().GetFirstDiscardedImports()) > 0
 	return hasNetwork || hasKeys || wantsKeys || hadKeys
 }
 

@@ -18,8 +18,9 @@ import (
 	"github.com/keysteward/keysteward/node/shell"
 )
 
-// A pool's proposals fail repeatedly after failuresInRow failures without a success, or failuresInHour within an hour. A streak
-// is reported for streakRetention, because a small pool can wait weeks for the success that ends it.
+// A pool's proposals fail repeatedly after failuresInRow failures without a success, or
+// failuresInHour within an hour. A streak is reported for streakRetention, because a small pool can
+// wait weeks for the success that ends it.
 const (
 	failuresInRow   = 2
 	failuresInHour  = 3
@@ -41,8 +42,8 @@ const (
 	adviceCheckPublishing = "Check that the beacon node is synced and has peers, and that the builder delivers."
 )
 
-// reasonsWithoutItem has the reasons for which a failed proposal is only counted. A start needs no action. Each of the others has an item
-// of its own while it lasts, and needs no action afterwards.
+// reasonsWithoutItem has the reasons for which a failed proposal is only counted. A start needs no
+// action. Each of the others has an item of its own while it lasts, and needs no action afterwards.
 var reasonsWithoutItem = []wire.MissReason{wire.MissReasonStarting, wire.MissReasonUnassigned, wire.MissReasonPaused, wire.MissReasonRestore}
 
 // proposalTexts has the explanation and the advice for each other reason of a failed proposal.
@@ -66,8 +67,8 @@ func proposalOf(p beacon.Proposal) wire.Proposal {
 	}
 }
 
-// explainProposal finds the reason of a failed proposal. The leader's reason is based on the replicated state, and the members add what they
-// were asked for.
+// explainProposal finds the reason of a failed proposal. The leader's reason is based on the
+// replicated state, and the members add what they were asked for.
 func (ov *fullOverview) explainProposal(view *fsm.View, p beacon.Proposal, lacks proposalFailure) wire.Proposal {
 	explained := proposalOf(p)
 	explained.Why = cmp.Or(wire.MissReason(p.Why), wire.MissReasonUnknown)
@@ -106,8 +107,8 @@ func (ov *fullOverview) requestsFor(p beacon.Proposal, lacks proposalFailure) (r
 	return requests
 }
 
-// knowsRequestsAt reports whether a request of that time would be in the members' logs. It would not after a restart, or if it
-// was refused before it was read.
+// knowsRequestsAt reports whether a request of that time would be in the members' logs. It would
+// not after a restart, or if it was refused before it was read.
 func (ov *fullOverview) knowsRequestsAt(at time.Time) bool {
 	for _, m := range ov.cluster.Members {
 		r := ov.reports[m.ID]
@@ -132,7 +133,8 @@ type lossCause struct {
 	refusal         string
 }
 
-// proposalItems returns an item for each cause of recently failed proposals, and for each pool whose proposals fail repeatedly.
+// proposalItems returns an item for each cause of recently failed proposals, and for each pool
+// whose proposals fail repeatedly.
 func (ov *fullOverview) proposalItems(view *fsm.View) (items []item) {
 	chain := cmp.Or(ov.chain, &beacon.Summary{})
 	inHour := make(map[string]int)
@@ -166,8 +168,8 @@ func (ov *fullOverview) proposalItems(view *fsm.View) (items []item) {
 	return append(items, ov.failingPoolItems(inHour, chain.Streaks)...)
 }
 
-// hasRecoveredFrom reports whether enough good blocks have followed a failed proposal. After the next failure it counts again, or a pool
-// could lose every sixth block without an alarm.
+// hasRecoveredFrom reports whether enough good blocks have followed a failed proposal. After the
+// next failure it counts again, or a pool could lose every sixth block without an alarm.
 func hasRecoveredFrom(chain *beacon.Summary, p beacon.Proposal) bool {
 	_, failing := chain.Streaks[p.Pool]
 	return !failing && p.At.Before(chain.Ended)
@@ -195,8 +197,8 @@ func (ov *fullOverview) failingPoolItems(inHour map[string]int, streaks map[stri
 	return items
 }
 
-// withRefusedPayloads adds the payloads that were refused for their fee recipient. Such a loss is certain before the chain is
-// read, because the signed block commits to that payload.
+// withRefusedPayloads adds the payloads that were refused for their fee recipient. Such a loss is
+// certain before the chain is read, because the signed block commits to that payload.
 func (ov *fullOverview) withRefusedPayloads(view *fsm.View, lost []beacon.Proposal) []beacon.Proposal {
 	lost = slices.Clone(lost)
 	for _, m := range ov.cluster.Members {
@@ -212,7 +214,8 @@ func (ov *fullOverview) withRefusedPayloads(view *fsm.View, lost []beacon.Propos
 	return lost
 }
 
-// holderItem returns an item about a pod, or about a pool if the holder names no pod. Its title continues after that name.
+// holderItem returns an item about a pod, or about a pool if the holder names no pod. Its title
+// continues after that name.
 func holderItem(kind *attention.Kind, h beacon.Holder, since time.Time, predicate string) item {
 	it := item{
 		kind: kind, object: h.Pool, since: since, title: "Pool " + h.Pool + " " + predicate,
@@ -225,7 +228,8 @@ func holderItem(kind *attention.Kind, h beacon.Holder, since time.Time, predicat
 	return it
 }
 
-// proposalItem sums up the failed proposals of one cause, which come newest first. It names their pod if they have only one.
+// proposalItem sums up the failed proposals of one cause, which come newest first. It names their
+// pod if they have only one.
 func (ov *fullOverview) proposalItem(c lossCause, failed []beacon.Proposal) item {
 	last := failed[0]
 	holder := last.Holder

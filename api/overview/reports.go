@@ -29,8 +29,8 @@ const (
 	maxReportBytes = 4 << 20
 )
 
-// Report has the facts that only a member itself knows. Members of different versions exchange it, so its JSON must stay
-// compatible.
+// Report has the facts that only a member itself knows. Members of different versions exchange it,
+// so its JSON must stay compatible.
 type Report struct {
 	ID                 string    `json:"id"`
 	Version            string    `json:"version"`
@@ -41,11 +41,14 @@ type Report struct {
 	Snapshot           time.Time `json:"snapshot,omitzero"`
 	CertificateExpires time.Time `json:"certificateExpires,omitzero"`
 	CertificateWarning string    `json:"certificateWarning,omitempty"`
-	// CannotDial has the IDs of the members that reach this one, but that it cannot reach. [Reports] fills it in.
+	// CannotDial has the IDs of the members that reach this one, but that it cannot reach.
+	// [Reports] fills it in.
 	CannotDial []string `json:"cannotDial,omitempty"`
-	// SuspectClocks has the IDs of the voters whose clocks may be wrong, and how far each is ahead of this member's clock.
+	// SuspectClocks has the IDs of the voters whose clocks may be wrong, and how far each is ahead
+	// of this member's clock.
 	SuspectClocks map[string]time.Duration `json:"suspectClocks,omitempty"`
-	// HoldsLevel is true if --max-feature-level stops the member from raising the cluster's feature level as far as it could.
+	// HoldsLevel is true if --max-feature-level stops the member from raising the cluster's feature
+	// level as far as it could.
 	HoldsLevel bool `json:"holdsLevel,omitempty"`
 	// Failing maps the name of each failing readiness check to its detail.
 	Failing map[string]string   `json:"failing,omitempty"`
@@ -59,28 +62,33 @@ type Report struct {
 	Duties    []wire.DutyHour        `json:"duties,omitempty"`
 	Conflicts []Conflict             `json:"conflicts,omitempty"`
 	Refusals  []wire.SigningRefusals `json:"refusals,omitempty"`
-	// Runs has the counts of Duties for this process and all others that it has heard of. [Reports] fills it in.
+	// Runs has the counts of Duties for this process and all others that it has heard of. [Reports]
+	// fills it in.
 	Runs      []SignerRun          `json:"runs,omitempty"`
 	Proposals signer.ProposalLog   `json:"proposals,omitzero"`
 	Outdated  []signer.OutdatedPod `json:"outdated,omitempty"`
 	Clients   []signer.ClientNote  `json:"clients,omitempty"`
 	// RefusedExits lists the refused requests to the webhook for Lido's validator ejector.
 	RefusedExits []RefusedExit `json:"refusedExits,omitempty"`
-	// BeaconProblems and BeaconUsable are reported only by the leader, because only it checks its beacon nodes.
+	// BeaconProblems and BeaconUsable are reported only by the leader, because only it checks its
+	// beacon nodes.
 	BeaconProblems []BeaconProblem `json:"beaconProblems,omitempty"`
 	BeaconUsable   int             `json:"beaconUsable,omitempty"`
-	// OtherGenesis is nil unless a beacon node of this member has another genesis time than the cluster.
+	// OtherGenesis is nil unless a beacon node of this member has another genesis time than the
+	// cluster.
 	OtherGenesis *beacon.OtherGenesis `json:"otherGenesis,omitempty"`
 	// WithoutExecution is true if the member has no execution client.
 	WithoutExecution bool `json:"withoutExecution,omitempty"`
-	// Chain summarizes the duties on the chain. It dates from the last time that this member was the leader.
+	// Chain summarizes the duties on the chain. It dates from the last time that this member was
+	// the leader.
 	Chain *beacon.Summary `json:"chain,omitempty"`
-	// Confirmation describes how the member checks attestations against beacon nodes before signing. It is zero if that check
-	// is off.
+	// Confirmation describes how the member checks attestations against beacon nodes before
+	// signing. It is zero if that check is off.
 	Confirmation beacon.ConfirmReport `json:"confirmation,omitzero"`
 	// TokenReviews is nil while Kubernetes reviews the tokens of pods for this member.
 	TokenReviews *podtoken.Outage `json:"tokenReviews,omitempty"`
-	// Uses lists the recently used credentials that may need an expiry warning. [Reports] fills it in.
+	// Uses lists the recently used credentials that may need an expiry warning. [Reports] fills it
+	// in.
 	Uses access.Uses `json:"uses,omitzero"`
 	// SignIn says why people cannot sign in at this member. [Reports] fills it in.
 	SignIn signinhealth.Report `json:"signIn,omitzero"`
@@ -94,7 +102,8 @@ type BeaconProblem struct {
 	Behind  bool   `json:"behind,omitempty"`
 }
 
-// RefusedExit sums up the refused requests for the exit of one validator. Key is empty if the validator is unknown.
+// RefusedExit sums up the refused requests for the exit of one validator. Key is empty if the
+// validator is unknown.
 type RefusedExit struct {
 	Key    string    `json:"key,omitempty"`
 	Pool   string    `json:"pool,omitempty"`
@@ -104,7 +113,8 @@ type RefusedExit struct {
 	Last   time.Time `json:"last"`
 }
 
-// Conflict describes a pod that asks for a slashable signature, or for a signature with a key that it does not hold.
+// Conflict describes a pod that asks for a slashable signature, or for a signature with a key that
+// it does not hold.
 type Conflict struct {
 	Namespace string    `json:"namespace"`
 	Pod       string    `json:"pod"`
@@ -115,8 +125,8 @@ type Conflict struct {
 	Last      time.Time `json:"last"`
 }
 
-// Reports keeps the last report of each member. Every node asks all other members, so that it can tell which are unreachable
-// even if there is no leader. A nil Reports contains no reports.
+// Reports keeps the last report of each member. Every node asks all other members, so that it can
+// tell which are unreachable even if there is no leader. A nil Reports contains no reports.
 type Reports struct {
 	started     time.Time
 	localReport func() Report
@@ -132,13 +142,14 @@ type Reports struct {
 	watchSignIn func(context.Context)
 }
 
-// receivedReport is a member's last report with the time of its arrival. The report is empty if the member's version is too old to
-// send reports.
+// receivedReport is a member's last report with the time of its arrival. The report is empty if the
+// member's version is too old to send reports.
 type receivedReport struct {
 	Report
 	at          time.Time
 	unreachable bool
-	// lostDisk means that the member is unreachable because its node runs with an empty data folder.
+	// lostDisk means that the member is unreachable because its node runs with an empty data
+	// folder.
 	lostDisk bool
 }
 
@@ -228,7 +239,8 @@ func (r *Reports) fetchReport(ctx context.Context, ownID string, p node.Peer) (r
 	}
 	defer answer.Body.Close()
 	data, err := io.ReadAll(io.LimitReader(answer.Body, maxReportBytes))
-	if answer.StatusCode == http.StatusNotFound { // The member is reachable, but its version has no reports.
+	if answer.StatusCode == http.StatusNotFound {
+		// The member is reachable, but its version has no reports.
 		return report, true
 	}
 	answered = err == nil && json.Unmarshal(data, &report) == nil && report.ID == p.ID

@@ -52,7 +52,8 @@ func (o reviewOutage) hasExpired(now time.Time) bool {
 	return !o.firstExpiry.IsZero() && !now.Before(o.firstExpiry)
 }
 
-// consequence has a condition, because a member cannot see whether kubelets still reach the API server.
+// consequence has a condition, because a member cannot see whether kubelets still reach the API
+// server.
 func (o reviewOutage) consequence(now time.Time) string {
 	const condition = "If Kubernetes cannot renew tokens either, "
 	switch {
@@ -95,7 +96,8 @@ func findFailingReviews(f *causeFacts) explainer {
 	}
 	explain := f.exceptKeystores(explanation{
 		sentence: "Repair Kubernetes first: it does not review the tokens of pods, so working validator clients are refused too.",
-		began:    f.at.Add(-o.lasted - reviewGrace), // A member refuses pods before it reports the outage.
+		// A member refuses pods before it reports the outage.
+		began: f.at.Add(-o.lasted - reviewGrace),
 	})
 	return func(it *item) explanation {
 		if it.kind == attention.SigningFailed && it.reason != string(signerreason.Unauthenticated) {

@@ -19,11 +19,13 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
-// refusals merges the refused signing requests that the members have reported. The most frequent come first.
+// refusals merges the refused signing requests that the members have reported. The most frequent
+// come first.
 func (ov *fullOverview) refusals() []wire.SigningRefusals {
 	sums := make(map[[4]string]wire.SigningRefusals)
 	for _, m := range ov.cluster.Members {
-		// Skip an unreachable member. Its last report is never replaced, so the refusals in it would never expire.
+		// Skip an unreachable member. Its last report is never replaced, so the refusals in it
+		// would never expire.
 		if m.State == wire.MemberStateUnreachable {
 			continue
 		}
@@ -47,8 +49,9 @@ func (ov *fullOverview) refusals() []wire.SigningRefusals {
 	})
 }
 
-// correctedElsewhere reports whether a pod whose fee recipient one member has refused has since named the right one to another.
-// That member does not know the refused keys. But a client repeats a refused request, and it would refuse that too.
+// correctedElsewhere reports whether a pod whose fee recipient one member has refused has since
+// named the right one to another. That member does not know the refused keys. But a client repeats
+// a refused request, and it would refuse that too.
 func (ov *fullOverview) correctedElsewhere(r wire.SigningRefusals, refusedBy string) bool {
 	if r.Reason != string(signer.WrongRecipient) {
 		return false
@@ -69,9 +72,10 @@ type refusalRule struct {
 	overLimit bool
 }
 
-// refusalRules lists the reasons for refusing a signature that raise an attention item. Conflicts are not in this map, because
-// they have their own items. Expected refusals are not in it either. Examples are a key that has only just moved to the pod,
-// and a client that sends its password only after an HTTP challenge.
+// refusalRules lists the reasons for refusing a signature that raise an attention item. Conflicts
+// are not in this map, because they have their own items. Expected refusals are not in it either.
+// Examples are a key that has only just moved to the pod, and a client that sends its password only
+// after an HTTP challenge.
 var refusalRules = map[signerreason.Code]refusalRule{
 	signerreason.Malformed:        {},
 	signerreason.Invalid:          {},
@@ -89,18 +93,20 @@ var refusalRules = map[signerreason.Code]refusalRule{
 	signerreason.TooManyChanges:   {grace: conflictGrace, overLimit: true},
 }
 
-// refusalsEnded reports whether the refused signing requests in r no longer need an attention item. That is so if their cause has
-// ended, or if the cause is a restore, which has its own item.
+// refusalsEnded reports whether the refused signing requests in r no longer need an attention item.
+// That is so if their cause has ended, or if the cause is a restore, which has its own item.
 func (ov *fullOverview) refusalsEnded(view *fsm.View, r wire.SigningRefusals, epoch time.Duration) bool {
 	duringRestore := view.RestoreOpen() || r.Last.UnixMilli() < view.Meta().GetRestore().GetConfirmedWallMs()
 	sinceLastRefusal := ov.at.Sub(r.Last)
-	// Two epochs without a refusal mean that the problem is fixed. Every validator attests within that time, so a client that
-	// still had the problem would have been refused again.
+	// Two epochs without a refusal mean that the problem is fixed. Every validator attests within
+	// that time, so a client that still had the problem would have been refused again.
 	isFixed := epoch > 0 && sinceLastRefusal > max(2*epoch, conflictGrace)
 	switch signerreason.Code(r.Reason) {
-	case signerreason.FeeRecipient: // A quiet period proves nothing, because clients rarely repeat their registrations.
+	case signerreason.FeeRecipient:
+		// A quiet period proves nothing, because clients rarely repeat their registrations.
 		return r.Corrected
-	case signerreason.NoShare: // A short quiet period is enough, because a signer-proxy sends its report every second.
+	case signerreason.NoShare:
+		// A short quiet period is enough, because a signer-proxy sends its report every second.
 		return duringRestore || sinceLastRefusal > conflictGrace
 	case signerreason.NotInShare, signerreason.UnknownKey, signerreason.Unauthenticated:
 		return duringRestore || isFixed
@@ -109,8 +115,8 @@ func (ov *fullOverview) refusalsEnded(view *fsm.View, r wire.SigningRefusals, ep
 	}
 }
 
-// followsRecipientChange reports whether all refusals in r came so soon after a change of the pool's fee recipient that a working
-// client can still have had the old one.
+// followsRecipientChange reports whether all refusals in r came so soon after a change of the
+// pool's fee recipient that a working client can still have had the old one.
 func (ov *fullOverview) followsRecipientChange(view *fsm.View, r wire.SigningRefusals, epoch time.Duration) bool {
 	pool, _ := shares.PoolOfPod(view, &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID})
 	changed := ov.recipientChanged[pool]
@@ -141,7 +147,8 @@ func (ov *fullOverview) refusalItems(view *fsm.View, epoch time.Duration) (items
 		}
 		pod := &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID}
 		if reason == signerreason.FeeRecipient && view.PoolPod(pod) != nil {
-			it.grace = epoch // A client that has just started can register before its proxy has set the address.
+			// A client that has just started can register before its proxy has set the address.
+			it.grace = epoch
 		}
 		if reason == signerreason.FeeRecipient && ov.followsRecipientChange(view, r, epoch) {
 			it.action = "The pool's fee recipient has just changed. Check that the validator client gets the new one."

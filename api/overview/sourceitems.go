@@ -16,7 +16,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// sourceWait describes the keys that cannot attest, because the chain stays below their assumed source.
+// sourceWait describes the keys that cannot attest, because the chain stays below their assumed
+// source.
 type sourceWait struct {
 	pools map[string]*assumed.Pool
 	// pods has the pods with waiting keys, by pool.

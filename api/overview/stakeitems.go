@@ -23,8 +23,8 @@ const (
 	listRetiredCommand = "keysteward keys list --state retired"
 )
 
-// slashedItems returns items for slashings that are not finalized yet. They are listed at once, because a second validator
-// client could get more keys slashed in the meantime.
+// slashedItems returns items for slashings that are not finalized yet. They are listed at once,
+// because a second validator client could get more keys slashed in the meantime.
 func slashedItems(view *fsm.View) (items []item) {
 	for k := range view.SlashedKeys() {
 		key := httpserver.Hex(k.GetPubkey())
@@ -38,7 +38,8 @@ func slashedItems(view *fsm.View) (items []item) {
 	return items
 }
 
-// retirementItems returns an item if the record says that a key was retired after a slashing or a front-run deposit.
+// retirementItems returns an item if the record says that a key was retired after a slashing or a
+// front-run deposit.
 func retirementItems(view *fsm.View, a *fsmpb.Audit) []item {
 	r, _ := audit.ParseRetirement(a.GetDetail())
 	var it item
@@ -65,7 +66,8 @@ func retirementItems(view *fsm.View, a *fsmpb.Audit) []item {
 	return []item{it}
 }
 
-// seesRetirement returns a filter for the callers with access to the key's pool, or to the namespace of its last holder.
+// seesRetirement returns a filter for the callers with access to the key's pool, or to the
+// namespace of its last holder.
 func seesRetirement(r audit.Retirement, k *fsmpb.Key, pool string) func(*access.Caller) bool {
 	// If the texts differ, what looks like a holder may be a part of an operator's text.
 	if r.Holder == nil || r.Text != k.GetRetiredDetail() {
@@ -88,7 +90,8 @@ func ignoredStakeChangeItem(a *fsmpb.Audit) item {
 
 func (ov *fullOverview) beaconItems() (items []item) {
 	for _, m := range ov.cluster.Members {
-		// Skip an unreachable member. Its last report is never replaced, so the problems in it would never expire.
+		// Skip an unreachable member. Its last report is never replaced, so the problems in it
+		// would never expire.
 		if m.State == wire.MemberStateUnreachable {
 			continue
 		}

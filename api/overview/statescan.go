@@ -15,20 +15,22 @@ import (
 )
 
 const (
-	// scanLifetime is how long the result of a state scan is reused while the state does not change. An attention
-	// item that is triggered only by the passage of time can therefore appear up to scanLifetime late.
+	// scanLifetime is how long the result of a state scan is reused while the state does not
+	// change. An attention item that is triggered only by the passage of time can therefore appear
+	// up to scanLifetime late.
 	scanLifetime = 10 * time.Second
-	// Scanning a large state is expensive, so its result is reused for a minimum time even if the state changes. That time
-	// grows with the number of scanned records (rows). The first rowsWithoutReuse records add nothing, and each further record adds
-	// reusePerRow. This bounds the share of CPU time that scans take. Each attention item that the scan finds counts as
+	// Scanning a large state is expensive, so its result is reused for a minimum time even if the
+	// state changes. That time grows with the number of scanned records (rows). The first
+	// rowsWithoutReuse records add nothing, and each further record adds reusePerRow. This bounds
+	// the share of CPU time that scans take. Each attention item that the scan finds counts as
 	// rowsPerItem records.
 	rowsWithoutReuse = 5000
 	reusePerRow      = 20 * time.Microsecond
 	rowsPerItem      = 10
 )
 
-// stateScan is the result of one scan of the state: counts and attention items. The scan covers pods, pending deposits and
-// logical clouds, but not all keys.
+// stateScan is the result of one scan of the state: counts and attention items. The scan covers
+// pods, pending deposits and logical clouds, but not all keys.
 type stateScan struct {
 	scannedAt         time.Time
 	appliedIndex      uint64
@@ -36,22 +38,23 @@ type stateScan struct {
 	namespaces        map[string]*namespaceCounts
 	largestNamespaces []*namespaceCounts
 	projects          map[string]*wire.CloudFigures
-	scanItems         []item // scanItems lists the attention items that the scan found, oldest first.
-	// unconfirmedKeys counts the keys from outside the cluster (imported or adopted) that still wait for an operator to confirm
-	// that no other validator uses them.
+	// scanItems lists the attention items that the scan found, oldest first.
+	scanItems []item
+	// unconfirmedKeys counts the keys from outside the cluster (imported or adopted) that still
+	// wait for an operator to confirm that no other validator uses them.
 	unconfirmedKeys int
 	// genesisKeys counts those of them that were found in the genesis state.
 	genesisKeys int
 	// uncheckedKeys counts the confirmed keys that wait until the chain shows them to be inactive.
 	uncheckedKeys int
-	// keysWithoutPool counts the adopted keys that an admin has not yet assigned to a pool. A key is adopted if it derives from the
-	// seed and its deposit was found on the chain.
+	// keysWithoutPool counts the adopted keys that an admin has not yet assigned to a pool. A key
+	// is adopted if it derives from the seed and its deposit was found on the chain.
 	keysWithoutPool int
-	// paidAfterRetirement lists the keys that were retired while they waited for another party's deposit, and then got that deposit
-	// anyway.
+	// paidAfterRetirement lists the keys that were retired while they waited for another party's
+	// deposit, and then got that deposit anyway.
 	paidAfterRetirement []*fsmpb.Key
-	// signedInQuarantine lists, by pool ID, the quarantined keys that signed after an operator had confirmed that their validator
-	// client was stopped.
+	// signedInQuarantine lists, by pool ID, the quarantined keys that signed after an operator had
+	// confirmed that their validator client was stopped.
 	signedInQuarantine map[uint32][]*fsmpb.Key
 	// inKeystores counts the keys that pods hold as keystores, by the name of their pool.
 	inKeystores map[string]int
@@ -61,8 +64,9 @@ type stateScan struct {
 type namespaceCounts struct {
 	name              string
 	pods, waitingPods int
-	// served counts the distinct keys that are assigned to the namespace's pods. It cannot be computed from the keys field,
-	// which omits the keys of shared pools: such a key can serve pods of several namespaces at once.
+	// served counts the distinct keys that are assigned to the namespace's pods. It cannot be
+	// computed from the keys field, which omits the keys of shared pools: such a key can serve pods
+	// of several namespaces at once.
 	served   int
 	keys     [fsmpb.KeyState_KEY_STATE_SHARED + 1]uint64
 	deposits [fsmpb.DepositState_DEPOSIT_STATE_FINAL]uint64
@@ -113,13 +117,15 @@ func (sc *stateScan) countsOfNamespace(name string) *namespaceCounts {
 	return n
 }
 
-// hasLasted reports whether at least d passed between wallMs, in Unix milliseconds, and the time of the scan.
+// hasLasted reports whether at least d passed between wallMs, in Unix milliseconds, and the time of
+// the scan.
 func (sc *stateScan) hasLasted(wallMs int64, d time.Duration) bool {
 	return sc.scannedAt.Sub(time.UnixMilli(wallMs)) >= d
 }
 
 func (sc *stateScan) countAllocations(view *fsm.View) {
-	// While a restore is unconfirmed, one attention item covers all pods. Individual pods then get no quarantine items.
+	// While a restore is unconfirmed, one attention item covers all pods. Individual pods then get
+	// no quarantine items.
 	restoring := view.RestoreOpen()
 	for a := range view.Allocations() {
 		n := sc.countsOfNamespace(a.GetPod().GetNamespace())

@@ -14,8 +14,8 @@ import (
 // requesterHeader has the ID of the member that asks for a report.
 const requesterHeader = "X-Keysteward-Member"
 
-// oneWayLinks finds the members that ask this node for its report while it cannot reach them. Unlike other unreachable members, they
-// are known to run.
+// oneWayLinks finds the members that ask this node for its report while it cannot reach them.
+// Unlike other unreachable members, they are known to run.
 type oneWayLinks struct {
 	mu sync.Mutex
 	// requests has an entry for each unreachable member.
@@ -40,7 +40,8 @@ func (l *oneWayLinks) recordRequest(member string) {
 	}
 }
 
-// recordAnswers also counts the leader's status polls, which open new connections more often than reports do.
+// recordAnswers also counts the leader's status polls, which open new connections more often than
+// reports do.
 func (l *oneWayLinks) recordAnswers(peers []node.Peer, answers map[string]receivedReport) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -18,9 +18,11 @@ type activityList struct {
 	Events []wire.Event
 	folded []events.Row
 	Next   uint64
-	// Records is the URL of the full audit records, starting at the oldest listed event. It is set for admins only.
+	// Records is the URL of the full audit records, starting at the oldest listed event. It is set
+	// for admins only.
 	Records string
-	// Key is set if the events are the history of this key. Notes then says what that history cannot show.
+	// Key is set if the events are the history of this key. Notes then says what that history
+	// cannot show.
 	Key   string
 	Notes []string
 
@@ -39,7 +41,8 @@ func (l activityList) Rows() []events.Row {
 	return rows
 }
 
-// Rest returns the address of the events that a row counts but does not list, or "" if it lists all.
+// Rest returns the address of the events that a row counts but does not list, or "" if it lists
+// all.
 func (l activityList) Rest(row events.Row) string {
 	if row.Count == len(row.Events) {
 		return ""

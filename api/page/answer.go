@@ -21,7 +21,8 @@ import (
 //go:embed templates
 var templateFiles embed.FS
 
-// The templates are parsed on first use, because the CLI commands are part of the same binary and do not need them.
+// The templates are parsed on first use, because the CLI commands are part of the same binary and
+// do not need them.
 var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(templateFuncs).ParseFS(templateFiles, "templates/*.html"))
 })
@@ -42,8 +43,8 @@ func sendPage(c *httpserver.Call, status int, name string, data any) (httpserver
 	return sendFile(c, status, static.NewFile(httpserver.HTMLType, body)), err
 }
 
-// sendFile answers with a file, compressed if the client accepts that. Compression is safe because no page contains a secret
-// that the compressed length could reveal.
+// sendFile answers with a file, compressed if the client accepts that. Compression is safe because
+// no page contains a secret that the compressed length could reveal.
 func sendFile(c *httpserver.Call, status int, f static.File) httpserver.Answer {
 	body := f.Plain
 	header := http.Header{
@@ -67,8 +68,8 @@ func seeOther(address string) httpserver.Answer {
 	return httpserver.Answer{Status: http.StatusSeeOther, Header: http.Header{"Location": {address}, "Cache-Control": {"no-store"}}}
 }
 
-// showError answers a browser with an error page, or redirects it to the sign-in form. Other clients get the problem as
-// JSON.
+// showError answers a browser with an error page, or redirects it to the sign-in form. Other
+// clients get the problem as JSON.
 func showError(c *httpserver.Call, p *problem.Problem) (httpserver.Answer, error) {
 	r := c.Request()
 	switch {
@@ -81,7 +82,8 @@ func showError(c *httpserver.Call, p *problem.Problem) (httpserver.Answer, error
 	}
 	query := url.Values{"next": {r.URL.RequestURI()}}
 	if access.HasSession(r) {
-		c.SignOut() // Remove the invalid cookie. A request that carries it is rejected even for a public page.
+		// Remove the invalid cookie. A request that carries it is rejected even for a public page.
+		c.SignOut()
 		query.Set("error", "ended")
 	}
 	return seeOther("/sign-in?" + query.Encode()), nil

@@ -13,10 +13,11 @@ import (
 
 const (
 	pageRows = 50
-	// pageKeys ends a page of pods early, as soon as the listed pods hold this many keys in total. It bounds the work for
-	// one page, because each table row sums up all keys of its pod.
+	// pageKeys ends a page of pods early, as soon as the listed pods hold this many keys in total.
+	// It bounds the work for one page, because each table row sums up all keys of its pod.
 	pageKeys = 5000
-	// fewKeys is the threshold for expanding rows: if a page has at most this many keys, its pods are expanded by default.
+	// fewKeys is the threshold for expanding rows: if a page has at most this many keys, its pods
+	// are expanded by default.
 	fewKeys = 12
 )
 
@@ -30,12 +31,13 @@ type assignmentList struct {
 	Next    string
 }
 
-// namespaceTotals holds the totals for one namespace. Only the pods that match the search are counted.
+// namespaceTotals holds the totals for one namespace. Only the pods that match the search are
+// counted.
 type namespaceTotals struct {
 	Name                string
 	Pods, Keys, Waiting int
-	// counted prevents a key that several pods share from being counted twice. Keys of the default pool are left out, because
-	// they are never shared.
+	// counted prevents a key that several pods share from being counted twice. Keys of the default
+	// pool are left out, because they are never shared.
 	counted map[string]bool
 }
 
@@ -147,7 +149,8 @@ func (v *viewRequest) listPods(list *assignmentList, s *search, pods []listedPod
 	}
 }
 
-// maxOpen is the maximum number of expanded pods. It keeps the parameter `open` shorter than maxParameter.
+// maxOpen is the maximum number of expanded pods. It keeps the parameter `open` shorter than
+// maxParameter.
 const maxOpen = 12
 
 func (v *viewRequest) openPods(s *search, pods []listedPod, keys int) (open []string) {

@@ -9,15 +9,16 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// attentionRow is an attention item with its button. The button is a link, opens a dialog, or copies a value.
+// attentionRow is an attention item with its button. The button is a link, opens a dialog, or
+// copies a value.
 type attentionRow struct {
 	wire.AttentionItem
 
 	Label, Link, Dialog, Copy string
 }
 
-// attentionRows splits the attention items in two. First has the most severe items, which are always visible. The page shows
-// the items in Rest collapsed.
+// attentionRows splits the attention items in two. First has the most severe items, which are
+// always visible. The page shows the items in Rest collapsed.
 type attentionRows struct {
 	First, Rest []attentionRow
 	Omitted     int

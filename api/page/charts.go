@@ -9,14 +9,15 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// chartData returns the JSON for charts.js. The first column has the times in Unix seconds, and each further column has the
-// values of one series.
+// chartData returns the JSON for charts.js. The first column has the times in Unix seconds, and
+// each further column has the values of one series.
 func chartData(columns ...[]float64) (string, error) {
 	data, err := json.Marshal(columns)
 	return string(data), err
 }
 
-// missedChart returns the data of a chart of missed duties, or "" if none was missed, because a chart without bars looks broken.
+// missedChart returns the data of a chart of missed duties, or "" if none was missed, because a
+// chart without bars looks broken.
 func missedChart(times, missed []float64) (string, error) {
 	if !slices.ContainsFunc(missed, func(n float64) bool { return n > 0 }) {
 		return "", nil
@@ -60,13 +61,15 @@ func (v *viewRequest) PoolChart(day wire.PoolDay) (string, error) {
 	return missedChart(times, missed)
 }
 
-// Share returns the percentage of duties that were done. It rounds down, so that 100 % means that none was missed.
+// Share returns the percentage of duties that were done. It rounds down, so that 100 % means that
+// none was missed.
 func (*viewRequest) Share(done, missed int64) string {
 	hundredths := done * 10_000 / max(1, done+missed)
 	return strconv.FormatFloat(float64(hundredths)/100, 'f', -1, 64) + " %"
 }
 
-// DutyShare returns the share of all kinds of duties that were done. A block without its payload counts as missed.
+// DutyShare returns the share of all kinds of duties that were done. A block without its payload
+// counts as missed.
 func (v *viewRequest) DutyShare(n wire.DutyCounts) string {
 	done := n.Attested + n.Proposed - n.LostPayloads + n.SyncMessages
 	missed := n.MissedAttestations + n.MissedProposals + n.LostPayloads + n.MissedSyncMessages

@@ -14,7 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// cloudPage is the page of one logical cloud. For a live cloud it shows the plan, so pending changes appear only as such.
+// cloudPage is the page of one logical cloud. For a live cloud it shows the plan, so pending
+// changes appear only as such.
 type cloudPage struct {
 	cloudRow
 
@@ -31,7 +32,8 @@ type cloudPage struct {
 type cloudMember struct {
 	Name     string
 	Identity string
-	// IsGroup is set for a group of Kubernetes, and IsTeam for a user whose identity is a group of the provider.
+	// IsGroup is set for a group of Kubernetes, and IsTeam for a user whose identity is a group of
+	// the provider.
 	IsGroup, IsTeam bool
 	Suspended       bool
 	Roles           []string
@@ -46,8 +48,8 @@ type cloudCluster struct {
 	Requests []requestRow
 }
 
-// cloud returns the page of the cloud in the parameter `open`. It returns nil, and no error, for a cloud that the caller cannot see,
-// so that an open page says when its cloud was deleted.
+// cloud returns the page of the cloud in the parameter `open`. It returns nil, and no error, for a
+// cloud that the caller cannot see, so that an open page says when its cloud was deleted.
 func (v *viewRequest) cloud() (any, error) {
 	project, name, _ := strings.Cut(v.Param("open"), "/")
 	k := v.state.Cloud(project, name)
@@ -86,7 +88,8 @@ func (v *viewRequest) cloud() (any, error) {
 	return p, nil
 }
 
-// teamSizes asks the leader, which alone counts members. Without a leader, the page is shown without them.
+// teamSizes asks the leader, which alone counts members. Without a leader, the page is shown
+// without them.
 func (v *viewRequest) teamSizes(cloudPath string) map[string][]string {
 	if contact := v.call.Node().LastContact(); contact < 0 || contact > time.Second {
 		return nil
@@ -136,7 +139,8 @@ func (g grants) memberWithRights(m cloudMember) cloudMember {
 	return m
 }
 
-// isAmong reports whether a grant to these users and groups includes the member. A grant without names is for all.
+// isAmong reports whether a grant to these users and groups includes the member. A grant without
+// names is for all.
 func (m cloudMember) isAmong(users, groups []string) bool {
 	switch {
 	case len(users)+len(groups) == 0:

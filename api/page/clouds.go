@@ -108,15 +108,17 @@ func (v *viewRequest) cloudRow(k *fsmpb.LogicalCloud) (cloudRow, error) {
 	row.State = string(s.State)
 	row.Changes = s.PendingChanges
 	row.Actions = s.Actions
-	mayDownload := v.May("update") && !k.GetAdmin() // Downloading a kubeconfig needs the same roles as an update.
+	// Downloading a kubeconfig needs the same roles as an update.
+	mayDownload := v.May("update") && !k.GetAdmin()
 	ready := len(s.Clusters) > 0
 	failed := false
 	for _, c := range s.Clusters {
 		cell := cloudCell{c, cellStatus(c), mayDownload && c.Ready}
 		column := c.ClusterProvider + "/" + c.Cluster
 		row.Cells[column] = append(row.Cells[column], cell)
-		// A Kubernetes cluster from which the cloud has been removed does not affect whether the cloud is ready. It is listed
-		// only to show remarks, for example about objects that were left behind.
+		// A Kubernetes cluster from which the cloud has been removed does not affect whether the
+		// cloud is ready. It is listed only to show remarks, for example about objects that were
+		// left behind.
 		left := fsm.IsUp(k) && c.Step == wire.CloudStepRemoved
 		ready = ready && (c.Ready || left)
 		failed = failed || cell.Status.Shape == "bad"

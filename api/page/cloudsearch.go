@@ -15,13 +15,15 @@ const listedUsers = 3
 // listedUser is a user of a cloud in the list of clouds.
 type listedUser struct {
 	Name string
-	// Who says who signs in as the user. It is set for a team, and for a person whom the search has found.
+	// Who says who signs in as the user. It is set for a team, and for a person whom the search has
+	// found.
 	Who   string
 	found bool
 }
 
-// usersOf returns the users that a cloud has or will have. text is the search in lower case. A user whose identity is being changed
-// is found by both identities, because either person can have access.
+// usersOf returns the users that a cloud has or will have. text is the search in lower case. A user
+// whose identity is being changed is found by both identities, because either person can have
+// access.
 func usersOf(k *fsmpb.LogicalCloud, text string) []listedUser {
 	all := fsm.WantedSettings(k).GetUsers()
 	if fsm.IsUp(k) {
@@ -60,7 +62,8 @@ func cloudMatches(k *fsmpb.LogicalCloud, text string) bool {
 	return slices.ContainsFunc(usersOf(k, text), func(u listedUser) bool { return u.found })
 }
 
-// usersToList returns the users for a cloud's row, and how many it leaves out. Those that the search has found come first.
+// usersToList returns the users for a cloud's row, and how many it leaves out. Those that the
+// search has found come first.
 func usersToList(k *fsmpb.LogicalCloud, text string) (listed []listedUser, more int) {
 	var found, others []listedUser
 	for _, u := range usersOf(k, text) {

@@ -7,7 +7,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// cluster returns the data that the cluster view needs in addition to the overview: the key-encryption keys.
+// cluster returns the data that the cluster view needs in addition to the overview: the
+// key-encryption keys.
 func (v *viewRequest) cluster() (any, error) {
 	var seal wire.Seal
 	if v.Limited() {
@@ -30,7 +31,8 @@ func memberStatus(state wire.MemberState) statusLabel {
 
 func (v *viewRequest) OneAddress() bool { return v.cfg.OneAddress }
 
-// OtherNodes returns the addresses of the other members by name, so that the page can link to them if this node fails.
+// OtherNodes returns the addresses of the other members by name, so that the page can link to them
+// if this node fails.
 func (v *viewRequest) OtherNodes() map[string]string {
 	others := make(map[string]string)
 	for _, m := range v.Cluster.Members {

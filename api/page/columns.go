@@ -1,6 +1,7 @@
 package page
 
-// columns says which of a table's optional columns have a value in some row. The others are not shown.
+// columns says which of a table's optional columns have a value in some row. The others are not
+// shown.
 type columns struct{ Health, Pods, Validator, Balance, Signed, Node bool }
 
 func (c *columns) addKey(k keyRow) {

@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// commandLinePath is the page on which a person confirms that the command line may have her session.
+// commandLinePath is the page on which a person confirms that the command line may have her
+// session.
 const commandLinePath = "/sign-in/command-line"
 
 var (
@@ -20,7 +21,8 @@ var (
 	randomText        = regexp.MustCompile(`^[\w-]{22,128}$`)
 )
 
-// commandLineAttempt is a command line that waits for its code. A link chooses only the port, so a code never leaves the browser's computer.
+// commandLineAttempt is a command line that waits for its code. A link chooses only the port, so a
+// code never leaves the browser's computer.
 type commandLineAttempt struct{ loopback, state, challenge string }
 
 func readAttempt(query url.Values) (commandLineAttempt, error) {
@@ -75,8 +77,8 @@ func (s *Service) confirmCommandLine(c *httpserver.Call) (httpserver.Answer, err
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	// The command line sends the code only to these addresses. Otherwise another server could lead a person to this page, and
-	// receive her code and its verifier (the mix-up of RFC 9207).
+	// The command line sends the code only to these addresses. Otherwise another server could lead
+	// a person to this page, and receive her code and its verifier (the mix-up of RFC 9207).
 	servers := []string{s.cfg.OIDC.PageURL()}
 	for _, peer := range c.Node().Status().Peers {
 		servers = append(servers, peer.API)

@@ -27,7 +27,8 @@ func (v *viewRequest) CSVLink() string {
 // downloadCSV sends all keys that match the search as CSV, without pagination.
 func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 	checked := searchParameters
-	if c.Query.Has("q") && c.Query.Has("ns") && c.Query.Has("state") { // The link of version 0.7.0 has all three, even if they are empty.
+	if c.Query.Has("q") && c.Query.Has("ns") && c.Query.Has("state") {
+		// The link of version 0.7.0 has all three, even if they are empty.
 		checked = []string{"pool"}
 	}
 	if err := refuseEmptyFilters(c, checked); err != nil {
@@ -37,7 +38,8 @@ func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 	a := httpserver.Stream("text/csv; charset=utf-8", func(out io.Writer) error {
 		w := csv.NewWriter(out)
 		found := v.search()
-		// "waiting" is a status of pods, not of keys. For this filter, export the keys that are reserved for waiting pods.
+		// "waiting" is a status of pods, not of keys. For this filter, export the keys that are
+		// reserved for waiting pods.
 		waiting := found.stateFilter == "waiting"
 		if waiting {
 			found.stateFilter = ""
@@ -84,7 +86,8 @@ func (v *viewRequest) csvRecord(k *fsmpb.Key) []string {
 		index, k.GetValidatorStatus(), balance, signed, v.state.PoolOf(k), strings.Join(pods, " "),
 	}
 	for i, field := range record {
-		if strings.IndexAny(field, "=+-@\t\r") == 0 { // A spreadsheet would run such a field as a formula.
+		if strings.IndexAny(field, "=+-@\t\r") == 0 {
+			// A spreadsheet would run such a field as a formula.
 			record[i] = "'" + field
 		}
 	}

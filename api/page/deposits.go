@@ -16,7 +16,8 @@ import (
 
 type depositList struct {
 	Pending, Final []depositRow
-	// NextPending and NextFinal are the positions at which the next page of each list starts. They are 0 on the last page.
+	// NextPending and NextFinal are the positions at which the next page of each list starts. They
+	// are 0 on the last page.
 	NextPending, NextFinal uint64
 	Pace                   wire.Pace
 	Spares                 fsm.Spares
@@ -30,8 +31,8 @@ type depositRow struct {
 	Replaced                                       time.Time
 }
 
-// depositStep is a column of a deposit's timeline. At can be zero for a completed step, because earlier Keysteward versions did not
-// record the time.
+// depositStep is a column of a deposit's timeline. At can be zero for a completed step, because
+// earlier Keysteward versions did not record the time.
 type depositStep struct {
 	Name, Class string
 	Reached     bool
@@ -68,7 +69,8 @@ func (v *viewRequest) deposits() (any, error) {
 	return list, nil
 }
 
-// listPending lists the pending deposits, oldest first. This way a deposit keeps its place in the table as it advances.
+// listPending lists the pending deposits, oldest first. This way a deposit keeps its place in the
+// table as it advances.
 func (v *viewRequest) listPending(list *depositList, from uint64) {
 	var pending []*fsmpb.Deposit
 	for state := fsmpb.DepositState_DEPOSIT_STATE_PLANNED; state < fsmpb.DepositState_DEPOSIT_STATE_FINAL; state++ {

@@ -8,7 +8,8 @@ var explorers = map[string]struct{ beacon, execution string }{
 	"sepolia": {"https://sepolia.beaconcha.in", "https://sepolia.etherscan.io"},
 }
 
-// Explorer returns the URL of a validator, transaction or address in a block explorer. It returns "" for a custom network.
+// Explorer returns the URL of a validator, transaction or address in a block explorer. It returns
+// "" for a custom network.
 func (v *viewRequest) Explorer(kind, value string) string {
 	explorer, known := explorers[v.Network]
 	switch {

@@ -16,9 +16,10 @@ type finalPage struct {
 	keys  []*fsmpb.Key
 }
 
-// finalQuery is the cache key for a page of finalized deposits. Only callers with access to the whole cluster use the cache.
-// The list of finalized deposits only grows, unless a backup is restored. So a cached page is valid as long as their number
-// (finals) and the time of the last restore (restoredMs) stay the same.
+// finalQuery is the cache key for a page of finalized deposits. Only callers with access to the
+// whole cluster use the cache. The list of finalized deposits only grows, unless a backup is
+// restored. So a cached page is valid as long as their number (finals) and the time of the last
+// restore (restoredMs) stay the same.
 type finalQuery struct {
 	before, finals uint64
 	restoredMs     int64
@@ -43,8 +44,9 @@ func (v *viewRequest) listFinal(list *depositList, before uint64) {
 	}
 }
 
-// newestFinal returns the keys of the newest final deposits. It returns one more than fits on a page, which shows whether
-// another page follows. It scans the keys, because final deposits are stored encoded and have no index.
+// newestFinal returns the keys of the newest final deposits. It returns one more than fits on a
+// page, which shows whether another page follows. It scans the keys, because final deposits are
+// stored encoded and have no index.
 func (v *viewRequest) newestFinal(before uint64) (newest []*fsmpb.Key) {
 	oldest := uint64(0)
 	before = cmp.Or(before, math.MaxUint64)

@@ -32,8 +32,8 @@ var templateFuncs = template.FuncMap{
 	"member": memberStatus, "health": healthStatus, "results": resultsOf, "state": stateLabel, "parts": splitCopyable,
 }
 
-// statusLabel is a label with an icon. Shape is "" for healthy, off for what is not in use, or wait, paused,
-// unknown, lead, warn or bad.
+// statusLabel is a label with an icon. Shape is "" for healthy, off for what is not in use, or
+// wait, paused, unknown, lead, warn or bad.
 type statusLabel struct{ Shape, Word string }
 
 // groupDigits formats a non-negative integer with thousands separators.
@@ -52,7 +52,8 @@ func countWithNoun(n any, one, many string) string {
 	return "1 " + one
 }
 
-// formatDecimal divides amount by 10^places and formats the result with two decimals. Set roundUp for an amount that must be paid.
+// formatDecimal divides amount by 10^places and formats the result with two decimals. Set roundUp
+// for an amount that must be paid.
 func formatDecimal(amount string, places int, roundUp bool) string {
 	n, valid := new(big.Int).SetString(amount, 10)
 	if !valid {
@@ -65,7 +66,8 @@ func formatDecimal(amount string, places int, roundUp bool) string {
 	return groupDigits(whole) + "." + fraction
 }
 
-// formatBillions formats n divided by 10^9, which converts gwei to ETH and wei to gwei. It returns "" for 0.
+// formatBillions formats n divided by 10^9, which converts gwei to ETH and wei to gwei. It returns
+// "" for 0.
 func formatBillions(n uint64) string {
 	if n == 0 {
 		return ""
@@ -98,7 +100,8 @@ func capitalize(text string) string {
 
 var wordEnd = regexp.MustCompile(`([a-z])(?:-|([A-Z]))`)
 
-// codeToWords turns a code such as daily-limit or InstantiateFailed into words: "Daily limit", "Instantiate failed".
+// codeToWords turns a code such as daily-limit or InstantiateFailed into words: "Daily limit",
+// "Instantiate failed".
 func codeToWords(code string) string {
 	return capitalize(strings.ToLower(wordEnd.ReplaceAllString(code, "$1 $2")))
 }
@@ -118,7 +121,8 @@ type textPart struct{ Text, Value string }
 
 var longHex = regexp.MustCompile(`0x[0-9a-fA-F]{40,}`)
 
-// splitCopyable splits a text at each public key, hash and address, so that the page can offer to copy these values.
+// splitCopyable splits a text at each public key, hash and address, so that the page can offer to
+// copy these values.
 func splitCopyable(text string) (all []textPart) {
 	from := 0
 	for _, at := range longHex.FindAllStringIndex(text, -1) {

@@ -136,8 +136,8 @@ type timeline struct {
 	Terms  []leaderSpan
 }
 
-// leaderSpan is the time of one leader, or a time without one. Its place is given in percent for an SVG
-// element, because the Content-Security-Policy forbids inline styles.
+// leaderSpan is the time of one leader, or a time without one. Its place is given in percent for an
+// SVG element, because the Content-Security-Policy forbids inline styles.
 type leaderSpan struct {
 	Name, Title, X, Width string
 	// Change is set if another leader, or none, came before it within the timeline.

@@ -17,7 +17,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// keyPage is the page of one key. Key is what the API gives this caller, and so what `keysteward keys show` prints.
+// keyPage is the page of one key. Key is what the API gives this caller, and so what `keysteward
+// keys show` prints.
 type keyPage struct {
 	Key    wire.Key
 	Row    keyRow
@@ -66,7 +67,8 @@ func (v *viewRequest) key() (any, error) {
 // leaderTimeout is how long the page of a key waits for the leader.
 const leaderTimeout = time.Second
 
-// describeKey reads the key from the API. Only the leader follows the chain, so a follower with a beacon node asks it first.
+// describeKey reads the key from the API. Only the leader follows the chain, so a follower with a
+// beacon node asks it first.
 func (v *viewRequest) describeKey(page *keyPage) error {
 	path := "/v1/keys/" + page.Row.Pubkey
 	if v.cfg.Validators.KeyDuties != nil && v.Cluster.Leader != v.Node {
@@ -81,7 +83,8 @@ func (v *viewRequest) describeKey(page *keyPage) error {
 	return v.call.Invoke(http.MethodGet, path+"?consistency=stale", nil, &page.Key)
 }
 
-// timelineOf gives callers who cannot read audit records only the events that Activity finds for them.
+// timelineOf gives callers who cannot read audit records only the events that Activity finds for
+// them.
 func (v *viewRequest) timelineOf(k *fsmpb.Key) activityList {
 	if v.call.Caller.ReadsAudit() {
 		return v.keyHistory(k)
@@ -91,7 +94,8 @@ func (v *viewRequest) timelineOf(k *fsmpb.Key) activityList {
 	return list
 }
 
-// HasFoundDeposit reports whether the chain has a deposit for the key that the cluster did not make.
+// HasFoundDeposit reports whether the chain has a deposit for the key that the cluster did not
+// make.
 func (p *keyPage) HasFoundDeposit() bool { return p.Key.Adopted != wire.Stake{} }
 
 // FoundTransaction returns "" for a deposit that was found only in the beacon state.
@@ -109,7 +113,8 @@ func (p *keyPage) hasExited() bool {
 	return strings.HasPrefix(status, "exited_") || strings.HasPrefix(status, "withdrawal_")
 }
 
-// MustKeepRunning reports whether a sync committee can still need a validator that exits or has exited.
+// MustKeepRunning reports whether a sync committee can still need a validator that exits or has
+// exited.
 func (p *keyPage) MustKeepRunning() bool {
 	exits := p.hasExited() || p.Key.Exit.State == "included"
 	return exits && p.Key.State != wire.KeyStateRetired

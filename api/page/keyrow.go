@@ -39,8 +39,8 @@ var keyStates = [...]struct {
 	fsmpb.KeyState_KEY_STATE_SHARED:     {"shared", wire.KeyStateShared},
 }
 
-// stateLabel returns the word of `keysteward status` for a value of the parameter state. Released links and CSV files have the value
-// "assigned".
+// stateLabel returns the word of `keysteward status` for a value of the parameter state. Released
+// links and CSV files have the value "assigned".
 func stateLabel(filter string) string {
 	if filter == "assigned" {
 		return "Held"
@@ -72,8 +72,8 @@ func (v *viewRequest) keyRow(k *fsmpb.Key) keyRow {
 	return row
 }
 
-// podsOf returns the names of the pods that a key is assigned to. If there are none, it returns the pod that held the key
-// before its quarantine, or the pod that has reserved it.
+// podsOf returns the names of the pods that a key is assigned to. If there are none, it returns the
+// pod that held the key before its quarantine, or the pod that has reserved it.
 func (v *viewRequest) podsOf(k *fsmpb.Key) (names []string) {
 	for _, p := range v.call.PodsOf(k) {
 		names = append(names, p.FullName())
@@ -97,8 +97,9 @@ func validatorStatus(name string) string {
 	return strings.ReplaceAll(strings.TrimSuffix(name, "_ongoing"), "_", " ")
 }
 
-// signedEpoch returns the epoch of the key's last signed block or attestation, or -1 if there is none. It ignores entries
-// without a signing root, because those are low watermarks and not signatures.
+// signedEpoch returns the epoch of the key's last signed block or attestation, or -1 if there is
+// none. It ignores entries without a signing root, because those are low watermarks and not
+// signatures.
 func (v *viewRequest) signedEpoch(pubkey []byte) int64 {
 	h := v.state.SigningHistory(pubkey)
 	epoch := int64(-1)

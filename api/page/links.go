@@ -13,7 +13,8 @@ var (
 	podNamePattern = regexp.MustCompile(`^[^/\s]+/[^/\s]+$`)
 )
 
-// keyLink returns the address of a public key's page, or "" for a hash, an account or any other text.
+// keyLink returns the address of a public key's page, or "" for a hash, an account or any other
+// text.
 func keyLink(value string) string {
 	if !pubkeyPattern.MatchString(value) {
 		return ""
@@ -21,8 +22,8 @@ func keyLink(value string) string {
 	return address.Key(value)
 }
 
-// podLink returns the address of the pod that is the object of an item or event, or "" if the object is no pod. A logical
-// cloud's name looks the same, but is in another area.
+// podLink returns the address of the pod that is the object of an item or event, or "" if the
+// object is no pod. A logical cloud's name looks the same, but is in another area.
 func podLink(area wire.Area, object string) string {
 	if t := fsm.ParseTarget(object); podNamePattern.MatchString(t.GetName()) {
 		return address.OfTarget(t)

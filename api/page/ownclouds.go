@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/shell"
 )
 
-// ownCloudsPath is the only page of the role user. It is no view, because those come with figures about the whole cluster.
+// ownCloudsPath is the only page of the role user. It is no view, because those come with figures
+// about the whole cluster.
 const ownCloudsPath = "/my-clouds"
 
 const releasesURL = "https://github.com/keysteward/keysteward/releases"
@@ -63,7 +64,8 @@ func newOwnCloudRow(v *fsm.View, own wire.OwnCloud) ownCloudRow {
 	return row
 }
 
-// ownStatus says whether a person can work in one cluster. Unlike the cloud's status, it ignores the certificates of other users.
+// ownStatus says whether a person can work in one cluster. Unlike the cloud's status, it ignores
+// the certificates of other users.
 func ownStatus(v *fsm.View, own wire.OwnCloud, reference string) statusLabel {
 	main := v.Certificate(own.Project, own.Cloud, reference)
 	cluster := v.KubernetesCluster(main.GetProvider(), main.GetCluster())

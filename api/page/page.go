@@ -1,9 +1,10 @@
-// Package page is the web page. Each node renders it from its own state, so it works without a leader and without
-// JavaScript. With JavaScript, the browser follows /v1/events, fetches the current view again after each change, and merges
-// the new HTML into the document.
+// Package page is the web page. Each node renders it from its own state, so it works without a
+// leader and without JavaScript. With JavaScript, the browser follows /v1/events, fetches the
+// current view again after each change, and merges the new HTML into the document.
 //
-// Each view consists of a function in this package and a template of the same name. Views show only what the caller can read
-// through the API. All changes are made through API operations (package action).
+// Each view consists of a function in this package and a template of the same name. Views show only
+// what the caller can read through the API. All changes are made through API operations (package
+// action).
 package page
 
 import (
@@ -54,7 +55,8 @@ const maxParameter = 8192
 
 var viewParameters = []string{"q", "by", "ns", "pool", "state", "area", "open", "after", "done"}
 
-// Routes returns the routes of the web page, and the route /assignments, which also serves text and JSON.
+// Routes returns the routes of the web page, and the route /assignments, which also serves text and
+// JSON.
 func (s *Service) Routes() []httpserver.Route {
 	const (
 		get  = http.MethodGet
@@ -133,8 +135,8 @@ func staticFile(c *httpserver.Call) (httpserver.Answer, error) {
 		return httpserver.Answer{}, problem.New(problem.NotFound, "no such file")
 	}
 	a := sendFile(c, http.StatusOK, f)
-	// The file may be cached only if the browser asked for this node's version. During an upgrade, a load balancer can pass the
-	// request to a node with other files.
+	// The file may be cached only if the browser asked for this node's version. During an upgrade,
+	// a load balancer can pass the request to a node with other files.
 	if c.Request().URL.RawQuery == static.Version() {
 		a.Header.Set("Cache-Control", "max-age=31536000, immutable")
 	}

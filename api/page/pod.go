@@ -9,13 +9,15 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// podPage is the page of the pods with one name. A pod that the caller may not see looks like one without keys.
+// podPage is the page of the pods with one name. A pod that the caller may not see looks like one
+// without keys.
 type podPage struct {
 	FullName string
 	// Health is zero for a pod without keys and requests.
 	Health wire.Health
 	Grid   *grid
-	// Parts has more than one entry if the pod serves several pools, or if its successor has the same name.
+	// Parts has more than one entry if the pod serves several pools, or if its successor has the
+	// same name.
 	Parts    []podPart
 	Needs    attentionRows
 	Refusals []wire.SigningRefusals

@@ -16,10 +16,12 @@ import (
 )
 
 type podRow struct {
-	// Group has the totals of a namespace. It is set only in the table row of the namespace's first pod.
+	// Group has the totals of a namespace. It is set only in the table row of the namespace's first
+	// pod.
 	Group                                   *namespaceTotals
 	Name, FullName, UID, Node, Pool, Toggle string
-	// State is that of the allocation, such as "Held". Health is zero for a visitor without sign-in.
+	// State is that of the allocation, such as "Held". Health is zero for a visitor without
+	// sign-in.
 	State                              string
 	Health                             wire.Health
 	Validators, Balance, Signed, Signs string
@@ -63,7 +65,8 @@ func (v *viewRequest) podRow(s *search, p listedPod, open bool) podRow {
 	}
 	row.Validators = validatorCounts(statuses)
 	row.Balance = formatBillions(balance)
-	// The history of a shared key does not say who asked. If this pod does not work, the last signature is another pod's.
+	// The history of a shared key does not say who asked. If this pod does not work, the last
+	// signature is another pod's.
 	if h.PoolPod == nil || v.poolPod(p).Working {
 		row.Signed = v.epochText(epoch)
 	}
@@ -74,8 +77,8 @@ func (v *viewRequest) podRow(s *search, p listedPod, open bool) podRow {
 	return row
 }
 
-// poolPod returns a pod of a shared pool as the view Pools has it. For a caller who does not see the pool, it uses the
-// replicated state, which notices later that a pod no longer works.
+// poolPod returns a pod of a shared pool as the view Pools has it. For a caller who does not see
+// the pool, it uses the replicated state, which notices later that a pod no longer works.
 func (v *viewRequest) poolPod(p listedPod) wire.PoolPod {
 	for _, pool := range v.Keys.Pools {
 		for _, listed := range pool.Pods {
@@ -121,8 +124,8 @@ func (v *viewRequest) describeHolding(row *podRow, p listedPod) {
 	if a.GetDetail() != "" {
 		row.Holding += " Reason: " + a.GetCode() + ", " + a.GetDetail()
 	}
-	// The release button is hidden if the keys are in quarantine because a backup was restored. Their pod is probably still
-	// signing with them.
+	// The release button is hidden if the keys are in quarantine because a backup was restored.
+	// Their pod is probably still signing with them.
 	row.MayRelease = a != nil && a.GetProof() == nil && a.GetCode() != fsm.CodeRestored && v.May("release")
 	if p.request != nil {
 		w := validators.PendingOf(v.state, p.request)

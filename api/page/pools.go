@@ -30,8 +30,8 @@ type poolSection struct {
 	Grid   *grid
 	Total  int64
 	States []keyCount
-	// PodCount counts all pods of the pool, both those with their own allocation and those that share keys. MorePods is the
-	// number of sharing pods that do not fit in the list.
+	// PodCount counts all pods of the pool, both those with their own allocation and those that
+	// share keys. MorePods is the number of sharing pods that do not fit in the list.
 	PodCount, MorePods int
 	Day                wire.PoolDay
 	Upcoming           []wire.Proposal

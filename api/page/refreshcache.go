@@ -10,13 +10,14 @@ import (
 )
 
 const (
-	// refreshLifetime is how long a rendered view is reused. It limits the age of data that changes without an event, such as
-	// the last signatures.
+	// refreshLifetime is how long a rendered view is reused. It limits the age of data that changes
+	// without an event, such as the last signatures.
 	refreshLifetime = 2 * time.Second
 	maxRefreshes    = 128
 )
 
-// refreshCache caches rendered views. After an event all open browsers refresh, and the cache lets them share one rendering.
+// refreshCache caches rendered views. After an event all open browsers refresh, and the cache lets
+// them share one rendering.
 type refreshCache struct {
 	mu    sync.Mutex
 	since time.Time

@@ -6,7 +6,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// resultColumn is one kind of result of the pods of a shared pool. Its value is "" if it is not known for a pod.
+// resultColumn is one kind of result of the pods of a shared pool. Its value is "" if it is not
+// known for a pod.
 type resultColumn struct {
 	Title, Hint string
 	value       func(*wire.PodResults) string

@@ -22,7 +22,8 @@ type search struct {
 	state                              *fsm.View
 	call                               *httpserver.Call
 	text, namespace, pool, stateFilter string
-	// digits is the search text as a hexadecimal prefix of a public key. It is empty if the text is not such a prefix.
+	// digits is the search text as a hexadecimal prefix of a public key. It is empty if the text is
+	// not such a prefix.
 	digits []byte
 	// index is the search text as a validator index. It is -1 if the text is not used as an index.
 	index int64
@@ -30,11 +31,12 @@ type search struct {
 	silent map[string]bool
 }
 
-// pubkeyPrefixPattern matches the start of a public key. Without 0x it requires eight digits, because a shorter text is more likely
-// part of a name or a validator index.
+// pubkeyPrefixPattern matches the start of a public key. Without 0x it requires eight digits,
+// because a shorter text is more likely part of a name or a validator index.
 var pubkeyPrefixPattern = regexp.MustCompile(`^(?:0x([0-9a-f]{1,96})|([0-9a-f]{8,96}))(?:….*)?$`)
 
-// silentFilter is the value of the parameter state for the keys that the overview counts as without an attestation.
+// silentFilter is the value of the parameter state for the keys that the overview counts as without
+// an attestation.
 const silentFilter = "silent"
 
 var searchParameters = []string{"q", "ns", "pool", "state"}
@@ -80,7 +82,8 @@ type listedPod struct {
 	request *fsmpb.Request
 }
 
-// compare orders pods by namespace and name. A trailing number is compared by value, so web-2 comes before web-10.
+// compare orders pods by namespace and name. A trailing number is compared by value, so web-2 comes
+// before web-10.
 func (p listedPod) compare(q listedPod) int {
 	if order := strings.Compare(p.GetNamespace(), q.GetNamespace()); order != 0 {
 		return order
@@ -161,8 +164,8 @@ func (s *search) matchesKey(k *fsmpb.Key) bool {
 	return namesIndex || s.matchesKeyPrefix(k.GetPubkey())
 }
 
-// matchingKeys returns the keys whose public key or validator index matches the search. Only a search for an index scans all
-// keys.
+// matchingKeys returns the keys whose public key or validator index matches the search. Only a
+// search for an index scans all keys.
 func (s *search) matchingKeys() (named []*fsmpb.Key) {
 	var from []byte
 	if s.index < 0 {
@@ -178,7 +181,8 @@ func (s *search) matchingKeys() (named []*fsmpb.Key) {
 	return named
 }
 
-// holderName returns the name of the pod that holds or has reserved a key, or "" if there is no such pod.
+// holderName returns the name of the pod that holds or has reserved a key, or "" if there is no
+// such pod.
 func holderName(k *fsmpb.Key) string {
 	if h := k.GetHolder(); h != nil {
 		return h.FullName()
@@ -202,7 +206,8 @@ func (s *search) pods(visible []listedPod, named []*fsmpb.Key) []listedPod {
 	})
 }
 
-// holdings selects the pods that match with all their keys, and other pods with only their matching keys.
+// holdings selects the pods that match with all their keys, and other pods with only their matching
+// keys.
 func (s *search) holdings(all iter.Seq[shares.Holding]) iter.Seq[shares.Holding] {
 	named := make(map[string]bool)
 	for _, k := range s.matchingKeys() {
@@ -244,10 +249,11 @@ func (s *search) sees(k *fsmpb.Key) bool {
 	return s.call.Lists(k) && (s.call.Caller.Role != "" || k.GetHolder() != nil || len(s.call.PodsOf(k)) > 0)
 }
 
-// keysOf iterates over the keys that match the search text, and over the keys of the pods that match it.
+// keysOf iterates over the keys that match the search text, and over the keys of the pods that
+// match it.
 func (s *search) keysOf(visible []listedPod, named []*fsmpb.Key, from []byte) iter.Seq[*fsmpb.Key] {
-	// The keys are split into buckets by their first byte, so that only the buckets needed for the current page have to be
-	// sorted.
+	// The keys are split into buckets by their first byte, so that only the buckets needed for the
+	// current page have to be sorted.
 	var buckets [256][][]byte
 	add := func(namespace string, pubkeys ...[]byte) {
 		for _, pubkey := range pubkeys {

@@ -15,7 +15,8 @@ import (
 
 type signInForm struct {
 	Next, TokenHint string
-	// Error says why the last sign-in or session has ended, and TokenError why a token was not accepted.
+	// Error says why the last sign-in or session has ended, and TokenError why a token was not
+	// accepted.
 	Error, TokenError string
 	// Terminal is the address that ends the wait of a command line. It is empty if none waits.
 	Terminal          string
@@ -88,8 +89,8 @@ func signOut(c *httpserver.Call) (httpserver.Answer, error) {
 
 var pageAddress = regexp.MustCompile(`^/(assignments|allocations|my-clouds|sign-in/command-line|(ui|actions)/[a-z]+)(\?[!-~]*)?$`)
 
-// localAddress returns its argument if that URL points into Keysteward's own web page, and the home page otherwise. This keeps
-// a link to the sign-in form from redirecting to another site.
+// localAddress returns its argument if that URL points into Keysteward's own web page, and the home
+// page otherwise. This keeps a link to the sign-in form from redirecting to another site.
 func localAddress(next string) string {
 	if pageAddress.MatchString(next) {
 		return next

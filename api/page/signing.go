@@ -27,12 +27,14 @@ func (v *viewRequest) showSigning(row *podRow, p listedPod) {
 			break
 		}
 	}
-	if !p.holding.Remote || len(p.holding.Keys) == 0 { // A pod of a shared pool can have no keys assigned.
+	if !p.holding.Remote || len(p.holding.Keys) == 0 {
+		// A pod of a shared pool can have no keys assigned.
 		return
 	}
 	row.MayPause = v.May("pause")
-	// Check whether a pause covers the pod, its pool or the whole cluster. Skip the first result of TargetsOf, which stands
-	// for the single key: one paused key does not mean that the pod is paused.
+	// Check whether a pause covers the pod, its pool or the whole cluster. Skip the first result of
+	// TargetsOf, which stands for the single key: one paused key does not mean that the pod is
+	// paused.
 	for _, t := range v.state.TargetsOf(p.Pod, v.state.Key(p.holding.Keys[0]))[1:] {
 		if v.state.Pause(t) != nil {
 			row.MayPause = false

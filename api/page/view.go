@@ -22,9 +22,11 @@ import (
 // view is one screen of the web page, such as the list of deposits.
 type view struct {
 	Name, Title, Path string
-	// Area selects the attention items that the view shows. If it is empty, no items are filtered out.
+	// Area selects the attention items that the view shows. If it is empty, no items are filtered
+	// out.
 	Area wire.Area
-	// Follows lists the event areas, such as keys or deposits, that make the browser fetch this view again.
+	// Follows lists the event areas, such as keys or deposits, that make the browser fetch this
+	// view again.
 	Follows string
 	content func(*viewRequest) (any, error)
 }
@@ -69,7 +71,8 @@ func (v *viewRequest) Uses(area wire.Area) bool {
 // HasClouds reports whether logical clouds are turned on.
 func (s *Service) HasClouds() bool { return !s.cfg.WithoutClouds }
 
-// viewRequest represents one request for a view. It is also the data that the view's template is executed with.
+// viewRequest represents one request for a view. It is also the data that the view's template is
+// executed with.
 type viewRequest struct {
 	*Service
 	wire.Overview
@@ -89,7 +92,8 @@ type document struct {
 	Main    template.HTML
 }
 
-// refreshHeader is the request header with which the browser asks for only the view, without the rest of the document.
+// refreshHeader is the request header with which the browser asks for only the view, without the
+// rest of the document.
 const refreshHeader = "X-Keysteward-Refresh"
 
 func (s *Service) show(c *httpserver.Call, name string) (httpserver.Answer, error) {
@@ -127,7 +131,8 @@ func (s *Service) show(c *httpserver.Call, name string) (httpserver.Answer, erro
 
 func (s *Service) newViewRequest(c *httpserver.Call) *viewRequest {
 	v := &viewRequest{Overview: s.cfg.Overview.Overview(c.Caller), Service: s, call: c, state: c.View}
-	if !v.SignedIn() { // --assignments-public makes only the assignments public, not the other figures.
+	if !v.SignedIn() {
+		// --assignments-public makes only the assignments public, not the other figures.
 		held := wire.KeyFigures{Pods: v.Keys.Pods, Counts: map[string]int64{"held": v.Keys.Counts["held"], "shared": v.Keys.Counts["shared"]}}
 		v.Overview = wire.Overview{
 			At: v.At, Network: v.Network, Unused: v.Unused, Keys: held, Cluster: wire.ClusterFigures{Leader: v.Cluster.Leader},
@@ -137,8 +142,8 @@ func (s *Service) newViewRequest(c *httpserver.Call) *viewRequest {
 	return v
 }
 
-// redactKey returns a key as the caller may see it. Anonymous callers see only the fields that /assignments also exposes as
-// JSON.
+// redactKey returns a key as the caller may see it. Anonymous callers see only the fields that
+// /assignments also exposes as JSON.
 func (v *viewRequest) redactKey(k *fsmpb.Key) *fsmpb.Key {
 	if v.SignedIn() {
 		return k
@@ -194,7 +199,8 @@ func (v *viewRequest) IdleKeys() (counts []string) {
 	return counts
 }
 
-// IsEmpty reports whether a cluster that is meant for validators has neither keys nor logical clouds yet.
+// IsEmpty reports whether a cluster that is meant for validators has neither keys nor logical
+// clouds yet.
 func (v *viewRequest) IsEmpty() bool {
 	for _, n := range v.Keys.Counts {
 		if n > 0 {
@@ -204,8 +210,8 @@ func (v *viewRequest) IsEmpty() bool {
 	return !v.Unused.Validators && !v.Limited() && v.Clouds.Kubeconfigs == 0 && v.Keys.WaitingPods == 0
 }
 
-// staleAfter is how long a node may be out of contact with the leader before the page marks its data as stale. A change of
-// leader usually takes less time. live.js has the same value.
+// staleAfter is how long a node may be out of contact with the leader before the page marks its
+// data as stale. A change of leader usually takes less time. live.js has the same value.
 const staleAfter = 5 * time.Second
 
 // Stale reports whether the node has lost contact with the leader.
@@ -215,7 +221,8 @@ func (v *viewRequest) LastContact() time.Time {
 	return v.At.Add(-time.Duration(v.AgeMs) * time.Millisecond)
 }
 
-// Alarm returns the headline that every view has while the cluster cannot work, or while this node is cut off from it.
+// Alarm returns the headline that every view has while the cluster cannot work, or while this node
+// is cut off from it.
 func (v *viewRequest) Alarm() string {
 	if v.Outage == "" && v.Stale() {
 		return "This node has no contact with a leader"
@@ -223,8 +230,8 @@ func (v *viewRequest) Alarm() string {
 	return v.Outage
 }
 
-// Link returns the address of this view with some query parameters replaced. The arguments alternate between names and
-// values.
+// Link returns the address of this view with some query parameters replaced. The arguments
+// alternate between names and values.
 func (v *viewRequest) Link(pairs ...string) string {
 	query := maps.Clone(v.call.Query)
 	query.Del("done")
@@ -245,7 +252,8 @@ func (v *viewRequest) NodeName(id string) string {
 	return id
 }
 
-// afterParam returns the parameter `after` for lists that are ordered by a number. It is 0 on the first page.
+// afterParam returns the parameter `after` for lists that are ordered by a number. It is 0 on the
+// first page.
 func (v *viewRequest) afterParam() (uint64, error) {
 	n, err := strconv.ParseUint(cmp.Or(v.Param("after"), "0"), 10, 63)
 	if err != nil {

@@ -1,7 +1,7 @@
 // Package problem has the errors of the API (RFC 9457).
 //
-// A problem never quotes a long value from the request. Such a value may be a token or a key that was put in the wrong
-// field, and errors are copied into logs and tickets.
+// A problem never quotes a long value from the request. Such a value may be a token or a key that
+// was put in the wrong field, and errors are copied into logs and tickets.
 package problem
 
 import (

@@ -22,7 +22,8 @@ var simNetwork = validator.Network{ChainID: 1337}
 
 type jsonObject = map[string]any
 
-// alarmChain produces the blocks of a beacon node. A block's root and its payload's hash are its slot.
+// alarmChain produces the blocks of a beacon node. A block's root and its payload's hash are its
+// slot.
 type alarmChain struct {
 	*beacontest.Node
 

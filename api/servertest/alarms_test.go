@@ -19,7 +19,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// alarmScenarios lists the codes of the attention items that each scenario must raise. Any other item fails it.
+// alarmScenarios lists the codes of the attention items that each scenario must raise. Any other
+// item fails it.
 var alarmScenarios = map[string]struct {
 	raises string
 	play   func(*alarmWorld)
@@ -384,7 +385,8 @@ func TestKeyShowsItsPlaceInTheDepositQueue(t *testing.T) {
 		w.chain.change(func() {
 			w.chain.Deposits = append(slices.Repeat([]validator.DepositData{foreign}, 80), ours, foreign, ours)
 		})
-		expected := w.genesis.Add(time.Duration(w.slot/simSlots+11) * simEpoch).UTC() // Eight deposits leave in each epoch.
+		// Eight deposits leave in each epoch.
+		expected := w.genesis.Add(time.Duration(w.slot/simSlots+11) * simEpoch).UTC()
 		w.run(1)
 		require.Equal(w, wire.QueuePlace{Place: 81, Length: 83, Expected: expected}, read[wire.Key](w.T, w.get("/v1/keys/"+key)).DepositQueue)
 		require.Equal(w, wire.QueueFigures{Keys: 1, Length: 83, LastExpected: expected}, w.overview().Deposits.Queue)

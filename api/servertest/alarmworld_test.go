@@ -33,8 +33,9 @@ var (
 	otherAddress = [20]byte{2}
 )
 
-// alarmWorld runs the real state machine, watcher and overview on a simulated chain, with a simulated validator client for the
-// four keys of the shared pool "main". It shows the attention list to a judge in every slot.
+// alarmWorld runs the real state machine, watcher and overview on a simulated chain, with a
+// simulated validator client for the four keys of the shared pool "main". It shows the attention
+// list to a judge in every slot.
 type alarmWorld struct {
 	*harness
 	apitest.Alarms
@@ -59,7 +60,8 @@ type alarmWorld struct {
 
 func simKey(i uint64) []byte { return bytes.Repeat([]byte{byte(i + 1)}, 48) }
 
-// newAlarmWorld imports the keys as the manual says, and returns once they work. So every scenario judges an import.
+// newAlarmWorld imports the keys as the manual says, and returns once they work. So every scenario
+// judges an import.
 func newAlarmWorld(h *harness) *alarmWorld {
 	w := newImportingWorld(h)
 	w.startClient()

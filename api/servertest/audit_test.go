@@ -87,8 +87,8 @@ func TestAuditFilters(t *testing.T) {
 	}
 }
 
-// TestAuditRecordIsCommittedBeforeDisclosure checks when secrets are requested that the audit record
-// is committed.
+// TestAuditRecordIsCommittedBeforeDisclosure checks when secrets are requested that the audit
+// record is committed.
 func TestAuditRecordIsCommittedBeforeDisclosure(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)

@@ -221,7 +221,8 @@ func (h *harness) callRoute(r httpserver.Route, namespace string, as requestOpti
 		body = string(text)
 	}
 	h.visits++
-	h.remote = fmt.Sprintf("192.0.2.%d:1", h.visits%250) // to stay below the limit of failures per address
+	// to stay below the limit of failures per address
+	h.remote = fmt.Sprintf("192.0.2.%d:1", h.visits%250)
 	return h.do("", r.Method, path, body, as)
 }
 

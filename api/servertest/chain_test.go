@@ -18,14 +18,16 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
-// reportSetter returns a function that replaces the node's own report, and waits until the overview has it.
+// reportSetter returns a function that replaces the node's own report, and waits until the overview
+// has it.
 func (h *harness) reportSetter() func(overview.Report) {
 	var own atomic.Pointer[overview.Report]
 	own.Store(&overview.Report{ID: "node-a"})
 	reports := overview.NewReports(func() overview.Report { return *own.Load() }, inProcess(http.NotFound))
 	h.change(func(c *api.Config) { c.Overview = overview.Config{Reports: reports} })
 	h.collectReports()
-	h.advance(time.Second) // Items are sorted by time, so the first round must not race with the first report.
+	// Items are sorted by time, so the first round must not race with the first report.
+	h.advance(time.Second)
 	return func(r overview.Report) {
 		r.ID = "node-a"
 		r.Signer = true

@@ -26,7 +26,8 @@ const (
 	confirmChain = "/v1/keys/confirm-chain"
 )
 
-// moveKeyIn imports a key and confirms that its former signer has stopped. The servers' beacon nodes answer as agreed says.
+// moveKeyIn imports a key and confirms that its former signer has stopped. The servers' beacon
+// nodes answer as agreed says.
 func (w *alarmWorld) moveKeyIn(agreed func() (beacon.Justified, error)) {
 	w.change(func(c *api.Config) {
 		c.Validators.Chain = &validators.Chain{GenesisTime: w.genesis, SecondsPerSlot: int64(simSlot.Seconds()), SlotsPerEpoch: simSlots}

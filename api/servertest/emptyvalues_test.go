@@ -26,7 +26,8 @@ const (
 	cloudWith = `{"metadata":{"name":"new"},"spec":{"namespace":"new","user":{"userName":"jane"},`
 )
 
-// unsafeIfEmpty has the fields that are refused if they are empty, each with a request that has a place for it.
+// unsafeIfEmpty has the fields that are refused if they are empty, each with a request that has a
+// place for it.
 var unsafeIfEmpty = []struct{ schema, fields, request, body string }{
 	{"AllocationRequest", "pool", "POST /v1/allocations", `{%s}`},
 	{"SealedKeys", "pool", "POST /v1/keys/import", `{%s}`},
@@ -49,8 +50,8 @@ var unsafeIfEmpty = []struct{ schema, fields, request, body string }{
 	},
 }
 
-// mayBeEmpty has all other optional fields of requests. An empty value is invalid anyway, is the safe choice, or has a meaning
-// on which released clients rely.
+// mayBeEmpty has all other optional fields of requests. An empty value is invalid anyway, is the
+// safe choice, or has a meaning on which released clients rely.
 var mayBeEmpty = map[string]string{
 	"AllocationRequest":     "namespace pod podUid recipient remoteSigner shrink slashingProtection",
 	"Builder":               "authData maxExecutionPaymentGwei",

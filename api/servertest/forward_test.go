@@ -24,7 +24,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-// forwarder is a follower with --forward-to-leader. Tests replace port, which stands for the leader's Raft port.
+// forwarder is a follower with --forward-to-leader. Tests replace port, which stands for the
+// leader's Raft port.
 type forwarder struct {
 	*harness
 	leader *harness
@@ -164,7 +165,8 @@ func TestFollowerStreamsAndPassesOnBrokenAnswers(t *testing.T) {
 	require.EqualValues(t, 3*bodyLimit, received)
 }
 
-// overNetwork puts Go's transport between the follower and a handler that stands for the leader's Raft port.
+// overNetwork puts Go's transport between the follower and a handler that stands for the leader's
+// Raft port.
 func (f *forwarder) overNetwork(port http.HandlerFunc) {
 	server := httptest.NewServer(port)
 	f.Cleanup(server.Close)
@@ -188,7 +190,8 @@ func TestFollowerNeverRepeatsAfterBrokenConnection(t *testing.T) {
 	})
 	for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
 		for _, body := range []string{"", "{}"} {
-			require.Equal(t, 200, f.get("/v2/projects").Code) // Go repeats requests only on connections that were used before.
+			// Go repeats requests only on connections that were used before.
+			require.Equal(t, 200, f.get("/v2/projects").Code)
 			w := f.do(access.RoleAdmin, http.MethodPost, "/v1/backups/name/restore", body, header(name, "1"))
 			requireProblem(t, w, 503, problem.OutcomeUnknown, "")
 			require.EqualValues(t, 1, restores.Swap(0), "%s, body %q", name, body)

@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// The tests in cluster/test/clients try real generators. This one finds the known obstacles without them.
+// The tests in cluster/test/clients try real generators. This one finds the known obstacles without
+// them.
 func TestDocumentSuitsGenerators(t *testing.T) {
 	t.Parallel()
 	require.Zero(t, bytes.Count(api.Document, []byte("<<:")), "YAML 1.2 has no merge keys")

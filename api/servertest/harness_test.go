@@ -101,7 +101,8 @@ func (h *harness) change(change ...func(*api.Config)) {
 	h.Cleanup(h.server.Stop)
 }
 
-// collectReports collects the configured reports in the background, and returns after the first round. It needs fake time.
+// collectReports collects the configured reports in the background, and returns after the first
+// round. It needs fake time.
 func (h *harness) collectReports() {
 	ctx, cancel := context.WithCancel(h.Context())
 	var collecting sync.WaitGroup

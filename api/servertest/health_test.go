@@ -37,8 +37,8 @@ func (h *harness) requireHealth(query string, state wire.HealthState, codes ...s
 	return got
 }
 
-// requireHealthFollowsItems checks that an item about a pool or pod is among that object's items, and
-// that the object is then not working.
+// requireHealthFollowsItems checks that an item about a pool or pod is among that object's items,
+// and that the object is then not working.
 func (h *harness) requireHealthFollowsItems() {
 	h.Helper()
 	items := read[wire.Attention](h.T, h.get("/v1/attention")).Items
@@ -143,7 +143,8 @@ func TestWhatIsNotSeenIsNotWorking(t *testing.T) {
 			h.requireHealth(query, wire.HealthStateUnknown)
 		}
 		h.pause(`{"all":true}`)
-		h.requireHealth("namespace=default&pod=files", wire.HealthStateUnknown) // No pause stops a keystore.
+		// No pause stops a keystore.
+		h.requireHealth("namespace=default&pod=files", wire.HealthStateUnknown)
 	})
 }
 

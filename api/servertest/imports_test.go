@@ -181,7 +181,8 @@ func TestInvalidImportsAreRejected(t *testing.T) {
 	info := wire.ImportInfo("cluster-1")
 	good := plaintextOf(t, keys...)
 	swapped := slices.Clone(good)
-	copy(swapped[wire.ImportRecord:], plaintextOf(t, foreignKeys(t, 4)[3])[:48]) // the public key of another
+	// the public key of another
+	copy(swapped[wire.ImportRecord:], plaintextOf(t, foreignKeys(t, 4)[3])[:48])
 	zero := slices.Clone(good)
 	order := slices.Clone(good)
 	clear(zero[len(zero)-32:])

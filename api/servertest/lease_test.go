@@ -157,7 +157,8 @@ func unhex(t *testing.T, text string) []byte {
 	return b
 }
 
-// While Kubernetes is unreachable, a pod can renew its lease and nothing else. A new leader has never reviewed its token.
+// While Kubernetes is unreachable, a pod can renew its lease and nothing else. A new leader has
+// never reviewed its token.
 func TestLeaseWhileKubernetesIsUnreachable(t *testing.T) {
 	t.Parallel()
 	web := podtoken.Pod{Namespace: "default", Name: "web-0", UID: "uid-1"}

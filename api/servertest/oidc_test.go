@@ -56,7 +56,8 @@ func newOIDCTest(t *testing.T) *oidcTest {
 	return o
 }
 
-// visit signs in at the provider, after replacing texts in its URL, and returns the callback's answer.
+// visit signs in at the provider, after replacing texts in its URL, and returns the callback's
+// answer.
 func (o *oidcTest) visit(user mockoidc.MockUser, next string, replace ...string) *httptest.ResponseRecorder {
 	o.Helper()
 	return o.visitAs(&user, next, replace...)

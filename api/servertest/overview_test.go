@@ -29,7 +29,8 @@ func (h *harness) overview(as ...requestOption) wire.Overview {
 	return read[wire.Overview](h.T, h.get("/v1/overview", as...))
 }
 
-// requireAttention checks the codes of the attention list, in order, and that overview and metric agree with it.
+// requireAttention checks the codes of the attention list, in order, and that overview and metric
+// agree with it.
 func (h *harness) requireAttention(codes string, as ...requestOption) []wire.AttentionItem {
 	h.Helper()
 	list := read[wire.Attention](h.T, h.get("/v1/attention", as...))
@@ -231,7 +232,8 @@ func TestAttentionToStakes(t *testing.T) {
 		h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
 			Validators: []*fsmpb.Validator{{Pubkey: keys[0], Status: "active_slashed"}},
 		}))
-		h.requireAttention("validator-slashed", h.limitedToken(access.RoleViewer, []string{"default"}, nil)) // before finality
+		// before finality
+		h.requireAttention("validator-slashed", h.limitedToken(access.RoleViewer, []string{"default"}, nil))
 		h.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{Pubkeys: keys[:1], Reason: fsm.RetiredSlashed}))
 		require.Len(h, h.requireAttention("validator-slashed"), 1)
 		h.advance(25 * time.Hour)

@@ -23,7 +23,8 @@ func TestPageSaysOneLineOfUnusedValidators(t *testing.T) {
 	require.Contains(t, h.pageText("/ui/overview", admin), hint)
 	for _, target := range []string{"/ui/overview", "/ui/clouds", "/ui/cluster", "/ui/activity", "/actions/restore", "/actions/transfer"} {
 		page := strings.Replace(h.pageWords(target, admin), hint, "", 1)
-		page = regexp.MustCompile(`(?s)Critical:.*Confirm restore…`).ReplaceAllString(page, "") // The item is not the page's text.
+		// The item is not the page's text.
+		page = regexp.MustCompile(`(?s)Critical:.*Confirm restore…`).ReplaceAllString(page, "")
 		require.NotRegexp(t, `(?i)validator|deposit|assignments|pool|dut(y|ies)|signer|signature|\bETH\b`, page, target)
 	}
 	require.Equal(t, http.StatusOK, h.get("/assignments", header("Accept", browser)).Code, "links keep working")

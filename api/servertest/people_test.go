@@ -35,7 +35,8 @@ func (tokenClusters) Token(_ context.Context, row *fsmpb.Certificate) (string, e
 	return fmt.Sprint("token-", row.GetGeneration()), nil
 }
 
-// withPeople gives each person the role that her group is named after. Nothing contacts the provider.
+// withPeople gives each person the role that her group is named after. Nothing contacts the
+// provider.
 func withPeople(t *testing.T) func(*api.Config) {
 	t.Helper()
 	users, err := access.OpenUserRoles(texttest.File(t, `{"users":[{"group":"admin","role":"admin"},{"group":"viewer","role":"viewer"},

@@ -67,8 +67,8 @@ var auditedAs = map[protoreflect.Name]string{
 	"bidding":            "builders: 2; boost: 90; minimum bid: 1000 gwei; http://127.0.0.1:1/a may promise 7",
 }
 
-// This test fails for a field that is added to the API or to the state, and forgotten on its way between them. CONTRIBUTING.md
-// has the recipe, and client/cli continues the round trip.
+// This test fails for a field that is added to the API or to the state, and forgotten on its way
+// between them. CONTRIBUTING.md has the recipe, and client/cli continues the round trip.
 func TestFullPoolSetsEveryFieldAndIsStoredWhole(t *testing.T) {
 	t.Parallel()
 	spec := apitest.FullPool(poolOwner, "0x1111111111111111111111111111111111111111")

@@ -123,7 +123,8 @@ func TestOffersAreRepeatableAndCanBeRegistered(t *testing.T) {
 	register(all[1], http.StatusBadRequest)
 }
 
-// Deposit data leaves the cluster only for keys that the log has, and a repeat offers no further ones.
+// Deposit data leaves the cluster only for keys that the log has, and a repeat offers no further
+// ones.
 func TestOfferOfALeaderThatDies(t *testing.T) {
 	t.Parallel()
 	for _, logged := range []bool{false, true} {

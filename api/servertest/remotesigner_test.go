@@ -86,7 +86,8 @@ func TestPodKeepsItsKindOfKeys(t *testing.T) {
 	keystores := func(pod, uid string) *responseRecorder { return h.allocate(pod, uid, 1, "") }
 
 	require.Equal(t, http.StatusAccepted, h.post(remoteRequest("web-0", "uid-1", 1), "").Code)
-	requireProblem(t, keystores("web-0", "uid-1"), http.StatusConflict, problem.CustodyFixed, "") // while it waits
+	// while it waits
+	requireProblem(t, keystores("web-0", "uid-1"), http.StatusConflict, problem.CustodyFixed, "")
 	h.node.finish()
 	p := requireProblem(t, keystores("web-0", "uid-1"), http.StatusConflict, problem.CustodyFixed, "")
 	require.Contains(t, p.Detail, "default/web-0")

@@ -29,7 +29,8 @@ func kekOf(t *testing.T, h *harness, digit string) (kek seal.KEK, id string) {
 	return kek, identity.ID
 }
 
-// newKeyringHarness is a harness whose keyring has the key "a", on a node with the keys "a" and "b".
+// newKeyringHarness is a harness whose keyring has the key "a", on a node with the keys "a" and
+// "b".
 func newKeyringHarness(t *testing.T) (h *harness, ids map[string]string) {
 	t.Helper()
 	h = newHarness(t)

@@ -104,7 +104,8 @@ func TestServeTLS(t *testing.T) {
 	require.Eventually(t, func() bool { return strings.Contains(h.log.String(), `TLS handshake failed`) }, time.Minute, time.Millisecond)
 	for _, suite := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
 		isAEAD := strings.Contains(suite.Name, "_GCM_") || strings.Contains(suite.Name, "_POLY1305")
-		want := isAEAD && strings.HasPrefix(suite.Name, "TLS_ECDHE_RSA_") // The certificate has an RSA key.
+		// The certificate has an RSA key.
+		want := isAEAD && strings.HasPrefix(suite.Name, "TLS_ECDHE_RSA_")
 		require.Equal(t, want, connect(tls.VersionTLS12, suite.ID) == nil, suite.Name)
 	}
 	require.NoError(t, end())

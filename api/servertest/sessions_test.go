@@ -145,7 +145,8 @@ func TestFollowerForwardsSessions(t *testing.T) {
 
 	leader.node.becomeFollower("node-c", "https://c.example:7400")
 	requireProblem(t, create("c", session), 503, problem.NoLeader, "")
-	for _, port = range []http.HandlerFunc{http.NotFound, newHarness(t).server.ServeForwarded} { // an older version, another key
+	for _, port = range []http.HandlerFunc{http.NotFound, newHarness(t).server.ServeForwarded} {
+		// an older version, another key
 		require.Contains(t, requireProblem(t, create("c", session), 503, problem.NoLeader, "").Detail, "rejected the forwarded request")
 	}
 	port = func(http.ResponseWriter, *http.Request) {}

@@ -256,7 +256,8 @@ func (d *ordinaryDay) nextSlot() {
 	d.updatePods()
 }
 
-// updatePods scales and replaces pods, which hands keys over. Clients take one to three epochs to use a key.
+// updatePods scales and replaces pods, which hands keys over. Clients take one to three epochs to
+// use a key.
 func (d *ordinaryDay) updatePods() {
 	ready := slices.DeleteFunc(slices.Clone(d.pods), func(p *twin) bool { return !p.share.Ready || p.state != shares.Up })
 	if len(ready) > 2 && d.oneIn(12) {

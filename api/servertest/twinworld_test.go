@@ -18,7 +18,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// twinWorld is an [alarmWorld] with two copies of each key, and with the leader's real tracking of pods.
+// twinWorld is an [alarmWorld] with two copies of each key, and with the leader's real tracking of
+// pods.
 type twinWorld struct {
 	*alarmWorld
 
@@ -31,7 +32,8 @@ type twinWorld struct {
 	undoBlock  func()
 }
 
-// network says what happens to everybody. On a bad day, three of four blocks are lost, and the fourth is late.
+// network says what happens to everybody. On a bad day, three of four blocks are lost, and the
+// fourth is late.
 type network struct{ lateBlock, reorg, badDay bool }
 
 // twin is a proxy with its validator client.
@@ -41,7 +43,8 @@ type twin struct {
 
 	state string
 	share shares.Share
-	// from is the first epoch in which the client uses a key, which is startEpochs after it got the key.
+	// from is the first epoch in which the client uses a key, which is startEpochs after it got the
+	// key.
 	from        map[validator.PublicKey]uint64
 	startEpochs uint64
 }
@@ -137,7 +140,8 @@ func (p *twin) loadedVersion() string {
 	return p.share.ShareVersion
 }
 
-// race lets the pods ask for a duty of a validator. It returns the one that gets the signature, or nil. All others get 412.
+// race lets the pods ask for a duty of a validator. It returns the one that gets the signature, or
+// nil. All others get 412.
 func (w *twinWorld) race(index uint64, kind shares.Kind, skips func(*twin) bool) *twin {
 	requestOf := func(p *twin) *shares.Request {
 		return &shares.Request{Pod: p.Pod, Key: validator.PublicKey(simKey(index)), Kind: kind, Slot: w.slot}

@@ -96,7 +96,8 @@ func answerText(w http.ResponseWriter, status int, text string) {
 	_, _ = io.WriteString(w, text) //nolint:gosec,nolintlint // plain text; gosec finds it only in some runs
 }
 
-// wantsJSON reports whether the client accepts JSON. A client that sends no Accept header gets plain text.
+// wantsJSON reports whether the client accepts JSON. A client that sends no Accept header gets
+// plain text.
 func wantsJSON(r *http.Request) bool {
 	accept := strings.ToLower(strings.Join(r.Header.Values("Accept"), ","))
 	return strings.Contains(accept, "application/json") || strings.Contains(accept, "*/*")

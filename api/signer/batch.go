@@ -50,7 +50,8 @@ func (s *Server) signBatched(batch *http.Request, holder access.Holder, q wire.B
 	var f signer.Failure
 	var err error
 	defer func() {
-		if cause := recover(); cause != nil { // net/http recovers from panics only in the handler's own goroutine.
+		if cause := recover(); cause != nil {
+			// net/http recovers from panics only in the handler's own goroutine.
 			err = fmt.Errorf("internal error: %v", cause)
 		}
 		if err != nil {

@@ -23,8 +23,8 @@ var (
 	errPath = errors.New("no such path or method: the signer's URL must have no path")
 )
 
-// handle wraps a handler with authentication and error handling. The handler fills in the [signer.Failure] as it learns
-// about the request, so that a failure is counted with those details.
+// handle wraps a handler with authentication and error handling. The handler fills in the
+// [signer.Failure] as it learns about the request, so that a failure is counted with those details.
 func (s *Server) handle(answer func(http.ResponseWriter, *http.Request, access.Holder, *signer.Failure) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(wire.SignerBatchHeader, "1")
@@ -48,16 +48,16 @@ func (s *Server) handle(answer func(http.ResponseWriter, *http.Request, access.H
 func (s *Server) authenticate(r *http.Request) (access.Holder, error) {
 	holder, err := s.authenticateByCurrentState(r)
 	if err != nil && hasCredentials(r) && !errors.Is(err, access.ErrUnknownToken) {
-		// If this node's clock is wrong, report that instead, because a valid credential can then seem expired. The resulting
-		// server error makes signer-proxy try another node.
+		// If this node's clock is wrong, report that instead, because a valid credential can then
+		// seem expired. The resulting server error makes signer-proxy try another node.
 		err = cmp.Or(s.cfg.Signer.CheckClock(), err)
 	}
 	return holder, err
 }
 
-// authenticateByCurrentState catches up with the leader unless the state is known to be current: the token may have been revoked,
-// or the keys may have moved. Even a current state can lack the last moment's change, so it also catches up before it rejects a
-// token.
+// authenticateByCurrentState catches up with the leader unless the state is known to be current:
+// the token may have been revoked, or the keys may have moved. Even a current state can lack the
+// last moment's change, so it also catches up before it rejects a token.
 func (s *Server) authenticateByCurrentState(r *http.Request) (access.Holder, error) {
 	current := s.cfg.Holders.StateIsCurrent() && !s.cfg.Signer.Stale()
 	if current || !hasCredentials(r) {
@@ -93,7 +93,8 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Hold
 	if limit := exceededLimit(err); limit != "" {
 		f.Reason = limit
 		status = http.StatusInternalServerError
-		if f.Type == shareRequest { // Status reports come only from signer-proxy, which understands 429.
+		if f.Type == shareRequest {
+			// Status reports come only from signer-proxy, which understands 429.
 			status = http.StatusTooManyRequests
 		}
 	}
@@ -109,12 +110,13 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Hold
 		f.Reason = string(signerreason.NoShare)
 	}
 	f.Err = err
-	// Count the failure, unless it is a server error (5xx) in answer to a signer-proxy's status report. The proxy repeats that
-	// report every second anyway.
+	// Count the failure, unless it is a server error (5xx) in answer to a signer-proxy's status
+	// report. The proxy repeats that report every second anyway.
 	if f.Type != shareRequest || status < http.StatusInternalServerError {
 		s.cfg.Signer.Failed(f)
 	}
-	if status == http.StatusUnauthorized { // Some clients send their password only after this challenge.
+	if status == http.StatusUnauthorized {
+		// Some clients send their password only after this challenge.
 		w.Header().Set("WWW-Authenticate", `Basic realm="keysteward", charset="UTF-8"`)
 	}
 	answerFailure(w, status, f.Reason, err)
@@ -127,7 +129,8 @@ func answerFailure(w http.ResponseWriter, status int, reason string, err error) 
 	})
 }
 
-// exceededLimit returns the name of the limit that a request has exceeded, or "" if it failed for another reason.
+// exceededLimit returns the name of the limit that a request has exceeded, or "" if it failed for
+// another reason.
 func exceededLimit(err error) string {
 	reason := signer.ReasonOf(err)
 	if reason == string(signer.TooManyChanges) || reason == string(signer.TooManyDecisions) {
@@ -136,7 +139,8 @@ func exceededLimit(err error) string {
 	return access.LimitOf(err)
 }
 
-// classifyError returns a status that validator clients understand, and the reason for metrics and logs.
+// classifyError returns a status that validator clients understand, and the reason for metrics and
+// logs.
 func classifyError(r *http.Request, err error) (status int, reason signerreason.Code) {
 	var invalid *message.Error
 	var denied *problem.Problem
@@ -158,7 +162,8 @@ func classifyError(r *http.Request, err error) (status int, reason signerreason.
 		return http.StatusBadRequest, signerreason.NotSigned
 	case invalid != nil, errors.As(err, new(*http.MaxBytesError)):
 		return http.StatusBadRequest, signerreason.Malformed
-	case errors.Is(err, errBody): // The client gave up, which does not mean that it is misconfigured.
+	case errors.Is(err, errBody):
+		// The client gave up, which does not mean that it is misconfigured.
 		return http.StatusBadRequest, signerreason.Interrupted
 	case errors.Is(err, errPath):
 		return http.StatusNotFound, signerreason.UnknownPath

@@ -26,39 +26,43 @@ import (
 	"github.com/keysteward/keysteward/node/ratelimit"
 )
 
-// MaxBody is the maximum length of a request in bytes. It is so large because a proposer that builds its own payload sends
-// all of the payload's transactions. The largest block (EIP-7934) has about 24 MiB in JSON.
+// MaxBody is the maximum length of a request in bytes. It is so large because a proposer that
+// builds its own payload sends all of the payload's transactions. The largest block (EIP-7934) has
+// about 24 MiB in JSON.
 const MaxBody = 32 << 20
 
 const (
 	headerTimeout = 10 * time.Second
 	bodyTimeout   = 30 * time.Second
-	// idleTimeout is longer than the idle timeouts of validator clients, so that the client closes first. A client that sends
-	// on a connection which the server is closing would miss its duty.
+	// idleTimeout is longer than the idle timeouts of validator clients, so that the client closes
+	// first. A client that sends on a connection which the server is closing would miss its duty.
 	idleTimeout  = 3 * time.Minute
 	drainTimeout = 5 * time.Second
 )
 
 // Signer is implemented by package node/ethereum/signer.
 type Signer interface {
-	// Sign signs a message for a pod. Its errors wrap the errors that package node/ethereum/signer exports.
+	// Sign signs a message for a pod. Its errors wrap the errors that package node/ethereum/signer
+	// exports.
 	Sign(ctx context.Context, by signer.Requester, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error)
 	// SignOperation signs an exit or a deposit. It returns the same errors as Sign.
 	SignOperation(ctx context.Context, by *fsmpb.Caller, pubkey validator.PublicKey, op *message.Operation) (validator.Signature, error)
-	// Share processes the status report from a pod of a shared pool, and returns the keys that are assigned to that pod. It
-	// returns the same errors as Sign.
+	// Share processes the status report from a pod of a shared pool, and returns the keys that are
+	// assigned to that pod. It returns the same errors as Sign.
 	Share(ctx context.Context, r *shares.Report) (shares.Share, error)
 	// PublicKeys returns the keys that the pod can use.
 	PublicKeys(p *fsmpb.Pod) []validator.PublicKey
 	// Failed counts and logs a request that was not answered with 200.
 	Failed(f signer.Failure)
-	// Stale reports whether this node's state may be so old that Update must be called before answering.
+	// Stale reports whether this node's state may be so old that Update must be called before
+	// answering.
 	Stale() bool
 	// Update waits until this node's state includes everything that was committed before the call.
 	Update(ctx context.Context) error
 	// CheckClock returns an error while this node's wall clock is wrong.
 	CheckClock() error
-	// Healthy returns nil if the node expects to be able to sign now. Otherwise its error says why not.
+	// Healthy returns nil if the node expects to be able to sign now. Otherwise its error says why
+	// not.
 	Healthy() error
 }
 
@@ -70,8 +74,8 @@ type Config struct {
 	Network message.Network
 	// View returns the node's state. If it is nil, answers do not name their cluster.
 	View func() *fsm.View
-	// ExitDomain returns the signature domain for voluntary exits. If it is nil, the server signs neither exits nor
-	// deposits.
+	// ExitDomain returns the signature domain for voluntary exits. If it is nil, the server signs
+	// neither exits nor deposits.
 	ExitDomain     func(context.Context) (message.ExitDomain, error)
 	MaxConnections int
 	Logger         *slog.Logger
@@ -113,8 +117,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.handler.ServeHTTP(w, r)
 }
 
-// Serve answers requests until the context ends, and closes the listener. Without TLS, only loopback addresses are allowed.
-// It accepts TLS 1.2, because Teku and Nimbus support nothing newer.
+// Serve answers requests until the context ends, and closes the listener. Without TLS, only
+// loopback addresses are allowed. It accepts TLS 1.2, because Teku and Nimbus support nothing
+// newer.
 func (s *Server) Serve(ctx context.Context, ln net.Listener, config *tls.Config) error {
 	if config == nil && !httpserver.IsLoopback(ln.Addr().String()) {
 		_ = ln.Close()

@@ -17,11 +17,12 @@ import (
 // shareRequest is the request type that is recorded when the status report of a signer-proxy fails.
 const shareRequest = "SHARE"
 
-// shortReportBytes is the length in bytes up to which a report waits for no other. It has room for about 160 keys.
+// shortReportBytes is the length in bytes up to which a report waits for no other. It has room for
+// about 160 keys.
 const shortReportBytes = 16 << 10
 
-// handleShareReport handles the status report of a signer-proxy, and answers with the keys that the proxy's validator client should
-// load.
+// handleShareReport handles the status report of a signer-proxy, and answers with the keys that the
+// proxy's validator client should load.
 func (s *Server) handleShareReport(w http.ResponseWriter, r *http.Request, holder access.Holder, f *signer.Failure) error {
 	f.Type = shareRequest
 	if err := holder.RequirePod(); err != nil {
@@ -39,9 +40,9 @@ func (s *Server) handleShareReport(w http.ResponseWriter, r *http.Request, holde
 	return answerKeys(w, holder, len(share.Keys), share)
 }
 
-// forwardReport parses a report and gives it to the leader. Reports with a long list of keys pass one at a time, so each waits
-// until the leader has handled the last. All pods send their lists at once after an election, and parsing them concurrently
-// would leave no processor for Raft.
+// forwardReport parses a report and gives it to the leader. Reports with a long list of keys pass
+// one at a time, so each waits until the leader has handled the last. All pods send their lists at
+// once after an election, and parsing them concurrently would leave no processor for Raft.
 func (s *Server) forwardReport(r *http.Request, holder access.Holder, f *signer.Failure, body []byte) (none shares.Share, err error) {
 	if len(body) > shortReportBytes {
 		leave, err := s.queueLongReport(r.Context(), holder)
@@ -76,8 +77,8 @@ func (s *Server) forwardReport(r *http.Request, holder access.Holder, f *signer.
 	return s.cfg.Signer.Share(r.Context(), &report)
 }
 
-// queueLongReport waits until no other long report is in progress. Each credential has one place in the queue, so that it cannot
-// keep others out.
+// queueLongReport waits until no other long report is in progress. Each credential has one place in
+// the queue, so that it cannot keep others out.
 func (s *Server) queueLongReport(ctx context.Context, holder access.Holder) (leave func(), err error) {
 	leaveQueue, err := s.longReportQueue.Enter(ctx, holder.Caller().Key())
 	if err != nil {
@@ -90,8 +91,8 @@ func (s *Server) queueLongReport(ctx context.Context, holder access.Holder) (lea
 	return func() { s.longReportLock.Release(1) }, nil
 }
 
-// These are the maximum lengths in bytes of the strings in a signer-proxy's status report. The name of the Kubernetes node
-// needs a limit because it is stored in the Raft log.
+// These are the maximum lengths in bytes of the strings in a signer-proxy's status report. The name
+// of the Kubernetes node needs a limit because it is stored in the Raft log.
 const (
 	maxVersion  = 64
 	maxNodeName = 253

@@ -72,14 +72,15 @@ func repeatsUntil(r *http.Request) time.Time {
 	return time.Now().Add(time.Duration(ms) * time.Millisecond)
 }
 
-// parsedRequest is a request body together with its parsed message. Several requests share it, so it must not be modified.
+// parsedRequest is a request body together with its parsed message. Several requests share it, so
+// it must not be modified.
 type parsedRequest struct {
 	body    []byte
 	message *message.Message
 }
 
-// parse parses a signing request. It caches the last attestation, because validators that cast the same vote send identical
-// bodies.
+// parse parses a signing request. It caches the last attestation, because validators that cast the
+// same vote send identical bodies.
 func (s *Server) parse(body []byte) (*message.Message, error) {
 	if last := s.attestation.Load(); last != nil && bytes.Equal(last.body, body) {
 		return last.message, nil
@@ -91,9 +92,10 @@ func (s *Server) parse(body []byte) (*message.Message, error) {
 	return m, err
 }
 
-// signForOperator signs a voluntary exit or a deposit for an operator's tool. It serves only requests that name no pod. A request on
-// behalf of a pod never gets such a signature, even with an operator's token. Otherwise a validator client could sign exits
-// if its proxy was configured with that token.
+// signForOperator signs a voluntary exit or a deposit for an operator's tool. It serves only
+// requests that name no pod. A request on behalf of a pod never gets such a signature, even with an
+// operator's token. Otherwise a validator client could sign exits if its proxy was configured with
+// that token.
 func (s *Server) signForOperator(w http.ResponseWriter, r *http.Request, tool access.Holder, pubkey validator.PublicKey, body []byte) error {
 	if s.cfg.ExitDomain == nil {
 		var invalid *message.Error
@@ -116,7 +118,8 @@ func (s *Server) signForOperator(w http.ResponseWriter, r *http.Request, tool ac
 	if op.Type == message.TypeDeposit {
 		rule = access.Admins
 	}
-	if err := s.cfg.Signer.Update(r.Context()); err != nil { // The key may be newer than this node's state.
+	if err := s.cfg.Signer.Update(r.Context()); err != nil {
+		// The key may be newer than this node's state.
 		return err
 	}
 	if err := tool.MayOperate(rule, pubkey[:]); err != nil {

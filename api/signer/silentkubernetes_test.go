@@ -47,7 +47,8 @@ func signedToken(t *testing.T, key jose.JSONWebKey, audience string, lasts time.
 	return token
 }
 
-// useKubernetes makes the harness verify pod tokens with an API server that publishes key, and answers reviews with review.
+// useKubernetes makes the harness verify pod tokens with an API server that publishes key, and
+// answers reviews with review.
 func (h *harness) useKubernetes(key jose.JSONWebKey, review http.HandlerFunc) *podtoken.Cache {
 	h.Helper()
 	mux := http.NewServeMux()

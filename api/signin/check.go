@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// A browser that is sent to an unreachable provider never returns, so a node must check for that failure on its own.
+// A browser that is sent to an unreachable provider never returns, so a node must check for that
+// failure on its own.
 const (
 	checkInterval = 30 * time.Second
 	// recheckInterval is the pause after a failed check.
@@ -48,7 +49,8 @@ func (p *provider) recordDiscoveryFault(err error) error {
 // Health returns the record of why people cannot sign in at this node.
 func (s *Service) Health() *signinhealth.Record { return s.provider.health }
 
-// Check brings [Service.Health] up to date. Call it every few seconds, from one goroutine; it limits its requests to the provider.
+// Check brings [Service.Health] up to date. Call it every few seconds, from one goroutine; it
+// limits its requests to the provider.
 func (s *Service) Check(ctx context.Context, v *fsm.View) {
 	p := &s.provider
 	if p.Issuer == "" {
@@ -72,7 +74,8 @@ func (s *Service) Check(ctx context.Context, v *fsm.View) {
 	s.lastCheck = time.Now()
 }
 
-// checkDiscovery reports whether the provider's configuration is usable. A single miss is no failure yet.
+// checkDiscovery reports whether the provider's configuration is usable. A single miss is no
+// failure yet.
 func (s *Service) checkDiscovery(ctx context.Context) bool {
 	p := &s.provider
 	_, err := oidc.NewProvider(p.withClient(ctx), p.Issuer)
@@ -87,7 +90,8 @@ func (s *Service) checkDiscovery(ctx context.Context) bool {
 	return err == nil
 }
 
-// worksWithoutDiscovery reports whether people can still sign in with the remembered endpoints, although the configuration is unavailable.
+// worksWithoutDiscovery reports whether people can still sign in with the remembered endpoints,
+// although the configuration is unavailable.
 func (p *provider) worksWithoutDiscovery(ctx context.Context, failure error) bool {
 	if _, differs := errors.AsType[*oidc.IssuerMismatchError](failure); differs {
 		return false
@@ -100,7 +104,8 @@ func (p *provider) worksWithoutDiscovery(ctx context.Context, failure error) boo
 	return found == nil || found.cause != signinhealth.ExchangeFails
 }
 
-// checkExchange runs only during a failure, because each invented code leaves an error in the provider's log.
+// checkExchange runs only during a failure, because each invented code leaves an error in the
+// provider's log.
 func (p *provider) checkExchange(ctx context.Context) {
 	_, client, err := p.discover(ctx)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 // PageURL returns the address at which browsers open the web page, without a path.
 func (o OIDC) PageURL() string { return strings.TrimSuffix(o.RedirectURL, CallbackPath) }
 
-// describeSignIn tells the command line where a browser must begin. The provider returns only to one host, which needs the
-// attempt's cookie.
+// describeSignIn tells the command line where a browser must begin. The provider returns only to
+// one host, which needs the attempt's cookie.
 func (s *Service) describeSignIn(*httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(wire.SignInPage{URL: s.provider.PageURL()}), s.requireOIDC()
 }

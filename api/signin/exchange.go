@@ -16,8 +16,9 @@ import (
 	"github.com/keysteward/keysteward/node/outside"
 )
 
-// Any caller can make a node send any text as a code, and providers answer such texts in many ways. So a failed exchange counts
-// against the provider only if the client is rejected outright, or if a well-formed code of the node's own fails too.
+// Any caller can make a node send any text as a code, and providers answer such texts in many ways.
+// So a failed exchange counts against the provider only if the client is rejected outright, or if a
+// well-formed code of the node's own fails too.
 
 // rejection is one failed request to the token endpoint.
 type rejection struct {
@@ -35,14 +36,16 @@ func (r rejection) concernsClient() bool {
 	return !r.concernsGrant() && (namesClient || r.status == http.StatusUnauthorized)
 }
 
-// isOutage does not count the status 500, with which a provider may answer any code that it does not know.
+// isOutage does not count the status 500, with which a provider may answer any code that it does
+// not know.
 func (r rejection) isOutage() bool {
 	overloaded := r.status == http.StatusTooManyRequests || r.status > http.StatusInternalServerError
 	speaksOAuth := r.code != "" || r.status == http.StatusBadRequest || r.status == http.StatusInternalServerError
 	return !r.concernsClient() && (overloaded || !speaksOAuth)
 }
 
-// rejections has one entry for each way in which the client has sent its secret. Many providers accept only one of them.
+// rejections has one entry for each way in which the client has sent its secret. Many providers
+// accept only one of them.
 type rejections []rejection
 
 // fault returns nil if the provider has only rejected the code.
@@ -96,8 +99,9 @@ func (p *provider) tryInventedCode(ctx context.Context, client *oauth2.Config) *
 	return rejected.fault()
 }
 
-// requestTokens sends the secret in the header, and then in the form. Package oauth2 can do that too, but it drops the first answer.
-// Once the provider has accepted one way, its rejection of the other says nothing, and is left out.
+// requestTokens sends the secret in the header, and then in the form. Package oauth2 can do that
+// too, but it drops the first answer. Once the provider has accepted one way, its rejection of the
+// other says nothing, and is left out.
 func (p *provider) requestTokens(ctx context.Context, client *oauth2.Config, code, verifier string) (*oauth2.Token, rejections) {
 	basic := url.QueryEscape(client.ClientID) + ":" + url.QueryEscape(client.ClientSecret)
 	secrets := outside.Secrets{client.ClientSecret, base64.StdEncoding.EncodeToString([]byte(basic)), code}

@@ -19,14 +19,15 @@ type identity struct {
 	userInfoOmitsGroups bool
 }
 
-// verificationClaims say whether the provider has verified the address. Entra ID has only the second: the owner of the address's
-// domain has been verified.
+// verificationClaims say whether the provider has verified the address. Entra ID has only the
+// second: the owner of the address's domain has been verified.
 var verificationClaims = []string{"email_verified", "xms_edov"}
 
 // maxEmail is the greatest length of an address (RFC 5321, section 4.5.3.1).
 const maxEmail = 254
 
-// verification reports whether the provider says anything about the address, and whether all that it says confirms it.
+// verification reports whether the provider says anything about the address, and whether all that
+// it says confirms it.
 func (id *identity) verification() (stated, verified bool) {
 	for _, name := range verificationClaims {
 		claim := id.claims[name]
@@ -45,8 +46,9 @@ func (id *identity) hasEmail() bool {
 	return id.claims["email"] != nil && stated
 }
 
-// trustsAddress reports whether an address may name the person. Users can set an unverified address to anything. An operator's domains
-// only make up for a claim that is known to be absent, so they do not count if UserInfo could not be read.
+// trustsAddress reports whether an address may name the person. Users can set an unverified address
+// to anything. An operator's domains only make up for a claim that is known to be absent, so they
+// do not count if UserInfo could not be read.
 func (id *identity) trustsAddress(email string) bool {
 	if stated, verified := id.verification(); stated {
 		return verified
@@ -68,14 +70,16 @@ func (id *identity) omitsGroups() bool {
 	return id.userInfoOmitsGroups || omitsGroups(id.claims, id.groupsClaim)
 }
 
-// omitsGroups reads _claim_names, which lists claims that are stored elsewhere (OpenID Connect Core, section 5.6.2).
+// omitsGroups reads _claim_names, which lists claims that are stored elsewhere (OpenID Connect
+// Core, section 5.6.2).
 func omitsGroups(claims map[string]any, groupsClaim string) bool {
 	elsewhere, _ := claims["_claim_names"].(map[string]any)
 	return elsewhere[groupsClaim] != nil || isTrue(claims["hasgroups"])
 }
 
-// addUserInfo adds the claims from UserInfo that the ID token lacks. The email address and its verification are always taken
-// from the same source, so that a verified flag is never applied to a different address.
+// addUserInfo adds the claims from UserInfo that the ID token lacks. The email address and its
+// verification are always taken from the same source, so that a verified flag is never applied to a
+// different address.
 func (id *identity) addUserInfo(userInfo map[string]any) {
 	if !id.hasEmail() && userInfo["email"] != nil {
 		id.claims["email"] = userInfo["email"]
@@ -112,7 +116,8 @@ func (id *identity) user() access.User {
 	return u
 }
 
-// missingClaimsHint explains which claims are missing or unusable, as a hint for why the user got no role.
+// missingClaimsHint explains which claims are missing or unusable, as a hint for why the user got
+// no role.
 func (id *identity) missingClaimsHint() string {
 	var list []string
 	if id.userInfoFailure != "" {

@@ -34,8 +34,8 @@ const (
 	attemptLifetime   = 10 * time.Minute
 )
 
-// attempt is the state of one authorization code flow with PKCE. It is kept in a cookie, so that any node can finish the
-// flow, but only for the browser that began it.
+// attempt is the state of one authorization code flow with PKCE. It is kept in a cookie, so that
+// any node can finish the flow, but only for the browser that began it.
 type attempt struct {
 	State    string    `json:"state"`
 	Nonce    string    `json:"nonce"`
@@ -48,7 +48,8 @@ type attempt struct {
 	AddedEmail bool `json:"addedEmail,omitempty"`
 }
 
-// localPathPattern matches paths that are safe to redirect to, because no browser interprets them as a URL on another site.
+// localPathPattern matches paths that are safe to redirect to, because no browser interprets them
+// as a URL on another site.
 var localPathPattern = regexp.MustCompile(`^/([\w?][\w/.~%?&=+:@,*-]{0,1000})?$`)
 
 var cloudPathPattern = regexp.MustCompile(`^[\w.-]{1,128}/[\w.-]{1,128}$`)
@@ -79,7 +80,8 @@ func (s *Service) startOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	return s.sendToProvider(c, a)
 }
 
-// sendToProvider begins an attempt. If a is one that has added the scope email, it is repeated without that.
+// sendToProvider begins an attempt. If a is one that has added the scope email, it is repeated
+// without that.
 func (s *Service) sendToProvider(c *httpserver.Call, a attempt) (httpserver.Answer, error) {
 	discovered, client, err := s.provider.discover(c.Context())
 	if err != nil {
@@ -95,7 +97,8 @@ func (s *Service) sendToProvider(c *httpserver.Call, a attempt) (httpserver.Answ
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	cookie.SameSite = http.SameSiteLaxMode // The browser must send the cookie when it returns from the provider's site.
+	// The browser must send the cookie when it returns from the provider's site.
+	cookie.SameSite = http.SameSiteLaxMode
 	c.SetCookie(cookie)
 	options := []oauth2.AuthCodeOption{oidc.Nonce(a.Nonce), oauth2.S256ChallengeOption(a.Verifier)}
 	if a.Choose {
@@ -104,8 +107,9 @@ func (s *Service) sendToProvider(c *httpserver.Call, a attempt) (httpserver.Answ
 	return seeOther(client.AuthCodeURL(a.State, options...)), nil
 }
 
-// promptForAccount returns the prompt with which a provider lets a person change her account. Every provider must support "login"
-// (OpenID Connect Core, section 15.1), and many refuse or ignore "select_account". Google documents only the latter.
+// promptForAccount returns the prompt with which a provider lets a person change her account. Every
+// provider must support "login" (OpenID Connect Core, section 15.1), and many refuse or ignore
+// "select_account". Google documents only the latter.
 func promptForAccount(discovered *oidc.Provider) string {
 	const selectAccount = "select_account"
 	var metadata struct {
@@ -171,7 +175,8 @@ func (s *Service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	return continueAt(a.Next), nil
 }
 
-// redirectRefused leads a person whom the provider has confirmed, and this cluster has not, to the sign-in form.
+// redirectRefused leads a person whom the provider has confirmed, and this cluster has not, to the
+// sign-in form.
 func (s *Service) redirectRefused(c *httpserver.Call, a attempt, id *identity, err error) httpserver.Answer {
 	person := id.user()
 	setFormMessage(c, accountCookie, providerText(cmp.Or(person.Email, "with the subject "+person.Subject), ""))
@@ -189,8 +194,8 @@ func (s *Service) redirectRefused(c *httpserver.Call, a attempt, id *identity, e
 	return s.redirectFailed(c, a, "oidc-no-role", err)
 }
 
-// continueAt answers with a page that sends the browser on to path. An HTTP redirect would still count as coming from the
-// provider's site, so the browser would omit the session cookie.
+// continueAt answers with a page that sends the browser on to path. An HTTP redirect would still
+// count as coming from the provider's site, so the browser would omit the session cookie.
 func continueAt(path string) httpserver.Answer {
 	answer := httpserver.Stream(httpserver.HTMLType, func(w io.Writer) error {
 		_, err := fmt.Fprintf(w, `<!doctype html><html lang="en"><meta name="color-scheme" content="light dark"><title>Signed in</title>`+
@@ -201,8 +206,8 @@ func continueAt(path string) httpserver.Answer {
 	return answer
 }
 
-// setFormMessage passes a text to the sign-in form. It uses a cookie, because a text in the URL would let any link choose what the
-// form says.
+// setFormMessage passes a text to the sign-in form. It uses a cookie, because a text in the URL
+// would let any link choose what the form says.
 func setFormMessage(c *httpserver.Call, name, text string) {
 	cookie := access.ExpiredCookie(c.Request(), name) //nolint:gosec // it has the attributes
 	cookie.Value = url.QueryEscape(text)
@@ -211,8 +216,8 @@ func setFormMessage(c *httpserver.Call, name, text string) {
 	c.SetCookie(cookie)
 }
 
-// Explanation returns why this browser's sign-in has just failed, or "" if there are no details. It removes the cookie, so
-// the text is shown only once.
+// Explanation returns why this browser's sign-in has just failed, or "" if there are no details. It
+// removes the cookie, so the text is shown only once.
 func Explanation(c *httpserver.Call) string { return takeFormMessage(c, explanationCookie) }
 
 // RefusedAccount completes the words "Your account" after a refusal, like [Explanation] only once.
@@ -237,7 +242,8 @@ func failureCode(err error) string {
 	return "oidc-failed"
 }
 
-// redirectFailed leads to the sign-in form, where another attempt has the same destination. A command line may be waiting there.
+// redirectFailed leads to the sign-in form, where another attempt has the same destination. A
+// command line may be waiting there.
 func (s *Service) redirectFailed(c *httpserver.Call, a attempt, code string, err error) httpserver.Answer {
 	if s.logLines.Take("", time.Now()) == 0 {
 		c.Log().Warn("OIDC sign-in failed", "error", err)

@@ -22,7 +22,8 @@ func (o OIDC) OwnClouds(v *fsm.View, person access.User) wire.OwnClouds {
 	own.OmittedGroups = person.OmittedGroups
 	own.Incomplete = person.Incomplete
 	if own.Incomplete {
-		own.OmittedGroups = max(1, own.OmittedGroups) // This keeps clients of all versions from removing contexts.
+		// This keeps clients of all versions from removing contexts.
+		own.OmittedGroups = max(1, own.OmittedGroups)
 	}
 	suspended := v.IsSuspended(person.Address(), person.Subject)
 	for cloud := range v.AllClouds() {

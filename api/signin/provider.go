@@ -17,24 +17,26 @@ import (
 
 const (
 	providerTimeout = 10 * time.Second
-	// discoveryLifetime is how long the provider's discovered endpoints are cached. discoveryRetry is how long a failure is cached,
-	// which limits the requests that anonymous callers can cause.
+	// discoveryLifetime is how long the provider's discovered endpoints are cached. discoveryRetry
+	// is how long a failure is cached, which limits the requests that anonymous callers can cause.
 	discoveryLifetime = time.Hour
 	discoveryRetry    = time.Second
 )
 
-// OIDC describes an OpenID Connect provider, and the client that is registered there for this cluster.
+// OIDC describes an OpenID Connect provider, and the client that is registered there for this
+// cluster.
 type OIDC struct {
 	Issuer, ClientID string
 	// ClientSecret returns the current client secret. It is nil for a public client.
 	ClientSecret func() string
 	// RedirectURL is the full URL at which browsers reach [CallbackPath].
 	RedirectURL string
-	// Scopes lists the scopes to request in addition to "openid". "email" is added if the provider announces it, unless the list
-	// is empty or has "openid".
+	// Scopes lists the scopes to request in addition to "openid". "email" is added if the provider
+	// announces it, unless the list is empty or has "openid".
 	Scopes      []string
 	GroupsClaim string
-	// EmailDomains lists the domains whose addresses count as verified if the provider does not say whether they are.
+	// EmailDomains lists the domains whose addresses count as verified if the provider does not say
+	// whether they are.
 	EmailDomains []string
 	// Transport sends the requests to the provider. If it is nil, the default transport is used.
 	Transport http.RoundTripper
@@ -44,8 +46,8 @@ type OIDC struct {
 	DownloadURL string
 }
 
-// provider caches the provider's endpoints. They are discovered at the first sign-in, so that a node can start while the
-// provider is unreachable.
+// provider caches the provider's endpoints. They are discovered at the first sign-in, so that a
+// node can start while the provider is unreachable.
 type provider struct {
 	OIDC
 
@@ -58,7 +60,8 @@ type provider struct {
 
 	// acceptedStyle holds the [oauth2.AuthStyle] of the last successful exchange.
 	acceptedStyle atomic.Value
-	// userInfoHasAddresses is set once UserInfo has told this node an address that an ID token lacked.
+	// userInfoHasAddresses is set once UserInfo has told this node an address that an ID token
+	// lacked.
 	userInfoHasAddresses atomic.Bool
 	// userInfoIsOptional is set once a sign-in at this node has done without UserInfo.
 	userInfoIsOptional atomic.Bool
@@ -111,10 +114,12 @@ func (p *provider) forgetEndpoints() {
 	p.until = time.Time{}
 }
 
-// identify exchanges the code for an ID token, and verifies its signature, issuer, audience, expiry and nonce (OpenID
-// Connect Core, section 3.1.3.7). Claims that the ID token lacks are fetched from the UserInfo endpoint.
+// identify exchanges the code for an ID token, and verifies its signature, issuer, audience, expiry
+// and nonce (OpenID Connect Core, section 3.1.3.7). Claims that the ID token lacks are fetched from
+// the UserInfo endpoint.
 func (p *provider) identify(ctx context.Context, code string, a attempt) (*identity, error) {
-	ctx = context.WithoutCancel(ctx) // A browser that leaves must not look like a provider that fails.
+	// A browser that leaves must not look like a provider that fails.
+	ctx = context.WithoutCancel(ctx)
 	discovered, client, err := p.discover(ctx)
 	if err != nil {
 		return nil, err
@@ -124,7 +129,8 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 		return nil, err
 	}
 	raw, _ := tokens.Extra("id_token").(string)
-	if raw == "" { // This is no fault, because a person can remove the scope openid from the provider's URL.
+	if raw == "" {
+		// This is no fault, because a person can remove the scope openid from the provider's URL.
 		return nil, errors.New("the provider sent no ID token")
 	}
 	token, err := discovered.Verifier(&oidc.Config{ClientID: p.ClientID}).Verify(ctx, raw)
@@ -150,7 +156,8 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 	switch {
 	case err != nil: // checkUserInfo decides whether the ID token is enough.
 		id.userInfoFailure = providerText(err.Error(), tokens.AccessToken)
-	case info.Subject != token.Subject || info.Claims(&more) != nil: // See OpenID Connect Core, section 5.3.2.
+	case info.Subject != token.Subject || info.Claims(&more) != nil:
+		// See OpenID Connect Core, section 5.3.2.
 		return nil, p.recordFault(signinhealth.UserInfoFails, "the provider's UserInfo is about another subject than its ID token")
 	default:
 		p.health.Pass(signinhealth.UserInfoFails, signinhealth.AddressSuspended)
@@ -171,5 +178,6 @@ func providerError(code, description string) string {
 	return code
 }
 
-// providerText turns a text from the provider into one short line, and redacts the given secret in it.
+// providerText turns a text from the provider into one short line, and redacts the given secret in
+// it.
 func providerText(text, secret string) string { return outside.Secrets{secret}.Quote(text) }

@@ -1,5 +1,5 @@
-// Package signin has the handlers that begin and end sessions of browsers and command lines. Package access validates the
-// sessions.
+// Package signin has the handlers that begin and end sessions of browsers and command lines.
+// Package access validates the sessions.
 package signin
 
 import (
@@ -16,7 +16,8 @@ import (
 type Service struct {
 	provider provider
 	cookies  *access.Cookies
-	// These limits keep anonymous callers from flooding the provider with code exchanges, or the log with messages.
+	// These limits keep anonymous callers from flooding the provider with code exchanges, or the
+	// log with messages.
 	exchanges, logLines *ratelimit.Buckets
 
 	// Only [Service.Check] uses these fields.
@@ -51,8 +52,8 @@ func (s *Service) Routes() []httpserver.Route {
 		op(http.MethodGet, "/v1/session/command-line", httpserver.Public, httpserver.LocalState, s.describeSignIn),
 		op(http.MethodPost, "/v1/session/command-line", httpserver.Public, httpserver.LocalState, httpserver.WithBody(s.redeemCode)),
 		op(http.MethodGet, startPath, httpserver.Public, httpserver.LocalState, s.startOIDC, "next", "cloud", "choose"),
-		// OIDC providers add their own query parameters to the callback. It is therefore a WithoutState route, because such
-		// routes accept unknown parameters.
+		// OIDC providers add their own query parameters to the callback. It is therefore a
+		// WithoutState route, because such routes accept unknown parameters.
 		op(http.MethodGet, CallbackPath, httpserver.Public, httpserver.WithoutState, s.finishOIDC),
 	}
 }

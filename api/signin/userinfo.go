@@ -8,9 +8,10 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// A failure of UserInfo is no empty answer. But some providers announce an endpoint that never works, and no status tells those
-// from an outage. So a sign-in without an address fails if UserInfo is known to have addresses, or if one is suspended.
-// Otherwise her session says that it is incomplete. Where the subjects are the addresses, a suspension needs no UserInfo.
+// A failure of UserInfo is no empty answer. But some providers announce an endpoint that never
+// works, and no status tells those from an outage. So a sign-in without an address fails if
+// UserInfo is known to have addresses, or if one is suspended. Otherwise her session says that it
+// is incomplete. Where the subjects are the addresses, a suspension needs no UserInfo.
 
 // checkUserInfo returns an error if the sign-in cannot go on, because UserInfo has failed.
 func (p *provider) checkUserInfo(v *fsm.View, seen access.Addresses, id *identity, a attempt) error {
@@ -31,8 +32,9 @@ func (p *provider) checkUserInfo(v *fsm.View, seen access.Addresses, id *identit
 }
 
 // subjectsAreAddresses reports whether her subject is enough to compare her with the suspended
-// addresses. An @ does not show that, because a login name can have one and differ from the address.
-// So each suspended address must be known as its owner's subject, and the provider must give no others.
+// addresses. An @ does not show that, because a login name can have one and differ from the
+// address. So each suspended address must be known as its owner's subject, and the provider must
+// give no others.
 func subjectsAreAddresses(v *fsm.View, seen access.Addresses, id *identity) bool {
 	if id.user().Address() == "" || seen.MayDiffer() {
 		return false
@@ -54,8 +56,8 @@ func (p *provider) missesAddress(id *identity, a attempt) bool {
 	return id.userInfoFailure != "" && id.user().LacksAddress() && slices.Contains(p.scopesOf(a), scopeEmail)
 }
 
-// needsUserInfoForRole reports whether the failure of UserInfo explains why a person has no role. It does not where others sign in
-// without UserInfo.
+// needsUserInfoForRole reports whether the failure of UserInfo explains why a person has no role.
+// It does not where others sign in without UserInfo.
 func (p *provider) needsUserInfoForRole(id *identity) bool {
 	return id.userInfoFailure != "" && !id.hasGroups() && !p.userInfoIsOptional.Load()
 }
@@ -76,7 +78,8 @@ func suspendsAnAddress(v *fsm.View) bool {
 	return false
 }
 
-// mayLackClouds reports whether some cloud names people by a claim that the provider has left out, or has failed to give.
+// mayLackClouds reports whether some cloud names people by a claim that the provider has left out,
+// or has failed to give.
 func (id *identity) mayLackClouds(v *fsm.View) bool {
 	failed := id.userInfoFailure != ""
 	lacksGroups := (!id.hasGroups() && failed) || (id.omitsGroups() && len(id.user().Groups) == 0)

@@ -8,8 +8,9 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 )
 
-// negotiate returns the best media type for an Accept header (RFC 9110). That is the one with the highest quality value, or
-// the first of several equal ones. The default is plain text, also for */*, which curl sends.
+// negotiate returns the best media type for an Accept header (RFC 9110). That is the one with the
+// highest quality value, or the first of several equal ones. The default is plain text, also for
+// */*, which curl sends.
 func negotiate(accept string) string {
 	offers := map[string]string{
 		"application/json": httpserver.JSONType, "text/html": httpserver.HTMLType, "application/xhtml+xml": httpserver.HTMLType,

@@ -9,10 +9,12 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// allocate requests keys for a pod, and can keep the HTTP request open until the keys are ready. Repeating a pending request
-// adds no Raft log entry. Once the keys are ready, a single command grants them and records their disclosure.
+// allocate requests keys for a pod, and can keep the HTTP request open until the keys are ready.
+// Repeating a pending request adds no Raft log entry. Once the keys are ready, a single command
+// grants them and records their disclosure.
 //
-// The loop has the checks that precede each such command, in their order. Secrets leave only in [Service.answerGranted].
+// The loop has the checks that precede each such command, in their order. Secrets leave only in
+// [Service.answerGranted].
 func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.Answer, error) {
 	wait, err := c.Wait()
 	if err != nil {
@@ -62,8 +64,8 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 	return poll.answerWithoutKeys()
 }
 
-// isGranted reports whether the pod holds all requested keys. If it does and secrets were requested, the command has also
-// written the audit record for their disclosure.
+// isGranted reports whether the pod holds all requested keys. If it does and secrets were
+// requested, the command has also written the audit record for their disclosure.
 func isGranted(got fsm.Allocated, body allocationBody) bool {
 	a := got.Allocation
 	return got.Request == nil && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD &&
@@ -114,8 +116,8 @@ func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, got fsm
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	// Ask the gate again. A pause may have begun after the command was applied, and the state machine does not ask at feature
-	// levels below fsm.SafeguardLevel.
+	// Ask the gate again. A pause may have begun after the command was applied, and the state
+	// machine does not ask at feature levels below fsm.SafeguardLevel.
 	latest := c.Node().View()
 	if refusal := latest.WithholdsKeystores(a); refusal != nil {
 		return answerWithheld(latest, body, refusal)

@@ -13,13 +13,16 @@ type pollStep int
 const (
 	// pollArrived is the first step. The caller has just been authorized.
 	pollArrived pollStep = iota
-	// pollProposed follows a command that granted no keys. The view is up to date, and no other command comes before a wait.
+	// pollProposed follows a command that granted no keys. The view is up to date, and no other
+	// command comes before a wait.
 	pollProposed
-	// pollWaited follows a wait. Meanwhile the caller may have lost its access, and this node its leadership.
+	// pollWaited follows a wait. Meanwhile the caller may have lost its access, and this node its
+	// leadership.
 	pollWaited
 )
 
-// allocationPoll is the waiting part of a request for keys, a long poll. It proposes nothing and has no secrets.
+// allocationPoll is the waiting part of a request for keys, a long poll. It proposes nothing and
+// has no secrets.
 type allocationPoll struct {
 	call     *httpserver.Call
 	body     allocationBody
@@ -38,8 +41,8 @@ func beginPoll(c *httpserver.Call, body allocationBody, wait time.Duration) *all
 	return &allocationPoll{call: c, body: body, deadline: time.Now().Add(wait), slot: c.HoldSlot(), view: c.Node().View()}
 }
 
-// waitUntilCommandIsDue returns true once the state has no such pending request, because it is new, was withdrawn, or has its
-// keys ready. It returns false if the poll ends before that.
+// waitUntilCommandIsDue returns true once the state has no such pending request, because it is new,
+// was withdrawn, or has its keys ready. It returns false if the poll ends before that.
 func (p *allocationPoll) waitUntilCommandIsDue() bool {
 	for p.last == pollProposed || isPending(p.view, p.body) {
 		if !p.waitForChange() {
@@ -49,7 +52,8 @@ func (p *allocationPoll) waitUntilCommandIsDue() bool {
 	return true
 }
 
-// waitForChange returns false if the time is up, if the caller should learn of a new reason, or if the request cannot be held.
+// waitForChange returns false if the time is up, if the caller should learn of a new reason, or if
+// the request cannot be held.
 func (p *allocationPoll) waitForChange() (changed bool) {
 	left := time.Until(p.deadline)
 	if left <= 0 || p.reasonChanged() {
@@ -64,8 +68,8 @@ func (p *allocationPoll) waitForChange() (changed bool) {
 	return true
 }
 
-// reasonChanged reports whether the request now waits for a different reason than at the previous call. It ignores the reason's
-// text. Generating keys and depositing count as the same reason.
+// reasonChanged reports whether the request now waits for a different reason than at the previous
+// call. It ignores the reason's text. Generating keys and depositing count as the same reason.
 func (p *allocationPoll) reasonChanged() bool {
 	now := reasonCode(p.view, p.view.Request(p.body.Namespace, p.body.Pod))
 	if now == reasonGenerating {
@@ -90,8 +94,9 @@ func (p *allocationPoll) noteCommand() {
 	p.view = p.call.Node().View()
 }
 
-// answerWithoutKeys answers 202 with the status of the pod's pending request. Unless a command has just shown that the view is up to
-// date, or the server is stopping, it does a linearizable read, because this node may have lost its leadership and have stale state.
+// answerWithoutKeys answers 202 with the status of the pod's pending request. Unless a command has
+// just shown that the view is up to date, or the server is stopping, it does a linearizable read,
+// because this node may have lost its leadership and have stale state.
 func (p *allocationPoll) answerWithoutKeys() (httpserver.Answer, error) {
 	if p.err != nil {
 		return httpserver.Answer{}, p.err
@@ -106,7 +111,8 @@ func (p *allocationPoll) answerWithoutKeys() (httpserver.Answer, error) {
 	return httpserver.Pending(status, retryAfter(status)), nil
 }
 
-// isPending reports whether the state already contains this request, so that another command would change nothing.
+// isPending reports whether the state already contains this request, so that another command would
+// change nothing.
 func isPending(view *fsm.View, body allocationBody) bool {
 	r := view.Request(body.Namespace, body.Pod)
 	keys := int64(r.GetKeys())

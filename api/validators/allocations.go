@@ -46,8 +46,8 @@ func (r visibleState) streamJSON(holdings iter.Seq[shares.Holding]) httpserver.A
 	return httpserver.Stream(httpserver.JSONType, func(w io.Writer) error { return r.writeJSON(w, holdings) })
 }
 
-// writeJSON writes the JSON of wire.Assignments piece by piece instead of building it in memory, because there can be
-// 100,000 keys.
+// writeJSON writes the JSON of wire.Assignments piece by piece instead of building it in memory,
+// because there can be 100,000 keys.
 func (r visibleState) writeJSON(w io.Writer, holdings iter.Seq[shares.Holding]) error {
 	m := r.View.Meta()
 	id, err := json.Marshal(m.GetClusterId())
@@ -77,8 +77,8 @@ func (r visibleState) writeJSON(w io.Writer, holdings iter.Seq[shares.Holding]) 
 	return nil
 }
 
-// lastSignedEpochs maps each public key of an allocation to the target epoch of its last attestation. The epochs come from
-// the remote signer's history.
+// lastSignedEpochs maps each public key of an allocation to the target epoch of its last
+// attestation. The epochs come from the remote signer's history.
 func (r visibleState) lastSignedEpochs(h shares.Holding) map[string]int64 {
 	if !h.Remote {
 		return nil

@@ -15,10 +15,12 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
 
-// agreedChainTimeout limits the wait for all beacon nodes. One that hangs is given up after a third of its own timeout.
+// agreedChainTimeout limits the wait for all beacon nodes. One that hangs is given up after a third
+// of its own timeout.
 const agreedChainTimeout = 10 * time.Second
 
-// confirmChain handles an admin's confirmation that the former signers of keys followed the chain of the beacon nodes.
+// confirmChain handles an admin's confirmation that the former signers of keys followed the chain
+// of the beacon nodes.
 func (s *Service) confirmChain(c *httpserver.Call, body wire.ChainConfirmation) (httpserver.Answer, error) {
 	dryRun, err := c.Flag("dryRun")
 	if err != nil {
@@ -67,7 +69,8 @@ func keysToConfirm(view *fsm.View, body wire.ChainConfirmation) (_ *fsmpb.Confir
 	return command, err
 }
 
-// addAgreedChain completes the command with the chain as the beacon nodes and this node's clock see it now.
+// addAgreedChain completes the command with the chain as the beacon nodes and this node's clock see
+// it now.
 func (s *Service) addAgreedChain(ctx context.Context, command *fsmpb.ConfirmChain) error {
 	if s.cfg.AgreedChain == nil {
 		return problem.New(problem.NoBeaconNode, "the servers cannot know which epoch the chain has justified: start them with --beacon-api")

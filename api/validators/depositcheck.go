@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// missingDeposits answers which of the given keys have no deposit on the chain. It is meant for keys that are not imported
-// yet.
+// missingDeposits answers which of the given keys have no deposit on the chain. It is meant for
+// keys that are not imported yet.
 func (s *Service) missingDeposits(c *httpserver.Call, body wire.PublicKeys) (httpserver.Answer, error) {
 	answer := wire.PublicKeys{Pubkeys: []string{}}
 	pubkeys, err := pubkeyList(body.Pubkeys, maxExportedKeys)
@@ -35,11 +35,13 @@ func (s *Service) missingDeposits(c *httpserver.Call, body wire.PublicKeys) (htt
 	return httpserver.OK(answer), nil
 }
 
-// depositCheckWait is how long an import request waits while the chain is searched for the deposits of the imported keys.
+// depositCheckWait is how long an import request waits while the chain is searched for the deposits
+// of the imported keys.
 const depositCheckWait = 3 * time.Second
 
-// awaitDepositCheck waits until the deposit controller has searched the chain for the keys' deposits, but no longer than
-// depositCheckWait. It then returns the current state. No pod gets the keys while the search is pending.
+// awaitDepositCheck waits until the deposit controller has searched the chain for the keys'
+// deposits, but no longer than depositCheckWait. It then returns the current state. No pod gets the
+// keys while the search is pending.
 func awaitDepositCheck(c *httpserver.Call, pubkeys []validator.PublicKey) *fsm.View {
 	ctx, cancel := context.WithTimeout(c.Context(), depositCheckWait)
 	defer cancel()

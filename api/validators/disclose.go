@@ -11,16 +11,16 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// disclose encrypts the secrets of an allocation for the recipient. Call it only after the state machine has recorded the
-// disclosure.
+// disclose encrypts the secrets of an allocation for the recipient. Call it only after the state
+// machine has recorded the disclosure.
 func (s *Service) disclose(ctx context.Context, view *fsm.View, to wire.Recipient, a *fsmpb.Allocation) (wire.Sealed, error) {
 	p := a.GetPod()
 	info := wire.AllocationInfo(view.Meta().GetClusterId(), p.GetNamespace(), p.GetName(), p.GetUid())
 	return s.encryptKeys(ctx, view, to, info, a.GetKeys(), a.GetFence())
 }
 
-// encryptKeys encrypts the secrets of the given keys for the recipient. info is the HPKE info, which binds the message to
-// its purpose.
+// encryptKeys encrypts the secrets of the given keys for the recipient. info is the HPKE info,
+// which binds the message to its purpose.
 func (s *Service) encryptKeys(
 	ctx context.Context, view *fsm.View, to wire.Recipient, info []byte, pubkeys [][]byte, fence uint64,
 ) (wire.Sealed, error) {

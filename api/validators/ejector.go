@@ -18,8 +18,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// ejectorBody is the request of Lido's validator ejector. Unlike other bodies it may have unknown fields, because the
-// ejector posts its whole record of an event, and new versions of the ejector add fields.
+// ejectorBody is the request of Lido's validator ejector. Unlike other bodies it may have unknown
+// fields, because the ejector posts its whole record of an event, and new versions of the ejector
+// add fields.
 type ejectorBody wire.EjectorRequest
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -27,8 +28,8 @@ func (b *ejectorBody) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal(data, (*wire.EjectorRequest)(b))
 }
 
-// requestExit is the webhook for Lido's validator ejector. The ejector repeats its request for as long as it sees the
-// validator as active.
+// requestExit is the webhook for Lido's validator ejector. The ejector repeats its request for as
+// long as it sees the validator as active.
 func (s *Service) requestExit(c *httpserver.Call, body ejectorBody) (httpserver.Answer, error) {
 	index, err := strconv.ParseInt(body.ValidatorIndex, 10, 64)
 	if err != nil {
@@ -42,7 +43,8 @@ func (s *Service) requestExit(c *httpserver.Call, body ejectorBody) (httpserver.
 	return httpserver.OK(wire.EjectorRequest(body)), err
 }
 
-// recordRefusedExit records every error of the webhook, including failed authentication. It does not change the answer.
+// recordRefusedExit records every error of the webhook, including failed authentication. It does
+// not change the answer.
 func (s *Service) recordRefusedExit(c *httpserver.Call, p *problem.Problem) (httpserver.Answer, error) {
 	if p.Kind.Status < http.StatusBadRequest {
 		return httpserver.Answer{}, p
@@ -55,8 +57,9 @@ func (s *Service) recordRefusedExit(c *httpserver.Call, p *problem.Problem) (htt
 	return httpserver.Answer{}, p
 }
 
-// subjectOfExit returns the key and the pool that a request is about. The key is left empty unless the caller has access to
-// the key's pool, so that a caller cannot cause an alert about another owner's validator.
+// subjectOfExit returns the key and the pool that a request is about. The key is left empty unless
+// the caller has access to the key's pool, so that a caller cannot cause an alert about another
+// owner's validator.
 func subjectOfExit(c *httpserver.Call) RefusedExit {
 	var subject RefusedExit
 	if c.Caller.Name == "" {
@@ -79,31 +82,34 @@ func subjectOfExit(c *httpserver.Call) RefusedExit {
 }
 
 const (
-	// A refused exit request is remembered until the validator exits, or until refusedExitRetention has passed since the last
-	// request. If the validator's key is unknown, there is no way to tell that the problem is solved. Such a refusal expires
-	// after unknownRefusalRetention instead. That is about three of the ejector's rounds, which take 384 seconds each.
+	// A refused exit request is remembered until the validator exits, or until refusedExitRetention
+	// has passed since the last request. If the validator's key is unknown, there is no way to tell
+	// that the problem is solved. Such a refusal expires after unknownRefusalRetention instead.
+	// That is about three of the ejector's rounds, which take 384 seconds each.
 	refusedExitRetention    = 24 * time.Hour
 	unknownRefusalRetention = 20 * time.Minute
-	// These constants bound the list of refused exit requests. Once a pool has maxRefusedOfPool entries, refusals for
-	// further keys share one entry for that pool. Once the list has maxRefusedExits entries, refusals for further pools
-	// share one entry too.
+	// These constants bound the list of refused exit requests. Once a pool has maxRefusedOfPool
+	// entries, refusals for further keys share one entry for that pool. Once the list has
+	// maxRefusedExits entries, refusals for further pools share one entry too.
 	maxRefusedOfPool = 10
 	maxRefusedExits  = 100
 	// maxRefusalDetail is the maximum length of a stored error text in bytes.
 	maxRefusalDetail = 400
-	// refusalLogInterval is the minimum time between log messages about repeated refusals that have no validator key.
+	// refusalLogInterval is the minimum time between log messages about repeated refusals that have
+	// no validator key.
 	refusalLogInterval = time.Second
 )
 
-// RefusedExit sums up the refused requests for the exit of one validator. Key is empty if the validator is unknown.
+// RefusedExit sums up the refused requests for the exit of one validator. Key is empty if the
+// validator is unknown.
 type RefusedExit struct {
 	Key, Pool, Detail string
 	Count             int
 	First, Last       time.Time
 }
 
-// RefusedExits remembers the exit requests from Lido's validator ejector that this node has refused. The zero value is ready
-// to use.
+// RefusedExits remembers the exit requests from Lido's validator ejector that this node has
+// refused. The zero value is ready to use.
 type RefusedExits struct {
 	mu     sync.Mutex
 	list   []*RefusedExit
@@ -141,7 +147,8 @@ func (r *RefusedExits) add(refused RefusedExit, now time.Time) (log bool) {
 	if refused.Key != "" {
 		return true
 	}
-	// Even unauthenticated callers can cause refusals that have no validator key, so these log messages are rate-limited.
+	// Even unauthenticated callers can cause refusals that have no validator key, so these log
+	// messages are rate-limited.
 	if sum.Count > 1 && now.Sub(r.logged) < refusalLogInterval {
 		return false
 	}

@@ -76,14 +76,15 @@ type exitParams struct {
 	exiting      bool
 }
 
-// exitEpoch returns the epoch to put into a voluntary exit, normally the current one. During the first quarter of an epoch
-// it returns the previous epoch, because Teku and Nimbus reject an exit for an epoch that has no block yet. An earlier epoch
-// does not change the exit's effect.
+// exitEpoch returns the epoch to put into a voluntary exit, normally the current one. During the
+// first quarter of an epoch it returns the previous epoch, because Teku and Nimbus reject an exit
+// for an epoch that has no block yet. An earlier epoch does not change the exit's effect.
 func (c Chain) exitEpoch(now time.Time) uint64 {
 	return c.epochAt(now.Add(-time.Duration(c.SlotsPerEpoch*c.SecondsPerSlot) * time.Second / 4))
 }
 
-// planExit looks a validator up on the beacon node. It returns a preview of the validator's exit, and the values to sign.
+// planExit looks a validator up on the beacon node. It returns a preview of the validator's exit,
+// and the values to sign.
 func (s *Service) planExit(
 	c *httpserver.Call, chain *Chain, pubkey validator.PublicKey, use beacon.QueueUse,
 ) (wire.ExitPreview, exitParams, error) {
@@ -107,7 +108,8 @@ func errNoValidator(pubkey string) error {
 	return problem.New(problem.WrongState, "the beacon chain has no validator with key %s", pubkey)
 }
 
-// predictExit returns the expected consequences of a validator's exit, and the values that its signature must cover.
+// predictExit returns the expected consequences of a validator's exit, and the values that its
+// signature must cover.
 func (c Chain) predictExit(
 	view *fsm.View, pubkey validator.PublicKey, v *beacon.Validator, rules beacon.Rules,
 ) (wire.ExitPreview, exitParams) {
@@ -155,8 +157,8 @@ func (c Chain) predictExit(
 	return p, terms
 }
 
-// startOf returns when an epoch begins. It returns the zero time for an epoch in the far future, such as the one that means
-// "not scheduled".
+// startOf returns when an epoch begins. It returns the zero time for an epoch in the far future,
+// such as the one that means "not scheduled".
 func (c Chain) startOf(epoch uint64) time.Time {
 	const limit = 1 << 32
 	if epoch > limit {
@@ -178,7 +180,8 @@ func (s *Service) exitValidator(c *httpserver.Call, body wire.ExitRequest) (http
 
 var errExiting = errors.New("the validator already exits, or has exited")
 
-// exitRejectionTimeout is how long a request for an exit can wait for a rejection. Older clients repeat it after 10 seconds.
+// exitRejectionTimeout is how long a request for an exit can wait for a rejection. Older clients
+// repeat it after 10 seconds.
 const exitRejectionTimeout = 9500 * time.Millisecond
 
 // signExit signs one voluntary exit, and submits it if the request says so.
@@ -245,8 +248,9 @@ func (x plannedExit) signed() wire.SignedExit {
 	}
 }
 
-// recordAndSignExits signs the exits and stores the signatures in the slice. It first records the exits in the Raft log, so that no exit
-// is signed without an audit record or beyond the daily limit, and so that the next leader submits what this one may not.
+// recordAndSignExits signs the exits and stores the signatures in the slice. It first records the
+// exits in the Raft log, so that no exit is signed without an audit record or beyond the daily
+// limit, and so that the next leader submits what this one may not.
 func (s *Service) recordAndSignExits(c *httpserver.Call, chain *Chain, exits []plannedExit) error {
 	view := c.Node().View()
 	allow := &fsmpb.AllowExits{MaxPerDay: s.cfg.MaxExitsPerDay}
@@ -281,8 +285,9 @@ func (s *Service) recordAndSignExits(c *httpserver.Call, chain *Chain, exits []p
 	})
 }
 
-// submitExit sends a recorded exit to the beacon nodes. As long as the cluster keeps sending it, their failure is only a warning.
-// A rejected exit is not sent again, unless an earlier request for it still stands.
+// submitExit sends a recorded exit to the beacon nodes. As long as the cluster keeps sending it,
+// their failure is only a warning. A rejected exit is not sent again, unless an earlier request for
+// it still stands.
 func (s *Service) submitExit(c *httpserver.Call, exit plannedExit, timeout time.Duration) (warning string, _ error) {
 	isTracked := func() bool { return c.Node().View().SubmittedExit(exit.key.GetPubkey()) != nil }
 	ctx, cancel := context.WithTimeout(c.Context(), timeout)
@@ -336,8 +341,8 @@ func recordFailedExit(c *httpserver.Call, exit plannedExit, reason error) {
 	}
 }
 
-// resolveExitParams determines the values to sign for an exit. They come from the request, and from the beacon node if there is
-// one.
+// resolveExitParams determines the values to sign for an exit. They come from the request, and from
+// the beacon node if there is one.
 func (s *Service) resolveExitParams(
 	c *httpserver.Call, chain *Chain, pubkey validator.PublicKey, body wire.ExitRequest,
 ) (terms exitParams, err error) {
@@ -365,8 +370,8 @@ func (s *Service) resolveExitParams(
 	case body.ValidatorIndex != nil && *body.ValidatorIndex != preview.ValidatorIndex:
 		return terms, problem.BadField("validatorIndex", "key %s has index %d, not %d", pubkey, preview.ValidatorIndex,
 			*body.ValidatorIndex)
-	// If the validator cannot exit yet, refuse only to submit the exit, not to sign it. A signed exit never expires
-	// (EIP-7044), so it can be submitted later.
+	// If the validator cannot exit yet, refuse only to submit the exit, not to sign it. A signed
+	// exit never expires (EIP-7044), so it can be submitted later.
 	case preview.Obstacle != "" && body.Submit:
 		err = problem.New(problem.WrongState, "key %s cannot exit now: %s", pubkey, preview.Obstacle)
 		if terms.exiting {
@@ -378,8 +383,9 @@ func (s *Service) resolveExitParams(
 	return terms, nil
 }
 
-// givenForkVersion returns the Capella fork version from the request or the network's configuration. If both have a version,
-// the two must be equal. If neither has one, it returns zero.
+// givenForkVersion returns the Capella fork version from the request or the network's
+// configuration. If both have a version, the two must be equal. If neither has one, it returns
+// zero.
 func givenForkVersion(chain *Chain, text string) ([4]byte, error) {
 	if text == "" {
 		return chain.CapellaForkVersion, nil

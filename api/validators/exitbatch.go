@@ -10,7 +10,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// maxExitBatch is the maximum number of keys in a batch. They are looked up with one request to the beacon node.
+// maxExitBatch is the maximum number of keys in a batch. They are looked up with one request to the
+// beacon node.
 const maxExitBatch = 500
 
 func (s *Service) previewExits(c *httpserver.Call, body wire.ExitBatch) (httpserver.Answer, error) {
@@ -87,8 +88,8 @@ func (s *Service) planExits(c *httpserver.Call, body wire.ExitBatch, use beacon.
 	return previews, exits, nil
 }
 
-// exitingKeys looks keys up after confirming that this node is the leader. Keys in pools that the caller has no access to
-// are treated as unknown.
+// exitingKeys looks keys up after confirming that this node is the leader. Keys in pools that the
+// caller has no access to are treated as unknown.
 func exitingKeys(c *httpserver.Call, texts []string) (known []validator.PublicKey, unknown []string, err error) {
 	pubkeys, err := pubkeyList(texts, maxExitBatch)
 	if err != nil {

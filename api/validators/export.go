@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// exportKeys discloses the secrets of keys. It does so only after the state machine has retired the keys and recorded the
-// export.
+// exportKeys discloses the secrets of keys. It does so only after the state machine has retired the
+// keys and recorded the export.
 func (s *Service) exportKeys(c *httpserver.Call, body wire.KeyExport) (httpserver.Answer, error) {
 	pubkeys, err := pubkeyList(body.Pubkeys, maxExportedKeys)
 	if err != nil {

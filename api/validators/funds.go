@@ -7,8 +7,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// fundsOf converts the status of the funding account to its API type. If the leader has not read the account yet, it returns
-// the zero value, which is omitted from JSON.
+// fundsOf converts the status of the funding account to its API type. If the leader has not read
+// the account yet, it returns the zero value, which is omitted from JSON.
 func fundsOf(f *fsmpb.Funds) wire.Funds {
 	if len(f.GetAccount()) == 0 {
 		return wire.Funds{}
@@ -21,7 +21,8 @@ func fundsOf(f *fsmpb.Funds) wire.Funds {
 	}
 }
 
-// PaceOf returns the leader's limits on new deposits, and how many deposits count toward the daily limit so far.
+// PaceOf returns the leader's limits on new deposits, and how many deposits count toward the daily
+// limit so far.
 func PaceOf(view *fsm.View) wire.Pace {
 	f := view.DepositStatus().GetFunds()
 	p := wire.Pace{Off: f.GetDepositsOff(), MaxPerDay: int64(f.GetMaxPerDay())}

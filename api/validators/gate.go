@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/conditions"
 )
 
-// usesOf asks the state machine's gate what a key may be used for now: by its holder, or else by a pod that would get it.
+// usesOf asks the state machine's gate what a key may be used for now: by its holder, or else by a
+// pod that would get it.
 func usesOf(view *fsm.View, k *fsmpb.Key) wire.KeyUses {
 	ask := func(purpose fsm.Purpose) wire.KeyUse {
 		refusal := view.RefuseUse(k.GetPubkey(), fsm.Use{

@@ -19,8 +19,9 @@ import (
 const (
 	// maxExportedKeys is the maximum number of keys in one request.
 	maxExportedKeys = 1000
-	// maxImportAttempts limits how often the import of a slashing protection file is tried. An attempt fails if a pod gets
-	// one of the keys after the file was checked, but before the import command is applied.
+	// maxImportAttempts limits how often the import of a slashing protection file is tried. An
+	// attempt fails if a pod gets one of the keys after the file was checked, but before the import
+	// command is applied.
 	maxImportAttempts = 5
 )
 
@@ -75,8 +76,8 @@ func (s *Service) importHistory(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 }
 
-// epochClock is the current epoch according to one host: the leader or the caller. An import is checked against both clocks,
-// because either one can be wrong.
+// epochClock is the current epoch according to one host: the leader or the caller. An import is
+// checked against both clocks, because either one can be wrong.
 type epochClock struct {
 	name  string
 	epoch uint64
@@ -86,8 +87,8 @@ func (c Chain) epochAt(t time.Time) uint64 {
 	return uint64(c.slotAt(t) / c.SlotsPerEpoch) //nolint:gosec // not negative
 }
 
-// planImport decides for each key in the file whether its history can be imported. It returns these results, and the command
-// that imports the accepted histories.
+// planImport decides for each key in the file whether its history can be imported. It returns these
+// results, and the command that imports the accepted histories.
 func (c Chain) planImport(view *fsm.View, file *signinghistory.File, clocks []epochClock) (wire.ImportedHistories, *fsmpb.ImportHistory) {
 	results := wire.ImportedHistories{Keys: make([]wire.ImportedHistory, len(file.Keys))}
 	command := &fsmpb.ImportHistory{}
@@ -108,8 +109,8 @@ func (c Chain) planImport(view *fsm.View, file *signinghistory.File, clocks []ep
 	return results, command
 }
 
-// rejectHistory returns why a key's history must not be imported, or "" if it may be. The stored history never moves
-// backward, so an epoch far in the future would block the key permanently.
+// rejectHistory returns why a key's history must not be imported, or "" if it may be. The stored
+// history never moves backward, so an epoch far in the future would block the key permanently.
 func (c Chain) rejectHistory(view *fsm.View, known *fsmpb.Key, k signinghistory.Key, clocks []epochClock) string {
 	h := known.GetHolder()
 	if known.GetState() == fsmpb.KeyState_KEY_STATE_SHARED {
@@ -171,7 +172,8 @@ func (s *Service) exportHistory(c *httpserver.Call, body wire.HistoryExport) (ht
 	return httpserver.OK(file), nil
 }
 
-// mayStillSign reports whether a key is in use, or is in quarantine without proof that its last holder has terminated.
+// mayStillSign reports whether a key is in use, or is in quarantine without proof that its last
+// holder has terminated.
 func mayStillSign(view *fsm.View, k *fsmpb.Key) bool {
 	switch k.GetState() { //nolint:exhaustive // keys in other states have no holder
 	case fsmpb.KeyState_KEY_STATE_HELD, fsmpb.KeyState_KEY_STATE_SHARED:

@@ -63,8 +63,8 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 	return httpserver.OK(list), nil
 }
 
-// checkReturningKeys refuses to import a key that was retired in a pool that the caller has no access to. Otherwise the
-// caller could take over another owner's key.
+// checkReturningKeys refuses to import a key that was retired in a pool that the caller has no
+// access to. Otherwise the caller could take over another owner's key.
 func checkReturningKeys(c *httpserver.Call, pubkeys []validator.PublicKey) error {
 	view := c.Node().View()
 	for _, pubkey := range pubkeys {
@@ -75,8 +75,8 @@ func checkReturningKeys(c *httpserver.Call, pubkeys []validator.PublicKey) error
 	return nil
 }
 
-// readImport parses the decrypted key pairs of an import, and checks each secret key against its public key. The caller must
-// zero the returned secrets, even after an error.
+// readImport parses the decrypted key pairs of an import, and checks each secret key against its
+// public key. The caller must zero the returned secrets, even after an error.
 func readImport(plaintext []byte) (secrets []*validator.SecretKey, pubkeys []validator.PublicKey, err error) {
 	n, records, err := wire.ImportRecords(plaintext)
 	if err != nil {
@@ -102,8 +102,9 @@ func readImport(plaintext []byte) (secrets []*validator.SecretKey, pubkeys []val
 	return secrets, pubkeys, nil
 }
 
-// confirmStopped handles an operator's confirmation that no other validator client uses a key. Keys need this confirmation
-// if they were imported, or if their deposit was found on the chain (adopted keys).
+// confirmStopped handles an operator's confirmation that no other validator client uses a key. Keys
+// need this confirmation if they were imported, or if their deposit was found on the chain (adopted
+// keys).
 func (s *Service) confirmStopped(c *httpserver.Call, body wire.StoppedKey) (httpserver.Answer, error) {
 	pubkey, err := pathPubkey(c)
 	if err != nil {
@@ -130,8 +131,9 @@ func (s *Service) confirmStopped(c *httpserver.Call, body wire.StoppedKey) (http
 	return c.Change(fsmpb.NewCommand(&fsmpb.WaiveDeposit{Pubkey: pubkey, Fence: fence}))
 }
 
-// cannotHaveSigned reports whether a confirmed key needs neither the check for activity nor the wait, because the chain has yet to
-// begin. The state gets no mark of this, which a wrong clock could set and a restore would keep.
+// cannotHaveSigned reports whether a confirmed key needs neither the check for activity nor the
+// wait, because the chain has yet to begin. The state gets no mark of this, which a wrong clock
+// could set and a restore would keep.
 func (s *Service) cannotHaveSigned(c *httpserver.Call, pubkey []byte, body wire.StoppedKey) bool {
 	view := c.Node().View()
 	k := view.Key(pubkey)
@@ -150,8 +152,8 @@ func derivationPath(k *fsmpb.Key) string {
 	return validator.SigningPath(k.GetIndex())
 }
 
-// showImported fills in the fields of w that describe an import, a deposit made outside the cluster, and a quarantine that
-// is not tied to a pod.
+// showImported fills in the fields of w that describe an import, a deposit made outside the
+// cluster, and a quarantine that is not tied to a pod.
 func showImported(w *wire.Key, k *fsmpb.Key) {
 	w.Imported = k.GetImported()
 	w.Returned = k.GetReturned()
@@ -175,8 +177,8 @@ func showImported(w *wire.Key, k *fsmpb.Key) {
 	}
 }
 
-// quarantineEnd describes what must happen for a key to leave quarantine. It handles keys that are not part of an
-// allocation.
+// quarantineEnd describes what must happen for a key to leave quarantine. It handles keys that are
+// not part of an allocation.
 func quarantineEnd(k *fsmpb.Key) string {
 	switch {
 	case k.GetRestored() && k.GetProof() == nil:

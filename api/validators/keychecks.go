@@ -62,7 +62,8 @@ func (s *Service) checkKeys(c *httpserver.Call, body wire.KeyCheck) (httpserver.
 	return httpserver.OK(wire.KeyFindings{Findings: findingsOf(op, facts)}), nil
 }
 
-// recordedFacts leaves out repeated and unknown keys, and those in pools that the caller has no access to.
+// recordedFacts leaves out repeated and unknown keys, and those in pools that the caller has no
+// access to.
 func recordedFacts(c *httpserver.Call, view *fsm.View, pubkeys [][]byte) []conditions.Facts {
 	facts := make([]conditions.Facts, 0, len(pubkeys))
 	seen := make(map[string]bool, len(pubkeys))
@@ -76,7 +77,8 @@ func recordedFacts(c *httpserver.Call, view *fsm.View, pubkeys [][]byte) []condi
 	return facts
 }
 
-// movingFacts returns the facts of the keys that would change their pool, if each maxMove of them moved together.
+// movingFacts returns the facts of the keys that would change their pool, if each maxMove of them
+// moved together.
 func movingFacts(view *fsm.View, facts []conditions.Facts, pool string) (moving []conditions.Facts, _ error) {
 	for batch := range slices.Chunk(facts, maxMove) {
 		move := &fsmpb.MoveKeys{Pool: wirePoolName(pool)}

@@ -37,7 +37,8 @@ func (s *Service) listKeys(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(wire.KeyPage{Keys: keys, Counts: visibleState{c}.keyCounts(), NextCursor: next}), nil
 }
 
-// keyWithQueuePosition describes a key with its submitted exit, and with its place in the queue of deposits if it waits there.
+// keyWithQueuePosition describes a key with its submitted exit, and with its place in the queue of
+// deposits if it waits there.
 func (s *Service) keyWithQueuePosition(c *httpserver.Call, k *fsmpb.Key) wire.Key {
 	w := keyOf(c, c.View, k)
 	w.Exit = s.exitOf(c.View, k)
@@ -117,7 +118,8 @@ func getDeposit(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(depositOf(c.View, d)), nil
 }
 
-// paginate returns up to limit matching rows. If more rows match, it also returns the cursor for the next page.
+// paginate returns up to limit matching rows. If more rows match, it also returns the cursor for
+// the next page.
 func paginate[R, W any](rows iter.Seq[R], limit int, pubkey func(R) []byte, matches func(R) bool, show func(R) W) (items []W, next string) {
 	items = []W{}
 	var last []byte

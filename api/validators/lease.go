@@ -36,8 +36,9 @@ func (s *Service) renewLease(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	// If the pod holds its keys without a lease and does not ask to begin one, answer without a Raft command. This read
-	// needs no barrier: at worst, a former leader's outdated answer makes the client repeat the call.
+	// If the pod holds its keys without a lease and does not ask to begin one, answer without a
+	// Raft command. This read needs no barrier: at worst, a former leader's outdated answer makes
+	// the client repeat the call.
 	a := c.Node().View().Allocation(pod.GetNamespace(), pod.GetName())
 	if !begin && a.GetPod().GetUid() == pod.GetUid() && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD &&
 		a.GetLeaseUntilMs() == 0 {
@@ -58,8 +59,9 @@ func (s *Service) leaseOf(c *httpserver.Call, pod *fsmpb.Pod) *wire.Lease {
 	}
 }
 
-// notHolderProblem returns the problem NotTheHolder if err means that the pod has lost its keys and must stop signing. Other errors
-// are returned unchanged. A plain "not-found" would be ambiguous, because an unknown URL path gets that answer too.
+// notHolderProblem returns the problem NotTheHolder if err means that the pod has lost its keys and
+// must stop signing. Other errors are returned unchanged. A plain "not-found" would be ambiguous,
+// because an unknown URL path gets that answer too.
 func notHolderProblem(err error) error {
 	var refusal *fsm.Refusal
 	if errors.As(err, &refusal) && (refusal.Code == fsm.NotFound || refusal.Code == fsm.StaleFence) {

@@ -104,13 +104,15 @@ func (c *keyCollector) Collect(ch chan<- prometheus.Metric) {
 // allocationCounts has the counts that can be computed only by scanning the state.
 type allocationCounts struct {
 	held, quarantined, waiting int
-	oldest                     time.Time // oldest is when the oldest request began, or zero if there is none.
-	at                         time.Time
-	took                       time.Duration
+	// oldest is when the oldest request began, or zero if there is none.
+	oldest time.Time
+	at     time.Time
+	took   time.Duration
 }
 
-// scanReuseFactor limits the time spent on scanning the state: if a scan took d, its result is cached for scanReuseFactor * d. With
-// a million pods, a scan takes a noticeable fraction of a second, so frequent scrapes must not repeat it.
+// scanReuseFactor limits the time spent on scanning the state: if a scan took d, its result is
+// cached for scanReuseFactor * d. With a million pods, a scan takes a noticeable fraction of a
+// second, so frequent scrapes must not repeat it.
 const scanReuseFactor = 50
 
 func (c *keyCollector) count(view *fsm.View, now time.Time) allocationCounts {

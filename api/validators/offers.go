@@ -21,12 +21,13 @@ import (
 )
 
 const (
-	// offerPage is the number of keys in one page. Deriving and signing that many takes less than a second.
+	// offerPage is the number of keys in one page. Deriving and signing that many takes less than a
+	// second.
 	offerPage = 250
-	// These constants limit the requests that register previously issued deposit data. One request has at most
-	// maxRegistration deposits. To find the derivation index of each deposit's key, the server derives keys in order, about
-	// registrationStep keys per request. The search ends when it is registrationGap indexes past the last index known to be
-	// in use.
+	// These constants limit the requests that register previously issued deposit data. One request
+	// has at most maxRegistration deposits. To find the derivation index of each deposit's key, the
+	// server derives keys in order, about registrationStep keys per request. The search ends when
+	// it is registrationGap indexes past the last index known to be in use.
 	maxRegistration  = 100
 	registrationStep = 2048
 	registrationGap  = 5 * fsm.MaxOffer
@@ -34,9 +35,10 @@ const (
 
 var batchID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,100}$`)
 
-// offeredKeys serializes the requests that offer keys. To offer a key is to issue its deposit data, so that another party
-// can pay the deposit. The requests must run one at a time, because each takes its derivation indexes from the current
-// state. offeredKeys also caches the index of each public key that findIndexes has derived.
+// offeredKeys serializes the requests that offer keys. To offer a key is to issue its deposit data,
+// so that another party can pay the deposit. The requests must run one at a time, because each
+// takes its derivation indexes from the current state. offeredKeys also caches the index of each
+// public key that findIndexes has derived.
 type offeredKeys struct {
 	sync.Mutex
 
@@ -44,8 +46,8 @@ type offeredKeys struct {
 	indexes map[validator.PublicKey]uint64
 }
 
-// beginOffer checks that the cluster can offer keys for another party to pay for. It returns the leader's state, and the
-// pool from the request path.
+// beginOffer checks that the cluster can offer keys for another party to pay for. It returns the
+// leader's state, and the pool from the request path.
 func (s *Service) beginOffer(c *httpserver.Call) (*fsm.View, *fsmpb.Pool, error) {
 	if err := c.RequireUnsealed(); err != nil {
 		return nil, nil, err
@@ -71,8 +73,8 @@ func (s *Service) beginOffer(c *httpserver.Call) (*fsm.View, *fsmpb.Pool, error)
 	return view, pool, nil
 }
 
-// offerKeys returns deposit data for keys that another party pays for. It signs the data only after the state has marked the
-// keys as offered, so the cluster never pays for them too.
+// offerKeys returns deposit data for keys that another party pays for. It signs the data only after
+// the state has marked the keys as offered, so the cluster never pays for them too.
 func (s *Service) offerKeys(c *httpserver.Call, body wire.OfferRequest) (httpserver.Answer, error) {
 	s.offered.Lock()
 	defer s.offered.Unlock()
@@ -126,12 +128,13 @@ func checkOffer(view *fsm.View, pool *fsmpb.Pool, body wire.OfferRequest) error 
 	return nil
 }
 
-// maxUnpaidOffers limits how many keys of one pool can wait for another party to pay their deposits. Admins of the whole
-// cluster may exceed it.
+// maxUnpaidOffers limits how many keys of one pool can wait for another party to pay their
+// deposits. Admins of the whole cluster may exceed it.
 //
-// The limit protects the other pools, because all pools derive such keys from one range of indexes. After a restore, the
-// cluster finds the keys again by scanning that range, and gives up after a long run of unpaid keys. Pools with keys beyond
-// that gap could not register their deposit data again.
+// The limit protects the other pools, because all pools derive such keys from one range of indexes.
+// After a restore, the cluster finds the keys again by scanning that range, and gives up after a
+// long run of unpaid keys. Pools with keys beyond that gap could not register their deposit data
+// again.
 const maxUnpaidOffers = 2 * fsm.MaxOffer
 
 func checkUnpaidOffers(c access.Caller, view *fsm.View, pool *fsmpb.Pool, body wire.OfferRequest) error {
@@ -145,7 +148,8 @@ func checkUnpaidOffers(c access.Caller, view *fsm.View, pool *fsmpb.Pool, body w
 	return nil
 }
 
-// deriveKeys derives n keys from the seed, starting at the index first. The caller must zero the secrets after use.
+// deriveKeys derives n keys from the seed, starting at the index first. The caller must zero the
+// secrets after use.
 func (s *Service) deriveKeys(ctx context.Context, first uint64, n int) (secrets []*validator.SecretKey, pubkeys [][]byte, err error) {
 	list := make([]*fsmpb.Key, n)
 	for i := range list {
@@ -163,8 +167,9 @@ func (s *Service) deriveKeys(ctx context.Context, first uint64, n int) (secrets 
 	})
 }
 
-// signDepositData signs deposit data with the amount and the withdrawal credentials in each key's record. These credentials
-// must still match the pool's settings. The signatures are not verified here, because the client does that.
+// signDepositData signs deposit data with the amount and the withdrawal credentials in each key's
+// record. These credentials must still match the pool's settings. The signatures are not verified
+// here, because the client does that.
 func (s *Service) signDepositData(
 	c *httpserver.Call, view *fsm.View, secrets []*validator.SecretKey, pubkeys [][]byte,
 ) (wire.DepositDataPage, error) {
@@ -204,7 +209,8 @@ func (s *Service) offeredData(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	if view.RestoreOpen() { // After a restore, keys may have deposits that the cluster has not found again yet.
+	if view.RestoreOpen() {
+		// After a restore, keys may have deposits that the cluster has not found again yet.
 		return httpserver.Answer{}, errRestoreOpen()
 	}
 	var list []*fsmpb.Key
@@ -236,8 +242,8 @@ func (s *Service) offeredData(c *httpserver.Call) (httpserver.Answer, error) {
 	return uncachedAnswer(page), err
 }
 
-// registerOffers registers deposit data that was issued earlier. For each key in the data, it finds the derivation index and
-// records the key in the state.
+// registerOffers registers deposit data that was issued earlier. For each key in the data, it finds
+// the derivation index and records the key in the state.
 func (s *Service) registerOffers(c *httpserver.Call, body wire.Registration) (httpserver.Answer, error) {
 	s.offered.Lock()
 	defer s.offered.Unlock()
@@ -268,8 +274,8 @@ func (s *Service) registerOffers(c *httpserver.Call, body wire.Registration) (ht
 	return httpserver.OK(answer), err
 }
 
-// readRegistration verifies the deposit data, and returns the keys that must be registered. A key's index is set if the
-// state knows it.
+// readRegistration verifies the deposit data, and returns the keys that must be registered. A key's
+// index is set if the state knows it.
 func (s *Service) readRegistration(view *fsm.View, body wire.Registration) (wanted []*fsmpb.FoundKey, err error) {
 	switch n := len(body.Deposits); {
 	case n > maxRegistration || body.Complete == (n > 0):
@@ -305,9 +311,9 @@ func decodeHexInto(to []byte, text string) error {
 	return nil
 }
 
-// findIndexes searches for the derivation indexes of the wanted keys by deriving keys from the seed. It stores each index
-// that it finds in the wanted entry. It returns the index at which the next request continues the search, or 0 if the search
-// has ended.
+// findIndexes searches for the derivation indexes of the wanted keys by deriving keys from the
+// seed. It stores each index that it finds in the wanted entry. It returns the index at which the
+// next request continues the search, or 0 if the search has ended.
 func (s *Service) findIndexes(ctx context.Context, view *fsm.View, wanted []*fsmpb.FoundKey) (next int64, err error) {
 	o := &s.offered
 	if seed := view.Secret(fsm.SecretSeed).GetFingerprint(); o.seed != seed || o.indexes == nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// queryCursor returns the position at which a page starts, which is just after the public key in the query parameter "cursor".
+// queryCursor returns the position at which a page starts, which is just after the public key in
+// the query parameter "cursor".
 func queryCursor(c *httpserver.Call) ([]byte, error) {
 	if !c.Query.Has("cursor") {
 		return nil, nil
@@ -23,7 +24,8 @@ func queryCursor(c *httpserver.Call) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append(after, 0), nil // The key plus a zero byte is the first value that sorts after the key.
+	// The key plus a zero byte is the first value that sorts after the key.
+	return append(after, 0), nil
 }
 
 func queryFence(c *httpserver.Call) (uint64, error) {
@@ -34,8 +36,8 @@ func queryFence(c *httpserver.Call) (uint64, error) {
 	return n, nil
 }
 
-// queryPodUID returns the query parameter "podUid". It returns "" if the parameter is absent, which matches a pod with any
-// UID.
+// queryPodUID returns the query parameter "podUid". It returns "" if the parameter is absent, which
+// matches a pod with any UID.
 func queryPodUID(c *httpserver.Call) (string, error) {
 	uid := c.Query.Get("podUid")
 	if c.Query.Has("podUid") && !naming.IsPodUID(uid) {
@@ -65,8 +67,8 @@ func pathPod(c *httpserver.Call) (namespace, name string, err error) {
 	return namespace, name, nil
 }
 
-// podOfPath is the Access.Object of routes about one pod. It takes the namespace and name from the path, and the UID from
-// the query.
+// podOfPath is the Access.Object of routes about one pod. It takes the namespace and name from the
+// path, and the UID from the query.
 func podOfPath(c *httpserver.Call) (access.Object, error) {
 	namespace, name, err := pathPod(c)
 	if err != nil {
@@ -90,8 +92,8 @@ func poolOfPath(c *httpserver.Call) (access.Object, error) {
 	return access.Object{Pool: c.Param("pool")}, nil
 }
 
-// anyPool opens a route to every caller that has access to at least one whole pool. Used as the route's Access.Object
-// function, it names the caller's own first pool as the resource to check.
+// anyPool opens a route to every caller that has access to at least one whole pool. Used as the
+// route's Access.Object function, it names the caller's own first pool as the resource to check.
 func anyPool(c *httpserver.Call) (o access.Object, err error) {
 	if len(c.Caller.Pools) > 0 {
 		o.Pool = c.Caller.Pools[0]
@@ -110,8 +112,9 @@ func poolOfImport(c *httpserver.Call) (access.Object, error) {
 	return access.Object{Pool: cmp.Or(body.Pool, fsm.DefaultPool)}, nil
 }
 
-// poolOfKey builds the Access.Object function for a route about one key, so that the caller needs access to that key's pool. A
-// caller that is limited to other pools gets "not found", and so cannot learn whether the key exists.
+// poolOfKey builds the Access.Object function for a route about one key, so that the caller needs
+// access to that key's pool. A caller that is limited to other pools gets "not found", and so
+// cannot learn whether the key exists.
 func poolOfKey(key func(*httpserver.Call) (string, error)) func(*httpserver.Call) (access.Object, error) {
 	return func(c *httpserver.Call) (access.Object, error) {
 		if len(c.Caller.Pools) == 0 {

@@ -55,8 +55,9 @@ func listPauses(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(visiblePauses(c, c.View)), nil
 }
 
-// MayPause reports whether the caller may pause a target. A caller that is limited to namespaces may not pause single keys,
-// because the pause would stay with a key when it moves to its next holder.
+// MayPause reports whether the caller may pause a target. A caller that is limited to namespaces
+// may not pause single keys, because the pause would stay with a key when it moves to its next
+// holder.
 func MayPause(c access.Caller, view *fsm.View, t *fsmpb.PauseTarget) bool {
 	switch t.GetScope() {
 	case fsmpb.PauseTarget_SCOPE_POD:
@@ -107,15 +108,16 @@ func denyPause(c *httpserver.Call, t *fsmpb.PauseTarget) error {
 	return c.DenyAccess("the pause of " + problem.Quote(fsm.TargetName(t)))
 }
 
-// limitsPodPauses reports whether this caller's pause of a pod must be restricted to keys in the caller's own pools. A pause
-// is tied to the pod's name, so it also applies to later pods with that name. Without the restriction, it could stop a later
-// pod that signs with another owner's keys.
+// limitsPodPauses reports whether this caller's pause of a pod must be restricted to keys in the
+// caller's own pools. A pause is tied to the pod's name, so it also applies to later pods with that
+// name. Without the restriction, it could stop a later pod that signs with another owner's keys.
 func limitsPodPauses(c access.Caller, view *fsm.View) bool {
 	return len(c.Pools) > 0 && view.Meta().GetFeatureLevel() >= fsm.SafeguardLevel
 }
 
-// targetsToPause returns the targets for a pause command, after checking the caller's access to the named ones. If the
-// caller is limited to pools, each named pod becomes one target per pool that the pod uses.
+// targetsToPause returns the targets for a pause command, after checking the caller's access to the
+// named ones. If the caller is limited to pools, each named pod becomes one target per pool that
+// the pod uses.
 func targetsToPause(c *httpserver.Call, named []*fsmpb.PauseTarget) (targets []*fsmpb.PauseTarget, err error) {
 	view := c.Node().View()
 	for _, t := range named {
@@ -140,9 +142,9 @@ func MayResume(c access.Caller, view *fsm.View, t *fsmpb.PauseTarget) bool {
 	return MayPause(c, view, t) && (!inEveryPool || !limitsPodPauses(c, view))
 }
 
-// targetsToResume converts the targets that the caller has named into the targets of a resume command, and checks the caller's
-// access to them. A pod can be paused separately for each pool. So a pod's name expands to all pauses of that pod that the
-// caller may end.
+// targetsToResume converts the targets that the caller has named into the targets of a resume
+// command, and checks the caller's access to them. A pod can be paused separately for each pool. So
+// a pod's name expands to all pauses of that pod that the caller may end.
 func targetsToResume(c *httpserver.Call, named []*fsmpb.PauseTarget) (targets []*fsmpb.PauseTarget, err error) {
 	view := c.Node().View()
 	inPools := make(map[string][]*fsmpb.PauseTarget)
@@ -204,8 +206,9 @@ func namesOfPods(pods []wire.PodWithPausedKeys) (names []string) {
 	return names
 }
 
-// PodsWithKeystores counts the keys that would keep signing if the targets were paused. These are the keys for which a pod may
-// still have a keystore, and so does not need the remote signer. It also returns some of these pods.
+// PodsWithKeystores counts the keys that would keep signing if the targets were paused. These are
+// the keys for which a pod may still have a keystore, and so does not need the remote signer. It
+// also returns some of these pods.
 func PodsWithKeystores(view *fsm.View, targets ...*fsmpb.PauseTarget) (keys int, pods []wire.PodWithPausedKeys) {
 	const maxNamed = 20
 	named := make(map[string]bool, len(targets))
@@ -230,7 +233,8 @@ func PodsWithKeystores(view *fsm.View, targets ...*fsmpb.PauseTarget) (keys int,
 	return keys, pods
 }
 
-// keystoresInPods iterates over the keys whose keystore a pod has, unless that pod is proven to have stopped.
+// keystoresInPods iterates over the keys whose keystore a pod has, unless that pod is proven to
+// have stopped.
 func keystoresInPods(view *fsm.View) iter.Seq2[*fsmpb.Key, *fsmpb.Pod] {
 	return func(yield func(*fsmpb.Key, *fsmpb.Pod) bool) {
 		for k, pod := range view.FormerHolders() {
@@ -291,7 +295,8 @@ func pausesOf(view *fsm.View, pubkeys [][]byte) (list []wire.Pause) {
 	return list
 }
 
-// showSigning adds the key's signing pause to the answer. On the leader it also adds the key's validator duties.
+// showSigning adds the key's signing pause to the answer. On the leader it also adds the key's
+// validator duties.
 func (s *Service) showSigning(w *wire.Key, view *fsm.View, k *fsmpb.Key) {
 	w.Pause = pauseOf(view.PauseOf(k.GetHolder(), k))
 	if s.cfg.KeyDuties == nil || k.GetValidatorStatus() == "" {

@@ -40,8 +40,9 @@ func pendingStatus(view *fsm.View, body allocationBody) wire.PendingAllocation {
 	return p
 }
 
-// awaitsConfirmation reports whether any key waits for an operator to confirm that no other validator uses it. This applies
-// to imported keys, and to keys whose deposit was found on the chain (adopted keys).
+// awaitsConfirmation reports whether any key waits for an operator to confirm that no other
+// validator uses it. This applies to imported keys, and to keys whose deposit was found on the
+// chain (adopted keys).
 func awaitsConfirmation(view *fsm.View) bool {
 	for k := range view.QuarantinedWithoutPod() {
 		if fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil {
@@ -78,8 +79,8 @@ func PendingOf(view *fsm.View, r *fsmpb.Request) wire.PendingAllocation {
 	return p
 }
 
-// supersededStatus describes a request that disappeared from the state before it could be answered. Either it was withdrawn, or a
-// pod with the same name and another UID replaced it.
+// supersededStatus describes a request that disappeared from the state before it could be answered.
+// Either it was withdrawn, or a pod with the same name and another UID replaced it.
 func supersededStatus(view *fsm.View, body allocationBody, r *fsmpb.Request) wire.PendingAllocation {
 	p := wire.PendingAllocation{
 		ClusterID: view.Meta().GetClusterId(),
@@ -96,8 +97,8 @@ func supersededStatus(view *fsm.View, body allocationBody, r *fsmpb.Request) wir
 	return p
 }
 
-// reasonCode returns why a request is pending. Of several reasons, it returns the one that must be resolved first. Its cost
-// does not depend on the number of keys.
+// reasonCode returns why a request is pending. Of several reasons, it returns the one that must be
+// resolved first. Its cost does not depend on the number of keys.
 func reasonCode(view *fsm.View, r *fsmpb.Request) string {
 	lacks := len(r.GetReserved()) < int(r.GetWant())
 	status := view.DepositStatus().GetCode()
@@ -112,7 +113,8 @@ func reasonCode(view *fsm.View, r *fsmpb.Request) string {
 		return reasonQuarantine
 	case lacks && view.Secret(fsm.SecretSeed) == nil:
 		return reasonSeedMissing
-	// Ignore the reported status "seed-missing", because an earlier case has checked directly whether the seed exists.
+	// Ignore the reported status "seed-missing", because an earlier case has checked directly
+	// whether the seed exists.
 	case status != "" && status != reasonSeedMissing:
 		return status
 	case lacks:
@@ -158,7 +160,8 @@ func reasonFor(
 	return reason
 }
 
-// endOfQuarantine says when the keys that a request waits for become free, in words that can follow "until".
+// endOfQuarantine says when the keys that a request waits for become free, in words that can follow
+// "until".
 func endOfQuarantine(view *fsm.View, r *fsmpb.Request) string {
 	const maxNamed = 5
 	var named []string
@@ -195,8 +198,8 @@ func otherUIDText(m *fsmpb.Meta, a *fsmpb.Allocation) string {
 		a.GetPod().GetUid(), format.Plural(len(a.GetKeys()), "key"))
 }
 
-// retryAfter returns how long the client should wait before it asks again. The wait is longer if the request is blocked by
-// something that needs an operator or takes a long time.
+// retryAfter returns how long the client should wait before it asks again. The wait is longer if
+// the request is blocked by something that needs an operator or takes a long time.
 func retryAfter(p wire.PendingAllocation) time.Duration {
 	switch p.Reason.Code {
 	case reasonGenerating, reasonDepositing, reasonOtherUID:

@@ -132,13 +132,15 @@ func builderOf(entry wire.Builder, field string) (*fsmpb.Builder, error) {
 	return builder, nil
 }
 
-// urlList matches a list of URLs, or a piece of one, which a parser can take for one URL. Before the query, any separator, quote
-// or second scheme counts. Within it, a separator counts only before the start of another URL or at the end.
+// urlList matches a list of URLs, or a piece of one, which a parser can take for one URL. Before
+// the query, any separator, quote or second scheme counts. Within it, a separator counts only
+// before the start of another URL or at the end.
 var urlList = regexp.MustCompile(`^[^?]*([,;|"']|://[^?]*://)|[,;|](\w+://|\w+@|$)`)
 
 const urlListAdvice = "it looks like a list of URLs: give each relay its own entry, without separators or quotes"
 
-// checkSingleURLs accepts a list of URLs only if the pool has it already, so that the pool's other settings can still be changed.
+// checkSingleURLs accepts a list of URLs only if the pool has it already, so that the pool's other
+// settings can still be changed.
 func checkSingleURLs(spec wire.PoolSpec, pool *fsmpb.Pool) error {
 	if spec.Builders == nil {
 		return nil

@@ -23,8 +23,8 @@ import (
 // maxMove is the maximum number of keys that one request can move.
 const maxMove = 1000
 
-// wirePoolName converts a pool's name to the form used in commands and answers: "" for the default pool, and otherwise the name
-// itself.
+// wirePoolName converts a pool's name to the form used in commands and answers: "" for the default
+// pool, and otherwise the name itself.
 func wirePoolName(name string) string {
 	if name == fsm.DefaultPool {
 		return ""
@@ -53,8 +53,8 @@ func (s *Service) listPools(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(wire.PoolList{Pools: s.Pools(c.View, c.Caller, c.Shares(), c.Shares().Coverage())}), nil
 }
 
-// Pools returns the pools that the caller has access to: first the default pool, then the others by name. coverage is the
-// leader's report on how well pods serve the shared pools.
+// Pools returns the pools that the caller has access to: first the default pool, then the others by
+// name. coverage is the leader's report on how well pods serve the shared pools.
 func (s *Service) Pools(view *fsm.View, caller access.Caller, all *shares.Shares, coverage []shares.Coverage) []wire.Pool {
 	list := []wire.Pool{}
 	counts := s.poolCounts.current(view)
@@ -130,16 +130,16 @@ func (s *Service) poolOf(view *fsm.View, pool *fsmpb.Pool, counts keysByPool, al
 // keysByPool maps a pool's ID to the number of its keys in each state.
 type keysByPool map[uint32]map[string]int64
 
-// poolCounts counts the keys of each pool, which needs a scan of all keys. In a large cluster the result is reused for a
-// while: see scanReuseFactor.
+// poolCounts counts the keys of each pool, which needs a scan of all keys. In a large cluster the
+// result is reused for a while: see scanReuseFactor.
 type poolCounts struct {
 	mu     sync.Mutex
 	counts keysByPool
 	until  time.Time
 }
 
-// current returns the key counts of each pool, possibly from the cache. It returns nil if only the default pool exists. Callers
-// must not modify the result.
+// current returns the key counts of each pool, possibly from the cache. It returns nil if only the
+// default pool exists. Callers must not modify the result.
 func (p *poolCounts) current(view *fsm.View) keysByPool {
 	const fewKeys = 5000
 	p.mu.Lock()
@@ -212,9 +212,9 @@ func checkPoolName(name string) error {
 	return nil
 }
 
-// checkPayer rejects pool settings under which the cluster would refuse to pay deposits. The leader makes the same check
-// before each deposit, but checking here tells the admin at once. An unchanged withdrawal address is accepted, even if the
-// servers' flags no longer allow it.
+// checkPayer rejects pool settings under which the cluster would refuse to pay deposits. The leader
+// makes the same check before each deposit, but checking here tells the admin at once. An unchanged
+// withdrawal address is accepted, even if the servers' flags no longer allow it.
 func (s *Service) checkPayer(settings, old *fsmpb.PoolSettings) error {
 	switch address := settings.GetWithdrawalAddress(); {
 	case settings.GetExternal(), !old.GetExternal() && bytes.Equal(old.GetWithdrawalAddress(), address):

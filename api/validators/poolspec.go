@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// maxPoolKeys is the largest allowed value for the fields maxKeys and shared.keys of a pool's spec.
+	// maxPoolKeys is the largest allowed value for the fields maxKeys and shared.keys of a pool's
+	// spec.
 	maxPoolKeys = 1_000_000
 	// The gas limit is bounded to catch typing errors.
 	minGasLimit = 5000
@@ -81,7 +82,8 @@ func settingsOf(spec wire.PoolSpec) (*fsmpb.PoolSettings, error) {
 	return s, checkAmount(httpserver.Int(s.GetAmountGwei()), s)
 }
 
-// checkRecipients rejects a withdrawal address or fee recipient from which funds could never be recovered.
+// checkRecipients rejects a withdrawal address or fee recipient from which funds could never be
+// recovered.
 func (s *Service) checkRecipients(settings *fsmpb.PoolSettings) error {
 	var network validator.Network
 	if s.cfg.Stakes != nil {
@@ -99,7 +101,8 @@ func (s *Service) checkRecipients(settings *fsmpb.PoolSettings) error {
 	return nil
 }
 
-// addressError describes an invalid address. It does not repeat a value that is long enough to be a secret key.
+// addressError describes an invalid address. It does not repeat a value that is long enough to be a
+// secret key.
 func addressError(text string, err error) string {
 	if len(text) > 50 {
 		return "expected 0x and 40 hexadecimal digits"

@@ -63,8 +63,9 @@ func hasEmptyBuilders(s *fsmpb.PoolSettings) bool {
 	return s.GetBidding() != nil && len(s.GetBidding().GetBuilders()) == 0
 }
 
-// amountWarnings warns if a deposit is too small to activate a validator. There is one exception: a deposit of 1 ETH with
-// compounding credentials that another party pays. Lido's stVaults start with such a deposit, and add the rest as a top-up.
+// amountWarnings warns if a deposit is too small to activate a validator. There is one exception: a
+// deposit of 1 ETH with compounding credentials that another party pays. Lido's stVaults start with
+// such a deposit, and add the rest as a top-up.
 func amountWarnings(s *fsmpb.PoolSettings) []string {
 	predeposit := s.GetExternal() && s.GetCompounding() && s.GetAmountGwei() == validator.MinDepositGwei
 	if s.GetAmountGwei() >= validator.ActivationGwei || predeposit {
@@ -74,7 +75,8 @@ func amountWarnings(s *fsmpb.PoolSettings) []string {
 	return []string{fmt.Sprintf("each deposit is %g ETH, so its validator is not activated until a top-up brings it to 32 ETH", eth)}
 }
 
-// changeWarnings describes how new settings affect the existing keys and pods of a pool. The pool is nil if it is new.
+// changeWarnings describes how new settings affect the existing keys and pods of a pool. The pool
+// is nil if it is new.
 func changeWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warnings []string) {
 	if hasEmptyBuilders(s) && !hasEmptyBuilders(pool.GetSettings()) {
 		warnings = append(warnings, "with an empty list of builders, Prysm stops registering with MEV-Boost at once, even before Gloas: "+
@@ -90,7 +92,8 @@ func changeWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (wa
 	return append(warnings, podWarnings(view, pool, s)...)
 }
 
-// podWarnings names the pods that have or await keys of the pool, but would be refused under the settings s.
+// podWarnings names the pods that have or await keys of the pool, but would be refused under the
+// settings s.
 func podWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warnings []string) {
 	var inForbiddenNamespace, withOwnAllocation, withKeystores []string
 	add := func(pod *fsmpb.Pod, hasKeystores bool) {
@@ -131,7 +134,8 @@ func podWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warni
 	return warnings
 }
 
-// formerCredentialsWarnings names the keys that can still be paid with other withdrawal credentials than those of s.
+// formerCredentialsWarnings names the keys that can still be paid with other withdrawal credentials
+// than those of s.
 func formerCredentialsWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warnings []string) {
 	if keys, former := otherCredentials(view, view.OfferedKeys(pool.GetId(), 0), s); keys > 0 {
 		warnings = append(warnings, fmt.Sprintf("the withdrawal credentials of %s stay %s: files that were handed out still pay to "+
@@ -144,7 +148,8 @@ func formerCredentialsWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSe
 	return warnings
 }
 
-// otherCredentials counts the keys whose withdrawal credentials are not those of s, and lists these credentials.
+// otherCredentials counts the keys whose withdrawal credentials are not those of s, and lists these
+// credentials.
 func otherCredentials(view *fsm.View, keys iter.Seq[*fsmpb.Key], s *fsmpb.PoolSettings) (count int, list string) {
 	others := make(map[string]bool)
 	for k := range keys {

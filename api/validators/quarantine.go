@@ -26,8 +26,8 @@ func quarantineCode(a *fsmpb.Allocation) string {
 	return a.GetCode()
 }
 
-// deletionOf explains why an allocation is still held although its pod is being deleted. It returns the zero value if the
-// pod is not being deleted.
+// deletionOf explains why an allocation is still held although its pod is being deleted. It returns
+// the zero value if the pod is not being deleted.
 func deletionOf(m *fsmpb.Meta, a *fsmpb.Allocation) wire.Rest {
 	if a.GetCode() == "" {
 		return wire.Rest{}
@@ -46,8 +46,8 @@ func RestsUntil(m *fsmpb.Meta, a *fsmpb.Allocation) string {
 	return quarantineEndings(m, a)[0] + " have passed; proof by " + a.GetProof().GetBy()
 }
 
-// quarantineEndings lists the events that would end a quarantine, the most likely first. The same texts appear in events and in log
-// messages.
+// quarantineEndings lists the events that would end a quarantine, the most likely first. The same
+// texts appear in events and in log messages.
 func quarantineEndings(m *fsmpb.Meta, a *fsmpb.Allocation) []string {
 	left := func(at uint64) time.Duration {
 		return (time.Duration(httpserver.Int(at-min(at, m.GetClusterTimeMs()))) * time.Millisecond).Round(time.Second)
@@ -66,8 +66,8 @@ func quarantineEndings(m *fsmpb.Meta, a *fsmpb.Allocation) []string {
 	return podproof.EndedBy(quarantineCode(a), h)
 }
 
-// proofOf converts the proof that a pod has stopped to its form in the API. For nil it returns the zero value, which JSON
-// omits.
+// proofOf converts the proof that a pod has stopped to its form in the API. For nil it returns the
+// zero value, which JSON omits.
 func proofOf(p *fsmpb.Proof) wire.Proof {
 	if p == nil {
 		return wire.Proof{}

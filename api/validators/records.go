@@ -18,8 +18,8 @@ func allocationOf(view *fsm.View, a *fsmpb.Allocation) wire.Allocation {
 	return holdingOf(view, shares.Allocated(a))
 }
 
-// holdingOf converts the keys assigned to a pod to their form in the API. Keys from a shared pool have no allocation, so
-// they are shown as one with the state "held" and the fencing token 0.
+// holdingOf converts the keys assigned to a pod to their form in the API. Keys from a shared pool
+// have no allocation, so they are shown as one with the state "held" and the fencing token 0.
 func holdingOf(view *fsm.View, h shares.Holding) wire.Allocation {
 	m := view.Meta()
 	pool := view.PoolByID(h.Pool)
@@ -102,7 +102,8 @@ func depositState(s fsmpb.DepositState) string {
 	return strings.ToLower(strings.TrimPrefix(s.String(), "DEPOSIT_STATE_"))
 }
 
-// keyCounts returns the stored key counts by the name of their state. Index 0 of the stored counts is unused.
+// keyCounts returns the stored key counts by the name of their state. Index 0 of the stored counts
+// is unused.
 func keyCounts(m *fsmpb.Meta) map[string]int64 {
 	counts := make(map[string]int64)
 	for state, n := range m.GetKeyCounts() {

@@ -8,7 +8,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// release releases a pod's keys. [Service.terminationProof] decides whether the release also counts as proof that the pod has stopped.
+// release releases a pod's keys. [Service.terminationProof] decides whether the release also counts
+// as proof that the pod has stopped.
 func (s *Service) release(c *httpserver.Call) (httpserver.Answer, error) {
 	body, confirmed, err := releaseBody(c)
 	if err != nil {
@@ -29,8 +30,8 @@ func (s *Service) release(c *httpserver.Call) (httpserver.Answer, error) {
 	return c.Change(fsmpb.NewCommand(body))
 }
 
-// hasKeystoreOfOthers reports whether a key outside the caller's pools waits for this pod to stop. The pod's name does not show that,
-// because the key has left its allocation.
+// hasKeystoreOfOthers reports whether a key outside the caller's pools waits for this pod to stop.
+// The pod's name does not show that, because the key has left its allocation.
 func hasKeystoreOfOthers(c access.Caller, view *fsm.View, podUID string) bool {
 	for k, pod := range view.FormerHolders() {
 		// The pool of a key that a restore has discarded is unknown, and no release ends its pause.
@@ -42,9 +43,10 @@ func hasKeystoreOfOthers(c access.Caller, view *fsm.View, podUID string) bool {
 	return false
 }
 
-// poolPodToRelease returns the pod that the release r should remove from a shared pool, or nil if there is none. A release
-// with a fencing token removes no pod, because only allocations have such tokens. The result is also nil if the pod has a
-// pending request for keys, because the release must withdraw that request first.
+// poolPodToRelease returns the pod that the release r should remove from a shared pool, or nil if
+// there is none. A release with a fencing token removes no pod, because only allocations have such
+// tokens. The result is also nil if the pod has a pending request for keys, because the release
+// must withdraw that request first.
 func poolPodToRelease(view *fsm.View, r *fsmpb.Release) *fsmpb.PoolPod {
 	named := func(p *fsmpb.Pod) bool { return p != nil && (r.GetPodUid() == "" || r.GetPodUid() == p.GetUid()) }
 	if r.GetFence() != 0 || named(view.Request(r.GetNamespace(), r.GetPod()).GetPod()) {
@@ -58,9 +60,9 @@ func poolPodToRelease(view *fsm.View, r *fsmpb.Release) *fsmpb.PoolPod {
 	return nil
 }
 
-// releaseBody builds the command from the request. A confirmation that the pod is stopped must include the pod's UID.
-// Otherwise a client that retries with a newer fencing token could wrongly confirm that a later pod with the same name has
-// stopped.
+// releaseBody builds the command from the request. A confirmation that the pod is stopped must
+// include the pod's UID. Otherwise a client that retries with a newer fencing token could wrongly
+// confirm that a later pod with the same name has stopped.
 func releaseBody(c *httpserver.Call) (body *fsmpb.Release, confirmed bool, err error) {
 	body = &fsmpb.Release{}
 	body.Namespace = c.Object.Namespace
@@ -77,8 +79,9 @@ func releaseBody(c *httpserver.Call) (body *fsmpb.Release, confirmed bool, err e
 	return body, confirmed, nil
 }
 
-// terminationProof returns the proof of termination to record with a release. A release counts as proof if an operator confirms that the
-// pod has stopped, or if the servers require no independent proof ([WitnessNone]). Otherwise proof returns nil.
+// terminationProof returns the proof of termination to record with a release. A release counts as
+// proof if an operator confirms that the pod has stopped, or if the servers require no independent
+// proof ([WitnessNone]). Otherwise proof returns nil.
 func (s *Service) terminationProof(by access.Caller, confirmed bool) *fsmpb.Proof {
 	switch {
 	case confirmed:

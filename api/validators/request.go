@@ -13,15 +13,16 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// These constants limit how often a pod can fetch the keys that it already holds, because each fetch adds an audit record. The
-// limit is reset whenever the pod's allocation changes, which gives it a new fencing token.
+// These constants limit how often a pod can fetch the keys that it already holds, because each
+// fetch adds an audit record. The limit is reset whenever the pod's allocation changes, which gives
+// it a new fencing token.
 const (
 	repeatsPerSecond = 0.2
 	repeatsBurst     = 60
 )
 
-// allocationBody is [wire.AllocationRequest], but with Recipient as a pointer, so that it can be absent. The recipient is the
-// public key for which the secrets in the response are encrypted.
+// allocationBody is [wire.AllocationRequest], but with Recipient as a pointer, so that it can be
+// absent. The recipient is the public key for which the secrets in the response are encrypted.
 type allocationBody struct {
 	wire.AllocationRequest
 	Recipient *wire.Recipient `json:"recipient"`
@@ -31,8 +32,8 @@ func (b *allocationBody) pod() *fsmpb.Pod {
 	return &fsmpb.Pod{Namespace: b.Namespace, Name: b.Pod, Uid: b.PodUID}
 }
 
-// podOfBody returns the pod that the request body names. If the caller is a pod, the body may omit the namespace, name and
-// UID, which then default to the caller's own.
+// podOfBody returns the pod that the request body names. If the caller is a pod, the body may omit
+// the namespace, name and UID, which then default to the caller's own.
 func podOfBody(c *httpserver.Call) (access.Object, error) {
 	body, err := httpserver.Body[allocationBody](c)
 	if err != nil {
@@ -93,8 +94,8 @@ func checkRecipient(r wire.Recipient) error {
 	return nil
 }
 
-// heldAllocation returns the pod's allocation if the pod already holds as many keys as it requests. Otherwise it returns
-// nil.
+// heldAllocation returns the pod's allocation if the pod already holds as many keys as it requests.
+// Otherwise it returns nil.
 func heldAllocation(view *fsm.View, body allocationBody) *fsmpb.Allocation {
 	a := view.Allocation(body.Namespace, body.Pod)
 	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD || a.GetPod().GetUid() != body.PodUID ||

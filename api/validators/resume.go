@@ -11,8 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// resumeDeposits handles the operator's confirmation that deposits can continue after something else has used the funding
-// account, or after a restore.
+// resumeDeposits handles the operator's confirmation that deposits can continue after something
+// else has used the funding account, or after a restore.
 func resumeDeposits(c *httpserver.Call, body wire.SeenStop) (httpserver.Answer, error) {
 	address, err := validator.ParseAddress(body.Account)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 // maxReason is the maximum length in bytes of the reason that a caller gives.
 const maxReason = 256
 
-// retireKey retires a key permanently. The state machine checks whether the key is in use, so no pod can get the key between
-// that check and the retirement.
+// retireKey retires a key permanently. The state machine checks whether the key is in use, so no
+// pod can get the key between that check and the retirement.
 func retireKey(c *httpserver.Call, body wire.Retirement) (httpserver.Answer, error) {
 	pubkey, err := pathPubkey(c)
 	if err != nil {
@@ -38,12 +38,12 @@ func retireKey(c *httpserver.Call, body wire.Retirement) (httpserver.Answer, err
 	return httpserver.OK(keyOf(c, c.Node().View(), c.Node().View().Key(pubkey))), nil
 }
 
-// checkCopies refuses to retire an imported key. The cluster may have the only copy of its secret, and the mnemonic cannot
-// restore it.
+// checkCopies refuses to retire an imported key. The cluster may have the only copy of its secret,
+// and the mnemonic cannot restore it.
 //
-// The check cannot run in the state machine: members with an older version would still retire the key, and their state would
-// diverge. Checking before the command is proposed causes no race, because a key is marked as imported when it is first
-// stored.
+// The check cannot run in the state machine: members with an older version would still retire the
+// key, and their state would diverge. Checking before the command is proposed causes no race,
+// because a key is marked as imported when it is first stored.
 func checkCopies(c *httpserver.Call, pubkey []byte) error {
 	if err := c.Barrier(); err != nil {
 		return err

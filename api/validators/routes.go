@@ -8,8 +8,9 @@ import (
 	"github.com/keysteward/keysteward/api/httpserver"
 )
 
-// These access rules say who may call a route. With podOfBody or podOfPath, the caller needs access to the pod that the
-// request names. With OwnOnly, the handler itself must restrict the caller to the objects that the caller may access.
+// These access rules say who may call a route. With podOfBody or podOfPath, the caller needs access
+// to the pod that the request names. With OwnOnly, the handler itself must restrict the caller to
+// the objects that the caller may access.
 var (
 	allocators = httpserver.Access{
 		Rule: access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RolePod}}, Object: podOfBody,
@@ -39,7 +40,8 @@ func (s *Service) Routes() []httpserver.Route {
 	)
 	admins := httpserver.Access{Rule: access.Admins}
 	changers := httpserver.Access{Rule: access.Changers}
-	// The following rules also admit a caller that is limited to pools, but only for the keys of those pools.
+	// The following rules also admit a caller that is limited to pools, but only for the keys of
+	// those pools.
 	keyChangers := httpserver.Access{Rule: access.Changers, Object: poolOfKey(func(c *httpserver.Call) (string, error) {
 		return c.Param("pubkey"), nil
 	})}

@@ -24,8 +24,9 @@ func (s *Service) getSeed(c *httpserver.Call) (httpserver.Answer, error) {
 	}), nil
 }
 
-// putSeed decrypts the seed from the request, and passes it to the sealer, which encrypts it again and stores it. The state
-// machine accepts the seed only if the cluster has no seed, or has the same one.
+// putSeed decrypts the seed from the request, and passes it to the sealer, which encrypts it again
+// and stores it. The state machine accepts the seed only if the cluster has no seed, or has the
+// same one.
 func (s *Service) putSeed(c *httpserver.Call, body wire.SealedSeed) (httpserver.Answer, error) {
 	if err := c.RequireUnsealed(); err != nil {
 		return httpserver.Answer{}, err

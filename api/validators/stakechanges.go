@@ -28,8 +28,8 @@ func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (htt
 	if err := c.Barrier(); err != nil {
 		return httpserver.Answer{}, err
 	}
-	// Answer a repeated request with the stored change. Do not check it again, because the first request may already have
-	// changed the validator.
+	// Answer a repeated request with the stored change. Do not check it again, because the first
+	// request may already have changed the validator.
 	old := c.Node().View().StakeChange(id)
 	if !fsm.CanPlanAgain(old) && operationOf(old.GetOperation()) == operationOf(op) {
 		return httpserver.OK(stakeChangeOf(old)), nil

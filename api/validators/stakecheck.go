@@ -24,7 +24,8 @@ var stakeKinds = map[wire.StakeOperationKind]fsmpb.StakeOperation_Kind{
 	wire.StakeOperationKindConsolidation: fsmpb.StakeOperation_KIND_CONSOLIDATION,
 }
 
-// previewStake answers with the consequences of a stake operation, and with the transaction that a wallet would send for it.
+// previewStake answers with the consequences of a stake operation, and with the transaction that a
+// wallet would send for it.
 func (s *Service) previewStake(c *httpserver.Call, body wire.StakeOperation) (httpserver.Answer, error) {
 	op, err := parseOperation(body)
 	if err != nil {
@@ -96,7 +97,8 @@ func parseOperation(body wire.StakeOperation) (op *fsmpb.StakeOperation, err err
 	return op, err
 }
 
-// These values say whether the caller of checkStake shows the warnings. One of them needs the long queue of deposits.
+// These values say whether the caller of checkStake shows the warnings. One of them needs the long
+// queue of deposits.
 const (
 	withWarnings    = true
 	withoutWarnings = false
@@ -164,8 +166,8 @@ func (s *Service) checkQueues(c *httpserver.Call, op *fsmpb.StakeOperation) erro
 	return nil
 }
 
-// stakeOf returns the validator of a key with its current data from the beacon chain. If there is no beacon node, or the
-// chain does not know the key yet, it uses the cluster's records.
+// stakeOf returns the validator of a key with its current data from the beacon chain. If there is
+// no beacon node, or the chain does not know the key yet, it uses the cluster's records.
 func (s *Service) stakeOf(c *httpserver.Call, view *fsm.View, key []byte, role conditions.Operation) (stake.Validator, error) {
 	pubkey := validator.PublicKey(key)
 	if view.Key(key) == nil {
@@ -176,7 +178,8 @@ func (s *Service) stakeOf(c *httpserver.Call, view *fsm.View, key []byte, role c
 	}
 	use := beacon.SkipQueue
 	if role.NeedsWithdrawals() {
-		// The contract keeps the fee of a request that the chain ignores, so a slow queue does not skip this check.
+		// The contract keeps the fee of a request that the chain ignores, so a slow queue does not
+		// skip this check.
 		use = beacon.RequireQueue
 	}
 	all, err := s.lookUpValidator(c, use, pubkey)

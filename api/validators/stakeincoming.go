@@ -16,10 +16,12 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// beaconTimeout limits a request to the beacon node whose failure is only a warning. Clients give up after 10 seconds.
+// beaconTimeout limits a request to the beacon node whose failure is only a warning. Clients give
+// up after 10 seconds.
 const beaconTimeout = 6 * time.Second
 
-// addIncoming sets the stake that validators will get from the chain's queues and from the cluster's own unfinished changes.
+// addIncoming sets the stake that validators will get from the chain's queues and from the
+// cluster's own unfinished changes.
 func (s *Service) addIncoming(c *httpserver.Call, facts []conditions.Facts) {
 	if len(facts) == 0 {
 		return
@@ -70,7 +72,8 @@ func changesByReceiver(view *fsm.View) map[string][]*fsmpb.StakeOperation {
 	return byReceiver
 }
 
-// queuedFirstDeposit returns the amount that already counts as the balance of a key, although it is in the queue too.
+// queuedFirstDeposit returns the amount that already counts as the balance of a key, although it is
+// in the queue too.
 func queuedFirstDeposit(f conditions.Facts) uint64 {
 	if f.Status != stake.StatusQueued {
 		return 0
@@ -78,7 +81,8 @@ func queuedFirstDeposit(f conditions.Facts) uint64 {
 	return f.View.Deposit(f.Key.GetPubkey()).GetAmountGwei()
 }
 
-// incomingGwei counts a top-up twice while it is in a block that is not finalized, because the queue does not name transactions.
+// incomingGwei counts a top-up twice while it is in a block that is not finalized, because the
+// queue does not name transactions.
 func incomingGwei(view *fsm.View, own []*fsmpb.StakeOperation, queued beacon.Incoming, firstDeposit uint64) uint64 {
 	sum := queued.DepositsGwei - min(queued.DepositsGwei, firstDeposit)
 	sources := make(map[validator.PublicKey]uint64)

@@ -1,6 +1,7 @@
-// Package validators has the handlers of validator keys: allocations (allocate.go, lease.go, release.go), seed and imports
-// (seed.go, import.go), deposits, and retirement (retire.go). Secrets are always encrypted for the caller with HPKE, and are
-// sent only after the state machine has recorded the disclosure (disclose.go).
+// Package validators has the handlers of validator keys: allocations (allocate.go, lease.go,
+// release.go), seed and imports (seed.go, import.go), deposits, and retirement (retire.go). Secrets
+// are always encrypted for the caller with HPKE, and are sent only after the state machine has
+// recorded the disclosure (disclose.go).
 package validators
 
 import (
@@ -21,15 +22,17 @@ import (
 	"github.com/keysteward/keysteward/node/ratelimit"
 )
 
-// These are the values of Config.Witness, which selects what counts as proof that a pod has stopped. An operator's
-// confirmation always counts as proof.
+// These are the values of Config.Witness, which selects what counts as proof that a pod has
+// stopped. An operator's confirmation always counts as proof.
 const (
-	// WitnessNone requires no independent proof. The release request itself counts as proof that the pod has stopped.
+	// WitnessNone requires no independent proof. The release request itself counts as proof that
+	// the pod has stopped.
 	WitnessNone = "none"
-	// WitnessOperator keeps released keys in quarantine until an operator confirms that the pod has stopped.
+	// WitnessOperator keeps released keys in quarantine until an operator confirms that the pod has
+	// stopped.
 	WitnessOperator = "operator"
-	// WitnessKubernetes keeps released keys in quarantine until Kubernetes shows that the pod has terminated, or an operator
-	// confirms that it has.
+	// WitnessKubernetes keeps released keys in quarantine until Kubernetes shows that the pod has
+	// terminated, or an operator confirms that it has.
 	WitnessKubernetes = "kubernetes"
 )
 
@@ -39,10 +42,12 @@ const DefaultMaxKeysPerPod = 1000
 // Sealer encrypts and decrypts validator keys. All methods but Sealed return [node.ErrSealed] on a
 // sealed node.
 type Sealer interface {
-	// Secrets returns the secret key for each of the given keys, in the same order. The caller must zero them after use.
+	// Secrets returns the secret key for each of the given keys, in the same order. The caller must
+	// zero them after use.
 	Secrets(ctx context.Context, keys []*fsmpb.Key) ([]*validator.SecretKey, error)
-	// ImportKeys encrypts the secret keys and proposes their import on behalf of the caller. The result says for each key,
-	// in the same order, whether it is new. ImportKeys does not zero the secrets.
+	// ImportKeys encrypts the secret keys and proposes their import on behalf of the caller. The
+	// result says for each key, in the same order, whether it is new. ImportKeys does not zero the
+	// secrets.
 	ImportKeys(ctx context.Context, pool string, secrets []*validator.SecretKey, caller *fsmpb.Caller, requestID string) (fsm.Imported, error)
 	// InstallSeed encrypts the seed and proposes to store it on behalf of the caller.
 	InstallSeed(ctx context.Context, seed *validator.Seed, caller *fsmpb.Caller, requestID string) error
@@ -54,7 +59,8 @@ type Sealer interface {
 type BeaconNode interface {
 	// Validator looks up the validator of a key. It returns nil if the chain does not know the key.
 	Validator(ctx context.Context, pubkey validator.PublicKey) (*beacon.Validator, error)
-	// Validators looks up the validators of several keys. Keys that the chain does not know are left out.
+	// Validators looks up the validators of several keys. Keys that the chain does not know are
+	// left out.
 	Validators(ctx context.Context, pubkeys []validator.PublicKey) (map[validator.PublicKey]*beacon.Validator, error)
 	// Rules returns the chain's rules for exits.
 	Rules(ctx context.Context) (beacon.Rules, error)
@@ -67,57 +73,73 @@ type Config struct {
 	Sealer Sealer
 	// MaxKeysPerPod limits the keys of one pod. 0 means [DefaultMaxKeysPerPod].
 	MaxKeysPerPod int
-	// PoolOnly rejects requests for which there are not enough free keys. It is set if the cluster makes no new deposits.
+	// PoolOnly rejects requests for which there are not enough free keys. It is set if the cluster
+	// makes no new deposits.
 	PoolOnly bool
-	// Witness selects what counts as proof that a pod has stopped: [WitnessNone], [WitnessOperator] or [WitnessKubernetes].
+	// Witness selects what counts as proof that a pod has stopped: [WitnessNone], [WitnessOperator]
+	// or [WitnessKubernetes].
 	Witness string
-	// RestAfterProof is how long keys stay in quarantine after their pod is proven to have stopped. It is measured in
-	// cluster time.
+	// RestAfterProof is how long keys stay in quarantine after their pod is proven to have stopped.
+	// It is measured in cluster time.
 	RestAfterProof time.Duration
-	// LeaseDuration is how long a pod's lease on its keys lasts unless it is renewed. It is measured in cluster time. 0
-	// disables leases.
+	// LeaseDuration is how long a pod's lease on its keys lasts unless it is renewed. It is
+	// measured in cluster time. 0 disables leases.
 	LeaseDuration time.Duration
-	// Chain has the parameters of the beacon chain. If it is nil, slashing protection data and exits are unavailable.
+	// Chain has the parameters of the beacon chain. If it is nil, slashing protection data and
+	// exits are unavailable.
 	Chain *Chain
 	// Beacon looks validators up and submits voluntary exits. It is nil without a beacon node.
 	Beacon BeaconNode
-	// MaxExitsPerDay is how many validators of one pool can have their exit signed or requested within 24 hours. 0 means no
-	// limit.
+	// MaxExitsPerDay is how many validators of one pool can have their exit signed or requested
+	// within 24 hours. 0 means no limit.
 	MaxExitsPerDay uint32
-	// RefusedExits collects the exit requests from Lido's validator ejector that this node refuses. It can be nil.
+	// RefusedExits collects the exit requests from Lido's validator ejector that this node refuses.
+	// It can be nil.
 	RefusedExits *RefusedExits
-	// KeyDuties returns a validator's duties as the chain recorded them. It is nil without a beacon node. If it is set, an
-	// operator's confirmation alone does not end a key's quarantine: the chain must also show that the key is inactive.
+	// KeyDuties returns a validator's duties as the chain recorded them. It is nil without a beacon
+	// node. If it is set, an operator's confirmation alone does not end a key's quarantine: the
+	// chain must also show that the key is inactive.
 	KeyDuties func(index uint64) (beacon.KeyDuties, bool)
-	// BeforeGenesis reports whether the beacon nodes show that the chain has yet to begin. It can be nil.
+	// BeforeGenesis reports whether the beacon nodes show that the chain has yet to begin. It can
+	// be nil.
 	BeforeGenesis func(context.Context) bool
-	// Queued returns the place of a key in the beacon chain's queue of deposits. It is nil without a beacon node.
+	// Queued returns the place of a key in the beacon chain's queue of deposits. It is nil without
+	// a beacon node.
 	Queued func(pubkey []byte) (beacon.QueuePlace, bool)
-	// QueueObstacle returns why the beacon chain currently ignores all operations of the given kind, or "" if the chain
-	// accepts them. The function is nil without a beacon node.
+	// QueueObstacle returns why the beacon chain currently ignores all operations of the given
+	// kind, or "" if the chain accepts them. The function is nil without a beacon node.
 	QueueObstacle func(context.Context, *fsmpb.StakeOperation) (string, error)
-	// Lookup, if set, replaces the lookups of Beacon, which wait for the queue of partial withdrawals.
+	// Lookup, if set, replaces the lookups of Beacon, which wait for the queue of partial
+	// withdrawals.
 	Lookup func(context.Context, []validator.PublicKey, beacon.QueueUse) (map[validator.PublicKey]*beacon.Validator, error)
-	// IncomingOf returns the stake that waits for validators in the beacon chain's queues. It is nil without a beacon node.
+	// IncomingOf returns the stake that waits for validators in the beacon chain's queues. It is
+	// nil without a beacon node.
 	IncomingOf func(context.Context, []*fsmpb.Key) (map[validator.PublicKey]beacon.Incoming, error)
 	// Incoming is asked for each key if IncomingOf is nil.
 	Incoming func(context.Context, validator.PublicKey) (beacon.Incoming, error)
-	// JustifiedEpoch returns the justified epoch that attestations use as their source. firstSlot is the first slot of the
-	// epoch in which they are made. The function is nil without a beacon node.
+	// JustifiedEpoch returns the justified epoch that attestations use as their source. firstSlot
+	// is the first slot of the epoch in which they are made. The function is nil without a beacon
+	// node.
 	JustifiedEpoch func(ctx context.Context, firstSlot uint64) (uint64, error)
-	// AgreedChain returns the head and the justified epoch, if the beacon nodes agree. It is nil without a beacon node.
+	// AgreedChain returns the head and the justified epoch, if the beacon nodes agree. It is nil
+	// without a beacon node.
 	AgreedChain func(context.Context) (beacon.Justified, error)
-	// ChainSummary returns what this node has last read from the beacon chain, or nil. It is nil without a beacon node.
+	// ChainSummary returns what this node has last read from the beacon chain, or nil. It is nil
+	// without a beacon node.
 	ChainSummary func() *beacon.Summary
-	// MissingDeposits returns the given keys that have no deposit on the chain. It is nil without an execution client.
+	// MissingDeposits returns the given keys that have no deposit on the chain. It is nil without
+	// an execution client.
 	MissingDeposits func(context.Context, []validator.PublicKey) ([]validator.PublicKey, error)
-	// GenesisUnseen is set if the network can have genesis validators without a deposit event, and there is no beacon node.
+	// GenesisUnseen is set if the network can have genesis validators without a deposit event, and
+	// there is no beacon node.
 	GenesisUnseen bool
-	// DepositsUnseen is set if there is no execution client, so that the seed is not searched for deposits.
+	// DepositsUnseen is set if there is no execution client, so that the seed is not searched for
+	// deposits.
 	DepositsUnseen bool
 	// Stakes checks top-ups, withdrawals and consolidations. It is nil without an execution client.
 	Stakes *stake.Planner
-	// DefaultPool has the settings of the default pool, which come from the servers' flags. They are only displayed.
+	// DefaultPool has the settings of the default pool, which come from the servers' flags. They
+	// are only displayed.
 	DefaultPool wire.PoolSpec
 	// AssignmentsPublic allows requests to /assignments without authentication.
 	AssignmentsPublic bool
@@ -144,7 +166,8 @@ type Service struct {
 	cfg Config
 	// repeatLimit rate-limits a pod's repeated requests for the keys that it already holds.
 	repeatLimit *ratelimit.Buckets
-	// seedKey decrypts the seeds and keys that clients upload. Each process generates its own and never stores it.
+	// seedKey decrypts the seeds and keys that clients upload. Each process generates its own and
+	// never stores it.
 	seedKey       hpke.PrivateKey
 	seedRecipient wire.Recipient
 	poolCounts    poolCounts

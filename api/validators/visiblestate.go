@@ -10,7 +10,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
-// visibleState wraps a call. Its methods return only the parts of the state that the caller may read.
+// visibleState wraps a call. Its methods return only the parts of the state that the caller may
+// read.
 type visibleState struct{ *httpserver.Call }
 
 // filter returns the matching rows.
@@ -24,8 +25,9 @@ func filter[T any](all iter.Seq[T], matches func(T) bool) iter.Seq[T] {
 	}
 }
 
-// requireKnownPool wraps a handler and validates the query parameter "pool". The request fails if that pool does not exist or the
-// caller may not use it, because an empty answer would be misleading.
+// requireKnownPool wraps a handler and validates the query parameter "pool". The request fails if
+// that pool does not exist or the caller may not use it, because an empty answer would be
+// misleading.
 func requireKnownPool(handle func(*httpserver.Call) (httpserver.Answer, error)) func(*httpserver.Call) (httpserver.Answer, error) {
 	return func(c *httpserver.Call) (httpserver.Answer, error) {
 		if pool := c.Query.Get("pool"); pool != "" && !c.Caller.InPool(pool) {
@@ -45,8 +47,8 @@ func (r visibleState) inPool(id uint32) bool {
 	return pool == "" || pool == r.View.PoolName(id)
 }
 
-// holdings iterates over the sets of keys assigned to pods, both from allocations and from shared pools. It skips those that
-// the caller may not read, or that the query parameter "pool" excludes.
+// holdings iterates over the sets of keys assigned to pods, both from allocations and from shared
+// pools. It skips those that the caller may not read, or that the query parameter "pool" excludes.
 func (r visibleState) holdings() iter.Seq[shares.Holding] {
 	return filter(r.Shares().Holdings(r.View), func(h shares.Holding) bool {
 		return r.inPool(h.Pool) && r.Caller.Sees(h.Pod.GetNamespace(), h.Pod.GetName())
@@ -67,8 +69,9 @@ func (r visibleState) key(pubkey []byte) *fsmpb.Key {
 	return nil
 }
 
-// ownsKey reports whether the caller may read a key's deposit. This is stricter than reading the key itself: a caller whose
-// pods merely sign with the key in a shared pool may not read its deposit.
+// ownsKey reports whether the caller may read a key's deposit. This is stricter than reading the
+// key itself: a caller whose pods merely sign with the key in a shared pool may not read its
+// deposit.
 func (r visibleState) ownsKey(pubkey []byte) bool {
 	k := r.key(pubkey)
 	return k != nil && r.Caller.SeesKey(k)
@@ -86,8 +89,8 @@ func (r visibleState) deposit(pubkey []byte) *fsmpb.Deposit {
 	return r.View.Deposit(pubkey)
 }
 
-// keyCounts returns the number of keys in each state. For the whole cluster it uses the stored counts. Otherwise it scans
-// the keys.
+// keyCounts returns the number of keys in each state. For the whole cluster it uses the stored
+// counts. Otherwise it scans the keys.
 func (r visibleState) keyCounts() map[string]int64 {
 	counts := keyCounts(r.View.Meta())
 	if r.seesAll() {

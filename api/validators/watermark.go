@@ -15,15 +15,16 @@ import (
 type Chain struct {
 	GenesisTime           time.Time
 	GenesisValidatorsRoot [32]byte
-	// CapellaForkVersion is the fork version with which exits are signed. It is zero if it is unknown.
+	// CapellaForkVersion is the fork version with which exits are signed. It is zero if it is
+	// unknown.
 	CapellaForkVersion [4]byte
 	SecondsPerSlot     int64
 	SlotsPerEpoch      int64
 }
 
-// watermarkMargin is a safety margin in slots. A key's low watermark is at least this far after the slot in which its
-// previous holder was proven to have stopped. The margin is needed because the clock that recorded that time may be behind
-// the previous holder's clock.
+// watermarkMargin is a safety margin in slots. A key's low watermark is at least this far after the
+// slot in which its previous holder was proven to have stopped. The margin is needed because the
+// clock that recorded that time may be behind the previous holder's clock.
 const watermarkMargin = 2
 
 // slotAt returns the beacon chain slot at time t, or 0 if t is before genesis.
@@ -38,9 +39,10 @@ func (c Chain) timeAt(t time.Time) fsm.ChainTime {
 	}
 }
 
-// signedUntil returns a low watermark for a key: a slot that covers everything in the key's signing history h. The slot is at
-// least that of the last block, and lies in or after the last attestation's target epoch. Its epoch is also higher than that
-// attestation's source epoch, because a watermark in epoch N covers source epochs only up to N-1.
+// signedUntil returns a low watermark for a key: a slot that covers everything in the key's signing
+// history h. The slot is at least that of the last block, and lies in or after the last
+// attestation's target epoch. Its epoch is also higher than that attestation's source epoch,
+// because a watermark in epoch N covers source epochs only up to N-1.
 func (c Chain) signedUntil(h *fsmpb.SigningHistory) int64 {
 	last := h.GetAttestation()
 	epoch := last.GetTarget()
@@ -50,9 +52,10 @@ func (c Chain) signedUntil(h *fsmpb.SigningHistory) int64 {
 	return max(httpserver.Int(h.GetBlock().GetSlot()), httpserver.Int(epoch)*c.SlotsPerEpoch)
 }
 
-// signedRecently reports whether a pod must wait for its keystores because the remote signer used one of the keys in this
-// epoch or the one before. The pod's validator client does not know those signatures, and could sign a conflicting message. A
-// client that imports low watermarks into its slashing protection is safe from that, and need not wait.
+// signedRecently reports whether a pod must wait for its keystores because the remote signer used
+// one of the keys in this epoch or the one before. The pod's validator client does not know those
+// signatures, and could sign a conflicting message. A client that imports low watermarks into its
+// slashing protection is safe from that, and need not wait.
 func (s *Service) signedRecently(view *fsm.View, body allocationBody, a *fsmpb.Allocation) bool {
 	if body.Recipient == nil || body.SlashingProtection || s.cfg.Chain == nil || a.GetRemote() {
 		return false
@@ -65,7 +68,8 @@ func (s *Service) signedRecently(view *fsm.View, body allocationBody, a *fsmpb.A
 	})
 }
 
-// watermarks returns the low watermarks that the pod must import into its slashing protection before it signs.
+// watermarks returns the low watermarks that the pod must import into its slashing protection
+// before it signs.
 func (s *Service) watermarks(ctx context.Context, view *fsm.View, a *fsmpb.Allocation) wire.SlashingProtection {
 	chain := s.cfg.Chain
 	w := wire.SlashingProtection{
@@ -90,7 +94,8 @@ func (s *Service) watermarks(ctx context.Context, view *fsm.View, a *fsmpb.Alloc
 	return w
 }
 
-// justifiedTimeout is how long an allocation request waits for the beacon node to report the justified epoch.
+// justifiedTimeout is how long an allocation request waits for the beacon node to report the
+// justified epoch.
 const justifiedTimeout = 2 * time.Second
 
 // addSourceEpoch sets the source epoch for the low watermarks. It is an upper bound for the source

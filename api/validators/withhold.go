@@ -16,8 +16,9 @@ var recentlySigned = wire.Reason{
 	Detail: "the remote signer used these keys in this epoch or the one before: wait, or request slashing protection",
 }
 
-// withheldKeystores returns why a request for keystores cannot succeed now, or nil if it can. It runs before any command is
-// proposed. This way, a pod takes no keys, causes no deposit and adds no Raft log entries while signing is paused.
+// withheldKeystores returns why a request for keystores cannot succeed now, or nil if it can. It
+// runs before any command is proposed. This way, a pod takes no keys, causes no deposit and adds no
+// Raft log entries while signing is paused.
 func withheldKeystores(view *fsm.View, body allocationBody) *fsm.Refusal {
 	if body.Recipient == nil {
 		return nil
@@ -31,8 +32,9 @@ func withheldKeystores(view *fsm.View, body allocationBody) *fsm.Refusal {
 	return nil
 }
 
-// answerWithheld answers a request whose keystores are withheld. It tells the pod to wait if the reason is a pause or a
-// quarantine, which can end without any action by the pod. Other refusals are errors.
+// answerWithheld answers a request whose keystores are withheld. It tells the pod to wait if the
+// reason is a pause or a quarantine, which can end without any action by the pod. Other refusals
+// are errors.
 func answerWithheld(view *fsm.View, body allocationBody, refusal *fsm.Refusal) (httpserver.Answer, error) {
 	reason := wire.Reason{Detail: refusaltext.Of(refusal.Detail)}
 	switch refusal.Code {

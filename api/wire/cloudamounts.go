@@ -19,8 +19,9 @@ var (
 	fractions       = map[string]float64{"": 1, "m": 1e3, "u": 1e6, "n": 1e9}
 )
 
-// AmountWarnings returns a warning for each quantity that cannot be meant, such as 512m of memory. Each begins with where, the name
-// of the quota or defaults. Kubernetes accepts such quantities, and so do the servers, because stored clouds can have them.
+// AmountWarnings returns a warning for each quantity that cannot be meant, such as 512m of memory.
+// Each begins with where, the name of the quota or defaults. Kubernetes accepts such quantities,
+// and so do the servers, because stored clouds can have them.
 func AmountWarnings(where string, amounts map[string]string) (warnings []string) {
 	for _, name := range slices.Sorted(maps.Keys(amounts)) {
 		if warning := amountWarning(name, amounts[name]); warning != "" {

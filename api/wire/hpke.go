@@ -7,14 +7,15 @@ import (
 	"fmt"
 )
 
-// These are the key encapsulation mechanisms that a recipient can use (RFC 9180 and the IANA HPKE registry).
+// These are the key encapsulation mechanisms that a recipient can use (RFC 9180 and the IANA HPKE
+// registry).
 const (
 	KEMX25519         RecipientKem = 0x0020
 	KEMMLKEM768X25519 RecipientKem = 0x647a
 )
 
-// ErrSealed is wrapped by the error for a message that cannot be decrypted. Such a message was encrypted for another key or
-// another request, or was altered.
+// ErrSealed is wrapped by the error for a message that cannot be decrypted. Such a message was
+// encrypted for another key or another request, or was altered.
 var ErrSealed = errors.New("cannot decrypt message")
 
 // ErrRecipient is wrapped by errors about recipients with an unknown KEM or an invalid key.
@@ -33,8 +34,9 @@ func NewRecipient(kem RecipientKem) (hpke.PrivateKey, Recipient, error) {
 	return private, Recipient{Kem: kem, Key: private.PublicKey().Bytes()}, nil
 }
 
-// Check returns an error that wraps [ErrRecipient] if no message can be encrypted for the recipient. It tries to encrypt an
-// empty message, because some well-formed keys are unusable, such as X25519 points of low order (RFC 7748, section 6.1).
+// Check returns an error that wraps [ErrRecipient] if no message can be encrypted for the
+// recipient. It tries to encrypt an empty message, because some well-formed keys are unusable, such
+// as X25519 points of low order (RFC 7748, section 6.1).
 func (r Recipient) Check() error {
 	if _, err := r.Seal(nil, nil); err != nil {
 		if errors.Is(err, ErrRecipient) {

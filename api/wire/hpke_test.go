@@ -85,7 +85,8 @@ func TestRecipientOfLowOrder(t *testing.T) {
 // Different requests never have the same info, even if their names combine to the same text.
 func TestInfoIsUnambiguous(t *testing.T) {
 	t.Parallel()
-	// Every way to cut one text into four names, with the characters that could pass for a separator or a length.
+	// Every way to cut one text into four names, with the characters that could pass for a
+	// separator or a length.
 	for _, text := range []string{"abcd", "////", "a\x00b\x00c\x00d", "\x00\x00\x00\x01a\x00\x00\x00\x00"} {
 		seen := make(map[string][4]string)
 		for i := range len(text) + 1 {

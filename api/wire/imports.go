@@ -9,8 +9,8 @@ import (
 // MaxImport is the maximum number of keys in one import.
 const MaxImport = 1000
 
-// In the plaintext of [SealedKeys].Sealed, each key consists of the compressed BLS public key, followed by the secret key in
-// big-endian order. These are their lengths in bytes.
+// In the plaintext of [SealedKeys].Sealed, each key consists of the compressed BLS public key,
+// followed by the secret key in big-endian order. These are their lengths in bytes.
 const (
 	importPubkey = 48
 	importSecret = 32
@@ -26,8 +26,9 @@ func ImportInfo(clusterID string) []byte {
 	return lengthPrefixed("keysteward/v1/import-keys", clusterID)
 }
 
-// AppendImport appends a key to a plaintext, which the caller must zero after use. The plaintext should have [ImportRecord]
-// bytes of spare capacity. Otherwise it is reallocated, and copies of secrets remain in memory.
+// AppendImport appends a key to a plaintext, which the caller must zero after use. The plaintext
+// should have [ImportRecord] bytes of spare capacity. Otherwise it is reallocated, and copies of
+// secrets remain in memory.
 func AppendImport(plaintext []byte, pubkey [importPubkey]byte, secret []byte) ([]byte, error) {
 	if len(secret) != importSecret {
 		return plaintext, fmt.Errorf("%w: a secret of %d bytes", ErrImport, len(secret))
@@ -35,8 +36,9 @@ func AppendImport(plaintext []byte, pubkey [importPubkey]byte, secret []byte) ([
 	return append(append(plaintext, pubkey[:]...), secret...), nil
 }
 
-// ImportRecords parses a plaintext that [AppendImport] built. It returns the number of keys, and an iterator over each
-// public key and its secret. The secrets are not copies: they point into plaintext.
+// ImportRecords parses a plaintext that [AppendImport] built. It returns the number of keys, and an
+// iterator over each public key and its secret. The secrets are not copies: they point into
+// plaintext.
 func ImportRecords(plaintext []byte) (n int, records iter.Seq2[[importPubkey]byte, []byte], err error) {
 	n = len(plaintext) / ImportRecord
 	if n == 0 || n > MaxImport || len(plaintext)%ImportRecord != 0 {

@@ -9,8 +9,10 @@ const (
 	RestoredKEK     = "key-encryption key"
 )
 
-// RestoreDispute is the RestoreChange.Operation of something that does not simply return to the backup's version.
+// RestoreDispute is the RestoreChange.Operation of something that does not simply return to the
+// backup's version.
 const RestoreDispute = "dispute"
 
-// CloudChangeRestore is the CloudChange.Kind which says that an update would also apply what a restore has withheld.
+// CloudChangeRestore is the CloudChange.Kind which says that an update would also apply what a
+// restore has withheld.
 const CloudChangeRestore = "restore"

@@ -8,7 +8,8 @@ import (
 
 // AllocationSecrets is the plaintext of [Allocation].Secrets.
 type AllocationSecrets struct {
-	// Fence is the allocation's fencing token. A client rejects the secrets if it has already seen a higher token.
+	// Fence is the allocation's fencing token. A client rejects the secrets if it has already seen
+	// a higher token.
 	Fence int64 `json:"fence"`
 	// Keys has the keys in the same order as the allocation.
 	Keys []KeySecret `json:"keys"`

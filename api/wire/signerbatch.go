@@ -1,7 +1,8 @@
 package wire
 
-// A batch lets signer-proxy send several signing requests to the signer's port in one POST, as a JSON list of
-// [BatchedRequest]. The answer has one [BatchedAnswer] for each request, in the same order.
+// A batch lets signer-proxy send several signing requests to the signer's port in one POST, as a
+// JSON list of [BatchedRequest]. The answer has one [BatchedAnswer] for each request, in the same
+// order.
 const (
 	SignerBatchPath = "/keysteward/v1/sign"
 	// SignerBatchHeader is set in the answers of nodes that accept batches.
@@ -10,11 +11,13 @@ const (
 	MaxSignerBatch = 64
 )
 
-// SignerGreeting is a query string for /upcheck on the signer's port. It makes the node verify the caller's token in
-// advance, before the first signing request arrives. The answer does not reveal whether the token is valid.
+// SignerGreeting is a query string for /upcheck on the signer's port. It makes the node verify the
+// caller's token in advance, before the first signing request arrives. The answer does not reveal
+// whether the token is valid.
 const SignerGreeting = "verify-token"
 
-// BatchedRequest is one signing request in a batch. It is equivalent to a POST to /api/v1/eth2/sign/KEY.
+// BatchedRequest is one signing request in a batch. It is equivalent to a POST to
+// /api/v1/eth2/sign/KEY.
 type BatchedRequest struct {
 	Key    string `json:"key"`
 	Accept string `json:"accept"`

@@ -12,7 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// vector is a test vector for other languages. cluster/test/clients decrypts it with another implementation of HPKE.
+// vector is a test vector for other languages. cluster/test/clients decrypts it with another
+// implementation of HPKE.
 type vector struct {
 	PrivateKey string    `json:"privateKeyHex"`
 	Recipient  Recipient `json:"recipient"`

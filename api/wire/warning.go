@@ -1,4 +1,5 @@
 package wire
 
-// WarningHeader is the response header that says why a kubeconfig may not work. It can occur several times.
+// WarningHeader is the response header that says why a kubeconfig may not work. It can occur
+// several times.
 const WarningHeader = "X-Keysteward-Warning"

@@ -183,7 +183,8 @@ func TestManipulatedFiles(t *testing.T) {
 	other.Records[8].Detail = "nothing"
 	other.Chain(8)
 	first := clienttest.NewAuditLog(12)
-	first.Records[4].Detail = "nothing" // the first of a file that begins there, which no hash before it covers
+	// the first of a file that begins there, which no hash before it covers
+	first.Records[4].Detail = "nothing"
 	for name, test := range map[string]struct {
 		file      []byte
 		wantError string

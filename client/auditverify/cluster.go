@@ -22,7 +22,8 @@ type Source interface {
 type clusterVerifier struct {
 	*Report
 	chain *audit.Chain
-	// runStarts holds the first record of each run (a sequence of records without a gap) in the audit files, by sequence number.
+	// runStarts holds the first record of each run (a sequence of records without a gap) in the
+	// audit files, by sequence number.
 	runStarts map[uint64]audit.Record
 	runEnds   []audit.Head
 	fileEnd   uint64
@@ -30,12 +31,12 @@ type clusterVerifier struct {
 	next audit.Record
 }
 
-// Cluster verifies the audit log that a cluster stores, and compares it with the audit files in s. The user may have saved the
-// sequence numbers and hashes of earlier records ([audit.Head]). Any of these that were not found in the files are checked
-// against the cluster's log.
+// Cluster verifies the audit log that a cluster stores, and compares it with the audit files in s.
+// The user may have saved the sequence numbers and hashes of earlier records ([audit.Head]). Any of
+// these that were not found in the files are checked against the cluster's log.
 //
-// The error is an [audit.BrokenError], wraps [ErrDifferent] or [ErrIncomplete], or comes from a failed request. If all records
-// were read, the report is returned even with an error.
+// The error is an [audit.BrokenError], wraps [ErrDifferent] or [ErrIncomplete], or comes from a
+// failed request. If all records were read, the report is returned even with an error.
 func Cluster(ctx context.Context, source Source, s *Shipped, b Bounds) (*Report, error) {
 	w := &clusterVerifier{Report: &Report{}, runStarts: make(map[uint64]audit.Record), fileEnd: s.end()}
 	s.fillReport(w.Report)
@@ -51,9 +52,9 @@ func Cluster(ctx context.Context, source Source, s *Shipped, b Bounds) (*Report,
 	return report, err
 }
 
-// unmatched identifies the records that made the verification fail with err, because the cluster's audit log lacks them or has
-// a different hash for them. The log is expected to contain the records whose hashes the user saved, and the last record of
-// each gapless sequence in the audit files.
+// unmatched identifies the records that made the verification fail with err, because the cluster's
+// audit log lacks them or has a different hash for them. The log is expected to contain the records
+// whose hashes the user saved, and the last record of each gapless sequence in the audit files.
 func (v *clusterVerifier) unmatched(err error) []audit.Head {
 	if broken, ok := errors.AsType[*audit.BrokenError](err); ok {
 		return slices.DeleteFunc(v.chain.Unseen(), func(h audit.Head) bool { return h.Seq != broken.Seq })
@@ -80,7 +81,8 @@ func (v *clusterVerifier) verify(ctx context.Context, source Source, s *Shipped,
 	return v.Report, errors.Join(v.checkMissingRecords(s), s.checkLag(v.Report, v.next, b), v.checkGaps(b))
 }
 
-// verifyPage verifies one page. The page must continue the previous one, unless the cluster has deleted records in the meantime.
+// verifyPage verifies one page. The page must continue the previous one, unless the cluster has
+// deleted records in the meantime.
 func (v *clusterVerifier) verifyPage(page wire.AuditPage, noted []audit.Head) error {
 	anchor, err := client.AuditHead(page.Anchor)
 	if err != nil {
@@ -148,8 +150,8 @@ func (v *clusterVerifier) verifyHead(page wire.AuditPage) error {
 	return nil
 }
 
-// checkMissingRecords reports the records that were expected in the cluster's audit log but not found there. Each one results in an
-// error or a note.
+// checkMissingRecords reports the records that were expected in the cluster's audit log but not
+// found there. Each one results in an error or a note.
 func (v *clusterVerifier) checkMissingRecords(s *Shipped) error {
 	var errs []error
 	for _, h := range v.chain.Unseen() {

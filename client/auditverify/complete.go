@@ -11,20 +11,21 @@ import (
 	"github.com/keysteward/keysteward/fsm/audit"
 )
 
-// ErrIncomplete is wrapped if records are missing from the files, but the records that are present are unchanged.
+// ErrIncomplete is wrapped if records are missing from the files, but the records that are present
+// are unchanged.
 var ErrIncomplete = errors.New("the audit files are incomplete")
 
-// shippingGracePeriod is the grace period for a new record to appear in the audit files. Nodes write a record within a second. The rest of
-// the period allows for clock skew.
+// shippingGracePeriod is the grace period for a new record to appear in the audit files. Nodes
+// write a record within a second. The rest of the period allows for clock skew.
 const shippingGracePeriod = 5 * time.Second
 
 // Bounds say which records may be missing from the audit files.
 type Bounds struct {
-	// Newest is the cluster's newest record before the files were read, as returned by [Newest]. If it is the zero value, the
-	// end of the files is not checked.
+	// Newest is the cluster's newest record before the files were read, as returned by [Newest]. If
+	// it is the zero value, the end of the files is not checked.
 	Newest audit.Head
-	// Asked is the time at which Newest was requested. Records that were at most 5 s old at that time may be missing from
-	// the files.
+	// Asked is the time at which Newest was requested. Records that were at most 5 s old at that
+	// time may be missing from the files.
 	Asked time.Time
 	// MaxLag is how many records the files may lag behind Newest, however old those records are.
 	MaxLag uint64
@@ -32,8 +33,8 @@ type Bounds struct {
 	AllowGaps bool
 }
 
-// Newest returns the cluster's newest record. Call it before reading the audit files. The files should then contain every
-// record up to the returned one.
+// Newest returns the cluster's newest record. Call it before reading the audit files. The files
+// should then contain every record up to the returned one.
 func Newest(ctx context.Context, source Source) (audit.Head, error) {
 	page, err := source.AuditPage(ctx, client.AuditFilter{}, math.MaxInt64)
 	if err != nil {
@@ -44,8 +45,9 @@ func Newest(ctx context.Context, source Source) (audit.Head, error) {
 
 func (s *Shipped) hasFiles() bool { return s.files > 0 }
 
-// reportMissingStart adds a gap to the report if records are missing at the start of the audit files. The argument oldest is the
-// sequence number of the first record that the files should contain.
+// reportMissingStart adds a gap to the report if records are missing at the start of the audit
+// files. The argument oldest is the sequence number of the first record that the files should
+// contain.
 func (h *history) reportMissingStart(r *Report, oldest uint64) {
 	if h.start > oldest {
 		r.Gaps = append([]audit.Gap{{First: oldest, Last: h.start - 1, Reason: "the first file begins after them"}}, r.Gaps...)
@@ -65,8 +67,8 @@ func (r *Report) checkGaps(b Bounds) error {
 	return err
 }
 
-// checkLag returns an error if the files end too early. The argument next is the cluster's first record after the end of the
-// files, or the zero record if there is none.
+// checkLag returns an error if the files end too early. The argument next is the cluster's first
+// record after the end of the files, or the zero record if there is none.
 func (s *Shipped) checkLag(r *Report, next audit.Record, b Bounds) error {
 	end := s.end()
 	if !s.hasFiles() || end >= b.Newest.Seq {

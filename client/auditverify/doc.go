@@ -1,10 +1,10 @@
-// Package auditverify verifies the hash chain of a cluster's audit records. It reads them from the API and from audit files
-// (JSON lines), and compares these sources with each other and with heads that were saved earlier. A head is the sequence
-// number and hash of a record.
+// Package auditverify verifies the hash chain of a cluster's audit records. It reads them from the
+// API and from audit files (JSON lines), and compares these sources with each other and with heads
+// that were saved earlier. A head is the sequence number and hash of a record.
 //
-// A hash chain alone cannot reveal that the whole log was rewritten, or that its end was truncated. A saved head, or a file
-// that is kept outside the cluster, reveals a rewrite. To detect truncated files, the package compares them with the
-// cluster's newest record.
+// A hash chain alone cannot reveal that the whole log was rewritten, or that its end was truncated.
+// A saved head, or a file that is kept outside the cluster, reveals a rewrite. To detect truncated
+// files, the package compares them with the cluster's newest record.
 package auditverify
 
 import (
@@ -19,19 +19,24 @@ var ErrDifferent = errors.New("the audit log was changed")
 
 // Report is the result of a verification.
 type Report struct {
-	// Records is the number of the cluster's records that were verified. It is -1 if only files were verified.
+	// Records is the number of the cluster's records that were verified. It is -1 if only files
+	// were verified.
 	Records int `json:"records"`
-	// Anchor is the sequence number and hash of the record just before the oldest one that the cluster still keeps.
+	// Anchor is the sequence number and hash of the record just before the oldest one that the
+	// cluster still keeps.
 	Anchor audit.Head `json:"anchor"`
-	// Head is the cluster's newest record, or the files' newest record if only files were verified. Save it for later verifications.
+	// Head is the cluster's newest record, or the files' newest record if only files were verified.
+	// Save it for later verifications.
 	Head audit.Head `json:"head"`
 	// FileRecords is the number of records in all files.
 	FileRecords int `json:"fileRecords"`
-	// FileFirst and FileLast are the sequence numbers of the first and the last record in the files, or 0 if there are no
-	// records. If the files span a restore, both fields describe only the audit log that replaced the earlier ones.
+	// FileFirst and FileLast are the sequence numbers of the first and the last record in the
+	// files, or 0 if there are no records. If the files span a restore, both fields describe only
+	// the audit log that replaced the earlier ones.
 	FileFirst uint64 `json:"fileFirst"`
 	FileLast  uint64 `json:"fileLast"`
-	// Gaps are the ranges of records that are missing at the beginning or in the middle of the files.
+	// Gaps are the ranges of records that are missing at the beginning or in the middle of the
+	// files.
 	Gaps []audit.Gap `json:"gaps"`
 	// Notes describe restores, and what could not be verified.
 	Notes []string `json:"notes"`

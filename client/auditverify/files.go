@@ -18,8 +18,9 @@ type File struct {
 	io.Reader
 }
 
-// text returns the file's content in UTF-8. It converts the encoding only if the file has a byte-order mark. Other files are
-// read as they are, because a node's audit file can end in the middle of a character.
+// text returns the file's content in UTF-8. It converts the encoding only if the file has a
+// byte-order mark. Other files are read as they are, because a node's audit file can end in the
+// middle of a character.
 func (f File) text() io.Reader {
 	r := bufio.NewReader(f)
 	if start, _ := r.Peek(4); textfile.HasMark(start) {
@@ -30,14 +31,16 @@ func (f File) text() io.Reader {
 
 // Shipped is the verified content of audit files.
 type Shipped struct {
-	// history has the records of the current audit log. The field replaced has the earlier logs, which restores discarded.
+	// history has the records of the current audit log. The field replaced has the earlier logs,
+	// which restores discarded.
 	history
 	replaced []replacedHistory
 	files    int
 	records  int
 	gaps     []audit.Gap
 	notes    []string
-	// unseen lists the record hashes that the caller of ReadFiles had saved earlier and that were not found in the files.
+	// unseen lists the record hashes that the caller of ReadFiles had saved earlier and that were
+	// not found in the files.
 	unseen []audit.Head
 }
 
@@ -49,20 +52,22 @@ type fileReader struct {
 	chain *audit.Chain
 	// begun is true once a record of the current history has been read.
 	begun bool
-	// beginsRun is true if the next record begins a new run, which is a sequence of records without a gap.
+	// beginsRun is true if the next record begins a new run, which is a sequence of records without
+	// a gap.
 	beginsRun bool
 	noted     []audit.Head
 }
 
-// ReadFiles verifies audit files, which must be ordered from oldest to newest. The argument noted lists sequence numbers and
-// hashes of records, saved earlier in order to detect a rewritten log. If the files contain such a record, its hash must
-// match.
+// ReadFiles verifies audit files, which must be ordered from oldest to newest. The argument noted
+// lists sequence numbers and hashes of records, saved earlier in order to detect a rewritten log.
+// If the files contain such a record, its hash must match.
 //
-// Records that are missing between two files are reported as a gap. Within a file, a gap is accepted only if a line of the
-// file declares the gap. Sequence numbers may start over only if a later record shows that a backup was restored. An empty
-// file is an error.
+// Records that are missing between two files are reported as a gap. Within a file, a gap is
+// accepted only if a line of the file declares the gap. Sequence numbers may start over only if a
+// later record shows that a backup was restored. An empty file is an error.
 //
-// The error is an [audit.BrokenError], or wraps [ErrDifferent], [ErrIncomplete], [audit.ErrLine] or a read error.
+// The error is an [audit.BrokenError], or wraps [ErrDifferent], [ErrIncomplete], [audit.ErrLine] or
+// a read error.
 func ReadFiles(files []File, noted []audit.Head) (*Shipped, error) {
 	r := &fileReader{Shipped: &Shipped{files: len(files)}, chain: audit.NewChain(audit.Head{}), beginsRun: true, noted: slices.Clone(noted)}
 	for _, f := range files {
@@ -145,7 +150,8 @@ func (r *fileReader) readRecord(rec audit.Record, begin bool) error {
 		// The files begin after the cluster's first record.
 		r.beginRun(audit.Head{Seq: rec.Seq - 1})
 	case begin && r.begun && rec.Seq == 1:
-		// The sequence numbers start over because a new node wrote this file, so begin a new history.
+		// The sequence numbers start over because a new node wrote this file, so begin a new
+		// history.
 		r.replaceHistory(&audit.BrokenError{Seq: want, Why: "found record 1 instead"}, false)
 	case begin && rec.Seq > want:
 		r.gaps = append(r.gaps, audit.Gap{First: want, Last: rec.Seq - 1, Reason: "no file has these records"})
@@ -163,7 +169,8 @@ func (r *fileReader) readRecord(rec audit.Record, begin bool) error {
 	return nil
 }
 
-// replaceHistory sets the current history aside and begins a new one. It is called when the sequence numbers start over.
+// replaceHistory sets the current history aside and begins a new one. It is called when the
+// sequence numbers start over.
 func (r *fileReader) replaceHistory(unexplained error, announced bool) {
 	r.readNote("%s: another history follows record %d; the records until there are not compared with the cluster", r.name, r.end())
 	r.replaced = append(r.replaced, replacedHistory{r.history, fmt.Errorf("%s: %w", r.name, unexplained), announced})
@@ -185,8 +192,8 @@ func (r *fileReader) beginRun(anchor audit.Head) {
 	r.beginsRun = true
 }
 
-// Report returns the result of verifying the files without a cluster. The report is valid even if the error is not nil.
-// Errors wrap [ErrDifferent] or [ErrIncomplete].
+// Report returns the result of verifying the files without a cluster. The report is valid even if
+// the error is not nil. Errors wrap [ErrDifferent] or [ErrIncomplete].
 func (s *Shipped) Report(b Bounds) (*Report, error) {
 	r := &Report{Records: -1}
 	s.fillReport(r)

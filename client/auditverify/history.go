@@ -6,10 +6,11 @@ import (
 	"github.com/keysteward/keysteward/fsm/audit"
 )
 
-// history is a stretch of audit records whose sequence numbers only increase. Restoring a backup can set the numbers back, so
-// a restore begins a new history.
+// history is a stretch of audit records whose sequence numbers only increase. Restoring a backup
+// can set the numbers back, so a restore begins a new history.
 type history struct {
-	// start is the sequence number of the first record. If the history begins with a declared gap, start is the gap's first number.
+	// start is the sequence number of the first record. If the history begins with a declared gap,
+	// start is the gap's first number.
 	start    uint64
 	runs     []run
 	restores []restore
@@ -23,7 +24,8 @@ type run struct {
 	hashes []shortHash
 }
 
-// shortHash is the first half of a hash. Halving saves memory, because a hash is kept for every record, and there can be millions.
+// shortHash is the first half of a hash. Halving saves memory, because a hash is kept for every
+// record, and there can be millions.
 type shortHash [16]byte
 
 func shorten(h audit.Hash) (s shortHash) {
@@ -56,7 +58,8 @@ func (h *history) has(head audit.Head) bool {
 	return found && hash == shorten(head.Hash)
 }
 
-// contradicts reports whether the history has a record with the head's sequence number, but with another hash.
+// contradicts reports whether the history has a record with the head's sequence number, but with
+// another hash.
 func (h *history) contradicts(head audit.Head) bool {
 	hash, found := h.hashOf(head.Seq)
 	return found && hash != shorten(head.Hash)

@@ -34,22 +34,26 @@ func (r restore) String() string {
 		r.number, r.Caller[audit.CallerName], time.UnixMilli(r.WallMs).UTC().Format(time.RFC3339), r.Seq-1)
 }
 
-// replacedHistory is a part of the audit files after which the sequence numbers start over, normally because of a restore.
+// replacedHistory is a part of the audit files after which the sequence numbers start over,
+// normally because of a restore.
 type replacedHistory struct {
 	history
-	// unexplained is the error to report if no restore record explains why the history was replaced.
+	// unexplained is the error to report if no restore record explains why the history was
+	// replaced.
 	unexplained error
-	// announced is true if a node wrote a line into the file to declare that the sequence numbers start over.
+	// announced is true if a node wrote a line into the file to declare that the sequence numbers
+	// start over.
 	announced bool
 }
 
-// checkReplaced checks that a restore from a backup explains each place in the audit files where the sequence numbers start
-// over. These places divide the files into parts, called histories. The record of the restore need not be in the very next
-// history: the backup may have been restored into a new, empty cluster, which first wrote a history of its own.
+// checkReplaced checks that a restore from a backup explains each place in the audit files where
+// the sequence numbers start over. These places divide the files into parts, called histories. The
+// record of the restore need not be in the very next history: the backup may have been restored
+// into a new, empty cluster, which first wrote a history of its own.
 func (s *Shipped) checkReplaced() error {
 	next := &s.history
-	// The loop walks backward through the parts of the files. restored is the nearest part after old that has the record of a
-	// restore, or the last part if there is none.
+	// The loop walks backward through the parts of the files. restored is the nearest part after
+	// old that has the record of a restore, or the last part if there is none.
 	restored := &s.history
 	for i := range slices.Backward(s.replaced) {
 		old := &s.replaced[i]
@@ -68,8 +72,9 @@ func (old *replacedHistory) check(later *history, adjacent bool) error {
 	i := slices.IndexFunc(later.restores, func(r restore) bool { return !old.has(r.head()) })
 	if i < 0 {
 		if old.announced && len(later.restores) > 0 && later.has(old.runs[len(old.runs)-1].last) {
-			// The sequence numbers start over without a new restore, but no records were replaced. A node that got a new disk
-			// has written the records of the restored audit log a second time.
+			// The sequence numbers start over without a new restore, but no records were replaced.
+			// A node that got a new disk has written the records of the restored audit log a second
+			// time.
 			return nil
 		}
 		return old.unexplained
@@ -86,9 +91,10 @@ func (old *replacedHistory) check(later *history, adjacent bool) error {
 	return nil
 }
 
-// explainByRestore adds a hint to the verification error cause if a restore from a backup may explain it. A restore discards
-// the records that are newer than the backup, and the caller's saved hashes (heads) may refer to those records. The hint names
-// the most recent such restore. The result is still an error, because otherwise a restore could remove records unnoticed.
+// explainByRestore adds a hint to the verification error cause if a restore from a backup may
+// explain it. A restore discards the records that are newer than the backup, and the caller's saved
+// hashes (heads) may refer to those records. The hint names the most recent such restore. The
+// result is still an error, because otherwise a restore could remove records unnoticed.
 func explainByRestore(ctx context.Context, source Source, heads []audit.Head, cause error) error {
 	page, err := source.AuditPage(ctx, client.AuditFilter{Action: audit.ActionRestore}, 0)
 	if err != nil {

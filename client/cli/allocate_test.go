@@ -46,7 +46,8 @@ func TestAllocate(t *testing.T) {
 	for _, layout := range keys.LayoutNames() {
 		t.Run(layout, func(t *testing.T) {
 			t.Parallel()
-			n := uint64(1) // each costs a tenth of a second, and many times that under the race detector
+			// each costs a tenth of a second, and many times that under the race detector
+			n := uint64(1)
 			if layout == string(keystore.Prysm) {
 				n = 2
 			}
@@ -490,8 +491,9 @@ func TestAllocateWarnsUntilTheKeptSettingIsRemoved(t *testing.T) {
 
 const sqliteHeader = "SQLite format 3\x00"
 
-// clientFiles has what each client adds to its folder: always, with keystores, and when the proxy has imported a key. Nimbus's
-// remote keystore is from a run, and the others are modeled on the clients' sources. DIGITS is a public key without 0x.
+// clientFiles has what each client adds to its folder: always, with keystores, and when the proxy
+// has imported a key. Nimbus's remote keystore is from a run, and the others are modeled on the
+// clients' sources. DIGITS is a public key without 0x.
 var clientFiles = map[string]struct{ always, keystores, remote map[string]string }{
 	"lighthouse": {
 		always: map[string]string{

@@ -78,8 +78,8 @@ func TestKeysLostDuringRequest(t *testing.T) {
 			`must NOT sign any more[^\n]+\n$`, got.err)
 }
 
-// The next pod of a StatefulSet gets the volume of the one before, whose keys are in quarantine, and
-// waits for them.
+// The next pod of a StatefulSet gets the volume of the one before, whose keys are in quarantine,
+// and waits for them.
 func TestReplacedPodWaitsForTheKeysInItsFolder(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)

@@ -40,19 +40,21 @@ var completers = map[string]kit.Completer{
 	"KV":         clouds.ObjectCandidates(clouds.KeyValuesKind),
 }
 
-// completionTimeout limits the requests for one completion. It leaves time to skip one server that does not answer.
+// completionTimeout limits the requests for one completion. It leaves time to skip one server that
+// does not answer.
 const completionTimeout = 3 * time.Second
 
 var (
 	// argumentWord matches a placeholder in a usage line, such as PUBLICKEY….
 	argumentWord    = regexp.MustCompile(`[A-Z][A-Z|:]+(…|\.\.\.)?`)
 	withoutBrackets = strings.NewReplacer("[", "", "(", "")
-	// plainWord matches words that a shell does not expand. Only such words are suggested, because the suggestions come from servers.
+	// plainWord matches words that a shell does not expand. Only such words are suggested, because
+	// the suggestions come from servers.
 	plainWord = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@:/+=-]*$`)
 	pathWord  = regexp.MustCompile(`FILE|PATH|DIR|FOLDER`)
 
-	// groupSubjects maps a command group, such as "tokens", to the kind of object that the placeholders NAME and ID stand
-	// for in the usage lines of that group.
+	// groupSubjects maps a command group, such as "tokens", to the kind of object that the
+	// placeholders NAME and ID stand for in the usage lines of that group.
 	groupSubjects = map[string]string{
 		"tokens": "TOKEN", "seal": "KEK", "projects": "PROJECT", "providers": "PROVIDER", "clusters": "CLUSTER", "clouds": "CLOUD",
 		"references": "REFERENCE", "permissions": "PERMISSION", "quotas": "QUOTA", "kv": "KV", "pools": "POOL",
@@ -64,10 +66,12 @@ var (
 	}
 )
 
-// addCompletion sets up shell completion for all commands below parent. The placeholders in the usage line determine what is
-// suggested for each argument. The name of a flag determines what is suggested for its value.
+// addCompletion sets up shell completion for all commands below parent. The placeholders in the
+// usage line determine what is suggested for each argument. The name of a flag determines what is
+// suggested for its value.
 //
-// It runs only when a shell asks, because cobra keeps the completions of flags in a global map, and never frees them.
+// It runs only when a shell asks, because cobra keeps the completions of flags in a global map, and
+// never frees them.
 func addCompletion(a *kit.App, parent *cobra.Command) {
 	for _, cmd := range parent.Commands() {
 		cmd.Flags().VisitAll(func(flag *pflag.Flag) {
@@ -128,7 +132,8 @@ func argumentCompletion(a *kit.App) cobra.CompletionFunc {
 	}
 }
 
-// argumentSubjects returns the kind of object that each argument refers to, and whether the last argument can be repeated.
+// argumentSubjects returns the kind of object that each argument refers to, and whether the last
+// argument can be repeated.
 func argumentSubjects(cmd *cobra.Command) (subjects []string, repeats bool) {
 	usage, _, _ := strings.Cut(withoutBrackets.Replace(cmd.Use), " -")
 	for _, word := range argumentWord.FindAllStringSubmatch(usage, -1) {
@@ -142,8 +147,8 @@ func argumentSubjects(cmd *cobra.Command) (subjects []string, repeats bool) {
 	return subjects, repeats
 }
 
-// completionFor returns the completion function for one kind of object. If the lookup fails, shells that support hints show
-// the error.
+// completionFor returns the completion function for one kind of object. If the lookup fails, shells
+// that support hints show the error.
 func completionFor(a *kit.App, subject string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, typed string) (lines []string, _ cobra.ShellCompDirective) {
 		found, err := candidatesFor(a, cmd, subject, args, typed)
@@ -188,7 +193,8 @@ func candidatesFor(a *kit.App, cmd *cobra.Command, subject string, args []string
 	return completers[subject](ctx, c, kit.CommandLine{Word: typed, Names: givenSubjects(cmd, args)})
 }
 
-// givenSubjects returns the names that the user has already typed in flags and arguments, keyed by the kind of object.
+// givenSubjects returns the names that the user has already typed in flags and arguments, keyed by
+// the kind of object.
 func givenSubjects(cmd *cobra.Command, args []string) map[string]string {
 	names := make(map[string]string)
 	for flag, subject := range flagSubjects {

@@ -16,7 +16,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
-// requestQueue answers the routes of stake changes, which need an execution client. Each request adds 100 gwei to its fee.
+// requestQueue answers the routes of stake changes, which need an execution client. Each request
+// adds 100 gwei to its fee.
 type requestQueue struct {
 	mu      sync.Mutex
 	changes map[string]wire.StakeChange

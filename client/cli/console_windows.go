@@ -2,7 +2,8 @@ package cli
 
 import "golang.org/x/sys/windows"
 
-// enableEscapeSequences makes a console interpret the sequences for colors and progress, which it would otherwise print.
+// enableEscapeSequences makes a console interpret the sequences for colors and progress, which it
+// would otherwise print.
 func enableEscapeSequences() {
 	for _, stream := range []windows.Handle{windows.Stdout, windows.Stderr} {
 		var mode uint32

@@ -112,8 +112,9 @@ func TestCredentialOfATerminatedCloud(t *testing.T) {
 
 		cluster.Await(0, wire.WaitReason{})
 		sh.do(t, credentialEU, "clouds terminate shop web --wait")
-		time.Sleep(time.Millisecond)                                                      //nolint:forbidigo // as above
-		got = sh.run(t, strings.Fields(credentialEU+" --cache-for 1ns --timeout 30s")...) // without an answer the old one is used
+		time.Sleep(time.Millisecond) //nolint:forbidigo // as above
+		// without an answer the old one is used
+		got = sh.run(t, strings.Fields(credentialEU+" --cache-for 1ns --timeout 30s")...)
 		require.Equal(t, ExitFailure, got.code)
 		require.Empty(t, got.out)
 		require.Contains(t, got.err, "wrong-state")

@@ -19,8 +19,8 @@ var kubectlEquivalents = map[string]string{
 	"api-resources": "get --help", "explain": "get --help",
 }
 
-// suggestEquivalents answers a kind without its verb, such as "keysteward pods", and the commands of
-// other programs. Their spelling alone would lead to unrelated commands, such as pools.
+// suggestEquivalents answers a kind without its verb, such as "keysteward pods", and the commands
+// of other programs. Their spelling alone would lead to unrelated commands, such as pools.
 func suggestEquivalents(root *cobra.Command) {
 	get := mustFindCommand(root, "get")
 	describe := mustFindCommand(root, "describe")

@@ -30,15 +30,15 @@ const (
 	ExitFailure = 1
 	// ExitUsage means an invalid flag, argument or environment variable. Nothing was sent.
 	ExitUsage = 2
-	// ExitPending means that the command timed out while it waited for keys, certificates or a logical cloud. Repeating the
-	// command continues where it stopped.
+	// ExitPending means that the command timed out while it waited for keys, certificates or a
+	// logical cloud. Repeating the command continues where it stopped.
 	ExitPending = 3
 	// ExitUnknown means that no server could answer in time, or that the outcome of a change is
-	// unknown. Repeating the command is safe, except for a restore. A repeated key rotation or leadership transfer can take
-	// effect twice.
+	// unknown. Repeating the command is safe, except for a restore. A repeated key rotation or
+	// leadership transfer can take effect twice.
 	ExitUnknown = 4
-	// ExitPoolShort means that there are not enough free keys and deposits are disabled. Nothing was
-	// allocated. Repeat the command after keys were released.
+	// ExitPoolShort means that there are not enough free keys and deposits are disabled. Nothing
+	// was allocated. Repeat the command after keys were released.
 	ExitPoolShort = 5
 )
 
@@ -84,13 +84,15 @@ func Main(root *cobra.Command) int {
 	if cmd != nil && cmd.Name() == "signer-proxy" {
 		tuneForProxy()
 	}
-	// The command continues the caller's trace, which OpenTelemetry passes in the variable TRACEPARENT.
+	// The command continues the caller's trace, which OpenTelemetry passes in the variable
+	// TRACEPARENT.
 	return Run(propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{"traceparent": os.Getenv("TRACEPARENT")}), root)
 }
 
-// tuneForProxy configures the Go runtime for the signer proxy, which has little data and does little work between system
-// calls. The defaults (several threads, and a garbage collection after every 4 MiB) cost more processor time per request.
-// GOMAXPROCS and GOGC in the environment take precedence.
+// tuneForProxy configures the Go runtime for the signer proxy, which has little data and does
+// little work between system calls. The defaults (several threads, and a garbage collection after
+// every 4 MiB) cost more processor time per request. GOMAXPROCS and GOGC in the environment take
+// precedence.
 func tuneForProxy() {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(1)
@@ -121,8 +123,8 @@ func Run(ctx context.Context, root *cobra.Command) int {
 		}
 		stderr := root.ErrOrStderr()
 		if isService(cmd) {
-			// Write the error through a queue, so that a service exits even if nobody reads its output. A blocked service
-			// would never be restarted.
+			// Write the error through a queue, so that a service exits even if nobody reads its
+			// output. A blocked service would never be restarted.
 			queue := logqueue.New(stderr, logqueue.Text(slog.LevelError))
 			defer queue.Flush()
 			stderr = queue

@@ -94,8 +94,8 @@ func TestKeysExitChecksArgumentsFirst(t *testing.T) {
 	require.Empty(t, cluster.Requests())
 }
 
-// poolOfValidators returns the keys of the pool acme: one that exits, three by index, of which the last is queued, and one
-// without a validator.
+// poolOfValidators returns the keys of the pool acme: one that exits, three by index, of which the
+// last is queued, and one without a validator.
 func poolOfValidators(t *testing.T) (*clienttest.Cluster, shell, []string) {
 	t.Helper()
 	cluster, sh := withPool(t)

@@ -14,7 +14,8 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
-// getCommand offers the list and show commands in kubectl's word order, such as "get keys" for "keys list".
+// getCommand offers the list and show commands in kubectl's word order, such as "get keys" for
+// "keys list".
 func getCommand(a *kit.App) *cobra.Command {
 	get := kit.Group("get", "List or show objects, as with kubectl get")
 	get.Aliases = []string{"ls", "list"}
@@ -79,8 +80,9 @@ func acceptAllNamespaces(cmd *cobra.Command) {
 // errRewritten makes [Run] start again, because a command has replaced the arguments.
 var errRewritten = kit.UsageError(errors.New("the arguments were rewritten"))
 
-// takeKindAndName handles the command lines in which cobra finds no kind, such as "get pod/NAME" and "get -A pods". Their flags
-// belong to the kind, so get parses none before it has looked for one.
+// takeKindAndName handles the command lines in which cobra finds no kind, such as "get pod/NAME"
+// and "get -A pods". Their flags belong to the kind, so get parses none before it has looked for
+// one.
 func takeKindAndName(get *cobra.Command) {
 	get.DisableFlagParsing = true
 	get.Args = func(cmd *cobra.Command, args []string) error {
@@ -117,7 +119,8 @@ func renamedCopy(name string, cmd *cobra.Command) *cobra.Command {
 	return other
 }
 
-// listOrShow combines a group's list with its command that shows one object. The result lists if the list can take the command line.
+// listOrShow combines a group's list with its command that shows one object. The result lists if
+// the list can take the command line.
 func listOrShow(group *cobra.Command, showVerb string) *cobra.Command {
 	list := mustFindCommand(group, "list")
 	show := mustFindCommand(group, showVerb)

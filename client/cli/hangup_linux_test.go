@@ -19,9 +19,11 @@ import (
 	"github.com/keysteward/keysteward/node/textfile/texttest"
 )
 
-// startOnTerminal runs a command as a process with a terminal of its own, which ends with the returned file.
+// startOnTerminal runs a command as a process with a terminal of its own, which ends with the
+// returned file.
 //
-// Its test must run alone. Until it calls exec, the child shares the locks that other tests hold on folders.
+// Its test must run alone. Until it calls exec, the child shares the locks that other tests hold on
+// folders.
 func startOnTerminal(t *testing.T, args ...string) (_ *os.Process, master *os.File, ended <-chan struct{}) {
 	t.Helper()
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
@@ -36,7 +38,8 @@ func startOnTerminal(t *testing.T, args ...string) (_ *os.Process, master *os.Fi
 	cmd.Env = []string{asPlugin + "=1", "HOME=" + t.TempDir()}
 	cmd.Stdin = terminal
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
-	// A child inherits a signal that is ignored, as SIGHUP is under nohup. One that has a handler gets its default action.
+	// A child inherits a signal that is ignored, as SIGHUP is under nohup. One that has a handler
+	// gets its default action.
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	t.Cleanup(func() { signal.Stop(hangups) })

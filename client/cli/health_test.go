@@ -22,7 +22,8 @@ func podHealth(name string, state wire.HealthState) wire.ObjectHealth {
 	}
 }
 
-// cellsOf has a cell for each character, in the command line's ASCII. "b" is a block in an epoch with missed attestations.
+// cellsOf has a cell for each character, in the command line's ASCII. "b" is a block in an epoch
+// with missed attestations.
 func cellsOf(marks string) (cells []wire.EpochCell) {
 	for _, mark := range marks {
 		cells = append(cells, map[rune]wire.EpochCell{
@@ -162,7 +163,8 @@ func TestDescriptionsShowTheServersHealth(t *testing.T) {
 	sh.rejects(t, "describe pod typo", ExitFailure, `pod "typo" not found`)
 }
 
-// withPausedPod returns a cluster in which the pod a is paused, and the pods b and keystores are not.
+// withPausedPod returns a cluster in which the pod a is paused, and the pods b and keystores are
+// not.
 func withPausedPod(t *testing.T) *clienttest.Cluster {
 	t.Helper()
 	cluster := clienttest.Start(t, 1)

@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
-// connectionFlags say how to reach the servers. The help lists them last, because they are the same in all commands.
+// connectionFlags say how to reach the servers. The help lists them last, because they are the same
+// in all commands.
 var connectionFlags = []string{"server", kit.FlagContext, "token-file", "ca-file", "client-cert", "client-key", "timeout", "verbose"}
 
 // registerHelpFunctions runs once, because cobra keeps the functions of templates in a global map.
@@ -49,8 +50,8 @@ var sampleNames = map[string]string{
 // groupExamples is the number of subcommands whose example a group shows.
 const groupExamples = 3
 
-// addExample derives an example from the usage line, unless the command has its own. A command that needs flags, or an
-// argument without a sample name, must have its own.
+// addExample derives an example from the usage line, unless the command has its own. A command that
+// needs flags, or an argument without a sample name, must have its own.
 func addExample(cmd *cobra.Command) {
 	if cmd.Example != "" {
 		return
@@ -73,7 +74,8 @@ func addExample(cmd *cobra.Command) {
 	}
 }
 
-// examplesBelow returns examples of a group's subcommands. It prefers those that a new user needs first.
+// examplesBelow returns examples of a group's subcommands. It prefers those that a new user needs
+// first.
 func examplesBelow(group *cobra.Command) []string {
 	var first, others []string
 	for _, cmd := range group.Commands() {

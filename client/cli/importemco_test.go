@@ -17,7 +17,8 @@ import (
 
 const emcoToken = "the-token-of-emco"
 
-// playEMCO serves answers in EMCO's form, with replacements, and returns the command that imports them.
+// playEMCO serves answers in EMCO's form, with replacements, and returns the command that imports
+// them.
 func playEMCO(t *testing.T, apiServer string, replacements ...string) string {
 	t.Helper()
 	text, err := os.ReadFile("../internal/emco/testdata/answers.json")

@@ -34,8 +34,8 @@ func TestEveryCommandWithKeysTakesAFile(t *testing.T) {
 	require.GreaterOrEqual(t, n, 11)
 }
 
-// indexed returns a cluster that lists these keys, and a function that runs keys retire and returns the keys that
-// it tried to retire.
+// indexed returns a cluster that lists these keys, and a function that runs keys retire and returns
+// the keys that it tried to retire.
 func indexed(t *testing.T, keys ...wire.Key) (shell, func(stdin string, args ...string) ([]string, said)) {
 	t.Helper()
 	cluster := clienttest.Start(t, 1)
@@ -82,7 +82,8 @@ func TestListsOfKeys(t *testing.T) {
 		a + "\r\n" + b + "\r\n", "\ufeff" + a + "\n" + b, a + "," + b + ",", a + "; " + b + " " + a, `["` + a + `", "` + b + `"]`,
 		strings.ToUpper(a) + "\t" + b[2:], "250850\n7\n", "250850,7", "[250850,7]", "index:250850\n" + b,
 	} {
-		takes("", strings.FieldsFunc(list, func(r rune) bool { return r == ' ' || r == '\n' })...) // as $(cat FILE)
+		// as $(cat FILE)
+		takes("", strings.FieldsFunc(list, func(r rune) bool { return r == ' ' || r == '\n' })...)
 		takes(list, "-")
 	}
 	for _, saved := range texttest.Forms(t, "# of a customer\n- "+a+"\n\n7 # the second\n") {

@@ -74,7 +74,8 @@ func TestKubeconfigErrors(t *testing.T) {
 
 		cluster.Await(-1, wire.WaitReason{Code: "cluster-unreachable", Message: "no route"})
 		sh.do(t, "clouds instantiate shop web")
-		// The timeouts must outlast the first answer. Without one, the exit code is rightly ExitUnknown.
+		// The timeouts must outlast the first answer. Without one, the exit code is rightly
+		// ExitUnknown.
 		for _, args := range []string{"kubeconfig get shop web eu --no-wait", "kubeconfig get shop web eu --timeout 3s"} {
 			got = sh.run(t, strings.Fields(args)...)
 			require.Empty(t, got.out)

@@ -31,7 +31,8 @@ func TestDocumentedClientFlagsNameWhatAllocateWrites(t *testing.T) {
 	}
 }
 
-// Prysm v7.1.6 imports into DATADIR/validator-client-data/validator-client-data, and reads one level above.
+// Prysm v7.1.6 imports into DATADIR/validator-client-data/validator-client-data, and reads one
+// level above.
 func TestPrysmReadsWhatItImports(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()

@@ -13,7 +13,8 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
-// loggedIn returns a shell with a home folder of its own, whose current context prod is this cluster.
+// loggedIn returns a shell with a home folder of its own, whose current context prod is this
+// cluster.
 func loggedIn(t *testing.T, cluster *clienttest.Cluster) shell {
 	t.Helper()
 	sh := shell{env: map[string]string{"HOME": t.TempDir()}, stdin: strings.NewReader("\ufeff" + clienttest.Token + "\r\n")}

@@ -29,7 +29,8 @@ var update = flag.Bool("update", false, "update golden files")
 func TestMain(m *testing.M) {
 	runAsPlugin()
 	clienttest.ClearEnvironment()
-	// Every command line builds all commands. With Go's default, collecting them takes a quarter of the time.
+	// Every command line builds all commands. With Go's default, collecting them takes a quarter of
+	// the time.
 	debug.SetGCPercent(400)
 	debug.SetMemoryLimit(1 << 30)
 	goleak.VerifyTestMain(m)

@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
-// membership returns a fake cluster with changeable members, and the changes so far. n4-0000000a votes
-// from the third status on.
+// membership returns a fake cluster with changeable members, and the changes so far. n4-0000000a
+// votes from the third status on.
 func membership(t *testing.T) (sh shell, changes func() []string) {
 	t.Helper()
 	cluster := clienttest.Start(t, 1)

@@ -32,8 +32,8 @@ func withEveryKind(t *testing.T) shell {
 	return sh
 }
 
-// nameUses has, for each list, the commands that get each of its names in place of NAME. FOLDER is a new folder.
-// After " ! " stands the cluster's refusal of a command that has found its object.
+// nameUses has, for each list, the commands that get each of its names in place of NAME. FOLDER is
+// a new folder. After " ! " stands the cluster's refusal of a command that has found its object.
 var nameUses = map[string][]string{
 	"assignments": {
 		"get pod NAME", "describe pod NAME", "assignments NAME", "assignments --pod NAME", "keys list --pod NAME", "deposits list --pod NAME",
@@ -83,7 +83,8 @@ var nameUses = map[string][]string{
 	"tls show CERTIFICATES":   {"tls show NAME"},
 }
 
-// shellForList returns a shell in which the list is not empty. The fake cluster needs help with some lists.
+// shellForList returns a shell in which the list is not empty. The fake cluster needs help with
+// some lists.
 func shellForList(t *testing.T, list string) (sh shell) {
 	t.Helper()
 	switch list {

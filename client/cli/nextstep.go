@@ -20,7 +20,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// errorText replaces the servers' advice for a request without credentials, which is meant for other HTTP clients.
+// errorText replaces the servers' advice for a request without credentials, which is meant for
+// other HTTP clients.
 func errorText(cmd *cobra.Command, err error) string {
 	p, refused := errors.AsType[*client.Problem](err)
 	if refused && p.Type == client.TypeUnauthenticated && p.Detail != "" && cmd.Annotations[kit.Anonymous] != "" {
@@ -29,7 +30,8 @@ func errorText(cmd *cobra.Command, err error) string {
 	return err.Error()
 }
 
-// nextStep returns advice on what the user can do about an error of cmd. It is meant for errors whose own text gives no advice.
+// nextStep returns advice on what the user can do about an error of cmd. It is meant for errors
+// whose own text gives no advice.
 func nextStep(cmd *cobra.Command, err error) string {
 	if exitCode(err) == ExitUsage {
 		return fmt.Sprintf("see %s --help", cmd.CommandPath())
@@ -51,7 +53,8 @@ func nextStep(cmd *cobra.Command, err error) string {
 		return "" // The refusal says whom to ask, and no other command or credential would help.
 	}
 	if cmd.Flags().Lookup("raft-tls-ca") != nil {
-		return serverStep(value, err) // A server lacks the flags that the advice about credentials and certificates names.
+		// A server lacks the flags that the advice about credentials and certificates names.
+		return serverStep(value, err)
 	}
 	if errors.Is(err, client.ErrUnavailable) && !answered && kit.ProxyStep(cmd) != "" {
 		return cmp.Or(serverCertificateStep(value, err), kit.ProxyStep(cmd))
@@ -64,7 +67,8 @@ func isUserCommand(cmd *cobra.Command) bool {
 	return slices.Contains([]string{"whoami", "kubeconfig get"}, kit.CommandPath(cmd))
 }
 
-// contextStep returns advice for errors about settings that came from a context, a variable or a prompt, and not from a flag.
+// contextStep returns advice for errors about settings that came from a context, a variable or a
+// prompt, and not from a flag.
 func contextStep(cmd *cobra.Command, err error) string {
 	name := cmd.Annotations[kit.UsedContext]
 	dir := cmd.Annotations[kit.UsedLocalDir]

@@ -15,8 +15,8 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
-// A test in api/servertest makes sure that apitest.FullPool sets every field, and that the server keeps each. So the server here
-// only repeats what it was sent.
+// A test in api/servertest makes sure that apitest.FullPool sets every field, and that the server
+// keeps each. So the server here only repeats what it was sent.
 func TestEveryPoolFieldIsAppliedAndShown(t *testing.T) {
 	t.Parallel()
 	var stored atomic.Pointer[wire.PoolSpec]

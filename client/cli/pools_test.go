@@ -169,7 +169,8 @@ func TestAllocateWritesFeeRecipientAndGasLimit(t *testing.T) {
 				cluster, sh := withPool(t)
 				key := paidKeys(t, cluster, 1)[0]
 				dir := t.TempDir()
-				for _, recipient := range []string{fees, owner} { // the second run follows a change of the pool
+				for _, recipient := range []string{fees, owner} {
+					// the second run follows a change of the pool
 					sh.prints(t, applyPool(t, fees, recipient))
 					sh.export("pool=acme").prints(t, fmt.Sprintf("allocate --pod p --keys 1 --out %s --layout %s %s", dir, layout, flag))
 					fill := strings.NewReplacer("FEES", recipient, "KEY", key, "OPTIONS", options).Replace

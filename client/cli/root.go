@@ -23,20 +23,21 @@ import (
 // EnvName returns the environment variable of a flag: KEYSTEWARD_TOKEN_FILE for token-file.
 func EnvName(flag string) string { return kit.EnvName(flag) }
 
-// BindEnv sets every flag that is not on the command line from its environment variable. Empty variables are ignored. Call
-// BindEnv after parsing the flags.
+// BindEnv sets every flag that is not on the command line from its environment variable. Empty
+// variables are ignored. Call BindEnv after parsing the flags.
 func BindEnv(cmd *cobra.Command) error { return kit.BindEnv(cmd, os.LookupEnv) }
 
-// WarnOfUnknownVariables logs each KEYSTEWARD_ variable that no command reads, with the most similar one of cmd. It logs no values.
-// The variables in known are accepted, and so are those that Kubernetes sets for Services.
+// WarnOfUnknownVariables logs each KEYSTEWARD_ variable that no command reads, with the most
+// similar one of cmd. It logs no values. The variables in known are accepted, and so are those that
+// Kubernetes sets for Services.
 func WarnOfUnknownVariables(cmd *cobra.Command, log *slog.Logger, known ...string) {
 	readDirectly := []string{kit.TokenVariable, EnvName(kit.FlagContext), contexts.Variable, clouds.UserTokenVariable, clouds.UserCAVariable}
 	kit.WarnOfUnknownVariables(cmd, log, os.Environ(), append(readDirectly, known...))
 }
 
-// New returns the keysteward command with all client commands. `keysteward version` prints version. The flags of commands
-// that package main adds are also bound to the environment. A command with its own PersistentPreRunE must call BindEnv
-// itself.
+// New returns the keysteward command with all client commands. `keysteward version` prints version.
+// The flags of commands that package main adds are also bound to the environment. A command with
+// its own PersistentPreRunE must call BindEnv itself.
 func New(version string) *cobra.Command {
 	cmd := newRootCommand(&kit.App{
 		Version: version, LookupEnv: os.LookupEnv, Terminal: kit.IsTerminal, Random: rand.Reader, Now: time.Now,
@@ -115,7 +116,8 @@ func addGroup(root *cobra.Command, id, title string, commands ...*cobra.Command)
 	root.AddCommand(commands...)
 }
 
-// addConventions adds aliases, --context, --output, paths and examples to all commands below parent.
+// addConventions adds aliases, --context, --output, paths and examples to all commands below
+// parent.
 func addConventions(parent *cobra.Command) {
 	for _, cmd := range parent.Commands() {
 		addAliases(cmd)
@@ -131,7 +133,8 @@ func addConventions(parent *cobra.Command) {
 	}
 }
 
-// pathDepth returns how many nested names a command takes as arguments, such as 2 for PROJECT CLOUD. It is 0 for other arguments.
+// pathDepth returns how many nested names a command takes as arguments, such as 2 for PROJECT
+// CLOUD. It is 0 for other arguments.
 func pathDepth(cmd *cobra.Command) int {
 	subjects, _ := argumentSubjects(cmd)
 	if first := cmp.Or(subjects...); first != "PROJECT" && first != "PROVIDER" {
@@ -140,8 +143,8 @@ func pathDepth(cmd *cobra.Command) int {
 	return len(subjects)
 }
 
-// WithResult adds --output to a command that is added after [New]. With JSON or YAML, the command's sentences go to standard
-// error, and standard output gets the value of [SetResult].
+// WithResult adds --output to a command that is added after [New]. With JSON or YAML, the command's
+// sentences go to standard error, and standard output gets the value of [SetResult].
 func WithResult(cmd *cobra.Command) *cobra.Command {
 	kit.AddResult(cmd)
 	return cmd
@@ -150,8 +153,8 @@ func WithResult(cmd *cobra.Command) *cobra.Command {
 // SetResult sets what --output prints for a running command from [WithResult].
 func SetResult(cmd *cobra.Command, value any) { kit.SetResult(cmd, value) }
 
-// prepare sets flags from environment variables, after the command line is parsed. It also supports scripts that pass a
-// kubeconfig's context as --context instead of --kube-context.
+// prepare sets flags from environment variables, after the command line is parsed. It also supports
+// scripts that pass a kubeconfig's context as --context instead of --kube-context.
 func prepare(a *kit.App, cmd *cobra.Command) error {
 	if err := kit.BindEnv(cmd, a.LookupEnv); err != nil {
 		return err
@@ -172,7 +175,8 @@ var verbAliases = map[string][]string{
 	"list": {"ls"}, "show": {"get", "describe"}, "get": {"show", "describe"}, "delete": {"rm"}, "remove": {"rm"},
 }
 
-// addAliases lets a subcommand also be called by the common synonyms of its verb, such as ls for list.
+// addAliases lets a subcommand also be called by the common synonyms of its verb, such as ls for
+// list.
 func addAliases(cmd *cobra.Command) {
 	// "kubeconfig get" has no aliases, because "show" or "describe" must not print a private key.
 	if !cmd.Parent().HasParent() || cmd.Parent().Name() == "kubeconfig" {

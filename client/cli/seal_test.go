@@ -16,7 +16,8 @@ import (
 	"github.com/keysteward/keysteward/client/clienttest"
 )
 
-// clusterWithSealedNode returns a cluster of three members, of which node-2 is sealed, and the changes so far.
+// clusterWithSealedNode returns a cluster of three members, of which node-2 is sealed, and the
+// changes so far.
 func clusterWithSealedNode(t *testing.T) (sh shell, changes func() []string) {
 	t.Helper()
 	cluster := clienttest.Start(t, 3)

@@ -18,7 +18,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile/texttest"
 )
 
-// keyOfSeed returns a key whose place in the list and validator index both differ from its index of the seed.
+// keyOfSeed returns a key whose place in the list and validator index both differ from its index of
+// the seed.
 func keyOfSeed(index int64) wire.Key {
 	key := keyWith(fmt.Sprintf("a%03d", 999-index), 1000+index)
 	key.Index = index

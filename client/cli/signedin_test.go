@@ -25,8 +25,9 @@ import (
 
 const fromTerminal = `{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","spec":{"interactive":true}}`
 
-// person is the shell of someone who has signed in. The fake cluster has no identity provider, so her session is an admin's token,
-// and the test chooses the list of her clouds. cluster/test/browser has real sessions.
+// person is the shell of someone who has signed in. The fake cluster has no identity provider, so
+// her session is an admin's token, and the test chooses the list of her clouds.
+// cluster/test/browser has real sessions.
 type person struct {
 	shell
 

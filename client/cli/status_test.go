@@ -17,7 +17,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
-// withOverviews returns a cluster whose nodes give these answers. Package cluster/test/scenarios tests real ones.
+// withOverviews returns a cluster whose nodes give these answers. Package cluster/test/scenarios
+// tests real ones.
 func withOverviews(t *testing.T, overviews ...wire.Overview) *clienttest.Cluster {
 	t.Helper()
 	cluster := clienttest.Start(t, len(overviews))

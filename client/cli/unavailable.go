@@ -13,7 +13,8 @@ import (
 
 const useFullProgram = "use the Debian package or the image, or build it on Linux or macOS with CGO_ENABLED=1"
 
-// refuseUnavailable makes the commands that cannot work in a build say so, before they read, write or send anything.
+// refuseUnavailable makes the commands that cannot work in a build say so, before they read, write
+// or send anything.
 func refuseUnavailable(root *cobra.Command, system string, canSign bool) {
 	if !canSign {
 		refuseCommands(root, validator.ErrNeedsCgo.Error()+": "+useFullProgram, "init", "deposit-data")
@@ -27,8 +28,9 @@ func refuseUnavailable(root *cobra.Command, system string, canSign bool) {
 	}
 }
 
-// RefuseServerCommands is for a program without the server. It adds the commands "server" and "cluster recover" to a result
-// of [New], so that they fail with the reason instead of being unknown.
+// RefuseServerCommands is for a program without the server. It adds the commands "server" and
+// "cluster recover" to a result of [New], so that they fail with the reason instead of being
+// unknown.
 func RefuseServerCommands(root *cobra.Command) {
 	root.AddCommand(&cobra.Command{Use: "server", Short: "Run a cluster member", GroupID: ClusterGroup})
 	mustFindCommand(root, "cluster").AddCommand(&cobra.Command{Use: "recover", Short: "Recover from permanent quorum loss"})

@@ -8,8 +8,8 @@ import (
 // revisionDigits is the length of an abbreviated commit hash, as in Go's pseudo-versions.
 const revisionDigits = 12
 
-// ProgramVersion returns the program's version. It prefers stamped, the version set by the linker (-ldflags "-X
-// main.version=…"). If stamped is empty, it uses Go's build information.
+// ProgramVersion returns the program's version. It prefers stamped, the version set by the linker
+// (-ldflags "-X main.version=…"). If stamped is empty, it uses Go's build information.
 func ProgramVersion(stamped string) string {
 	if stamped != "" {
 		return stamped
@@ -18,11 +18,13 @@ func ProgramVersion(stamped string) string {
 	return recordedVersion(info)
 }
 
-// BuildVersion returns the version of a program whose source has the given release number, such as 0.5.0. That is the number itself
-// if Go built the program from the release's tag, and otherwise a version such as 0.5.0-dev.g1a2b3c4d, as the Makefile forms it.
+// BuildVersion returns the version of a program whose source has the given release number, such as
+// 0.5.0. That is the number itself if Go built the program from the release's tag, and otherwise a
+// version such as 0.5.0-dev.g1a2b3c4d, as the Makefile forms it.
 func BuildVersion(number string) string { return numberedVersion(number, ProgramVersion("")) }
 
-// recordedCommit matches the commit at the end of a recorded version, and captures its first eight digits.
+// recordedCommit matches the commit at the end of a recorded version, and captures its first eight
+// digits.
 var recordedCommit = regexp.MustCompile(`([0-9a-f]{8})[0-9a-f]{4}([+-]dirty)?$`)
 
 func numberedVersion(number, recorded string) string {
@@ -38,8 +40,9 @@ func numberedVersion(number, recorded string) string {
 	return number + "-dev.g" + commit[1]
 }
 
-// recordedVersion returns the main module's version, which `go install PACKAGE@VERSION` records. Without one it returns
-// the commit, with "-dirty" if files had changed. Without a commit it returns "dev".
+// recordedVersion returns the main module's version, which `go install PACKAGE@VERSION` records.
+// Without one it returns the commit, with "-dirty" if files had changed. Without a commit it
+// returns "dev".
 func recordedVersion(info *debug.BuildInfo) string {
 	if info == nil {
 		return "dev"

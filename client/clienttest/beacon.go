@@ -13,7 +13,8 @@ type Validator = beacon.Validator
 
 // BeaconNode is a fake beacon node on which every key has an active validator with index 7.
 type BeaconNode struct {
-	// Change, if set, replaces the validator that is reported for a key. It returns nil to report that the key has no validator.
+	// Change, if set, replaces the validator that is reported for a key. It returns nil to report
+	// that the key has no validator.
 	Change func(validator.PublicKey, *Validator) *Validator
 
 	mu    sync.Mutex
@@ -34,7 +35,8 @@ func (b *BeaconNode) Submitted() (exits []string) {
 	return exits
 }
 
-// Validator implements [validators.BeaconNode]. Once any exit has been submitted, every validator is reported as exiting.
+// Validator implements [validators.BeaconNode]. Once any exit has been submitted, every validator
+// is reported as exiting.
 func (b *BeaconNode) Validator(_ context.Context, key validator.PublicKey) (*beacon.Validator, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -40,7 +40,8 @@ type Payment struct {
 	Nonce uint64
 }
 
-// Chain is a fake execution client with a deposit contract. It supports only reading. Hold its lock to change its fields.
+// Chain is a fake execution client with a deposit contract. It supports only reading. Hold its lock
+// to change its fields.
 type Chain struct {
 	sync.Mutex
 
@@ -53,7 +54,8 @@ type Chain struct {
 	Hidden int
 	// MostBlocks is the maximum number of blocks in one search for logs. Zero means no limit.
 	MostBlocks uint64
-	// Pruned is the first block whose state is available. Requests for the state of earlier blocks fail.
+	// Pruned is the first block whose state is available. Requests for the state of earlier blocks
+	// fail.
 	Pruned uint64
 	// Asked counts the requests by method.
 	Asked map[string]int

@@ -1,8 +1,9 @@
-// Package clienttest provides fake clusters for tests of clients. A fake cluster is a set of HTTP servers on loopback
-// addresses, whose answers a test can change.
+// Package clienttest provides fake clusters for tests of clients. A fake cluster is a set of HTTP
+// servers on loopback addresses, whose answers a test can change.
 //
-// The real API server answers the requests, with the real state machine (server.go). The leader's controllers
-// (validators.go, kubernetes.go), the chain and the audit log are fakes. Keys come from a fixed seed.
+// The real API server answers the requests, with the real state machine (server.go). The leader's
+// controllers (validators.go, kubernetes.go), the chain and the audit log are fakes. Keys come from
+// a fixed seed.
 package clienttest
 
 import (
@@ -45,13 +46,16 @@ type Request struct {
 // Cluster is a cluster for tests. Its fields are set before the first request; its methods are safe
 // for concurrent use.
 type Cluster struct {
-	// Intercept is called before the server sees a request. It returns true if it has answered the request itself.
+	// Intercept is called before the server sees a request. It returns true if it has answered the
+	// request itself.
 	Intercept func(node int, w http.ResponseWriter, r *http.Request) bool
 	// Tamper can change the answer to an allocation, and the secrets in it.
 	Tamper func(outer *wire.Allocation, inner *wire.AllocationSecrets)
-	// Info, if set, returns the HPKE info that is used to encrypt an allocation's secrets, in place of the correct one.
+	// Info, if set, returns the HPKE info that is used to encrypt an allocation's secrets, in place
+	// of the correct one.
 	Info func(wire.AllocationRequest) []byte
-	// PendingFor is how many times an allocation is answered with 202 before it is granted. A negative number means forever.
+	// PendingFor is how many times an allocation is answered with 202 before it is granted. A
+	// negative number means forever.
 	PendingFor int
 	// Members, if set, replaces the members' API URLs in the answer to GET /v1/cluster.
 	Members []string
@@ -69,10 +73,11 @@ type Cluster struct {
 	PageSize int
 	// Beacon is the beacon node of all servers. It may be nil.
 	Beacon *BeaconNode
-	// Genesis, if set, starts a chain with epochs of [Epoch], by whose clock the servers judge duties.
+	// Genesis, if set, starts a chain with epochs of [Epoch], by whose clock the servers judge
+	// duties.
 	Genesis time.Time
-	// Validity returns the start and the lifetime of a new client certificate. If it is nil, a certificate is valid for one
-	// hour, starting a minute ago.
+	// Validity returns the start and the lifetime of a new client certificate. If it is nil, a
+	// certificate is valid for one hour, starting a minute ago.
 	Validity func() (from time.Time, life time.Duration)
 
 	tb      testing.TB

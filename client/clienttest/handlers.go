@@ -42,8 +42,9 @@ func (m member) routes() http.Handler {
 	return mux
 }
 
-// withoutWaiting answers immediately and ignores the parameter "wait", because the fake cluster would not change while the request
-// waits. It asks clients to repeat a pending request after a second.
+// withoutWaiting answers immediately and ignores the parameter "wait", because the fake cluster
+// would not change while the request waits. It asks clients to repeat a pending request after a
+// second.
 func (m member) withoutWaiting(w http.ResponseWriter, r *http.Request) {
 	m.serve(retrySoonWriter{w}, withQuery(r, func(q url.Values) { q.Del("wait") }))
 }
@@ -87,8 +88,8 @@ func (m member) listDeposits(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// forward calls a handler and decodes its answer into value. If the status is not 200, it copies the answer to w and returns
-// false.
+// forward calls a handler and decodes its answer into value. If the status is not 200, it copies
+// the answer to w and returns false.
 func forward(handler http.HandlerFunc, w http.ResponseWriter, r *http.Request, value any) bool {
 	answer := httptest.NewRecorder()
 	handler(answer, r)
@@ -119,8 +120,8 @@ func (m member) allocate(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// tamper acts as a man in the middle: it decrypts the secrets in the server's answer, changes them, and encrypts them for
-// the client.
+// tamper acts as a man in the middle: it decrypts the secrets in the server's answer, changes them,
+// and encrypts them for the client.
 func (m member) tamper(w http.ResponseWriter, r *http.Request) error {
 	var asked wire.AllocationRequest
 	if err := json.NewDecoder(r.Body).Decode(&asked); err != nil {

@@ -20,13 +20,14 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
-// kubernetes simulates all Kubernetes clusters, and the leader's controller for logical clouds. The fake controller runs
-// whenever a client reads the status or the kubeconfig of a cloud.
+// kubernetes simulates all Kubernetes clusters, and the leader's controller for logical clouds. The
+// fake controller runs whenever a client reads the status or the kubeconfig of a cloud.
 type kubernetes struct {
 	key       *ecdsa.PrivateKey
 	authority *x509.Certificate
 	serial    int64
-	// readsUntilReady is how many times a client must read a cloud before the cloud stops being pending. A negative number means forever.
+	// readsUntilReady is how many times a client must read a cloud before the cloud stops being
+	// pending. A negative number means forever.
 	readsUntilReady int
 	reason          wire.WaitReason
 	// reads counts how many times clients have read a cloud, for each revision of the cloud's plan.
@@ -63,8 +64,8 @@ func (c *Cluster) Registered(provider, cluster string) kubeconfig.Cluster {
 // ClientAuthority returns the CA of client certificates.
 func (c *Cluster) ClientAuthority() *x509.Certificate { return c.kubernetes.authority }
 
-// Await keeps logical clouds pending, with the given reason, until clients have read a cloud's status or kubeconfig the
-// given number of times. A negative number means forever.
+// Await keeps logical clouds pending, with the given reason, until clients have read a cloud's
+// status or kubeconfig the given number of times. A negative number means forever.
 func (c *Cluster) Await(reads int, reason wire.WaitReason) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -77,7 +78,8 @@ func (c *Cluster) Turns(project, cloud string) int64 {
 	return int64(c.state.View().Cloud(project, cloud).GetGeneration()) //nolint:gosec // small
 }
 
-// reconcileAndServe runs the fake controller if this node is the leader, and then answers the request.
+// reconcileAndServe runs the fake controller if this node is the leader, and then answers the
+// request.
 func (m member) reconcileAndServe(w http.ResponseWriter, r *http.Request) {
 	if m.Leads() {
 		m.c.reconcile(r.PathValue("project"), r.PathValue("cloud"))
@@ -112,7 +114,8 @@ func (c *Cluster) makeKey(cloud *fsmpb.LogicalCloud) {
 	c.state.InstallCloudKey(cloud, key.PKCS8(), name)
 }
 
-// advance takes a logical cloud through its steps in one Kubernetes cluster, until it is ready or has to wait.
+// advance takes a logical cloud through its steps in one Kubernetes cluster, until it is ready or
+// has to wait.
 func (c *Cluster) advance(row *fsmpb.Certificate, waits bool) {
 	observe := func(kind fsmpb.CertificateObservation_Kind, change ...func(*fsmpb.CertificateObservation)) {
 		c.state.ObserveCertificate(row.GetProject(), row.GetCloud(), row.GetReference(), kind, change...)

@@ -23,7 +23,8 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// wallMs is the fixed wall-clock time, in Unix milliseconds, at which all changes happen: 2027-01-15T08:00:00Z.
+// wallMs is the fixed wall-clock time, in Unix milliseconds, at which all changes happen:
+// 2027-01-15T08:00:00Z.
 const wallMs = 1_800_000_000_000
 
 // settings are the server settings that tests can change while the servers run.
@@ -40,7 +41,8 @@ type server struct {
 	handler  http.Handler
 }
 
-// serve passes a request to the real API server. It creates a new server if the settings have changed.
+// serve passes a request to the real API server. It creates a new server if the settings have
+// changed.
 func (m member) serve(w http.ResponseWriter, r *http.Request) {
 	c := m.c
 	c.mu.Lock()
@@ -108,7 +110,8 @@ func (m member) Status() node.Status {
 		s.LeaderID = nodeName(leader)
 	}
 	if leader >= 0 && leader < len(m.c.servers) {
-		// The upper bound is needed because a test can choose a leader that is only listed in Members and has no server.
+		// The upper bound is needed because a test can choose a leader that is only listed in
+		// Members and has no server.
 		s.LeaderAPI = m.c.servers[leader].URL
 	}
 	urls := m.c.Members

@@ -33,16 +33,16 @@ func (c *Cluster) SeedFingerprint() string {
 	return c.state.View().Secret(fsm.SecretSeed).GetFingerprint()
 }
 
-// ChangeRecipient replaces the public key to which clients encrypt seeds and imported keys. A real cluster does this when
-// its leader changes.
+// ChangeRecipient replaces the public key to which clients encrypt seeds and imported keys. A real
+// cluster does this when its leader changes.
 func (c *Cluster) ChangeRecipient() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.recipients++
 }
 
-// deposit does the work of the leader's controllers. Each call makes one more key of a pending request ready. After
-// PendingFor calls, it makes all keys ready.
+// deposit does the work of the leader's controllers. Each call makes one more key of a pending
+// request ready. After PendingFor calls, it makes all keys ready.
 func (c *Cluster) deposit() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,7 +74,8 @@ func (c *Cluster) deposit() {
 	c.state.ObserveDeposits(fsmpb.Observation_KIND_FINAL, paid...)
 }
 
-// PayOffers simulates finalized deposits for all offered keys, which are the keys that another party is expected to pay for.
+// PayOffers simulates finalized deposits for all offered keys, which are the keys that another
+// party is expected to pay for.
 func (c *Cluster) PayOffers() {
 	view := c.state.View()
 	paid := &fsmpb.ObserveOffers{}
@@ -87,8 +88,9 @@ func (c *Cluster) PayOffers() {
 	c.state.Must(fsmpb.NewCommand(paid))
 }
 
-// AllowOffers prepares the cluster to generate keys that another party pays for. It sets the fixed seed, and marks the
-// leader's searches for existing deposits of that seed as finished. If [Cluster.Adopt] was called, the seed counts as used.
+// AllowOffers prepares the cluster to generate keys that another party pays for. It sets the fixed
+// seed, and marks the leader's searches for existing deposits of that seed as finished. If
+// [Cluster.Adopt] was called, the seed counts as used.
 func (c *Cluster) AllowOffers() {
 	c.ensureSeed()
 	if !c.state.View().Meta().GetSeedSearch().GetDone() {
@@ -118,7 +120,8 @@ func (c *Cluster) Allocation(namespace, pod string) *wire.Allocation {
 	return &status.Allocation
 }
 
-// Imported returns the imported keys and the keys added by [Cluster.Adopt], sorted by fencing token.
+// Imported returns the imported keys and the keys added by [Cluster.Adopt], sorted by fencing
+// token.
 func (c *Cluster) Imported() []wire.Key {
 	var page wire.KeyPage
 	c.read("/v1/keys", &page)
@@ -142,8 +145,9 @@ func (c *Cluster) ImportKeys(secrets ...*validator.SecretKey) {
 	}
 }
 
-// Import imports a key without its secret. If a pod is assigned that key, its request fails with status 500. It uses only
-// the fields Pubkey and State. The key is quarantined unless State is free.
+// Import imports a key without its secret. If a pod is assigned that key, its request fails with
+// status 500. It uses only the fields Pubkey and State. The key is quarantined unless State is
+// free.
 //
 // Deprecated: use [Cluster.ImportKeys].
 func (c *Cluster) Import(key wire.Key) {
@@ -159,7 +163,8 @@ func (c *Cluster) Import(key wire.Key) {
 	}
 }
 
-// Adopt makes the cluster act as if it had found an existing deposit on the chain for the seed's key with index n.
+// Adopt makes the cluster act as if it had found an existing deposit on the chain for the seed's
+// key with index n.
 func (c *Cluster) Adopt(n uint64) {
 	c.ensureSeed()
 	c.state.AdoptKey(c.sealer.Seed, n)
@@ -172,7 +177,8 @@ func (c *Cluster) Retire(pubkey, reason, detail string) {
 	}))
 }
 
-// LackMoney makes the cluster report that its funding account has too little ETH. It also sets the number of spare keys to 3.
+// LackMoney makes the cluster report that its funding account has too little ETH. It also sets the
+// number of spare keys to 3.
 func (c *Cluster) LackMoney() {
 	c.state.Must(fsmpb.NewCommand(&fsmpb.SetDepositStatus{
 		Code: "too-little-money", Detail: "the account lacks 32 ETH",

@@ -1,5 +1,5 @@
-// Package contexts reads and writes the CLI's configuration file, which lists named clusters and their credentials. The file
-// contains only the paths of secrets, never the secrets themselves.
+// Package contexts reads and writes the CLI's configuration file, which lists named clusters and
+// their credentials. The file contains only the paths of secrets, never the secrets themselves.
 package contexts
 
 import (
@@ -19,7 +19,8 @@ import (
 // Variable is the name of the environment variable that sets the path of the contexts file.
 const Variable = "KEYSTEWARD_CONFIG"
 
-// Context is a cluster and the credentials for it. Relative paths are resolved against the folder of the contexts file.
+// Context is a cluster and the credentials for it. Relative paths are resolved against the folder
+// of the contexts file.
 type Context struct {
 	Name       string   `json:"name"                 yaml:"name"`
 	Servers    []string `json:"servers"              yaml:"servers"`
@@ -29,13 +30,16 @@ type Context struct {
 	ClientKey  string   `json:"clientKey,omitempty"  yaml:"client-key,omitempty"`
 	// SSO means that a person signs in with a company account. TokenFile then has her session.
 	SSO bool `json:"sso,omitempty" yaml:"sso,omitempty"`
-	// PreferredCloud is PROJECT/NAME of the logical cloud whose groups each of her sessions must hold. It is usually empty.
+	// PreferredCloud is PROJECT/NAME of the logical cloud whose groups each of her sessions must
+	// hold. It is usually empty.
 	PreferredCloud string `json:"preferredCloud,omitempty" yaml:"preferred-cloud,omitempty"`
-	// CACopy has the certificates of CAFile in PEM, as they were at the last sign-in with SSO. They count only if that file is missing.
+	// CACopy has the certificates of CAFile in PEM, as they were at the last sign-in with SSO. They
+	// count only if that file is missing.
 	CACopy string `json:"-" yaml:"ca-copy,omitempty"`
 	// Kubernetes is set if the servers are reached through a Kubernetes API.
 	Kubernetes Kubernetes `json:"kubernetes,omitzero" yaml:"kubernetes,omitempty"`
-	// LocalDir is the folder of a development cluster. keysteward-local replaces a context only if this field is set.
+	// LocalDir is the folder of a development cluster. keysteward-local replaces a context only if
+	// this field is set.
 	LocalDir string `json:"localDir,omitempty" yaml:"local-dir,omitempty"`
 	// Unknown preserves fields that a newer version of Keysteward has written.
 	Unknown map[string]any `json:"-" yaml:",inline"`
@@ -43,8 +47,8 @@ type Context struct {
 
 // Kubernetes says where Keysteward's chart is installed.
 type Kubernetes struct {
-	// Kubeconfig is the path of a file, or a list of absolute paths in the format of KUBECONFIG. Context is the name of one
-	// of their contexts.
+	// Kubeconfig is the path of a file, or a list of absolute paths in the format of KUBECONFIG.
+	// Context is the name of one of their contexts.
 	Kubeconfig string `json:"kubeconfig" yaml:"kubeconfig"`
 	Context    string `json:"context"    yaml:"context"`
 	Namespace  string `json:"namespace"  yaml:"namespace"`
@@ -66,8 +70,8 @@ type File struct {
 	path string
 }
 
-// Path returns $KEYSTEWARD_CONFIG, or else ~/.keysteward/config. It returns "" if neither that variable nor HOME is set. On Windows,
-// USERPROFILE takes the place of HOME.
+// Path returns $KEYSTEWARD_CONFIG, or else ~/.keysteward/config. It returns "" if neither that
+// variable nor HOME is set. On Windows, USERPROFILE takes the place of HOME.
 func Path(lookupEnv func(string) (string, bool)) string {
 	if path, _ := lookupEnv(Variable); path != "" {
 		return path
@@ -96,7 +100,8 @@ func CheckName(name string) error {
 	return nil
 }
 
-// Read reads a contexts file. If the file is missing or the path is empty, the result has no contexts.
+// Read reads a contexts file. If the file is missing or the path is empty, the result has no
+// contexts.
 func Read(path string) (*File, error) {
 	f := &File{Contexts: []Context{}}
 	if path == "" {
@@ -142,7 +147,8 @@ func (f *File) check() error {
 	return nil
 }
 
-// Get returns the connection settings that are saved under a name. It makes their file paths absolute.
+// Get returns the connection settings that are saved under a name. It makes their file paths
+// absolute.
 func (f *File) Get(name string) (_ Context, found bool) {
 	i := f.index(name)
 	if i < 0 {
@@ -174,8 +180,8 @@ func (f *File) Delete(name string) {
 	}
 }
 
-// RemoveCredentials leaves a context with only its servers and their CA. It deletes a context that goes through Kubernetes,
-// which without credentials would use the administrator's certificate.
+// RemoveCredentials leaves a context with only its servers and their CA. It deletes a context that
+// goes through Kubernetes, which without credentials would use the administrator's certificate.
 func (f *File) RemoveCredentials(name string) {
 	switch i := f.index(name); {
 	case i < 0:

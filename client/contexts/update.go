@@ -23,8 +23,9 @@ const (
 	lockPause   = 20 * time.Millisecond
 )
 
-// Update changes a contexts file atomically, or creates it with mode 0600. Concurrent calls wait for each other. Update also
-// deletes a token file that [File.StoreToken] wrote once no context uses that file.
+// Update changes a contexts file atomically, or creates it with mode 0600. Concurrent calls wait
+// for each other. Update also deletes a token file that [File.StoreToken] wrote once no context
+// uses that file.
 func Update(ctx context.Context, path string, change func(*File) error) error {
 	if path == "" {
 		return fmt.Errorf("no file for contexts: set %s or %s", homeVariable(), Variable)
@@ -88,8 +89,9 @@ func (f *File) StoreToken(c *Context, token string) error {
 	if _, err := atomicfile.MakeFolder(f.tokenFolder()); err != nil {
 		return fmt.Errorf("store token: %w", err)
 	}
-	// Put a hash of the server URLs into the file name, so that the file never holds a token for other servers. A kubeconfig
-	// that refers to the file would send such a token to the wrong servers.
+	// Put a hash of the server URLs into the file name, so that the file never holds a token for
+	// other servers. A kubeconfig that refers to the file would send such a token to the wrong
+	// servers.
 	servers := sha256.Sum256([]byte(strings.Join(c.Servers, ",")))
 	c.TokenFile = filepath.Join(f.tokenFolder(), fmt.Sprintf("%s-%x", c.Name, servers[:8]))
 	if err := os.RemoveAll(CacheOf(c.TokenFile)); err != nil {
@@ -101,8 +103,8 @@ func (f *File) StoreToken(c *Context, token string) error {
 	return nil
 }
 
-// CacheOf returns the folder for credentials that were obtained with a stored token. It is deleted when that token is deleted
-// or replaced.
+// CacheOf returns the folder for credentials that were obtained with a stored token. It is deleted
+// when that token is deleted or replaced.
 func CacheOf(tokenFile string) string { return tokenFile + ".cache" }
 
 func (f *File) tokenFolder() string { return f.path + ".tokens" }

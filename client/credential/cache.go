@@ -31,8 +31,8 @@ type Cache struct {
 	path, subject string
 }
 
-// OpenCache opens a cache, and creates its folder if necessary. The subject is the cache key: it describes the credential's
-// user and how the credential was requested. Errors wrap [ErrCache].
+// OpenCache opens a cache, and creates its folder if necessary. The subject is the cache key: it
+// describes the credential's user and how the credential was requested. Errors wrap [ErrCache].
 func OpenCache(folder, subject string) (*Cache, error) {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCache, err)
@@ -54,8 +54,8 @@ func OpenCache(folder, subject string) (*Cache, error) {
 type record struct {
 	Format  int    `json:"format"`
 	Subject string `json:"subject"`
-	// Fetched is the last time at which the cluster returned or confirmed the credential. Failed is the last time at which the
-	// cluster was unreachable.
+	// Fetched is the last time at which the cluster returned or confirmed the credential. Failed is
+	// the last time at which the cluster was unreachable.
 	Fetched     time.Time `json:"fetched"`
 	Failed      time.Time `json:"failed,omitzero"`
 	Certificate []byte    `json:"certificate"`
@@ -66,7 +66,8 @@ type record struct {
 	credential Credential
 }
 
-// load reads the cached credential. It returns false if the file is missing, damaged, or accessible to other users.
+// load reads the cached credential. It returns false if the file is missing, damaged, or accessible
+// to other users.
 func (c *Cache) load() (record, bool) {
 	var r record
 	f, err := os.OpenFile(c.path, os.O_RDONLY|safeOpenFlags, 0)
@@ -140,8 +141,8 @@ func (c *Cache) deleteUnused() {
 
 func (c *Cache) remove() { _ = os.Remove(c.path) }
 
-// lock locks the cache against other processes until unlock is called. So if many kubectl processes start together, only one
-// of them sends a request to the cluster.
+// lock locks the cache against other processes until unlock is called. So if many kubectl processes
+// start together, only one of them sends a request to the cluster.
 func (c *Cache) lock(ctx context.Context) (unlock func(), err error) {
 	lock := flock.New(strings.TrimSuffix(c.path, ".json")+".lock", flock.SetFlag(os.O_RDWR|os.O_CREATE|safeOpenFlags))
 	_, err = lock.TryLockContext(ctx, lockPause)

@@ -7,7 +7,8 @@ import (
 	"syscall"
 )
 
-// safeOpenFlags has the flags with which opening a file neither follows a link nor waits for a pipe.
+// safeOpenFlags has the flags with which opening a file neither follows a link nor waits for a
+// pipe.
 const safeOpenFlags = syscall.O_NOFOLLOW | syscall.O_NONBLOCK
 
 func isOwnedByUser(info os.FileInfo) bool {

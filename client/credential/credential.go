@@ -17,16 +17,19 @@ import (
 // ErrKubeconfig is wrapped if a kubeconfig lacks a valid certificate and matching key.
 var ErrKubeconfig = errors.New("no usable certificate in the kubeconfig")
 
-// Credential is a certificate with its intermediate certificates, and its private key, both in PEM. It prints as "[redacted]".
+// Credential is a certificate with its intermediate certificates, and its private key, both in PEM.
+// It prints as "[redacted]".
 type Credential struct {
 	Certificate, Key []byte
-	// Token is a service-account token. It replaces Certificate and Key if the Kubernetes cluster has no certificate signer.
+	// Token is a service-account token. It replaces Certificate and Key if the Kubernetes cluster
+	// has no certificate signer.
 	Token string
 	// NotBefore and NotAfter bound the credential's validity.
 	NotBefore, NotAfter time.Time
 	// Serial is the certificate's serial number in hexadecimal digits.
 	Serial string
-	// Version is what the cluster called the credential before it was fetched. The cache keeps it for [Source.Current].
+	// Version is what the cluster called the credential before it was fetched. The cache keeps it
+	// for [Source.Current].
 	Version string
 }
 
@@ -39,7 +42,8 @@ func (Credential) LogValue() slog.Value { return slog.StringValue("[redacted]") 
 // MarshalText returns "[redacted]" to text encoders, JSON among them.
 func (Credential) MarshalText() ([]byte, error) { return []byte("[redacted]"), nil }
 
-// FromKubeconfig returns the credential of the current context's user. Errors wrap [ErrKubeconfig] and never quote the kubeconfig.
+// FromKubeconfig returns the credential of the current context's user. Errors wrap [ErrKubeconfig]
+// and never quote the kubeconfig.
 func FromKubeconfig(text []byte) (Credential, error) {
 	config, err := clientcmd.Load(text)
 	if err != nil {
@@ -79,8 +83,8 @@ func (c Credential) renewAt() time.Time {
 	return c.NotBefore.Add(c.NotAfter.Sub(c.NotBefore) / 3 * 2)
 }
 
-// expiryMargin is how long a cached credential must still be valid in order to be used. The margin allows for clock skew and
-// for requests in progress.
+// expiryMargin is how long a cached credential must still be valid in order to be used. The margin
+// allows for clock skew and for requests in progress.
 const expiryMargin = 10 * time.Second
 
 func (c Credential) valid(now time.Time) bool { return now.Add(expiryMargin).Before(c.NotAfter) }

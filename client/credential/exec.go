@@ -19,8 +19,9 @@ const ExecInfo = "KUBERNETES_EXEC_INFO"
 
 const execKind = "ExecCredential"
 
-// CheckExecInfo checks that client-go uses the plugin API client.authentication.k8s.io/v1. text is the value of the
-// environment variable [ExecInfo]. It may be empty, because the variable is not set when a person starts the plugin.
+// CheckExecInfo checks that client-go uses the plugin API client.authentication.k8s.io/v1. text is
+// the value of the environment variable [ExecInfo]. It may be empty, because the variable is not
+// set when a person starts the plugin.
 func CheckExecInfo(text string) error {
 	if text == "" {
 		return nil
@@ -42,8 +43,8 @@ func IsInteractive(text string) bool {
 	return json.Unmarshal([]byte(text), &info) == nil && info.Spec.Interactive
 }
 
-// Write prints c as the ExecCredential that client-go expects from a plugin. The parameter "until" becomes its expiration
-// time.
+// Write prints c as the ExecCredential that client-go expects from a plugin. The parameter "until"
+// becomes its expiration time.
 func Write(w io.Writer, c Credential, until time.Time) error {
 	text, err := json.Marshal(clientauthentication.ExecCredential{
 		TypeMeta: metav1.TypeMeta{APIVersion: clientauthentication.SchemeGroupVersion.String(), Kind: execKind},

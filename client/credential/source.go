@@ -10,14 +10,16 @@ const (
 	refreshTimeout = 5 * time.Second
 	// retryPause is how long the plugin waits before it asks an unreachable cluster again.
 	retryPause = 30 * time.Second
-	// renewalPause is the interval at which the kubectl credential plugin polls the cluster for a new certificate, once the
-	// cached one is due for renewal.
+	// renewalPause is the interval at which the kubectl credential plugin polls the cluster for a
+	// new certificate, once the cached one is due for renewal.
 	renewalPause = time.Minute
-	// minReportedLifetime is the shortest lifetime that the plugin reports to client-go, unless the credential really expires sooner.
+	// minReportedLifetime is the shortest lifetime that the plugin reports to client-go, unless the
+	// credential really expires sooner.
 	minReportedLifetime = 10 * time.Second
 )
 
-// Meaning classifies an error from Source.Fetch, and so decides what happens to the cached credential.
+// Meaning classifies an error from Source.Fetch, and so decides what happens to the cached
+// credential.
 type Meaning int
 
 const (
@@ -37,7 +39,8 @@ type Source struct {
 	Cache *Cache
 	// For is how long a cached credential is used without asking the cluster.
 	For time.Duration
-	// Fetch gets a credential from the cluster. If wait is true, it waits until a credential is issued.
+	// Fetch gets a credential from the cluster. If wait is true, it waits until a credential is
+	// issued.
 	Fetch func(ctx context.Context, wait bool) (Credential, error)
 	// Current reports whether a credential is still the newest one. Unlike Fetch it creates no
 	// audit record.
@@ -101,7 +104,8 @@ func laterOf(a, b time.Time) time.Time {
 	return a
 }
 
-// answer returns the record's credential and the time until which client-go may use it. If err is not nil, it returns only err.
+// answer returns the record's credential and the time until which client-go may use it. If err is
+// not nil, it returns only err.
 func (s *Source) answer(r record, err error) (Credential, time.Time, error) {
 	if err != nil {
 		return Credential{}, time.Time{}, err
@@ -150,7 +154,8 @@ func (s *Source) refresh(ctx context.Context, r record) (Credential, time.Time, 
 		r.Failed = s.Now()
 		return s.saveAndAnswer(r)
 	case Pending:
-		// The cached credential is outdated, because the logical cloud has changed. Delete it, and wait for the new one.
+		// The cached credential is outdated, because the logical cloud has changed. Delete it, and
+		// wait for the new one.
 		s.Cache.remove()
 		return s.fetch(ctx)
 	case Gone:

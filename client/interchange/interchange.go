@@ -16,12 +16,13 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// ErrClock means that this machine's clock is too far behind the leader's. A slashing protection file would then either
-// block signing or protect too little.
+// ErrClock means that this machine's clock is too far behind the leader's. A slashing protection
+// file would then either block signing or protect too little.
 var ErrClock = errors.New("the clocks differ")
 
-// maxAhead is how many slots the cluster's low watermark may be ahead of this machine's clock. The remote signer can raise a
-// key's watermark in advance, to cover the current epoch and the next two. So three epochs are allowed.
+// maxAhead is how many slots the cluster's low watermark may be ahead of this machine's clock. The
+// remote signer can raise a key's watermark in advance, to cover the current epoch and the next
+// two. So three epochs are allowed.
 const maxAhead = 96
 
 type file struct {
@@ -51,13 +52,14 @@ type attestation struct {
 
 // Encode returns the slashing protection file for the given public keys ("0x…").
 //
-// The low watermark is the later of chain.Slot and the current slot. The former covers what earlier holders of the keys
-// signed. The latter covers what this pod signed before it lost its database. While both the cluster and this machine
-// are before genesis, nothing can have been signed, and the file has no watermark.
+// The low watermark is the later of chain.Slot and the current slot. The former covers what earlier
+// holders of the keys signed. The latter covers what this pod signed before it lost its database.
+// While both the cluster and this machine are before genesis, nothing can have been signed, and the
+// file has no watermark.
 //
-// The source epoch in the file is the epoch before the watermark. That covers all earlier attestations, because an
-// attestation's source is below its target. If the cluster supplies a lower source epoch that is also safe, Encode uses that
-// epoch instead.
+// The source epoch in the file is the epoch before the watermark. That covers all earlier
+// attestations, because an attestation's source is below its target. If the cluster supplies a
+// lower source epoch that is also safe, Encode uses that epoch instead.
 func Encode(chain wire.SlashingProtection, keys []string, now time.Time) ([]byte, error) {
 	if chain.SecondsPerSlot < 1 || chain.SlotsPerEpoch < 1 || len(chain.GenesisValidatorsRoot) != 2+64 {
 		return nil, errors.New("the cluster's answer has no chain parameters")

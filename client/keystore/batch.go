@@ -35,20 +35,22 @@ type Options struct {
 	KDF KDF
 	// Password defaults to a random password.
 	Password Password
-	// Workers is the number of keystores that are processed in parallel. The default is GOMAXPROCS, but at most 4 with scrypt,
-	// which needs 256 MiB per derivation.
+	// Workers is the number of keystores that are processed in parallel. The default is GOMAXPROCS,
+	// but at most 4 with scrypt, which needs 256 MiB per derivation.
 	Workers int
 	// Progress is called after each key, never concurrently.
 	Progress func(done int)
-	// Ended are the keys of exited validators. They may stay in the folder, because validator clients keep a list of their
-	// keystores and fail if one is missing. The exception is Prysm: these keys are dropped when its wallet is rewritten.
+	// Ended are the keys of exited validators. They may stay in the folder, because validator
+	// clients keep a list of their keystores and fail if one is missing. The exception is Prysm:
+	// these keys are dropped when its wallet is rewritten.
 	Ended []validator.PublicKey
 	// Revoked are keys that must not sign. They are removed from the folder.
 	Revoked []validator.PublicKey
 	// Rand defaults to crypto/rand.Reader.
 	Rand io.Reader
 
-	// fast is true if KDF was Fast. Only withPassword acts on it, so that no other password can get the few rounds.
+	// fast is true if KDF was Fast. Only withPassword acts on it, so that no other password can get
+	// the few rounds.
 	fast bool
 	// params are the KDF's parameters. Tests set cheaper ones.
 	params *kdfParams
@@ -108,9 +110,9 @@ func (o Options) withPassword() (Options, error) {
 	return o, err
 }
 
-// EncryptAll encrypts keys with one password, and returns them in the same order. The keystores of one call share a random
-// salt, so the expensive key derivation runs once. Each has its own random initialization vector, and the call fails if the
-// counter ranges of two overlap.
+// EncryptAll encrypts keys with one password, and returns them in the same order. The keystores of
+// one call share a random salt, so the expensive key derivation runs once. Each has its own random
+// initialization vector, and the call fails if the counter ranges of two overlap.
 //
 // The error is ErrEmptyPassword if Options.Password is the zero value. It stops at the first
 // error and when ctx ends.

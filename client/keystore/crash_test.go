@@ -52,8 +52,8 @@ var scenarios = []scenario{
 	}},
 }
 
-// Every step of every scenario fails once as on a full disk, and once as if the process were killed.
-// No incomplete state may be visible, and the next run must finish the work.
+// Every step of every scenario fails once as on a full disk, and once as if the process were
+// killed. No incomplete state may be visible, and the next run must finish the work.
 func TestEveryStepFails(t *testing.T) {
 	t.Parallel()
 	// Lighthouse and Lodestar differ from Nimbus in names alone.
@@ -128,8 +128,8 @@ func published(after, before map[string]string) bool {
 	return after[ManifestFile] != before[ManifestFile]
 }
 
-// requireKept checks that files of these keys did not change. Prysm's wallet is replaced by one with
-// more keys: it must contain the old ones, whatever the manifest says.
+// requireKept checks that files of these keys did not change. Prysm's wallet is replaced by one
+// with more keys: it must contain the old ones, whatever the manifest says.
 func requireKept(t *testing.T, before, after map[string]string, keys []Key, where string) {
 	t.Helper()
 	for _, key := range keys {

@@ -41,14 +41,16 @@ type cipherParams struct {
 	IV string `json:"iv"`
 }
 
-// encryptionKey is a key that was derived from a password, with the parameters that derive it again.
+// encryptionKey is a key that was derived from a password, with the parameters that derive it
+// again.
 type encryptionKey struct {
 	kdf     kdfModule
 	derived []byte
 }
 
-// newEncryptionKey derives a key with a new salt, and draws the random values for the n files that it may encrypt. If n is
-// more than 1, each plaintext must be one secret key. The caller zeroes the key.
+// newEncryptionKey derives a key with a new salt, and draws the random values for the n files that
+// it may encrypt. If n is more than 1, each plaintext must be one secret key. The caller zeroes the
+// key.
 func newEncryptionKey(password Password, kdf kdfModule, random io.Reader, n int) (encryptionKey, []randomness, error) {
 	if password.isSet() && password.empty() {
 		return encryptionKey{}, nil, ErrEmptyPassword
@@ -94,8 +96,8 @@ func encryptBytes(plaintext []byte, password Password, kdf kdfModule, random io.
 	return key.encrypt(plaintext, drawn[0])
 }
 
-// decryptBytes decrypts the ciphertext in c with the password. It validates the fields before the expensive key derivation.
-// The error is ErrPassword if the checksum does not match.
+// decryptBytes decrypts the ciphertext in c with the password. It validates the fields before the
+// expensive key derivation. The error is ErrPassword if the checksum does not match.
 func (c Crypto) decryptBytes(password Password, derive deriveFunc) ([]byte, error) {
 	if c.Checksum.Function != checksumFunction || c.Cipher.Function != cipherFunction {
 		return nil, fmt.Errorf("%w: unknown functions: expected %s and %s", ErrKeystore, checksumFunction, cipherFunction)
@@ -130,8 +132,8 @@ func (c Crypto) decryptBytes(password Password, derive deriveFunc) ([]byte, erro
 	return nil, ErrPassword
 }
 
-// checksum returns the SHA-256 hash of the second half of the derived key, followed by the ciphertext. A matching checksum
-// shows that the password is correct.
+// checksum returns the SHA-256 hash of the second half of the derived key, followed by the
+// ciphertext. A matching checksum shows that the password is correct.
 func checksum(key, ciphertext []byte) []byte {
 	hash := sha256.New()
 	hash.Write(key[16:32])
@@ -150,8 +152,8 @@ func aesCTR(key, iv, in []byte) ([]byte, error) {
 	return out, nil
 }
 
-// EncryptMessage encrypts arbitrary bytes in the format of EIP-2335, with PBKDF2 and with an empty public key and path.
-// Lido's ejector reads signed exits in this form.
+// EncryptMessage encrypts arbitrary bytes in the format of EIP-2335, with PBKDF2 and with an empty
+// public key and path. Lido's ejector reads signed exits in this form.
 func EncryptMessage(message []byte, password Password, random io.Reader) (Keystore, error) {
 	params, err := standardParams(PBKDF2)
 	if err != nil {
@@ -160,7 +162,8 @@ func EncryptMessage(message []byte, password Password, random io.Reader) (Keysto
 	return encryptBytes(message, password, kdfModule{Function: PBKDF2, Params: params}, random)
 }
 
-// DecryptMessage decrypts a message that EncryptMessage has encrypted. Errors wrap ErrPassword or ErrKeystore.
+// DecryptMessage decrypts a message that EncryptMessage has encrypted. Errors wrap ErrPassword or
+// ErrKeystore.
 func DecryptMessage(keystore Keystore, password Password) ([]byte, error) {
 	return keystore.Crypto.decryptBytes(password, kdfModule.derive)
 }

@@ -8,13 +8,13 @@ import (
 	"sync"
 )
 
-// derivations derives each key once for all keystores with the same password, salt and parameters. That includes the keys of
-// wrong passwords. The zero value is valid.
+// derivations derives each key once for all keystores with the same password, salt and parameters.
+// That includes the keys of wrong passwords. The zero value is valid.
 type derivations struct {
 	mu  sync.Mutex
 	all map[derivationID]*derivation
-	// hashKey keys the hashes of passwords. A map can leave copies of its keys in memory, and a plain hash there would allow
-	// fast guessing.
+	// hashKey keys the hashes of passwords. A map can leave copies of its keys in memory, and a
+	// plain hash there would allow fast guessing.
 	hashKey [sha256.Size]byte
 }
 
@@ -30,7 +30,8 @@ type derivation struct {
 	err  error
 }
 
-// derive is a deriveFunc. Different keys are derived in parallel, and callers that need the same key wait for the first.
+// derive is a deriveFunc. Different keys are derived in parallel, and callers that need the same
+// key wait for the first.
 func (d *derivations) derive(kdf kdfModule, password []byte) ([]byte, error) {
 	// Invalid parameters can be large, and are not kept.
 	if _, err := kdf.check(); err != nil {

@@ -13,8 +13,8 @@ const (
 	folderMode os.FileMode = 0o700
 )
 
-// disk has a method for every kind of change to the file system, so that tests can make any step fail. The methods are
-// called concurrently.
+// disk has a method for every kind of change to the file system, so that tests can make any step
+// fail. The methods are called concurrently.
 type disk interface {
 	// makeFolder works like [atomicfile.MakeFolder].
 	makeFolder(path string) (made []string, err error)

@@ -1,7 +1,8 @@
-// Package keystore writes validator keys as EIP-2335 keystores (version 4) in the folder
-// layout of a validator client, and reads them. Find and OpenAll read the keystores of other programs.
+// Package keystore writes validator keys as EIP-2335 keystores (version 4) in the folder layout of
+// a validator client, and reads them. Find and OpenAll read the keystores of other programs.
 //
-// Write is made for init containers: it is safe to repeat, to kill at any point, and to run on a disk that fills up. It guarantees:
+// Write is made for init containers: it is safe to repeat, to kill at any point, and to run on a
+// disk that fills up. It guarantees:
 //
 //   - It writes all files or none. New files are written and synced in a hidden folder inside
 //     the destination, then moved into place, passwords before keys. The manifest is moved

@@ -37,8 +37,8 @@ func (hastyDisk) writeFile(path string, data []byte) error { return os.WriteFile
 // errDisk is the error of a failing disk.
 var errDisk = errors.New("no space left on device")
 
-// failingDisk fails at one step or, as if the process were killed, at that step and all later ones. A
-// failed write leaves half of its data.
+// failingDisk fails at one step or, as if the process were killed, at that step and all later ones.
+// A failed write leaves half of its data.
 type failingDisk struct {
 	mu     sync.Mutex
 	steps  int

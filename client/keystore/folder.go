@@ -11,9 +11,11 @@ import (
 )
 
 const (
-	// PodUIDFile is the file in the destination folder in which `keysteward allocate` keeps the pod UID.
+	// PodUIDFile is the file in the destination folder in which `keysteward allocate` keeps the pod
+	// UID.
 	PodUIDFile = ".keysteward-pod-uid"
-	// ManifestFile marks a complete folder. Its name does not end with .json, because Teku would load such a file as a key.
+	// ManifestFile marks a complete folder. Its name does not end with .json, because Teku would
+	// load such a file as a key.
 	ManifestFile = ".keysteward-manifest"
 
 	stagePrefix = ".keysteward-tmp-"
@@ -28,8 +30,8 @@ type folder struct {
 	created []string
 }
 
-// openFolder creates the destination if necessary, locks it, and removes what an earlier, killed process left unfinished.
-// The error wraps ErrBusy if another process has the lock.
+// openFolder creates the destination if necessary, locks it, and removes what an earlier, killed
+// process left unfinished. The error wraps ErrBusy if another process has the lock.
 func openFolder(path string, d disk) (*folder, error) {
 	if err := checkSystem(); err != nil {
 		return nil, err
@@ -72,7 +74,8 @@ func (f *folder) acquire() error {
 		_ = lock.Close()
 		return fmt.Errorf("inspect folder %s: %w", f.path, err)
 	}
-	// Check that the locked folder is still the one at f.path. Another process may have removed it between Open and Flock.
+	// Check that the locked folder is still the one at f.path. Another process may have removed it
+	// between Open and Flock.
 	if current, err := os.Stat(f.path); err != nil || !os.SameFile(locked, current) {
 		_ = lock.Close()
 		return fmt.Errorf("%w %s", ErrBusy, f.path)
@@ -93,7 +96,8 @@ func (f *folder) discard() {
 // pathOf returns the full path of a slash-separated name in the folder.
 func (f *folder) pathOf(name string) string { return filepath.Join(f.path, filepath.FromSlash(name)) }
 
-// entries returns the names in the folder. It omits this package's own files and the file system's lost+found folder.
+// entries returns the names in the folder. It omits this package's own files and the file system's
+// lost+found folder.
 func (f *folder) entries() ([]string, error) {
 	found, err := os.ReadDir(f.path)
 	if err != nil {

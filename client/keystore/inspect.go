@@ -28,8 +28,8 @@ type folderState struct {
 	keys map[validator.PublicKey]bool
 }
 
-// inspect compares the folder's files with its manifest. The folder must be empty, or must have been written by this package
-// in the given layout. Otherwise the error wraps ErrOccupied.
+// inspect compares the folder's files with its manifest. The folder must be empty, or must have
+// been written by this package in the given layout. Otherwise the error wraps ErrOccupied.
 func (f *folder) inspect(layout Layout) (folderState, error) {
 	m, err := readManifest(f.path)
 	if err != nil {
@@ -59,8 +59,8 @@ func (f *folder) inspect(layout Layout) (folderState, error) {
 	return found, nil
 }
 
-// requireEmpty fails unless the folder is empty. Slashing protection files are ignored if the layout keeps its keystores in
-// subfolders. For Prysm, the folder PrysmData is ignored too.
+// requireEmpty fails unless the folder is empty. Slashing protection files are ignored if the
+// layout keeps its keystores in subfolders. For Prysm, the folder PrysmData is ignored too.
 func (f *folder) requireEmpty(layout Layout) error {
 	names, err := f.entries()
 	if err != nil {
@@ -138,8 +138,8 @@ func (f *folder) checkMode(found folderState, name string, want os.FileMode) {
 	}
 }
 
-// missing returns the wanted keys whose files are missing or damaged. Every key in the folder must be listed in wanted,
-// options.Ended or options.Revoked. Otherwise the error wraps ErrOtherKeys.
+// missing returns the wanted keys whose files are missing or damaged. Every key in the folder must
+// be listed in wanted, options.Ended or options.Revoked. Otherwise the error wraps ErrOtherKeys.
 func (s folderState) missing(layout Layout, wanted []Key, options Options, where string) ([]Key, error) {
 	if s.manifest == nil {
 		return wanted, nil

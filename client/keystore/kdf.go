@@ -18,19 +18,21 @@ const (
 	PBKDF2 KDF = "pbkdf2"
 	// Scrypt is scrypt with n=262144, r=8 and p=1. It takes about 1.4 s and 256 MiB per derivation.
 	Scrypt KDF = "scrypt"
-	// Fast is PBKDF2 with two rounds, for files that a validator client opens at once. That is safe only with a password that
-	// cannot be guessed, so only Write accepts it, and only without Options.Password. It applies to the files whose password
-	// that call generates: a Prysm wallet that is rewritten with its existing password gets the full rounds of PBKDF2.
+	// Fast is PBKDF2 with two rounds, for files that a validator client opens at once. That is safe
+	// only with a password that cannot be guessed, so only Write accepts it, and only without
+	// Options.Password. It applies to the files whose password that call generates: a Prysm wallet
+	// that is rewritten with its existing password gets the full rounds of PBKDF2.
 	Fast KDF = "fast"
 )
 
-// fastRounds is the number of rounds of Fast. It is that of eth2-val-tools --insecure, whose files the validator clients load.
+// fastRounds is the number of rounds of Fast. It is that of eth2-val-tools --insecure, whose files
+// the validator clients load.
 const fastRounds = 2
 
 var errFastWithPassword = errors.New("the key derivation fast needs a generated password: give none, or choose pbkdf2 or scrypt")
 
-// ParseKDF returns the key derivation function with this name, of those that suit any password. So it refuses Fast. The error
-// lists the valid names.
+// ParseKDF returns the key derivation function with this name, of those that suit any password. So
+// it refuses Fast. The error lists the valid names.
 func ParseKDF(name string) (KDF, error) {
 	switch kdf := KDF(name); kdf {
 	case PBKDF2, Scrypt:
@@ -46,7 +48,8 @@ const (
 	derivedLength = 32
 	pseudorandom  = "hmac-sha256"
 
-	// These limits apply to keystores of other programs. A malicious file can cost at most a few seconds and half a GiB.
+	// These limits apply to keystores of other programs. A malicious file can cost at most a few
+	// seconds and half a GiB.
 	maxRounds       = 1 << 22
 	maxScryptWork   = 1 << 24 // This bounds n·r·p.
 	maxScryptMemory = 1 << 29 // This bounds 128·n·r, the memory in bytes.
@@ -96,7 +99,8 @@ func standardParams(kdf KDF) (kdfParams, error) {
 // deriveFunc is kdfModule.derive or derivations.derive. The caller clears the key that it returns.
 type deriveFunc func(kdf kdfModule, password []byte) ([]byte, error)
 
-// derive derives the encryption key from a password. It checks the parameters first, because the derivation is expensive.
+// derive derives the encryption key from a password. It checks the parameters first, because the
+// derivation is expensive.
 func (m kdfModule) derive(password []byte) ([]byte, error) {
 	salt, err := m.check()
 	if err != nil {

@@ -29,7 +29,8 @@ type Keystore struct {
 	Version int    `json:"version"`
 }
 
-// Encrypt encrypts a key into a keystore. It reads the salt, the initialization vector and the UUID from random.
+// Encrypt encrypts a key into a keystore. It reads the salt, the initialization vector and the UUID
+// from random.
 func Encrypt(secret *validator.SecretKey, password Password, kdf KDF, path string, random io.Reader) (Keystore, error) {
 	params, err := standardParams(kdf)
 	if err != nil {
@@ -94,8 +95,8 @@ func decrypt(keystore Keystore, password Password, derive deriveFunc) (*validato
 	return secret, nil
 }
 
-// Parse reads a keystore from JSON. It ignores unknown fields, because validator clients add their own. Decrypt checks the
-// required fields.
+// Parse reads a keystore from JSON. It ignores unknown fields, because validator clients add their
+// own. Decrypt checks the required fields.
 func Parse(raw []byte) (Keystore, error) {
 	if len(raw) > maxKeystoreSize {
 		return Keystore{}, fmt.Errorf("%w: %d bytes, expected at most %d", ErrKeystore, len(raw), maxKeystoreSize)

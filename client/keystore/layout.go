@@ -12,7 +12,8 @@ import (
 // Layout is the folder layout of a validator client.
 type Layout string
 
-// These are the supported layouts. The paths are relative to the destination, and PK is the public key with the prefix 0x.
+// These are the supported layouts. The paths are relative to the destination, and PK is the public
+// key with the prefix 0x.
 const (
 	// Lighthouse uses validators/PK/voting-keystore.json and secrets/PK.
 	Lighthouse Layout = "lighthouse"
@@ -22,8 +23,8 @@ const (
 	Nimbus Layout = "nimbus"
 	// Teku uses PK.json and PK.txt. Web3Signer reads the same layout.
 	Teku Layout = "teku"
-	// Prysm keeps all keys in wallet/direct/accounts/all-accounts.keystore.json. It also uses wallet/direct/keymanageropts.json
-	// and wallet-password.
+	// Prysm keeps all keys in wallet/direct/accounts/all-accounts.keystore.json. It also uses
+	// wallet/direct/keymanageropts.json and wallet-password.
 	Prysm Layout = "prysm"
 )
 
@@ -42,9 +43,11 @@ func ParseLayout(name string) (Layout, error) {
 	return "", fmt.Errorf("unknown layout %q: choose one of %s", name, strings.Join(names, ", "))
 }
 
-// layoutPaths describes the paths of a layout that has one keystore per key. The paths use slashes and are relative to the destination.
+// layoutPaths describes the paths of a layout that has one keystore per key. The paths use slashes
+// and are relative to the destination.
 type layoutPaths struct {
-	// A keystore's path is <folder>/<public key>/<file>, or <folder>/<public key><file> if flat is set.
+	// A keystore's path is <folder>/<public key>/<file>, or <folder>/<public key><file> if flat is
+	// set.
 	folder, file    string
 	secrets, suffix string
 	flat            bool
@@ -68,8 +71,8 @@ func (s layoutPaths) passwordPath(key validator.PublicKey) string {
 	return path.Join(s.secrets, key.String()+s.suffix)
 }
 
-// roots returns the top-level files and folders of the layout. It returns nil if the layout keeps its keystores directly in
-// the destination.
+// roots returns the top-level files and folders of the layout. It returns nil if the layout keeps
+// its keystores directly in the destination.
 func (l Layout) roots() []string {
 	if l == Prysm {
 		return []string{prysmPassword, prysmWallet}
@@ -80,8 +83,9 @@ func (l Layout) roots() []string {
 	return nil
 }
 
-// isPassword distinguishes password files from keystores. Passwords are moved into place first, because validator clients
-// fail on a keystore without a password, but ignore a password without a keystore.
+// isPassword distinguishes password files from keystores. Passwords are moved into place first,
+// because validator clients fail on a keystore without a password, but ignore a password without a
+// keystore.
 func (l Layout) isPassword(name string) bool {
 	if l == Prysm {
 		return name == prysmPassword
@@ -93,7 +97,8 @@ func (l Layout) isPassword(name string) bool {
 	return name == s.secrets || strings.HasPrefix(name, s.secrets+"/")
 }
 
-// keyIn looks for a file or folder name in the path that is a public key, such as 0x….json, and returns that key.
+// keyIn looks for a file or folder name in the path that is a public key, such as 0x….json, and
+// returns that key.
 func keyIn(name string) (validator.PublicKey, bool) {
 	for part := range strings.SplitSeq(name, "/") {
 		digits, found := strings.CutPrefix(part, "0x")

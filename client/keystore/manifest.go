@@ -28,8 +28,10 @@ type manifest struct {
 	Version    int                   `json:"version"`
 	Layout     Layout                `json:"layout"`
 	PublicKeys []validator.PublicKey `json:"publicKeys"` // PublicKeys is sorted.
-	Files      map[string]string     `json:"files"`      // Files maps each name to its SHA-256 hash in hexadecimal.
-	// Revoked lists the keys that were removed. Other files of a validator client may still be named after these keys.
+	// Files maps each name to its SHA-256 hash in hexadecimal.
+	Files map[string]string `json:"files"`
+	// Revoked lists the keys that were removed. Other files of a validator client may still be
+	// named after these keys.
 	Revoked []validator.PublicKey `json:"revoked,omitempty"`
 }
 

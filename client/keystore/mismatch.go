@@ -10,9 +10,10 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// Unlike reports whether any keystore in dir uses a KDF other than kdf, and whether any uses a password other than the given
-// one. Pass an empty kdf or a zero Password to skip that comparison. dir must have been created by Write. Unlike decrypts
-// nothing, and returns the same errors as Read.
+// Unlike reports whether any keystore in dir uses a KDF other than kdf, and whether any uses a
+// password other than the given one. Pass an empty kdf or a zero Password to skip that comparison.
+// dir must have been created by Write. Unlike decrypts nothing, and returns the same errors as
+// Read.
 func Unlike(dir string, kdf KDF, password Password) (otherKDF, otherPassword bool, err error) {
 	m, err := readManifest(dir)
 	if err != nil {

@@ -18,28 +18,29 @@ import (
 type Opened struct {
 	// File is the keystore's file.
 	File string
-	// Keys has one entry for a keystore, and one entry per key for a wallet. The public keys are derived from the secrets. The
-	// caller must zero the secrets.
+	// Keys has one entry for a keystore, and one entry per key for a wallet. The public keys are
+	// derived from the secrets. The caller must zero the secrets.
 	Keys []Entry
 	// Err is an error from Decrypt, an error about the password file, or ErrNoPassword.
 	Err error
 }
 
-// OpenAll decrypts keystores in parallel, and returns the results in the same order. If the password "common" is set, it is
-// tried first for every keystore, followed only by passwords that a file explicitly assigns to that keystore. If common is the
-// zero value, all password files that were found for the keystore are tried. Keystores with the same password, salt and
-// parameters cost one key derivation together.
+// OpenAll decrypts keystores in parallel, and returns the results in the same order. If the
+// password "common" is set, it is tried first for every keystore, followed only by passwords that a
+// file explicitly assigns to that keystore. If common is the zero value, all password files that
+// were found for the keystore are tried. Keystores with the same password, salt and parameters cost
+// one key derivation together.
 //
-// Of the options, it uses only Workers and Progress. It returns an error only if the context ends. The errors of individual
-// keystores are in the results.
+// Of the options, it uses only Workers and Progress. It returns an error only if the context ends.
+// The errors of individual keystores are in the results.
 func OpenAll(ctx context.Context, found []Found, common Password, options Options) ([]Opened, error) {
 	var opener Opener
 	defer opener.Zero()
 	return opener.OpenAll(ctx, found, common, options)
 }
 
-// Opener decrypts keystores in several batches, and keeps the keys that it derives from passwords until Zero. The zero value
-// is valid.
+// Opener decrypts keystores in several batches, and keeps the keys that it derives from passwords
+// until Zero. The zero value is valid.
 type Opener struct {
 	derivations derivations
 }
@@ -51,7 +52,8 @@ func (o *Opener) Zero() { o.derivations.zero() }
 func (o *Opener) OpenAll(ctx context.Context, found []Found, common Password, options Options) ([]Opened, error) {
 	for _, one := range found {
 		if one.key != nil && one.key.Scrypt {
-			// Scrypt needs a lot of memory. Setting the KDF makes options.complete cap the default number of workers.
+			// Scrypt needs a lot of memory. Setting the KDF makes options.complete cap the default
+			// number of workers.
 			options.KDF = Scrypt
 		}
 	}
@@ -92,7 +94,8 @@ func (f Found) open(common Password, derive deriveFunc) ([]Entry, error) {
 	if f.key.Format == finder.Raw {
 		return f.decodeRaw(text)
 	}
-	// failure is the error for the first password that was tried, because that password was the most likely to be correct.
+	// failure is the error for the first password that was tried, because that password was the
+	// most likely to be correct.
 	var failure error
 	if common.isSet() {
 		keys, err := f.decrypt(text, common, derive)
@@ -119,7 +122,8 @@ func (f Found) passwords(common Password) []finder.Source {
 	case f.PasswordFile == "":
 		return nil
 	case len(all) == 0 || all[0].Name != f.PasswordFile:
-		// The caller has overridden f.PasswordFile, so try only that file and ignore the discovered ones.
+		// The caller has overridden f.PasswordFile, so try only that file and ignore the discovered
+		// ones.
 		return []finder.Source{{Name: f.PasswordFile}}
 	}
 	return all

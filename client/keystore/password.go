@@ -22,8 +22,9 @@ var ErrEmptyPassword = errors.New("the password is empty")
 type Password struct {
 	validator.Redacted
 	text validator.Hidden[[]byte]
-	// raw is the password file's content before decoding. Decryption tries it in addition to text, because other programs and
-	// older releases of Keysteward treat a byte-order mark or a blank line as part of the password.
+	// raw is the password file's content before decoding. Decryption tries it in addition to text,
+	// because other programs and older releases of Keysteward treat a byte-order mark or a blank
+	// line as part of the password.
 	raw validator.Hidden[[]byte]
 }
 
@@ -49,8 +50,9 @@ func ReadPassword(name string) (Password, error) {
 	return password, err
 }
 
-// ReadExistingPassword reads the password file of an existing keystore. It accepts an empty password, because such a keystore
-// can have one. Encrypting with an empty password fails with ErrEmptyPassword.
+// ReadExistingPassword reads the password file of an existing keystore. It accepts an empty
+// password, because such a keystore can have one. Encrypting with an empty password fails with
+// ErrEmptyPassword.
 func ReadExistingPassword(name string) (Password, error) {
 	raw, err := textfile.Read(name)
 	if err != nil {
@@ -68,8 +70,8 @@ func decodePassword(raw []byte) (Password, error) {
 	text, err := textfile.Decode(raw)
 	switch {
 	case errors.Is(err, textfile.ErrEncoding) && utf8.Valid(raw):
-		// Decode rejects valid UTF-8 if it contains NUL bytes. Accept such a password anyway, because EIP-2335 removes
-		// control characters before the password is used.
+		// Decode rejects valid UTF-8 if it contains NUL bytes. Accept such a password anyway,
+		// because EIP-2335 removes control characters before the password is used.
 		text = bytes.Clone(bytes.TrimRight(raw, "\r\n"))
 	case err != nil && !errors.Is(err, textfile.ErrEmpty):
 		return Password{}, err
@@ -123,8 +125,8 @@ func (p Password) normalized() []byte {
 	return normalize(text)
 }
 
-// normalize prepares a password for key derivation as EIP-2335 specifies: it converts the text to NFKD and removes control
-// characters.
+// normalize prepares a password for key derivation as EIP-2335 specifies: it converts the text to
+// NFKD and removes control characters.
 func normalize(text []byte) []byte {
 	decomposed := norm.NFKD.Append(nil, text...)
 	defer clear(decomposed)
@@ -139,9 +141,10 @@ func normalize(text []byte) []byte {
 // maxPasswordLines bounds how many lines of a password file are tried as separate passwords.
 const maxPasswordLines = 8
 
-// encodings returns the distinct byte strings that different programs pass to the key derivation for this password. The form
-// that EIP-2335 specifies comes first. All have to be tried, because a keystore does not record which form was used. A plain
-// ASCII password has only one spelling. The caller must clear the result.
+// encodings returns the distinct byte strings that different programs pass to the key derivation
+// for this password. The form that EIP-2335 specifies comes first. All have to be tried, because a
+// keystore does not record which form was used. A plain ASCII password has only one spelling. The
+// caller must clear the result.
 func (p Password) encodings() [][]byte {
 	all := [][]byte{p.normalized()}
 	add := func(spelling []byte) {
@@ -162,7 +165,8 @@ func (p Password) encodings() [][]byte {
 			add(normalize(text))
 			add(withoutMarks(text))
 			add(bytes.Clone(text))
-			// An editor may have changed the Unicode normalization form of what the user typed, so NFC and NFD are both tried.
+			// An editor may have changed the Unicode normalization form of what the user typed, so
+			// NFC and NFD are both tried.
 			add(norm.NFC.Append(nil, text...))
 			add(norm.NFD.Append(nil, text...))
 		}
@@ -170,8 +174,8 @@ func (p Password) encodings() [][]byte {
 	return all
 }
 
-// withoutMarks strips accents and other combining marks from a password, as older versions of Prysm and ethdo did. It keeps
-// only the first character of each NFKD segment.
+// withoutMarks strips accents and other combining marks from a password, as older versions of Prysm
+// and ethdo did. It keeps only the first character of each NFKD segment.
 func withoutMarks(text []byte) []byte {
 	var segments norm.Iter
 	kept := make([]byte, 0, len(text))

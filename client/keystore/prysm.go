@@ -63,7 +63,8 @@ func encryptPrysm(keys []Key, options Options) ([]byte, error) {
 	return json.Marshal(prysmKeystore{Crypto: wallet.Crypto, UUID: wallet.UUID, Version: version, Name: "keystore"})
 }
 
-// decryptPrysm returns the secret keys in a Prysm wallet. It verifies each against the public key that is stored with it.
+// decryptPrysm returns the secret keys in a Prysm wallet. It verifies each against the public key
+// that is stored with it.
 func decryptPrysm(raw []byte, password Password) ([]*validator.SecretKey, error) {
 	var file prysmKeystore
 	if err := json.Unmarshal(raw, &file); err != nil {
@@ -92,11 +93,13 @@ func decryptPrysm(raw []byte, password Password) ([]*validator.SecretKey, error)
 	return secrets, nil
 }
 
-// requireOwnWallet fails if the wallet contains keys that this package did not write, because rewriting the wallet would
-// lose them. A wallet that cannot be decrypted counts as damaged, and may be replaced.
+// requireOwnWallet fails if the wallet contains keys that this package did not write, because
+// rewriting the wallet would lose them. A wallet that cannot be decrypted counts as damaged, and
+// may be replaced.
 func (f *folder) requireOwnWallet(found folderState, wanted []Key) error {
-	// Accept the keys that are about to be written (wanted), even if the manifest does not list them. An earlier run may have
-	// put them into the wallet, and been killed before it updated the manifest.
+	// Accept the keys that are about to be written (wanted), even if the manifest does not list
+	// them. An earlier run may have put them into the wallet, and been killed before it updated the
+	// manifest.
 	ours := map[validator.PublicKey]bool{}
 	for _, key := range wanted {
 		ours[key.name()] = true

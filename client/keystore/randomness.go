@@ -13,14 +13,15 @@ import (
 
 var errCounterOverlap = errors.New("the initialization vectors of two keystores overlap: check the source of random numbers")
 
-// randomness holds the random values of one keystore. They are read in advance, because encryption runs in parallel and the
-// random source may not be safe for concurrent use.
+// randomness holds the random values of one keystore. They are read in advance, because encryption
+// runs in parallel and the random source may not be safe for concurrent use.
 type randomness struct {
 	iv   [aes.BlockSize]byte
 	uuid uuid.UUID
 }
 
-// drawRandomness returns one salt in hexadecimal, and the random values of n keystores that share it.
+// drawRandomness returns one salt in hexadecimal, and the random values of n keystores that share
+// it.
 func drawRandomness(random io.Reader, n int) (salt string, drawn []randomness, err error) {
 	var raw [32]byte
 	_, err = io.ReadFull(random, raw[:])
@@ -45,8 +46,8 @@ func drawKeystoreRandomness(random io.Reader) (drawn randomness, err error) {
 	return drawn, err
 }
 
-// countersOverlap reports whether two secret keys would be encrypted with the same counter value. Under one AES key, that
-// would reveal the XOR of two halves of secrets without the password.
+// countersOverlap reports whether two secret keys would be encrypted with the same counter value.
+// Under one AES key, that would reveal the XOR of two halves of secrets without the password.
 func countersOverlap(drawn []randomness) bool {
 	used := map[[aes.BlockSize]byte]bool{}
 	for _, one := range drawn {

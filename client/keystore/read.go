@@ -22,8 +22,9 @@ type Entry struct {
 	File string
 }
 
-// Read decrypts all keys in a folder that Write has written, and returns them sorted by public key. The error wraps
-// ErrIncomplete if the manifest is missing, or a key that it lists is missing. It can also wrap the errors of Decrypt.
+// Read decrypts all keys in a folder that Write has written, and returns them sorted by public key.
+// The error wraps ErrIncomplete if the manifest is missing, or a key that it lists is missing. It
+// can also wrap the errors of Decrypt.
 func Read(ctx context.Context, dir string) ([]Entry, error) {
 	m, err := readManifest(dir)
 	if err != nil {
@@ -38,8 +39,8 @@ func Read(ctx context.Context, dir string) ([]Entry, error) {
 	if m.Layout == Prysm {
 		return readPrysm(dir, m)
 	}
-	// The options only determine how many keystores are decrypted in parallel. Assume that the keystores use scrypt, which
-	// needs much memory and so limits the number of workers.
+	// The options only determine how many keystores are decrypted in parallel. Assume that the
+	// keystores use scrypt, which needs much memory and so limits the number of workers.
 	options, err := Options{KDF: Scrypt}.complete()
 	if err != nil {
 		return nil, err

@@ -25,7 +25,8 @@ func (s folderState) ofManifest(keys []validator.PublicKey) []validator.PublicKe
 	return listed
 }
 
-// exitedKeysToKeep returns which keys of exited validators remain in the folder. None remain if Prysm's wallet is rewritten.
+// exitedKeysToKeep returns which keys of exited validators remain in the folder. None remain if
+// Prysm's wallet is rewritten.
 func (s folderState) exitedKeysToKeep(layout Layout, ended []validator.PublicKey, written bool) []validator.PublicKey {
 	if layout == Prysm && written {
 		return nil
@@ -33,8 +34,9 @@ func (s folderState) exitedKeysToKeep(layout Layout, ended []validator.PublicKey
 	return s.ofManifest(ended)
 }
 
-// removeRevoked removes the files of revoked keys, then updates the manifest. If a run is killed in between, the next run
-// finds the files missing and repeats the removal. This method is not used for Prysm, whose wallet is rewritten instead.
+// removeRevoked removes the files of revoked keys, then updates the manifest. If a run is killed in
+// between, the next run finds the files missing and repeats the removal. This method is not used
+// for Prysm, whose wallet is rewritten instead.
 func (f *folder) removeRevoked(
 	ctx context.Context, layout Layout, revoked []validator.PublicKey, found folderState, random io.Reader,
 ) error {
@@ -60,9 +62,10 @@ func (f *folder) removeRevoked(
 	return f.commit(ctx, layout, nil, encoded, random)
 }
 
-// pruneDefinitions cleans up Lighthouse's list of validators: it removes the entries of retired keys that no longer have a
-// keystore. Lighthouse never removes such entries itself, and does not start while they exist. Every run calls this, because
-// an earlier run may have been killed before this step.
+// pruneDefinitions cleans up Lighthouse's list of validators: it removes the entries of retired
+// keys that no longer have a keystore. Lighthouse never removes such entries itself, and does not
+// start while they exist. Every run calls this, because an earlier run may have been killed before
+// this step.
 func (f *folder) pruneDefinitions(found folderState, wanted []Key, ended []validator.PublicKey) (pruned bool, err error) {
 	if found.manifest == nil {
 		return false, nil
@@ -73,7 +76,8 @@ func (f *folder) pruneDefinitions(found folderState, wanted []Key, ended []valid
 			removed[key] = true
 		}
 	}
-	// Keep the entries of all keys that are being written now, even if an earlier run treated them as retired.
+	// Keep the entries of all keys that are being written now, even if an earlier run treated them
+	// as retired.
 	for _, key := range wanted {
 		delete(removed, key.name())
 	}
@@ -103,8 +107,8 @@ func (f *folder) pruneDefinitions(found folderState, wanted []Key, ended []valid
 	return true, nil
 }
 
-// removeFile removes a file and syncs the change. It also removes the file's folder if the folder is named after a key and
-// is now empty.
+// removeFile removes a file and syncs the change. It also removes the file's folder if the folder
+// is named after a key and is now empty.
 func (f *folder) removeFile(name string) error {
 	if err := f.disk.remove(f.pathOf(name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err

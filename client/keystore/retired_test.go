@@ -80,7 +80,8 @@ func TestRevokedKeysAreRemoved(t *testing.T) {
 		keys := testKeys(t, 4)
 		mustWrite(t, dir, layout, keys[:2])
 		removedKey := keys[0].Secret.PublicKey()
-		if layout != Prysm && !pathsByLayout[layout].flat { // what a validator client keeps beside a key
+		if layout != Prysm && !pathsByLayout[layout].flat {
+			// what a validator client keeps beside a key
 			put(t, filepath.Join(dir, filepath.Dir(pathsByLayout[layout].keystorePath(removedKey)), "some.lock"), "")
 		}
 		result, err := Write(t.Context(), dir, layout, keys[1:3], revoked(keys[0], keys[0], keys[3]))
@@ -113,8 +114,8 @@ func TestRevokedFolderOfAKeyIsRemovedIfEmpty(t *testing.T) {
 	require.NoDirExists(t, filepath.Join(dir, filepath.Dir(pathsByLayout[Lighthouse].keystorePath(keys[0].Secret.PublicKey()))))
 }
 
-// Removal fails, or the process is killed, at every step: other keys do not change, and the next run
-// finishes the work.
+// Removal fails, or the process is killed, at every step: other keys do not change, and the next
+// run finishes the work.
 func TestRemovalFailsAtEveryStep(t *testing.T) {
 	t.Parallel()
 	for _, layout := range []Layout{Nimbus, Teku, Prysm} {
@@ -183,7 +184,8 @@ func TestLighthouseListsNoRemovedKey(t *testing.T) {
 	}
 	requireAfter(keys[:2], ended(keys[2]), staying+entry(keys[2], ""))
 	requireAfter(keys[:2], revoked(keys[2]), staying)
-	requireAfter(keys[:2], cheapOptions(), staying) // after a run that was killed, or of a released version
+	// after a run that was killed, or of a released version
+	requireAfter(keys[:2], cheapOptions(), staying)
 	requireAfter(keys, cheapOptions(), staying+entry(keys[2], ""))
 }
 

@@ -7,18 +7,19 @@ import (
 	"slices"
 )
 
-// rollBack cleans up after an earlier write by removing its hidden staging folder. If that folder still contains a manifest,
-// the write was interrupted, and rollBack also removes the files that were already moved to the destination.
+// rollBack cleans up after an earlier write by removing its hidden staging folder. If that folder
+// still contains a manifest, the write was interrupted, and rollBack also removes the files that
+// were already moved to the destination.
 //
-// Files that the destination's own manifest lists are kept, even if the interrupted write replaced them. The next write
-// checks them against that manifest.
+// Files that the destination's own manifest lists are kept, even if the interrupted write replaced
+// them. The next write checks them against that manifest.
 func (f *folder) rollBack(stage string) error {
 	present, err := readManifest(f.path)
 	if err != nil {
 		return err
 	}
-	// The staged manifest serves as the journal. If it cannot be read, the run ended before it moved any file, so there is
-	// nothing to undo.
+	// The staged manifest serves as the journal. If it cannot be read, the run ended before it
+	// moved any file, so there is nothing to undo.
 	if journal, err := readManifest(f.pathOf(stage)); err == nil && journal != nil {
 		if err := f.removeMoved(journal, present); err != nil {
 			return err
@@ -27,8 +28,9 @@ func (f *folder) rollBack(stage string) error {
 	return f.removeTree(f.pathOf(stage))
 }
 
-// removeMoved removes the files that an unfinished run moved into place, and any folders that this leaves empty. Those files
-// are listed in the run's manifest (journal), but not in the destination's manifest (present).
+// removeMoved removes the files that an unfinished run moved into place, and any folders that this
+// leaves empty. Those files are listed in the run's manifest (journal), but not in the
+// destination's manifest (present).
 func (f *folder) removeMoved(journal, present *manifest) error {
 	folders := map[string]bool{}
 	for name, sum := range journal.Files {
@@ -61,7 +63,8 @@ func (f *folder) removeMoved(journal, present *manifest) error {
 	return f.disk.syncFolder(f.path)
 }
 
-// removeTree removes a folder with its content. It uses f.disk instead of os.RemoveAll, so that tests can make it fail.
+// removeTree removes a folder with its content. It uses f.disk instead of os.RemoveAll, so that
+// tests can make it fail.
 func (f *folder) removeTree(root string) error {
 	entries, err := os.ReadDir(root)
 	if os.IsNotExist(err) {

@@ -15,11 +15,13 @@ import (
 
 // Found is a keystore, a Prysm wallet or an unencrypted Web3Signer key.
 type Found struct {
-	// File is the keystore's path. An archive appears in the path as a folder, and FILE#2 means the second entry of FILE.
+	// File is the keystore's path. An archive appears in the path as a folder, and FILE#2 means the
+	// second entry of FILE.
 	File string
 	// PasswordFile is the first file whose password is tried. It is empty if there is none.
 	PasswordFile string
-	// PublicKey is the public key that the keystore states, or zero if it states none. It is not verified until OpenAll.
+	// PublicKey is the public key that the keystore states, or zero if it states none. It is not
+	// verified until OpenAll.
 	PublicKey validator.PublicKey
 	// Share means that this is a part of a distributed validator's key, and cannot validate alone.
 	Share bool
@@ -35,14 +37,15 @@ type Skipped struct {
 	Reason string
 	// Damaged means that the file may be a damaged keystore.
 	Damaged bool
-	// Unavailable means that the file refers to keys, or may contain keys, that cannot be read. These keys are in a remote
-	// signer, a vault, a missing file or an encrypted archive.
+	// Unavailable means that the file refers to keys, or may contain keys, that cannot be read.
+	// These keys are in a remote signer, a vault, a missing file or an encrypted archive.
 	Unavailable bool
 	// PublicKey is the public key that the entry states, or zero if it states none.
 	PublicKey validator.PublicKey
 }
 
-// History is a file, or an entry in a file, that looks like slashing protection (EIP-3076). It has not been validated.
+// History is a file, or an entry in a file, that looks like slashing protection (EIP-3076). It has
+// not been validated.
 type History struct {
 	// File is a path in the same form as Found.File.
 	File string
@@ -60,12 +63,13 @@ type Inventory struct {
 	Histories []History
 }
 
-// Find recognizes keys by their content, and locates their passwords. The path can be a folder, a file, an archive or a
-// pipe. Find follows symbolic links, and the paths in the configurations of Lighthouse and Web3Signer. It does not keep
-// keystores from disk in memory: OpenAll reads them again.
+// Find recognizes keys by their content, and locates their passwords. The path can be a folder, a
+// file, an archive or a pipe. Find follows symbolic links, and the paths in the configurations of
+// Lighthouse and Web3Signer. It does not keep keystores from disk in memory: OpenAll reads them
+// again.
 //
-// The function progress receives the number of files that were read, and may be nil. The supported layouts and the limits
-// are in docs/validators/moving-validators.md.
+// The function progress receives the number of files that were read, and may be nil. The supported
+// layouts and the limits are in docs/validators/moving-validators.md.
 func Find(ctx context.Context, path string, progress func(done, total int)) (Inventory, error) {
 	if progress == nil {
 		progress = func(int, int) {}
@@ -93,8 +97,9 @@ func Find(ctx context.Context, path string, progress func(done, total int)) (Inv
 	return all, nil
 }
 
-// Search returns the keystores in a folder, and the files that it skipped. A skipped file is listed only if it may hold a key,
-// or if its name ends with .json. Use [Find] to search a single file or an archive.
+// Search returns the keystores in a folder, and the files that it skipped. A skipped file is listed
+// only if it may hold a key, or if its name ends with .json. Use [Find] to search a single file or
+// an archive.
 func Search(dir string) ([]Found, []Skipped, error) {
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
 		return nil, nil, fmt.Errorf("search for keystores: %s is not a folder", dir)

@@ -23,8 +23,8 @@ func newStageName(random io.Reader) (string, error) {
 	return stagePrefix + hex.EncodeToString(suffix[:]), nil
 }
 
-// stage creates the staging folder, and writes and syncs the files in it. It then writes the new manifest there, which tells a
-// rollback which files to remove.
+// stage creates the staging folder, and writes and syncs the files in it. It then writes the new
+// manifest there, which tells a rollback which files to remove.
 func (f *folder) stage(stage string, files []file, next []byte) error {
 	if err := f.disk.mkdir(f.pathOf(stage)); err != nil {
 		return err
@@ -51,7 +51,8 @@ func (f *folder) stage(stage string, files []file, next []byte) error {
 	return f.disk.syncFolder(f.path)
 }
 
-// stageFolders creates a folder and its missing parents. The set "made" tracks which folders have been created.
+// stageFolders creates a folder and its missing parents. The set "made" tracks which folders have
+// been created.
 func (f *folder) stageFolders(name string, made map[string]bool) error {
 	if made[name] {
 		return nil
@@ -67,8 +68,8 @@ func (f *folder) syncFolders(paths map[string]bool) error {
 	return diskwork.Each(slices.Collect(maps.Keys(paths)), f.disk.syncFolder)
 }
 
-// publish moves the staged files into place: first the passwords, then the keystores. After syncing these, it moves the
-// manifest, which marks the folder as complete.
+// publish moves the staged files into place: first the passwords, then the keystores. After syncing
+// these, it moves the manifest, which marks the folder as complete.
 func (f *folder) publish(stage string, layout Layout) error {
 	entries, err := os.ReadDir(f.pathOf(stage))
 	if err != nil {
@@ -103,8 +104,8 @@ func publishOrder(layout Layout, name string) int {
 	return 1
 }
 
-// merge moves a file or folder with as few renames as possible. The folders that the caller must sync afterwards are added to
-// the set "changed".
+// merge moves a file or folder with as few renames as possible. The folders that the caller must
+// sync afterwards are added to the set "changed".
 func (f *folder) merge(from, to string, changed map[string]bool) error {
 	source, err := os.Lstat(from)
 	if err != nil {
@@ -133,7 +134,8 @@ func (f *folder) merge(from, to string, changed map[string]bool) error {
 	return f.disk.remove(from)
 }
 
-// recover removes what killed processes left unfinished. The folder's lock guarantees that no other process is still writing.
+// recover removes what killed processes left unfinished. The folder's lock guarantees that no other
+// process is still writing.
 func (f *folder) recover() error {
 	entries, err := os.ReadDir(f.path)
 	if err != nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// orderedDisk refuses to move a file while a power failure could still lose something that was staged.
+// orderedDisk refuses to move a file while a power failure could still lose something that was
+// staged.
 type orderedDisk struct {
 	hastyDisk
 	// unsynced has the files that are being written, and the folders with a new entry.

@@ -19,16 +19,18 @@ type Result struct {
 	Written int
 	// Kept counts the keys that were already in the folder.
 	Kept int
-	// Ended counts the keys of exited validators (Options.Ended) that were left in the folder. Revoked counts the keys that
-	// were removed because they must not sign (Options.Revoked).
+	// Ended counts the keys of exited validators (Options.Ended) that were left in the folder.
+	// Revoked counts the keys that were removed because they must not sign (Options.Revoked).
 	Ended, Revoked int
-	// Repaired is true if the mode of a file or folder was corrected, or retired keys were removed from Lighthouse's list.
+	// Repaired is true if the mode of a file or folder was corrected, or retired keys were removed
+	// from Lighthouse's list.
 	Repaired bool
 }
 
-// Write writes keys to a folder in the layout of a validator client. It writes either all of them or none, as the package
-// comment describes. Existing keystores and Prysm's wallet keep their password, regardless of the options. The error wraps
-// ErrOccupied if the folder has other content, and ErrBusy if another run is in progress.
+// Write writes keys to a folder in the layout of a validator client. It writes either all of them
+// or none, as the package comment describes. Existing keystores and Prysm's wallet keep their
+// password, regardless of the options. The error wraps ErrOccupied if the folder has other content,
+// and ErrBusy if another run is in progress.
 func Write(ctx context.Context, dir string, layout Layout, keys []Key, options Options) (Result, error) {
 	if _, err := ParseLayout(string(layout)); err != nil {
 		return Result{}, err
@@ -53,8 +55,8 @@ func Write(ctx context.Context, dir string, layout Layout, keys []Key, options O
 	return result, err
 }
 
-// Check returns the public keys of a folder's keystores, or an error if Write would reject the folder. It also removes what
-// a killed process left unfinished.
+// Check returns the public keys of a folder's keystores, or an error if Write would reject the
+// folder. It also removes what a killed process left unfinished.
 func Check(dir string, layout Layout) ([]validator.PublicKey, error) {
 	if _, err := ParseLayout(string(layout)); err != nil {
 		return nil, err
@@ -74,7 +76,8 @@ func Check(dir string, layout Layout) ([]validator.PublicKey, error) {
 	return found.manifest.PublicKeys, nil
 }
 
-// sortedByPublicKey returns a copy of keys that is sorted by public key. An empty list and duplicate keys are errors.
+// sortedByPublicKey returns a copy of keys that is sorted by public key. An empty list and
+// duplicate keys are errors.
 func sortedByPublicKey(keys []Key) ([]Key, error) {
 	if len(keys) == 0 {
 		return nil, errors.New("no keys to write")
@@ -139,8 +142,8 @@ func (f *folder) fill(ctx context.Context, layout Layout, keys []Key, options Op
 	return Result{Written: len(need), Kept: len(keys) - len(need), Ended: len(ended), Revoked: len(revoked), Repaired: repaired}, nil
 }
 
-// add encrypts and writes the missing keys (need), together with a manifest that lists all keys. If it fails, it rolls the
-// change back.
+// add encrypts and writes the missing keys (need), together with a manifest that lists all keys. If
+// it fails, it rolls the change back.
 func (f *folder) add(ctx context.Context, layout Layout, keys, need []Key, found folderState, options Options) error {
 	files, err := f.render(ctx, layout, need, found, options)
 	if err != nil {
@@ -221,8 +224,9 @@ func (f *folder) render(ctx context.Context, layout Layout, need []Key, found fo
 	return files, nil
 }
 
-// renderPrysm returns the files of the whole wallet. It reuses the existing password unless the password file is damaged,
-// because the password file and the wallet cannot be replaced together atomically.
+// renderPrysm returns the files of the whole wallet. It reuses the existing password unless the
+// password file is damaged, because the password file and the wallet cannot be replaced together
+// atomically.
 func (f *folder) renderPrysm(ctx context.Context, keys []Key, found folderState, options Options) ([]file, error) {
 	var files []file
 	var err error

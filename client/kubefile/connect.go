@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/outside"
 )
 
-// ClientConfig builds a REST client configuration from a kubeconfig that [Flatten] returned. If the kubeconfig names an exec
-// plugin, the client runs it.
+// ClientConfig builds a REST client configuration from a kubeconfig that [Flatten] returned. If the
+// kubeconfig names an exec plugin, the client runs it.
 func ClientConfig(flat []byte) (*rest.Config, error) {
 	file, err := kubeconfig.Load(flat)
 	if err != nil {

@@ -18,14 +18,16 @@ import (
 // maxToken bounds a token file, in bytes.
 const maxToken = 64 << 10
 
-// Flatten reads a kubeconfig, keeps one context with its cluster and user, and embeds the CA, certificate, key and token
-// files that they refer to. Paths are relative to the kubeconfig's folder, as for kubectl. An empty context means the
-// current one. The caller must clear the result, which contains a credential.
+// Flatten reads a kubeconfig, keeps one context with its cluster and user, and embeds the CA,
+// certificate, key and token files that they refer to. Paths are relative to the kubeconfig's
+// folder, as for kubectl. An empty context means the current one. The caller must clear the result,
+// which contains a credential.
 func Flatten(path, context string) ([]byte, error) {
 	return FlattenAll([]string{path}, context)
 }
 
-// FlattenAll is like [Flatten] for several files, which it combines as kubectl combines those of KUBECONFIG.
+// FlattenAll is like [Flatten] for several files, which it combines as kubectl combines those of
+// KUBECONFIG.
 func FlattenAll(paths []string, context string) ([]byte, error) {
 	config, err := readAll(paths)
 	if err != nil {
@@ -56,8 +58,9 @@ var (
 	onlyComments = regexp.MustCompile(`^(\s|#[^\r\n]*)*$`)
 )
 
-// readWrapped reads a kubeconfig. Unlike kubectl, it also accepts one that is encoded in base64 or wrapped in the manifest of
-// a Secret (see [kubeconfig.Unwrap]). Do not use it for a file that is written back, because the wrapping would be lost.
+// readWrapped reads a kubeconfig. Unlike kubectl, it also accepts one that is encoded in base64 or
+// wrapped in the manifest of a Secret (see [kubeconfig.Unwrap]). Do not use it for a file that is
+// written back, because the wrapping would be lost.
 func readWrapped(path string) (*clientcmdapi.Config, error) {
 	raw, err := textfile.ReadUpTo(path, textfile.MaxDocument)
 	if err != nil {
@@ -103,8 +106,9 @@ func embedFiles(config *clientcmdapi.Config) error {
 	return nil
 }
 
-// embedToken copies the token from the user's token file into the kubeconfig, which client-go's FlattenConfig does not do.
-// As in client-go, the token file overrides a token that is already in the kubeconfig.
+// embedToken copies the token from the user's token file into the kubeconfig, which client-go's
+// FlattenConfig does not do. As in client-go, the token file overrides a token that is already in
+// the kubeconfig.
 func embedToken(user *clientcmdapi.AuthInfo, folder string) error {
 	if user.TokenFile == "" {
 		return nil

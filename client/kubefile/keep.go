@@ -11,8 +11,9 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// A merge owns the address, the credentials and the links between its entries. Everything else in them is the person's. Some fields
-// can come from either side, so each entry records what the last merge has received, and a different value is her choice.
+// A merge owns the address, the credentials and the links between its entries. Everything else in
+// them is the person's. Some fields can come from either side, so each entry records what the last
+// merge has received, and a different value is her choice.
 
 // receivedExtension is the name of the kubeconfig extension that stores a [receivedValues].
 const receivedExtension = "keysteward.io/received"
@@ -25,7 +26,8 @@ type receivedValues struct {
 	InteractiveMode clientcmdapi.ExecInteractiveMode `json:"interactiveMode,omitempty"`
 }
 
-// receivedOf returns the assumed values for an entry without a record, as versions before 0.9.0 wrote them.
+// receivedOf returns the assumed values for an entry without a record, as versions before 0.9.0
+// wrote them.
 func receivedOf(extensions map[string]runtime.Object, assumed receivedValues) receivedValues {
 	var found receivedValues
 	unknown, ok := extensions[receivedExtension].(*runtime.Unknown)
@@ -109,7 +111,8 @@ func receivedPlugin(plugin *clientcmdapi.ExecConfig) receivedValues {
 
 const pluginVerb = "credential"
 
-// These are the parts of the command "keysteward credential" that a merge owns. Each of the flags has a value.
+// These are the parts of the command "keysteward credential" that a merge owns. Each of the flags
+// has a value.
 var (
 	pluginFlags     = []string{"--project", "--cloud", "--ref", "--server", "--user", "--sso-context"}
 	pluginVariables = []string{"KEYSTEWARD_USER_TOKEN", "KEYSTEWARD_USER_CA"}
@@ -121,7 +124,8 @@ func keepPluginSettings(merged, old *clientcmdapi.ExecConfig, before receivedVal
 		return // This is another program.
 	}
 	merged.Args = append(merged.Args, addedArguments(old.Args[verb+1:])...)
-	if old.Command != before.Command || verb > 0 { // She has given a path, or a wrapper with arguments of its own.
+	if old.Command != before.Command || verb > 0 {
+		// She has given a path, or a wrapper with arguments of its own.
 		merged.Command = old.Command
 		merged.Args = slices.Concat(old.Args[:verb], merged.Args)
 	}

@@ -12,9 +12,9 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// Locate finds the files in paths that define a context, its cluster and its user. It returns their absolute paths as a list
-// in the format of KUBECONFIG, and the context's name. As with kubectl, an empty context means the current-context of the
-// first file that sets one.
+// Locate finds the files in paths that define a context, its cluster and its user. It returns their
+// absolute paths as a list in the format of KUBECONFIG, and the context's name. As with kubectl, an
+// empty context means the current-context of the first file that sets one.
 func Locate(paths []string, context string) (list, name string, err error) {
 	config, err := readAll(paths)
 	if err != nil {
@@ -50,8 +50,9 @@ func Locate(paths []string, context string) (list, name string, err error) {
 	return strings.Join(needed, string(filepath.ListSeparator)), name, nil
 }
 
-// readAll combines kubeconfigs as kubectl does: each entry comes whole from the first file that has its name. Missing and empty
-// files are skipped, unless there is no other. The LocationOfOrigin of each entry is the absolute path of its file.
+// readAll combines kubeconfigs as kubectl does: each entry comes whole from the first file that has
+// its name. Missing and empty files are skipped, unless there is no other. The LocationOfOrigin of
+// each entry is the absolute path of its file.
 func readAll(paths []string) (*clientcmdapi.Config, error) {
 	all := clientcmdapi.NewConfig()
 	var skipped []error

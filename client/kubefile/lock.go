@@ -11,12 +11,14 @@ import (
 )
 
 const (
-	// lockTimeout is how long another program may keep the lock. kubectl needs it for only milliseconds.
+	// lockTimeout is how long another program may keep the lock. kubectl needs it for only
+	// milliseconds.
 	lockTimeout = 5 * time.Second
 	lockPause   = 20 * time.Millisecond
 )
 
-// lock creates the lock file NAME.lock for each path, as kubectl does and in the same order. It also creates missing folders.
+// lock creates the lock file NAME.lock for each path, as kubectl does and in the same order. It
+// also creates missing folders.
 func lock(ctx context.Context, paths []string) (unlock func(), err error) {
 	var taken []string
 	unlock = func() {
@@ -39,7 +41,8 @@ func lock(ctx context.Context, paths []string) (unlock func(), err error) {
 	return unlock, nil
 }
 
-// lockOne waits for the lock and takes it. It fails if the same lock file exists for longer than lockTimeout.
+// lockOne waits for the lock and takes it. It fails if the same lock file exists for longer than
+// lockTimeout.
 func lockOne(ctx context.Context, name string) error {
 	ticks := time.NewTicker(lockPause)
 	defer ticks.Stop()

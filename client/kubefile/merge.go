@@ -19,7 +19,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
-// ErrTaken is wrapped if a name is already used by a kubeconfig entry with a different [Origin], or with none.
+// ErrTaken is wrapped if a name is already used by a kubeconfig entry with a different [Origin], or
+// with none.
 var ErrTaken = errors.New("the name is taken")
 
 // Options configure [Merge].
@@ -34,11 +35,12 @@ type Options struct {
 	SetCurrentIfNone bool
 	// Force replaces existing entries of the same name, even if they have a different [Origin].
 	Force bool
-	// FullNames adds each context under the name USER@REFERENCE/PROJECT/CLOUD, and also under its short name,
-	// USER@REFERENCE, if that name is free. It is ignored if Context is set.
+	// FullNames adds each context under the name USER@REFERENCE/PROJECT/CLOUD, and also under its
+	// short name, USER@REFERENCE, if that name is free. It is ignored if Context is set.
 	FullNames bool
-	// NoNewShortNames makes FullNames update only the short names that an earlier merge has given to this cloud. The first cloud to
-	// be merged would get a free one, so its meaning would differ between computers.
+	// NoNewShortNames makes FullNames update only the short names that an earlier merge has given
+	// to this cloud. The first cloud to be merged would get a free one, so its meaning would differ
+	// between computers.
 	NoNewShortNames bool
 }
 
@@ -48,8 +50,8 @@ type Merged struct {
 	Contexts []string
 	// Files are the changed files.
 	Files []string
-	// Taken lists the short context names that were not added, because unrelated entries already use them. The affected
-	// contexts appear in the Contexts field under their full names.
+	// Taken lists the short context names that were not added, because unrelated entries already
+	// use them. The affected contexts appear in the Contexts field under their full names.
 	Taken []string
 	// OtherNamespaces has the cloud's namespace for each merged context that has kept another one.
 	OtherNamespaces map[string]string
@@ -72,12 +74,14 @@ func Paths(variable string) []string {
 	return paths
 }
 
-// Merge adds the contexts of a kubeconfig to the files that kubectl reads. Each context shares its name with its cluster and
-// its user. All three entries are marked with their [Origin], so that a later Merge can update them, and keep what their
-// user has added. If unrelated entries already use these names, nothing changes and the error wraps [ErrTaken].
+// Merge adds the contexts of a kubeconfig to the files that kubectl reads. Each context shares its
+// name with its cluster and its user. All three entries are marked with their [Origin], so that a
+// later Merge can update them, and keep what their user has added. If unrelated entries already use
+// these names, nothing changes and the error wraps [ErrTaken].
 //
-// As with kubectl, new entries go to the first existing file, or to the last path if no file exists. Existing entries stay
-// in their file. Symbolic links are followed. Changed files get mode 0600.
+// As with kubectl, new entries go to the first existing file, or to the last path if no file
+// exists. Existing entries stay in their file. Symbolic links are followed. Changed files get
+// mode 0600.
 func Merge(ctx context.Context, paths []string, text []byte, o Options) (Merged, error) {
 	fresh, err := entries(text, o)
 	if err != nil {
@@ -136,7 +140,8 @@ func (m *Merged) noteOtherNamespace(e entry) {
 	m.OtherNamespaces[e.name] = e.context.Namespace
 }
 
-// entry is a kubeconfig context together with its cluster and its user. All three have the same name.
+// entry is a kubeconfig context together with its cluster and its user. All three have the same
+// name.
 type entry struct {
 	name    string
 	origin  Origin
@@ -232,8 +237,8 @@ func openFile(path string) (*file, error) {
 	return f, err
 }
 
-// put adds an entry. If the name is already used by entries with a different origin, and force is false, put adds nothing
-// and returns descriptions of those entries.
+// put adds an entry. If the name is already used by entries with a different origin, and force is
+// false, put adds nothing and returns descriptions of those entries.
 func (s fileSet) put(e entry, force bool) (taken []string) {
 	var changes []func()
 	try := func(kind string, has func(*clientcmdapi.Config) (map[string]runtime.Object, bool), set setter) {
@@ -275,10 +280,12 @@ func (s fileSet) put(e entry, force bool) (taken []string) {
 	return nil
 }
 
-// setter writes one entry into a file. ours says whether that file has the entry from an earlier merge of the same cloud.
+// setter writes one entry into a file. ours says whether that file has the entry from an earlier
+// merge of the same cloud.
 type setter func(c *clientcmdapi.Config, ours bool)
 
-// update keeps nothing of an unrelated entry, whose proxy or plugin must not get this cloud's credentials.
+// update keeps nothing of an unrelated entry, whose proxy or plugin must not get this cloud's
+// credentials.
 func update[T any](entries map[string]*T, name string, fresh *T, ours bool, merge func(old, fresh *T) *T) {
 	if !ours {
 		delete(entries, name)
@@ -324,7 +331,8 @@ func (s fileSet) current() (name string) {
 	return name
 }
 
-// setCurrent sets the current context in the first file that has one, because kubectl uses that file's setting.
+// setCurrent sets the current context in the first file that has one, because kubectl uses that
+// file's setting.
 func (s fileSet) setCurrent(name string) {
 	for _, f := range s {
 		if f.config.CurrentContext != "" {
@@ -354,9 +362,10 @@ func (s fileSet) save() (changed []string, err error) {
 	return changed, nil
 }
 
-// WithFullNames renames the contexts, clusters and users of a received kubeconfig to USER@REFERENCE/PROJECT/CLOUD. The names
-// must be unique because kubectl uses the first entry with each name when KUBECONFIG lists several files. A duplicate would
-// hide a logical cloud, or send its credential to another cluster. Each context also stays available under its short name,
+// WithFullNames renames the contexts, clusters and users of a received kubeconfig to
+// USER@REFERENCE/PROJECT/CLOUD. The names must be unique because kubectl uses the first entry with
+// each name when KUBECONFIG lists several files. A duplicate would hide a logical cloud, or send
+// its credential to another cluster. Each context also stays available under its short name,
 // USER@REFERENCE.
 func WithFullNames(text []byte, origin Origin) ([]byte, error) {
 	list, err := entries(text, Options{Origin: origin})
@@ -381,8 +390,8 @@ func WithFullNames(text []byte, origin Origin) ([]byte, error) {
 	return written, nil
 }
 
-// Join makes one kubeconfig of several results of [WithFullNames]. The first one has the current context, and any short name that
-// occurs twice.
+// Join makes one kubeconfig of several results of [WithFullNames]. The first one has the current
+// context, and any short name that occurs twice.
 func Join(texts ...[]byte) ([]byte, error) {
 	all := clientcmdapi.NewConfig()
 	for _, text := range slices.Backward(texts) {

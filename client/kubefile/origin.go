@@ -16,7 +16,8 @@ type Origin struct {
 	// Project and Cloud name the logical cloud.
 	Project string `json:"project"`
 	Cloud   string `json:"cloud"`
-	// Reference is the name by which the logical cloud refers to the entry's Kubernetes cluster. [Merge] sets it.
+	// Reference is the name by which the logical cloud refers to the entry's Kubernetes cluster.
+	// [Merge] sets it.
 	Reference string `json:"reference"`
 }
 
@@ -39,7 +40,8 @@ func (o Origin) isMarkedIn(extensions map[string]runtime.Object) bool {
 	return ok && found == o
 }
 
-// originOf returns the origin in an entry's extensions. It returns false for an entry that another program has written.
+// originOf returns the origin in an entry's extensions. It returns false for an entry that another
+// program has written.
 func originOf(extensions map[string]runtime.Object) (Origin, bool) {
 	var found Origin
 	unknown, ok := extensions[extension].(*runtime.Unknown)
@@ -47,6 +49,7 @@ func originOf(extensions map[string]runtime.Object) (Origin, bool) {
 	return found, ok
 }
 
-// suffix returns the text that extends the short name of a kubeconfig entry, USER@REFERENCE, to the full name
-// USER@REFERENCE/PROJECT/CLOUD. Full names are unambiguous, because the last three parts contain neither "@" nor "/".
+// suffix returns the text that extends the short name of a kubeconfig entry, USER@REFERENCE, to the
+// full name USER@REFERENCE/PROJECT/CLOUD. Full names are unambiguous, because the last three parts
+// contain neither "@" nor "/".
 func (o Origin) suffix() string { return "/" + o.Project + "/" + o.Cloud }

@@ -8,7 +8,8 @@ import (
 	"syscall"
 )
 
-// keepOwner gives the new file the owner of the replaced file. This matters when root writes to a user's home folder.
+// keepOwner gives the new file the owner of the replaced file. This matters when root writes to a
+// user's home folder.
 func keepOwner(f *os.File, before os.FileInfo) error {
 	old, ok := before.Sys().(*syscall.Stat_t)
 	if !ok || int(old.Uid) == os.Geteuid() {

@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// readConfig reads a kubeconfig. It is used instead of clientcmd.LoadFromFile, whose errors can contain private keys and tokens.
+// readConfig reads a kubeconfig. It is used instead of clientcmd.LoadFromFile, whose errors can
+// contain private keys and tokens.
 func readConfig(path string) (*clientcmdapi.Config, error) {
 	text, err := textfile.ReadUpTo(path, textfile.MaxDocument)
 	if err != nil {
@@ -26,7 +27,8 @@ func readConfig(path string) (*clientcmdapi.Config, error) {
 	return config, nil
 }
 
-// setLocation records in each entry which file it is from. Paths in an entry are relative to that file's folder.
+// setLocation records in each entry which file it is from. Paths in an entry are relative to that
+// file's folder.
 func setLocation(config *clientcmdapi.Config, path string) {
 	for _, c := range config.Clusters {
 		c.LocationOfOrigin = path
@@ -39,12 +41,13 @@ func setLocation(config *clientcmdapi.Config, path string) {
 	}
 }
 
-// maxShownPath bounds the length of a path in an error. A longer value is probably a certificate or key that was entered in
-// place of a file name.
+// maxShownPath bounds the length of a path in an error. A longer value is probably a certificate or
+// key that was entered in place of a file name.
 const maxShownPath = 255
 
-// unreadable builds the error for an unreadable file that a kubeconfig field refers to. If the file holds a secret, the
-// error omits the path, because users sometimes enter the secret itself in that field.
+// unreadable builds the error for an unreadable file that a kubeconfig field refers to. If the file
+// holds a secret, the error omits the path, because users sometimes enter the secret itself in that
+// field.
 func unreadable(field, path string, secret bool, err error) error {
 	if failed := (*fs.PathError)(nil); errors.As(err, &failed) {
 		err = failed.Err // This removes the path from the error.

@@ -17,8 +17,9 @@ type Removed struct {
 	Current bool
 }
 
-// Remove deletes the selected contexts of logical clouds from the files that kubectl reads. It also deletes the cluster and
-// user entries of these contexts, unless another context uses them. Entries without an [Origin] stay.
+// Remove deletes the selected contexts of logical clouds from the files that kubectl reads. It also
+// deletes the cluster and user entries of these contexts, unless another context uses them. Entries
+// without an [Origin] stay.
 func Remove(ctx context.Context, paths []string, selects func(context string, origin Origin) bool) (Removed, error) {
 	return remove(ctx, paths, func(files fileSet) selector {
 		selected := files.selection(selects)
@@ -28,8 +29,8 @@ func Remove(ctx context.Context, paths []string, selects func(context string, or
 	})
 }
 
-// RemoveByPlugin is like [Remove], but selects each context by the arguments of its [Plugin]. A context stays unless its user
-// is an entry with the same [Origin] that runs a plugin.
+// RemoveByPlugin is like [Remove], but selects each context by the arguments of its [Plugin]. A
+// context stays unless its user is an entry with the same [Origin] that runs a plugin.
 func RemoveByPlugin(ctx context.Context, paths []string, selects func(args []string, origin Origin) bool) (Removed, error) {
 	return remove(ctx, paths, func(files fileSet) selector {
 		return func(_ string, c *clientcmdapi.Context, origin Origin) bool {
@@ -93,7 +94,8 @@ func remove(ctx context.Context, paths []string, selectorFor func(fileSet) selec
 	return removed, err
 }
 
-// contextID identifies a context. The short name and the full name of a context have the same contextID.
+// contextID identifies a context. The short name and the full name of a context have the same
+// contextID.
 type contextID struct {
 	short  string
 	origin Origin
@@ -115,7 +117,8 @@ func (s fileSet) selection(selects func(string, Origin) bool) map[contextID]bool
 	return selected
 }
 
-// dropUnused deletes the given clusters and users, unless a context still uses them or Keysteward did not write them.
+// dropUnused deletes the given clusters and users, unless a context still uses them or Keysteward
+// did not write them.
 func (s fileSet) dropUnused(clusters, users map[string]bool) {
 	for _, f := range s {
 		for _, c := range f.config.Contexts {

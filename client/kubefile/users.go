@@ -28,8 +28,9 @@ type Plugin struct {
 	Interactive bool
 }
 
-// Check checks a kubeconfig that was received from a server, and returns it. The error wraps [ErrUnsafe] unless all
-// credentials are embedded in the kubeconfig. If plugin is not nil, every user is replaced by one that runs the plugin.
+// Check checks a kubeconfig that was received from a server, and returns it. The error wraps
+// [ErrUnsafe] unless all credentials are embedded in the kubeconfig. If plugin is not nil, every
+// user is replaced by one that runs the plugin.
 func Check(text []byte, plugin *Plugin) ([]byte, error) {
 	config, err := kubeconfig.Load(text)
 	if err == nil {

@@ -14,9 +14,9 @@ import (
 // ErrOccupied is wrapped if [Write] would overwrite unrelated content.
 var ErrOccupied = errors.New("the file has other content")
 
-// Write writes a kubeconfig to its own file, atomically and with mode 0600. A symbolic link is replaced, not followed.
-// Without force, the error wraps [ErrOccupied] if the existing file is not a kubeconfig, or has contexts that the new
-// kubeconfig lacks.
+// Write writes a kubeconfig to its own file, atomically and with mode 0600. A symbolic link is
+// replaced, not followed. Without force, the error wraps [ErrOccupied] if the existing file is not
+// a kubeconfig, or has contexts that the new kubeconfig lacks.
 func Write(path string, text []byte, force bool) error {
 	info, err := os.Lstat(path)
 	switch {
@@ -60,7 +60,8 @@ func mayReplace(path string, text []byte) error {
 
 // replace replaces a file atomically, with mode 0600 and the same owner.
 func replace(path string, text []byte, before os.FileInfo) (err error) {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".tmp-*") // CreateTemp uses mode 0600.
+	// CreateTemp uses mode 0600.
+	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".tmp-*")
 	if err != nil {
 		return err
 	}

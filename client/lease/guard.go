@@ -10,8 +10,9 @@ const (
 	logEvery   = time.Minute
 )
 
-// guard kills the pod's other processes whenever the pod is not allowed to sign. It does so repeatedly, because containers
-// can restart. During the grace period before the lease's deadline, it first sends them SIGTERM.
+// guard kills the pod's other processes whenever the pod is not allowed to sign. It does so
+// repeatedly, because containers can restart. During the grace period before the lease's deadline,
+// it first sends them SIGTERM.
 func (k *Keeper) guard(ctx context.Context) error {
 	tick := time.NewTicker(guardEvery)
 	defer tick.Stop()

@@ -1,10 +1,11 @@
-// Package lease renews a pod's key lease, and stops the pod's processes when half of the lease has passed without a renewal.
-// Once the whole lease has expired by the cluster's replicated clock (cluster time), the cluster takes that as proof that
-// the pod can no longer sign.
+// Package lease renews a pod's key lease, and stops the pod's processes when half of the lease has
+// passed without a renewal. Once the whole lease has expired by the cluster's replicated clock
+// (cluster time), the cluster takes that as proof that the pod can no longer sign.
 //
-// The pod measures the lease from just before it sends a renewal, on two clocks. CLOCK_BOOTTIME includes time in suspension,
-// and the wall clock includes time during which a virtual machine was stopped. The pod uses whichever clock has advanced
-// further. Cluster time can run ahead by one tick, which is less than half of a lease.
+// The pod measures the lease from just before it sends a renewal, on two clocks. CLOCK_BOOTTIME
+// includes time in suspension, and the wall clock includes time during which a virtual machine was
+// stopped. The pod uses whichever clock has advanced further. Cluster time can run ahead by one
+// tick, which is less than half of a lease.
 package lease
 
 import (
@@ -38,7 +39,8 @@ type Config struct {
 	Memory Memory
 	// Every is the longest time between two renewals. 0 means a tenth of the lease's duration.
 	Every time.Duration
-	// Grace is how long before the deadline the processes get SIGTERM. At the deadline they get SIGKILL.
+	// Grace is how long before the deadline the processes get SIGTERM. At the deadline they get
+	// SIGKILL.
 	Grace  time.Duration
 	Logger *slog.Logger
 }
@@ -55,7 +57,8 @@ type Process interface {
 	String() string
 }
 
-// Deadline is the time after which the pod may not sign, expressed on both clocks. The zero value is in the past.
+// Deadline is the time after which the pod may not sign, expressed on both clocks. The zero value
+// is in the past.
 type Deadline struct {
 	Boot time.Duration
 	Wall time.Time
@@ -63,7 +66,8 @@ type Deadline struct {
 
 func (d Deadline) plus(more time.Duration) Deadline { return Deadline{d.Boot + more, d.Wall.Add(more)} }
 
-// left returns the time from now until the deadline. If the two clocks disagree, it returns the shorter time.
+// left returns the time from now until the deadline. If the two clocks disagree, it returns the
+// shorter time.
 func (d Deadline) left(now Deadline) time.Duration {
 	return min(d.Boot-now.Boot, d.Wall.Sub(now.Wall))
 }
@@ -87,11 +91,13 @@ const (
 	Held
 	// Off means that leases are disabled.
 	Off
-	// Over means that half of the lease has passed without a renewal. The next successful renewal ends this state.
+	// Over means that half of the lease has passed without a renewal. The next successful renewal
+	// ends this state.
 	Over
 	// Lost means that the pod lost its keys.
 	Lost
-	// Powerless means that the lease is valid, but the keeper lacks permission to stop some processes.
+	// Powerless means that the lease is valid, but the keeper lacks permission to stop some
+	// processes.
 	Powerless
 )
 
@@ -106,7 +112,8 @@ func (s State) MaySign() bool { return s == Held || s == Off }
 // Keeper renews the lease of one pod and enforces its end.
 type Keeper struct {
 	cfg Config
-	// unstoppable has the processes that the last attempt to renew could not have stopped. Only those attempts use it.
+	// unstoppable has the processes that the last attempt to renew could not have stopped. Only
+	// those attempts use it.
 	unstoppable map[string]bool
 
 	mu          sync.Mutex
@@ -120,8 +127,9 @@ type Keeper struct {
 // These are the times between two attempts to renew, in the states Starting, Off and Lost.
 const (
 	startingEvery = 2 * time.Second
-	offEvery      = 30 * time.Second // offEvery is also how long the keeper can take to notice that leases were enabled.
-	lostEvery     = 30 * time.Second
+	// offEvery is also how long the keeper can take to notice that leases were enabled.
+	offEvery  = 30 * time.Second
+	lostEvery = 30 * time.Second
 )
 
 // New returns a keeper. If an earlier keeper has stored a deadline, the new keeper enforces it.
@@ -141,7 +149,8 @@ func New(cfg Config) (*Keeper, error) {
 
 func (k *Keeper) now() Deadline { return Deadline{k.cfg.Clock(), k.cfg.Wall()} }
 
-// Status returns the state, how long the pod may sign without another renewal, and the error of the last renewal, if any.
+// Status returns the state, how long the pod may sign without another renewal, and the error of the
+// last renewal, if any.
 func (k *Keeper) Status() (state State, left time.Duration, detail string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -155,8 +164,8 @@ func (k *Keeper) Status() (state State, left time.Duration, detail string) {
 	return state, left, detail
 }
 
-// current returns k.state, or Over if the deadline has passed. The deadline applies even after the servers have disabled
-// leases, because the cluster still has the pod's lease on record.
+// current returns k.state, or Over if the deadline has passed. The deadline applies even after the
+// servers have disabled leases, because the cluster still has the pod's lease on record.
 func (k *Keeper) current() State {
 	switch k.state {
 	case Held, Powerless, Off:
@@ -168,8 +177,8 @@ func (k *Keeper) current() State {
 	return k.state
 }
 
-// Run renews the lease and enforces its deadline until ctx ends. The two tasks run independently, so a renewal that hangs
-// cannot delay the enforcement.
+// Run renews the lease and enforces its deadline until ctx ends. The two tasks run independently,
+// so a renewal that hangs cannot delay the enforcement.
 func (k *Keeper) Run(ctx context.Context) error {
 	renewals, stop := context.WithCancel(ctx)
 	defer stop()
@@ -198,9 +207,9 @@ func (k *Keeper) renewLoop(ctx context.Context) {
 
 // renew makes one attempt to renew the lease, and returns the delay before the next attempt.
 //
-// Starting a lease takes two calls. The first only learns the duration, so that the keeper can store and enforce a deadline.
-// The second asks the cluster to start the lease. With a single call, a lost response would leave the cluster relying on a
-// lease that the pod does not enforce.
+// Starting a lease takes two calls. The first only learns the duration, so that the keeper can
+// store and enforce a deadline. The second asks the cluster to start the lease. With a single call,
+// a lost response would leave the cluster relying on a lease that the pod does not enforce.
 func (k *Keeper) renew(ctx context.Context) time.Duration {
 	sent := k.now()
 	k.mu.Lock()
@@ -222,7 +231,8 @@ func (k *Keeper) renew(ctx context.Context) time.Duration {
 	k.lastErr = errors.Join(err, stored, unable)
 	switch {
 	case err == nil && (begin || stored == nil):
-		// If Store failed, a restarted keeper loads the previous deadline. That is safe, because it stops the pod sooner.
+		// If Store failed, a restarted keeper loads the previous deadline. That is safe, because it
+		// stops the pod sooner.
 		k.deadline = sent.plus(d / 2)
 		k.state = Held
 		k.hasDeadline = true
@@ -248,17 +258,20 @@ func (k *Keeper) renew(ctx context.Context) time.Duration {
 		k.cfg.Logger.Info("lease", "state", is, "was", was, "lasts", d, "reason", k.lastErr)
 	}
 	if again {
-		// The keeper has just stored its first deadline. Call again at once, this time to ask the cluster to start the lease.
+		// The keeper has just stored its first deadline. Call again at once, this time to ask the
+		// cluster to start the lease.
 		return 0
 	}
-	if len(k.unstoppable) > 0 && unable == nil { // The next attempt decides whether the keeper is powerless.
+	if len(k.unstoppable) > 0 && unable == nil {
+		// The next attempt decides whether the keeper is powerless.
 		return min(k.every, startingEvery)
 	}
 	return k.every
 }
 
-// permissionError returns an error if the keeper lacks permission to stop a process, and lacked it at the last attempt too. The
-// container runtime starts every exec probe and every kubectl exec as root, and changes the user a moment later.
+// permissionError returns an error if the keeper lacks permission to stop a process, and lacked it
+// at the last attempt too. The container runtime starts every exec probe and every kubectl exec as
+// root, and changes the user a moment later.
 func (k *Keeper) permissionError() error {
 	others, err := k.cfg.Others()
 	before := k.unstoppable

@@ -28,9 +28,10 @@ type pod struct {
 	memory   *Deadline
 	begun    bool // the servers have a lease
 	powers   error
-	frozen   time.Duration // what the machine's own clock shows while it stands still; 0 while it goes
-	runs     bool
-	log      bytes.Buffer
+	// what the machine's own clock shows while it stands still; 0 while it goes
+	frozen time.Duration
+	runs   bool
+	log    bytes.Buffer
 }
 
 func newPod(t *testing.T) *pod {
@@ -354,8 +355,8 @@ type fullDisk struct{}
 func (fullDisk) Load() (Deadline, bool, error) { return Deadline{}, false, nil }
 func (fullDisk) Store(Deadline) error          { return errors.New("no space left on device") }
 
-// Leases are enabled while sidecars run. The answer to the first renewal that starts one is lost, and
-// so are all later ones.
+// Leases are enabled while sidecars run. The answer to the first renewal that starts one is lost,
+// and so are all later ones.
 func TestLostAnswerToLeaseStart(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {

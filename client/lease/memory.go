@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// File is a [Memory] that stores the deadline in a file. A stored deadline is valid only for the same pod, and only until
-// the machine reboots.
+// File is a [Memory] that stores the deadline in a file. A stored deadline is valid only for the
+// same pod, and only until the machine reboots.
 type File struct {
 	Name   string
 	PodUID string
@@ -60,7 +60,8 @@ func (f File) Store(d Deadline) error {
 		return fmt.Errorf("store lease deadline: %w", err)
 	}
 	fresh := f.Name + ".new"
-	err = os.WriteFile(fresh, data, 0o600) // The file is not synced, because it is invalid after a reboot anyway.
+	// The file is not synced, because it is invalid after a reboot anyway.
+	err = os.WriteFile(fresh, data, 0o600)
 	if err == nil {
 		err = os.Rename(fresh, f.Name)
 	}

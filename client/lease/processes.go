@@ -14,12 +14,13 @@ import (
 var (
 	// ErrNotShared means that the pod's containers do not share their processes.
 	ErrNotShared = errors.New("cannot see other containers' processes: set shareProcessNamespace: true in the pod")
-	// ErrHost means that the pod shares the host's process namespace, so all processes of the machine would be stopped.
+	// ErrHost means that the pod shares the host's process namespace, so all processes of the
+	// machine would be stopped.
 	ErrHost = errors.New("this would stop all processes of the machine: leases need a pod without hostPID")
 )
 
-// Shared lists the processes of a pod whose containers share a process namespace. It omits Self and process 1, which keeps
-// the namespace alive.
+// Shared lists the processes of a pod whose containers share a process namespace. It omits Self and
+// process 1, which keeps the namespace alive.
 type Shared struct {
 	// Proc is the path of /proc.
 	Proc string
@@ -30,7 +31,8 @@ type Shared struct {
 // hostNamespace is the machine's own process namespace (PROC_PID_INIT_INO in Linux).
 const hostNamespace = "pid:[4026531836]"
 
-// Check returns [ErrNotShared] if this container has a process namespace of its own, and [ErrHost] if it uses the host's.
+// Check returns [ErrNotShared] if this container has a process namespace of its own, and [ErrHost]
+// if it uses the host's.
 func (s Shared) Check() error {
 	if s.Self == 1 {
 		return ErrNotShared

@@ -18,7 +18,8 @@ import (
 	"time"
 )
 
-// Backdated is how far in the past a new certificate's validity begins, so that hosts with a slow clock accept it.
+// Backdated is how far in the past a new certificate's validity begins, so that hosts with a slow
+// clock accept it.
 const Backdated = time.Hour
 
 // ErrAuthority is wrapped by errors about an unusable CA.
@@ -48,8 +49,8 @@ type Request struct {
 	Lifetime time.Duration
 }
 
-// NewAuthority creates a CA. If domains is not empty, name constraints (RFC 5280, 4.2.1.10) restrict the CA to these
-// domains, localhost and loopback addresses.
+// NewAuthority creates a CA. If domains is not empty, name constraints (RFC 5280, 4.2.1.10)
+// restrict the CA to these domains, localhost and loopback addresses.
 func NewAuthority(name string, domains []string, now time.Time, lifetime time.Duration) (*Authority, Pair, error) {
 	template := &x509.Certificate{
 		Subject:   pkix.Name{Organization: []string{"Keysteward"}, CommonName: name},
@@ -89,8 +90,8 @@ func ParseAuthority(p Pair) (*Authority, error) {
 	return &Authority{Certificate: c, key: key}, nil
 }
 
-// Issue creates a certificate and its key. The error wraps [ErrName] for an invalid host, and [ErrAuthority] if the CA has
-// expired.
+// Issue creates a certificate and its key. The error wraps [ErrName] for an invalid host, and
+// [ErrAuthority] if the CA has expired.
 func (a *Authority) Issue(r Request, now time.Time) (Pair, error) {
 	for _, host := range r.Hosts {
 		if err := checkHost(host); err != nil {

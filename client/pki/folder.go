@@ -118,8 +118,9 @@ func (f *Folder) makeAuthority(name, called string, domains []string, lifetime t
 	return a, f.write(pair, f.authorityFile(name, "crt"), f.authorityFile(name, "key"))
 }
 
-// IssueNode creates or replaces the two certificates of a node. The API certificate is valid for the node's hosts and
-// apiNames. The Raft certificate is valid for the hosts only. IssueNode returns the folder with the node's files.
+// IssueNode creates or replaces the two certificates of a node. The API certificate is valid for
+// the node's hosts and apiNames. The Raft certificate is valid for the hosts only. IssueNode
+// returns the folder with the node's files.
 func (f *Folder) IssueNode(n Node, apiNames []string, lifetime time.Duration) (string, error) {
 	for _, name := range apiNames {
 		if err := checkHost(name); err != nil {
@@ -163,8 +164,8 @@ func (f *Folder) issue(by *Authority, r Request, path string) error {
 	return f.write(pair, path+".crt", path+".key")
 }
 
-// write replaces the key and then the certificate. A node that reloads between the two writes finds no valid pair, and keeps
-// its old one.
+// write replaces the key and then the certificate. A node that reloads between the two writes finds
+// no valid pair, and keeps its old one.
 func (*Folder) write(p Pair, certificate, key string) error {
 	if err := writeFile(key, p.Key); err != nil {
 		return err

@@ -29,8 +29,8 @@ var (
 // Roles returns the roles of client certificates.
 func Roles() []string { return []string{"admin", "operator", "viewer"} }
 
-// ParseNodes parses a list of nodes. An entry NAME=HOST begins a node, and each following entry without "=" is another host
-// of that node.
+// ParseNodes parses a list of nodes. An entry NAME=HOST begins a node, and each following entry
+// without "=" is another host of that node.
 func ParseNodes(list []string) ([]Node, error) {
 	var nodes []Node
 	for _, text := range list {
@@ -86,7 +86,8 @@ func ParseCaller(text string) (Caller, error) {
 	return c, nil
 }
 
-// Request returns a request for the client certificate. The caller's role is encoded in the certificate's Organization.
+// Request returns a request for the client certificate. The caller's role is encoded in the
+// certificate's Organization.
 func (c Caller) Request(lifetime time.Duration) Request {
 	return Request{Name: c.Name, Organization: "keysteward:" + c.Role, Client: true, Lifetime: lifetime}
 }

@@ -14,14 +14,15 @@ var lighthouseFile = clientconfig.DefinitionsFile
 
 const web3signer = "web3signer"
 
-// hasLocalDefinitions reports whether Lighthouse's definitions file lists local keystores, which may be outside the folder.
+// hasLocalDefinitions reports whether Lighthouse's definitions file lists local keystores, which
+// may be outside the folder.
 func hasLocalDefinitions(dir string) (bool, error) {
 	_, all, err := clientconfig.ReadDefinitions(dir)
 	return slices.ContainsFunc(all, func(d clientconfig.Definition) bool { return d.Type != web3signer }), err
 }
 
-// lighthouse encodes Lighthouse's definitions file. In an existing entry it replaces only the URL, so that settings such as
-// the fee recipient are kept.
+// lighthouse encodes Lighthouse's definitions file. In an existing entry it replaces only the URL,
+// so that settings such as the fee recipient are kept.
 func lighthouse(dir, url string, keys []validator.PublicKey) (map[string][]byte, error) {
 	file, old, err := clientconfig.ReadDefinitions(dir)
 	if err != nil {
@@ -53,15 +54,16 @@ var (
 	lodestar     = options{"externalSigner.url", "externalSigner.pubkeys"}
 )
 
-// encode returns the client's configuration file with the signer's URL and the public keys set. It keeps all unrelated
-// options, because Teku, Prysm and Lodestar read only one configuration file.
+// encode returns the client's configuration file with the signer's URL and the public keys set. It
+// keeps all unrelated options, because Teku, Prysm and Lodestar read only one configuration file.
 func (o options) encode(dir, url string, keys []validator.PublicKey) (map[string][]byte, error) {
 	file, err := clientconfig.Read(filepath.Join(dir, configFile), yaml.MappingNode)
 	if err != nil {
 		return nil, err
 	}
 	for _, other := range []options{tekuAndPrysm, lodestar} {
-		// The folder may have been written for another client before, so remove that client's options.
+		// The folder may have been written for another client before, so remove that client's
+		// options.
 		if other != o {
 			clientconfig.Delete(file.Root, other.url)
 			clientconfig.Delete(file.Root, other.keys)

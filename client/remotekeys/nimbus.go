@@ -22,16 +22,18 @@ const (
 	nimbusFolder = "validators"
 	nimbusFile   = "remote_keystore.json"
 
-	// importTimeout is how long AwaitNimbus waits for the next import. The proxy asks for its keys once a second.
+	// importTimeout is how long AwaitNimbus waits for the next import. The proxy asks for its keys
+	// once a second.
 	importTimeout = 15 * time.Second
 	importPoll    = 100 * time.Millisecond
 )
 
-// AwaitNimbus gives the signer proxy time to import new keys into a Nimbus that is running in dir. Call it before [Write]:
-// Nimbus reads its folder only when it starts, and refuses to import a key whose file exists.
+// AwaitNimbus gives the signer proxy time to import new keys into a Nimbus that is running in dir.
+// Call it before [Write]: Nimbus reads its folder only when it starts, and refuses to import a key
+// whose file exists.
 //
-// It returns how many keys the running Nimbus still lacks, which it loads at its next start. It returns 0 at once if no
-// Nimbus is running.
+// It returns how many keys the running Nimbus still lacks, which it loads at its next start. It
+// returns 0 at once if no Nimbus is running.
 func AwaitNimbus(ctx context.Context, dir string, keys []validator.PublicKey) (lacking int, err error) {
 	hasFile := func(key validator.PublicKey) bool {
 		// Nimbus creates the file before it writes the content.
@@ -56,7 +58,8 @@ func AwaitNimbus(ctx context.Context, dir string, keys []validator.PublicKey) (l
 	return len(missing), nil
 }
 
-// nimbusRuns recognizes Nimbus by its locks. It holds one on the file of each loaded key, and SQLite holds one on its database.
+// nimbusRuns recognizes Nimbus by its locks. It holds one on the file of each loaded key, and
+// SQLite holds one on its database.
 func nimbusRuns(dir string) bool {
 	folder := filepath.Join(dir, nimbusFolder)
 	if isLocked(filepath.Join(folder, "slashing_protection.sqlite3")) {
@@ -89,8 +92,9 @@ func nimbus(dir, url string, keys []validator.PublicKey) (map[string][]byte, err
 	return files, nil
 }
 
-// remoteKeystore sets the public key and the URL in a remote keystore of Nimbus. Our files have the URL in "remote", and
-// those that Nimbus writes have a list of "remotes". A text that is already right is returned unchanged.
+// remoteKeystore sets the public key and the URL in a remote keystore of Nimbus. Our files have the
+// URL in "remote", and those that Nimbus writes have a list of "remotes". A text that is already
+// right is returned unchanged.
 func remoteKeystore(text []byte, key validator.PublicKey, url string) ([]byte, error) {
 	var old struct{ Remotes []json.RawMessage }
 	if err := json.Unmarshal(text, &old); err != nil {
@@ -124,7 +128,8 @@ func quote(s string) json.RawMessage {
 	return quoted
 }
 
-// replaceMembers replaces values in a JSON object. It keeps the order of the members, because Nimbus depends on it.
+// replaceMembers replaces values in a JSON object. It keeps the order of the members, because
+// Nimbus depends on it.
 func replaceMembers(text []byte, changes map[string]json.RawMessage) ([]byte, error) {
 	var values map[string]json.RawMessage
 	if err := json.Unmarshal(text, &values); err != nil {

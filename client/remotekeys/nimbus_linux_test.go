@@ -15,7 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-// lockAsNimbus locks a key's file. The lock belongs to the open file, because a process does not see its own ordinary locks.
+// lockAsNimbus locks a key's file. The lock belongs to the open file, because a process does not
+// see its own ordinary locks.
 func lockAsNimbus(t *testing.T, dir string, key validator.PublicKey) {
 	t.Helper()
 	file, err := os.OpenFile(filepath.Join(dir, nimbusPath(key)), os.O_RDWR, 0)

@@ -1,10 +1,12 @@
-// Package remotekeys writes the configuration that makes a validator client sign through the remote signer.
+// Package remotekeys writes the configuration that makes a validator client sign through the remote
+// signer.
 //
-// The folder must not contain keystores. A volume can outlive its pod, and a validator client would sign with those
-// keystores although another pod may hold the keys by now.
+// The folder must not contain keystores. A volume can outlive its pod, and a validator client would
+// sign with those keystores although another pod may hold the keys by now.
 //
-// Files are replaced atomically, and writing the same keys again gives the same files. Keys that are not passed to [Write]
-// are removed from the files. Settings that the operator or the client has added to the files are kept.
+// Files are replaced atomically, and writing the same keys again gives the same files. Keys that
+// are not passed to [Write] are removed from the files. Settings that the operator or the client
+// has added to the files are kept.
 package remotekeys
 
 import (
@@ -26,8 +28,9 @@ var ErrKeystores = errors.New("the folder has keystores")
 // configFile is the configuration file for clients that take the list of keys as an option.
 const configFile = clientconfig.RemoteSignerFile
 
-// encoders has a function for each validator client's folder layout. The function returns the content of the files to write,
-// keyed by their paths relative to dir. It reads the existing files to keep their settings.
+// encoders has a function for each validator client's folder layout. The function returns the
+// content of the files to write, keyed by their paths relative to dir. It reads the existing files
+// to keep their settings.
 var encoders = map[keystore.Layout]func(dir, url string, keys []validator.PublicKey) (map[string][]byte, error){
 	keystore.Lighthouse: lighthouse,
 	keystore.Nimbus:     nimbus,
@@ -72,7 +75,8 @@ func Check(dir string) error {
 		"stop the validator that uses them, move the folder away, then repeat the command", ErrKeystores, files[0], len(files))
 }
 
-// Write writes the files of the layout into dir, so that they list exactly these keys with the signer's URL.
+// Write writes the files of the layout into dir, so that they list exactly these keys with the
+// signer's URL.
 func Write(dir string, layout keystore.Layout, url string, keys []validator.PublicKey) error {
 	encode := encoders[layout]
 	if encode == nil {

@@ -45,7 +45,8 @@ func newPost(ctx context.Context, path string, content any) (r *http.Request, bo
 	return r, body, nil
 }
 
-// askInTurn is ask for the validator client's requests, whose attestations wait while the cluster is overloaded.
+// askInTurn is ask for the validator client's requests, whose attestations wait while the cluster
+// is overloaded.
 func (p *Proxy) askInTurn(ctx context.Context, r *http.Request, body []byte, m requestSummary) (*answer, error) {
 	if m.kind != attestationType {
 		return p.ask(ctx, r, body, m)
@@ -107,7 +108,8 @@ func (p *Proxy) askNode(ctx context.Context, node *url.URL, r *http.Request, bod
 			request.Header[name] = values
 		}
 	}
-	request.Close = r.Close && r.RequestURI == "" // A validator client's wish concerns only its own connection.
+	// A validator client's wish concerns only its own connection.
+	request.Close = r.Close && r.RequestURI == ""
 	// A single address may be a load balancer, which would take each repeat to another member.
 	if deadline, limited := ctx.Deadline(); limited && len(p.nodes) > 1 {
 		request.Header.Set(wire.SignerRepeatHeader, strconv.FormatInt(time.Until(deadline).Milliseconds(), 10))
@@ -134,8 +136,9 @@ func (p *Proxy) askNode(ctx context.Context, node *url.URL, r *http.Request, bod
 	return &answer{status: response.StatusCode, header: response.Header, body: text}, nil
 }
 
-// authenticate adds the Authorization header. The token file is read at the first request, so it need not exist at startup.
-// It is read again when it changes, because Kubernetes rotates the token.
+// authenticate adds the Authorization header. The token file is read at the first request, so it
+// need not exist at startup. It is read again when it changes, because Kubernetes rotates the
+// token.
 func (p *Proxy) authenticate(r *http.Request) (err error) {
 	header := p.authorization.Load()
 	if header == nil {

@@ -14,29 +14,33 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// A request that exceeds these sizes in bytes is sent alone, so that a full batch stays within the node's size limit. An
-// attestation request has about 700 bytes.
+// A request that exceeds these sizes in bytes is sent alone, so that a full batch stays within the
+// node's size limit. An attestation request has about 700 bytes.
 const (
 	maxBatchedBody = 2 << 10
 	maxBatchedURI  = 256
 )
 
-// fitsBatch reports whether a request is small, and of a type that clients send for many keys at once.
+// fitsBatch reports whether a request is small, and of a type that clients send for many keys at
+// once.
 func fitsBatch(r *http.Request, body []byte, m requestSummary) bool {
 	many := m.kind == attestationType || m.kind == selectionType || m.kind == registrationType
 	return many && r.Method == http.MethodPost && len(body) <= maxBatchedBody && len(r.RequestURI) <= maxBatchedURI
 }
 
-// batcher combines the signing requests to one node, because an HTTP request costs more than a signature.
+// batcher combines the signing requests to one node, because an HTTP request costs more than a
+// signature.
 //
-// Requests of the same type and slot share a lane. They are equally urgent, so none waits for less urgent work. If its lane is
-// idle, a request is sent at once. Otherwise it joins a batch, which is sent when the node answers or the batch is full.
+// Requests of the same type and slot share a lane. They are equally urgent, so none waits for less
+// urgent work. If its lane is idle, a request is sent at once. Otherwise it joins a batch, which is
+// sent when the node answers or the batch is full.
 type batcher struct {
 	proxy *Proxy
 	node  *url.URL
 
 	mu sync.Mutex
-	// lanes has one queue for each message type and slot with requests in flight. An entry is deleted when it becomes idle.
+	// lanes has one queue for each message type and slot with requests in flight. An entry is
+	// deleted when it becomes idle.
 	lanes map[requestSummary]*lane
 }
 
@@ -50,10 +54,11 @@ type lane struct {
 
 type pendingBatch struct {
 	requests []wire.BatchedRequest
-	// body is the body of the request that was added last. If the next request has the same body, the batch does not repeat
-	// it.
+	// body is the body of the request that was added last. If the next request has the same body,
+	// the batch does not repeat it.
 	body []byte
-	// callers counts the requests that still wait for the batch. cancel is nil until the batch is sent.
+	// callers counts the requests that still wait for the batch. cancel is nil until the batch is
+	// sent.
 	callers int
 	cancel  context.CancelFunc
 	// deadline is the latest one of the requests.
@@ -88,8 +93,9 @@ func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte, m reque
 	if first {
 		l = &lane{busy: 1}
 		b.lanes[m] = l
-		// Yield the processor, so that requests that arrived at the same time can form a batch with this one. Waiting on a
-		// timer instead would slow down a client that sends its requests one after the other.
+		// Yield the processor, so that requests that arrived at the same time can form a batch with
+		// this one. Waiting on a timer instead would slow down a client that sends its requests one
+		// after the other.
 		b.mu.Unlock()
 		runtime.Gosched()
 		b.mu.Lock()
@@ -98,7 +104,8 @@ func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte, m reque
 			defer b.answered(ctx, m)
 			return b.proxy.askNode(ctx, b.node, r, body)
 		}
-		// This request joins the batch instead of being sent alone, so undo its count. flush counts the batch as one request.
+		// This request joins the batch instead of being sent alone, so undo its count. flush counts
+		// the batch as one request.
 		l.busy--
 	}
 	own, place := l.add(r, body)
@@ -121,7 +128,8 @@ func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte, m reque
 	return own.answers[place], nil
 }
 
-// abandon cancels a batch once all its requests have ended, so that an overloaded node does not sign them.
+// abandon cancels a batch once all its requests have ended, so that an overloaded node does not
+// sign them.
 func (b *batcher) abandon(l *lane, own *pendingBatch) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -148,8 +156,8 @@ func (b *batcher) answered(ctx context.Context, m requestSummary) {
 	}
 }
 
-// flush sends the waiting batch. The caller holds the lock. The batch must not be canceled together with the one request that
-// triggered it.
+// flush sends the waiting batch. The caller holds the lock. The batch must not be canceled together
+// with the one request that triggered it.
 func (b *batcher) flush(ctx context.Context, m requestSummary) {
 	l := b.lanes[m]
 	next := l.waiting
@@ -160,7 +168,8 @@ func (b *batcher) flush(ctx context.Context, m requestSummary) {
 	go func() {
 		defer cancel()
 		next.answers, next.err = b.send(sending, next.requests)
-		b.answered(ctx, m) // Passing this batch's context would nest the contexts of a busy lane without limit.
+		// Passing this batch's context would nest the contexts of a busy lane without limit.
+		b.answered(ctx, m)
 		close(next.done)
 	}()
 }

@@ -19,7 +19,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-// batchingNodes answer with the key and the body of a request, once they are let go. Key 2 is refused.
+// batchingNodes answer with the key and the body of a request, once they are let go. Key 2 is
+// refused.
 type batchingNodes struct {
 	letGo chan struct{}
 	// first replaces the answers of node "first" to batches.
@@ -130,7 +131,8 @@ func TestWaitingRequestsGoTogether(t *testing.T) {
 	}
 }
 
-// A proposer waits for the selection proofs of the present slot, so they must not wait for those of a later one.
+// A proposer waits for the selection proofs of the present slot, so they must not wait for those of
+// a later one.
 func TestRequestsDoNotWaitForAnotherSlotOrType(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {

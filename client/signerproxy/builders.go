@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// probeEvery is the number of rounds between two questions whether the client knows builders. A client that does not may log each.
+// probeEvery is the number of rounds between two questions whether the client knows builders. A
+// client that does not may log each.
 const probeEvery = 300
 
 // builderConfig is the body of builder_config in the keymanager API. Numbers are decimal strings.
@@ -30,7 +31,8 @@ type builderEntry struct {
 	BoostFactor string `json:"builder_boost_factor"`
 }
 
-// parseBuilders returns the configuration in one spelling, since a client fills in defaults and can sort its lists.
+// parseBuilders returns the configuration in one spelling, since a client fills in defaults and can
+// sort its lists.
 func parseBuilders(text string) (config builderConfig, valid bool) {
 	if json.Unmarshal([]byte(text), &config) != nil {
 		return config, false
@@ -63,15 +65,16 @@ func (b builderEntry) equal(other builderEntry) bool {
 	return sameBuilder && sameChoice && b.MaxExecutionPayment == other.MaxExecutionPayment
 }
 
-// lacksRoute reports whether a client has answered that it does not serve a route. Prysm answers 501 to builder_config while its
-// network has no date for Gloas.
+// lacksRoute reports whether a client has answered that it does not serve a route. Prysm answers
+// 501 to builder_config while its network has no date for Gloas.
 func lacksRoute(err error) bool {
 	statuses := []int{http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented}
 	return slices.Contains(statuses, statusOf(err)) || errors.Is(err, errNoValue)
 }
 
-// examineBuilders records for the pod's reports what the client knows of builders. It also asks if the pool has none, because a
-// client without the route lacks Gloas. One with the route can still lack the date.
+// examineBuilders records for the pod's reports what the client knows of builders. It also asks if
+// the pool has none, because a client without the route lacks Gloas. One with the route can still
+// lack the date.
 func (c *settingsSyncer) examineBuilders(ctx context.Context) {
 	s := &c.states[builders]
 	if len(c.keys) == 0 || len(s.unchecked) > 0 || c.rounds < c.probeAt {

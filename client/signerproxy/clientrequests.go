@@ -16,13 +16,13 @@ const preferencesType = "PROPOSER_PREFERENCES"
 
 // clientRequest describes a request of the validator client after the cluster has answered it.
 type clientRequest struct {
-	// key is the public key, in lower case with 0x. kind is the type of the signing request, in upper case. Both are empty if
-	// the client asked for its list of public keys.
+	// key is the public key, in lower case with 0x. kind is the type of the signing request, in
+	// upper case. Both are empty if the client asked for its list of public keys.
 	key, kind string
 	// slot is set for attestations and selection proofs.
 	slot int64
-	// served is true if the cluster signed the message. It is also true if the cluster refused only because another pod of
-	// the pool had already signed a different message for the same duty.
+	// served is true if the cluster signed the message. It is also true if the cluster refused only
+	// because another pod of the pool had already signed a different message for the same duty.
 	served bool
 	// refused is true if the cluster answered that the message must not be signed.
 	refused bool
@@ -62,8 +62,8 @@ func (s *shareReporter) takeRefusedKeys() []string {
 	return keys
 }
 
-// publicKeys sends the pod's assigned keys to a client that polls for its keys. The client's first request makes the pod
-// join the pool.
+// publicKeys sends the pod's assigned keys to a client that polls for its keys. The client's first
+// request makes the pod join the pool.
 func (s *shareReporter) publicKeys(w http.ResponseWriter, r *http.Request) {
 	s.recordRequest(clientRequest{})
 	if !s.joined.isSet() {

@@ -57,8 +57,8 @@ func (c *nodeClusters) compare(cluster string) clusterRelation {
 	return otherCluster
 }
 
-// order returns all nodes, beginning with the given one. Those of other clusters come last. None is left out,
-// because the pod may have moved.
+// order returns all nodes, beginning with the given one. Those of other clusters come last. None is
+// left out, because the pod may have moved.
 func (c *nodeClusters) order(first int64) []int64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -102,10 +102,12 @@ func (p *Proxy) recordCluster(node int, cluster string) {
 	p.cfg.Logger.Warn("signers belong to different clusters: correct --signer", "clusters", list)
 }
 
-// discoverEvery is the time between two requests to the nodes that [Proxy.keepWarm] does not contact.
+// discoverEvery is the time between two requests to the nodes that [Proxy.keepWarm] does not
+// contact.
 const discoverEvery = time.Minute
 
-// discoverClusters learns the clusters of those nodes until the context ends. It keeps no connection to them.
+// discoverClusters learns the clusters of those nodes until the context ends. It keeps no
+// connection to them.
 func (p *Proxy) discoverClusters(ctx context.Context) {
 	for sleep.For(ctx, discoverEvery) == nil {
 		order := p.clusters.order(p.current.Load())

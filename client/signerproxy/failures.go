@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// logEvery rate-limits the log. It is the minimum time between two lines about responses with the same HTTP status, or about
-// failures of the same recurring operation (see faultTracker).
+// logEvery rate-limits the log. It is the minimum time between two lines about responses with the
+// same HTTP status, or about failures of the same recurring operation (see faultTracker).
 const logEvery = 10 * time.Second
 
 // failures counts the answers other than 200, by status.
@@ -51,8 +51,8 @@ func (p *Proxy) fail(w http.ResponseWriter, r *http.Request, status int, err err
 	_ = json.NewEncoder(w).Encode(body) //nolint:errchkjson // the client disconnected
 }
 
-// logFailure logs a failed request, at most once per logEvery for each status. Some validator clients do not log the
-// response body, so their operators can find the reason only here.
+// logFailure logs a failed request, at most once per logEvery for each status. Some validator
+// clients do not log the response body, so their operators can find the reason only here.
 func (p *Proxy) logFailure(r *http.Request, status int, reason string) {
 	f := &p.failures
 	f.mu.Lock()
@@ -73,7 +73,8 @@ func (p *Proxy) logFailure(r *http.Request, status int, reason string) {
 	}
 }
 
-// faultTracker tracks the last result of a step that is repeated continuously, so that its failures do not flood the log.
+// faultTracker tracks the last result of a step that is repeated continuously, so that its failures
+// do not flood the log.
 type faultTracker struct {
 	what   string
 	err    error
@@ -81,8 +82,9 @@ type faultTracker struct {
 	text   string // text is the error that was logged last. It is empty after a recovery.
 }
 
-// set records the result of the step. It logs the first failure and the recovery at once. While the step keeps failing, it
-// logs only an error that differs from the last one, and at most once per logEvery.
+// set records the result of the step. It logs the first failure and the recovery at once. While the
+// step keeps failing, it logs only an error that differs from the last one, and at most once per
+// logEvery.
 func (f *faultTracker) set(log *slog.Logger, err error) {
 	f.err = err
 	changeIsDue := err != nil && err.Error() != f.text && time.Since(f.logged) >= logEvery

@@ -220,7 +220,8 @@ func (p *pod) await(what string, done func() bool) {
 	require.Eventually(p, func() (is bool) { p.change(func() { is = done() }); return is }, time.Minute, time.Millisecond, what)
 }
 
-// awaitKeys waits until the client has exactly these keys with the pool's recipient, and the leader knows it.
+// awaitKeys waits until the client has exactly these keys with the pool's recipient, and the leader
+// knows it.
 func (p *pod) awaitKeys(keys ...string) {
 	p.Helper()
 	p.await("the client's keys", func() bool {

@@ -9,18 +9,20 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// LeavePath is the endpoint that makes the pod leave its pool. It takes a POST request. The response is sent once the
-// validator client may stop.
+// LeavePath is the endpoint that makes the pod leave its pool. It takes a POST request. The
+// response is sent once the validator client may stop.
 const LeavePath = "/keysteward/v1/leave"
 
-// leaveStartWait is how long a GET /covered request waits for the pod to begin leaving its pool. A preStop hook sends that request to
-// learn when the validator client may stop. Kubernetes runs the preStop hooks of all containers at the same time, so the
-// request can arrive before the proxy is told to leave.
+// leaveStartWait is how long a GET /covered request waits for the pod to begin leaving its pool. A
+// preStop hook sends that request to learn when the validator client may stop. Kubernetes runs the
+// preStop hooks of all containers at the same time, so the request can arrive before the proxy is
+// told to leave.
 const leaveStartWait = 10 * time.Second
 
-// Health returns the handler for probes and hooks. Its endpoints are read-only, so they are safe to serve on the pod's
-// address. GET /readyz reports whether the validator client is working with its assigned keys. While the pod is leaving its
-// pool, GET /covered blocks until the client may stop. GET /metrics serves the metrics for Prometheus.
+// Health returns the handler for probes and hooks. Its endpoints are read-only, so they are safe to
+// serve on the pod's address. GET /readyz reports whether the validator client is working with its
+// assigned keys. While the pod is leaving its pool, GET /covered blocks until the client may stop.
+// GET /metrics serves the metrics for Prometheus.
 func (p *Proxy) Health() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", p.metrics.handler)

@@ -11,8 +11,8 @@ import (
 // Two things must hold:
 //
 //   - After a node's finalRefusal, no signature of its cluster is returned. Each node checks a vote
-//     with its own beacon nodes, so asking further nodes would find the one node that cannot see the danger.
-//     For that reason, the nodes are also not asked all at once.
+//     with its own beacon nodes, so asking further nodes would find the one node that cannot see
+//     the danger. For that reason, the nodes are also not asked all at once.
 //   - One wrong node costs no duty. It may have other tokens, belong to another cluster, be another
 //     program, or hang.
 //
@@ -42,8 +42,9 @@ import (
 // invalid: that is a finalRefusal, whatever its status.
 //
 // To close a cluster means that its refusal binds its other nodes for the rest of the inquiry,
-// because the pod may have moved there in a restore. Those nodes are skipped. Each skipped node, and
-// each later decision or objection from that cluster, only adds one to the number of objections.
+// because the pod may have moved there in a restore. Those nodes are skipped. Each skipped node,
+// and each later decision or objection from that cluster, only adds one to the number of
+// objections.
 //
 // The best objection is from the own cluster, or else from an unknown one, or else from another.
 // Among those, its kind is nearest to the top of the table, where plainResult and finalRefusal
@@ -112,8 +113,8 @@ const (
 	podResult
 )
 
-// clusterRelation says whether a node belongs to the pod's cluster. Of two objections, the higher origin is
-// better.
+// clusterRelation says whether a node belongs to the pod's cluster. Of two objections, the higher
+// origin is better.
 type clusterRelation int
 
 const (

@@ -20,25 +20,28 @@ import (
 
 const (
 	remoteKeysPath = "/eth/v1/remotekeys"
-	// changeTime bounds each request to the keymanager API. It is long because some clients write a file for each added key.
+	// changeTime bounds each request to the keymanager API. It is long because some clients write a
+	// file for each added key.
 	changeTime = time.Minute
 )
 
-// keymanager is the standard keymanager API of a validator client. If the client answers with an error status, the methods
-// return a *statusError.
+// keymanager is the standard keymanager API of a validator client. If the client answers with an
+// error status, the methods return a *statusError.
 type keymanager interface {
-	// list returns the client's remote keys in any order, in lower case. Neither the caller nor the implementation may change
-	// the returned slice.
+	// list returns the client's remote keys in any order, in lower case. Neither the caller nor the
+	// implementation may change the returned slice.
 	list(ctx context.Context) ([]remoteKey, error)
 	// add and remove fail unless they succeed for every key.
 	add(ctx context.Context, keys []string) error
 	remove(ctx context.Context, keys []string) error
-	// getSetting returns the value that the client uses for the key, which can be the client's default.
+	// getSetting returns the value that the client uses for the key, which can be the client's
+	// default.
 	getSetting(ctx context.Context, key string, s setting) (string, error)
 	setSetting(ctx context.Context, key string, s setting, value string) error
 	// deleteSetting makes the client use its default.
 	deleteSetting(ctx context.Context, key string, s setting) error
-	// gloasEpoch returns the epoch of that fork in the client's own schedule, or unscheduled. It is not part of the standard.
+	// gloasEpoch returns the epoch of that fork in the client's own schedule, or unscheduled. It is
+	// not part of the standard.
 	gloasEpoch(ctx context.Context) (int64, error)
 }
 
@@ -99,7 +102,8 @@ func httpURL(what, text string) (*url.URL, error) {
 	return u, nil
 }
 
-// list returns all remote keys of the client. It ignores their "readonly" flag, because Prysm sets it for every key.
+// list returns all remote keys of the client. It ignores their "readonly" flag, because Prysm sets
+// it for every key.
 func (k *httpKeymanager) list(ctx context.Context) ([]remoteKey, error) {
 	var answer struct{ Data []remoteKey }
 	if err := k.call(ctx, http.MethodGet, remoteKeysPath, nil, &answer); err != nil {
@@ -116,13 +120,15 @@ func (k *httpKeymanager) add(ctx context.Context, keys []string) error {
 	for i, key := range keys {
 		list[i] = remoteKey{key, k.signer}
 	}
-	// The status "duplicate" counts as a failure. The loader adds only keys that the client does not list as remote keys, so a
-	// duplicate is a key that the client has in another form, such as a local keystore or a file that it has not loaded.
+	// The status "duplicate" counts as a failure. The loader adds only keys that the client does
+	// not list as remote keys, so a duplicate is a key that the client has in another form, such as
+	// a local keystore or a file that it has not loaded.
 	return k.change(ctx, http.MethodPost, map[string]any{"remote_keys": list}, keys, "imported")
 }
 
 func (k *httpKeymanager) remove(ctx context.Context, keys []string) error {
-	// Nimbus answers "not_found" if the key's file is already deleted, and unloads the key all the same.
+	// Nimbus answers "not_found" if the key's file is already deleted, and unloads the key all the
+	// same.
 	return k.change(ctx, http.MethodDelete, map[string]any{"pubkeys": keys}, keys, "deleted", "not_found")
 }
 
@@ -229,12 +235,14 @@ func (k *httpKeymanager) call(ctx context.Context, method, path string, body, an
 	switch status := response.StatusCode; {
 	case err != nil:
 	case status >= http.StatusMultipleChoices:
-		// Redact the token, because a client may quote it in its answer, and /readyz shows that answer.
+		// Redact the token, because a client may quote it in its answer, and /readyz shows that
+		// answer.
 		reason := strings.Join(strings.Fields(parseReason(text)), " ")
 		reason = strings.ReplaceAll(reason, string(token), token.String())
 		err = &statusError{status, cmp.Or(reason, http.StatusText(status))}
-		// Add the hint about the token only for remoteKeysPath. For a setting such as the fee recipient, 401 and 403 can also
-		// mean that the client's own configuration file sets the value.
+		// Add the hint about the token only for remoteKeysPath. For a setting such as the fee
+		// recipient, 401 and 403 can also mean that the client's own configuration file sets the
+		// value.
 		if path == remoteKeysPath && (status == http.StatusUnauthorized || status == http.StatusForbidden) {
 			err = fmt.Errorf("%w (if the client refuses the keymanager token in %s, give its own file as --keymanager-token-file)",
 				err, k.tokenFile)

@@ -14,8 +14,9 @@ import (
 
 const maxTokenFile = 64 << 10
 
-// ReadKeymanagerToken reads the token file of a validator client. If the file has two lines, the second is the token: Prysm
-// before v5.0.4 wrote a secret into the first. Errors never contain the token.
+// ReadKeymanagerToken reads the token file of a validator client. If the file has two lines, the
+// second is the token: Prysm before v5.0.4 wrote a secret into the first. Errors never contain the
+// token.
 func ReadKeymanagerToken(file string) (client.Token, error) {
 	raw, err := textfile.ReadUpTo(file, maxTokenFile)
 	if err != nil {
@@ -45,8 +46,8 @@ func ReadKeymanagerToken(file string) (client.Token, error) {
 	return client.Token(token), nil
 }
 
-// trustOnly returns a TLS configuration that trusts the certificates in a file. It reads the file again for each connection,
-// so that a certificate can be renewed.
+// trustOnly returns a TLS configuration that trusts the certificates in a file. It reads the file
+// again for each connection, so that a certificate can be renewed.
 func trustOnly(file, host string) (*tls.Config, error) {
 	if _, err := readCertificates(file); err != nil {
 		return nil, err
@@ -57,10 +58,10 @@ func trustOnly(file, host string) (*tls.Config, error) {
 	}, nil
 }
 
-// verifyChain checks a server's certificate chain against the trusted certificates in file. The server's certificate must be
-// valid for host and issued by a CA in the file, or else be in the file itself. In the second case its names and dates are
-// ignored, because Teku uses a self-signed certificate from keytool, which by default has no host name and expires after 90
-// days.
+// verifyChain checks a server's certificate chain against the trusted certificates in file. The
+// server's certificate must be valid for host and issued by a CA in the file, or else be in the
+// file itself. In the second case its names and dates are ignored, because Teku uses a self-signed
+// certificate from keytool, which by default has no host name and expires after 90 days.
 func verifyChain(chain []*x509.Certificate, file, host string) error {
 	trusted, err := readCertificates(file)
 	if err != nil {

@@ -15,27 +15,29 @@ import (
 )
 
 const (
-	// maxKeysPerRound is how many keys one round adds, configures or removes. It keeps requests below the clients' size limits.
+	// maxKeysPerRound is how many keys one round adds, configures or removes. It keeps requests
+	// below the clients' size limits.
 	maxKeysPerRound = 250
-	// maxKeysPerRemoval is how many keys one request removes. Lighthouse cannot sign until it has finished such a request.
+	// maxKeysPerRemoval is how many keys one request removes. Lighthouse cannot sign until it has
+	// finished such a request.
 	maxKeysPerRemoval = 10
 )
 
-// keyLoader adds and removes keys through the keymanager API, so that the validator client has exactly the keys that the
-// cluster assigns to the pod (its share).
+// keyLoader adds and removes keys through the keymanager API, so that the validator client has
+// exactly the keys that the cluster assigns to the pod (its share).
 type keyLoader struct {
 	*shareReporter
 
 	settings *settingsSyncer
-	// listed is the client's last list of remote keys. own has those that sign through this proxy, in sorted order, and
-	// foreign has the signer URL of each other key.
+	// listed is the client's last list of remote keys. own has those that sign through this proxy,
+	// in sorted order, and foreign has the signer URL of each other key.
 	listed  []remoteKey
 	own     []string
 	foreign map[string]string
-	// delaysImports is set if the client has accepted a key but does not list it yet. Teku does that for two epochs if
-	// doppelganger detection is on. The field turns off the workaround that removes a key and adds it again (importAgain),
-	// because the detection would reject the key. It stays false for a pod in a shared pool, which cannot use doppelganger
-	// detection.
+	// delaysImports is set if the client has accepted a key but does not list it yet. Teku does
+	// that for two epochs if doppelganger detection is on. The field turns off the workaround that
+	// removes a key and adds it again (importAgain), because the detection would reject the key. It
+	// stays false for a pod in a shared pool, which cannot use doppelganger detection.
 	delaysImports              bool
 	removeFault, reimportFault faultTracker
 }
@@ -55,8 +57,8 @@ func (l *keyLoader) run(ctx context.Context) {
 	}
 }
 
-// round makes one pass at bringing the client's keys in line with the pod's assigned keys. It reports whether it changed
-// something, in which case the next round should follow at once.
+// round makes one pass at bringing the client's keys in line with the pod's assigned keys. It
+// reports whether it changed something, in which case the next round should follow at once.
 func (l *keyLoader) round(ctx context.Context) bool {
 	changed, err := l.load(ctx)
 	if ctx.Err() != nil {
@@ -109,8 +111,9 @@ func (l *keyLoader) setListed(listed []remoteKey) {
 	l.own = slices.Compact(l.own)
 }
 
-// isProxy reports whether a signer URL points to this proxy. It compares only the host and the port, because Prysm reports
-// the URL from its command line instead of the URL with which the key was added.
+// isProxy reports whether a signer URL points to this proxy. It compares only the host and the
+// port, because Prysm reports the URL from its command line instead of the URL with which the key
+// was added.
 func (l *keyLoader) isProxy(signer string) bool {
 	u, err := url.Parse(signer)
 	if err != nil || u.Port() != l.signer.Port() {
@@ -133,8 +136,9 @@ func (l *keyLoader) load(ctx context.Context) (changed bool, err error) {
 		l.settings.forceWrite(missing...)
 		addErr = l.add(ctx, missing)
 		changed = true
-		// Queue the new keys for a check of their settings, such as the fee recipient. Do so even if add failed, because the
-		// client may have accepted some of the keys and will sign with them.
+		// Queue the new keys for a check of their settings, such as the fee recipient. Do so even
+		// if add failed, because the client may have accepted some of the keys and will sign with
+		// them.
 		l.settings.track(l.own, share.Keys)
 	}
 	configured, err := l.settings.configure(ctx, share)
@@ -144,7 +148,8 @@ func (l *keyLoader) load(ctx context.Context) (changed bool, err error) {
 	if l.importAgain(ctx) {
 		return true, nil
 	}
-	// Keys are removed only after all new keys were added, because Prysm stops its duties while it has no keys.
+	// Keys are removed only after all new keys were added, because Prysm stops its duties while it
+	// has no keys.
 	extra := keysNotIn(l.own, share.Keys)
 	if len(extra) == 0 || !l.mayRemove(share.ShareVersion) {
 		return false, nil
@@ -155,7 +160,8 @@ func (l *keyLoader) load(ctx context.Context) (changed bool, err error) {
 	if removeErr == nil && sortedContains(l.own, extra[0]) {
 		removeErr = fmt.Errorf("the client still lists key %s after its removal: restart the client", extra[0])
 	}
-	// A failed removal is only logged, because the extra keys do not stop the client from signing with its assigned keys.
+	// A failed removal is only logged, because the extra keys do not stop the client from signing
+	// with its assigned keys.
 	l.removeFault.set(l.log, removeErr)
 	return len(l.own) < before, err
 }
@@ -187,8 +193,9 @@ func (l *keyLoader) add(ctx context.Context, keys []string) error {
 	return nil
 }
 
-// remove removes keys from the client in small batches. It stops after one slot, or when the pod's assigned keys change. It
-// continues after a failure, so that keys that cannot be removed do not block the others, and returns the first error.
+// remove removes keys from the client in small batches. It stops after one slot, or when the pod's
+// assigned keys change. It continues after a failure, so that keys that cannot be removed do not
+// block the others, and returns the first error.
 func (l *keyLoader) remove(ctx context.Context, keys []string, shareVersion string) (err error) {
 	deadline := time.Now().Add(l.slot())
 	for batch := range slices.Chunk(keys, maxKeysPerRemoval) {
@@ -200,8 +207,8 @@ func (l *keyLoader) remove(ctx context.Context, keys []string, shareVersion stri
 	return err
 }
 
-// mayRemove reports whether it is safe to remove unassigned keys from the client. It is safe only if shareVersion is known to
-// be the current version of the pod's list of assigned keys.
+// mayRemove reports whether it is safe to remove unassigned keys from the client. It is safe only
+// if shareVersion is known to be the current version of the pod's list of assigned keys.
 func (l *keyLoader) mayRemove(shareVersion string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -14,14 +14,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// memoryClient implements keymanager. Like Prysm and Teku, it keeps the settings of a key that is removed.
+// memoryClient implements keymanager. Like Prysm and Teku, it keeps the settings of a key that is
+// removed.
 type memoryClient struct {
 	keys     []remoteKey
 	values   map[keySetting]string
 	defaults [settingCount]string
 	// fixed has the values from the client's file, which override all others.
 	fixed map[keySetting]string
-	// fail can return an error for a call, such as "set 0xa gas limit". If it is nil, no call fails.
+	// fail can return an error for a call, such as "set 0xa gas limit". If it is nil, no call
+	// fails.
 	fail func(call string) error
 	// unlisted makes the client accept keys without listing them.
 	unlisted bool

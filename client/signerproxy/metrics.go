@@ -9,15 +9,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// These are values of the "result" label for signing requests. For a refused request, the label is the HTTP status instead.
+// These are values of the "result" label for signing requests. For a refused request, the label is
+// the HTTP status instead.
 const (
 	resultSigned     = "signed"
 	resultLostRace   = "lost-race"
 	resultUnanswered = "unanswered"
 )
 
-// metrics describe the signing requests as the validator client sees them. Unlike the nodes' metrics, they include requests
-// that reached no node.
+// metrics describe the signing requests as the validator client sees them. Unlike the nodes'
+// metrics, they include requests that reached no node.
 type metrics struct {
 	handler  http.Handler
 	requests *prometheus.CounterVec
@@ -34,7 +35,8 @@ func newMetrics(isReady func() bool, clusterCount func() int) *metrics {
 			Buckets: []float64{.005, .01, .02, .05, .1, .25, .5, 1, 2.5},
 		}),
 	}
-	// Create every counter at 0, because Prometheus sees no increase in a counter that first appears with the value 1.
+	// Create every counter at 0, because Prometheus sees no increase in a counter that first
+	// appears with the value 1.
 	for _, result := range []string{resultSigned, resultLostRace, resultUnanswered, "400", "404", "412", "500"} {
 		m.requests.WithLabelValues(result)
 	}

@@ -21,7 +21,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-// busyNodes share one processor, which the requests in progress get in turns. Work for a canceled request is lost.
+// busyNodes share one processor, which the requests in progress get in turns. Work for a canceled
+// request is lost.
 type busyNodes struct {
 	processor chan struct{}
 	perSecond int
@@ -59,7 +60,8 @@ func (n *busyNodes) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), err
 }
 
-// attest asks the proxies in turns, at a steady rate, and returns how many attestations were signed.
+// attest asks the proxies in turns, at a steady rate, and returns how many attestations were
+// signed.
 func (n *busyNodes) attest(t *testing.T, proxyCount, perSecond, seconds int) int {
 	t.Helper()
 	nodes := client.Config{Servers: []string{"https://first", "https://second", "https://third"}}

@@ -1,11 +1,12 @@
 // Package signerproxy forwards the signing requests of a validator client to the cluster's nodes.
 //
-// Validator clients send no credentials, know only one signer URL, and do not retry a failed request. The proxy adds the
-// credentials, and tries another node if one fails. Retrying is safe, because the cluster signs an identical message again
-// but refuses a conflicting one. A refusal that protects a stake is never tried at another node.
+// Validator clients send no credentials, know only one signer URL, and do not retry a failed
+// request. The proxy adds the credentials, and tries another node if one fails. Retrying is safe,
+// because the cluster signs an identical message again but refuses a conflicting one. A refusal
+// that protects a stake is never tried at another node.
 //
-// With a [ShareConfig], the proxy also manages which keys the validator client has. The keys that the cluster currently
-// assigns to the pod are called its share.
+// With a [ShareConfig], the proxy also manages which keys the validator client has. The keys that
+// the cluster currently assigns to the pod are called its share.
 package signerproxy
 
 import (
@@ -26,7 +27,8 @@ import (
 	"github.com/keysteward/keysteward/node/reload"
 )
 
-// MaxRequest is the maximum length of a request body in bytes. A longer request is answered with status 400.
+// MaxRequest is the maximum length of a request body in bytes. A longer request is answered with
+// status 400.
 const MaxRequest = 32 << 20
 
 // MaxBody is a body length in bytes that the proxy always accepts.
@@ -35,22 +37,26 @@ const MaxRequest = 32 << 20
 const MaxBody = 16 << 20
 
 const (
-	// maxAnswer is the maximum length of a response in bytes. It is enough for a list of 100,000 public keys.
+	// maxAnswer is the maximum length of a response in bytes. It is enough for a list of 100,000
+	// public keys.
 	maxAnswer = 16 << 20
-	// totalTime bounds a request with all of its attempts. It is shorter than Nimbus's own timeout of 3 s.
+	// totalTime bounds a request with all of its attempts. It is shorter than Nimbus's own timeout
+	// of 3 s.
 	totalTime = 2500 * time.Millisecond
-	// tryTime is how long the proxy waits for an answer before it sends the request to the next node too. It is longer than
-	// most elections, because asking another node does not help while all nodes wait for a new leader.
+	// tryTime is how long the proxy waits for an answer before it sends the request to the next
+	// node too. It is longer than most elections, because asking another node does not help while
+	// all nodes wait for a new leader.
 	tryTime = time.Second
 	// dialTime bounds connecting to a node, and the TLS handshake.
 	dialTime = 500 * time.Millisecond
-	// If no node answers, the proxy pauses and then tries all nodes again. The pause doubles from firstPause up to maxPause.
+	// If no node answers, the proxy pauses and then tries all nodes again. The pause doubles from
+	// firstPause up to maxPause.
 	firstPause = 2 * time.Millisecond
 	maxPause   = 100 * time.Millisecond
 
 	headerTimeout = 10 * time.Second
-	// idleTimeout is longer than the idle timeouts of the validator clients. If the proxy closed a connection just as a client
-	// sends a request on it, the client would miss its duty.
+	// idleTimeout is longer than the idle timeouts of the validator clients. If the proxy closed a
+	// connection just as a client sends a request on it, the client would miss its duty.
 	idleTimeout  = 3 * time.Minute
 	drainTimeout = 3 * time.Second
 )
@@ -59,12 +65,14 @@ const (
 type Config struct {
 	// Client holds the URLs of the nodes' signers, and the token or certificate for them.
 	Client client.Config
-	// PodUID is the UID of the pod that holds the keys. It is not needed if the token itself identifies the pod.
+	// PodUID is the UID of the pod that holds the keys. It is not needed if the token itself
+	// identifies the pod.
 	PodUID string
 	// Namespace and Pod are optional. They distinguish pods that have the same UID.
 	Namespace, Pod string
 	Logger         *slog.Logger
-	// Share makes the proxy manage which keys the validator client has. It is nil if the client's keys are fixed.
+	// Share makes the proxy manage which keys the validator client has. It is nil if the client's
+	// keys are fixed.
 	Share *ShareConfig
 }
 
@@ -144,8 +152,8 @@ func open(cfg Config) (*Proxy, error) {
 // ServeHTTP implements [http.Handler].
 func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) { p.mux.ServeHTTP(w, r) }
 
-// Serve handles requests until the context ends, and then closes the listener. A pod of a shared pool keeps signing until it
-// has left the pool, which can take up to four epochs.
+// Serve handles requests until the context ends, and then closes the listener. A pod of a shared
+// pool keeps signing until it has left the pool, which can take up to four epochs.
 func (p *Proxy) Serve(ctx context.Context, ln net.Listener) error {
 	defer p.transport.CloseIdleConnections()
 	server := &http.Server{
@@ -233,8 +241,9 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(a.body)
 }
 
-// knownStatus returns the status to send to the validator client. For a signing request, any status that the remote signing
-// API does not define becomes 500. Otherwise Prysm would read the response body as a signature.
+// knownStatus returns the status to send to the validator client. For a signing request, any status
+// that the remote signing API does not define becomes 500. Otherwise Prysm would read the response
+// body as a signature.
 func knownStatus(r *http.Request, status int) int {
 	switch status {
 	case http.StatusOK, http.StatusBadRequest, http.StatusNotFound, http.StatusPreconditionFailed:

@@ -188,7 +188,8 @@ func TestAnotherNodeIsAsked(t *testing.T) {
 			p.tryTime = 50 * time.Millisecond
 			for range 3 {
 				w := send(p, http.MethodPost, signPath, "{}")
-				p.tryTime = time.Minute // On a busy machine, the working node must not count as silent.
+				// On a busy machine, the working node must not count as silent.
+				p.tryTime = time.Minute
 				require.Equal(t, http.StatusOK, w.Code)
 				require.Equal(t, aSignature, w.Body.String())
 			}

@@ -15,7 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// exchange is a request and its answer, as they were recorded between the proxy and a real validator client.
+// exchange is a request and its answer, as they were recorded between the proxy and a real
+// validator client.
 type exchange struct {
 	Method, URL string
 	Request     json.RawMessage

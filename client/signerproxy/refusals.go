@@ -30,7 +30,8 @@ func kindOf(r *http.Request, a *answer) replyKind {
 		return kindOfResult(r, a)
 	}
 	f := parseFailure(a.body)
-	// Status 412 needs no reason, because nodes up to version 0.5.0 name none. Other programs, such as Kubernetes, have reasons too.
+	// Status 412 needs no reason, because nodes up to version 0.5.0 name none. Other programs, such
+	// as Kubernetes, have reasons too.
 	mayProtect := a.status == http.StatusPreconditionFailed || (a.isFromKeysteward() && f.Reason != "")
 	switch {
 	case f.Undecided && a.status == http.StatusAccepted:
@@ -103,8 +104,8 @@ func (a *answer) isFromKeysteward() bool {
 	return a.cluster() != "" || a.header.Get(wire.SignerBatchHeader) != ""
 }
 
-// isSignersFailure distinguishes a signer's error from a gateway's, which may be JSON with a code too. Old
-// signers, and those that have not joined a cluster, are known only by the body.
+// isSignersFailure distinguishes a signer's error from a gateway's, which may be JSON with a code
+// too. Old signers, and those that have not joined a cluster, are known only by the body.
 func (a *answer) isSignersFailure(f wire.SignerFailure) bool {
 	repeatsMessage := f.Error != "" && f.Error == f.Message
 	hasOurReason := signerreason.Code(f.Reason).Class() == signerreason.Local
@@ -125,7 +126,8 @@ func gatewayError(r *http.Request, a *answer) error {
 }
 
 const (
-	// recheckEvery is how often one request asks all nodes again about a refusal on which they have agreed.
+	// recheckEvery is how often one request asks all nodes again about a refusal on which they have
+	// agreed.
 	recheckEvery = 5 * time.Second
 	// maxAgreed bounds the remembered refusals, whose reasons and types come from outside.
 	maxAgreed = 256

@@ -6,23 +6,25 @@ import (
 	"time"
 )
 
-// tekuAgent begins the User-Agent of Teku's signing requests. It is Java's default, and Teku is the only client in Java.
+// tekuAgent begins the User-Agent of Teku's signing requests. It is Java's default, and Teku is the
+// only client in Java.
 const tekuAgent = "Java-http-client/"
 
-// reimport schedules a workaround that makes Teku perform the sync committee duties of newly imported keys.
+// reimport schedules a workaround that makes Teku perform the sync committee duties of newly
+// imported keys.
 //
-// Whenever a key is imported, Teku recalculates the duties of all keys whose validator indexes it knows. But it looks up the
-// indexes of new keys only in slot 1 of each epoch. A new key therefore gets no sync committee duty until the next import or
-// the next sync committee period. To force a second import, the proxy waits for the lookup, and then removes one key and adds
-// it again.
+// Whenever a key is imported, Teku recalculates the duties of all keys whose validator indexes it
+// knows. But it looks up the indexes of new keys only in slot 1 of each epoch. A new key therefore
+// gets no sync committee duty until the next import or the next sync committee period. To force a
+// second import, the proxy waits for the lookup, and then removes one key and adds it again.
 //
-// The workaround must not be used on other clients. Lodestar would take epochs to use the key again, and could drop the sync
-// committee duties of its other keys.
+// The workaround must not be used on other clients. Lodestar would take epochs to use the key
+// again, and could drop the sync committee duties of its other keys.
 type reimport struct {
 	// imported is the time of the last import. It is zero if no second import is needed.
 	imported time.Time
-	// key is the key to remove and add again, or empty if none is chosen yet. The fields from and until bound the period in
-	// which that is safe, because the key has no attestation to sign.
+	// key is the key to remove and add again, or empty if none is chosen yet. The fields from and
+	// until bound the period in which that is safe, because the key has no attestation to sign.
 	key         string
 	from, until time.Time
 	// lastSync is the time of each loaded key's last sync message.
@@ -35,8 +37,8 @@ func (r *reimport) schedule() {
 	r.key = ""
 }
 
-// observe examines a request from Teku to choose the key to remove and add again. It chooses a key that has just attested,
-// because that key has no further attestation in this epoch.
+// observe examines a request from Teku to choose the key to remove and add again. It chooses a key
+// that has just attested, because that key has no further attestation in this epoch.
 func (r *reimport) observe(request clientRequest, slot time.Duration, slotsPerEpoch int64) {
 	now := time.Now()
 	if request.kind == syncMessageType {
@@ -47,19 +49,22 @@ func (r *reimport) observe(request clientRequest, slot time.Duration, slotsPerEp
 	if !attested || r.imported.IsZero() || chosen || r.syncs(request.key, slot) {
 		return
 	}
-	// Go on only if Teku has looked up the new validator indexes, which it does in slot 1 of each epoch. The lookup counts as
-	// done once an epoch that began after the import has reached slot 3.
+	// Go on only if Teku has looked up the new validator indexes, which it does in slot 1 of each
+	// epoch. The lookup counts as done once an epoch that began after the import has reached
+	// slot 3.
 	slotsSince := (request.slot-3+slotsPerEpoch)%slotsPerEpoch + 3
 	if !r.imported.Before(now.Add(-time.Duration(slotsSince) * slot)) {
 		return
 	}
 	r.key = request.key
-	// Wait half a slot. By then the other keys have attested too, and the next block is not due yet.
+	// Wait half a slot. By then the other keys have attested too, and the next block is not due
+	// yet.
 	r.from = now.Add(slot / 2)
 	r.until = now.Add(time.Duration(slotsPerEpoch-request.slot%slotsPerEpoch) * slot)
 }
 
-// syncs reports whether a key is in the sync committee. It allows for a few slots without a message.
+// syncs reports whether a key is in the sync committee. It allows for a few slots without a
+// message.
 func (r *reimport) syncs(key string, slot time.Duration) bool {
 	last, found := r.lastSync[key]
 	return found && time.Since(last) < 8*slot
@@ -79,9 +84,10 @@ func (r *reimport) take(slot time.Duration) string {
 	return key
 }
 
-// importAgain removes one key from Teku and adds it again, if that workaround is due (see reimport). It does not list the
-// client's keys between the two steps, so the key is never reported to the cluster as missing. If adding fails, the next
-// round adds the key like any other missing key.
+// importAgain removes one key from Teku and adds it again, if that workaround is due (see
+// reimport). It does not list the client's keys between the two steps, so the key is never reported
+// to the cluster as missing. If adding fails, the next round adds the key like any other missing
+// key.
 func (l *keyLoader) importAgain(ctx context.Context) (tried bool) {
 	slot := l.slot()
 	l.mu.Lock()

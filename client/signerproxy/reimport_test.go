@@ -19,7 +19,8 @@ type attestingLoader struct {
 
 	next int64
 	teku bool
-	// attesters has the key that attests in each slot of an epoch. syncing signs a sync message in every slot.
+	// attesters has the key that attests in each slot of an epoch. syncing signs a sync message in
+	// every slot.
 	attesters [8]string
 	syncing   string
 }
@@ -33,7 +34,8 @@ func newAttestingLoader(t *testing.T) *attestingLoader {
 	return l
 }
 
-// runTo runs all slots before the given one. It returns the keys that were added and removed, with the slots.
+// runTo runs all slots before the given one. It returns the keys that were added and removed, with
+// the slots.
 func (l *attestingLoader) runTo(end int64) (changes []string) {
 	for ; l.next < end; l.next++ {
 		for second := range 12 {

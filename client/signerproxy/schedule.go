@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// schedulePath is where Lighthouse shows its schedule of forks. No other client is known to show one.
+	// schedulePath is where Lighthouse shows its schedule of forks. No other client is known to
+	// show one.
 	schedulePath = "/lighthouse/spec"
 	// scheduleTime is short, because no keys are loaded while the client is asked.
 	scheduleTime = 2 * time.Second
@@ -52,7 +53,8 @@ func isSchedule(values map[string]json.RawMessage) bool {
 	return false
 }
 
-// examineSchedule records for the pod's reports when the client expects Gloas. After a failed request, the last answer still counts.
+// examineSchedule records for the pod's reports when the client expects Gloas. After a failed
+// request, the last answer still counts.
 func (c *settingsSyncer) examineSchedule(ctx context.Context) {
 	if c.rounds < c.scheduleAt {
 		return

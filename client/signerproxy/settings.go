@@ -15,10 +15,11 @@ import (
 )
 
 const (
-	// sampleEvery is the number of rounds between two spot checks, which read one key's settings back from the validator
-	// client. A round is one call of configure.
+	// sampleEvery is the number of rounds between two spot checks, which read one key's settings
+	// back from the validator client. A round is one call of configure.
 	sampleEvery = 5
-	// maxRetryRounds is the longest pause, in rounds, before a refused optional setting is tried again.
+	// maxRetryRounds is the longest pause, in rounds, before a refused optional setting is tried
+	// again.
 	maxRetryRounds = 64
 	// graffitiBytes is the length of a block's graffiti.
 	graffitiBytes = 32
@@ -53,19 +54,21 @@ func (s setting) equal(client, pool string) bool {
 	if s != graffiti {
 		return strings.EqualFold(client, pool)
 	}
-	// Lighthouse returns all 32 bytes in hex, Prysm can pad with zero bytes, and Teku trims white space.
+	// Lighthouse returns all 32 bytes in hex, Prysm can pad with zero bytes, and Teku trims white
+	// space.
 	if raw, err := hex.DecodeString(strings.TrimPrefix(client, "0x")); err == nil && len(raw) == graffitiBytes {
 		client = string(raw)
 	}
 	return strings.TrimSpace(strings.TrimRight(client, "\x00")) == strings.TrimSpace(pool)
 }
 
-// settingsSyncer applies the pool's fee recipient, gas limit, graffiti and builders to the client's keys. It reads each value first, to
-// avoid needless writes. Most clients save the settings of all keys at each write, and some refuse to write a value that
-// their own configuration file sets.
+// settingsSyncer applies the pool's fee recipient, gas limit, graffiti and builders to the client's
+// keys. It reads each value first, to avoid needless writes. Most clients save the settings of all
+// keys at each write, and some refuse to write a value that their own configuration file sets.
 //
-// But a client can use another value than it returns. Vero returns its defaults for a key that was removed and added again, and
-// uses the key's former values. So the values of a key are written once whatever the client returns (see forceWrite).
+// But a client can use another value than it returns. Vero returns its defaults for a key that was
+// removed and added again, and uses the key's former values. So the values of a key are written
+// once whatever the client returns (see forceWrite).
 type settingsSyncer struct {
 	*shareReporter
 
@@ -77,17 +80,19 @@ type settingsSyncer struct {
 	probeAt int
 	// scheduleAt is the round in which it is next asked for its schedule of forks.
 	scheduleAt int
-	// inherited is true for each key that already had the pool's fee recipient when it was checked. The client may have
-	// stored nothing for such a key, and merely have returned its default.
+	// inherited is true for each key that already had the pool's fee recipient when it was checked.
+	// The client may have stored nothing for such a key, and merely have returned its default.
 	inherited map[string]bool
 }
 
-// settingState tracks one setting for all keys. A key that is neither unchecked nor failed has the pool's value.
+// settingState tracks one setting for all keys. A key that is neither unchecked nor failed has the
+// pool's value.
 type settingState struct {
 	setting setting
-	// want is the value that the pool prescribes, or empty if the pool has none. former lists the pool's earlier values, which
-	// are deleted from the validator client while want is empty. So is a value that the client refuses to return. Any other
-	// value was set by the operator, and is kept.
+	// want is the value that the pool prescribes, or empty if the pool has none. former lists the
+	// pool's earlier values, which are deleted from the validator client while want is empty. So is
+	// a value that the client refuses to return. Any other value was set by the operator, and is
+	// kept.
 	want   string
 	former []string
 	// unchecked and retries are queues of keys. failed has the error of each key in retries.
@@ -95,14 +100,17 @@ type settingState struct {
 	failed             map[string]error
 	// mustWrite has the keys whose value must be written even if the client returns the right one.
 	mustWrite map[string]bool
-	// written has the keys for which the client may remember a value from this proxy, including keys that were removed since.
+	// written has the keys for which the client may remember a value from this proxy, including
+	// keys that were removed since.
 	written map[string]bool
-	// shown is the failed key whose error is reported on behalf of all failed keys. The same key is used for as long as it
-	// fails, so that the log does not repeat the error for each key.
+	// shown is the failed key whose error is reported on behalf of all failed keys. The same key is
+	// used for as long as it fails, so that the log does not repeat the error for each key.
 	shown string
-	// retryAt is the round of the next retry. pause is the current number of rounds between two retries.
+	// retryAt is the round of the next retry. pause is the current number of rounds between two
+	// retries.
 	retryAt, pause int
-	// readable reports whether this setting can be read from the client. Some clients accept a value but do not return it.
+	// readable reports whether this setting can be read from the client. Some clients accept a
+	// value but do not return it.
 	readable bool
 	fault    faultTracker
 }
@@ -118,9 +126,9 @@ func newSettingsSyncer(s *shareReporter) *settingsSyncer {
 	return c
 }
 
-// track records which of the pod's assigned keys (share) the client has loaded. Both lists must be sorted. Each newly loaded
-// key is queued for a check of its settings. That includes a key that the client had before, because only some clients keep
-// the settings of a removed key.
+// track records which of the pod's assigned keys (share) the client has loaded. Both lists must be
+// sorted. Each newly loaded key is queued for a check of its settings. That includes a key that the
+// client had before, because only some clients keep the settings of a removed key.
 func (c *settingsSyncer) track(loaded, share []string) {
 	keys := share
 	if !slices.Equal(loaded, share) {
@@ -140,8 +148,8 @@ func (c *settingsSyncer) track(loaded, share []string) {
 	maps.DeleteFunc(c.inherited, func(key string, _ bool) bool { return removed(key) })
 	for _, key := range keys {
 		if !sortedContains(c.keys, key) {
-			// An earlier run of the proxy may have added the key and stopped. The fee recipient is worth a write for that. So is the
-			// graffiti, which proxies before 0.7.0 did not pad.
+			// An earlier run of the proxy may have added the key and stopped. The fee recipient is
+			// worth a write for that. So is the graffiti, which proxies before 0.7.0 did not pad.
 			c.states[feeRecipient].mustWrite[key] = true
 			c.states[graffiti].mustWrite[key] = true
 			c.check(key)
@@ -168,8 +176,8 @@ func (c *settingsSyncer) forceWrite(keys ...string) {
 	}
 }
 
-// checkRefused queues the keys whose registration the cluster has refused. It waits until the queues are empty, so that a client
-// that keeps repeating its registrations cannot make them grow.
+// checkRefused queues the keys whose registration the cluster has refused. It waits until the
+// queues are empty, so that a client that keeps repeating its registrations cannot make them grow.
 func (c *settingsSyncer) checkRefused() {
 	for i := range c.states {
 		if len(c.states[i].unchecked) > 0 {
@@ -197,9 +205,10 @@ func (c *settingsSyncer) checkAll() {
 	}
 }
 
-// configure applies the pool's settings to the next batch of keys, and reports whether it made progress. It returns an error
-// while the fee recipient cannot be set for some key. Failures of the other settings are only reported, because Prysm refuses a
-// gas limit unless it uses builders, and older clients have no endpoint for graffiti or builders.
+// configure applies the pool's settings to the next batch of keys, and reports whether it made
+// progress. It returns an error while the fee recipient cannot be set for some key. Failures of the
+// other settings are only reported, because Prysm refuses a gas limit unless it uses builders, and
+// older clients have no endpoint for graffiti or builders.
 func (c *settingsSyncer) configure(ctx context.Context, share wire.PoolShare) (progress bool, err error) {
 	c.rounds++
 	wanted := [settingCount]string{feeRecipient: share.FeeRecipient, graffiti: share.Graffiti, builders: share.BuilderConfig}
@@ -242,7 +251,8 @@ func (c *settingsSyncer) recordFailures() {
 	var failures []string
 	for i := range c.states {
 		s := &c.states[i]
-		// A client that never accepted a value can refuse its deletion too. Removing it from the pool must end the alarm.
+		// A client that never accepted a value can refuse its deletion too. Removing it from the
+		// pool must end the alarm.
 		nothingToDelete := s.want == "" && len(s.written) == 0
 		switch err := s.err(); {
 		case err == nil, nothingToDelete:
@@ -255,8 +265,9 @@ func (c *settingsSyncer) recordFailures() {
 	c.findings.SettingsError = strings.Join(failures, "; ")
 }
 
-// sampleDiffers reports whether the settings of a sample key differ from the pool's. The keys take turns as the sample. This
-// detects changes by other programs, and a client that restarted so quickly that no request failed.
+// sampleDiffers reports whether the settings of a sample key differ from the pool's. The keys take
+// turns as the sample. This detects changes by other programs, and a client that restarted so
+// quickly that no request failed.
 func (c *settingsSyncer) sampleDiffers(ctx context.Context) bool {
 	if len(c.keys) == 0 {
 		return false
@@ -268,7 +279,8 @@ func (c *settingsSyncer) sampleDiffers(ctx context.Context) bool {
 			continue
 		}
 		value, err := c.read(ctx, s, key)
-		// An HTTP error also counts as a difference, because that is how Prysm and Nimbus report that the key has no value.
+		// An HTTP error also counts as a difference, because that is how Prysm and Nimbus report
+		// that the key has no value.
 		hasNone := statusOf(err) != 0 && s.readable
 		hasOther := err == nil && !s.setting.equal(value, s.want)
 		if hasOther || hasNone {
@@ -278,7 +290,8 @@ func (c *settingsSyncer) sampleDiffers(ctx context.Context) bool {
 	return false
 }
 
-// applyPending applies a setting to unchecked keys, or else retries failed ones. It reports whether it made progress.
+// applyPending applies a setting to unchecked keys, or else retries failed ones. It reports whether
+// it made progress.
 func (c *settingsSyncer) applyPending(ctx context.Context, s *settingState) bool {
 	if len(s.unchecked) == 0 {
 		return c.retry(ctx, s)
@@ -298,15 +311,17 @@ func (c *settingsSyncer) applyPending(ctx context.Context, s *settingState) bool
 		s.pause = 1
 		s.retryAt = c.rounds + 1
 		if statusOf(err) == 0 && !errors.Is(err, errOtherValue) && !errors.Is(err, errNoValue) {
-			// The client did not answer. Stop this round, because each further key could wait for a timeout too.
+			// The client did not answer. Stop this round, because each further key could wait for a
+			// timeout too.
 			break
 		}
 	}
 	return true
 }
 
-// retry applies the setting again to the keys for which it has failed, in round-robin order. It stops at the first failure. So
-// if the validator client refuses the setting for all keys, each retry tries only one key.
+// retry applies the setting again to the keys for which it has failed, in round-robin order. It
+// stops at the first failure. So if the validator client refuses the setting for all keys, each
+// retry tries only one key.
 func (c *settingsSyncer) retry(ctx context.Context, s *settingState) (progress bool) {
 	if c.rounds < s.retryAt {
 		return false
@@ -331,8 +346,8 @@ func (c *settingsSyncer) retry(ctx context.Context, s *settingState) (progress b
 
 var errOtherValue = errors.New("change it in the client's own settings")
 
-// apply sets one setting of a key to the pool's value. If the pool no longer has a value, apply deletes the pool's earlier
-// value from the client.
+// apply sets one setting of a key to the pool's value. If the pool no longer has a value, apply
+// deletes the pool's earlier value from the client.
 func (c *settingsSyncer) apply(ctx context.Context, s *settingState, key string) error {
 	if s.want == "" {
 		return c.deleteFormer(ctx, s, key)
@@ -352,7 +367,8 @@ func (c *settingsSyncer) apply(ctx context.Context, s *settingState, key string)
 	}
 	if err := c.write(ctx, s, key); err != nil {
 		if equal && statusOf(err) != 0 {
-			// Teku and Lodestar refuse to write a value that their proposer file sets. The key's next check tries again.
+			// Teku and Lodestar refuse to write a value that their proposer file sets. The key's
+			// next check tries again.
 			return nil
 		}
 		if readErr == nil && !equal {
@@ -362,7 +378,8 @@ func (c *settingsSyncer) apply(ctx context.Context, s *settingState, key string)
 	}
 	s.written[key] = true
 	delete(s.mustWrite, key)
-	// Read the value back, because a client can accept a value and still prefer the one in its configuration file.
+	// Read the value back, because a client can accept a value and still prefer the one in its
+	// configuration file.
 	value, readErr = c.read(ctx, s, key)
 	s.readable = readErr == nil
 	if readErr != nil && s.setting == builders {
@@ -374,8 +391,9 @@ func (c *settingsSyncer) apply(ctx context.Context, s *settingState, key string)
 	return nil
 }
 
-// write sends the pool's value. It pads a graffiti with the zero bytes that the block has anyway, because Prysm passes it on as it
-// is, and its beacon node's REST API builds no block with a shorter one. A client that rejects the padding gets the plain text.
+// write sends the pool's value. It pads a graffiti with the zero bytes that the block has anyway,
+// because Prysm passes it on as it is, and its beacon node's REST API builds no block with a
+// shorter one. A client that rejects the padding gets the plain text.
 func (c *settingsSyncer) write(ctx context.Context, s *settingState, key string) error {
 	if s.setting == graffiti && len(s.want) < graffitiBytes {
 		err := c.keymanager.setSetting(ctx, key, graffiti, s.want+strings.Repeat("\x00", graffitiBytes-len(s.want)))
@@ -406,9 +424,10 @@ func (c *settingsSyncer) deleteFormer(ctx context.Context, s *settingState, key 
 	return nil
 }
 
-// prepareForGraffiti works around a problem in Prysm, and must run before a key's graffiti is first set. If graffiti is the
-// first setting that Prysm stores for a key, the key does not get the default builder settings, and Prysm refuses its gas
-// limit from then on. So if the client may have stored nothing for the key yet, this function stores the fee recipient first.
+// prepareForGraffiti works around a problem in Prysm, and must run before a key's graffiti is first
+// set. If graffiti is the first setting that Prysm stores for a key, the key does not get the
+// default builder settings, and Prysm refuses its gas limit from then on. So if the client may have
+// stored nothing for the key yet, this function stores the fee recipient first.
 func (c *settingsSyncer) prepareForGraffiti(ctx context.Context, key string) {
 	if address := c.states[feeRecipient].want; address != "" && c.inherited[key] {
 		// The error is ignored, because the client already uses this fee recipient for the key.
@@ -439,8 +458,8 @@ func (s *settingState) setWant(value string, keys []string) {
 	clear(s.failed)
 }
 
-// required reports whether this setting is mandatory. While a mandatory setting cannot be applied to some key, the validator
-// client counts as down.
+// required reports whether this setting is mandatory. While a mandatory setting cannot be applied
+// to some key, the validator client counts as down.
 func (s *settingState) required() bool { return s.setting == feeRecipient && s.want != "" }
 
 // err returns the error of one failed key, or nil if there is none.

@@ -24,21 +24,23 @@ const sharePath = "/keysteward/v1/share"
 
 // ShareConfig makes the proxy manage which keys the validator client has.
 type ShareConfig struct {
-	// Pool is the shared pool to join. If it is empty, the client gets the keys that are allocated to the pod.
+	// Pool is the shared pool to join. If it is empty, the client gets the keys that are allocated
+	// to the pod.
 	Pool string
-	// Node is the pod's Kubernetes node. If several pods share a key, the cluster chooses pods on different Kubernetes
-	// nodes.
+	// Node is the pod's Kubernetes node. If several pods share a key, the cluster chooses pods on
+	// different Kubernetes nodes.
 	Node string
-	// Group names the group of pods within the pool that this pod belongs to. If several pods serve the same key, the cluster
-	// chooses them from different groups.
+	// Group names the group of pods within the pool that this pod belongs to. If several pods serve
+	// the same key, the cluster chooses them from different groups.
 	Group string
-	// KeymanagerURL is the URL of the client's keymanager API, and KeymanagerTokenFile contains the token for that API. If the
-	// URL is empty, the client must poll the proxy for its public keys.
+	// KeymanagerURL is the URL of the client's keymanager API, and KeymanagerTokenFile contains the
+	// token for that API. If the URL is empty, the client must poll the proxy for its public keys.
 	KeymanagerURL, KeymanagerTokenFile string
-	// KeymanagerCAFile contains the keymanager API's certificate, or its CA, in PEM or DER. By default the system's CAs are
-	// trusted.
+	// KeymanagerCAFile contains the keymanager API's certificate, or its CA, in PEM or DER. By
+	// default the system's CAs are trusted.
 	KeymanagerCAFile string
-	// SignerURL is the URL at which the client reaches the proxy. The proxy never removes keys that use another signer.
+	// SignerURL is the URL at which the client reaches the proxy. The proxy never removes keys that
+	// use another signer.
 	SignerURL string
 }
 
@@ -47,15 +49,18 @@ var (
 	errNoAnswer = errors.New("the cluster has not answered yet")
 )
 
-// shareReporter reports the validator client's state to the cluster. Each answer tells it which keys are assigned to the pod (the
-// pod's share). The client receives these keys through its keymanager API (see keyLoader), or by polling publicKeys.
+// shareReporter reports the validator client's state to the cluster. Each answer tells it which
+// keys are assigned to the pod (the pod's share). The client receives these keys through its
+// keymanager API (see keyLoader), or by polling publicKeys.
 //
 // Three latches record the pod's progress, and none is ever reset:
 //
 //   - joined is set when the cluster first answers with a share.
-//   - leaving is set by a request to [LeavePath], or when the proxy of a pod in a pool is told to stop.
-//   - done is set when the client may stop. For a pod that is leaving, that is when other pods serve its keys, the client is
-//     down, the cluster refuses the pod, or four epochs have passed. A pod that has joined no pool does not wait.
+//   - leaving is set by a request to [LeavePath], or when the proxy of a pod in a pool is told to
+//     stop.
+//   - done is set when the client may stop. For a pod that is leaving, that is when other pods
+//     serve its keys, the client is down, the cluster refuses the pod, or four epochs have passed.
+//     A pod that has joined no pool does not wait.
 type shareReporter struct {
 	ShareConfig
 
@@ -65,9 +70,11 @@ type shareReporter struct {
 	keymanager keymanager
 	// signer is the parsed SignerURL. It is set together with keymanager.
 	signer *url.URL
-	// post sends a report to the cluster. Its error wraps errRefused if the cluster refuses the pod.
+	// post sends a report to the cluster. Its error wraps errRefused if the cluster refuses the
+	// pod.
 	post func(context.Context, wire.PoolPodReport) (wire.PoolShare, error)
-	// every is the interval of the report loop and of the loader. Sending on reportNow or loadNow wakes them earlier.
+	// every is the interval of the report loop and of the loader. Sending on reportNow or loadNow
+	// wakes them earlier.
 	every time.Duration
 
 	reportNow, loadNow    chan struct{}
@@ -75,34 +82,40 @@ type shareReporter struct {
 
 	// mu guards the fields below.
 	mu sync.Mutex
-	// share is the cluster's last answer, which lists the keys assigned to this pod. While the validator client is down, the
-	// cluster assigns no keys, but share.Keys keeps the previous list, and the proxy keeps trying to load it. So a restarted
-	// client gets its keys back at once. A client that rejects the keys keeps failing, and counts as down until it accepts
-	// them.
+	// share is the cluster's last answer, which lists the keys assigned to this pod. While the
+	// validator client is down, the cluster assigns no keys, but share.Keys keeps the previous
+	// list, and the proxy keeps trying to load it. So a restarted client gets its keys back at
+	// once. A client that rejects the keys keeps failing, and counts as down until it accepts them.
 	share wire.PoolShare
-	// current is true if share.Keys is up to date: the leader confirmed the list in its last answer, and knew which keys the
-	// client had loaded. The loader removes keys from the client only while current is true.
+	// current is true if share.Keys is up to date: the leader confirmed the list in its last
+	// answer, and knew which keys the client had loaded. The loader removes keys from the client
+	// only while current is true.
 	current bool
 	// loaded lists the keys that the client has, in sorted order.
 	loaded []string
-	// waiting is true for each key that has had no successful attestation request since it was loaded. Like attested, it
-	// exists for backward compatibility: Keysteward nodes built from commit 9b7ab5f5 need both in the proxy's reports. Newer
-	// nodes count the signatures themselves.
+	// waiting is true for each key that has had no successful attestation request since it was
+	// loaded. Like attested, it exists for backward compatibility: Keysteward nodes built from
+	// commit 9b7ab5f5 need both in the proxy's reports. Newer nodes count the signatures
+	// themselves.
 	waiting map[string]bool
-	// loadedVersion is a hash of loaded, and leaderVersion is the hash of the list that the leader has. Reports include the
-	// list of keys only while the two differ.
+	// loadedVersion is a hash of loaded, and leaderVersion is the hash of the list that the leader
+	// has. Reports include the list of keys only while the two differ.
 	loadedVersion, leaderVersion string
 	// attested is true if the client has requested an attestation since the last successful report.
 	attested bool
-	// refusedKeys has the loaded keys whose registration was refused, until their settings are queued to be written again.
+	// refusedKeys has the loaded keys whose registration was refused, until their settings are
+	// queued to be written again.
 	refusedKeys map[string]bool
-	// findings tells the cluster which settings the client refuses, and whether it is ready for Gloas.
+	// findings tells the cluster which settings the client refuses, and whether it is ready for
+	// Gloas.
 	findings wire.ClientFindings
-	// reimport is the state of a workaround for Teku, which gives a new key sync committee duties only after a second import.
+	// reimport is the state of a workaround for Teku, which gives a new key sync committee duties
+	// only after a second import.
 	reimport reimport
 	// lastRequest is the time of the client's last request. It is set only for a client that polls.
 	lastRequest time.Time
-	// clientFault says why the client counts as down, and answerFault says why the last report failed.
+	// clientFault says why the client counts as down, and answerFault says why the last report
+	// failed.
 	clientFault, answerFault faultTracker
 }
 
@@ -118,8 +131,8 @@ func newShareReporter(p *Proxy, cfg ShareConfig) (s *shareReporter, err error) {
 	s.post = p.postReport
 	s.reimport.lastSync = map[string]time.Time{}
 	if cfg.Pool != "" {
-		// Teku needs a second import after it gets new keys (see reimport). A restarted proxy does not know whether that
-		// import was still due, so always schedule one.
+		// Teku needs a second import after it gets new keys (see reimport). A restarted proxy does
+		// not know whether that import was still due, so always schedule one.
 		s.reimport.schedule()
 	}
 	if cfg.KeymanagerURL == "" {
@@ -133,15 +146,16 @@ func newShareReporter(p *Proxy, cfg ShareConfig) (s *shareReporter, err error) {
 	return s, err
 }
 
-// run reports to the cluster and loads keys until stop is canceled. If the pod is in a shared pool, run then waits for other
-// pods to take over its keys, and reports that the pod has left.
+// run reports to the cluster and loads keys until stop is canceled. If the pod is in a shared pool,
+// run then waits for other pods to take over its keys, and reports that the pod has left.
 func (s *shareReporter) run(stop context.Context) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(stop))
 	var group sync.WaitGroup
 	group.Go(func() {
 		if s.keymanager != nil {
 			l := newKeyLoader(s)
-			// Check the client before the first report, so that a restarted proxy does not report a working client as down.
+			// Check the client before the first report, so that a restarted proxy does not report a
+			// working client as down.
 			l.round(ctx)
 			group.Go(func() { l.run(ctx) })
 		}
@@ -174,11 +188,12 @@ func (s *shareReporter) run(stop context.Context) {
 // maxReportPauseFactor is the longest time between two reports, as a multiple of the usual one.
 const maxReportPauseFactor = 3
 
-// reportPause returns the time until the next report, unless the client changes before. A ready pod that transfers no keys has
-// no change to report, but still reports four times in the slot after which it would count as silent.
+// reportPause returns the time until the next report, unless the client changes before. A ready pod
+// that transfers no keys has no change to report, but still reports four times in the slot after
+// which it would count as silent.
 //
-// A client that still has a key beyond its share is not stable. A new leader allows that key only after the pod's next report,
-// and a signing request cannot wait for the longer pause.
+// A client that still has a key beyond its share is not stable. A new leader allows that key only
+// after the pod's next report, and a signing request cannot wait for the longer pause.
 func (s *shareReporter) reportPause() time.Duration {
 	slot := s.slot()
 	s.mu.Lock()
@@ -189,8 +204,8 @@ func (s *shareReporter) reportPause() time.Duration {
 	return s.every
 }
 
-// awaitTakeover marks the pod as leaving, and waits up to four epochs until other pods serve its keys. It returns earlier
-// if this pod can no longer serve them.
+// awaitTakeover marks the pod as leaving, and waits up to four epochs until other pods serve its
+// keys. It returns earlier if this pod can no longer serve them.
 func (s *shareReporter) awaitTakeover(ctx context.Context) {
 	s.leaving.set()
 	if !s.joined.isSet() {
@@ -220,8 +235,8 @@ func (s *shareReporter) epoch() time.Duration {
 // report sends the client's state to the cluster and stores the answer.
 func (s *shareReporter) report(ctx context.Context) {
 	r := s.nextReport()
-	// Do not cancel the request at shutdown. A canceled report could still reach the cluster after the final report that the
-	// pod has left, and would put the pod back into its pool.
+	// Do not cancel the request at shutdown. A canceled report could still reach the cluster after
+	// the final report that the pod has left, and would put the pod back into its pool.
 	answer, err := s.send(context.WithoutCancel(ctx), r)
 	if ctx.Err() != nil {
 		return
@@ -237,8 +252,8 @@ func (s *shareReporter) report(ctx context.Context) {
 	s.current = hasShare && answer.LoadedVersion == r.LoadedVersion
 	if err != nil {
 		s.attested = s.attested || r.Attested
-		// A busy leader may have no time for the list of keys. The next report goes without it, so that the pod does not seem
-		// silent.
+		// A busy leader may have no time for the list of keys. The next report goes without it, so
+		// that the pod does not seem silent.
 		s.leaderVersion = s.loadedVersion
 		return
 	}
@@ -281,8 +296,8 @@ func (s *shareReporter) nextReport() wire.PoolPodReport {
 	if s.leaderVersion != s.loadedVersion {
 		r.Loaded = s.loaded
 	}
-	// Waiting is a bitmap with one bit for each loaded key. It and Attested are sent for older nodes (commit 9b7ab5f5), which
-	// do not count signatures themselves.
+	// Waiting is a bitmap with one bit for each loaded key. It and Attested are sent for older
+	// nodes (commit 9b7ab5f5), which do not count signatures themselves.
 	r.Waiting = make([]byte, (len(s.loaded)+7)/8)
 	s.attested = false
 	for i, key := range s.loaded {
@@ -325,8 +340,9 @@ func (p *Proxy) postReport(ctx context.Context, report wire.PoolPodReport) (shar
 	return share, nil
 }
 
-// setLoaded records the keys that the client has, which must be sorted, and updates loadedVersion. An empty list gets the
-// version "", to match what the leader returns for an unknown pod. The caller holds the lock.
+// setLoaded records the keys that the client has, which must be sorted, and updates loadedVersion.
+// An empty list gets the version "", to match what the leader returns for an unknown pod. The
+// caller holds the lock.
 func (s *shareReporter) setLoaded(keys []string) {
 	if slices.Equal(keys, s.loaded) {
 		return
@@ -347,7 +363,8 @@ func (s *shareReporter) setLoaded(keys []string) {
 	wake(s.reportNow)
 }
 
-// setClientFault records whether the client works, and triggers a report if that has changed. The caller holds the lock.
+// setClientFault records whether the client works, and triggers a report if that has changed. The
+// caller holds the lock.
 func (s *shareReporter) setClientFault(err error) {
 	if (err == nil) != (s.clientFault.err == nil) {
 		wake(s.reportNow)

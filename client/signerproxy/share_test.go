@@ -103,7 +103,8 @@ func TestKeyWaitsForItsAttestation(t *testing.T) {
 	sign("0xa", `{"type":"RANDAO_REVEAL"}`, http.StatusOK, "0x51")
 	sign("0xb", attestation, http.StatusPreconditionFailed, "another chain")
 	sign("C", attestation, http.StatusOK, "0x51")
-	sign("0xd", attestation, http.StatusPreconditionFailed, `{"code":412,"message":"signature refused: lost race: …"}`) // an older node
+	// an older node
+	sign("0xd", attestation, http.StatusPreconditionFailed, `{"code":412,"message":"signature refused: lost race: …"}`)
 	p.await("the bits", func() bool { return slices.Equal(p.leader.last.Waiting, []byte{0b0011}) })
 	require.EqualValues(t, 1, p.failures.byStatus[http.StatusPreconditionFailed].total, "a lost race is no failure")
 }

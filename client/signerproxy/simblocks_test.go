@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// These choose the pool's fee recipient, gas limit and graffiti. Each higher number is a further set of values.
+// These choose the pool's fee recipient, gas limit and graffiti. Each higher number is a further
+// set of values.
 const (
 	noSettings = iota
 	defaultSettings
@@ -35,7 +36,8 @@ func (s *simulation) setSettings(choice int) {
 	s.logf("the pool's settings are %q", s.settings)
 }
 
-// proposeBlock gives the slot to one key. Any pod that asks could be the first, so the blocks of all of them are judged.
+// proposeBlock gives the slot to one key. Any pod that asks could be the first, so the blocks of
+// all of them are judged.
 func (s *simulation) proposeBlock() {
 	key := s.active[s.random.IntN(len(s.active))]
 	s.nextBlock = s.slot + 1
@@ -55,8 +57,8 @@ func (s *simulation) proposeBlock() {
 	}
 }
 
-// checkBlock checks that a block has the pool's settings. A change takes one report and one round of the loader, and each
-// comes once in a simulated slot.
+// checkBlock checks that a block has the pool's settings. A change takes one report and one round
+// of the loader, and each comes once in a simulated slot.
 func (s *simulation) checkBlock(p *simPod, key string) {
 	if s.slot < s.settingsSince+2 {
 		return

@@ -24,7 +24,8 @@ func (s *simulation) checkRemoval(p *simPod, key string) {
 	syncs := p.client.keys[key].synced+1 >= s.slot
 	covers := func(other *simPod) bool {
 		k := other.client.keys[key]
-		// The leader cannot know yet of a pod that was killed, or whose client has stopped, within the last two slots.
+		// The leader cannot know yet of a pod that was killed, or whose client has stopped, within
+		// the last two slots.
 		justHit := other.stopped+2 >= s.slot && other.client.down
 		attests := k != nil && !other.ended && s.lately(k.attested)
 		serves := attests && k.proposesFrom <= s.nextBlock && (!syncs || s.lately(k.synced))
@@ -35,8 +36,8 @@ func (s *simulation) checkRemoval(p *simPod, key string) {
 	}
 }
 
-// checkUnserved compares the leader's count with the clients. The leader needs time to notice that a pod has stopped working.
-// Such a pod may or may not count, which gives a range.
+// checkUnserved compares the leader's count with the clients. The leader needs time to notice that
+// a pod has stopped working. Such a pod may or may not count, which gives a range.
 func (h *history) checkUnserved() {
 	coverage := h.leader.Coverage()
 	if len(coverage) == 0 {
@@ -65,7 +66,8 @@ func (h *history) checkUnserved() {
 	}
 }
 
-// surelyWorks is true for a pod without a fault that has lately attested. A new leader sees that only by the keys that it still has.
+// surelyWorks is true for a pod without a fault that has lately attested. A new leader sees that
+// only by the keys that it still has.
 func (h *history) surelyWorks(p *simPod) bool {
 	known := p.attested > h.leaderSince
 	for _, k := range p.client.keys {
@@ -74,8 +76,9 @@ func (h *history) surelyWorks(p *simPod) bool {
 	return known && h.asks(p) && !p.paused && p.attested > p.disturbed && h.lately(p.attested)
 }
 
-// mayWork is false for a pod that has never attested, is paused, or has stopped. It is also false for one that has not attested
-// for longer than the leader may take to notice: two epochs with a key that this leader saw it use, and else five.
+// mayWork is false for a pod that has never attested, is paused, or has stopped. It is also false
+// for one that has not attested for longer than the leader may take to notice: two epochs with a
+// key that this leader saw it use, and else five.
 func (h *history) mayWork(p *simPod) bool {
 	if p.ended || p.client.down {
 		return false
@@ -96,8 +99,8 @@ func (h *history) mayWork(p *simPod) bool {
 	return !p.paused && p.attested > 0 && h.slot <= since-since%simSlots+5*simSlots+1
 }
 
-// checkRecoveries checks that a pod counts again within three epochs of the end of its last fault. A client cannot be that quick
-// if it has only just been given its keys.
+// checkRecoveries checks that a pod counts again within three epochs of the end of its last fault.
+// A client cannot be that quick if it has only just been given its keys.
 func (h *history) checkRecoveries() {
 	for _, p := range h.staying() {
 		state := fsm.PoolPodState(h.state.View().PoolPod(p.id))
@@ -113,7 +116,8 @@ func (h *history) checkRecoveries() {
 	}
 }
 
-// hasSettledKey is false if the client has active keys, but got all of them too late to use them for a whole epoch.
+// hasSettledKey is false if the client has active keys, but got all of them too late to use them
+// for a whole epoch.
 func (h *history) hasSettledKey(p *simPod) bool {
 	active := 0
 	for key, k := range p.client.keys {

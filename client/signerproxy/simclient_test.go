@@ -24,8 +24,8 @@ var (
 	errClientIsDown = errors.New("connection refused")
 )
 
-// simClient is a model of a validator client and its keymanager API. The delays are the longest that runs of the clients
-// showed, or that their sources allow. Its methods lock the simulation.
+// simClient is a model of a validator client and its keymanager API. The delays are the longest
+// that runs of the clients showed, or that their sources allow. Its methods lock the simulation.
 type simClient struct {
 	sim  *simulation
 	name string
@@ -113,7 +113,8 @@ func (c *simClient) firstSlotOfNewKey() uint64 {
 	epochStart := slot - slot%simSlots
 	switch {
 	case c.name == simVero && len(c.keys) > 0:
-		return nextEpochStart(slot+1) + simSlots // It already has the attestation duties of the epoch that follows its lookup.
+		// It already has the attestation duties of the epoch that follows its lookup.
+		return nextEpochStart(slot+1) + simSlots
 	case c.name == simVero:
 		return nextEpochStart(slot + 1) // It looks keys up when an epoch's last slot begins.
 	case len(c.keys) == 0 && len(c.indexKnown) == 0, c.name == simLighthouse:
@@ -138,7 +139,8 @@ func (c *simClient) restart() {
 	c.listed = nil
 }
 
-// recalculateDuties is what Teku does at each import, for the keys whose index it has looked up in an epoch's second slot.
+// recalculateDuties is what Teku does at each import, for the keys whose index it has looked up in
+// an epoch's second slot.
 func (c *simClient) recalculateDuties() {
 	slot := c.sim.slot
 	for key, k := range c.keys {

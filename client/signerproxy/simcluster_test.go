@@ -31,8 +31,9 @@ const (
 	simFirstSlot = 10 * simSlots
 )
 
-// simulation is a shared pool in virtual time. The state machine, the shares of three nodes, the leader's tracker and the proxies'
-// loops are real. Function calls replace the network, and models replace the validator clients.
+// simulation is a shared pool in virtual time. The state machine, the shares of three nodes, the
+// leader's tracker and the proxies' loops are real. Function calls replace the network, and models
+// replace the validator clients.
 type simulation struct {
 	t      *testing.T
 	random *rand.Rand
@@ -66,7 +67,8 @@ type simulation struct {
 	settingsSince uint64
 	// missed counts the blocks, attestations and sync messages that no pod has signed.
 	missed int
-	// lastLostVote is the last slot with a key that got no attestation signed which the chain accepts.
+	// lastLostVote is the last slot with a key that got no attestation signed which the chain
+	// accepts.
 	lastLostVote uint64
 	history      []string
 }
@@ -80,7 +82,8 @@ type simPod struct {
 	stop     func()
 	// A bad pod's requests are never signed. A pod that has ended was killed or has left.
 	bad, noBeacon, paused, leaving, ended bool
-	// attested is the slot of the last answered attestation, and disturbed the last slot in which a fault affected the pod.
+	// attested is the slot of the last answered attestation, and disturbed the last slot in which a
+	// fault affected the pod.
 	attested, disturbed uint64
 	// stopped is the slot in which the client last went down or restarted.
 	stopped uint64
@@ -278,7 +281,8 @@ type simRequest struct {
 	superseded bool
 }
 
-// doDuties lets every client do the duties of the slot, and tells the leader what the nodes have answered.
+// doDuties lets every client do the duties of the slot, and tells the leader what the nodes have
+// answered.
 func (s *simulation) doDuties() {
 	s.proposeBlock()
 	var votes []simRequest
@@ -292,7 +296,8 @@ func (s *simulation) doDuties() {
 				continue
 			}
 			if s.slot%simSlots == 0 {
-				s.allow(p, key, shares.OtherMessage) // One refused selection proof costs Lodestar the duties of all its keys.
+				// One refused selection proof costs Lodestar the duties of all its keys.
+				s.allow(p, key, shares.OtherMessage)
 			}
 			if i < len(s.syncing) && s.slot >= max(k.syncsFrom, p.client.syncsFrom) {
 				r, _ := s.allow(p, key, shares.SyncMessage)
@@ -332,8 +337,8 @@ func (s *simulation) miss(key, duty string) {
 	}
 }
 
-// allow checks a request as the pod's node does. Only a pause or a superseded fork version may refuse a key that the client
-// has, except for the block of a failed pod.
+// allow checks a request as the pod's node does. Only a pause or a superseded fork version may
+// refuse a key that the client has, except for the block of a failed pod.
 func (s *simulation) allow(p *simPod, key string, kind shares.Kind) (r simRequest, allowed bool) {
 	r = simRequest{Request: shares.Request{Pod: p.id, Key: s.parsed[key], Kind: kind}, pod: p, key: key}
 	version := s.versionOf(p)
@@ -378,7 +383,8 @@ func (s *simulation) decide(votes []simRequest) {
 		if refusal == nil || refusal.Code == fsm.LostRace {
 			s.answer(votes[i], refusal == nil)
 		} else {
-			s.loseVote(votes[i].key) // The keys were imported, so their first attestations are below the low watermark.
+			// The keys were imported, so their first attestations are below the low watermark.
+			s.loseVote(votes[i].key)
 		}
 		if refusal == nil && !s.isValid(votes[i].pod) {
 			s.loseVote(votes[i].key)

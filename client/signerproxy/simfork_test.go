@@ -23,7 +23,8 @@ var (
 	newVersion    = [4]byte{8}
 )
 
-// simFork is a fork of the simulated chain. Its numbers are slots. The zero value is a fork at genesis.
+// simFork is a fork of the simulated chain. Its numbers are slots. The zero value is a fork at
+// genesis.
 type simFork struct {
 	// begins is the first slot of an epoch. The chain has no block from there until firstBlock.
 	begins, firstBlock uint64
@@ -49,7 +50,8 @@ func (s *simulation) newBeaconNode() *beacontest.Node {
 	return n
 }
 
-// scheduleFork lets the chain fork in the epoch after the next. In half of the histories, the fork begins with empty slots.
+// scheduleFork lets the chain fork in the epoch after the next. In half of the histories, the fork
+// begins with empty slots.
 func (s *simulation) scheduleFork(ctx context.Context) {
 	s.fork.begins = nextEpochStart(s.slot) + simSlots
 	s.fork.firstBlock = s.fork.begins + s.random.Uint64N(2)*s.random.Uint64N(simSlots+2)
@@ -75,8 +77,9 @@ func (s *simulation) versionOf(p *simPod) [4]byte {
 // isValid reports whether the chain accepts the signatures that the pod asks for.
 func (s *simulation) isValid(p *simPod) bool { return !p.client.outdated || s.slot < s.fork.begins }
 
-// TestSimulatedFork lets one client of a pool miss a fork, beside each client that knows it. With real clients, the outdated one
-// took votes from the other copy, and kept keys that had no other copy.
+// TestSimulatedFork lets one client of a pool miss a fork, beside each client that knows it. With
+// real clients, the outdated one took votes from the other copy, and kept keys that had no other
+// copy.
 func TestSimulatedFork(t *testing.T) {
 	t.Parallel()
 	for seed := range *histories / 2 {

@@ -49,8 +49,8 @@ func (c *simClient) deleteSetting(ctx context.Context, key string, s setting) er
 
 func (c *simClient) gloasEpoch(context.Context) (int64, error) { return 0, errNoValue }
 
-// forgetSettings is what the client does with the settings of a key that is removed. Prysm and Teku keep them. Vero reports its
-// defaults from then on, but uses the former values if the key returns.
+// forgetSettings is what the client does with the settings of a key that is removed. Prysm and Teku
+// keep them. Vero reports its defaults from then on, but uses the former values if the key returns.
 func (c *simClient) forgetSettings(key string) {
 	if c.name == simPrysm || c.name == simTeku {
 		return

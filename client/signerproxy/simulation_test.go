@@ -21,8 +21,8 @@ const defaultHistories = 100
 
 var histories = flag.Int("histories", defaultHistories, "number of histories in TestSimulation")
 
-// TestSimulation runs seeded histories of a shared pool, and checks the invariants of package shares in each. One history is
-// repeated with -run 'TestSimulation/^SEED$'.
+// TestSimulation runs seeded histories of a shared pool, and checks the invariants of package
+// shares in each. One history is repeated with -run 'TestSimulation/^SEED$'.
 func TestSimulation(t *testing.T) {
 	t.Parallel()
 	simulate(t, 0, *histories)
@@ -49,8 +49,9 @@ func simulate(t *testing.T, firstSeed, endSeed int) {
 	}
 }
 
-// TestSimulatedScaling scales each client up, changes the pool's settings, and scales down in each slot of an epoch. With real
-// clients, these steps lost a block (Nimbus) and paid a former address (Vero).
+// TestSimulatedScaling scales each client up, changes the pool's settings, and scales down in each
+// slot of an epoch. With real clients, these steps lost a block (Nimbus) and paid a former address
+// (Vero).
 func TestSimulatedScaling(t *testing.T) {
 	t.Parallel()
 	for _, client := range simClients {
@@ -128,7 +129,8 @@ func (h *history) change(f func()) {
 	synctest.Wait()
 }
 
-// runSlot does the duties at a third of the slot, and checks at its end. The offset lets the leader's check come first.
+// runSlot does the duties at a third of the slot, and checks at its end. The offset lets the
+// leader's check come first.
 func (h *history) runSlot() {
 	start := h.genesis.Add(time.Duration(h.slot)*simSlotTime + time.Millisecond)
 	h.change(func() {
@@ -152,7 +154,8 @@ func (h *history) runSlot() {
 	})
 }
 
-// disturb starts about one fault in each of eight epochs, and changes the leader and the pool's settings now and then.
+// disturb starts about one fault in each of eight epochs, and changes the leader and the pool's
+// settings now and then.
 func (h *history) disturb(fault func()) {
 	for range 8 * simSlots {
 		if h.random.IntN(simSlots) == 0 {
@@ -189,7 +192,8 @@ func (h *history) stopPod(p *simPod) {
 	p.stop()
 }
 
-// gentleFault does what Kubernetes does to a Deployment. It stops no good pod while another is not ready.
+// gentleFault does what Kubernetes does to a Deployment. It stops no good pod while another is not
+// ready.
 func (h *history) gentleFault() {
 	pods := h.staying()
 	p := pods[h.random.IntN(len(pods))]
@@ -274,8 +278,9 @@ func (h *history) endFaults() {
 	}
 }
 
-// playBlackout checks that an outage of all beacon nodes does not make the shares oscillate. Pods can fail in the epoch in
-// which it begins, and others in the epoch in which it ends, so a key may move once at each end.
+// playBlackout checks that an outage of all beacon nodes does not make the shares oscillate. Pods
+// can fail in the epoch in which it begins, and others in the epoch in which it ends, so a key may
+// move once at each end.
 func (h *history) playBlackout() {
 	for range h.random.IntN(simSlots) {
 		h.runSlot()

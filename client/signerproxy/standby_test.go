@@ -17,7 +17,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
-// keepAliveNode speaks HTTP/2 with TLS, and reports the connections of keep-alive requests and of other requests.
+// keepAliveNode speaks HTTP/2 with TLS, and reports the connections of keep-alive requests and of
+// other requests.
 type keepAliveNode struct {
 	*httptest.Server
 

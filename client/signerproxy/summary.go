@@ -15,10 +15,12 @@ const (
 	registrationType = "VALIDATOR_REGISTRATION"
 )
 
-// maxSummarizedBody is the size in bytes of the largest request body that summarize parses. Only requests to sign a block are larger.
+// maxSummarizedBody is the size in bytes of the largest request body that summarize parses. Only
+// requests to sign a block are larger.
 const maxSummarizedBody = 16 << 10
 
-// requestSummary is what the proxy needs to know of a signing request. It is zero for any other request.
+// requestSummary is what the proxy needs to know of a signing request. It is zero for any other
+// request.
 type requestSummary struct {
 	// kind is the request's type in upper case.
 	kind string
@@ -32,8 +34,9 @@ type summarizedBody struct {
 	summary requestSummary
 }
 
-// summarize extracts the type and slot from the body of a signing request. For a malformed body it returns a zero summary, and
-// leaves it to the node to report the error. It caches the last result, because many keys sign the same message.
+// summarize extracts the type and slot from the body of a signing request. For a malformed body it
+// returns a zero summary, and leaves it to the node to report the error. It caches the last result,
+// because many keys sign the same message.
 func (p *Proxy) summarize(body []byte) requestSummary {
 	if last := p.lastSummarized.Load(); last != nil && bytes.Equal(last.body, body) {
 		return last.summary

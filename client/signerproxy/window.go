@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	// slowAnswer is the time from which an answer shows that requests queue at the node. It is well below tryTime, after which
-	// each request would go to other nodes too.
+	// slowAnswer is the time from which an answer shows that requests queue at the node. It is well
+	// below tryTime, after which each request would go to other nodes too.
 	slowAnswer = 500 * time.Millisecond
-	// windowWait is how long an attestation waits in the proxy. That leaves the nodes enough of totalTime to sign it.
+	// windowWait is how long an attestation waits in the proxy. That leaves the nodes enough of
+	// totalTime to sign it.
 	windowWait = 1500 * time.Millisecond
 	// burstTime is how long a client may keep the proxy busy without any limit.
 	burstTime = time.Second
@@ -22,14 +23,15 @@ const (
 	calmTime = 2 * time.Second
 	// minWindow is the lowest limit. While the window sheds, it is half of that.
 	minWindow = 32
-	// growth is what each fast answer adds to the limit, which thus grows by that fraction in each round trip.
+	// growth is what each fast answer adds to the limit, which thus grows by that fraction in each
+	// round trip.
 	growth = 0.25
 )
 
 var errOverloaded = errors.New("the cluster signs fewer attestations than its clients ask for: give its nodes more processor time")
 
-// congestionWindow limits the attestations in flight while the cluster is overloaded. Without it, the nodes would begin all of them and
-// finish none in time. It is in one of these states:
+// congestionWindow limits the attestations in flight while the cluster is overloaded. Without it,
+// the nodes would begin all of them and finish none in time. It is in one of these states:
 //
 //	open       There is no limit, so a slot's attestations never wait.
 //	limited    Requests beyond the limit wait. The limit follows the answers like TCP's congestion window: a slow one cuts
@@ -55,7 +57,8 @@ type congestionWindow struct {
 	signedAt map[int64]time.Time
 }
 
-// admit waits until an attestation may go to a node. The caller calls leave when the request has ended.
+// admit waits until an attestation may go to a node. The caller calls leave when the request has
+// ended.
 func (w *congestionWindow) admit(ctx context.Context) (leave func(signed bool), err error) {
 	place, wait, err := w.enter()
 	if err != nil {
@@ -72,7 +75,8 @@ func (w *congestionWindow) admit(ctx context.Context) (leave func(signed bool), 
 	return func(signed bool) { w.leave(sent, signed) }, nil
 }
 
-// enter returns the request's place in the queue, or nil if it need not wait, and how long it may wait.
+// enter returns the request's place in the queue, or nil if it need not wait, and how long it may
+// wait.
 func (w *congestionWindow) enter() (place *list.Element, wait time.Duration, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -98,7 +102,8 @@ func (w *congestionWindow) enter() (place *list.Element, wait time.Duration, err
 	return nil, 0, errOverloaded
 }
 
-// slowDown lowers the limit after a slow answer, to the number of requests that the node answers in half of slowAnswer.
+// slowDown lowers the limit after a slow answer, to the number of requests that the node answers in
+// half of slowAnswer.
 func (w *congestionWindow) slowDown(now time.Time, took time.Duration) {
 	if now.Sub(w.busySince) <= burstTime {
 		return
@@ -162,9 +167,10 @@ func (w *congestionWindow) signedBy(node int64) {
 	w.signedAt[node] = time.Now()
 }
 
-// extraTimeFor returns how much longer a slow attestation should wait for this node alone. A node that has many in flight and
-// still signs does not hang, and sending its requests to other nodes too would multiply the load. While the window sheds, a
-// node may even let all requests in flight time out once.
+// extraTimeFor returns how much longer a slow attestation should wait for this node alone. A node
+// that has many in flight and still signs does not hang, and sending its requests to other nodes
+// too would multiply the load. While the window sheds, a node may even let all requests in flight
+// time out once.
 func (w *congestionWindow) extraTimeFor(node int64) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-// offer sends requests through the window at a steady rate, and returns how many were answered within totalTime.
+// offer sends requests through the window at a steady rate, and returns how many were answered
+// within totalTime.
 func offer(t *testing.T, w *congestionWindow, count int, within time.Duration, answer func()) int {
 	t.Helper()
 	var inTime atomic.Int64

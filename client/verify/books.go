@@ -20,8 +20,9 @@ type Books struct {
 	StakeChanges []wire.StakeChange
 }
 
-// ReadBooks reads all keys, deposits and accounts from the leader. It needs several requests, so a concurrent change can make
-// the result inconsistent. [Run] therefore rechecks any difference from the chain.
+// ReadBooks reads all keys, deposits and accounts from the leader. It needs several requests, so a
+// concurrent change can make the result inconsistent. [Run] therefore rechecks any difference from
+// the chain.
 func ReadBooks(ctx context.Context, c *client.Client) (*Books, error) {
 	b := &Books{Deposits: make(map[validator.PublicKey]wire.Deposit)}
 	first, err := c.DepositPage(ctx, "", "")

@@ -21,9 +21,11 @@ import (
 var (
 	// ErrChain is wrapped if the execution client is unreachable or unreliable.
 	ErrChain = errors.New("the execution client")
-	// ErrOtherChain is wrapped if the execution client is on another chain than the cluster's deposits.
+	// ErrOtherChain is wrapped if the execution client is on another chain than the cluster's
+	// deposits.
 	ErrOtherChain = errors.New("the execution client is on another chain")
-	// ErrPruned is wrapped, together with ErrChain, if the execution client has deleted DepositEvents that are needed.
+	// ErrPruned is wrapped, together with ErrChain, if the execution client has deleted
+	// DepositEvents that are needed.
 	ErrPruned = errors.New("has pruned its history")
 
 	errNoContract = errors.New("no deposit contract")
@@ -65,13 +67,13 @@ type Chain struct {
 	Transactions map[common.Hash]Transaction
 	// Nonces has the number of included transactions of each funding account.
 	Nonces map[common.Address]uint64
-	// Unproven is a warning that DepositEvents before the start block may have been missed. It is empty if the number of
-	// deposits before that block is known.
+	// Unproven is a warning that DepositEvents before the start block may have been missed. It is
+	// empty if the number of deposits before that block is known.
 	Unproven string
 }
 
-// notes returns informational remarks for the verification report. They do not count as mismatches between the chain and the
-// cluster's records.
+// notes returns informational remarks for the verification report. They do not count as mismatches
+// between the chain and the cluster's records.
 func (c *Chain) notes(books *Books) (notes []string) {
 	if c.Unproven != "" {
 		notes = append(notes, c.Unproven)
@@ -116,7 +118,8 @@ type endpoint struct {
 	start    uint64
 	pause    time.Duration
 	retrying func(error)
-	// reached is set once the client has responded. Before that, a failure probably means that the URL is wrong.
+	// reached is set once the client has responded. Before that, a failure probably means that the
+	// URL is wrong.
 	reached bool
 }
 

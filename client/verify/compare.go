@@ -23,16 +23,20 @@ const (
 	NotPaid Kind = "not-paid"
 	// PaidTwice means that the cluster's accounts made several deposits for a key.
 	PaidTwice Kind = "paid-twice"
-	// ForeignPayment means that a third party made a deposit for a key, and the cluster does not know about it.
+	// ForeignPayment means that a third party made a deposit for a key, and the cluster does not
+	// know about it.
 	ForeignPayment Kind = "foreign-payment"
-	// OtherDeposit means that a deposit's amount, credentials or signature on the chain differ from the cluster's record.
+	// OtherDeposit means that a deposit's amount, credentials or signature on the chain differ from
+	// the cluster's record.
 	OtherDeposit Kind = "other-deposit"
-	// OtherPlace means that a deposit's block, account or nonce on the chain differ from the cluster's record.
+	// OtherPlace means that a deposit's block, account or nonce on the chain differ from the
+	// cluster's record.
 	OtherPlace Kind = "other-place"
-	// InvalidSignature means that a deposit is invalid. The consensus layer ignores it, and its ETH is lost.
+	// InvalidSignature means that a deposit is invalid. The consensus layer ignores it, and its ETH
+	// is lost.
 	InvalidSignature Kind = "invalid-signature"
-	// Unexplained means that the cluster's records do not explain a nonce. The nonce has no recorded use, has several, or is
-	// recorded as used but is unused on the chain.
+	// Unexplained means that the cluster's records do not explain a nonce. The nonce has no
+	// recorded use, has several, or is recorded as used but is unused on the chain.
 	Unexplained Kind = "unexplained-nonce"
 	// ForeignTransaction means that another party used a funding account.
 	ForeignTransaction Kind = "foreign-transaction"
@@ -64,8 +68,8 @@ type comparison struct {
 	found   []Difference
 }
 
-// compare returns all differences between the cluster's records and the chain, in a stable order. It checks only the keys in
-// known, because the events of other keys were not read.
+// compare returns all differences between the cluster's records and the chain, in a stable order.
+// It checks only the keys in known, because the events of other keys were not read.
 func compare(books *Books, chain *Chain, known map[validator.PublicKey]bool, fork *[4]byte) []Difference {
 	c := &comparison{records: books, chain: chain, fork: fork, retired: books.retired()}
 	c.compareTopUps(known)
@@ -123,7 +127,8 @@ func (c *comparison) compareDeposit(key validator.PublicKey, d wire.Deposit) {
 	}
 }
 
-// compareEvent compares the cluster's record of a deposit with the DepositEvent that one of the deposit's transactions emitted.
+// compareEvent compares the cluster's record of a deposit with the DepositEvent that one of the
+// deposit's transactions emitted.
 func (c *comparison) compareEvent(key validator.PublicKey, d wire.Deposit, e Event) {
 	if uint64(d.AmountGwei) != e.AmountGwei { //nolint:gosec // not negative
 		c.addDifference(OtherDeposit, key, "recorded %d gwei, on chain %d", d.AmountGwei, e.AmountGwei)
@@ -162,8 +167,9 @@ func (c *comparison) isFundingAccount(account common.Address) bool {
 
 func sameHash(text string, hash common.Hash) bool { return strings.EqualFold(text, hash.Hex()) }
 
-// compareTopUps compares the top-ups that the cluster has recorded with the DepositEvents on the chain. It collects their
-// transaction hashes in c.topUps, so that the other checks do not mistake a top-up for a second deposit.
+// compareTopUps compares the top-ups that the cluster has recorded with the DepositEvents on the
+// chain. It collects their transaction hashes in c.topUps, so that the other checks do not mistake
+// a top-up for a second deposit.
 func (c *comparison) compareTopUps(known map[validator.PublicKey]bool) {
 	c.topUps = make(map[common.Hash]bool)
 	for _, s := range c.records.StakeChanges {

@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// compareKey checks that a key's state agrees with its deposit record and its DepositEvents. The details of the cluster's own
-// deposits are checked separately, by comparison.compareDeposit.
+// compareKey checks that a key's state agrees with its deposit record and its DepositEvents. The
+// details of the cluster's own deposits are checked separately, by comparison.compareDeposit.
 func (c *comparison) compareKey(key validator.PublicKey, k wire.Key) {
 	d, hasRecord := c.records.Deposits[key]
 	usable := inUse(k) || k.State == wire.KeyStateResting
@@ -53,8 +53,8 @@ func inUse(k wire.Key) bool {
 	return k.State == wire.KeyStateFree || k.State == wire.KeyStateHeld || k.State == wire.KeyStateShared
 }
 
-// compareExternalKey checks a key whose deposit is paid by another party. The key's first valid deposit sets the withdrawal
-// credentials, and later deposits are top-ups.
+// compareExternalKey checks a key whose deposit is paid by another party. The key's first valid
+// deposit sets the withdrawal credentials, and later deposits are top-ups.
 func (c *comparison) compareExternalKey(key validator.PublicKey, k wire.Key, events []Event) {
 	c.compareUnrecordedEvents(key, events, true)
 	credentials := cmp.Or(k.WithdrawalCredentials, k.Adopted.WithdrawalCredentials)
@@ -62,7 +62,8 @@ func (c *comparison) compareExternalKey(key validator.PublicKey, k wire.Key, eve
 	usedAsPaid := inUse(k) && !k.NoDeposit
 	quarantinedAsPaid := k.State == wire.KeyStateResting && !k.Imported
 	switch {
-	case c.chain.isAtGenesis(k): // The genesis state has set the credentials, so every event is a top-up.
+	case c.chain.isAtGenesis(k):
+		// The genesis state has set the credentials, so every event is a top-up.
 	case first >= 0 && !strings.EqualFold(credentials, events[first].Credentials.String()):
 		e := events[first]
 		c.addDifference(OtherDeposit, key, "recorded withdrawal credentials %s, but the first deposit has %s, in transaction %s, block %d",
@@ -75,12 +76,14 @@ func (c *comparison) compareExternalKey(key validator.PublicKey, k wire.Key, eve
 	}
 }
 
-// retiredForeign is the retirement reason that the cluster records when a third party has made a deposit for a key.
+// retiredForeign is the retirement reason that the cluster records when a third party has made a
+// deposit for a key.
 const retiredForeign = "foreign"
 
-// compareUnrecordedEvents checks the DepositEvents of a key for which the cluster has recorded no deposit on this chain. A deposit from one of
-// the cluster's funding accounts is always reported as a discrepancy, because it should have been recorded. A third-party
-// deposit is reported too, unless the argument known says that the cluster expects one.
+// compareUnrecordedEvents checks the DepositEvents of a key for which the cluster has recorded no
+// deposit on this chain. A deposit from one of the cluster's funding accounts is always reported as
+// a discrepancy, because it should have been recorded. A third-party deposit is reported too,
+// unless the argument known says that the cluster expects one.
 func (c *comparison) compareUnrecordedEvents(key validator.PublicKey, events []Event, known bool) {
 	for _, e := range events {
 		switch tx := c.chain.Transactions[e.TxHash]; {
@@ -93,8 +96,8 @@ func (c *comparison) compareUnrecordedEvents(key validator.PublicKey, events []E
 	}
 }
 
-// compareAdoptedKey checks a key that already had a deposit on the chain when the cluster derived it. It compares the cluster's record
-// of that deposit with the key's events.
+// compareAdoptedKey checks a key that already had a deposit on the chain when the cluster derived
+// it. It compares the cluster's record of that deposit with the key's events.
 func (c *comparison) compareAdoptedKey(key validator.PublicKey, k wire.Key, events []Event) {
 	stake := k.Adopted
 	found := false
@@ -125,9 +128,10 @@ func (c *comparison) compareAdoptedKey(key validator.PublicKey, k wire.Key, even
 	}
 }
 
-// mayPrecedeEvents reports whether it is acceptable that no DepositEvent was found for a key. That is the case if the beacon
-// chain knows the validator and the cluster did not pay for it. Such a validator may come from the genesis state, or from a
-// deposit before the start block. The result is always false on mainnet, where even the genesis validators made deposits.
+// mayPrecedeEvents reports whether it is acceptable that no DepositEvent was found for a key. That
+// is the case if the beacon chain knows the validator and the cluster did not pay for it. Such a
+// validator may come from the genesis state, or from a deposit before the start block. The result
+// is always false on mainnet, where even the genesis validators made deposits.
 func (c *Chain) mayPrecedeEvents(k wire.Key) bool {
 	isKnown := k.ValidatorIndex != nil && (k.Imported || isFromState(k))
 	return c.isAtGenesis(k) || (c.ID != mainnetID && isKnown)
@@ -140,7 +144,8 @@ func (c *Chain) isAtGenesis(k wire.Key) bool {
 	return c.ID != mainnetID && isFromState(k) && k.Adopted.BlockNumber == 0
 }
 
-// isFromState reports whether the key's stake was found in the beacon state, which names no transaction.
+// isFromState reports whether the key's stake was found in the beacon state, which names no
+// transaction.
 func isFromState(k wire.Key) bool {
 	return k.Adopted != (wire.Stake{}) && sameHash(k.Adopted.TxHash, [32]byte{})
 }

@@ -13,10 +13,11 @@ import (
 )
 
 const (
-	// maxBlocks is the maximum number of blocks in one request, which limits the size of the response.
+	// maxBlocks is the maximum number of blocks in one request, which limits the size of the
+	// response.
 	maxBlocks = 10_000
-	// growAfter is how many requests must succeed after a failure before the block range grows again. So with a provider
-	// that has a fixed limit, only about one in growAfter requests fails.
+	// growAfter is how many requests must succeed after a failure before the block range grows
+	// again. So with a provider that has a fixed limit, only about one in growAfter requests fails.
 	growAfter = 16
 )
 
@@ -38,9 +39,9 @@ func (b *blockRange) succeeded() {
 	}
 }
 
-// nextLogs reads DepositEvents from the start of a block range, covering as many blocks as the execution client accepts in
-// one request. It also returns the number of the last block that it read. Providers refuse large ranges with JSON-RPC
-// errors, HTTP errors or timeouts.
+// nextLogs reads DepositEvents from the start of a block range, covering as many blocks as the
+// execution client accepts in one request. It also returns the number of the last block that it
+// read. Providers refuse large ranges with JSON-RPC errors, HTTP errors or timeouts.
 func (r *chainReader) nextLogs(ctx context.Context, from, to uint64) (logs []*types.Log, last uint64, err error) {
 	for attempt := 0; ; {
 		last = min(to, from+r.step.blocks-1)
@@ -84,14 +85,16 @@ func (r *chainReader) logs(ctx context.Context, from, to uint64) ([]*types.Log, 
 	return logs, nil
 }
 
-// skipPruned advances s to the first block that the execution client has not pruned, using a binary search. If the skipped
-// blocks had deposits, later checks report them as missing: the event indexes have a gap, or the contract's count is higher.
+// skipPruned advances s to the first block that the execution client has not pruned, using a binary
+// search. If the skipped blocks had deposits, later checks report them as missing: the event
+// indexes have a gap, or the contract's count is higher.
 func (r *chainReader) skipPruned(ctx context.Context, s *span, head uint64) error {
 	first := s.from + 1
 	end := head + 1
 	for first < end {
 		middle := first + (end-first)/2
-		// Request a whole range instead of one block, because reth reports pruning only if a pruned block had events.
+		// Request a whole range instead of one block, because reth reports pruning only if a pruned
+		// block had events.
 		switch _, _, err := r.nextLogs(ctx, middle, head); {
 		case err == nil:
 			end = middle
@@ -104,8 +107,9 @@ func (r *chainReader) skipPruned(ctx context.Context, s *span, head uint64) erro
 	s.from = first
 	s.skipped = first
 	if s.next == 0 && r.unproven != "" {
-		// Skipped deposits normally show up later as a gap in the event indexes. Here the number of deposits before the start
-		// block is unknown, so such a gap could not be detected. Fail now instead.
+		// Skipped deposits normally show up later as a gap in the event indexes. Here the number of
+		// deposits before the start block is unknown, so such a gap could not be detected. Fail now
+		// instead.
 		return r.missingEventsError(s, "the start block is older")
 	}
 	return nil

@@ -11,7 +11,8 @@ import (
 
 // nonceUse describes what a nonce was used for, according to the cluster's records.
 type nonceUse struct {
-	pubkey  string            // pubkey is the key of the deposit. It is empty if no deposit used the nonce.
+	// pubkey is the key of the deposit. It is empty if no deposit used the nonce.
+	pubkey  string
 	deposit wire.Deposit      // deposit is set if a deposit's current transactions have this nonce.
 	own     bool              // own reports whether deposit is set.
 	lost    bool              // lost is set if a deposit tried this nonce earlier, without success.
@@ -51,7 +52,8 @@ func (c *comparison) compareNonceUse(a wire.FundingAccount, nonce int64, u nonce
 	}
 }
 
-// isIncluded reports whether one of the transactions that were sent for the deposit has a DepositEvent on the chain.
+// isIncluded reports whether one of the transactions that were sent for the deposit has a
+// DepositEvent on the chain.
 func (c *comparison) isIncluded(d wire.Deposit) bool {
 	for _, attempt := range d.Attempts {
 		if _, ok := c.chain.Transactions[common.HexToHash(attempt.TxHash)]; ok {

@@ -25,9 +25,9 @@ type span struct {
 	from   uint64                          // from is the first block that was not read.
 	next   uint64                          // next is the expected index of the next DepositEvent.
 	events map[validator.PublicKey][]Event // events has only the events of the cluster's keys.
-	// skipped is nonzero if the reader had to skip blocks that the execution client has pruned. It is the block at which
-	// reading resumed. If the next event has the expected index, the skipped blocks had no deposits, and skipped is reset to
-	// 0.
+	// skipped is nonzero if the reader had to skip blocks that the execution client has pruned. It
+	// is the block at which reading resumed. If the next event has the expected index, the skipped
+	// blocks had no deposits, and skipped is reset to 0.
 	skipped uint64
 }
 
@@ -38,7 +38,8 @@ type chainReader struct {
 	keys     map[validator.PublicKey]bool
 	accounts []common.Address
 	progress func(done, total uint64) // progress receives numbers of blocks.
-	final    *span                    // final covers the finalized blocks. It is nil before the first read.
+	// final covers the finalized blocks. It is nil before the first read.
+	final    *span
 	unproven string
 	step     blockRange
 }
@@ -57,8 +58,8 @@ func (r *chainReader) read(ctx context.Context) (*Chain, error) {
 	if err := r.extend(ctx, r.final, final, c.Head); err != nil {
 		return nil, err
 	}
-	// Fetch the head again, because reading the finalized blocks can take hours. The calls below query the state at the head,
-	// and execution clients keep the state of recent blocks only.
+	// Fetch the head again, because reading the finalized blocks can take hours. The calls below
+	// query the state at the head, and execution clients keep the state of recent blocks only.
 	c, _, err = r.identify(ctx)
 	if err != nil {
 		return nil, err
@@ -84,8 +85,8 @@ func (r *chainReader) read(ctx context.Context) (*Chain, error) {
 	return c, r.readDetails(ctx, c)
 }
 
-// identify reads the chain's ID, genesis block and head. It also returns the number of the newest finalized block, or 0 if
-// there is none.
+// identify reads the chain's ID, genesis block and head. It also returns the number of the newest
+// finalized block, or 0 if there is none.
 func (r *chainReader) identify(ctx context.Context) (c *Chain, final uint64, err error) {
 	var id hexutil.Uint64
 	var genesis, head, finalized *header
@@ -105,8 +106,9 @@ func (r *chainReader) identify(ctx context.Context) (c *Chain, final uint64, err
 	}, final, nil
 }
 
-// begin returns an empty span that starts at block r.start. It asks the deposit contract how many deposits were made before
-// that block. Deposits are numbered from 0, so the first DepositEvent in the span must have that count as its index.
+// begin returns an empty span that starts at block r.start. It asks the deposit contract how many
+// deposits were made before that block. Deposits are numbered from 0, so the first DepositEvent in
+// the span must have that count as its index.
 func (r *chainReader) begin(ctx context.Context) (*span, error) {
 	s := &span{from: r.start, events: make(map[validator.PublicKey][]Event)}
 	if r.start == 0 {
@@ -149,8 +151,8 @@ func (r *chainReader) extend(ctx context.Context, s *span, to, head uint64) erro
 	return nil
 }
 
-// add adds events to the span, and checks that their indexes have no gap. After an error the span is unchanged, so that the
-// blocks can be read again.
+// add adds events to the span, and checks that their indexes have no gap. After an error the span
+// is unchanged, so that the blocks can be read again.
 func (r *chainReader) add(s *span, logs []*types.Log) error {
 	next := s.next
 	var ours []Event
@@ -216,7 +218,8 @@ func (r *chainReader) readDetails(ctx context.Context, c *Chain) error {
 	return nil
 }
 
-// transaction has the fields that are read from a transaction. They are not verified against the transaction's hash.
+// transaction has the fields that are read from a transaction. They are not verified against the
+// transaction's hash.
 type transaction struct {
 	From  common.Address  `json:"from"`
 	To    *common.Address `json:"to"`

@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// attempts is the maximum number of attempts for one request. With the default pause they take two minutes.
+	// attempts is the maximum number of attempts for one request. With the default pause they take
+	// two minutes.
 	attempts       = 8
 	requestTimeout = 2 * time.Minute
 	// maxResponse limits a response in bytes. After a longer one, fewer blocks are requested.
@@ -72,7 +73,8 @@ func (e *endpoint) call(ctx context.Context, calls ...rpc.BatchElem) error {
 	}
 }
 
-// backOff waits before the next attempt. It returns an error if no attempt is left or ctx has ended.
+// backOff waits before the next attempt. It returns an error if no attempt is left or ctx has
+// ended.
 func (e *endpoint) backOff(ctx context.Context, attempt int, cause error) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("%w at %s: %w", ErrChain, e.host, ctx.Err())

@@ -24,26 +24,29 @@ type Config struct {
 	// ExecutionRPC is the http or https URL of an execution client that keeps all
 	// logs of the deposit contract.
 	ExecutionRPC string
-	// HeadersFile is an optional file with HTTP headers for the execution client, one "Name: value" per line.
+	// HeadersFile is an optional file with HTTP headers for the execution client, one "Name: value"
+	// per line.
 	HeadersFile string
-	// Contract is the address of the deposit contract. On a public network it may be zero, and is then looked up by chain ID.
+	// Contract is the address of the deposit contract. On a public network it may be zero, and is
+	// then looked up by chain ID.
 	Contract common.Address
 	// StartBlock is the first block to read. Earlier deposits are ignored.
 	StartBlock uint64
 	// ForkVersion is the genesis fork version. If it is nil, signatures are checked on public
 	// networks only.
 	ForkVersion *[4]byte
-	// Settle is how long Run keeps rechecking differences. A pending deposit can cause a difference that soon disappears.
+	// Settle is how long Run keeps rechecking differences. A pending deposit can cause a difference
+	// that soon disappears.
 	Settle time.Duration
-	// Pause is the time between two comparisons (default: three seconds). It is also the first backoff delay after a failed
-	// request (default: one second).
+	// Pause is the time between two comparisons (default: three seconds). It is also the first
+	// backoff delay after a failed request (default: one second).
 	Pause time.Duration
 	// Progress receives the number of blocks that were read, and the total. It may be nil.
 	Progress func(done, total uint64)
 	// Retrying receives the error of a request that will be repeated; it may be nil.
 	Retrying func(error)
-	// Rechecking receives the number of differences before each pause. The number can be 0 if the comparison is repeated
-	// because events are missing. Rechecking may be nil.
+	// Rechecking receives the number of differences before each pause. The number can be 0 if the
+	// comparison is repeated because events are missing. Rechecking may be nil.
 	Rechecking func(differences int)
 }
 
@@ -52,11 +55,12 @@ type Report struct {
 	ChainID uint64 `json:"chainId"`
 	// Head is the newest block that was read.
 	Head uint64 `json:"head"`
-	// Keys is the number of the cluster's keys, and Deposits is the number of its deposits in each state.
+	// Keys is the number of the cluster's keys, and Deposits is the number of its deposits in each
+	// state.
 	Keys     int                       `json:"keys"`
 	Deposits map[wire.DepositState]int `json:"deposits"`
-	// Events is the number of DepositEvents for the cluster's keys. PaidGwei is the amount that the cluster's own transactions
-	// paid.
+	// Events is the number of DepositEvents for the cluster's keys. PaidGwei is the amount that the
+	// cluster's own transactions paid.
 	Events   int    `json:"events"`
 	PaidGwei uint64 `json:"paidGwei"`
 	// Nonces is the number of checked nonces of funding accounts.
@@ -67,9 +71,10 @@ type Report struct {
 	Differences []Difference `json:"differences"`
 }
 
-// Run compares the cluster with the chain. It reports a difference only if every comparison finds it. Run repeats the
-// comparison until all differences have disappeared or Config.Settle has passed. Errors wrap ErrChain, ErrOtherChain or an
-// error of the API client. Without an error the report is complete.
+// Run compares the cluster with the chain. It reports a difference only if every comparison finds
+// it. Run repeats the comparison until all differences have disappeared or Config.Settle has
+// passed. Errors wrap ErrChain, ErrOtherChain or an error of the API client. Without an error the
+// report is complete.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
 	e, err := newEndpoint(cfg)
 	if err != nil {
@@ -90,7 +95,8 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	for compared := false; ; {
 		chain, err := r.read(ctx)
 		if deadline.IsZero() {
-			// The deadline begins after the first read of the chain, which can take longer than Settle.
+			// The deadline begins after the first read of the chain, which can take longer than
+			// Settle.
 			deadline = time.Now().Add(cfg.Settle)
 		}
 		last := !time.Now().Before(deadline)
@@ -155,7 +161,8 @@ func open(ctx context.Context, cfg Config, e *endpoint, books *Books) (r *chainR
 	return r, fork, notes, nil
 }
 
-// sameChain checks that the chain is the one that the cluster's funding accounts use, by its ID and its genesis block.
+// sameChain checks that the chain is the one that the cluster's funding accounts use, by its ID and
+// its genesis block.
 func sameChain(c *Chain, books *Books) error {
 	known := len(books.Accounts) == 0
 	for _, a := range books.Accounts {

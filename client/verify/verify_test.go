@@ -292,7 +292,8 @@ func TestKeysWithThirdPartyDeposits(t *testing.T) {
 			k.Adopted = wire.Stake{TxHash: common.Hash{}.Hex(), BlockNumber: 9}
 			k.ValidatorIndex = new(int64(0))
 		},
-		func(k *wire.Key) { k.Adopted = wire.Stake{TxHash: common.Hash{}.Hex()} }, // before the servers know its index
+		// before the servers know its index
+		func(k *wire.Key) { k.Adopted = wire.Stake{TxHash: common.Hash{}.Hex()} },
 	} {
 		list(genesis)
 		r := s.run()

@@ -8,7 +8,8 @@ import (
 
 const interval = 50 * time.Millisecond
 
-// Until calls check repeatedly until it returns true or an error. If limit passes first, Until returns late as its error.
+// Until calls check repeatedly until it returns true or an error. If limit passes first, Until
+// returns late as its error.
 func Until(ctx context.Context, limit time.Duration, late error, check func() (bool, error)) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, late)
 	defer cancel()
@@ -31,7 +32,8 @@ func Poll(ctx context.Context, check func() (bool, error)) error {
 	}
 }
 
-// For calls check repeatedly until it returns true. If limit passes first, For returns late as its error.
+// For calls check repeatedly until it returns true. If limit passes first, For returns late as its
+// error.
 func For(ctx context.Context, limit time.Duration, late error, check func() bool) error {
 	return Until(ctx, limit, late, func() (bool, error) { return check(), nil })
 }

@@ -90,7 +90,8 @@ type alertCase struct {
 	Series   []alertCaseSeries `json:"input_series"`
 	Checks   []alertCaseCheck  `json:"promql_expr_test"`
 
-	// part is the namespace of the series and checks that are added next. It is empty in a case with one cluster.
+	// part is the namespace of the series and checks that are added next. It is empty in a case
+	// with one cluster.
 	part string
 }
 
@@ -128,7 +129,8 @@ func (s *alertCase) withItem(pod, code, severity, values string) *alertCase {
 	return s.with("keysteward_attention", pod, fmt.Sprintf("code=%q,severity=%q", code, severity), values)
 }
 
-// withSignatures adds signatures of one message type between any two scrapes. The slow ones take more than a second.
+// withSignatures adds signatures of one message type between any two scrapes. The slow ones take
+// more than a second.
 func (s *alertCase) withSignatures(messageType string, fast, slow int) *alertCase {
 	for bound, count := range map[string]int{"1": fast, "2.5": fast + slow, "+Inf": fast + slow} {
 		labels := fmt.Sprintf("type=%q,le=%q", messageType, bound)
@@ -137,7 +139,8 @@ func (s *alertCase) withSignatures(messageType string, fast, slow int) *alertCas
 	return s
 }
 
-// fires requires exactly one alert at this time, with this value of a label. With an empty value it requires that none fires.
+// fires requires exactly one alert at this time, with this value of a label. With an empty value it
+// requires that none fires.
 func (s *alertCase) fires(at, label, value string) *alertCase {
 	// An alert that has lost its namespace counts for every part.
 	firing := fmt.Sprintf(`ALERTS{alertstate="firing",namespace=~"%s|"}`, cmp.Or(s.part, ".+"))
@@ -149,7 +152,8 @@ func (s *alertCase) fires(at, label, value string) *alertCase {
 	return s
 }
 
-// causeOf has the series that a node exports together with an item, for the codes whose alert does not read the attention list.
+// causeOf has the series that a node exports together with an item, for the codes whose alert does
+// not read the attention list.
 var causeOf = map[string]struct{ metric, labels string }{
 	"restore-unconfirmed":   {"keysteward_restore_open", ""},
 	"member-sealed":         {"keysteward_sealed", ""},
@@ -165,8 +169,8 @@ var causeOf = map[string]struct{ metric, labels string }{
 	"kubernetes-credential": {"keysteward_kubernetes_cluster_credential_expiry_timestamp_seconds", ""},
 }
 
-// Each kind of item gets a namespace of its own, and the rules select them all. So promtool, whose time goes into
-// evaluating each rule at each step, plays the hour only once.
+// Each kind of item gets a namespace of its own, and the rules select them all. So promtool, whose
+// time goes into evaluating each rule at each step, plays the hour only once.
 func TestEveryAttentionItemFiresItsAlert(t *testing.T) {
 	t.Parallel()
 	require.Greater(t, len(attention.All()), 40)
@@ -181,7 +185,8 @@ func TestEveryAttentionItemFiresItsAlert(t *testing.T) {
 			s.with(cause.metric, "a", cause.labels, cmp.Or(values, throughout))
 		}
 		if k.Severity() == wire.SeverityCritical {
-			s.fires("1m", "severity", "critical") // The scrape and the evaluation can each take 30 seconds more.
+			// The scrape and the evaluation can each take 30 seconds more.
+			s.fires("1m", "severity", "critical")
 		}
 		if k.Alert() != "" {
 			s.fires("65m", "namespace", s.part)

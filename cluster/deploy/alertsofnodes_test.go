@@ -30,8 +30,9 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-// TestAlertsOfRealNodes causes one fault after another in a cluster of real processes. After each, it scrapes the nodes and has
-// promtool evaluate the chart's rules as if they had exported these values for over an hour.
+// TestAlertsOfRealNodes causes one fault after another in a cluster of real processes. After each,
+// it scrapes the nodes and has promtool evaluate the chart's rules as if they had exported these
+// values for over an hour.
 func TestAlertsOfRealNodes(t *testing.T) {
 	t.Parallel()
 	c := startScrapedCluster(t)
@@ -116,8 +117,8 @@ func (c *scrapedCluster) leader() local.ClusterNode {
 	return nodes[i]
 }
 
-// voteTwice asks every node, because a node that is killed forgets what it has refused. The pod then goes on attesting, so that
-// it misses no duties.
+// voteTwice asks every node, because a node that is killed forgets what it has refused. The pod
+// then goes on attesting, so that it misses no duties.
 func (c *scrapedCluster) voteTwice() {
 	c.t.Helper()
 	request := wire.AllocationRequest{Namespace: "default", Pod: "twice", PodUID: uuid.NewString(), Keys: 1, RemoteSigner: true}
@@ -147,7 +148,8 @@ func (c *scrapedCluster) voteTwice() {
 			if sleep.For(c.t.Context(), time.Until(chain.Start(next))) != nil {
 				return
 			}
-			_, _ = signer.Sign(c.t.Context(), allocation.Keys[0], chain.Attestation(next, 0)) // A failure would show as an alert.
+			// A failure would show as an alert.
+			_, _ = signer.Sign(c.t.Context(), allocation.Keys[0], chain.Attestation(next, 0))
 		}
 	})
 }
@@ -178,7 +180,8 @@ var (
 	raisedItem = regexp.MustCompile(`(?m)^keysteward_attention\{code="([a-z-]+)".*\} [1-9]`)
 	// notReady matches what a node exports until it has caught up with the others.
 	notReady = regexp.MustCompile(`(?m)^keysteward_ready\{.*\} 0$`)
-	// targetLabel matches a label that Prometheus renames, because it gives each target a label of that name.
+	// targetLabel matches a label that Prometheus renames, because it gives each target a label of
+	// that name.
 	targetLabel = regexp.MustCompile(`\b(namespace|pod)="`)
 )
 
@@ -195,7 +198,8 @@ func (c *scrapedCluster) metrics(t require.TestingT, n local.ClusterNode) string
 	return string(text)
 }
 
-// awaitItems waits until the cluster is whole, and its nodes export exactly these codes of the attention list between them.
+// awaitItems waits until the cluster is whole, and its nodes export exactly these codes of the
+// attention list between them.
 func (c *scrapedCluster) awaitItems(codes ...string) {
 	c.t.Helper()
 	require.EventuallyWithT(c.t, func(ct *assert.CollectT) {
@@ -219,7 +223,8 @@ func (c *scrapedCluster) awaitItems(codes ...string) {
 	}, 4*patience, 25*tick)
 }
 
-// alertCase returns a case with the series that awaitItems saw last, in which exactly these alerts must fire.
+// alertCase returns a case with the series that awaitItems saw last, in which exactly these alerts
+// must fire.
 func (c *scrapedCluster) alertCase(name string, alerts ...string) *alertCase {
 	c.t.Helper()
 	s := &alertCase{Name: name, Interval: "5m"}

@@ -72,7 +72,8 @@ func (a *api) dryRun(t *testing.T, text string) {
 	require.NotContains(t, out, "Warning", "would violate PodSecurity, deprecated and so on")
 }
 
-// requireRestricted creates pods from all templates in a namespace with the Pod Security level restricted.
+// requireRestricted creates pods from all templates in a namespace with the Pod Security level
+// restricted.
 func (a *api) requireRestricted(t *testing.T, objects []unstructured.Unstructured) {
 	t.Helper()
 	for name, template := range templates(t, objects) {
@@ -170,7 +171,8 @@ func (a *api) apply(t *testing.T, objects []unstructured.Unstructured, kinds ...
 	require.NoError(t, err, out)
 }
 
-// testUpgrades checks that each upgrade has a new init job, which stays unless values say otherwise.
+// testUpgrades checks that each upgrade has a new init job, which stays unless values say
+// otherwise.
 func (a *api) testUpgrades(t *testing.T) {
 	t.Helper()
 	const vanishing = "--set=initJob.ttlSecondsAfterFinished=600"

@@ -83,7 +83,8 @@ func TestTraefikIsConfiguredOnlyWhereItServesTheIngress(t *testing.T) {
 	require.Regexp(t, `serverName: "keysteward.keysteward.svc"\s+rootCAs:\s+- secret: "keysteward-api-tls"`, text)
 }
 
-// testCACopy runs the Job and the CronJob with their permissions, for each source of the certificate.
+// testCACopy runs the Job and the CronJob with their permissions, for each source of the
+// certificate.
 func (a *api) testCACopy(t *testing.T) {
 	t.Helper()
 	for in, values := range map[string]string{

@@ -23,7 +23,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-// TestOwnMachinesFromNothingToAlerts runs the manual's commands, and has promtool evaluate the plain rules for what the nodes export.
+// TestOwnMachinesFromNothingToAlerts runs the manual's commands, and has promtool evaluate the
+// plain rules for what the nodes export.
 func TestOwnMachinesFromNothingToAlerts(t *testing.T) {
 	t.Parallel()
 	steps := codeBlocks(t, "operate/operations.md", "Start a cluster on your own machines")
@@ -107,7 +108,8 @@ func (m *machines) run(t require.TestingT, script string) string {
 	return string(out)
 }
 
-// start runs a script in the background. The script must end with exec, so that kill reaches its program.
+// start runs a script in the background. The script must end with exec, so that kill reaches its
+// program.
 func (m *machines) start(script string) (kill func()) {
 	m.t.Helper()
 	log := new(logtest.Log)
@@ -151,8 +153,8 @@ func (m *machines) startNode(name, command string) (kill func()) {
 	return m.start(fmt.Sprintf("cp kek chain/funding/* %[1]s; cd %[1]s; exec %[2]s", "certificates/nodes/"+name, command))
 }
 
-// awaitMetrics scrapes nodes with the files of Prometheus until their metrics match wanted, but not unwanted, which may be nil.
-// In the returned case they export these values for 20 minutes.
+// awaitMetrics scrapes nodes with the files of Prometheus until their metrics match wanted, but not
+// unwanted, which may be nil. In the returned case they export these values for 20 minutes.
 func (m *machines) awaitMetrics(wanted string, unwanted *regexp.Regexp, nodes ...string) *alertCase {
 	m.t.Helper()
 	const scrape = "cd monitoring; curl -sSf --cacert keysteward-ca.crt --cert prometheus.crt --key prometheus.key "

@@ -87,7 +87,8 @@ func uniqueNames(t *testing.T, manifests string) (names []string) {
 	return names
 }
 
-// After helm upgrade --reuse-values the value is missing, and the volumes still belong to this user.
+// After helm upgrade --reuse-values the value is missing, and the volumes still belong to this
+// user.
 func TestPodsKeepTheirUserWithoutTheValue(t *testing.T) {
 	t.Parallel()
 	objects, _ := rendered(t, "--set", "podSecurityContext=null")

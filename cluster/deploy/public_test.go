@@ -56,12 +56,13 @@ func TestCertificateHasThePublicNames(t *testing.T) {
 	for _, issuer := range []string{"certManager.enabled=false", "certManager.enabled=true"} {
 		internal := apiNames(t, issuer)
 		for values, want := range map[string][]string{
-			signInAt("keys.example.org"):                                      {"keys.example.org"},
-			signInAt("Keys.Example.org.:8443"):                                {"keys.example.org"},
-			signInAt("[2001:db8::1]:8200"):                                    {"2001:db8::1"},
-			signInAt("no_certificate.test"):                                   nil,
-			signInAt("a.test") + ",publicNames={A.test,b.test,192.0.2.7}":     {"a.test", "b.test", "192.0.2.7"},
-			"publicNames=null,ingress=null,oidc=null,service.publicPort=null": nil, // helm upgrade --reuse-values
+			signInAt("keys.example.org"):                                  {"keys.example.org"},
+			signInAt("Keys.Example.org.:8443"):                            {"keys.example.org"},
+			signInAt("[2001:db8::1]:8200"):                                {"2001:db8::1"},
+			signInAt("no_certificate.test"):                               nil,
+			signInAt("a.test") + ",publicNames={A.test,b.test,192.0.2.7}": {"a.test", "b.test", "192.0.2.7"},
+			// helm upgrade --reuse-values
+			"publicNames=null,ingress=null,oidc=null,service.publicPort=null": nil,
 		} {
 			require.ElementsMatch(t, slices.Concat(internal, want), apiNames(t, issuer+","+values), "%s,%s", issuer, values)
 		}
@@ -125,7 +126,8 @@ func TestValuesForKubeconfigsGrantNothingForValidators(t *testing.T) {
 	require.NotContains(t, text, "KEYSTEWARD_LOGICAL_CLOUDS")
 }
 
-// notes returns what helm prints after an installation. The stand-in keeps it away from the developer's cluster.
+// notes returns what helm prints after an installation. The stand-in keeps it away from the
+// developer's cluster.
 func notes(t *testing.T, args ...string) string {
 	t.Helper()
 	kubernetes := httptest.NewServer(http.NotFoundHandler())

@@ -91,7 +91,8 @@ func (a *api) testScaling(t *testing.T) {
 	require.Contains(t, out, "clusterDomain cannot change while a pod is ready")
 }
 
-// testNewClusterDomain runs the Job's program, with its permissions, for pods that have other names.
+// testNewClusterDomain runs the Job's program, with its permissions, for pods that have other
+// names.
 func (a *api) testNewClusterDomain(t *testing.T, initArgs []string) {
 	t.Helper()
 	args := slices.Clone(initArgs)

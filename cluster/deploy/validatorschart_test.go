@@ -59,7 +59,8 @@ const (
 	ownClient = "client=own,clients.own.image=own,clients.own.args[0]=--nodes={{ .Values.beaconNode }}"
 )
 
-// validatorsHelm runs a helm command for the validators' chart, with the required values and the given ones.
+// validatorsHelm runs a helm command for the validators' chart, with the required values and the
+// given ones.
 func validatorsHelm(t *testing.T, values []string, command ...string) (string, error) {
 	t.Helper()
 	const veroImage = "clients.vero.image=vero:v1.3.3" // The chart has none.
@@ -95,7 +96,8 @@ func validatorsNotes(t *testing.T, values ...string) string {
 	return strings.Join(strings.Fields(notes), " ")
 }
 
-// The validator client signs through its sidecar, sees no token, and runs until other pods have its keys.
+// The validator client signs through its sidecar, sees no token, and runs until other pods have its
+// keys.
 func TestValidatorsChart(t *testing.T) {
 	t.Parallel()
 	for client := range validatorClients {
@@ -149,7 +151,8 @@ func TestValidatorsChartDefaults(t *testing.T) {
 	}
 }
 
-// Teku's image sets the interface of the keymanager API to 0.0.0.0, where Teku refuses to turn TLS off.
+// Teku's image sets the interface of the keymanager API to 0.0.0.0, where Teku refuses to turn TLS
+// off.
 func TestTekuHasItsKeymanagerOnLoopback(t *testing.T) {
 	t.Parallel()
 	require.Contains(t, validatorPod(t, "client=teku").Containers[0].Args, "--validator-api-interface=127.0.0.1")

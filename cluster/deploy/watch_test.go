@@ -25,8 +25,8 @@ var (
 	allLabels = "namespace,pod,"
 )
 
-// metrics returns the labels of all metrics in docs/operate/monitoring.md by series name. A test of package server
-// compares this page with the exported metrics.
+// metrics returns the labels of all metrics in docs/operate/monitoring.md by series name. A test of
+// package server compares this page with the exported metrics.
 func metrics(t *testing.T) map[string]string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "operate/monitoring.md"))
@@ -49,7 +49,8 @@ func metrics(t *testing.T) map[string]string {
 	return list
 }
 
-// requireExpressions requires that Prometheus can parse all expressions, and that their metrics and labels exist.
+// requireExpressions requires that Prometheus can parse all expressions, and that their metrics and
+// labels exist.
 func requireExpressions(t *testing.T, expressions []string) {
 	t.Helper()
 	const interval = "$__rate_interval" // variable of Grafana
@@ -117,7 +118,8 @@ func TestDashboardUsesExistingMetrics(t *testing.T) {
 	requireExpressions(t, expressions)
 }
 
-// The dashboard is off by default. Its ConfigMap has Grafana's sidecar label and the unchanged file.
+// The dashboard is off by default. Its ConfigMap has Grafana's sidecar label and the unchanged
+// file.
 func TestDashboardConfigMap(t *testing.T) {
 	t.Parallel()
 	for name, values := range valueSets() {

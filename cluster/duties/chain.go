@@ -26,12 +26,14 @@ func (c Chain) Start(slot int64) time.Time {
 	return time.Unix(c.GenesisTime+slot*c.SecondsPerSlot, 0)
 }
 
-// Attestation returns the request to sign an attestation for a slot. Requests with different variants vote for different blocks.
+// Attestation returns the request to sign an attestation for a slot. Requests with different
+// variants vote for different blocks.
 func (c Chain) Attestation(slot int64, variant byte) []byte {
 	return c.AttestationSince(max(slot/c.SlotsPerEpoch, 1)-1, slot, variant)
 }
 
-// AttestationSince returns the request to sign an attestation for a slot, with the given source epoch.
+// AttestationSince returns the request to sign an attestation for a slot, with the given source
+// epoch.
 func (c Chain) AttestationSince(source, slot int64, variant byte) []byte {
 	target := slot / c.SlotsPerEpoch
 	return fmt.Appendf(nil, `{"type":"ATTESTATION",%s,"attestation":{"slot":"%d","index":"0","beacon_block_root":"%s",`+
@@ -52,7 +54,8 @@ func (c Chain) SyncMessage(slot int64) []byte {
 		c.forkInfoJSON(), fakeRoot("block", slot, 0), slot)
 }
 
-// SelectionProof returns the request to sign a selection proof. That signature determines whether a validator aggregates in a slot.
+// SelectionProof returns the request to sign a selection proof. That signature determines whether a
+// validator aggregates in a slot.
 func (c Chain) SelectionProof(slot int64) []byte {
 	return fmt.Appendf(nil, `{"type":"AGGREGATION_SLOT",%s,"aggregation_slot":{"slot":"%d"}}`, c.forkInfoJSON(), slot)
 }

@@ -20,7 +20,8 @@ type Client struct {
 	urls           []string
 	user, password string
 	http           *http.Client
-	// last is the index of the node that was asked most recently. The next request goes to that node first.
+	// last is the index of the node that was asked most recently. The next request goes to that
+	// node first.
 	last atomic.Int32
 }
 
@@ -45,16 +46,16 @@ type Refused struct {
 
 func (r *Refused) Error() string { return fmt.Sprintf("%d: %s", r.Status, r.Message) }
 
-// Sign returns the signature of a message in hexadecimal digits. If a node is unavailable, Sign asks the next one. It does
-// not ask another node after a [*Refused] error with a status below 500.
+// Sign returns the signature of a message in hexadecimal digits. If a node is unavailable, Sign
+// asks the next one. It does not ask another node after a [*Refused] error with a status below 500.
 func (c *Client) Sign(ctx context.Context, pubkey string, message []byte) (signature string, err error) {
 	signature, node, err := c.SignAt(ctx, int(c.last.Load()), pubkey, message)
 	c.last.Store(int32(node)) //nolint:gosec // there are few nodes
 	return signature, err
 }
 
-// SignAt returns the signature of a message. It asks the nodes in turn, starting at the index first, until one signs or
-// refuses. It also returns the index of the node that it asked last.
+// SignAt returns the signature of a message. It asks the nodes in turn, starting at the index
+// first, until one signs or refuses. It also returns the index of the node that it asked last.
 func (c *Client) SignAt(ctx context.Context, first int, pubkey string, message []byte) (signature string, node int, err error) {
 	for i := range c.urls {
 		node = (first + i) % len(c.urls)

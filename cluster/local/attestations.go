@@ -12,9 +12,10 @@ import (
 	"github.com/keysteward/keysteward/cluster/await"
 )
 
-// awaitAttestations waits until the example validators have recovered from the stop of the cluster, during which they have missed
-// duties. Each key attests once in an epoch, and the nodes look for silent keys once in an epoch, so this takes up to two epochs.
-// A validator that does not recover does not fail the start: `keysteward status` reports it.
+// awaitAttestations waits until the example validators have recovered from the stop of the cluster,
+// during which they have missed duties. Each key attests once in an epoch, and the nodes look for
+// silent keys once in an epoch, so this takes up to two epochs. A validator that does not recover
+// does not fail the start: `keysteward status` reports it.
 func (l *launcher) awaitAttestations(ctx context.Context) error {
 	const patienceInEpochs = 4
 	chain := l.config.beacon()
@@ -31,7 +32,8 @@ func (l *launcher) awaitAttestations(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// allKeysHadADuty reports whether each example validator with fixed keys has asked for a signature with all of them since it started.
+// allKeysHadADuty reports whether each example validator with fixed keys has asked for a signature
+// with all of them since it started.
 func (l *launcher) allKeysHadADuty() bool {
 	for name, before := range l.dutiesBefore {
 		log, _ := os.ReadFile(l.validatorLog(name))

@@ -18,7 +18,8 @@ const (
 	pollInterval = 50 * time.Millisecond
 )
 
-// ErrNode means that a node has failed. Errors that wrap it include the last lines of the node's log.
+// ErrNode means that a node has failed. Errors that wrap it include the last lines of the node's
+// log.
 var ErrNode = errors.New("node failed")
 
 // newClient returns an API client with short timeouts.
@@ -82,8 +83,9 @@ func whyNotReady(r wire.Readiness) string {
 	return strings.Join(reasons, "; ")
 }
 
-// awaitMembers waits until the cluster has a leader, knows the API addresses of all members, and has a feature level. A
-// new cluster gets its feature level once its members know each other's versions.
+// awaitMembers waits until the cluster has a leader, knows the API addresses of all members, and
+// has a feature level. A new cluster gets its feature level once its members know each other's
+// versions.
 func awaitMembers(ctx context.Context, cfg *clusterConfig) (wire.Cluster, error) {
 	var cluster wire.Cluster
 	c, err := cfg.newClient(cfg.tokens.Viewer, cfg.apiURLs()...)
@@ -104,8 +106,9 @@ func awaitMembers(ctx context.Context, cfg *clusterConfig) (wire.Cluster, error)
 	return cluster, nil
 }
 
-// awaitReports waits until `keysteward status` shows all members as reachable. A node that starts first finds the others down,
-// and asks them again only after two seconds. The nodes are ready, so an error or an older version ends the wait.
+// awaitReports waits until `keysteward status` shows all members as reachable. A node that starts
+// first finds the others down, and asks them again only after two seconds. The nodes are ready, so
+// an error or an older version ends the wait.
 func awaitReports(ctx context.Context, cfg *clusterConfig) error {
 	const patience = 5 * time.Second
 	c, err := cfg.newClient(cfg.tokens.Viewer, cfg.apiURLs()...)

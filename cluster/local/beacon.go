@@ -2,11 +2,12 @@ package local
 
 import "github.com/keysteward/keysteward/cluster/duties"
 
-// beaconChainAge is the age, in seconds, that a new simulated beacon chain starts with. This skips the first epochs, which
-// have special rules.
+// beaconChainAge is the age, in seconds, that a new simulated beacon chain starts with. This skips
+// the first epochs, which have special rules.
 const beaconChainAge = 3600
 
-// beacon returns the simulated beacon chain. Its slots and epochs are short, so that every key has a duty within seconds.
+// beacon returns the simulated beacon chain. Its slots and epochs are short, so that every key has
+// a duty within seconds.
 func (cfg *clusterConfig) beacon() duties.Chain {
 	return duties.Chain{
 		GenesisTime: cfg.folder.saved.GenesisTime, SecondsPerSlot: 2, SlotsPerEpoch: 4,

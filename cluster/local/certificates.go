@@ -7,7 +7,8 @@ import (
 	"github.com/keysteward/keysteward/client/pki"
 )
 
-// certificates locates the certificate files of a cluster. The zero value stands for a cluster without TLS.
+// certificates locates the certificate files of a cluster. The zero value stands for a cluster
+// without TLS.
 type certificates struct{ folder string }
 
 // openCertificates creates missing CAs, and new certificates for all nodes.

@@ -15,7 +15,8 @@ import (
 	"github.com/keysteward/keysteward/cluster/local/devchain"
 )
 
-// DefaultChainDir is the default data folder of the "chain" command, which runs a development chain without a cluster.
+// DefaultChainDir is the default data folder of the "chain" command, which runs a development chain
+// without a cluster.
 const DefaultChainDir = ".chain"
 
 const chainHelp = `Run a development chain, for a cluster that runs elsewhere, such as in Kubernetes.

@@ -19,8 +19,8 @@ const ClusterFileName = "cluster.json"
 type ClusterFile struct {
 	Nodes []ClusterNode `json:"nodes"`
 	Chain ClusterChain  `json:"chain"`
-	// Beacon has the parameters of the simulated beacon chain on which the example validators perform their duties. There is
-	// no real beacon node.
+	// Beacon has the parameters of the simulated beacon chain on which the example validators
+	// perform their duties. There is no real beacon node.
 	Beacon duties.Chain `json:"beacon"`
 	// AdminTokenFile contains an access token with the role admin.
 	AdminTokenFile string `json:"adminTokenFile"`

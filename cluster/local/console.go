@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// console prints one line for each step of the launcher, and lets other output appear between those lines.
+// console prints one line for each step of the launcher, and lets other output appear between those
+// lines.
 type console struct {
 	mu  sync.Mutex
 	out io.Writer

@@ -19,8 +19,8 @@ type savedContext struct {
 // noteLineBreak continues a note on the next line of the summary's table.
 const noteLineBreak = "\n               "
 
-// saveContext saves the cluster's addresses and token file as the CLI context that --context names. A failure is only noted
-// in the summary, because the cluster works without a context.
+// saveContext saves the cluster's addresses and token file as the CLI context that --context names.
+// A failure is only noted in the summary, because the cluster works without a context.
 func (l *launcher) saveContext(ctx context.Context) savedContext {
 	if l.options.Context == "" {
 		return savedContext{}
@@ -30,8 +30,9 @@ func (l *launcher) saveContext(ctx context.Context) savedContext {
 	})
 }
 
-// saveContext stores the CLI context c in the file at path, and makes it the current context. Contexts of real (not local)
-// clusters are protected: such a context is never overwritten, and if it is the current one, it stays current.
+// saveContext stores the CLI context c in the file at path, and makes it the current context.
+// Contexts of real (not local) clusters are protected: such a context is never overwritten, and if
+// it is the current one, it stays current.
 func saveContext(ctx context.Context, path string, c contexts.Context) savedContext {
 	var note string
 	err := contexts.Update(ctx, path, func(f *contexts.File) error {

@@ -36,7 +36,8 @@ type savedSettings struct {
 	Version int   `json:"version"`
 	Nodes   int   `json:"nodes"`
 	Ports   ports `json:"ports"`
-	// FundingETH is the initial balance of the funding account. 0 means the development chain's large default.
+	// FundingETH is the initial balance of the funding account. 0 means the development chain's
+	// large default.
 	FundingETH uint64 `json:"fundingEth,omitempty"`
 	// TLS applies to both the API port and the Raft port.
 	TLS bool `json:"tls,omitempty"`
@@ -71,7 +72,8 @@ func openFolder(path string) (*dataFolder, error) {
 		_ = f.lock.Close()
 		return nil, fmt.Errorf("--dir %s: %w", path, ErrDirInUse)
 	}
-	// Read the settings again, because another launcher may have changed the folder before the lock was taken.
+	// Read the settings again, because another launcher may have changed the folder before the lock
+	// was taken.
 	if err := f.readSettings(); err != nil {
 		_ = f.lock.Close()
 		return nil, err
@@ -79,7 +81,8 @@ func openFolder(path string) (*dataFolder, error) {
 	return f, nil
 }
 
-// readSettings reads the settings that an earlier start has left in the folder. A folder without such settings must be empty.
+// readSettings reads the settings that an earlier start has left in the folder. A folder without
+// such settings must be empty.
 func (f *dataFolder) readSettings() error {
 	raw, err := os.ReadFile(f.pathTo(settingsFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -146,7 +149,8 @@ func (f *dataFolder) pathTo(elements ...string) string {
 // close releases the folder and its ports.
 func (f *dataFolder) close() error {
 	f.reservations.release()
-	// Closing is not enough: a child process that is just starting shares the lock until it calls exec.
+	// Closing is not enough: a child process that is just starting shares the lock until it calls
+	// exec.
 	unlocking := unix.Flock(int(f.lock.Fd()), unix.LOCK_UN)
 	if err := errors.Join(unlocking, f.lock.Close()); err != nil {
 		return fmt.Errorf("unlock %s: %w", f.path, err)

@@ -26,8 +26,8 @@ func writeFile(path string, content []byte) error {
 	return nil
 }
 
-// readOrCreateFile returns the trimmed content of the file at path. If the file is missing, readOrCreateFile calls create to get the
-// content, and writes it to a new file with mode 0600.
+// readOrCreateFile returns the trimmed content of the file at path. If the file is missing,
+// readOrCreateFile calls create to get the content, and writes it to a new file with mode 0600.
 func readOrCreateFile(path string, create func() (string, error)) (string, error) {
 	content, err := os.ReadFile(path)
 	if err == nil {

@@ -46,7 +46,8 @@ const example = `  keysteward-local
 // registerHelpFunction runs once, because cobra keeps the functions of templates in a global map.
 var registerHelpFunction = sync.OnceFunc(func() { cobra.AddTemplateFunc("flagUsages", flaghelp.Usages) })
 
-// Command returns the launcher's root command. The channel signals must deliver SIGINT, SIGTERM and SIGHUP.
+// Command returns the launcher's root command. The channel signals must deliver SIGINT, SIGTERM and
+// SIGHUP.
 func Command(version string, signals <-chan os.Signal) *cobra.Command {
 	o := Options{
 		APIPort:   Port{Number: DefaultAPIPort},

@@ -54,7 +54,8 @@ func fundCommand() *cobra.Command {
 	return cmd
 }
 
-// fund sends ETH from the faucet to the funding account, waits for the transaction, and returns the new balance in ETH.
+// fund sends ETH from the faucet to the funding account, waits for the transaction, and returns the
+// new balance in ETH.
 func fund(ctx context.Context, dir string, eth uint64) (balance string, to common.Address, err error) {
 	file, err := ReadClusterFile(dir)
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/google/uuid"
 )
 
-// fundingAccount has the address of the funding account, and the paths of the files with which the nodes open it.
+// fundingAccount has the address of the funding account, and the paths of the files with which the
+// nodes open it.
 type fundingAccount struct {
 	// Keystore is the path of a go-ethereum keystore file.
 	Keystore string
@@ -51,7 +52,8 @@ func fundingAccountIn(dir string) fundingAccount {
 	return fundingAccount{Keystore: filepath.Join(dir, "keystore.json"), Password: filepath.Join(dir, "password")}
 }
 
-// create generates the account. It uses scrypt's light parameters, because every node decrypts the keystore at each start.
+// create generates the account. It uses scrypt's light parameters, because every node decrypts the
+// keystore at each start.
 func (a *fundingAccount) create(password string) error {
 	secret, err := crypto.GenerateKey()
 	if err != nil {

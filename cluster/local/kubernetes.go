@@ -20,8 +20,9 @@ type Kubernetes struct {
 	script, dir string
 }
 
-// StartKubernetes starts a control plane in the new folder dir; script is the path of scripts/kubernetes. The first start
-// on a machine compiles Kubernetes, which takes minutes. The caller must close the result.
+// StartKubernetes starts a control plane in the new folder dir; script is the path of
+// scripts/kubernetes. The first start on a machine compiles Kubernetes, which takes minutes. The
+// caller must close the result.
 func StartKubernetes(ctx context.Context, script, dir string) (*Kubernetes, error) {
 	var reserved portReservations
 	defer reserved.release()
@@ -46,7 +47,8 @@ func (k *Kubernetes) KubeconfigFile() string { return filepath.Join(k.dir, "kube
 
 // Close stops the control plane, even if ctx has ended.
 func (k *Kubernetes) Close(ctx context.Context) error {
-	// The API server may be paused, so it is resumed first. The signal fails if the server has already stopped.
+	// The API server may be paused, so it is resumed first. The signal fails if the server has
+	// already stopped.
 	_ = k.Signal(syscall.SIGCONT)
 	return k.run(context.WithoutCancel(ctx), "down", k.dir)
 }

@@ -20,8 +20,8 @@ func openLog(path string) (*os.File, error) {
 	return f, nil
 }
 
-// LogTail returns the last lines of a log, indented for use in a message. If the log cannot be read, it returns the text of
-// the error instead.
+// LogTail returns the last lines of a log, indented for use in a message. If the log cannot be
+// read, it returns the text of the error instead.
 func LogTail(path string) string {
 	f, err := os.Open(path)
 	if err != nil {

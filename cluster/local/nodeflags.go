@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// WithdrawalAddress is the withdrawal address of all deposits. It never receives ETH, because a development chain has no
-// withdrawals.
+// WithdrawalAddress is the withdrawal address of all deposits. It never receives ETH, because a
+// development chain has no withdrawals.
 const WithdrawalAddress = "0x000000000000000000000000000000000000dEaD"
 
 // nodeName returns n1 for index 0.
@@ -17,11 +17,14 @@ func nodeName(i int) string { return "n" + strconv.Itoa(i+1) }
 type Settings struct {
 	// KEK is the path of the key-encryption key.
 	KEK string
-	// Seals, if set, returns the values of --seal for node i. If it is nil, all nodes use the key file at KEK.
+	// Seals, if set, returns the values of --seal for node i. If it is nil, all nodes use the key
+	// file at KEK.
 	Seals func(i int) []string
-	// Founders lists the initial members, which bootstrap the cluster, as NAME=HOST:PORT. If it is empty, all nodes take part in the bootstrap.
+	// Founders lists the initial members, which bootstrap the cluster, as NAME=HOST:PORT. If it is
+	// empty, all nodes take part in the bootstrap.
 	Founders []string
-	// Flags, if set, returns additional flags for node i. They override the flags that the launcher sets.
+	// Flags, if set, returns additional flags for node i. They override the flags that the launcher
+	// sets.
 	Flags func(i int) []string
 	// Env contains additional environment variables for the nodes.
 	Env []string
@@ -33,7 +36,8 @@ type clusterConfig struct {
 	folder  *dataFolder
 	ports   ports
 	funding fundingAccount
-	// faucet is the account from which the command "fund" pays. It is unset unless the funding account has a limited balance.
+	// faucet is the account from which the command "fund" pays. It is unset unless the funding
+	// account has a limited balance.
 	faucet fundingAccount
 	tokens tokens
 	tls    certificates
@@ -85,7 +89,8 @@ func (cfg *clusterConfig) serverArgs(i int) []string {
 		"--advertise-raft", raft,
 		"--peers", cfg.peersFlag(),
 		"--token-hashes", cfg.tokens.Hashes,
-		// The rate limit is off, because benchmarks send all their requests with a few tokens and would exceed it.
+		// The rate limit is off, because benchmarks send all their requests with a few tokens and
+		// would exceed it.
 		"--rate-limit", "0",
 		"--seal", strings.Join(cfg.sealArgs(i), ","),
 		"--execution-rpc", cfg.chain.RPC,
@@ -134,7 +139,8 @@ func (cfg *clusterConfig) sealArgs(i int) []string {
 	return cfg.Seals(i)
 }
 
-// clientArgs returns the arguments of a client command. The parameter token is the path of a token file.
+// clientArgs returns the arguments of a client command. The parameter token is the path of a token
+// file.
 func (cfg *clusterConfig) clientArgs(token, name string, args ...string) []string {
 	access := append([]string{name, "--server", strings.Join(cfg.apiURLs(), ","), "--token-file", token}, cfg.tls.clientArgs()...)
 	return append(access, args...)

@@ -18,8 +18,9 @@ import (
 	"github.com/keysteward/keysteward/cluster/duties"
 )
 
-// Nodes is a cluster for tests that need to start and stop individual nodes. Node indexes begin at 0. The caller must
-// close the cluster. Close, and the methods that change its configuration or its chain, are not safe for concurrent use.
+// Nodes is a cluster for tests that need to start and stop individual nodes. Node indexes begin
+// at 0. The caller must close the cluster. Close, and the methods that change its configuration or
+// its chain, are not safe for concurrent use.
 type Nodes struct {
 	*Settings
 	launcher *launcher
@@ -43,10 +44,11 @@ type NodesOptions struct {
 	Output io.Writer
 }
 
-// OpenNodes prepares the ports, the tokens and the funding account of a cluster. It creates the data folder if it is
-// missing. It does not start any node.
+// OpenNodes prepares the ports, the tokens and the funding account of a cluster. It creates the
+// data folder if it is missing. It does not start any node.
 func OpenNodes(ctx context.Context, n NodesOptions) (*Nodes, error) {
-	// An explicit port number of 0 selects any free ports. The ports of an earlier start are kept unless they are in use.
+	// An explicit port number of 0 selects any free ports. The ports of an earlier start are kept
+	// unless they are in use.
 	free := Port{Given: true}
 	o := Options{Dir: n.Dir, Nodes: n.Count, Keysteward: n.Keysteward, TLS: n.TLS, APIPort: free, ChainPort: free}
 	if err := o.check(); err != nil {
@@ -106,9 +108,9 @@ func (n *Nodes) Beacon() duties.Chain { return n.launcher.config.beacon() }
 // AdminToken is the path of an access token with the role admin.
 func (n *Nodes) AdminToken() string { return n.launcher.config.tokens.Admin }
 
-// Start starts all nodes, and returns when they are ready and have a seed. The result of flags(i) overrides the
-// launcher's flags for node i, and env contains additional environment variables. If chain has no ID, flags must describe
-// the network.
+// Start starts all nodes, and returns when they are ready and have a seed. The result of flags(i)
+// overrides the launcher's flags for node i, and env contains additional environment variables. If
+// chain has no ID, flags must describe the network.
 func (n *Nodes) Start(ctx context.Context, chain ClusterChain, flags func(i int) []string, env []string) error {
 	n.UseChain(chain)
 	n.Flags = flags
@@ -119,7 +121,8 @@ func (n *Nodes) Start(ctx context.Context, chain ClusterChain, flags func(i int)
 	return n.InitSeed(ctx)
 }
 
-// Use selects the keysteward binary for client commands, and for nodes that start from now on. Tests simulate an upgrade with it.
+// Use selects the keysteward binary for client commands, and for nodes that start from now on.
+// Tests simulate an upgrade with it.
 func (n *Nodes) Use(keysteward string) {
 	n.launcher.binary = keysteward
 	n.launcher.nodes.setBinary(keysteward)
@@ -163,8 +166,8 @@ func (n *Nodes) AwaitEnd(ctx context.Context, i int) error {
 	}
 }
 
-// Program starts an additional program, which is stopped when the cluster is closed. The program's output goes to NAME/log.
-// The returned channel is closed when the program ends.
+// Program starts an additional program, which is stopped when the cluster is closed. The program's
+// output goes to NAME/log. The returned channel is closed when the program ends.
 func (n *Nodes) Program(ctx context.Context, name, binary string, args ...string) (ended <-chan struct{}, err error) {
 	l := n.launcher
 	if err := os.MkdirAll(l.folder.pathTo(name), folderMode); err != nil {
@@ -193,7 +196,8 @@ func (n *Nodes) Keysteward(ctx context.Context, name string, args ...string) (st
 	return out.String(), err
 }
 
-// LogTail returns the last lines of a log. name is the name of a node (n1, n2 and so on) or of a program.
+// LogTail returns the last lines of a log. name is the name of a node (n1, n2 and so on) or of a
+// program.
 func (n *Nodes) LogTail(name string) string { return LogTail(n.launcher.folder.pathTo(name, "log")) }
 
 // CA returns the path of the API's CA, or an empty string without TLS.

@@ -25,7 +25,8 @@ const maxFundingETH = 1_000_000_000
 type Port struct {
 	// Number is the first port. 0 selects any free ports.
 	Number int
-	// Given reports whether Number was set explicitly. If it was not, the ports of an earlier start take precedence.
+	// Given reports whether Number was set explicitly. If it was not, the ports of an earlier start
+	// take precedence.
 	Given bool
 }
 
@@ -33,14 +34,16 @@ type Port struct {
 type Options struct {
 	// Dir is the data folder: missing, empty, or created by a launcher.
 	Dir string
-	// Nodes is the number of nodes. If it is 0, an existing folder keeps its number of nodes, and a new folder gets DefaultNodes.
+	// Nodes is the number of nodes. If it is 0, an existing folder keeps its number of nodes, and a
+	// new folder gets DefaultNodes.
 	Nodes int
-	// APIPort and RaftPort are the ports of the first node. The other nodes use the following ports.
+	// APIPort and RaftPort are the ports of the first node. The other nodes use the following
+	// ports.
 	APIPort, RaftPort Port
 	// ChainPort serves the chain's JSON-RPC.
 	ChainPort Port
-	// FundingETH is the initial balance of the funding account. If it is 0, an existing folder keeps its amount, and a new
-	// folder gets a large default.
+	// FundingETH is the initial balance of the funding account. If it is 0, an existing folder
+	// keeps its amount, and a new folder gets a large default.
 	FundingETH uint64
 	// Examples is the number of example pods that get keys.
 	Examples int
@@ -48,18 +51,23 @@ type Options struct {
 	Validators int
 	// Shared is the number of example validators among which the keys of a shared pool are divided.
 	Shared int
-	// TLS enables TLS on the API and Raft ports, with generated certificates. Once a data folder uses TLS, it always does.
+	// TLS enables TLS on the API and Raft ports, with generated certificates. Once a data folder
+	// uses TLS, it always does.
 	TLS bool
-	// Context is the name under which a context for the keysteward command is saved. If it is empty, none is saved.
+	// Context is the name under which a context for the keysteward command is saved. If it is
+	// empty, none is saved.
 	Context string
-	// Once makes the launcher stop the cluster and exit as soon as the example pods have received their keys.
+	// Once makes the launcher stop the cluster and exit as soon as the example pods have received
+	// their keys.
 	Once bool
 	// NodeFlags are flags of every node. They override the launcher's.
 	NodeFlags []string
-	// Keysteward is the path of the nodes' binary. By default it is searched next to this program, and then in PATH.
+	// Keysteward is the path of the nodes' binary. By default it is searched next to this program,
+	// and then in PATH.
 	Keysteward string
 
-	// quickstart gives a new cluster a realistic balance, and replaces ports that are in use unless they were set explicitly.
+	// quickstart gives a new cluster a realistic balance, and replaces ports that are in use unless
+	// they were set explicitly.
 	quickstart bool
 }
 

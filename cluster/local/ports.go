@@ -16,8 +16,8 @@ var ErrPort = errors.New("port is in use")
 
 const loopback = "127.0.0.1"
 
-// Free ports are chosen below the range that the kernel uses for outgoing connections, so that they are still free at the
-// next start.
+// Free ports are chosen below the range that the kernel uses for outgoing connections, so that they
+// are still free at the next start.
 const (
 	pickFrom = 20000
 	pickTo   = 32000
@@ -28,8 +28,8 @@ type ports struct {
 	API   []int `json:"api"`
 	Raft  []int `json:"raft"`
 	Chain int   `json:"chain"`
-	// Signer has the ports of the remote signers. Any free ports are used for them. The field is missing in folders that
-	// earlier versions created.
+	// Signer has the ports of the remote signers. Any free ports are used for them. The field is
+	// missing in folders that earlier versions created.
 	Signer []int `json:"signer,omitempty"`
 }
 
@@ -38,12 +38,13 @@ func (p ports) matchNodeCount(nodes int) bool { return len(p.API) == nodes && le
 // choosePorts selects the ports of the nodes and the chain. Each port flag has three cases:
 //
 //   - A value other than 0 is used as given.
-//   - With the value 0, the ports of the previous start are reused if they are free. Otherwise any free ports are picked.
-//   - Without the flag, the ports of the previous start are reused. A new data folder gets the default ports. If they are in
-//     use, --quickstart picks free ones.
+//   - With the value 0, the ports of the previous start are reused if they are free. Otherwise any
+//     free ports are picked.
+//   - Without the flag, the ports of the previous start are reused. A new data folder gets the
+//     default ports. If they are in use, --quickstart picks free ones.
 //
-// Raft ports cannot change after the first start, because the cluster's configuration contains them. The returned ports are
-// free, and stay reserved until the folder is closed.
+// Raft ports cannot change after the first start, because the cluster's configuration contains
+// them. The returned ports are free, and stay reserved until the folder is closed.
 func choosePorts(ctx context.Context, o Options, f *dataFolder, nodes int) (ports, error) {
 	var before ports
 	if !f.isNew {
@@ -145,8 +146,9 @@ func (c *portChooser) reserve(ctx context.Context, port int) error {
 	return nil
 }
 
-// portReservations keeps other launchers from choosing this launcher's ports. It does so by listening on the same port numbers at
-// reservationHost. This protects a port while no node listens on it, such as before the node starts or after it was killed.
+// portReservations keeps other launchers from choosing this launcher's ports. It does so by
+// listening on the same port numbers at reservationHost. This protects a port while no node listens
+// on it, such as before the node starts or after it was killed.
 type portReservations []net.Listener
 
 // reservationHost is a loopback address that is used only to reserve ports.
@@ -161,7 +163,8 @@ func (c *portReservations) reserve(ctx context.Context, port int) error {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return fmt.Errorf("%w: reserved by another keysteward-local: %w", ErrPort, err)
 	}
-	// Other errors are ignored: on a system that cannot listen on reservationHost, ports are not reserved.
+	// Other errors are ignored: on a system that cannot listen on reservationHost, ports are not
+	// reserved.
 	return nil
 }
 

@@ -15,8 +15,9 @@ func folderWithPorts(p ports) *dataFolder {
 
 // freePorts returns free ports without reserving them, for tests that do not listen on them.
 //
-// A test that releases a port and chooses it again must run alone. A child process that another test starts at that moment
-// keeps a copy of the closed listener until it calls exec, and the port seems to be in use.
+// A test that releases a port and chooses it again must run alone. A child process that another
+// test starts at that moment keeps a copy of the closed listener until it calls exec, and the port
+// seems to be in use.
 func freePorts(t *testing.T, nodes int) ports {
 	t.Helper()
 	p, err := chooseAndRelease(t, freePortOptions, &dataFolder{isNew: true}, nodes)
@@ -134,7 +135,8 @@ func TestPortOfAnEarlierStartIsInUse(t *testing.T) { //nolint:paralleltest // se
 	_, err = chooseAndRelease(t, Options{APIPort: Port{Number: DefaultAPIPort}}, folderWithPorts(before), 1)
 	require.ErrorIs(t, err, ErrPort)
 	require.ErrorContains(t, err, "choose another one (0: any free one)")
-	p, err := chooseAndRelease(t, freePortOptions, folderWithPorts(before), 1) // as the error suggests
+	// as the error suggests
+	p, err := chooseAndRelease(t, freePortOptions, folderWithPorts(before), 1)
 	require.NoError(t, err)
 	require.NotEqual(t, taken, p.API[0])
 	require.Equal(t, before.Raft, p.Raft)

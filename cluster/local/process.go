@@ -24,15 +24,16 @@ type process struct {
 	done chan struct{}
 }
 
-// childEnvironment returns the environment without the KEYSTEWARD_ variables, which child processes would read as flags.
+// childEnvironment returns the environment without the KEYSTEWARD_ variables, which child processes
+// would read as flags.
 func childEnvironment() []string {
 	return slices.DeleteFunc(os.Environ(), func(entry string) bool {
 		return strings.HasPrefix(entry, "KEYSTEWARD_")
 	})
 }
 
-// childCommand prepares a child in a process group of its own. Ctrl-C in a terminal then reaches only the launcher, which
-// controls the order of shutdown.
+// childCommand prepares a child in a process group of its own. Ctrl-C in a terminal then reaches
+// only the launcher, which controls the order of shutdown.
 func childCommand(ctx context.Context, binary string, args []string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, binary, args...) //nolint:gosec // our own binary and arguments
 	cmd.Env = childEnvironment()
@@ -42,7 +43,8 @@ func childCommand(ctx context.Context, binary string, args []string) *exec.Cmd {
 	return cmd
 }
 
-// startProcess starts a child process with the additional environment variables env. The child's output goes to log.
+// startProcess starts a child process with the additional environment variables env. The child's
+// output goes to log.
 func startProcess(ctx context.Context, s *spawner, name, binary string, args, env []string, log *os.File) (*process, error) {
 	// The process must keep running after ctx ends.
 	p := &process{name: name, cmd: childCommand(context.WithoutCancel(ctx), binary, args), done: make(chan struct{})}

@@ -11,8 +11,8 @@ import (
 
 var errNoProgram = errors.New("unknown program")
 
-// SignalProgram sends a signal to the latest program that [Nodes.Program] started under this name. It does nothing if the
-// program has ended.
+// SignalProgram sends a signal to the latest program that [Nodes.Program] started under this name.
+// It does nothing if the program has ended.
 func (n *Nodes) SignalProgram(name string, sig os.Signal) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -31,8 +31,9 @@ func useQuickstart(flags *pflag.FlagSet, o *Options) error {
 	return nil
 }
 
-// initialETH returns the balance of a new cluster's funding account, or 0 for the development chain's large default. With
-// --quickstart it pays for the examples, for 100 more keys, and for the fees.
+// initialETH returns the balance of a new cluster's funding account, or 0 for the development
+// chain's large default. With --quickstart it pays for the examples, for 100 more keys, and for the
+// fees.
 func (o Options) initialETH() uint64 {
 	const (
 		depositETH = 32
@@ -49,7 +50,8 @@ func (o Options) initialETH() uint64 {
 	return uint64(keys*depositETH + feesETH) //nolint:gosec // check has limited the numbers
 }
 
-// chosenDir returns dir if the user has set --dir, and otherwise the default for the working folder.
+// chosenDir returns dir if the user has set --dir, and otherwise the default for the working
+// folder.
 func chosenDir(flags *pflag.FlagSet, dir string) string {
 	home, err := os.UserHomeDir()
 	if flags.Changed("dir") || err != nil {
@@ -58,11 +60,13 @@ func chosenDir(flags *pflag.FlagSet, dir string) string {
 	return defaultDirIn(".", home)
 }
 
-// defaultDirIn returns DefaultDir within the working folder if the launcher can have it, and otherwise a folder within home.
+// defaultDirIn returns DefaultDir within the working folder if the launcher can have it, and
+// otherwise a folder within home.
 func defaultDirIn(working, home string) string {
 	f := &dataFolder{path: filepath.Join(working, DefaultDir)}
 	fallback := filepath.Join(home, ".keysteward", "local")
-	// Settings that cannot be parsed are reported later, so that a new cluster does not silently replace a damaged one.
+	// Settings that cannot be parsed are reported later, so that a new cluster does not silently
+	// replace a damaged one.
 	if exists(f.pathTo(settingsFile)) && isWritable(f.path) {
 		return f.path
 	}
@@ -85,8 +89,8 @@ func isSameFile(a, b string) bool {
 	return errFirst == nil && errSecond == nil && os.SameFile(first, second)
 }
 
-// manualPage returns where the user finds a page of the manual: in the Debian package or the clone that has the program, or else
-// in the source.
+// manualPage returns where the user finds a page of the manual: in the Debian package or the clone
+// that has the program, or else in the source.
 func manualPage(binary, page string) string {
 	prefix := filepath.Dir(filepath.Dir(binary))
 	for _, path := range []string{filepath.Join(prefix, "share", "doc", "keysteward", page), filepath.Join(prefix, page)} {

@@ -30,12 +30,13 @@ type launcher struct {
 	spawner *spawner
 	nodes   *supervisor
 	chain   *devchain.Chain
-	// killAfter is how long further stop signals are ignored after the first one. After that time, another signal kills the
-	// nodes.
+	// killAfter is how long further stop signals are ignored after the first one. After that time,
+	// another signal kills the nodes.
 	killAfter time.Duration
 
 	validators []*process
-	// dutiesBefore has the number of duties in the log of each example validator with fixed keys, at the time when it started.
+	// dutiesBefore has the number of duties in the log of each example validator with fixed keys,
+	// at the time when it started.
 	dutiesBefore map[string]int
 
 	mu sync.Mutex
@@ -43,9 +44,9 @@ type launcher struct {
 	clusterFile *ClusterFile
 }
 
-// Run starts the cluster, allocates the example pods' keys, prints a summary, and runs until SIGINT or SIGTERM. SIGHUP
-// restarts stopped nodes. Being stopped by a signal is not an error, unless it interrupts a run with Options.Once. No
-// process is left when Run returns.
+// Run starts the cluster, allocates the example pods' keys, prints a summary, and runs until SIGINT
+// or SIGTERM. SIGHUP restarts stopped nodes. Being stopped by a signal is not an error, unless it
+// interrupts a run with Options.Once. No process is left when Run returns.
 func Run(ctx context.Context, o Options, out io.Writer, signals <-chan os.Signal) (err error) {
 	if err := o.check(); err != nil {
 		return err
@@ -77,7 +78,8 @@ func Run(ctx context.Context, o Options, out io.Writer, signals <-chan os.Signal
 	}
 	l.config = &clusterConfig{folder: l.folder, ports: p}
 	l.config.Flags = func(int) []string { return o.NodeFlags }
-	// This is a variable, because the older releases that --keysteward can name would refuse the flag.
+	// This is a variable, because the older releases that --keysteward can name would refuse the
+	// flag.
 	l.config.Env = []string{"KEYSTEWARD_TOKEN_HINT=keysteward-local or make run has printed the file of one, usually .local/tokens/admin."}
 	l.spawner = newSpawner()
 	defer l.spawner.close()
@@ -146,8 +148,8 @@ func (l *launcher) down() error {
 	})
 }
 
-// reportUnexpectedExit reports that a node stopped unexpectedly. It prints nothing while the cluster is starting, because the startup
-// step that waits for the node reports the failure.
+// reportUnexpectedExit reports that a node stopped unexpectedly. It prints nothing while the
+// cluster is starting, because the startup step that waits for the node reports the failure.
 func (l *launcher) reportUnexpectedExit(p *process) {
 	l.mu.Lock()
 	up := l.clusterFile != nil

@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/cluster/await"
 )
 
-// startValidator starts an example validator and waits until it has its keys. If pool is not empty, the validator joins
-// that shared pool.
+// startValidator starts an example validator and waits until it has its keys. If pool is not empty,
+// the validator joins that shared pool.
 func (l *launcher) startValidator(ctx context.Context, name, pool string) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -57,8 +57,8 @@ func (l *launcher) validatorLog(name string) string {
 // shareChangedLog is the text that a pod logs when a shared pool assigns keys to it.
 var shareChangedLog = []byte("share changed")
 
-// stopValidators kills the example validators that still run. A graceful stop would wait for other pods to take over the
-// keys of a shared pool, and no such pod remains.
+// stopValidators kills the example validators that still run. A graceful stop would wait for other
+// pods to take over the keys of a shared pool, and no such pod remains.
 func (l *launcher) stopValidators() (err error) {
 	for _, v := range l.validators {
 		err = errors.Join(err, v.signal(syscall.SIGKILL))

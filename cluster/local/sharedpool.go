@@ -38,7 +38,8 @@ func (l *launcher) createPool(ctx context.Context) error {
 		Shared: wire.PoolSharing{Copies: 2, Keys: examplePoolKeys},
 	}
 	var last error
-	// Errors are retried, because an upgraded cluster supports pools only once its members know each other's versions.
+	// Errors are retried, because an upgraded cluster supports pools only once its members know
+	// each other's versions.
 	err = await.Poll(ctx, func() (bool, error) {
 		var pool wire.Pool
 		pool, last = admin.Pool(examplePool).Get(ctx)
@@ -53,8 +54,8 @@ func (l *launcher) createPool(ctx context.Context) error {
 	return nil
 }
 
-// runInPool simulates a pod of a shared pool: a signer proxy, and a validator client that polls the proxy for its keys.
-// The pod leaves the pool when the context stop ends.
+// runInPool simulates a pod of a shared pool: a signer proxy, and a validator client that polls the
+// proxy for its keys. The pod leaves the pool when the context stop ends.
 func runInPool(ctx, stop context.Context, dir, pool, name string, out io.Writer) error {
 	cluster, err := ReadClusterFile(dir)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 // defaultNamespace is the namespace of the example pods.
 const defaultNamespace = "default"
 
-// runClientCommand runs a keysteward client command, and prints its standard error if it fails. Its standard output is discarded,
-// because it may contain secrets.
+// runClientCommand runs a keysteward client command, and prints its standard error if it fails. Its
+// standard output is discarded, because it may contain secrets.
 func (l *launcher) runClientCommand(ctx context.Context, token, name string, args ...string) error {
 	var stderr bytes.Buffer
 	err := runCommand(ctx, l.spawner, l.binary, l.config.clientArgs(token, name, args...), nil, &stderr)
@@ -62,8 +62,8 @@ func (l *launcher) rewriteClusterFile() error {
 	return l.clusterFile.write(l.folder.path)
 }
 
-// firstUnusedExample returns the index of the first example pod that has no folder, no keys and no pending request. The summary
-// suggests allocating keys to that pod.
+// firstUnusedExample returns the index of the first example pod that has no folder, no keys and no
+// pending request. The summary suggests allocating keys to that pod.
 func (l *launcher) firstUnusedExample(ctx context.Context) (int, error) {
 	c, err := l.config.newClient(l.config.tokens.Viewer, l.config.apiURLs()...)
 	if err != nil {

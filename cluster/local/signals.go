@@ -9,8 +9,9 @@ import (
 	"golang.org/x/term"
 )
 
-// killAfter is the minimum time between the first stop signal and a second one that kills the nodes. A second signal that
-// arrives sooner is ignored, because one Ctrl-C can arrive twice: from the terminal and from the calling script.
+// killAfter is the minimum time between the first stop signal and a second one that kills the
+// nodes. A second signal that arrives sooner is ignored, because one Ctrl-C can arrive twice: from
+// the terminal and from the calling script.
 const killAfter = time.Second
 
 func (l *launcher) handleSignals(ctx context.Context, signals <-chan os.Signal, finished <-chan struct{}, cancel context.CancelCauseFunc) {
@@ -64,8 +65,8 @@ func terminals() (list []int) {
 	return list
 }
 
-// hungUp reports whether the terminal was closed. It tells the two meanings of SIGHUP apart: after a real hangup the launcher
-// exits, and otherwise the signal asks it to restart stopped nodes.
+// hungUp reports whether the terminal was closed. It tells the two meanings of SIGHUP apart: after
+// a real hangup the launcher exits, and otherwise the signal asks it to restart stopped nodes.
 func hungUp(terminals []int) bool {
 	for _, fd := range terminals {
 		if !term.IsTerminal(fd) {

@@ -5,8 +5,9 @@ import (
 	"runtime"
 )
 
-// spawner starts all child processes from one permanent thread. The kernel sends a child its parent-death signal when the
-// thread that created the child ends, and the Go runtime can end ordinary threads at any time.
+// spawner starts all child processes from one permanent thread. The kernel sends a child its
+// parent-death signal when the thread that created the child ends, and the Go runtime can end
+// ordinary threads at any time.
 type spawner struct {
 	work chan func()
 	done chan struct{}

@@ -32,7 +32,8 @@ func (n *Nodes) InitSeed(ctx context.Context) error { return n.launcher.initSeed
 // Stop stops the nodes gracefully, and then the development chain. No node can start afterwards.
 func (n *Nodes) Stop() error { return n.launcher.down() }
 
-// AwaitLeader waits until the cluster has all its members and a leader, and returns the leader's index.
+// AwaitLeader waits until the cluster has all its members and a leader, and returns the leader's
+// index.
 func (n *Nodes) AwaitLeader(ctx context.Context) (int, error) {
 	cfg := n.launcher.config
 	cluster, err := awaitMembers(ctx, cfg)
@@ -80,7 +81,8 @@ func (n *Nodes) Binary() string { return n.launcher.binary }
 // ServerArgs returns the arguments with which node i starts.
 func (n *Nodes) ServerArgs(i int) []string { return n.launcher.config.serverArgs(i) }
 
-// ClientArgs returns the arguments of a client command that calls this cluster with the token in tokenFile.
+// ClientArgs returns the arguments of a client command that calls this cluster with the token in
+// tokenFile.
 func (n *Nodes) ClientArgs(tokenFile, name string, args ...string) []string {
 	return n.launcher.config.clientArgs(tokenFile, name, args...)
 }

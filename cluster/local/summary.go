@@ -62,8 +62,9 @@ func (s summary) String() string {
 	}
 	writeSuggestion(&b, "kill the leader; the others continue", fmt.Sprintf("kill -9 %d", leader.PID))
 	fmt.Fprintf(&b, "\nRestart stopped nodes:\n\n  kill -HUP %d\n", s.Launcher)
-	// Scripts wait for a line that begins with "The cluster runs" or "The cluster is running", so those words must stay.
-	// The page's address is repeated, because the table has scrolled off a small terminal.
+	// Scripts wait for a line that begins with "The cluster runs" or "The cluster is running", so
+	// those words must stay. The page's address is repeated, because the table has scrolled off a
+	// small terminal.
 	fmt.Fprintf(&b, "\nThe cluster runs until you stop it. Its web page is %s/\n", page.API)
 	fmt.Fprintf(&b, "More to try: %s\n", manualPage(s.Binary, "docs/start/getting-started.md"))
 	fmt.Fprintf(&b, "Ctrl-C stops everything and keeps the data in %s.\n", s.Dir)
@@ -75,14 +76,16 @@ func (s summary) joinPoolCommand() string {
 		shell.Path(filepath.Join(filepath.Dir(s.Binary), "keysteward-local")), shell.Path(s.Dir), examplePool)
 }
 
-// maxColumns is the line width at which the launcher wraps commands. A single long path or flag can exceed it.
+// maxColumns is the line width at which the launcher wraps commands. A single long path or flag can
+// exceed it.
 const maxColumns = 100
 
-// flagOfCommand finds the " --" that starts each flag of a shell command. It also matches quoted text as a whole, so that "
-// --" inside quotes is not mistaken for a flag.
+// flagOfCommand finds the " --" that starts each flag of a shell command. It also matches quoted
+// text as a whole, so that " --" inside quotes is not mistaken for a flag.
 var flagOfCommand = regexp.MustCompile(`'[^']*'|\\'| --`)
 
-// writeSuggestion writes a suggested shell command to b, below its description. It wraps a long command between flags.
+// writeSuggestion writes a suggested shell command to b, below its description. It wraps a long
+// command between flags.
 func writeSuggestion(b *strings.Builder, what, command string) {
 	fmt.Fprintf(b, "\n  # %s\n", what)
 	marked := flagOfCommand.ReplaceAllStringFunc(command, func(match string) string {
@@ -108,9 +111,9 @@ func (s summary) allocateCommand() string {
 		shell.Path(s.Binary), s.connectionFlags(), pod, shell.Path(filepath.Join(s.Dir, "pods", pod)))
 }
 
-// connectionFlags returns the flags that make a suggested command connect to this cluster. They include --context even if this
-// cluster's context is the current one, because the user's other terminal may have environment variables that point to a
-// real cluster.
+// connectionFlags returns the flags that make a suggested command connect to this cluster. They
+// include --context even if this cluster's context is the current one, because the user's other
+// terminal may have environment variables that point to a real cluster.
 func (s summary) connectionFlags() string {
 	if s.Context.name != "" {
 		return "--context " + s.Context.name

@@ -11,7 +11,8 @@ import (
 
 var roles = []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleViewer}
 
-// tokens has the paths of the token files. Hashes is the path of the file with the tokens' hashes, which the nodes read.
+// tokens has the paths of the token files. Hashes is the path of the file with the tokens' hashes,
+// which the nodes read.
 type tokens struct {
 	Admin, Operator, Viewer string
 	Hashes                  string
@@ -23,8 +24,8 @@ type tokenHash struct {
 	SHA256 string      `json:"sha256"`
 }
 
-// openTokens creates the tokens that are missing. If none is missing, it keeps the file of hashes, because operators may
-// have added tokens to it.
+// openTokens creates the tokens that are missing. If none is missing, it keeps the file of hashes,
+// because operators may have added tokens to it.
 func openTokens(f *dataFolder) (tokens, error) {
 	t := tokens{
 		Admin: f.pathTo("tokens", "admin"), Operator: f.pathTo("tokens", "operator"), Viewer: f.pathTo("tokens", "viewer"),

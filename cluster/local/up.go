@@ -16,7 +16,8 @@ import (
 
 const (
 	keysPerExample = 2
-	// exampleTimeout is the timeout for allocating an example's keys. Their deposits take some seconds.
+	// exampleTimeout is the timeout for allocating an example's keys. Their deposits take some
+	// seconds.
 	exampleTimeout = "3m"
 )
 
@@ -71,8 +72,9 @@ func nodesStep(count int) string {
 	return fmt.Sprintf("%d nodes", count)
 }
 
-// saveSettings stores the number of nodes and their ports, and removes the cluster.json of an earlier run. It runs before
-// anything else is written, so that the next start recognizes the folder.
+// saveSettings stores the number of nodes and their ports, and removes the cluster.json of an
+// earlier run. It runs before anything else is written, so that the next start recognizes the
+// folder.
 func (l *launcher) saveSettings(count int) error {
 	m := l.folder.saved
 	m.Nodes = count
@@ -159,8 +161,8 @@ func (l *launcher) startNodes(ctx context.Context) error {
 	return awaitReports(ctx, l.config)
 }
 
-// initSeed sets the seed of a new cluster. The mnemonic is stored before it is submitted, so that an
-// interrupted start continues with the same one.
+// initSeed sets the seed of a new cluster. The mnemonic is stored before it is submitted, so that
+// an interrupted start continues with the same one.
 func (l *launcher) initSeed(ctx context.Context) error {
 	installed, err := seedInstalled(ctx, l.config)
 	if err != nil {
@@ -178,7 +180,8 @@ func (l *launcher) initSeed(ctx context.Context) error {
 	return l.writeClusterFile(ctx)
 }
 
-// seedInstalled reports whether the cluster has a seed. It repeats the request until the leader answers.
+// seedInstalled reports whether the cluster has a seed. It repeats the request until the leader
+// answers.
 func seedInstalled(ctx context.Context, cfg *clusterConfig) (bool, error) {
 	c, err := cfg.newClient(cfg.tokens.Admin, cfg.apiURLs()...)
 	if err != nil {
@@ -201,8 +204,8 @@ func seedInstalled(ctx context.Context, cfg *clusterConfig) (bool, error) {
 	return installed, nil
 }
 
-// allocate runs `keysteward allocate` for example pod i. A pod that has got its keystores is left alone, because the user
-// may have released or retired its keys since.
+// allocate runs `keysteward allocate` for example pod i. A pod that has got its keystores is left
+// alone, because the user may have released or retired its keys since.
 func (l *launcher) allocate(ctx context.Context, i int) error {
 	pod, out := l.config.examplePod(i)
 	layout := keystore.Layouts()[i%len(keystore.Layouts())]

@@ -97,7 +97,8 @@ type ValidatorPod struct {
 	Keys []string `json:"keys"`
 }
 
-// openValidator loads the pod that an earlier start of this validator has saved. If there is none, it allocates keys.
+// openValidator loads the pod that an earlier start of this validator has saved. If there is none,
+// it allocates keys.
 func openValidator(ctx context.Context, dir, name string, out io.Writer) (*exampleValidator, error) {
 	cluster, err := ReadClusterFile(dir)
 	if err != nil {
@@ -146,8 +147,8 @@ func NewValidatorPod(ctx context.Context, cluster ClusterFile, name string) (Val
 		return pod, fmt.Errorf("client: %w", err)
 	}
 	defer c.Close()
-	// Wait for the current feature level. After an upgrade, the cluster supports remote signing only once its members know
-	// each other's versions.
+	// Wait for the current feature level. After an upgrade, the cluster supports remote signing
+	// only once its members know each other's versions.
 	if err := await.Poll(ctx, func() (bool, error) {
 		status, err := c.Cluster(ctx)
 		return err == nil && status.FeatureLevel >= fsm.FeatureLevel, nil
@@ -180,7 +181,8 @@ func (v *exampleValidator) run(ctx context.Context) {
 			return
 		}
 		for _, key := range v.Keys {
-			// The slot in which a key attests within an epoch depends only on the key, so every pod computes the same slot.
+			// The slot in which a key attests within an epoch depends only on the key, so every pod
+			// computes the same slot.
 			if (slot+int64(crc32.ChecksumIEEE([]byte(key))))%v.chain.SlotsPerEpoch == 0 {
 				v.attest(ctx, slot, key)
 			}

@@ -29,7 +29,8 @@ type announcement struct {
 	API  string `json:"api"`
 	// Terms are the member's deposit settings. They are empty if it makes no deposits.
 	Terms string `json:"terms,omitempty"`
-	// Keys describes the member's key-encryption keys by their IDs and, where they exist, their public parts.
+	// Keys describes the member's key-encryption keys by their IDs and, where they exist, their
+	// public parts.
 	Keys []announcedKey `json:"keys,omitempty"`
 }
 
@@ -46,8 +47,8 @@ func (a announcement) proto() *fsmpb.Member {
 	return m
 }
 
-// keepAnnounced runs until the context ends. It sends this node's announcement to the leader whenever the node's record in
-// the replicated state differs from the announcement.
+// keepAnnounced runs until the context ends. It sends this node's announcement to the leader
+// whenever the node's record in the replicated state differs from the announcement.
 func keepAnnounced(ctx context.Context, cfg Config, p *peerProtocol) error {
 	self := announcement{ID: cfg.Node.ID(), Name: cfg.Node.Name(), Raft: cfg.Link.Advertised(), API: cfg.API, Terms: cfg.Terms}
 	if err := self.check(); err != nil {
@@ -108,7 +109,8 @@ var (
 	errAnnouncement = errors.New("malformed announcement")
 )
 
-// These are the limits of an announcement. maxKeys is a number of keys, and the others are in bytes.
+// These are the limits of an announcement. maxKeys is a number of keys, and the others are in
+// bytes.
 const (
 	maxURL             = 2048
 	maxDepositSettings = 1024
@@ -118,8 +120,8 @@ const (
 
 var keyID = regexp.MustCompile(`^[a-z]{1,16}:[0-9a-f]{8,64}$`)
 
-// check validates an announcement. The URL is later sent to API clients in Location headers, and the deposit settings are
-// shown in terminals, so neither may contain arbitrary text.
+// check validates an announcement. The URL is later sent to API clients in Location headers, and
+// the deposit settings are shown in terminals, so neither may contain arbitrary text.
 func (a announcement) check() error {
 	u, err := url.Parse(a.API)
 	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
@@ -151,8 +153,8 @@ func (a announcement) checkKeys() error {
 	return nil
 }
 
-// authenticate checks that a member announces only itself. The sender's certificate must be valid both for the member's
-// current address and for the announced address.
+// authenticate checks that a member announces only itself. The sender's certificate must be valid
+// both for the member's current address and for the announced address.
 func (p *peerProtocol) authenticate(ctx context.Context, a announcement) error {
 	if err := a.check(); err != nil {
 		return err
@@ -172,8 +174,9 @@ func (p *peerProtocol) authenticate(ctx context.Context, a announcement) error {
 	return fmt.Errorf("announce %.100q: %w", a.ID, errNotMember)
 }
 
-// recordMember proposes a command that stores an announcement in the replicated state. It accepts only members of the Raft
-// configuration, because API clients send their credentials to the stored URL.
+// recordMember proposes a command that stores an announcement in the replicated state. It accepts
+// only members of the Raft configuration, because API clients send their credentials to the stored
+// URL.
 func (p *peerProtocol) recordMember(ctx context.Context, a announcement) error {
 	if err := a.check(); err != nil {
 		return err
@@ -202,9 +205,9 @@ const firstLevelWait = 30 * time.Second
 
 var errLevelUnknown = errors.New("has not reported its feature level")
 
-// raiseFirstLevel raises the feature level of a new cluster before the member with this ID gets its first record. Members can
-// report ready as soon as their leader has a record. In the opposite order, a new cluster would look ready while it still
-// refuses most commands.
+// raiseFirstLevel raises the feature level of a new cluster before the member with this ID gets its
+// first record. Members can report ready as soon as their leader has a record. In the opposite
+// order, a new cluster would look ready while it still refuses most commands.
 func (p *peerProtocol) raiseFirstLevel(ctx context.Context, id string) error {
 	view := p.node.View()
 	if view.Meta().GetFeatureLevel() > 0 || view.Member(id) != nil {

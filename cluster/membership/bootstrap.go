@@ -14,15 +14,16 @@ import (
 	"github.com/keysteward/keysteward/node/pki"
 )
 
-// Peer is the name and address of a node. It usually describes an initial member: one of the nodes that bootstrap the cluster.
+// Peer is the name and address of a node. It usually describes an initial member: one of the nodes
+// that bootstrap the cluster.
 type Peer struct {
 	Name string
 	// Raft is the peer's address, in the form host:port.
 	Raft string
 }
 
-// ParsePeers parses entries of the form NAME=HOST:PORT. It sorts them by the length of the name and then by the name, so that n2 comes
-// before n10.
+// ParsePeers parses entries of the form NAME=HOST:PORT. It sorts them by the length of the name and
+// then by the name, so that n2 comes before n10.
 func ParsePeers(list []string) ([]Peer, error) {
 	peers := make([]Peer, 0, len(list))
 	for _, text := range list {
@@ -56,13 +57,16 @@ func (p *peerProtocol) isInitialMember() bool {
 	return slices.ContainsFunc(p.initialMembers, func(f Peer) bool { return f.Name == p.node.Name() })
 }
 
-// bootstrap creates the cluster once all initial members (the nodes listed in --peers) have answered that they have no state. Only
-// the first initial member, which is the one with the lowest ordinal, creates it. The result says what this node is waiting for.
+// bootstrap creates the cluster once all initial members (the nodes listed in --peers) have
+// answered that they have no state. Only the first initial member, which is the one with the lowest
+// ordinal, creates it. The result says what this node is waiting for.
 //
-// While an initial member is unreachable, bootstrap waits. If an initial member has state, a cluster already exists, and this node asks to
-// join it. So the first initial member never creates a second cluster after losing its disk. All initial members must have the same list
-// of initial members, because otherwise two nodes could each consider themselves the first. Other nodes that match the initial members'
-// [Pattern] are asked too, because a cluster that has grown may no longer contain any of its initial members.
+// While an initial member is unreachable, bootstrap waits. If an initial member has state, a
+// cluster already exists, and this node asks to join it. So the first initial member never creates
+// a second cluster after losing its disk. All initial members must have the same list of initial
+// members, because otherwise two nodes could each consider themselves the first. Other nodes that
+// match the initial members' [Pattern] are asked too, because a cluster that has grown may no
+// longer contain any of its initial members.
 func (d *discovery) bootstrap(ctx context.Context) (waiting string, err error) {
 	v := d.runSurvey(ctx)
 	f := v.decide()

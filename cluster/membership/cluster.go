@@ -21,24 +21,26 @@ type Config struct {
 	Link *link.Link
 	// API is the URL at which clients reach this node.
 	API string
-	// Terms are this node's deposit settings, which must be equal on all nodes. They are empty if the node makes no deposits.
+	// Terms are this node's deposit settings, which must be equal on all nodes. They are empty if
+	// the node makes no deposits.
 	Terms string
 	// Keys returns the known key-encryption keys of this node. It may be nil.
 	Keys func() []*fsmpb.KeyEncryptionKey
-	// Founders are the initial members: the nodes that bootstrap a new cluster. Other nodes can join later if their names and addresses match the
-	// initial members' [Pattern].
+	// Founders are the initial members: the nodes that bootstrap a new cluster. Other nodes can
+	// join later if their names and addresses match the initial members' [Pattern].
 	Founders []Peer
-	// MaxFeatureLevel limits the level to which this node raises the cluster while it leads. 0 means no limit.
+	// MaxFeatureLevel limits the level to which this node raises the cluster while it leads. 0
+	// means no limit.
 	MaxFeatureLevel uint32
 	// Scale provides the desired number of replicas. It is nil if that number is not managed.
 	Scale Scale
-	// Resolver distinguishes members from names that exist only through a wildcard in the DNS search list. If
-	// it is nil, such names keep a new cluster from being bootstrapped.
+	// Resolver distinguishes members from names that exist only through a wildcard in the DNS
+	// search list. If it is nil, such names keep a new cluster from being bootstrapped.
 	Resolver Resolver
 	// Report receives the result of the readiness check. It may be nil.
 	Report *Report
-	// Objection returns why no new cluster may be bootstrapped with this node's settings, or nil. It does not keep the node from
-	// joining a cluster that exists. The field may be nil.
+	// Objection returns why no new cluster may be bootstrapped with this node's settings, or nil.
+	// It does not keep the node from joining a cluster that exists. The field may be nil.
 	Objection func() error
 	// Handlers serve additional requests from other members. The keys are URL paths.
 	Handlers map[string]http.Handler
@@ -58,7 +60,8 @@ func (c Config) keys() []*fsmpb.KeyEncryptionKey {
 	return c.Keys()
 }
 
-// Cluster manages a node's membership. All methods except Run carry out operator requests and are safe for concurrent use.
+// Cluster manages a node's membership. All methods except Run carry out operator requests and are
+// safe for concurrent use.
 type Cluster struct {
 	cfg      Config
 	protocol *peerProtocol
@@ -72,8 +75,8 @@ func New(cfg Config) *Cluster {
 	return &Cluster{cfg: cfg, protocol: newPeerProtocol(cfg)}
 }
 
-// Run answers requests from other members, and bootstraps or joins the cluster. While this node is the leader, Run also
-// manages the members. It returns when the context ends.
+// Run answers requests from other members, and bootstraps or joins the cluster. While this node is
+// the leader, Run also manages the members. It returns when the context ends.
 func (c *Cluster) Run(ctx context.Context) error {
 	cfg := c.cfg
 	p := c.protocol

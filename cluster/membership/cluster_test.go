@@ -216,7 +216,8 @@ func TestNodeDoesNotBootstrapIfAnotherHasItsAddress(t *testing.T) {
 // post sends an announcement as any client could.
 func post(t *testing.T, from *link.Link, to string, body []byte) int {
 	t.Helper()
-	// The connection is kept alive, so that the server reads the rest of a large body instead of resetting the connection.
+	// The connection is kept alive, so that the server reads the rest of a large body instead of
+	// resetting the connection.
 	c := &http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return from.Dial(ctx, address) },
 	}}

@@ -20,13 +20,14 @@ import (
 
 const (
 	checkInterval = time.Second
-	// maxMarkWaits limits how long the leader waits for the members to report their hashes for the last checkpoint. After
-	// this many checks, the leader proposes a new checkpoint anyway. Members report once per second.
+	// maxMarkWaits limits how long the leader waits for the members to report their hashes for the
+	// last checkpoint. After this many checks, the leader proposes a new checkpoint anyway. Members
+	// report once per second.
 	maxMarkWaits = 5
 )
 
-// checkpointInterval returns the time between two comparisons of the members' running hashes. Comparisons stop while the log
-// has no new entries.
+// checkpointInterval returns the time between two comparisons of the members' running hashes.
+// Comparisons stop while the log has no new entries.
 func checkpointInterval() time.Duration {
 	if failpoint.Enabled {
 		return time.Second
@@ -36,8 +37,9 @@ func checkpointInterval() time.Duration {
 
 var errNoMajority = errors.New("members differ without a majority")
 
-// checkMembers does two jobs while this node is the leader. It raises the cluster's feature level once all members support a
-// higher one. It also proposes checkpoints, at which the members compare hashes to verify that their states agree.
+// checkMembers does two jobs while this node is the leader. It raises the cluster's feature level
+// once all members support a higher one. It also proposes checkpoints, at which the members compare
+// hashes to verify that their states agree.
 func checkMembers(ctx context.Context, p *peerProtocol) error {
 	c := &hashComparison{}
 	logged := ""
@@ -51,7 +53,8 @@ func checkMembers(ctx context.Context, p *peerProtocol) error {
 				err = p.compareHashes(ctx, status, c)
 			}
 			reason := ""
-			// An error from a shutdown or from lost leadership is not reported, because the next leader continues the work.
+			// An error from a shutdown or from lost leadership is not reported, because the next
+			// leader continues the work.
 			if err != nil && ctx.Err() == nil && !errors.Is(err, node.ErrNotLeader) {
 				reason = err.Error()
 			}
@@ -66,7 +69,8 @@ func checkMembers(ctx context.Context, p *peerProtocol) error {
 	}
 }
 
-// commonFeatureLevel returns the highest feature level that all members support, or 0 if a member has not reported yet.
+// commonFeatureLevel returns the highest feature level that all members support, or 0 if a member
+// has not reported yet.
 func commonFeatureLevel(members []node.Peer) uint32 {
 	if len(members) == 0 {
 		return 0
@@ -94,22 +98,25 @@ func (p *peerProtocol) raiseFeatureLevel(ctx context.Context, status node.Status
 	return nil
 }
 
-// hashComparison tracks the leader's periodic check that all members have the same state. The leader proposes checkpoint commands.
-// When a member applies one, it saves a mark: the log index and its running hash at that point. The leader then compares the
-// marks.
+// hashComparison tracks the leader's periodic check that all members have the same state. The
+// leader proposes checkpoint commands. When a member applies one, it saves a mark: the log index
+// and its running hash at that point. The leader then compares the marks.
 type hashComparison struct {
 	// last is the time of the last checkpoint.
 	last time.Time
-	// waits counts how many checks in a row have found that too few members had reported their hash for the last checkpoint.
+	// waits counts how many checks in a row have found that too few members had reported their hash
+	// for the last checkpoint.
 	waits int
-	// final keeps an idle cluster from writing checkpoints forever. It is the log index just after the last confirmed
-	// checkpoint. If the log ends there, the only newer entry is the confirmation itself, so nothing is left to compare.
+	// final keeps an idle cluster from writing checkpoints forever. It is the log index just after
+	// the last confirmed checkpoint. If the log ends there, the only newer entry is the
+	// confirmation itself, so nothing is left to compare.
 	final uint64
 }
 
-// compareHashes makes the members verify that their states agree. Each member keeps a running hash of the applied log entries
-// and their outcomes. compareHashes proposes a new checkpoint, which carries the hash that a majority of the voters had at
-// the previous one. A member that had a different hash stops when it applies the new checkpoint, even if it is the leader.
+// compareHashes makes the members verify that their states agree. Each member keeps a running hash
+// of the applied log entries and their outcomes. compareHashes proposes a new checkpoint, which
+// carries the hash that a majority of the voters had at the previous one. A member that had a
+// different hash stops when it applies the new checkpoint, even if it is the leader.
 func (p *peerProtocol) compareHashes(ctx context.Context, status node.Status, c *hashComparison) error {
 	meta := p.node.View().Meta()
 	if meta.GetFeatureLevel() < fsm.RestoreLevel || meta.GetAppliedIndex() == c.final {
@@ -142,8 +149,9 @@ func (p *peerProtocol) compareHashes(ctx context.Context, status node.Status, c 
 	return nil
 }
 
-// majorityMark returns the hash that a majority of the voters had at mark, which is the leader's last checkpoint. It returns
-// nil if there is no majority yet. If the voters differ and no hash has a majority, undecided lists their hashes.
+// majorityMark returns the hash that a majority of the voters had at mark, which is the leader's
+// last checkpoint. It returns nil if there is no majority yet. If the voters differ and no hash has
+// a majority, undecided lists their hashes.
 func majorityMark(mark *fsmpb.Mark, members []node.Peer) (confirmed *fsmpb.Mark, undecided string) {
 	if mark == nil {
 		return nil, ""

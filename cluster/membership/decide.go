@@ -9,13 +9,15 @@ import (
 // leaderView is what a leader knows when it decides a join request.
 type leaderView struct {
 	clusterID string
-	// previousClusterID is set if a backup of another cluster was restored into this one. It is the ID that this cluster had
-	// before the restore. Nodes that have been unreachable since the restore still use this ID.
+	// previousClusterID is set if a backup of another cluster was restored into this one. It is the
+	// ID that this cluster had before the restore. Nodes that have been unreachable since the
+	// restore still use this ID.
 	previousClusterID string
 	config            node.Configuration
 	// level is the cluster's feature level.
 	level uint32
-	// initialMembers are the nodes that bootstrap the cluster. They, and the nodes that match pattern, can join without an operator.
+	// initialMembers are the nodes that bootstrap the cluster. They, and the nodes that match
+	// pattern, can join without an operator.
 	initialMembers []Peer
 	pattern        Pattern
 	// replicaCount is the configured number of replicas. It is negative if unknown.
@@ -30,15 +32,16 @@ type leaderView struct {
 // joinAction is the change of the Raft configuration that a join request needs. The zero value
 // means none.
 type joinAction struct {
-	// remove is the ID that the joining node had before it lost its disk. That member must be removed before the node is
-	// added.
+	// remove is the ID that the joining node had before it lost its disk. That member must be
+	// removed before the node is added.
 	remove string
 	add    bool
 }
 
 const maxMembers = 9
 
-// decideJoin decides about a join request. It does not verify the node's address, so the caller must do that before it acts.
+// decideJoin decides about a join request. It does not verify the node's address, so the caller
+// must do that before it acts.
 func (c *leaderView) decideJoin(q joinRequest) (joinAnswer, joinAction) {
 	answer := func(v verdict, format string, args ...any) (joinAnswer, joinAction) {
 		return joinAnswer{Verdict: v, ClusterID: c.clusterID, Detail: fmt.Sprintf(format, args...)}, joinAction{}
@@ -67,8 +70,8 @@ func (c *leaderView) decideJoin(q joinRequest) (joinAnswer, joinAction) {
 	return c.decideAddition(q)
 }
 
-// decideAddition decides how to add a node that is allowed to join. It checks the node's feature level, and compares the
-// node's name and address with those of the existing members.
+// decideAddition decides how to add a node that is allowed to join. It checks the node's feature
+// level, and compares the node's name and address with those of the existing members.
 func (c *leaderView) decideAddition(q joinRequest) (joinAnswer, joinAction) {
 	answer := func(v verdict, format string, args ...any) (joinAnswer, joinAction) {
 		return joinAnswer{Verdict: v, ClusterID: c.clusterID, Detail: fmt.Sprintf(format, args...)}, joinAction{}
@@ -99,8 +102,9 @@ func (c *leaderView) decideAddition(q joinRequest) (joinAnswer, joinAction) {
 	return joinAnswer{Verdict: verdictAdded, ClusterID: c.clusterID}, joinAction{add: true}
 }
 
-// canJoin reports whether a node is allowed to join. That is the case if an operator is adding the node, if the node is
-// listed in --peers or matches the naming pattern of that list, or if it has the name and address of a member.
+// canJoin reports whether a node is allowed to join. That is the case if an operator is adding the
+// node, if the node is listed in --peers or matches the naming pattern of that list, or if it has
+// the name and address of a member.
 func (c *leaderView) canJoin(q joinRequest) bool {
 	p := Peer{Name: q.Name, Raft: q.Raft}
 	if c.invited || c.pattern.Matches(p) {
@@ -127,8 +131,8 @@ func (c *leaderView) withinReplicas(name string) bool {
 	return !ok || i < c.replicaCount
 }
 
-// removalProblem returns why a member cannot be removed now. After the removal, a majority of the remaining voters must be
-// reachable, or the cluster could not commit anything.
+// removalProblem returns why a member cannot be removed now. After the removal, a majority of the
+// remaining voters must be reachable, or the cluster could not commit anything.
 func (c *leaderView) removalProblem(m node.Member) string {
 	if !m.Voter {
 		return ""
@@ -146,9 +150,9 @@ func (c *leaderView) removalProblem(m node.Member) string {
 	return ""
 }
 
-// promotionProblem returns why a member cannot become a voter yet. A voter that lags or does not answer would enlarge the
-// quorum without helping to reach it. id and err are the result of querying the member's address, and commit is the leader's
-// commit index at that time.
+// promotionProblem returns why a member cannot become a voter yet. A voter that lags or does not
+// answer would enlarge the quorum without helping to reach it. id and err are the result of
+// querying the member's address, and commit is the leader's commit index at that time.
 func (c *leaderView) promotionProblem(m node.Member, id Identity, err error, commit uint64) string {
 	switch {
 	case err != nil:

@@ -8,7 +8,8 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// exampleView returns the view of leader ks-1 with the initial members ks-0 to ks-2, of which ks-0 is unreachable.
+// exampleView returns the view of leader ks-1 with the initial members ks-0 to ks-2, of which ks-0
+// is unreachable.
 func exampleView(change func(c *leaderView)) *leaderView {
 	initialMembers := []Peer{{"ks-0", "ks-0.p:1"}, {"ks-1", "ks-1.p:1"}, {"ks-2", "ks-2.p:1"}}
 	c := &leaderView{clusterID: "c0de", initialMembers: initialMembers, pattern: PatternOf(initialMembers), replicaCount: -1, alive: map[string]bool{}}

@@ -16,30 +16,34 @@ import (
 
 const (
 	discoveryInterval = 500 * time.Millisecond
-	// noLeaderDelay is how long a member must be without a leader before it investigates the reason.
+	// noLeaderDelay is how long a member must be without a leader before it investigates the
+	// reason.
 	noLeaderDelay = 2 * time.Second
 )
 
 // rolloutAdvisor is an optional part of a [Scale].
 type rolloutAdvisor interface {
-	// RolloutAdvice says how to continue a stalled update of the replicas. It is empty if there is none.
+	// RolloutAdvice says how to continue a stalled update of the replicas. It is empty if there is
+	// none.
 	RolloutAdvice() string
 }
 
 // discovery is the state of the loop in [discover], which finds a working cluster for this node.
 type discovery struct {
 	*peerProtocol
-	// noLeaderSince is when this node noticed that it has no leader. It is zero while there is a leader.
+	// noLeaderSince is when this node noticed that it has no leader. It is zero while there is a
+	// leader.
 	noLeaderSince time.Time
 	// notMember is true if another member has answered that this node is not a member.
 	notMember bool
-	// others caches the last answers from the nodes that are not listed in --peers but match its naming pattern.
+	// others caches the last answers from the nodes that are not listed in --peers but match its
+	// naming pattern.
 	others   []probeResult
 	othersAt time.Time
 }
 
-// discover bootstraps or joins the cluster. After that, it reports the reason whenever this node has no leader. It runs
-// until the context ends.
+// discover bootstraps or joins the cluster. After that, it reports the reason whenever this node
+// has no leader. It runs until the context ends.
 func discover(ctx context.Context, p *peerProtocol) error {
 	d := &discovery{peerProtocol: p}
 	for {
@@ -75,8 +79,8 @@ func (d *discovery) withRolloutAdvice(reason string) string {
 	return reason + ". " + advice
 }
 
-// step makes one attempt to bootstrap the cluster, join it, or find out why it has no leader. It returns a description of
-// what this node is waiting for.
+// step makes one attempt to bootstrap the cluster, join it, or find out why it has no leader. It
+// returns a description of what this node is waiting for.
 func (d *discovery) step(ctx context.Context) (waiting string, err error) {
 	config, err := d.node.Configuration()
 	if err != nil {
@@ -110,7 +114,8 @@ func (d *discovery) noLeaderReason(ctx context.Context, config node.Configuratio
 		d.noLeaderSince = time.Now()
 	}
 	if time.Since(d.noLeaderSince) < noLeaderDelay {
-		return d.report.currentReason() // It is too early to investigate, so keep reporting the previous reason.
+		// It is too early to investigate, so keep reporting the previous reason.
+		return d.report.currentReason()
 	}
 	if reason, err := d.requestJoin(ctx, config); err == nil && d.notMember {
 		return reason
@@ -177,8 +182,8 @@ func (d *discovery) requestJoin(ctx context.Context, config node.Configuration) 
 	return "cannot join: " + strings.Join(reasons, "; "), nil
 }
 
-// askToJoin goes on until the leader of this node's own cluster has answered, because any address may now be another cluster's. It
-// also returns why nodes did not answer.
+// askToJoin goes on until the leader of this node's own cluster has answered, because any address
+// may now be another cluster's. It also returns why nodes did not answer.
 func (d *discovery) askToJoin(ctx context.Context, config node.Configuration, q joinRequest) (answers []joinAnswer, failures []string) {
 	requests := map[string]bool{d.address: true}
 	for todo := d.joinAddresses(config); len(todo) > 0; todo = todo[1:] {
@@ -207,8 +212,9 @@ func (a joinAnswer) isDecision() bool {
 	return a.Verdict != verdictNoLeader && a.Verdict != verdictEmpty
 }
 
-// keepOneCluster drops the answers of other clusters. A node that has a cluster listens to another one only if no node of its own answers.
-// One that has none follows the cluster that most nodes name.
+// keepOneCluster drops the answers of other clusters. A node that has a cluster listens to another
+// one only if no node of its own answers. One that has none follows the cluster that most nodes
+// name.
 func keepOneCluster(answers []joinAnswer, own string) ([]joinAnswer, error) {
 	if own != "" {
 		isForeign := func(a joinAnswer) bool { return a.Verdict == verdictOtherCluster }
@@ -246,8 +252,9 @@ func (d *discovery) joinAddresses(config node.Configuration) (list []string) {
 	return list
 }
 
-// handleAnswer acts on another node's answer to this node's join request. It returns a text that tells the operator what this
-// node is waiting for. If decided is true, no other node needs to be asked.
+// handleAnswer acts on another node's answer to this node's join request. It returns a text that
+// tells the operator what this node is waiting for. If decided is true, no other node needs to be
+// asked.
 func (d *discovery) handleAnswer(q joinRequest, a joinAnswer) (reason string, decided bool, err error) {
 	switch a.Verdict {
 	case verdictInvited:

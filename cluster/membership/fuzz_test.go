@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// FuzzAnnouncement checks that accepted announcements contain a safe URL, one line of settings, and a
-// limited number of keys.
+// FuzzAnnouncement checks that accepted announcements contain a safe URL, one line of settings, and
+// a limited number of keys.
 func FuzzAnnouncement(f *testing.F) {
 	for _, seed := range []string{
 		"", "null", "{}", `{"id":"n1-0","name":"n1","raft":"h:1","api":"https://h:2"}`,

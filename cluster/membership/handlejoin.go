@@ -16,15 +16,16 @@ const (
 	PointBeforePromotion failpoint.Name = "join-before-promotion"
 )
 
-// handleJoin decides about a join request and acts on it. Each step makes one change to the Raft configuration, and tells
-// Raft the index of the configuration that the decision was based on. If two changes run concurrently, Raft therefore
-// rejects one of them. A node repeats its request until it is a voter, so the next leader completes what this leader leaves
-// unfinished.
+// handleJoin decides about a join request and acts on it. Each step makes one change to the Raft
+// configuration, and tells Raft the index of the configuration that the decision was based on. If
+// two changes run concurrently, Raft therefore rejects one of them. A node repeats its request
+// until it is a voter, so the next leader completes what this leader leaves unfinished.
 func (p *peerProtocol) handleJoin(ctx context.Context, q joinRequest) joinAnswer {
 	if a, decided := p.answerAsFollower(q); decided {
 		return a
 	}
-	// Replacing a member takes two rounds: the first removes its old ID, and the second adds the new one.
+	// Replacing a member takes two rounds: the first removes its old ID, and the second adds the
+	// new one.
 	for range 2 {
 		c, err := p.currentView(ctx)
 		if err != nil {
@@ -58,8 +59,9 @@ func (p *peerProtocol) addNonvoter(q joinRequest, c *leaderView) joinAnswer {
 	return joinAnswer{Verdict: verdictAdded, ClusterID: c.clusterID}
 }
 
-// removeMember removes a member, unless too few of the others answer now. A configuration takes effect before it is committed, so
-// a leader that has just lost its majority would otherwise be left with a change that it cannot complete.
+// removeMember removes a member, unless too few of the others answer now. A configuration takes
+// effect before it is committed, so a leader that has just lost its majority would otherwise be
+// left with a change that it cannot complete.
 func (p *peerProtocol) removeMember(ctx context.Context, id string, c *leaderView) error {
 	p.refreshAlive(ctx, c)
 	member, _ := c.config.Find(id)
@@ -84,7 +86,8 @@ func (p *peerProtocol) deleteRecord(ctx context.Context, id string) error {
 	return nil
 }
 
-// answerAsFollower answers a join request if this node does not lead. On the leader, decided is false.
+// answerAsFollower answers a join request if this node does not lead. On the leader, decided is
+// false.
 func (p *peerProtocol) answerAsFollower(q joinRequest) (a joinAnswer, decided bool) {
 	status := p.node.Status()
 	if status.IsLeader {
@@ -125,7 +128,8 @@ func (p *peerProtocol) currentView(ctx context.Context) (*leaderView, error) {
 		return nil, node.ErrNotLeader
 	}
 	for _, peer := range status.Peers {
-		if peer.Lag >= 0 && !peer.Silent && !peer.DiskHangs { // The peer has answered the last query, and can write.
+		if peer.Lag >= 0 && !peer.Silent && !peer.DiskHangs {
+			// The peer has answered the last query, and can write.
 			c.alive[peer.ID] = true
 		}
 	}
@@ -143,8 +147,8 @@ func (p *peerProtocol) currentView(ctx context.Context) (*leaderView, error) {
 	return c, nil
 }
 
-// verifyAddress checks that the joining node itself answers at its address. If the node that is being replaced still answers
-// there, the membership must not change.
+// verifyAddress checks that the joining node itself answers at its address. If the node that is
+// being replaced still answers there, the membership must not change.
 func (p *peerProtocol) verifyAddress(ctx context.Context, q joinRequest) (problem string) {
 	id, err := p.fetchIdentity(ctx, q.Raft)
 	switch {

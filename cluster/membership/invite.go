@@ -11,8 +11,8 @@ import (
 
 const invitePath = "/peer/v1/invite"
 
-// invitation is the leader's message to a node that an operator is adding. The node stores the cluster's ID before it
-// becomes a member, as it would after a join request of its own.
+// invitation is the leader's message to a node that an operator is adding. The node stores the
+// cluster's ID before it becomes a member, as it would after a join request of its own.
 type invitation struct {
 	ClusterID string `json:"clusterId"`
 	// Leader is the leader's Raft address.

@@ -21,12 +21,12 @@ type joinRequest struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
 	Raft string `json:"raft"`
-	// ClusterID is the cluster ID in the node's state. A node without state sends the ID of the cluster that it is joining, if
-	// any.
+	// ClusterID is the cluster ID in the node's state. A node without state sends the ID of the
+	// cluster that it is joining, if any.
 	ClusterID string `json:"clusterId,omitempty"`
 	HasState  bool   `json:"hasState,omitempty"`
-	// Joining is true if the node has never been a voter. This distinguishes a new node that has already received state from
-	// a former member.
+	// Joining is true if the node has never been a voter. This distinguishes a new node that has
+	// already received state from a former member.
 	Joining bool `json:"joining,omitempty"`
 	// FeatureLevel is the highest feature level that the node supports.
 	FeatureLevel uint32 `json:"featureLevel,omitempty"`
@@ -51,7 +51,8 @@ type joinAnswer struct {
 	Verdict   verdict `json:"verdict"`
 	Detail    string  `json:"detail,omitempty"` // Detail explains the verdict to the operator.
 	ClusterID string  `json:"clusterId,omitempty"`
-	// Leader is the Raft address of the leader, if the answering node knows it. The joining node should ask there instead.
+	// Leader is the Raft address of the leader, if the answering node knows it. The joining node
+	// should ask there instead.
 	Leader string `json:"leader,omitempty"`
 }
 

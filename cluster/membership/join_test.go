@@ -79,8 +79,8 @@ func TestMemberIsNotReplacedJustAfterASecondFailure(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
 		bootstrapAll(t, list)
 		eventually(t, "all are known to answer", func() bool { return len(silentOf(leader(t, list...))) == 0 })
-		// From here on, the leader keeps its last reports. The third member no longer answers queries, but Raft still runs on it,
-		// so that the leader's lease outlasts the test.
+		// From here on, the leader keeps its last reports. The third member no longer answers
+		// queries, but Raft still runs on it, so that the leader's lease outlasts the test.
 		for _, p := range list {
 			p.stopMembership()
 		}
@@ -293,7 +293,8 @@ func TestMemberIsNotReplacedWhileItAnswers(t *testing.T) {
 		eventually(t, "the answer has the reason", func() bool {
 			a, err := newPeerProtocol(victim.config()).sendJoinRequest(t.Context(), l.address, q)
 			require.NoError(t, err)
-			require.Equal(t, verdictWait, a.Verdict) // also while the leader has not asked the others yet
+			// also while the leader has not asked the others yet
+			require.Equal(t, verdictWait, a.Verdict)
 			return strings.Contains(a.Detail, victim.node.ID()+" answers at its address "+victim.address)
 		})
 		require.Contains(t, l.voters(), victim.node.ID())

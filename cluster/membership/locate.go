@@ -15,8 +15,9 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// locateMembers detects members, including this one, whose address differs from the one in the Raft configuration. It runs
-// until the context ends. It sends no requests while all known addresses agree.
+// locateMembers detects members, including this one, whose address differs from the one in the Raft
+// configuration. It runs until the context ends. It sends no requests while all known addresses
+// agree.
 func locateMembers(ctx context.Context, p *peerProtocol) error {
 	// listed maps a node's name to its address according to --peers.
 	listed := make(map[string]string)
@@ -24,7 +25,8 @@ func locateMembers(ctx context.Context, p *peerProtocol) error {
 		listed[peer.Name] = peer.Raft
 	}
 	for {
-		// The error is ignored. It occurs only while the node closes, and config then has no members.
+		// The error is ignored. It occurs only while the node closes, and config then has no
+		// members.
 		config, _ := p.node.Configuration()
 		var requests sync.WaitGroup
 		for _, m := range config.Members {
@@ -37,8 +39,9 @@ func locateMembers(ctx context.Context, p *peerProtocol) error {
 	}
 }
 
-// locate checks whether member m has moved, and if so makes this node use the new address. It tries three addresses: the one
-// from --peers (listed), the one that the member gave in a join request, and the one in the Raft configuration.
+// locate checks whether member m has moved, and if so makes this node use the new address. It tries
+// three addresses: the one from --peers (listed), the one that the member gave in a join request,
+// and the one in the Raft configuration.
 func (p *peerProtocol) locate(ctx context.Context, m node.Member, listed string) {
 	v, _ := p.claimedAddresses.LoadAndDelete(m.ID)
 	claimed, _ := v.(string)
@@ -82,12 +85,14 @@ func (p *peerProtocol) moveObstacleOf(m node.Member) error {
 	return obstacle
 }
 
-// hasMoved decides whether member m has moved to address. found is the identity that the member returned at that address.
-// named is true if an operator has specified the address. An error says why the move is not safe.
+// hasMoved decides whether member m has moved to address. found is the identity that the member
+// returned at that address. named is true if an operator has specified the address. An error says
+// why the move is not safe.
 //
-// The member must no longer answer at its old address. Otherwise copies of the data folders could form a second cluster beside
-// the original one. There is an exception if both addresses lead to the same process. The move is then accepted if named is
-// true and the process advertises the new address.
+// The member must no longer answer at its old address. Otherwise copies of the data folders could
+// form a second cluster beside the original one. There is an exception if both addresses lead to
+// the same process. The move is then accepted if named is true and the process advertises the new
+// address.
 func (p *peerProtocol) hasMoved(ctx context.Context, m node.Member, address string, found Identity, named bool) (bool, error) {
 	old, err := p.fetchIdentity(ctx, m.Address)
 	switch {
@@ -105,8 +110,9 @@ func (p *peerProtocol) hasMoved(ctx context.Context, m node.Member, address stri
 	return true, nil
 }
 
-// recordClaimedAddress remembers the new address in a member's join request as a hint for locate. The sender's certificate must also be
-// valid for the member's old address, so that no member can impersonate another.
+// recordClaimedAddress remembers the new address in a member's join request as a hint for locate.
+// The sender's certificate must also be valid for the member's old address, so that no member can
+// impersonate another.
 func (p *peerProtocol) recordClaimedAddress(ctx context.Context, q joinRequest) {
 	config, _ := p.node.Configuration()
 	if m, member := config.Find(q.ID); member && m.Address != q.Raft && verifySender(ctx, m.Address) == nil {
@@ -114,8 +120,9 @@ func (p *peerProtocol) recordClaimedAddress(ctx context.Context, q joinRequest) 
 	}
 }
 
-// moveNotes returns notes about changed addresses, which help to explain why this node has no leader. The notes say whether
-// this node has moved, and why this node does not use another member's new address.
+// moveNotes returns notes about changed addresses, which help to explain why this node has no
+// leader. The notes say whether this node has moved, and why this node does not use another
+// member's new address.
 func (p *peerProtocol) moveNotes(config node.Configuration) (list []string) {
 	for _, m := range config.Members {
 		if obstacle := p.moveObstacleOf(m); obstacle != nil {
@@ -145,8 +152,8 @@ func (rec *reconciler) storeMove(c *leaderView) (changed bool, err error) {
 	return changed, err
 }
 
-// move makes this node use the address that an operator has given for a member. The reconciler later writes the address into
-// the Raft configuration.
+// move makes this node use the address that an operator has given for a member. The reconciler
+// later writes the address into the Raft configuration.
 func (c *Cluster) move(ctx context.Context, by node.Requester, m node.Member, address string) error {
 	found, err := c.protocol.fetchIdentity(ctx, address)
 	if err != nil || found.ID != m.ID || found.Raft != address {

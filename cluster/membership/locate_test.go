@@ -17,7 +17,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
-// configure gives all nodes their present addresses as --peers and, with a CA, certificates for them.
+// configure gives all nodes their present addresses as --peers and, with a CA, certificates for
+// them.
 func configure(t *testing.T, ca *pkitest.Authority, list ...*testNode) {
 	t.Helper()
 	var peers, addresses []string
@@ -122,7 +123,8 @@ func TestMemberCannotMoveAnotherToItsOwnHost(t *testing.T) {
 		west := list[2]
 		was := list[2].address
 		west.down()
-		west.address = testNodesAt(t, []string{"127.0.34.2"}, "spare")[0].address // with a certificate like that of south
+		// with a certificate like that of south
+		west.address = testNodesAt(t, []string{"127.0.34.2"}, "spare")[0].address
 		configure(t, ca, list...)
 		west.up()
 		eventually(t, "its request is rejected", func() bool {

@@ -170,7 +170,8 @@ func (f *fakeScale) Wanted(context.Context) (int, error) {
 
 func (f *fakeScale) Confirmed(ctx context.Context) (int, error) { return f.Wanted(ctx) }
 
-// reserveReplicas reserves a series of nodes on separate hosts and with TLS. The first are initial members.
+// reserveReplicas reserves a series of nodes on separate hosts and with TLS. The first are initial
+// members.
 func reserveReplicas(t *testing.T, initialMembers, all int) ([]*testNode, *fakeScale) {
 	t.Helper()
 	var hosts, names []string

@@ -8,10 +8,12 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// objectionLinger is how long an initial member that refuses to bootstrap still answers, so that the others learn the reason.
+// objectionLinger is how long an initial member that refuses to bootstrap still answers, so that
+// the others learn the reason.
 const objectionLinger = 2 * time.Second
 
-// ownObjection returns the text of [Config.Objection], or "" if there is none or this node already has a cluster.
+// ownObjection returns the text of [Config.Objection], or "" if there is none or this node already
+// has a cluster.
 func (p *peerProtocol) ownObjection() string {
 	if p.objection == nil || p.node.HasState() {
 		return ""
@@ -32,8 +34,9 @@ func (s bootstrapSurvey) objection() string {
 	return ""
 }
 
-// stopIfObjecting returns this node's objection as an error. Call it only once it is certain that no cluster exists: until the
-// other initial members have answered, a new node cannot be distinguished from a member whose disk was replaced.
+// stopIfObjecting returns this node's objection as an error. Call it only once it is certain that
+// no cluster exists: until the other initial members have answered, a new node cannot be
+// distinguished from a member whose disk was replaced.
 func (d *discovery) stopIfObjecting(ctx context.Context) error {
 	objection := d.ownObjection()
 	if objection == "" {
@@ -49,8 +52,9 @@ func refusedBootstrap(objection string) error {
 	return errors.New("cannot bootstrap a cluster: " + objection)
 }
 
-// CheckBootstrap returns [Config.Objection] if this node would bootstrap a cluster alone. It lets such a node fail before it
-// starts. With several initial members, [Cluster.Run] fails once all have answered.
+// CheckBootstrap returns [Config.Objection] if this node would bootstrap a cluster alone. It lets
+// such a node fail before it starts. With several initial members, [Cluster.Run] fails once all
+// have answered.
 func (c *Cluster) CheckBootstrap(ctx context.Context) error {
 	d := &discovery{peerProtocol: c.protocol}
 	objection := d.ownObjection()

@@ -20,8 +20,8 @@ type operation struct {
 	object, detail string
 }
 
-// recordOperation adds an audit record before the operation starts. If the cluster's feature level is too low for such a
-// record, the operation proceeds and appears only in the node's log.
+// recordOperation adds an audit record before the operation starts. If the cluster's feature level
+// is too low for such a record, the operation proceeds and appears only in the node's log.
 func (c *Cluster) recordOperation(ctx context.Context, by node.Requester, op operation) error {
 	err := c.propose(ctx, by, op.command(""))
 	if err != nil && !errors.Is(err, fsm.Refused(fsm.FeatureRefused)) {
@@ -30,8 +30,8 @@ func (c *Cluster) recordOperation(ctx context.Context, by node.Requester, op ope
 	return nil
 }
 
-// recordFailure adds an audit record that says that the operation failed or has an unknown outcome. If this node is no
-// longer the leader, the failure appears only in the node's log.
+// recordFailure adds an audit record that says that the operation failed or has an unknown outcome.
+// If this node is no longer the leader, the failure appears only in the node's log.
 func (c *Cluster) recordFailure(ctx context.Context, by node.Requester, op operation, reason error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordFailureTimeout)
 	defer cancel()

@@ -20,12 +20,12 @@ const (
 	joinWait = 5 * time.Second
 )
 
-// Join adds the node at an address (host:port). The node must have no data and must have been started with the --peers of
-// this cluster. It can have any name. It becomes a voter automatically once it has caught up. If the node is already a
-// member, Join only updates its address.
+// Join adds the node at an address (host:port). The node must have no data and must have been
+// started with the --peers of this cluster. It can have any name. It becomes a voter automatically
+// once it has caught up. If the node is already a member, Join only updates its address.
 //
-// The error is a [node.MembershipError], or wraps [node.ErrNotLeader] or [node.ErrUnknownOutcome] as for
-// [node.Node.Propose].
+// The error is a [node.MembershipError], or wraps [node.ErrNotLeader] or [node.ErrUnknownOutcome]
+// as for [node.Node.Propose].
 func (c *Cluster) Join(ctx context.Context, by node.Requester, address string) (joined node.Member, err error) {
 	if host, port, err := net.SplitHostPort(address); err != nil || host == "" || port == "" {
 		return joined, node.MembershipErrorf(node.CannotJoin, "invalid address %.100q: expected HOST:PORT", address)
@@ -115,9 +115,10 @@ func (c *Cluster) addInvited(ctx context.Context, by node.Requester, view *leade
 	return nil
 }
 
-// Remove removes a member. It fails if the remaining voters that answer would not be a majority. Unless force is set, it
-// also fails if the cluster would tolerate fewer failures. A leader that is asked to remove itself transfers leadership and
-// returns [node.ErrNotLeader]. The other errors are the same as for [Cluster.Join].
+// Remove removes a member. It fails if the remaining voters that answer would not be a majority.
+// Unless force is set, it also fails if the cluster would tolerate fewer failures. A leader that is
+// asked to remove itself transfers leadership and returns [node.ErrNotLeader]. The other errors are
+// the same as for [Cluster.Join].
 func (c *Cluster) Remove(ctx context.Context, by node.Requester, id string, force bool) error {
 	return c.retryChange(ctx, func(view *leaderView) error {
 		m, member := view.config.Find(id)
@@ -177,8 +178,8 @@ func (c *leaderView) checkRemoval(m node.Member, force bool) error {
 	return nil
 }
 
-// Promote makes a member a voter if it has caught up. The call is optional, because the leader soon promotes such a member
-// automatically. The errors are the same as for [Cluster.Join].
+// Promote makes a member a voter if it has caught up. The call is optional, because the leader soon
+// promotes such a member automatically. The errors are the same as for [Cluster.Join].
 func (c *Cluster) Promote(ctx context.Context, by node.Requester, id string) error {
 	return c.retryChange(ctx, func(view *leaderView) error {
 		m, member := view.config.Find(id)
@@ -205,7 +206,8 @@ func (c *Cluster) Promote(ctx context.Context, by node.Requester, id string) err
 	})
 }
 
-// retryChange calls change with the current membership. If a concurrent membership change interferes, retry calls change again.
+// retryChange calls change with the current membership. If a concurrent membership change
+// interferes, retry calls change again.
 func (c *Cluster) retryChange(ctx context.Context, change func(*leaderView) error) error {
 	var err error
 	for range maxAttempts {
@@ -223,8 +225,8 @@ func (c *Cluster) retryChange(ctx context.Context, change func(*leaderView) erro
 	return node.MembershipErrorf(node.MembersBusy, "%v", err)
 }
 
-// createRecord adds the member to the replicated state if it is missing there. This also writes an audit record with the
-// operator's name before the Raft configuration changes.
+// createRecord adds the member to the replicated state if it is missing there. This also writes an
+// audit record with the operator's name before the Raft configuration changes.
 func (c *Cluster) createRecord(ctx context.Context, by node.Requester, m node.Member) error {
 	if c.protocol.node.View().Member(m.ID) != nil {
 		return nil

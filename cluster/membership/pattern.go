@@ -6,9 +6,10 @@ import (
 	"strings"
 )
 
-// Pattern is the naming scheme of the initial members, which are the nodes that bootstrap the cluster. It matches nodes whose name
-// and address differ from an initial member's only in the ordinal. For example, with the initial members ks-0=ks-0.peers:8300 and
-// ks-1=ks-1.peers:8300, it matches ks-2 at ks-2.peers:8300. The zero Pattern matches nothing.
+// Pattern is the naming scheme of the initial members, which are the nodes that bootstrap the
+// cluster. It matches nodes whose name and address differ from an initial member's only in the
+// ordinal. For example, with the initial members ks-0=ks-0.peers:8300 and ks-1=ks-1.peers:8300, it
+// matches ks-2 at ks-2.peers:8300. The zero Pattern matches nothing.
 type Pattern struct {
 	// name is the part of a node's name before the ordinal.
 	name string
@@ -18,8 +19,9 @@ type Pattern struct {
 	known         bool
 }
 
-// PatternOf derives the naming pattern from the nodes that bootstrap the cluster. It returns the zero Pattern if their names
-// do not end in ordinals, or if it is unclear which part of their host names is the ordinal.
+// PatternOf derives the naming pattern from the nodes that bootstrap the cluster. It returns the
+// zero Pattern if their names do not end in ordinals, or if it is unclear which part of their host
+// names is the ordinal.
 func PatternOf(initialMembers []Peer) Pattern {
 	if len(initialMembers) == 0 {
 		return Pattern{}
@@ -43,7 +45,8 @@ func PatternOf(initialMembers []Peer) Pattern {
 		}
 	}
 	for _, p := range found {
-		// If several patterns fit, prefer the one whose host begins with the node's name, as the DNS names of pods do.
+		// If several patterns fit, prefer the one whose host begins with the node's name, as the
+		// DNS names of pods do.
 		if p.before == base {
 			return p
 		}
@@ -54,8 +57,9 @@ func PatternOf(initialMembers []Peer) Pattern {
 	return found[0]
 }
 
-// candidatePatterns returns the naming patterns that could have produced the host name of f. There is one for each occurrence of the
-// node's ordinal. For example, ks-1 at ks-1.zone1 gives ks-N.zone1 and ks-1.zoneN.
+// candidatePatterns returns the naming patterns that could have produced the host name of f. There
+// is one for each occurrence of the node's ordinal. For example, ks-1 at ks-1.zone1 gives
+// ks-N.zone1 and ks-1.zoneN.
 func candidatePatterns(base string, f Peer) (list []Pattern) {
 	host, port, err := net.SplitHostPort(f.Raft)
 	if err != nil {

@@ -32,25 +32,30 @@ type Identity struct {
 	Sealed bool `json:"sealed,omitempty"`
 	// LowDisk is true while the node should not lead because it lacks disk space.
 	LowDisk bool `json:"lowDisk,omitempty"`
-	// DiskHangs is true while the node's disk does not answer, so that the node cannot help to commit.
+	// DiskHangs is true while the node's disk does not answer, so that the node cannot help to
+	// commit.
 	DiskHangs bool `json:"diskHangs,omitempty"`
 	// SlowDisk is true while the node's syncs are slow.
 	SlowDisk bool `json:"slowDisk,omitempty"`
-	// Unfit is true while the node should not lead, for example because clients cannot connect to it.
+	// Unfit is true while the node should not lead, for example because clients cannot connect to
+	// it.
 	Unfit bool `json:"unfit,omitempty"`
 	// FeatureLevel is the highest feature level that the node supports.
 	FeatureLevel uint32 `json:"featureLevel,omitempty"`
-	// Mark lets the leader check that the members' states agree. It has the log index of the last checkpoint that the node
-	// has applied, and the node's running hash of log entries and their outcomes at that index.
+	// Mark lets the leader check that the members' states agree. It has the log index of the last
+	// checkpoint that the node has applied, and the node's running hash of log entries and their
+	// outcomes at that index.
 	Mark *fsmpb.Mark `json:"mark,omitempty"`
-	// Restore is the sequence number of the latest restore from a backup that the node has applied or heard of. Older
-	// versions omit it.
+	// Restore is the sequence number of the latest restore from a backup that the node has applied
+	// or heard of. Older versions omit it.
 	Restore uint64 `json:"restore,omitempty"`
 	// Raft is the address that the node advertises. Older versions omit it.
 	Raft string `json:"raft,omitempty"`
-	// Founders lists the initial members: it is the node's --peers list. The nodes in that list compare their lists before they bootstrap a cluster.
+	// Founders lists the initial members: it is the node's --peers list. The nodes in that list
+	// compare their lists before they bootstrap a cluster.
 	Founders string `json:"founders"`
-	// Objection says why a node without state refuses to bootstrap a cluster. Older versions omit it.
+	// Objection says why a node without state refuses to bootstrap a cluster. Older versions omit
+	// it.
 	Objection string `json:"objection,omitempty"`
 }
 
@@ -81,17 +86,20 @@ type peerProtocol struct {
 	http      *http.Client
 	log       *slog.Logger
 
-	// claimedAddresses maps a member's ID to the new address that the member gave in a join request.
+	// claimedAddresses maps a member's ID to the new address that the member gave in a join
+	// request.
 	claimedAddresses sync.Map
 	// moveObstacles maps a member's ID to an error that says why its new address is not used.
 	moveObstacles sync.Map
 
 	mu sync.Mutex
-	// loggedVerdicts has the last logged answer to each node's join request, by node name. A repeated answer is not logged again.
+	// loggedVerdicts has the last logged answer to each node's join request, by node name. A
+	// repeated answer is not logged again.
 	loggedVerdicts map[string]string
 	// queryClient is the client of [queryMembers]. Unlike http, it keeps its connections.
 	queryClient *http.Client
-	// firstLevelWaitStart returns when this node began to wait for the feature levels of a new cluster's initial members.
+	// firstLevelWaitStart returns when this node began to wait for the feature levels of a new
+	// cluster's initial members.
 	firstLevelWaitStart func() time.Time
 }
 

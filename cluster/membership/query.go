@@ -8,13 +8,14 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// queriesPerConnection saves most TLS handshakes. Connections are still replaced, because only a new one shows that a member's
-// address and certificate work.
+// queriesPerConnection saves most TLS handshakes. Connections are still replaced, because only a
+// new one shows that a member's address and certificate work.
 const queriesPerConnection = 10
 
-// queryMembers periodically asks the other members for their status. Each node records each member's applied index and
-// health. Every node also learns from the answers whether it has missed a restore from a backup. Followers cannot leave that
-// check to the leader, which may run an older version without it.
+// queryMembers periodically asks the other members for their status. Each node records each
+// member's applied index and health. Every node also learns from the answers whether it has missed
+// a restore from a backup. Followers cannot leave that check to the leader, which may run an older
+// version without it.
 func queryMembers(ctx context.Context, p *peerProtocol) error {
 	defer p.queryClient.CloseIdleConnections()
 	for round := 1; ; round++ {
@@ -28,7 +29,8 @@ func queryMembers(ctx context.Context, p *peerProtocol) error {
 	}
 }
 
-// queryAll queries the other members concurrently, so that an unreachable member does not delay the others.
+// queryAll queries the other members concurrently, so that an unreachable member does not delay the
+// others.
 func (p *peerProtocol) queryAll(ctx context.Context) {
 	status := p.node.Status()
 	var requests sync.WaitGroup
@@ -57,8 +59,8 @@ func (p *peerProtocol) queryMember(ctx context.Context, peer node.Peer) {
 	})
 }
 
-// refreshAlive queries all members to find out which are reachable. The leader's last reports can be a second old, and a new
-// leader may have none.
+// refreshAlive queries all members to find out which are reachable. The leader's last reports can
+// be a second old, and a new leader may have none.
 func (p *peerProtocol) refreshAlive(ctx context.Context, view *leaderView) {
 	ctx, cancel := context.WithTimeout(ctx, queryInterval)
 	defer cancel()
@@ -78,11 +80,12 @@ func (p *peerProtocol) refreshAlive(ctx context.Context, view *leaderView) {
 	view.alive = alive
 }
 
-// recordRestore records the latest restore from a backup that another member knows of. The argument id is that member's answer
-// to a status query.
+// recordRestore records the latest restore from a backup that another member knows of. The argument
+// id is that member's answer to a status query.
 //
-// The answer is trusted if it has either the expected node ID or this cluster's ID. Requiring both would be too strict: a
-// restore replaces the cluster ID with the backup's, and a node that replaces a lost member has a new node ID.
+// The answer is trusted if it has either the expected node ID or this cluster's ID. Requiring both
+// would be too strict: a restore replaces the cluster ID with the backup's, and a node that
+// replaces a lost member has a new node ID.
 func (p *peerProtocol) recordRestore(peer node.Peer, id Identity) {
 	if id.ID != peer.ID && (id.ClusterID == "" || id.ClusterID != p.node.ClusterID()) {
 		return

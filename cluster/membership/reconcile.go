@@ -13,7 +13,8 @@ import (
 
 // Scale provides the configured number of replicas. It is safe for concurrent use.
 type Scale interface {
-	// Ordinal returns the ordinal of the node with this name. It returns false if the node is not one of the replicas.
+	// Ordinal returns the ordinal of the node with this name. It returns false if the node is not
+	// one of the replicas.
 	Ordinal(name string) (i int, ok bool)
 	// Wanted returns the last known number of replicas. An error means that the number is unknown.
 	Wanted(ctx context.Context) (int, error)
@@ -23,23 +24,27 @@ type Scale interface {
 
 const (
 	reconcileInterval = 250 * time.Millisecond
-	// requiredChecks is how many checks in a row must agree before the leader acts. It applies to promoting a member that
-	// has caught up, and to removing a member that is unreachable.
+	// requiredChecks is how many checks in a row must agree before the leader acts. It applies to
+	// promoting a member that has caught up, and to removing a member that is unreachable.
 	requiredChecks = 2
-	// minVoters is the minimum number of voters that must remain when members are removed after a scale-down.
+	// minVoters is the minimum number of voters that must remain when members are removed after a
+	// scale-down.
 	minVoters = 3
-	// transferInterval is the time between two attempts to transfer leadership away from a member that a scale-down will remove.
+	// transferInterval is the time between two attempts to transfer leadership away from a member
+	// that a scale-down will remove.
 	transferInterval = 5 * time.Second
 )
 
-// reconciler manages the members while this node leads. Its counters are reset in each term. An excess member is one whose
-// ordinal is beyond the configured number of replicas.
+// reconciler manages the members while this node leads. Its counters are reset in each term. An
+// excess member is one whose ordinal is beyond the configured number of replicas.
 type reconciler struct {
 	*peerProtocol
 	term uint64
-	// caughtUpChecks counts, by member ID, the consecutive checks at which the member had caught up.
+	// caughtUpChecks counts, by member ID, the consecutive checks at which the member had caught
+	// up.
 	caughtUpChecks map[string]int
-	// unreachableChecks counts, by member ID, the consecutive checks at which the member was unreachable.
+	// unreachableChecks counts, by member ID, the consecutive checks at which the member was
+	// unreachable.
 	unreachableChecks map[string]int
 	// transferTried is the time of the last attempt to transfer leadership.
 	transferTried time.Time
@@ -47,8 +52,8 @@ type reconciler struct {
 	lastProblem string
 }
 
-// reconcile runs until the context ends. While this node leads, it stores new addresses, promotes members that have caught
-// up, removes excess members, and deletes the records of former members.
+// reconcile runs until the context ends. While this node leads, it stores new addresses, promotes
+// members that have caught up, removes excess members, and deletes the records of former members.
 func reconcile(ctx context.Context, p *peerProtocol) error {
 	rec := &reconciler{peerProtocol: p}
 	for {
@@ -134,8 +139,9 @@ func (rec *reconciler) promote(ctx context.Context, c *leaderView, status node.S
 	return false, nil
 }
 
-// removeExcess handles a scale-down. Among the unreachable members that are beyond the configured number of replicas, it
-// removes the one with the highest ordinal. If the leader is itself beyond that number, it transfers leadership instead.
+// removeExcess handles a scale-down. Among the unreachable members that are beyond the configured
+// number of replicas, it removes the one with the highest ordinal. If the leader is itself beyond
+// that number, it transfers leadership instead.
 func (rec *reconciler) removeExcess(ctx context.Context, c *leaderView) error {
 	if i, ok := rec.scale.Ordinal(rec.node.Name()); ok && i >= c.replicaCount {
 		return rec.transferLeadership(ctx, c)
@@ -152,8 +158,9 @@ func (rec *reconciler) removeExcess(ctx context.Context, c *leaderView) error {
 	}
 	n, err := rec.scale.Confirmed(ctx)
 	at, _ = rec.scale.Ordinal(excess.Name())
-	// The cached number of replicas may be stale, so remove the member only if the fresh number n confirms the scale-down. The
-	// member's ordinal was read again too, because the StatefulSet's start ordinal can also change.
+	// The cached number of replicas may be stale, so remove the member only if the fresh number n
+	// confirms the scale-down. The member's ordinal was read again too, because the StatefulSet's
+	// start ordinal can also change.
 	if err != nil || at < n || n == 0 {
 		return err
 	}
@@ -161,8 +168,9 @@ func (rec *reconciler) removeExcess(ctx context.Context, c *leaderView) error {
 	return rec.removeMember(ctx, excess.ID, c)
 }
 
-// excessMember returns the member to remove after a scale-down: among the unreachable members that are beyond the configured
-// number of replicas, the one with the highest ordinal. The ordinal is negative if there is none.
+// excessMember returns the member to remove after a scale-down: among the unreachable members that
+// are beyond the configured number of replicas, the one with the highest ordinal. The ordinal is
+// negative if there is none.
 func (rec *reconciler) excessMember(ctx context.Context, c *leaderView) (excess node.Member, ordinal int) {
 	ordinal = -1
 	for _, m := range c.config.Members {

@@ -9,17 +9,17 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// Report is the readiness check for membership. It says why this node is not part of a working cluster. It is safe for
-// concurrent use.
+// Report is the readiness check for membership. It says why this node is not part of a working
+// cluster. It is safe for concurrent use.
 type Report struct {
 	mu      sync.Mutex
 	checked bool
 	reason  string
-	// divergence lists the hash of each member's replicated state. It is set only if the states have diverged and no majority
-	// of the members agrees on one hash.
+	// divergence lists the hash of each member's replicated state. It is set only if the states
+	// have diverged and no majority of the members agrees on one hash.
 	divergence string
-	// comparedIndex is the newest log index at which a majority of the members was found to have the same state hash. This node
-	// compares the hashes only while it is the leader.
+	// comparedIndex is the newest log index at which a majority of the members was found to have
+	// the same state hash. This node compares the hashes only while it is the leader.
 	comparedIndex atomic.Uint64
 }
 
@@ -56,7 +56,8 @@ func (r *Report) setReason(reason string) (changed bool) {
 	return changed
 }
 
-// setDivergence records how the members' states differ. An empty detail means that they do not differ.
+// setDivergence records how the members' states differ. An empty detail means that they do not
+// differ.
 func (r *Report) setDivergence(detail string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -13,15 +13,16 @@ import (
 // A resolver appends the domains of its search list to a name that does not exist. If one of them
 // has a wildcard record, every guessed name resolves, and looks like a member that does not answer.
 // So such names are looked up again with a final dot, which turns the search list off. That answer
-// counts only if the initial members' names work with a final dot too: a short name needs the search list,
-// and a member that exists would seem absent.
+// counts only if the initial members' names work with a final dot too: a short name needs the
+// search list, and a member that exists would seem absent.
 
 // lookupTimeout allows for one name server that does not answer.
 const lookupTimeout = 15 * time.Second
 
 // Resolver looks up host names, like [net.Resolver].
 type Resolver interface {
-	// LookupNetIP returns a [net.DNSError] with IsNotFound only if the name certainly does not exist.
+	// LookupNetIP returns a [net.DNSError] with IsNotFound only if the name certainly does not
+	// exist.
 	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
 }
 

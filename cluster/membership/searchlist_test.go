@@ -32,7 +32,8 @@ func (d wildcardDNS) LookupNetIP(_ context.Context, _, host string) ([]netip.Add
 
 func TestWildcardInTheSearchListIsNoMember(t *testing.T) {
 	t.Parallel()
-	// initial members have their records under this suffix. Without a final dot, they need the search list.
+	// initial members have their records under this suffix. Without a final dot, they need the
+	// search list.
 	initialMembers := func(suffix string, more wildcardDNS) wildcardDNS {
 		for i := range 3 {
 			more[fmt.Sprintf("ks-%d.%s", i, suffix)] = fmt.Sprintf("192.0.2.%d", i)

@@ -23,8 +23,8 @@ type probeResult struct {
 
 func (n probeResult) hasState() bool { return n.err == nil && n.id.Name == n.Name && n.id.HasState }
 
-// absent reports whether the node certainly does not exist: its host name does not resolve, or its host refused the
-// connection.
+// absent reports whether the node certainly does not exist: its host name does not resolve, or its
+// host refused the connection.
 func (n probeResult) absent() bool {
 	return isUnknownName(n.err) || errors.Is(n.err, syscall.ECONNREFUSED)
 }
@@ -34,9 +34,9 @@ func isUnknownName(err error) bool {
 	return ok && dns.IsNotFound
 }
 
-// unreachableIP reports whether the node's address is an IP address that could not be dialed. Such a node may not exist at
-// all, if its address was only derived from the naming pattern. A DNS name is different: if it resolves, the node probably
-// exists.
+// unreachableIP reports whether the node's address is an IP address that could not be dialed. Such
+// a node may not exist at all, if its address was only derived from the naming pattern. A DNS name
+// is different: if it resolves, the node probably exists.
 func (n probeResult) unreachableIP() bool {
 	op, dialed := errors.AsType[*net.OpError](n.err)
 	return net.ParseIP(n.host()) != nil && dialed && op.Op == "dial"
@@ -44,7 +44,8 @@ func (n probeResult) unreachableIP() bool {
 
 // replicaCount is the configured number of replicas.
 type replicaCount struct {
-	// managed is true if a number of replicas is configured. known is true if that number could be read.
+	// managed is true if a number of replicas is configured. known is true if that number could be
+	// read.
 	managed bool
 	known   bool
 	n       int
@@ -68,19 +69,21 @@ func (p *peerProtocol) replicaCount(ctx context.Context) replicaCount {
 	return replicaCount{managed: true, known: err == nil, n: n, ordinal: p.scale.Ordinal}
 }
 
-// bootstrapSurvey is what a node without state has learned about the other nodes before it bootstraps a cluster.
+// bootstrapSurvey is what a node without state has learned about the other nodes before it
+// bootstraps a cluster.
 type bootstrapSurvey struct {
 	selfName, selfID string
 	initialMembers   []probeResult
-	// others has the answers of the nodes that are not listed in --peers but match its naming pattern. hasPattern is false
-	// if that list has no naming pattern.
+	// others has the answers of the nodes that are not listed in --peers but match its naming
+	// pattern. hasPattern is false if that list has no naming pattern.
 	others       []probeResult
 	hasPattern   bool
 	replicaCount replicaCount
 }
 
-// bootstrapDecision says what a node without state does after it has probed the other nodes: join an existing cluster, wait,
-// or bootstrap. The fields are in order of priority, and the first one that is not empty decides.
+// bootstrapDecision says what a node without state does after it has probed the other nodes: join
+// an existing cluster, wait, or bootstrap. The fields are in order of priority, and the first one
+// that is not empty decides.
 type bootstrapDecision struct {
 	// withState lists the nodes that already have state.
 	withState []Peer
@@ -97,7 +100,8 @@ func (s bootstrapSurvey) decide() (f bootstrapDecision) {
 	}
 	peerList := formatPeers(list)
 	note := func(n probeResult, problem string) {
-		// If a node has state, a cluster already exists. Joining it takes precedence over any reason to wait.
+		// If a node has state, a cluster already exists. Joining it takes precedence over any
+		// reason to wait.
 		if n.hasState() {
 			f.withState = append(f.withState, n.Peer)
 		}
@@ -122,7 +126,8 @@ func (s bootstrapSurvey) decide() (f bootstrapDecision) {
 	return f
 }
 
-// initialMemberProblem returns why the bootstrap must wait for n, which is one of the nodes listed in --peers.
+// initialMemberProblem returns why the bootstrap must wait for n, which is one of the nodes listed
+// in --peers.
 func (s bootstrapSurvey) initialMemberProblem(n probeResult, peerList string) string {
 	switch {
 	case n.err != nil:
@@ -143,9 +148,9 @@ func identityProblem(n probeResult, peerList string) string {
 	return ""
 }
 
-// otherProblem returns why the bootstrap must wait for a node that is not listed in --peers. Such a node could be a member
-// of an existing cluster. If it is one of the configured replicas, it must answer. Any other node must either answer or be
-// known not to exist.
+// otherProblem returns why the bootstrap must wait for a node that is not listed in --peers. Such a
+// node could be a member of an existing cluster. If it is one of the configured replicas, it must
+// answer. Any other node must either answer or be known not to exist.
 func (s bootstrapSurvey) otherProblem(n probeResult, peerList string) string {
 	replicas := s.replicaCount
 	switch {
@@ -176,8 +181,8 @@ func (d *discovery) runSurvey(ctx context.Context) bootstrapSurvey {
 	return v
 }
 
-// probeInterval limits how often this node probes for members that are not listed in --peers. Their addresses are guessed from
-// the naming [Pattern], so most of them do not exist.
+// probeInterval limits how often this node probes for members that are not listed in --peers. Their
+// addresses are guessed from the naming [Pattern], so most of them do not exist.
 const probeInterval = time.Second
 
 func (d *discovery) probeOthers(ctx context.Context, replicas replicaCount) []probeResult {
@@ -219,9 +224,9 @@ func (p *peerProtocol) probe(ctx context.Context, list []Peer) []probeResult {
 
 const maxOthers = 99
 
-// possibleMembers lists possible members besides the initial members (the nodes listed in --peers). It builds their names and addresses from
-// the pattern, counting up from the first initial member's ordinal. It covers replicaCount ordinals, but at least maxMembers and at
-// most maxOthers.
+// possibleMembers lists possible members besides the initial members (the nodes listed in --peers).
+// It builds their names and addresses from the pattern, counting up from the first initial member's
+// ordinal. It covers replicaCount ordinals, but at least maxMembers and at most maxOthers.
 func (p Pattern) possibleMembers(initialMembers []Peer, replicaCount int) (list []Peer) {
 	if !p.known {
 		return nil

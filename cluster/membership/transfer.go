@@ -13,9 +13,9 @@ import (
 
 const newLeaderTimeout = 5 * time.Second
 
-// Transfer transfers leadership to the voter with the given ID, or to any eligible voter if the ID is empty. It returns the
-// new leader's ID, or "" if that is not known yet. It does nothing if the ID is this leader's own. The errors are the same
-// as for [Cluster.Join].
+// Transfer transfers leadership to the voter with the given ID, or to any eligible voter if the ID
+// is empty. It returns the new leader's ID, or "" if that is not known yet. It does nothing if the
+// ID is this leader's own. The errors are the same as for [Cluster.Join].
 func (c *Cluster) Transfer(ctx context.Context, by node.Requester, to string) (leader string, err error) {
 	view, err := c.protocol.currentView(ctx)
 	if err != nil {
@@ -68,9 +68,9 @@ func joinReasons(reasons []string) string {
 	return strings.Join(reasons, "; ")
 }
 
-// awaitNewLeader waits until another node is the leader, and returns that node's ID, or "" after newLeaderTimeout. The
-// parameter before is the Raft term in which the transfer began. It is an error if this node is elected again in a later
-// term.
+// awaitNewLeader waits until another node is the leader, and returns that node's ID, or "" after
+// newLeaderTimeout. The parameter before is the Raft term in which the transfer began. It is an
+// error if this node is elected again in a later term.
 func (c *Cluster) awaitNewLeader(ctx context.Context, before uint64) (leader string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, newLeaderTimeout)
 	defer cancel()

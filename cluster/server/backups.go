@@ -106,7 +106,8 @@ func (o *backupOptions) addSchedule(c *components, program string, registry prom
 	return nil
 }
 
-// backupStatus returns the function that reports on scheduled backups, or nil if none are scheduled.
+// backupStatus returns the function that reports on scheduled backups, or nil if none are
+// scheduled.
 func (c *components) backupStatus() func() schedule.Status {
 	if c.backups == nil {
 		return nil

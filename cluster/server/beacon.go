@@ -17,11 +17,12 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/deposits"
 )
 
-// customNetworkInterval is how often the validators are checked on a custom network, where epochs may be short.
+// customNetworkInterval is how often the validators are checked on a custom network, where epochs
+// may be short.
 const customNetworkInterval = 12 * time.Second
 
-// urlList is the value of a repeatable flag, stored with one URL per line. Within one value, a comma separates URLs only
-// if a scheme follows it, because a password in a URL can contain commas.
+// urlList is the value of a repeatable flag, stored with one URL per line. Within one value, a
+// comma separates URLs only if a scheme follows it, because a password in a URL can contain commas.
 type urlList string
 
 var nextURL = regexp.MustCompile(`(?i)\s*,\s*(https?://)`)
@@ -59,7 +60,8 @@ func (o *options) beaconConfig() (beacon.Config, error) {
 		cfg.Every = customNetworkInterval
 		cfg.GenesisTime = o.deposits.customGenesisTime()
 	}
-	if chain, err := o.deposits.beaconChain(); err == nil && chain != nil { // Invalid flags are reported where they are used.
+	if chain, err := o.deposits.beaconChain(); err == nil && chain != nil {
+		// Invalid flags are reported where they are used.
 		cfg.Network.GenesisValidatorsRoot = chain.GenesisValidatorsRoot
 	}
 	if err := cfg.Check(); err != nil {
@@ -68,7 +70,8 @@ func (o *options) beaconConfig() (beacon.Config, error) {
 	return cfg, nil
 }
 
-// addExitControllers adds the controller that watches the beacon chain for exits. It does nothing without a beacon node.
+// addExitControllers adds the controller that watches the beacon chain for exits. It does nothing
+// without a beacon node.
 func (o *options) addExitControllers(c *components) error {
 	if o.beaconAPI == "" {
 		return nil
@@ -166,7 +169,8 @@ func (o *options) addBeaconToDeposits(d *deposits.Config) error {
 	if err != nil || !o.deposits.mayLackDepositEvents() {
 		return err
 	}
-	// This reader is a second one, so that its failovers do not change the order of the first one's reads.
+	// This reader is a second one, so that its failovers do not change the order of the first one's
+	// reads.
 	head, err := beacon.NewDeposits(cfg)
 	if err != nil {
 		return err
@@ -178,8 +182,8 @@ func (o *options) addBeaconToDeposits(d *deposits.Config) error {
 	return nil
 }
 
-// addWatcher adds the controller that watches the validators' duties on the beacon chain. It adds none without a beacon
-// node, or if the genesis time of the chain is unknown.
+// addWatcher adds the controller that watches the validators' duties on the beacon chain. It adds
+// none without a beacon node, or if the genesis time of the chain is unknown.
 func (o *options) addWatcher(c *components, chain *validators.Chain) error {
 	if chain == nil {
 		return nil

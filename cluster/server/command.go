@@ -15,7 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/logqueue"
 )
 
-// AddCommands adds the commands that work on a node itself: "server" and "cluster recover". The version is the program's version.
+// AddCommands adds the commands that work on a node itself: "server" and "cluster recover". The
+// version is the program's version.
 func AddCommands(root *cobra.Command, version string) {
 	root.AddCommand(newServerCommand(version))
 	if cluster, _, err := root.Find([]string{"cluster"}); err == nil {
@@ -56,7 +57,8 @@ other failure, start the node again: a file or an address may only be late.`,
 				return cli.UsageError(err)
 			}
 			defer queue.Flush()
-			// This comes first, because a misspelled variable can be why a required flag is missing.
+			// This comes first, because a misspelled variable can be why a required flag is
+			// missing.
 			cli.WarnOfUnknownVariables(cmd, queue.Logger(), failpoint.Variable)
 			if err := o.learnNetwork(cmd.Context()); err != nil {
 				return err
@@ -98,7 +100,8 @@ func printUsage(cmd *cobra.Command) error {
 	return err
 }
 
-// serve returns no usage errors: whatever it opens can be late after a reboot, so another start may succeed.
+// serve returns no usage errors: whatever it opens can be late after a reboot, so another start may
+// succeed.
 func serve(ctx context.Context, o *options, queue *logqueue.Queue) error {
 	c, err := o.assemble(ctx, queue)
 	if err != nil {

@@ -106,14 +106,15 @@ type components struct {
 	signerListener net.Listener
 	// confirmer is nil without --confirm-attestations.
 	confirmer *beacon.Confirmer
-	// openedSigner holds the same pointer as the field signer. It is atomic because the node's goroutines read it, and they
-	// start before the signer is created.
+	// openedSigner holds the same pointer as the field signer. It is atomic because the node's
+	// goroutines read it, and they start before the signer is created.
 	openedSigner atomic.Pointer[signer.Signer]
 
 	cluster          *membership.Cluster
 	initialMembers   []membership.Peer
 	membershipReport membership.Report
-	// depositSettings is announced to the cluster, so that differences between members are detected.
+	// depositSettings is announced to the cluster, so that differences between members are
+	// detected.
 	depositSettings string
 	// memberTransport sends requests to the Raft ports of other members.
 	memberTransport http.RoundTripper
@@ -124,8 +125,9 @@ type components struct {
 	beaconControllers   []node.Controller
 }
 
-// assemble creates all components of a node. It opens the data folder only after it has read the files given in flags and
-// opened the API and Raft ports. A failure in those earlier steps therefore leaves the data untouched.
+// assemble creates all components of a node. It opens the data folder only after it has read the
+// files given in flags and opened the API and Raft ports. A failure in those earlier steps
+// therefore leaves the data untouched.
 func (o *options) assemble(ctx context.Context, queue *logqueue.Queue) (_ *components, err error) {
 	log := queue.Logger()
 	c := &components{log: log, logQueue: queue, origins: tracing.NewOrigins(), requestLevel: o.observability.level}
@@ -292,7 +294,8 @@ func (o *options) addAPI(
 	return nil
 }
 
-// apiConfig returns the configuration of the API. The caller adds the parts that depend on the chain.
+// apiConfig returns the configuration of the API. The caller adds the parts that depend on the
+// chain.
 func (o *options) apiConfig(c *components, callers access.Config) api.Config {
 	return api.Config{
 		HTTP: httpserver.Config{
@@ -360,8 +363,8 @@ func (c *components) readinessNotes() []node.Check {
 	return list
 }
 
-// cloudsOffNote returns the /readyz line for --logical-clouds off. The line reports a failure if logical clouds exist,
-// because their certificates are not renewed and will expire.
+// cloudsOffNote returns the /readyz line for --logical-clouds off. The line reports a failure if
+// logical clouds exist, because their certificates are not renewed and will expire.
 func cloudsOffNote(view *fsm.View) node.Check {
 	for range view.AllClouds() {
 		return node.Check{

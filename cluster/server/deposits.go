@@ -24,7 +24,8 @@ import (
 const (
 	flagDeposits = "deposits"
 	weiPerGwei   = 1_000_000_000
-	// maxFeeGwei is the upper limit of --max-fee-gwei: one ETH per gas. A higher value must be a typing error.
+	// maxFeeGwei is the upper limit of --max-fee-gwei: one ETH per gas. A higher value must be a
+	// typing error.
 	maxFeeGwei = 1_000_000_000
 )
 
@@ -42,7 +43,8 @@ type depositOptions struct {
 	secondsPerSlot int64
 	slotsPerEpoch  int64
 	preset         string
-	// learned has the parameters of a custom network, as the beacon node returned them. The keys are flag names.
+	// learned has the parameters of a custom network, as the beacon node returned them. The keys
+	// are flag names.
 	learned                map[string]string
 	contract, forkVersion  string
 	confirmations          uint64
@@ -119,9 +121,9 @@ func (o *depositOptions) check(exits bool) error {
 	return err
 }
 
-// config returns the configuration of the deposit controller. Without an execution client there are no deposits, so it
-// rejects the deposit flags. If exits is true, it still accepts the flags that identify the network, because the node needs
-// them to watch for validator exits.
+// config returns the configuration of the deposit controller. Without an execution client there are
+// no deposits, so it rejects the deposit flags. If exits is true, it still accepts the flags that
+// identify the network, because the node needs them to watch for validator exits.
 func (o *depositOptions) config(exits bool) (deposits.Config, error) {
 	return o.configWith(exits, funding.FromKeystore)
 }
@@ -209,14 +211,17 @@ func (o *depositOptions) seedStartIndexes() (starts []uint64) {
 	return starts
 }
 
-// mayLackDepositEvents reports whether the network can have genesis validators without a DepositEvent. Those of mainnet made deposits.
+// mayLackDepositEvents reports whether the network can have genesis validators without a
+// DepositEvent. Those of mainnet made deposits.
 func (o *depositOptions) mayLackDepositEvents() bool { return o.network != "mainnet" }
 
-// disabled reports whether deposits are disabled. Pods can then get only existing keys that no other pod holds.
+// disabled reports whether deposits are disabled. Pods can then get only existing keys that no
+// other pod holds.
 func (o *depositOptions) disabled() bool { return o.onOff == "off" }
 
-// rejectUnusedFlags is for nodes without an execution client. It rejects the deposit flags, because they would have no effect.
-// --network is allowed, because it also determines the minimum quarantine of released keys (--rest-after-proof).
+// rejectUnusedFlags is for nodes without an execution client. It rejects the deposit flags, because
+// they would have no effect. --network is allowed, because it also determines the minimum
+// quarantine of released keys (--rest-after-proof).
 func (o *depositOptions) rejectUnusedFlags(exits bool) (err error) {
 	used := []string{
 		"network", "genesis-time", "genesis-validators-root", "fork-version", "seconds-per-slot", "slots-per-epoch", "preset", flagDeposits,
@@ -225,7 +230,8 @@ func (o *depositOptions) rejectUnusedFlags(exits bool) (err error) {
 		used = append(used, "chain-id", "fork-version", "deposit-contract")
 	}
 	if exits && o.mayLackDepositEvents() {
-		used = append(used, "seed-start-indexes") // The beacon node serves the search for genesis validators.
+		// The beacon node serves the search for genesis validators.
+		used = append(used, "seed-start-indexes")
 	}
 	o.flags.VisitAll(func(f *pflag.Flag) {
 		if f.Changed && !slices.Contains(used, f.Name) && err == nil {
@@ -235,7 +241,8 @@ func (o *depositOptions) rejectUnusedFlags(exits bool) (err error) {
 	return err
 }
 
-// depositEvents returns a function that reports the progress of the deposit index, or nil if the node has no execution client.
+// depositEvents returns a function that reports the progress of the deposit index, or nil if the
+// node has no execution client.
 func depositEvents(cfg deposits.Config, x *depositindex.Index) func() wire.DepositEvents {
 	if len(cfg.RPC) == 0 {
 		return nil

@@ -62,10 +62,12 @@ func TestDocumentationShowsCommandsThatExist(t *testing.T) {
 	require.Greater(t, count, 100, "the documentation shows commands in another format")
 }
 
-// suggestedCommand matches a command and its flags within a message. The message may go on in words, so the match can be too long.
+// suggestedCommand matches a command and its flags within a message. The message may go on in
+// words, so the match can be too long.
 var suggestedCommand = regexp.MustCompile(`(?:^|[\s"'(:` + "`" + `])keysteward ((?:[a-z][a-z-]* ?)+)((?:--[a-z-]+ ?)*)`)
 
-// noCommand matches the other uses of the program's name: as a noun, and in the labels of cryptographic keys.
+// noCommand matches the other uses of the program's name: as a noun, and in the labels of
+// cryptographic keys.
 var noCommand = regexp.MustCompile(`^(to|is|wrote|node|backups|backup file|audit record|browser|key-encryption|kms|tpm|passphrase)\b`)
 
 func TestMessagesSuggestCommandsThatExist(t *testing.T) {
@@ -90,7 +92,8 @@ func TestMessagesSuggestCommandsThatExist(t *testing.T) {
 	require.Greater(t, count, 100, "messages suggest commands in another format")
 }
 
-// messages returns the string literals of the program's source files, and the text of its templates, by their paths.
+// messages returns the string literals of the program's source files, and the text of its
+// templates, by their paths.
 func messages(t *testing.T) map[string]string {
 	t.Helper()
 	texts := make(map[string]string)

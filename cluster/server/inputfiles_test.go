@@ -30,8 +30,9 @@ var (
 	fileUsage = regexp.MustCompile(`\bfile\b|PEM`)
 	// pathArgument matches such an argument in a usage line.
 	pathArgument = regexp.MustCompile(`FILE|DIR|FOLDER|PATH`)
-	// notRead matches inputs that fileUsage finds, but that commands write or do not read at their start.
-	// hold never gets --memory, so it cannot stop processes. Package schedule tests S3 credentials.
+	// notRead matches inputs that fileUsage finds, but that commands write or do not read at their
+	// start. hold never gets --memory, so it cannot stop processes. Package schedule tests S3
+	// credentials.
 	notRead = regexp.MustCompile(`--(out|output|output-file|mnemonic-out|audit-file|network|layout|backup-s3-credentials-file)$|` +
 		`allocate --slashing-protection|signer-proxy --create-key-file|hold --(memory|c)|server --seal`)
 )
@@ -86,7 +87,8 @@ func newFileBench(t *testing.T) *fileBench {
 	ca := pkitest.NewAuthority(t, "ca")
 	hosts := []string{"127.0.0.1"}
 	front := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodGet && (r.URL.Path == "/v1/seed" || r.URL.Path == "/v1/keys") { // some commands ask before they read files
+		if r.Method == http.MethodGet && (r.URL.Path == "/v1/seed" || r.URL.Path == "/v1/keys") {
+			// some commands ask before they read files
 			w.Header().Set("Content-Type", "application/json")
 			fmt.Fprint(w, `{"installed":true,"fingerprint":"00","recipient":{}}`)
 			return
@@ -201,7 +203,8 @@ func (b *fileBench) run(in input, content string) string {
 	return strings.ReplaceAll(out.String(), filepath.Dir(path), "FOLDER")
 }
 
-// The commands run one after another, and no server starts. So this test runs without the race detector, as those of package cli do.
+// The commands run one after another, and no server starts. So this test runs without the race
+// detector, as those of package cli do.
 //
 //nolint:paralleltest // replaces the process's standard error
 func TestInputFiles(t *testing.T) {

@@ -17,7 +17,8 @@ import (
 	"github.com/keysteward/keysteward/node/link"
 )
 
-// listenOptions are the flags for this node's API and Raft ports, and for the nodes that bootstrap the cluster.
+// listenOptions are the flags for this node's API and Raft ports, and for the nodes that bootstrap
+// the cluster.
 type listenOptions struct {
 	apiAddr, apiAdvertise   string
 	raftAddr, raftAdvertise string
@@ -89,8 +90,8 @@ func (o *listenOptions) open(ctx context.Context, c *components) (err error) {
 
 var errNotAPeer = errors.New("--peers does not include this node")
 
-// initialMembers parses --peers, which lists the nodes that bootstrap the cluster. It fails unless this node is in that list,
-// matches the list's naming pattern, or was started with --invited.
+// initialMembers parses --peers, which lists the nodes that bootstrap the cluster. It fails unless
+// this node is in that list, matches the list's naming pattern, or was started with --invited.
 func (o *listenOptions) initialMembers(name string) ([]membership.Peer, error) {
 	if len(o.peers) == 0 {
 		return nil, fmt.Errorf("--peers is required: NAME=HOST:PORT of every founding member, --peers %s=%s for a cluster of one",
@@ -129,13 +130,15 @@ func (o *listenOptions) raftHost() string {
 	return host
 }
 
-// reservedFiles is the number of file descriptors that the connections of clients must leave free. They are needed for up to
-// 1,024 connections between members, for the log, and for the connections to the chain and to Kubernetes.
+// reservedFiles is the number of file descriptors that the connections of clients must leave free.
+// They are needed for up to 1,024 connections between members, for the log, and for the connections
+// to the chain and to Kubernetes.
 const reservedFiles = 1536
 
-// connectionLimit returns the maximum number of connections on each port for clients: the API's and the signer's. That is
-// --max-connections, unless the process's limit on open files requires a lower number. If clients used all file descriptors,
-// other members could not connect. The ports get equal parts, so that many clients of the API cannot close validators' connections.
+// connectionLimit returns the maximum number of connections on each port for clients: the API's and
+// the signer's. That is --max-connections, unless the process's limit on open files requires a
+// lower number. If clients used all file descriptors, other members could not connect. The ports
+// get equal parts, so that many clients of the API cannot close validators' connections.
 func (o *listenOptions) connectionLimit(withSigner bool, log *slog.Logger) int {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
@@ -154,9 +157,9 @@ func (o *listenOptions) connectionLimit(withSigner bool, log *slog.Logger) int {
 	return allowed
 }
 
-// allowedConnections returns how many connections each port for clients may have if the process may open the given number of
-// files. It leaves reservedFiles descriptors for other uses. With a low limit, the ports together still get half of the
-// descriptors, and never fewer than 16.
+// allowedConnections returns how many connections each port for clients may have if the process may
+// open the given number of files. It leaves reservedFiles descriptors for other uses. With a low
+// limit, the ports together still get half of the descriptors, and never fewer than 16.
 func allowedConnections(files uint64, withSigner bool) int {
 	const enough = 1 << 30
 	files = min(files, enough)

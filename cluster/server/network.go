@@ -67,7 +67,8 @@ func (o *depositOptions) resolveNetwork() (validator.Network, error) {
 	return n, nil
 }
 
-// networkIdentity returns what the flags say about the network, or nil if they say nothing. Invalid flags are reported where they are used.
+// networkIdentity returns what the flags say about the network, or nil if they say nothing. Invalid
+// flags are reported where they are used.
 func (o *depositOptions) networkIdentity() *fsmpb.Network {
 	n := &fsmpb.Network{ChainId: o.chainID, GenesisTime: o.customGenesisTime()}
 	if public, err := validator.NetworkByName(o.network); err == nil {
@@ -81,8 +82,8 @@ func (o *depositOptions) networkIdentity() *fsmpb.Network {
 	return n
 }
 
-// splitNetworkIdentity divides [depositOptions.networkIdentity] into what the operator gave, and what the node
-// learned from a beacon node or from its data folder.
+// splitNetworkIdentity divides [depositOptions.networkIdentity] into what the operator gave, and
+// what the node learned from a beacon node or from its data folder.
 func (o *depositOptions) splitNetworkIdentity() (given, learned *fsmpb.Network) {
 	given = o.networkIdentity()
 	learned = &fsmpb.Network{}
@@ -104,7 +105,8 @@ func (o *depositOptions) splitNetworkIdentity() (given, learned *fsmpb.Network) 
 	return given, learned
 }
 
-// customGenesisTime returns 0 on a public network, whose genesis never changes, and if the time is unknown.
+// customGenesisTime returns 0 on a public network, whose genesis never changes, and if the time is
+// unknown.
 func (o *depositOptions) customGenesisTime() uint64 {
 	if o.network != networkCustom {
 		return 0
@@ -112,7 +114,8 @@ func (o *depositOptions) customGenesisTime() uint64 {
 	return uint64(max(0, o.genesisTime))
 }
 
-// beaconChain returns the chain parameters that slashing protection needs, or nil if the flags do not define them.
+// beaconChain returns the chain parameters that slashing protection needs, or nil if the flags do
+// not define them.
 func (o *depositOptions) beaconChain() (*validators.Chain, error) {
 	c := &validators.Chain{SecondsPerSlot: o.secondsPerSlot, SlotsPerEpoch: o.slotsPerEpoch}
 	if c.SecondsPerSlot < 1 || c.SlotsPerEpoch < 1 {
@@ -150,8 +153,9 @@ func (o *depositOptions) beaconChain() (*validators.Chain, error) {
 
 const networkTimeout = 5 * time.Second
 
-// learnNetwork asks the beacon node for the parameters of a custom network, unless the data folder already has matching
-// parameters. It fills in the flags that were not given, and fails if a given flag differs from the answer.
+// learnNetwork asks the beacon node for the parameters of a custom network, unless the data folder
+// already has matching parameters. It fills in the flags that were not given, and fails if a given
+// flag differs from the answer.
 func (o *options) learnNetwork(ctx context.Context) error {
 	d := &o.deposits
 	if o.beaconAPI == "" || d.network != networkCustom {
@@ -201,7 +205,8 @@ func (o *options) needsNetworkParameters() bool {
 	return !hasIdentity || (needsGenesis && !hasGenesis)
 }
 
-// askBeaconNodes returns the answer that most beacon nodes give, so that one misconfigured node does not decide. In a tie, the first wins.
+// askBeaconNodes returns the answer that most beacon nodes give, so that one misconfigured node
+// does not decide. In a tie, the first wins.
 func askBeaconNodes(ctx context.Context, services *outside.Services, urls []string) (best beacon.Parameters, err error) {
 	answers := make([]beacon.Parameters, len(urls))
 	failures := make([]error, len(urls))
@@ -246,8 +251,8 @@ func (o *depositOptions) setNetwork(answers map[string]string) error {
 	return nil
 }
 
-// storeNetwork writes the network parameters to the data folder if they were just fetched from the beacon node. The data
-// folder must be open.
+// storeNetwork writes the network parameters to the data folder if they were just fetched from the
+// beacon node. The data folder must be open.
 func (o *depositOptions) storeNetwork(dataDir string) error {
 	if o.learned == nil {
 		return nil
@@ -261,8 +266,8 @@ const (
 	cacheInterval = time.Second
 )
 
-// networkCache is a file in the data folder with the network parameters that a beacon node returned. It lets a node start and sign
-// while its beacon node is down.
+// networkCache is a file in the data folder with the network parameters that a beacon node
+// returned. It lets a node start and sign while its beacon node is down.
 type networkCache struct {
 	dataDir string
 	// values is keyed by the names of flags.
@@ -290,11 +295,13 @@ func (c *networkCache) write() error {
 	return nil
 }
 
-// syncGenesisTime keeps the file's genesis time equal to the recorded one until ctx ends. So a restart is enough after the record was
-// corrected, or after the node learned its time from a misconfigured beacon node.
+// syncGenesisTime keeps the file's genesis time equal to the recorded one until ctx ends. So a
+// restart is enough after the record was corrected, or after the node learned its time from a
+// misconfigured beacon node.
 func (c *networkCache) syncGenesisTime(ctx context.Context, view func() *fsm.View, log *slog.Logger) {
 	for ended := false; !ended; {
-		ended = sleep.For(ctx, cacheInterval) != nil // The last comparison covers a restart right after a correction.
+		// The last comparison covers a restart right after a correction.
+		ended = sleep.For(ctx, cacheInterval) != nil
 		seconds := view().Meta().GetNetwork().GetGenesisTime()
 		recorded := strconv.FormatUint(seconds, 10)
 		if seconds == 0 || c.values["genesis-time"] == recorded {
@@ -307,7 +314,8 @@ func (c *networkCache) syncGenesisTime(ctx context.Context, view func() *fsm.Vie
 	}
 }
 
-// addGenesis adds the components that watch and record the genesis time of a custom network. It must run before the node is opened.
+// addGenesis adds the components that watch and record the genesis time of a custom network. It
+// must run before the node is opened.
 func (o *options) addGenesis(c *components) error {
 	if o.beaconAPI == "" || o.deposits.network != networkCustom {
 		return nil

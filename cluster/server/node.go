@@ -79,8 +79,8 @@ func (o *nodeOptions) open(c *components, network *fsmpb.Network) (err error) {
 	return nil
 }
 
-// diskSpace is the value of --min-free-disk. The field bytes has the meaning of [node.Config.MinFreeDisk]: 0 selects the
-// default, and a negative number disables the check.
+// diskSpace is the value of --min-free-disk. The field bytes has the meaning of
+// [node.Config.MinFreeDisk]: 0 selects the default, and a negative number disables the check.
 type diskSpace struct {
 	text  string
 	bytes int64

@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// options are the flags of `keysteward server`, grouped by topic. Each group registers and checks its flags, and creates the
-// components that they enable.
+// options are the flags of `keysteward server`, grouped by topic. Each group registers and checks
+// its flags, and creates the components that they enable.
 type options struct {
 	// version is the version of the program.
 	version string
@@ -108,8 +108,8 @@ func FlagGroups() []FlagGroup {
 	return groups
 }
 
-// check validates the flags. Its errors are final: systemd does not restart the service after them. So it must not depend on any
-// file, device, address or host name.
+// check validates the flags. Its errors are final: systemd does not restart the service after them.
+// So it must not depend on any file, device, address or host name.
 func (o *options) check() error {
 	for _, required := range []struct{ flag, value string }{
 		{"name", o.node.name}, {"data-dir", o.node.dataDir}, {"seal", strings.Join(o.seal, ",")},
@@ -169,7 +169,8 @@ func (o *options) checkPeers() error {
 	return err
 }
 
-// checkChain checks the flags about the network, and those of deposits and the signer that depend on it.
+// checkChain checks the flags about the network, and those of deposits and the signer that depend
+// on it.
 func (o *options) checkChain() error {
 	if o.beaconAPI == "" && o.beaconHeadersFile != "" {
 		return errors.New("--beacon-api is missing: --beacon-api-headers-file needs it")

@@ -421,7 +421,8 @@ func TestNoFlagTakesASecret(t *testing.T) {
 	require.Greater(t, seen, 50)
 }
 
-// logOfFailedStart returns the log of a server that lacks its required flags. It replaces os.Stderr meanwhile.
+// logOfFailedStart returns the log of a server that lacks its required flags. It replaces os.Stderr
+// meanwhile.
 func logOfFailedStart(t *testing.T) string {
 	t.Helper()
 	file, err := os.Create(filepath.Join(t.TempDir(), "log"))

@@ -19,7 +19,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
-// addOverview configures the cluster overview, including the status reports that the members exchange for it.
+// addOverview configures the cluster overview, including the status reports that the members
+// exchange for it.
 func (o *options) addOverview(c *components, d deposits.Config) {
 	c.memberTransport = c.link.Client(time.Minute).Transport
 	c.overview = overview.Config{
@@ -42,7 +43,8 @@ func (o *options) addOverview(c *components, d deposits.Config) {
 	}
 }
 
-// memberHandlers returns the handlers for requests from other members, except for the requests about membership.
+// memberHandlers returns the handlers for requests from other members, except for the requests
+// about membership.
 func (c *components) memberHandlers() map[string]http.Handler {
 	handlers := map[string]http.Handler{
 		overview.ReportPath:    c.overview.Reports,
@@ -105,7 +107,8 @@ func (c *components) ownReport(version string) overview.Report {
 	return r
 }
 
-// signsWithToken reports whether a pod stops signing without a valid token: it uses the remote signer, or renews a lease.
+// signsWithToken reports whether a pod stops signing without a valid token: it uses the remote
+// signer, or renews a lease.
 func (c *components) signsWithToken(p podtoken.Pod) bool {
 	view := c.node.View()
 	if view.PoolPod(&fsmpb.Pod{Namespace: p.Namespace, Name: p.Name, Uid: p.UID}) != nil {

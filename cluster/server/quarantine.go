@@ -16,13 +16,14 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
-// defaultQuarantine is how long a key stays unassigned after its last holder is proven to have stopped. It is two epochs,
-// which covers the rest of the current epoch and all of the next.
+// defaultQuarantine is how long a key stays unassigned after its last holder is proven to have
+// stopped. It is two epochs, which covers the rest of the current epoch and all of the next.
 const defaultQuarantine = 2 * 32 * 12 * time.Second
 
-// minLease is the shortest allowed lease. The cluster's replicated clock advances in ticks of at most [fsm.MaxTickMS], so a
-// lease can expire one tick early. A pod stops signing halfway through its lease. If the lease lasts at least three ticks,
-// the pod therefore stops before the earliest possible expiry.
+// minLease is the shortest allowed lease. The cluster's replicated clock advances in ticks of at
+// most [fsm.MaxTickMS], so a lease can expire one tick early. A pod stops signing halfway through
+// its lease. If the lease lasts at least three ticks, the pod therefore stops before the earliest
+// possible expiry.
 const minLease = 3 * fsm.MaxTickMS * time.Millisecond
 
 // quarantineOptions are the flags about when a released key can be assigned again.
@@ -65,7 +66,8 @@ func (o *quarantineOptions) checkWitness(kubernetes string) error {
 		o.witness, validators.WitnessKubernetes, validators.WitnessOperator, validators.WitnessNone)
 }
 
-// watchPods creates the pod watcher if Kubernetes is configured to provide the proof that a pod has stopped (--witness).
+// watchPods creates the pod watcher if Kubernetes is configured to provide the proof that a pod has
+// stopped (--witness).
 func (o *quarantineOptions) watchPods(c *components, callers *callerOptions, registry prometheus.Registerer) error {
 	if o.witness != validators.WitnessKubernetes {
 		return nil

@@ -16,12 +16,13 @@ import (
 // This file reports problems with which a node keeps working: a wrong clock, output and files that
 // hang, and unlocked memory. They appear in /readyz and in metrics, but do not affect readiness.
 
-// clockNote returns the /readyz line that says whether this node's clock agrees with the cluster. The line does not affect
-// readiness, because a node with a wrong clock still works.
+// clockNote returns the /readyz line that says whether this node's clock agrees with the cluster.
+// The line does not affect readiness, because a node with a wrong clock still works.
 func (c *components) clockNote() node.Check {
 	clock := c.node.WallClock()
 	err := clock.Outvoted()
-	if err == nil && c.signer != nil { // The signer follows the median even if the comparison is undecided.
+	if err == nil && c.signer != nil {
+		// The signer follows the median even if the comparison is undecided.
 		err = c.signer.CheckClock()
 	}
 	switch {
@@ -42,8 +43,8 @@ func (c *components) clockMetric() prometheus.Collector {
 // logBlockedAfter is how long standard error may block before /readyz mentions it.
 const logBlockedAfter = time.Second
 
-// hangNotes returns /readyz lines about blocked log output and about file reloads that hang. The node keeps working in both
-// cases.
+// hangNotes returns /readyz lines about blocked log output and about file reloads that hang. The
+// node keeps working in both cases.
 func (c *components) hangNotes() []node.Check {
 	var list []node.Check
 	if behind := c.logQueue.Behind(); behind >= logBlockedAfter {
@@ -58,7 +59,8 @@ func (c *components) hangNotes() []node.Check {
 	return list
 }
 
-// hangMetrics returns metrics about hangs that the node works around: in log output, file reloads and DNS lookups.
+// hangMetrics returns metrics about hangs that the node works around: in log output, file reloads
+// and DNS lookups.
 func (c *components) hangMetrics() []prometheus.Collector {
 	return []prometheus.Collector{
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
@@ -73,8 +75,8 @@ func (c *components) hangMetrics() []prometheus.Collector {
 	}
 }
 
-// logUnlockedMemory logs a warning the first time that memory for secrets cannot be locked. That can happen long after the
-// start, when the keys outgrow the limit on locked memory.
+// logUnlockedMemory logs a warning the first time that memory for secrets cannot be locked. That
+// can happen long after the start, when the keys outgrow the limit on locked memory.
 func (c *components) logUnlockedMemory(ctx context.Context) error {
 	// Locking one page as a test makes the warning appear even before a new node has any secrets.
 	harden.FreePages(harden.NewPages(1))
@@ -87,8 +89,8 @@ func (c *components) logUnlockedMemory(ctx context.Context) error {
 	return nil
 }
 
-// memoryNotes returns a line for /readyz while some secrets are in unlocked memory. The line is a failure only if the
-// machine can swap.
+// memoryNotes returns a line for /readyz while some secrets are in unlocked memory. The line is a
+// failure only if the machine can swap.
 func memoryNotes() []node.Check {
 	bytes, reason := harden.Unlocked()
 	if bytes == 0 {

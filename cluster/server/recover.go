@@ -28,8 +28,8 @@ type recoverOptions struct {
 	inspect, yes       bool
 }
 
-// newRecoverCommand returns "cluster recover". The command is not in the client package, because it works on a node's
-// data folder.
+// newRecoverCommand returns "cluster recover". The command is not in the client package, because it
+// works on a node's data folder.
 func newRecoverCommand() *cobra.Command {
 	var o recoverOptions
 	cmd := &cobra.Command{

@@ -18,7 +18,8 @@ func TestReleasedCommandsStay(t *testing.T) {
 	AddCommands(root, "test")
 	root.InitDefaultCompletionCmd()
 	commands, variables := listed(root)
-	// The released alias describe is now a command. It counts only while it takes all that get takes.
+	// The released alias describe is now a command. It counts only while it takes all that get
+	// takes.
 	if len(interfaces.Removed(linesBelow(commands, "get"), linesBelow(commands, "describe"))) == 0 {
 		commands = append(commands, "keysteward get alias describe")
 	}

@@ -11,8 +11,9 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// run serves until the context ends or the node fails. Then it shuts down in this order: it rejects new work, transfers
-// leadership, waits for load balancers to notice (--drain), and finishes the open requests.
+// run serves until the context ends or the node fails. Then it shuts down in this order: it rejects
+// new work, transfers leadership, waits for load balancers to notice (--drain), and finishes the
+// open requests.
 func (c *components) run(ctx context.Context, o *nodeOptions) error {
 	c.node.Start(c.controllers()...)
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -102,7 +103,8 @@ func (c *components) backgroundTasks() []func(context.Context) error {
 }
 
 const (
-	// stopTimeout is how long the background goroutines may take to stop, in addition to --shutdown-timeout.
+	// stopTimeout is how long the background goroutines may take to stop, in addition to
+	// --shutdown-timeout.
 	stopTimeout = 20 * time.Second
 	// closeTimeout limits closing the node, which includes waiting for the leader's controllers.
 	closeTimeout = 30 * time.Second
@@ -110,8 +112,9 @@ const (
 
 var errStillRunning = errors.New("shutdown timed out: exiting with goroutines still running")
 
-// callWithTimeout calls do and waits for it, but no longer than limit, because a process that hangs would never be restarted. After a
-// timeout, the error wraps errStillRunning and contains the stacks of all goroutines.
+// callWithTimeout calls do and waits for it, but no longer than limit, because a process that hangs
+// would never be restarted. After a timeout, the error wraps errStillRunning and contains the
+// stacks of all goroutines.
 func callWithTimeout(limit time.Duration, do func() error) error {
 	done := make(chan error, 1)
 	// If do hangs, this goroutine remains until the process exits.
@@ -126,7 +129,8 @@ func callWithTimeout(limit time.Duration, do func() error) error {
 	}
 }
 
-// close closes the node and its files. It may only be called after all goroutines of run have ended.
+// close closes the node and its files. It may only be called after all goroutines of run have
+// ended.
 func (c *components) close() error {
 	return errors.Join(c.node.Close(), c.deposits.Index().Close(), c.closeAuditFile())
 }

@@ -111,8 +111,8 @@ func (o *options) openSigner(ctx context.Context, c *components, keys signer.Key
 	return nil
 }
 
-// newConfirmer creates the component that checks attestations against the beacon nodes before they are signed. It returns nil
-// without --confirm-attestations.
+// newConfirmer creates the component that checks attestations against the beacon nodes before they
+// are signed. It returns nil without --confirm-attestations.
 func (o *options) newConfirmer(c *components, chain *validators.Chain) (*beacon.Confirmer, error) {
 	if o.signer.confirmAttestations == 0 {
 		return nil, nil
@@ -126,7 +126,8 @@ func (o *options) newConfirmer(c *components, chain *validators.Chain) (*beacon.
 	return beacon.NewConfirmer(cfg, o.signer.confirmation(), chain.GenesisTime, slot, c.signerNetwork.SlotsPerEpoch)
 }
 
-// newForkVersions creates the component that knows the superseded fork versions. It returns nil without --beacon-api.
+// newForkVersions creates the component that knows the superseded fork versions. It returns nil
+// without --beacon-api.
 func (o *options) newForkVersions(c *components, chain *validators.Chain) (*beacon.ForkVersions, error) {
 	if o.beaconAPI == "" {
 		return nil, nil
@@ -140,8 +141,9 @@ func (o *options) newForkVersions(c *components, chain *validators.Chain) (*beac
 	return beacon.NewForkVersions(cfg, chain.GenesisTime, slot, c.signerNetwork.SlotsPerEpoch)
 }
 
-// whyUnfitToLead returns why this node should not be the leader, or an empty string. The possible reasons are an invalid certificate,
-// a disputed network and a wall clock that differs from the signer's time, even if it is not outvoted.
+// whyUnfitToLead returns why this node should not be the leader, or an empty string. The possible
+// reasons are an invalid certificate, a disputed network and a wall clock that differs from the
+// signer's time, even if it is not outvoted.
 func (c *components) whyUnfitToLead() string {
 	if s := c.openedSigner.Load(); s != nil {
 		if err := s.CheckClock(); err != nil {
@@ -154,7 +156,8 @@ func (c *components) whyUnfitToLead() string {
 	return c.certificates.whyUnfitToLead()
 }
 
-// exitDomain returns the function that provides the signing domain of voluntary exits, or nil without --signer-operations.
+// exitDomain returns the function that provides the signing domain of voluntary exits, or nil
+// without --signer-operations.
 func (o *signerOptions) exitDomain(cfg validators.Config) func(context.Context) (message.ExitDomain, error) {
 	if !o.operations {
 		return nil

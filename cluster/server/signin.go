@@ -82,8 +82,8 @@ func (o *signInOptions) check() error {
 
 var emailDomain = regexp.MustCompile(`^[A-Za-z0-9-]+(\.[A-Za-z0-9-]+)*$`)
 
-// securePath returns the path of a URL, and whether requests to the URL are safe from eavesdropping. They are safe if the
-// URL uses https or a loopback host.
+// securePath returns the path of a URL, and whether requests to the URL are safe from
+// eavesdropping. They are safe if the URL uses https or a loopback host.
 func securePath(text string) (path string, ok bool) {
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" || u.User != nil || u.RawQuery+u.Fragment != "" {

@@ -46,8 +46,8 @@ func (o *statefulSetOptions) check(kubernetes string) error {
 	return nil
 }
 
-// open creates two components: a watcher that tracks the StatefulSet's number of replicas, and a controller that labels the
-// leader's pod.
+// open creates two components: a watcher that tracks the StatefulSet's number of replicas, and a
+// controller that labels the leader's pod.
 func (o *statefulSetOptions) open(c *components, source string) error {
 	if source == "" {
 		return nil

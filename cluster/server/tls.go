@@ -55,7 +55,8 @@ func (t *tlsOptions) check(listen *listenOptions) error {
 	return nil
 }
 
-// certificates has the certificate sources of the API port and the Raft port. A source is nil if its port has no TLS.
+// certificates has the certificate sources of the API port and the Raft port. A source is nil if
+// its port has no TLS.
 type certificates struct {
 	api, raft *pki.Source
 }
@@ -102,7 +103,8 @@ func (c certificates) sources() []*pki.Source {
 	return list
 }
 
-// checks returns a readiness check for each port with TLS, because clients reject a port whose certificates are not valid.
+// checks returns a readiness check for each port with TLS, because clients reject a port whose
+// certificates are not valid.
 func (c certificates) checks() []node.Check {
 	var list []node.Check
 	for _, s := range c.sources() {
@@ -112,8 +114,9 @@ func (c certificates) checks() []node.Check {
 	return list
 }
 
-// whyUnfitToLead returns why this node should not lead, or an empty string. A node with expired certificates keeps its open
-// connections to other members and could stay the leader, although no client can connect to it.
+// whyUnfitToLead returns why this node should not lead, or an empty string. A node with expired
+// certificates keeps its open connections to other members and could stay the leader, although no
+// client can connect to it.
 func (c certificates) whyUnfitToLead() string {
 	for _, check := range c.checks() {
 		if !check.OK {
@@ -133,8 +136,9 @@ func (c certificates) registerMetrics(r prometheus.Registerer) error {
 	return nil
 }
 
-// checkCAs returns what is wrong with the certificate authorities in use. No cluster is bootstrapped with such a fault. One
-// that exists keeps running and reports it, because its validators would otherwise stop at an upgrade.
+// checkCAs returns what is wrong with the certificate authorities in use. No cluster is
+// bootstrapped with such a fault. One that exists keeps running and reports it, because its
+// validators would otherwise stop at an upgrade.
 func (c certificates) checkCAs() error {
 	if c.api != nil && c.raft != nil {
 		if callers, members := c.raft.Covers(c.api); callers != nil {
@@ -158,14 +162,16 @@ func (c certificates) caNotes() []node.Check {
 	return nil
 }
 
-// refuseUnsuitableCAs refuses to start a node whose certificate authorities cannot lead to a safe, working cluster.
+// refuseUnsuitableCAs refuses to start a node whose certificate authorities cannot lead to a safe,
+// working cluster.
 func (c *components) refuseUnsuitableCAs(ctx context.Context) error {
 	fault := c.certificates.checkCAs()
 	if fault == nil {
 		return nil
 	}
 	if raft := c.certificates.raft; raft != nil && !c.node.HasState() {
-		// The members would reject this node, so it could not even ask them whether a cluster exists.
+		// The members would reject this node, so it could not even ask them whether a cluster
+		// exists.
 		if err := raft.Unsuitable(); err != nil {
 			return fmt.Errorf("--raft-tls-cert, --raft-tls-ca: %w", err)
 		}

@@ -23,29 +23,32 @@ func (e *BrokenError) Error() string {
 // Unwrap returns the reason.
 func (e *BrokenError) Unwrap() error { return e.Err }
 
-// Chain verifies a sequence of audit records. Each record's hash must match its fields and the previous record's hash.
+// Chain verifies a sequence of audit records. Each record's hash must match its fields and the
+// previous record's hash.
 type Chain struct {
 	head Head
-	// anchorUnknown is set while the hash of the previous record is unknown. The next record's hash cannot be verified then.
+	// anchorUnknown is set while the hash of the previous record is unknown. The next record's hash
+	// cannot be verified then.
 	anchorUnknown bool
-	// expected lists the saved record hashes from [Chain.Expect] that still have to be compared with their records.
+	// expected lists the saved record hashes from [Chain.Expect] that still have to be compared
+	// with their records.
 	expected []Head
 }
 
-// NewChain returns a chain that starts after anchor, which identifies the record before the first one to verify. If anchor
-// has no hash, the first record cannot be verified.
+// NewChain returns a chain that starts after anchor, which identifies the record before the first
+// one to verify. If anchor has no hash, the first record cannot be verified.
 func NewChain(anchor Head) *Chain {
 	c := &Chain{}
 	c.skip(anchor)
 	return c
 }
 
-// Expect registers heads (sequence number and hash of a record) that the caller saved earlier. When the chain reaches the
-// record with such a number, that record must have the saved hash.
+// Expect registers heads (sequence number and hash of a record) that the caller saved earlier. When
+// the chain reaches the record with such a number, that record must have the saved hash.
 func (c *Chain) Expect(heads ...Head) { c.expected = append(c.expected, heads...) }
 
-// Unseen returns the saved record hashes from [Chain.Expect] that are still unchecked, because verification has not reached
-// their records.
+// Unseen returns the saved record hashes from [Chain.Expect] that are still unchecked, because
+// verification has not reached their records.
 func (c *Chain) Unseen() []Head { return slices.Clone(c.expected) }
 
 // Next verifies one record. The error is a [BrokenError].
@@ -65,8 +68,8 @@ func (c *Chain) Next(r Record) error {
 	return c.compare()
 }
 
-// compare checks the current record's hash against the hashes that the caller saved for this record earlier, if there are any
-// (see [Chain.Expect]).
+// compare checks the current record's hash against the hashes that the caller saved for this record
+// earlier, if there are any (see [Chain.Expect]).
 func (c *Chain) compare() error {
 	if c.anchorUnknown {
 		return nil
@@ -80,8 +83,9 @@ func (c *Chain) compare() error {
 	return nil
 }
 
-// Skip makes the chain continue after the record that anchor identifies, because the records in between were dropped. It
-// returns a [BrokenError] if anchor lies before the chain's current position, or if its hash differs from an expected one.
+// Skip makes the chain continue after the record that anchor identifies, because the records in
+// between were dropped. It returns a [BrokenError] if anchor lies before the chain's current
+// position, or if its hash differs from an expected one.
 func (c *Chain) Skip(anchor Head) error {
 	if anchor.Seq < c.head.Seq {
 		return &BrokenError{Seq: c.head.Seq, Why: fmt.Sprintf("record %d comes after it", anchor.Seq+1)}

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// fieldReader reads words of the form NAME=VALUE in the order in which they were written. Text later in the detail therefore
-// cannot pose as an earlier field.
+// fieldReader reads words of the form NAME=VALUE in the order in which they were written. Text
+// later in the detail therefore cannot pose as an earlier field.
 type fieldReader struct {
 	rest string
 	// failed is set once a required field is missing or invalid.

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// Holder is the part of a detail that identifies an allocation. The record's object is the pod's namespace and name.
+// Holder is the part of a detail that identifies an allocation. The record's object is the pod's
+// namespace and name.
 type Holder struct {
 	UID   string
 	Fence uint64
@@ -28,7 +29,8 @@ func (h Holder) String() string {
 	return text
 }
 
-// ParseHolder finds the result of [Holder.String] in a detail. It takes the last one, because a caller's name can come before it.
+// ParseHolder finds the result of [Holder.String] in a detail. It takes the last one, because a
+// caller's name can come before it.
 func ParseHolder(detail string) (_ Holder, ok bool) {
 	at := strings.LastIndex(detail, uidPrefix)
 	if at < 0 {

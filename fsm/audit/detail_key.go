@@ -36,8 +36,9 @@ func (r Retirement) String() string {
 
 var textWithHolder = regexp.MustCompile(`(?s)^(.*); held by ([^/]+)/([^/]+) with UID ([^/]+)$`)
 
-// ParseRetirement reverses [Retirement.String]. The text is stored without quotes, so if the key had no holder, the end of the
-// text can pose as one. Compare Text with the key's own copy before you grant access because of Holder.
+// ParseRetirement reverses [Retirement.String]. The text is stored without quotes, so if the key
+// had no holder, the end of the text can pose as one. Compare Text with the key's own copy before
+// you grant access because of Holder.
 func ParseRetirement(detail string) (_ Retirement, ok bool) {
 	reason, text, found := strings.Cut(detail, ": ")
 	if !found {

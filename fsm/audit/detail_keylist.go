@@ -14,7 +14,8 @@ const (
 	ActionGrant = "allocation.grant"
 	// ActionFree lists the keys with which a pod can no longer sign.
 	ActionFree = "allocation.free"
-	// ActionDrop lists the keys that were retired out of a pod, which may still have their keystores.
+	// ActionDrop lists the keys that were retired out of a pod, which may still have their
+	// keystores.
 	ActionDrop = "allocation.drop"
 	// ActionImportHistory lists the keys whose signing history was changed by an import.
 	ActionImportHistory = "key.history"
@@ -29,12 +30,13 @@ func ConfirmedChain(justifiedEpoch, headSlot uint64) string {
 
 const keyListPrefix = "; ordinals "
 
-// KeyList names keys by ascending ranges of their ordinals, such as "1-64,70". Within one hash chain, an ordinal always means
-// the same key. The records that a restore has discarded may use it for another.
+// KeyList names keys by ascending ranges of their ordinals, such as "1-64,70". Within one hash
+// chain, an ordinal always means the same key. The records that a restore has discarded may use it
+// for another.
 type KeyList string
 
-// SplitKeyList returns the ordinals as endings for details, each with its number of keys. An ending has at most limit bytes,
-// unless its only range is longer.
+// SplitKeyList returns the ordinals as endings for details, each with its number of keys. An ending
+// has at most limit bytes, unless its only range is longer.
 func SplitKeyList(ordinals []uint32, limit int) iter.Seq2[string, int] {
 	return func(yield func(string, int) bool) {
 		var ending []byte
@@ -86,7 +88,8 @@ func CutKeyList(action, detail string) (rest string, list KeyList) {
 	return detail, ""
 }
 
-// Has reports whether the list names the key. It bisects the text, because a search reads the lists of all records.
+// Has reports whether the list names the key. It bisects the text, because a search reads the lists
+// of all records.
 func (l KeyList) Has(ordinal uint32) bool {
 	for rest := string(l); rest != ""; {
 		start := strings.LastIndexByte(rest[:len(rest)/2], ',') + 1
@@ -109,8 +112,8 @@ func (l KeyList) Has(ordinal uint32) bool {
 	return false
 }
 
-// CoversIndex reports whether a record of generated or offered keys includes this index of the seed. Its detail begins like
-// "3 keys from index 7".
+// CoversIndex reports whether a record of generated or offered keys includes this index of the
+// seed. Its detail begins like "3 keys from index 7".
 func CoversIndex(detail string, index uint64) bool {
 	var count, first uint64
 	var noun string

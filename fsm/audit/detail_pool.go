@@ -10,7 +10,8 @@ const ActionPutPool = "pool.put"
 
 // Pool has the settings of a pool that was created or changed.
 type Pool struct {
-	// Keystores says whether pods may get keystores. It is nil if they were allowed before and still are.
+	// Keystores says whether pods may get keystores. It is nil if they were allowed before and
+	// still are.
 	Keystores                   *bool
 	External, PauseOnSlashing   bool
 	Credentials, FeeRecipient   []byte
@@ -39,7 +40,8 @@ func (p Pool) String() string {
 	return detail
 }
 
-// ParsePool reverses [Pool.String]. If the detail was truncated, Namespaces, Groups and Graffiti can be incomplete.
+// ParsePool reverses [Pool.String]. If the detail was truncated, Namespaces, Groups and Graffiti
+// can be incomplete.
 func ParsePool(detail string) (p Pool, ok bool) {
 	f := fieldReader{rest: detail}
 	if f.skip("keystores") {

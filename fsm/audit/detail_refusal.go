@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// Refusal is the detail of a refused command. It is written in parts: [LeftOut] if necessary, the reason, and each [Argument].
+// Refusal is the detail of a refused command. It is written in parts: [LeftOut] if necessary, the
+// reason, and each [Argument].
 //
 //	left-out=2 fence-outdated fence=3 pod=ns/a current=4
 type Refusal struct {
@@ -20,12 +21,13 @@ type Refusal struct {
 // LeftOut returns the stored form of [Refusal.LeftOut].
 func LeftOut(count uint64) string { return "left-out=" + valueText(count) + " " }
 
-// Argument returns the stored form of one of [Refusal.Arguments]. The value is a string, a []byte, a bool or an integer.
+// Argument returns the stored form of one of [Refusal.Arguments]. The value is a string, a []byte,
+// a bool or an integer.
 func Argument(name string, value any) string { return " " + name + "=" + valueText(value) }
 
-// valueText formats an argument of a refusal. The text is hashed with the audit record, so it must be the same in every
-// version of this program and of Go. Enumerated values are therefore written as numbers, and everything outside ASCII is
-// escaped.
+// valueText formats an argument of a refusal. The text is hashed with the audit record, so it must
+// be the same in every version of this program and of Go. Enumerated values are therefore written
+// as numbers, and everything outside ASCII is escaped.
 func valueText(value any) string {
 	switch v := value.(type) {
 	case []byte:
@@ -57,8 +59,8 @@ func ParseRefusal(detail string) (r Refusal, ok bool) {
 	return r, true
 }
 
-// parseArguments parses a list of name=value pairs, in which a value with spaces is quoted. Long audit details are truncated, and
-// parsing such a list can fail.
+// parseArguments parses a list of name=value pairs, in which a value with spaces is quoted. Long
+// audit details are truncated, and parsing such a list can fail.
 func parseArguments(list string) (values map[string]string, ok bool) {
 	values = make(map[string]string)
 	for list != "" {

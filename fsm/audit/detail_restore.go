@@ -7,10 +7,12 @@ import (
 	"strconv"
 )
 
-// ActionRestore is the action of a record whose detail is a [Restore]. That record continues the backup's hash chain.
+// ActionRestore is the action of a record whose detail is a [Restore]. That record continues the
+// backup's hash chain.
 const ActionRestore = "restore.finish"
 
-// Restore says which backup has replaced which state. Each index is a log index, and each head the end of an audit log.
+// Restore says which backup has replaced which state. Each index is a log index, and each head the
+// end of an audit log.
 type Restore struct {
 	Number uint64
 

@@ -14,14 +14,14 @@ import (
 // MaxLine is the maximum length of a line, in bytes. Records are much shorter.
 const MaxLine = 1 << 20
 
-// Gap says that a file lacks the records from First to Last, both included. If First is after Last, no record is missing,
-// but the next record does not continue the hash chain of the previous ones.
+// Gap says that a file lacks the records from First to Last, both included. If First is after Last,
+// no record is missing, but the next record does not continue the hash chain of the previous ones.
 type Gap struct {
 	First  uint64 `json:"first"`
 	Last   uint64 `json:"last"`
 	Reason string `json:"reason"`
-	// Anchor is the hash of the record with the sequence number Last, if it is known. The hash chain continues from it after
-	// the gap.
+	// Anchor is the hash of the record with the sequence number Last, if it is known. The hash
+	// chain continues from it after the gap.
 	Anchor Hash `json:"anchor"`
 }
 
@@ -55,8 +55,8 @@ func (l Line) Append(to []byte) ([]byte, error) {
 	return append(to, '\n'), nil
 }
 
-// value returns what is written as JSON. A missing caller is written as {} and not as null, because [ParseLine] accepts only
-// one encoding of each record.
+// value returns what is written as JSON. A missing caller is written as {} and not as null, because
+// [ParseLine] accepts only one encoding of each record.
 func (l Line) value() any {
 	if l.Gap != nil {
 		return gapLine{l.Gap}
@@ -68,8 +68,8 @@ func (l Line) value() any {
 	return r
 }
 
-// ParseLine reads a line without its line break. Its JSON must be exactly what [Line.Encode] writes, so that nobody can add
-// content that the record's hash does not cover.
+// ParseLine reads a line without its line break. Its JSON must be exactly what [Line.Encode]
+// writes, so that nobody can add content that the record's hash does not cover.
 func ParseLine(text []byte) (Line, error) {
 	if !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
 		return Line{}, fmt.Errorf("%w: it is not text in UTF-8", ErrLine)
@@ -91,8 +91,8 @@ func ParseLine(text []byte) (Line, error) {
 	return l, nil
 }
 
-// ReadLines iterates over the lines of an audit file, and ends at the first error. That error is [ErrLine] with the line's
-// number, [ErrTorn] after all complete lines, or a read error.
+// ReadLines iterates over the lines of an audit file, and ends at the first error. That error is
+// [ErrLine] with the line's number, [ErrTorn] after all complete lines, or a read error.
 func ReadLines(in io.Reader) iter.Seq2[Line, error] {
 	return func(yield func(Line, error) bool) {
 		r := bufio.NewReaderSize(in, 1<<16)
@@ -123,8 +123,8 @@ func ReadLines(in io.Reader) iter.Seq2[Line, error] {
 	}
 }
 
-// readLine returns a line without its line break. At the end of the file it returns io.EOF, with the bytes after the last
-// line break.
+// readLine returns a line without its line break. At the end of the file it returns io.EOF, with
+// the bytes after the last line break.
 func readLine(r *bufio.Reader) ([]byte, error) {
 	var line []byte
 	for {

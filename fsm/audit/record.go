@@ -1,10 +1,11 @@
-// Package audit defines audit records and their hash chain. Three parties must agree on these byte for byte: the state
-// machine creates the chain, the nodes write it to files, and the client verifies it. The package therefore imports no other
-// package of this module.
+// Package audit defines audit records and their hash chain. Three parties must agree on these byte
+// for byte: the state machine creates the chain, the nodes write it to files, and the client
+// verifies it. The package therefore imports no other package of this module.
 //
-// Each record has a SHA-256 over the previous record's hash and all of its own fields. Anyone who has noted the hash of a
-// record can later detect whether that record or an earlier one was changed, removed or inserted. The chain is not a
-// signature. An attacker who controls a quorum of nodes can create a different chain, and only a noted hash reveals that.
+// Each record has a SHA-256 over the previous record's hash and all of its own fields. Anyone who
+// has noted the hash of a record can later detect whether that record or an earlier one was
+// changed, removed or inserted. The chain is not a signature. An attacker who controls a quorum of
+// nodes can create a different chain, and only a noted hash reveals that.
 package audit
 
 import (
@@ -21,14 +22,15 @@ import (
 
 // A record's version determines how its hash is computed.
 const (
-	// VersionPlain is the original format. Its hash omits the term and the outcome, and covers only three fields of the
-	// caller.
+	// VersionPlain is the original format. Its hash omits the term and the outcome, and covers only
+	// three fields of the caller.
 	VersionPlain = 0
 	// Version is the version of new records.
 	Version = 1
 )
 
-// OutcomeDone is the outcome of an operation that was not refused. All other outcomes come from [Refused].
+// OutcomeDone is the outcome of an operation that was not refused. All other outcomes come from
+// [Refused].
 const OutcomeDone = "done"
 
 // Refused returns the Outcome to record for a command that was refused with the given code.
@@ -37,7 +39,8 @@ func Refused(code string) string { return "refused: " + code }
 // ErrVersion means that a newer version of Keysteward made the record.
 var ErrVersion = errors.New("the record is of a newer version: upgrade the program that verifies it")
 
-// Hash is a SHA-256 value, or empty if there is none. In text and JSON it is written as 0x and hex digits.
+// Hash is a SHA-256 value, or empty if there is none. In text and JSON it is written as 0x and hex
+// digits.
 type Hash []byte
 
 // String returns 0x and hex digits, or nothing if there is no hash.
@@ -76,9 +79,11 @@ type Record struct {
 	Index   uint64 `json:"index"`
 	Term    uint64 `json:"term"`
 	Version uint32 `json:"version"`
-	// WallMs is the proposer's wall clock, in milliseconds since 1970. The order of records does not depend on it.
+	// WallMs is the proposer's wall clock, in milliseconds since 1970. The order of records does
+	// not depend on it.
 	WallMs int64 `json:"wallMs"`
-	// Caller describes who made the request, under keys such as [CallerName] and [CallerRole]. Empty values are omitted.
+	// Caller describes who made the request, under keys such as [CallerName] and [CallerRole].
+	// Empty values are omitted.
 	Caller    map[string]string `json:"caller"`
 	RequestID string            `json:"requestId"`
 	Action    string            `json:"action"`
@@ -102,8 +107,9 @@ const (
 	CallerCredential = "credential"
 )
 
-// Sum computes the record's hash from its fields and the hash of the record before it. It returns [ErrVersion] for an
-// unknown version. It also fails if the record sets a field that its version does not hash.
+// Sum computes the record's hash from its fields and the hash of the record before it. It returns
+// [ErrVersion] for an unknown version. It also fails if the record sets a field that its version
+// does not hash.
 func (r Record) Sum(before Hash) (Hash, error) {
 	switch r.Version {
 	case VersionPlain:
@@ -114,16 +120,16 @@ func (r Record) Sum(before Hash) (Hash, error) {
 	return nil, fmt.Errorf("version %d: %w", r.Version, ErrVersion)
 }
 
-// sum computes the hash as [Version] defines it. The input is a fixed text that names the version, the previous hash, and
-// the record's fields, each with a length prefix. The caller comes last, as the number of its fields and then each name and
-// value, sorted by name.
+// sum computes the hash as [Version] defines it. The input is a fixed text that names the version,
+// the previous hash, and the record's fields, each with a length prefix. The caller comes last, as
+// the number of its fields and then each name and value, sorted by name.
 func (r Record) sum(before Hash) Hash {
 	var buffer [256]byte
 	return EncodedCaller(hashInput(buffer[:0]).caller(r.Caller)).Sum(r, before)
 }
 
-// EncodedCaller is a caller's fields, encoded as input for the hash of a [Version] record. Reusing it speeds up hashing many
-// records that have the same caller.
+// EncodedCaller is a caller's fields, encoded as input for the hash of a [Version] record. Reusing
+// it speeds up hashing many records that have the same caller.
 type EncodedCaller []byte
 
 // EncodeCaller encodes the fields of a caller.
@@ -131,8 +137,8 @@ func EncodeCaller(fields map[string]string) EncodedCaller {
 	return EncodedCaller(make(hashInput, 0, 256).caller(fields))
 }
 
-// Sum computes the hash of a record in the current format, from its fields and the previous record's hash. It uses the
-// encoded caller c in place of r.Caller.
+// Sum computes the hash of a record in the current format, from its fields and the previous
+// record's hash. It uses the encoded caller c in place of r.Caller.
 func (c EncodedCaller) Sum(r Record, before Hash) Hash {
 	var buffer recordBuffer
 	s := hashInput(buffer[:0]).text("keysteward audit record, version 1").bytes(before)
@@ -150,8 +156,8 @@ func (s hashInput) caller(fields map[string]string) hashInput {
 	return s
 }
 
-// appendFieldNames appends a caller's field names, in sorted order, to the given slice. It needs no sort if the caller has only the
-// predefined fields.
+// appendFieldNames appends a caller's field names, in sorted order, to the given slice. It needs no
+// sort if the caller has only the predefined fields.
 func appendFieldNames(caller map[string]string, to []string) []string {
 	for _, name := range [...]string{CallerCredential, CallerMethod, CallerName, CallerRemote, CallerRole} {
 		if _, has := caller[name]; has {
@@ -213,8 +219,9 @@ func (s hashInput) end() Hash {
 	return sum[:]
 }
 
-// Head identifies a record by its sequence number and hash. Anyone who saves a Head outside the cluster can later detect
-// whether the log was rewritten up to that record. The zero Head stands for the position before the first record.
+// Head identifies a record by its sequence number and hash. Anyone who saves a Head outside the
+// cluster can later detect whether the log was rewritten up to that record. The zero Head stands
+// for the position before the first record.
 type Head struct {
 	Seq  uint64 `json:"seq"`
 	Hash Hash   `json:"hash"`
@@ -223,7 +230,8 @@ type Head struct {
 // String returns SEQ:HASH.
 func (h Head) String() string { return fmt.Sprintf("%d:%s", h.Seq, h.Hash) }
 
-// ParseHead parses the form SEQ:HASH that [Head.String] writes. HASH must be empty if SEQ is 0, and is required otherwise.
+// ParseHead parses the form SEQ:HASH that [Head.String] writes. HASH must be empty if SEQ is 0, and
+// is required otherwise.
 func ParseHead(text string) (Head, error) {
 	h, err := ParseMark(text)
 	if err == nil && h.Seq == 0 != (len(h.Hash) == 0) {
@@ -232,8 +240,8 @@ func ParseHead(text string) (Head, error) {
 	return h, err
 }
 
-// ParseMark parses a record's position in the form SEQ:HASH. Unlike [ParseHead], it accepts an empty hash for any sequence
-// number.
+// ParseMark parses a record's position in the form SEQ:HASH. Unlike [ParseHead], it accepts an
+// empty hash for any sequence number.
 func ParseMark(text string) (Head, error) {
 	var h Head
 	seq, hash, ok := strings.Cut(text, ":")

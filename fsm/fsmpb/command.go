@@ -4,13 +4,15 @@ package fsmpb
 
 import "google.golang.org/protobuf/proto"
 
-// Body is a message that can be the body of a [Command], such as [Allocate]. No other message implements it.
+// Body is a message that can be the body of a [Command], such as [Allocate]. No other message
+// implements it.
 type Body interface {
 	proto.Message
 	asField() isCommand_Body
 }
 
-// NewCommand returns a command with this body. The node that proposes it adds the version, the session and the time.
+// NewCommand returns a command with this body. The node that proposes it adds the version, the
+// session and the time.
 func NewCommand(body Body) *Command {
 	return &Command{Body: BodyOf(body)}
 }

@@ -15,12 +15,14 @@ import (
 // ErrOutcomeUnknown is returned when a [Session] hook interrupts a proposal.
 var ErrOutcomeUnknown = errors.New("outcome unknown")
 
-// State applies each command at once, as a log entry of its own. Set its fields before other goroutines use it.
+// State applies each command at once, as a log entry of its own. Set its fields before other
+// goroutines use it.
 type State struct {
 	Machine *fsm.StateMachine
 	// Index is the Raft index of the last entry. Term is the Raft term of the newest session.
 	Index, Term uint64
-	// Clock returns the wall clock for commands, in Unix milliseconds. If it is nil, commands keep their own time.
+	// Clock returns the wall clock for commands, in Unix milliseconds. If it is nil, commands keep
+	// their own time.
 	Clock func() int64
 	// Caller is used for commands that have no caller.
 	Caller *fsmpb.Caller
@@ -42,7 +44,8 @@ func New(clusterID string) *State {
 // Begin starts a leadership session for a new leader. All earlier sessions end.
 func (s *State) Begin() *Session { return s.BeginAs("n", "c") }
 
-// BeginAs is like [State.Begin], but sets the leader's node ID, and the cluster ID if the cluster has none yet.
+// BeginAs is like [State.Begin], but sets the leader's node ID, and the cluster ID if the cluster
+// has none yet.
 func (s *State) BeginAs(nodeID, clusterID string) *Session {
 	s.mu.Lock()
 	s.Term++
@@ -114,8 +117,8 @@ func (s *State) apply(cmd *fsmpb.Command, session uint64) (any, error) {
 	return results[0].Value, results[0].Err()
 }
 
-// Session is a leadership session with optional hooks. If Before returns false, the command is not applied. If After returns
-// false, the command is applied but its result is lost.
+// Session is a leadership session with optional hooks. If Before returns false, the command is not
+// applied. If After returns false, the command is applied but its result is lost.
 type Session struct {
 	Before, After func(*fsmpb.Command) bool
 

@@ -43,9 +43,10 @@ func (p *appendList) all() []entry {
 	return slices.Concat(append(p.full, p.list)...)
 }
 
-// Append adds a row to a table. It is meant for bulk loading an empty table in the order of the rows' IDs. It is then faster
-// than [Txn.Insert], because it defers indexing: the indexes are built in one pass when the table is next used for anything
-// but Append. Rows that arrive out of order are inserted one by one.
+// Append adds a row to a table. It is meant for bulk loading an empty table in the order of the
+// rows' IDs. It is then faster than [Txn.Insert], because it defers indexing: the indexes are built
+// in one pass when the table is next used for anything but Append. Rows that arrive out of order
+// are inserted one by one.
 func (t *Txn) Append(tableName string, row any) error {
 	c, err := t.changeUnindexed(tableName)
 	if err != nil {
@@ -85,7 +86,8 @@ func (t *Txn) Append(tableName string, row any) error {
 	return nil
 }
 
-// add adds one entry to each index. An entry with a nil row means that this index omits the row, so it is skipped.
+// add adds one entry to each index. An entry with a nil row means that this index omits the row, so
+// it is skipped.
 func (p *pendingRows) add(all []entry) {
 	for n := range all {
 		if all[n].row == nil {
@@ -116,8 +118,8 @@ func (c *tableChange) indexPending() {
 	}
 }
 
-// sortEntries sorts entries by key, and keeps only the last of those with equal keys. It sorts copies of the first 16 bytes
-// of each key, which saves two cache misses in each comparison.
+// sortEntries sorts entries by key, and keeps only the last of those with equal keys. It sorts
+// copies of the first 16 bytes of each key, which saves two cache misses in each comparison.
 func sortEntries(list []entry) []entry {
 	type sortKey struct {
 		head, next uint64

@@ -2,8 +2,8 @@ package memdb
 
 import "sort"
 
-// Count returns the number of rows of an index whose keys begin with a prefix from first to last, inclusive. It takes logarithmic
-// time, however many rows it counts.
+// Count returns the number of rows of an index whose keys begin with a prefix from first to last,
+// inclusive. It takes logarithmic time, however many rows it counts.
 func (t *Txn) Count(tableName, index string, first, last []byte) (int, error) {
 	rows, _, err := t.index(tableName, index)
 	if err != nil {

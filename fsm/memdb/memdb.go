@@ -20,8 +20,8 @@ type table struct {
 	indexes []*tree
 	// changed is closed by the next change of the table.
 	changed chan struct{}
-	// rows has one channel for each hash bucket, which is closed by the next change of a row in that bucket. It is nil unless
-	// the schema sets WatchRows.
+	// rows has one channel for each hash bucket, which is closed by the next change of a row in
+	// that bucket. It is nil unless the schema sets WatchRows.
 	rows *[buckets]chan struct{}
 }
 
@@ -59,7 +59,8 @@ func bucket(id []byte) uint8 {
 	return uint8(h.Sum32() % buckets)
 }
 
-// Txn starts a transaction on the current state. A write transaction waits until the previous one is committed or aborted.
+// Txn starts a transaction on the current state. A write transaction waits until the previous one
+// is committed or aborted.
 func (db *MemDB) Txn(write bool) *Txn {
 	if !write {
 		return db.root.Load()

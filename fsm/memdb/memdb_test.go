@@ -198,7 +198,8 @@ func TestAppendSharedKey(t *testing.T) {
 }
 
 func alter(t *rapid.T, txn *Txn, words map[string]word) {
-	// Keys shorter and longer than the eight bytes that are compared first, and prefixes of each other.
+	// Keys shorter and longer than the eight bytes that are compared first, and prefixes of each
+	// other.
 	id := rapid.SampledFrom([]string{"a", "a\x00", "ab", "aaaaaaaa", "aaaaaaaab", "aaaaaaaa\x00", "zzzzzzzzzzzz"}).Draw(t, "id") +
 		strings.Repeat("x", rapid.IntRange(0, 30).Draw(t, "more"))
 	if w, ok := words[id]; ok && rapid.Bool().Draw(t, "delete") {

@@ -11,7 +11,8 @@ type DBSchema struct {
 	Tables map[string]*TableSchema
 }
 
-// TableSchema describes one table. The table must have an index named [IDIndex] that contains every row.
+// TableSchema describes one table. The table must have an index named [IDIndex] that contains every
+// row.
 type TableSchema struct {
 	Name    string
 	Indexes map[string]*IndexSchema
@@ -29,7 +30,8 @@ type IndexSchema struct {
 
 // Indexer computes the keys of an index.
 type Indexer interface {
-	// FromObject returns a row's key, which must not change later. It returns false for a row that the index omits.
+	// FromObject returns a row's key, which must not change later. It returns false for a row that
+	// the index omits.
 	FromObject(row any) (ok bool, key []byte, err error)
 }
 
@@ -46,8 +48,8 @@ var (
 	ErrMissed  = errors.New("there is no such row")
 )
 
-// layout is a schema whose tables and indexes are numbered. The index of IDs has number 0. Names are found by a linear
-// search, which is faster than a map for so few.
+// layout is a schema whose tables and indexes are numbered. The index of IDs has number 0. Names
+// are found by a linear search, which is faster than a map for so few.
 type layout struct {
 	names []string
 	list  []*tableLayout

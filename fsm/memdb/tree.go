@@ -8,10 +8,12 @@ import (
 
 // entry is a row in an index.
 type entry struct {
-	// head is the first eight bytes of the key. Most comparisons need no more, which saves a memory access.
+	// head is the first eight bytes of the key. Most comparisons need no more, which saves a memory
+	// access.
 	head uint64
-	// key points to the bytes that the [Indexer] returned, without copying them. That is safe because they never change. It is
-	// a string because a slice also stores a capacity, which would make each entry a fifth larger.
+	// key points to the bytes that the [Indexer] returned, without copying them. That is safe
+	// because they never change. It is a string because a slice also stores a capacity, which would
+	// make each entry a fifth larger.
 	key string
 	row any
 }
@@ -43,19 +45,20 @@ func compare(a, b *entry) int {
 	return cmp.Compare(a.key, b.key)
 }
 
-// tree is one index. It is a B-tree that copies shared nodes before it changes them, so a tree that readers can see never changes.
+// tree is one index. It is a B-tree that copies shared nodes before it changes them, so a tree that
+// readers can see never changes.
 type tree struct {
 	root *node
 	size int
 	own  *owner
 }
 
-// owner identifies the tree that may change a node in place. The struct has a field because pointers to distinct zero-size
-// values may compare equal.
+// owner identifies the tree that may change a node in place. The struct has a field because
+// pointers to distinct zero-size values may compare equal.
 type owner struct{ _ byte }
 
-// node is a B-tree node with sorted entries. In an inner node, child n has the entries that sort before entry n. The last
-// child has the entries that sort after the node's last entry.
+// node is a B-tree node with sorted entries. In an inner node, child n has the entries that sort
+// before entry n. The last child has the entries that sort after the node's last entry.
 type node struct {
 	own      *owner
 	entries  []entry
@@ -66,7 +69,8 @@ type node struct {
 	entriesBelow int
 }
 
-// These constants limit the entries in a node. Only the root can have fewer than the minimum. Small nodes keep copies cheap.
+// These constants limit the entries in a node. Only the root can have fewer than the minimum. Small
+// nodes keep copies cheap.
 const (
 	maxEntries = 31
 	minEntries = maxEntries / 2
@@ -76,7 +80,8 @@ func newTree() *tree { return &tree{own: &owner{}} }
 
 // Clone returns an independent tree with the same entries.
 func (t *tree) Clone() *tree {
-	// The original gets a new owner too, because neither tree may change the nodes that they now share.
+	// The original gets a new owner too, because neither tree may change the nodes that they now
+	// share.
 	t.own = &owner{}
 	return &tree{root: t.root, size: t.size, own: &owner{}}
 }
@@ -84,7 +89,8 @@ func (t *tree) Clone() *tree {
 // Len returns the number of entries.
 func (t *tree) Len() int { return t.size }
 
-// find returns the position of the first entry that is not less than e, and whether it has the same key.
+// find returns the position of the first entry that is not less than e, and whether it has the same
+// key.
 func (n *node) find(e *entry) (int, bool) {
 	low := 0
 	high := len(n.entries)
@@ -129,16 +135,16 @@ func (t *tree) Min() (entry, bool) {
 	return n.entries[0], true
 }
 
-// AscendGreaterOrEqual calls yield for the entries that are not less than from, in order, until it returns
-// false.
+// AscendGreaterOrEqual calls yield for the entries that are not less than from, in order, until it
+// returns false.
 func (t *tree) AscendGreaterOrEqual(from entry, yield func(entry) bool) {
 	if t.root != nil {
 		t.root.ascend(&from, yield)
 	}
 }
 
-// ascend yields the entries of the subtree that are not less than from, or all entries if from is nil. It reports whether to
-// continue.
+// ascend yields the entries of the subtree that are not less than from, or all entries if from is
+// nil. It reports whether to continue.
 func (n *node) ascend(from *entry, yield func(entry) bool) bool {
 	at := 0
 	found := false
@@ -161,8 +167,8 @@ func (n *node) ascend(from *entry, yield func(entry) bool) bool {
 	return len(n.children) == 0 || n.children[at].ascend(from, yield)
 }
 
-// mutableFor returns a node that the given owner may change: n itself, or a copy if another tree owns n. The copy shares n's
-// entries, because most changes of an inner node only replace a child.
+// mutableFor returns a node that the given owner may change: n itself, or a copy if another tree
+// owns n. The copy shares n's entries, because most changes of an inner node only replace a child.
 func (n *node) mutableFor(own *owner) *node {
 	if n.own == own {
 		return n
@@ -175,7 +181,8 @@ func (n *node) mutableFor(own *owner) *node {
 	return c
 }
 
-// ownEntries gives the node its own copy of the entries. It must be called before the entries are changed.
+// ownEntries gives the node its own copy of the entries. It must be called before the entries are
+// changed.
 func (n *node) ownEntries() *node {
 	if n.shared {
 		entries := make([]entry, len(n.entries), min(2*len(n.entries)+1, maxEntries))

@@ -1,7 +1,7 @@
 package memdb
 
-// buildTree builds a tree from sorted entries with unique keys. That is much faster than inserting them. The nodes are
-// nearly full, so the tree also needs only half the memory.
+// buildTree builds a tree from sorted entries with unique keys. That is much faster than inserting
+// them. The nodes are nearly full, so the tree also needs only half the memory.
 func buildTree(entries []entry) *tree {
 	t := &tree{size: len(entries), own: &owner{}}
 	if t.size == 0 {
@@ -16,8 +16,8 @@ func buildTree(entries []entry) *tree {
 	return t
 }
 
-// buildNode builds a subtree from sorted entries. The argument capacity is the maximum number of entries in a subtree of the
-// desired height.
+// buildNode builds a subtree from sorted entries. The argument capacity is the maximum number of
+// entries in a subtree of the desired height.
 func buildNode(own *owner, entries []entry, capacity int) *node {
 	n := &node{own: own}
 	if capacity == maxEntries {

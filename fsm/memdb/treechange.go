@@ -22,7 +22,8 @@ func (t *tree) ReplaceOrInsert(e entry) entry {
 	return old
 }
 
-// split keeps the lower half of a full node, and returns the middle entry and a node with the upper half.
+// split keeps the lower half of a full node, and returns the middle entry and a node with the upper
+// half.
 func (n *node) split() (entry, *node) {
 	const at = maxEntries / 2
 	middle := n.ownEntries().entries[at]
@@ -89,8 +90,8 @@ func (t *tree) Delete(e entry) (entry, bool) {
 	return out, found
 }
 
-// remove removes the entry e from the subtree, or the last entry if e is nil. The node must be the root, or have more than
-// minEntries entries.
+// remove removes the entry e from the subtree, or the last entry if e is nil. The node must be the
+// root, or have more than minEntries entries.
 func (n *node) remove(e *entry) (entry, bool) {
 	for {
 		at := len(n.entries)
@@ -127,7 +128,8 @@ func (n *node) remove(e *entry) (entry, bool) {
 	}
 }
 
-// growChild gives a child one more entry from a neighboring child, or merges the two if the neighbor has none to spare.
+// growChild gives a child one more entry from a neighboring child, or merges the two if the
+// neighbor has none to spare.
 func (n *node) growChild(at int) {
 	n.ownEntries()
 	switch {

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Txn is a transaction. It sees the tables as they were when it began, together with its own changes. A read transaction can
-// be used by several goroutines, and need not be ended.
+// Txn is a transaction. It sees the tables as they were when it began, together with its own
+// changes. A read transaction can be used by several goroutines, and need not be ended.
 type Txn struct {
 	db     *MemDB
 	tables []*table
@@ -18,10 +18,11 @@ type Txn struct {
 // tableChange collects a transaction's modifications to one table.
 type tableChange struct {
 	table *table
-	// own says for each index whether the transaction already has its private copy. Indexes are copied on the first write.
+	// own says for each index whether the transaction already has its private copy. Indexes are
+	// copied on the first write.
 	own []bool
-	// rows tells Commit which row watchers to wake. Watchers are grouped into buckets by the hash of the row's ID, and rows
-	// lists each bucket with a changed row once.
+	// rows tells Commit which row watchers to wake. Watchers are grouped into buckets by the hash
+	// of the row's ID, and rows lists each bucket with a changed row once.
 	rows []uint8
 	// pending has the appended rows that are not indexed yet. It is nil if there are none.
 	pending *pendingRows
@@ -39,8 +40,8 @@ func (t *Txn) table(name string) (*table, int, error) {
 	return t.tables[n], n, nil
 }
 
-// index returns an index as the transaction sees it. The result own is true if that is the transaction's private, writable
-// copy.
+// index returns an index as the transaction sees it. The result own is true if that is the
+// transaction's private, writable copy.
 func (t *Txn) index(tableName, index string) (rows *tree, own bool, err error) {
 	tab, at, err := t.table(tableName)
 	if err != nil {
@@ -82,14 +83,14 @@ func (t *Txn) Len(tableName, index string) (int, error) {
 	return rows.Len(), nil
 }
 
-// Ascend calls yield for each row of an index whose key is >= from, in key order. It stops when yield returns false. The
-// iteration does not see changes made by yield.
+// Ascend calls yield for each row of an index whose key is >= from, in key order. It stops when
+// yield returns false. The iteration does not see changes made by yield.
 func (t *Txn) Ascend(tableName, index string, from []byte, yield func(row any) bool) error {
 	return t.ascend(tableName, index, from, func(e entry) bool { return yield(e.row) })
 }
 
-// Prefix calls yield for each row of an index whose key has the prefix, in key order. It stops when yield returns false. The
-// iteration does not see changes made by yield.
+// Prefix calls yield for each row of an index whose key has the prefix, in key order. It stops when
+// yield returns false. The iteration does not see changes made by yield.
 func (t *Txn) Prefix(tableName, index string, prefix []byte, yield func(row any) bool) error {
 	return t.ascend(tableName, index, prefix, func(e entry) bool {
 		return len(e.key) >= len(prefix) && e.key[:len(prefix)] == string(prefix) && yield(e.row)
@@ -190,7 +191,8 @@ func (t *Txn) change(tableName string) (*tableChange, error) {
 	return c, err
 }
 
-// changeUnindexed is like [Txn.change], but does not add the rows that [Txn.Append] has buffered to the indexes.
+// changeUnindexed is like [Txn.change], but does not add the rows that [Txn.Append] has buffered to
+// the indexes.
 func (t *Txn) changeUnindexed(tableName string) (*tableChange, error) {
 	n := slices.Index(t.db.layout.names, tableName)
 	switch {
@@ -265,7 +267,8 @@ func (t *Txn) Commit() {
 	}
 }
 
-// Watch returns a channel that is closed by the first change of the table after the transaction began.
+// Watch returns a channel that is closed by the first change of the table after the transaction
+// began.
 func (t *Txn) Watch(tableName string) (<-chan struct{}, error) {
 	tab, _, err := t.table(tableName)
 	if err != nil {
@@ -274,8 +277,9 @@ func (t *Txn) Watch(tableName string) (<-chan struct{}, error) {
 	return tab.changed, nil
 }
 
-// WatchRow returns a channel that is closed when the row with this ID is next created, changed or deleted. A change of
-// another row can close the channel too. The table's schema must set WatchRows.
+// WatchRow returns a channel that is closed when the row with this ID is next created, changed or
+// deleted. A change of another row can close the channel too. The table's schema must set
+// WatchRows.
 func (t *Txn) WatchRow(tableName string, id []byte) (<-chan struct{}, error) {
 	tab, _, err := t.table(tableName)
 	if err != nil {

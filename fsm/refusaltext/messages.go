@@ -297,5 +297,6 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"too-many-terms":      "the cluster has recorded {most} combinations of withdrawal credentials and amount, the maximum: use one of them",
 }
 
-// TerminateFirst is the advice to terminate a logical cloud. Every message with that advice uses it, because it names the loss.
+// TerminateFirst is the advice to terminate a logical cloud. Every message with that advice uses
+// it, because it names the loss.
 const TerminateFirst = "terminate it first, which deletes its namespace with all volumes unless you give --keep-namespace"

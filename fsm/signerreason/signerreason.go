@@ -1,14 +1,16 @@
 // Package signerreason lists the reasons for which the remote signer refuses a request. The state
-// machine, the signer, the API and signer-proxy take their codes from here, and make generate writes
-// the table in docs/operate/monitoring.md from the list.
+// machine, the signer, the API and signer-proxy take their codes from here, and make generate
+// writes the table in docs/operate/monitoring.md from the list.
 //
-// The package is not designed as a library. It is below fsm because every layer can import it there.
+// The package is not designed as a library. It is below fsm because every layer can import it
+// there.
 package signerreason
 
 import "slices"
 
 // Code is the field "reason" of the signer's errors, and a label of its metrics. The values never
-// change: proxies of other versions decide by them, and the state machine hashes those that it gives.
+// change: proxies of other versions decide by them, and the state machine hashes those that it
+// gives.
 type Code string
 
 // These are the codes. [All] says what each one means.

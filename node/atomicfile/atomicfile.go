@@ -1,5 +1,6 @@
-// Package atomicfile replaces files atomically: readers see the old or the new content, and the new content survives a power
-// failure. It imports no other package of this module, because the packages under node, client and cluster all depend on it.
+// Package atomicfile replaces files atomically: readers see the old or the new content, and the new
+// content survives a power failure. It imports no other package of this module, because the
+// packages under node, client and cluster all depend on it.
 package atomicfile
 
 import (
@@ -11,8 +12,8 @@ import (
 	"syscall"
 )
 
-// Suffix is appended to a path to form the name of the temporary file that [Write] renames. A crash or a full disk can leave
-// that file behind. The next Write to the same path reuses it.
+// Suffix is appended to a path to form the name of the temporary file that [Write] renames. A crash
+// or a full disk can leave that file behind. The next Write to the same path reuses it.
 const Suffix = ".new"
 
 // Write replaces the file at path, or creates it with mode 0600. Two processes must not
@@ -28,8 +29,9 @@ func Write(path string, content []byte) error {
 	return Replace(f, path)
 }
 
-// Replace syncs and closes f, renames it to path in the same folder, and syncs the folder. It stops at the first step that
-// fails, but always closes f. If only the last step fails, the new content is at path but may be lost in a power failure.
+// Replace syncs and closes f, renames it to path in the same folder, and syncs the folder. It stops
+// at the first step that fails, but always closes f. If only the last step fails, the new content
+// is at path but may be lost in a power failure.
 func Replace(f *os.File, path string) error {
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return err
@@ -40,8 +42,9 @@ func Replace(f *os.File, path string) error {
 	return SyncFolder(filepath.Dir(path))
 }
 
-// MakeFolder creates a folder and its missing parents with mode 0700, and syncs them so that they survive a power failure.
-// It returns the folders that it created, outermost first, even if it also returns an error.
+// MakeFolder creates a folder and its missing parents with mode 0700, and syncs them so that they
+// survive a power failure. It returns the folders that it created, outermost first, even if it also
+// returns an error.
 func MakeFolder(path string) (made []string, err error) {
 	info, err := os.Stat(path)
 	if err == nil && !info.IsDir() {
@@ -67,8 +70,8 @@ func MakeFolder(path string) (made []string, err error) {
 	return append(made, path), SyncFolder(parent)
 }
 
-// SyncFolder syncs a folder, so that the creation, renaming or deletion of its files survives a power failure.
-// It does nothing on Windows, which cannot sync a folder that is open for reading.
+// SyncFolder syncs a folder, so that the creation, renaming or deletion of its files survives a
+// power failure. It does nothing on Windows, which cannot sync a folder that is open for reading.
 func SyncFolder(path string) error {
 	if runtime.GOOS == "windows" {
 		return nil

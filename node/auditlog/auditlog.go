@@ -23,12 +23,14 @@ const (
 	// The delay after a failure doubles from firstRetry to lastRetry.
 	firstRetry = time.Second
 	lastRetry  = 30 * time.Second
-	// hangsAfter is the duration after which a batch that is still being written counts as a failure.
+	// hangsAfter is the duration after which a batch that is still being written counts as a
+	// failure.
 	hangsAfter = 10 * time.Second
 )
 
-// batchRecords is the maximum number of audit records that are written with one fsync. It is high enough for the file to keep
-// up with a busy cluster, which creates fewer records than this during one fsync.
+// batchRecords is the maximum number of audit records that are written with one fsync. It is high
+// enough for the file to keep up with a busy cluster, which creates fewer records than this during
+// one fsync.
 const batchRecords = 4000
 
 // Config configures a [Shipper].
@@ -37,11 +39,12 @@ type Config struct {
 	Path string
 	// Stream, if set, receives the records in place of a file. Path then only names it in messages.
 	Stream io.Writer
-	// StateFile is the path of a file that stores the position of the last written record. With that position, no record is
-	// skipped or repeated when the audit file is rotated. StateFile belongs in the node's data folder.
+	// StateFile is the path of a file that stores the position of the last written record. With
+	// that position, no record is skipped or repeated when the audit file is rotated. StateFile
+	// belongs in the node's data folder.
 	StateFile string
-	// FolderLost returns an error if the node's data folder was deleted or replaced. StateFile is then no longer written.
-	// FolderLost may be nil.
+	// FolderLost returns an error if the node's data folder was deleted or replaced. StateFile is
+	// then no longer written. FolderLost may be nil.
 	FolderLost func() error
 	// View returns the applied state.
 	View func() *fsm.View
@@ -50,7 +53,8 @@ type Config struct {
 	Metrics prometheus.Registerer
 }
 
-// Shipper appends a node's audit records to a file. It keeps the file locked against other processes until Close.
+// Shipper appends a node's audit records to a file. It keeps the file locked against other
+// processes until Close.
 type Shipper struct {
 	cfg     Config
 	log     *slog.Logger
@@ -60,15 +64,16 @@ type Shipper struct {
 
 	// last is the position of the last record that was written to disk.
 	last atomic.Pointer[audit.Head]
-	// restores is how many times the cluster had been restored from a backup when the last record was written.
+	// restores is how many times the cluster had been restored from a backup when the last record
+	// was written.
 	restores uint64
 	failure  atomic.Pointer[string]
 	// hangsAfter holds the constant of the same name, so that tests can shorten it.
 	hangsAfter time.Duration
 }
 
-// Open opens the audit file and removes an incomplete last line. If the file does not end with an audit record, Open fails
-// and leaves it unchanged.
+// Open opens the audit file and removes an incomplete last line. If the file does not end with an
+// audit record, Open fails and leaves it unchanged.
 func Open(cfg Config) (*Shipper, error) {
 	s := &Shipper{cfg: cfg, log: cfg.Logger, metrics: newMetrics(), hangsAfter: hangsAfter}
 	if s.log == nil {
@@ -131,7 +136,8 @@ func (s *Shipper) Run(ctx context.Context) error {
 	return nil
 }
 
-// shipWithWatchdog writes one batch with ship. If that takes longer than s.hangsAfter, it logs a failure and keeps waiting.
+// shipWithWatchdog writes one batch with ship. If that takes longer than s.hangsAfter, it logs a
+// failure and keeps waiting.
 func (s *Shipper) shipWithWatchdog(view *fsm.View) (more bool, err error) {
 	reported := make(chan struct{})
 	report := time.AfterFunc(s.hangsAfter, func() {
@@ -173,8 +179,9 @@ func (s *Shipper) ship(view *fsm.View) (more bool, err error) {
 	return more, s.recordWritten(view, batch)
 }
 
-// next returns the next batch of lines. After a restore, the batch begins with a line that marks a gap, followed by the
-// restored records. Their sequence numbers can be lower than the numbers that are already in the file.
+// next returns the next batch of lines. After a restore, the batch begins with a line that marks a
+// gap, followed by the restored records. Their sequence numbers can be lower than the numbers that
+// are already in the file.
 func (s *Shipper) next(view *fsm.View) (lines []audit.Line, more bool) {
 	last := *s.last.Load()
 	anchor := view.AuditAnchor()
@@ -199,8 +206,8 @@ func (s *Shipper) next(view *fsm.View) (lines []audit.Line, more bool) {
 	return appendRecords(view, lines, from)
 }
 
-// appendRecords appends records to lines, starting at the sequence number from, until the batch is full. It reports whether
-// there are more.
+// appendRecords appends records to lines, starting at the sequence number from, until the batch is
+// full. It reports whether there are more.
 func appendRecords(view *fsm.View, lines []audit.Line, from uint64) (_ []audit.Line, more bool) {
 	for r := range view.AuditRecords(from) {
 		if len(lines) >= batchRecords {
@@ -211,8 +218,9 @@ func appendRecords(view *fsm.View, lines []audit.Line, from uint64) (_ []audit.L
 	return lines, false
 }
 
-// gapAfter returns the gap to write after the file's last line, or nil if there is none. There is a gap if the cluster
-// dropped records before they were written to the file, or if the audit history was replaced.
+// gapAfter returns the gap to write after the file's last line, or nil if there is none. There is a
+// gap if the cluster dropped records before they were written to the file, or if the audit history
+// was replaced.
 func gapAfter(view *fsm.View, last, anchor audit.Head) *audit.Gap {
 	if anchor.Seq > last.Seq {
 		return &audit.Gap{
@@ -275,7 +283,8 @@ func (s *Shipper) logFailure(err error) {
 	}
 }
 
-// Check returns an informational readiness check. A problem with the file does not make the node unready.
+// Check returns an informational readiness check. A problem with the file does not make the node
+// unready.
 func (s *Shipper) Check() node.Check {
 	c := node.Check{Name: "audit-file", OK: true, Detail: fmt.Sprintf("written up to record %d", s.last.Load().Seq)}
 	if head := s.cfg.View().AuditHead().Seq; head < s.last.Load().Seq {

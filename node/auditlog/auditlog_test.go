@@ -149,8 +149,8 @@ func TestGapsAreSaid(t *testing.T) {
 	require.Equal(t, s.Machine.View().AuditHead(), chain.Head())
 }
 
-// TestFileNotesAnotherHistory: after a restore, the same numbers belong to other records. The file contains a note
-// about it, and all records of the state.
+// TestFileNotesAnotherHistory: after a restore, the same numbers belong to other records. The file
+// contains a note about it, and all records of the state.
 func TestFileNotesAnotherHistory(t *testing.T) {
 	t.Parallel()
 	s := newStage(t)
@@ -174,7 +174,8 @@ func TestWriteThatHangsIsReportedAndCaughtUp(t *testing.T) {
 	t.Parallel()
 	s := newStage(t)
 	s.shipper.hangsAfter = time.Millisecond
-	// The shipper blocks when it saves its position, because opening a named pipe waits for a reader.
+	// The shipper blocks when it saves its position, because opening a named pipe waits for a
+	// reader.
 	pipe := s.config().StateFile + atomicfile.Suffix
 	require.NoError(t, syscall.Mkfifo(pipe, 0o600))
 	require.NoError(t, os.Link(pipe, pipe+".kept"))
@@ -230,8 +231,8 @@ func TestRecoveryAfterAMissingFolder(t *testing.T) {
 	})
 }
 
-// TestRecordsAfterARestoreAreWrittenOnce: the records of a restored history are written immediately, although their numbers are
-// lower, and only once, even if the node restarts.
+// TestRecordsAfterARestoreAreWrittenOnce: the records of a restored history are written
+// immediately, although their numbers are lower, and only once, even if the node restarts.
 func TestRecordsAfterARestoreAreWrittenOnce(t *testing.T) {
 	t.Parallel()
 	s := newStage(t)

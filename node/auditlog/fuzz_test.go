@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/audit"
 )
 
-// FuzzOutput: a file with any content is either rejected and unchanged, or loses only an incomplete last line.
+// FuzzOutput: a file with any content is either rejected and unchanged, or loses only an incomplete
+// last line.
 func FuzzOutput(f *testing.F) {
 	for _, seed := range []string{
 		"", "\n", "thesis\n", `{"seq":`, "{\"seq\":1}\n", "\x00\x00\x00", "{\"gap\":{}}\n{\"se", "{\"seq\":1}\n\x00\x00\n", "\x00\n\x00\n0",

@@ -92,8 +92,8 @@ func (s *stage) lines(path string) []audit.Line {
 	return list
 }
 
-// requireAll requires that the files contain each record from first to the newest once, in order, and nothing
-// else.
+// requireAll requires that the files contain each record from first to the newest once, in order,
+// and nothing else.
 func (s *stage) requireAll(first uint64, paths ...string) {
 	s.Helper()
 	var got []audit.Line
@@ -108,7 +108,8 @@ func (s *stage) requireAll(first uint64, paths ...string) {
 	require.Equal(s, want, got)
 }
 
-// restore installs a snapshot with the same history and more records, of which it has only the newest kept.
+// restore installs a snapshot with the same history and more records, of which it has only the
+// newest kept.
 func (s *stage) restore(more int, kept uint64) {
 	s.Helper()
 	s.change(more)

@@ -26,8 +26,8 @@ type output struct {
 	file *os.File
 }
 
-// reopen opens the audit file again and continues after its last record. If the file is empty, as after a rotation, the
-// shipper continues after the last record that it wrote to the previous file.
+// reopen opens the audit file again and continues after its last record. If the file is empty, as
+// after a rotation, the shipper continues after the last record that it wrote to the previous file.
 func (s *Shipper) reopen() error {
 	s.closeOutput()
 	out, last, err := openOutput(s.cfg.Path)
@@ -55,7 +55,8 @@ func (s *Shipper) reopenIfMoved() (reopened bool, err error) {
 	return true, s.reopen()
 }
 
-// closeOutput closes the file and ignores errors. If a problem persists, opening the file again reports it.
+// closeOutput closes the file and ignores errors. If a problem persists, opening the file again
+// reports it.
 func (s *Shipper) closeOutput() {
 	if s.out != nil {
 		_ = s.out.close()
@@ -92,7 +93,8 @@ func (o *output) append(lines []audit.Line) error {
 	return nil
 }
 
-// openOutput opens, locks and repairs the file. last is the position of its last line, or nil if the file is empty.
+// openOutput opens, locks and repairs the file. last is the position of its last line, or nil if
+// the file is empty.
 func openOutput(path string) (o *output, last *audit.Head, err error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_APPEND|os.O_CREATE|unix.O_NONBLOCK, 0o600)
 	if err != nil {
@@ -126,8 +128,8 @@ func openOutput(path string) (o *output, last *audit.Head, err error) {
 	return &output{path: path, file: f}, last, nil
 }
 
-// repair removes an incomplete last line, and returns the position of the last complete line. If the file ends with anything
-// but audit records, repair fails and leaves it unchanged.
+// repair removes an incomplete last line, and returns the position of the last complete line. If
+// the file ends with anything but audit records, repair fails and leaves it unchanged.
 func repair(f *os.File, size int64) (*audit.Head, error) {
 	tail := make([]byte, min(size, 2*audit.MaxLine))
 	if _, err := f.ReadAt(tail, size-int64(len(tail))); err != nil && !errors.Is(err, io.EOF) {
@@ -143,8 +145,8 @@ func repair(f *os.File, size int64) (*audit.Head, error) {
 			h := headOf(l)
 			last = &h
 		case bytes.IndexByte(whole[start:], 0) >= 0:
-			// Discard a line with zero bytes as incomplete. After a power failure, disk blocks that were not written yet read
-			// as zeros.
+			// Discard a line with zero bytes as incomplete. After a power failure, disk blocks that
+			// were not written yet read as zeros.
 			whole = whole[:start]
 		default:
 			return nil, fmt.Errorf("%w: last line: %w", ErrForeignFile, err)

@@ -12,8 +12,9 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// readState returns the position of the last written record, and how many restores preceded that record. The state file
-// contains "SEQ:HASH", or "SEQ:HASH RESTORES" if there was a restore. If the file is missing, both results are zero.
+// readState returns the position of the last written record, and how many restores preceded that
+// record. The state file contains "SEQ:HASH", or "SEQ:HASH RESTORES" if there was a restore. If the
+// file is missing, both results are zero.
 func readState(path string) (h audit.Head, restores uint64, err error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -16,7 +16,8 @@ const stopGrace = time.Second
 
 var errNotRead = errors.New("the audit records are not being read: the rest follows at the next start")
 
-// stream is an output that cannot be read back, synced or repaired, such as a container's standard output.
+// stream is an output that cannot be read back, synced or repaired, such as a container's standard
+// output.
 type stream struct {
 	out      io.Writer
 	stopping <-chan struct{}
@@ -24,7 +25,8 @@ type stream struct {
 	torn bool
 }
 
-// shipToStream records the lines that were written, also if the rest of the batch fails, so that a retry does not repeat them.
+// shipToStream records the lines that were written, also if the rest of the batch fails, so that a
+// retry does not repeat them.
 func (s *Shipper) shipToStream(view *fsm.View, batch []audit.Line) error {
 	written, err := s.stream.append(batch)
 	if written == 0 {
@@ -33,8 +35,8 @@ func (s *Shipper) shipToStream(view *fsm.View, batch []audit.Line) error {
 	return errors.Join(err, s.recordWritten(view, batch[:written]))
 }
 
-// append returns how many lines it has written. A write to a full pipe cannot be interrupted, so append abandons it when the node
-// stops.
+// append returns how many lines it has written. A write to a full pipe cannot be interrupted, so
+// append abandons it when the node stops.
 func (s *stream) append(lines []audit.Line) (_ int, err error) {
 	var written atomic.Int64
 	done := make(chan error, 1)
@@ -60,7 +62,8 @@ func (s *stream) append(lines []audit.Line) (_ int, err error) {
 	return int(written.Load()), err
 }
 
-// write uses one system call for each line, so that the node's log cannot split it if both go to the same pipe.
+// write uses one system call for each line, so that the node's log cannot split it if both go to
+// the same pipe.
 func (s *stream) write(l audit.Line) error {
 	text := make([]byte, 0, typicalLine)
 	if s.torn {

@@ -109,8 +109,8 @@ func TestTruncated(t *testing.T) {
 	require.ErrorIs(t, err, ErrNotABackup)
 }
 
-// A file without its last chunks but with a matching trailer is detected with the key. Without the key it
-// is not, as documented.
+// A file without its last chunks but with a matching trailer is detected with the key. Without the
+// key it is not, as documented.
 func TestForgedEnd(t *testing.T) {
 	t.Parallel()
 	file, stream := fileOf(t, 2*maxChunk)
@@ -320,8 +320,8 @@ func TestKeyIsRedacted(t *testing.T) {
 	}
 }
 
-// For any content, the reader neither panics nor uses much memory. Only a genuine file can be read to its
-// end.
+// For any content, the reader neither panics nor uses much memory. Only a genuine file can be read
+// to its end.
 func FuzzReader(f *testing.F) {
 	file, stream := fileOf(f, 500)
 	f.Add(file)

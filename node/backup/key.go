@@ -13,8 +13,9 @@ import (
 // Key authenticates one file. It prints as redacted.
 type Key struct{ inner *[sha256.Size]byte }
 
-// NewKey derives the key that authenticates one backup file (HKDF-SHA256, RFC 5869). secret is the cluster's backup secret,
-// and fileID is the ID in the file's manifest. NewKey neither retains nor clears secret.
+// NewKey derives the key that authenticates one backup file (HKDF-SHA256, RFC 5869). secret is the
+// cluster's backup secret, and fileID is the ID in the file's manifest. NewKey neither retains nor
+// clears secret.
 func NewKey(secret []byte, clusterID, fileID string) (Key, error) {
 	b, err := hkdf.Key(sha256.New, secret, []byte(clusterID), "keysteward backup file 1 "+fileID, sha256.Size)
 	if err != nil {
@@ -39,8 +40,8 @@ func (k Key) LogValue() slog.Value { return slog.StringValue(k.String()) }
 // MarshalJSON redacts the key.
 func (Key) MarshalJSON() ([]byte, error) { return []byte(`"[redacted]"`), nil }
 
-// macChain computes the authentication tags (MACs) for the parts of a backup file. Each tag also covers the previous tag, which
-// fixes the order of the parts.
+// macChain computes the authentication tags (MACs) for the parts of a backup file. Each tag also
+// covers the previous tag, which fixes the order of the parts.
 type macChain struct {
 	mac  hash.Hash
 	last [sha256.Size]byte
@@ -48,8 +49,9 @@ type macChain struct {
 
 func newChain(key Key) *macChain { return &macChain{mac: hmac.New(sha256.New, key.inner[:])} }
 
-// next returns the authentication tag for the next part of the file. For the first part, pass the file's first line as before,
-// so that the line is authenticated too. For all other parts, before is empty.
+// next returns the authentication tag for the next part of the file. For the first part, pass the
+// file's first line as before, so that the line is authenticated too. For all other parts, before
+// is empty.
 func (c *macChain) next(before string, head uint32, part []byte) []byte {
 	c.mac.Reset()
 	_, _ = c.mac.Write(c.last[:])

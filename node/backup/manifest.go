@@ -29,8 +29,8 @@ type Manifest struct {
 	FileID string `json:"fileId"`
 	// ClusterID is the ID of the cluster whose state the backup contains.
 	ClusterID string `json:"clusterId"`
-	// History distinguishes a cluster from a copy that was restored from its backup and has the same ID; see [HistoryOf]. It is
-	// empty if the cluster was never restored.
+	// History distinguishes a cluster from a copy that was restored from its backup and has the
+	// same ID; see [HistoryOf]. It is empty if the cluster was never restored.
 	History string `json:"history,omitempty"`
 	// MadeAt is when the state was read, by the node's clock.
 	MadeAt time.Time `json:"madeAt"`
@@ -40,7 +40,8 @@ type Manifest struct {
 	// Index and Term identify the last log entry that was applied to the state.
 	Index uint64 `json:"index"`
 	Term  uint64 `json:"term"`
-	// SnapshotFormat is the version of the stream's format, and FeatureLevel is the feature level of the state.
+	// SnapshotFormat is the version of the stream's format, and FeatureLevel is the feature level
+	// of the state.
 	SnapshotFormat int    `json:"snapshotFormat"`
 	FeatureLevel   uint32 `json:"featureLevel"`
 	// ClusterTimeMs is the cluster time in milliseconds.
@@ -49,7 +50,8 @@ type Manifest struct {
 	AuditSeq uint64 `json:"auditSeq"`
 	// Counts summarizes the state. It is for information only.
 	Counts Counts `json:"counts"`
-	// Keyring is the cluster's encrypted keyring. The file's key is derived from the root key in it.
+	// Keyring is the cluster's encrypted keyring. The file's key is derived from the root key in
+	// it.
 	Keyring []byte `json:"keyring"`
 }
 
@@ -81,13 +83,15 @@ func NewFileID() string {
 	return hex.EncodeToString(id)
 }
 
-// Name returns the file name of the backup. It contains the creation time, so the names of one [Lineage] sort by time.
+// Name returns the file name of the backup. It contains the creation time, so the names of one
+// [Lineage] sort by time.
 func (m *Manifest) Name() string {
 	return fmt.Sprintf("keysteward-%s-%s-%d%s", Lineage(m.ClusterID, m.History), m.MadeAt.UTC().Format(nameTimeLayout), m.Index, Suffix)
 }
 
-// KeyIDs returns the IDs of the key-encryption keys that can open the backup. A restore needs one of them. The result is nil
-// if the keyring cannot be parsed. Package seal defines the keyring's format.
+// KeyIDs returns the IDs of the key-encryption keys that can open the backup. A restore needs one
+// of them. The result is nil if the keyring cannot be parsed. Package seal defines the keyring's
+// format.
 func (m *Manifest) KeyIDs() []string {
 	var keyring struct {
 		Wraps map[string]json.RawMessage `json:"wraps"`
@@ -98,8 +102,8 @@ func (m *Manifest) KeyIDs() []string {
 	return slices.Sorted(maps.Keys(keyring.Wraps))
 }
 
-// HistoryOf returns the history ID that a cluster has after the given restore. It consists of 8 hex digits, which are
-// derived from the restore's random ID. It is empty if there was no restore.
+// HistoryOf returns the history ID that a cluster has after the given restore. It consists of 8 hex
+// digits, which are derived from the restore's random ID. It is empty if there was no restore.
 func HistoryOf(restoreID string) string {
 	if restoreID == "" {
 		return ""
@@ -108,8 +112,8 @@ func HistoryOf(restoreID string) string {
 	return hex.EncodeToString(sum[:4])
 }
 
-// Lineage combines a cluster ID and a history ID for use in file names. All backups of a cluster have the same lineage until
-// the cluster is restored, which begins a new lineage.
+// Lineage combines a cluster ID and a history ID for use in file names. All backups of a cluster
+// have the same lineage until the cluster is restored, which begins a new lineage.
 func Lineage(clusterID, history string) string {
 	if history == "" {
 		return clusterID
@@ -119,7 +123,8 @@ func Lineage(clusterID, history string) string {
 
 const nameTimeLayout = "20060102T150405Z"
 
-// ParseName returns the [Lineage] and the time in a [Manifest.Name]. ok is false if the name is invalid.
+// ParseName returns the [Lineage] and the time in a [Manifest.Name]. ok is false if the name is
+// invalid.
 func ParseName(name string) (lineage string, madeAt time.Time, ok bool) {
 	rest, ends := strings.CutSuffix(name, Suffix)
 	rest, begins := strings.CutPrefix(rest, "keysteward-")
@@ -164,8 +169,8 @@ func (m *Manifest) check() error {
 	return nil
 }
 
-// decodeManifest parses and validates a manifest. It ignores unknown fields, because newer versions may add fields that older
-// readers do not need.
+// decodeManifest parses and validates a manifest. It ignores unknown fields, because newer versions
+// may add fields that older readers do not need.
 func decodeManifest(b []byte) (Manifest, error) {
 	var m Manifest
 	if err := json.Unmarshal(b, &m); err != nil {

@@ -50,8 +50,8 @@ type Reader struct {
 	err         error
 }
 
-// ReadHeader reads the manifest but does not authenticate it; [NewReader] does that. The error wraps [ErrNotABackup],
-// [ErrNewer], [ErrTruncated], [ErrDamaged] or an I/O error.
+// ReadHeader reads the manifest but does not authenticate it; [NewReader] does that. The error
+// wraps [ErrNotABackup], [ErrNewer], [ErrTruncated], [ErrDamaged] or an I/O error.
 func ReadHeader(in io.Reader) (*Header, error) {
 	line := make([]byte, len(formatLine))
 	n, err := io.ReadFull(in, line)
@@ -93,9 +93,10 @@ func checkFormatLine(line string) error {
 	}
 }
 
-// NewReader returns a reader for the content of a backup. The caller must already have read h from in with [ReadHeader]. The
-// error wraps [ErrDamaged] if the key does not authenticate the manifest. With a nil key, the reader skips the HMAC tags but
-// makes all other checks, so it detects accidental damage but not tampering.
+// NewReader returns a reader for the content of a backup. The caller must already have read h from
+// in with [ReadHeader]. The error wraps [ErrDamaged] if the key does not authenticate the manifest.
+// With a nil key, the reader skips the HMAC tags but makes all other checks, so it detects
+// accidental damage but not tampering.
 func NewReader(in io.Reader, h *Header, key *Key) (*Reader, error) {
 	r := &Reader{in: in, sum: sha256.New(), manifestSum: sha256.Sum256(h.raw)}
 	if key == nil {
@@ -111,8 +112,8 @@ func NewReader(in io.Reader, h *Header, key *Key) (*Reader, error) {
 	return r, nil
 }
 
-// Read implements io.Reader. Errors wrap [ErrTruncated], [ErrDamaged] or an I/O error. io.EOF means that the file is
-// complete and intact.
+// Read implements io.Reader. Errors wrap [ErrTruncated], [ErrDamaged] or an I/O error. io.EOF means
+// that the file is complete and intact.
 func (r *Reader) Read(p []byte) (int, error) {
 	for len(r.chunk) == 0 && r.err == nil {
 		r.err = r.next()

@@ -15,20 +15,23 @@ const (
 	// formatLine is the first line of a file of this format.
 	formatLine = magic + "1\n"
 
-	// maxChunk is the maximum size of a chunk in bytes. The snapshot is written in chunks, each followed by an HMAC tag.
+	// maxChunk is the maximum size of a chunk in bytes. The snapshot is written in chunks, each
+	// followed by an HMAC tag.
 	maxChunk = 256 << 10
-	// maxManifest is the maximum size of the manifest in bytes. The keyring takes up most of a manifest.
+	// maxManifest is the maximum size of the manifest in bytes. The keyring takes up most of a
+	// manifest.
 	maxManifest = 1 << 20
 	maxTrailer  = 1 << 10
-	// lastPartFlag is a flag in the length prefix that each part of the file has. It is set for the final part, the trailer.
+	// lastPartFlag is a flag in the length prefix that each part of the file has. It is set for the
+	// final part, the trailer.
 	lastPartFlag = 1 << 31
 	tagBytes     = sha256.Size
 )
 
 var errNoKey = errors.New("the key of a backup is empty")
 
-// Writer writes a backup. The caller passes the snapshot stream to Write, and calls Close to end the file. Without Close,
-// readers reject the file as truncated.
+// Writer writes a backup. The caller passes the snapshot stream to Write, and calls Close to end
+// the file. Without Close, readers reject the file as truncated.
 type Writer struct {
 	out         io.Writer
 	chain       *macChain

@@ -10,8 +10,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Kubernetes' audit log knows a caller only by the name of her service account, and is read after that account was deleted. So
-// the name begins with words for people, and ends with the object name that makes it unique:
+// Kubernetes' audit log knows a caller only by the name of her service account, and is read after
+// that account was deleted. So the name begins with words for people, and ends with the object name
+// that makes it unique:
 //
 //	alice.keysteward-…-g3-…                          the user alice
 //	web.bob-at-example.org.HASH.keysteward-…-g4-…    a member of the team web
@@ -22,7 +23,8 @@ const (
 	maxReadablePerson = 110
 )
 
-// AccountName returns the name of the service account of the user that row belongs to. It changes with the user's generation.
+// AccountName returns the name of the service account of the user that row belongs to. It changes
+// with the user's generation.
 func AccountName(view *fsm.View, row *fsmpb.Certificate) string {
 	user := cloudOf(view, row).GetUser()
 	unique := ownerOf(view, row).ObjectName(kindUser, user)
@@ -32,7 +34,8 @@ func AccountName(view *fsm.View, row *fsmpb.Certificate) string {
 	return toDNSSubdomain(user, maxReadableUser) + "." + unique
 }
 
-// memberAccountName returns the name of a person's account in a team. A new address is a new account, so that the name stays true.
+// memberAccountName returns the name of a person's account in a team. A new address is a new
+// account, so that the name stays true.
 func memberAccountName(user, team string, p Person) string {
 	who := "id-" + p.Subject
 	email := ""

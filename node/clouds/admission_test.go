@@ -25,7 +25,8 @@ const (
 
 func withContact(c *fsmpb.LogicalCloud) { c.Annotations = map[string]string{"contact": contact} }
 
-// admitOnly makes the first cluster refuse the namespace of the cloud c, or the role bindings in it, unless an expression is true.
+// admitOnly makes the first cluster refuse the namespace of the cloud c, or the role bindings in
+// it, unless an expression is true.
 func (s *scene) admitOnly(resource, expression string) {
 	s.t.Helper()
 	ctx := s.t.Context()

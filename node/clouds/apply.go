@@ -13,12 +13,13 @@ import (
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
-// maxObjectDelay is the longest time that a task postpones creating objects so that certificates can be issued first. It is
-// long enough to issue a few hundred certificates that were requested together.
+// maxObjectDelay is the longest time that a task postpones creating objects so that certificates
+// can be issued first. It is long enough to issue a few hundred certificates that were requested
+// together.
 const maxObjectDelay = 10 * time.Second
 
-// apply creates or updates the objects that a cloud should have in the cluster (its plan), and deletes those left over from
-// earlier plans. It then records the success in the replicated state.
+// apply creates or updates the objects that a cloud should have in the cluster (its plan), and
+// deletes those left over from earlier plans. It then records the success in the replicated state.
 func (t *cloudTask) apply(ctx context.Context, c *clusterConnection) error {
 	view, row, cloud, ok := t.current()
 	drifted := t.worker.hasDrifted(row)
@@ -39,7 +40,8 @@ func (t *cloudTask) apply(ctx context.Context, c *clusterConnection) error {
 	applying, span := t.startSpan(ctx, "objects applied")
 	err = t.applyAll(applying, c, list, cloud, accounts)
 	if ctx.Err() == nil && !isConnectionError(err) {
-		// This must follow clearDrifted, or a request that schedules another attempt would be forgotten.
+		// This must follow clearDrifted, or a request that schedules another attempt would be
+		// forgotten.
 		defer t.worker.noteAttempt(row, members)
 	}
 	if err == nil && len(accounts.planned) > 0 && !c.hasAccepted(tokenIssuer) {
@@ -66,15 +68,17 @@ func (t *cloudTask) apply(ctx context.Context, c *clusterConnection) error {
 	return nil
 }
 
-// applyAll makes the objects in the cluster match the plan. It withdraws old access before it does anything else, so that a
-// failure in another step cannot leave that access in place. This matters when a key was rotated because it leaked.
+// applyAll makes the objects in the cluster match the plan. It withdraws old access before it does
+// anything else, so that a failure in another step cannot leave that access in place. This matters
+// when a key was rotated because it leaked.
 func (t *cloudTask) applyAll(ctx context.Context, c *clusterConnection, list []policyObject, cloud *fsmpb.LogicalCloud, accounts *accountRoster) error {
-	// Always follow up with a drift check. If an attempt is interrupted, one of its requests may still reach the cluster
-	// later. The drift check corrects whatever such a request changes.
+	// Always follow up with a drift check. If an attempt is interrupted, one of its requests may
+	// still reach the cluster later. The drift check corrects whatever such a request changes.
 	defer t.worker.checkDriftSoon()
 	left := t.newObsoleteAccounts(ctx, c, accounts)
-	// Skip the search for obsolete roles and bindings when a cloud is instantiated for the first time, because it has none
-	// yet. A deleted cloud of the same name may have left objects behind, but the drift check finds those.
+	// Skip the search for obsolete roles and bindings when a cloud is instantiated for the first
+	// time, because it has none yet. A deleted cloud of the same name may have left objects behind,
+	// but the drift check finds those.
 	if _, row, _, _ := t.current(); len(cloud.GetActions()) <= 1 && row.GetApplied() == 0 {
 		return t.applyNamespaceAndObjects(ctx, c, list, cloud, left)
 	}
@@ -97,8 +101,8 @@ func (t *cloudTask) applyNamespaceAndObjects(ctx context.Context, c *clusterConn
 	if t.namespace == nil {
 		return err
 	}
-	// Errors are collected, so that a permission whose namespace is missing does not keep the other objects from being
-	// applied.
+	// Errors are collected, so that a permission whose namespace is missing does not keep the other
+	// objects from being applied.
 	errs := []error{err}
 	for i := range list {
 		errs = append(errs, t.applyObject(ctx, c, &list[i], cloud, left))
@@ -106,9 +110,10 @@ func (t *cloudTask) applyNamespaceAndObjects(ctx context.Context, c *clusterConn
 	return joinErrors(errs)
 }
 
-// waitForCertificates delays the task until certificates have been issued, because users are waiting for those. It waits for
-// the certificate of this cloud, and then for all other certificates that are about to be issued in the cluster. It returns
-// no later than maxObjectDelay after the task began.
+// waitForCertificates delays the task until certificates have been issued, because users are
+// waiting for those. It waits for the certificate of this cloud, and then for all other
+// certificates that are about to be issued in the cluster. It returns no later than maxObjectDelay
+// after the task began.
 func (t *cloudTask) waitForCertificates(ctx context.Context) {
 	ctx, cancel := context.WithDeadline(ctx, t.began.Add(maxObjectDelay))
 	defer cancel()
@@ -126,8 +131,8 @@ func (t *cloudTask) waitForCertificates(ctx context.Context) {
 	}
 }
 
-// applyObject applies one object. A slow task reports a failure at once, because a webhook that hangs can make the attempt
-// last minutes.
+// applyObject applies one object. A slow task reports a failure at once, because a webhook that
+// hangs can make the attempt last minutes.
 func (t *cloudTask) applyObject(ctx context.Context, c *clusterConnection, p *policyObject, cloud *fsmpb.LogicalCloud, left *obsoleteAccounts) error {
 	err := p.apply(ctx, c)
 	if err != nil {

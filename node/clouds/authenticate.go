@@ -19,11 +19,13 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// errNotAuthenticated means that the API server, or a gateway in front of it, does not know the user of a credential.
+// errNotAuthenticated means that the API server, or a gateway in front of it, does not know the
+// user of a credential.
 var errNotAuthenticated = errors.New("the API server does not authenticate the user")
 
 const (
-	// endpointTimeout is short, because the leader may have no route to the address that users have.
+	// endpointTimeout is short, because the leader may have no route to the address that users
+	// have.
 	endpointTimeout = 2 * time.Second
 	// tokenIssuer takes the place of a certificate's issuer for all service-account tokens.
 	tokenIssuer = "service accounts"
@@ -50,7 +52,8 @@ type loginResults struct {
 	acceptsCertificates atomic.Bool
 	// endpointProblem says why the users' endpoint could not be reached.
 	endpointProblem atomic.Pointer[string]
-	// failure is nil before the first login. Then it has CodeLoginFailed or no code, depending on the last login.
+	// failure is nil before the first login. Then it has CodeLoginFailed or no code, depending on
+	// the last login.
 	failure atomic.Pointer[reason]
 }
 
@@ -59,7 +62,8 @@ func (c *clusterConnection) hasAccepted(issuer string) bool {
 	return accepted
 }
 
-// loginFailure returns a reason with CodeLoginFailed if the last login was neither accepted nor refused at the users' address.
+// loginFailure returns a reason with CodeLoginFailed if the last login was neither accepted nor
+// refused at the users' address.
 func (c *clusterConnection) loginFailure() reason {
 	if why := c.logins.failure.Load(); why != nil {
 		return *why
@@ -67,8 +71,9 @@ func (c *clusterConnection) loginFailure() reason {
 	return reason{}
 }
 
-// authenticate logs in as a user would, and remembers the result. The error wraps errNotAuthenticated if the credential is useless.
-// Without an error the credential may be stored, but the cluster is ready only if there is no [clusterConnection.loginFailure] either.
+// authenticate logs in as a user would, and remembers the result. The error wraps
+// errNotAuthenticated if the credential is useless. Without an error the credential may be stored,
+// but the cluster is ready only if there is no [clusterConnection.loginFailure] either.
 func (c *clusterConnection) authenticate(ctx context.Context, l credential) error {
 	failure, err := c.authenticateAtUserEndpoint(ctx, l)
 	if ctx.Err() != nil {
@@ -87,12 +92,13 @@ func (c *clusterConnection) authenticate(ctx context.Context, l credential) erro
 	return nil
 }
 
-// authenticateAtUserEndpoint tries the address in users' kubeconfigs. Without a verdict from there, the registered address checks the
-// credential, so that certificates are still renewed if the name leads the leader to another server than users. That never makes
-// up for a bad answer, which is returned as endpointFailure.
+// authenticateAtUserEndpoint tries the address in users' kubeconfigs. Without a verdict from there,
+// the registered address checks the credential, so that certificates are still renewed if the name
+// leads the leader to another server than users. That never makes up for a bad answer, which is
+// returned as endpointFailure.
 //
-// A refusal at the registered address counts only if other certificates are accepted, because it may be a gateway that users do
-// not pass.
+// A refusal at the registered address counts only if other certificates are accepted, because it
+// may be a gateway that users do not pass.
 func (c *clusterConnection) authenticateAtUserEndpoint(ctx context.Context, l credential) (endpointFailure reason, err error) {
 	if c.userEndpoint == "" {
 		return reason{}, c.authenticateAt(ctx, c.cluster.Server, requestTimeout, l)
@@ -119,8 +125,8 @@ func (c *clusterConnection) authenticateAtUserEndpoint(ctx context.Context, l cr
 // isAcceptedOrRefused reports whether a login was accepted or refused.
 func isAcceptedOrRefused(err error) bool { return err == nil || errors.Is(err, errNotAuthenticated) }
 
-// hasNoRoute reports whether an address could not be reached at all. A failed request for another URL follows a redirect, which
-// is an answer.
+// hasNoRoute reports whether an address could not be reached at all. A failed request for another
+// URL follows a redirect, which is an answer.
 func hasNoRoute(address string, err error) bool {
 	var request *url.Error
 	if !errors.As(err, &request) || !strings.HasPrefix(request.URL, address) {
@@ -169,13 +175,16 @@ func (c *clusterConnection) authenticateAt(ctx context.Context, address string, 
 	self, err := client.Self(ctx)
 	switch {
 	case apierrors.IsForbidden(err) && strings.Contains(err.Error(), l.user):
-		return nil // The request was forbidden, but its error shows that the right user was authenticated.
+		// The request was forbidden, but its error shows that the right user was authenticated.
+		return nil
 	case apierrors.IsForbidden(err):
 		return fmt.Errorf("%w: 403", errNotAuthenticated)
 	case apierrors.IsUnauthorized(err):
 		return fmt.Errorf("%w: 401", errNotAuthenticated)
 	case apierrors.IsNotFound(err) && !c.servesSelfReviews(ctx):
-		return nil // Kubernetes before 1.28 lacks the resource, and says so only after it has authenticated the user.
+		// Kubernetes before 1.28 lacks the resource, and says so only after it has authenticated
+		// the user.
+		return nil
 	case apierrors.IsNotFound(err):
 		return fmt.Errorf("%w: 404", errNotAuthenticated)
 	case err != nil:

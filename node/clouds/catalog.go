@@ -32,8 +32,8 @@ type datedCatalog struct {
 	at                    time.Time
 }
 
-// Catalog returns the API resources and ClusterRoles of a cluster, or nil if they are unknown. Unless fresh is set, the
-// result may be a minute old.
+// Catalog returns the API resources and ClusterRoles of a cluster, or nil if they are unknown.
+// Unless fresh is set, the result may be a minute old.
 func (c *Controller) Catalog(ctx context.Context, provider, cluster string, fresh bool) *apiresources.Catalog {
 	conn, _, err := c.connection(ctx, clusterKey{provider, cluster})
 	if err != nil {
@@ -85,8 +85,8 @@ func (c *clusterConnection) readCatalog(ctx context.Context) (*apiresources.Cata
 	return apiresources.Parse(names, responses...)
 }
 
-// remarks returns notes for the operator about the parts of a cloud's plan that were applied but have no effect in the
-// cluster.
+// remarks returns notes for the operator about the parts of a cloud's plan that were applied but
+// have no effect in the cluster.
 func (w *clusterWorker) remarks(ctx context.Context, c *clusterConnection, view *fsm.View, row *fsmpb.Certificate, n *core.Namespace) []string {
 	if !fsm.LiveChanges(view.Meta()) {
 		return nil
@@ -95,8 +95,8 @@ func (w *clusterWorker) remarks(ctx context.Context, c *clusterConnection, view 
 	return list[:min(len(list), maxRemarks)]
 }
 
-// mismatches returns a note for each permission, quota and ClusterRole in a cloud's plan that matches nothing in the
-// cluster.
+// mismatches returns a note for each permission, quota and ClusterRole in a cloud's plan that
+// matches nothing in the cluster.
 func (c *clusterConnection) mismatches(ctx context.Context, view *fsm.View, row *fsmpb.Certificate) []string {
 	catalog := c.catalog(ctx, false)
 	if catalog == nil {

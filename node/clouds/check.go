@@ -29,17 +29,19 @@ type Report struct {
 // checkUser is the name of the user without permissions as whom the leader tests logins.
 const checkUser = "keysteward-check"
 
-// checkTimeout limits how long Controller.Check may take, not counting the wait for the signer (Config.SilentAfter).
+// checkTimeout limits how long Controller.Check may take, not counting the wait for the signer
+// (Config.SilentAfter).
 const checkTimeout = 10 * time.Second
 
-// Check tests whether logical clouds can use a registered cluster. It records the cluster's health in the replicated state,
-// and also whether users log in with certificates or with tokens.
+// Check tests whether logical clouds can use a registered cluster. It records the cluster's health
+// in the replicated state, and also whether users log in with certificates or with tokens.
 func (c *Controller) Check(ctx context.Context, provider, cluster string) Report {
 	return c.check(ctx, clusterKey{provider, cluster}, nil)
 }
 
-// MoveClouds is like [Controller.Check], but accepts that the registration leads to another Kubernetes cluster than before. If that
-// cluster passes the check, the logical clouds are moved to it on behalf of the caller.
+// MoveClouds is like [Controller.Check], but accepts that the registration leads to another
+// Kubernetes cluster than before. If that cluster passes the check, the logical clouds are moved to
+// it on behalf of the caller.
 func (c *Controller) MoveClouds(ctx context.Context, provider, cluster string, caller *fsmpb.Caller) Report {
 	return c.check(ctx, clusterKey{provider, cluster}, caller)
 }
@@ -59,7 +61,8 @@ func (c *Controller) check(ctx context.Context, key clusterKey, mover *fsmpb.Cal
 }
 
 func (w directRoute) check(ctx context.Context, r *Report, mover *fsmpb.Caller) error {
-	// The check opens a connection of its own, because the worker may be backing off after a failure.
+	// The check opens a connection of its own, because the worker may be backing off after a
+	// failure.
 	c, err := w.openConnection(ctx, w.registration())
 	if err != nil {
 		return err
@@ -98,8 +101,8 @@ func (w directRoute) check(ctx context.Context, r *Report, mover *fsmpb.Caller) 
 	return err
 }
 
-// recordCheck records the health that the logins of a check have shown. The worker's own connection gets their result too,
-// because its older one would otherwise be recorded again.
+// recordCheck records the health that the logins of a check have shown. The worker's own connection
+// gets their result too, because its older one would otherwise be recorded again.
 func (w directRoute) recordCheck(ctx context.Context, checked *clusterConnection, version string, why reason) {
 	if c, _ := w.connection(); c != nil {
 		c.logins.failure.Store(checked.logins.failure.Load())
@@ -107,7 +110,8 @@ func (w directRoute) recordCheck(ctx context.Context, checked *clusterConnection
 	w.recordHealth(ctx, version, why)
 }
 
-// checkUsable tests our permissions and the logins of users, and records nothing. before is what users have got in this cluster.
+// checkUsable tests our permissions and the logins of users, and records nothing. before is what
+// users have got in this cluster.
 func (w *clusterWorker) checkUsable(ctx context.Context, c *clusterConnection, r *Report, before fsmpb.UserCredential) (err error) {
 	r.Problems, err = c.missingRights(ctx, c.neededRights())
 	if err != nil || len(r.Problems) > 0 {
@@ -130,7 +134,8 @@ func (w *clusterWorker) checkUsable(ctx context.Context, c *clusterConnection, r
 // errNotSigned means that an approved CSR got no certificate.
 var errNotSigned = errors.New("the cluster does not sign client certificates")
 
-// checkCredential finds out whether users can log in to the cluster with certificates, or need service-account tokens.
+// checkCredential finds out whether users can log in to the cluster with certificates, or need
+// service-account tokens.
 func (w *clusterWorker) checkCredential(ctx context.Context, c *clusterConnection, r *Report, before fsmpb.UserCredential) error {
 	err := w.tryCertificate(ctx, c)
 	switch {
@@ -157,8 +162,8 @@ func (w *clusterWorker) checkCredential(ctx context.Context, c *clusterConnectio
 	return nil
 }
 
-// tryCertificate obtains a certificate for a test user who has no permissions, and logs in with it. If the leader stops in
-// between, the private key is lost, and a later drift check deletes the CSR.
+// tryCertificate obtains a certificate for a test user who has no permissions, and logs in with it.
+// If the leader stops in between, the private key is lost, and a later drift check deletes the CSR.
 func (w *clusterWorker) tryCertificate(ctx context.Context, c *clusterConnection) error {
 	key, err := certificate.GenerateKey(certificate.ECDSAP256)
 	if err != nil {

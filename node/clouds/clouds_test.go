@@ -101,7 +101,8 @@ func testLifecycle(t *testing.T, s *scene) {
 		require.NoError(t, err)
 		require.Len(t, quotas.Items, 1)
 		require.Equal(t, int64(10), quotas.Items[0].Spec.Hard.Pods().Value())
-		require.Len(t, s.holdings(k), 7, "%v", s.holdings(k)) // namespace, quota, CSR, two roles, two bindings
+		// namespace, quota, CSR, two roles, two bindings
+		require.Len(t, s.holdings(k), 7, "%v", s.holdings(k))
 	}
 	require.NotEqual(t, s.row("c", 0).GetRequestName(), s.row("c", 1).GetRequestName())
 	old := must(s.secrets.CloudKey(t.Context(), cloud))(t)

@@ -31,16 +31,17 @@ type Config struct {
 	Origins *tracing.Origins
 	// Now is the clock for certificates. The default is failpoint.Now.
 	Now func() time.Time
-	// DriftCheckEvery is the time between two drift checks of a cluster, varied at random by up to a quarter. The default is
-	// 20 seconds.
+	// DriftCheckEvery is the time between two drift checks of a cluster, varied at random by up to
+	// a quarter. The default is 20 seconds.
 	DriftCheckEvery time.Duration
-	// StuckAfter is how long the removal of a cloud may fail before it is reported as stuck. The default is 60 seconds.
+	// StuckAfter is how long the removal of a cloud may fail before it is reported as stuck. The
+	// default is 60 seconds.
 	StuckAfter time.Duration
-	// SilentAfter is how long to wait for a certificate before reporting that the cluster's signer does not respond. The
-	// default is 10 seconds.
+	// SilentAfter is how long to wait for a certificate before reporting that the cluster's signer
+	// does not respond. The default is 10 seconds.
 	SilentAfter time.Duration
-	// FailAfter is how long to wait for a user's first certificate before the request counts as failed. The default is 2
-	// minutes.
+	// FailAfter is how long to wait for a user's first certificate before the request counts as
+	// failed. The default is 2 minutes.
 	FailAfter time.Duration
 	// RetryMin and RetryMax bound the backoff after a failure. The defaults are 0.5 and 60 seconds.
 	RetryMin, RetryMax time.Duration

@@ -31,7 +31,8 @@ const (
 	requestTimeout = 15 * time.Second
 	// resyncEvery is how often waiting tasks check the cache, in case they have missed an event.
 	resyncEvery = time.Minute
-	// maxRetrySteps limits how often a backoff is doubled. It is more than enough to get from RetryMin to RetryMax.
+	// maxRetrySteps limits how often a backoff is doubled. It is more than enough to get from
+	// RetryMin to RetryMax.
 	maxRetrySteps = 30
 )
 
@@ -43,7 +44,8 @@ type clusterConnection struct {
 	metadata metadata.Interface
 	monitor  *monitor.Client // monitor is nil if CSRs are watched directly.
 
-	csrWatches *kubeclient.SigningRequests // csrWatches has no timeout, because it is used for watches.
+	// csrWatches has no timeout, because it is used for watches.
+	csrWatches *kubeclient.SigningRequests
 	selector   string
 	csrs       *csrCache
 	transport  http.RoundTripper
@@ -56,8 +58,8 @@ type clusterConnection struct {
 	logins       loginResults
 }
 
-// connect creates the clients for a kubeconfig, without sending a request. The kubeconfig contains secrets, so the caller
-// must clear it when connect returns.
+// connect creates the clients for a kubeconfig, without sending a request. The kubeconfig contains
+// secrets, so the caller must clear it when connect returns.
 func connect(canonical []byte, clusterID string, wrap func(http.RoundTripper) http.RoundTripper) (*clusterConnection, error) {
 	cluster, err := kubeconfig.Parse(canonical)
 	if err != nil {
@@ -87,8 +89,8 @@ func ownerSelector(clusterID string) string {
 	return certificate.LabelManagedBy + "=" + certificate.ManagedBy + "," + certificate.LabelClusterID + "=" + clusterID
 }
 
-// setClientOptions sets the options that a kubeconfig does not contain. It turns off client-go's rate limit, because the
-// callers limit their concurrent requests themselves.
+// setClientOptions sets the options that a kubeconfig does not contain. It turns off client-go's
+// rate limit, because the callers limit their concurrent requests themselves.
 func setClientOptions(config *rest.Config) {
 	config.QPS = -1
 	config.UserAgent = certificate.FieldManager
@@ -124,8 +126,8 @@ func (c *clusterConnection) createClients(config *rest.Config) error {
 // close closes idle connections.
 func (c *clusterConnection) close() { utilnet.CloseIdleConnectionsFor(c.transport) }
 
-// watch keeps the cache of our CSRs up to date until ctx ends. It calls report with the error of each failed attempt to list
-// or watch, and with nil when a watch has been established.
+// watch keeps the cache of our CSRs up to date until ctx ends. It calls report with the error of
+// each failed attempt to list or watch, and with nil when a watch has been established.
 func (c *clusterConnection) watch(ctx context.Context, retryMin, retryMax time.Duration, report func(error)) {
 	reportUnlessEnded := func(err error) {
 		if ctx.Err() == nil {

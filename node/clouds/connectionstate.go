@@ -12,14 +12,18 @@ import (
 
 // connectionState is the state of a worker's connection to its cluster.
 type connectionState struct {
-	conn             *clusterConnection // conn is nil until the first connection is made.
-	latestKubeconfig []byte             // latestKubeconfig is the encrypted kubeconfig of the latest attempt to connect, which may still be running.
-	triedKubeconfig  []byte             // triedKubeconfig is the encrypted kubeconfig of the latest finished attempt.
-	unreachable      reason             // unreachable says why the cluster is unreachable. It is zero otherwise.
-	watchProblem     reason             // watchProblem says why our CSRs cannot be watched.
-	ready            bool
-	changed          chan struct{} // changed is closed and replaced by wakeAll.
-	reconnect        chan struct{} // reconnect is closed and replaced to make the worker reconnect.
+	conn *clusterConnection // conn is nil until the first connection is made.
+	// latestKubeconfig is the encrypted kubeconfig of the latest attempt to connect, which may
+	// still be running.
+	latestKubeconfig []byte
+	// triedKubeconfig is the encrypted kubeconfig of the latest finished attempt.
+	triedKubeconfig []byte
+	// unreachable says why the cluster is unreachable. It is zero otherwise.
+	unreachable  reason
+	watchProblem reason // watchProblem says why our CSRs cannot be watched.
+	ready        bool
+	changed      chan struct{} // changed is closed and replaced by wakeAll.
+	reconnect    chan struct{} // reconnect is closed and replaced to make the worker reconnect.
 }
 
 func newConnectionState() connectionState {
@@ -37,8 +41,8 @@ func (l *connectionState) signalReconnect() {
 	l.reconnect = make(chan struct{})
 }
 
-// reconnectIfReplaced makes the worker reconnect if the kubeconfig was replaced since the last attempt to connect. The argument is
-// the encrypted kubeconfig that is registered now.
+// reconnectIfReplaced makes the worker reconnect if the kubeconfig was replaced since the last
+// attempt to connect. The argument is the encrypted kubeconfig that is registered now.
 func (l *connectionState) reconnectIfReplaced(encrypted []byte) {
 	if l.latestKubeconfig != nil && !bytes.Equal(encrypted, l.latestKubeconfig) {
 		l.latestKubeconfig = nil
@@ -46,7 +50,8 @@ func (l *connectionState) reconnectIfReplaced(encrypted []byte) {
 	}
 }
 
-// keepConnected keeps the worker connected to its cluster, and watching CSRs, for as long as the cluster is registered.
+// keepConnected keeps the worker connected to its cluster, and watching CSRs, for as long as the
+// cluster is registered.
 func (w *clusterWorker) keepConnected(ctx context.Context) {
 	for failures := 1; ctx.Err() == nil; failures++ {
 		w.mu.Lock()
@@ -57,8 +62,8 @@ func (w *clusterWorker) keepConnected(ctx context.Context) {
 			return
 		}
 		w.mu.Lock()
-		// Remember the kubeconfig before connecting, so that connectionState.reconnectIfReplaced notices a replacement at once even if this attempt
-		// fails.
+		// Remember the kubeconfig before connecting, so that connectionState.reconnectIfReplaced
+		// notices a replacement at once even if this attempt fails.
 		w.connState.latestKubeconfig = cluster.GetSealed()
 		w.mu.Unlock()
 		c, err := w.openConnection(ctx, cluster)
@@ -80,8 +85,9 @@ func (w *clusterWorker) keepConnected(ctx context.Context) {
 	}
 }
 
-// useConnection makes a connection available to the tasks, and watches CSRs on it until the worker reconnects or ctx ends. It then
-// cancels c.lifetime, which interrupts the tasks that use the connection.
+// useConnection makes a connection available to the tasks, and watches CSRs on it until the worker
+// reconnects or ctx ends. It then cancels c.lifetime, which interrupts the tasks that use the
+// connection.
 func (w *clusterWorker) useConnection(ctx context.Context, c *clusterConnection, encrypted []byte, reconnect <-chan struct{}) {
 	defer c.close()
 	watching, stop := context.WithCancel(ctx)
@@ -182,8 +188,8 @@ func (w *clusterWorker) setUnreachable(c *clusterConnection, why reason) {
 	w.controller.metrics.setReachable(w.key, false)
 }
 
-// reconnectIfUnreachable makes the worker reconnect at once if the cluster is marked as unreachable. The old reason is no longer
-// reported as the cluster's health.
+// reconnectIfUnreachable makes the worker reconnect at once if the cluster is marked as
+// unreachable. The old reason is no longer reported as the cluster's health.
 func (w *clusterWorker) reconnectIfUnreachable() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -219,9 +225,9 @@ func (w *clusterWorker) awaitConnection(ctx context.Context) (*clusterConnection
 	}
 }
 
-// connection implements route. It returns the connection to the Kubernetes cluster, or the reason why the cluster is
-// unreachable. Both are zero until the currently registered kubeconfig has been tried, so callers never get a result for a
-// replaced kubeconfig.
+// connection implements route. It returns the connection to the Kubernetes cluster, or the reason
+// why the cluster is unreachable. Both are zero until the currently registered kubeconfig has been
+// tried, so callers never get a result for a replaced kubeconfig.
 func (w directRoute) connection() (*clusterConnection, reason) {
 	encrypted := w.registration().GetSealed()
 	w.mu.Lock()

@@ -13,15 +13,18 @@ import (
 
 // Session is the leadership session in which the controller runs.
 type Session interface {
-	// View returns the applied state. It includes every entry that was in the Raft log before the session began.
+	// View returns the applied state. It includes every entry that was in the Raft log before the
+	// session began.
 	View() *fsm.View
-	// Propose fills in the command's version, session and wall-clock time, proposes the command, and returns its result once
-	// it is applied. If the state machine rejected the command, the error wraps a *fsm.Refusal. Any other error means that
-	// the outcome is unknown or that the session has ended. After Propose returns without an error, View shows the change.
+	// Propose fills in the command's version, session and wall-clock time, proposes the command,
+	// and returns its result once it is applied. If the state machine rejected the command, the
+	// error wraps a *fsm.Refusal. Any other error means that the outcome is unknown or that the
+	// session has ended. After Propose returns without an error, View shows the change.
 	Propose(ctx context.Context, cmd *fsmpb.Command) (any, error)
 }
 
-// Controller applies logical clouds to their Kubernetes clusters. It keeps no state from one leadership session to the next.
+// Controller applies logical clouds to their Kubernetes clusters. It keeps no state from one
+// leadership session to the next.
 type Controller struct {
 	cfg     Config
 	log     *slog.Logger
@@ -39,8 +42,8 @@ func clusterOf(row *fsmpb.Certificate) clusterKey {
 
 func (k clusterKey) String() string { return k.provider + "/" + k.name }
 
-// New returns a controller that has not connected yet. It fails if the configuration is invalid ([ErrConfig]) or if the
-// metrics cannot be registered.
+// New returns a controller that has not connected yet. It fails if the configuration is invalid
+// ([ErrConfig]) or if the metrics cannot be registered.
 func New(cfg Config) (*Controller, error) {
 	cfg, err := cfg.complete()
 	if err != nil {
@@ -51,8 +54,8 @@ func New(cfg Config) (*Controller, error) {
 	return c, err
 }
 
-// Run applies clouds until ctx ends, and returns nil after all its goroutines have ended. It retries failed steps and
-// reports their errors in the state. Calls of Run must not overlap.
+// Run applies clouds until ctx ends, and returns nil after all its goroutines have ended. It
+// retries failed steps and reports their errors in the state. Calls of Run must not overlap.
 func (c *Controller) Run(ctx context.Context, s Session) error {
 	var owned sync.WaitGroup
 	defer owned.Wait()
@@ -92,18 +95,21 @@ type controlLoop struct {
 	keys       *keyGenerator
 }
 
-// throttleFactor throttles the control loops. After each iteration, a loop sleeps throttleFactor times as long as the iteration took.
-// So a loop is busy for at most a tenth of the time, however many clouds there are.
+// throttleFactor throttles the control loops. After each iteration, a loop sleeps throttleFactor
+// times as long as the iteration took. So a loop is busy for at most a tenth of the time, however
+// many clouds there are.
 const throttleFactor = 9
 
-// These constants are the longest and the shortest time between two checks for certificates that need to be renewed.
+// These constants are the longest and the shortest time between two checks for certificates that
+// need to be renewed.
 const (
 	renewCheckEvery    = 5 * time.Second
 	minRenewCheckPause = 100 * time.Millisecond
 )
 
-// iterate is one iteration of the control loop. It starts to generate missing keys, makes sure that each registered cluster has
-// one worker, and wakes all workers. It returns the time until the next iteration.
+// iterate is one iteration of the control loop. It starts to generate missing keys, makes sure that
+// each registered cluster has one worker, and wakes all workers. It returns the time until the next
+// iteration.
 func (l *controlLoop) iterate(ctx context.Context, view *fsm.View) time.Duration {
 	l.keys.generateMissing(ctx, view)
 	due, next := l.dueRenewals(view)
@@ -115,8 +121,8 @@ func (l *controlLoop) iterate(ctx context.Context, view *fsm.View) time.Duration
 		key := clusterKey{cluster.GetProvider(), cluster.GetMetadata().GetName()}
 		registered[key] = true
 		w := c.workers[key]
-		// Replace the worker if the cluster was registered again and has switched between direct access and EMCO's rsync
-		// service.
+		// Replace the worker if the cluster was registered again and has switched between direct
+		// access and EMCO's rsync service.
 		if w != nil && w.route != w.routeIn(view) {
 			w.cancel()
 			w = nil
@@ -143,8 +149,8 @@ func (l *controlLoop) iterate(ctx context.Context, view *fsm.View) time.Duration
 	return next
 }
 
-// dueRenewals returns the certificates that must be renewed now, grouped by cluster, and how long to wait before checking
-// again.
+// dueRenewals returns the certificates that must be renewed now, grouped by cluster, and how long
+// to wait before checking again.
 func (l *controlLoop) dueRenewals(view *fsm.View) (due map[clusterKey][]rowKey, next time.Duration) {
 	now := l.controller.cfg.Now()
 	due = make(map[clusterKey][]rowKey)
@@ -164,8 +170,9 @@ func (l *controlLoop) dueRenewals(view *fsm.View) (due map[clusterKey][]rowKey, 
 	return due, max(next, minRenewCheckPause)
 }
 
-// connection returns the connection to a cluster, so that an API request can use it. It waits until the first attempt to
-// connect has finished. If the cluster is known to be unreachable, it returns an error at once.
+// connection returns the connection to a cluster, so that an API request can use it. It waits until
+// the first attempt to connect has finished. If the cluster is known to be unreachable, it returns
+// an error at once.
 func (c *Controller) connection(ctx context.Context, key clusterKey) (*clusterConnection, *fsm.View, error) {
 	for {
 		w, err := c.worker(ctx, key)
@@ -184,11 +191,12 @@ func (c *Controller) connection(ctx context.Context, key clusterKey) (*clusterCo
 	}
 }
 
-// pollEvery is the polling interval for short waits, for example when an API request waits for a worker or a connection.
+// pollEvery is the polling interval for short waits, for example when an API request waits for a
+// worker or a connection.
 const pollEvery = 25 * time.Millisecond
 
-// worker returns the worker of a cluster. It waits if necessary, because a cluster that was just registered has no worker
-// yet.
+// worker returns the worker of a cluster. It waits if necessary, because a cluster that was just
+// registered has no worker yet.
 func (c *Controller) worker(ctx context.Context, key clusterKey) (*clusterWorker, error) {
 	for {
 		c.mu.Lock()

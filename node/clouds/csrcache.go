@@ -8,7 +8,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// csrCache caches our CSRs as a watch reports them, and wakes the task that waits for a CSR when it changes.
+// csrCache caches our CSRs as a watch reports them, and wakes the task that waits for a CSR when it
+// changes.
 type csrCache struct {
 	mu      sync.Mutex
 	objects map[string]*certificates.CertificateSigningRequest
@@ -21,8 +22,8 @@ func newCSRCache() *csrCache {
 	return &csrCache{objects: make(map[string]*certificates.CertificateSigningRequest), waiters: make(map[string]chan struct{})}
 }
 
-// subscribe returns a channel that receives a value when the named CSR may have changed. Only one caller at a time may
-// subscribe to a name. The function stop ends the subscription.
+// subscribe returns a channel that receives a value when the named CSR may have changed. Only one
+// caller at a time may subscribe to a name. The function stop ends the subscription.
 func (s *csrCache) subscribe(name string) (changed <-chan struct{}, stop func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -5,17 +5,19 @@ import (
 	"time"
 )
 
-// priorityFor is how long other work in the cluster waits for a CSR that is being submitted or signed.
+// priorityFor is how long other work in the cluster waits for a CSR that is being submitted or
+// signed.
 const priorityFor = time.Second
 
-// csrPriority puts a CSR before other work in its Kubernetes cluster. While it lasts, tasks put off creating other objects (see
-// [cloudTask.waitForCertificates]).
+// csrPriority puts a CSR before other work in its Kubernetes cluster. While it lasts, tasks put off
+// creating other objects (see [cloudTask.waitForCertificates]).
 type csrPriority struct {
 	release func()
 	limit   *time.Timer
 }
 
-// prioritize begins a priority. Unless its countdown has begun by then, it ends after [maxObjectDelay].
+// prioritize begins a priority. Unless its countdown has begun by then, it ends after
+// [maxObjectDelay].
 func (w *clusterWorker) prioritize() *csrPriority {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -34,8 +36,8 @@ func (w *clusterWorker) prioritize() *csrPriority {
 	return &csrPriority{release: release, limit: time.AfterFunc(maxObjectDelay, release)}
 }
 
-// beginCountdown lets the priority end after [priorityFor]. It is called once the CSR has its turn, so that the CSR does not lose
-// its priority while it waits behind other CSRs.
+// beginCountdown lets the priority end after [priorityFor]. It is called once the CSR has its turn,
+// so that the CSR does not lose its priority while it waits behind other CSRs.
 func (p *csrPriority) beginCountdown() { p.limit.Reset(priorityFor) }
 
 func (p *csrPriority) end() {

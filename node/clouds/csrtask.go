@@ -33,8 +33,8 @@ import (
 
 // csrState is how far a [csrTask] has got. The task goes through the states in this order, and ends
 // in any of them as soon as the CSR is issued, denied, failed, deleted or replaced (see
-// [csrTask.checkFinished]). If an earlier attempt has recorded the approval, the task skips csrApproved.
-// The last two states are alternatives.
+// [csrTask.checkFinished]). If an earlier attempt has recorded the approval, the task skips
+// csrApproved. The last two states are alternatives.
 //
 // Where EMCO reports the CSR, the task polls and needs no states: see monitor.go and rsynccsr.go.
 type csrState int
@@ -43,8 +43,8 @@ const (
 	// csrRecorded means that the CSR's name is in the replicated state. The task creates and
 	// approves the CSR.
 	csrRecorded csrState = iota
-	// csrApproved means that only Kubernetes knows of the approval. After [recordApprovalAfter], the task
-	// records it.
+	// csrApproved means that only Kubernetes knows of the approval. After [recordApprovalAfter],
+	// the task records it.
 	csrApproved
 	// csrAwaited means that the approval is in the replicated state. After SilentAfter, the task
 	// reports the delay.
@@ -58,16 +58,17 @@ const (
 )
 
 const (
-	// recordApprovalAfter is how long to wait for a certificate before recording in the replicated state
-	// that its CSR is approved. If the certificate arrives sooner, that Raft command is not needed.
+	// recordApprovalAfter is how long to wait for a certificate before recording in the replicated
+	// state that its CSR is approved. If the certificate arrives sooner, that Raft command is not
+	// needed.
 	recordApprovalAfter = 150 * time.Millisecond
-	// maxApprovalAttempts is the maximum number of attempts to approve a CSR if the attempts fail with
-	// conflicts.
+	// maxApprovalAttempts is the maximum number of attempts to approve a CSR if the attempts fail
+	// with conflicts.
 	maxApprovalAttempts = 5
 )
 
-// obtainCertificate gets a certificate signed: it records a CSR, then creates and approves it, and waits for
-// the result.
+// obtainCertificate gets a certificate signed: it records a CSR, then creates and approves it, and
+// waits for the result.
 func (t *cloudTask) obtainCertificate(ctx context.Context, c *clusterConnection) error {
 	for ctx.Err() == nil {
 		view, row, cloud, ok := t.current()
@@ -89,8 +90,8 @@ func (t *cloudTask) obtainCertificate(ctx context.Context, c *clusterConnection)
 	return ctx.Err()
 }
 
-// recordCSRName stores the name of the next CSR in the replicated state. This happens before the CSR is
-// created in Kubernetes.
+// recordCSRName stores the name of the next CSR in the replicated state. This happens before the
+// CSR is created in Kubernetes.
 func (t *cloudTask) recordCSRName(ctx context.Context, view *fsm.View, row *fsmpb.Certificate) error {
 	_, err := t.worker.session.Propose(ctx, &fsmpb.Command{
 		Caller: fsmpb.ControllerCaller(auditName),
@@ -202,8 +203,8 @@ func (r *csrTask) submit(ctx context.Context) (*certificates.CertificateSigningR
 		"CSR %s keeps changing during approval", r.wanted.Name)
 }
 
-// createOrGet creates the CSR in Kubernetes, or reads it if it already exists. If the replicated state has
-// a UID for the CSR, the CSR was created earlier, and find never creates it again.
+// createOrGet creates the CSR in Kubernetes, or reads it if it already exists. If the replicated
+// state has a UID for the CSR, the CSR was created earlier, and find never creates it again.
 func (r *csrTask) createOrGet(ctx context.Context) (*certificates.CertificateSigningRequest, error) {
 	if r.wanted.UID != "" {
 		return r.latest(ctx)
@@ -353,8 +354,8 @@ func (r *csrTask) advance(
 	}
 }
 
-// checkFinished checks whether the CSR has reached a final state. If so, it records the outcome and sets
-// decided.
+// checkFinished checks whether the CSR has reached a final state. If so, it records the outcome and
+// sets decided.
 func (r *csrTask) checkFinished(
 	ctx context.Context,
 	got *certificates.CertificateSigningRequest,

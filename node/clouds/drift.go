@@ -20,8 +20,9 @@ import (
 )
 
 const (
-	// earlyCheckDivisor is a divisor: an early drift check runs after Config.DriftCheckEvery / earlyCheckDivisor. Such a check is scheduled when
-	// a leadership session begins, and after a cloud was changed or removed.
+	// earlyCheckDivisor is a divisor: an early drift check runs after Config.DriftCheckEvery /
+	// earlyCheckDivisor. Such a check is scheduled when a leadership session begins, and after a
+	// cloud was changed or removed.
 	earlyCheckDivisor = 4
 	// keepRequestsFor is how long finished CSRs are kept for inspection.
 	keepRequestsFor = 5 * time.Minute
@@ -35,8 +36,9 @@ func (w *clusterWorker) checkDriftSoon() {
 	}
 }
 
-// checkDriftPeriodically runs drift checks until ctx ends. The checks find objects that other parties changed or deleted.
-// They also find objects that a former leader applied late because its process had been paused.
+// checkDriftPeriodically runs drift checks until ctx ends. The checks find objects that other
+// parties changed or deleted. They also find objects that a former leader applied late because its
+// process had been paused.
 func (w *clusterWorker) checkDriftPeriodically(ctx context.Context) {
 	every := w.cfg.DriftCheckEvery
 	sleep.UnlessCalled(ctx, every/earlyCheckDivisor, nil)
@@ -58,8 +60,9 @@ func (w *clusterWorker) checkDriftPeriodically(ctx context.Context) {
 	}
 }
 
-// checkDrift deletes unused objects, and schedules missing or changed ones to be applied again. It lists the cluster's
-// objects before it reads the desired state, so that a newly created object is not mistaken for an unused one.
+// checkDrift deletes unused objects, and schedules missing or changed ones to be applied again. It
+// lists the cluster's objects before it reads the desired state, so that a newly created object is
+// not mistaken for an unused one.
 func (w *clusterWorker) checkDrift(ctx context.Context, c *clusterConnection) error {
 	before := w.session.View()
 	found, err := c.inventory(ctx, before.Meta().GetClusterId())
@@ -76,25 +79,32 @@ func (w *clusterWorker) checkDrift(ctx context.Context, c *clusterConnection) er
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, _ clusterMatch) { s.addExpected(view, row) })
 	s.reapplyDrifted(found)
 	s.checkClouds(ctx, view, found)
-	// Controller.Check creates test CSRs that belong to no cloud and have generation 0. Mark that generation as in use, so
-	// that these CSRs are not deleted at once.
+	// Controller.Check creates test CSRs that belong to no cloud and have generation 0. Mark that
+	// generation as in use, so that these CSRs are not deleted at once.
 	s.live[generationID(ownerOf(view, nil).CloudID(), 0)] = true
 	return errors.Join(s.deleteUnused(ctx, view, found), s.deleteRequests(ctx, found), s.releaseNamespaces(ctx, found))
 }
 
 // driftCheck holds what one drift check expects to find in a cluster.
 type driftCheck struct {
-	worker         *clusterWorker
-	c              *clusterConnection
-	before         *fsm.View // before is the state before the cluster was read.
-	maxGeneration  uint64    // maxGeneration is the highest generation number given to any cloud so far.
-	policyObjects  map[objectID]policyObject
-	rows           map[objectID]*fsmpb.Certificate // rows maps each desired object to its cloud's progress record.
-	requests       map[string]bool                 // requests has the names of the CSRs that are still awaited.
-	live           map[string]bool                 // live has the generationID of each generation that is in use.
-	usedNamespaces map[string]bool                 // usedNamespaces are in use or being removed by a task.
-	accounts       map[string][]metav1.Object      // accounts has the service accounts that were found, by the ID of their cloud.
-	members        map[string]bool                 // members has the names of those that belong to a team.
+	worker *clusterWorker
+	c      *clusterConnection
+	before *fsm.View // before is the state before the cluster was read.
+	// maxGeneration is the highest generation number given to any cloud so far.
+	maxGeneration uint64
+	policyObjects map[objectID]policyObject
+	// rows maps each desired object to its cloud's progress record.
+	rows map[objectID]*fsmpb.Certificate
+	// requests has the names of the CSRs that are still awaited.
+	requests map[string]bool
+	// live has the generationID of each generation that is in use.
+	live map[string]bool
+	// usedNamespaces are in use or being removed by a task.
+	usedNamespaces map[string]bool
+	// accounts has the service accounts that were found, by the ID of their cloud.
+	accounts map[string][]metav1.Object
+	// members has the names of those that belong to a team.
+	members map[string]bool
 }
 
 func generationID(cloudID string, generation uint64) string {
@@ -134,8 +144,8 @@ func (d *driftCheck) addExpected(view *fsm.View, row *fsmpb.Certificate) {
 	}
 }
 
-// reapplyDrifted looks for planned objects that are missing from the cluster or were changed there. It schedules the plans
-// of the affected clouds to be applied again.
+// reapplyDrifted looks for planned objects that are missing from the cluster or were changed there.
+// It schedules the plans of the affected clouds to be applied again.
 func (d *driftCheck) reapplyDrifted(found *inventory) {
 	for id, p := range d.policyObjects {
 		row := d.rows[id]
@@ -150,13 +160,15 @@ func (d *driftCheck) reapplyDrifted(found *inventory) {
 	}
 }
 
-// wasApplied reports whether the current plan of the row's cloud had already been applied when this drift check began.
+// wasApplied reports whether the current plan of the row's cloud had already been applied when this
+// drift check began.
 func (d *driftCheck) wasApplied(row *fsmpb.Certificate) bool {
 	return row.GetWanted() != 0 && d.worker.rowIn(d.before, rowKeyOf(row)).GetApplied() == row.GetWanted()
 }
 
-// checkClouds schedules a cloud's plan to be applied again if its namespace's labels or annotations have drifted, its last repair
-// has failed, or the recorded notes for the operator (see clusterWorker.remarks) are out of date.
+// checkClouds schedules a cloud's plan to be applied again if its namespace's labels or annotations
+// have drifted, its last repair has failed, or the recorded notes for the operator (see
+// clusterWorker.remarks) are out of date.
 func (d *driftCheck) checkClouds(ctx context.Context, view *fsm.View, found *inventory) {
 	have := make(map[string]*core.Namespace)
 	for _, n := range found.namespaces {
@@ -169,8 +181,9 @@ func (d *driftCheck) checkClouds(ctx context.Context, view *fsm.View, found *inv
 		cloud := cloudOf(view, row)
 		n := have[cloud.GetNamespace()]
 		labeled := n != nil && plannedMeta(cloud).isSetOn(n)
-		// A differing label is not always drift: another cloud in the same namespace may set the label to another value. So
-		// compare again with the merged labels of all clouds in the namespace.
+		// A differing label is not always drift: another cloud in the same namespace may set the
+		// label to another value. So compare again with the merged labels of all clouds in the
+		// namespace.
 		if n != nil && !labeled {
 			merged, _ := d.worker.mergedNamespaceMeta(view, cloud.GetNamespace())
 			labeled = merged.isSetOn(n)
@@ -189,7 +202,8 @@ func (w *clusterWorker) scheduleReapply(row *fsmpb.Certificate) {
 	w.wakeUp()
 }
 
-// hasDrifted reports whether a drift check has scheduled the plan of the row's cloud to be applied again.
+// hasDrifted reports whether a drift check has scheduled the plan of the row's cloud to be applied
+// again.
 func (w *clusterWorker) hasDrifted(row *fsmpb.Certificate) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -204,9 +218,9 @@ func (w *clusterWorker) clearDrifted(row *fsmpb.Certificate) {
 	delete(w.drifted, rowKeyOf(row))
 }
 
-// isNewer reports whether an object is newer than the replicated state: its generation label is higher than any generation
-// that the state has assigned. This happens after the restore of a backup that is older than the object. Such an object may
-// still be in use.
+// isNewer reports whether an object is newer than the replicated state: its generation label is
+// higher than any generation that the state has assigned. This happens after the restore of a
+// backup that is older than the object. Such an object may still be in use.
 func (d *driftCheck) isNewer(id objectID, o metav1.Object) bool {
 	if generationOf(o) <= d.maxGeneration {
 		return false
@@ -216,7 +230,8 @@ func (d *driftCheck) isNewer(id objectID, o metav1.Object) bool {
 	return true
 }
 
-// delete deletes an object, unless it is newer than the replicated state (see isNewer) or has changed since it was listed.
+// delete deletes an object, unless it is newer than the replicated state (see isNewer) or has
+// changed since it was listed.
 func (d *driftCheck) delete(ctx context.Context, id objectID, o metav1.Object) error {
 	if d.isNewer(id, o) {
 		return nil
@@ -246,8 +261,8 @@ func (d *driftCheck) deleteUnused(ctx context.Context, view *fsm.View, found *in
 	return mainError(errs)
 }
 
-// keepsAccount is false for an account of the plan if a suspended person has a token for it. The plan then creates it again, and the old
-// tokens do not fit the new account.
+// keepsAccount is false for an account of the plan if a suspended person has a token for it. The
+// plan then creates it again, and the old tokens do not fit the new account.
 func (d *driftCheck) keepsAccount(view *fsm.View, id objectID, o metav1.Object) bool {
 	_, planned := d.policyObjects[id]
 	if id.resource != serviceAccounts {
@@ -256,8 +271,8 @@ func (d *driftCheck) keepsAccount(view *fsm.View, id objectID, o metav1.Object) 
 	return d.members[id.name] || (planned && !isOfSuspendedPerson(view, o))
 }
 
-// deleteRequests deletes the CSRs that no task waits for. A CSR whose generation is no longer in use is deleted at once. Any
-// other is kept until it is keepRequestsFor old.
+// deleteRequests deletes the CSRs that no task waits for. A CSR whose generation is no longer in
+// use is deleted at once. Any other is kept until it is keepRequestsFor old.
 func (d *driftCheck) deleteRequests(ctx context.Context, found *inventory) error {
 	var errs []error
 	for _, r := range found.requests {
@@ -285,8 +300,9 @@ func (d *driftCheck) releaseNamespaces(ctx context.Context, found *inventory) er
 	return mainError(errs)
 }
 
-// mayHaveBeenKept reports whether we created a namespace, and the state cannot tell whether anybody wanted it deleted. A
-// registration knows that only about its own namespaces: another one may have been deleted, or moved to another cluster.
+// mayHaveBeenKept reports whether we created a namespace, and the state cannot tell whether anybody
+// wanted it deleted. A registration knows that only about its own namespaces: another one may have
+// been deleted, or moved to another cluster.
 func (d *driftCheck) mayHaveBeenKept(n *core.Namespace) bool {
 	view := d.worker.session.View()
 	cluster := view.KubernetesCluster(d.worker.key.provider, d.worker.key.name)

@@ -19,13 +19,14 @@ import (
 
 const (
 	healthEvery = 5 * time.Second
-	// loginsEvery is how often the worker logs in with the users' certificates, to check that Kubernetes still accepts them.
-	// The interval applies while the connection to the Kubernetes cluster stays healthy.
+	// loginsEvery is how often the worker logs in with the users' certificates, to check that
+	// Kubernetes still accepts them. The interval applies while the connection to the Kubernetes
+	// cluster stays healthy.
 	loginsEvery = time.Minute
 )
 
-// reportHealth probes the cluster and records its health when that changes. The watch of CSRs cannot replace the probe,
-// because a watch stays open after its credentials were revoked.
+// reportHealth probes the cluster and records its health when that changes. The watch of CSRs
+// cannot replace the probe, because a watch stays open after its credentials were revoked.
 func (w directRoute) reportHealth(ctx context.Context) {
 	// tested is the connection on which testUsers last ran. A failed probe resets it, so that
 	// it runs again after an outage.
@@ -62,8 +63,8 @@ func (w directRoute) reportHealth(ctx context.Context) {
 	}
 }
 
-// testUsers returns why users' kubeconfigs do not work, or may not work, in a cluster that answers. It also replaces the
-// certificates that are rejected.
+// testUsers returns why users' kubeconfigs do not work, or may not work, in a cluster that answers.
+// It also replaces the certificates that are rejected.
 func (w *clusterWorker) testUsers(ctx context.Context, c *clusterConnection) reason {
 	// A cluster that is rebuilt with the same address and CA does not break the connection.
 	if why := explain(w.identify(ctx, c)); why.code == CodeOtherCluster {
@@ -89,8 +90,8 @@ func (w *clusterWorker) testUsers(ctx context.Context, c *clusterConnection) rea
 	return cmp.Or(w.loginRefusal(), w.loginFailure(c))
 }
 
-// reliesOnTokens reports whether a token must show that users can log in. That is also so in a cluster that signs certificates,
-// if its users have only service accounts.
+// reliesOnTokens reports whether a token must show that users can log in. That is also so in a
+// cluster that signs certificates, if its users have only service accounts.
 func (w *clusterWorker) reliesOnTokens() bool {
 	if w.registration().GetUserCredential() == fsmpb.UserCredential_USER_CREDENTIAL_TOKEN {
 		return true
@@ -105,8 +106,8 @@ func (w *clusterWorker) reliesOnTokens() bool {
 	return hasAccounts
 }
 
-// loginFailure returns a reason with CodeLoginFailed if the last login has failed. Until there was a login on this connection,
-// the recorded health says so.
+// loginFailure returns a reason with CodeLoginFailed if the last login has failed. Until there was
+// a login on this connection, the recorded health says so.
 func (w *clusterWorker) loginFailure(c *clusterConnection) reason {
 	if h := w.registration().GetHealth(); c.logins.failure.Load() == nil && h.GetCode() == CodeLoginFailed {
 		return reason{h.GetCode(), h.GetDetail()}
@@ -114,14 +115,16 @@ func (w *clusterWorker) loginFailure(c *clusterConnection) reason {
 	return c.loginFailure()
 }
 
-// recordLoginFailure records a failed login at once. A task calls it before it reports a result that could make a cloud ready.
+// recordLoginFailure records a failed login at once. A task calls it before it reports a result
+// that could make a cloud ready.
 func (w *clusterWorker) recordLoginFailure(ctx context.Context, c *clusterConnection) {
 	if why := c.loginFailure(); why.code != "" {
 		w.recordHealth(ctx, "", why)
 	}
 }
 
-// loginRefusal returns the recorded health if that is CodeLoginRefused. Only a login ends this state, and a probe does not.
+// loginRefusal returns the recorded health if that is CodeLoginRefused. Only a login ends this
+// state, and a probe does not.
 func (w *clusterWorker) loginRefusal() reason {
 	if h := w.registration().GetHealth(); h.GetCode() == CodeLoginRefused {
 		return reason{h.GetCode(), h.GetDetail()}
@@ -129,7 +132,8 @@ func (w *clusterWorker) loginRefusal() reason {
 	return reason{}
 }
 
-// probe returns the version of the API server. It returns an error if the server is unreachable or rejects the credentials.
+// probe returns the version of the API server. It returns an error if the server is unreachable or
+// rejects the credentials.
 func (c *clusterConnection) probe(ctx context.Context) (version string, err error) {
 	_, err = c.listRequests(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + certificate.ManagedBy, Limit: 1})
 	if explain(err).isUnreachable() {
@@ -144,9 +148,9 @@ func (c *clusterConnection) probe(ctx context.Context) (version string, err erro
 	return fmt.Sprintf("%.64s", info.Version), err
 }
 
-// recordHealth records the cluster's health in the replicated state if the health has changed. It reports whether the state
-// is up to date afterwards. If the arguments version and why are both empty, the health is not known yet and nothing is
-// recorded.
+// recordHealth records the cluster's health in the replicated state if the health has changed. It
+// reports whether the state is up to date afterwards. If the arguments version and why are both
+// empty, the health is not known yet and nothing is recorded.
 func (w *clusterWorker) recordHealth(ctx context.Context, version string, why reason) bool {
 	cluster := w.registration()
 	nothingSeen := version == "" && why.code == ""
@@ -164,8 +168,8 @@ func (w *clusterWorker) recordHealth(ctx context.Context, version string, why re
 	return w.observeCluster(ctx, &fsmpb.ObserveCluster{Health: health}) == nil
 }
 
-// observeCluster records facts about the Kubernetes cluster in the replicated state. It does nothing until the feature level
-// shows that all members support this command.
+// observeCluster records facts about the Kubernetes cluster in the replicated state. It does
+// nothing until the feature level shows that all members support this command.
 func (w *clusterWorker) observeCluster(ctx context.Context, seen *fsmpb.ObserveCluster) error {
 	if !fsm.LiveChanges(w.session.View().Meta()) {
 		return nil

@@ -17,12 +17,13 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// identify records which Kubernetes cluster the connection leads to. A cluster is identified by the UID of its namespace
-// kube-system.
+// identify records which Kubernetes cluster the connection leads to. A cluster is identified by the
+// UID of its namespace kube-system.
 //
-// It returns an error if the clouds were applied to a different cluster. In that case the connected cluster does not contain
-// the clouds' objects, and nothing in it may be deleted. If the credentials do not allow reading the namespace, the identity
-// stays unknown, which is not an error.
+// It returns an error if the clouds were applied to a different cluster. In that case the connected
+// cluster does not contain the clouds' objects, and nothing in it may be deleted. If the
+// credentials do not allow reading the namespace, the identity stays unknown, which is not an
+// error.
 func (w *clusterWorker) identify(ctx context.Context, c *clusterConnection) error {
 	found, err := c.core.Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
 	switch {
@@ -48,7 +49,8 @@ func (w *clusterWorker) identify(ctx context.Context, c *clusterConnection) erro
 	return nil
 }
 
-// moveClouds moves the registration's logical clouds to the Kubernetes cluster that the connection leads to, if they can work there.
+// moveClouds moves the registration's logical clouds to the Kubernetes cluster that the connection
+// leads to, if they can work there.
 func (w *clusterWorker) moveClouds(ctx context.Context, c *clusterConnection, r *Report, mover *fsmpb.Caller) error {
 	found, err := c.core.Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
 	if err != nil {
@@ -85,12 +87,13 @@ type clusterMatch int
 
 const (
 	possiblySameCluster clusterMatch = iota + 1 // The UID of one of the two clusters is unknown.
-	sameCluster                                 // It is the same cluster, possibly under another name.
+	// It is the same cluster, possibly under another name.
+	sameCluster
 )
 
-// matchingClusters returns the registrations that refer, or may refer, to this worker's Kubernetes cluster. One cluster can
-// be registered under several names, and the drift check for one name must not delete the objects that were applied under
-// another name.
+// matchingClusters returns the registrations that refer, or may refer, to this worker's Kubernetes
+// cluster. One cluster can be registered under several names, and the drift check for one name must
+// not delete the objects that were applied under another name.
 func (w *clusterWorker) matchingClusters(view *fsm.View) map[clusterKey]clusterMatch {
 	found := make(map[clusterKey]clusterMatch)
 	registered := view.KubernetesCluster(w.key.provider, w.key.name)
@@ -100,8 +103,9 @@ func (w *clusterWorker) matchingClusters(view *fsm.View) map[clusterKey]clusterM
 		switch {
 		case key == w.key, ownUID != "" && ownUID == c.GetUid():
 			found[key] = sameCluster
-		// We never learn the UID of a cluster that is reached through rsync. Such a cluster counts as a different one,
-		// unless it has an address or a CA in common with this worker's cluster.
+		// We never learn the UID of a cluster that is reached through rsync. Such a cluster counts
+		// as a different one, unless it has an address or a CA in common with this worker's
+		// cluster.
 		case rsyncOf(view, key) != nil && !sharesAddressOrCA(registered, c):
 		case ownUID == "" || c.GetUid() == "":
 			found[key] = possiblySameCluster
@@ -128,8 +132,9 @@ func addressesAndCAs(c *fsmpb.KubernetesCluster) (list []string) {
 	return list
 }
 
-// rowsInCluster calls do for each progress record (row) of the clouds in this worker's Kubernetes cluster. It includes the
-// rows of other registrations that refer, or may refer, to the same cluster.
+// rowsInCluster calls do for each progress record (row) of the clouds in this worker's Kubernetes
+// cluster. It includes the rows of other registrations that refer, or may refer, to the same
+// cluster.
 func (w *clusterWorker) rowsInCluster(view *fsm.View, do func(*fsmpb.Certificate, clusterMatch)) {
 	for key, k := range w.matchingClusters(view) {
 		for row := range view.CertificatesOn(key.provider, key.name) {

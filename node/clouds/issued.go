@@ -48,9 +48,10 @@ func (r *csrTask) store(ctx context.Context, got *certificates.CertificateSignin
 	return r.issued(ctx, got, leaf)
 }
 
-// needsLogin reports whether a new client certificate must be tested by logging in to the API server. The argument checked is
-// the result of certificate.Check, which verifies the certificate offline against the CA of the API server's own certificate.
-// That proves little: Kubernetes may use a different CA for clients, and a gateway may drop all client certificates. So the first
+// needsLogin reports whether a new client certificate must be tested by logging in to the API
+// server. The argument checked is the result of certificate.Check, which verifies the certificate
+// offline against the CA of the API server's own certificate. That proves little: Kubernetes may
+// use a different CA for clients, and a gateway may drop all client certificates. So the first
 // certificate of each issuer is tested.
 func (r *csrTask) needsLogin(checked error, leaf certificate.Leaf) bool {
 	proven := r.c.hasAccepted(issuerOf(string(leaf.PEM))) && r.row.GetRejectedSerial() == ""
@@ -77,7 +78,8 @@ func (r *csrTask) issued(ctx context.Context, got *certificates.CertificateSigni
 		return err
 	}
 	if _, row, _, ok := r.current(); !ok || row.GetPem() != o.GetPem() {
-		return nil // The state machine ignored the certificate, because a newer one is wanted by now.
+		// The state machine ignored the certificate, because a newer one is wanted by now.
+		return nil
 	}
 	r.worker.controller.metrics.issued.Observe(r.worker.cfg.Now().Sub(r.wantedSince(r.row)).Seconds())
 	r.worker.log.Info("logical cloud certificate stored", attrs...)

@@ -64,7 +64,8 @@ func (s *scene) promiseOf(kube *kubetest.Cluster, row *fsmpb.Certificate) ([]byt
 	return s.renderKubeconfig(row, token), p
 }
 
-// renderKubeconfig returns the kubeconfig of a row's user, with the token or else with the stored certificate.
+// renderKubeconfig returns the kubeconfig of a row's user, with the token or else with the stored
+// certificate.
 func (s *scene) renderKubeconfig(row *fsmpb.Certificate, token string) []byte {
 	s.t.Helper()
 	cloud := cloudOf(s.View(), row)

@@ -20,7 +20,8 @@ func (s *scene) terminateKeeping(cloud string) {
 	s.propose(fsmpb.NewCommand(act))
 }
 
-// requireKept requires that the first cluster has the namespace of the cloud c, and nothing else of the scene.
+// requireKept requires that the first cluster has the namespace of the cloud c, and nothing else of
+// the scene.
 func (s *scene) requireKept() {
 	s.t.Helper()
 	s.requireNothing(0)
@@ -59,7 +60,8 @@ func testNamespaceKept(t *testing.T, s *scene) {
 	s.requireKept()
 }
 
-// The cloud, and then also the registration, are deleted before a leader reaches the cluster. Only the drift check cleans up.
+// The cloud, and then also the registration, are deleted before a leader reaches the cluster. Only
+// the drift check cleans up.
 func testKeptWithoutItsCloud(t *testing.T, s *scene) {
 	t.Helper()
 	for _, registeredAgain := range []bool{false, true} {
@@ -115,7 +117,8 @@ func testTooLateToKeep(t *testing.T, s *scene) {
 	setFinalizers("null")
 }
 
-// One Kubernetes cluster is registered twice. The registration that has kept a namespace is deleted before a leader reaches it.
+// One Kubernetes cluster is registered twice. The registration that has kept a namespace is deleted
+// before a leader reaches it.
 func testKeptThroughAnotherRegistration(t *testing.T, s *scene) {
 	t.Helper()
 	for _, creator := range []string{"c", "d"} {

@@ -15,14 +15,15 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// These constants limit how many keys are generated concurrently. An RSA key is slow: it occupies a core for seconds.
+// These constants limit how many keys are generated concurrently. An RSA key is slow: it occupies a
+// core for seconds.
 const (
 	maxFastKeyGenerations = 32
 	maxSlowKeyGenerations = 1
 )
 
-// keyGenerator generates the private keys for the user certificates of logical clouds. It needs no connection to the clouds'
-// Kubernetes clusters.
+// keyGenerator generates the private keys for the user certificates of logical clouds. It needs no
+// connection to the clouds' Kubernetes clusters.
 type keyGenerator struct {
 	controller *Controller
 	session    Session
@@ -126,14 +127,16 @@ func (k *keyGenerator) generate(ctx context.Context, cloud *fsmpb.LogicalCloud) 
 	if algorithm != certificate.RSA4096 {
 		defer release()
 	} else {
-		release() // Release the semaphore early, so that the next RSA key can be generated while Raft commits this one.
+		// Release the semaphore early, so that the next RSA key can be generated while Raft commits
+		// this one.
+		release()
 	}
 	defer key.Zero()
 	return k.install(ctx, cloud, key)
 }
 
-// install stores the encrypted key in the replicated state. The same command records the name of the first CSR for each of
-// the cloud's cluster references.
+// install stores the encrypted key in the replicated state. The same command records the name of
+// the first CSR for each of the cloud's cluster references.
 func (k *keyGenerator) install(ctx context.Context, cloud *fsmpb.LogicalCloud, key certificate.Key) error {
 	view := k.session.View()
 	var rows []*fsmpb.Certificate
@@ -162,8 +165,8 @@ func (k *keyGenerator) install(ctx context.Context, cloud *fsmpb.LogicalCloud, k
 	return nil
 }
 
-// installKeyCommand builds the command that stores a cloud's key and requests a certificate for each record in rows. The caller
-// adds the encrypted key.
+// installKeyCommand builds the command that stores a cloud's key and requests a certificate for
+// each record in rows. The caller adds the encrypted key.
 func installKeyCommand(
 	view *fsm.View, cloud *fsmpb.LogicalCloud, key certificate.Key, rows []*fsmpb.Certificate,
 ) (*fsmpb.InstallCloudKey, error) {
@@ -192,8 +195,8 @@ func encryptKey(ring *seal.Keyring, command *fsmpb.InstallCloudKey, plain []byte
 	return err
 }
 
-// nextRequest prepares the next attempt ("round") to get a certificate for the progress record row. It gives the new CSR an
-// unpredictable name.
+// nextRequest prepares the next attempt ("round") to get a certificate for the progress record row.
+// It gives the new CSR an unpredictable name.
 func nextRequest(view *fsm.View, row *fsmpb.Certificate) *fsmpb.CertificateRequest {
 	var random [8]byte
 	_, _ = rand.Read(random[:]) // crypto/rand.Read never fails.

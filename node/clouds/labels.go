@@ -13,15 +13,17 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// These are the server-side apply field managers of the namespace labels that EMCO had set. Keysteward leaves them as
-// co-owners when it applies the same labels, so Kubernetes keeps the labels when a cloud is terminated. That matters because
-// the labels may enforce the namespace's pod security.
+// These are the server-side apply field managers of the namespace labels that EMCO had set.
+// Keysteward leaves them as co-owners when it applies the same labels, so Kubernetes keeps the
+// labels when a cloud is terminated. That matters because the labels may enforce the namespace's
+// pod security.
 const (
 	managerRsync    = "rsync"
 	managerImported = certificate.FieldManager + "-imported"
 )
 
-// These are the prefixes of all notes for the operator ("remarks") about a namespace's labels and annotations.
+// These are the prefixes of all notes for the operator ("remarks") about a namespace's labels and
+// annotations.
 const (
 	labelRemark      = "labels "
 	annotationRemark = "annotations "
@@ -36,12 +38,12 @@ func (o fieldOwners) imported() bool {
 	return len(o.others) > 0 && !slices.ContainsFunc(o.others, isThirdParty)
 }
 
-// takeOverLabels changes or removes the namespace labels that EMCO had set, so that they match the desired labels in the map
-// "labels". It returns the namespace as it is afterwards.
+// takeOverLabels changes or removes the namespace labels that EMCO had set, so that they match the
+// desired labels in the map "labels". It returns the namespace as it is afterwards.
 //
-// It can also add to that map: an unwanted label that cannot be removed is added with its current value. When the caller
-// applies the map, Keysteward stays one of the label's field managers. That lets [clusterWorker.labelRemarks] find the label and
-// report it to the operator.
+// It can also add to that map: an unwanted label that cannot be removed is added with its current
+// value. When the caller applies the map, Keysteward stays one of the label's field managers. That
+// lets [clusterWorker.labelRemarks] find the label and report it to the operator.
 func (w *clusterWorker) takeOverLabels(
 	ctx context.Context, c *clusterConnection, view *fsm.View, n *core.Namespace, labels map[string]string,
 ) (*core.Namespace, error) {
@@ -66,9 +68,9 @@ func (w *clusterWorker) takeOverLabels(
 	return c.patchNamespace(ctx, n, managerImported, map[string]any{"labels": changes})
 }
 
-// hasPendingRemoval reports whether any logical cloud is being removed from the namespace. The caller must then keep the labels
-// that EMCO had set. They can be missing from the desired labels merely because their cloud is going away, and not because an
-// operator asked to remove them.
+// hasPendingRemoval reports whether any logical cloud is being removed from the namespace. The
+// caller must then keep the labels that EMCO had set. They can be missing from the desired labels
+// merely because their cloud is going away, and not because an operator asked to remove them.
 func (w *clusterWorker) hasPendingRemoval(view *fsm.View, namespace string) (is bool) {
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, _ clusterMatch) {
 		leaves := wantsRemoval(row) && view.Cloud(row.GetProject(), row.GetCloud()).GetNamespace() == namespace
@@ -77,8 +79,8 @@ func (w *clusterWorker) hasPendingRemoval(view *fsm.View, namespace string) (is 
 	return is
 }
 
-// labelRemarks returns notes for the operator on how the labels of a namespace still differ from the labels that a cloud
-// wants. It is called after the cloud's labels were applied.
+// labelRemarks returns notes for the operator on how the labels of a namespace still differ from
+// the labels that a cloud wants. It is called after the cloud's labels were applied.
 func (w *clusterWorker) labelRemarks(view *fsm.View, cloud *fsmpb.LogicalCloud, n *core.Namespace) []string {
 	left := make(map[string]string)
 	for name, owners := range ownersOf(n, labelFields) {

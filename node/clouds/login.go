@@ -14,9 +14,9 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// checkLogins finds the certificates that the cluster no longer accepts, for example because its CA was replaced, and
-// requests new ones. It logs in with each certificate, oldest first. Once a login succeeds, it skips the remaining
-// certificates of the same issuer.
+// checkLogins finds the certificates that the cluster no longer accepts, for example because its CA
+// was replaced, and requests new ones. It logs in with each certificate, oldest first. Once a login
+// succeeds, it skips the remaining certificates of the same issuer.
 func (w *clusterWorker) checkLogins(ctx context.Context, c *clusterConnection) error {
 	view := w.session.View()
 	if !fsm.LiveChanges(view.Meta()) {
@@ -48,7 +48,8 @@ func (w *clusterWorker) checkLogins(ctx context.Context, c *clusterConnection) e
 	return w.observer.observe(ctx, rejected...)
 }
 
-// issuerOf identifies the CA of a certificate by the issuer's name and key ID. It returns "" for invalid input.
+// issuerOf identifies the CA of a certificate by the issuer's name and key ID. It returns "" for
+// invalid input.
 func issuerOf(text string) string {
 	block, _ := pem.Decode([]byte(text))
 	if block == nil {
@@ -61,7 +62,8 @@ func issuerOf(text string) string {
 	return string(leaf.RawIssuer) + string(leaf.AuthorityKeyId)
 }
 
-// logIn tests a certificate chain by logging in to the API server as the cloud's user. It decrypts the user's key to do so.
+// logIn tests a certificate chain by logging in to the API server as the cloud's user. It decrypts
+// the user's key to do so.
 func (w *clusterWorker) logIn(ctx context.Context, c *clusterConnection, cloud *fsmpb.LogicalCloud, chain []byte) error {
 	der, err := w.cfg.Secrets.CloudKey(ctx, cloud)
 	if err != nil {

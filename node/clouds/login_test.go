@@ -157,7 +157,8 @@ func testLoginWithoutVerdict(t *testing.T, s *scene) {
 	require.True(t, s.isReady())
 }
 
-// In a cluster that signs certificates, the only user has an identity. So no certificate can show whether logins work.
+// In a cluster that signs certificates, the only user has an identity. So no certificate can show
+// whether logins work.
 func testOnlyPeopleLogIn(t *testing.T, s *scene) {
 	t.Helper()
 	_, stop := s.lead()
@@ -205,7 +206,8 @@ func testCloudsMoved(t *testing.T, s *scene) {
 	require.True(t, s.isReady())
 }
 
-// The cluster keeps its address and CA, so nobody has to register it again. It signs no certificates.
+// The cluster keeps its address and CA, so nobody has to register it again. It signs no
+// certificates.
 func testRebuiltInPlace(t *testing.T, s *scene) {
 	t.Helper()
 	d, _ := s.lead(func(c *Config) { c.SilentAfter = 300 * time.Millisecond })

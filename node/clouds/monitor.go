@@ -16,13 +16,14 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// pollPause returns the time until the next poll. It grows with the time since the last activity, up to healthEvery.
+// pollPause returns the time until the next poll. It grows with the time since the last activity,
+// up to healthEvery.
 func pollPause(since time.Time) time.Duration {
 	return min(pollEvery+time.Since(since)/10, healthEvery)
 }
 
-// obtainFromMonitor gets a CSR signed in a cluster where we do not read CSRs directly. It submits the CSR, and then polls the
-// copy of it that EMCO's monitor keeps in a ResourceBundleState.
+// obtainFromMonitor gets a CSR signed in a cluster where we do not read CSRs directly. It submits
+// the CSR, and then polls the copy of it that EMCO's monitor keeps in a ResourceBundleState.
 func (r *csrTask) obtainFromMonitor(ctx context.Context) error {
 	if r.row.GetState() != fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED {
 		if err := r.submitForMonitor(ctx); err != nil {
@@ -70,9 +71,9 @@ func (r *csrTask) submitForMonitor(ctx context.Context) error {
 	return r.report(ctx, got, fsmpb.CertificateObservation_KIND_APPROVED, reason{})
 }
 
-// createApproved creates a CSR that EMCO's monitor will report, and approves the object that the API server returns. It
-// never approves a CSR that already exists. We could check such a CSR only through its copy in a ResourceBundleState, and
-// other parties can modify that copy.
+// createApproved creates a CSR that EMCO's monitor will report, and approves the object that the
+// API server returns. It never approves a CSR that already exists. We could check such a CSR only
+// through its copy in a ResourceBundleState, and other parties can modify that copy.
 func (c *clusterConnection) createApproved(
 	ctx context.Context, wanted certificate.Wanted, now time.Time,
 ) (*certificates.CertificateSigningRequest, error) {
@@ -95,8 +96,9 @@ func (c *clusterConnection) createApproved(
 		metav1.UpdateOptions{FieldManager: certificate.FieldManager})
 }
 
-// handleUnsigned handles a CSR that has no certificate yet. After SilentAfter, it reports the delay. After FailAfter, it
-// abandons the CSR, because the CSR may have been deleted or EMCO's monitor may have missed the certificate.
+// handleUnsigned handles a CSR that has no certificate yet. After SilentAfter, it reports the
+// delay. After FailAfter, it abandons the CSR, because the CSR may have been deleted or EMCO's
+// monitor may have missed the certificate.
 func (r *csrTask) handleUnsigned(ctx context.Context, got *certificates.CertificateSigningRequest, waited time.Duration) error {
 	if waited > r.worker.cfg.FailAfter {
 		return r.fail(ctx, unsignedReason(r.wanted, got))
@@ -114,8 +116,8 @@ func unsignedReason(wanted certificate.Wanted, got *certificates.CertificateSign
 	return reason{CodeMonitorSilent, "EMCO's monitor has not reported the approved CSR " + wanted.Name + ": check that it runs in the cluster"}
 }
 
-// signThroughMonitor creates and approves a test CSR, and returns the certificate once EMCO's monitor reports it. It deletes
-// the CSR afterwards.
+// signThroughMonitor creates and approves a test CSR, and returns the certificate once EMCO's
+// monitor reports it. It deletes the CSR afterwards.
 func (w *clusterWorker) signThroughMonitor(ctx context.Context, c *clusterConnection, wanted certificate.Wanted) ([]byte, error) {
 	defer func() { _ = c.deleteTracked(ctx, wanted.Name) }()
 	if _, err := c.createApproved(ctx, wanted, w.cfg.Now()); err != nil {
@@ -140,15 +142,16 @@ func (c *clusterConnection) listRequests(ctx context.Context, o metav1.ListOptio
 		return c.requests.List(ctx, o)
 	}
 	list, err := c.monitor.List(ctx, o)
-	// If EMCO's monitor is not installed, return an empty list, so that clouds can still be removed from the cluster.
+	// If EMCO's monitor is not installed, return an empty list, so that clouds can still be removed
+	// from the cluster.
 	if apierrors.IsNotFound(err) {
 		return &certificates.CertificateSigningRequestList{}, nil
 	}
 	return list, err
 }
 
-// deleteTracked deletes a CSR and then its ResourceBundleState. The order matters, because we find the CSR through the
-// ResourceBundleState.
+// deleteTracked deletes a CSR and then its ResourceBundleState. The order matters, because we find
+// the CSR through the ResourceBundleState.
 func (c *clusterConnection) deleteTracked(ctx context.Context, name string) error {
 	err := c.requests.Delete(ctx, name, metav1.DeleteOptions{})
 	if err == nil || apierrors.IsNotFound(err) {

@@ -23,15 +23,17 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// annotationCreatedBy holds the ID of the Keysteward cluster that created a namespace. Only namespaces with our ID are ever
-// deleted. The annotation is never added to an existing namespace.
+// annotationCreatedBy holds the ID of the Keysteward cluster that created a namespace. Only
+// namespaces with our ID are ever deleted. The annotation is never added to an existing namespace.
 const annotationCreatedBy = "keysteward.io/created-by"
 
-// annotationRegistration names the registration through which a namespace was created, as PROVIDER/CLUSTER. It is removed when
-// another registration of the same Kubernetes cluster uses the namespace. Only the drift check of the named one may delete it.
+// annotationRegistration names the registration through which a namespace was created, as
+// PROVIDER/CLUSTER. It is removed when another registration of the same Kubernetes cluster uses the
+// namespace. Only the drift check of the named one may delete it.
 const annotationRegistration = "keysteward.io/registration"
 
-// lockNamespace locks a namespace, so that only one goroutine of this worker at a time creates, labels or deletes it.
+// lockNamespace locks a namespace, so that only one goroutine of this worker at a time creates,
+// labels or deletes it.
 func (w *clusterWorker) lockNamespace(name string) (unlock func()) {
 	w.mu.Lock()
 	lock := w.namespaceLocks[name]
@@ -65,8 +67,9 @@ func (m namespaceMeta) isSetOn(n *core.Namespace) bool {
 	return len(differingLabels(m.labels, n.Labels)) == 0 && len(differingLabels(m.annotations, n.Annotations)) == 0
 }
 
-// mergedNamespaceMeta merges what the clouds in this Kubernetes cluster set on a namespace, leaving out the ignored clouds. usedBy is
-// a sentence for operators that says which cloud uses, or may use, the namespace. It is empty if there is no such cloud.
+// mergedNamespaceMeta merges what the clouds in this Kubernetes cluster set on a namespace, leaving
+// out the ignored clouds. usedBy is a sentence for operators that says which cloud uses, or may
+// use, the namespace. It is empty if there is no such cloud.
 func (w *clusterWorker) mergedNamespaceMeta(view *fsm.View, namespace string, ignored ...cloudName) (wanted namespaceMeta, usedBy string) {
 	wanted = newNamespaceMeta()
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, k clusterMatch) {
@@ -84,11 +87,12 @@ func (w *clusterWorker) mergedNamespaceMeta(view *fsm.View, namespace string, ig
 	return wanted, usedBy
 }
 
-// prepareNamespace gives a cloud's namespace the labels and annotations of all clouds that share it. It reads first and writes
-// only what is missing, because an admission policy also refuses requests that would change nothing.
+// prepareNamespace gives a cloud's namespace the labels and annotations of all clouds that share
+// it. It reads first and writes only what is missing, because an admission policy also refuses
+// requests that would change nothing.
 //
-// The namespace is returned if access to it may be granted. That can be so despite an error: if we have labeled the namespace
-// before, a change that fails must not lock its users out.
+// The namespace is returned if access to it may be granted. That can be so despite an error: if we
+// have labeled the namespace before, a change that fails must not lock its users out.
 func (w *clusterWorker) prepareNamespace(ctx context.Context, c *clusterConnection, cloud *fsmpb.LogicalCloud) (*core.Namespace, error) {
 	name := cloud.GetNamespace()
 	defer w.lockNamespace(name)()
@@ -117,8 +121,8 @@ func (w *clusterWorker) prepareNamespace(ctx context.Context, c *clusterConnecti
 	return changed, err
 }
 
-// removeOtherRegistration removes annotationRegistration if it names another registration. The drift check of that one could
-// otherwise delete the namespace after this one was moved or deleted.
+// removeOtherRegistration removes annotationRegistration if it names another registration. The
+// drift check of that one could otherwise delete the namespace after this one was moved or deleted.
 func (w *clusterWorker) removeOtherRegistration(ctx context.Context, c *clusterConnection, n *core.Namespace) (*core.Namespace, error) {
 	if named := n.Annotations[annotationRegistration]; named == "" || named == w.key.String() {
 		return n, nil
@@ -127,8 +131,8 @@ func (w *clusterWorker) removeOtherRegistration(ctx context.Context, c *clusterC
 	return c.patchNamespace(ctx, n, certificate.FieldManager, map[string]any{"annotations": removal})
 }
 
-// createNamespace creates a namespace with all its labels and annotations. It cannot use server-side apply, which would mark a
-// namespace as ours that another party has just created.
+// createNamespace creates a namespace with all its labels and annotations. It cannot use
+// server-side apply, which would mark a namespace as ours that another party has just created.
 func (c *clusterConnection) createNamespace(
 	ctx context.Context, cloud *fsmpb.LogicalCloud, id string, through clusterKey, wanted namespaceMeta,
 ) (*core.Namespace, error) {
@@ -150,9 +154,9 @@ func namespaceConfiguration(meta kubeclient.ApplyMeta) *kubeclient.ApplyConfigur
 	return kubeclient.NewApplyConfiguration(core.SchemeGroupVersion, "Namespace", meta)
 }
 
-// changeNamespace sets labels and annotations, and removes any others that we set earlier. It overwrites the values of other
-// parties only in a namespace that we created. It does not set the managed-by label, because another party may manage the
-// namespace.
+// changeNamespace sets labels and annotations, and removes any others that we set earlier. It
+// overwrites the values of other parties only in a namespace that we created. It does not set the
+// managed-by label, because another party may manage the namespace.
 func (c *clusterConnection) changeNamespace(ctx context.Context, n *core.Namespace, id string, wanted namespaceMeta) (*core.Namespace, error) {
 	if n.Labels[certificate.LabelClusterID] == id && wanted.isSetOn(n) && ownsExactly(n, wanted) {
 		return n, nil
@@ -175,7 +179,8 @@ func (c *clusterConnection) changeNamespace(ctx context.Context, n *core.Namespa
 	return changed, nil
 }
 
-// patchNamespace merges fields into the metadata of a namespace, unless the namespace has changed since it was read.
+// patchNamespace merges fields into the metadata of a namespace, unless the namespace has changed
+// since it was read.
 func (c *clusterConnection) patchNamespace(ctx context.Context, n *core.Namespace, manager string, meta map[string]any) (*core.Namespace, error) {
 	meta["resourceVersion"] = n.ResourceVersion
 	patch, err := json.Marshal(map[string]any{"metadata": meta})
@@ -189,8 +194,9 @@ func (c *clusterConnection) patchNamespace(ctx context.Context, n *core.Namespac
 	return patched, nil
 }
 
-// getUnshared reads a namespace. It returns an error if another Keysteward cluster has clouds in the namespace, because the
-// two Keysteward clusters would remove each other's labels, and one of them could delete the namespace.
+// getUnshared reads a namespace. It returns an error if another Keysteward cluster has clouds in
+// the namespace, because the two Keysteward clusters would remove each other's labels, and one of
+// them could delete the namespace.
 func (c *clusterConnection) getUnshared(ctx context.Context, name, id string) (*core.Namespace, error) {
 	found, err := c.core.Namespaces().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -213,7 +219,8 @@ const (
 	annotationFields = "f:annotations"
 )
 
-// nonCloudFields lists the labels and annotations of a namespace that do not come from a cloud's settings.
+// nonCloudFields lists the labels and annotations of a namespace that do not come from a cloud's
+// settings.
 var nonCloudFields = map[string][]string{
 	labelFields: {
 		monitor.Label, core.LabelMetadataName, certificate.LabelClusterID, certificate.LabelManagedBy, certificate.LabelGeneration,
@@ -223,8 +230,10 @@ var nonCloudFields = map[string][]string{
 
 // fieldOwners says who has set a label or an annotation of a namespace.
 type fieldOwners struct {
-	ours       bool     // ours is set if Keysteward has set it.
-	byCreation bool     // byCreation is set if Keysteward owns it through a creation or a patch, and not only through an apply.
+	ours bool // ours is set if Keysteward has set it.
+	// byCreation is set if Keysteward owns it through a creation or a patch, and not only through
+	// an apply.
+	byCreation bool
 	others     []string // others are the other field managers that own it.
 }
 
@@ -260,7 +269,8 @@ func (m namespaceMeta) bySection() map[string]map[string]string {
 	return map[string]map[string]string{labelFields: m.labels, annotationFields: m.annotations}
 }
 
-// ownsExactly reports whether, of the labels and annotations that have an owner, we own the wanted ones and no others.
+// ownsExactly reports whether, of the labels and annotations that have an owner, we own the wanted
+// ones and no others.
 func ownsExactly(n *core.Namespace, wanted namespaceMeta) bool {
 	for section, values := range wanted.bySection() {
 		for name, owners := range ownersOf(n, section) {
@@ -272,9 +282,10 @@ func ownsExactly(n *core.Namespace, wanted namespaceMeta) bool {
 	return true
 }
 
-// removeCreatedFields removes the unwanted labels and annotations with which we created a namespace. Kubernetes counts a creation
-// as a separate owner, whose fields a server-side apply never removes. The request makes the whole change, because an admission
-// policy may refuse a part of it.
+// removeCreatedFields removes the unwanted labels and annotations with which we created a
+// namespace. Kubernetes counts a creation as a separate owner, whose fields a server-side apply
+// never removes. The request makes the whole change, because an admission policy may refuse a part
+// of it.
 func (c *clusterConnection) removeCreatedFields(ctx context.Context, n *core.Namespace, wanted namespaceMeta) error {
 	needed := false
 	meta := make(map[string]any)

@@ -20,8 +20,9 @@ const (
 	keptThroughRsync = "no namespace is deleted through rsync"
 )
 
-// reasonToKeep is the only place that decides whether a namespace is deleted, for a removal and for its preview. It returns "" if
-// the namespace must be deleted. usedBy is from [clusterWorker.mergedNamespaceMeta].
+// reasonToKeep is the only place that decides whether a namespace is deleted, for a removal and for
+// its preview. It returns "" if the namespace must be deleted. usedBy is from
+// [clusterWorker.mergedNamespaceMeta].
 func (w *clusterWorker) reasonToKeep(ctx context.Context, c *clusterConnection, view *fsm.View, n *core.Namespace, usedBy string) (string, error) {
 	id := view.Meta().GetClusterId()
 	switch {
@@ -43,7 +44,8 @@ func (w *clusterWorker) reasonToKeep(ctx context.Context, c *clusterConnection, 
 	return "another Keysteward uses it", nil
 }
 
-// isKept reports whether an operator has asked to keep a namespace, under any name of its Kubernetes cluster.
+// isKept reports whether an operator has asked to keep a namespace, under any name of its
+// Kubernetes cluster.
 func (w *clusterWorker) isKept(view *fsm.View, n *core.Namespace) bool {
 	for key := range w.matchingClusters(view) {
 		if fsm.IsKept(view.KubernetesCluster(key.provider, key.name), n.Name, generationOf(n)) {
@@ -53,7 +55,8 @@ func (w *clusterWorker) isKept(view *fsm.View, n *core.Namespace) bool {
 	return false
 }
 
-// usedByOthers reports whether another Keysteward cluster has labeled a namespace or has role bindings in it.
+// usedByOthers reports whether another Keysteward cluster has labeled a namespace or has role
+// bindings in it.
 func (c *clusterConnection) usedByOthers(ctx context.Context, found *core.Namespace, id string) (bool, error) {
 	if by := found.Labels[certificate.LabelClusterID]; by != "" && by != id {
 		return true, nil
@@ -66,8 +69,9 @@ func (c *clusterConnection) usedByOthers(ctx context.Context, found *core.Namesp
 	return len(list.Items) > 0, nil
 }
 
-// releaseNamespace deletes a namespace that a cloud has left, or removes what the cloud had set on it. While Kubernetes is still
-// deleting the namespace, it returns an error. kept says why the namespace stays, unless that goes without saying.
+// releaseNamespace deletes a namespace that a cloud has left, or removes what the cloud had set on
+// it. While Kubernetes is still deleting the namespace, it returns an error. kept says why the
+// namespace stays, unless that goes without saying.
 func (w *clusterWorker) releaseNamespace(ctx context.Context, c *clusterConnection, name string) (kept string, err error) {
 	defer w.lockNamespace(name)()
 	found, err := c.core.Namespaces().Get(ctx, name, metav1.GetOptions{})
@@ -89,7 +93,8 @@ func (w *clusterWorker) releaseNamespace(ctx context.Context, c *clusterConnecti
 	err = w.leaveNamespace(ctx, c, view, found)
 	switch {
 	case isDenial(err):
-		// An admission policy may demand the labels. They grant nothing, so the removal does not wait for it.
+		// An admission policy may demand the labels. They grant nothing, so the removal does not
+		// wait for it.
 		return kept + "; its labels and annotations stay: " + explain(err).detail, nil
 	case kept == keptAsForeign:
 		return "", err
@@ -107,7 +112,8 @@ func (w *clusterWorker) deleteNamespace(ctx context.Context, c *clusterConnectio
 	return terminatingError(n.Name)
 }
 
-// leaveNamespace removes the labels and annotations that no cloud wants any more from a namespace that stays.
+// leaveNamespace removes the labels and annotations that no cloud wants any more from a namespace
+// that stays.
 func (w *clusterWorker) leaveNamespace(ctx context.Context, c *clusterConnection, view *fsm.View, n *core.Namespace) (err error) {
 	id := view.Meta().GetClusterId()
 	wanted, usedBy := w.mergedNamespaceMeta(view, n.Name)
@@ -116,7 +122,8 @@ func (w *clusterWorker) leaveNamespace(ctx context.Context, c *clusterConnection
 	case usedBy != "":
 		_, err = c.changeNamespace(ctx, n, id, wanted)
 	case w.isKept(view, n):
-		// Its workloads go on, so their pod security and nodes must stay as they are. Only our claim ends.
+		// Its workloads go on, so their pod security and nodes must stay as they are. Only our
+		// claim ends.
 		claim := map[string]any{certificate.LabelClusterID: nil}
 		_, err = c.patchNamespace(ctx, n, certificate.FieldManager, map[string]any{"labels": claim})
 	case n.Annotations[annotationCreatedBy] != id:

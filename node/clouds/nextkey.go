@@ -8,13 +8,15 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// NextKey generates a cloud's next key in advance, for an action that will begin a new generation of the cloud's credentials:
-// instantiation or key rotation. It also chooses the names of the first CSRs. The action, the key and the names can then be
-// stored in a single Raft log entry. NextKey has to predict the number of the new generation. If the prediction is wrong, the
-// state machine ignores the key.
+// NextKey generates a cloud's next key in advance, for an action that will begin a new generation
+// of the cloud's credentials: instantiation or key rotation. It also chooses the names of the first
+// CSRs. The action, the key and the names can then be stored in a single Raft log entry. NextKey
+// has to predict the number of the new generation. If the prediction is wrong, the state machine
+// ignores the key.
 //
-// NextKey returns nil if the action needs no key. It also returns nil if the key would be an RSA key, if another call is
-// generating a key, if the node is sealed, or after any error. In those cases the controller generates the key later.
+// NextKey returns nil if the action needs no key. It also returns nil if the key would be an RSA
+// key, if another call is generating a key, if the node is sealed, or after any error. In those
+// cases the controller generates the key later.
 func (s *Secrets) NextKey(project, name string, action fsmpb.ActOnCloud_Action) *fsmpb.InstallCloudKey {
 	if failpoint.Enabled && failpoint.Armed(PointKeyMade) {
 		return nil // Leave the key to the controller, because only it reaches the failpoint.
@@ -58,8 +60,9 @@ func generateKey(
 	return command, encryptKey(ring, command, plain)
 }
 
-// nextGeneration predicts what the cloud and its certificate records will look like after the action. It fills in only the
-// fields that are needed to generate the key. It returns nil if the action does not begin a new generation.
+// nextGeneration predicts what the cloud and its certificate records will look like after the
+// action. It fills in only the fields that are needed to generate the key. It returns nil if the
+// action does not begin a new generation.
 func nextGeneration(view *fsm.View, project, name string, action fsmpb.ActOnCloud_Action) (*fsmpb.LogicalCloud, []*fsmpb.Certificate) {
 	now := view.Cloud(project, name)
 	var references []string

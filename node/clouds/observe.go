@@ -21,7 +21,8 @@ const (
 	concurrentProposals = 2         // This many commands are proposed concurrently.
 )
 
-// observer writes observations (progress reports about certificates and objects) to the replicated state in batches.
+// observer writes observations (progress reports about certificates and objects) to the replicated
+// state in batches.
 type observer struct {
 	session Session
 	mu      sync.Mutex
@@ -38,9 +39,9 @@ func newObserver(s Session) *observer {
 	return &observer{session: s, wake: make(chan struct{}, concurrentProposals)}
 }
 
-// observe proposes observations and waits until they are applied. It is not an error if the state machine ignores an
-// observation as outdated. The observations may be split over several commands, in which case observe returns the first
-// error.
+// observe proposes observations and waits until they are applied. It is not an error if the state
+// machine ignores an observation as outdated. The observations may be split over several commands,
+// in which case observe returns the first error.
 func (o *observer) observe(ctx context.Context, seen ...*fsmpb.CertificateObservation) error {
 	list := make([]*observation, len(seen))
 	o.mu.Lock()

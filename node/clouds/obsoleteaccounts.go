@@ -11,12 +11,14 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// obsoleteAccounts are the service accounts that one attempt to apply a cloud must remove. Both functions do their work only once.
+// obsoleteAccounts are the service accounts that one attempt to apply a cloud must remove. Both
+// functions do their work only once.
 type obsoleteAccounts struct {
 	// staying has the accounts that the attempt binds, whether or not they exist yet.
 	staying        map[string]bool
 	deleteAccounts func() error
-	// nonMembers returns the accounts in AccountNamespace that exist, and are in none of the cloud's teams.
+	// nonMembers returns the accounts in AccountNamespace that exist, and are in none of the
+	// cloud's teams.
 	nonMembers func() (map[string]bool, error)
 }
 
@@ -29,8 +31,9 @@ func (t *cloudTask) newObsoleteAccounts(ctx context.Context, c *clusterConnectio
 	}
 }
 
-// haveAccess deletes the obsolete accounts, and reports whether one of a binding's surplus subjects can still log in. After a
-// transient failure it reports false and leaves the question to the next attempt, because true costs all users their binding.
+// haveAccess deletes the obsolete accounts, and reports whether one of a binding's surplus subjects
+// can still log in. After a transient failure it reports false and leaves the question to the next
+// attempt, because true costs all users their binding.
 func (o *obsoleteAccounts) haveAccess(surplus []rbac.Subject) bool {
 	isNotObsolete := func(s rbac.Subject) bool {
 		return s.Kind != rbac.ServiceAccountKind || s.Namespace != AccountNamespace || o.staying[s.Name]
@@ -50,13 +53,15 @@ func (o *obsoleteAccounts) haveAccess(surplus []rbac.Subject) bool {
 	return slices.ContainsFunc(surplus, func(s rbac.Subject) bool { return existing[s.Name] })
 }
 
-// isTransient reports whether a request has failed without the API server's refusal, so that a repetition may succeed.
+// isTransient reports whether a request has failed without the API server's refusal, so that a
+// repetition may succeed.
 func isTransient(err error) bool {
 	unanswered := explain(err).isUnreachable() && !apierrors.IsInternalError(err)
 	return unanswered || apierrors.IsConflict(err)
 }
 
-// currentRoster compares accounts with the latest state, because a person can have been resumed since the attempt began.
+// currentRoster compares accounts with the latest state, because a person can have been resumed
+// since the attempt began.
 func (t *cloudTask) currentRoster() *accountRoster {
 	view, row, _, ok := t.current()
 	if !ok {
@@ -91,7 +96,8 @@ func (t *cloudTask) nonMembers(ctx context.Context, c *clusterConnection) (map[s
 	teams := t.currentRoster()
 	names := make(map[string]bool)
 	for _, account := range accounts {
-		// Kubernetes rejects the tokens of an account that a finalizer holds, a minute after its deletion.
+		// Kubernetes rejects the tokens of an account that a finalizer holds, a minute after its
+		// deletion.
 		names[account.GetName()] = account.GetDeletionTimestamp() == nil && teams.teamOf(account) == ""
 	}
 	return names, err

@@ -22,7 +22,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// breakWebhook makes all writes of a resource in the namespace of the cloud c, and of its role bindings, depend on a webhook that fails.
+// breakWebhook makes all writes of a resource in the namespace of the cloud c, and of its role
+// bindings, depend on a webhook that fails.
 func (s *scene) breakWebhook(resource string) (repair func()) {
 	s.t.Helper()
 	ctx := s.t.Context()
@@ -50,7 +51,8 @@ func (s *scene) breakWebhook(resource string) (repair func()) {
 	return func() { require.NoError(s.t, hooks.Delete(ctx, meta.Name, metav1.DeleteOptions{})) }
 }
 
-// intercepting calls before ahead of each request with a method for an object of a resource. An error replaces the request.
+// intercepting calls before ahead of each request with a method for an object of a resource. An
+// error replaces the request.
 func intercepting(method, resource string, before func(*http.Request) error) func(*Config) {
 	return func(c *Config) {
 		c.DriftCheckEvery = time.Hour // Otherwise the drift check could do the task's work.
@@ -107,7 +109,8 @@ func testLeaversWhileBindingsFail(t *testing.T, s *scene) {
 	s.eventually(func() bool { return !s.isReady() }, "c", "a cloud without bindings should not be ready")
 }
 
-// The first leader dies after the binding has failed, the second after one deletion, and the third after all of them.
+// The first leader dies after the binding has failed, the second after one deletion, and the third
+// after all of them.
 func testLeaderDiesOverALeaver(t *testing.T, s *scene) {
 	t.Helper()
 	s.staffedCloud()

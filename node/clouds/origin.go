@@ -9,7 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/tracing"
 )
 
-// origin returns the API request that caused the task, if this leader received it. Renewals have no origin.
+// origin returns the API request that caused the task, if this leader received it. Renewals have no
+// origin.
 func (t *cloudTask) origin() tracing.Origin {
 	_, row, _ := t.worker.row(t.key.rowKey)
 	if t.key.kind == taskCertificate && row.GetPem() != "" {
@@ -18,8 +19,8 @@ func (t *cloudTask) origin() tracing.Origin {
 	return t.worker.cfg.Origins.Of(tracing.Cloud(t.key.project, t.key.cloud))
 }
 
-// startSpan starts a span for work in the Kubernetes cluster. If an API request caused the work, the span joins the trace of
-// that request.
+// startSpan starts a span for work in the Kubernetes cluster. If an API request caused the work,
+// the span joins the trace of that request.
 func (t *cloudTask) startSpan(ctx context.Context, name string) (context.Context, trace.Span) {
 	if t.worker.cfg.Tracer == nil {
 		return tracing.Continue(ctx, nil, name)
@@ -34,7 +35,8 @@ func (t *cloudTask) startSpan(ctx context.Context, name string) (context.Context
 	))
 }
 
-// logAttrs returns the task's log attributes, including the ID of the API request that caused the task.
+// logAttrs returns the task's log attributes, including the ID of the API request that caused the
+// task.
 func (t *cloudTask) logAttrs(more ...any) []any {
 	list := append([]any{"certificate", t.key.String()}, more...)
 	if id := t.origin().RequestID; id != "" {

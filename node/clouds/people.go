@@ -18,15 +18,19 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// A person's account is annotated before she gets a token for it, so that a suspension finds every account with a token of hers.
+// A person's account is annotated before she gets a token for it, so that a suspension finds every
+// account with a token of hers.
 //
-// A member's request creates only her account. The cloud's task is the one writer of its bindings, so a request that began before
-// a right was withdrawn cannot bring it back. If the leader dies in between, her next request or a drift check binds the account.
+// A member's request creates only her account. The cloud's task is the one writer of its bindings,
+// so a request that began before a right was withdrawn cannot bring it back. If the leader dies in
+// between, her next request or a drift check binds the account.
 
-// MaxMembers is how many members of teams a cloud can have in one cluster. It keeps a binding far below Kubernetes' limit of size.
+// MaxMembers is how many members of teams a cloud can have in one cluster. It keeps a binding far
+// below Kubernetes' limit of size.
 const MaxMembers = 2000
 
-// maxApplyAttempts is how often a request has its cloud applied. The first attempt may have read the accounts before hers was there.
+// maxApplyAttempts is how often a request has its cloud applied. The first attempt may have read
+// the accounts before hers was there.
 const maxApplyAttempts = 3
 
 // Person is a user who has signed in at the OIDC provider.
@@ -43,14 +47,16 @@ func (p Person) annotations(now time.Time) map[string]string {
 	}
 }
 
-// lastTokenHolder returns the person who has last got a token of an account. Her address does not count as verified.
+// lastTokenHolder returns the person who has last got a token of an account. Her address does not
+// count as verified.
 func lastTokenHolder(account metav1.Object) Person {
 	about := account.GetAnnotations()
 	return Person{Subject: about[certificate.AnnotationSubject], Email: about[certificate.AnnotationEmail]}
 }
 
-// PersonToken is [Controller.Token] for a person whom the identity of the row's user names. A member of a team gets a token of
-// her own account. The caller must check afterwards that she may still have it. The error is a [*Problem].
+// PersonToken is [Controller.Token] for a person whom the identity of the row's user names. A
+// member of a team gets a token of her own account. The caller must check afterwards that she may
+// still have it. The error is a [*Problem].
 func (c *Controller) PersonToken(ctx context.Context, row *fsmpb.Certificate, p Person) (string, error) {
 	conn, view, err := c.connection(ctx, clusterOf(row))
 	if err != nil {
@@ -73,7 +79,8 @@ func (c *Controller) PersonToken(ctx context.Context, row *fsmpb.Certificate, p 
 	return token, err
 }
 
-// accountRequest is a person's request for the account of the user of row, in the cloud that main tracks.
+// accountRequest is a person's request for the account of the user of row, in the cloud that main
+// tracks.
 type accountRequest struct {
 	worker    *clusterWorker
 	c         *clusterConnection
@@ -104,13 +111,15 @@ func (r accountRequest) prepare(ctx context.Context) (string, error) {
 	}
 }
 
-// annotate reports whether the account of a plan exists. A suspension that was lifted can have deleted it.
+// annotate reports whether the account of a plan exists. A suspension that was lifted can have
+// deleted it.
 func (r accountRequest) annotate(ctx context.Context, account string) (bool, error) {
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": r.person.annotations(r.worker.cfg.Now())}})
 	if err != nil {
 		return false, fmt.Errorf("annotate service account %s: %w", account, err)
 	}
-	// The manager differs from that of the plan, whose next apply would otherwise remove the annotations.
+	// The manager differs from that of the plan, whose next apply would otherwise remove the
+	// annotations.
 	options := metav1.PatchOptions{FieldManager: certificate.FieldManager + "-sign-in"}
 	_, err = r.c.metadata.Resource(serviceAccounts).Namespace(AccountNamespace).Patch(ctx, account, types.MergePatchType, patch, options)
 	if apierrors.IsNotFound(err) {
@@ -152,8 +161,8 @@ func (w *clusterWorker) boundMembers(main *fsmpb.Certificate) map[string]bool {
 	return w.attempts[rowKeyOf(main)].members
 }
 
-// noteAttempt also counts an attempt in which some object failed. As for other users, that is reported in the cloud's status, and
-// does not withhold the rights that could be applied.
+// noteAttempt also counts an attempt in which some object failed. As for other users, that is
+// reported in the cloud's status, and does not withhold the rights that could be applied.
 func (w *clusterWorker) noteAttempt(main *fsmpb.Certificate, members map[string]bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -166,7 +175,8 @@ func (w *clusterWorker) noteAttempt(main *fsmpb.Certificate, members map[string]
 	}
 }
 
-// reapplyAndWait has a cloud applied without a backoff, and reports whether an attempt has ended before ctx.
+// reapplyAndWait has a cloud applied without a backoff, and reports whether an attempt has ended
+// before ctx.
 func (w *clusterWorker) reapplyAndWait(ctx context.Context, main *fsmpb.Certificate) bool {
 	w.mu.Lock()
 	last := w.attempts[rowKeyOf(main)]

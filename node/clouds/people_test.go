@@ -26,7 +26,8 @@ func employee(name string) Person {
 	return Person{Subject: "id-" + name, Email: name + "@example.org", EmailVerified: true}
 }
 
-// cloudWithTeams creates the cloud c, whose users are the teams web and data, and the people alice and bob.
+// cloudWithTeams creates the cloud c, whose users are the teams web and data, and the people alice
+// and bob.
 func (s *scene) cloudWithTeams() {
 	s.t.Helper()
 	s.cloud("c", []int{0}, func(c *fsmpb.LogicalCloud) {
@@ -185,8 +186,9 @@ func testSuspension(t *testing.T, s *scene) {
 	}
 	sweep(&fsmpb.SetSuspension{Email: "nina@example.org"}, 2, "nina", "nina")
 	require.False(t, s.holds("nina"))
-	sweep(&fsmpb.SetSuspension{Email: "alice@example.org"}, 1)      // She has never signed in.
-	sweep(&fsmpb.SetSuspension{Email: "bob@example.org"}, 1, "bob") // The cloud knows only his subject.
+	sweep(&fsmpb.SetSuspension{Email: "alice@example.org"}, 1) // She has never signed in.
+	// The cloud knows only his subject.
+	sweep(&fsmpb.SetSuspension{Email: "bob@example.org"}, 1, "bob")
 	sweep(&fsmpb.SetSuspension{Subject: "stranger"}, 0)
 	s.awaitNoAccess(nina)
 	s.awaitNoAccess(bob)

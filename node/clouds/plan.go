@@ -16,9 +16,9 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// policyObjects returns the Kubernetes objects that implement a logical cloud's limits and permissions. Quotas come first and
-// role bindings last, so that limits apply before access is granted. The service accounts of members are bound, but
-// are no objects of the plan.
+// policyObjects returns the Kubernetes objects that implement a logical cloud's limits and
+// permissions. Quotas come first and role bindings last, so that limits apply before access is
+// granted. The service accounts of members are bound, but are no objects of the plan.
 func policyObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud, accounts *accountRoster) ([]policyObject, error) {
 	list, err := limitObjects(who, cloud)
 	if err != nil {
@@ -70,13 +70,13 @@ func policyObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud, accounts *a
 	return append(list, bindings...), nil
 }
 
-// limitObjects returns the LimitRange with a cloud's defaults, followed by its quotas. The defaults come first, because a
-// quota can reject pods that state no requests and limits.
+// limitObjects returns the LimitRange with a cloud's defaults, followed by its quotas. The defaults
+// come first, because a quota can reject pods that state no requests and limits.
 func limitObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud) ([]policyObject, error) {
 	var list []policyObject
 	if s := fsm.PlannedSettings(cloud); len(s.GetDefaultRequests())+len(s.GetDefaultLimits()) > 0 {
-		// If a resource has a default limit but no default request, use the limit as the request. The API server would do
-		// the same.
+		// If a resource has a default limit but no default request, use the limit as the request.
+		// The API server would do the same.
 		asked := make(map[string]string)
 		maps.Copy(asked, s.GetDefaultLimits())
 		maps.Copy(asked, s.GetDefaultRequests())
@@ -132,8 +132,8 @@ type member struct {
 	subjects []rbac.Subject
 }
 
-// subjects returns the RBAC subjects for the named users and groups. If both arguments are empty, it returns all users and
-// groups of the cloud. It skips names that no longer belong to the cloud.
+// subjects returns the RBAC subjects for the named users and groups. If both arguments are empty,
+// it returns all users and groups of the cloud. It skips names that no longer belong to the cloud.
 func (m members) subjects(users, groups []string) []rbac.Subject {
 	all := len(users)+len(groups) == 0
 	var list []rbac.Subject
@@ -156,12 +156,13 @@ type PlannedObject struct {
 	Name string
 }
 
-// PlannedObjects returns the objects that a cloud should have in one cluster, except for CSRs. row is the cloud's main
-// record for that cluster (see the package documentation).
+// PlannedObjects returns the objects that a cloud should have in one cluster, except for CSRs. row
+// is the cloud's main record for that cluster (see the package documentation).
 func PlannedObjects(view *fsm.View, row *fsmpb.Certificate) []PlannedObject {
 	cloud := view.Cloud(row.GetProject(), row.GetCloud())
 	list := []PlannedObject{{core.SchemeGroupVersion.WithKind("Namespace"), cloud.GetNamespace()}}
-	// The error about an invalid plan is ignored here, because the status in row already reports it.
+	// The error about an invalid plan is ignored here, because the status in row already reports
+	// it.
 	objects, _ := policyObjects(ownerOf(view, row), cloud, newAccountRoster(view, row, time.Time{}))
 	for _, o := range objects {
 		list = append(list, PlannedObject{o.resource.GroupVersion().WithKind(o.configuration().Kind), o.name})

@@ -25,8 +25,8 @@ const (
 	kindUser        = "user"
 )
 
-// These are the Kubernetes resources that clouds use. In the lists, the resources that grant access come first, so that they
-// are deleted first.
+// These are the Kubernetes resources that clouds use. In the lists, the resources that grant access
+// come first, so that they are deleted first.
 var (
 	clusterRoleBindings = rbac.SchemeGroupVersion.WithResource("clusterrolebindings")
 	roleBindings        = rbac.SchemeGroupVersion.WithResource("rolebindings")
@@ -171,7 +171,8 @@ func (p *policyObject) matchesRule(have []rbac.PolicyRule) bool {
 		len(rule.NonResourceURLs) == 0
 }
 
-// coversRights reports whether a role or binding in the cluster is certain to allow nothing that p does not. It ignores subjects.
+// coversRights reports whether a role or binding in the cluster is certain to allow nothing that p
+// does not. It ignores subjects.
 func (p *policyObject) coversRights(found metav1.Object) bool {
 	switch o := found.(type) {
 	case *rbac.Role:

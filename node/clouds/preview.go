@@ -19,7 +19,8 @@ const (
 	doesNotExist    = "it does not exist"
 )
 
-// NamespaceFate says what the termination of a cloud would do to its namespace in one Kubernetes cluster.
+// NamespaceFate says what the termination of a cloud would do to its namespace in one Kubernetes
+// cluster.
 type NamespaceFate struct {
 	// Deleted is also set if the cluster cannot be read, and a deletion cannot be ruled out.
 	Deleted bool
@@ -29,7 +30,8 @@ type NamespaceFate struct {
 	VolumeClaims []string
 }
 
-// NamespaceFate previews a termination for one main row of a cloud. keep is set if the termination asks to keep the namespace.
+// NamespaceFate previews a termination for one main row of a cloud. keep is set if the termination
+// asks to keep the namespace.
 func (c *Controller) NamespaceFate(ctx context.Context, view *fsm.View, row *fsmpb.Certificate, keep bool) NamespaceFate {
 	keep = keep || fsm.KeepsNamespace(cloudOf(view, row))
 	switch {

@@ -8,8 +8,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// IsReady reports whether the kubeconfigs of all users of a cloud work in one Kubernetes cluster, as far as the leader has seen.
-// main is the cloud's main row for that cluster. Everything that calls a cloud ready asks this function.
+// IsReady reports whether the kubeconfigs of all users of a cloud work in one Kubernetes cluster,
+// as far as the leader has seen. main is the cloud's main row for that cluster. Everything that
+// calls a cloud ready asks this function.
 func IsReady(view *fsm.View, main *fsmpb.Certificate, now time.Time) bool {
 	cluster := view.KubernetesCluster(main.GetProvider(), main.GetCluster())
 	if !HasObjects(main) || !AdmitsUsers(cluster) {
@@ -27,11 +28,12 @@ func IsReady(view *fsm.View, main *fsmpb.Certificate, now time.Time) bool {
 	return true
 }
 
-// objectCodes are the reasons for which a cluster does not get a cloud's objects. They include every answer of an API server that
-// accepts Keysteward's credentials, and the lack of an answer.
+// objectCodes are the reasons for which a cluster does not get a cloud's objects. They include
+// every answer of an API server that accepts Keysteward's credentials, and the lack of an answer.
 var objectCodes = []string{CodeApplyFailed, CodeForbidden, CodeUnreachable, CodeLabelTaken, CodeNamespaceMissing, CodeNamespaceTerminating}
 
-// HasObjects reports whether a cloud's plan was applied to the cluster of its main row, and no repair of drift is failing.
+// HasObjects reports whether a cloud's plan was applied to the cluster of its main row, and no
+// repair of drift is failing.
 func HasObjects(main *fsmpb.Certificate) bool {
 	return !main.GetRemoving() && main.GetApplied() >= main.GetWanted() && !repairFails(main)
 }
@@ -43,21 +45,23 @@ func repairFails(main *fsmpb.Certificate) bool {
 	return awaitsNoCertificate && slices.Contains(objectCodes, main.GetCode())
 }
 
-// AdmitsUsers reports whether users can log in to a cluster. Some problems of a cluster affect only Keysteward's own access.
+// AdmitsUsers reports whether users can log in to a cluster. Some problems of a cluster affect only
+// Keysteward's own access.
 func AdmitsUsers(k *fsmpb.KubernetesCluster) bool {
 	code := k.GetHealth().GetCode()
 	isFailing := code == CodeUnreachable || code == CodeAuthority || code == CodeLoginFailed
 	return !isFailing && !RefusesUsers(k) && !IsUntried(k)
 }
 
-// RefusesUsers reports whether a cluster has answered, and the kubeconfigs of users are known to be useless there.
+// RefusesUsers reports whether a cluster has answered, and the kubeconfigs of users are known to be
+// useless there.
 func RefusesUsers(k *fsmpb.KubernetesCluster) bool {
 	code := k.GetHealth().GetCode()
 	return code == CodeOtherCluster || code == CodeLoginRefused
 }
 
-// IsUntried reports whether a cluster's address or CA has changed since the leader first reached it, and the leader has yet to try
-// the present kubeconfig.
+// IsUntried reports whether a cluster's address or CA has changed since the leader first reached
+// it, and the leader has yet to try the present kubeconfig.
 func IsUntried(k *fsmpb.KubernetesCluster) bool {
 	return k.GetUid() != "" && k.GetMovedWallMs() != 0 && k.GetHealth() == nil
 }

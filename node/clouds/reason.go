@@ -13,19 +13,21 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/apierror"
 )
 
-// These codes say why a logical cloud cannot make progress in one of its clusters. They are stored in Certificate.code. They
-// are stable, so programs may rely on them.
+// These codes say why a logical cloud cannot make progress in one of its clusters. They are stored
+// in Certificate.code. They are stable, so programs may rely on them.
 const (
 	// CodeUnreachable means that the API server returns no usable response.
 	CodeUnreachable = "cluster-unreachable"
-	// CodeAuthority means that TLS to the API server failed, for example because the registered CA did not sign its certificate.
+	// CodeAuthority means that TLS to the API server failed, for example because the registered CA
+	// did not sign its certificate.
 	CodeAuthority = "cluster-authority"
 	// CodeUnauthorized means that the API server rejects the registered credentials (401).
 	CodeUnauthorized = "cluster-unauthorized"
-	// CodeOtherCluster means that the clouds were applied to one Kubernetes cluster, but the address now leads to another
-	// one.
+	// CodeOtherCluster means that the clouds were applied to one Kubernetes cluster, but the
+	// address now leads to another one.
 	CodeOtherCluster = "other-cluster"
-	// CodeForbidden means that the registered credentials lack a permission. The detail says which one.
+	// CodeForbidden means that the registered credentials lack a permission. The detail says which
+	// one.
 	CodeForbidden = "forbidden"
 	// CodeSealed means that this leader cannot decrypt the cluster's secrets.
 	CodeSealed = "sealed"
@@ -39,7 +41,8 @@ const (
 	CodeRequestGone = "csr-gone"
 	// CodeRefused means that the issued certificate does not match the CSR.
 	CodeRefused = "certificate-refused"
-	// CodeRejected means that the API server no longer accepts a certificate; another one is requested.
+	// CodeRejected means that the API server no longer accepts a certificate; another one is
+	// requested.
 	CodeRejected = "certificate-rejected"
 	// CodeClock means that the issued certificate is not valid at this leader's time.
 	CodeClock = "clock"
@@ -47,8 +50,8 @@ const (
 	CodeNamespaceTerminating = "namespace-terminating"
 	// CodeNamespaceMissing means that a permission requires a namespace that does not exist.
 	CodeNamespaceMissing = "namespace-missing"
-	// CodeLabelTaken means that the cloud cannot set its labels on an existing namespace. Either another party manages one of
-	// those labels, or another Keysteward cluster uses the namespace.
+	// CodeLabelTaken means that the cloud cannot set its labels on an existing namespace. Either
+	// another party manages one of those labels, or another Keysteward cluster uses the namespace.
 	CodeLabelTaken = "label-taken"
 	// CodeApplyFailed means that Kubernetes rejects an object.
 	CodeApplyFailed = "apply-failed"
@@ -66,9 +69,11 @@ const (
 	CodeRsync = "rsync-unavailable"
 	// CodeMonitorSilent means that EMCO's monitor does not report the CSR.
 	CodeMonitorSilent = "monitor-silent"
-	// CodeLoginRefused means that the address in users' kubeconfigs does not accept their credentials.
+	// CodeLoginRefused means that the address in users' kubeconfigs does not accept their
+	// credentials.
 	CodeLoginRefused = "login-refused"
-	// CodeLoginFailed means that a test login at the address in users' kubeconfigs was neither accepted nor refused.
+	// CodeLoginFailed means that a test login at the address in users' kubeconfigs was neither
+	// accepted nor refused.
 	CodeLoginFailed = "login-failed"
 )
 
@@ -77,8 +82,8 @@ const maxDetail = 1024
 
 type reason struct{ code, detail string }
 
-// Problem says why something does not work in a Kubernetes cluster. Code is one of the Code constants, and Detail is a text
-// for operators.
+// Problem says why something does not work in a Kubernetes cluster. Code is one of the Code
+// constants, and Detail is a text for operators.
 type Problem struct{ Code, Detail string }
 
 // Error implements error.
@@ -105,8 +110,8 @@ func reasonErrorf(code, format string, args ...any) error {
 	return &reasonError{reason: reason{code, fmt.Sprintf(format, args...)}}
 }
 
-// explain converts an error into a code and a detail text. It returns the zero value for nil. The same failure always yields
-// the same result, so that callers can avoid logging it repeatedly.
+// explain converts an error into a code and a detail text. It returns the zero value for nil. The
+// same failure always yields the same result, so that callers can avoid logging it repeatedly.
 func explain(err error) reason {
 	r := reasonOf(err)
 	r.detail = truncateDetail(r.detail)
@@ -168,8 +173,8 @@ func (r reason) isUnreachable() bool {
 	return false
 }
 
-// mainError picks one error from a list. It prefers an error that makes the whole cluster unusable, and otherwise returns
-// the first non-nil error.
+// mainError picks one error from a list. It prefers an error that makes the whole cluster unusable,
+// and otherwise returns the first non-nil error.
 func mainError(errs []error) error {
 	var found error
 	for _, err := range errs {
@@ -180,8 +185,8 @@ func mainError(errs []error) error {
 	return found
 }
 
-// joinErrors combines errors into one. The result has the code of the error that mainError picks. Its detail contains the
-// texts of all errors, unless the whole cluster is unreachable.
+// joinErrors combines errors into one. The result has the code of the error that mainError picks.
+// Its detail contains the texts of all errors, unless the whole cluster is unreachable.
 func joinErrors(errs []error) error {
 	main := mainError(errs)
 	if main == nil {
@@ -204,7 +209,8 @@ func isConnectionError(err error) bool {
 	return err != nil && !errors.As(err, &status) && !errors.As(err, &known)
 }
 
-// isDenial reports whether the API server has refused a request in one of the ways that admission policies and webhooks use.
+// isDenial reports whether the API server has refused a request in one of the ways that admission
+// policies and webhooks use.
 func isDenial(err error) bool {
 	return apierrors.IsInvalid(err) || apierrors.IsForbidden(err) || apierrors.IsBadRequest(err)
 }

@@ -107,7 +107,8 @@ func TestEveryReasonIsInTheAPIDocument(t *testing.T) {
 	require.NoError(t, err)
 	document, err := os.ReadFile("../../api/openapi.yaml")
 	require.NoError(t, err)
-	sent := append(find(`\tCode\w+ = "(.*)"`, string(source)), CodeStuck, "expired") // the API adds the last one
+	// the API adds the last one
+	sent := append(find(`\tCode\w+ = "(.*)"`, string(source)), CodeStuck, "expired")
 	described := find(`(?s)\n    WaitReason:(.*?)\n        message:`, string(document))
 	require.Len(t, described, 1)
 	require.ElementsMatch(t, sent, find("`(.*?)`", described[0]))

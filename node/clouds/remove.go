@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// remove deletes a cloud's objects of all generations from the cluster. It then records the success in the replicated state.
+// remove deletes a cloud's objects of all generations from the cluster. It then records the success
+// in the replicated state.
 func (t *cloudTask) remove(ctx context.Context, c *clusterConnection) error {
 	view, row, cloud, ok := t.current()
 	if !ok || !wantsRemoval(row) {
@@ -46,8 +47,9 @@ func (t *cloudTask) remove(ctx context.Context, c *clusterConnection) error {
 	return nil
 }
 
-// removalObservation builds the progress report that marks a cloud's removal from the cluster as finished. The argument kept says why the
-// namespace was not deleted, or is empty. The report may include that reason as a note for the operator.
+// removalObservation builds the progress report that marks a cloud's removal from the cluster as
+// finished. The argument kept says why the namespace was not deleted, or is empty. The report may
+// include that reason as a note for the operator.
 func (w *clusterWorker) removalObservation(view *fsm.View, row *fsmpb.Certificate, kept string) *fsmpb.CertificateObservation {
 	o := newObservation(row, fsmpb.CertificateObservation_KIND_REMOVED, reason{})
 	if kept != "" && fsm.LiveChanges(view.Meta()) && !w.hasOtherReference(view, row) {
@@ -56,9 +58,9 @@ func (w *clusterWorker) removalObservation(view *fsm.View, row *fsmpb.Certificat
 	return o
 }
 
-// hasOtherReference reports whether a logical cloud still uses this Kubernetes cluster although one of its references to the
-// cluster (row) is being removed. For example, renaming a reference removes the old one and adds a new one to the same
-// cluster.
+// hasOtherReference reports whether a logical cloud still uses this Kubernetes cluster although one
+// of its references to the cluster (row) is being removed. For example, renaming a reference
+// removes the old one and adds a new one to the same cluster.
 func (w *clusterWorker) hasOtherReference(view *fsm.View, row *fsmpb.Certificate) bool {
 	matching := w.matchingClusters(view)
 	for other := range view.Certificates(row.GetProject(), row.GetCloud()) {

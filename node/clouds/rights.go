@@ -41,8 +41,9 @@ var (
 	}
 )
 
-// lacksOptionalRight reports whether err says that the registered credentials may not list service accounts or limit ranges.
-// Those permissions are optional: they are needed only for tokens, and for default requests and limits.
+// lacksOptionalRight reports whether err says that the registered credentials may not list service
+// accounts or limit ranges. Those permissions are optional: they are needed only for tokens, and
+// for default requests and limits.
 func lacksOptionalRight(kind schema.GroupVersionResource, err error) bool {
 	return (kind == serviceAccounts || kind == limitRanges) && apierrors.IsForbidden(err)
 }
@@ -56,7 +57,8 @@ func (c *clusterConnection) neededRights() []right {
 		right{group: monitor.Group, resource: monitor.Resource, namespace: monitor.Namespace, verbs: "get list create delete"})
 }
 
-// missingRights returns a problem for each resource on which the credentials lack one of the required verbs.
+// missingRights returns a problem for each resource on which the credentials lack one of the
+// required verbs.
 func (c *clusterConnection) missingRights(ctx context.Context, rights []right) ([]*Problem, error) {
 	problems := make([]*Problem, len(rights))
 	var reviews errgroup.Group

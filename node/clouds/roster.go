@@ -16,21 +16,25 @@ import (
 // keepUnusedMembersFor is how long a member's account outlives its last token.
 const keepUnusedMembersFor = 31 * 24 * time.Hour
 
-// accountRoster has the service accounts of one cloud's users in one Kubernetes cluster. Each user who logs in with tokens has an account
-// in the plan. A team also has one for each member, and only Kubernetes knows those. A nil roster has no accounts.
+// accountRoster has the service accounts of one cloud's users in one Kubernetes cluster. Each user
+// who logs in with tokens has an account in the plan. A team also has one for each member, and only
+// Kubernetes knows those. A nil roster has no accounts.
 type accountRoster struct {
 	view *fsm.View
 	now  time.Time
-	// planned has the account of each user who logs in with tokens, and barred those of them whose person is suspended.
+	// planned has the account of each user who logs in with tokens, and barred those of them whose
+	// person is suspended.
 	planned   map[string]string
 	suspended map[string]bool
 	// teams has the user for each value of certificate.LabelTeam.
 	teams map[string]string
-	// members has the accounts of each user that is a team, once [accountRoster.addMembers] was called.
+	// members has the accounts of each user that is a team, once [accountRoster.addMembers] was
+	// called.
 	members map[string][]string
 }
 
-// newAccountRoster needs the row that tracks the cloud's objects (the main row), and not that of an additional user.
+// newAccountRoster needs the row that tracks the cloud's objects (the main row), and not that of an
+// additional user.
 func newAccountRoster(view *fsm.View, main *fsmpb.Certificate, now time.Time) *accountRoster {
 	r := &accountRoster{
 		view: view, now: now, planned: make(map[string]string), suspended: make(map[string]bool),
@@ -57,7 +61,8 @@ func teamLabel(view *fsm.View, row *fsmpb.Certificate) string {
 	return ownerOf(view, row).ObjectName(kindUser, cloudOf(view, row).GetUser())
 }
 
-// accountsOf reports whether a user logs in with tokens, and returns its account in the plan and those of its members.
+// accountsOf reports whether a user logs in with tokens, and returns its account in the plan and
+// those of its members.
 func (r *accountRoster) accountsOf(user string) (planned, members []string, withTokens bool) {
 	if r == nil {
 		return nil, nil, false
@@ -81,8 +86,9 @@ func (r *accountRoster) names() map[string]bool {
 	return names
 }
 
-// teamOf returns the user whose rights an account must have as a member, or "". The name must agree with the label, because a
-// name cannot be changed: a user who may label accounts cannot move her own into another team.
+// teamOf returns the user whose rights an account must have as a member, or "". The name must agree
+// with the label, because a name cannot be changed: a user who may label accounts cannot move her
+// own into another team.
 func (r *accountRoster) teamOf(account metav1.Object) string {
 	team := account.GetLabels()[certificate.LabelTeam]
 	if r.teams[team] == "" || !strings.HasSuffix(account.GetName(), "."+team) || isOfSuspendedPerson(r.view, account) {
@@ -115,7 +121,8 @@ func (r *accountRoster) addMembers(accounts []metav1.Object) map[string]bool {
 	return added
 }
 
-// listAccounts returns our service accounts that match the requirements for labels, each of which begins with a comma.
+// listAccounts returns our service accounts that match the requirements for labels, each of which
+// begins with a comma.
 func (c *clusterConnection) listAccounts(ctx context.Context, requirements string) ([]metav1.Object, error) {
 	return c.selectAccounts(ctx, c.selector+requirements)
 }
@@ -135,8 +142,8 @@ func (c *clusterConnection) selectAccounts(ctx context.Context, selector string)
 	return accounts, err
 }
 
-// readMembers fills in a cloud's members from Kubernetes, and returns their names. If the right to list them was lost, the cloud has
-// none, so that other access can still be withdrawn.
+// readMembers fills in a cloud's members from Kubernetes, and returns their names. If the right to
+// list them was lost, the cloud has none, so that other access can still be withdrawn.
 func (c *clusterConnection) readMembers(ctx context.Context, r *accountRoster, who certificate.Owner) (map[string]bool, error) {
 	if len(r.teams) == 0 {
 		return r.addMembers(nil), nil

@@ -53,8 +53,8 @@ func (x *trap) atRsyncSteps(in *fsmtest.Session, after bool) func(*Config) {
 	return func(c *Config) { c.dialOptions = []grpc.DialOption{grpc.WithUnaryInterceptor(intercept)} }
 }
 
-// rsyncFaults repeats the life of a cloud, with a fault at the first step of each change, then at the
-// second, and so on. A paused leader continues after the following change.
+// rsyncFaults repeats the life of a cloud, with a fault at the first step of each change, then at
+// the second, and so on. A paused leader continues after the following change.
 func rsyncFaults(kind fault) func(*testing.T, emco) {
 	return func(t *testing.T, s emco) {
 		t.Helper()
@@ -67,7 +67,8 @@ func rsyncFaults(kind fault) func(*testing.T, emco) {
 				fsmpb.ActOnCloud_ACTION_INSTANTIATE, fsmpb.ActOnCloud_ACTION_UPDATE, fsmpb.ActOnCloud_ACTION_ROTATE_KEY,
 				fsmpb.ActOnCloud_ACTION_TERMINATE,
 			} {
-				s.change(func(c *fsmpb.LogicalCloud) { c.ExpirationSeconds += 600 }) // so that an update renews
+				// so that an update renews
+				s.change(func(c *fsmpb.LogicalCloud) { c.ExpirationSeconds += 600 })
 				s.act("c", action)
 				sprung, resume := s.leadWithFault(kind, step)
 				if sprung {

@@ -10,7 +10,8 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/rsync"
 )
 
-// rsyncRequest is what a task remembers about its CSRs from one iteration of the rsync loop to the next.
+// rsyncRequest is what a task remembers about its CSRs from one iteration of the rsync loop to the
+// next.
 type rsyncRequest struct {
 	name     string
 	since    time.Time // since is when rsync was last seen working on the CSR's context.
@@ -18,7 +19,8 @@ type rsyncRequest struct {
 	next     time.Time // next is the earliest time of the next attempt.
 }
 
-// advanceCertificate takes the next step toward getting the task's certificate through rsync. It does not wait for rsync.
+// advanceCertificate takes the next step toward getting the task's certificate through rsync. It
+// does not wait for rsync.
 func (it *rsyncIteration) advanceCertificate(ctx context.Context, t *cloudTask) {
 	row := it.worker.rowIn(it.view, t.key.rowKey)
 	requested := row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED ||
@@ -43,7 +45,8 @@ func (it *rsyncIteration) advanceCertificate(ctx context.Context, t *cloudTask) 
 func (it *rsyncIteration) submitCSR(ctx context.Context, t *cloudTask, row *fsmpb.Certificate, c *rsync.Context) error {
 	cloud := cloudOf(it.view, row)
 	r := &csrTask{cloudTask: t, row: row, cloud: cloud, wanted: wantedRequest(it.view, row, cloud)}
-	// Identify the CSR by a UID made from its AppContext's ID, because EMCO's monitor may not report the real UID.
+	// Identify the CSR by a UID made from its AppContext's ID, because EMCO's monitor may not
+	// report the real UID.
 	r.wanted.UID = types.UID("appcontext-" + c.ID)
 	if err := c.AddRequest(r.wanted); err != nil {
 		return r.fail(ctx, reason{CodeForeignRequest, err.Error()})
@@ -65,8 +68,8 @@ func (it *rsyncIteration) submitCSR(ctx context.Context, t *cloudTask, row *fsmp
 			t.setReason(it.slowReason(t))
 		}
 	case installed.unfinished:
-		// When rsync restarts, it tries to approve the CSR a second time and reports a failure. The certificate still
-		// arrives, so wait for it.
+		// When rsync restarts, it tries to approve the CSR a second time and reports a failure. The
+		// certificate still arrives, so wait for it.
 		t.setReason(installed.why)
 		if waited > it.worker.cfg.SilentAfter {
 			return r.fail(ctx, installed.why)

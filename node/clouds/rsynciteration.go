@@ -10,12 +10,14 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/rsync"
 )
 
-// rsyncIteration is one iteration of the loop that reconciles logical clouds through rsync, EMCO's deployment service. rsync works
-// on AppContexts ("contexts"): sets of Kubernetes objects that are passed to it through etcd. An iteration takes one view of
-// the replicated state, and moves each AppContext of the Kubernetes cluster one step closer to that view.
+// rsyncIteration is one iteration of the loop that reconciles logical clouds through rsync, EMCO's
+// deployment service. rsync works on AppContexts ("contexts"): sets of Kubernetes objects that are
+// passed to it through etcd. An iteration takes one view of the replicated state, and moves each
+// AppContext of the Kubernetes cluster one step closer to that view.
 //
-// Each revision of a cloud's plan gets new AppContexts. Record.Slot links the old and the new AppContext of the same planned
-// object, such as a quota: it is the object's name, which stays the same across revisions.
+// Each revision of a cloud's plan gets new AppContexts. Record.Slot links the old and the new
+// AppContext of the same planned object, such as a quota: it is the object's name, which stays the
+// same across revisions.
 type rsyncIteration struct {
 	worker  rsyncRoute
 	cluster *rsync.Cluster
@@ -23,16 +25,17 @@ type rsyncIteration struct {
 
 	// wanted has the IDs of the AppContexts that should exist according to the replicated state.
 	wanted map[string]bool
-	// replacing marks the permissions whose new AppContext rsync is still working on. Their old AppContext is kept until the
-	// new one is applied or fails. The key is Record.Slot.
+	// replacing marks the permissions whose new AppContext rsync is still working on. Their old
+	// AppContext is kept until the new one is applied or fails. The key is Record.Slot.
 	replacing map[string]bool
-	// awaitingLimits marks the clouds that still wait for their namespace, a quota or a limit range to be applied. Their old
-	// quotas and limit ranges must not be removed yet.
+	// awaitingLimits marks the clouds that still wait for their namespace, a quota or a limit range
+	// to be applied. Their old quotas and limit ranges must not be removed yet.
 	awaitingLimits map[cloudName]bool
 	// pendingLimits marks, by Record.Slot, the quotas and limit ranges that are not applied yet.
 	pendingLimits map[string]bool
-	// replaced tracks the new quotas and limit ranges that could not be created, and are patched into an old object instead.
-	// It maps the ID of the new AppContext to the old AppContext that is patched.
+	// replaced tracks the new quotas and limit ranges that could not be created, and are patched
+	// into an old object instead. It maps the ID of the new AppContext to the old AppContext that
+	// is patched.
 	replaced map[string]rsync.Record
 	// blocked has the AppContexts of the quotas and limit ranges that rsync failed to create.
 	blocked []*rsync.Context
@@ -50,7 +53,8 @@ type rsyncIteration struct {
 
 type cloudName struct{ project, cloud string }
 
-// combinedProgress is the combined progress of several AppContexts. The zero value means that all of them are done.
+// combinedProgress is the combined progress of several AppContexts. The zero value means that all
+// of them are done.
 type combinedProgress struct {
 	unfinished bool
 	why        reason
@@ -105,8 +109,8 @@ func (it *rsyncIteration) run(ctx context.Context) {
 	}
 }
 
-// install advances the installation of an AppContext by one step. The argument earlier is the progress of its prerequisites. A
-// new AppContext is not written to etcd until they are done.
+// install advances the installation of an AppContext by one step. The argument earlier is the
+// progress of its prerequisites. A new AppContext is not written to etcd until they are done.
 func (it *rsyncIteration) install(ctx context.Context, c *rsync.Context, earlier combinedProgress) combinedProgress {
 	it.wanted[c.ID] = true
 	awaitsEarlierStage := earlier.unfinished && !it.cluster.Has(c.ID)
@@ -154,16 +158,17 @@ func (it *rsyncIteration) applyPlan(ctx context.Context, row *fsmpb.Certificate,
 	return all
 }
 
-// removeObsolete removes the AppContexts that are no longer wanted. An old permission stays until its replacement has been
-// applied or has failed, so that an update does not interrupt users. An old quota stays until all new quotas are applied.
+// removeObsolete removes the AppContexts that are no longer wanted. An old permission stays until
+// its replacement has been applied or has failed, so that an update does not interrupt users. An
+// old quota stays until all new quotas are applied.
 func (it *rsyncIteration) removeObsolete(ctx context.Context) {
 	for _, r := range it.cluster.Records() {
 		name := cloudName{r.Project, r.Cloud}
 		switch {
 		case it.err != nil, it.wanted[r.ID], it.replacing[r.Slot], isLimit(&r) && it.awaitingLimits[name]:
 		case r.Created: // A namespace that we created stays, and may be used again.
-		// A generation ahead of the state's counter means that an older backup was restored. The AppContext may be in use, so
-		// keep it.
+		// A generation ahead of the state's counter means that an older backup was restored. The
+		// AppContext may be in use, so keep it.
 		case r.Generation > it.view.Meta().GetGeneration():
 		case r.Has(rsync.KindRequest):
 			it.requests[name] = it.requests[name].merge(it.recordProgress(it.cluster.Remove(ctx, r.ID)))

@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	// managedThroughRsync is the value of the managed-by label on objects that EMCO's rsync applies for us. One Kubernetes
-	// cluster can be registered twice: through rsync and for direct access. If both used the same label value, the drift
-	// check for direct access would take rsync's objects for its own leftovers and delete them.
+	// managedThroughRsync is the value of the managed-by label on objects that EMCO's rsync applies
+	// for us. One Kubernetes cluster can be registered twice: through rsync and for direct access.
+	// If both used the same label value, the drift check for direct access would take rsync's
+	// objects for its own leftovers and delete them.
 	managedThroughRsync = certificate.ManagedBy + "-rsync"
 	kindResourceQuota   = "ResourceQuota"
 	kindLimitRange      = "LimitRange"
@@ -29,11 +30,12 @@ func (it *rsyncIteration) newContext(row *fsmpb.Certificate, slot string, conten
 	}}
 }
 
-// installNamespace takes the next step toward creating a namespace through EMCO's rsync. The argument rows has the records of
-// the logical clouds that share the namespace.
+// installNamespace takes the next step toward creating a namespace through EMCO's rsync. The
+// argument rows has the records of the logical clouds that share the namespace.
 //
-// The namespace's AppContext (the bundle of objects that rsync applies) keeps its ID across revisions. Whether we created the
-// namespace is stored under that ID, and a new ID would lose this fact.
+// The namespace's AppContext (the bundle of objects that rsync applies) keeps its ID across
+// revisions. Whether we created the namespace is stored under that ID, and a new ID would lose this
+// fact.
 func (it *rsyncIteration) installNamespace(ctx context.Context, name string, rows []*fsmpb.Certificate) (id string, result combinedProgress) {
 	wanted := newNamespaceMeta()
 	revision := uint64(0)
@@ -43,7 +45,8 @@ func (it *rsyncIteration) installNamespace(ctx context.Context, name string, row
 	}
 	r := it.newContext(nil, "namespace "+name).Record
 	r.Version = rsync.ID(wanted.labels, revision)
-	if len(wanted.annotations) > 0 { // Other namespaces keep the version that earlier releases gave them.
+	if len(wanted.annotations) > 0 {
+		// Other namespaces keep the version that earlier releases gave them.
 		r.Version = rsync.ID(r.Version, wanted.annotations)
 	}
 	it.wanted[r.ID] = true
@@ -61,8 +64,8 @@ func (it *rsyncIteration) installNamespace(ctx context.Context, name string, row
 	return r.ID, it.recordProgress(progress, err)
 }
 
-// rsyncRemarks compares the labels or annotations of one cloud with those of all clouds in its namespace, and with those that were
-// set. verb is kubectl's command for them.
+// rsyncRemarks compares the labels or annotations of one cloud with those of all clouds in its
+// namespace, and with those that were set. verb is kubectl's command for them.
 func rsyncRemarks(remark func(string, map[string]string) []string, verb string, own, all, set map[string]string) []string {
 	why := ", because through rsync Keysteward changes only a namespace that it is known to have created (use kubectl " + verb + ")"
 	others := differingLabels(own, all)
@@ -73,11 +76,12 @@ func rsyncRemarks(remark func(string, map[string]string) []string, verb string, 
 	)
 }
 
-// planContexts splits a cloud's plan into AppContexts: one for each limit, and one for each binding together with its role.
-// They are kept small because rsync abandons an AppContext at the first object that fails.
+// planContexts splits a cloud's plan into AppContexts: one for each limit, and one for each binding
+// together with its role. They are kept small because rsync abandons an AppContext at the first
+// object that fails.
 //
-// Each revision of the plan gets new AppContexts, and each object's name ends with the ID of its AppContext. So a delayed
-// call for an old AppContext cannot touch a current object.
+// Each revision of the plan gets new AppContexts, and each object's name ends with the ID of its
+// AppContext. So a delayed call for an old AppContext cannot touch a current object.
 func (it *rsyncIteration) planContexts(row *fsmpb.Certificate) (limits, access []*rsync.Context, err error) {
 	list, err := policyObjects(ownerOf(it.view, row), cloudOf(it.view, row), nil)
 	if err != nil {
@@ -109,8 +113,9 @@ func (it *rsyncIteration) planContexts(row *fsmpb.Certificate) (limits, access [
 
 func isLimit(r *rsync.Record) bool { return r.Has(kindResourceQuota) || r.Has(kindLimitRange) }
 
-// installLimit installs one of a cloud's ResourceQuotas, or the LimitRange that sets its default resources. It creates a new
-// object, unless replaceBlocked has chosen an old object to patch instead.
+// installLimit installs one of a cloud's ResourceQuotas, or the LimitRange that sets its default
+// resources. It creates a new object, unless replaceBlocked has chosen an old object to patch
+// instead.
 func (it *rsyncIteration) installLimit(ctx context.Context, c *rsync.Context, namespace combinedProgress) combinedProgress {
 	name := cloudName{c.Project, c.Cloud}
 	old, inPlace := it.replaced[c.ID]
@@ -128,10 +133,11 @@ func (it *rsyncIteration) installLimit(ctx context.Context, c *rsync.Context, na
 	return result
 }
 
-// replaceBlocked handles the quotas and limit ranges that cannot be created, for example because a quota limits the number
-// of quotas. Instead of creating such an object, it patches an obsolete object of the same cloud and kind. It does not
-// delete the obsolete object to make room, because that would leave the namespace without limits. Patching is only a
-// fallback, because rsync reports success even if the cluster rejects a patch.
+// replaceBlocked handles the quotas and limit ranges that cannot be created, for example because a
+// quota limits the number of quotas. Instead of creating such an object, it patches an obsolete
+// object of the same cloud and kind. It does not delete the obsolete object to make room, because
+// that would leave the namespace without limits. Patching is only a fallback, because rsync reports
+// success even if the cluster rejects a patch.
 func (it *rsyncIteration) replaceBlocked(ctx context.Context) {
 	for _, c := range it.blocked {
 		_, kind, _ := strings.Cut(c.Resources[0], "+")
@@ -150,9 +156,10 @@ func (it *rsyncIteration) replaceBlocked(ctx context.Context) {
 	}
 }
 
-// isReplaceable reports whether the old AppContext r may be overwritten with the new quota or limit range in c. It requires
-// that r is obsolete and belongs to the same cloud. If r is an earlier revision of c, that is enough. If r holds a different
-// limit, r must stay in force for as long as its own successor waits to be applied.
+// isReplaceable reports whether the old AppContext r may be overwritten with the new quota or limit
+// range in c. It requires that r is obsolete and belongs to the same cloud. If r is an earlier
+// revision of c, that is enough. If r holds a different limit, r must stay in force for as long as
+// its own successor waits to be applied.
 func (it *rsyncIteration) isReplaceable(r *rsync.Record, c *rsync.Context) bool {
 	return !it.wanted[r.ID] && r.Project == c.Project && r.Cloud == c.Cloud && r.Generation <= c.Generation &&
 		(r.Slot == c.Slot || !it.pendingLimits[r.Slot])

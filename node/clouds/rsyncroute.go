@@ -23,8 +23,9 @@ func rsyncOf(view *fsm.View, key clusterKey) *fsmpb.Rsync {
 	return view.ClusterProvider(key.provider).GetRsync()
 }
 
-// run processes all tasks for a Kubernetes cluster that is reached through EMCO's rsync service, and reconnects after errors.
-// The tasks share one loop instead of having a goroutine each, because rsync itself does the work concurrently.
+// run processes all tasks for a Kubernetes cluster that is reached through EMCO's rsync service,
+// and reconnects after errors. The tasks share one loop instead of having a goroutine each, because
+// rsync itself does the work concurrently.
 func (w rsyncRoute) run(ctx context.Context) {
 	var owned sync.WaitGroup
 	defer owned.Wait()
@@ -32,7 +33,8 @@ func (w rsyncRoute) run(ctx context.Context) {
 	for failures := 1; ctx.Err() == nil; failures++ {
 		via := rsyncOf(w.session.View(), w.key)
 		worked, err := w.useRsync(ctx, via)
-		// If the connection worked for a long time, reconnect without a backoff. For example, etcd's token may have expired.
+		// If the connection worked for a long time, reconnect without a backoff. For example,
+		// etcd's token may have expired.
 		if err == nil || ctx.Err() != nil || worked > w.cfg.RetryMax {
 			failures = 0
 			continue
@@ -49,8 +51,8 @@ func (w rsyncRoute) usesRsync(ctx context.Context, via *fsmpb.Rsync) bool {
 	return ctx.Err() == nil && bytes.Equal(via.GetSealed(), rsyncOf(w.session.View(), w.key).GetSealed())
 }
 
-// useRsync connects to rsync and runs the tasks until an error occurs or the connection settings are replaced. worked is how
-// long the connection was in use.
+// useRsync connects to rsync and runs the tasks until an error occurs or the connection settings
+// are replaced. worked is how long the connection was in use.
 func (w rsyncRoute) useRsync(ctx context.Context, via *fsmpb.Rsync) (worked time.Duration, err error) {
 	client, err := w.dialRsync(ctx, via)
 	if err != nil {
@@ -58,7 +60,8 @@ func (w rsyncRoute) useRsync(ctx context.Context, via *fsmpb.Rsync) (worked time
 	}
 	defer client.Close()
 	cluster, err := client.Claim(ctx, w.session.View().Meta().GetClusterId(), w.key.provider, w.key.name, func() error {
-		// Confirm that this node still leads by proposing an empty command. It changes nothing, but fails on a former leader.
+		// Confirm that this node still leads by proposing an empty command. It changes nothing, but
+		// fails on a former leader.
 		return w.observeCluster(ctx, &fsmpb.ObserveCluster{})
 	})
 	if err != nil {
@@ -111,7 +114,8 @@ func rsyncError(err error) error {
 	return &reasonError{reason{CodeRsync, err.Error()}, err}
 }
 
-// noteRsync records the health of a cluster that is reached through rsync. An empty reason means that the cluster is usable.
+// noteRsync records the health of a cluster that is reached through rsync. An empty reason means
+// that the cluster is usable.
 func (w rsyncRoute) noteRsync(ctx context.Context, why reason) {
 	if why.code != "" {
 		w.setUnreachable(nil, why)
@@ -125,8 +129,9 @@ func (w rsyncRoute) noteRsync(ctx context.Context, why reason) {
 	w.recordHealth(ctx, rsyncVersion, why)
 }
 
-// syncTasks updates w.tasks to match the work that the replicated state requires in this Kubernetes cluster, and returns
-// the tasks. Unlike directRoute.syncTasks, it starts no goroutine for a new task.
+// syncTasks updates w.tasks to match the work that the replicated state requires in this Kubernetes
+// cluster, and returns the tasks. Unlike directRoute.syncTasks, it starts no goroutine for a new
+// task.
 func (w rsyncRoute) syncTasks(view *fsm.View) []*cloudTask {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -28,9 +28,10 @@ type Secrets struct {
 // NewSecrets returns the secrets of the node's cluster.
 func NewSecrets(v seal.Opener, n seal.Proposer) *Secrets { return &Secrets{sealer: v, node: n} }
 
-// PutCluster registers a Kubernetes cluster, or replaces its registration. It encrypts the canonical kubeconfig, stores the
-// result in put.Object and proposes the command. It returns the object as it was stored. On a sealed node the error wraps
-// [node.ErrSealed]. Any other error comes from the proposal.
+// PutCluster registers a Kubernetes cluster, or replaces its registration. It encrypts the
+// canonical kubeconfig, stores the result in put.Object and proposes the command. It returns the
+// object as it was stored. On a sealed node the error wraps [node.ErrSealed]. Any other error comes
+// from the proposal.
 func (s *Secrets) PutCluster(
 	ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string,
 ) (*fsmpb.Object, error) {
@@ -42,8 +43,9 @@ func (s *Secrets) PutCluster(
 	})
 }
 
-// PutProvider registers a cluster provider, or replaces its registration. config is the JSON of the provider's rsync.Config,
-// and is stored encrypted. See [Secrets.PutCluster] for the result and the errors.
+// PutProvider registers a cluster provider, or replaces its registration. config is the JSON of the
+// provider's rsync.Config, and is stored encrypted. See [Secrets.PutCluster] for the result and the
+// errors.
 func (s *Secrets) PutProvider(
 	ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string,
 ) (*fsmpb.Object, error) {

@@ -35,9 +35,9 @@ const (
 	rbacPath       = "/apis/rbac.authorization.k8s.io/v1/namespaces/"
 )
 
-// simulatedCluster is a fake of the part of Kubernetes that a new logical cloud needs. It authenticates client certificates,
-// stores objects, signs approved CSRs, and lets a user list pods if a Role allows it. TestOnKubernetes runs the same test on
-// a real kube-apiserver.
+// simulatedCluster is a fake of the part of Kubernetes that a new logical cloud needs. It
+// authenticates client certificates, stores objects, signs approved CSRs, and lets a user list pods
+// if a Role allows it. TestOnKubernetes runs the same test on a real kube-apiserver.
 type simulatedCluster struct {
 	t       *testing.T
 	ca      *pkitest.Authority
@@ -117,7 +117,8 @@ func (k *simulatedCluster) listPods(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusForbidden)
 }
 
-// watchRequests serves one watcher. It begins with an empty list, and reports each CSR once it is signed.
+// watchRequests serves one watcher. It begins with an empty list, and reports each CSR once it is
+// signed.
 func (k *simulatedCluster) watchRequests(w http.ResponseWriter, r *http.Request) {
 	if !r.URL.Query().Has("watch") {
 		w.WriteHeader(http.StatusNotFound)

@@ -15,8 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// unbindTimeout limits the wait for the bindings after accounts were deleted. Without that step, a token would keep working for
-// the 10 seconds for which an API server caches its check.
+// unbindTimeout limits the wait for the bindings after accounts were deleted. Without that step, a
+// token would keep working for the 10 seconds for which an API server caches its check.
 const unbindTimeout = 2 * time.Second
 
 // Sweep is the result of [Controller.SweepSuspended] in one Kubernetes cluster. A sweep is a
@@ -31,17 +31,18 @@ type Sweep struct {
 	Problem *Problem
 }
 
-// NoteHolders gets all people who have an account in one cluster. It is called concurrently, and can suspend more of them.
+// NoteHolders gets all people who have an account in one cluster. It is called concurrently, and
+// can suspend more of them.
 type NoteHolders func([]Person) error
 
-// SweepSuspended deletes the service accounts of suspended people in each cluster that can have some. Every drift check does the
-// same, so nothing is lost if this call fails or never happens.
+// SweepSuspended deletes the service accounts of suspended people in each cluster that can have
+// some. Every drift check does the same, so nothing is lost if this call fails or never happens.
 func (c *Controller) SweepSuspended(ctx context.Context, view *fsm.View) []Sweep {
 	return c.SweepSuspendedAfter(ctx, view, func([]Person) error { return nil })
 }
 
-// SweepSuspendedAfter is [Controller.SweepSuspended], but deletes nothing in a cluster until note has succeeded. So what the
-// accounts say about a person is not lost with a leader that dies.
+// SweepSuspendedAfter is [Controller.SweepSuspended], but deletes nothing in a cluster until note
+// has succeeded. So what the accounts say about a person is not lost with a leader that dies.
 func (c *Controller) SweepSuspendedAfter(ctx context.Context, view *fsm.View, note NoteHolders) []Sweep {
 	var results []Sweep
 	history := newIdentityHistory(view)

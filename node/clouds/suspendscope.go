@@ -9,11 +9,13 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// identityHistory says in which clusters people can have tokens. A cluster that has not confirmed a cloud's plan can still have an
-// earlier one, and only the audit log knows whether that had identities.
+// identityHistory says in which clusters people can have tokens. A cluster that has not confirmed a
+// cloud's plan can still have an earlier one, and only the audit log knows whether that had
+// identities.
 type identityHistory struct {
 	view *fsm.View
-	// neverHad is true for each PROJECT/CLOUD that had no identity since the record of its creation.
+	// neverHad is true for each PROJECT/CLOUD that had no identity since the record of its
+	// creation.
 	neverHad map[string]bool
 }
 
@@ -34,7 +36,8 @@ func newIdentityHistory(view *fsm.View) identityHistory {
 	return h
 }
 
-// mayHaveTokens is true unless the state proves that no person has a token for the row's cloud in its cluster.
+// mayHaveTokens is true unless the state proves that no person has a token for the row's cloud in
+// its cluster.
 func (h identityHistory) mayHaveTokens(row *fsmpb.Certificate) bool {
 	cloud := h.view.Cloud(row.GetProject(), row.GetCloud())
 	hasIdentity := func(u *fsmpb.CloudUser) bool { return u.GetIdentity() != nil }

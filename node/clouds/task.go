@@ -26,9 +26,9 @@ type taskKey struct {
 	generation uint64
 }
 
-// cloudTask does one job for a logical cloud in one Kubernetes cluster: it gets a certificate issued, applies objects or removes
-// objects. It retries until it is done. A task belongs to one generation of the cloud. Instantiating the cloud or rotating its
-// key begins a new generation.
+// cloudTask does one job for a logical cloud in one Kubernetes cluster: it gets a certificate
+// issued, applies objects or removes objects. It retries until it is done. A task belongs to one
+// generation of the cloud. Instantiating the cloud or rotating its key begins a new generation.
 type cloudTask struct {
 	worker            *clusterWorker
 	key               taskKey
@@ -81,7 +81,8 @@ func (t *cloudTask) run(ctx context.Context) {
 			w.log.Debug("task failed", t.logAttrs("task", t.key.kind, "error", err)...)
 		}
 		if explain(err).code == CodeNamespaceTerminating {
-			failures = min(failures, 2) // Keep the backoff short while Kubernetes deletes the namespace.
+			// Keep the backoff short while Kubernetes deletes the namespace.
+			failures = min(failures, 2)
 		}
 		if !t.pause(ctx, t.backoffAfter(failures), wake) {
 			failures = 0
@@ -91,15 +92,17 @@ func (t *cloudTask) run(ctx context.Context) {
 
 func (t *cloudTask) backoffAfter(failures int) time.Duration {
 	pause := t.worker.cfg.backoffAfter(failures)
-	// Retry at least as often as the periodic drift check runs. That check skips a logical cloud until all its objects have
-	// been applied. Until then, only this task's retries repair objects that another party has changed.
+	// Retry at least as often as the periodic drift check runs. That check skips a logical cloud
+	// until all its objects have been applied. Until then, only this task's retries repair objects
+	// that another party has changed.
 	if t.key.kind == taskObjects {
 		return min(pause, t.worker.cfg.DriftCheckEvery)
 	}
 	return pause
 }
 
-// pause sleeps for d. It ends early if wake is ready, the plan changes or ctx ends, and reports whether the full time passed.
+// pause sleeps for d. It ends early if wake is ready, the plan changes or ctx ends, and reports
+// whether the full time passed.
 func (t *cloudTask) pause(ctx context.Context, d time.Duration, wake <-chan struct{}) (byTime bool) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -113,9 +116,9 @@ func (t *cloudTask) pause(ctx context.Context, d time.Duration, wake <-chan stru
 	return false
 }
 
-// planChangedLocked tells a task the latest revision of its cloud's plan, which lists the objects that should exist in
-// Kubernetes. If the revision is new to the task, the task's backoff ends, and any attempt to apply the previous revision is
-// interrupted.
+// planChangedLocked tells a task the latest revision of its cloud's plan, which lists the objects
+// that should exist in Kubernetes. If the revision is new to the task, the task's backoff ends, and
+// any attempt to apply the previous revision is interrupted.
 func (t *cloudTask) planChangedLocked(wanted uint64) {
 	if wanted <= t.wanted {
 		return
@@ -151,8 +154,9 @@ func (t *cloudTask) setFirstReason(r reason) {
 	t.reason = cmp.Or(t.reason, r)
 }
 
-// recordResult writes the result of a task to the replicated state. Once the result is there, the worker sees that the task
-// is no longer needed. The flag t.recording keeps the worker from canceling the task before the task has logged its success.
+// recordResult writes the result of a task to the replicated state. Once the result is there, the
+// worker sees that the task is no longer needed. The flag t.recording keeps the worker from
+// canceling the task before the task has logged its success.
 func (t *cloudTask) recordResult(ctx context.Context, o *fsmpb.CertificateObservation) error {
 	recording := func(yes bool) {
 		t.worker.mu.Lock()
@@ -164,8 +168,9 @@ func (t *cloudTask) recordResult(ctx context.Context, o *fsmpb.CertificateObserv
 	return t.worker.observer.observe(ctx, o)
 }
 
-// current reads the task's logical cloud and its progress record (row) from the latest state. ok is false if the task is
-// obsolete: the cloud or the record was deleted, or the record has another generation, as after a key rotation.
+// current reads the task's logical cloud and its progress record (row) from the latest state. ok is
+// false if the task is obsolete: the cloud or the record was deleted, or the record has another
+// generation, as after a key rotation.
 func (t *cloudTask) current() (view *fsm.View, row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud, ok bool) {
 	view, row, cloud = t.worker.row(t.key.rowKey)
 	return view, row, cloud, row != nil && cloud != nil && row.GetGeneration() == t.key.generation

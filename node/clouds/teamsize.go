@@ -8,9 +8,11 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Members are no rows of the state, so only the leader knows their number. That a cloud is full is replicated, as a remark.
+// Members are no rows of the state, so only the leader knows their number. That a cloud is full is
+// replicated, as a remark.
 
-// CodeTooManyMembers is the [Problem] of a person who cannot join a cloud that has [MaxMembers]. Waiting does not help her.
+// CodeTooManyMembers is the [Problem] of a person who cannot join a cloud that has [MaxMembers].
+// Waiting does not help her.
 const CodeTooManyMembers = "too-many-members"
 
 // teamFullRemark begins a remark that is stored in the state, so it must not change.
@@ -23,8 +25,9 @@ func IsFull(main *fsmpb.Certificate) bool {
 	return slices.ContainsFunc(main.GetRemarks(), isTeamFullRemark)
 }
 
-// TeamSizes returns how many members of each team have an account in the cluster of a cloud's main row, by the team's user. It
-// returns nil unless this node leads and has counted them. The caller must not change the map.
+// TeamSizes returns how many members of each team have an account in the cluster of a cloud's main
+// row, by the team's user. It returns nil unless this node leads and has counted them. The caller
+// must not change the map.
 func (c *Controller) TeamSizes(main *fsmpb.Certificate) map[string]int {
 	c.mu.Lock()
 	w := c.workers[clusterOf(main)]

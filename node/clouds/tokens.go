@@ -17,17 +17,17 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// AccountNamespace is the namespace for users' service accounts. Users need such accounts if they have an identity, and in
-// clusters that do not sign client certificates. If the accounts were in the cloud's own namespace, a user who may create pods
-// could act as any other user.
+// AccountNamespace is the namespace for users' service accounts. Users need such accounts if they
+// have an identity, and in clusters that do not sign client certificates. If the accounts were in
+// the cloud's own namespace, a user who may create pods could act as any other user.
 const AccountNamespace = "keysteward-users"
 
-// tokenSeconds is the lifetime of tokens if the cloud sets no expiration. It is also the longest one for a user with an
-// identity, whose access must end soon after her account.
+// tokenSeconds is the lifetime of tokens if the cloud sets no expiration. It is also the longest
+// one for a user with an identity, whose access must end soon after her account.
 const tokenSeconds = 3600
 
-// Token returns a new service-account token for the user that row belongs to. The token is not stored. The error is a
-// [*Problem].
+// Token returns a new service-account token for the user that row belongs to. The token is not
+// stored. The error is a [*Problem].
 func (c *Controller) Token(ctx context.Context, row *fsmpb.Certificate) (string, error) {
 	conn, view, err := c.connection(ctx, clusterOf(row))
 	if err != nil {
@@ -49,7 +49,8 @@ func (c *clusterConnection) token(ctx context.Context, view *fsm.View, row *fsmp
 	return token, nil
 }
 
-// applyAccount applies a service account. It creates AccountNamespace if necessary; that namespace is never deleted.
+// applyAccount applies a service account. It creates AccountNamespace if necessary; that namespace
+// is never deleted.
 func (c *clusterConnection) applyAccount(ctx context.Context, account *kubeclient.ApplyConfiguration) error {
 	_, err := c.core.ServiceAccounts(AccountNamespace).Apply(ctx, account, applyOptions)
 	if !apierrors.IsNotFound(err) {
@@ -66,7 +67,8 @@ func (c *clusterConnection) applyAccount(ctx context.Context, account *kubeclien
 	return err
 }
 
-// tryToken logs in with a token of the service account checkUser. That account has no permissions, and is never deleted.
+// tryToken logs in with a token of the service account checkUser. That account has no permissions,
+// and is never deleted.
 func (c *clusterConnection) tryToken(ctx context.Context) error {
 	token, err := c.core.Token(ctx, AccountNamespace, checkUser, certificate.MinExpirationSeconds)
 	if apierrors.IsNotFound(err) {

@@ -11,12 +11,14 @@ import (
 
 const (
 	reportEvery = 500 * time.Millisecond // This is the time between two checks for changed reasons.
-	reportPause = 3 * time.Second        // A cloud's wait reason in one cluster is updated at most this often.
-	reportAfter = 300 * time.Millisecond // A new task gets this long to fail before the old wait reason is cleared.
+	// A cloud's wait reason in one cluster is updated at most this often.
+	reportPause = 3 * time.Second
+	// A new task gets this long to fail before the old wait reason is cleared.
+	reportAfter = 300 * time.Millisecond
 )
 
-// reportReasons keeps the replicated state informed of why clouds cannot make progress in this cluster. It writes only the
-// reasons that have changed.
+// reportReasons keeps the replicated state informed of why clouds cannot make progress in this
+// cluster. It writes only the reasons that have changed.
 func (w *clusterWorker) reportReasons(ctx context.Context) {
 	for sleep.UnlessCalled(ctx, reportEvery, nil) {
 		if list := w.unreportedReasons(); len(list) > 0 {
@@ -27,8 +29,9 @@ func (w *clusterWorker) reportReasons(ctx context.Context) {
 	}
 }
 
-// unreportedReasons works out why each logical cloud is currently waiting in this Kubernetes cluster. It returns an update
-// (an observation) wherever the replicated state shows a different reason.
+// unreportedReasons works out why each logical cloud is currently waiting in this Kubernetes
+// cluster. It returns an update (an observation) wherever the replicated state shows a different
+// reason.
 func (w *clusterWorker) unreportedReasons() []*fsmpb.CertificateObservation {
 	view := w.session.View()
 	now := time.Now()
@@ -76,11 +79,12 @@ func (w *clusterWorker) unreportedReasons() []*fsmpb.CertificateObservation {
 	return w.appendOutdatedLocked(list, view, done)
 }
 
-// appendOutdatedLocked appends updates to list that clear stale wait reasons from certificate records. A task's wait reason
-// and its result are proposed independently. If the reason reaches the Raft log last, finished work appears to be waiting.
+// appendOutdatedLocked appends updates to list that clear stale wait reasons from certificate
+// records. A task's wait reason and its result are proposed independently. If the reason reaches
+// the Raft log last, finished work appears to be waiting.
 //
-// The records in seen may really be waiting, and are skipped. seen can be incomplete if list is full, but then nothing is
-// appended.
+// The records in seen may really be waiting, and are skipped. seen can be incomplete if list is
+// full, but then nothing is appended.
 func (w *clusterWorker) appendOutdatedLocked(
 	list []*fsmpb.CertificateObservation, view *fsm.View, seen map[rowKey]bool,
 ) []*fsmpb.CertificateObservation {
@@ -98,9 +102,10 @@ func (w *clusterWorker) appendOutdatedLocked(
 	return list
 }
 
-// otherClusterRowsLocked handles a registered address that now leads to a different Kubernetes cluster (CodeOtherCluster). It
-// calls add for each certificate record on which this wait reason must be set or cleared. Unlike other reasons, it is
-// reported even for logical clouds that have no work pending.
+// otherClusterRowsLocked handles a registered address that now leads to a different Kubernetes
+// cluster (CodeOtherCluster). It calls add for each certificate record on which this wait reason
+// must be set or cleared. Unlike other reasons, it is reported even for logical clouds that have no
+// work pending.
 func (w *clusterWorker) otherClusterRowsLocked(view *fsm.View, add func(*fsmpb.Certificate)) {
 	if !w.otherClusterSeen {
 		return
@@ -115,9 +120,9 @@ func (w *clusterWorker) otherClusterRowsLocked(view *fsm.View, add func(*fsmpb.C
 	}
 }
 
-// waitReasonLocked returns why a logical cloud cannot make progress in this Kubernetes cluster. settled is false if the
-// cloud's tasks have no problem so far, but have only just begun and may still fail. The caller must not report such a
-// result.
+// waitReasonLocked returns why a logical cloud cannot make progress in this Kubernetes cluster.
+// settled is false if the cloud's tasks have no problem so far, but have only just begun and may
+// still fail. The caller must not report such a result.
 func (w *clusterWorker) waitReasonLocked(
 	row *fsmpb.Certificate, cloud *fsmpb.LogicalCloud, now time.Time,
 ) (kind fsmpb.CertificateObservation_Kind, why reason, settled bool) {
@@ -133,14 +138,16 @@ func (w *clusterWorker) waitReasonLocked(
 		why = noKey
 	}
 	if _, repairing := w.drifted[rowKeyOf(row)]; repairing && why.code == "" && repairFails(row) {
-		return kind, why, false // Only its success ends a failure that a former leader has recorded.
+		// Only its success ends a failure that a former leader has recorded.
+		return kind, why, false
 	}
 	clusterIsBack := w.connState.ready && row.GetCode() == CodeOtherCluster
 	return kind, why, why.code != "" || now.Sub(began) > reportAfter || clusterIsBack
 }
 
-// tasksOf checks the running tasks for one certificate record (row): removal, issuing the certificate, and applying objects.
-// It returns the first wait reason in that order, and the start time of the oldest task.
+// tasksOf checks the running tasks for one certificate record (row): removal, issuing the
+// certificate, and applying objects. It returns the first wait reason in that order, and the start
+// time of the oldest task.
 func (w *clusterWorker) tasksOf(row *fsmpb.Certificate, now time.Time) (why reason, began time.Time) {
 	began = now
 	for _, kind := range []taskKind{taskRemoval, taskCertificate, taskObjects} {
@@ -158,11 +165,13 @@ func (w *clusterWorker) tasksOf(row *fsmpb.Certificate, now time.Time) (why reas
 	return why, began
 }
 
-// stuckRemovalReason returns the reason for a removal that has been failing for longer than StuckAfter.
+// stuckRemovalReason returns the reason for a removal that has been failing for longer than
+// StuckAfter.
 func stuckRemovalReason(why reason) reason { return reason{CodeStuck, why.code + ": " + why.detail} }
 
-// siblingReason returns why t's sibling task is waiting, or the zero value if it is not. Issuing a cloud's certificate and
-// applying its objects are separate tasks, but they share one wait reason in the replicated state.
+// siblingReason returns why t's sibling task is waiting, or the zero value if it is not. Issuing a
+// cloud's certificate and applying its objects are separate tasks, but they share one wait reason
+// in the replicated state.
 func (t *cloudTask) siblingReason() reason {
 	w := t.worker
 	w.mu.Lock()

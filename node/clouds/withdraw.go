@@ -18,12 +18,14 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// parallelWithdrawals is how many requests one cloud sends at a time to withdraw access. Each can wait for a webhook that hangs.
+// parallelWithdrawals is how many requests one cloud sends at a time to withdraw access. Each can
+// wait for a webhook that hangs.
 const parallelWithdrawals = 8
 
-// withdraw revokes the access that a logical cloud no longer grants. list has the objects that the Kubernetes cluster should
-// contain. Objects that grant access and are not in list are deleted. Those that are in list and already exist are updated,
-// because their old content may allow too much. withdraw returns the objects that remain to be applied.
+// withdraw revokes the access that a logical cloud no longer grants. list has the objects that the
+// Kubernetes cluster should contain. Objects that grant access and are not in list are deleted.
+// Those that are in list and already exist are updated, because their old content may allow too
+// much. withdraw returns the objects that remain to be applied.
 func (t *cloudTask) withdraw(
 	ctx context.Context, c *clusterConnection, list []policyObject, cloud *fsmpb.LogicalCloud, left *obsoleteAccounts,
 ) ([]policyObject, error) {
@@ -32,13 +34,14 @@ func (t *cloudTask) withdraw(
 		return nil, err
 	}
 	defer release()
-	// One change of a binding ends the access of a whole team at once, so accounts come last, unless that change hangs.
+	// One change of a binding ends the access of a whole team at once, so accounts come last,
+	// unless that change hangs.
 	overdue := time.AfterFunc(unbindTimeout, func() { _ = left.deleteAccounts() })
 	defer overdue.Stop()
 	existing := make(map[objectID]bool)
 	errs := []error{t.deleteObsolete(ctx, c, rbacResources, list, existing)}
-	// Bindings come before roles. If one change removes a user and adds rights to a role, the other order would briefly give that
-	// user the new rights.
+	// Bindings come before roles. If one change removes a user and adds rights to a role, the other
+	// order would briefly give that user the new rights.
 	for _, kind := range rbacResources {
 		ofKind := slices.DeleteFunc(slices.Clone(list), func(p policyObject) bool { return p.resource != kind || !existing[p.objectID] })
 		failures := inParallel(ofKind, func(p policyObject) error { return t.applyObject(ctx, c, &p, cloud, left) })
@@ -64,9 +67,10 @@ func inParallel[T any](list []T, do func(T) error) []error {
 	return errs
 }
 
-// handleFailedApply handles a role or binding that could not be applied, and returns the error that remains. An existing object
-// stays if it allows nothing more than p, because an admission policy that refuses its change may also refuse its creation. Any
-// other is deleted and created again, which is also the only way to change the role of a binding.
+// handleFailedApply handles a role or binding that could not be applied, and returns the error that
+// remains. An existing object stays if it allows nothing more than p, because an admission policy
+// that refuses its change may also refuse its creation. Any other is deleted and created again,
+// which is also the only way to change the role of a binding.
 func (c *clusterConnection) handleFailedApply(ctx context.Context, p *policyObject, left *obsoleteAccounts, failure error) error {
 	var found metav1.Object
 	var err error
@@ -98,8 +102,8 @@ func (c *clusterConnection) handleFailedApply(ctx context.Context, p *policyObje
 	return explainFailedWrite(p, p.apply(ctx, c))
 }
 
-// explainFailedWrite explains a failed write to an API server that answers reads. A webhook that is down or hangs would otherwise look
-// like an unreachable cluster.
+// explainFailedWrite explains a failed write to an API server that answers reads. A webhook that is
+// down or hangs would otherwise look like an unreachable cluster.
 func explainFailedWrite(p *policyObject, err error) error {
 	why := explain(err)
 	if why.code != CodeUnreachable {
@@ -108,8 +112,8 @@ func explainFailedWrite(p *policyObject, err error) error {
 	return &reasonError{reason{CodeApplyFailed, "cannot write " + p.String() + ": " + why.detail + ": check the admission webhooks"}, err}
 }
 
-// deleteObsoleteQuotas deletes the quotas and limit ranges that are not in the plan. It is called after the new ones were
-// applied, so that the namespace is not left without limits in between.
+// deleteObsoleteQuotas deletes the quotas and limit ranges that are not in the plan. It is called
+// after the new ones were applied, so that the namespace is not left without limits in between.
 func (t *cloudTask) deleteObsoleteQuotas(ctx context.Context, c *clusterConnection, list []policyObject) error {
 	release, err := acquire(ctx, t.worker.applySlots)
 	if err != nil {
@@ -119,8 +123,9 @@ func (t *cloudTask) deleteObsoleteQuotas(ctx context.Context, c *clusterConnecti
 	return t.deleteObsolete(ctx, c, limitResources, list, make(map[objectID]bool))
 }
 
-// deleteObsolete deletes the cloud's Kubernetes objects that are not in plan, the list of desired objects. It spares objects
-// that belong to a newer generation of the cloud than this task does. Every object that stays is added to the map kept.
+// deleteObsolete deletes the cloud's Kubernetes objects that are not in plan, the list of desired
+// objects. It spares objects that belong to a newer generation of the cloud than this task does.
+// Every object that stays is added to the map kept.
 func (t *cloudTask) deleteObsolete(
 	ctx context.Context, c *clusterConnection, kinds []schema.GroupVersionResource, plan []policyObject, kept map[objectID]bool,
 ) error {
@@ -137,7 +142,8 @@ func (t *cloudTask) deleteObsolete(
 	})
 }
 
-// eachObject calls do for each object of these kinds that has the cloud's label. It continues after errors.
+// eachObject calls do for each object of these kinds that has the cloud's label. It continues after
+// errors.
 func (t *cloudTask) eachObject(
 	ctx context.Context, c *clusterConnection, kinds []schema.GroupVersionResource, do func(objectID, *metav1.PartialObjectMetadata, uint64) error,
 ) error {

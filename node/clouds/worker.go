@@ -14,11 +14,12 @@ import (
 // These constants limit the concurrent work in one Kubernetes cluster.
 const (
 	requestSlots = 16 // This many CSRs are submitted at a time.
-	objectSlots  = 8  // This many logical clouds have their Roles, quotas and similar objects applied at a time.
+	// This many logical clouds have their Roles, quotas and similar objects applied at a time.
+	objectSlots = 8
 )
 
-// clusterWorker applies clouds to one Kubernetes cluster. Each cluster has its own worker, so that an unreachable cluster does not
-// delay the others.
+// clusterWorker applies clouds to one Kubernetes cluster. Each cluster has its own worker, so that
+// an unreachable cluster does not delay the others.
 type clusterWorker struct {
 	controller *Controller
 	cfg        *Config
@@ -30,28 +31,31 @@ type clusterWorker struct {
 	route      route
 	cancel     context.CancelFunc
 
-	wake            chan struct{} // wake signals that the state may have changed.
-	driftDue        chan struct{} // driftDue makes the next drift check run early.
-	csrSlots        chan struct{} // csrSlots is the semaphore for submitting CSRs.
-	applySlots      chan struct{} // applySlots is the semaphore for applying objects.
-	withdrawalSlots chan struct{} // withdrawalSlots is the semaphore for revoking access, which must not queue behind other work.
+	wake       chan struct{} // wake signals that the state may have changed.
+	driftDue   chan struct{} // driftDue makes the next drift check run early.
+	csrSlots   chan struct{} // csrSlots is the semaphore for submitting CSRs.
+	applySlots chan struct{} // applySlots is the semaphore for applying objects.
+	// withdrawalSlots is the semaphore for revoking access, which must not queue behind other work.
+	withdrawalSlots chan struct{}
 
-	mu                   sync.Mutex
-	renewing             []rowKey
-	tasks                map[taskKey]*cloudTask
-	connState            connectionState
-	expectedCertificates int           // expectedCertificates counts the certificates that are about to be issued.
+	mu        sync.Mutex
+	renewing  []rowKey
+	tasks     map[taskKey]*cloudTask
+	connState connectionState
+	// expectedCertificates counts the certificates that are about to be issued.
+	expectedCertificates int
 	idle                 chan struct{} // idle is closed while expected is 0.
 	namespaceLocks       map[string]*sync.Mutex
 	reportedAt           map[rowKey]time.Time
-	// rowsWithWaitReason marks the progress records (rows) that may say why their work is waiting. The worker must clear that reason from
-	// the replicated state when the wait ends.
+	// rowsWithWaitReason marks the progress records (rows) that may say why their work is waiting.
+	// The worker must clear that reason from the replicated state when the wait ends.
 	rowsWithWaitReason map[rowKey]bool
-	// otherClusterSeen makes the worker check all its progress records, to set or clear CodeOtherCluster. That code means that
-	// the registered address now leads to a different Kubernetes cluster.
+	// otherClusterSeen makes the worker check all its progress records, to set or clear
+	// CodeOtherCluster. That code means that the registered address now leads to a different
+	// Kubernetes cluster.
 	otherClusterSeen bool
-	// drifted marks the progress records whose objects have drifted in Kubernetes and must be applied again. The value is the
-	// record's generation when the drift was found.
+	// drifted marks the progress records whose objects have drifted in Kubernetes and must be
+	// applied again. The value is the record's generation when the drift was found.
 	drifted map[rowKey]uint64
 	// attempts has the clouds that have members, or for which a person waits.
 	attempts map[rowKey]lastAttempt
@@ -74,7 +78,8 @@ func newClusterWorker(r *controlLoop, key clusterKey) *clusterWorker {
 	}
 }
 
-// update makes the worker read the replicated state again. renewing lists the certificates that must be renewed.
+// update makes the worker read the replicated state again. renewing lists the certificates that
+// must be renewed.
 func (w *clusterWorker) update(renewing []rowKey) {
 	w.mu.Lock()
 	w.renewing = renewing
@@ -111,8 +116,8 @@ func (w directRoute) run(ctx context.Context) {
 	}
 }
 
-// syncTasks starts the tasks that are missing and cancels those that are no longer needed. It does not cancel a task that is
-// recording its result, because that task ends on its own.
+// syncTasks starts the tasks that are missing and cancels those that are no longer needed. It does
+// not cancel a task that is recording its result, because that task ends on its own.
 func (w directRoute) syncTasks(ctx context.Context, owned *sync.WaitGroup) {
 	view := w.session.View()
 	w.mu.Lock()
@@ -192,15 +197,17 @@ func (w *clusterWorker) whenIdle() <-chan struct{} {
 	return w.idle
 }
 
-// row returns the latest state, the certificate record (row) with this key, and the cloud that the record belongs to.
+// row returns the latest state, the certificate record (row) with this key, and the cloud that the
+// record belongs to.
 func (w *clusterWorker) row(key rowKey) (*fsm.View, *fsmpb.Certificate, *fsmpb.LogicalCloud) {
 	view := w.session.View()
 	row := w.rowIn(view, key)
 	return view, row, cloudOf(view, row)
 }
 
-// rowIn looks up a row, which records the progress of a logical cloud in one Kubernetes cluster. It returns nil if the row was
-// deleted, or if the row's cluster reference no longer points to this worker's cluster.
+// rowIn looks up a row, which records the progress of a logical cloud in one Kubernetes cluster. It
+// returns nil if the row was deleted, or if the row's cluster reference no longer points to this
+// worker's cluster.
 func (w *clusterWorker) rowIn(view *fsm.View, key rowKey) *fsmpb.Certificate {
 	row := view.CertificateFor(key.project, key.cloud, key.reference, key.user)
 	if rowKeyOf(row) != key || clusterOf(row) != w.key {

@@ -40,8 +40,9 @@ func readDuration(path string) time.Duration {
 
 func (f Folder) paceFile(node string) string { return filepath.Join(string(f), node+".pace") }
 
-// SlowClock makes the node's clock run slower by the given factor, beginning with the node's next start. The node then
-// notices lost connections late, so it can still believe that it leads after the other members have given up on it.
+// SlowClock makes the node's clock run slower by the given factor, beginning with the node's next
+// start. The node then notices lost connections late, so it can still believe that it leads after
+// the other members have given up on it.
 func (f Folder) SlowClock(node string, times int) error {
 	return f.writeFile(f.paceFile(node), strconv.Itoa(times))
 }

@@ -14,8 +14,9 @@ import (
 // LogFault selects how writes to a node's log fail.
 type LogFault string
 
-// These are the faults that a test can inject. With LogBroken and LogFull, a write fails and stores nothing. With LogUnsynced,
-// the write is performed but reports an I/O error, as after a failed sync.
+// These are the faults that a test can inject. With LogBroken and LogFull, a write fails and stores
+// nothing. With LogUnsynced, the write is performed but reports an I/O error, as after a failed
+// sync.
 const (
 	LogBroken   LogFault = "eio"
 	LogUnsynced LogFault = "fsync"
@@ -49,7 +50,8 @@ func (f Folder) FailLog(node string, how LogFault) error {
 	return f.writeFile(f.logFile(node), string(how))
 }
 
-// StallLog delays every write to the node's log until HealLog is called. HealLog also releases the writes that are waiting.
+// StallLog delays every write to the node's log until HealLog is called. HealLog also releases the
+// writes that are waiting.
 func (f Folder) StallLog(node string, by time.Duration) error {
 	return f.writeFile(f.logFile(node), stall+by.String())
 }
@@ -82,7 +84,8 @@ func (f Folder) writeFile(path, text string) error {
 	return nil
 }
 
-// write runs the callback do, which writes to the node's log. If a test has configured a fault, the write fails or is delayed.
+// write runs the callback do, which writes to the node's log. If a test has configured a fault, the
+// write fails or is delayed.
 func (f Folder) write(node string, do func() error) error {
 	text, err := os.ReadFile(f.logFile(node))
 	if err != nil {

@@ -4,9 +4,10 @@
 // Only programs that are built with the tag failpoints have such points. In all others
 // Reach is an empty function, which the compiler removes.
 //
-// Tests and processes communicate through a shared [Folder], whose path is in the environment variable [Variable]. An armed
-// point stops only one process, which claims the point by renaming the file NAME.armed to NAME.hit.PID. The process
-// continues only when that file is deleted, even if its context or leadership session ends in the meantime.
+// Tests and processes communicate through a shared [Folder], whose path is in the environment
+// variable [Variable]. An armed point stops only one process, which claims the point by renaming
+// the file NAME.armed to NAME.hit.PID. The process continues only when that file is deleted, even
+// if its context or leadership session ends in the meantime.
 package failpoint
 
 import (

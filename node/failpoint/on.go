@@ -12,7 +12,8 @@ import (
 // Enabled reports whether this program was built with failpoints.
 const Enabled = true
 
-// Reach marks a point in the code. If a test has armed the point, Reach blocks until the test releases it.
+// Reach marks a point in the code. If a test has armed the point, Reach blocks until the test
+// releases it.
 func Reach(n Name) {
 	if folder := os.Getenv(Variable); folder != "" {
 		Folder(folder).reach(n)
@@ -29,8 +30,8 @@ func Armed(n Name) bool {
 	return err == nil
 }
 
-// Write runs the callback do, which writes to this node's log. If a test has configured a fault, the write fails or is
-// delayed.
+// Write runs the callback do, which writes to this node's log. If a test has configured a fault,
+// the write fails or is delayed.
 func Write(do func() error) error {
 	folder := os.Getenv(Variable)
 	node := thisNode.Load()
@@ -41,7 +42,8 @@ func Write(do func() error) error {
 	return do()
 }
 
-// Synced is called after a write that needed this many syncs. It waits for the delay from [Folder.SlowSyncs].
+// Synced is called after a write that needed this many syncs. It waits for the delay from
+// [Folder.SlowSyncs].
 func Synced(count int) {
 	folder := os.Getenv(Variable)
 	node := thisNode.Load()
@@ -50,7 +52,8 @@ func Synced(count int) {
 	}
 }
 
-// BeforeRaft is called before a request is passed to Raft. It blocks while [Folder.HoldRequests] is in effect.
+// BeforeRaft is called before a request is passed to Raft. It blocks while [Folder.HoldRequests] is
+// in effect.
 func BeforeRaft() {
 	folder := os.Getenv(Variable)
 	node := thisNode.Load()
@@ -64,8 +67,8 @@ var thisNode atomic.Pointer[string]
 // SetNode sets the name of the node that this process runs.
 func SetNode(node string) { thisNode.Store(&node) }
 
-// Now returns the wall clock time, shifted by the offset from [Folder.SetClock]. Use it for times that are stored, or that
-// are compared with stored times. Use time.Now to measure durations.
+// Now returns the wall clock time, shifted by the offset from [Folder.SetClock]. Use it for times
+// that are stored, or that are compared with stored times. Use time.Now to measure durations.
 func Now() time.Time {
 	now := time.Now()
 	folder := os.Getenv(Variable)
@@ -76,11 +79,12 @@ func Now() time.Time {
 	return now.Add(Folder(folder).offset(*node))
 }
 
-// unknownField is a protobuf field that no message defines. Appending it to an entry changes the hash that the members
-// compare, but not the meaning of the entry.
+// unknownField is a protobuf field that no message defines. Appending it to an entry changes the
+// hash that the members compare, but not the meaning of the entry.
 var unknownField = []byte{0xc0, 0x3e, 1}
 
-// Entry returns the log entry that this node should apply. After [Folder.SetDiverging], that is a modified copy of data.
+// Entry returns the log entry that this node should apply. After [Folder.SetDiverging], that is a
+// modified copy of data.
 func Entry(data []byte) []byte {
 	folder := os.Getenv(Variable)
 	node := thisNode.Load()
@@ -93,7 +97,8 @@ func Entry(data []byte) []byte {
 	return slices.Concat(data, unknownField)
 }
 
-// ClockFactor returns the factor by which this node multiplies its Raft timeouts; see [Folder.SlowClock].
+// ClockFactor returns the factor by which this node multiplies its Raft timeouts; see
+// [Folder.SlowClock].
 func ClockFactor() int {
 	folder := os.Getenv(Variable)
 	node := thisNode.Load()

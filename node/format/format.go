@@ -32,13 +32,14 @@ func ETH(wei *big.Int) string { return Decimal(wei, ETHDigits) }
 // Gwei formats an amount of wei as a number of gwei.
 func Gwei(wei *big.Int) string { return Decimal(wei, GweiDigits) }
 
-// Decimal formats n divided by 10^places, exactly and without trailing zeros. places must be positive.
+// Decimal formats n divided by 10^places, exactly and without trailing zeros. places must be
+// positive.
 func Decimal(n *big.Int, places int) string {
 	return strings.TrimSuffix(strings.TrimRight(new(big.Rat).SetFrac(n, powerOfTen(places)).FloatString(places), "0"), ".")
 }
 
-// Hundredths formats n divided by 10^places with two decimals. It rounds down unless roundUp is set. Set roundUp for an
-// amount that must be paid.
+// Hundredths formats n divided by 10^places with two decimals. It rounds down unless roundUp is
+// set. Set roundUp for an amount that must be paid.
 func Hundredths(n *big.Int, places int, roundUp bool) string {
 	hundredths, rest := new(big.Int).QuoRem(n, powerOfTen(places-2), new(big.Int))
 	if roundUp && rest.Sign() > 0 {

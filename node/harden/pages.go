@@ -15,9 +15,10 @@ var unlocked = struct {
 	first  chan struct{}
 }{pages: make(map[*byte]bool), first: make(chan struct{})}
 
-// NewPages returns at least n bytes of zeroed memory for secrets. The memory consists of whole pages outside of Go's heap,
-// which are locked against swapping and excluded from core dumps. Pages that cannot be locked are used anyway, because a
-// validator must keep signing. [Unlocked] reports such pages.
+// NewPages returns at least n bytes of zeroed memory for secrets. The memory consists of whole
+// pages outside of Go's heap, which are locked against swapping and excluded from core dumps. Pages
+// that cannot be locked are used anyway, because a validator must keep signing. [Unlocked] reports
+// such pages.
 func NewPages(n int) []byte {
 	size := os.Getpagesize()
 	pages, err := mapLocked((max(n, 1) + size - 1) / size * size)
@@ -48,8 +49,8 @@ func FreePages(pages []byte) {
 	unmap(pages)
 }
 
-// Unlocked returns how many bytes from [NewPages] are in use without being locked. The error describes the last failure to
-// lock memory and how to fix it.
+// Unlocked returns how many bytes from [NewPages] are in use without being locked. The error
+// describes the last failure to lock memory and how to fix it.
 func Unlocked() (bytes int, reason error) {
 	unlocked.Lock()
 	defer unlocked.Unlock()

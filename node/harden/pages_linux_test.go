@@ -11,7 +11,8 @@ import (
 
 //nolint:paralleltest // changes a limit of the process
 func TestPagesBeyondTheLimitAreUsableAndReported(t *testing.T) {
-	runtime.LockOSThread() // never unlocked: the thread ends with the test, since it gives up root's exemption
+	// never unlocked: the thread ends with the test, since it gives up root's exemption
+	runtime.LockOSThread()
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	capabilities := [2]unix.CapUserData{}
 	require.NoError(t, unix.Capget(&header, &capabilities[0]))

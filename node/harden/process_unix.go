@@ -9,8 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Process disables core dumps, hides the process's memory from other processes of the same user, and makes new files private
-// to their owner. It must be called before any secret is read. The caller can continue after an error.
+// Process disables core dumps, hides the process's memory from other processes of the same user,
+// and makes new files private to their owner. It must be called before any secret is read. The
+// caller can continue after an error.
 func Process() error {
 	unix.Umask(0o077)
 	var failures []error
@@ -20,7 +21,8 @@ func Process() error {
 	return errors.Join(append(failures, hideMemory())...)
 }
 
-// mapLocked allocates locked memory. If it returns an error, the memory is still usable, but not locked.
+// mapLocked allocates locked memory. If it returns an error, the memory is still usable, but not
+// locked.
 func mapLocked(size int) ([]byte, error) {
 	pages, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
 	if err != nil {
@@ -30,5 +32,6 @@ func mapLocked(size int) ([]byte, error) {
 	return pages, unix.Mlock(pages)
 }
 
-// unmap releases and unlocks memory from mapLocked. It does nothing if that memory came from Go's heap.
+// unmap releases and unlocks memory from mapLocked. It does nothing if that memory came from Go's
+// heap.
 func unmap(pages []byte) { _ = unix.Munmap(pages) }

@@ -63,7 +63,8 @@ func TestReview(t *testing.T) {
 		"of no pod":                 k.AccountToken("staging", audience),
 		"nothing":                   "eyJ.eyJ.x",
 	} {
-		require.EventuallyWithT(t, func(c *assert.CollectT) { // deletions take effect a moment later
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			// deletions take effect a moment later
 			_, err := r.Review(t.Context(), token)
 			require.ErrorIs(c, err, podtoken.ErrRefused, name)
 			require.NotContains(c, err.Error(), strings.Split(token, ".")[1])

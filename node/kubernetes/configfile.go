@@ -16,9 +16,9 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// mentionedField finds the name of a kubeconfig field in an error of client-go. We show only that name, because the error
-// also quotes the field's value. The value may be secret: a private key pasted in place of a file name, or a URL with a
-// password.
+// mentionedField finds the name of a kubeconfig field in an error of client-go. We show only that
+// name, because the error also quotes the field's value. The value may be secret: a private key
+// pasted in place of a file name, or a URL with a password.
 var mentionedField = regexp.MustCompile(`client-key|client-cert|certificate-authority|proxy-url|context|server|exec`)
 
 // configFromFile reads the current context of a kubeconfig.
@@ -63,8 +63,9 @@ func configFromFile(name string, files *reload.Files) (*rest.Config, error) {
 	return config, nil
 }
 
-// embedFilesWithBOM works around client-go's inability to read files that begin with a byte-order mark. If the file *name has such
-// a mark, embedFilesWithBOM stores the decoded content in *data and clears *name, so that client-go uses the data instead.
+// embedFilesWithBOM works around client-go's inability to read files that begin with a byte-order
+// mark. If the file *name has such a mark, embedFilesWithBOM stores the decoded content in *data
+// and clears *name, so that client-go uses the data instead.
 func embedFilesWithBOM(name *string, data *[]byte) {
 	raw, err := textfile.ReadUpTo(*name, textfile.MaxDocument)
 	defer clear(raw)

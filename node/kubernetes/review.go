@@ -40,7 +40,8 @@ const requestTimeout = 10 * time.Second
 // dialTimeout bounds the time to connect. It is also the interval of keep-alive probes.
 const dialTimeout = 5 * time.Second
 
-// In a TokenReview, these extra fields identify the pod that a service-account token is bound to (KEP-1205, KEP-4193).
+// In a TokenReview, these extra fields identify the pod that a service-account token is bound to
+// (KEP-1205, KEP-4193).
 const (
 	extraPodName = "authentication.kubernetes.io/pod-name"
 	extraPodUID  = "authentication.kubernetes.io/pod-uid"
@@ -48,12 +49,14 @@ const (
 
 const serviceAccountPrefix = "system:serviceaccount:"
 
-// Config returns the settings for connecting to Kubernetes, but does not connect. source is the path of a kubeconfig, or
-// [InCluster]. Config rejects settings that skip the verification of the API server, because Keysteward relies on the API
-// server to learn which pods exist. Errors wrap [ErrConfig]. log may be nil.
+// Config returns the settings for connecting to Kubernetes, but does not connect. source is the
+// path of a kubeconfig, or [InCluster]. Config rejects settings that skip the verification of the
+// API server, because Keysteward relies on the API server to learn which pods exist. Errors wrap
+// [ErrConfig]. log may be nil.
 //
-// The result contains a transport instead of credentials. The transport is reloaded after a change to the kubeconfig or to any
-// file that the kubeconfig refers to. Only a change of the server address requires a restart.
+// The result contains a transport instead of credentials. The transport is reloaded after a change
+// to the kubeconfig or to any file that the kubeconfig refers to. Only a change of the server
+// address requires a restart.
 func Config(source string, log *slog.Logger) (*rest.Config, error) {
 	var first *rest.Config
 	token := new(atomic.Pointer[string])
@@ -78,14 +81,16 @@ func Config(source string, log *slog.Logger) (*rest.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrConfig, source, err)
 	}
-	server, _, _ := rest.DefaultServerUrlFor(first) // The URL's scheme can depend on the TLS settings.
+	// The URL's scheme can depend on the TLS settings.
+	server, _, _ := rest.DefaultServerUrlFor(first)
 	// QPS -1 turns off client-go's rate limit, because the callers have their own limits.
 	return &rest.Config{
 		Host: server.String(), Transport: tokenTransport{transport, token}, Timeout: requestTimeout, QPS: -1, UserAgent: "keysteward",
 	}, nil
 }
 
-// tokenTransport is a transport with the token that it last loaded. That is empty for a client certificate or a credential plugin.
+// tokenTransport is a transport with the token that it last loaded. That is empty for a client
+// certificate or a credential plugin.
 type tokenTransport struct {
 	reload.Transport
 
@@ -111,8 +116,8 @@ func readConfig(source string, files *reload.Files) (config *rest.Config, err er
 	return config, requireTLS(config)
 }
 
-// configFromPod returns the settings that load finds in the pod. They ignore HTTPS_PROXY: the address is
-// internal, and as an IP address it matches no name in NO_PROXY.
+// configFromPod returns the settings that load finds in the pod. They ignore HTTPS_PROXY: the
+// address is internal, and as an IP address it matches no name in NO_PROXY.
 func configFromPod(load func() (*rest.Config, error), files *reload.Files) (*rest.Config, error) {
 	config, err := load()
 	if err != nil {
@@ -129,12 +134,13 @@ type idleCloser struct{ http.RoundTripper }
 // CloseIdleConnections implements reload.Transport.
 func (t idleCloser) CloseIdleConnections() { utilnet.CloseIdleConnectionsFor(t.RoundTripper) }
 
-// requireTLS returns an error unless the connection uses TLS and verifies the server. Plain HTTP is allowed only for a
-// loopback address.
+// requireTLS returns an error unless the connection uses TLS and verifies the server. Plain HTTP is
+// allowed only for a loopback address.
 func requireTLS(config *rest.Config) error {
 	server, _, err := rest.DefaultServerUrlFor(config)
 	if err != nil {
-		return errors.New("server address: expected https://HOST[:PORT]") // err is dropped, because it can contain a password.
+		// err is dropped, because it can contain a password.
+		return errors.New("server address: expected https://HOST[:PORT]")
 	}
 	switch {
 	case config.Insecure:
@@ -194,10 +200,12 @@ func (r *Reviewer) ask(ctx context.Context, token string) (authentication.TokenR
 	return r.reviews.Token(ctx, authentication.TokenReviewSpec{Token: token, Audiences: []string{r.audience}})
 }
 
-// probe checks that reviews work. The API server passes each token that it cannot verify to its webhooks, which can hang while the
-// tokens of pods are reviewed at once. So the probe sends this node's own token, for the API server's audience.
+// probe checks that reviews work. The API server passes each token that it cannot verify to its
+// webhooks, which can hang while the tokens of pods are reviewed at once. So the probe sends this
+// node's own token, for the API server's audience.
 //
-// A node without a token sends none. The API server calls that a bad request, after it has checked credential and permission.
+// A node without a token sends none. The API server calls that a bad request, after it has checked
+// credential and permission.
 func (r *Reviewer) probe(ctx context.Context) error {
 	token := strings.TrimSpace(ownToken(r.config)) // A token file can end in a newline.
 	_, err := r.probes.Token(ctx, authentication.TokenReviewSpec{Token: token})
@@ -207,8 +215,8 @@ func (r *Reviewer) probe(ctx context.Context) error {
 	return err
 }
 
-// PublicKeys fetches the keys that verify service-account tokens. It is a [podtoken.KeySource]. By default, Kubernetes lets
-// every service account read the keys.
+// PublicKeys fetches the keys that verify service-account tokens. It is a [podtoken.KeySource]. By
+// default, Kubernetes lets every service account read the keys.
 func (r *Reviewer) PublicKeys(ctx context.Context) ([]byte, error) {
 	keys, err := r.reviews.PublicKeys(ctx)
 	if err != nil {
@@ -238,7 +246,8 @@ func errorText(err error) string {
 	}
 }
 
-// podOf returns the pod that a token belongs to. It takes the pod's name and UID from the review, never from the token.
+// podOf returns the pod that a token belongs to. It takes the pod's name and UID from the review,
+// never from the token.
 func (r *Reviewer) podOf(status authentication.TokenReviewStatus) (podtoken.Pod, error) {
 	reject := func(format string, args ...any) (podtoken.Pod, error) {
 		return podtoken.Pod{}, fmt.Errorf("%w: %s", podtoken.ErrRefused, fmt.Sprintf(format, args...))
@@ -246,7 +255,8 @@ func (r *Reviewer) podOf(status authentication.TokenReviewStatus) (podtoken.Pod,
 	if !status.Authenticated {
 		return reject("it expired, was modified, or its pod was deleted")
 	}
-	// Check the audience in the response, because very old API servers ignore the audience in the request.
+	// Check the audience in the response, because very old API servers ignore the audience in the
+	// request.
 	if !slices.Contains(status.Audiences, r.audience) {
 		return reject("the audience is not %q", r.audience)
 	}

@@ -20,7 +20,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podtoken"
 )
 
-// withBrokenWebhook answers like an API server that verifies only its caller's token, and whose login webhook times out.
+// withBrokenWebhook answers like an API server that verifies only its caller's token, and whose
+// login webhook times out.
 func withBrokenWebhook(w http.ResponseWriter, r *http.Request) {
 	var review authentication.TokenReview
 	err := json.NewDecoder(r.Body).Decode(&review)
@@ -46,7 +47,8 @@ func withBrokenWebhook(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// probed returns a function that probes such a server, and one that replaces the user in the kubeconfig.
+// probed returns a function that probes such a server, and one that replaces the user in the
+// kubeconfig.
 func probed(t *testing.T, user string) (probe func() error, become func(user string)) {
 	t.Helper()
 	server := httptest.NewTLSServer(http.HandlerFunc(withBrokenWebhook))

@@ -20,11 +20,12 @@ const maxTarget = 255
 
 var errHello = errors.New("invalid hello")
 
-// encodeHello returns the first bytes of a connection. The first byte selects the protocol. Except in the peer protocol, it
-// is followed by the length of the recipient's node ID and by that ID.
+// encodeHello returns the first bytes of a connection. The first byte selects the protocol. Except
+// in the peer protocol, it is followed by the length of the recipient's node ID and by that ID.
 //
-// Raft requests do not name their recipient. Without the ID, a node that lost its disk and restarted under a new ID would
-// answer requests for its old ID. Because its log is empty, its vote could elect a leader that lacks committed entries.
+// Raft requests do not name their recipient. Without the ID, a node that lost its disk and
+// restarted under a new ID would answer requests for its old ID. Because its log is empty, its vote
+// could elect a leader that lacks committed entries.
 func encodeHello(protocol byte, target string) ([]byte, error) {
 	if protocol == protocolPeer {
 		return []byte{protocol}, nil
@@ -101,7 +102,8 @@ func (a *protocolListener) Close() error {
 // Addr implements net.Listener.
 func (a *protocolListener) Addr() net.Addr { return advertisedAddr(a.link.address) }
 
-// advertisedAddr is a net.Addr that holds the address at which other members reach this node. It can contain a host name.
+// advertisedAddr is a net.Addr that holds the address at which other members reach this node. It
+// can contain a host name.
 type advertisedAddr string
 
 // Network implements net.Addr.

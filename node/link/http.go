@@ -11,15 +11,17 @@ import (
 	"time"
 )
 
-// ErrVacant says that no connection to a member at the address could be established. For example, nothing listens there, the
-// attempt timed out, or the listener has no member certificate for the address.
+// ErrVacant says that no connection to a member at the address could be established. For example,
+// nothing listens there, the attempt timed out, or the listener has no member certificate for the
+// address.
 var ErrVacant = errors.New("no member there")
 
-// idleConnections is how many connections to a member stay open. Each concurrent request beyond them needs a TLS handshake.
+// idleConnections is how many connections to a member stay open. Each concurrent request beyond
+// them needs a TLS handshake.
 const idleConnections = 32
 
-// Client returns an HTTP client for the peer protocol. idle is how long the client keeps an unused connection open. If idle
-// is 0, it does not reuse connections.
+// Client returns an HTTP client for the peer protocol. idle is how long the client keeps an unused
+// connection open. If idle is 0, it does not reuse connections.
 func (k *Link) Client(idle time.Duration) *http.Client {
 	return &http.Client{
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -30,7 +32,8 @@ func (k *Link) Client(idle time.Duration) *http.Client {
 	}
 }
 
-// StreamTransport returns a transport for the peer protocol whose connections allow pauses. See [AllowPauses].
+// StreamTransport returns a transport for the peer protocol whose connections allow pauses. See
+// [AllowPauses].
 func (k *Link) StreamTransport() http.RoundTripper {
 	return &http.Transport{
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -50,8 +53,9 @@ func (k *Link) dialHTTP(ctx context.Context, _, address string) (net.Conn, error
 	return conn, err
 }
 
-// AllowPauses lifts [AckTimeout] from a connection of a link, and ignores any other value. Linux applies that timeout also to a
-// receiver that does not read, such as a follower that passes a backup on to a slow client.
+// AllowPauses lifts [AckTimeout] from a connection of a link, and ignores any other value. Linux
+// applies that timeout also to a receiver that does not read, such as a follower that passes a
+// backup on to a slow client.
 func AllowPauses(conn net.Conn) {
 	c, ok := conn.(*linkConn)
 	if !ok {
@@ -84,7 +88,8 @@ type vacantError struct{ error }
 
 func (v vacantError) Unwrap() []error { return []error{v.error, ErrVacant} }
 
-// Post sends a request to a member and returns at most limit bytes of its answer. Any status but 200 is an error.
+// Post sends a request to a member and returns at most limit bytes of its answer. Any status but
+// 200 is an error.
 func Post(ctx context.Context, c *http.Client, address, path string, body []byte, limit int64) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+path, bytes.NewReader(body))
 	if err != nil {

@@ -18,25 +18,26 @@ import (
 )
 
 const (
-	// helloTimeout bounds the TLS handshake and the hello, which is the first message on a connection and selects its
-	// protocol. It also bounds the wait until that protocol's listener accepts the connection.
+	// helloTimeout bounds the TLS handshake and the hello, which is the first message on a
+	// connection and selects its protocol. It also bounds the wait until that protocol's listener
+	// accepts the connection.
 	helloTimeout = 5 * time.Second
-	// dialTimeout bounds name resolution and connecting. It is short because a restarted pod has a new IP address, and packets
-	// to the old address may be dropped silently.
+	// dialTimeout bounds name resolution and connecting. It is short because a restarted pod has a
+	// new IP address, and packets to the old address may be dropped silently.
 	dialTimeout = 2 * time.Second
 	// AckTimeout is how long sent data may stay unacknowledged before the connection is
 	// closed. The next dial resolves the name again.
 	AckTimeout = 2 * time.Second
-	// maxPending limits the incoming connections that are still being set up, and so have not reached a protocol's listener.
-	// At the limit, each new connection evicts the oldest pending one. So clients that connect and send nothing cannot lock
-	// members out.
+	// maxPending limits the incoming connections that are still being set up, and so have not
+	// reached a protocol's listener. At the limit, each new connection evicts the oldest pending
+	// one. So clients that connect and send nothing cannot lock members out.
 	maxPending = 128
 	// maxAccepted is the maximum number of open incoming connections. Each member needs about ten.
 	maxAccepted = 1024
 )
 
-// Link is the network port on which a node talks to the other members, for Raft and the peer protocol. The others address it
-// by an advertised host name, because pods change their IP address.
+// Link is the network port on which a node talks to the other members, for Raft and the peer
+// protocol. The others address it by an advertised host name, because pods change their IP address.
 type Link struct {
 	// Dialer opens TCP connections. Tests replace it before the link is used.
 	Dialer func(ctx context.Context, address string) (net.Conn, error)
@@ -65,8 +66,8 @@ type Link struct {
 
 var errNotLoopback = errors.New("members authenticate each other with TLS: without TLS, use a loopback address")
 
-// Listen opens the port without TLS, which is allowed on loopback addresses only. advertise is the host:port at which other
-// members reach this one. If it is empty, the listening address is used.
+// Listen opens the port without TLS, which is allowed on loopback addresses only. advertise is the
+// host:port at which other members reach this one. If it is empty, the listening address is used.
 func Listen(ctx context.Context, address, advertise string) (*Link, error) {
 	return open(ctx, address, advertise, nil)
 }
@@ -86,7 +87,8 @@ func open(ctx context.Context, address, advertise string, security *Security) (*
 	return Serve(l, advertise, security)
 }
 
-// Serve is like [ListenTLS], or like [Listen] if security is nil, for a port that is already open. The link closes l.
+// Serve is like [ListenTLS], or like [Listen] if security is nil, for a port that is already open.
+// The link closes l.
 func Serve(l net.Listener, advertise string, security *Security) (*Link, error) {
 	if a, ok := l.Addr().(*net.TCPAddr); security == nil && (!ok || !a.IP.IsLoopback()) {
 		_ = l.Close()
@@ -118,9 +120,9 @@ func keepAlive() net.KeepAliveConfig {
 	return net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 3}
 }
 
-// localAddr returns the source address for outgoing connections, or nil to let the system choose. If the listener is bound
-// to a specific address other than localhost, connections use that address, so that a proxy between members can tell the
-// members apart.
+// localAddr returns the source address for outgoing connections, or nil to let the system choose.
+// If the listener is bound to a specific address other than localhost, connections use that
+// address, so that a proxy between members can tell the members apart.
 func localAddr(listening net.Addr) net.Addr {
 	a, ok := listening.(*net.TCPAddr)
 	if !ok || a.IP.IsUnspecified() || a.IP.Equal(net.IPv6loopback) || a.IP.Equal(net.IPv4(127, 0, 0, 1)) {
@@ -178,8 +180,8 @@ func (k *Link) accept() {
 	}
 }
 
-// register starts tracking an incoming connection. If the link is closed or has too many connections, register closes the
-// connection and returns nil.
+// register starts tracking an incoming connection. If the link is closed or has too many
+// connections, register closes the connection and returns nil.
 func (k *Link) register(conn net.Conn) *linkConn {
 	c := &linkConn{Conn: conn, raw: conn, link: k, incoming: true}
 	if k.auth != nil {
@@ -207,7 +209,8 @@ func (k *Link) register(conn net.Conn) *linkConn {
 	return c
 }
 
-// dispatch reads a connection's hello, and passes the connection to the listener of the protocol that the hello selects.
+// dispatch reads a connection's hello, and passes the connection to the listener of the protocol
+// that the hello selects.
 func (k *Link) dispatch(c *linkConn) {
 	defer k.dispatched(c)
 	_ = c.SetDeadline(time.Now().Add(helloTimeout))
@@ -235,8 +238,9 @@ func (k *Link) dispatch(c *linkConn) {
 	_ = c.Close()
 }
 
-// receiveHello completes the TLS handshake, if any, and reads the connection's first message, the hello. It returns the
-// requested protocol, and the ID of the node that the client wants to reach, if the hello has one.
+// receiveHello completes the TLS handshake, if any, and reads the connection's first message, the
+// hello. It returns the requested protocol, and the ID of the node that the client wants to reach,
+// if the hello has one.
 func (k *Link) receiveHello(c *linkConn) (protocol byte, target string, err error) {
 	secured, ok := c.Conn.(*tls.Conn)
 	if ok {
@@ -321,11 +325,13 @@ type linkConn struct {
 	target string
 }
 
-// errDropped says that a listener has ended a connection that was already established. A member does that if it rejects the
-// client's certificate, which TLS 1.3 checks only after the client has finished its handshake.
+// errDropped says that a listener has ended a connection that was already established. A member
+// does that if it rejects the client's certificate, which TLS 1.3 checks only after the client has
+// finished its handshake.
 var errDropped = errors.New("the member dropped the connection")
 
-// sendHello completes the TLS handshake, if any, and sends hello, the first message, which selects the connection's protocol.
+// sendHello completes the TLS handshake, if any, and sends hello, the first message, which selects
+// the connection's protocol.
 func (c *linkConn) sendHello(ctx context.Context, hello []byte) error {
 	if secured, ok := c.Conn.(*tls.Conn); ok {
 		ctx, cancel := context.WithTimeout(ctx, helloTimeout)

@@ -220,8 +220,8 @@ func TestManyConnections(t *testing.T) {
 	require.Less(t, time.Since(began), helloTimeout/2)
 }
 
-// awaitPending waits until the link has accepted a connection, and thereby all earlier ones. It returns how many were
-// pending at that moment.
+// awaitPending waits until the link has accepted a connection, and thereby all earlier ones. It
+// returns how many were pending at that moment.
 func awaitPending(t *testing.T, k *Link, last net.Conn) (pending int) {
 	t.Helper()
 	eventually(t, "the last connection is accepted", func() bool {

@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// probes is how many times [Link.Refuses] connects, and probeTime is how long it waits for each connection to be closed. One
-// attempt is not enough, because the port of an exiting process can stay open briefly after its connections have closed.
+// probes is how many times [Link.Refuses] connects, and probeTime is how long it waits for each
+// connection to be closed. One attempt is not enough, because the port of an exiting process can
+// stay open briefly after its connections have closed.
 const (
 	probes    = 3
 	probeTime = 10 * time.Millisecond
@@ -20,9 +21,9 @@ const (
 // Deprecated: A connection of [Link.DialTerms] shows which member has ended.
 func (k *Link) RaftEnded() <-chan struct{} { return k.raftEnded }
 
-// Refuses reports whether a member's port refuses connections. A connection that the other side closes at once counts as
-// refused, because a proxy in front of a closed port behaves that way. A timeout does not count, because the member may
-// still be running.
+// Refuses reports whether a member's port refuses connections. A connection that the other side
+// closes at once counts as refused, because a proxy in front of a closed port behaves that way. A
+// timeout does not count, because the member may still be running.
 func (k *Link) Refuses(ctx context.Context, address string) bool {
 	for range probes {
 		conn, err := k.Dialer(ctx, address)

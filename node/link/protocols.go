@@ -10,14 +10,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// RaftLayer returns the stream layer that carries Raft's requests for the node with this ID. It dials addresses of the form
-// ID@host:port.
+// RaftLayer returns the stream layer that carries Raft's requests for the node with this ID. It
+// dials addresses of the form ID@host:port.
 func (k *Link) RaftLayer(nodeID string, log *slog.Logger) raft.StreamLayer {
 	return &streamLayer{protocolListener: k.raft, nodeID: nodeID, log: log, ended: k.raftEnded}
 }
 
-// ServeTerms serves other members' queries for this node's Raft term, until the link is closed. It passes each connection that
-// is addressed to nodeID to the callback answer.
+// ServeTerms serves other members' queries for this node's Raft term, until the link is closed. It
+// passes each connection that is addressed to nodeID to the callback answer.
 func (k *Link) ServeTerms(nodeID string, log *slog.Logger, answer func(net.Conn)) {
 	listener := &streamLayer{protocolListener: k.terms, nodeID: nodeID, log: log}
 	k.running.Go(func() {
@@ -34,8 +34,8 @@ func (k *Link) ServeTerms(nodeID string, log *slog.Logger, answer func(net.Conn)
 	})
 }
 
-// CloseTerms stops accepting other members' queries for this node's Raft term. Tests use it to simulate an older version of
-// Keysteward, which does not support these queries.
+// CloseTerms stops accepting other members' queries for this node's Raft term. Tests use it to
+// simulate an older version of Keysteward, which does not support these queries.
 func (k *Link) CloseTerms() error { return k.terms.Close() }
 
 // DialTerms opens a connection on which to ask a member for its current Raft term.
@@ -48,11 +48,12 @@ type streamLayer struct {
 	*protocolListener
 	nodeID string
 	log    *slog.Logger
-	ended  chan<- struct{} // ended is signaled when an accepted connection is closed. It may be nil.
+	// ended is signaled when an accepted connection is closed. It may be nil.
+	ended chan<- struct{}
 }
 
-// acceptedConn wraps an incoming connection, so that closing the connection sends a signal on a channel. Raft closes a connection
-// only after it has answered the last request on it.
+// acceptedConn wraps an incoming connection, so that closing the connection sends a signal on a
+// channel. Raft closes a connection only after it has answered the last request on it.
 type acceptedConn struct {
 	*linkConn
 	ended chan<- struct{}
@@ -67,8 +68,8 @@ func (a acceptedConn) Close() error {
 	return a.linkConn.Close()
 }
 
-// Accept implements net.Listener. When a peer connects, it names the node ID that it wants to reach. Accept closes the
-// connection if that is not this node's ID.
+// Accept implements net.Listener. When a peer connects, it names the node ID that it wants to
+// reach. Accept closes the connection if that is not this node's ID.
 func (s *streamLayer) Accept() (net.Conn, error) {
 	for {
 		c, err := s.next()

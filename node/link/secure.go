@@ -22,8 +22,8 @@ import (
 	"github.com/keysteward/keysteward/node/pki"
 )
 
-// These are the ALPN names (RFC 7301) of the protocols between members. A client that requests neither of them has connected
-// to the wrong port.
+// These are the ALPN names (RFC 7301) of the protocols between members. A client that requests
+// neither of them has connected to the wrong port.
 const (
 	alpnRaft = "keysteward-raft/1"
 	alpnPeer = "keysteward-peer/1"
@@ -36,16 +36,18 @@ func alpnOf(protocol byte) string {
 	return alpnPeer
 }
 
-// Security configures how members authenticate each other. They use mutual TLS 1.3. The certificates come from certificate
-// authorities that issue certificates to members only.
+// Security configures how members authenticate each other. They use mutual TLS 1.3. The
+// certificates come from certificate authorities that issue certificates to members only.
 type Security struct {
 	// Certificates are this node's certificate and the members' certificate authorities.
 	Certificates *pki.Source
-	// Founders lists the host:port of the members that bootstrapped the cluster. They may connect even if they are not in the
-	// Raft configuration, because a node that lost its disk is not a member until it has joined again.
+	// Founders lists the host:port of the members that bootstrapped the cluster. They may connect
+	// even if they are not in the Raft configuration, because a node that lost its disk is not a
+	// member until it has joined again.
 	Founders []string
-	// AllowHost reports whether a host that is not a known member may connect. It may be nil. It is needed because a node that
-	// was disconnected may not know yet that its new leader has become a member.
+	// AllowHost reports whether a host that is not a known member may connect. It may be nil. It is
+	// needed because a node that was disconnected may not know yet that its new leader has become a
+	// member.
 	AllowHost func(host string) bool
 	Logger    *slog.Logger
 }
@@ -81,9 +83,9 @@ func newMemberAuth(s Security) *memberAuth {
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			return &g.Certificates.Current().Certificate, nil
 		},
-		// The client certificate is verified by verifyClient instead of crypto/tls, so that the log can say which certificate
-		// was rejected. Session tickets are disabled, because a client could use one to connect after its certificate
-		// authority was removed.
+		// The client certificate is verified by verifyClient instead of crypto/tls, so that the log
+		// can say which certificate was rejected. Session tickets are disabled, because a client
+		// could use one to connect after its certificate authority was removed.
 		ClientAuth:             tls.RequireAnyClientCert,
 		VerifyConnection:       g.verifyClient,
 		SessionTicketsDisabled: true,
@@ -92,8 +94,8 @@ func newMemberAuth(s Security) *memberAuth {
 	return g
 }
 
-// verifyClient accepts a client certificate if it is valid, comes from one of the members' certificate authorities, and was
-// issued for the host of a member.
+// verifyClient accepts a client certificate if it is valid, comes from one of the members'
+// certificate authorities, and was issued for the host of a member.
 func (g *memberAuth) verifyClient(s tls.ConnectionState) error {
 	// Reject clients that use no ALPN, because crypto/tls lets them through.
 	if s.NegotiatedProtocol == "" {
@@ -121,12 +123,14 @@ func (g *memberAuth) verifyClient(s tls.ConnectionState) error {
 	return nil
 }
 
-// isAllowedHost reports whether AllowHost accepts one of the host names or IP addresses in a certificate.
+// isAllowedHost reports whether AllowHost accepts one of the host names or IP addresses in a
+// certificate.
 func (g *memberAuth) isAllowedHost(leaf *x509.Certificate) bool {
 	return g.AllowHost != nil && slices.ContainsFunc(certificateHosts(leaf), g.AllowHost)
 }
 
-// addresses returns the addresses of the current members and of the nodes that bootstrapped the cluster.
+// addresses returns the addresses of the current members and of the nodes that bootstrapped the
+// cluster.
 func (g *memberAuth) addresses() []string {
 	g.mu.Lock()
 	members := g.members
@@ -145,8 +149,8 @@ func (g *memberAuth) addresses() []string {
 // Admitted returns the addresses whose hosts may connect with TLS.
 func (k *Link) Admitted() []string { return k.auth.addresses() }
 
-// Admit allows the hosts of the current members to connect, in addition to the hosts in [Security.Founders]. The callback
-// returns the host:port of each current member.
+// Admit allows the hosts of the current members to connect, in addition to the hosts in
+// [Security.Founders]. The callback returns the host:port of each current member.
 func (k *Link) Admit(members func() []string) {
 	if g := k.auth; g != nil {
 		g.mu.Lock()
@@ -175,8 +179,8 @@ func (g *memberAuth) clientConfig(address string, protocol byte) (*tls.Config, e
 	}, nil
 }
 
-// logRejected counts and logs a rejected connection. Connections that only closed or timed out, such as the health checks of
-// load balancers, are logged at debug level.
+// logRejected counts and logs a rejected connection. Connections that only closed or timed out,
+// such as the health checks of load balancers, are logged at debug level.
 func (g *memberAuth) logRejected(remote net.Addr, err error) {
 	why := "handshake"
 	if errors.Is(err, ErrNotMember) {

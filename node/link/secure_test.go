@@ -143,7 +143,8 @@ func TestHandshakesThatAreRefused(t *testing.T) {
 		closed(t, dialWith(t, k, "P\x00\x00\x00\x00\x00"))
 		eventually(t, "the log says why", func() bool { return j.Has("does not look like a TLS handshake") })
 	})
-	t.Run("nothing wrong", func(t *testing.T) { // proves that the other cases fail for their own reason
+	t.Run("nothing wrong", func(t *testing.T) {
+		// proves that the other cases fail for their own reason
 		t.Parallel()
 		k, _ := secured(t, ca)
 		c, err := (&tls.Dialer{Config: good}).DialContext(t.Context(), "tcp", k.listener.Addr().String())
@@ -333,7 +334,8 @@ func TestProbeFindsAClosedPortAndIsNoRejectedConnection(t *testing.T) {
 	follower := open()
 	leader := open()
 	require.False(t, follower.Refuses(t.Context(), leader.Advertised()))
-	// A later connection shows that the probes were accepted. They have ended when it alone is pending.
+	// A later connection shows that the probes were accepted. They have ended when it alone is
+	// pending.
 	later := dialWith(t, leader, "")
 	awaitPending(t, leader, later)
 	eventually(t, "the probes have ended", func() bool {

@@ -8,8 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// tcpUserTimeout returns a socket control function. It makes the kernel close a connection whose sent data stays
-// unacknowledged for the given time (TCP_USER_TIMEOUT, RFC 5482). The kernel's default is about 15 minutes.
+// tcpUserTimeout returns a socket control function. It makes the kernel close a connection whose
+// sent data stays unacknowledged for the given time (TCP_USER_TIMEOUT, RFC 5482). The kernel's
+// default is about 15 minutes.
 func tcpUserTimeout(after time.Duration) func(network, address string, c syscall.RawConn) error {
 	return func(_, _ string, c syscall.RawConn) error {
 		var failed error

@@ -1,5 +1,6 @@
-// Package logqueue queues log lines, so that goroutines can keep logging while the output is blocked. Standard error blocks
-// when it is a pipe that nobody reads, or a file on a disk that hangs. Without a queue, that would stop Raft and the signer.
+// Package logqueue queues log lines, so that goroutines can keep logging while the output is
+// blocked. Standard error blocks when it is a pipe that nobody reads, or a file on a disk that
+// hangs. Without a queue, that would stop Raft and the signer.
 package logqueue
 
 import (
@@ -15,8 +16,8 @@ import (
 const (
 	// maxBytes limits the total size of the queued lines. It is enough for about 5,000 lines.
 	maxBytes = 1 << 20
-	// errorWait bounds how long a call that logs an error waits for its line to be written. If the output is already this far
-	// behind, the call does not wait at all.
+	// errorWait bounds how long a call that logs an error waits for its line to be written. If the
+	// output is already this far behind, the call does not wait at all.
 	errorWait = 50 * time.Millisecond
 	// flushWait bounds [Queue.Flush].
 	flushWait = 2 * time.Second
@@ -35,22 +36,26 @@ func JSON(level slog.Level) Format {
 	return func(w io.Writer) slog.Handler { return slog.NewJSONHandler(w, &slog.HandlerOptions{Level: level}) }
 }
 
-// Queue writes lines to an output in the background, in order. While the queue is full, it drops new lines. When the output
-// works again, one line says how many were dropped. The queue has a goroutine only while lines wait.
+// Queue writes lines to an output in the background, in order. While the queue is full, it drops
+// new lines. When the output works again, one line says how many were dropped. The queue has a
+// goroutine only while lines wait.
 type Queue struct {
 	out     io.Writer
 	format  Format
 	dropped atomic.Uint64
 
 	mu sync.Mutex
-	// writing is the batch that is being written, or nil if the queue is idle. waiting collects the lines that follow it.
+	// writing is the batch that is being written, or nil if the queue is idle. waiting collects the
+	// lines that follow it.
 	writing, waiting *batch
 
-	// unreported counts the dropped lines for which no warning has been written yet. Only drain uses it.
+	// unreported counts the dropped lines for which no warning has been written yet. Only drain
+	// uses it.
 	unreported uint64
 }
 
-// batch holds consecutive log lines, and counts the lines that were dropped once the batch was full.
+// batch holds consecutive log lines, and counts the lines that were dropped once the batch was
+// full.
 type batch struct {
 	lines   [][]byte
 	size    int
@@ -65,7 +70,8 @@ func New(out io.Writer, format Format) *Queue { return &Queue{out: out, format: 
 // Logger returns a logger that writes to the queue.
 func (q *Queue) Logger() *slog.Logger { return slog.New(handler{q.format(q), q}) }
 
-// Dropped returns how many lines were lost, because the queue was full or the output returned an error.
+// Dropped returns how many lines were lost, because the queue was full or the output returned an
+// error.
 func (q *Queue) Dropped() uint64 { return q.dropped.Load() }
 
 // Behind returns how long the lines that are being written have waited, or 0 if the queue is idle.
@@ -95,7 +101,8 @@ func (q *Queue) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// advance moves the next batch from q.waiting to q.writing, and returns that batch. The caller holds the lock.
+// advance moves the next batch from q.waiting to q.writing, and returns that batch. The caller
+// holds the lock.
 func (q *Queue) advance() *batch {
 	q.writing = q.waiting
 	q.waiting = nil
@@ -120,7 +127,8 @@ func (q *Queue) drain(b *batch) {
 	}
 }
 
-// reportDropped writes the number of dropped lines. It bypasses the queue and the log level, so that neither can drop it.
+// reportDropped writes the number of dropped lines. It bypasses the queue and the log level, so
+// that neither can drop it.
 func (q *Queue) reportDropped() {
 	if q.unreported == 0 {
 		return
@@ -132,15 +140,16 @@ func (q *Queue) reportDropped() {
 	}
 }
 
-// Flush waits until the queued lines are written, but for two seconds at most. Call it before the process exits.
+// Flush waits until the queued lines are written, but for two seconds at most. Call it before the
+// process exits.
 func (q *Queue) Flush() {
 	if written, _ := q.backlog(); written != nil {
 		await(written, flushWait)
 	}
 }
 
-// backlog returns a channel that is closed when all queued lines are written, and how far the output is behind. The channel is
-// nil if the queue is idle.
+// backlog returns a channel that is closed when all queued lines are written, and how far the
+// output is behind. The channel is nil if the queue is idle.
 func (q *Queue) backlog() (written <-chan struct{}, behind time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -160,8 +169,8 @@ func await(written <-chan struct{}, limit time.Duration) {
 	}
 }
 
-// handler is a slog.Handler that waits briefly after each error-level record until the record is written. A crash may follow
-// the error, and would lose the lines that are still queued.
+// handler is a slog.Handler that waits briefly after each error-level record until the record is
+// written. A crash may follow the error, and would lose the lines that are still queued.
 type handler struct {
 	slog.Handler
 

@@ -19,7 +19,8 @@ func ParseURL(address string) (*url.URL, error) {
 		return nil, ErrURL
 	}
 	isHTTP := u.Scheme == "http" || u.Scheme == "https"
-	// In http://user:12#34@host, the user and the start of the password would be taken for the host and its port.
+	// In http://user:12#34@host, the user and the start of the password would be taken for the host
+	// and its port.
 	cutInPassword := strings.Contains(u.Fragment, "@")
 	if !isHTTP || u.Host == "" || cutInPassword {
 		return nil, ErrURL
@@ -29,7 +30,8 @@ func ParseURL(address string) (*url.URL, error) {
 
 func origin(u *url.URL) string { return u.Scheme + "://" + u.Host }
 
-// IsLoopback reports whether a host, or host:port, is localhost or a loopback address. It asks no name server.
+// IsLoopback reports whether a host, or host:port, is localhost or a loopback address. It asks no
+// name server.
 func IsLoopback(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -41,7 +43,8 @@ func IsLoopback(address string) bool {
 	return strings.EqualFold(host, "localhost")
 }
 
-// IsConfidential reports whether the network cannot read a request to the URL: it uses https, or http on loopback.
+// IsConfidential reports whether the network cannot read a request to the URL: it uses https, or
+// http on loopback.
 func IsConfidential(u *url.URL) bool {
 	return u.Scheme == "https" || (u.Scheme == "http" && IsLoopback(u.Hostname()))
 }

@@ -12,12 +12,13 @@ import (
 )
 
 const (
-	// BriefPause is the longest pause for which a request waits. During a longer pause it fails at once, so that its caller
-	// can report the reason or turn to another service.
+	// BriefPause is the longest pause for which a request waits. During a longer pause it fails at
+	// once, so that its caller can report the reason or turn to another service.
 	BriefPause = time.Second
 	// maxBackoff limits the pause after rate limits without Retry-After.
 	maxBackoff = time.Minute
-	// maxRetryAfter limits Retry-After, so that a wrong value or a quota that was raised needs no restart.
+	// maxRetryAfter limits Retry-After, so that a wrong value or a quota that was raised needs no
+	// restart.
 	maxRetryAfter = 10 * time.Minute
 )
 
@@ -50,7 +51,8 @@ func (l *rateLimit) allow(ctx context.Context) error {
 	}
 }
 
-// record notes the result of a request; refusal is nil after a success. If the service wants a pause, record sets refusal.Pause.
+// record notes the result of a request; refusal is nil after a success. If the service wants a
+// pause, record sets refusal.Pause.
 func (l *rateLimit) record(refusal *Refusal, header http.Header) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -74,8 +76,9 @@ func (l *rateLimit) record(refusal *Refusal, header http.Header) {
 	l.cause = *refusal
 }
 
-// RetryAfter returns the delay in a response's Retry-After header, which has seconds or a date (RFC 9110, section 10.2.3).
-// The result is at most ten minutes, and 0 if the header is missing or invalid.
+// RetryAfter returns the delay in a response's Retry-After header, which has seconds or a date (RFC
+// 9110, section 10.2.3). The result is at most ten minutes, and 0 if the header is missing or
+// invalid.
 func RetryAfter(header http.Header) time.Duration {
 	value := header.Get("Retry-After")
 	if seconds, err := strconv.ParseFloat(value, 64); err == nil && seconds > 0 {

@@ -23,7 +23,8 @@ type Refusal struct {
 	RateLimited bool
 	// Pause is how long the service gets no request after this refusal.
 	Pause time.Duration
-	// Unsent means that the request was held back during that pause, so the refusal is that of an earlier request.
+	// Unsent means that the request was held back during that pause, so the refusal is that of an
+	// earlier request.
 	Unsent bool
 
 	proxyNote string
@@ -67,7 +68,8 @@ var rateLimitWords = regexp.MustCompile(
 // MentionsRateLimit recognizes the rate limit of a provider that does not use status 429.
 func MentionsRateLimit(reason string) bool { return rateLimitWords.MatchString(reason) }
 
-// Advice says what an operator can do about a failed call. The argument flag is the flag that has the service's URL.
+// Advice says what an operator can do about a failed call. The argument flag is the flag that has
+// the service's URL.
 func Advice(err error, flag string) string {
 	r, answered := errors.AsType[*Refusal](err)
 	switch {
@@ -85,7 +87,8 @@ func Advice(err error, flag string) string {
 
 var markup = regexp.MustCompile(`(?is)<style.*?</style>|<script.*?</script>|<[^>]*>`)
 
-// Reason extracts the message from the body of a refusal, which is JSON, HTML or plain text, and passes it to [Secrets.Quote].
+// Reason extracts the message from the body of a refusal, which is JSON, HTML or plain text, and
+// passes it to [Secrets.Quote].
 func (s Secrets) Reason(body []byte) string {
 	text := strings.TrimSpace(string(body))
 	var document any

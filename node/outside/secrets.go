@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	// pieceLength is how many consecutive bytes of a secret are recognized on their own. Services shorten and escape what they
-	// repeat, so looking for whole secrets is not enough.
+	// pieceLength is how many consecutive bytes of a secret are recognized on their own. Services
+	// shorten and escape what they repeat, so looking for whole secrets is not enough.
 	pieceLength = 8
-	// minPart is the length of the shortest path segment or query value that counts as a secret. It spares "v3" and "eth".
+	// minPart is the length of the shortest path segment or query value that counts as a secret. It
+	// spares "v3" and "eth".
 	minPart = 4
 	// maxQuote limits a quoted text in bytes, because it goes into logs and the replicated state.
 	maxQuote = 400
@@ -25,7 +26,8 @@ const (
 // Secrets are credentials that must not appear in a message.
 type Secrets []string
 
-// secretsOf lists everything in the headers and URLs that can be a credential. It skips URLs that are nil.
+// secretsOf lists everything in the headers and URLs that can be a credential. It skips URLs that
+// are nil.
 func secretsOf(header http.Header, urls ...*url.URL) Secrets {
 	var secrets Secrets
 	var parts []string
@@ -80,12 +82,14 @@ func (s Secrets) Quote(text string) string {
 	return strings.ToValidUTF8(text, "")
 }
 
-// Hide removes the secrets from an error's text, and the URL that net/http adds. It returns nil for nil.
+// Hide removes the secrets from an error's text, and the URL that net/http adds. It returns nil for
+// nil.
 func (s Secrets) Hide(err error) error {
 	if withURL, ok := errors.AsType[*url.Error](err); ok {
 		err = withURL.Err
 	}
-	// A refusal has no secrets left. A network error names only addresses, which may resemble a user name or a path.
+	// A refusal has no secrets left. A network error names only addresses, which may resemble a
+	// user name or a path.
 	if err == nil || errors.As(err, new(*Refusal)) || errors.As(err, new(*net.OpError)) {
 		return err
 	}
@@ -121,8 +125,8 @@ func (s Secrets) redact(text string) string {
 	return result.String()
 }
 
-// markSecretBytes sets hidden for all bytes of the text that belong to a piece of the secret. A very short secret is marked only as a
-// whole word, because otherwise no text would stay readable.
+// markSecretBytes sets hidden for all bytes of the text that belong to a piece of the secret. A
+// very short secret is marked only as a whole word, because otherwise no text would stay readable.
 func markSecretBytes(hidden []bool, text, secret string) {
 	length := min(len(secret), pieceLength)
 	for start := range len(text) - length + 1 {

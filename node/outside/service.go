@@ -1,13 +1,15 @@
-// Package outside calls services that are not part of the cluster, such as execution clients and beacon nodes. For every call:
+// Package outside calls services that are not part of the cluster, such as execution clients and
+// beacon nodes. For every call:
 //
-//   - The credentials in the URL and in a file of headers are sent only to the service that they were given for.
-//     A request that has any follows no redirect to another server; see [SameServer].
-//   - An error has the service's own reason, and names the proxy if there was one. It never contains a credential, even if the
-//     service repeats it.
+//   - The credentials in the URL and in a file of headers are sent only to the service that they
+//     were given for. A request that has any follows no redirect to another server; see
+//     [SameServer].
+//   - An error has the service's own reason, and names the proxy if there was one. It never
+//     contains a credential, even if the service repeats it.
 //   - After a service has reported a rate limit, it gets no request until a pause has passed.
 //
-// The package never repeats a request, because only the caller knows whether that is safe. Libraries that build their own
-// requests use [Transport].
+// The package never repeats a request, because only the caller knows whether that is safe.
+// Libraries that build their own requests use [Transport].
 package outside
 
 import (
@@ -24,8 +26,8 @@ import (
 	"time"
 )
 
-// Services provides one [Service] per URL, so that all callers in a process respect the same rate limit. A nil *Services is
-// valid: it has no headers and shares nothing.
+// Services provides one [Service] per URL, so that all callers in a process respect the same rate
+// limit. A nil *Services is valid: it has no headers and shares nothing.
 type Services struct {
 	// Headers may be nil.
 	Headers *Headers
@@ -53,7 +55,8 @@ func (all *Services) At(address string) (*Service, error) {
 
 // Service is an HTTP service that takes and returns JSON. It is safe for concurrent use.
 type Service struct {
-	// Name has the scheme and the host. Messages use only Name and Host, because the rest of the URL can hold credentials.
+	// Name has the scheme and the host. Messages use only Name and Host, because the rest of the
+	// URL can hold credentials.
 	Name, Host string
 
 	url     *url.URL
@@ -65,7 +68,8 @@ type Service struct {
 // Request is a request to a [Service].
 type Request struct {
 	Method string
-	// Path is appended to the path of the service's URL. It can have a query, which is added to the URL's query.
+	// Path is appended to the path of the service's URL. It can have a query, which is added to the
+	// URL's query.
 	Path string
 	Body []byte
 }
@@ -73,15 +77,17 @@ type Request struct {
 // Answer is a response with status 200.
 type Answer struct {
 	Body io.Reader
-	// Secrets are the credentials of the request. They must be removed from any text that is taken from Body.
+	// Secrets are the credentials of the request. They must be removed from any text that is taken
+	// from Body.
 	Secrets Secrets
 }
 
-// Call sends a request, and passes a response with status 200 to read. Any other response becomes a [*Refusal]. The function
-// read can return a *Refusal too, for a service that reports rate limits with status 200.
+// Call sends a request, and passes a response with status 200 to read. Any other response becomes a
+// [*Refusal]. The function read can return a *Refusal too, for a service that reports rate limits
+// with status 200.
 //
-// During the pause after a rate limit, Call sends nothing, and returns the refusal that began the pause. If the pause is
-// brief, Call waits for its end instead.
+// During the pause after a rate limit, Call sends nothing, and returns the refusal that began the
+// pause. If the pause is brief, Call waits for its end instead.
 func (s *Service) Call(ctx context.Context, client *http.Client, q Request, read func(Answer) error) error {
 	if err := s.limit.allow(ctx); err != nil {
 		return err
@@ -105,7 +111,8 @@ func (s *Service) Call(ctx context.Context, client *http.Client, q Request, read
 	return err
 }
 
-// Explain removes the credentials from the error of a request that a library has sent to the service, and names the proxy.
+// Explain removes the credentials from the error of a request that a library has sent to the
+// service, and names the proxy.
 func (s *Service) Explain(err error) error {
 	return throughProxy(secretsOf(nil, s.url, s.proxy).Hide(err), s.proxy)
 }
@@ -143,9 +150,10 @@ func (s *Service) urlOf(pathAndQuery string) string {
 	return u.String()
 }
 
-// Transport adapts the transport of a library that builds its own requests to one service, such as an S3 client. The result
-// names the proxy when a connection fails, and respects Retry-After like [Service.Call]. Without that header, the library's own
-// backoff applies. The transport next must select its proxy from the environment; nil means [http.DefaultTransport].
+// Transport adapts the transport of a library that builds its own requests to one service, such as
+// an S3 client. The result names the proxy when a connection fails, and respects Retry-After like
+// [Service.Call]. Without that header, the library's own backoff applies. The transport next must
+// select its proxy from the environment; nil means [http.DefaultTransport].
 func Transport(next http.RoundTripper) http.RoundTripper {
 	if next == nil {
 		next = http.DefaultTransport
@@ -180,7 +188,8 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // proxyOf returns the proxy that the environment selects for a URL, or nil.
 func proxyOf(u *url.URL) *url.URL {
-	proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: u}) // The transport reports an invalid setting.
+	// The transport reports an invalid setting.
+	proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: u})
 	return proxy
 }
 

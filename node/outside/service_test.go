@@ -19,7 +19,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-// direct is a transport that calls a handler without a network. If it is nil, it fails as a proxy does that refuses a tunnel.
+// direct is a transport that calls a handler without a network. If it is nil, it fails as a proxy
+// does that refuses a tunnel.
 type direct http.HandlerFunc
 
 func (d direct) RoundTrip(r *http.Request) (*http.Response, error) {

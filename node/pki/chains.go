@@ -8,11 +8,13 @@ import (
 	"time"
 )
 
-// Unsuitable returns an error if a certificate authority forbids a use that the port needs. [Open] accepts such files, because a
-// cluster can have worked with them: a single node, for example, connects to no other.
+// Unsuitable returns an error if a certificate authority forbids a use that the port needs. [Open]
+// accepts such files, because a cluster can have worked with them: a single node, for example,
+// connects to no other.
 func (s *Source) Unsuitable() error { return s.current.Load().unsuitable }
 
-// checkChainUsage checks the extended key usages of the certificate authorities, which limit all certificates below them.
+// checkChainUsage checks the extended key usages of the certificate authorities, which limit all
+// certificates below them.
 func (m *Material) checkChainUsage(cfg Config, now time.Time) error {
 	if cfg.Mutual {
 		for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
@@ -39,10 +41,12 @@ func forbiddenUse(path string, use x509.ExtKeyUsage) error {
 		ErrFiles, path, useNames[use])
 }
 
-// Covers looks for a certificate authority of other whose certificates s would accept too. It returns that one, and the authority
-// of s that is the same or has issued it, directly or through any certificates in the files of both. Both are nil if there is none.
+// Covers looks for a certificate authority of other whose certificates s would accept too. It
+// returns that one, and the authority of s that is the same or has issued it, directly or through
+// any certificates in the files of both. Both are nil if there is none.
 //
-// Validity, usages and path lengths do not count, because a certificate authority can have a second certificate without them.
+// Validity, usages and path lengths do not count, because a certificate authority can have a second
+// certificate without them.
 func (s *Source) Covers(other *Source) (covered, by *x509.Certificate) {
 	mine := s.current.Load()
 	theirs := other.current.Load()
@@ -57,8 +61,8 @@ func (s *Source) Covers(other *Source) (covered, by *x509.Certificate) {
 	return nil, nil
 }
 
-// withIssuers returns c and all known certificates above it. Certificates with the same key count as one certificate authority,
-// which was renewed or cross-signed.
+// withIssuers returns c and all known certificates above it. Certificates with the same key count
+// as one certificate authority, which was renewed or cross-signed.
 func withIssuers(c *x509.Certificate, known []*x509.Certificate) []*x509.Certificate {
 	found := []*x509.Certificate{c}
 	for i := 0; i < len(found); i++ { // The list grows meanwhile.

@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// The warnings about a certificate begin in the last sixth of its lifetime, but no earlier than warnBefore its end. Programs renew
-// a certificate when a third is left, so a warning means that its renewal has failed.
+// The warnings about a certificate begin in the last sixth of its lifetime, but no earlier than
+// warnBefore its end. Programs renew a certificate when a third is left, so a warning means that
+// its renewal has failed.
 const (
 	warnShare  = 6
 	warnBefore = 60 * 24 * time.Hour
@@ -61,8 +62,9 @@ func allowsUsage(c *x509.Certificate, use x509.ExtKeyUsage) bool {
 	return unrestricted || slices.Contains(c.ExtKeyUsage, use) || slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny)
 }
 
-// verifyChain verifies the certificate against the node's own certificate authorities. If that fails for the current time,
-// it verifies again as of the time when the certificate became valid, so that expiry alone is not an error.
+// verifyChain verifies the certificate against the node's own certificate authorities. If that
+// fails for the current time, it verifies again as of the time when the certificate became valid,
+// so that expiry alone is not an error.
 func (m *Material) verifyChain(now time.Time, use x509.ExtKeyUsage) error {
 	intermediates := x509.NewCertPool()
 	for _, c := range m.chain[1:] {
@@ -98,7 +100,8 @@ func (m *Material) validity(cfg Config, now time.Time) (code, detail string) {
 		}
 		until = earlier(until, c.NotAfter)
 	}
-	// One valid certificate authority is enough. The file can contain others while an authority is being replaced.
+	// One valid certificate authority is enough. The file can contain others while an authority is
+	// being replaced.
 	var worst, why string
 	var last time.Time
 	for _, c := range m.authorities {
@@ -153,8 +156,8 @@ func durationText(d time.Duration) string {
 	return d.Truncate(time.Minute).String()
 }
 
-// VerifyErrorText returns the text of a certificate verification error without the current time, so that repetitions of the
-// error have the same text.
+// VerifyErrorText returns the text of a certificate verification error without the current time, so
+// that repetitions of the error have the same text.
 func VerifyErrorText(err error) string {
 	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
 	if !ok {

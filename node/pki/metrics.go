@@ -21,8 +21,8 @@ var (
 
 // Describe implements prometheus.Collector.
 func (*Source) Describe(chan<- *prometheus.Desc) {
-	// Sending no descriptions makes this an unchecked collector, so that the Sources of several ports can be registered in the
-	// same registry.
+	// Sending no descriptions makes this an unchecked collector, so that the Sources of several
+	// ports can be registered in the same registry.
 }
 
 // Collect implements prometheus.Collector.

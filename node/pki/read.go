@@ -28,9 +28,11 @@ const (
 type Files struct {
 	// Cert contains the node's certificate, followed by any intermediate certificates.
 	Cert string
-	// Key contains the certificate's private key. Only the owner and the group may have access to it.
+	// Key contains the certificate's private key. Only the owner and the group may have access to
+	// it.
 	Key string
-	// CA contains the certificate authorities that are trusted to issue the certificates of TLS peers. The path may be empty.
+	// CA contains the certificate authorities that are trusted to issue the certificates of TLS
+	// peers. The path may be empty.
 	CA string
 }
 
@@ -38,7 +40,8 @@ type Files struct {
 type Material struct {
 	// Certificate is the node's certificate. Its Leaf field is set.
 	Certificate tls.Certificate
-	// Authorities is used to verify the certificates of TLS peers. It is nil if there is no CA file.
+	// Authorities is used to verify the certificates of TLS peers. It is nil if there is no CA
+	// file.
 	Authorities *x509.CertPool
 
 	// chain is the parsed chain of Certificate, with the leaf first.
@@ -149,8 +152,8 @@ func readFile(path string, forbidden os.FileMode) ([]byte, error) {
 	return text, nil
 }
 
-// observe records the metadata of the files, in order to detect changes. It must be called before read, so that a change
-// during the read is noticed later.
+// observe records the metadata of the files, in order to detect changes. It must be called before
+// read, so that a change during the read is noticed later.
 func (f Files) observe() *reload.Files {
 	seen := new(reload.Files)
 	seen.Add(f.Cert, f.Key, f.CA)

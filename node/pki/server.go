@@ -6,9 +6,10 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// ServerConfig returns the configuration of an HTTPS server with TLS 1.3 (RFC 8446). If the source has certificate
-// authorities, clients may present a certificate, which is then verified. Session tickets are disabled, because a client
-// could use one to connect after its certificate authority was removed.
+// ServerConfig returns the configuration of an HTTPS server with TLS 1.3 (RFC 8446). If the source
+// has certificate authorities, clients may present a certificate, which is then verified. Session
+// tickets are disabled, because a client could use one to connect after its certificate authority
+// was removed.
 func (s *Source) ServerConfig() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,

@@ -18,8 +18,8 @@ import (
 const (
 	// reloadInterval is the minimum time between two checks of the files.
 	reloadInterval = reload.Interval
-	// problemLogInterval is how often a lasting problem is logged again. expiryLogInterval is how often a warning about an upcoming expiry is
-	// repeated.
+	// problemLogInterval is how often a lasting problem is logged again. expiryLogInterval is how
+	// often a warning about an upcoming expiry is repeated.
 	problemLogInterval = time.Hour
 	expiryLogInterval  = 24 * time.Hour
 )
@@ -29,10 +29,11 @@ type Config struct {
 	// Port is the port's name in logs, metrics and readiness checks, such as "api" or "raft".
 	Port string
 	Files
-	// Mutual requires the node's own certificate to be valid for both servers and clients, and to come from one of the
-	// certificate authorities in CA.
+	// Mutual requires the node's own certificate to be valid for both servers and clients, and to
+	// come from one of the certificate authorities in CA.
 	Mutual bool
-	// Host is a name or IP address for which the certificate must be valid. If it is empty, the host is not checked.
+	// Host is a name or IP address for which the certificate must be valid. If it is empty, the
+	// host is not checked.
 	Host   string
 	Logger *slog.Logger
 	// Now returns the wall clock time. If it is nil, the system clock is used.
@@ -43,13 +44,13 @@ type Config struct {
 type Source struct {
 	cfg     Config
 	current atomic.Pointer[Material]
-	// server caches the TLS server configuration that was built from the current certificates. It is nil until it is first
-	// needed.
+	// server caches the TLS server configuration that was built from the current certificates. It
+	// is nil until it is first needed.
 	server atomic.Pointer[tls.Config]
 
 	checker reload.Checker
-	// lastCheck is when the files were last checked, and seen is their metadata when they were last read. Neither needs a
-	// lock, because only the checker's callbacks use them.
+	// lastCheck is when the files were last checked, and seen is their metadata when they were last
+	// read. Neither needs a lock, because only the checker's callbacks use them.
 	lastCheck time.Time
 	seen      *reload.Files
 
@@ -62,8 +63,8 @@ type Source struct {
 	loggedAt   time.Time
 }
 
-// Open reads the files and checks that they match each other. Errors wrap ErrFiles. Open accepts an expired certificate,
-// because it can be replaced while the node runs; State reports the expiry.
+// Open reads the files and checks that they match each other. Errors wrap ErrFiles. Open accepts an
+// expired certificate, because it can be replaced while the node runs; State reports the expiry.
 func Open(cfg Config) (*Source, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -129,8 +130,8 @@ func (s *Source) Run(ctx context.Context) {
 	}
 }
 
-// due reports whether the files must be checked. A check is also due if the clock was set back, because the checks would
-// otherwise pause until the clock catches up.
+// due reports whether the files must be checked. A check is also due if the clock was set back,
+// because the checks would otherwise pause until the clock catches up.
 func (s *Source) due() bool {
 	now := s.cfg.Now()
 	return now.Sub(s.lastCheck) >= reloadInterval || now.Before(s.lastCheck)
@@ -142,8 +143,8 @@ func (s *Source) reload() {
 	s.mu.Lock()
 	failed := s.failure != nil
 	s.mu.Unlock()
-	// After an error, the files are read again even if they are unchanged, because a certificate that was not valid yet may be
-	// valid now.
+	// After an error, the files are read again even if they are unchanged, because a certificate
+	// that was not valid yet may be valid now.
 	if s.seen.Changed() || failed {
 		s.replace(s.lastCheck)
 	}
@@ -154,7 +155,8 @@ func (s *Source) replace(now time.Time) {
 	s.seen = s.cfg.observe()
 	m, err := s.cfg.load(now)
 	if err == nil && s.Unsuitable() == nil {
-		err = m.unsuitable // Unsuitable files may only be renewed; they never replace suitable ones.
+		// Unsuitable files may only be renewed; they never replace suitable ones.
+		err = m.unsuitable
 	}
 	if err == nil {
 		err = s.checkValidity(m, now)
@@ -184,8 +186,8 @@ func (s *Source) checkValidity(m *Material, now time.Time) error {
 	return fmt.Errorf("%w: %s", ErrFiles, detail)
 }
 
-// state returns the code and the description of the most serious problem, or codeValid if there is none. If the certificate
-// in use is invalid, state reports that rather than a failed reload.
+// state returns the code and the description of the most serious problem, or codeValid if there is
+// none. If the certificate in use is invalid, state reports that rather than a failed reload.
 func (s *Source) state() (code, detail string) {
 	code, detail = s.current.Load().validity(s.cfg, s.cfg.Now())
 	s.mu.Lock()
@@ -197,8 +199,8 @@ func (s *Source) state() (code, detail string) {
 	return code, detail
 }
 
-// State reports whether the certificates in use are valid. If new files on disk are invalid, detail mentions that, but ok is
-// not affected.
+// State reports whether the certificates in use are valid. If new files on disk are invalid, detail
+// mentions that, but ok is not affected.
 func (s *Source) State() (detail string, ok bool) {
 	code, detail := s.state()
 	return code + ": " + detail, code != codeExpired && code != codeEarly
@@ -235,7 +237,8 @@ func (s *Source) logState() {
 	}
 }
 
-// Expiry returns the earliest expiry time in the certificate chain that this node presents on the port that s serves.
+// Expiry returns the earliest expiry time in the certificate chain that this node presents on the
+// port that s serves.
 func (s *Source) Expiry() time.Time {
 	return slices.MinFunc(s.current.Load().chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
 }

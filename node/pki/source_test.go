@@ -168,8 +168,8 @@ func TestRotation(t *testing.T) {
 	require.Zero(t, failing(t, b.source))
 	require.Contains(t, b.log.String(), "certificates replaced")
 
-	// Kubernetes replaces a mounted secret by changing a link to its folder. Files are checked at most once per
-	// second.
+	// Kubernetes replaces a mounted secret by changing a link to its folder. Files are checked at
+	// most once per second.
 	b.authority.Write(t, b.dir, hosts)
 	require.Equal(t, second, b.source.Current().Certificate.Leaf.SerialNumber.String())
 	third := b.serial()
@@ -181,7 +181,8 @@ func TestRotation(t *testing.T) {
 	require.NotEqual(t, third, b.source.Current().Certificate.Leaf.SerialNumber.String())
 }
 
-// stall is a log that blocks once it is armed. It stands for a file system that hangs, because a check of the files logs.
+// stall is a log that blocks once it is armed. It stands for a file system that hangs, because a
+// check of the files logs.
 type stall struct {
 	armed  atomic.Bool
 	resume chan struct{}

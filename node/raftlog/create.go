@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// newSuffix is appended to the name of the store's folder while the store is being created. If a crash left such a folder,
-// it is deleted.
+// newSuffix is appended to the name of the store's folder while the store is being created. If a
+// crash left such a folder, it is deleted.
 const newSuffix = ".new"
 
 // createStore creates the store of a data folder atomically, unless it exists.

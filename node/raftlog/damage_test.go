@@ -40,7 +40,8 @@ func TestDamageIsFound(t *testing.T) {
 		}
 	}
 	half := func(b []byte) []byte { return b[:len(b)/2] }
-	written := func(change func(s *Store) error) func(*testing.T, string) { // written by the store itself
+	written := func(change func(s *Store) error) func(*testing.T, string) {
+		// written by the store itself
 		return func(t *testing.T, dir string) {
 			t.Helper()
 			db, err := openStore(filepath.Join(dir, Folder), false, quiet, func(error) {})
@@ -161,7 +162,8 @@ func TestDamageBelowTheSnapshotIsAllowed(t *testing.T) {
 	require.ErrorIs(t, err, ErrDamaged)
 }
 
-// Every flipped bit and every truncated file is detected, unless all entries are still read correctly.
+// Every flipped bit and every truncated file is detected, unless all entries are still read
+// correctly.
 func TestEveryDamageIsDetected(t *testing.T) {
 	t.Parallel()
 	whole := used(t)

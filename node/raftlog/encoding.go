@@ -10,11 +10,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// ErrDamaged says that data on disk differs from what the node wrote. The node must not start, because it could vote and
-// lead while lacking entries or votes that it has acknowledged.
+// ErrDamaged says that data on disk differs from what the node wrote. The node must not start,
+// because it could vote and lead while lacking entries or votes that it has acknowledged.
 var ErrDamaged = errors.New("data of this node is damaged")
 
-// These are the names of the stored values. Raft defines the first three. KeyNodeID holds the ID of the node that owns the log.
+// These are the names of the stored values. Raft defines the first three. KeyNodeID holds the ID of
+// the node that owns the log.
 const (
 	KeyCurrentTerm  = "CurrentTerm"
 	KeyLastVoteTerm = "LastVoteTerm"
@@ -25,15 +26,16 @@ const (
 // ValueNames lists the names of all values that are stored besides the log entries.
 var ValueNames = []string{KeyCurrentTerm, KeyLastVoteTerm, KeyLastVoteCand, KeyNodeID}
 
-// A key in the store is one of these letters, followed by the index of an entry (8 bytes, big endian) or the name of a value.
+// A key in the store is one of these letters, followed by the index of an entry (8 bytes, big
+// endian) or the name of a value.
 const (
 	kindEntry = 'e'
 	kindValue = 'v'
 
 	indexBytes = 8
 	sumBytes   = 4
-	// headerBytes is the size of the header before the data of an entry. The header holds the term, the append time (Unix time in
-	// nanoseconds), the type and the checksum.
+	// headerBytes is the size of the header before the data of an entry. The header holds the term,
+	// the append time (Unix time in nanoseconds), the type and the checksum.
 	headerBytes = 8 + 8 + 1 + sumBytes
 )
 
@@ -60,7 +62,8 @@ func putEntry(key, value []byte, l *raft.Log) {
 	binary.BigEndian.PutUint32(value[headerBytes-sumBytes:], entrySum(key, value))
 }
 
-// entrySum returns the checksum of an entry. It covers the key and all of the value except the checksum field.
+// entrySum returns the checksum of an entry. It covers the key and all of the value except the
+// checksum field.
 func entrySum(key, value []byte) uint32 {
 	sum := crc32.Update(crc32.Checksum(key, castagnoli), castagnoli, value[:headerBytes-sumBytes])
 	return crc32.Update(sum, castagnoli, value[headerBytes:])

@@ -44,7 +44,8 @@ func within(t *testing.T, what string, do func() error) error {
 	}
 }
 
-// Opening a store that cannot be flushed returns an error instead of waiting, and works once there is space.
+// Opening a store that cannot be flushed returns an error instead of waiting, and works once there
+// is space.
 func TestOpenOnFullDisk(t *testing.T) {
 	t.Parallel()
 	dir := used(t)
@@ -150,8 +151,8 @@ func TestNotCreated(t *testing.T) {
 	require.NoDirExists(t, filepath.Join(dir, Folder))
 }
 
-// A disk error that makes the store panic is not reported as damage, because operators would replace the
-// folder.
+// A disk error that makes the store panic is not reported as damage, because operators would
+// replace the folder.
 func TestPanics(t *testing.T) {
 	t.Parallel()
 	err := catchPanic(func() error { panic(&fs.PathError{Op: "sync", Path: "x", Err: syscall.EIO}) })

@@ -38,7 +38,8 @@ func entries(from, to, term uint64) (list []*raft.Log) {
 	return list
 }
 
-// used returns a data folder with the entries 21 to 120 of terms 3 and 4, in tables and in the write-ahead log.
+// used returns a data folder with the entries 21 to 120 of terms 3 and 4, in tables and in the
+// write-ahead log.
 func used(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()

@@ -10,14 +10,15 @@ import (
 	"path/filepath"
 )
 
-// markFile is the name of the file that records how far the log was written; see [mark]. The file is in the store's folder,
-// and Pebble ignores it.
+// markFile is the name of the file that records how far the log was written; see [mark]. The file
+// is in the store's folder, and Pebble ignores it.
 const markFile = "MARK"
 
-// mark records a position that the log is known to have reached. It is needed because Pebble cannot tell whether a log has
-// lost its end or was always that short. The mark is updated after each write, without a sync. So the mark survives a crash
-// of the process. After a power failure it may be too low, but never too high. Before entries are deleted from the end of
-// the log, the mark is lowered and synced.
+// mark records a position that the log is known to have reached. It is needed because Pebble cannot
+// tell whether a log has lost its end or was always that short. The mark is updated after each
+// write, without a sync. So the mark survives a crash of the process. After a power failure it may
+// be too low, but never too high. Before entries are deleted from the end of the log, the mark is
+// lowered and synced.
 type mark struct {
 	// last and lastTerm are the index and the term of the newest entry.
 	last, lastTerm uint64
@@ -36,7 +37,8 @@ func (m mark) encode() []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// readMark reads the folder's MARK file, which records how far the log was written. A missing file counts as damage.
+// readMark reads the folder's MARK file, which records how far the log was written. A missing file
+// counts as damage.
 func readMark(folder string) (m mark, err error) {
 	path := filepath.Join(folder, markFile)
 	b, err := os.ReadFile(path)
@@ -62,7 +64,8 @@ type marker struct {
 	file *os.File
 }
 
-// openMarker opens or creates the folder's MARK file, writes the log position m to it, and syncs it.
+// openMarker opens or creates the folder's MARK file, writes the log position m to it, and syncs
+// it.
 func openMarker(folder string, m mark) (*marker, error) {
 	f, err := os.OpenFile(filepath.Join(folder, markFile), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -89,8 +92,8 @@ func (k *marker) raise(m mark) error {
 	return k.write(m)
 }
 
-// lower records the earlier log position m and syncs the file. It must be called before entries are deleted from the end of
-// the log.
+// lower records the earlier log position m and syncs the file. It must be called before entries are
+// deleted from the end of the log.
 func (k *marker) lower(m mark) error {
 	if err := k.write(m); err != nil {
 		return err

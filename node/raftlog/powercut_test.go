@@ -20,8 +20,8 @@ func onDisk(t require.TestingT, disk vfs.FS, marks string) *Store {
 	return s
 }
 
-// After a power failure, all acknowledged entries exist and deleted ones do not, whatever part of the unsynced
-// data the disk kept.
+// After a power failure, all acknowledged entries exist and deleted ones do not, whatever part of
+// the unsynced data the disk kept.
 func TestPowerCuts(t *testing.T) {
 	t.Parallel()
 	marks := t.TempDir()

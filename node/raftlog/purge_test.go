@@ -7,7 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A large import is followed by a quiet time, which gives Pebble no reason to compact, and overwrites no write-ahead log.
+// A large import is followed by a quiet time, which gives Pebble no reason to compact, and
+// overwrites no write-ahead log.
 func TestDeletedEntriesLeaveTheDisk(t *testing.T) {
 	t.Parallel()
 	const (

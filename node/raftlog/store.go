@@ -20,13 +20,14 @@ import (
 // Folder is the store's folder in a node's data folder.
 const Folder = "raft"
 
-// ErrNotFound says that a value was never set. The text must not change, because Raft recognizes the error by its text.
+// ErrNotFound says that a value was never set. The text must not change, because Raft recognizes
+// the error by its text.
 var ErrNotFound = errors.New("not found")
 
 var errExtensions = errors.New("log entry extensions are not supported")
 
-// HeldFiles returns the paths that are never replaced while the store is open. The node watches them to detect that its data
-// folder was deleted or replaced.
+// HeldFiles returns the paths that are never replaced while the store is open. The node watches
+// them to detect that its data folder was deleted or replaced.
 func HeldFiles(dataDir string) []string {
 	path := filepath.Join(dataDir, Folder)
 	return []string{path, filepath.Join(path, markFile)}
@@ -34,15 +35,17 @@ func HeldFiles(dataDir string) []string {
 
 // Store is the Raft log on disk. Stored entries and values survive a power failure.
 //
-// The first failed write is reported to the fail function that was passed to Open, and nothing is written after it. Raft
-// itself would ignore the failure, so a node that cannot write could be elected leader again and again.
+// The first failed write is reported to the fail function that was passed to Open, and nothing is
+// written after it. Raft itself would ignore the failure, so a node that cannot write could be
+// elected leader again and again.
 type Store struct {
 	path string
 	disk vfs.FS
 	fail func(error)
 	db   *pebble.DB
 
-	// first and last are the indexes of the oldest and the newest entry. Both are 0 if the log is empty.
+	// first and last are the indexes of the oldest and the newest entry. Both are 0 if the log is
+	// empty.
 	first, last atomic.Uint64
 
 	// failed is the first fatal error that the store has reported, or nil.
@@ -53,11 +56,13 @@ type Store struct {
 	// broken says why nothing can be written any more, or is nil.
 	broken error
 
-	// reading is the lock for the closed flag. It is held while an entry is read, because Pebble panics on a read after Close.
+	// reading is the lock for the closed flag. It is held while an entry is read, because Pebble
+	// panics on a read after Close.
 	reading sync.RWMutex
 	closed  bool
 
-	// purge is the running or last removal of deleted entries from the files. The lock writing guards it.
+	// purge is the running or last removal of deleted entries from the files. The lock writing
+	// guards it.
 	purge *purge
 }
 
@@ -66,8 +71,9 @@ var (
 	_ raft.StableStore = (*Store)(nil)
 )
 
-// Open opens the store of a data folder, or creates it. Call [Verify] first. fail receives the first error that must stop
-// the node. It can be called from any goroutine, and must not call the store.
+// Open opens the store of a data folder, or creates it. Call [Verify] first. fail receives the
+// first error that must stop the node. It can be called from any goroutine, and must not call the
+// store.
 func Open(dataDir string, log *slog.Logger, fail func(error)) (*Store, error) {
 	return openIn(vfs.Default, dataDir, log, fail)
 }
@@ -132,8 +138,8 @@ func (s *Store) readBounds() error {
 	return err
 }
 
-// currentMark reads from the store what the MARK file must record: the last entry's index and term, the current term, and the
-// term of the last vote.
+// currentMark reads from the store what the MARK file must record: the last entry's index and term,
+// the current term, and the term of the last vote.
 func (s *Store) currentMark() (m mark, err error) {
 	m.last = s.last.Load()
 	if m.last > 0 {
@@ -191,8 +197,8 @@ func (s *Store) Close() error {
 
 func (s *Store) writeError(err error) error { return fmt.Errorf("write log %s: %w", s.path, err) }
 
-// withWriteLock runs a callback that writes to the store, while holding the write lock. Once a write has failed, change returns that
-// error without running the callback.
+// withWriteLock runs a callback that writes to the store, while holding the write lock. Once a
+// write has failed, change returns that error without running the callback.
 func (s *Store) withWriteLock(do func() error) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -219,8 +225,8 @@ func (s *Store) LastIndex() (uint64, error) { return s.last.Load(), nil }
 // StoreLog implements raft.LogStore.
 func (s *Store) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. A large batch is written in parts, so an error or a power failure can leave only its
-// first entries stored.
+// StoreLogs implements raft.LogStore. A large batch is written in parts, so an error or a power
+// failure can leave only its first entries stored.
 func (s *Store) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
@@ -272,12 +278,14 @@ func (s *Store) append(logs []*raft.Log) error {
 	return s.marker.raise(m)
 }
 
-// TestWrite makes a write that changes nothing, and waits until it is on disk. It takes as long as storing an entry would.
+// TestWrite makes a write that changes nothing, and waits until it is on disk. It takes as long as
+// storing an entry would.
 func (s *Store) TestWrite() error {
 	return s.withWriteLock(func() error { return s.db.LogData(nil, pebble.Sync) })
 }
 
-// GetLog implements raft.LogStore. A damaged entry stops the node, because Raft would otherwise retry endlessly or panic.
+// GetLog implements raft.LogStore. A damaged entry stops the node, because Raft would otherwise
+// retry endlessly or panic.
 func (s *Store) GetLog(index uint64, l *raft.Log) error {
 	s.reading.RLock()
 	defer s.reading.RUnlock()
@@ -321,9 +329,9 @@ func (s *Store) DeleteRange(from, to uint64) error {
 	})
 }
 
-// lowerMark prepares for deleting entries from the end of the log. It lowers the high-water mark in the MARK file, so that
-// the shorter log is not mistaken for data loss. last is the index of the last remaining entry, or 0 if the log will be
-// empty.
+// lowerMark prepares for deleting entries from the end of the log. It lowers the high-water mark in
+// the MARK file, so that the shorter log is not mistaken for data loss. last is the index of the
+// last remaining entry, or 0 if the log will be empty.
 func (s *Store) lowerMark(last uint64) error {
 	m := s.marker.mark
 	m.last = last

@@ -32,7 +32,8 @@ func TestStoreIsAList(t *testing.T) {
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"append": func(t *rapid.T) {
-				from := last() + rapid.SampledFrom([]uint64{1, 1, 1, 50}).Draw(t, "gap") // a snapshot was installed
+				// a snapshot was installed
+				from := last() + rapid.SampledFrom([]uint64{1, 1, 1, 50}).Draw(t, "gap")
 				added := entries(from, from+rapid.Uint64Range(0, 5).Draw(t, "more"), term)
 				require.NoError(t, s.StoreLogs(added))
 				for _, l := range added {

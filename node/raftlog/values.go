@@ -68,7 +68,8 @@ func (s *Store) GetUint64(name []byte) (uint64, error) {
 	return Number(name, b)
 }
 
-// Values returns what the store holds besides log entries, such as the current term and the last vote, by name.
+// Values returns what the store holds besides log entries, such as the current term and the last
+// vote, by name.
 func (s *Store) Values() (map[string][]byte, error) {
 	values := map[string][]byte{}
 	for _, name := range ValueNames {
@@ -84,7 +85,8 @@ func (s *Store) Values() (map[string][]byte, error) {
 	return values, nil
 }
 
-// SetOwner stores the ID of the node that owns the log, so that a log from another node's data folder is detected.
+// SetOwner stores the ID of the node that owns the log, so that a log from another node's data
+// folder is detected.
 func (s *Store) SetOwner(nodeID string) error {
 	if had, err := s.Get([]byte(KeyNodeID)); err == nil && string(had) == nodeID {
 		return nil

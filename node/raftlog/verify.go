@@ -9,13 +9,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Expected describes the node whose log is verified. [Verify] checks that the log is consistent with these values.
+// Expected describes the node whose log is verified. [Verify] checks that the log is consistent
+// with these values.
 type Expected struct {
 	NodeID string
 	// SnapshotIndex and SnapshotTerm identify the newest snapshot. Both are 0 if there is none.
 	SnapshotIndex, SnapshotTerm uint64
-	// Covered is called for each damaged log entry that is no longer needed, because the snapshot includes it. If Covered is
-	// nil, such an entry is an error.
+	// Covered is called for each damaged log entry that is no longer needed, because the snapshot
+	// includes it. If Covered is nil, such an entry is an error.
 	Covered func(index uint64, err error)
 }
 
@@ -50,7 +51,8 @@ func Verify(dataDir string, want Expected, log *slog.Logger) (Found, error) {
 	return k.found, nil
 }
 
-// Read passes each log entry of a stopped node to the callback, in order. The callback may keep the entries.
+// Read passes each log entry of a stopped node to the callback, in order. The callback may keep the
+// entries.
 func Read(dataDir string, log *slog.Logger, entry func(*raft.Log) error) error {
 	return walkStore(filepath.Join(dataDir, Folder), log, func(key, value []byte) error {
 		l := &raft.Log{}
@@ -61,8 +63,8 @@ func Read(dataDir string, log *slog.Logger, entry func(*raft.Log) error) error {
 	}, func([]byte, []byte) error { return nil })
 }
 
-// walkStore reads the store in a folder. It passes each log entry to the first callback, and each named value (such as the current
-// term) to the second. Neither callback may keep its arguments.
+// walkStore reads the store in a folder. It passes each log entry to the first callback, and each
+// named value (such as the current term) to the second. Neither callback may keep its arguments.
 func walkStore(path string, log *slog.Logger, entry, value func(key, value []byte) error) error {
 	var failed firstError
 	db, err := openStore(path, true, log, failed.fail)
@@ -96,10 +98,11 @@ type verifier struct {
 	found Found
 	mark  mark
 
-	// contiguousFrom is the index of the first entry after the last gap in the log, or of the very first entry if there is no gap.
+	// contiguousFrom is the index of the first entry after the last gap in the log, or of the very
+	// first entry if there is no gap.
 	contiguousFrom uint64
-	// markTerm is the term that the log has at index mark.last, the high-water mark from the MARK file. It is 0 if the log has
-	// no such entry.
+	// markTerm is the term that the log has at index mark.last, the high-water mark from the MARK
+	// file. It is 0 if the log has no such entry.
 	markTerm uint64
 	voted    bool
 	owner    string

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// Quota limits how much of a resource each user, identified by a name, can hold at one time. It never makes a caller wait,
-// because waiting callers use resources too.
+// Quota limits how much of a resource each user, identified by a name, can hold at one time. It
+// never makes a caller wait, because waiting callers use resources too.
 type Quota struct {
 	limit int64
 
@@ -17,8 +17,8 @@ type Quota struct {
 // NewQuota creates a quota that gives each name up to limit units.
 func NewQuota(limit int64) *Quota { return &Quota{limit: limit, used: make(map[string]int64)} }
 
-// Take reserves an amount for the name, unless that would exceed the limit. After a success, the caller must call release
-// exactly once.
+// Take reserves an amount for the name, unless that would exceed the limit. After a success, the
+// caller must call release exactly once.
 func (q *Quota) Take(name string, amount int64) (release func(), ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -36,7 +36,8 @@ func (q *Quota) Take(name string, amount int64) (release func(), ok bool) {
 	}, true
 }
 
-// Slots is a set of semaphores, one for each name, such as a caller or an address. A busy caller therefore delays only itself.
+// Slots is a set of semaphores, one for each name, such as a caller or an address. A busy caller
+// therefore delays only itself.
 type Slots struct {
 	size int
 
@@ -52,8 +53,8 @@ type semaphore struct {
 // NewSlots creates a set of semaphores with size slots each.
 func NewSlots(size int) *Slots { return &Slots{size: size, byKey: make(map[string]*semaphore)} }
 
-// Enter waits for a free slot in the named semaphore. It returns the context's error if the context ends first. After a
-// success, the caller must call leave exactly once.
+// Enter waits for a free slot in the named semaphore. It returns the context's error if the context
+// ends first. After a success, the caller must call leave exactly once.
 func (s *Slots) Enter(ctx context.Context, name string) (leave func(), err error) {
 	own := s.use(name)
 	select {

@@ -1,5 +1,5 @@
-// Package ratelimit keeps separate limits for each name, such as a caller or an address: on rates ([Buckets], [Pods]), on the
-// amount in use ([Quota]), and on the work in progress ([Slots]).
+// Package ratelimit keeps separate limits for each name, such as a caller or an address: on rates
+// ([Buckets], [Pods]), on the amount in use ([Quota]), and on the work in progress ([Slots]).
 package ratelimit
 
 import (
@@ -21,12 +21,14 @@ type Buckets struct {
 	byKey map[string]*rate.Limiter
 }
 
-// New creates a set of buckets. Each bucket holds up to burst tokens, and gains perSecond tokens per second.
+// New creates a set of buckets. Each bucket holds up to burst tokens, and gains perSecond tokens
+// per second.
 func New(perSecond float64, burst int) *Buckets {
 	return &Buckets{rate: rate.Limit(perSecond), burst: burst, byKey: make(map[string]*rate.Limiter)}
 }
 
-// Take removes a token from the named bucket and returns 0. If the bucket is empty, it returns how long to wait for a token.
+// Take removes a token from the named bucket and returns 0. If the bucket is empty, it returns how
+// long to wait for a token.
 func (b *Buckets) Take(name string, now time.Time) (wait time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -60,8 +62,9 @@ func (b *Buckets) Used(name string, now time.Time) bool {
 	return l != nil && l.TokensAt(now) < float64(b.burst)
 }
 
-// evictOne removes one bucket if the limit is reached. It prefers a full bucket, because a new bucket also starts full, so
-// nothing is lost. It examines only a few buckets, because it runs when the node is under load.
+// evictOne removes one bucket if the limit is reached. It prefers a full bucket, because a new
+// bucket also starts full, so nothing is lost. It examines only a few buckets, because it runs when
+// the node is under load.
 func (b *Buckets) evictOne(now time.Time) {
 	if len(b.byKey) < maxBuckets {
 		return
@@ -95,19 +98,19 @@ func timeUntilToken(l *rate.Limiter, now time.Time) time.Duration {
 	return max(time.Millisecond, time.Duration(missing/float64(l.Limit())*float64(time.Second)))
 }
 
-// Pods applies two rate limits to each credential: one per pod, and one across all pods. A pod is identified by its namespace
-// and name, because a caller can make up the UID. The limit across all pods is needed because a caller with a shared
-// credential can make up the name too.
+// Pods applies two rate limits to each credential: one per pod, and one across all pods. A pod is
+// identified by its namespace and name, because a caller can make up the UID. The limit across all
+// pods is needed because a caller with a shared credential can make up the name too.
 type Pods struct{ each, all *Buckets }
 
-// NewPods creates a limiter that allows each pod the given rate and burst. For a credential as a whole, both values are
-// multiplied by the parameter pods.
+// NewPods creates a limiter that allows each pod the given rate and burst. For a credential as a
+// whole, both values are multiplied by the parameter pods.
 func NewPods(perSecond float64, burst, pods int) *Pods {
 	return &Pods{each: New(perSecond, burst), all: New(perSecond*float64(pods), burst*pods)}
 }
 
-// Take counts one action and returns 0. If a limit is reached, it returns how long to wait. The refused actions of one pod do
-// not count against the other pods of its credential.
+// Take counts one action and returns 0. If a limit is reached, it returns how long to wait. The
+// refused actions of one pod do not count against the other pods of its credential.
 func (p *Pods) Take(credential, namespace, name string, now time.Time) (wait time.Duration) {
 	if wait := p.each.Take(credential+" "+namespace+"/"+name, now); wait > 0 {
 		return wait

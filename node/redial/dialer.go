@@ -1,6 +1,8 @@
-// Package redial connects to a name although DNS is slow or does not answer. A lookup outlives the attempt that began it and serves
-// the next one, and a name that was reached before needs none. Without that, the nodes could not elect a leader during an outage of
-// DNS, and one dead name server would defeat every short timeout. An outdated address is harmless, because TLS verifies the name.
+// Package redial connects to a name although DNS is slow or does not answer. A lookup outlives the
+// attempt that began it and serves the next one, and a name that was reached before needs none.
+// Without that, the nodes could not elect a leader during an outage of DNS, and one dead name
+// server would defeat every short timeout. An outdated address is harmless, because TLS verifies
+// the name.
 package redial
 
 import (
@@ -16,9 +18,11 @@ import (
 )
 
 const (
-	// lookupWait is how long a DNS lookup may take before the dialer falls back to the last known addresses.
+	// lookupWait is how long a DNS lookup may take before the dialer falls back to the last known
+	// addresses.
 	lookupWait = 100 * time.Millisecond
-	// lookupTimeout bounds a lookup that continues in the background. It allows for a dead name server and several search domains.
+	// lookupTimeout bounds a lookup that continues in the background. It allows for a dead name
+	// server and several search domains.
 	lookupTimeout = time.Minute
 	// nextAddressAfter is how long one address of a name is tried alone (RFC 8305).
 	nextAddressAfter = 250 * time.Millisecond
@@ -26,10 +30,12 @@ const (
 
 var fallbacks atomic.Uint64
 
-// Fallbacks returns how often this process has used a last known address because DNS did not answer.
+// Fallbacks returns how often this process has used a last known address because DNS did not
+// answer.
 func Fallbacks() uint64 { return fallbacks.Load() }
 
-// Dialer opens TCP connections, and remembers the IP addresses of each host name. It is safe for concurrent use.
+// Dialer opens TCP connections, and remembers the IP addresses of each host name. It is safe for
+// concurrent use.
 type Dialer struct {
 	dialer net.Dialer
 
@@ -56,8 +62,8 @@ type lookup struct {
 // New returns a dialer with the settings of d.
 func New(d net.Dialer) *Dialer { return &Dialer{dialer: d, hosts: make(map[string]*hostState)} }
 
-// DialContext connects to address. If DNS does not answer, it uses the host's last known IP addresses. It does not fall back to
-// them if DNS answers that the host does not exist.
+// DialContext connects to address. If DNS does not answer, it uses the host's last known IP
+// addresses. It does not fall back to them if DNS answers that the host does not exist.
 func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	name, port, err := net.SplitHostPort(address)
 	_, notLiteral := netip.ParseAddr(name)
@@ -106,8 +112,8 @@ func (d *Dialer) addressesOf(ctx context.Context, name string) ([]netip.Addr, er
 	return slices.Concat(h.addresses[i:], h.addresses[:i]), nil
 }
 
-// startLookup starts a DNS lookup of the name, unless one is already running. The channel is nil if there is no address to fall
-// back to.
+// startLookup starts a DNS lookup of the name, unless one is already running. The channel is nil if
+// there is no address to fall back to.
 func (d *Dialer) startLookup(name string) (_ *lookup, patienceEnded <-chan time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -123,7 +129,8 @@ func (d *Dialer) startLookup(name string) (_ *lookup, patienceEnded <-chan time.
 	return h.running, time.After(lookupWait - time.Since(h.running.began))
 }
 
-// resolve queries DNS. Only an answer changes the host's addresses, and so does the answer that there are none.
+// resolve queries DNS. Only an answer changes the host's addresses, and so does the answer that
+// there are none.
 func (d *Dialer) resolve(name string, h *hostState) {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
@@ -149,8 +156,8 @@ type attempt struct {
 	err  error
 }
 
-// connect tries the addresses in their order, and does not wait long for one that is silent. It returns the first connection, or else
-// the first failure.
+// connect tries the addresses in their order, and does not wait long for one that is silent. It
+// returns the first connection, or else the first failure.
 func (d *Dialer) connect(ctx context.Context, network string, addresses []netip.Addr, port string) (result attempt) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -180,7 +187,8 @@ func (d *Dialer) connect(ctx context.Context, network string, addresses []netip.
 	return result
 }
 
-// better closes the later of two connections. An address of a family that the dialer cannot use says least about the host.
+// better closes the later of two connections. An address of a family that the dialer cannot use
+// says least about the host.
 func better(earlier, later attempt) attempt {
 	_, unusable := errors.AsType[*net.AddrError](earlier.err)
 	switch {

@@ -60,7 +60,8 @@ func (s *nameServer) serve(conn net.Conn) {
 	_, _ = conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(m))), m...))
 }
 
-// reached returns a name server, and a function that connects to a name which was already reached once.
+// reached returns a name server, and a function that connects to a name which was already reached
+// once.
 func reached(t *testing.T) (dns *nameServer, connect func() error) {
 	t.Helper()
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")

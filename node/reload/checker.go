@@ -19,16 +19,19 @@ var hanging atomic.Int64
 // Hanging returns how many checks in this process wait for a file system that does not answer.
 func Hanging() int64 { return hanging.Load() }
 
-// Checker runs checks of files in the background, one at a time. A system call cannot be interrupted, so a file system that
-// hangs would otherwise stop every request and handshake that uses the files.
+// Checker runs checks of files in the background, one at a time. A system call cannot be
+// interrupted, so a file system that hangs would otherwise stop every request and handshake that
+// uses the files.
 type Checker struct {
 	// What describes the files in log messages.
 	What string
 	Log  *slog.Logger
-	// Due reports whether a check must start, and Check performs it. They are never called concurrently. Due must not block.
+	// Due reports whether a check must start, and Check performs it. They are never called
+	// concurrently. Due must not block.
 	Due   func() bool
 	Check func()
-	// Wait limits how long Refresh waits for a check, counted from the start of the check. 0 means 200 milliseconds.
+	// Wait limits how long Refresh waits for a check, counted from the start of the check. 0 means
+	// 200 milliseconds.
 	Wait time.Duration
 
 	mu sync.Mutex
@@ -37,7 +40,8 @@ type Checker struct {
 	began time.Time
 }
 
-// Refresh starts a check if one is due. It then waits until the running check has finished or has run for c.Wait.
+// Refresh starts a check if one is due. It then waits until the running check has finished or has
+// run for c.Wait.
 func (c *Checker) Refresh() {
 	done, wait := c.start()
 	if wait <= 0 {
@@ -49,8 +53,8 @@ func (c *Checker) Refresh() {
 	}
 }
 
-// start begins a check if one is due and none is running. It returns a channel that is closed when the running check ends, and
-// how long the caller should wait for that.
+// start begins a check if one is due and none is running. It returns a channel that is closed when
+// the running check ends, and how long the caller should wait for that.
 func (c *Checker) start() (done <-chan struct{}, wait time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,6 +1,7 @@
-// Package reload picks up changes to certificates, CAs, tokens and other settings in files while a process runs. Files are
-// checked when they are used, so nothing needs to be started or stopped. It does not matter how a file is replaced: in
-// place, by renaming, or through a symbolic link as in Kubernetes.
+// Package reload picks up changes to certificates, CAs, tokens and other settings in files while a
+// process runs. Files are checked when they are used, so nothing needs to be started or stopped. It
+// does not matter how a file is replaced: in place, by renaming, or through a symbolic link as in
+// Kubernetes.
 package reload
 
 import (
@@ -16,8 +17,8 @@ const Interval = time.Second
 
 var generation atomic.Uint64
 
-// All forces all tracked files to be read again, even if their size and modification time have not changed. It is called on
-// SIGHUP.
+// All forces all tracked files to be read again, even if their size and modification time have not
+// changed. It is called on SIGHUP.
 func All() { generation.Add(1) }
 
 // Files remembers the metadata of files in order to detect changes. The zero value tracks no files.
@@ -40,8 +41,8 @@ func (f *Files) Add(paths ...string) {
 	}
 }
 
-// Changed reports whether the files must be read again. It always returns false if one of them is a pipe or another special
-// file, because a pipe can be read only once.
+// Changed reports whether the files must be read again. It always returns false if one of them is a
+// pipe or another special file, because a pipe can be read only once.
 func (f *Files) Changed() bool {
 	changed := f.generation != generation.Load()
 	for path, was := range f.seen {
@@ -61,15 +62,16 @@ func sameFileInfo(a, b fs.FileInfo) bool {
 	return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size() && a.Mode() == b.Mode()
 }
 
-// Value holds a value that was read from files. It keeps the result of the last successful read, so a file that is half
-// written, invalid or on a file system that hangs has no effect. It is safe for concurrent use.
+// Value holds a value that was read from files. It keeps the result of the last successful read, so
+// a file that is half written, invalid or on a file system that hangs has no effect. It is safe for
+// concurrent use.
 type Value[T any] struct {
 	read    func(*Files) (T, error)
 	checker Checker
 	value   atomic.Pointer[T]
 
-	// The fields below need no lock, because only the checker's callbacks use them. checked and generation describe the start
-	// of the last check.
+	// The fields below need no lock, because only the checker's callbacks use them. checked and
+	// generation describe the start of the last check.
 	checked    time.Time
 	generation uint64
 	files      Files
@@ -77,9 +79,9 @@ type Value[T any] struct {
 	failure string
 }
 
-// Watch loads a value from files with the callback read, and returns a [Value] that reloads it when the files change. The
-// callback must call [Files.Add] for each file that it uses. The first argument describes the files in log messages. log may
-// be nil.
+// Watch loads a value from files with the callback read, and returns a [Value] that reloads it when
+// the files change. The callback must call [Files.Add] for each file that it uses. The first
+// argument describes the files in log messages. log may be nil.
 func Watch[T any](what string, log *slog.Logger, read func(*Files) (T, error)) (*Value[T], error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -94,7 +96,8 @@ func Watch[T any](what string, log *slog.Logger, read func(*Files) (T, error)) (
 	return v, nil
 }
 
-// Current returns the value. A change to the files takes up to one [Interval] to show in the result.
+// Current returns the value. A change to the files takes up to one [Interval] to show in the
+// result.
 func (v *Value[T]) Current() T {
 	v.checker.Refresh()
 	return *v.value.Load()
@@ -107,7 +110,8 @@ func (v *Value[T]) due() bool {
 func (v *Value[T]) check() {
 	v.checked = time.Now()
 	v.generation = generation.Load()
-	// After a failure, read even unchanged files again, because a fix such as chown is not detected as a change.
+	// After a failure, read even unchanged files again, because a fix such as chown is not detected
+	// as a change.
 	if v.files.Changed() || v.failure != "" {
 		v.replace()
 	}

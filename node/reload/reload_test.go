@@ -22,7 +22,8 @@ func TestValueFollowsItsFile(t *testing.T) {
 		dir := t.TempDir()
 		log := new(bytes.Buffer)
 		path := filepath.Join(dir, "number")
-		write := func(path, text string) { // always with the same time, as files of some images and stores have
+		write := func(path, text string) {
+			// always with the same time, as files of some images and stores have
 			require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 			require.NoError(t, os.Chtimes(path, time.Unix(1, 0), time.Unix(1, 0)))
 		}

@@ -12,9 +12,9 @@ type Transport interface {
 	CloseIdleConnections()
 }
 
-// NewTransport returns a transport that is built again when its CA or credential files change; see [Watch]. After a change,
-// requests use new connections, because an open connection would keep using the old certificate even after it has expired.
-// Requests in flight continue.
+// NewTransport returns a transport that is built again when its CA or credential files change; see
+// [Watch]. After a change, requests use new connections, because an open connection would keep
+// using the old certificate even after it has expired. Requests in flight continue.
 func NewTransport(what string, log *slog.Logger, build func(*Files) (Transport, error)) (Transport, error) {
 	var last Transport
 	value, err := Watch(what, log, func(files *Files) (Transport, error) {

@@ -8,10 +8,12 @@ import (
 	"fmt"
 )
 
-// ErrOpen says that decryption failed: the key is wrong, the ciphertext belongs to another record, or the data was modified.
+// ErrOpen says that decryption failed: the key is wrong, the ciphertext belongs to another record,
+// or the data was modified.
 var ErrOpen = errors.New("cannot decrypt")
 
-// encrypt encrypts with AES-256-GCM and a random 96-bit nonce, which is safe for 2^32 messages with one key.
+// encrypt encrypts with AES-256-GCM and a random 96-bit nonce, which is safe for 2^32 messages with
+// one key.
 func encrypt(key, plaintext, additional []byte) ([]byte, error) {
 	aead, err := newAEAD(key)
 	if err != nil {
@@ -44,8 +46,9 @@ func newAEAD(key []byte) (cipher.AEAD, error) {
 	return aead, nil
 }
 
-// encodeAdditionalData encodes the additional authenticated data that binds a ciphertext to its context. Each part is preceded by its
-// length, so that different lists of parts never have the same encoding.
+// encodeAdditionalData encodes the additional authenticated data that binds a ciphertext to its
+// context. Each part is preceded by its length, so that different lists of parts never have the
+// same encoding.
 func encodeAdditionalData(parts ...string) []byte {
 	var b []byte
 	for _, p := range parts {

@@ -89,7 +89,8 @@ func TestBackupKeyNeedsTheKeyring(t *testing.T) {
 	require.ErrorIs(t, err, node.ErrSealed)
 }
 
-// A new root key changes the backup key, so a removed key-encryption key cannot forge later backups.
+// A new root key changes the backup key, so a removed key-encryption key cannot forge later
+// backups.
 func TestBackupKeyChangesWithTheRootKey(t *testing.T) {
 	t.Parallel()
 	kek := kekOf(t, keyOf("1"))

@@ -35,16 +35,18 @@ var (
 	ErrLastKey = errors.New("cannot remove the last key-encryption key")
 	// ErrRemoved says that the key was removed earlier, and can be added again only by force.
 	ErrRemoved = errors.New("key-encryption key was removed before")
-	// ErrLockedOut says that removing the key would leave members without a key that opens the keyring.
+	// ErrLockedOut says that removing the key would leave members without a key that opens the
+	// keyring.
 	ErrLockedOut = errors.New("members would have no usable key-encryption key")
 )
 
-// changeTries is how many times a change of the keyring is attempted if it keeps conflicting with concurrent changes.
+// changeTries is how many times a change of the keyring is attempted if it keeps conflicting with
+// concurrent changes.
 const changeTries = 4
 
-// changeKeyring opens the keyring, modifies it with the callback edit, and proposes the result. The callback returns the name of the
-// affected key-encryption key for the audit record. If the state machine refuses the result as outdated, change starts again,
-// so edit can be called several times.
+// changeKeyring opens the keyring, modifies it with the callback edit, and proposes the result. The
+// callback returns the name of the affected key-encryption key for the audit record. If the state
+// machine refuses the result as outdated, change starts again, so edit can be called several times.
 func (s *Sealer) changeKeyring(
 	ctx context.Context, p Proposer, requester Requester, kind fsmpb.UpdateKeyring_Change,
 	edit func(*fsm.View, *openedKeyring) (string, error),
@@ -80,8 +82,9 @@ func (s *Sealer) changeKeyringOnce(
 	if err != nil {
 		return err
 	}
-	// Keep the changed keyring in memory, so that this node need not decrypt it once the change is applied. Do so only if one
-	// of this node's keys can open the changed keyring. Otherwise the node must become sealed, as any other member would.
+	// Keep the changed keyring in memory, so that this node need not decrypt it once the change is
+	// applied. Do so only if one of this node's keys can open the changed keyring. Otherwise the
+	// node must become sealed, as any other member would.
 	if s.canOpen(r.rec) {
 		s.mu.Lock()
 		s.prepared = &preparedKeyring{record: record, ring: &r.Keyring}
@@ -108,7 +111,8 @@ func (s *Sealer) canOpen(rec keyringRecord) bool {
 	})
 }
 
-// Rotate creates a new data key for all new secrets. The controller re-encrypts the existing secrets in the background.
+// Rotate creates a new data key for all new secrets. The controller re-encrypts the existing
+// secrets in the background.
 func (s *Sealer) Rotate(ctx context.Context, p Proposer, requester Requester) error {
 	return s.changeKeyring(ctx, p, requester, fsmpb.UpdateKeyring_CHANGE_ROTATE, func(_ *fsm.View, r *openedKeyring) (string, error) {
 		r.rotate()
@@ -116,12 +120,13 @@ func (s *Sealer) Rotate(ctx context.Context, p Proposer, requester Requester) er
 	})
 }
 
-// Add wraps the root key for the key-encryption key (KEK) with this id, so that the KEK can open the keyring. Either this node
-// must have the KEK, or another member must have announced its public half. The id of an announced KEK is its fingerprint, so
-// the operator approves exactly that KEK. Adding a KEK twice has no effect.
+// Add wraps the root key for the key-encryption key (KEK) with this id, so that the KEK can open
+// the keyring. Either this node must have the KEK, or another member must have announced its public
+// half. The id of an announced KEK is its fingerprint, so the operator approves exactly that KEK.
+// Adding a KEK twice has no effect.
 //
-// The error wraps [ErrUnknownKey] if no member has the KEK, [ErrCannotWrap] if another member has it but announced no
-// public half, and [ErrRemoved] if it was removed earlier and force is false.
+// The error wraps [ErrUnknownKey] if no member has the KEK, [ErrCannotWrap] if another member has
+// it but announced no public half, and [ErrRemoved] if it was removed earlier and force is false.
 func (s *Sealer) Add(ctx context.Context, p Proposer, requester Requester, id string, force bool) error {
 	rec, err := decodeRecord(p.View().Secret(fsm.SecretKeyring).GetSealed())
 	if err == nil && rec.Wraps[id].Root != nil && !slices.Contains(p.View().RemovedKEKs(), id) {
@@ -140,7 +145,8 @@ func (s *Sealer) Add(ctx context.Context, p Proposer, requester Requester, id st
 	})
 }
 
-// findIdentity returns the identity with this ID among this node's keys and the keys that members have announced.
+// findIdentity returns the identity with this ID among this node's keys and the keys that members
+// have announced.
 func (s *Sealer) findIdentity(view *fsm.View, id string) (Identity, error) {
 	for _, identity := range s.Identities() {
 		if identity.ID == id {
@@ -157,11 +163,12 @@ func (s *Sealer) findIdentity(view *fsm.View, id string) (Identity, error) {
 	return Identity{}, fmt.Errorf("%w %.100q: no member has it", ErrUnknownKey, id)
 }
 
-// Remove removes a key-encryption key from the keyring and replaces both the root key and the current data key. So a party
-// that has the removed key and an old backup cannot decrypt new secrets.
+// Remove removes a key-encryption key from the keyring and replaces both the root key and the
+// current data key. So a party that has the removed key and an old backup cannot decrypt new
+// secrets.
 //
-// The last key cannot be removed ([ErrLastKey]). Without force, every member must keep a key that opens the keyring
-// ([ErrLockedOut]).
+// The last key cannot be removed ([ErrLastKey]). Without force, every member must keep a key that
+// opens the keyring ([ErrLockedOut]).
 func (s *Sealer) Remove(ctx context.Context, p Proposer, requester Requester, id string, force bool) error {
 	return s.changeKeyring(ctx, p, requester, fsmpb.UpdateKeyring_CHANGE_REMOVE, func(view *fsm.View, r *openedKeyring) (string, error) {
 		if err := checkRemoval(view, r.rec, id, force); err != nil {
@@ -178,7 +185,9 @@ func (s *Sealer) Remove(ctx context.Context, p Proposer, requester Requester, id
 func checkRemoval(view *fsm.View, rec keyringRecord, id string, force bool) error {
 	switch _, wraps := rec.Wraps[id]; {
 	case !wraps && slices.Contains(view.RemovedKEKs(), id):
-		return nil // The key was added after the restored backup was made, so it has wrapped the same root key.
+		// The key was added after the restored backup was made, so it has wrapped the same root
+		// key.
+		return nil
 	case !wraps:
 		return fmt.Errorf("%w %.100q: it does not wrap the root key", ErrUnknownKey, id)
 	case len(rec.Wraps) == 1:
@@ -209,7 +218,8 @@ func Removed(view *fsm.View) []string {
 	return rec.Removed
 }
 
-// lockedOutMembers returns the IDs of the members that have no key-encryption key that can open the keyring in rec.
+// lockedOutMembers returns the IDs of the members that have no key-encryption key that can open the
+// keyring in rec.
 func lockedOutMembers(view *fsm.View, rec keyringRecord) []string {
 	var names []string
 	for m := range view.Members() {
@@ -232,8 +242,8 @@ type Verified struct {
 	Err error
 }
 
-// Verify tests whether each of this node's key-encryption keys opens the keyring, which is what the node needs after a
-// restart. The results are in the configured order of the keys.
+// Verify tests whether each of this node's key-encryption keys opens the keyring, which is what the
+// node needs after a restart. The results are in the configured order of the keys.
 func (s *Sealer) Verify(ctx context.Context, view *fsm.View) ([]Verified, error) {
 	rec, err := decodeRecord(view.Secret(fsm.SecretKeyring).GetSealed())
 	if err != nil {
@@ -256,8 +266,8 @@ func (s *Sealer) Verify(ctx context.Context, view *fsm.View) ([]Verified, error)
 	return results, nil
 }
 
-// Wrapping returns the key-encryption keys that wrap the root key of this state, ordered by ID. It returns nil if the state
-// has no keyring.
+// Wrapping returns the key-encryption keys that wrap the root key of this state, ordered by ID. It
+// returns nil if the state has no keyring.
 func Wrapping(view *fsm.View) []Identity {
 	rec, err := decodeRecord(view.Secret(fsm.SecretKeyring).GetSealed())
 	if err != nil {

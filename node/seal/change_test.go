@@ -36,8 +36,8 @@ func (s *solo) do(cmd *fsmpb.Command) {
 	require.NoError(s.t, err)
 }
 
-// newSolo returns a leader with a keyring for these keys, an encrypted seed, two imported keys, and a
-// logical cloud.
+// newSolo returns a leader with a keyring for these keys, an encrypted seed, two imported keys, and
+// a logical cloud.
 func newSolo(t *testing.T, keks ...KEK) (*solo, *Sealer) {
 	t.Helper()
 	s := &solo{t: t, State: &fsmtest.State{Machine: fsm.New()}}
@@ -254,7 +254,8 @@ func TestConcurrentChanges(t *testing.T) {
 	require.EqualValues(t, 3, s.View().Meta().GetSeal().GetRevision())
 }
 
-// A leader that changes the keyring never becomes sealed, even if its key is unavailable at that moment.
+// A leader that changes the keyring never becomes sealed, even if its key is unavailable at that
+// moment.
 func TestLeaderStaysUnsealedDuringChanges(t *testing.T) {
 	t.Parallel()
 	kek := &failingKEK{KEK: kekOf(t, keyOf("a"))}

@@ -82,7 +82,8 @@ func requireContract(t *testing.T, kind string, c usableKey) {
 	bearsMany(t, c.kek, wrapped, root, additionalData(testCluster, identity.ID))
 }
 
-// requireWithoutSecrets requires that an error does not contain the secrets: raw, in hex or in base64.
+// requireWithoutSecrets requires that an error does not contain the secrets: raw, in hex or in
+// base64.
 func requireWithoutSecrets(t *testing.T, err error, secrets ...[]byte) {
 	t.Helper()
 	for _, s := range secrets {
@@ -111,7 +112,8 @@ func requireChangesRejected(t *testing.T, kek KEK, wrapped, additional []byte) {
 	}
 }
 
-// requireEndsWithContext requires that an ended context stops the use of external and expensive keys.
+// requireEndsWithContext requires that an ended context stops the use of external and expensive
+// keys.
 func requireEndsWithContext(t *testing.T, kek KEK, kind string, wrapped []byte) {
 	t.Helper()
 	if kind == "file" {

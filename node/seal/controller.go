@@ -26,15 +26,16 @@ const (
 	KindKubeconfig = "kubeconfig"
 	// KindCloudKey is the kind of a logical cloud's key, whose ID is a [CloudKeyID].
 	KindCloudKey = "cloud-key"
-	// KindRsync is the kind of the connection settings for EMCO's rsync service, through which a provider's Kubernetes
-	// clusters can be reached. The secret's ID is the name of the provider.
+	// KindRsync is the kind of the connection settings for EMCO's rsync service, through which a
+	// provider's Kubernetes clusters can be reached. The secret's ID is the name of the provider.
 	KindRsync = "rsync"
 )
 
 // KubeconfigID returns the record ID of a Kubernetes cluster's kubeconfig.
 func KubeconfigID(provider, cluster string) string { return provider + "/" + cluster }
 
-// CloudKeyID returns the record ID of a logical cloud's key. Each generation of the key has its own ID.
+// CloudKeyID returns the record ID of a logical cloud's key. Each generation of the key has its own
+// ID.
 func CloudKeyID(project, cloud string, generation uint64) string {
 	return project + "/" + cloud + "/" + strconv.FormatUint(generation, 10)
 }
@@ -45,13 +46,15 @@ const (
 	errorPause     = time.Second
 )
 
-// controllerRequester returns the requester that appears in the audit records of the controller's own changes.
+// controllerRequester returns the requester that appears in the audit records of the controller's
+// own changes.
 func controllerRequester() Requester {
 	return Requester{Caller: fsmpb.ControllerCaller("keyring")}
 }
 
-// Controller returns the controller that maintains the keyring on the leader. It creates the keyring of a new cluster,
-// rotates the data key, re-encrypts the secrets that use older data keys, and then deletes those keys.
+// Controller returns the controller that maintains the keyring on the leader. It creates the
+// keyring of a new cluster, rotates the data key, re-encrypts the secrets that use older data keys,
+// and then deletes those keys.
 func (s *Sealer) Controller() node.Controller {
 	return node.ControllerFunc("keyring", func(ctx context.Context, session *node.Session) error { return s.maintain(ctx, session) })
 }
@@ -124,7 +127,8 @@ func (s *Sealer) createKeyring(ctx context.Context, p Proposer) error {
 	return s.Open(ctx, p.View())
 }
 
-// rotationDue reports whether the current data key must be rotated, because it was used too often or is too old.
+// rotationDue reports whether the current data key must be rotated, because it was used too often
+// or is too old.
 func (s *Sealer) rotationDue(view *fsm.View) bool {
 	status := view.Meta().GetSeal()
 	for _, t := range status.GetVersions() {
@@ -136,7 +140,8 @@ func (s *Sealer) rotationDue(view *fsm.View) bool {
 	return age >= uint64(s.maxAge.Milliseconds()) //nolint:gosec // never negative
 }
 
-// hasOldVersions reports whether any secret is encrypted with a data key other than the current one.
+// hasOldVersions reports whether any secret is encrypted with a data key other than the current
+// one.
 func (s *Sealer) hasOldVersions(view *fsm.View) bool {
 	for _, t := range view.Meta().GetSeal().GetVersions() {
 		if t.GetVersion() < view.Meta().GetSeal().GetCurrentVersion() && t.GetRecords() > 0 {
@@ -255,7 +260,8 @@ func (s *Sealer) prune(ctx context.Context, p Proposer) error {
 	})
 }
 
-// rewrap wraps the root key again if one of this node's key-encryption keys has a new version, as after a rotation in a KMS.
+// rewrap wraps the root key again if one of this node's key-encryption keys has a new version, as
+// after a rotation in a KMS.
 func (s *Sealer) rewrap(ctx context.Context, p Proposer) error {
 	for _, wrapping := range Wrapping(p.View()) {
 		for _, now := range s.Identities() {

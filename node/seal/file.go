@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// fileKEK is a key in a file that only the owner and the group may read. The file contains 32 bytes in hexadecimal, as
-// `openssl rand -hex 32` writes them.
+// fileKEK is a key in a file that only the owner and the group may read. The file contains 32 bytes
+// in hexadecimal, as `openssl rand -hex 32` writes them.
 type fileKEK struct{ path string }
 
 func newFile(path string) (KEK, error) {
@@ -33,7 +33,8 @@ func (f fileKEK) load(ctx context.Context) ([]byte, error) {
 	return parseHex(text, f.path)
 }
 
-// parseHex decodes a key in hexadecimal. It leaves no other copy of the key in memory, and its errors do not quote the input.
+// parseHex decodes a key in hexadecimal. It leaves no other copy of the key in memory, and its
+// errors do not quote the input.
 func parseHex(raw []byte, path string) ([]byte, error) {
 	text, err := textfile.Decode(raw)
 	if err != nil {

@@ -32,8 +32,8 @@ func FuzzDataKeys(f *testing.F) {
 	})
 }
 
-// FuzzParseKEK: any value of --seal is valid or causes an error that does not repeat it, because it can
-// be the secret itself.
+// FuzzParseKEK: any value of --seal is valid or causes an error that does not repeat it, because it
+// can be the secret itself.
 func FuzzParseKEK(f *testing.F) {
 	for _, seed := range []string{
 		"", "file:/a", "passphrase:/a", "tpm:/dev/tpmrm0", "tpm:unix:/a", "kms:unix:///a", "kms:n@unix:///@a", "correct horse battery staple",

@@ -11,8 +11,9 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// Check returns a readiness check that reports the last known state of this node's key-encryption keys. The check is
-// informational, because an unsealed node needs those keys only when it restarts or the keyring changes.
+// Check returns a readiness check that reports the last known state of this node's key-encryption
+// keys. The check is informational, because an unsealed node needs those keys only when it restarts
+// or the keyring changes.
 func (s *Sealer) Check(view *fsm.View) node.Check {
 	wraps := make(map[string]bool)
 	for _, identity := range Wrapping(view) {
@@ -73,8 +74,9 @@ func (s *Sealer) Register(r prometheus.Registerer) error {
 	return nil
 }
 
-// logUnavailable logs when key-encryption keys of an unsealed node become unavailable or recover. The caller passes the
-// previous call's result as the last argument, so that the same failure is logged only once.
+// logUnavailable logs when key-encryption keys of an unsealed node become unavailable or recover.
+// The caller passes the previous call's result as the last argument, so that the same failure is
+// logged only once.
 func (s *Sealer) logUnavailable(ctx context.Context, sealed error, before string) string {
 	// If the node is sealed, logState has already logged the reason.
 	if ctx.Err() != nil || sealed != nil {

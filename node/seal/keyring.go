@@ -17,7 +17,8 @@ type Keyring struct {
 	clusterID string
 	current   uint32
 	keys      dataKeys
-	// backupSecret is a secret derived from the root key. The keys for backups and for browser sessions are derived from it in turn.
+	// backupSecret is a secret derived from the root key. The keys for backups and for browser
+	// sessions are derived from it in turn.
 	backupSecret *secretBytes
 }
 
@@ -35,8 +36,8 @@ func (k *Keyring) Seal(kind, id string, plaintext []byte) ([]byte, error) {
 	return sealed, nil
 }
 
-// Open decrypts the result of Seal. The kind and the ID must be the ones that were passed to Seal, or the error wraps
-// [ErrOpen]. The caller clears the plaintext.
+// Open decrypts the result of Seal. The kind and the ID must be the ones that were passed to Seal,
+// or the error wraps [ErrOpen]. The caller clears the plaintext.
 func (k *Keyring) Open(kind, id string, sealed []byte) ([]byte, error) {
 	if len(sealed) < versionBytes {
 		return nil, fmt.Errorf("decrypt %s %s: %w", kind, id, ErrOpen)
@@ -57,8 +58,8 @@ func (k *Keyring) Open(kind, id string, sealed []byte) ([]byte, error) {
 	return plaintext, nil
 }
 
-// hasAllDataKeys reports whether the keyring has every data key that a secret in the state uses. A keyring from another point in
-// the log may lack some, for example while a node replays its log.
+// hasAllDataKeys reports whether the keyring has every data key that a secret in the state uses. A
+// keyring from another point in the log may lack some, for example while a node replays its log.
 func (k *Keyring) hasAllDataKeys(state *fsmpb.SealState) bool {
 	for _, t := range state.GetVersions() {
 		if _, ok := k.keys[t.GetVersion()]; !ok && t.GetRecords() > 0 {
@@ -99,10 +100,11 @@ type dataKeys map[uint32]*secretBytes
 
 const dataKeyBytes = versionBytes + KeySize
 
-// encode returns the current version, followed by each version and its key in ascending order. The format is binary, because
-// a JSON encoder would leave copies of the keys in memory.
+// encode returns the current version, followed by each version and its key in ascending order. The
+// format is binary, because a JSON encoder would leave copies of the keys in memory.
 func (d dataKeys) encode(current uint32) ([]byte, error) {
-	// Allocate the full capacity at once, because growing the slice would leave a copy of the keys in memory.
+	// Allocate the full capacity at once, because growing the slice would leave a copy of the keys
+	// in memory.
 	b := make([]byte, 0, versionBytes+len(d)*dataKeyBytes)
 	b = binary.BigEndian.AppendUint32(b, current)
 	for _, version := range d.versions() {

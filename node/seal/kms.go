@@ -30,9 +30,10 @@ const kmsTimeout = 3 * time.Second
 // ErrKeyVersion says that a healthy plugin refuses to decrypt with an earlier version of its key.
 var ErrKeyVersion = errors.New("the key management service no longer decrypts with an earlier version of its key")
 
-// kmsKEK is a key in a cloud service or a hardware module, reached through a plugin of the Kubernetes KMS v2 protocol. The
-// protocol does not support additional authenticated data. So the plugin encrypts only a random key, and this package uses
-// the random key to encrypt the root key with the additional data.
+// kmsKEK is a key in a cloud service or a hardware module, reached through a plugin of the
+// Kubernetes KMS v2 protocol. The protocol does not support additional authenticated data. So the
+// plugin encrypts only a random key, and this package uses the random key to encrypt the root key
+// with the additional data.
 type kmsKEK struct {
 	// name determines the key ID, so it must be the same on all nodes that share the key.
 	name string
@@ -60,8 +61,8 @@ func newKMS(rest string) (KEK, error) {
 	return kmsKEK{name: name, socket: socket, timeout: kmsTimeout}, nil
 }
 
-// id derives the key ID from the configured name. The plugin's own key ID is unsuitable, because it changes with every
-// rotation and can differ between regions.
+// id derives the key ID from the configured name. The plugin's own key ID is unsuitable, because it
+// changes with every rotation and can differ between regions.
 func (k kmsKEK) id() string {
 	sum := sha256.Sum256(encodeAdditionalData("keysteward kms key-encryption key ID", k.name))
 	return "kms:" + hex.EncodeToString(sum[:8])
@@ -90,8 +91,8 @@ func (k kmsKEK) Identify(ctx context.Context, _ string) (Identity, error) {
 	return Identity{ID: k.id(), Version: status.GetKeyId()}, nil
 }
 
-// Wrap implements KEK. It immediately asks the plugin to decrypt what the plugin has just encrypted, to detect a plugin that
-// can only encrypt.
+// Wrap implements KEK. It immediately asks the plugin to decrypt what the plugin has just
+// encrypted, to detect a plugin that can only encrypt.
 func (k kmsKEK) Wrap(ctx context.Context, _ string, plaintext, additional []byte) ([]byte, error) {
 	key := make([]byte, KeySize)
 	defer clear(key)
@@ -128,8 +129,9 @@ func (k kmsKEK) Wrap(ctx context.Context, _ string, plaintext, additional []byte
 	return envelope.encode()
 }
 
-// Unwrap implements KEK. The error is [ErrOpen] if the wrapped key or the additional data is wrong. A refusal by the plugin
-// may be temporary and does not prove that, so its error wraps [ErrKEK] (the key-encryption key is unusable) instead.
+// Unwrap implements KEK. The error is [ErrOpen] if the wrapped key or the additional data is wrong.
+// A refusal by the plugin may be temporary and does not prove that, so its error wraps [ErrKEK]
+// (the key-encryption key is unusable) instead.
 func (k kmsKEK) Unwrap(ctx context.Context, _ string, wrapped, additional []byte) ([]byte, error) {
 	envelope, err := decodeEnvelope(wrapped)
 	if err != nil {
@@ -174,8 +176,9 @@ type kmsClient struct {
 	timeout time.Duration
 }
 
-// dial connects to the KMS plugin, passes a client to the callback, and closes the connection afterwards. Calls are rare, so
-// connecting each time is cheap, and it still works after the plugin has restarted.
+// dial connects to the KMS plugin, passes a client to the callback, and closes the connection
+// afterwards. Calls are rare, so connecting each time is cheap, and it still works after the plugin
+// has restarted.
 func (k kmsKEK) dial(use func(kmsClient) error) (err error) {
 	conn, err := grpc.NewClient("passthrough:///plugin",
 		// There is no TLS, because the file mode of the socket controls access.
@@ -229,7 +232,8 @@ func quote(text string) string {
 	return fmt.Sprintf("%q", text)
 }
 
-// status returns the plugin's status, which includes its current key ID. It fails if the plugin is unhealthy.
+// status returns the plugin's status, which includes its current key ID. It fails if the plugin is
+// unhealthy.
 func (c kmsClient) status(ctx context.Context) (answer *kmsapi.StatusResponse, err error) {
 	err = c.call(ctx, "status", func(ctx context.Context) (err error) {
 		answer, err = c.api.Status(ctx, &kmsapi.StatusRequest{})
@@ -263,7 +267,8 @@ func (c kmsClient) encrypt(ctx context.Context, request *kmsapi.EncryptRequest) 
 	return answer, nil
 }
 
-// decrypt asks the plugin to decrypt the random key that protects the root key. The caller clears the result.
+// decrypt asks the plugin to decrypt the random key that protects the root key. The caller clears
+// the result.
 func (c kmsClient) decrypt(ctx context.Context, request *kmsapi.DecryptRequest) ([]byte, error) {
 	var answer *kmsapi.DecryptResponse
 	err := c.call(ctx, "decrypt", func(ctx context.Context) (err error) {
@@ -287,8 +292,9 @@ const (
 	kmsMaxAnnotations = 32 << 10 // This limit counts names and values together.
 )
 
-// kmsEnvelope is a root key that was wrapped through a KMS plugin. Ciphertext is a random key that the plugin encrypted, and
-// the plugin needs KeyID and Annotations to decrypt it. Sealed is the root key, encrypted with that random key.
+// kmsEnvelope is a root key that was wrapped through a KMS plugin. Ciphertext is a random key that
+// the plugin encrypted, and the plugin needs KeyID and Annotations to decrypt it. Sealed is the
+// root key, encrypted with that random key.
 type kmsEnvelope struct {
 	Version     int               `json:"version"`
 	Ciphertext  []byte            `json:"ciphertext"`
@@ -306,8 +312,8 @@ func (e kmsEnvelope) request() *kmsapi.DecryptRequest {
 	return &kmsapi.DecryptRequest{Ciphertext: e.Ciphertext, KeyId: e.KeyID, Annotations: e.Annotations, Uid: uuid.NewString()}
 }
 
-// additionalData returns the additional authenticated data for Sealed: the caller's data plus all other fields of the envelope. So
-// parts of two envelopes cannot be combined.
+// additionalData returns the additional authenticated data for Sealed: the caller's data plus all
+// other fields of the envelope. So parts of two envelopes cannot be combined.
 func (e kmsEnvelope) additionalData(to []byte) []byte {
 	e.Sealed = nil
 	head, _ := json.Marshal(e) //nolint:errchkjson // bytes and strings; map keys are sorted
@@ -374,8 +380,8 @@ func checkKeyID(keyID string) error {
 
 var fqdn = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)+$`)
 
-// isFQDN reports whether Kubernetes accepts the name as a fully qualified domain name: it follows RFC 1123, has at least two
-// labels, and may end with a dot.
+// isFQDN reports whether Kubernetes accepts the name as a fully qualified domain name: it follows
+// RFC 1123, has at least two labels, and may end with a dot.
 func isFQDN(name string) bool {
 	name = strings.TrimSuffix(name, ".")
 	return len(name) <= 253 && fqdn.MatchString(name)

@@ -10,15 +10,16 @@ import (
 	"strings"
 )
 
-// errNoCluster says that the cluster ID is empty. Without that ID, a keyring would not be bound to one cluster.
+// errNoCluster says that the cluster ID is empty. Without that ID, a keyring would not be bound to
+// one cluster.
 var errNoCluster = errors.New("keyring without a cluster ID")
 
-// ErrCannotWrap says that this node cannot wrap the root key for a key-encryption key, because the key is not available on
-// this node and has no public part.
+// ErrCannotWrap says that this node cannot wrap the root key for a key-encryption key, because the
+// key is not available on this node and has no public part.
 var ErrCannotWrap = errors.New("this node cannot encrypt for key-encryption key")
 
-// openedKeyring is a keyring together with its decrypted root key. The root key is in memory only while the keyring is being
-// opened or changed.
+// openedKeyring is a keyring together with its decrypted root key. The root key is in memory only
+// while the keyring is being opened or changed.
 type openedKeyring struct {
 	Keyring
 
@@ -29,8 +30,9 @@ type openedKeyring struct {
 // zero clears the root key; the data keys stay in the keyring.
 func (r *openedKeyring) zero() { clear(r.root) }
 
-// NewKeyring creates a root key and a first data key, and returns the encoded keyring. The root key is wrapped with every
-// available key in keks. The state machine installs the result only if the cluster has no keyring yet.
+// NewKeyring creates a root key and a first data key, and returns the encoded keyring. The root key
+// is wrapped with every available key in keks. The state machine installs the result only if the
+// cluster has no keyring yet.
 func NewKeyring(ctx context.Context, clusterID string, keks ...KEK) ([]byte, error) {
 	if clusterID == "" {
 		return nil, errNoCluster
@@ -56,8 +58,8 @@ func newRoot() []byte {
 	return root
 }
 
-// decryptKeyring decrypts a keyring with the first of keks that opens it. The caller must call the result's zero method to
-// clear the root key.
+// decryptKeyring decrypts a keyring with the first of keks that opens it. The caller must call the
+// result's zero method to clear the root key.
 func decryptKeyring(ctx context.Context, clusterID string, encoded []byte, keks []KEK) (*openedKeyring, error) {
 	if clusterID == "" {
 		return nil, errNoCluster
@@ -80,9 +82,10 @@ func decryptKeyring(ctx context.Context, clusterID string, encoded []byte, keks 
 	return nil, fmt.Errorf("open keyring: %w", joinOnOneLine(failures))
 }
 
-// spelling picks the byte encoding of a passphrase that this keyring was written with, and returns the key-encryption key for
-// it. The same passphrase can be encoded in several ways, and each gives a different key ID (see spelledAs). A key that is
-// still in the keyring is preferred to one that was removed from it. If kek is not a passphrase, it is returned unchanged.
+// spelling picks the byte encoding of a passphrase that this keyring was written with, and returns
+// the key-encryption key for it. The same passphrase can be encoded in several ways, and each gives
+// a different key ID (see spelledAs). A key that is still in the keyring is preferred to one that
+// was removed from it. If kek is not a passphrase, it is returned unchanged.
 func (r keyringRecord) spelling(ctx context.Context, kek KEK, clusterID string) KEK {
 	return spelledAs(ctx, spelledAs(ctx, kek, clusterID, r.Removed...), clusterID, slices.Collect(maps.Keys(r.Wraps))...)
 }
@@ -160,8 +163,9 @@ func (r *openedKeyring) wrapFor(to Identity) error {
 	return nil
 }
 
-// wrapEither wraps the root key for the key-encryption key that to identifies. If that key has a public part, wrapEither uses
-// it, and needs no access to the device that holds the private part. Otherwise this node must have the key itself, in keks.
+// wrapEither wraps the root key for the key-encryption key that to identifies. If that key has a
+// public part, wrapEither uses it, and needs no access to the device that holds the private part.
+// Otherwise this node must have the key itself, in keks.
 func (r *openedKeyring) wrapEither(ctx context.Context, to Identity, keks []KEK) error {
 	if len(to.Public) > 0 {
 		return r.wrapFor(to)
@@ -188,8 +192,8 @@ func (r *openedKeyring) rotate() {
 	r.keys[r.current] = newDataKey()
 }
 
-// rotateRootKey creates a new root key and wraps it for every key-encryption key that is still in the record. It fails if
-// one of those keys is unavailable on this node and has no public part.
+// rotateRootKey creates a new root key and wraps it for every key-encryption key that is still in
+// the record. It fails if one of those keys is unavailable on this node and has no public part.
 func (r *openedKeyring) rotateRootKey(ctx context.Context, keks []KEK) error {
 	r.zero()
 	r.root = newRoot()

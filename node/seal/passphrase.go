@@ -20,8 +20,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// The Argon2id parameters are the second recommendation of RFC 9106, section 4. They are part of the salt, so changing them
-// changes the key and its ID.
+// The Argon2id parameters are the second recommendation of RFC 9106, section 4. They are part of
+// the salt, so changing them changes the key and its ID.
 const (
 	argonPasses   = 3
 	argonMemory   = 64 << 10 // The unit is KiB.
@@ -29,24 +29,27 @@ const (
 	minCharacters = 16
 )
 
-// passphraseKEK is a key that is derived from a passphrase in a file that only the owner and the group may read. The salt
-// contains the cluster ID, so that the same passphrase gives a different key in each cluster.
+// passphraseKEK is a key that is derived from a passphrase in a file that only the owner and the
+// group may read. The salt contains the cluster ID, so that the same passphrase gives a different
+// key in each cluster.
 type passphraseKEK struct {
 	path string
-	// busy is a lock. It is a channel so that a context can cancel the wait. It guards p.caches and allows one derivation at a
-	// time, which bounds the memory use.
+	// busy is a lock. It is a channel so that a context can cancel the wait. It guards p.caches and
+	// allows one derivation at a time, which bounds the memory use.
 	busy chan struct{}
-	// spelling selects which byte encoding of the passphrase is used. It is an index into the result of load.
+	// spelling selects which byte encoding of the passphrase is used. It is an index into the
+	// result of load.
 	spelling int
-	// caches holds the derived keys for each byte encoding of the passphrase, under the same index as spelling.
+	// caches holds the derived keys for each byte encoding of the passphrase, under the same index
+	// as spelling.
 	caches map[int]*derivedKeys
 }
 
-// derivedKeys caches the result of the last key derivation, because a derivation takes 64 MiB and about a quarter of a
-// second.
+// derivedKeys caches the result of the last key derivation, because a derivation takes 64 MiB and
+// about a quarter of a second.
 type derivedKeys struct {
-	// pepper is the random HMAC key with which fingerprint is computed. Someone who has only the fingerprint cannot use it to
-	// test guesses of the passphrase.
+	// pepper is the random HMAC key with which fingerprint is computed. Someone who has only the
+	// fingerprint cannot use it to test guesses of the passphrase.
 	pepper [KeySize]byte
 	// fingerprint identifies the passphrase and the cluster ID of the last derivation.
 	fingerprint [sha256.Size]byte
@@ -63,9 +66,9 @@ func newPassphrase(path string) (KEK, error) {
 	return passphraseKEK{path: path, busy: make(chan struct{}, 1), caches: make(map[int]*derivedKeys)}, nil
 }
 
-// load reads the passphrase and returns its spellings: the byte sequences that encode the same text ([textfile.Spellings]).
-// The NFC form comes first. saved is the index of the spelling that the file itself contains. The caller clears the
-// spellings.
+// load reads the passphrase and returns its spellings: the byte sequences that encode the same text
+// ([textfile.Spellings]). The NFC form comes first. saved is the index of the spelling that the
+// file itself contains. The caller clears the spellings.
 func (p passphraseKEK) load(ctx context.Context) (spellings [][]byte, saved int, err error) {
 	raw, err := readWithTimeout(ctx, p.path, readSecret)
 	if err != nil {
@@ -76,8 +79,8 @@ func (p passphraseKEK) load(ctx context.Context) (spellings [][]byte, saved int,
 	defer clear(text)
 	length := utf8.RuneCount(text)
 	if bytes.HasPrefix(raw, []byte(textfile.Mark)) {
-		// Count the byte-order mark as a character. Earlier releases did so, and the passphrases that they accepted must stay
-		// valid.
+		// Count the byte-order mark as a character. Earlier releases did so, and the passphrases
+		// that they accepted must stay valid.
 		length++
 	}
 	switch {
@@ -95,12 +98,14 @@ func (p passphraseKEK) load(ctx context.Context) (spellings [][]byte, saved int,
 	return spellings, max(0, saved), nil
 }
 
-// spelledAs returns the variant of a passphrase key whose ID is in ids. The same passphrase can have several byte encodings
-// (spellings), such as Unicode NFC and NFD, and each gives a different key and ID. If no spelling matches, or if kek is not a
-// passphrase, spelledAs returns kek unchanged.
+// spelledAs returns the variant of a passphrase key whose ID is in ids. The same passphrase can
+// have several byte encodings (spellings), such as Unicode NFC and NFD, and each gives a different
+// key and ID. If no spelling matches, or if kek is not a passphrase, spelledAs returns kek
+// unchanged.
 //
-// This is needed because earlier versions derived the key from the file's bytes without normalizing them. Such a key stays in
-// use under its old ID, so that members that run those versions can open every later keyring.
+// This is needed because earlier versions derived the key from the file's bytes without normalizing
+// them. Such a key stays in use under its old ID, so that members that run those versions can open
+// every later keyring.
 func spelledAs(ctx context.Context, kek KEK, clusterID string, ids ...string) KEK {
 	p, is := kek.(passphraseKEK)
 	if !is || !slices.ContainsFunc(ids, func(id string) bool { return Identity{ID: id}.Kind() == "passphrase" }) {
@@ -118,8 +123,9 @@ func spelledAs(ctx context.Context, kek KEK, clusterID string, ids ...string) KE
 	return kek
 }
 
-// withDerivedKey derives the key and its ID from the passphrase, and passes both to the callback. The derivation is cached until the
-// passphrase or the cluster ID changes. The callback must not keep the key.
+// withDerivedKey derives the key and its ID from the passphrase, and passes both to the callback.
+// The derivation is cached until the passphrase or the cluster ID changes. The callback must not
+// keep the key.
 func (p passphraseKEK) withDerivedKey(ctx context.Context, clusterID string, use func(key []byte, id string) error) error {
 	if clusterID == "" {
 		return fmt.Errorf("%w %s: %w", ErrKEK, p.path, errNoCluster)
@@ -130,7 +136,8 @@ func (p passphraseKEK) withDerivedKey(ctx context.Context, clusterID string, use
 	case <-ctx.Done():
 		return fmt.Errorf("%w %s: %w", ErrKEK, p.path, ctx.Err())
 	}
-	// Check the context again, because the select can take the lock even if the context has already ended.
+	// Check the context again, because the select can take the lock even if the context has already
+	// ended.
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("%w %s: %w", ErrKEK, p.path, err)
 	}
@@ -188,8 +195,8 @@ func (p passphraseKEK) Check(ctx context.Context) error {
 	return err
 }
 
-// Identify implements KEK. The ID is derived from the Argon2id output, so testing a guessed passphrase against the ID still
-// costs a full Argon2id run.
+// Identify implements KEK. The ID is derived from the Argon2id output, so testing a guessed
+// passphrase against the ID still costs a full Argon2id run.
 func (p passphraseKEK) Identify(ctx context.Context, clusterID string) (identity Identity, err error) {
 	err = p.withDerivedKey(ctx, clusterID, func(_ []byte, id string) error {
 		identity.ID = id

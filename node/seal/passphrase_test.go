@@ -91,8 +91,8 @@ func TestPassphrasesThatAreRefused(t *testing.T) {
 	require.ErrorIs(t, err, ErrKEK)
 }
 
-// The key is derived only once, because this needs much memory. Other callers wait for it until their
-// context ends.
+// The key is derived only once, because this needs much memory. Other callers wait for it until
+// their context ends.
 func TestPassphraseIsDerivedOnce(t *testing.T) {
 	t.Parallel()
 	kek := parsed(t, "passphrase:"+kekFile(t, testPhrase, 0o600)).(passphraseKEK)

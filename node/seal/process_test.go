@@ -15,7 +15,8 @@ import (
 // soon is the maximum wait for another process.
 const soon = 20 * time.Second
 
-// shortDir returns a folder with a short path, because the path of a socket is limited to 107 bytes.
+// shortDir returns a folder with a short path, because the path of a socket is limited to 107
+// bytes.
 func shortDir(t testing.TB) string {
 	t.Helper()
 	folder, err := os.MkdirTemp("", "ks") //nolint:usetesting // t.TempDir is too long

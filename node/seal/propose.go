@@ -11,8 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// encryptTries is how many times a command is attempted if the state machine keeps refusing it because its data key is
-// outdated.
+// encryptTries is how many times a command is attempted if the state machine keeps refusing it
+// because its data key is outdated.
 const encryptTries = 5
 
 const encryptRetryDelay = 100 * time.Millisecond
@@ -23,13 +23,14 @@ type Opener interface {
 	Keyring(view *fsm.View) (*Keyring, error)
 }
 
-// RestoreOf returns the number of restores in the history of this state. A command must carry this number if it contains
-// secrets or was computed from the keyring. The state machine refuses the command if another restore has happened since.
+// RestoreOf returns the number of restores in the history of this state. A command must carry this
+// number if it contains secrets or was computed from the keyring. The state machine refuses the
+// command if another restore has happened since.
 func RestoreOf(view *fsm.View) uint64 { return view.Meta().GetRestore().GetNumber() }
 
-// ProposeSealed calls build to create a command with encrypted secrets, and proposes that command. It calls build again if
-// the data key became outdated or a backup was restored in the meantime. The error wraps [node.ErrSealed], or comes from
-// build or from the proposal.
+// ProposeSealed calls build to create a command with encrypted secrets, and proposes that command.
+// It calls build again if the data key became outdated or a backup was restored in the meantime.
+// The error wraps [node.ErrSealed], or comes from build or from the proposal.
 func ProposeSealed(ctx context.Context, opener Opener, p Proposer, build func(*Keyring) (*fsmpb.Command, error)) (any, error) {
 	for tried := 1; ; tried++ {
 		view := p.View()

@@ -11,11 +11,13 @@ import (
 // keyringRecord is the keyring as it is stored in the state.
 type keyringRecord struct {
 	Version int `json:"version"`
-	// Wraps maps the ID of each key-encryption key to the copy of the root key that it has encrypted.
+	// Wraps maps the ID of each key-encryption key to the copy of the root key that it has
+	// encrypted.
 	Wraps map[string]wrappedRootKey `json:"wraps"`
 	// Keys holds the data keys, encrypted with the root key.
 	Keys []byte `json:"keys"`
-	// Removed lists the IDs of removed key-encryption keys, newest last, so that a leaked key is not added again by mistake.
+	// Removed lists the IDs of removed key-encryption keys, newest last, so that a leaked key is
+	// not added again by mistake.
 	Removed []string `json:"removed,omitempty"`
 }
 
@@ -34,8 +36,8 @@ func (w wrappedRootKey) identity(id string) Identity {
 	return Identity{ID: id, Public: w.Public, Version: w.Version}
 }
 
-// These are the format versions of the stored keyring. The first version lacks the fields wrap.Public, wrap.Version and
-// keyringRecord.Removed.
+// These are the format versions of the stored keyring. The first version lacks the fields
+// wrap.Public, wrap.Version and keyringRecord.Removed.
 const (
 	firstKeyring   = 1
 	keyringVersion = 2
@@ -86,12 +88,12 @@ func decodeFirstVersion(b []byte) (keyringRecord, error) {
 	return r, nil
 }
 
-// additionalData returns the additional authenticated data for encrypting the data keys. It protects the record's unencrypted
-// fields against tampering. It covers the cluster ID, r.Removed, and the ID, public key and version of each key-encryption
-// key.
+// additionalData returns the additional authenticated data for encrypting the data keys. It
+// protects the record's unencrypted fields against tampering. It covers the cluster ID, r.Removed,
+// and the ID, public key and version of each key-encryption key.
 //
-// Without this protection, an attacker who can write the record but lacks the root key could add their own public key. The
-// next root key would then be encrypted for the attacker too.
+// Without this protection, an attacker who can write the record but lacks the root key could add
+// their own public key. The next root key would then be encrypted for the attacker too.
 func (r keyringRecord) additionalData(clusterID string) []byte {
 	if r.Version == firstKeyring {
 		return encodeAdditionalData("data-keys", clusterID)

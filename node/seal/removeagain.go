@@ -8,8 +8,9 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// A restore brings back the backup's root key. Every key-encryption key that was removed since may have wrapped that root key, even
-// one that was added only after the backup. So the leader removes each of them again, which replaces the root key.
+// A restore brings back the backup's root key. Every key-encryption key that was removed since may
+// have wrapped that root key, even one that was added only after the backup. So the leader removes
+// each of them again, which replaces the root key.
 
 // Removals describes the removals of key-encryption keys that a state has seen.
 type Removals struct {
@@ -33,7 +34,8 @@ func (r Removals) Since(backup Removals) []string {
 	return ids
 }
 
-// WhyNotRemoved returns what keeps the leader from removing a key of [fsm.View.RemovedKEKs] again, or nil if nothing does.
+// WhyNotRemoved returns what keeps the leader from removing a key of [fsm.View.RemovedKEKs] again,
+// or nil if nothing does.
 func WhyNotRemoved(view *fsm.View, id string) error {
 	rec, err := decodeRecord(view.Secret(fsm.SecretKeyring).GetSealed())
 	if err != nil {
@@ -42,8 +44,9 @@ func WhyNotRemoved(view *fsm.View, id string) error {
 	return checkRemoval(view, rec, id, false)
 }
 
-// removeAgain removes the next key whose removal a restore has undone, and reports whether there was one. It never uses force: a
-// key that a member needs waits until an operator has added another.
+// removeAgain removes the next key whose removal a restore has undone, and reports whether there
+// was one. It never uses force: a key that a member needs waits until an operator has added
+// another.
 func (s *Sealer) removeAgain(ctx context.Context, p Proposer) (found bool, err error) {
 	view := p.View()
 	for _, id := range view.RemovedKEKs() {

@@ -72,7 +72,8 @@ func TestKeysThatWereRemovedAfterTheBackupAreRemovedAgain(t *testing.T) {
 	}
 }
 
-// The keyring is outside the state machine's table of safe sides, because only this package can read it.
+// The keyring is outside the state machine's table of safe sides, because only this package can
+// read it.
 func TestEveryFieldOfTheKeyringHasASafeSide(t *testing.T) {
 	t.Parallel()
 	sides := map[string]string{

@@ -24,8 +24,8 @@ func (s *solo) restore(data []byte, index uint64) {
 	s.do(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "n1-a"}))
 }
 
-// rotatedAfterBackup returns a cluster that rotated its data key after a backup, and a function that
-// restores the backup.
+// rotatedAfterBackup returns a cluster that rotated its data key after a backup, and a function
+// that restores the backup.
 func rotatedAfterBackup(t *testing.T, kek KEK) (s *solo, leader *Sealer, goBack func()) {
 	t.Helper()
 	s, leader = newSolo(t, kek)
@@ -39,8 +39,8 @@ func rotatedAfterBackup(t *testing.T, kek KEK) (s *solo, leader *Sealer, goBack 
 	return s, leader, func() { s.restore(data.Bytes(), view.Meta().GetAppliedIndex()) }
 }
 
-// A backup is restored between encrypting a secret and proposing it, and a new data key then gets the same
-// version. The proposal is refused, and the secret is encrypted again.
+// A backup is restored between encrypting a secret and proposing it, and a new data key then gets
+// the same version. The proposal is refused, and the secret is encrypted again.
 func TestSealedBeforeARestoreAndProposedAfterIt(t *testing.T) {
 	t.Parallel()
 	kek := kekOf(t, keyOf("a"))
@@ -72,8 +72,8 @@ func TestSealedBeforeARestoreAndProposedAfterIt(t *testing.T) {
 	require.Equal(t, "secret", string(plain))
 }
 
-// The same with a changed keyring, whose revision the restored keyring also reaches. Accepting it would
-// make the secrets of the restored state unreadable.
+// The same with a changed keyring, whose revision the restored keyring also reaches. Accepting it
+// would make the secrets of the restored state unreadable.
 func TestKeyringOfALostHistory(t *testing.T) {
 	t.Parallel()
 	s, leader := newSolo(t, kekOf(t, keyOf("a")))
@@ -100,8 +100,8 @@ func TestKeyringOfALostHistory(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// After a restore, new data keys get the versions of lost ones. A sealer that still has the lost ones must
-// not use them.
+// After a restore, new data keys get the versions of lost ones. A sealer that still has the lost
+// ones must not use them.
 func TestSealerAfterARestore(t *testing.T) {
 	t.Parallel()
 	kek := kekOf(t, keyOf("a"))

@@ -16,9 +16,10 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// Sealer keeps the keyring open on one node. Opening a keyring needs a key-encryption key (KEK) and may be slow, so
-// [Sealer.Run] does it in the background. [Sealer.Keyring] only reads memory. It compares the keyring record in the caller's
-// view with the records that the sealer knows, and the first state that matches decides its result:
+// Sealer keeps the keyring open on one node. Opening a keyring needs a key-encryption key (KEK) and
+// may be slow, so [Sealer.Run] does it in the background. [Sealer.Keyring] only reads memory. It
+// compares the keyring record in the caller's view with the records that the sealer knows, and the
+// first state that matches decides its result:
 //
 //	state        the view's record                                          result
 //	no keyring   does not exist                                             sealed
@@ -30,23 +31,27 @@ import (
 //
 // The transitions are:
 //
-//   - A new record leads to prepared on the node that proposed it as a change, provided that one of the node's KEKs wraps
-//     its root key. The first call of Keyring then moves to open without using a KEK.
-//   - Any other new record leads to changed. It leads to opening instead if no keyring was open yet, or after a restore.
-//   - [Sealer.Open] moves from changed, opening or failed to open if a KEK opens the record, and to failed otherwise. Run
-//     retries a failed record.
+//   - A new record leads to prepared on the node that proposed it as a change, provided that one of
+//     the node's KEKs wraps its root key. The first call of Keyring then moves to open without
+//     using a KEK.
+//   - Any other new record leads to changed. It leads to opening instead if no keyring was open
+//     yet, or after a restore.
+//   - [Sealer.Open] moves from changed, opening or failed to open if a KEK opens the record, and to
+//     failed otherwise. Run retries a failed record.
 //
 // The invariants are:
 //
-//   - A node stays open while its KEKs are unavailable, until the record changes or the node restarts.
-//   - The previous keyring never stands in for a different record after a restore, because the restored history can use the
-//     same version numbers for other data keys.
+//   - A node stays open while its KEKs are unavailable, until the record changes or the node
+//     restarts.
+//   - The previous keyring never stands in for a different record after a restore, because the
+//     restored history can use the same version numbers for other data keys.
 //   - A Keyring that was returned is never modified, so callers can use it without a lock.
 //   - mu is never held while a KEK is used.
 type Sealer struct {
 	keks []KEK
 	log  *slog.Logger
-	// The data key is rotated after maxUses encryptions, or when it is maxAge old. The age is measured in cluster time.
+	// The data key is rotated after maxUses encryptions, or when it is maxAge old. The age is
+	// measured in cluster time.
 	maxUses uint64
 	maxAge  time.Duration
 
@@ -58,19 +63,22 @@ type Sealer struct {
 	restores uint64
 	// ringRecord is the record from which ring was opened.
 	ringRecord []byte
-	// tried is the keyring record that the sealer last tried to open. failure is the error of that attempt, or nil.
+	// tried is the keyring record that the sealer last tried to open. failure is the error of that
+	// attempt, or nil.
 	tried   []byte
 	failure error
-	// unusable says why no KEK is available to create the first keyring. It is meaningful only if checked is true.
+	// unusable says why no KEK is available to create the first keyring. It is meaningful only if
+	// checked is true.
 	unusable error
 	checked  bool
-	// prepared is the last keyring that this node proposed, or nil. Once it is committed, it can be used without decrypting
-	// it.
+	// prepared is the last keyring that this node proposed, or nil. Once it is committed, it can be
+	// used without decrypting it.
 	prepared *preparedKeyring
-	// identities has one entry for each key in keks: its last known identity. An entry is empty if the key was never
-	// identified.
+	// identities has one entry for each key in keks: its last known identity. An entry is empty if
+	// the key was never identified.
 	identities []Identity
-	// unavailable has one entry for each key in keks: the error from the last check of that key, or nil.
+	// unavailable has one entry for each key in keks: the error from the last check of that key, or
+	// nil.
 	unavailable []error
 }
 
@@ -81,15 +89,16 @@ type preparedKeyring struct {
 }
 
 const (
-	// defaultMaxUses is the number of encryptions after which a data key is rotated. It is half of the safe limit: with random
-	// nonces, one AES-GCM key can encrypt 2^32 messages.
+	// defaultMaxUses is the number of encryptions after which a data key is rotated. It is half of
+	// the safe limit: with random nonces, one AES-GCM key can encrypt 2^32 messages.
 	defaultMaxUses = 1 << 31
 	defaultMaxAge  = 90 * 24 * time.Hour
 
 	// The delay between two attempts to open the keyring doubles from retryFirst to retryMax.
 	retryFirst = 500 * time.Millisecond
 	retryMax   = 15 * time.Second
-	// checkInterval is the time between two checks of the key-encryption keys while the node is unsealed.
+	// checkInterval is the time between two checks of the key-encryption keys while the node is
+	// unsealed.
 	checkInterval = 30 * time.Second
 )
 
@@ -110,8 +119,8 @@ var (
 	errOpening   = fmt.Errorf("%w: opening the keyring", node.ErrSealed)
 )
 
-// Usable implements node.Sealer. It reports whether this node can decrypt the state's secrets, and if not, why. Before the
-// cluster has a keyring, it reports whether this node could create one.
+// Usable implements node.Sealer. It reports whether this node can decrypt the state's secrets, and
+// if not, why. Before the cluster has a keyring, it reports whether this node could create one.
 func (s *Sealer) Usable(view *fsm.View) (string, bool) {
 	_, err := s.Keyring(view)
 	if errors.Is(err, errNoKeyring) {
@@ -128,11 +137,13 @@ func (s *Sealer) Usable(view *fsm.View) (string, bool) {
 	return "", true
 }
 
-// Keyring returns the decrypted keyring of this state. The error wraps [node.ErrSealed] and says why it is not available.
+// Keyring returns the decrypted keyring of this state. The error wraps [node.ErrSealed] and says
+// why it is not available.
 //
-// After the keyring changes, decrypting the new one takes a moment. Meanwhile Keyring returns the previous keyring, provided
-// that it can decrypt all stored secrets. The caller may then encrypt a new secret with an outdated data key. That is safe:
-// either the state machine refuses the secret, or it is re-encrypted later.
+// After the keyring changes, decrypting the new one takes a moment. Meanwhile Keyring returns the
+// previous keyring, provided that it can decrypt all stored secrets. The caller may then encrypt a
+// new secret with an outdated data key. That is safe: either the state machine refuses the secret,
+// or it is re-encrypted later.
 func (s *Sealer) Keyring(view *fsm.View) (*Keyring, error) {
 	record := view.Secret(fsm.SecretKeyring).GetSealed()
 	s.mu.Lock()
@@ -167,8 +178,8 @@ func (s *Sealer) setOpened(view *fsm.View, record []byte, ring *Keyring) {
 	s.prepared = nil
 }
 
-// Open opens the keyring of this state, unless it is already open. If the state has no keyring, Open checks whether a
-// key-encryption key is available.
+// Open opens the keyring of this state, unless it is already open. If the state has no keyring,
+// Open checks whether a key-encryption key is available.
 func (s *Sealer) Open(ctx context.Context, view *fsm.View) error {
 	record := view.Secret(fsm.SecretKeyring).GetSealed()
 	clusterID := view.Meta().GetClusterId()
@@ -215,14 +226,16 @@ func (s *Sealer) checkKeys(ctx context.Context) error {
 	return joinOnOneLine(failures)
 }
 
-// Identities returns the last known identities of this node's key-encryption keys. It omits keys that were never available.
+// Identities returns the last known identities of this node's key-encryption keys. It omits keys
+// that were never available.
 func (s *Sealer) Identities() []Identity {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(s.identities), func(i Identity) bool { return i.ID == "" })
 }
 
-// Announced returns [Sealer.Identities] in the form in which this node announces them to the other members.
+// Announced returns [Sealer.Identities] in the form in which this node announces them to the other
+// members.
 func (s *Sealer) Announced() []*fsmpb.KeyEncryptionKey {
 	identities := s.Identities()
 	list := make([]*fsmpb.KeyEncryptionKey, len(identities))
@@ -254,7 +267,8 @@ func (s *Sealer) identify(ctx context.Context, view *fsm.View) {
 	}
 }
 
-// Run opens the keyring whenever it changes, until the context ends. It retries failures with exponential backoff.
+// Run opens the keyring whenever it changes, until the context ends. It retries failures with
+// exponential backoff.
 func (s *Sealer) Run(ctx context.Context, views func() *fsm.View) error {
 	retry := sleep.Backoff{First: retryFirst, Max: retryMax}
 	loggedState := ""
@@ -274,8 +288,8 @@ func (s *Sealer) Run(ctx context.Context, views func() *fsm.View) error {
 		}
 		loggedUnavailable = s.logUnavailable(ctx, err, loggedUnavailable)
 		if view.Meta().GetClusterId() == "" {
-			// identify needs the cluster ID, which is not set yet. Setting it does not trigger the watch on secrets that
-			// wakes this loop, so poll at a short interval.
+			// identify needs the cluster ID, which is not set yet. Setting it does not trigger the
+			// watch on secrets that wakes this loop, so poll at a short interval.
 			pause = min(pause, retryFirst)
 		}
 		timer, cancel := context.WithTimeout(ctx, pause)
@@ -287,8 +301,8 @@ func (s *Sealer) Run(ctx context.Context, views func() *fsm.View) error {
 	return nil
 }
 
-// logState logs when the node becomes unsealed, or sealed for a new reason. To detect a change, it takes the previous call's
-// result as its last argument.
+// logState logs when the node becomes unsealed, or sealed for a new reason. To detect a change, it
+// takes the previous call's result as its last argument.
 func (s *Sealer) logState(ctx context.Context, err error, before string) string {
 	now := ""
 	if err != nil {

@@ -98,8 +98,8 @@ func TestSealerOpensOnce(t *testing.T) {
 	require.ErrorIs(t, err, ErrOpen)
 }
 
-// A node that replays its log opens an outdated keyring, with which it could not decrypt current secrets.
-// It must not lead until it has opened the latest one.
+// A node that replays its log opens an outdated keyring, with which it could not decrypt current
+// secrets. It must not lead until it has opened the latest one.
 func TestSealerThatIsBehind(t *testing.T) {
 	t.Parallel()
 	kek := kekOf(t, keyOf("a"))
@@ -167,7 +167,8 @@ func TestSealerThatCanNotOpen(t *testing.T) {
 			reason, ok := v.Usable(state)
 			require.False(t, ok)
 			require.Contains(t, reason, "sealed")
-			require.NoError(t, os.WriteFile(path, []byte(keyOf("a")), 0o600)) // corrected while running
+			// corrected while running
+			require.NoError(t, os.WriteFile(path, []byte(keyOf("a")), 0o600))
 			require.NoError(t, v.Open(t.Context(), state))
 			_, err = v.Keyring(state)
 			require.NoError(t, err)
@@ -227,7 +228,8 @@ func TestControllerCreatesTheKeyring(t *testing.T) {
 	t.Parallel()
 	v := NewSealer(nil, kekOf(t, keyOf("a")))
 	rival := NewSealer(nil, kekOf(t, keyOf("a")))
-	n := lead(t, t.TempDir(), v, v.Controller(), rival.Controller()) // two concurrent controllers, as after a change of leader
+	// two concurrent controllers, as after a change of leader
+	n := lead(t, t.TempDir(), v, v.Controller(), rival.Controller())
 	ring, err := v.Keyring(n.View())
 	require.NoError(t, err)
 	require.NoError(t, rival.Open(t.Context(), n.View()))
@@ -264,7 +266,8 @@ func TestKeyringOutlivesARestart(t *testing.T) {
 	require.NoError(t, n.Close())
 
 	searched := 0
-	require.NoError(t, filepath.WalkDir(folder, func(path string, e fs.DirEntry, err error) error { // the keys are encrypted on disk
+	require.NoError(t, filepath.WalkDir(folder, func(path string, e fs.DirEntry, err error) error {
+		// the keys are encrypted on disk
 		if err != nil || !e.Type().IsRegular() {
 			return err
 		}

@@ -14,12 +14,13 @@ import (
 // errDestroyed says that a secret was used after it was destroyed.
 var errDestroyed = errors.New("secret was cleared from memory")
 
-// secretBytes holds a short secret in memory pages of its own, outside of Go's heap. Where the system allows it, the pages
-// are locked against swapping and excluded from core dumps ([harden.NewPages]). A secretBytes prints as redacted, and is
-// safe for concurrent use.
+// secretBytes holds a short secret in memory pages of its own, outside of Go's heap. Where the
+// system allows it, the pages are locked against swapping and excluded from core dumps
+// ([harden.NewPages]). A secretBytes prints as redacted, and is safe for concurrent use.
 type secretBytes struct{ inner *secretPages }
 
-// secretPages holds the secret behind a pointer, so that printing a struct that contains a secretBytes shows only an address.
+// secretPages holds the secret behind a pointer, so that printing a struct that contains a
+// secretBytes shows only an address.
 type secretPages struct {
 	mu    sync.RWMutex
 	bytes []byte // bytes is nil after destroy.
@@ -37,8 +38,9 @@ func takeSecret(secret []byte) *secretBytes {
 	return s
 }
 
-// use passes the secret to the callback and returns the callback's error. The callback must not keep or modify the secret. A
-// concurrent destroy waits until the callback has returned. If the secret was already destroyed, the error is errDestroyed.
+// use passes the secret to the callback and returns the callback's error. The callback must not
+// keep or modify the secret. A concurrent destroy waits until the callback has returned. If the
+// secret was already destroyed, the error is errDestroyed.
 func (s *secretBytes) use(do func(secret []byte) error) error {
 	s.inner.mu.RLock()
 	defer s.inner.mu.RUnlock()
@@ -50,7 +52,8 @@ func (s *secretBytes) use(do func(secret []byte) error) error {
 	return err
 }
 
-// destroy waits until the secret is not in use, then clears it and frees its pages. It can be called repeatedly.
+// destroy waits until the secret is not in use, then clears it and frees its pages. It can be
+// called repeatedly.
 func (s *secretBytes) destroy() {
 	s.inner.mu.Lock()
 	defer s.inner.mu.Unlock()

@@ -18,11 +18,13 @@ const (
 	fileTimeout = 10 * time.Second
 )
 
-// readLocks holds one lock per file path, so that only one read of a file runs at a time. Each read that hangs would otherwise
-// block another thread. A lock is a channel of capacity 1, which is full during the read.
+// readLocks holds one lock per file path, so that only one read of a file runs at a time. Each read
+// that hangs would otherwise block another thread. A lock is a channel of capacity 1, which is full
+// during the read.
 var readLocks sync.Map
 
-// readWithTimeout reads a file by running the callback in a goroutine. It gives up after fileTimeout, or when the context ends.
+// readWithTimeout reads a file by running the callback in a goroutine. It gives up after
+// fileTimeout, or when the context ends.
 func readWithTimeout(ctx context.Context, path string, read func(path string) ([]byte, error)) ([]byte, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, fileTimeout, fmt.Errorf("the file system did not answer within %v", fileTimeout))
 	defer cancel()
@@ -55,8 +57,8 @@ func readWithTimeout(ctx context.Context, path string, read func(path string) ([
 	}
 }
 
-// readSecret reads a small file, and rejects it if it is accessible to all users. The caller clears the result. Errors
-// contain the path, but nothing of the content.
+// readSecret reads a small file, and rejects it if it is accessible to all users. The caller clears
+// the result. Errors contain the path, but nothing of the content.
 func readSecret(path string) ([]byte, error) {
 	// O_NONBLOCK keeps the call from blocking if the path is a named pipe.
 	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)

@@ -12,8 +12,8 @@ import (
 	"github.com/google/go-tpm/tpm2/transport"
 )
 
-// tpmTimeout bounds one use of a TPM, which takes several commands. The slowest command creates the primary key and takes up
-// to a second.
+// tpmTimeout bounds one use of a TPM, which takes several commands. The slowest command creates the
+// primary key and takes up to a second.
 const tpmTimeout = 10 * time.Second
 
 // tpmKEK is a P-256 key that a TPM 2.0 derives from its owner seed and a fixed template, so
@@ -22,8 +22,8 @@ type tpmKEK struct {
 	// device is the path of a device, or unix:PATH for the socket of a software TPM.
 	device  string
 	timeout time.Duration
-	// busy is a lock. It is a channel so that a context can cancel the wait. Only one goroutine may use the TPM at a time,
-	// because a TPM has memory for only a few keys.
+	// busy is a lock. It is a channel so that a context can cancel the wait. Only one goroutine may
+	// use the TPM at a time, because a TPM has memory for only a few keys.
 	busy chan struct{}
 }
 
@@ -75,7 +75,8 @@ func (t tpmKEK) withLock(ctx context.Context, use func() error) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	// Check the context again, because the select can take the lock even if the context has already ended.
+	// Check the context again, because the select can take the lock even if the context has already
+	// ended.
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -120,8 +121,8 @@ func (k *loadedKey) Curve() ecdh.Curve { return ecdh.P256() }
 // PublicKey implements ecdh.KeyExchanger.
 func (k *loadedKey) PublicKey() *ecdh.PublicKey { return k.point }
 
-// ECDH implements ecdh.KeyExchanger. The TPM performs the key exchange. Its response is encrypted with a session key, so
-// that the shared secret cannot be read on the bus.
+// ECDH implements ecdh.KeyExchanger. The TPM performs the key exchange. Its response is encrypted
+// with a session key, so that the shared secret cannot be read on the bus.
 func (k *loadedKey) ECDH(theirs *ecdh.PublicKey) ([]byte, error) {
 	// The encoding is uncompressed: the byte 4, then x, then y.
 	point := theirs.Bytes()
@@ -157,8 +158,8 @@ func (t tpmKEK) Check(ctx context.Context) error {
 	return t.withLoadedKey(ctx, func(*loadedKey) error { return nil })
 }
 
-// Identify implements KEK. The ID is the SHA-256 hash of the key's public area (TPMT_PUBLIC). The TPM derives its own name
-// for the key from the same hash.
+// Identify implements KEK. The ID is the SHA-256 hash of the key's public area (TPMT_PUBLIC). The
+// TPM derives its own name for the key from the same hash.
 func (t tpmKEK) Identify(ctx context.Context, _ string) (identity Identity, err error) {
 	err = t.withLoadedKey(ctx, func(key *loadedKey) error {
 		identity = tpmIdentity(key.point)

@@ -19,8 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A root key can be wrapped for another machine with its TPM's public key. Only that TPM can unwrap it,
-// also after a restart.
+// A root key can be wrapped for another machine with its TPM's public key. Only that TPM can unwrap
+// it, also after a restart.
 func TestWrapForAnotherTPM(t *testing.T) {
 	t.Parallel()
 	folder := shortDir(t)
@@ -247,8 +247,8 @@ func TestTPMIsNoKMSPlugin(t *testing.T) {
 	require.ErrorIs(t, wrong.Check(t.Context()), ErrKEK, "another service behind the socket")
 }
 
-// One keyring for all kinds of keys: each can open it alone. For a TPM that is added later, the root key
-// is wrapped with its public key.
+// One keyring for all kinds of keys: each can open it alone. For a TPM that is added later, the
+// root key is wrapped with its public key.
 func TestKeyringOfAllKinds(t *testing.T) {
 	t.Parallel()
 	kinds := everyKind(t)

@@ -13,8 +13,8 @@ import (
 // tpmPoll is the time in milliseconds between two checks of the context.
 const tpmPoll = 50
 
-// openDevice opens a device of the kernel's TPM driver. It uses non-blocking mode and poll(2), so that the wait for a
-// response can end with the context.
+// openDevice opens a device of the kernel's TPM driver. It uses non-blocking mode and poll(2), so
+// that the wait for a response can end with the context.
 func openDevice(ctx context.Context, path string) (transport.TPMCloser, error) {
 	info, err := os.Stat(path)
 	if err != nil {

@@ -28,8 +28,8 @@ func answerOf(code tpm2.TPMRC) []byte {
 	return binary.BigEndian.AppendUint32(b, uint32(code))
 }
 
-// The kernel's driver requires one write per command, then polling, then one read. Commands to a busy TPM
-// are repeated.
+// The kernel's driver requires one write per command, then polling, then one read. Commands to a
+// busy TPM are repeated.
 func TestDevice(t *testing.T) {
 	t.Parallel()
 	d, tpm := pipes(t, t.Context())

@@ -17,8 +17,8 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// tpmHeaderBytes is the size of a TPM response's header, and tpmMaxAnswerBytes is the maximum size of a response, both in bytes. The header
-// consists of a tag, the total length and a response code.
+// tpmHeaderBytes is the size of a TPM response's header, and tpmMaxAnswerBytes is the maximum size
+// of a response, both in bytes. The header consists of a tag, the total length and a response code.
 const (
 	tpmHeaderBytes    = 10
 	tpmMaxAnswerBytes = 4096
@@ -26,7 +26,8 @@ const (
 
 var errTPMAnswer = errors.New("invalid TPM response")
 
-// openTPM opens a TPM, and waits if another process is using it. Commands to the TPM are abandoned when the context ends.
+// openTPM opens a TPM, and waits if another process is using it. Commands to the TPM are abandoned
+// when the context ends.
 func openTPM(ctx context.Context, device string) (transport.TPMCloser, error) {
 	open := openDevice
 	path, socket := strings.CutPrefix(device, "unix:")

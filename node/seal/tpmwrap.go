@@ -16,13 +16,15 @@ const (
 	// coordinateBytes is the size of a P-256 coordinate in bytes.
 	coordinateBytes = 32
 	tpmWrapVersion  = 1
-	// tpmWrapHeaderBytes is the size of what precedes the ciphertext: the version byte and HPKE's encapsulated key.
+	// tpmWrapHeaderBytes is the size of what precedes the ciphertext: the version byte and HPKE's
+	// encapsulated key.
 	tpmWrapHeaderBytes = 1 + 1 + 2*coordinateBytes
 )
 
-// tpmTemplate returns the template from which the TPM derives the key. The key is created in the TPM, cannot leave it, and
-// only decrypts. It is unrestricted, as ECDH requires. The template's Unique field makes the key differ from the storage
-// root key that all programs share. Any change to the template gives a different key.
+// tpmTemplate returns the template from which the TPM derives the key. The key is created in the
+// TPM, cannot leave it, and only decrypts. It is unrestricted, as ECDH requires. The template's
+// Unique field makes the key differ from the storage root key that all programs share. Any change
+// to the template gives a different key.
 func tpmTemplate() tpm2.TPMTPublic {
 	ours := sha256.Sum256([]byte("keysteward key-encryption key, version 1"))
 	return tpmPublic(ours[:], make([]byte, coordinateBytes))
@@ -49,13 +51,15 @@ func tpmPublic(x, y []byte) tpm2.TPMTPublic {
 	}
 }
 
-// publicArea returns the public area (TPMT_PUBLIC) for a public key, encoded in the same way as by a TPM.
+// publicArea returns the public area (TPMT_PUBLIC) for a public key, encoded in the same way as by
+// a TPM.
 func publicArea(point *ecdh.PublicKey) []byte {
 	b := point.Bytes()
 	return tpm2.Marshal(tpmPublic(b[1:1+coordinateBytes], b[1+coordinateBytes:]))
 }
 
-// pointOf extracts the public key from a TPM's public area. It fails unless all other fields of the area match the template.
+// pointOf extracts the public key from a TPM's public area. It fails unless all other fields of the
+// area match the template.
 func pointOf(public *tpm2.TPMTPublic) (*ecdh.PublicKey, error) {
 	unique, err := public.Unique.ECC()
 	if err != nil {
@@ -79,17 +83,19 @@ func pointOf(public *tpm2.TPMTPublic) (*ecdh.PublicKey, error) {
 	return point, nil
 }
 
-// tpmIdentity returns the identity of the TPM key with this public key. The operator approves a key by its ID, so the ID is a
-// hash of the whole public area (TPMT_PUBLIC), including the key's attributes.
+// tpmIdentity returns the identity of the TPM key with this public key. The operator approves a key
+// by its ID, so the ID is a hash of the whole public area (TPMT_PUBLIC), including the key's
+// attributes.
 func tpmIdentity(point *ecdh.PublicKey) Identity {
 	public := publicArea(point)
 	sum := sha256.Sum256(public)
 	return Identity{ID: "tpm:" + hex.EncodeToString(sum[:]), Public: public}
 }
 
-// tpmPointOf returns the public key that another node announced. It checks that the announced public area matches the
-// template, that its point is on the curve, and that its hash matches the ID. It cannot prove that the private key is in a
-// TPM; the operator confirms that by adding the key.
+// tpmPointOf returns the public key that another node announced. It checks that the announced
+// public area matches the template, that its point is on the curve, and that its hash matches the
+// ID. It cannot prove that the private key is in a TPM; the operator confirms that by adding the
+// key.
 func tpmPointOf(to Identity) (*ecdh.PublicKey, error) {
 	public := to.Public
 	// The public area ends with the two coordinates, each preceded by a length of two bytes.
@@ -108,7 +114,8 @@ func tpmPointOf(to Identity) (*ecdh.PublicKey, error) {
 	return point, nil
 }
 
-// basePoint returns the generator of P-256. It serves as a sample point to compute the length of a public area.
+// basePoint returns the generator of P-256. It serves as a sample point to compute the length of a
+// public area.
 func basePoint() *ecdh.PublicKey {
 	one := make([]byte, coordinateBytes)
 	one[coordinateBytes-1] = 1
@@ -121,8 +128,8 @@ func basePoint() *ecdh.PublicKey {
 
 func tpmInfo(id string) []byte { return encodeAdditionalData("keysteward tpm key-encryption key", id) }
 
-// wrapForTPM encrypts for a TPM key with HPKE (RFC 9180, base mode), using DHKEM(P-256, HKDF-SHA256), HKDF-SHA256 and
-// AES-256-GCM.
+// wrapForTPM encrypts for a TPM key with HPKE (RFC 9180, base mode), using DHKEM(P-256,
+// HKDF-SHA256), HKDF-SHA256 and AES-256-GCM.
 func wrapForTPM(to Identity, plaintext, additional []byte) ([]byte, error) {
 	point, err := tpmPointOf(to)
 	if err != nil {

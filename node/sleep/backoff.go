@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Backoff computes the pauses between attempts. The first pause is First, and each further one is twice as long, up to Max.
+// Backoff computes the pauses between attempts. The first pause is First, and each further one is
+// twice as long, up to Max.
 type Backoff struct {
 	First, Max time.Duration
 
@@ -30,7 +31,8 @@ func (b *Backoff) Next() time.Duration {
 // Reset forgets the failures.
 func (b *Backoff) Reset() { b.failures = 0 }
 
-// Jitter shortens a pause at random by up to half, so that callers that failed together do not retry together.
+// Jitter shortens a pause at random by up to half, so that callers that failed together do not
+// retry together.
 func Jitter(pause time.Duration) time.Duration {
 	return pause/2 + rand.N(pause/2+1) //nolint:gosec // no secret
 }

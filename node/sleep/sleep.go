@@ -1,4 +1,5 @@
-// Package sleep waits for a time, unless a context ends first, and computes the pauses between attempts.
+// Package sleep waits for a time, unless a context ends first, and computes the pauses between
+// attempts.
 package sleep
 
 import (
@@ -6,7 +7,8 @@ import (
 	"time"
 )
 
-// For waits for the duration d and returns nil. If the context ends first, For returns the context's error.
+// For waits for the duration d and returns nil. If the context ends first, For returns the
+// context's error.
 func For(ctx context.Context, d time.Duration) error {
 	if UnlessCalled(ctx, d, nil) {
 		return nil
@@ -14,8 +16,8 @@ func For(ctx context.Context, d time.Duration) error {
 	return ctx.Err()
 }
 
-// UnlessCalled waits until the duration d has passed, the context ends, or the given channel is signaled. The channel may be
-// nil. It reports whether the whole duration has passed.
+// UnlessCalled waits until the duration d has passed, the context ends, or the given channel is
+// signaled. The channel may be nil. It reports whether the whole duration has passed.
 func UnlessCalled(ctx context.Context, d time.Duration, called <-chan struct{}) (byTime bool) {
 	select {
 	case <-time.After(d):

@@ -25,7 +25,8 @@ func (v Values) Equal(other Values) bool {
 	return true
 }
 
-// Create atomically replaces the store with a new one that has these values. It reads the new file back before it renames it.
+// Create atomically replaces the store with a new one that has these values. It reads the new file
+// back before it renames it.
 func Create(dataDir string, values Values) error {
 	path := filepath.Join(dataDir, File)
 	unfinished := path + atomicfile.Suffix

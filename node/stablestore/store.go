@@ -40,8 +40,9 @@ type Store struct {
 
 var _ raft.StableStore = (*Store)(nil)
 
-// Open opens the store of a data folder. The store must exist; see [Create]. Every value is first written to a second store,
-// which is passed as copied. The callback fail receives the error of the first failed write, and of every failed read.
+// Open opens the store of a data folder. The store must exist; see [Create]. Every value is first
+// written to a second store, which is passed as copied. The callback fail receives the error of the
+// first failed write, and of every failed read.
 func Open(dataDir string, copied raft.StableStore, fail func(error)) (*Store, error) {
 	s := &Store{path: filepath.Join(dataDir, File), copy: copied, fail: fail}
 	if err := checkExists(s.path); err != nil {
@@ -52,7 +53,8 @@ func Open(dataDir string, copied raft.StableStore, fail func(error)) (*Store, er
 	return s, err
 }
 
-// checkExists returns an error if the file is missing or empty, because bolt would silently initialize such a file.
+// checkExists returns an error if the file is missing or empty, because bolt would silently
+// initialize such a file.
 func checkExists(path string) error {
 	info, err := os.Stat(path)
 	switch {
@@ -129,7 +131,8 @@ func (s *Store) GetUint64(name []byte) (uint64, error) {
 	return raftlog.Number(name, value)
 }
 
-// Close closes the file. The second store, which was passed to [Open] to hold a copy of the values, stays open.
+// Close closes the file. The second store, which was passed to [Open] to hold a copy of the values,
+// stays open.
 func (s *Store) Close() error {
 	if s.db == nil {
 		return nil
@@ -137,8 +140,8 @@ func (s *Store) Close() error {
 	return catchPanic(s.path, s.db.Close)
 }
 
-// catchPanic runs the callback, and adds the file's name to any error. It also turns panics and memory faults into errors,
-// because bolt causes them when it reads a damaged file.
+// catchPanic runs the callback, and adds the file's name to any error. It also turns panics and
+// memory faults into errors, because bolt causes them when it reads a damaged file.
 func catchPanic(path string, do func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

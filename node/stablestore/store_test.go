@@ -119,7 +119,8 @@ func TestStoreThatCannotBeCreatedLeavesTheOldOne(t *testing.T) {
 	require.Equal(t, voted(2), had)
 }
 
-// With any damage to the file, nothing panics, the error names the file, and no wrong value is returned.
+// With any damage to the file, nothing panics, the error names the file, and no wrong value is
+// returned.
 func TestDamageIsFound(t *testing.T) {
 	t.Parallel()
 	whole := t.TempDir()

@@ -11,10 +11,11 @@ import (
 	"github.com/keysteward/keysteward/node/raftlog"
 )
 
-// keyVote names the record with the term of a vote, in termBytes bytes, and then its candidate. One record saves two syncs, because
-// raft-boltdb writes each in its own transaction.
+// keyVote names the record with the term of a vote, in termBytes bytes, and then its candidate. One
+// record saves two syncs, because raft-boltdb writes each in its own transaction.
 //
-// Version 0.5.0 and older read only the two separate values. They find these older than the copy, and rebuild the file from it.
+// Version 0.5.0 and older read only the two separate values. They find these older than the copy,
+// and rebuild the file from it.
 const (
 	keyVote   = "LastVote"
 	termBytes = 8
@@ -32,7 +33,8 @@ func (s *Store) SetVote(term uint64, candidate []byte) error {
 	return s.setRecord([]byte(keyVote), append(binary.BigEndian.AppendUint64(nil, term), candidate...))
 }
 
-// get returns a value. A part of the vote comes from the record keyVote, unless the separate values have a later term.
+// get returns a value. A part of the vote comes from the record keyVote, unless the separate values
+// have a later term.
 func get(path string, db *raftboltdb.BoltStore, name []byte) ([]byte, error) {
 	if string(name) != raftlog.KeyLastVoteTerm && string(name) != raftlog.KeyLastVoteCand {
 		return getRecord(path, db, name)

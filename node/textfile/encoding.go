@@ -23,8 +23,8 @@ type encoding struct {
 	order binary.ByteOrder
 }
 
-// encodingOf detects the encoding from the byte-order mark, and assumes UTF-8 if there is none. It needs the first four
-// bytes of the text.
+// encodingOf detects the encoding from the byte-order mark, and assumes UTF-8 if there is none. It
+// needs the first four bytes of the text.
 func encodingOf(start []byte) encoding {
 	for _, e := range [...]encoding{
 		// UTF-32 comes first, because its little-endian mark begins with the mark of UTF-16.
@@ -72,8 +72,8 @@ func (e *encoding) next(src []byte) (r rune, size int) {
 	return r, 4
 }
 
-// decoder converts one text to UTF-8 and rejects invalid bytes. The decoders of x/text would replace them silently, which
-// would change a secret.
+// decoder converts one text to UTF-8 and rejects invalid bytes. The decoders of x/text would
+// replace them silently, which would change a secret.
 type decoder struct {
 	transform.NopResetter
 	encoding
@@ -84,10 +84,12 @@ type decoder struct {
 	lines     int
 }
 
-// NewReader returns a reader that converts a stream of any length to UTF-8 with LF line endings, as [Document] does.
+// NewReader returns a reader that converts a stream of any length to UTF-8 with LF line endings, as
+// [Document] does.
 func NewReader(r io.Reader) io.Reader { return transform.NewReader(r, &decoder{unixLines: true}) }
 
-// all decodes a complete text. It allocates its buffer only once, so that no stray copy of a secret stays in memory.
+// all decodes a complete text. It allocates its buffer only once, so that no stray copy of a secret
+// stays in memory.
 func (d *decoder) all(raw []byte) ([]byte, error) {
 	// Two bytes of UTF-16 need up to three bytes in UTF-8.
 	text := make([]byte, len(raw)*3/2+utf8.UTFMax)

@@ -7,8 +7,9 @@ import (
 	"fmt"
 )
 
-// PEM converts the content of a certificate or key file to the form that package pem expects, and returns it in a new slice.
-// Comments between the blocks can be in any code page (RFC 7468). Errors wrap ErrEncoding.
+// PEM converts the content of a certificate or key file to the form that package pem expects, and
+// returns it in a new slice. Comments between the blocks can be in any code page (RFC 7468). Errors
+// wrap ErrEncoding.
 func PEM(raw []byte) ([]byte, error) {
 	text, err := Document(raw)
 	defer clear(text)
@@ -22,14 +23,17 @@ func PEM(raw []byte) ([]byte, error) {
 	default:
 		return nil, err
 	}
-	// Remove all byte-order marks. Concatenated files can have one before each block, and package pem would skip those blocks.
+	// Remove all byte-order marks. Concatenated files can have one before each block, and package
+	// pem would skip those blocks.
 	return bytes.ReplaceAll(text, []byte(Mark), nil), nil
 }
 
-// ReadPEM reads a file of at most MaxDocument bytes and decodes it with [PEM]. Errors name the file.
+// ReadPEM reads a file of at most MaxDocument bytes and decodes it with [PEM]. Errors name the
+// file.
 func ReadPEM(name string) ([]byte, error) { return readWith(name, PEM) }
 
-// ReadAuthorities reads the certificate authorities in a PEM file, which must contain at least one certificate.
+// ReadAuthorities reads the certificate authorities in a PEM file, which must contain at least one
+// certificate.
 func ReadAuthorities(name string) (*x509.CertPool, error) {
 	text, err := ReadPEM(name)
 	if err != nil {
@@ -42,7 +46,8 @@ func ReadAuthorities(name string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// ReadKeyPair loads a certificate and its private key from PEM files, in any encoding that [PEM] accepts.
+// ReadKeyPair loads a certificate and its private key from PEM files, in any encoding that [PEM]
+// accepts.
 func ReadKeyPair(certificateFile, keyFile string) (tls.Certificate, error) {
 	certificate, err := ReadPEM(certificateFile)
 	if err != nil {

@@ -7,9 +7,10 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Spellings returns the distinct byte sequences that can represent this password. A program that does not normalize Unicode
-// may have used any of them. They are the text as given, its composed form (NFC) and its decomposed form (NFD), followed by
-// each of these with a byte-order mark in front. The results are new slices, which the caller clears.
+// Spellings returns the distinct byte sequences that can represent this password. A program that
+// does not normalize Unicode may have used any of them. They are the text as given, its composed
+// form (NFC) and its decomposed form (NFD), followed by each of these with a byte-order mark in
+// front. The results are new slices, which the caller clears.
 func Spellings(text []byte) [][]byte {
 	all := [][]byte{bytes.Clone(text)}
 	for _, form := range []norm.Form{norm.NFC, norm.NFD} {

@@ -1,6 +1,6 @@
-// Package textfile reads the text that users provide: mnemonics, passwords, tokens, PEM, JSON and YAML. Editors and shells
-// save the same text with different encodings and line endings, and all of these must give the same result. Any file can
-// contain a secret, so errors do not quote the text.
+// Package textfile reads the text that users provide: mnemonics, passwords, tokens, PEM, JSON and
+// YAML. Editors and shells save the same text with different encodings and line endings, and all of
+// these must give the same result. Any file can contain a secret, so errors do not quote the text.
 package textfile
 
 import (
@@ -39,8 +39,8 @@ func ReadUpTo(name string, limit int) ([]byte, error) {
 	return ReadAll(f, name, limit)
 }
 
-// ReadAll reads r to its end, and fails if r has more than limit bytes. The name is used in errors. The caller clears the
-// result.
+// ReadAll reads r to its end, and fails if r has more than limit bytes. The name is used in errors.
+// The caller clears the result.
 func ReadAll(r io.Reader, name string, limit int) ([]byte, error) {
 	raw, err := io.ReadAll(io.LimitReader(r, int64(limit)+1))
 	if err == nil && len(raw) > limit {
@@ -53,9 +53,10 @@ func ReadAll(r io.Reader, name string, limit int) ([]byte, error) {
 	return raw, nil
 }
 
-// Decode converts raw to UTF-8 and returns it in a new slice. It accepts UTF-8 with and without a byte-order mark, and
-// UTF-16 and UTF-32 with one. Trailing line ends and blank lines are removed; other trailing blanks are kept, since they can
-// be part of a password. Errors are ErrEmpty or wrap ErrEncoding.
+// Decode converts raw to UTF-8 and returns it in a new slice. It accepts UTF-8 with and without a
+// byte-order mark, and UTF-16 and UTF-32 with one. Trailing line ends and blank lines are removed;
+// other trailing blanks are kept, since they can be part of a password. Errors are ErrEmpty or wrap
+// ErrEncoding.
 func Decode(raw []byte) ([]byte, error) {
 	text, err := new(decoder).all(raw)
 	if err != nil {
@@ -68,11 +69,13 @@ func Decode(raw []byte) ([]byte, error) {
 	return text, nil
 }
 
-// Document converts raw to UTF-8 for a parser, such as a JSON or YAML parser. It accepts the same encodings as [Decode], but
-// converts every line ending to LF and trims nothing. Errors wrap ErrEncoding.
+// Document converts raw to UTF-8 for a parser, such as a JSON or YAML parser. It accepts the same
+// encodings as [Decode], but converts every line ending to LF and trims nothing. Errors wrap
+// ErrEncoding.
 func Document(raw []byte) ([]byte, error) { return (&decoder{unixLines: true}).all(raw) }
 
-// ReadDocument reads a file of at most MaxDocument bytes and decodes it with [Document]. Errors name the file.
+// ReadDocument reads a file of at most MaxDocument bytes and decodes it with [Document]. Errors
+// name the file.
 func ReadDocument(name string) ([]byte, error) { return readWith(name, Document) }
 
 func readWith(name string, decode func([]byte) ([]byte, error)) ([]byte, error) {

@@ -19,8 +19,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// exporter counts the spans that the OTLP exporter delivered or dropped. It logs when exports begin to fail and when they
-// recover.
+// exporter counts the spans that the OTLP exporter delivered or dropped. It logs when exports begin
+// to fail and when they recover.
 type exporter struct {
 	sdktrace.SpanExporter
 	log     *slog.Logger
@@ -42,7 +42,8 @@ func newExporter(ctx context.Context, s *settings, log *slog.Logger) (*exporter,
 	if err != nil {
 		return nil, fmt.Errorf("%w: OTEL_EXPORTER_OTLP_CERTIFICATE: %w", ErrConfig, err)
 	}
-	// Do not follow redirects. They would send the headers, which can contain an API key, to another server.
+	// Do not follow redirects. They would send the headers, which can contain an API key, to
+	// another server.
 	client := &http.Client{
 		Transport: outside.Transport(transport), Timeout: s.timeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

@@ -22,13 +22,15 @@ func (o Origin) Context(ctx context.Context) context.Context {
 	return trace.ContextWithRemoteSpanContext(ctx, o.Span)
 }
 
-// Origins maps objects ([Pod] or [Cloud]) to the last request that caused work for them. The map exists only in the memory
-// of the leader that proposed the command, so the next leader does not know these origins. When the map is full, the oldest
-// object is dropped. It is safe for concurrent use, and a nil *Origins is empty.
+// Origins maps objects ([Pod] or [Cloud]) to the last request that caused work for them. The map
+// exists only in the memory of the leader that proposed the command, so the next leader does not
+// know these origins. When the map is full, the oldest object is dropped. It is safe for concurrent
+// use, and a nil *Origins is empty.
 type Origins struct {
 	mu    sync.Mutex
 	known map[string]Origin
-	// order is a ring buffer of the objects in known. When it is full, next is the index of the oldest object.
+	// order is a ring buffer of the objects in known. When it is full, next is the index of the
+	// oldest object.
 	order []string
 	next  int
 }

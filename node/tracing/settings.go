@@ -14,8 +14,8 @@ import (
 // ErrConfig is wrapped by all errors about invalid tracing flags or environment variables.
 var ErrConfig = errors.New("tracing")
 
-// settings configures the exporter. The values come from the environment variables in the OpenTelemetry specification
-// ("OpenTelemetry Protocol Exporter").
+// settings configures the exporter. The values come from the environment variables in the
+// OpenTelemetry specification ("OpenTelemetry Protocol Exporter").
 type settings struct {
 	url     string
 	headers map[string]string
@@ -28,10 +28,11 @@ const (
 	defaultTimeout = 10 * time.Second
 )
 
-// readSettings reads the exporter's settings, and returns nil if no spans are to be exported. endpoint takes precedence over
-// the environment variables.
+// readSettings reads the exporter's settings, and returns nil if no spans are to be exported.
+// endpoint takes precedence over the environment variables.
 func readSettings(endpoint string, env func(string) string) (*settings, error) {
-	// OTEL_EXPORTER_OTLP_TRACES_NAME takes precedence over the general variable OTEL_EXPORTER_OTLP_NAME.
+	// OTEL_EXPORTER_OTLP_TRACES_NAME takes precedence over the general variable
+	// OTEL_EXPORTER_OTLP_NAME.
 	of := func(name string) string {
 		if v := env("OTEL_EXPORTER_OTLP_TRACES_" + name); v != "" {
 			return v
@@ -80,8 +81,8 @@ func readSettings(endpoint string, env func(string) string) (*settings, error) {
 
 func tracesURL(base string) string { return strings.TrimSuffix(base, "/") + tracesPath }
 
-// parseHeaders parses a comma-separated list of NAME=VALUE pairs with percent-encoded values. Errors do not repeat the text,
-// which may contain an API key.
+// parseHeaders parses a comma-separated list of NAME=VALUE pairs with percent-encoded values.
+// Errors do not repeat the text, which may contain an API key.
 func parseHeaders(text string) (map[string]string, error) {
 	headers := make(map[string]string)
 	for _, pair := range strings.Split(text, ",") {

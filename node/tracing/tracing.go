@@ -22,11 +22,12 @@ type Config struct {
 	// Endpoint is the base URL of an OTLP/HTTP receiver. If it is empty, the variables
 	// OTEL_EXPORTER_OTLP_… apply; without them no spans are created.
 	Endpoint string
-	// Version is the program's version, and Node is the node's name. They identify the process in its spans.
+	// Version is the program's version, and Node is the node's name. They identify the process in
+	// its spans.
 	Version, Node string
 	Logger        *slog.Logger
-	// Env reads environment variables. If it is nil, os.Getenv is used. The SDK reads the variables for sampling, batching and
-	// the resource directly from the process environment.
+	// Env reads environment variables. If it is nil, os.Getenv is used. The SDK reads the variables
+	// for sampling, batching and the resource directly from the process environment.
 	Env func(string) string
 }
 
@@ -90,8 +91,9 @@ func (t *Tracing) Stop(ctx context.Context) error {
 	return nil
 }
 
-// Continue starts a span in the context's trace, and the caller ends that span. It never begins a new trace. If there is no
-// tracer or no trace, it returns the context unchanged and a span that does nothing.
+// Continue starts a span in the context's trace, and the caller ends that span. It never begins a
+// new trace. If there is no tracer or no trace, it returns the context unchanged and a span that
+// does nothing.
 func Continue(ctx context.Context, t trace.Tracer, name string, options ...trace.SpanStartOption) (context.Context, trace.Span) {
 	if t == nil || !trace.SpanContextFromContext(ctx).IsValid() {
 		return ctx, noop.Span{}
@@ -99,8 +101,8 @@ func Continue(ctx context.Context, t trace.Tracer, name string, options ...trace
 	return t.Start(ctx, name, options...)
 }
 
-// End ends a span. If err is not nil, End marks the span as failed, with reason as the description. It does not record the
-// error's text, which can contain data from a request.
+// End ends a span. If err is not nil, End marks the span as failed, with reason as the description.
+// It does not record the error's text, which can contain data from a request.
 func End(span trace.Span, err error, reason string) {
 	if err != nil && span.IsRecording() {
 		span.SetStatus(codes.Error, reason)

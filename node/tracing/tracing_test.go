@@ -182,7 +182,8 @@ func TestSpansArrive(t *testing.T) {
 	require.InDelta(t, 2, testutil.ToFloat64(made.exporter.spans.WithLabelValues("sent")), 0)
 }
 
-// Temporary errors of the receiver are retried, rejections are not. Both are logged once, without headers.
+// Temporary errors of the receiver are retried, rejections are not. Both are logged once, without
+// headers.
 func TestReceiverInTrouble(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -1,10 +1,11 @@
-// Command onestep reports Go code that takes several steps on one line: if and switch headers that do more than
-// declare variables, parallel assignments other than swaps, and conditions that mix && and || without parentheses.
+// Command onestep reports Go code that takes several steps on one line: if and switch headers that
+// do more than declare variables, parallel assignments other than swaps, and conditions that mix &&
+// and || without parentheses.
 //
 //	go run ./scripts/onestep PATH...
 //
-// It only parses, so it checks every file below a path whatever its build tags or module. It skips generated files
-// and hidden folders. The exit code is 1 if it reports anything.
+// It only parses, so it checks every file below a path whatever its build tags or module. It skips
+// generated files and hidden folders. The exit code is 1 if it reports anything.
 package main
 
 import (
@@ -51,7 +52,8 @@ func run(paths []string, out io.Writer) int {
 	return code
 }
 
-// checkTree returns the findings of all Go files at or below root, each as "file:line:column: advice".
+// checkTree returns the findings of all Go files at or below root, each as "file:line:column:
+// advice".
 func checkTree(root string) ([]string, error) {
 	var findings []string
 	err := gofiles.Walk(root, func(file gofiles.File) error {

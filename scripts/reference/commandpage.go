@@ -13,7 +13,8 @@ const commandsIntroduction = `<!-- Written by make generate from the commands' h
 Each command's ` + "`--help`" + ` has its details and flags. [Command line](command-line.md) has what all of them share.
 `
 
-// commandPage returns the page of all commands in GitHub Flavored Markdown, with a section for each subcommand of root.
+// commandPage returns the page of all commands in GitHub Flavored Markdown, with a section for each
+// subcommand of root.
 func commandPage(root *cobra.Command) string {
 	root.InitDefaultCompletionCmd()
 	var page strings.Builder

@@ -24,8 +24,8 @@ func manPages(root *cobra.Command, folder string, date time.Time) error {
 	return nil
 }
 
-// escapeForManPage escapes the texts of a command and its subcommands, because man pages are generated from
-// Markdown.
+// escapeForManPage escapes the texts of a command and its subcommands, because man pages are
+// generated from Markdown.
 func escapeForManPage(cmd *cobra.Command) {
 	cmd.DisableAutoGenTag = true
 	cmd.Short = escapeMarkdown(cmd.Short)
@@ -36,7 +36,8 @@ func escapeForManPage(cmd *cobra.Command) {
 	}
 }
 
-// completions writes a file for each shell to the path below folder (/usr/share) where the shell looks for it.
+// completions writes a file for each shell to the path below folder (/usr/share) where the shell
+// looks for it.
 func completions(root *cobra.Command, folder string) error {
 	for name, generate := range map[string]func(path string) error{
 		"bash-completion/completions/keysteward":    func(path string) error { return root.GenBashCompletionFileV2(path, true) },

@@ -1,5 +1,6 @@
-// Command reference generates the files that repeat declarations in Go code: pages and tables of the manual, the
-// codes of the chart's alerts, the roles in the OpenAPI document, man pages, and shell completions.
+// Command reference generates the files that repeat declarations in Go code: pages and tables of
+// the manual, the codes of the chart's alerts, the roles in the OpenAPI document, man pages, and
+// shell completions.
 //
 //	go run ./scripts/reference configuration FILE
 //	go run ./scripts/reference commands FILE

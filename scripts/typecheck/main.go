@@ -2,8 +2,9 @@
 //
 //	typecheck darwin/arm64 -tags integration ./...
 //
-// The arguments after the first are those of `go list`. Unlike `go vet`, it compiles nothing, so it needs no C compiler
-// for that system. With CGO_ENABLED=0 it checks the build without cgo, and with -test=false it omits the tests.
+// The arguments after the first are those of `go list`. Unlike `go vet`, it compiles nothing, so it
+// needs no C compiler for that system. With CGO_ENABLED=0 it checks the build without cgo, and with
+// -test=false it omits the tests.
 package main
 
 import (
@@ -37,7 +38,8 @@ func main() {
 
 // listedPackage is a package as `go list` describes it.
 type listedPackage struct {
-	// ImportPath has a suffix such as " [a.test]" in the variant of a package that is compiled for the tests of a.
+	// ImportPath has a suffix such as " [a.test]" in the variant of a package that is compiled for
+	// the tests of a.
 	ImportPath string
 	// ImportMap leads from the paths in the source to such variants, and to vendored packages.
 	ImportMap map[string]string
@@ -85,7 +87,8 @@ type checker struct {
 	problems []error
 }
 
-// add checks a package. Of a dependency it reads only the declarations, and ignores errors, since C's types are unknown.
+// add checks a package. Of a dependency it reads only the declarations, and ignores errors, since
+// C's types are unknown.
 func (c *checker) add(p listedPackage) {
 	var files []*ast.File
 	for _, name := range slices.Concat(p.GoFiles, p.CgoFiles) {

@@ -1,5 +1,6 @@
-// Package assumed decides when a key waits for a source epoch that its watermark has assumed (fsm/signing_source.go), and has
-// the words for that, so that the attention list and the answer for one key agree.
+// Package assumed decides when a key waits for a source epoch that its watermark has assumed
+// (fsm/signing_source.go), and has the words for that, so that the attention list and the answer
+// for one key agree.
 package assumed
 
 import (
@@ -22,8 +23,9 @@ const Command = "keysteward keys history confirm-chain"
 const Advice = "Find out which chain the former signers followed, which includes this cluster before a restore. " +
 	"Only if it was that of the servers' beacon nodes, confirm it: a key that has voted on another chain can be slashed."
 
-// Waits reports whether a pod cannot attest with a key, because the chain of the servers' beacon nodes has stayed below the
-// key's assumed source. A head before the watermark says nothing about the chain: the beacon node may lag.
+// Waits reports whether a pod cannot attest with a key, because the chain of the servers' beacon
+// nodes has stayed below the key's assumed source. A head before the watermark says nothing about
+// the chain: the beacon node may lag.
 func Waits(view *fsm.View, h *fsmpb.SigningHistory, chain beacon.Finality) bool {
 	watermark := h.GetAttestation().GetTarget()
 	staysBelow := h.GetAssumedSource() > chain.Justified && chain.Present >= watermark+graceEpochs
@@ -83,5 +85,6 @@ func (p *Pool) Advice() string {
 		"To confirm only some, name them instead of the pool."
 }
 
-// Command ends the wait. It never covers another pool, whose former signers the advice does not name.
+// Command ends the wait. It never covers another pool, whose former signers the advice does not
+// name.
 func (p *Pool) Command() string { return Command + " --pool " + shell.Join(p.Name) }

@@ -1,4 +1,5 @@
-// Package credentials counts the validators of each pool by their withdrawal credentials, for the API and the web page.
+// Package credentials counts the validators of each pool by their withdrawal credentials, for the
+// API and the web page.
 package credentials
 
 import (
@@ -16,7 +17,8 @@ import (
 )
 
 const (
-	// maxAddresses limits the answer for a pool in which each validator has its own withdrawal address.
+	// maxAddresses limits the answer for a pool in which each validator has its own withdrawal
+	// address.
 	maxAddresses = 20
 	// A scan of more than fewKeys keys is reused for reuse times as long as it took.
 	fewKeys     = 5000
@@ -30,7 +32,8 @@ type Counter struct {
 	until  time.Time
 }
 
-// Of returns the counts by pool ID. They cover the keys that are paid for and not retired. The caller must not modify them.
+// Of returns the counts by pool ID. They cover the keys that are paid for and not retired. The
+// caller must not modify them.
 func (c *Counter) Of(view *fsm.View) (byPool map[uint32]wire.CredentialCounts) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

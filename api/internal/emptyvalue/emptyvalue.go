@@ -1,5 +1,6 @@
-// Package emptyvalue keeps empty values from granting or deleting. It has the rules for request bodies that are decoded into the
-// types of package wire. The readers of logical clouds have their own.
+// Package emptyvalue keeps empty values from granting or deleting. It has the rules for request
+// bodies that are decoded into the types of package wire. The readers of logical clouds have their
+// own.
 package emptyvalue
 
 import (
@@ -20,7 +21,8 @@ var rules = map[reflect.Type]func(*jsonbody.Object){
 	reflect.TypeFor[wire.SeenStop]():          checkSeenStop,
 }
 
-// Check refuses the unsafe empty fields in a body that has been decoded into a struct of type t. The rules of embedded types apply too.
+// Check refuses the unsafe empty fields in a body that has been decoded into a struct of type t.
+// The rules of embedded types apply too.
 func Check(t reflect.Type, body *jsonbody.Object) error {
 	if check := rules[t]; check != nil {
 		check(body)

@@ -1,5 +1,5 @@
-// Package signinhealth records why people cannot sign in at one node. Package signin finds the failures, and package overview
-// reports those of all members.
+// Package signinhealth records why people cannot sign in at one node. Package signin finds the
+// failures, and package overview reports those of all members.
 package signinhealth
 
 import (
@@ -29,11 +29,13 @@ type Failure struct {
 	Detail string    `json:"detail"`
 	Since  time.Time `json:"since"`
 	Last   time.Time `json:"last"`
-	// Checked is set if the node can reproduce the failure, and so notices its end. Any other needs a person's sign-in.
+	// Checked is set if the node can reproduce the failure, and so notices its end. Any other needs
+	// a person's sign-in.
 	Checked bool `json:"checked,omitempty"`
 }
 
-// Report is what a member tells the others. Members of different versions exchange it, so its JSON must stay compatible.
+// Report is what a member tells the others. Members of different versions exchange it, so its JSON
+// must stay compatible.
 type Report struct {
 	Failures map[Cause]Failure `json:"failures,omitempty"`
 	// Passed says when a sign-in last got past each cause.
@@ -82,8 +84,8 @@ func (r *Record) End(causes ...Cause) {
 	}
 }
 
-// Learn ends the unchecked failures that a later sign-in at another member has got past. Behind a load balancer, an operator cannot
-// choose the node at which she signs in.
+// Learn ends the unchecked failures that a later sign-in at another member has got past. Behind a
+// load balancer, an operator cannot choose the node at which she signs in.
 func (r *Record) Learn(other Report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -53,7 +53,8 @@ func withTLS12(config *tls.Config, suites []uint16) *tls.Config {
 	return config
 }
 
-// logRefusals returns a ConnState hook. The server's ErrorLog has the same errors, but only as text.
+// logRefusals returns a ConnState hook. The server's ErrorLog has the same errors, but only as
+// text.
 func logRefusals(log *slog.Logger) func(net.Conn, http.ConnState) {
 	limit := rate.NewLimiter(rate.Every(logInterval), logBurst)
 	return func(conn net.Conn, state http.ConnState) {

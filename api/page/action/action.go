@@ -1,5 +1,5 @@
-// Package action has the dialogs of the web page. Each dialog explains its consequences, and calls an API operation when it
-// is submitted. The API authorizes and records that call like any other.
+// Package action has the dialogs of the web page. Each dialog explains its consequences, and calls
+// an API operation when it is submitted. The API authorizes and records that call like any other.
 package action
 
 import (
@@ -22,7 +22,8 @@ type Request struct {
 	Object  string
 	Cluster wire.ClusterFigures
 	Unused  wire.Unused
-	// ReleaseIsProof means that released keys are assigned again without further proof of termination.
+	// ReleaseIsProof means that released keys are assigned again without further proof of
+	// termination.
 	ReleaseIsProof bool
 }
 
@@ -33,10 +34,11 @@ type Dialog struct {
 	Choices []Choice
 	// Reason adds the field `reason` to the form.
 	Reason bool
-	// Danger describes a risk of losing money or being slashed. It is nil if the action has no such risk.
+	// Danger describes a risk of losing money or being slashed. It is nil if the action has no such
+	// risk.
 	Danger *Danger
-	// Seen identifies the state that the dialog describes. The form sends it back, and is rejected if the state has changed, so
-	// that a person confirms only what they have read.
+	// Seen identifies the state that the dialog describes. The form sends it back, and is rejected
+	// if the state has changed, so that a person confirms only what they have read.
 	Seen string
 	// Back is the address of the view that shows the result.
 	Back string
@@ -56,8 +58,8 @@ type Choice struct {
 // Danger is a warning about a risky action. To proceed, the person must type the text in Name.
 type Danger struct {
 	Title, Text, Name, Button string
-	// Optional means that only one of the dialog's choices is risky: the radio button with the value "confirmed". For the
-	// other choices, the person need not type Name.
+	// Optional means that only one of the dialog's choices is risky: the radio button with the
+	// value "confirmed". For the other choices, the person need not type Name.
 	Optional bool
 }
 
@@ -65,7 +67,8 @@ const choiceConfirmed = "confirmed"
 
 var actions = map[string]struct {
 	open func(Request) (*Dialog, error)
-	// who and wholeCluster repeat the API's access rules, so that the page can hide buttons that would fail.
+	// who and wholeCluster repeat the API's access rules, so that the page can hide buttons that
+	// would fail.
 	who          access.Rule
 	wholeCluster bool
 	// back is for dialogs that do not lead back to the page of their key or pod.
@@ -82,7 +85,8 @@ var actions = map[string]struct {
 	"restore":  {restoreDialog, access.Admins, true, "/ui/cluster"},
 }
 
-// Offered reports whether the page shows the action to the caller. That depends on the caller's role and limits.
+// Offered reports whether the page shows the action to the caller. That depends on the caller's
+// role and limits.
 func Offered(name string, c access.Caller) bool {
 	a := actions[name]
 	return slices.Contains(a.who.Roles, c.Role) && (!a.wholeCluster || !c.Limited())

@@ -23,8 +23,8 @@ var confirmations = map[string]struct{ text, unnamed string }{
 	"restore":    {"The restore %s was confirmed.", "of the backup"},
 }
 
-// objectNamePattern matches the objects that a message repeats. They arrive in the address, so a link could
-// otherwise make the page say any sentence.
+// objectNamePattern matches the objects that a message repeats. They arrive in the address, so a
+// link could otherwise make the page say any sentence.
 var objectNamePattern = regexp.MustCompile(`^(all|((key|pod|pool|number) )?[\w./-]{1,320}( in pool [\w.-]{1,64})?)$`)
 
 // Outcome returns what the submitted dialog has done, as the argument for [Done].

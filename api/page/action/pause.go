@@ -15,7 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// MayResume reports whether the caller's limits allow it to end the signing pause of the given target.
+// MayResume reports whether the caller's limits allow it to end the signing pause of the given
+// target.
 func MayResume(c access.Caller, view *fsm.View, object string) bool {
 	return validators.MayResume(c, view, fsm.ParseTarget(object))
 }

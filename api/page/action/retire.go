@@ -35,7 +35,8 @@ func retireDialog(r Request) (*Dialog, error) {
 	}, nil
 }
 
-// retirementRisks describes the risks of retiring a key, and reports whether the API requires `force` for them.
+// retirementRisks describes the risks of retiring a key, and reports whether the API requires
+// `force` for them.
 func retirementRisks(key conditions.Facts) (risks string, force bool) {
 	var text strings.Builder
 	for _, found := range conditions.Check(conditions.Retire, key) {

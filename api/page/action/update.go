@@ -41,7 +41,8 @@ func updateDialog(r Request) (*Dialog, error) {
 	return d, nil
 }
 
-// referencesBeingLeft returns the cluster references whose present cluster the cloud leaves with its next update.
+// referencesBeingLeft returns the cluster references whose present cluster the cloud leaves with
+// its next update.
 func referencesBeingLeft(status wire.LogicalCloudStatus) (names []string) {
 	for _, change := range status.PendingChanges {
 		if change.Kind == "reference" && change.Change != "added" {
@@ -51,7 +52,8 @@ func referencesBeingLeft(status wire.LogicalCloudStatus) (names []string) {
 	return names
 }
 
-// offerToKeep lets the person choose what becomes of the namespace in the clusters that a cloud leaves.
+// offerToKeep lets the person choose what becomes of the namespace in the clusters that a cloud
+// leaves.
 func (d *Dialog) offerToKeep(k *fsmpb.LogicalCloud, left string) {
 	d.Text += " " + d.Danger.Title + ", and the cloud leaves " + left + "."
 	d.Choices = []Choice{

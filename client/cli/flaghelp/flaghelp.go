@@ -3,11 +3,12 @@ package flaghelp
 
 import "github.com/spf13/pflag"
 
-// plainValue hides the method IsBoolFlag of a value, for which pflag appends "[=true|false]" to the flag's name.
+// plainValue hides the method IsBoolFlag of a value, for which pflag appends "[=true|false]" to the
+// flag's name.
 type plainValue struct{ pflag.Value }
 
-// Usages is like [pflag.FlagSet.FlagUsagesWrapped], but shows "[=true|false]" only for a flag that is on by default. Other
-// boolean flags accept a value too, but need none.
+// Usages is like [pflag.FlagSet.FlagUsagesWrapped], but shows "[=true|false]" only for a flag that
+// is on by default. Other boolean flags accept a value too, but need none.
 func Usages(flags *pflag.FlagSet, width int) string {
 	shown := pflag.FlagSet{SortFlags: flags.SortFlags}
 	flags.VisitAll(func(flag *pflag.Flag) {

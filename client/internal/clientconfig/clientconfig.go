@@ -1,5 +1,5 @@
-// Package clientconfig edits YAML files that belong to a validator client and its operator. It preserves the settings, their
-// order and the comments, except for what the caller changes.
+// Package clientconfig edits YAML files that belong to a validator client and its operator. It
+// preserves the settings, their order and the comments, except for what the caller changes.
 package clientconfig
 
 import (
@@ -28,7 +28,8 @@ type File struct {
 	document yaml.Node
 }
 
-// Read reads a YAML file whose root node must be of the given kind. A missing file is treated as empty.
+// Read reads a YAML file whose root node must be of the given kind. A missing file is treated as
+// empty.
 func Read(path string, kind yaml.Kind) (*File, error) {
 	text, err := textfile.ReadDocument(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -49,7 +50,8 @@ func Read(path string, kind yaml.Kind) (*File, error) {
 		}[kind]))
 	}
 	if len(f.Root.Content) == 0 {
-		// Switch an empty [] or {} from flow style to block style, so that each added entry gets its own line.
+		// Switch an empty [] or {} from flow style to block style, so that each added entry gets
+		// its own line.
 		f.Root.Style = 0
 	}
 	return f, nil
@@ -113,7 +115,8 @@ func ReadDefinitions(dir string) (*File, []Definition, error) {
 	return f, all, nil
 }
 
-// Text returns a node for a string. A string that begins with 0x gets quotes, because some parsers would read it as a number.
+// Text returns a node for a string. A string that begins with 0x gets quotes, because some parsers
+// would read it as a number.
 func Text(value string) *yaml.Node {
 	node := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value}
 	if len(value) > 2 && value[:2] == "0x" {

@@ -15,13 +15,15 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// These files hold the options for Teku, Prysm and Lodestar. Each of these clients reads only one options file.
+// These files hold the options for Teku, Prysm and Lodestar. Each of these clients reads only one
+// options file.
 const (
 	RemoteSignerFile = "remote-signer.yaml"
 	ProposerFile     = "proposer.yaml" // This file is used in a folder with keystores.
 )
 
-// Proposer holds a pool's settings for block proposals. An empty field leaves the operator's setting unchanged.
+// Proposer holds a pool's settings for block proposals. An empty field leaves the operator's
+// setting unchanged.
 type Proposer struct {
 	FeeRecipient string
 	GasLimit     int64
@@ -52,10 +54,11 @@ func optionsPath(dir string, remote bool) string {
 	return filepath.Join(dir, ProposerFile)
 }
 
-// Write adds the settings to the validator client's files in dir. The folder must already be set up for these keys in the
-// given layout. If remote is true, the folder is set up for the remote signer instead of keystores. Write returns the path
-// of the options file that must be passed to the validator client. The path is empty if the client needs no such file.
-// It also reports whether it has changed a file.
+// Write adds the settings to the validator client's files in dir. The folder must already be set up
+// for these keys in the given layout. If remote is true, the folder is set up for the remote signer
+// instead of keystores. Write returns the path of the options file that must be passed to the
+// validator client. The path is empty if the client needs no such file. It also reports whether it
+// has changed a file.
 func (p Proposer) Write(dir, layout string, remote bool, keys []validator.PublicKey) (options string, changed bool, err error) {
 	switch {
 	case p == Proposer{}:
@@ -93,7 +96,8 @@ func (p Proposer) options(path, layout string) (changed bool, err error) {
 	}
 	for other, names := range proposerOptions {
 		if other != layout {
-			// Remove the options of other validator clients, which may be left from an earlier use of the folder.
+			// Remove the options of other validator clients, which may be left from an earlier use
+			// of the folder.
 			Delete(file.Root, names.feeRecipient)
 			Delete(file.Root, names.gasLimit)
 		}
@@ -102,9 +106,9 @@ func (p Proposer) options(path, layout string) (changed bool, err error) {
 	return file.write()
 }
 
-// lighthouse writes the fee recipient and gas limit into Lighthouse's validator_definitions.yml. If a key has no entry there
-// yet, one is created, as Lighthouse would do. New entries have absolute paths, because Lighthouse resolves relative paths
-// against its working directory.
+// lighthouse writes the fee recipient and gas limit into Lighthouse's validator_definitions.yml. If
+// a key has no entry there yet, one is created, as Lighthouse would do. New entries have absolute
+// paths, because Lighthouse resolves relative paths against its working directory.
 func (p Proposer) lighthouse(dir string, keys []validator.PublicKey) (changed bool, err error) {
 	file, all, err := ReadDefinitions(dir)
 	if err != nil {
@@ -165,8 +169,8 @@ func (f *File) write() (changed bool, err error) {
 	return WriteChanged(f.path, data)
 }
 
-// WriteChanged writes a file only if its content or its mode differs. This saves two syncs per file at each restart of a pod,
-// and leaves a running client's lock on the file in place.
+// WriteChanged writes a file only if its content or its mode differs. This saves two syncs per file
+// at each restart of a pod, and leaves a running client's lock on the file in place.
 func WriteChanged(path string, data []byte) (changed bool, err error) {
 	info, err := os.Stat(path)
 	private := err == nil && info.Mode().Perm() == 0o600

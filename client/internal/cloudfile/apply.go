@@ -11,14 +11,16 @@ import (
 	"github.com/keysteward/keysteward/client/internal/document"
 )
 
-// placeholderUser stands in if a rejected file leaves no user, because a cloud needs one. It has no identity and no access token,
-// so nobody gains access through it. Unlike a suspended identity, it is valid without OIDC, behind rsync and on older servers.
+// placeholderUser stands in if a rejected file leaves no user, because a cloud needs one. It has no
+// identity and no access token, so nobody gains access through it. Unlike a suspended identity, it
+// is valid without OIDC, behind rsync and on older servers.
 const placeholderUser = "keysteward-nobody"
 
 const removalsApplied = "removals were applied; a rejected entry keeps its former content"
 
-// Apply sends the plan's changes to the server, and then starts p.Action, such as an update of the cloud. For an instantiated
-// cloud, a rejected change does not stop the other changes or the update, so that removed permissions are always revoked.
+// Apply sends the plan's changes to the server, and then starts p.Action, such as an update of the
+// cloud. For an instantiated cloud, a rejected change does not stop the other changes or the
+// update, so that removed permissions are always revoked.
 func (p *Plan) Apply(ctx context.Context) error {
 	if err := p.finishTermination(ctx); err != nil {
 		return err
@@ -53,9 +55,10 @@ func (p *Plan) Apply(ctx context.Context) error {
 	return errors.Join(failures...)
 }
 
-// rollBack restores the cloud's settings after a rejected change, but keeps the removals of users, groups and ClusterRoles.
-// A partial update could grant too much. For example, if the file adds a user and narrows a permission, and the narrowing is
-// rejected, the new user would get the old, wider permission. outcome says who has access after the update.
+// rollBack restores the cloud's settings after a rejected change, but keeps the removals of users,
+// groups and ClusterRoles. A partial update could grant too much. For example, if the file adds a
+// user and narrows a permission, and the narrowing is rejected, the new user would get the old,
+// wider permission. outcome says who has access after the update.
 func (p *Plan) rollBack(ctx context.Context) (outcome string, err error) {
 	cloud := onlyRemovals(p.old.object(), p.wanted.Spec.LogicalCloudSpec)
 	_, err = p.client.LogicalClouds(p.Project).Put(ctx, cloud)
@@ -68,11 +71,13 @@ func (p *Plan) rollBack(ctx context.Context) (outcome string, err error) {
 	return removalsApplied, nil
 }
 
-// onlyRemovals returns a copy of cloud that keeps only those users, groups and ClusterRoles that are also in wanted.
+// onlyRemovals returns a copy of cloud that keeps only those users, groups and ClusterRoles that
+// are also in wanted.
 func onlyRemovals(cloud wire.LogicalCloud, wanted wire.LogicalCloudSpec) wire.LogicalCloud {
 	s := &cloud.Spec
 	old := cloud.Spec
-	// A changed identity both ends an access and begins one, so it counts as the removal of a user and the addition of another.
+	// A changed identity both ends an access and begins one, so it counts as the removal of a user
+	// and the addition of another.
 	changed := func(user string) bool { return old.Identities[user] != wanted.Identities[user] }
 	users := slices.DeleteFunc(intersection(Users(old), Users(wanted)), changed)
 	if len(users) == 0 {
@@ -133,7 +138,8 @@ func (p *Plan) awaitTermination(ctx context.Context) (wire.LogicalCloudStatus, e
 	return p.client.AwaitCloud(ctx, p.Project, p.Cloud, ended, func(wire.LogicalCloudStatus) {})
 }
 
-// PlanOthers returns plans that remove the clouds that are not in wanted. It searches only the projects that appear in wanted.
+// PlanOthers returns plans that remove the clouds that are not in wanted. It searches only the
+// projects that appear in wanted.
 func PlanOthers(ctx context.Context, c *client.Client, wanted []*Cloud, o Options) ([]*Plan, error) {
 	var plans []*Plan
 	stays := map[string]bool{}
@@ -177,8 +183,9 @@ func planRemoval(c *client.Client, project string, cloud wire.LogicalCloud, o Op
 	return p
 }
 
-// Delete waits until the cloud is terminated, deletes it, and returns its last status. Call it after Apply, on a plan from
-// [PlanOthers]. If the termination failed in a Kubernetes cluster, the cloud is not deleted.
+// Delete waits until the cloud is terminated, deletes it, and returns its last status. Call it
+// after Apply, on a plan from [PlanOthers]. If the termination failed in a Kubernetes cluster, the
+// cloud is not deleted.
 func (p *Plan) Delete(ctx context.Context) (wire.LogicalCloudStatus, error) {
 	status, err := p.awaitTermination(ctx)
 	if err != nil {

@@ -1,6 +1,7 @@
-// Package cloudfile reads and writes a logical cloud as one YAML document, and makes a Keysteward cluster match such a document
-// (docs/clouds/logical-clouds.md). The document has all fields of [wire.LogicalCloud] under the same names, for compatibility
-// with the output of "clouds get -o yaml" in earlier versions.
+// Package cloudfile reads and writes a logical cloud as one YAML document, and makes a Keysteward
+// cluster match such a document (docs/clouds/logical-clouds.md). The document has all fields of
+// [wire.LogicalCloud] under the same names, for compatibility with the output of "clouds get -o
+// yaml" in earlier versions.
 package cloudfile
 
 import (
@@ -30,7 +31,8 @@ func (c *Cloud) Path() string { return c.Metadata.Project + "/" + c.Metadata.Nam
 type spec struct {
 	wire.LogicalCloudSpec
 
-	// Expiration is a short form of expirationSeconds, and PodSecurity is a short form of the Pod Security labels.
+	// Expiration is a short form of expirationSeconds, and PodSecurity is a short form of the Pod
+	// Security labels.
 	Expiration  string       `json:"expiration,omitempty"`
 	PodSecurity string       `json:"podSecurity,omitempty"`
 	Clusters    []cluster    `json:"clusters,omitempty"`
@@ -39,7 +41,8 @@ type spec struct {
 	KeyValues   []keyValues  `json:"keyValues,omitempty"`
 }
 
-// part is an entry of one of the lists in a cloud's spec. In the API, each entry is a separate object of type W.
+// part is an entry of one of the lists in a cloud's spec. In the API, each entry is a separate
+// object of type W.
 type part[W any] interface {
 	name() string
 	object(namespace string) W
@@ -63,8 +66,8 @@ func (c cluster) object(string) wire.ClusterReference {
 	}}
 }
 
-// permission applies to the cloud's namespace unless it sets Namespace or ClusterWide. This differs from the API, where a
-// permission without a namespace is cluster-wide.
+// permission applies to the cloud's namespace unless it sets Namespace or ClusterWide. This differs
+// from the API, where a permission without a namespace is cluster-wide.
 type permission struct {
 	named
 
@@ -114,8 +117,9 @@ func (c *Cloud) object() wire.LogicalCloud {
 
 func keepsNamespace(s wire.LogicalCloudSpec) bool { return s.KeepNamespace != nil && *s.KeepNamespace }
 
-// withStoredKeep returns a copy of the document that has the stored keepNamespace, unless the document changes that field.
-// Servers omit false, so a document's false is no difference from a stored cloud without the field.
+// withStoredKeep returns a copy of the document that has the stored keepNamespace, unless the
+// document changes that field. Servers omit false, so a document's false is no difference from a
+// stored cloud without the field.
 func (c *Cloud) withStoredKeep(stored wire.LogicalCloudSpec) *Cloud {
 	completed := *c
 	if keep := c.Spec.KeepNamespace; keep == nil || *keep == keepsNamespace(stored) {

@@ -160,8 +160,9 @@ func (p *permission) complete() error {
 	return checkSubjects(p.Users, p.Groups)
 }
 
-// checkSubjects rejects a grant whose lists of users and groups are written in the file, but contain no name. A grant without
-// names applies to every user of the cloud, so deleting the last name would widen it by accident.
+// checkSubjects rejects a grant whose lists of users and groups are written in the file, but
+// contain no name. A grant without names applies to every user of the cloud, so deleting the last
+// name would widen it by accident.
 func checkSubjects(users, groups []string) error {
 	if (users != nil || groups != nil) && len(users)+len(groups) == 0 {
 		return errors.New("empty users and groups would mean everybody in the cloud: remove the entry, or these fields")

@@ -20,7 +20,8 @@ var methods = map[string]wire.DryRunChangeMethod{
 	document.Add: wire.DryRunChangeMethodPOST, document.Modify: wire.DryRunChangeMethodPUT, document.Remove: wire.DryRunChangeMethodDELETE,
 }
 
-// DryRun returns what the servers would refuse if plans from [NewPlan] were applied. It calls warn if they cannot tell.
+// DryRun returns what the servers would refuse if plans from [NewPlan] were applied. It calls warn
+// if they cannot tell.
 func DryRun(ctx context.Context, c *client.Client, plans []*Plan, warn func(string)) error {
 	plans = slices.DeleteFunc(slices.Clone(plans), func(p *Plan) bool { return p.Action == "" })
 	if len(plans) == 0 {

@@ -18,14 +18,16 @@ type Plan struct {
 	Changes []document.Change `json:"changes"`
 	// Warnings are about settings that are valid, but can be mistakes.
 	Warnings []string `json:"warnings,omitempty"`
-	// Action is started after the changes are sent. It is empty if nothing has to change in the Kubernetes clusters.
+	// Action is started after the changes are sent. It is empty if nothing has to change in the
+	// Kubernetes clusters.
 	Action client.CloudAction `json:"action,omitempty"`
 
 	client      *client.Client
 	old, wanted *Cloud
 	// state is empty if the cloud does not exist.
 	state wire.CloudState
-	// keepNamespace is sent with the action, so that it holds even if the change of the cloud's own field is rejected.
+	// keepNamespace is sent with the action, so that it holds even if the change of the cloud's own
+	// field is rejected.
 	keepNamespace bool
 	// savesNamespace is set if an unfinished termination must first be told to keep the namespace.
 	savesNamespace bool
@@ -42,15 +44,17 @@ type Options struct {
 // Name returns PROJECT/CLOUD.
 func (p *Plan) Name() string { return p.Project + "/" + p.Cloud }
 
-// NewPlan compares a cloud's document with what Keysteward has stored, and returns the needed changes without applying them.
+// NewPlan compares a cloud's document with what Keysteward has stored, and returns the needed
+// changes without applying them.
 func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, o Options) (*Plan, error) {
 	p := &Plan{Project: wanted.Metadata.Project, Cloud: wanted.Metadata.Name, client: c, old: &Cloud{}, wanted: wanted}
 	p.Changes = []document.Change{}
 	p.Warnings = wanted.warnings
 	status, err := p.read(ctx)
 	if err == nil && (o.Prune || !IsLive(p.state)) {
-		// Check that all Kubernetes clusters in the document are registered. With a mistyped name, the intended cluster would
-		// count as removed, and the cloud's namespace there could be deleted.
+		// Check that all Kubernetes clusters in the document are registered. With a mistyped name,
+		// the intended cluster would count as removed, and the cloud's namespace there could be
+		// deleted.
 		err = p.checkRegistered(ctx)
 	}
 	if err != nil {
@@ -62,8 +66,8 @@ func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, o Options) (*
 	if keeps && !keepsNamespace(p.old.Spec.LogicalCloudSpec) {
 		p.keepInRemovals(status.Clusters)
 	}
-	// The server checks permissions against the cloud's users and clusters, so changes to users and clusters are sent before
-	// changes to permissions.
+	// The server checks permissions against the cloud's users and clusters, so changes to users and
+	// clusters are sent before changes to permissions.
 	p.compareCloud()
 	p.compareClusters(ctx, o.Prune)
 	was := p.old.Spec
@@ -128,8 +132,8 @@ func (p *Plan) checkRegistered(ctx context.Context) error {
 	return nil
 }
 
-// keepInRemovals adds a change for each cluster that the cloud is already leaving, because an earlier command may have started
-// that removal without keeping the namespace.
+// keepInRemovals adds a change for each cluster that the cloud is already leaving, because an
+// earlier command may have started that removal without keeping the namespace.
 func (p *Plan) keepInRemovals(clusters []wire.CloudClusterStatus) {
 	for _, c := range clusters {
 		if c.Step != wire.CloudStepRemove {
@@ -142,8 +146,9 @@ func (p *Plan) keepInRemovals(clusters []wire.CloudClusterStatus) {
 	}
 }
 
-// addPending adds edits to the plan that do not come from the document: other commands have stored them in Keysteward, but
-// they have not reached the Kubernetes clusters yet. Applying the plan rolls them out too, so the user should see them.
+// addPending adds edits to the plan that do not come from the document: other commands have stored
+// them in Keysteward, but they have not reached the Kubernetes clusters yet. Applying the plan
+// rolls them out too, so the user should see them.
 func (p *Plan) addPending(pending []wire.CloudChange) {
 	var details []string
 	for _, c := range pending {
@@ -154,8 +159,8 @@ func (p *Plan) addPending(pending []wire.CloudChange) {
 	}
 }
 
-// Describe returns a text such as "permission pods removed". It warns if the change can delete a namespace. kept is set if the
-// namespace is known to be kept.
+// Describe returns a text such as "permission pods removed". It warns if the change can delete a
+// namespace. kept is set if the namespace is known to be kept.
 func Describe(c wire.CloudChange, kept bool) string {
 	if c.Kind == wire.CloudChangeRestore {
 		return document.EndsDispute
@@ -175,7 +180,8 @@ const howToKeep = " (not with --keep-namespace or the field keepNamespace)"
 func (p *Plan) compareCloud() {
 	wanted := p.wanted.object()
 	if len(wanted.Spec.Identities) == 0 && len(p.old.Spec.Identities) > 0 {
-		// The server keeps the identities if the field is absent, and older servers refuse it if it is present.
+		// The server keeps the identities if the field is absent, and older servers refuse it if it
+		// is present.
 		wanted.Spec.Identities = map[string]wire.CloudIdentity{}
 	}
 	if p.state == "" {

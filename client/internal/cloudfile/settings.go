@@ -22,8 +22,8 @@ func KeyAlgorithm(text string) (wire.KeyAlgorithm, error) {
 	return wire.KeyAlgorithm(KeyAlgorithms[at]), nil
 }
 
-// Expiration parses the lifetime of certificates and returns it in seconds. The text is a Go duration or a number of days,
-// such as 90d.
+// Expiration parses the lifetime of certificates and returns it in seconds. The text is a Go
+// duration or a number of days, such as 90d.
 func Expiration(text string) (int64, error) {
 	const (
 		least = 10 * time.Minute
@@ -48,8 +48,9 @@ const PodSecurityPrefix = "pod-security.kubernetes.io/"
 // PodSecurityLevels are the Pod Security Standards, and "none" for no labels.
 var PodSecurityLevels = []string{"restricted", "baseline", "privileged", "none"}
 
-// WithPodSecurity returns a copy of labels with the label "enforce" set to a Pod Security level. It also sets the label
-// "warn", because with "enforce" alone Kubernetes silently accepts a Deployment and then rejects its pods.
+// WithPodSecurity returns a copy of labels with the label "enforce" set to a Pod Security level. It
+// also sets the label "warn", because with "enforce" alone Kubernetes silently accepts a Deployment
+// and then rejects its pods.
 func WithPodSecurity(labels map[string]string, level string) (map[string]string, error) {
 	if !slices.Contains(PodSecurityLevels, level) {
 		return nil, fmt.Errorf("%.32q: choose one of %s", level, strings.Join(PodSecurityLevels, ", "))
@@ -80,9 +81,9 @@ func SetUsers(s *wire.LogicalCloudSpec, users []string) {
 	}
 }
 
-// TrimGrants removes users and groups from a cloud's ClusterRoles if they no longer belong to the cloud. It drops a role
-// that loses all its users and groups, because that role would otherwise apply to every user of the cloud. It also removes
-// the identities of former users.
+// TrimGrants removes users and groups from a cloud's ClusterRoles if they no longer belong to the
+// cloud. It drops a role that loses all its users and groups, because that role would otherwise
+// apply to every user of the cloud. It also removes the identities of former users.
 func TrimGrants(s *wire.LogicalCloudSpec) {
 	s.Identities = maps.Clone(s.Identities)
 	maps.DeleteFunc(s.Identities, func(user string, _ wire.CloudIdentity) bool { return !slices.Contains(Users(*s), user) })

@@ -1,5 +1,5 @@
-// Package diskwork writes and syncs many small files concurrently. A sync mostly waits for the disk, and one flush of the disk
-// serves all syncs that wait together.
+// Package diskwork writes and syncs many small files concurrently. A sync mostly waits for the
+// disk, and one flush of the disk serves all syncs that wait together.
 package diskwork
 
 import (
@@ -8,11 +8,12 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// workers bounds the open files and the blocked threads. It does not depend on the number of processors.
+// workers bounds the open files and the blocked threads. It does not depend on the number of
+// processors.
 const workers = 32
 
-// Each calls work for every item, in any order, and returns the first error. It starts no more work after an error. It returns
-// only when all calls have ended, so the caller can then undo them.
+// Each calls work for every item, in any order, and returns the first error. It starts no more work
+// after an error. It returns only when all calls have ended, so the caller can then undo them.
 func Each[T any](items []T, work func(T) error) error {
 	var group errgroup.Group
 	group.SetLimit(workers)

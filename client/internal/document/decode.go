@@ -17,8 +17,8 @@ import (
 // maxValues limits the number of values in a file after its YAML aliases are expanded.
 const maxValues = 1_000_000
 
-// decoder fills Go values from YAML nodes, using the names in the fields' JSON tags. Converting the YAML to JSON instead
-// would lose the line numbers, and would change texts such as "no" and "1.10".
+// decoder fills Go values from YAML nodes, using the names in the fields' JSON tags. Converting the
+// YAML to JSON instead would lose the line numbers, and would change texts such as "no" and "1.10".
 type decoder struct {
 	values int
 	// syntax is that of the document that is being decoded.
@@ -69,7 +69,8 @@ func decodeScalar(node *yaml.Node, target any) (ok bool) {
 	return text != "null" && json.Unmarshal([]byte(text), target) == nil
 }
 
-// list decodes a list. The result is never nil, so that an empty list can be distinguished from a missing one.
+// list decodes a list. The result is never nil, so that an empty list can be distinguished from a
+// missing one.
 func (d *decoder) list(node *yaml.Node, to reflect.Value, field string) error {
 	if node.Kind == yaml.ScalarNode && strings.ContainsAny(node.Value, ", ") {
 		return fmt.Errorf("line %d: %s: expected a list, such as [a, b]", node.Line, field)
@@ -142,10 +143,12 @@ func (d *decoder) raw(node *yaml.Node, to *json.RawMessage, field string) error 
 	return nil
 }
 
-// An empty value never grants or deletes. A field can be present but empty because a template's variable was not set, or because
-// its last entry was deleted. It would then count as absent, so it is refused where that is the wider or the destructive choice.
+// An empty value never grants or deletes. A field can be present but empty because a template's
+// variable was not set, or because its last entry was deleted. It would then count as absent, so it
+// is refused where that is the wider or the destructive choice.
 
-// checkEmpty refuses an empty field that is unsafe, and warns of any other that has no value at all.
+// checkEmpty refuses an empty field that is unsafe, and warns of any other that has no value at
+// all.
 func (d *decoder) checkEmpty(parent, name string, node *yaml.Node) error {
 	empty := isNull(node) || (node.Value == "" && len(node.Content) == 0)
 	switch effect := d.syntax.UnsafeIfEmpty[parent+"."+name]; {

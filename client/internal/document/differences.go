@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// Differences returns one line for each field in which two API objects differ. It ignores the status and the constant fields
-// that servers add. If old is nil, it lists the fields of wanted.
+// Differences returns one line for each field in which two API objects differ. It ignores the
+// status and the constant fields that servers add. If old is nil, it lists the fields of wanted.
 func Differences(old, wanted any) []string {
 	was := fieldsOf(old)
 	is := fieldsOf(wanted)
@@ -74,7 +74,8 @@ const (
 	Add    = "add"
 	Modify = "change"
 	Remove = "remove"
-	// Keep marks something that the document no longer lists, but that stays because the caller did not ask to prune.
+	// Keep marks something that the document no longer lists, but that stays because the caller did
+	// not ask to prune.
 	Keep = "keep"
 )
 

@@ -1,5 +1,6 @@
-// Package document reads the YAML and JSON files of "keysteward apply", and describes how a document differs from what is stored.
-// Packages cloudfile and poolfile define the two kinds of documents.
+// Package document reads the YAML and JSON files of "keysteward apply", and describes how a
+// document differs from what is stored. Packages cloudfile and poolfile define the two kinds of
+// documents.
 package document
 
 import (
@@ -34,17 +35,20 @@ type Document struct {
 type Syntax struct {
 	// Name is what errors call the document, such as "the pool".
 	Name string
-	// ShortForm fills target from a single word, such as PROVIDER/CLUSTER. It returns false if target's type has no such short form.
+	// ShortForm fills target from a single word, such as PROVIDER/CLUSTER. It returns false if
+	// target's type has no such short form.
 	ShortForm func(text string, target any) bool
-	// SetValue parses a field that is neither a string nor a collection into target. If it is nil, the YAML parser does that.
+	// SetValue parses a field that is neither a string nor a collection into target. If it is nil,
+	// the YAML parser does that.
 	SetValue func(text, field string, target any) error
-	// UnsafeIfEmpty says what the absence of a field would mean. Its keys are the name of the enclosing field, a dot and the field's
-	// own. No command of ours may write one of these without a value.
+	// UnsafeIfEmpty says what the absence of a field would mean. Its keys are the name of the
+	// enclosing field, a dot and the field's own. No command of ours may write one of these without
+	// a value.
 	UnsafeIfEmpty map[string]string
 }
 
-// Read calls visit for each document of a YAML or JSON file, until that returns an error. A list counts as its entries. An empty
-// file is an error. Errors name the line.
+// Read calls visit for each document of a YAML or JSON file, until that returns an error. A list
+// counts as its entries. An empty file is an error. Errors name the line.
 func Read(raw []byte, visit func(Document) error) error {
 	text, err := textfile.Document(raw)
 	if err != nil {
@@ -111,7 +115,8 @@ type Field struct {
 	HasValue bool
 }
 
-// SpecFields returns the fields that are written in the spec of a document. Call it after Decode has succeeded.
+// SpecFields returns the fields that are written in the spec of a document. Call it after Decode
+// has succeeded.
 func (doc Document) SpecFields() map[string]Field {
 	top, _ := doc.decoder.entries(doc.node, 0)
 	if top["spec"] == nil {

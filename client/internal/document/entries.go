@@ -7,7 +7,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// maxDepth limits how deeply values and merges are nested. Through an alias, a value can contain itself.
+// maxDepth limits how deeply values and merges are nested. Through an alias, a value can contain
+// itself.
 const maxDepth = 200
 
 var errDuplicate = errors.New("duplicate key")
@@ -31,8 +32,8 @@ func (d *decoder) count(node *yaml.Node, depth int) error {
 	return nil
 }
 
-// entries returns the values of a mapping by name, including those that "<<" merges into it. The YAML library can do that too, but
-// compares each name with all others.
+// entries returns the values of a mapping by name, including those that "<<" merges into it. The
+// YAML library can do that too, but compares each name with all others.
 func (d *decoder) entries(node *yaml.Node, depth int) (map[string]*yaml.Node, error) {
 	all := make(map[string]*yaml.Node, len(node.Content)/2)
 	var merged []*yaml.Node

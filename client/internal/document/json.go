@@ -14,13 +14,15 @@ import (
 )
 
 var (
-	// looksLikeJSON matches a text that begins with an object whose first name is quoted, or with a list of such objects.
+	// looksLikeJSON matches a text that begins with an object whose first name is quoted, or with a
+	// list of such objects.
 	looksLikeJSON = regexp.MustCompile(`^\s*(\[\s*)?\{\s*"`)
 	separator     = regexp.MustCompile(`(?m)^---[ \t]*$`)
 )
 
-// documentsOf returns the documents of a file. JSON is read as JSON, because the YAML parser refuses some of its escapes, such as
-// "\/" and surrogate pairs. Text that is no valid JSON can still be YAML.
+// documentsOf returns the documents of a file. JSON is read as JSON, because the YAML parser
+// refuses some of its escapes, such as "\/" and surrogate pairs. Text that is no valid JSON can
+// still be YAML.
 func documentsOf(text []byte) ([]*yaml.Node, error) {
 	asJSON := separator.ReplaceAllLiteral(text, nil)
 	if !looksLikeJSON.Match(asJSON) {
@@ -50,11 +52,13 @@ func yamlDocuments(text []byte) (documents []*yaml.Node, err error) {
 	}
 }
 
-// jsonDocuments converts a sequence of JSON values to the nodes that YAML would have, with their lines.
+// jsonDocuments converts a sequence of JSON values to the nodes that YAML would have, with their
+// lines.
 func jsonDocuments(text []byte) (documents []*yaml.Node, err error) {
 	r := &jsonReader{in: json.NewDecoder(bytes.NewReader(text)), text: text, line: 1}
 	r.in.UseNumber()
-	// Reading each value as a whole first finds every syntax error with its offset, and limits the depth.
+	// Reading each value as a whole first finds every syntax error with its offset, and limits the
+	// depth.
 	for whole := json.NewDecoder(bytes.NewReader(text)); ; {
 		switch err := whole.Decode(new(json.RawMessage)); {
 		case errors.Is(err, io.EOF):

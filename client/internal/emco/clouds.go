@@ -22,8 +22,8 @@ func (im *importer) cloud(ctx context.Context, project string, from wire.Logical
 	differs := spec.Namespace != wanted.Spec.Namespace || spec.User != wanted.Spec.User
 	switch {
 	case existing.Status.Generation != 0:
-		// Add nothing to a cloud that Keysteward has already instantiated. The import could otherwise restore a permission
-		// that an operator has removed since.
+		// Add nothing to a cloud that Keysteward has already instantiated. The import could
+		// otherwise restore a permission that an operator has removed since.
 		in.closedReason = "the cloud was instantiated here"
 	case spec.Level != "" && differs:
 		in.closedReason = "the cloud has another namespace or user here"
@@ -43,7 +43,8 @@ func (im *importer) cloud(ctx context.Context, project string, from wire.Logical
 	im.keyValues(ctx, im.to.KeyValues(project, name), in, address)
 }
 
-// references imports the cluster references of a cloud. It omits the certificates in them, because the user gets new ones.
+// references imports the cluster references of a cloud. It omits the certificates in them, because
+// the user gets new ones.
 func (im *importer) references(ctx context.Context, to store[wire.ClusterReference], in parent, address string) {
 	for r := range listObjects[wire.ClusterReference](ctx, im, address+"/cluster-references") {
 		if at := r.Spec.ClusterProvider + "/" + r.Spec.Cluster; !im.usable[at] {
@@ -69,8 +70,8 @@ func convertCloud(from wire.LogicalCloud) (cloud wire.LogicalCloud, notes []stri
 	return cloud, notes
 }
 
-// cloudStore wraps the API client for logical clouds. Its Get clears the fields that the server fills in, so that they do not
-// count as differences from EMCO.
+// cloudStore wraps the API client for logical clouds. Its Get clears the fields that the server
+// fills in, so that they do not count as differences from EMCO.
 type cloudStore struct{ store[wire.LogicalCloud] }
 
 func (s cloudStore) Get(ctx context.Context, name string) (wire.LogicalCloud, error) {
@@ -82,7 +83,8 @@ func (s cloudStore) Get(ctx context.Context, name string) (wire.LogicalCloud, er
 	return cloud, err
 }
 
-// stateNotes returns notes that tell the user what to do next with an imported cloud, depending on its state in EMCO.
+// stateNotes returns notes that tell the user what to do next with an imported cloud, depending on
+// its state in EMCO.
 func (im *importer) stateNotes(ctx context.Context, project, address string, cloud wire.LogicalCloud) []string {
 	status, err := read[struct {
 		State wire.CloudState `json:"deployedStatus"`

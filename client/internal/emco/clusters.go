@@ -41,8 +41,8 @@ func (im *importer) provider(ctx context.Context, m wire.ObjectMetadata) {
 	}
 }
 
-// cluster imports a cluster, and reports whether clouds can refer to it. A cluster that is already registered is not
-// replaced, so its kubeconfig in EMCO does not have to be usable.
+// cluster imports a cluster, and reports whether clouds can refer to it. A cluster that is already
+// registered is not replaced, so its kubeconfig in EMCO does not have to be usable.
 func (im *importer) cluster(ctx context.Context, provider string, viaRsync bool, address string, k cluster) bool {
 	to := im.to.KubernetesClusters(provider)
 	name := k.Metadata.Name
@@ -83,8 +83,9 @@ func (im *importer) kubeconfig(ctx context.Context, address string, k cluster) (
 	return im.get(ctx, address, "application/octet-stream")
 }
 
-// compareCluster compares EMCO's cluster with the registered cluster of the same name. It marks the entry as failed if their
-// API servers differ, because clouds would then be applied to the wrong cluster.
+// compareCluster compares EMCO's cluster with the registered cluster of the same name. It marks the
+// entry as failed if their API servers differ, because clouds would then be applied to the wrong
+// cluster.
 func compareCluster(e *Entry, k cluster, server string, existing wire.KubernetesCluster) {
 	e.compare(withMetadata{k.Metadata}, withMetadata{existing.Metadata})
 	isUserEndpoint := existing.Spec.UserEndpoint != nil && server == *existing.Spec.UserEndpoint

@@ -20,7 +20,8 @@ const (
 	// New is reported instead of Created in a dry run.
 	New       = "new"
 	Unchanged = "unchanged"
-	// Differs means that the object differs between EMCO and Keysteward, and that Keysteward's version was kept.
+	// Differs means that the object differs between EMCO and Keysteward, and that Keysteward's
+	// version was kept.
 	Differs = "differs"
 	Failed  = "failed"
 )
@@ -41,14 +42,16 @@ type importer struct {
 	dryRun bool
 
 	entries []*Entry
-	// usable is the set of Kubernetes clusters that imported clouds may refer to. Its keys have the form "provider/cluster".
+	// usable is the set of Kubernetes clusters that imported clouds may refer to. Its keys have the
+	// form "provider/cluster".
 	usable map[string]bool
 	// err is the error that ends the import.
 	err error
 }
 
-// Import copies the objects from EMCO to Keysteward, and returns one entry for each. If Keysteward refuses an object, the
-// import continues with the next. If an error ends the import, the entries collected until then are returned with it.
+// Import copies the objects from EMCO to Keysteward, and returns one entry for each. If Keysteward
+// refuses an object, the import continues with the next. If an error ends the import, the entries
+// collected until then are returned with it.
 func Import(ctx context.Context, from Source, to *client.Client, dryRun bool) ([]*Entry, error) {
 	im := &importer{from: from, http: from.httpClient(), to: to, dryRun: dryRun, entries: []*Entry{}, usable: map[string]bool{}}
 	defer im.http.CloseIdleConnections()
@@ -82,13 +85,15 @@ type store[T any] interface {
 type parent struct {
 	// prefix is the parent's path, such as "project/cloud/". It is empty for a top-level object.
 	prefix string
-	// closedReason is the reason why nothing may be added to the parent. It is empty if objects may be added.
+	// closedReason is the reason why nothing may be added to the parent. It is empty if objects may
+	// be added.
 	closedReason string
 }
 
-// copyObject creates an EMCO object in Keysteward, unless it already exists there. The result e is the object's entry in the
-// import report, and existing is the object that Keysteward has, if any. An invalid name sets e.Result to Failed. With any other result, the
-// caller can safely use the name in a URL path.
+// copyObject creates an EMCO object in Keysteward, unless it already exists there. The result e is
+// the object's entry in the import report, and existing is the object that Keysteward has, if any.
+// An invalid name sets e.Result to Failed. With any other result, the caller can safely use the
+// name in a URL path.
 func copyObject[T any](ctx context.Context, im *importer, to store[T], kind string, in parent, name string, wanted T) (e *Entry, existing T) {
 	e = im.add(kind, in.prefix+name)
 	if err := client.CheckObject(kind, name); err != nil {
@@ -117,7 +122,8 @@ func (im *importer) add(kind, name string) *Entry {
 	return e
 }
 
-// fail marks the entry as failed. It also ends the whole import, unless the error affects only this object.
+// fail marks the entry as failed. It also ends the whole import, unless the error affects only this
+// object.
 func (im *importer) fail(e *Entry, err error) *Entry {
 	if p, refused := errors.AsType[*client.Problem](err); !refused || p.Status >= http.StatusInternalServerError ||
 		p.Type == client.TypeUnauthenticated || errors.Is(err, client.ErrUnavailable) {

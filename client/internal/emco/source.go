@@ -25,7 +25,8 @@ const (
 
 // Source is an installation of EMCO. The import sends only GET requests to it.
 type Source struct {
-	// Orchestrator, CLM and DCM are the URLs of EMCO's services for projects, clusters and logical clouds, as returned by [ParseURL].
+	// Orchestrator, CLM and DCM are the URLs of EMCO's services for projects, clusters and logical
+	// clouds, as returned by [ParseURL].
 	Orchestrator, CLM, DCM string
 	Token                  client.Token
 	// Authorities are the trusted CAs. If it is nil, the system's CAs are used.
@@ -48,12 +49,14 @@ func (s Source) httpClient() *http.Client {
 		Transport: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: s.Authorities, MinVersion: tls.VersionTLS12},
 		},
-		// Do not follow redirects. EMCO itself sends none, so a redirect would only lead to a login page.
+		// Do not follow redirects. EMCO itself sends none, so a redirect would only lead to a login
+		// page.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
 
-// statusError reports an HTTP status other than 200 from EMCO. It omits the response body, which could quote a kubeconfig.
+// statusError reports an HTTP status other than 200 from EMCO. It omits the response body, which
+// could quote a kubeconfig.
 type statusError struct {
 	url  string
 	code int
@@ -63,7 +66,8 @@ func (e *statusError) Error() string {
 	return fmt.Sprintf("EMCO answered GET %s with %d %s", e.url, e.code, http.StatusText(e.code))
 }
 
-// StatusOf returns the HTTP status of the EMCO answer that caused an error, or 0 if the error has another cause.
+// StatusOf returns the HTTP status of the EMCO answer that caused an error, or 0 if the error has
+// another cause.
 func StatusOf(err error) int {
 	if e, is := errors.AsType[*statusError](err); is {
 		return e.code

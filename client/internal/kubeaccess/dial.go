@@ -17,8 +17,8 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-// dial connects to a member through a port forward to its pod. The pod's name is the part of the host name before the first
-// dot.
+// dial connects to a member through a port forward to its pod. The pod's name is the part of the
+// host name before the first dot.
 func (r *Release) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -29,8 +29,8 @@ func (r *Release) dial(ctx context.Context, _, address string) (net.Conn, error)
 		conn net.Conn
 		err  error
 	}
-	// Dial in a goroutine, because client-go's dialers take no context. The channel is unbuffered, so that the goroutine
-	// closes the connection if the caller has already given up.
+	// Dial in a goroutine, because client-go's dialers take no context. The channel is unbuffered,
+	// so that the goroutine closes the connection if the caller has already given up.
 	done := make(chan result)
 	go func() {
 		conn, err := r.forward(pod, port)
@@ -55,8 +55,8 @@ func (r *Release) dial(ctx context.Context, _, address string) (net.Conn, error)
 	return got.conn, nil
 }
 
-// dialer returns a port-forward dialer for a pod. The dialer tries WebSockets first, and falls back to SPDY if the API server
-// or a proxy refuses them.
+// dialer returns a port-forward dialer for a pod. The dialer tries WebSockets first, and falls back
+// to SPDY if the API server or a proxy refuses them.
 func (r *Release) dialer(pod string) (httpstream.Dialer, error) {
 	url := r.api.Post().AbsPath("/api/v1").Namespace(r.at.Namespace).Resource("pods").Name(pod).SubResource("portforward").URL()
 	webSocket, err := portforward.NewSPDYOverWebsocketDialerForStreaming(url, r.config)
@@ -73,8 +73,8 @@ func (r *Release) dialer(pod string) (httpstream.Dialer, error) {
 	}), nil
 }
 
-// denialReporter marks a forbidden port forward, so that the client does not retry it. The error of client-go has only the
-// text of the answer, and not its status.
+// denialReporter marks a forbidden port forward, so that the client does not retry it. The error of
+// client-go has only the text of the answer, and not its status.
 type denialReporter struct{ spdy.Upgrader }
 
 // NewConnection implements [spdy.Upgrader].
@@ -96,7 +96,8 @@ func (r *Release) forward(pod, port string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The protocol has two streams for a connection: one for an error message, and one for the data.
+	// The protocol has two streams for a connection: one for an error message, and one for the
+	// data.
 	var streams [2]httpstream.Stream
 	for i, kind := range []string{core.StreamTypeError, core.StreamTypeData} {
 		header := http.Header{}
@@ -112,9 +113,9 @@ func (r *Release) forward(pod, port string) (net.Conn, error) {
 	return asConn(tunnel, streams[0], streams[1]), nil
 }
 
-// asConn turns the data stream of a port forward into a net.Conn. It copies the data through a net.Pipe, because the stream
-// does not support deadlines. The pipe and the tunnel are closed when either direction ends, or when the failure stream
-// delivers an error message.
+// asConn turns the data stream of a port forward into a net.Conn. It copies the data through a
+// net.Pipe, because the stream does not support deadlines. The pipe and the tunnel are closed when
+// either direction ends, or when the failure stream delivers an error message.
 func asConn(tunnel io.Closer, failure io.Reader, data io.ReadWriter) net.Conn {
 	ours, theirs := net.Pipe()
 	end := func() {

@@ -1,8 +1,10 @@
-// Package kubeaccess lets commands reach a cluster that runs in Kubernetes, with nothing but a kubeconfig. It reads the
-// administrator's certificate from the chart's Secret, and connects to the members through the Kubernetes API.
+// Package kubeaccess lets commands reach a cluster that runs in Kubernetes, with nothing but a
+// kubeconfig. It reads the administrator's certificate from the chart's Secret, and connects to the
+// members through the Kubernetes API.
 //
-// TLS runs from the command to the member, so the Kubernetes API only carries encrypted bytes. The members keep their own host
-// names, so a client follows redirects to the leader as it does elsewhere.
+// TLS runs from the command to the member, so the Kubernetes API only carries encrypted bytes. The
+// members keep their own host names, so a client follows redirects to the leader as it does
+// elsewhere.
 package kubeaccess
 
 import (
@@ -51,8 +53,8 @@ func Open(at contexts.Kubernetes) (*Release, error) {
 	return &Release{at: at, config: config, api: api}, nil
 }
 
-// get reads a Kubernetes object from the release's namespace. If the object does not exist, the text in advice is appended to
-// the error.
+// get reads a Kubernetes object from the release's namespace. If the object does not exist, the
+// text in advice is appended to the error.
 func (r *Release) get(ctx context.Context, group, resource, name string, into any, advice string) error {
 	result := r.api.Get().AbsPath(group).Namespace(r.at.Namespace).Resource(resource).Name(name).Do(ctx)
 	where := fmt.Sprintf("read %s/%s in namespace %s of Kubernetes context %s", resource, name, r.at.Namespace, r.at.Context)
@@ -69,7 +71,8 @@ func (r *Release) get(ctx context.Context, group, resource, name string, into an
 	return nil
 }
 
-// Servers returns the URLs of the members that bootstrapped the cluster. These members exist as long as the Helm release does.
+// Servers returns the URLs of the members that bootstrapped the cluster. These members exist as
+// long as the Helm release does.
 func (r *Release) Servers(ctx context.Context) (servers []string, err error) {
 	var set apps.StatefulSet
 	err = r.get(ctx, "/apis/apps/v1", "statefulsets", r.at.Release, &set, "give the StatefulSet's name as --release, and its --namespace")
@@ -97,8 +100,8 @@ func serversOf(peers string) (servers []string) {
 	return servers
 }
 
-// Configure makes a client connect through Kubernetes. It adds the CA and the administrator's certificate from the Secret, unless
-// the client has its own.
+// Configure makes a client connect through Kubernetes. It adds the CA and the administrator's
+// certificate from the Secret, unless the client has its own.
 func (r *Release) Configure(ctx context.Context, c *client.Config) error {
 	c.Dial = r.dial
 	anonymous := c.Token == "" && c.TokenFile == "" && c.CertFile == ""

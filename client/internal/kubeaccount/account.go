@@ -1,5 +1,6 @@
-// Package kubeaccount creates the service account that Keysteward uses in a Kubernetes cluster. It runs on the
-// administrator's machine, so that the administrator's credential never leaves that machine.
+// Package kubeaccount creates the service account that Keysteward uses in a Kubernetes cluster. It
+// runs on the administrator's machine, so that the administrator's credential never leaves that
+// machine.
 package kubeaccount
 
 import (
@@ -29,7 +30,8 @@ import (
 )
 
 const (
-	// Name is the name of the service account, and of its Secret, ClusterRole and ClusterRoleBinding.
+	// Name is the name of the service account, and of its Secret, ClusterRole and
+	// ClusterRoleBinding.
 	Name = "keysteward-registered"
 	// DefaultNamespace is the namespace that account.yaml names.
 	DefaultNamespace = "kube-system"
@@ -43,16 +45,18 @@ type Account struct {
 	// Cluster has the connection settings, with the account's token as the credential.
 	Cluster   kubeconfig.Cluster
 	Namespace string
-	// Former is the namespace of an earlier account, which has lost its permissions to this one. It is usually empty.
+	// Former is the namespace of an earlier account, which has lost its permissions to this one. It
+	// is usually empty.
 	Former string
 }
 
 //go:embed account.yaml
 var manifests string
 
-// Create applies the account's manifests in a namespace, which it creates if necessary. If namespace is empty, the account stays
-// where it is, and a new one goes to [DefaultNamespace]. The argument admin is an administrator's flattened kubeconfig, which may
-// run an exec plugin. A repeated call returns the same token.
+// Create applies the account's manifests in a namespace, which it creates if necessary. If
+// namespace is empty, the account stays where it is, and a new one goes to [DefaultNamespace]. The
+// argument admin is an administrator's flattened kubeconfig, which may run an exec plugin. A
+// repeated call returns the same token.
 func Create(ctx context.Context, admin []byte, namespace string) (Account, error) {
 	api, err := connect(admin)
 	if err != nil {
@@ -76,7 +80,8 @@ func Create(ctx context.Context, admin []byte, namespace string) (Account, error
 	return account, err
 }
 
-// presentNamespace returns the namespace of the account that has the permissions, or "" if there is none.
+// presentNamespace returns the namespace of the account that has the permissions, or "" if there is
+// none.
 func presentNamespace(ctx context.Context, api *rest.RESTClient) (string, error) {
 	result := api.Get().AbsPath(rbacPath, "clusterrolebindings", Name).Do(ctx)
 	if apierrors.IsNotFound(result.Error()) {
@@ -94,7 +99,8 @@ func presentNamespace(ctx context.Context, api *rest.RESTClient) (string, error)
 	return "", nil
 }
 
-// WithToken returns the connection settings from a flattened kubeconfig, with the user's credential replaced by token.
+// WithToken returns the connection settings from a flattened kubeconfig, with the user's credential
+// replaced by token.
 func WithToken(flat []byte, token string) (kubeconfig.Cluster, error) {
 	config, err := kubeconfig.Load(flat)
 	if err != nil {
@@ -119,8 +125,9 @@ func connect(flat []byte) (*rest.RESTClient, error) {
 	return rest.UnversionedRESTClientFor(config)
 }
 
-// applyAll applies the manifests, waits until Kubernetes has put the token into the Secret, and returns the token. If the
-// account moves, the former one keeps its permissions until the new one has a token.
+// applyAll applies the manifests, waits until Kubernetes has put the token into the Secret, and
+// returns the token. If the account moves, the former one keeps its permissions until the new one
+// has a token.
 func applyAll(ctx context.Context, api *rest.RESTClient, namespace string, moves bool) (string, error) {
 	documents := strings.Split(strings.ReplaceAll(manifests, DefaultNamespace, strconv.Quote(namespace)), "---\n")
 	var account, other metav1.PartialObjectMetadata
@@ -134,7 +141,8 @@ func applyAll(ctx context.Context, api *rest.RESTClient, namespace string, moves
 		return "", err
 	}
 	bind := func() error { return apply(ctx, api, rbacPath, "clusterrolebindings", documents[2], &other) }
-	if !moves { // An early binding has reached the API server's authorizer when the token is first used.
+	if !moves {
+		// An early binding has reached the API server's authorizer when the token is first used.
 		if err := bind(); err != nil {
 			return "", err
 		}
@@ -151,8 +159,8 @@ func awaitToken(ctx context.Context, api *rest.RESTClient, namespace, manifest s
 		pause   = 100 * time.Millisecond
 		timeout = 30 * time.Second
 	)
-	// Apply the Secret again in each poll, because it may disappear. If it is left over from an earlier service account with
-	// the same name, Kubernetes deletes it.
+	// Apply the Secret again in each poll, because it may disappear. If it is left over from an
+	// earlier service account with the same name, Kubernetes deletes it.
 	err = wait.PollUntilContextTimeout(ctx, pause, timeout, true, func(ctx context.Context) (bool, error) {
 		var secret core.Secret
 		err := apply(ctx, api, namespacesPath+"/"+namespace, "secrets", manifest, &secret)
@@ -165,7 +173,8 @@ func awaitToken(ctx context.Context, api *rest.RESTClient, namespace, manifest s
 	return token, err
 }
 
-// requireNamespace creates a namespace that is missing. It does not write to one that exists, because policies often forbid that.
+// requireNamespace creates a namespace that is missing. It does not write to one that exists,
+// because policies often forbid that.
 func requireNamespace(ctx context.Context, api *rest.RESTClient, name string) error {
 	err := api.Get().AbsPath(namespacesPath, name).Do(ctx).Error()
 	if apierrors.IsNotFound(err) {

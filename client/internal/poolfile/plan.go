@@ -30,7 +30,8 @@ func (p *Plan) Apply(ctx context.Context) error {
 	return p.Changes[0].Send(ctx)
 }
 
-// NewPlan asks the servers to validate a pool's document, and compares the document with the existing pool. It changes nothing.
+// NewPlan asks the servers to validate a pool's document, and compares the document with the
+// existing pool. It changes nothing.
 func NewPlan(ctx context.Context, c *client.Client, wanted *Pool) (*Plan, error) {
 	name := wanted.Metadata.Name
 	pool := c.Pool(name)
@@ -42,15 +43,16 @@ func NewPlan(ctx context.Context, c *client.Client, wanted *Pool) (*Plan, error)
 	}
 	disputed := old.BackupSpec != nil
 	if exists && !disputed && len(document.Differences(Export(old), wanted)) == 0 {
-		// Skip validation for an unchanged pool. This lets a file include the default pool, which the servers' validation
-		// always rejects.
+		// Skip validation for an unchanged pool. This lets a file include the default pool, which
+		// the servers' validation always rejects.
 		plan.Warnings = slices.Concat(wanted.Warnings, old.Warnings)
 		return plan, nil
 	}
 	if name == client.DefaultPool {
 		return nil, errors.New("pool default: its settings are the servers' flags: change those, and remove it from the file")
 	}
-	// The servers' answer has the defaults filled in and the addresses normalized, so it can be compared with the existing pool.
+	// The servers' answer has the defaults filled in and the addresses normalized, so it can be
+	// compared with the existing pool.
 	checked, err := pool.Check(ctx, wanted.Spec)
 	if err != nil {
 		return nil, err

@@ -1,5 +1,5 @@
-// Package poolfile reads and writes a pool of validator keys as one YAML document, and makes a Keysteward cluster match such a
-// document (docs/validators/pools.md).
+// Package poolfile reads and writes a pool of validator keys as one YAML document, and makes a
+// Keysteward cluster match such a document (docs/validators/pools.md).
 package poolfile
 
 import (
@@ -52,7 +52,8 @@ func Export(from wire.Pool) *Pool {
 	p := &Pool{APIVersion: document.APIVersion, Kind: document.KindPool, Spec: from.Spec, Status: struct {
 		wire.Pool
 
-		// Name and Spec shadow the same fields of wire.Pool and stay empty, so the status does not repeat them.
+		// Name and Spec shadow the same fields of wire.Pool and stay empty, so the status does not
+		// repeat them.
 		Name string `json:"name,omitempty"`
 		Spec any    `json:"spec,omitempty"`
 	}{Pool: from}}
@@ -70,7 +71,8 @@ type poolFile struct {
 	Spec struct {
 		wire.PoolSpec
 
-		// OtherAmountGwei holds the field amountEth. The file states it in ETH, and the decoder converts it to gwei.
+		// OtherAmountGwei holds the field amountEth. The file states it in ETH, and the decoder
+		// converts it to gwei.
 		OtherAmountGwei int64 `json:"amountEth"`
 		// Builders shadows the same field of wire.PoolSpec.
 		Builders *[]builder `json:"builders"`
@@ -99,8 +101,8 @@ func Decode(doc document.Document) (*Pool, error) {
 	return p, p.checkZeros(fields)
 }
 
-// checkZeros warns of fields whose value means the same as their absence, which is rarely what was meant. It refuses such an
-// amountEth.
+// checkZeros warns of fields whose value means the same as their absence, which is rarely what was
+// meant. It refuses such an amountEth.
 func (p *Pool) checkZeros(spec map[string]document.Field) error {
 	eth, inETH := spec[fieldAmountETH]
 	_, inGwei := spec[fieldAmountGwei]
@@ -131,7 +133,8 @@ func (p *Pool) checkZeros(spec map[string]document.Field) error {
 	return nil
 }
 
-// builder is the form in which a builder is read from a file. Unlike the API, it distinguishes a cap of 0 from none.
+// builder is the form in which a builder is read from a file. Unlike the API, it distinguishes a
+// cap of 0 from none.
 type builder struct {
 	wire.Builder
 
@@ -147,7 +150,8 @@ func shortForm(text string, target any) bool {
 	return ok
 }
 
-// setBuilders takes the list that begins at a line of the file, and asks for the caps that it omits.
+// setBuilders takes the list that begins at a line of the file, and asks for the caps that it
+// omits.
 func (p *Pool) setBuilders(written []builder, line int) {
 	builders := make([]wire.Builder, len(written))
 	var undecided []string

@@ -10,10 +10,11 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// These patterns match the common spellings of numbers in a pool's file. Numbers are not left to the YAML parser, which would
-// read 60.000 as 60, and 0100 as 64. Ambiguous spellings are rejected.
+// These patterns match the common spellings of numbers in a pool's file. Numbers are not left to
+// the YAML parser, which would read 60.000 as 60, and 0100 as 64. Ambiguous spellings are rejected.
 var (
-	// groupedNumber matches a number with groups of three digits. Dots count as separators only if there are at least two of them.
+	// groupedNumber matches a number with groups of three digits. Dots count as separators only if
+	// there are at least two of them.
 	groupedNumber = regexp.MustCompile(`^[1-9][0-9]{0,2}((,[0-9]{3})+|(\.[0-9]{3}){2,}|(['’ \x{a0}\x{202f}][0-9]{3})+)$`)
 	// decimalNumber also matches 3.2e+10, because Helm prints large numbers in that way.
 	decimalNumber  = regexp.MustCompile(`^[+-]?(0|[1-9][0-9_]*)(\.[0-9]+)?([eE][+-]?[0-9]{1,2})?$`)
@@ -30,7 +31,8 @@ const Unlimited = math.MaxInt64
 
 const weiPerGwei = 1_000_000_000
 
-// setValue parses a numeric or boolean field of a pool into target. The value may be quoted in the file.
+// setValue parses a numeric or boolean field of a pool into target. The value may be quoted in the
+// file.
 func setValue(text, field string, target any) error {
 	text = strings.TrimSpace(text)
 	var err error
@@ -93,8 +95,8 @@ func parseNumber(text, field string) (int64, error) {
 	return 0, errors.New("expected a whole number, such as 60000 or 60_000")
 }
 
-// meansUnlimited also accepts the largest signed and unsigned 64-bit numbers. It compares them as floating-point numbers, because
-// Helm and jq round them in that way.
+// meansUnlimited also accepts the largest signed and unsigned 64-bit numbers. It compares them as
+// floating-point numbers, because Helm and jq round them in that way.
 func meansUnlimited(text string) bool {
 	value := readNumber(text, false)
 	if value == nil {
@@ -104,8 +106,8 @@ func meansUnlimited(text string) bool {
 	return rounded == math.MaxInt64 || rounded == math.MaxUint64
 }
 
-// factorOf returns the multiplier for a unit, such as 1,000 for "k", and whether the field allows that unit. The caller
-// divides an amount in wei.
+// factorOf returns the multiplier for a unit, such as 1,000 for "k", and whether the field allows
+// that unit. The caller divides an amount in wei.
 func factorOf(field, unit string) (factor int64, known bool) {
 	isAmount := field == fieldAmountETH || strings.HasSuffix(field, "Gwei")
 	switch {
@@ -121,8 +123,9 @@ func factorOf(field, unit string) (factor int64, known bool) {
 	return 1, true
 }
 
-// readNumber parses a number that may have thousands separators. It returns nil if the text is invalid or ambiguous. If inETH
-// is true, a single dot is the decimal point, and a comma is rejected because it could be a decimal point or a separator.
+// readNumber parses a number that may have thousands separators. It returns nil if the text is
+// invalid or ambiguous. If inETH is true, a single dot is the decimal point, and a comma is
+// rejected because it could be a decimal point or a separator.
 func readNumber(text string, inETH bool) *big.Rat {
 	switch {
 	case len(text) > maxNumberLength, inETH && strings.Contains(text, ","), !inETH && dotOrSeparator.MatchString(text):

@@ -49,7 +49,8 @@ func (s *kubeCluster) startChain(t *testing.T, funded common.Address) *devchain.
 	return started
 }
 
-// startChainWithStakes starts a chain on which another party has made a deposit for each of the keys.
+// startChainWithStakes starts a chain on which another party has made a deposit for each of the
+// keys.
 func (s *kubeCluster) startChainWithStakes(t *testing.T, keys []*validator.SecretKey) *devchain.Chain {
 	t.Helper()
 	payer, err := crypto.GenerateKey()

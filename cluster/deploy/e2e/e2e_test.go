@@ -21,8 +21,8 @@ import (
 
 // This file proves that the Helm chart works in a real Kubernetes cluster with two nodes, and that
 // no key is in two validator pods at once. It installs the chart, and then kills, evicts,
-// disconnects and scales servers, validators and nodes. [kubeCluster.awaitAgreement] compares the allocations with
-// the keystores in the pods, and checks that no key was ever in two places.
+// disconnects and scales servers, validators and nodes. [kubeCluster.awaitAgreement] compares the
+// allocations with the keystores in the pods, and checks that no key was ever in two places.
 //
 // The steps build on each other, so the first failure ends the test.
 

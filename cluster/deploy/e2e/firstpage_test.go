@@ -24,9 +24,10 @@ import (
 
 const firstPageKeys = 16
 
-// TestFirstPage runs the commands of docs/start/run-validators.md as they are printed. Only the values are edited, as the page asks. The
-// execution client is real. There is no beacon node, and the validator client is simulated. The same installation then goes through the
-// recipes of docs/start/kubernetes.md and docs/operate/restores.md.
+// TestFirstPage runs the commands of docs/start/run-validators.md as they are printed. Only the
+// values are edited, as the page asks. The execution client is real. There is no beacon node, and
+// the validator client is simulated. The same installation then goes through the recipes of
+// docs/start/kubernetes.md and docs/operate/restores.md.
 //
 //nolint:paralleltest // there is one Kubernetes
 func TestFirstPage(t *testing.T) {
@@ -127,7 +128,8 @@ extraArgs: [--rest-after-proof=2s, --genesis-time=%d, --genesis-validators-root=
 		r.beacon.GenesisTime, r.beacon.GenesisValidatorsRoot, r.beacon.SecondsPerSlot, r.beacon.SlotsPerEpoch))
 }
 
-// edit copies a file. It fills in the addresses, and replaces the top-level values that the changes have.
+// edit copies a file. It fills in the addresses, and replaces the top-level values that the changes
+// have.
 func (r *manualReader) edit(t *testing.T, name string, changes ...string) {
 	t.Helper()
 	path := filepath.Join("cluster/deploy/start", name)

@@ -14,7 +14,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// followersForward calls a follower with a token that Kubernetes has issued for a pod. The leader must grant exactly that pod's rights.
+// followersForward calls a follower with a token that Kubernetes has issued for a pod. The leader
+// must grant exactly that pod's rights.
 func followersForward(t *testing.T, s *kubeCluster) {
 	t.Helper()
 	keys := s.awaitAgreement(t)

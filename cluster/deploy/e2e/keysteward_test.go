@@ -70,8 +70,8 @@ func (s *kubeCluster) assignments(ctx context.Context) (map[string]wire.Allocati
 	return byPod, nil
 }
 
-// awaitAgreement checks that pods, allocations and keystores match, and that no key was ever in two places. It
-// returns the keys of each pod.
+// awaitAgreement checks that pods, allocations and keystores match, and that no key was ever in two
+// places. It returns the keys of each pod.
 func (s *kubeCluster) awaitAgreement(t *testing.T) map[string][]string {
 	t.Helper()
 	keys := make(map[string][]string)
@@ -103,8 +103,8 @@ func (s *kubeCluster) awaitAgreement(t *testing.T) map[string][]string {
 	return keys
 }
 
-// leader waits until one pod other than the previous leader is the leader of the cluster, the only pod with
-// the leader's label, and the only endpoint of the leader's Service.
+// leader waits until one pod other than the previous leader is the leader of the cluster, the only
+// pod with the leader's label, and the only endpoint of the leader's Service.
 func (s *kubeCluster) leader(t *testing.T, before string) corev1.Pod {
 	t.Helper()
 	var leader corev1.Pod
@@ -140,8 +140,8 @@ func (s *kubeCluster) cluster(ctx context.Context) (wire.Cluster, error) {
 	return status, json.Unmarshal([]byte(out), &status)
 }
 
-// awaitAllMembers waits until the cluster has want members, all of them voters that have caught up, and returns their IDs by
-// pod name.
+// awaitAllMembers waits until the cluster has want members, all of them voters that have caught up,
+// and returns their IDs by pod name.
 func (s *kubeCluster) awaitAllMembers(t *testing.T, want int) map[string]string {
 	t.Helper()
 	ids := make(map[string]string)

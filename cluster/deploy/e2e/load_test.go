@@ -14,12 +14,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// mostSilence is the maximum time between two acknowledged allocations during a rolling restart. It only
-// detects hangs: `make bench` measures the real time.
+// mostSilence is the maximum time between two acknowledged allocations during a rolling restart. It
+// only detects hangs: `make bench` measures the real time.
 const mostSilence = 30 * time.Second
 
-// rollingRestart restarts all members while a pod repeatedly requests its keys. With the client's retries, no
-// request may fail.
+// rollingRestart restarts all members while a pod repeatedly requests its keys. With the client's
+// retries, no request may fail.
 func rollingRestart(t *testing.T, s *kubeCluster) {
 	t.Helper()
 	before := s.awaitAgreement(t)
@@ -72,7 +72,8 @@ func (s *kubeCluster) pauses(t *testing.T) (count int, longest time.Duration) {
 
 var failoverLines = regexp.MustCompile(`(?m)^(\S+) .*(?:leader refuses connections|leadership session started)`)
 
-// logFailover logs when the next leader began its election and its session. All nodes have this machine's clock.
+// logFailover logs when the next leader began its election and its session. All nodes have this
+// machine's clock.
 func (s *kubeCluster) logFailover(t *testing.T, next corev1.Pod, killed time.Time) {
 	t.Helper()
 	log := s.kubectl(t, "logs", next.Name, "-n", system, "--timestamps")

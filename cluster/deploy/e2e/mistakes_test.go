@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestMistakesOfANewUser installs with a wrong image tag, forgets the seed, and lacks the permission to forward ports.
+// TestMistakesOfANewUser installs with a wrong image tag, forgets the seed, and lacks the
+// permission to forward ports.
 func TestMistakesOfANewUser(t *testing.T) { //nolint:paralleltest // there is one Kubernetes
 	s := openKubeCluster(t)
 	s.clear(t)

@@ -16,7 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// manualReader follows the documentation in a folder of their own, which has the program and the charts.
+// manualReader follows the documentation in a folder of their own, which has the program and the
+// charts.
 type manualReader struct {
 	*kubeCluster
 
@@ -43,7 +44,8 @@ func (r *manualReader) logFailure(t *testing.T) {
 	}
 }
 
-// commandsIn returns the indented commands of a text. A line that ends with && continues on the next one.
+// commandsIn returns the indented commands of a text. A line that ends with && continues on the
+// next one.
 func commandsIn(text string) (commands []string) {
 	for _, match := range regexp.MustCompile(`(?m)^ {4}((?:.*&&\n)*.+)$`).FindAllStringSubmatch(text, -1) {
 		commands = append(commands, match[1])

@@ -37,7 +37,8 @@ func (s *kubeCluster) apiTLS(t *testing.T) *tls.Config {
 	return &tls.Config{RootCAs: roots, ServerName: "keysteward"}
 }
 
-// refreshMounts changes the pods of a namespace, so that kubelets update their Secrets and ConfigMaps without the usual delay.
+// refreshMounts changes the pods of a namespace, so that kubelets update their Secrets and
+// ConfigMaps without the usual delay.
 func (s *kubeCluster) refreshMounts(t *testing.T, namespace string) {
 	t.Helper()
 	// It fails if a pod has just ended, and then only time is lost.
@@ -58,7 +59,8 @@ func (r *manualReader) drain(t *testing.T, b *beacon) {
 	r.awaitHealthy(t, "keysteward status")
 }
 
-// loseEverything turns on backups, and deletes the members with their volumes and Secrets. The validators keep running.
+// loseEverything turns on backups, and deletes the members with their volumes and Secrets. The
+// validators keep running.
 func (r *manualReader) loseEverything(t *testing.T, b *beacon) {
 	t.Helper()
 	values := fmt.Sprintf("backups: {every: 1h, to: s3://backups/e2e, "+
@@ -85,8 +87,8 @@ func (r *manualReader) loseEverything(t *testing.T, b *beacon) {
 	r.awaitHealthy(t, "keysteward status")
 }
 
-// startBucket starts a real S3 server that pods can reach, and returns its URL. It writes the credentials and the CA into the
-// reader's folder s3.
+// startBucket starts a real S3 server that pods can reach, and returns its URL. It writes the
+// credentials and the CA into the reader's folder s3.
 func (r *manualReader) startBucket(t *testing.T) string {
 	t.Helper()
 	const key = "only-for-this-test"

@@ -16,8 +16,9 @@ import (
 // withoutRenewal is the commit of 0.5.0, the last chart that renews no certificates.
 const withoutRenewal = "9ee63560"
 
-// TestCertificatesAreRenewed follows docs/start/run-validators.md with the chart of 0.5.0 and today's image, and upgrades the chart.
-// From then on it only watches, until the first certificates have expired.
+// TestCertificatesAreRenewed follows docs/start/run-validators.md with the chart of 0.5.0 and
+// today's image, and upgrades the chart. From then on it only watches, until the first certificates
+// have expired.
 func TestCertificatesAreRenewed(t *testing.T) { //nolint:paralleltest // there is one Kubernetes
 	s := openKubeCluster(t)
 	s.clear(t)

@@ -21,10 +21,12 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// poolKeys is so small that shares are often empty, and at least two of five are. Such a pod must borrow a key to become ready.
+// poolKeys is so small that shares are often empty, and at least two of five are. Such a pod must
+// borrow a key to become ready.
 const poolKeys = 3
 
-// TestSharedPool installs the validators' chart. Whatever happens to its pods, every key must attest in every epoch.
+// TestSharedPool installs the validators' chart. Whatever happens to its pods, every key must
+// attest in every epoch.
 func TestSharedPool(t *testing.T) { //nolint:paralleltest // there is one Kubernetes
 	s := openKubeCluster(t)
 	s.clear(t)
@@ -71,7 +73,8 @@ func TestSharedPool(t *testing.T) { //nolint:paralleltest // there is one Kubern
 
 	helm("replicas=3,client=broken")
 	await(t, time.Minute, "the broken client has a key", func(c *assert.CollectT) { require.True(c, b.brokenHasKey.Load()) })
-	// The update must also stay stopped after its pod has failed, which happens at the end of the fourth epoch after this one.
+	// The update must also stay stopped after its pod has failed, which happens at the end of the
+	// fourth epoch after this one.
 	b.awaitEpoch(t, b.epoch()+6)
 	deployment, err := read[appsv1.Deployment](t.Context(), s, "get", "deployment/shared", "-n", validators)
 	require.NoError(t, err)
@@ -101,7 +104,8 @@ func (s *kubeCluster) sharePool(t *testing.T, copies int) {
 		"https://keysteward."+system+".svc.cluster.local:8200/v1/pools/shared")
 }
 
-// awaitPods waits until the former pods of the Deployment are deleted, and returns the names of the others.
+// awaitPods waits until the former pods of the Deployment are deleted, and returns the names of the
+// others.
 func (s *kubeCluster) awaitPods(t *testing.T, what string, count int) (names []string) {
 	t.Helper()
 	await(t, time.Minute, what, func(c *assert.CollectT) {
@@ -168,7 +172,8 @@ func (b *beacon) attested(epoch int64) int {
 	return len(b.signed[epoch])
 }
 
-// podsThatAttestedBy returns the pods that have attested for the slot at the given time, or for an earlier one.
+// podsThatAttestedBy returns the pods that have attested for the slot at the given time, or for an
+// earlier one.
 func (b *beacon) podsThatAttestedBy(moment time.Time) (pods []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -16,7 +16,8 @@ type metadata struct {
 	created                 time.Time
 }
 
-// labels returns the image's labels, which use the predefined annotation keys of the OCI image specification.
+// labels returns the image's labels, which use the predefined annotation keys of the OCI image
+// specification.
 func (d metadata) labels() map[string]string {
 	labels := map[string]string{
 		"org.opencontainers.image.title":       "keysteward",

@@ -10,8 +10,8 @@ import (
 // machines maps Go's names of the supported architectures to their ELF machine types.
 var machines = map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64}
 
-// readBinary reads a program and checks that it can run in an empty image. The program must be built for arch and be
-// statically linked.
+// readBinary reads a program and checks that it can run in an empty image. The program must be
+// built for arch and be statically linked.
 func readBinary(path, arch string) ([]byte, error) {
 	machine, known := machines[arch]
 	if !known {

@@ -13,7 +13,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
-// userID is the user ID and the group ID under which the process runs. This user owns only the data folder.
+// userID is the user ID and the group ID under which the process runs. This user owns only the data
+// folder.
 const userID = 65532
 
 // content is what an image contains.
@@ -34,8 +35,8 @@ type entry struct {
 	data  []byte
 }
 
-// entries returns all files and folders in the order in which they are unpacked. The process can write to
-// /tmp and the data folder only.
+// entries returns all files and folders in the order in which they are unpacked. The process can
+// write to /tmp and the data folder only.
 func (c content) entries() ([]entry, error) {
 	list := []entry{
 		{name: "etc/", mode: 0o755},

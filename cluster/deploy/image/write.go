@@ -60,8 +60,8 @@ func writeDocker(path string, img v1.Image, tags []name.Tag) (string, error) {
 	return hex.EncodeToString(sum[:]), replaceFile(path, archive.Bytes())
 }
 
-// dockerFiles returns the files of a Docker archive. go-containerregistry can write such an archive too, but it puts the
-// tags in random order, so the result would not be reproducible.
+// dockerFiles returns the files of a Docker archive. go-containerregistry can write such an archive
+// too, but it puts the tags in random order, so the result would not be reproducible.
 func dockerFiles(img v1.Image, tags []name.Tag) ([]entry, error) {
 	refs := make(map[name.Reference]v1.Image, len(tags))
 	for _, tag := range tags {
@@ -122,8 +122,9 @@ func replaceFile(path string, data []byte) error {
 	return nil
 }
 
-// writeLayout writes an OCI image layout to the folder path, and replaces what the folder contained. The layout has one
-// index of all architectures, and every tag refers to that index. writeLayout returns the index's digest.
+// writeLayout writes an OCI image layout to the folder path, and replaces what the folder
+// contained. The layout has one index of all architectures, and every tag refers to that index.
+// writeLayout returns the index's digest.
 func writeLayout(path string, images []v1.Image, tags []name.Tag) (v1.Hash, error) {
 	index, err := indexOf(images)
 	if err != nil {

@@ -65,7 +65,8 @@ func (c CACopy) Update(ctx context.Context, secrets Client, configMaps ConfigMap
 	return nil
 }
 
-// onlyCertificates drops all else, such as a key in the same file: more people can read a ConfigMap.
+// onlyCertificates drops all else, such as a key in the same file: more people can read a
+// ConfigMap.
 func onlyCertificates(text []byte) string {
 	var kept []byte
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {

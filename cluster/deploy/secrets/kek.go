@@ -20,12 +20,13 @@ var ErrKEKLost = errors.New("key-encryption key lost")
 const (
 	// kekKey is the name of the Secret's data field that holds the key-encryption key.
 	kekKey = "kek"
-	// kekIDKey is the field of the Secret PREFIX-init that contains the ID of the key-encryption key.
+	// kekIDKey is the field of the Secret PREFIX-init that contains the ID of the key-encryption
+	// key.
 	kekIDKey = "kek-id"
 )
 
-// ensureKEK creates the key-encryption key if there has never been one, and then records its ID in the Secret
-// PREFIX-init. If it is interrupted between the two steps, the next run adds the record.
+// ensureKEK creates the key-encryption key if there has never been one, and then records its ID in
+// the Secret PREFIX-init. If it is interrupted between the two steps, the next run adds the record.
 func (s *secretStore) ensureKEK(ctx context.Context, p Plan) error {
 	record, err := s.get(ctx, p.initSecretName())
 	if err != nil {

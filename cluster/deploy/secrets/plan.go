@@ -16,23 +16,25 @@ var ErrPlan = errors.New("invalid plan")
 
 // Plan lists the wanted Secrets. Empty names are skipped.
 type Plan struct {
-	// Prefix is the first part of the names of the Secrets PREFIX-init, PREFIX-api-ca, PREFIX-raft-ca and PREFIX-admin.
+	// Prefix is the first part of the names of the Secrets PREFIX-init, PREFIX-api-ca,
+	// PREFIX-raft-ca and PREFIX-admin.
 	Prefix string
 	// KEK names the Secret with the key-encryption key, which is 64 hex digits in the field `kek`.
 	KEK string
-	// APITLS and RaftTLS name the Secrets with the nodes' certificates. They have the type kubernetes.io/tls and also a
-	// field ca.crt.
+	// APITLS and RaftTLS name the Secrets with the nodes' certificates. They have the type
+	// kubernetes.io/tls and also a field ca.crt.
 	APITLS, RaftTLS string
-	// Hosts are the host names of all nodes. They go into both the API certificate and the Raft certificate. APINames are
-	// additional names for the API certificate only.
+	// Hosts are the host names of all nodes. They go into both the API certificate and the Raft
+	// certificate. APINames are additional names for the API certificate only.
 	Hosts, APINames []string
 	// Lifetime is how long the nodes' certificates are valid.
 	Lifetime time.Duration
-	// Admin is the name of the first admin. That admin's certificate is stored in the Secret PREFIX-admin.
+	// Admin is the name of the first admin. That admin's certificate is stored in the Secret
+	// PREFIX-admin.
 	Admin         string
 	AdminLifetime time.Duration
-	// Given lists the Secrets that the operator provides. They must already exist. Each entry must be one of the Secret names
-	// in the fields KEK, APITLS and RaftTLS.
+	// Given lists the Secrets that the operator provides. They must already exist. Each entry must
+	// be one of the Secret names in the fields KEK, APITLS and RaftTLS.
 	Given []string
 }
 

@@ -25,10 +25,11 @@ type Patcher interface {
 	Patch(ctx context.Context, name string, kind types.PatchType, patch []byte, options metav1.PatchOptions) (*corev1.Secret, error)
 }
 
-// Renew replaces each certificate that [Ensure] has created and that is in the last third of its lifetime, has expired, or lacks
-// a host of the plan. The successor has a new key and the same CA. Renew creates and deletes no Secret, and one that fails does
-// not hold up the others.
-// It needs permission to get the CAs' Secrets, and to get and patch those of the certificates. Repeating it is safe.
+// Renew replaces each certificate that [Ensure] has created and that is in the last third of its
+// lifetime, has expired, or lacks a host of the plan. The successor has a new key and the same CA.
+// Renew creates and deletes no Secret, and one that fails does not hold up the others. It needs
+// permission to get the CAs' Secrets, and to get and patch those of the certificates. Repeating it
+// is safe.
 func Renew(ctx context.Context, secrets Patcher, p Plan, now time.Time, output io.Writer) error {
 	if err := p.Check(); err != nil {
 		return err
@@ -94,7 +95,8 @@ func (r renewer) renew(ctx context.Context, c certificate) error {
 	return r.replace(ctx, secret, pair)
 }
 
-// isOurs reports whether [Ensure] has created the Secret. cert-manager keeps the labels of a Secret that it takes over.
+// isOurs reports whether [Ensure] has created the Secret. cert-manager keeps the labels of a Secret
+// that it takes over.
 func isOurs(secret *corev1.Secret) bool {
 	takenOver := len(secret.OwnerReferences) > 0 || secret.Annotations["cert-manager.io/certificate-name"] != ""
 	return !takenOver && ownLabels().AsSelector().Matches(labels.Set(secret.Labels))
@@ -105,7 +107,8 @@ func renewalTime(c *x509.Certificate) time.Time {
 	return c.NotAfter.Add(-lifetime / 3)
 }
 
-// issuerOf returns the CA that has signed a certificate. The nodes and their callers would not trust any other.
+// issuerOf returns the CA that has signed a certificate. The nodes and their callers would not
+// trust any other.
 func (r renewer) issuerOf(ctx context.Context, leaf *x509.Certificate, c certificate) (*pki.Authority, error) {
 	secret, err := r.get(ctx, c.caSecret)
 	if err != nil {
@@ -125,7 +128,8 @@ func (r renewer) issuerOf(ctx context.Context, leaf *x509.Certificate, c certifi
 	return authority, nil
 }
 
-// withHostsOf adds the hosts of a certificate to a request, because callers may rely on a name that the plan lacks.
+// withHostsOf adds the hosts of a certificate to a request, because callers may rely on a name that
+// the plan lacks.
 func withHostsOf(old *x509.Certificate, r pki.Request) pki.Request {
 	hosts := slices.Concat(r.Hosts, old.DNSNames)
 	for _, ip := range old.IPAddresses {
@@ -136,8 +140,8 @@ func withHostsOf(old *x509.Certificate, r pki.Request) pki.Request {
 	return r
 }
 
-// replace writes certificate and key in one request, which fails if the Secret has changed since it was read. The field ca.crt
-// stays, because an operator may have added CAs to it.
+// replace writes certificate and key in one request, which fails if the Secret has changed since it
+// was read. The field ca.crt stays, because an operator may have added CAs to it.
 func (r renewer) replace(ctx context.Context, old *corev1.Secret, pair pki.Pair) error {
 	patch, err := json.Marshal(corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{ResourceVersion: old.ResourceVersion},

@@ -26,8 +26,8 @@ func ownLabels() labels.Set {
 // ErrMissing means that a Secret that another party should create does not exist.
 var ErrMissing = errors.New("missing Secret")
 
-// requireGiven fails if one of the Secrets that the operator provides is missing. It runs before anything is created,
-// because a missing Secret may mean that its name was mistyped.
+// requireGiven fails if one of the Secrets that the operator provides is missing. It runs before
+// anything is created, because a missing Secret may mean that its name was mistyped.
 func (s *secretStore) requireGiven(ctx context.Context, names []string) error {
 	var errs []error
 	for _, name := range names {
@@ -52,7 +52,8 @@ func (s *secretStore) get(ctx context.Context, name string) (*corev1.Secret, err
 	return secret, nil
 }
 
-// create creates a Secret. If a concurrent run has created it first, create returns that Secret instead.
+// create creates a Secret. If a concurrent run has created it first, create returns that Secret
+// instead.
 func (s *secretStore) create(ctx context.Context, secret *corev1.Secret, what string) (*corev1.Secret, error) {
 	secret.Labels = ownLabels()
 	created, err := s.secrets.Create(ctx, secret, metav1.CreateOptions{})

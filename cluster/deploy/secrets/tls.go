@@ -21,8 +21,8 @@ var ErrCertificate = errors.New("invalid certificate")
 
 const caField = "ca.crt"
 
-// ensureCertificate checks the certificate if its Secret exists, and issues it otherwise. A CA is created only when a
-// certificate must be issued, because operators may use their own CA.
+// ensureCertificate checks the certificate if its Secret exists, and issues it otherwise. A CA is
+// created only when a certificate must be issued, because operators may use their own CA.
 func (s *secretStore) ensureCertificate(ctx context.Context, c certificate, now time.Time) error {
 	secret, err := s.get(ctx, c.secret)
 	if err != nil {
@@ -44,7 +44,8 @@ func (s *secretStore) ensureCertificate(ctx context.Context, c certificate, now 
 	return err
 }
 
-// ensureAuthority returns a CA, and creates it if it is missing. The CA has a Secret of its own, which no node can read.
+// ensureAuthority returns a CA, and creates it if it is missing. The CA has a Secret of its own,
+// which no node can read.
 func (s *secretStore) ensureAuthority(ctx context.Context, name, commonName string, now time.Time) (*pki.Authority, error) {
 	secret, err := s.get(ctx, name)
 	if err != nil {
@@ -89,8 +90,8 @@ func describeSubject(r pki.Request) string {
 	return strings.Join(r.Hosts, ", ")
 }
 
-// checkCertificate prints a warning if a certificate expires soon or lacks a host name. It returns an error only if the nodes could not
-// start with the Secret.
+// checkCertificate prints a warning if a certificate expires soon or lacks a host name. It returns
+// an error only if the nodes could not start with the Secret.
 func (s *secretStore) checkCertificate(secret *corev1.Secret, r pki.Request, now time.Time) error {
 	leaf, err := leafOf(secret)
 	if err != nil {

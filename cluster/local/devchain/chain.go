@@ -36,8 +36,8 @@ type Chain struct {
 	closeOnce func() error
 }
 
-// Start creates or continues a chain and serves it. The context only limits the start. Errors wrap ErrForeignDir,
-// ErrDirInUse, ErrListen or errors of the disk.
+// Start creates or continues a chain and serves it. The context only limits the start. Errors wrap
+// ErrForeignDir, ErrDirInUse, ErrListen or errors of the disk.
 func Start(ctx context.Context, config Config) (*Chain, error) {
 	config, err := config.withDefaults()
 	if err != nil {
@@ -56,7 +56,8 @@ func Start(ctx context.Context, config Config) (*Chain, error) {
 	return chain, nil
 }
 
-// open opens the chain's data folder and serves the chain on listener. If open fails, the caller must close listener.
+// open opens the chain's data folder and serves the chain on listener. If open fails, the caller
+// must close listener.
 func open(ctx context.Context, config Config, genesisBlock *core.Genesis, listener net.Listener) (*Chain, error) {
 	ours := marker{ChainID: config.ChainID, Funded: config.Funded, Genesis: genesisBlock.ToBlock().Hash(), Amsterdam: true}
 	found, err := claimFolder(config.Dir, ours)
@@ -64,7 +65,8 @@ func open(ctx context.Context, config Config, genesisBlock *core.Genesis, listen
 		return nil, err
 	}
 	if found.Amsterdam {
-		genesisBlock.Config.AmsterdamTime = new(genesisBlock.Timestamp + 1) // The fork begins with block 1, so the genesis block stays the same.
+		// The fork begins with block 1, so the genesis block stays the same.
+		genesisBlock.Config.AmsterdamTime = new(genesisBlock.Timestamp + 1)
 	}
 	c := &Chain{
 		config: config,
@@ -100,8 +102,8 @@ func (c *Chain) ChainID() uint64 { return c.config.ChainID }
 // DepositContract returns the address of the deposit contract.
 func (c *Chain) DepositContract() common.Address { return depositContract() }
 
-// Done returns a channel that is closed when the chain stops producing blocks. That happens when Close is called, or after a
-// disk error. Close returns that error.
+// Done returns a channel that is closed when the chain stops producing blocks. That happens when
+// Close is called, or after a disk error. Close returns that error.
 func (c *Chain) Done() <-chan struct{} { return c.done }
 
 // Close stops the chain. It can be called more than once.
@@ -113,9 +115,9 @@ func (c *Chain) shutDown(ctx context.Context) error {
 	return errors.Join(c.failure, c.server.close(ctx), c.beacon.Stop(), c.stack.Close())
 }
 
-// awaitIndex waits until go-ethereum's transaction index is complete, so that transactions can be read by hash. Until then,
-// go-ethereum answers a request for an unknown transaction with an error instead of null. A new chain completes the index
-// only after its first block.
+// awaitIndex waits until go-ethereum's transaction index is complete, so that transactions can be
+// read by hash. Until then, go-ethereum answers a request for an unknown transaction with an error
+// instead of null. A new chain completes the index only after its first block.
 func (c *Chain) awaitIndex(ctx context.Context) error {
 	ticker := time.NewTicker(time.Millisecond)
 	defer ticker.Stop()

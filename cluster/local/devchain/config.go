@@ -16,16 +16,18 @@ const DefaultChainID uint64 = 0x4b535744
 // DefaultPeriod is the default of Config.Period.
 const DefaultPeriod = 500 * time.Millisecond
 
-// minPeriod is the shortest allowed Config.Period. Sealing a block and syncing it to disk take a few milliseconds.
+// minPeriod is the shortest allowed Config.Period. Sealing a block and syncing it to disk take a
+// few milliseconds.
 const minPeriod = 10 * time.Millisecond
 
-// ForkVersion is the genesis fork version for deposit signatures. No public network has this fork version, so the signatures
-// are invalid on public networks.
+// ForkVersion is the genesis fork version for deposit signatures. No public network has this fork
+// version, so the signatures are invalid on public networks.
 var ForkVersion = [4]byte{0x10, 0x00, 0x00, 0x38}
 
 // Start returns these errors without changing the folder.
 var (
-	// ErrForeignDir means that the folder has other files, or a chain with another ID, funded account or genesis block.
+	// ErrForeignDir means that the folder has other files, or a chain with another ID, funded
+	// account or genesis block.
 	ErrForeignDir = errors.New("the folder does not belong to this development chain")
 
 	ErrDirInUse = errors.New("the folder is in use by another development chain")
@@ -44,19 +46,21 @@ type Config struct {
 	// Period is the time between two blocks, with or without transactions: at least 10 ms. 0 means
 	// DefaultPeriod.
 	Period time.Duration
-	// Funded is the account that gets FundedETH in the genesis block. A FundedETH of 0 means 1,000,000,000 ETH.
+	// Funded is the account that gets FundedETH in the genesis block. A FundedETH of 0 means
+	// 1,000,000,000 ETH.
 	Funded    common.Address
 	FundedETH uint64
 	// Faucet gets 1,000,000,000 ETH in the genesis block, unless it is the zero address.
 	Faucet common.Address
-	// ChainID is the chain ID (EIP-155). It must not be the ID of a public network. 0 means DefaultChainID.
+	// ChainID is the chain ID (EIP-155). It must not be the ID of a public network. 0 means
+	// DefaultChainID.
 	ChainID uint64
 	// Logger gets the log of the chain, and warnings and errors of go-ethereum. It is optional.
 	Logger *slog.Logger
 }
 
-// publicChains lists the chain IDs that are rejected, because a transaction signed for one of them is valid on that
-// public network.
+// publicChains lists the chain IDs that are rejected, because a transaction signed for one of them
+// is valid on that public network.
 var publicChains = map[uint64]string{
 	1: "mainnet", 5: "goerli", 100: "gnosis", 10200: "chiado", 17000: "holesky", 560048: "hoodi", 11155111: "sepolia",
 }

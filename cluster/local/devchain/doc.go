@@ -8,7 +8,8 @@
 //
 // # Forks
 //
-// A new chain runs Amsterdam from block 1 on. A chain that an earlier release created stays on Osaka.
+// A new chain runs Amsterdam from block 1 on. A chain that an earlier release created stays on
+// Osaka.
 //
 // # Durability
 //
@@ -35,8 +36,9 @@
 //
 // # Time
 //
-// Header timestamps are in seconds and must increase with every block. With a Period below one second they therefore run
-// ahead of the wall clock. At 500 ms, they advance twice as fast. go-ethereum accepts this after the merge.
+// Header timestamps are in seconds and must increase with every block. With a Period below one
+// second they therefore run ahead of the wall clock. At 500 ms, they advance twice as fast.
+// go-ethereum accepts this after the merge.
 //
 // # Finality
 //
@@ -46,8 +48,8 @@
 //
 // # Limits
 //
-// Log searches have no index and take about 20 microseconds per block. At two blocks per second, searching a day's blocks
-// takes a few seconds.
+// Log searches have no index and take about 20 microseconds per block. At two blocks per second,
+// searching a day's blocks takes a few seconds.
 //
 // go-ethereum has one logger per process, which Start replaces. With several chains in
 // a process, the Logger of the last one gets the warnings and errors of all.

@@ -48,7 +48,8 @@ func (c *Chain) openEthereum(genesisBlock *core.Genesis) ([]rpc.API, error) {
 	return append(backend.APIs(), rpc.API{Namespace: "eth", Service: logs}), nil
 }
 
-// nodeConfig returns a configuration in which go-ethereum opens no port. RPC is served by rpcServer instead.
+// nodeConfig returns a configuration in which go-ethereum opens no port. RPC is served by rpcServer
+// instead.
 func nodeConfig(dir string, logger log.Logger) *node.Config {
 	return &node.Config{
 		Name:    "devchain",
@@ -58,7 +59,8 @@ func nodeConfig(dir string, logger log.Logger) *node.Config {
 	}
 }
 
-// ethereumConfig returns a configuration without pruning and write buffers. The package comment explains why.
+// ethereumConfig returns a configuration without pruning and write buffers. The package comment
+// explains why.
 func ethereumConfig(genesisBlock *core.Genesis) *ethconfig.Config {
 	config := ethconfig.Defaults
 	config.Genesis = genesisBlock

@@ -11,20 +11,23 @@ import (
 	"github.com/ethereum/go-ethereum/common"
 )
 
-// markerName is the first file that is written to a data folder. A folder with files but no marker belongs to another program.
+// markerName is the first file that is written to a data folder. A folder with files but no marker
+// belongs to another program.
 const markerName = "devchain.json"
 
-// marker identifies the chain in a folder. It includes the chain ID, because chains with different IDs can have the same genesis hash.
+// marker identifies the chain in a folder. It includes the chain ID, because chains with different
+// IDs can have the same genesis hash.
 type marker struct {
 	ChainID uint64         `json:"chainId"`
 	Funded  common.Address `json:"fundedAddress"`
 	Genesis common.Hash    `json:"genesisHash"`
-	// Amsterdam is false for the chains of earlier releases, which stay on Osaka. Those releases refuse a folder with this
-	// field, whose blocks they could not execute.
+	// Amsterdam is false for the chains of earlier releases, which stay on Osaka. Those releases
+	// refuse a folder with this field, whose blocks they could not execute.
 	Amsterdam bool `json:"amsterdam,omitempty"`
 }
 
-// claimFolder creates the folder, or checks that it belongs to this chain. It returns the folder's marker.
+// claimFolder creates the folder, or checks that it belongs to this chain. It returns the folder's
+// marker.
 func claimFolder(dir string, want marker) (marker, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return marker{}, fmt.Errorf("create the development chain's folder: %w", err)

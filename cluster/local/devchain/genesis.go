@@ -20,7 +20,8 @@ func depositContract() common.Address {
 	return params.HoodiChainConfig.DepositContractAddress
 }
 
-// genesis returns the genesis block. The block must stay the same in later versions, or they cannot open existing data folders.
+// genesis returns the genesis block. The block must stay the same in later versions, or they cannot
+// open existing data folders.
 func genesis(c Config) *core.Genesis {
 	alloc := types.GenesisAlloc{}
 	// The contracts are named, because go-ethereum adds those of each new fork to its list.
@@ -31,7 +32,8 @@ func genesis(c Config) *core.Genesis {
 	} {
 		alloc[address] = system[address]
 	}
-	// Copy the deposit contract from Hoodi's genesis block, which includes the storage that the constructor initializes.
+	// Copy the deposit contract from Hoodi's genesis block, which includes the storage that the
+	// constructor initializes.
 	alloc[depositContract()] = core.DefaultHoodiGenesisBlock().Alloc[depositContract()]
 	alloc[c.Funded] = types.Account{Balance: wei(c.FundedETH)}
 	if c.Faucet != (common.Address{}) {

@@ -7,8 +7,9 @@ import (
 	"github.com/ethereum/go-ethereum/common"
 )
 
-// GethGenesis returns the genesis block as JSON for `geth init`. It enables forks only up to Prague, because geth requires
-// more settings for later ones. Deposits work the same without the later forks.
+// GethGenesis returns the genesis block as JSON for `geth init`. It enables forks only up to
+// Prague, because geth requires more settings for later ones. Deposits work the same without the
+// later forks.
 func GethGenesis(chainID uint64, funded common.Address, alsoFunded ...common.Address) ([]byte, error) {
 	genesisBlock := genesis(Config{ChainID: chainID, Funded: funded, FundedETH: defaultBalanceETH})
 	for _, account := range alsoFunded {

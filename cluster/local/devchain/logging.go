@@ -14,8 +14,9 @@ func (w warningFilter) Enabled(ctx context.Context, level slog.Level) bool {
 	return level >= slog.LevelWarn && w.Handler.Enabled(ctx, level)
 }
 
-// Handle drops two warnings that do not apply to this chain. The first is logged for every new folder, before the genesis
-// block is written. The second is logged after the process was killed, although no block is lost then.
+// Handle drops two warnings that do not apply to this chain. The first is logged for every new
+// folder, before the genesis block is written. The second is logged after the process was killed,
+// although no block is lost then.
 func (w warningFilter) Handle(ctx context.Context, record slog.Record) error {
 	switch record.Message {
 	case "Head block is not reachable", "Unclean shutdown detected":

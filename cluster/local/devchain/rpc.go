@@ -19,8 +19,9 @@ import (
 // drainTimeout is how long Close waits for open requests.
 const drainTimeout = 5 * time.Second
 
-// rpcServer serves the JSON-RPC modules eth, net, txpool and web3. It replaces go-ethereum's own server, which writes to the
-// data folder before it knows that its port is free, and which reports blocks before they are on disk.
+// rpcServer serves the JSON-RPC modules eth, net, txpool and web3. It replaces go-ethereum's own
+// server, which writes to the data folder before it knows that its port is free, and which reports
+// blocks before they are on disk.
 type rpcServer struct {
 	rpc  *rpc.Server
 	http *http.Server
@@ -36,15 +37,16 @@ func serveRPC(listener net.Listener, apis []rpc.API, durable *durabilityGate) (*
 		switch api.Namespace {
 		case "eth", "net", "txpool", "web3":
 		default:
-			// The modules admin, debug and miner are not served, because the port has no authentication.
+			// The modules admin, debug and miner are not served, because the port has no
+			// authentication.
 			continue
 		}
 		if err := s.rpc.RegisterName(api.Namespace, api.Service); err != nil {
 			return nil, fmt.Errorf("register RPC module %s: %w", api.Namespace, err)
 		}
 	}
-	// The handler stack accepts only IP addresses and localhost as host names. This protects against DNS rebinding attacks
-	// from web pages.
+	// The handler stack accepts only IP addresses and localhost as host names. This protects
+	// against DNS rebinding attacks from web pages.
 	s.http = &http.Server{
 		Handler:           node.NewHTTPHandlerStack(durable.delayResponses(s.rpc), nil, []string{"localhost"}, nil, false),
 		ReadHeaderTimeout: rpc.DefaultHTTPTimeouts.ReadHeaderTimeout,
@@ -80,15 +82,17 @@ func (web3) ClientVersion() string { return "keysteward-devchain" }
 // Sha3 implements web3_sha3: Keccak-256 of input.
 func (web3) Sha3(input hexutil.Bytes) hexutil.Bytes { return crypto.Keccak256(input) }
 
-// durabilityGate delays responses while a block is sealed and written, so that no response shows a block before it is on disk.
-// Requests are still processed meanwhile, because a request may be waiting for that block (eth_sendRawTransactionSync).
+// durabilityGate delays responses while a block is sealed and written, so that no response shows a
+// block before it is on disk. Requests are still processed meanwhile, because a request may be
+// waiting for that block (eth_sendRawTransactionSync).
 type durabilityGate struct {
 	mu     sync.RWMutex
 	failed error
 }
 
-// seal runs the function do, which seals a block and writes it to disk. All RPC responses are held back in the meantime. If
-// the function fails, every later response is an error, because the state of the disk is unknown.
+// seal runs the function do, which seals a block and writes it to disk. All RPC responses are held
+// back in the meantime. If the function fails, every later response is an error, because the state
+// of the disk is unknown.
 func (g *durabilityGate) seal(do func() error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -96,7 +100,8 @@ func (g *durabilityGate) seal(do func() error) error {
 	return g.failed
 }
 
-// delayResponses wraps next so that each response waits until the block that is being sealed, if any, is on disk.
+// delayResponses wraps next so that each response waits until the block that is being sealed, if
+// any, is on disk.
 func (g *durabilityGate) delayResponses(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer := bufferedResponse{header: w.Header(), status: http.StatusOK}

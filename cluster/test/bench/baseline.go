@@ -12,8 +12,8 @@ import (
 const (
 	// soloTime is how long a load lasts without a baseline.
 	soloTime = time.Minute
-	// turnTime is how long it lasts with one. The speed of a virtual machine can halve within a minute, so only short turns give
-	// both builds the same conditions.
+	// turnTime is how long it lasts with one. The speed of a virtual machine can halve within a
+	// minute, so only short turns give both builds the same conditions.
 	turnTime = 10 * time.Second
 	// minRounds is the fewest rounds that have a standard error.
 	minRounds = 2
@@ -40,7 +40,8 @@ func withBuilds(ctx context.Context, b *bench, name string, measure func(builds)
 	})
 }
 
-// inTurns measures a single build once. It measures two builds once in each round, and lets them begin alternately.
+// inTurns measures a single build once. It measures two builds once in each round, and lets them
+// begin alternately.
 func (all builds) inTurns(measure func(*shortEpochs) ([]figure, error)) ([]figure, error) {
 	if len(all) == 1 {
 		return measure(all[0])
@@ -62,8 +63,9 @@ func (all builds) inTurns(measure func(*shortEpochs) ([]figure, error)) ([]figur
 	return compareTurns(turns[0], turns[1]), nil
 }
 
-// compareTurns returns the means of each figure for both builds, and the standard error of their difference. That error comes from
-// the differences within the rounds, so a drift that both builds share does not raise it.
+// compareTurns returns the means of each figure for both builds, and the standard error of their
+// difference. That error comes from the differences within the rounds, so a drift that both builds
+// share does not raise it.
 func compareTurns(ours, baseline [][]figure) (compared []figure) {
 	rounds := float64(len(ours))
 	for i, f := range ours[0] {

@@ -17,8 +17,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// dirkSigner is one Dirk without replicas, with TLS and its default storage, which syncs each write. Its gRPC client is a program
-// of its own (scripts/tools/dirk-client), which keeps Dirk's API out of this module.
+// dirkSigner is one Dirk without replicas, with TLS and its default storage, which syncs each
+// write. Its gRPC client is a program of its own (scripts/tools/dirk-client), which keeps Dirk's
+// API out of this module.
 type dirkSigner struct {
 	server, client *exec.Cmd
 	loads          io.WriteCloser
@@ -89,7 +90,8 @@ func (d *dirkSigner) start(ctx context.Context, address string) (err error) {
 	return nil
 }
 
-// attestAll is like [signerConns.attestAll]. With batch, the attestations that are in progress at a time are one call.
+// attestAll is like [signerConns.attestAll]. With batch, the attestations that are in progress at a
+// time are one call.
 func (d *dirkSigner) attestAll(list []duty, atOnce int, batch bool, duration time.Duration) (figure, error) {
 	keys := make([][]byte, len(list))
 	for i, duty := range list {

@@ -25,13 +25,15 @@ type failure struct {
 	name string
 	// fault is called for each run, with the index of that run's leader.
 	fault func(leader int) faults.Fault
-	// load is the time for which pods attest after the failure began. The failure ends when all requests are answered.
+	// load is the time for which pods attest after the failure began. The failure ends when all
+	// requests are answered.
 	load time.Duration
 }
 
 // failureRuns collects the results of all runs of one failure.
 type failureRuns struct {
-	// atLeader and atFollowers have one value for each run: the time from the failure until the last of those pods had its block.
+	// atLeader and atFollowers have one value for each run: the time from the failure until the
+	// last of those pods had its block.
 	atLeader, atFollowers []time.Duration
 	// attestations has the slowest one of each run.
 	attestations []time.Duration
@@ -45,9 +47,9 @@ type failureRuns struct {
 	unsigned int
 }
 
-// beginHistories signs a block with each key, for the first slot of the coming attestations. The low watermark of an imported key
-// is set at its first request, by cluster time. That time stops during each failure, so a later watermark would cover these
-// attestations.
+// beginHistories signs a block with each key, for the first slot of the coming attestations. The
+// low watermark of an imported key is set at its first request, by cluster time. That time stops
+// during each failure, so a later watermark would cover these attestations.
 func (c *linkedCluster) beginHistories(ctx context.Context) error {
 	block := c.votes.chain.Block((c.votes.epoch+1)*slotsPerEpoch, 0)
 	list := make([]duty, len(c.votes.keys))
@@ -95,7 +97,8 @@ func (c *linkedCluster) runOnce(ctx context.Context, f failure, results *failure
 	if err != nil {
 		return err
 	}
-	// A proxy stays with the node to which it has switched. The restart divides the proxies among all nodes again.
+	// A proxy stays with the node to which it has switched. The restart divides the proxies among
+	// all nodes again.
 	c.stopProxies()
 	if err := c.startProxies(ctx); err != nil {
 		return err
@@ -120,8 +123,9 @@ func (c *linkedCluster) runOnce(ctx context.Context, f failure, results *failure
 	return errors.Join(heal(context.WithoutCancel(ctx)), ctx.Err())
 }
 
-// proposeAll asks for a block with each of these keys at once. It returns the time from begin until the last pod had its block,
-// separately for the proxies that were connected to the leader and for the others.
+// proposeAll asks for a block with each of these keys at once. It returns the time from begin until
+// the last pod had its block, separately for the proxies that were connected to the leader and for
+// the others.
 func (c *linkedCluster) proposeAll(
 	ctx context.Context, keys []duty, leader int, begin time.Time, results *failureRuns,
 ) (atLeader, atFollowers time.Duration) {
@@ -145,9 +149,11 @@ func (c *linkedCluster) proposeAll(
 	return atLeader, atFollowers
 }
 
-// propose repeats the request for a block until it is signed or the deadline has passed. Every attempt counts as a request.
+// propose repeats the request for a block until it is signed or the deadline has passed. Every
+// attempt counts as a request.
 func (c *linkedCluster) propose(ctx context.Context, key validatorKey, deadline time.Time, results *failureRuns) {
-	// The first slot of an epoch is left out: a node would sign a repetition of the block of beginHistories without the leader.
+	// The first slot of an epoch is left out: a node would sign a repetition of the block of
+	// beginHistories without the leader.
 	slot := max(c.votes.slot, c.votes.epoch*slotsPerEpoch+1)
 	block := duty{validatorKey: key, message: c.votes.chain.Block(slot, 0)}
 	for ctx.Err() == nil && time.Now().Before(deadline) {

@@ -16,7 +16,8 @@ const (
 	// outageLoad covers the replacement of a leader, and stallLoad a stall and what follows it.
 	outageLoad = 2 * time.Second
 	stallLoad  = 600 * time.Millisecond
-	// leaderStallLoad keeps the stalls apart. A leader that stalls twice within four heartbeat timeouts gives way on purpose.
+	// leaderStallLoad keeps the stalls apart. A leader that stalls twice within four heartbeat
+	// timeouts gives way on purpose.
 	leaderStallLoad = 4 * node.DefaultHeartbeatTimeout
 	stallTime       = 300 * time.Millisecond
 )
@@ -62,8 +63,9 @@ func (c *linkedCluster) measure(ctx context.Context, runs int, failures ...failu
 	return figures, nil
 }
 
-// isolate makes a node silent for members and proxies, without refusing or resetting any connection. Its process is paused too, so
-// that it uses no processor time and does not reach Kubernetes.
+// isolate makes a node silent for members and proxies, without refusing or resetting any
+// connection. Its process is paused too, so that it uses no processor time and does not reach
+// Kubernetes.
 func (c *linkedCluster) isolate(i int) faults.Fault {
 	return combineFaults("lose the machine of "+faults.NodeName(i), c.Isolate(i), c.BlockPods(i), c.Pause(i))
 }

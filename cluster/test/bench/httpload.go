@@ -41,7 +41,8 @@ func (c *localCluster) load(ctx context.Context, name, kind string, clients int,
 		return figure{}, err
 	}
 	l := &httpClients{host: strings.TrimPrefix(leader.API, "http://"), token: c.token}
-	conns := make([]net.Conn, clients) // etcd's generator also creates its clients before the time counts
+	// etcd's generator also creates its clients before the time counts
+	conns := make([]net.Conn, clients)
 	for i := range conns {
 		conns[i], err = new(net.Dialer).DialContext(ctx, "tcp", l.host)
 		if err != nil {

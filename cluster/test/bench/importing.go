@@ -19,8 +19,8 @@ import (
 
 var errImport = errors.New("some keys were not imported")
 
-// measureImport measures the import of PBKDF2 keystores with one password: with a salt for each, and with one salt for all.
-// Creating them takes about as long and is not measured.
+// measureImport measures the import of PBKDF2 keystores with one password: with a salt for each,
+// and with one salt for all. Creating them takes about as long and is not measured.
 func (c *localCluster) measureImport(ctx context.Context, keys int) ([]figure, error) {
 	separate := filepath.Join(c.Dir, "import")
 	shared := filepath.Join(c.Dir, "import-one-salt")
@@ -65,7 +65,8 @@ func makeKeystoresWithOneSalt(ctx context.Context, dir string, count int) (err e
 	return err
 }
 
-// makeKeystores writes keystores for keys of another seed than the cluster's, each with its own salt.
+// makeKeystores writes keystores for keys of another seed than the cluster's, each with its own
+// salt.
 func makeKeystores(ctx context.Context, dir string, keys int) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("keystores: %w", err)

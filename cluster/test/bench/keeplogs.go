@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// keepLogs moves the log files of a run to a folder beside the run's own, which is too large to keep.
+// keepLogs moves the log files of a run to a folder beside the run's own, which is too large to
+// keep.
 func keepLogs(dir string) error {
 	kept := dir + "-logs"
 	if err := os.Mkdir(kept, 0o700); err != nil {

@@ -128,7 +128,9 @@ func (k keyCommands) attestations(epoch uint64, keysPerEntry int) []fsmpb.Body {
 		}
 		return &fsmpb.DecideSignatures{
 			Requests: []*fsmpb.SigningRequest{request}, PresentSlot: slot, SlotsPerEpoch: slotsPerEpoch,
-			SlotMs: 1, // so that the epochs in which another client had the keys have ended by the wall clock too
+			// so that the epochs in which another client had the keys have ended by the wall clock
+			// too
+			SlotMs: 1,
 		}
 	})
 }

@@ -42,7 +42,8 @@ type commandCost struct {
 	peakMiB            float64
 }
 
-// measureKeystores measures keysteward allocate of free keys, from its start until all files are synced.
+// measureKeystores measures keysteward allocate of free keys, from its start until all files are
+// synced.
 func measureKeystores(ctx context.Context, b *bench) error {
 	return b.withCluster(ctx, func(c *localCluster) ([]figure, error) {
 		if _, err := c.fillPool(ctx, manyKeystores); err != nil {
@@ -58,8 +59,8 @@ func measureKeystores(ctx context.Context, b *bench) error {
 	})
 }
 
-// compareKeystores measures each layout beside a baseline that derives a key for each keystore. The baseline uses all cores,
-// asks no cluster and syncs nothing.
+// compareKeystores measures each layout beside a baseline that derives a key for each keystore. The
+// baseline uses all cores, asks no cluster and syncs nothing.
 func (b *bench) compareKeystores(ctx context.Context, c *localCluster, keys int, layouts ...keystore.Layout) error {
 	start := time.Now()
 	if err := makeKeystores(ctx, filepath.Join(b.dir, fmt.Sprint("baseline-", keys)), keys); err != nil {
@@ -79,7 +80,8 @@ func (b *bench) compareKeystores(ctx context.Context, c *localCluster, keys int,
 	return nil
 }
 
-// measureAllocate gives keys to one new pod in each round. The first figure is the time that the pod waits.
+// measureAllocate gives keys to one new pod in each round. The first figure is the time that the
+// pod waits.
 func (c *localCluster) measureAllocate(ctx context.Context, load keystoreLoad, rounds int) ([]figure, error) {
 	var elapsed, processor, repeated []time.Duration
 	peakMiB := 0.0
@@ -111,8 +113,8 @@ func (c *localCluster) measureAllocate(ctx context.Context, load keystoreLoad, r
 	}, nil
 }
 
-// measureCommand runs a client command. It samples the memory, because the peak that Linux reports for a child that has ended
-// can be that of its parent. The memory is 0 without /proc.
+// measureCommand runs a client command. It samples the memory, because the peak that Linux reports
+// for a child that has ended can be that of its parent. The memory is 0 without /proc.
 func (c *localCluster) measureCommand(ctx context.Context, args []string) (cost commandCost, err error) {
 	cmd, err := c.command(ctx, args...)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 const (
 	largeKeysPerPod = 100
 	largeClients    = 64
-	// largeSeconds is the duration of the writes. The snapshot starts after 30 s, in which each node has
-	// collected garbage once: that delays writes too.
+	// largeSeconds is the duration of the writes. The snapshot starts after 30 s, in which each
+	// node has collected garbage once: that delays writes too.
 	largeSeconds = 50
 )
 

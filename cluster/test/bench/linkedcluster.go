@@ -22,8 +22,8 @@ const (
 	blockPeriod   = 12 * time.Second
 )
 
-// linkedCluster is a cluster with signing pods, in which all traffic between nodes and from proxies passes through relays. The
-// nodes run the released program with its default timeouts.
+// linkedCluster is a cluster with signing pods, in which all traffic between nodes and from proxies
+// passes through relays. The nodes run the released program with its default timeouts.
 type linkedCluster struct {
 	faults.Cluster
 	validatorPods

@@ -22,8 +22,9 @@ const lodestarTimeout = time.Hour
 
 var loadedLine = regexp.MustCompile(`: (\d+) local keystores`)
 
-// measureLoading measures the time from a pod's request for free keys until Lodestar has decrypted them, with the default
-// key derivation and with --kdf fast. The default takes minutes, so it runs once.
+// measureLoading measures the time from a pod's request for free keys until Lodestar has decrypted
+// them, with the default key derivation and with --kdf fast. The default takes minutes, so it runs
+// once.
 func measureLoading(ctx context.Context, b *bench) error {
 	packages, err := buildTool(ctx, b.tool, "lodestar-cli")
 	if err != nil {
@@ -47,7 +48,8 @@ func measureLoading(ctx context.Context, b *bench) error {
 	})
 }
 
-// measureStarts starts one new pod in each round. The first figure is the time of both of its commands.
+// measureStarts starts one new pod in each round. The first figure is the time of both of its
+// commands.
 func (c *localCluster) measureStarts(ctx context.Context, lodestar string, load keystoreLoad, rounds int) ([]figure, error) {
 	var whole, allocating []time.Duration
 	for round := range rounds {
@@ -70,8 +72,8 @@ func (c *localCluster) measureStarts(ctx context.Context, lodestar string, load 
 	return []figure{median(name, whole), median(name+": allocate alone", allocating)}, nil
 }
 
-// loadInLodestar starts Lodestar's validator client with the keystores in a folder, and kills it when it has decrypted them.
-// Its beacon node never answers, so it signs nothing.
+// loadInLodestar starts Lodestar's validator client with the keystores in a folder, and kills it
+// when it has decrypted them. Its beacon node never answers, so it signs nothing.
 func loadInLodestar(ctx context.Context, lodestar, dir string, keys int) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, lodestarTimeout)
 	defer cancel()
@@ -83,7 +85,8 @@ func loadInLodestar(ctx context.Context, lodestar, dir string, keys int) (time.D
 	//nolint:gosec // our own tool
 	cmd := exec.CommandContext(ctx, "node", lodestar, "validator", "--beaconNodes", "http://"+beacon.Addr().String(),
 		"--keystoresDir", filepath.Join(dir, "keystores"), "--secretsDir", filepath.Join(dir, "secrets"), "--dataDir", dir+"-data")
-	// The packages are installed without a compiler. This selects JavaScript in a library that only peer discovery calls.
+	// The packages are installed without a compiler. This selects JavaScript in a library that only
+	// peer discovery calls.
 	cmd.Env = append(os.Environ(), "NODE_BACKEND=js")
 	log, err := cmd.StdoutPipe()
 	if err != nil {

@@ -72,7 +72,8 @@ func (k keyCommands) step(name string, body func(part [][]byte) fsmpb.Body) keyS
 	return keyStep{name, func() []fsmpb.Body { return k.inParts(keysPerPart, body) }}
 }
 
-// podWaits and podLeaves have no name, so they are not measured. The pod waits whenever its pool has no free keys.
+// podWaits and podLeaves have no name, so they are not measured. The pod waits whenever its pool
+// has no free keys.
 var podWaits = fixedStep("", &fsmpb.Allocate{Pod: benchPod("waiting"), Keys: keysOfHolder, Pool: benchPool})
 
 func (k keyCommands) podLeaves() keyStep {

@@ -61,7 +61,8 @@ func runNodeLoad(ctx context.Context, n *node.Node, o nodeRequest) (nodeResponse
 	return t, failure
 }
 
-// nodeClient has results of its own: a shared list would stop all clients whenever it is copied to grow.
+// nodeClient has results of its own: a shared list would stop all clients whenever it is copied to
+// grow.
 type nodeClient struct {
 	node      *node.Node
 	begin     time.Time
@@ -144,15 +145,16 @@ func releaseOf(pod string, fence uint64) *fsmpb.Command {
 	})
 }
 
-// propose adds a caller and a request ID, as the API does, so that audit records have the usual size.
+// propose adds a caller and a request ID, as the API does, so that audit records have the usual
+// size.
 func propose(ctx context.Context, n proposer, c *fsmpb.Command) (any, error) {
 	c.Caller = &fsmpb.Caller{Name: "bench", Role: "admin", Remote: "127.0.0.1", Method: "token", Credential: "0123456789abcdef"}
 	c.RequestId = "00000000-0000-4000-8000-000000000000"
 	return n.Propose(ctx, c)
 }
 
-// longestGap returns the longest time between from and to without one of the sorted acknowledgments, in
-// milliseconds.
+// longestGap returns the longest time between from and to without one of the sorted
+// acknowledgments, in milliseconds.
 func longestGap(acknowledged []time.Duration, from, to time.Duration) float64 {
 	var gap time.Duration
 	last := from

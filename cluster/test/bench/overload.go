@@ -15,8 +15,8 @@ import (
 const (
 	// overloadStep is the time between two groups of requests.
 	overloadStep = 100 * time.Millisecond
-	// overloadBacklog limits the unanswered requests to those of this time. A client that falls behind in reading its answers would
-	// otherwise spend all its time on new connections.
+	// overloadBacklog limits the unanswered requests to those of this time. A client that falls
+	// behind in reading its answers would otherwise spend all its time on new connections.
 	overloadBacklog = 1500 * time.Millisecond
 )
 
@@ -30,8 +30,8 @@ func measureOverload(ctx context.Context, b *bench) error {
 	})
 }
 
-// measureApart gives the nodes half of the cores, and the pods the other half. On shared cores, the requests that the proxies
-// refuse take processor time from the nodes.
+// measureApart gives the nodes half of the cores, and the pods the other half. On shared cores, the
+// requests that the proxies refuse take processor time from the nodes.
 func measureApart(ctx context.Context, b *bench, all builds) (_ []figure, err error) {
 	cores, _ := usableCores(ctx)
 	if len(cores) < 2 {
@@ -56,7 +56,8 @@ func measureApart(ctx context.Context, b *bench, all builds) (_ []figure, err er
 	return all.inTurns(func(s *shortEpochs) ([]figure, error) { return s.measure(ctx, "overload, nodes apart from pods: ") })
 }
 
-// measure takes the highest rate before and after the overload, because the speed of a virtual machine drifts within a minute.
+// measure takes the highest rate before and after the overload, because the speed of a virtual
+// machine drifts within a minute.
 func (s *shortEpochs) measure(ctx context.Context, name string) ([]figure, error) {
 	logProgress("  " + name + "the highest rate")
 	rateBefore, err := s.highestRate(ctx)
@@ -105,8 +106,8 @@ func (s *shortEpochs) measure(ctx context.Context, name string) ([]figure, error
 	}, nil
 }
 
-// highestRate lets all keys attest again and again for half of a load's time, a slot's duties at a time. The waits for another
-// epoch do not count.
+// highestRate lets all keys attest again and again for half of a load's time, a slot's duties at a
+// time. The waits for another epoch do not count.
 func (s *shortEpochs) highestRate(ctx context.Context) (float64, error) {
 	var signed int
 	var took time.Duration
@@ -130,8 +131,8 @@ func (s *shortEpochs) highestRate(ctx context.Context) (float64, error) {
 	return float64(signed) / took.Seconds(), sleep.For(ctx, shortEpoch)
 }
 
-// flood asks for attestations at a rate, without waiting for the answers. It returns the rates that it has reached
-// until its last request.
+// flood asks for attestations at a rate, without waiting for the answers. It returns the rates that
+// it has reached until its last request.
 func (s *shortEpochs) flood(ctx context.Context, perSecond float64) (asked, signed float64) {
 	var signatures atomic.Int64
 	defer s.conns.closeIdle()

@@ -69,8 +69,8 @@ func measurePage(ctx context.Context, b *bench) error {
 	return b.add(p.costOfOpenPages(ctx))
 }
 
-// fill assigns keys to pods, and leaves one free. Only those of one pod are deposited, because importing
-// is faster. It returns an assigned key.
+// fill assigns keys to pods, and leaves one free. Only those of one pod are deposited, because
+// importing is faster. It returns an assigned key.
 func (p *pageBench) fill(ctx context.Context, keys int) (pubkey string, err error) {
 	deposited := client.AllocateOptions{Namespace: "team-0", Pod: "deposited", PodUID: "deposited-uid", Keys: pageKeysPerPod}
 	if _, err := p.api.AllocateToSigner(ctx, deposited, nil); err != nil {
@@ -148,7 +148,8 @@ func (p *pageBench) timeView(ctx context.Context, path string) ([]figure, error)
 	return []figure{latency("page "+path, runs)}, nil
 }
 
-// inBrowser measures the size of the first view, and the time from a request to its row in Chromium.
+// inBrowser measures the size of the first view, and the time from a request to its row in
+// Chromium.
 func (p *pageBench) inBrowser(ctx context.Context) ([]figure, error) {
 	tab, stop, err := browser.Start(ctx)
 	if err != nil {

@@ -97,11 +97,12 @@ func (o *openPage) refresh(ctx context.Context, path string, changed <-chan stru
 	}
 }
 
-// costOfOpenPages compares the leader's processor time with and without pages, which are spread over
-// the views.
+// costOfOpenPages compares the leader's processor time with and without pages, which are spread
+// over the views.
 func (p *pageBench) costOfOpenPages(ctx context.Context) (figures []figure, err error) {
 	for _, every := range []time.Duration{10 * time.Second, time.Second} {
-		with, err := p.leaderLoad(ctx, openPages, every) // first: work left from the setup must not lower the result
+		// first: work left from the setup must not lower the result
+		with, err := p.leaderLoad(ctx, openPages, every)
 		if err != nil {
 			return nil, err
 		}

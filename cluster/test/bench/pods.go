@@ -266,7 +266,8 @@ func (p *podBench) awaitEnds(ctx context.Context, deleted <-chan string, n int) 
 	return took, nil
 }
 
-// collectEnded removes the pods whose allocation has ended from deletedAt, and returns the time each took.
+// collectEnded removes the pods whose allocation has ended from deletedAt, and returns the time
+// each took.
 func (p *podBench) collectEnded(ctx context.Context, deletedAt map[string]time.Time) (took []time.Duration, err error) {
 	var all wire.Assignments
 	if _, err := p.call(ctx, http.MethodGet, p.leader.API+"/v1/allocations?consistency=stale", nil, &all); err != nil {

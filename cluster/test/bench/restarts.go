@@ -18,9 +18,11 @@ import (
 )
 
 const (
-	// oldEntries is the length of the log of a node that has signed for days, just before it deletes a part.
+	// oldEntries is the length of the log of a node that has signed for days, just before it
+	// deletes a part.
 	oldEntries = 131_072 + 32_768
-	// entriesPerEpoch is the number of log entries that decide an epoch's attestations, if they are spread over a second of each slot.
+	// entriesPerEpoch is the number of log entries that decide an epoch's attestations, if they are
+	// spread over a second of each slot.
 	entriesPerEpoch = 27 * slotsPerEpoch
 )
 
@@ -31,7 +33,8 @@ type agedNode struct {
 	keys int
 }
 
-// measureRestarts measures the processor time from kill -9 of a node until it has applied its log and leads.
+// measureRestarts measures the processor time from kill -9 of a node until it has applied its log
+// and leads.
 func measureRestarts(ctx context.Context, b *bench) error {
 	for _, keys := range keyCounts {
 		if err := b.add(restartsWith(ctx, b, keys)); err != nil {
@@ -92,7 +95,8 @@ func (n agedNode) restart(ctx context.Context) error {
 	return err
 }
 
-// age gives a stopped node a snapshot without keys, and the entries before it. A start verifies them, but does not apply them.
+// age gives a stopped node a snapshot without keys, and the entries before it. A start verifies
+// them, but does not apply them.
 func (n agedNode) age(ctx context.Context, stateFile string, servers []nodeServer) error {
 	state := fsmtest.New("6b1f6f0e-2f0a-4c3e-9d57-0f4c1f6f0a11")
 	if err := initState(ctx, state); err != nil {
@@ -124,7 +128,8 @@ func (n agedNode) age(ctx context.Context, stateFile string, servers []nodeServe
 
 func keysPerEntry(keys int) int { return keys/entriesPerEpoch + 1 }
 
-// attestUntilSnapshot kills the node at the worst moment: it has begun a snapshot of its own accord, and not finished it.
+// attestUntilSnapshot kills the node at the worst moment: it has begun a snapshot of its own
+// accord, and not finished it.
 func (n agedNode) attestUntilSnapshot(ctx context.Context) error {
 	if err := n.do("snapshot"); err != nil {
 		return err
@@ -164,7 +169,8 @@ func importAndAllocate(ctx context.Context, k keyCommands) error {
 	return nil
 }
 
-// attestForever runs in the node's process. Its first epoch is later than any before the last restart.
+// attestForever runs in the node's process. Its first epoch is later than any before the last
+// restart.
 func attestForever(ctx context.Context, k keyCommands) error {
 	for epoch := k.View().Meta().GetAppliedIndex(); ; epoch++ {
 		if err := k.send(ctx, k.attestations(epoch, keysPerEntry(len(k.keys)))...); err != nil {

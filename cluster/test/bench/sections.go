@@ -20,7 +20,8 @@ type bench struct {
 	figures []figure
 	// leftOut names the measurements that this machine cannot make, each with the reason.
 	leftOut []string
-	// troubled keeps the logs of a run that ends without an error, but had failed requests or needless elections.
+	// troubled keeps the logs of a run that ends without an error, but had failed requests or
+	// needless elections.
 	troubled bool
 }
 
@@ -128,8 +129,8 @@ func (b *bench) add(figures []figure, err error) error {
 	return err
 }
 
-// measureAll gives each section an empty folder under root. Sections share no cluster, so their figures do not depend on
-// which others ran, and one that fails does not end the run.
+// measureAll gives each section an empty folder under root. Sections share no cluster, so their
+// figures do not depend on which others ran, and one that fails does not end the run.
 func (b *bench) measureAll(ctx context.Context, root string, chosen []section) error {
 	var failures []error
 	for _, s := range chosen {

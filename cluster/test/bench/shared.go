@@ -26,8 +26,9 @@ const (
 	// importTime is allowed for each key. A slower import costs the wait for another epoch.
 	importTime  = 1300 * time.Microsecond
 	loadTimeout = 5 * time.Minute
-	// watermarkSlots must pass between the confirmation of a key and the first epoch in which it signs. One of them allows
-	// for elections: the time since the confirmation is measured in cluster time, which stands still without a leader.
+	// watermarkSlots must pass between the confirmation of a key and the first epoch in which it
+	// signs. One of them allows for elections: the time since the confirmation is measured in
+	// cluster time, which stands still without a leader.
 	watermarkSlots = 5
 )
 
@@ -56,7 +57,8 @@ func (b *bench) withSharedPool(ctx context.Context, folder string, measure func(
 	if b.sharedKeys < 1 || b.sharedPods < 1 {
 		return fmt.Errorf("--shared-keys %d and --shared-pods %d: both must be at least 1", b.sharedKeys, b.sharedPods)
 	}
-	// Imported keys sign from the next epoch on, so the genesis is chosen to let one begin soon after the import.
+	// Imported keys sign from the next epoch on, so the genesis is chosen to let one begin soon
+	// after the import.
 	nextEpoch := time.Now().Add(time.Duration(b.sharedKeys)*importTime + (watermarkSlots+1)*mainnetSlot)
 	genesis := nextEpoch.Add(-10 * slotsPerEpoch * mainnetSlot).Unix()
 	c, err := startClusterWith(ctx, b.bin, filepath.Join(b.dir, folder), true, fmt.Sprint("--genesis-time=", genesis),
@@ -104,7 +106,8 @@ func (s *sharedBench) fill(ctx context.Context, api *client.Client) (first int64
 		return 0, fmt.Errorf("import keys: %w", err)
 	}
 	first = ((s.pods.chain.Slot(time.Now())+watermarkSlots-1)/slotsPerEpoch + 1) * slotsPerEpoch
-	// The pool is shared only after the moves, so that the nodes do not divide its keys again after each one.
+	// The pool is shared only after the moves, so that the nodes do not divide its keys again after
+	// each one.
 	if err := s.setCopies(ctx, 0); err != nil {
 		return 0, err
 	}
@@ -121,7 +124,8 @@ func (s *sharedBench) fill(ctx context.Context, api *client.Client) (first int64
 	return first, s.setCopies(ctx, 2)
 }
 
-// killLeader kills the leader while the clients attest, and measures until it has restarted and caught up.
+// killLeader kills the leader while the clients attest, and measures until it has restarted and
+// caught up.
 func (s *sharedBench) killLeader(ctx context.Context, name string) ([]figure, error) {
 	logProgress("  " + name)
 	s.pods.conns.closeIdle() // A proxy closes a connection that has been idle for three minutes.
@@ -287,7 +291,8 @@ func (s *sharedBench) health(ctx context.Context) ([]figure, error) {
 	}, nil
 }
 
-// compareShares measures how even the shares are, and how many keys get another pod when join adds one.
+// compareShares measures how even the shares are, and how many keys get another pod when join adds
+// one.
 func (s *sharedBench) compareShares(ctx context.Context, copies int, join func() error) ([]figure, error) {
 	before, err := s.pool.Assignments(ctx, wire.ConsistencyLinearizable)
 	if err != nil {

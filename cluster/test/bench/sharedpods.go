@@ -31,7 +31,8 @@ const (
 	never = math.MaxInt64
 )
 
-// sharedPods are the pods of a shared pool. Each is a signer-proxy process, and a simulated client that polls its keys.
+// sharedPods are the pods of a shared pool. Each is a signer-proxy process, and a simulated client
+// that polls its keys.
 type sharedPods struct {
 	keysteward string // the program
 	tokenDir   string
@@ -69,7 +70,8 @@ func (s *sharedPods) add(ctx context.Context, count int) error {
 	}
 	var joins errgroup.Group
 	for i, address := range addresses {
-		// Two cores cannot sign a whole slot's attestations in time if all pods ask at the same instant.
+		// Two cores cannot sign a whole slot's attestations in time if all pods ask at the same
+		// instant.
 		offset := mainnetSlot * time.Duration(i) / time.Duration(count)
 		joins.Go(func() error { return s.join(ctx, address, offset) })
 	}
@@ -94,7 +96,8 @@ func (s *sharedPods) startProxy(ctx context.Context, address string) error {
 	return nil
 }
 
-// join polls the proxy, which makes its pod join. It then starts the client, which acts at this offset in each slot.
+// join polls the proxy, which makes its pod join. It then starts the client, which acts at this
+// offset in each slot.
 func (s *sharedPods) join(ctx context.Context, address string, offset time.Duration) error {
 	var refusal error
 	err := poll(ctx, loadTimeout, func() bool {
@@ -150,7 +153,8 @@ func (s *sharedPods) runClient(ctx context.Context, proxy string, offset time.Du
 	}
 }
 
-// dutiesIn gives each key the same slot in every epoch and every pod, so that its copies ask for the same message.
+// dutiesIn gives each key the same slot in every epoch and every pod, so that its copies ask for
+// the same message.
 func (s *sharedPods) dutiesIn(slot int64, proxy string, keys []string) (list []duty) {
 	s.mu.Lock()
 	first := s.firstSlot

@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// measureSharedStart starts all pods together: first in a new pool, and in further rounds after all processes were killed.
+// measureSharedStart starts all pods together: first in a new pool, and in further rounds after all
+// processes were killed.
 func measureSharedStart(ctx context.Context, b *bench) error {
 	return b.withSharedPool(ctx, "shared-start", func(ctx context.Context, s *sharedBench) error {
 		busy := exec.CommandContext(ctx, "sh", "-c", "while :; do :; done")
@@ -40,7 +41,8 @@ func measureSharedStart(ctx context.Context, b *bench) error {
 	})
 }
 
-// cutPower kills and restarts all nodes. It returns when the stopped pods have lost their keys, so that each must join again.
+// cutPower kills and restarts all nodes. It returns when the stopped pods have lost their keys, so
+// that each must join again.
 func (s *sharedBench) cutPower(ctx context.Context) error {
 	if err := s.cluster.restartAll(ctx); err != nil {
 		return fmt.Errorf("restart all nodes: %w", err)
@@ -62,7 +64,8 @@ func (s *sharedBench) cutPower(ctx context.Context) error {
 	return nil
 }
 
-// startPods starts all pods together, and measures until each has loaded its share and no other key.
+// startPods starts all pods together, and measures until each has loaded its share and no other
+// key.
 func (s *sharedBench) startPods(ctx context.Context, name string) ([]figure, error) {
 	logProgress(fmt.Sprintf("  %s; they can attest from %s", name, s.pods.chain.Start(s.firstSlot).Format(time.TimeOnly)))
 	before, err := s.cluster.termOfAll(ctx)

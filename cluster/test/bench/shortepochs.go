@@ -13,7 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// A key attests once per epoch. With epochs of two slots of a second, 20,000 keys can ask for 10,000 attestations a second.
+// A key attests once per epoch. With epochs of two slots of a second, 20,000 keys can ask for
+// 10,000 attestations a second.
 const (
 	shortEpochSlots = 2
 	shortEpoch      = shortEpochSlots * time.Second

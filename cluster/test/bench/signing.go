@@ -37,10 +37,11 @@ type signingBench struct {
 	api     *client.Client
 }
 
-// measureSigning measures the path that users have: TLS, a signer-proxy for each pod, and pod tokens. A signer that uses PostgreSQL
-// gets the same load, directly and without authentication.
+// measureSigning measures the path that users have: TLS, a signer-proxy for each pod, and pod
+// tokens. A signer that uses PostgreSQL gets the same load, directly and without authentication.
 func measureSigning(ctx context.Context, b *bench) error {
-	// With more keys, epochs of short slots need more processors than the loads that they stand for.
+	// With more keys, epochs of short slots need more processors than the loads that they stand
+	// for.
 	if b.signingKeys <= slotDuties*slotsPerEpoch {
 		if err := measureDuties(ctx, b); err != nil {
 			return err
@@ -119,7 +120,8 @@ func (s *signingBench) prepare(ctx context.Context, k *local.Kubernetes, secrets
 	return []figure{first}, nil
 }
 
-// failovers kills the leader while attestations are due. Right after the kill it asks for a block, and for an allocation.
+// failovers kills the leader while attestations are due. Right after the kill it asks for a block,
+// and for an allocation.
 func (s *signingBench) failovers(ctx context.Context) ([]figure, error) {
 	var blocks, writes, votes []time.Duration
 	var missed int

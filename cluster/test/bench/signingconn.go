@@ -14,12 +14,14 @@ import (
 	"time"
 )
 
-// maxIdle is how long an unused connection is kept, as in Go's HTTP client. A proxy closes it after three minutes.
+// maxIdle is how long an unused connection is kept, as in Go's HTTP client. A proxy closes it after
+// three minutes.
 const maxIdle = 90 * time.Second
 
 var (
 	errSignature = errors.New("no signature")
-	// errUnavailable is the answer of a signer that is overloaded or has no leader. It does not refuse the message itself.
+	// errUnavailable is the answer of a signer that is overloaded or has no leader. It does not
+	// refuse the message itself.
 	errUnavailable = fmt.Errorf("%w for now", errSignature)
 )
 

@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// bulkAtOnce is how many selection proofs a validator client asks for at a time. Prysm asks for one.
+	// bulkAtOnce is how many selection proofs a validator client asks for at a time. Prysm asks for
+	// one.
 	bulkAtOnce = 8
 	// blocksPerSlot is more than a chain has, so that an epoch gives enough samples.
 	blocksPerSlot = 4
@@ -36,8 +37,9 @@ type epochLoad struct {
 	first  error
 }
 
-// measureEpoch asks for all that Prysm asks for in an epoch. In the first slot that includes two selection proofs and a registration
-// for each key. Attestations are due after a third of a slot: spread over a second in even slots, at one instant in odd ones.
+// measureEpoch asks for all that Prysm asks for in an epoch. In the first slot that includes two
+// selection proofs and a registration for each key. Attestations are due after a third of a slot:
+// spread over a second in even slots, at one instant in odd ones.
 func (a *attestations) measureEpoch(ctx context.Context, who string, conns *signerConns) []figure {
 	l := &epochLoad{attestations: a, conns: conns, took: map[string][]time.Duration{}}
 	// The signer accepts the next epoch too, so this need not wait for a beginning.
@@ -69,8 +71,9 @@ func (a *attestations) measureEpoch(ctx context.Context, who string, conns *sign
 	return figures
 }
 
-// nextBurst asks for the selection proofs and registrations of the epoch after that of [attestations.measureEpoch], without other
-// duties. All were asked for before, except one selection proof of each key.
+// nextBurst asks for the selection proofs and registrations of the epoch after that of
+// [attestations.measureEpoch], without other duties. All were asked for before, except one
+// selection proof of each key.
 func (s *signingBench) nextBurst(ctx context.Context) ([]figure, error) {
 	const name = "Keysteward, the next epoch: selection proofs and registrations, "
 	nodes, proxies, err := s.processIDs()

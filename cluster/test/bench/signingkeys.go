@@ -27,7 +27,8 @@ const (
 // secretBytes returns the secret key of a number, without the slow derivation from a seed.
 func secretBytes(i int) []byte {
 	secret := sha256.Sum256(binary.BigEndian.AppendUint64([]byte("keysteward benchmark"), uint64(i))) //nolint:gosec // an index
-	secret[0] &= 0x3f                                                                                 // below the group order
+	// below the group order
+	secret[0] &= 0x3f
 	return secret[:]
 }
 
@@ -43,7 +44,8 @@ func makeSecrets(n int) ([]*validator.SecretKey, error) {
 	return secrets, nil
 }
 
-// importFree imports keys and confirms that no other validator client uses them, so that pods can get them.
+// importFree imports keys and confirms that no other validator client uses them, so that pods can
+// get them.
 func importFree(ctx context.Context, c *client.Client, secrets []*validator.SecretKey) error {
 	imports, importing := errgroup.WithContext(ctx)
 	imports.SetLimit(importsAtOnce)
@@ -91,7 +93,8 @@ func (c *localCluster) apiClient(ctx context.Context) (*client.Client, error) {
 	return awaitFeatureLevel(ctx, client.Config{Servers: f.Servers(), TokenFile: f.AdminTokenFile, CAFile: f.CAFile})
 }
 
-// awaitFeatureLevel returns a client once the cluster has raised its feature level. --bin may have an earlier release.
+// awaitFeatureLevel returns a client once the cluster has raised its feature level. --bin may have
+// an earlier release.
 func awaitFeatureLevel(ctx context.Context, config client.Config) (*client.Client, error) {
 	config.UserAgent = "keysteward-bench"
 	api, err := client.New(config)

@@ -88,7 +88,8 @@ func (p *signerConns) attest(ctx context.Context, list []duty) (latencies []time
 	return latencies, missed, failure
 }
 
-// attestAll has every worker ask for one signature after the other, until the time or the list ends, or its request fails.
+// attestAll has every worker ask for one signature after the other, until the time or the list
+// ends, or its request fails.
 func (p *signerConns) attestAll(ctx context.Context, list []duty, workers int, duration time.Duration) (figure, error) {
 	var next atomic.Int64
 	latencies := make([][]time.Duration, workers)

@@ -13,8 +13,8 @@ import (
 // unprivileged is the user "nobody": PostgreSQL refuses to run as root.
 const unprivileged = 65534
 
-// postgresSigner is a signer whose slashing protection is in PostgreSQL, with default settings, thus
-// with synchronous commits, on the same disk as Keysteward's nodes.
+// postgresSigner is a signer whose slashing protection is in PostgreSQL, with default settings,
+// thus with synchronous commits, on the same disk as Keysteward's nodes.
 type postgresSigner struct {
 	address   string
 	dir       string

@@ -47,16 +47,17 @@ type signerProxy struct {
 	process *exec.Cmd
 }
 
-// start divides the free keys among pods, and returns when each key has signed once. The figure is the rate of those
-// signatures. The proxies end with the context.
+// start divides the free keys among pods, and returns when each key has signed once. The figure is
+// the rate of those signatures. The proxies end with the context.
 func (v *validatorPods) start(
 	ctx context.Context, k *local.Kubernetes, api *client.Client, chain duties.Chain, keys, pods int,
 ) (first figure, err error) {
 	chain.SecondsPerSlot = secondsPerSlot
 	chain.SlotsPerEpoch = slotsPerEpoch
-	// Imported keys sign from the epoch after their confirmation, which the signer dates two slots later. It counts back from the
-	// slot of the first request, which is an epoch ahead here, so these slots must have passed by then. One more slot is a margin,
-	// because cluster time advances in steps.
+	// Imported keys sign from the epoch after their confirmation, which the signer dates two slots
+	// later. It counts back from the slot of the first request, which is an epoch ahead here, so
+	// these slots must have passed by then. One more slot is a margin, because cluster time
+	// advances in steps.
 	defer func(at time.Time) { _ = sleep.For(ctx, time.Until(at)) }(time.Now().Add(4 * secondsPerSlot * time.Second))
 	v.votes = &attestations{chain: chain, epoch: (chain.Slot(time.Now()) + 3) / slotsPerEpoch, used: keys}
 	v.votes.keys, err = v.createPods(ctx, k, api, keys, max(min(pods, keys), (keys+fsm.MaxKeysPerPod-1)/fsm.MaxKeysPerPod))
@@ -73,8 +74,8 @@ func (v *validatorPods) start(
 	return v.conns.attestAll(ctx, list, signingWorkers, startTimeout)
 }
 
-// createPods creates pods in a real API server, allocates their keys, and writes their tokens. Consecutive keys of the list
-// belong to different pods.
+// createPods creates pods in a real API server, allocates their keys, and writes their tokens.
+// Consecutive keys of the list belong to different pods.
 func (v *validatorPods) createPods(ctx context.Context, k *local.Kubernetes, api *client.Client, keys, pods int) ([]validatorKey, error) {
 	kube, err := kubernetesClient(k.Kubeconfig)
 	if err != nil {

@@ -22,7 +22,8 @@ type comparedLoad struct {
 	load func(list []duty, atOnce int, limit time.Duration) (figure, error)
 }
 
-// compareRates measures the highest rate of attestations beside those of the peers, and of signatures alone.
+// compareRates measures the highest rate of attestations beside those of the peers, and of
+// signatures alone.
 func (s *shortEpochs) compareRates(ctx context.Context) error {
 	peer, err := startPostgresSigner(ctx, s.bench, s.signingKeys)
 	if err != nil {
@@ -95,8 +96,8 @@ func (s *signingBench) processIDs() (nodes, proxies []int, err error) {
 	return nodes, proxies, nil
 }
 
-// rates measures the loads in turns, so that other work on the machine affects all. The figures are the means of all rounds.
-// The first load is compared with each of the others.
+// rates measures the loads in turns, so that other work on the machine affects all. The figures are
+// the means of all rounds. The first load is compared with each of the others.
 func (s *shortEpochs) rates(ctx context.Context, all []comparedLoad, atOnce int) ([]figure, error) {
 	rates := make([]figure, len(all))
 	costs := make([]figure, len(all))
@@ -134,7 +135,8 @@ func (s *shortEpochs) rates(ctx context.Context, all []comparedLoad, atOnce int)
 	return figures, nil
 }
 
-// partsOfCost divides the processor time of an attestation. The arguments are milliseconds, and each includes the one before.
+// partsOfCost divides the processor time of an attestation. The arguments are milliseconds, and
+// each includes the one before.
 func partsOfCost(signature, nodes, total float64) []figure {
 	return []figure{
 		{Name: "processor time of the signature itself", Unit: "ms", Value: signature},
@@ -143,7 +145,8 @@ func partsOfCost(signature, nodes, total float64) []figure {
 	}
 }
 
-// steadyRate lets all keys attest again and again, for the whole duration of a load. A wait for the next epoch does not count.
+// steadyRate lets all keys attest again and again, for the whole duration of a load. A wait for the
+// next epoch does not count.
 func (s *shortEpochs) steadyRate(ctx context.Context, c comparedLoad, atOnce int) (figure, error) {
 	total := figure{Unit: "per second"}
 	var took time.Duration

@@ -29,12 +29,14 @@ func measureSites(ctx context.Context, b *bench) (err error) {
 	if err := b.add(c.measure(ctx, b.failovers, leaderLost)); err != nil {
 		return err
 	}
-	// The loss of a follower needs fewer runs, because it involves no election and so no random timeout.
+	// The loss of a follower needs fewer runs, because it involves no election and so no random
+	// timeout.
 	loseFollower := func(leader int) faults.Fault { return c.isolate(followerOf(leader)) }
 	return b.add(c.measure(ctx, (b.failovers+3)/4, failure{"a follower's site is lost", loseFollower, outageLoad}))
 }
 
-// delayAll delays each direction between two nodes, and between pods and nodes, for as long as the cluster runs.
+// delayAll delays each direction between two nodes, and between pods and nodes, for as long as the
+// cluster runs.
 func (c *linkedCluster) delayAll(by time.Duration) {
 	for node := range linkedNodes {
 		c.PodLinks.Delay(faults.Pods, node, by)

@@ -12,15 +12,18 @@ import (
 )
 
 const (
-	// steadyAttestations is the rate of 400,000 keys on mainnet, per second. It causes several snapshots in a minute.
+	// steadyAttestations is the rate of 400,000 keys on mainnet, per second. It causes several
+	// snapshots in a minute.
 	steadyAttestations = 1000
-	// steadyBlocks is the number of blocks per second. It has no common divisor with the groups of attestations.
+	// steadyBlocks is the number of blocks per second. It has no common divisor with the groups of
+	// attestations.
 	steadyBlocks = 23
 	// snapshotPoll is short enough to see each snapshot before its node deletes it.
 	snapshotPoll = 5 * time.Second
 )
 
-// measureBlocksDuringSnapshots measures blocks under a steady load, and counts the snapshots that the nodes take meanwhile.
+// measureBlocksDuringSnapshots measures blocks under a steady load, and counts the snapshots that
+// the nodes take meanwhile.
 func measureBlocksDuringSnapshots(ctx context.Context, b *bench) error {
 	return withBuilds(ctx, b, "steady", func(all builds) error {
 		return b.add(all.inTurns(func(s *shortEpochs) ([]figure, error) { return s.steadyLoad(ctx) }))

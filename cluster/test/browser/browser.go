@@ -1,4 +1,5 @@
-// Package browser drives Chromium, for the tests of the web page in this folder and for its benchmark.
+// Package browser drives Chromium, for the tests of the web page in this folder and for its
+// benchmark.
 package browser
 
 import (
@@ -11,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/cluster/await"
 )
 
-// Start runs Chromium until stop is called. It can reach nothing but 127.0.0.1 and localhost, which count as two sites.
+// Start runs Chromium until stop is called. It can reach nothing but 127.0.0.1 and localhost, which
+// count as two sites.
 func Start(ctx context.Context) (tab context.Context, stop func(), err error) {
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.ExecPath("chromium"), chromedp.DisableGPU, chromedp.WindowSize(1440, 900), chromedp.StartTimeout(Patience),
@@ -44,7 +46,8 @@ func Evaluate[T any](tab context.Context, expression string) (T, error) {
 // Await waits until a document is loaded in which the expression is true.
 func Await(tab context.Context, expression string) error {
 	return await.For(tab, Patience, fmt.Errorf("still false: %s", expression), func() bool {
-		holds, _ := Evaluate[bool](tab, `document.readyState === "complete" && Boolean(`+expression+`)`) // fails during a navigation
+		// fails during a navigation
+		holds, _ := Evaluate[bool](tab, `document.readyState === "complete" && Boolean(`+expression+`)`)
 		return holds
 	})
 }

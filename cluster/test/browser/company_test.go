@@ -28,7 +28,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile/texttest"
 )
 
-// company has an OpenID provider, a Kubernetes API, and three nodes behind a balancer that ends TLS.
+// company has an OpenID provider, a Kubernetes API, and three nodes behind a balancer that ends
+// TLS.
 type company struct {
 	*cluster
 
@@ -59,7 +60,8 @@ func startCompany(t *testing.T, sessionDuration string) *company {
 		"--node-flag=--oidc-redirect-url="+c.url+signin.CallbackPath, "--node-flag=--oidc-contact=the platform team",
 		"--node-flag=--oidc-roles="+texttest.File(t, `{"users":[{"group":"staff","role":"user"}]}`),
 		"--node-flag=--session-duration="+sessionDuration)
-	balancer.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelInfo) // Chromium aborts its first handshakes.
+	// Chromium aborts its first handshakes.
+	balancer.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelInfo)
 	balancer.StartTLS()
 	t.Cleanup(balancer.Close)
 	c.caFile = texttest.File(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: balancer.Certificate().Raw})))
@@ -93,7 +95,8 @@ func (c *company) operate(t *testing.T, args ...string) {
 	c.awaitFollowers(t)
 }
 
-// awaitFollowers waits until all living nodes have applied what is committed: each checks suspensions in its own state.
+// awaitFollowers waits until all living nodes have applied what is committed: each checks
+// suspensions in its own state.
 func (c *company) awaitFollowers(t *testing.T) {
 	t.Helper()
 	committed, err := c.client.Assignments(t.Context(), wire.ConsistencyLinearizable)

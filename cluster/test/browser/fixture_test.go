@@ -33,8 +33,8 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// fixture is the real API and state machine without Raft, chain and Kubernetes. The test proposes what
-// their controllers would.
+// fixture is the real API and state machine without Raft, chain and Kubernetes. The test proposes
+// what their controllers would.
 type fixture struct {
 	*apitest.State
 

@@ -13,7 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// nginxConfiguration makes one process that writes only into its own folder. The second server gives the provider HTTPS.
+// nginxConfiguration makes one process that writes only into its own folder. The second server
+// gives the provider HTTPS.
 const nginxConfiguration = `
 daemon off;
 master_process off;

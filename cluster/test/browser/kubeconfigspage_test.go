@@ -36,9 +36,10 @@ const (
   spec: {namespace: %[1]s, clusters: [acme/eu], users: [ci], clusterRoles: [view]}}`
 )
 
-// TestGiveYourTeamsKubeconfigs runs the commands of docs/start/kubeconfigs.md as they are printed, with its values. Helm, the
-// Kubernetes API, Traefik, the provider, the browser and the S3 server are real. [fakeKubelet] stands in for what runs pods.
-// The manual's settings for nginx serve the same members.
+// TestGiveYourTeamsKubeconfigs runs the commands of docs/start/kubeconfigs.md as they are printed,
+// with its values. Helm, the Kubernetes API, Traefik, the provider, the browser and the S3 server
+// are real. [fakeKubelet] stands in for what runs pods. The manual's settings for nginx serve the
+// same members.
 func TestGiveYourTeamsKubeconfigs(t *testing.T) {
 	t.Parallel()
 	in := newInstallation(t)
@@ -88,7 +89,8 @@ func (in *installation) requireLive(l *laptop, name string) {
 	l.sees("shop/" + name)
 }
 
-// requireStreamsPass checks that a proxy holds back no events, and lets a large file reach a member.
+// requireStreamsPass checks that a proxy holds back no events, and lets a large file reach a
+// member.
 func (in *installation) requireStreamsPass(address string) {
 	curl := fmt.Sprintf(`curl -sS --cacert %q --oauth2-bearer "$(cat admin.token)" `, in.company.caFile)
 	// The stream never ends, so curl fails, at the latest when it cannot write the next heartbeat.
@@ -108,7 +110,8 @@ type installation struct {
 	company  *company
 	operator *laptop
 	machine  *fakeKubelet
-	// public is the address of Traefik. nginx serves Keysteward too, and at issuer the provider, whose own address is provider.
+	// public is the address of Traefik. nginx serves Keysteward too, and at issuer the provider,
+	// whose own address is provider.
 	public, nginx, issuer netip.AddrPort
 	provider              string
 }
@@ -141,7 +144,8 @@ func newInstallation(t *testing.T) *installation {
 	return in
 }
 
-// writePublicCertificate writes tls.crt and tls.key, and returns the file of their CA, which stands for a public one.
+// writePublicCertificate writes tls.crt and tls.key, and returns the file of their CA, which stands
+// for a public one.
 func writePublicCertificate(t *testing.T, dir string) (caFile string) {
 	t.Helper()
 	authority, _, err := pki.NewAuthority("Public", nil, time.Now(), time.Hour)

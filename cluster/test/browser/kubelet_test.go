@@ -40,13 +40,15 @@ const (
 
 var podNames = []string{"keysteward-0", "keysteward-1", "keysteward-2"}
 
-// enterContainer gives a program the files of the current folder in place of the system's. It then asks no name server.
+// enterContainer gives a program the files of the current folder in place of the system's. It then
+// asks no name server.
 const enterContainer = `mount --bind var/run /var/run && mount --bind hosts /etc/hosts && mount --bind nsswitch.conf /etc/nsswitch.conf &&
 exec "$@"`
 
-// fakeKubelet does the work of a kubelet and of the controllers of Jobs and StatefulSets. A container is a process in a mount
-// namespace, with the arguments, variables, Secrets, ConfigMaps and service account that Helm has installed. A member gets three
-// more flags: its data folder, and two listening addresses on a loopback address of its own. There are no images, Services,
+// fakeKubelet does the work of a kubelet and of the controllers of Jobs and StatefulSets. A
+// container is a process in a mount namespace, with the arguments, variables, Secrets, ConfigMaps
+// and service account that Helm has installed. A member gets three more flags: its data folder, and
+// two listening addresses on a loopback address of its own. There are no images, Services,
 // NetworkPolicies or resource limits.
 type fakeKubelet struct {
 	t     *testing.T
@@ -106,7 +108,8 @@ func (m *fakeKubelet) runJob() {
 	}))
 }
 
-// rollOut waits for a new or changed StatefulSet. It then starts all pods, or replaces them one by one.
+// rollOut waits for a new or changed StatefulSet. It then starts all pods, or replaces them one by
+// one.
 func (m *fakeKubelet) rollOut() {
 	sets := m.api.AppsV1().StatefulSets(release)
 	require.Eventually(m.t, func() bool {

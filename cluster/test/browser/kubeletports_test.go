@@ -21,7 +21,8 @@ import (
 
 const nodeName = "machine"
 
-// registerNode makes the API server send port forwards to this process, as keysteward login --kubernetes needs them.
+// registerNode makes the API server send port forwards to this process, as keysteward login
+// --kubernetes needs them.
 func (m *fakeKubelet) registerNode() {
 	kubelet := porttest.NewUnstartedServer(m.t, http.HandlerFunc(m.forwardPort))
 	kubelet.StartTLS()

@@ -22,7 +22,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-// laptop is the computer of a person who has only the programs keysteward and kubectl, and a browser.
+// laptop is the computer of a person who has only the programs keysteward and kubectl, and a
+// browser.
 type laptop struct {
 	*tab
 
@@ -94,8 +95,8 @@ func (l *laptop) openNextAddress() {
 	l.opened++
 }
 
-// enterAccount fills in the provider's two forms. It waits for their autofocus, which can come after the page has loaded:
-// if a click comes first, Chromium complains on the console.
+// enterAccount fills in the provider's two forms. It waits for their autofocus, which can come
+// after the page has loaded: if a click comes first, Chromium complains on the console.
 func (l *laptop) enterAccount(name string) {
 	l.Helper()
 	l.await(`document.activeElement.name === "login"`)
@@ -121,7 +122,8 @@ func (l *laptop) login(name string) string {
 	return l.succeeds(login)
 }
 
-// secrets returns the sessions and Kubernetes tokens in all files, and checks that only their owner can read those.
+// secrets returns the sessions and Kubernetes tokens in all files, and checks that only their owner
+// can read those.
 func (l *laptop) secrets() (sessions, tokens []string) {
 	l.Helper()
 	require.NoError(l, filepath.Walk(l.home, func(path string, info fs.FileInfo, err error) error {

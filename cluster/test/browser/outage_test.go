@@ -10,7 +10,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// skipAMinute moves the page's clock, so that the test need not wait until the page gives up on its node.
+// skipAMinute moves the page's clock, so that the test need not wait until the page gives up on its
+// node.
 const skipAMinute = `(now => Date.now = () => now() + 60000)(Date.now), ""`
 
 func TestHeadlinesOfAHealthyClusterAndOfADeadNode(t *testing.T) {

@@ -194,7 +194,8 @@ func (b *tab) hasHeadline(text string) {
 	b.await(fmt.Sprintf(`[...document.querySelectorAll("h1")].find(h => h.checkVisibility()).innerText.startsWith(%q)`, text))
 }
 
-// checkOutage checks a view wide and narrow. An outage looks alike in all views, so axe-core checks only the overview.
+// checkOutage checks a view wide and narrow. An outage looks alike in all views, so axe-core checks
+// only the overview.
 func (b *tab) checkOutage(situation, view string) {
 	b.Helper()
 	check := b.checkLayout

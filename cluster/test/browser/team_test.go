@@ -78,7 +78,8 @@ func (c *company) setInTeam(t *testing.T, account string, in bool) {
 	}
 }
 
-// joinAcrossAKilledLeader lets members get their first tokens, 20 at a time. Each token must work without a second try.
+// joinAcrossAKilledLeader lets members get their first tokens, 20 at a time. Each token must work
+// without a second try.
 func (c *company) joinAcrossAKilledLeader(t *testing.T, n int) []*kubernetes.Clientset {
 	t.Helper()
 	members := make([]*kubernetes.Clientset, n)
@@ -119,7 +120,8 @@ func (c *company) plainBrowser(t *testing.T) *http.Client {
 	return &http.Client{Transport: transport, Jar: jar, Timeout: Patience}
 }
 
-// join repeats a step that fails, as a person would: the leader dies, and all sign-ins come from one address.
+// join repeats a step that fails, as a person would: the leader dies, and all sign-ins come from
+// one address.
 func (c *company) join(ctx context.Context, browser *http.Client, name string) (*kubernetes.Clientset, error) {
 	var last error
 	var text []byte
@@ -163,7 +165,8 @@ func (c *company) signInPlainly(ctx context.Context, browser *http.Client, name 
 	return err
 }
 
-// fetch posts the form if there is one. It returns the answer and its address, or an error unless the status is 200.
+// fetch posts the form if there is one. It returns the answer and its address, or an error unless
+// the status is 200.
 func fetch(ctx context.Context, browser *http.Client, address string, form url.Values) (body []byte, at string, err error) {
 	method := http.MethodGet
 	if form != nil {

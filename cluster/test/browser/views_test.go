@@ -26,8 +26,8 @@ func withData(t *testing.T, role string) (*fixture, *tab) {
 	return f, b
 }
 
-// zoneAfterMidnight returns a time zone in which the day began less than an hour ago. The fixture's times are from the day before
-// there, so the page shows them at their widest, with a date.
+// zoneAfterMidnight returns a time zone in which the day began less than an hour ago. The fixture's
+// times are from the day before there, so the page shows them at their widest, with a date.
 func zoneAfterMidnight() string {
 	hoursWest := time.Now().UTC().Hour()
 	if hoursWest > 12 {
@@ -86,7 +86,8 @@ func TestFindAndReleaseWithKeyboard(t *testing.T) {
 
 	b.press("/")
 	b.await(`document.activeElement.id === "q"`)
-	// The page searches whenever typing pauses, and "1" shows the key too, because it matches the names of pods and nodes.
+	// The page searches whenever typing pauses, and "1" shows the key too, because it matches the
+	// names of pods and nodes.
 	const hasKey = `document.querySelector('#pods a[href="https://hoodi.beaconcha.in/validator/1200005"]')`
 	b.press(kb.Backspace + "1") // chromedp types the slash although the page prevents that
 	b.await(hasKey + ` && document.body.innerText.includes("lighthouse-0")`)

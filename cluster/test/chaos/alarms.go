@@ -14,8 +14,9 @@ import (
 // alarmEcho is how long an attention item may outlast its cause.
 const alarmEcho = 30 * time.Second
 
-// alarmCauses has the attention items that name a cause, and for each the faults that make it true. A node that is only stopped or
-// restarted must raise none of them. A starved node cannot be distinguished from one with slow links and a slow disk.
+// alarmCauses has the attention items that name a cause, and for each the faults that make it true.
+// A node that is only stopped or restarted must raise none of them. A starved node cannot be
+// distinguished from one with slow links and a slow disk.
 var alarmCauses = map[string]func(faultKind) bool{
 	attention.MemberUndialable.Code(): func(k faultKind) bool {
 		return k.scope == links || slices.Contains([]string{"expired-certificate", "starve", "starve-all"}, k.name)

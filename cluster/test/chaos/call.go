@@ -17,8 +17,8 @@ import (
 	"github.com/keysteward/keysteward/cluster/test/chaos/history"
 )
 
-// callTime limits a request, because a paused node does not answer. Most requests have a shorter limit,
-// so that not all clients wait for it.
+// callTime limits a request, because a paused node does not answer. Most requests have a shorter
+// limit, so that not all clients wait for it.
 const (
 	callTime  = 3 * time.Second
 	shortTime = 700 * time.Millisecond
@@ -156,7 +156,8 @@ func (c *caller) record(o history.Op, r reply) history.Op {
 	o.Why = r.reason
 	o.Node = r.node
 	o.PID = r.pid
-	o.Index, _ = strconv.ParseUint(r.header.Get("X-Keysteward-Applied-Index"), 10, 64) // 0 for a change
+	// 0 for a change
+	o.Index, _ = strconv.ParseUint(r.header.Get("X-Keysteward-Applied-Index"), 10, 64)
 	c.rec.Note(o)
 	return o
 }

@@ -67,8 +67,8 @@ func newClouds(ctx context.Context, s *testCluster) (*clouds, error) {
 
 func named(name string) wire.ObjectMetadata { return wire.ObjectMetadata{Name: name} }
 
-// build repeatedly creates a cloud with the same name until the context ends. The next round continues
-// after a failure.
+// build repeatedly creates a cloud with the same name until the context ends. The next round
+// continues after a failure.
 func (c *clouds) build(ctx context.Context, i int, r *rand.Rand) {
 	name := fmt.Sprintf("cloud-%d", i)
 	for ctx.Err() == nil {

@@ -22,22 +22,22 @@ const (
 	answerTime = 120 * time.Second
 	// hitTime limits the wait until a deposit reaches a point: a few blocks.
 	hitTime = 60 * time.Second
-	// electionTime limits the election of a new leader. It is below 20 s, after which a node that is held
-	// at a point would exit.
+	// electionTime limits the election of a new leader. It is below 20 s, after which a node that
+	// is held at a point would exit.
 	electionTime = 15 * time.Second
 	// restoreTime limits the time after a case until nothing is pending and all nodes agree.
 	restoreTime = 30 * time.Second
 )
 
-// Minimum tip that geth accepts, in wei per gas. A deposit first offers a gwei, and an eighth more in its
-// replacement.
+// Minimum tip that geth accepts, in wei per gas. A deposit first offers a gwei, and an eighth more
+// in its replacement.
 const (
 	usualFee = 1
 	highFee  = 1_100_000_000
 )
 
-// crashAll runs all cases on one cluster and one chain until the first violation. Each check covers the
-// whole history, so that late effects are found too.
+// crashAll runs all cases on one cluster and one chain until the first violation. Each check covers
+// the whole history, so that late effects are found too.
 func (p program) crashAll(ctx context.Context, out io.Writer, s *testCluster) (found []string, err error) {
 	d := newDepositors(s)
 	r := rand.New(rand.NewPCG(p.seed, 0)) //nolint:gosec // not a secret
@@ -85,8 +85,8 @@ func (s *testCluster) crash(ctx context.Context, c crash, d *depositors) (found 
 	return append(found, chain.RepeatedDeposits()...)
 }
 
-// interruptDeposit holds the leader between two steps of a deposit, injects the fault, and heals it. It
-// always releases the leader. Pods request keys until the context limited ends.
+// interruptDeposit holds the leader between two steps of a deposit, injects the fault, and heals
+// it. It always releases the leader. Pods request keys until the context limited ends.
 func (s *testCluster) interruptDeposit(ctx, limited context.Context, c crash, d *depositors) (err error) {
 	release := func() error { return errors.Join(s.Points.Release(c.point), s.setLeastFee(ctx, usualFee)) }
 	defer func() { err = errors.Join(err, release()) }()
@@ -145,8 +145,8 @@ func (s *testCluster) setLeastFee(ctx context.Context, wei int64) error {
 	return nil
 }
 
-// auditAll checks that each pod has the keys that it requested, and that there are no others. No pod
-// may have released its keys.
+// auditAll checks that each pod has the keys that it requested, and that there are no others. No
+// pod may have released its keys.
 func (d *depositors) auditAll(state nodeState) (found []string) {
 	found = append(d.signing.Found(), d.violations(state)...)
 	asked := 0

@@ -12,8 +12,9 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-// worstCrashes has the worst case of each kind: a leader is killed after it logged a transaction but before it sent it; a leader
-// is paused; an isolated leader continues with a transaction that is not logged. make crash runs all cases.
+// worstCrashes has the worst case of each kind: a leader is killed after it logged a transaction
+// but before it sent it; a leader is paused; an isolated leader continues with a transaction that
+// is not logged. make crash runs all cases.
 var worstCrashes = []crash{
 	{point: deposits.PointLogged, fault: crashKill, heal: afterAllocation, keysBefore: []int64{1, 2}, keysDuring: []int64{1}},
 	{

@@ -26,7 +26,8 @@ func crashPoints() []failpoint.Name {
 type crash struct {
 	point failpoint.Name
 	fault string
-	// keysBefore and keysDuring are the numbers of keys that pods request before and during the fault.
+	// keysBefore and keysDuring are the numbers of keys that pods request before and during the
+	// fault.
 	keysBefore, keysDuring []int64
 	// replaced lets geth reject deposits until they are replaced with higher fees.
 	replaced bool

@@ -15,7 +15,8 @@ import (
 
 // A member with one of these faults shows every sign of health, and does not work.
 
-// loseLargePackets also has the member propose a large entry, without which the fault could go unnoticed.
+// loseLargePackets also has the member propose a large entry, without which the fault could go
+// unnoticed.
 func (s *testCluster) loseLargePackets(member int, r *rand.Rand) faults.Fault {
 	loss := s.LoseLargePackets(member, r)
 	unknown := wire.TokenExtension{NeverExpires: true}
@@ -52,7 +53,8 @@ var wrongAnswers = []wrongAnswer{
 	{"a web server", "", http.StatusOK, "<html>It works</html>"},
 }
 
-// answerWrongly deceives only the proxies. The other clients stand for themselves, so they find the signer down.
+// answerWrongly deceives only the proxies. The other clients stand for themselves, so they find the
+// signer down.
 func (s *testCluster) answerWrongly(member int, r *rand.Rand) faults.Fault {
 	a := wrongAnswers[r.IntN(len(wrongAnswers))]
 	name := fmt.Sprintf("%s answers for the signer of %s", a.name, faults.NodeName(member))

@@ -21,8 +21,8 @@ const (
 	depositPatience = 3 * time.Minute
 )
 
-// depositors are pods that allocate keys with package client and never release them, so that there are
-// always new deposits.
+// depositors are pods that allocate keys with package client and never release them, so that there
+// are always new deposits.
 type depositors struct {
 	cluster *testCluster
 	signing *history.Signing

@@ -2,6 +2,6 @@
 // overlapping faults (`make chaos`), or each fault at each step of a deposit (`make crash`).
 // docs/contribute/testing.md lists the checks.
 //
-// One seed, which is printed first, determines all faults and the clients' operations. The timing of the
-// processes still differs between runs.
+// One seed, which is printed first, determines all faults and the clients' operations. The timing
+// of the processes still differs between runs.
 package main

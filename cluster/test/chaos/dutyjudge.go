@@ -16,16 +16,19 @@ import (
 const (
 	// dutyWindow is the time for which the signer proxy waits.
 	dutyWindow = 2500 * time.Millisecond
-	// stallLimit is the sum of delays from which the machine counts as stalled. Delays within stallEcho before a duty count too,
-	// because they can have begun an election, and because a node that has stalled lengthens its timeouts for that time.
+	// stallLimit is the sum of delays from which the machine counts as stalled. Delays within
+	// stallEcho before a duty count too, because they can have begun an election, and because a
+	// node that has stalled lengthens its timeouts for that time.
 	stallLimit = 300 * time.Millisecond
 	stallEcho  = 2 * time.Second
 	// A run must judge at least one in leastJudged of its duties.
 	leastJudged = 4
-	// At most one in mostExcused may be missed while the machine stalls. Otherwise a busy machine would hide any outage.
+	// At most one in mostExcused may be missed while the machine stalls. Otherwise a busy machine
+	// would hide any outage.
 	mostExcused = 10
-	// maxNewLeaders is how often leadership may move while all nodes are slow. A leader cannot know that the other disks are slow
-	// too until they have had something to write, and a node notices starvation only at its second stall.
+	// maxNewLeaders is how often leadership may move while all nodes are slow. A leader cannot know
+	// that the other disks are slow too until they have had something to write, and a node notices
+	// starvation only at its second stall.
 	maxNewLeaders = 2
 	// clockFormat is also that of faults.log. The nodes log the same clock.
 	clockFormat = "15:04:05.000"
@@ -75,8 +78,8 @@ type slowPeriod struct {
 	leaderless time.Duration
 }
 
-// dutyRecord has the evidence for the rule: while a majority of the nodes is healthy, every duty of a working pod is signed
-// within dutyWindow.
+// dutyRecord has the evidence for the rule: while a majority of the nodes is healthy, every duty of
+// a working pod is signed within dutyWindow.
 type dutyRecord struct {
 	nodes  int
 	stalls *stallMonitor
@@ -193,7 +196,8 @@ func (r *dutyRecord) judgeDuty(d dutyRequest, v *dutyVerdict) {
 // minority returns how many nodes may be unhealthy.
 func minority(nodes int) int { return (nodes - 1) / 2 }
 
-// activeIn returns the faults in a span, and the number of members that were unhealthy at any time in it.
+// activeIn returns the faults in a span, and the number of members that were unhealthy at any time
+// in it.
 func (r *dutyRecord) activeIn(s span) (active []string, unhealthy int) {
 	members := map[int]bool{}
 	for _, i := range r.impairments {

@@ -24,7 +24,8 @@ func (s *testCluster) slowDisk(member int, r *rand.Rand) faults.Fault {
 	return s.loopDisks[member].Slow(milliseconds(r, 50, 1000))
 }
 
-// hangLog lets writes to the log wait until the fault is healed. Unlike a frozen disk, it needs no root.
+// hangLog lets writes to the log wait until the fault is healed. Unlike a frozen disk, it needs no
+// root.
 func (s *testCluster) hangLog(member int, _ *rand.Rand) faults.Fault {
 	return s.LogStalls(member, time.Hour)
 }
@@ -52,10 +53,12 @@ func (s *testCluster) slowAllDisks(_ int, r *rand.Rand) faults.Fault {
 	return s.slowAll("logs of all nodes stall by "+by.String(), each)
 }
 
-// slowElectionTime is the limit until nodes whose syncs take 100 ms sign again after they have lost their leader.
+// slowElectionTime is the limit until nodes whose syncs take 100 ms sign again after they have lost
+// their leader.
 const slowElectionTime = 5 * time.Second
 
-// slowElection makes the syncs of all nodes as slow as the manual allows, and kills or freezes the leader.
+// slowElection makes the syncs of all nodes as slow as the manual allows, and kills or freezes the
+// leader.
 func (s *testCluster) slowElection(leader int, r *rand.Rand) faults.Fault {
 	by := milliseconds(r, 85, 100)
 	loss := []faults.Fault{s.Kill(leader), s.Pause(leader)}[r.IntN(2)]
@@ -133,7 +136,8 @@ func (s *testCluster) watchLeaders(ctx context.Context) (period slowPeriod) {
 		began := time.Now()
 		led := false
 		for i, api := range s.Nodes.APIs() {
-			// A starved leader can need over a second to answer, and must not count as absent for that.
+			// A starved leader can need over a second to answer, and must not count as absent for
+			// that.
 			c, leads := s.clusterStatusWithin(ctx, api, dutyWindow)
 			led = led || leads
 			if leads && c.Term > term {

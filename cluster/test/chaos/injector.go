@@ -72,8 +72,8 @@ func (t *injector) unreserve(member int) {
 	delete(t.busy, member)
 }
 
-// execute executes the plan and returns when all faults are healed. The end of the context ends them
-// early.
+// execute executes the plan and returns when all faults are healed. The end of the context ends
+// them early.
 func (t *injector) execute(ctx context.Context, plan []plannedFault) {
 	began := time.Now()
 	for _, s := range plan {
@@ -210,8 +210,8 @@ func (t *injector) claim(s plannedFault) (member int, ok bool) {
 	return 0, false
 }
 
-// release releases the members of a fault. If a lost disk could not be healed, no further disk may be
-// lost: the data could lose its majority.
+// release releases the members of a fault. If a lost disk could not be healed, no further disk may
+// be lost: the data could lose its majority.
 func (t *injector) release(s plannedFault, member int, healed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

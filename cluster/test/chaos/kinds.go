@@ -35,7 +35,8 @@ type faultKind struct {
 	clouds            bool // needs logical clouds
 	disks             bool // needs disks in memory
 	loops             bool // needs loop devices
-	// lingers is how long a node can still be affected after the fault was healed, even if it is ready.
+	// lingers is how long a node can still be affected after the fault was healed, even if it is
+	// ready.
 	lingers time.Duration
 	// make returns the fault for a member; r determines its details.
 	make func(s *testCluster, member int, r *rand.Rand) faults.Fault
@@ -51,8 +52,8 @@ func randomFault(fault func(s faults.Cluster, member int, r *rand.Rand) faults.F
 	return func(s *testCluster, member int, r *rand.Rand) faults.Fault { return fault(s.Cluster, member, r) }
 }
 
-// kinds returns the faults of the phases faults and restores. The weights let the test detect each of the broken builds soon: most bugs
-// need a leader that was paused.
+// kinds returns the faults of the phases faults and restores. The weights let the test detect each
+// of the broken builds soon: most bugs need a leader that was paused.
 func kinds() []faultKind {
 	const (
 		ms  = time.Millisecond
@@ -104,8 +105,9 @@ func kinds() []faultKind {
 	}
 }
 
-// dutyKinds returns the faults of the phase duties. Those that make something hang last longer than a duty may take. Of the
-// other phases' faults it omits those that need the slow clock or another kind of disk, or that select their member themselves.
+// dutyKinds returns the faults of the phase duties. Those that make something hang last longer than
+// a duty may take. Of the other phases' faults it omits those that need the slow clock or another
+// kind of disk, or that select their member themselves.
 func dutyKinds() []faultKind {
 	const sec = time.Second
 	list := []faultKind{
@@ -207,8 +209,8 @@ func (k faultKind) needsNoProcess() bool {
 	return k.scope == links || k.scope == place || k.scope == outside
 }
 
-// members returns the members that a fault for this member makes unhealthy. A fault of the link between two members counts
-// against one of them, because the others still reach each other.
+// members returns the members that a fault for this member makes unhealthy. A fault of the link
+// between two members counts against one of them, because the others still reach each other.
 func (k faultKind) members(member, count int) (list []int) {
 	for i := range count {
 		isTarget := k.scope != outside && i == member

@@ -53,8 +53,8 @@ func closeLogs(logs []*diskLog) {
 	}
 }
 
-// replayLogs compares the applied entries in the logs of all nodes, and applies one log to a new state
-// machine. The replay is nil if that fails.
+// replayLogs compares the applied entries in the logs of all nodes, and applies one log to a new
+// state machine. The replay is nil if that fails.
 func (s *testCluster) replayLogs(applied uint64) (r *replay, found []string) {
 	logs, err := s.openLogs()
 	if err != nil {
@@ -96,8 +96,8 @@ func (l *diskLog) firstDifference(other *diskLog, applied uint64) []string {
 type replay struct {
 	log     *diskLog
 	machine *fsm.StateMachine
-	// late is the number of commands that arrived in a later leadership session. confirmed is the last
-	// entry at which a majority had the same running hash.
+	// late is the number of commands that arrived in a later leadership session. confirmed is the
+	// last entry at which a majority had the same running hash.
 	late      int
 	confirmed uint64
 }

@@ -9,7 +9,8 @@ import (
 
 const (
 	maxOverlap = 3 // faults at a time
-	// recoveryTime is what the plan of the phase duties allows for a node to become healthy after a fault.
+	// recoveryTime is what the plan of the phase duties allows for a node to become healthy after a
+	// fault.
 	recoveryTime = 2 * time.Second
 	// rejoinTime is what it adds for a member that has lost its disk.
 	rejoinTime = 25 * time.Second
@@ -57,11 +58,12 @@ func plan(p program, kinds []faultKind) []plannedFault {
 	return nil
 }
 
-// planMinority delays each fault until only a minority of the members has one, so that most duties can be judged. A fault of
-// all members overlaps with no other. No two faults begin within the window of one duty: no timeout is short enough to replace
-// one leader after another in that time.
+// planMinority delays each fault until only a minority of the members has one, so that most duties
+// can be judged. A fault of all members overlaps with no other. No two faults begin within the
+// window of one duty: no timeout is short enough to replace one leader after another in that time.
 func planMinority(p program, r *rand.Rand, kinds []faultKind, weight int) (list []plannedFault) {
-	// Each member of the minority has an entry: the time at which it has recovered from its last fault.
+	// Each member of the minority has an entry: the time at which it has recovered from its last
+	// fault.
 	free := make([]time.Duration, minority(p.nodes))
 	for earliest := time.Duration(0); ; {
 		s := drawFault(r, pick(kinds, r.IntN(weight)), p.nodes)

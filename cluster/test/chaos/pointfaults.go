@@ -16,10 +16,12 @@ import (
 )
 
 const (
-	// comeTime limits the wait for a process at a failpoint. If none arrives, there may be nothing to do.
+	// comeTime limits the wait for a process at a failpoint. If none arrives, there may be nothing
+	// to do.
 	comeTime = 8 * time.Second
-	// successorTime limits the wait for a successor, which can need the vote of the member with the slow clock. transferTime limits
-	// a leadership transfer. Together they are below 20 s, after which a former leader that is held at a failpoint would exit.
+	// successorTime limits the wait for a successor, which can need the vote of the member with the
+	// slow clock. transferTime limits a leadership transfer. Together they are below 20 s, after
+	// which a former leader that is held at a failpoint would exit.
 	successorTime = 7 * time.Second
 	transferTime  = 5 * time.Second
 )
@@ -29,8 +31,8 @@ var errNotTransferred = overdueError("leadership was not transferred")
 // healNothing heals a fault that was not injected.
 func healNothing(context.Context) error { return nil }
 
-// holdAt waits until a process is held at a failpoint, and reserves its member. ok is false if there is
-// none, or if it has another fault. The caller must release the point.
+// holdAt waits until a process is held at a failpoint, and reserves its member. ok is false if
+// there is none, or if it has another fault. The caller must release the point.
 func (s *testCluster) holdAt(ctx context.Context, point failpoint.Name) (member int, ok bool, err error) {
 	if err := s.Points.Arm(point); err != nil {
 		return 0, false, err
@@ -105,8 +107,9 @@ func (s *testCluster) healAndRelease(heal func(context.Context) error, point fai
 	}
 }
 
-// proposeLate holds a leader that has accepted commands but not proposed them to Raft. Another node leads
-// meanwhile, then the first one again, which proposes the commands of its earlier leadership session.
+// proposeLate holds a leader that has accepted commands but not proposed them to Raft. Another node
+// leads meanwhile, then the first one again, which proposes the commands of its earlier leadership
+// session.
 func (s *testCluster) proposeLate(_ int, _ *rand.Rand) faults.Fault {
 	return faults.New("propose commands of an earlier session", func(ctx context.Context) (func(context.Context) error, error) {
 		// A second fault of this kind would release the commands that the first one holds.

@@ -30,10 +30,12 @@ import (
 )
 
 const (
-	// Each ownerGap a pod of each pool asks for a key. The pool `limited` reaches its limit around the time of a backup.
+	// Each ownerGap a pod of each pool asks for a key. The pool `limited` reaches its limit around
+	// the time of a backup.
 	ownerGap  = time.Second
 	ownerPods = 16
-	// batchGap is the time between batches of offered keys, latePayment the mean delay of a late payer.
+	// batchGap is the time between batches of offered keys, latePayment the mean delay of a late
+	// payer.
 	batchGap    = 3 * time.Second
 	latePayment = 8 * time.Second
 )
@@ -78,7 +80,8 @@ func newPoolOwners(ctx context.Context, s *testCluster, seen *observations) (*po
 	o.seed = mnemonic.Seed("")
 	for name, spec := range ledger.Pools() {
 		var last error
-		if err := await.For(ctx, workTime, errOperator, func() bool { // the feature level is raised first
+		if err := await.For(ctx, workTime, errOperator, func() bool {
+			// the feature level is raised first
 			last = o.toLeader(ctx, http.MethodPut, "/v1/pools/"+name, spec, nil)
 			return last == nil
 		}); err != nil {
@@ -103,7 +106,8 @@ func (o *poolOwners) toLeader(ctx context.Context, method, path string, body, in
 	return err
 }
 
-// askForKeys lets pods ask in turn. Their names begin with that of their pool, and they never release a key.
+// askForKeys lets pods ask in turn. Their names begin with that of their pool, and they never
+// release a key.
 func (o *poolOwners) askForKeys(ctx context.Context) {
 	for n := 0; sleep.For(ctx, ownerGap) == nil; n++ {
 		for _, pool := range []string{ledger.Limited, ledger.External} {
@@ -154,7 +158,8 @@ func (o *poolOwners) pay(ctx context.Context, r *rand.Rand) {
 	}
 }
 
-// send completes the request even if the context ends. Otherwise the payment could arrive during the audit.
+// send completes the request even if the context ends. Otherwise the payment could arrive during
+// the audit.
 func (o *poolOwners) send(ctx context.Context, p payment) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), workTime)
 	defer cancel()
@@ -196,7 +201,8 @@ func (o *poolOwners) plan(file wire.DepositData, scenario int, r *rand.Rand) []p
 	return []payment{{data: d}}
 }
 
-// forge signs with the secret of a new key. Its index is near the number of known files, unless answers were lost.
+// forge signs with the secret of a new key. Its index is near the number of known files, unless
+// answers were lost.
 func (o *poolOwners) forge(d validator.DepositData) validator.Signature {
 	for n := len(o.files) - 1; n < 2*len(o.files)+100; n++ {
 		//nolint:gosec // not negative
@@ -218,8 +224,8 @@ func (o *poolOwners) offered() (pubkeys []string) {
 	return pubkeys
 }
 
-// repair is what an admin does after a restore: register all deposit data, name the pools of adopted keys by their credentials,
-// and confirm that they run nowhere else. It can be repeated.
+// repair is what an admin does after a restore: register all deposit data, name the pools of
+// adopted keys by their credentials, and confirm that they run nowhere else. It can be repeated.
 func (o *poolOwners) repair(ctx context.Context, operator *client.Client) error {
 	o.mu.Lock()
 	files := slices.Clone(o.files)

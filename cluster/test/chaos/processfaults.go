@@ -116,8 +116,8 @@ func (s *testCluster) replaceDisk(member int, _ *rand.Rand) faults.Fault {
 	return s.healToVoter(member, s.Replace(member))
 }
 
-// damageFiles damages files of a member. It must refuse to start, and then restarts with an empty disk
-// and a new ID.
+// damageFiles damages files of a member. It must refuse to start, and then restarts with an empty
+// disk and a new ID.
 func (s *testCluster) damageFiles(member int, r *rand.Rand) faults.Fault {
 	list := slices.DeleteFunc(faults.Damages(), func(d faults.Damage) bool { return d.OfSnapshot() && !s.snapshots })
 	return s.healToVoter(member, s.Damage(member, list[r.IntN(len(list))], r))
@@ -153,7 +153,8 @@ func (s *testCluster) rollingRestart(_ int, _ *rand.Rand) faults.Fault {
 			if err := s.Nodes.StartNode(ctx, i); err != nil {
 				return nil, fmt.Errorf("restart %s: %w", faults.NodeName(i), err)
 			}
-			// Without this wait, the cluster would lose its quorum. Cut links can prevent readiness.
+			// Without this wait, the cluster would lose its quorum. Cut links can prevent
+			// readiness.
 			_ = await.For(ctx, backTime/6, errNotBack, func() bool { return s.ready(ctx, i) })
 		}
 		return healNothing, nil

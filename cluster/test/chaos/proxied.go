@@ -19,10 +19,12 @@ import (
 )
 
 const (
-	// proxiedPods is the number of pods with a real signer proxy. Their duties are spread evenly over the slot.
+	// proxiedPods is the number of pods with a real signer proxy. Their duties are spread evenly
+	// over the slot.
 	proxiedPods = 3
-	// proxiedKeys is the number of keys of such a pod. They take turns, so that a duty has ended before the next one of its key
-	// begins. Otherwise the later duty could overtake the earlier one, which the signer would rightly refuse.
+	// proxiedKeys is the number of keys of such a pod. They take turns, so that a duty has ended
+	// before the next one of its key begins. Otherwise the later duty could overtake the earlier
+	// one, which the signer would rightly refuse.
 	proxiedKeys = 4
 )
 
@@ -32,7 +34,8 @@ var (
 	proxyListening = regexp.MustCompile(`listen=(\S+)`)
 )
 
-// proxiedPod is a working pod: a signer-proxy process, and a correct validator client that keeps its keys.
+// proxiedPod is a working pod: a signer-proxy process, and a correct validator client that keeps
+// its keys.
 type proxiedPod struct {
 	*pod
 	validators *validators
@@ -41,7 +44,8 @@ type proxiedPod struct {
 	proxy      *duties.Client
 }
 
-// startProxiedPods returns when every key of every pod has signed. The pods then ask in every slot until the context ends.
+// startProxiedPods returns when every key of every pod has signed. The pods then ask in every slot
+// until the context ends.
 func (w *workload) startProxiedPods(ctx context.Context) error {
 	var all []*proxiedPod
 	for i := range proxiedPods {
@@ -96,7 +100,8 @@ func (p *proxiedPod) start(ctx context.Context, s *testCluster, firstNode int) e
 	return nil
 }
 
-// startProxy gives the pod a token of its own, so that it shares no limit with the clients that misbehave.
+// startProxy gives the pod a token of its own, so that it shares no limit with the clients that
+// misbehave.
 func (p *proxiedPod) startProxy(ctx context.Context, s *testCluster, firstNode int) error {
 	token := filepath.Join(s.dir, p.name+".token")
 	createArgs := []string{
@@ -126,7 +131,8 @@ func (p *proxiedPod) startProxy(ctx context.Context, s *testCluster, firstNode i
 	return nil
 }
 
-// askInEverySlot asks for an attestation and a block at this offset into each slot. It never repeats a request.
+// askInEverySlot asks for an attestation and a block at this offset into each slot. It never
+// repeats a request.
 func (p *proxiedPod) askInEverySlot(ctx context.Context, offset time.Duration, record *dutyRecord) {
 	defer p.proxy.Close()
 	var asking sync.WaitGroup
@@ -143,7 +149,8 @@ func (p *proxiedPod) askInEverySlot(ctx context.Context, offset time.Duration, r
 	}
 }
 
-// ask completes the request even if the context ends. The signature is checked with those of all other clients.
+// ask completes the request even if the context ends. The signature is checked with those of all
+// other clients.
 func (p *proxiedPod) ask(ctx context.Context, key, what string, slot int64, message []byte) dutyRequest {
 	d := dutyRequest{name: fmt.Sprintf("%s of slot %d for %s, key %.10s", what, slot, p.name, key), began: time.Now()}
 	d.leader = int(p.seen.leader.Load())

@@ -18,7 +18,8 @@ import (
 
 const (
 	custodyPool = "custody"
-	// custodyKeys is enough for an export and a retirement before each of three incidents, and for pods after the last one.
+	// custodyKeys is enough for an export and a retirement before each of three incidents, and for
+	// pods after the last one.
 	custodyKeys = 8
 	// outsider is the user of the keys that have left the cluster.
 	outsider = "a validator outside"
@@ -26,8 +27,9 @@ const (
 
 var errTwoUsers = errors.New("a keystore is in two places")
 
-// keyCustody tracks imported keys whose secrets leave the cluster: to pods as keystores, by an export, or back to their owner.
-// Its operator does only what the runbook says, and trusts a running cluster to remember what it was told.
+// keyCustody tracks imported keys whose secrets leave the cluster: to pods as keystores, by an
+// export, or back to their owner. Its operator does only what the runbook says, and trusts a
+// running cluster to remember what it was told.
 type keyCustody struct {
 	operator *client.Client
 	repeat   func(ctx context.Context, name string, command func() error) error
@@ -117,7 +119,8 @@ func (c *keyCustody) startPod(ctx context.Context, keys int) error {
 	return err
 }
 
-// stopPods stops the pods. That is enough for the confirmation of a restore, since the pod of the backup has long ended.
+// stopPods stops the pods. That is enough for the confirmation of a restore, since the pod of the
+// backup has long ended.
 func (c *keyCustody) stopPods() {
 	maps.DeleteFunc(c.users, func(_ validator.PublicKey, user string) bool { return user != outsider })
 }
@@ -157,7 +160,8 @@ func (c *keyCustody) releasePods(ctx context.Context) error {
 	return err
 }
 
-// live does what the backup lacks: it exports a key, gives one back to its owner, imports one, and starts another pod.
+// live does what the backup lacks: it exports a key, gives one back to its owner, imports one, and
+// starts another pod.
 func (c *keyCustody) live(ctx context.Context) error {
 	free, err := c.freeKeys(ctx)
 	if err != nil {
@@ -192,7 +196,8 @@ func (c *keyCustody) retire(ctx context.Context, pubkey validator.PublicKey) err
 	})
 }
 
-// beforeConfirmation stops the pods. After a total loss, it tells the cluster again which keys have left.
+// beforeConfirmation stops the pods. After a total loss, it tells the cluster again which keys have
+// left.
 func (c *keyCustody) beforeConfirmation(ctx context.Context, how incident, r wire.Restore) (err error) {
 	c.stopPods()
 	if how == restoreOverCluster && !slices.Contains(r.DiscardedImports, c.late.String()) {
@@ -210,7 +215,8 @@ func (c *keyCustody) beforeConfirmation(ctx context.Context, how incident, r wir
 	return err
 }
 
-// confirmPodOfBackup confirms the stop of the first pod if its only key was just retired. That key's pause names the pod.
+// confirmPodOfBackup confirms the stop of the first pod if its only key was just retired. That
+// key's pause names the pod.
 func (c *keyCustody) confirmPodOfBackup(ctx context.Context) error {
 	const pod = "files-1"
 	return c.repeat(ctx, "stop of the first pod", func() error {
@@ -225,7 +231,8 @@ func (c *keyCustody) confirmPodOfBackup(ctx context.Context) error {
 	})
 }
 
-// resumeKeysOfPods requires that the restore names the last pod, and confirms that the pods which it names have stopped.
+// resumeKeysOfPods requires that the restore names the last pod, and confirms that the pods which
+// it names have stopped.
 func (c *keyCustody) resumeKeysOfPods(ctx context.Context, r wire.Restore) error {
 	if !slices.ContainsFunc(r.PodsWithPausedKeys, func(p wire.PodWithPausedKeys) bool { return p.Pod == c.lastPod() }) {
 		return fmt.Errorf("the restore does not name pod %s, which has a keystore", c.lastPod())

@@ -42,8 +42,8 @@ const (
 	totalLoss
 )
 
-// restoreRound recovers a cluster from one node while validators sign, and then restores an older backup twice: into its own
-// cluster, and after all disks were lost.
+// restoreRound recovers a cluster from one node while validators sign, and then restores an older
+// backup twice: into its own cluster, and after all disks were lost.
 //
 // A restore discards acknowledged changes, so it needs a cluster of its own, in which neither
 // linearizability nor the holders that pods remember are checked.
@@ -114,7 +114,8 @@ func (x *restoreRound) run(ctx context.Context) error {
 	if err := x.awaitOffer(ctx); err != nil {
 		return err
 	}
-	// The recovery comes first: it empties the log, and the final audit needs a whole one, which the total loss begins.
+	// The recovery comes first: it empties the log, and the final audit needs a whole one, which
+	// the total loss begins.
 	incidents := []incident{quorumLoss, restoreOverCluster, totalLoss}
 	if x.r.IntN(2) == 0 {
 		slices.Reverse(incidents[1:])
@@ -163,8 +164,8 @@ func (x *restoreRound) resumePayments(ctx context.Context) error {
 	return nil
 }
 
-// batchesPerStep bounds the offered keys, which each repair handles one by one. Otherwise, the slower a machine is, the more of
-// them it would get.
+// batchesPerStep bounds the offered keys, which each repair handles one by one. Otherwise, the
+// slower a machine is, the more of them it would get.
 const batchesPerStep = 4
 
 // awaitOffer allows more batches of offered keys, and waits for one.
@@ -174,7 +175,8 @@ func (x *restoreRound) awaitOffer(ctx context.Context) error {
 	return await.For(ctx, restoreStepTime, errNoOffers, func() bool { return len(x.clients.owners.offered()) > before })
 }
 
-// auditPools compares the pools with the chain. Keys that were paid for just before a confirmation may need one more repair.
+// auditPools compares the pools with the chain. Keys that were paid for just before a confirmation
+// may need one more repair.
 func (x *restoreRound) auditPools(ctx context.Context, out io.Writer) (found []string) {
 	var state nodeState
 	_ = await.For(ctx, workTime, errUnsettled, func() bool {
@@ -185,7 +187,8 @@ func (x *restoreRound) auditPools(ctx context.Context, out io.Writer) (found []s
 	return append(x.cluster.referee.blameDelay(found...), x.clients.poolViolations(ctx)...)
 }
 
-// comparePools reads the chain last, so that it has the deposit of every key that the node has given to a pod.
+// comparePools reads the chain last, so that it has the deposit of every key that the node has
+// given to a pod.
 func (x *restoreRound) comparePools(ctx context.Context) (found []string, state nodeState) {
 	if err := x.clients.owners.placeAdopted(ctx, x.operator); err != nil {
 		return []string{err.Error()}, state
@@ -201,8 +204,8 @@ func (x *restoreRound) comparePools(ctx context.Context) (found []string, state 
 	return x.clients.owners.mismatches(chain, state), state
 }
 
-// loseDisks leaves a new cluster, which does not know what was signed after the backup, or one that was recovered from the
-// disk of the last leader.
+// loseDisks leaves a new cluster, which does not know what was signed after the backup, or one that
+// was recovered from the disk of the last leader.
 func (x *restoreRound) loseDisks(ctx context.Context, how incident) (err error) {
 	survivor := -1
 	switch how {
@@ -254,8 +257,8 @@ func (x *restoreRound) restoreWithFaults(ctx context.Context, how incident) erro
 	return x.cluster.awaitHealth(ctx)
 }
 
-// withFaults begins a step just before or after a first fault, because its commands take only a moment.
-// The step's end heals all faults.
+// withFaults begins a step just before or after a first fault, because its commands take only a
+// moment. The step's end heals all faults.
 func (x *restoreRound) withFaults(ctx context.Context, step func(context.Context) error) error {
 	p := x.program
 	p.seed = x.r.Uint64()
@@ -330,8 +333,9 @@ func (x *restoreRound) repeat(ctx context.Context, name string, command func() e
 	return nil
 }
 
-// auditRestored stops the cluster, and checks what must hold across restores: no key has two deposits
-// or is forgotten, audit records verify, and all nodes have one log that gives a valid state.
+// auditRestored stops the cluster, and checks what must hold across restores: no key has two
+// deposits or is forgotten, audit records verify, and all nodes have one log that gives a valid
+// state.
 func (s *testCluster) auditRestored(ctx context.Context) (found []string, err error) {
 	chain, err := s.ledger.Read(ctx)
 	if err != nil {

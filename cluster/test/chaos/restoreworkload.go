@@ -50,7 +50,8 @@ func (w *restoreWorkload) runSteady(ctx context.Context, p *pod) {
 	}
 }
 
-// awaitSignatures waits until every steady validator has a signature for a slot that has not begun yet.
+// awaitSignatures waits until every steady validator has a signature for a slot that has not begun
+// yet.
 func (w *restoreWorkload) awaitSignatures(ctx context.Context) error {
 	now := w.validators.chain.Slot(time.Now())
 	before := map[string]int64{}

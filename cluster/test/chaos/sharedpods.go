@@ -23,7 +23,8 @@ import (
 
 const (
 	reportGap = 400 * time.Millisecond
-	// stateTime is the mean time for which a pod works, hangs or lies. The leader suspects it after three seconds without a report.
+	// stateTime is the mean time for which a pod works, hangs or lies. The leader suspects it after
+	// three seconds without a report.
 	stateTime = 4 * time.Second
 )
 
@@ -138,7 +139,8 @@ func (p *sharedPod) stayInState(ctx context.Context, d time.Duration, state wire
 	}
 }
 
-// ask attests with the next key like a correct client. At times it also asks for conflicting messages, or with any pod's key.
+// ask attests with the next key like a correct client. At times it also asks for conflicting
+// messages, or with any pod's key.
 func (p *sharedPod) ask(ctx context.Context, others []string) {
 	p.turn++
 	key := p.keys[p.turn%len(p.keys)]
@@ -218,7 +220,8 @@ func (p *sharedPod) post(ctx context.Context, r wire.PoolPodReport, share *wire.
 	return response.StatusCode
 }
 
-// awaitCopies calms the pods, and waits until each key is loaded by as many as its pool has copies, and has signed again.
+// awaitCopies calms the pods, and waits until each key is loaded by as many as its pool has copies,
+// and has signed again.
 func (s *sharedPods) awaitCopies(ctx context.Context) error {
 	s.calm.Store(true)
 	slot := s.validators.chain.Slot(time.Now()) + 1
@@ -257,8 +260,8 @@ func (s *sharedPods) missingCopies(slot int64) string {
 	return ""
 }
 
-// violations returns the signatures for a pod of another pool, or for one that had left. A repeat of an earlier request is allowed
-// for the latter: its decision can be older.
+// violations returns the signatures for a pod of another pool, or for one that had left. A repeat
+// of an earlier request is allowed for the latter: its decision can be older.
 func (s *sharedPods) violations(chain *ledger.Ledger) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,16 +13,17 @@ import (
 )
 
 const (
-	// slowTimes is how much slower the clock of one member is: it considers its leader lease valid long
-	// after the others elected another leader. Safety must not depend on clocks.
+	// slowTimes is how much slower the clock of one member is: it considers its leader lease valid
+	// long after the others elected another leader. Safety must not depend on clocks.
 	slowTimes   = 8
 	repetitions = 3
 	// calmTime lets an idle leader replicate everything.
 	calmTime = 300 * time.Millisecond
 	// maxDelay is the maximum delay of connections to the leader.
 	maxDelay = 500 * time.Millisecond
-	// leaderDelay delays the leader's requests until after the next election. Its answers must not wait, because its successor
-	// could then complete no TLS handshake with it before its lease ends.
+	// leaderDelay delays the leader's requests until after the next election. Its answers must not
+	// wait, because its successor could then complete no TLS handshake with it before its lease
+	// ends.
 	leaderDelay = 4 * time.Second
 	// learnTime limits the wait until it knows of the later term.
 	learnTime = 4 * time.Second
@@ -32,11 +33,11 @@ const (
 
 func (p program) slowMember() int { return int(p.seed % uint64(p.nodes)) } //nolint:gosec // a handful
 
-// isolateSlowLeader delays all connections from a leader with a slow clock, and its other connections
-// by different times. The leader first holds back all commands, and proposes them at the moment when it
-// can learn of a later term. So two nodes consider themselves the leader, and messages of the new one
-// arrive in another order. That order is random, hence the repetitions. Finally the leader is cut off
-// without holding anything back, while clients read from it.
+// isolateSlowLeader delays all connections from a leader with a slow clock, and its other
+// connections by different times. The leader first holds back all commands, and proposes them at
+// the moment when it can learn of a later term. So two nodes consider themselves the leader, and
+// messages of the new one arrive in another order. That order is random, hence the repetitions.
+// Finally the leader is cut off without holding anything back, while clients read from it.
 func (s *testCluster) isolateSlowLeader(_ int, _ *rand.Rand) faults.Fault {
 	member := s.slow
 	return faults.New(faults.NodeName(member)+" leads without connections to others",
@@ -60,8 +61,8 @@ func (s *testCluster) isolateSlowLeader(_ int, _ *rand.Rand) faults.Fault {
 		})
 }
 
-// makeLeader reports whether a member leads. The first transfer after an isolation usually fails. The
-// attempts are a second apart, because a leader rejects changes during a transfer.
+// makeLeader reports whether a member leads. The first transfer after an isolation usually fails.
+// The attempts are a second apart, because a leader rejects changes during a transfer.
 func (s *testCluster) makeLeader(ctx context.Context, member int) bool {
 	const attempts = 4
 	leads := func() bool { return s.leads(ctx, member) }

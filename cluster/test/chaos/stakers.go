@@ -82,7 +82,8 @@ func (*stakers) ask(ctx context.Context, cluster *testCluster, node int, id stri
 	return err
 }
 
-// violations compares the state with what was asked for and acknowledged. The ledger compares it with the chain.
+// violations compares the state with what was asked for and acknowledged. The ledger compares it
+// with the chain.
 func (s *stakers) violations(state nodeState) (found []string) {
 	recorded := map[string]bool{}
 	for _, change := range state.Changes {

@@ -20,7 +20,8 @@ const (
 	usualSync = 50 * time.Millisecond
 )
 
-// stallMonitor records when the test's own machine stalls. It measures where the test injects no fault.
+// stallMonitor records when the test's own machine stalls. It measures where the test injects no
+// fault.
 type stallMonitor struct {
 	mu     sync.Mutex
 	stalls []span // sorted by their beginnings
@@ -68,7 +69,8 @@ func (m *stallMonitor) stalledPercent(period time.Duration) int {
 	return int(100 * m.stalledIn(span{now.Add(-period), now}) / period)
 }
 
-// measureScheduling records the times at which the machine kept this process waiting for a processor, until the context ends.
+// measureScheduling records the times at which the machine kept this process waiting for a
+// processor, until the context ends.
 func (m *stallMonitor) measureScheduling(ctx context.Context) {
 	for due := time.Now().Add(wakeGap); sleep.For(ctx, time.Until(due)) == nil; due = time.Now().Add(wakeGap) {
 		if time.Since(due) > usualDelay {

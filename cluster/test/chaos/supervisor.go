@@ -38,7 +38,8 @@ func (k *supervisor) supervise(ctx context.Context) {
 		for i := range k.cluster.count {
 			pid := k.cluster.Nodes.PID(i)
 			how, ended := k.cluster.Nodes.Ended(i)
-			// A fault may have ended, and restarted the node, since the process was seen to have ended.
+			// A fault may have ended, and restarted the node, since the process was seen to have
+			// ended.
 			if !ended || k.injector.hasFault(i) || k.cluster.Nodes.PID(i) != pid {
 				continue
 			}
@@ -61,7 +62,8 @@ func (k *supervisor) report(i int, how string) {
 	k.ended = append(k.ended, fmt.Sprintf("%s: %s: %s", name, how, reason))
 }
 
-// detectedBug reports whether a node stopped because it detected a bug. It will do so after each restart.
+// detectedBug reports whether a node stopped because it detected a bug. It will do so after each
+// restart.
 func (k *supervisor) detectedBug() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

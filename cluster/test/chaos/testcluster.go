@@ -146,14 +146,16 @@ func (s *testCluster) newClient(first int, retryFor time.Duration) (*client.Clie
 // mayMount reports whether this process can mount disks in memory.
 func mayMount() bool { return runtime.GOOS == "linux" && os.Geteuid() == 0 }
 
-// hasOwnDisks reports whether the nodes get disks in memory, so that the speed of the machine's disk does not matter.
+// hasOwnDisks reports whether the nodes get disks in memory, so that the speed of the machine's
+// disk does not matter.
 func (p program) hasOwnDisks() bool {
 	lacksLoops := p.phase == phaseDuties && p.noLoops != nil
 	return p.disks && !p.crash && !lacksLoops
 }
 
-// setUp prepares clocks and disks. In half of the runs, nodes create snapshots every few seconds, but keep the whole log for
-// the audit. The clock of one member is slow, except in the phase duties, which needs the default Raft timeouts.
+// setUp prepares clocks and disks. In half of the runs, nodes create snapshots every few seconds,
+// but keep the whole log for the audit. The clock of one member is slow, except in the phase
+// duties, which needs the default Raft timeouts.
 func (s *testCluster) setUp(ctx context.Context, p program) (err error) {
 	if p.phase == phaseDuties {
 		s.duties = &dutyRecord{nodes: s.count, stalls: &s.referee.stalls}
@@ -171,7 +173,8 @@ func (s *testCluster) setUp(ctx context.Context, p program) (err error) {
 	return err
 }
 
-// mount gives a member a separate disk: one that can be frozen in the phase duties, and otherwise one that can be filled.
+// mount gives a member a separate disk: one that can be frozen in the phase duties, and otherwise
+// one that can be filled.
 func (s *testCluster) mount(ctx context.Context, p program, member int) (err error) {
 	var unmount func() error
 	switch {

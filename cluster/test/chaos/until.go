@@ -22,8 +22,9 @@ func (w *workload) awaitMatchingViolation(ctx context.Context) {
 	}
 }
 
-// matchingViolations returns the violations that match --until, from those checks of the audit that are quick and need no settled cluster.
-// While clients or faults run, their records are incomplete, and the result is only a hint.
+// matchingViolations returns the violations that match --until, from those checks of the audit that
+// are quick and need no settled cluster. While clients or faults run, their records are incomplete,
+// and the result is only a hint.
 func (w *workload) matchingViolations(ctx context.Context) []string {
 	until := w.program.until
 	if until == nil {
@@ -35,11 +36,13 @@ func (w *workload) matchingViolations(ctx context.Context) []string {
 func (w *workload) quickViolations(ctx context.Context) []string {
 	s := w.cluster
 	if s.duties != nil {
-		return s.duties.judge().violations // The other checks would take processor time from the nodes.
+		// The other checks would take processor time from the nodes.
+		return s.duties.judge().violations
 	}
 	_, needless := s.earlyElections()
 	found := slices.Concat(needless, w.signing.Found(), w.validators.forbidden(w.signing, w.rec.Now()), history.CheckReads(w.rec.Ops()))
-	if chain, err := s.ledger.Read(ctx); err == nil { // The audit reports a chain that stays unreadable.
+	if chain, err := s.ledger.Read(ctx); err == nil {
+		// The audit reports a chain that stays unreadable.
 		found = slices.Concat(found, w.owners.overpaid(chain), w.sharedPods.violations(chain))
 	}
 	return found

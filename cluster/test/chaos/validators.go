@@ -28,8 +28,8 @@ const (
 	// Short epochs let keys of which the cluster has no complete history sign within seconds.
 	secondsPerSlot = 1
 	slotsPerEpoch  = 2
-	// holdTime is the mean time for which a validator has its keys, lateTime that for which it continues
-	// to ask after it lost them.
+	// holdTime is the mean time for which a validator has its keys, lateTime that for which it
+	// continues to ask after it lost them.
 	holdTime = 6 * time.Second
 	lateTime = 2 * time.Second
 	// dutyGap is the mean time between duties of a validator.
@@ -49,8 +49,8 @@ var (
 
 func signerName(i int) string { return fmt.Sprintf("signer-%d", i) }
 
-// validators use the remote signer. They ask for conflicting signatures on purpose, at several nodes at
-// once, and also for keys that they no longer have.
+// validators use the remote signer. They ask for conflicting signatures on purpose, at several
+// nodes at once, and also for keys that they no longer have.
 type validators struct {
 	cluster  *testCluster
 	chain    duties.Chain
@@ -92,8 +92,8 @@ func (v *validators) run(ctx context.Context, p *pod) {
 	}
 }
 
-// awaitSigning waits for some new signatures. Their time limit begins only when they have been requested, because a validator
-// first needs keys, and those may need deposits.
+// awaitSigning waits for some new signatures. Their time limit begins only when they have been
+// requested, because a validator first needs keys, and those may need deposits.
 func (v *validators) awaitSigning(ctx context.Context) error {
 	asked := v.asked.Load()
 	signed := v.signed.Load()
@@ -168,7 +168,8 @@ func (c *validatorClient) attempt(ctx context.Context, asking *errgroup.Group) {
 		node := c.r.IntN(c.cluster.count)
 		message := c.chain.Block(slot, version)
 		if !block {
-			source := slot/slotsPerEpoch - 1 - int64(c.r.ExpFloat64()) // an old one can surround another attestation
+			// an old one can surround another attestation
+			source := slot/slotsPerEpoch - 1 - int64(c.r.ExpFloat64())
 			message = c.chain.AttestationSince(source, slot, version)
 		}
 		asking.Go(func() error {
@@ -218,7 +219,8 @@ func (v *validators) forbidden(signing *history.Signing, now time.Duration) []st
 	return slices.Concat(limitViolations(v.received.Slashable()), limitViolations(foreign))
 }
 
-// figures returns counts, and the longest times without a new signature in which a leader was killed.
+// figures returns counts, and the longest times without a new signature in which a leader was
+// killed.
 func (v *validators) figures(rec *history.Recorder, injected []injectedFault) string {
 	text := fmt.Sprintf("%d signatures requested: %d signed, %d refused, %d missed, the others repeated",
 		v.asked.Load(), v.signed.Load(), v.refused.Load(), v.missed.Load())
@@ -232,8 +234,8 @@ func (v *validators) figures(rec *history.Recorder, injected []injectedFault) st
 	return text
 }
 
-// outages returns the longest time between two signatures in which a leader was killed, and nothing else
-// happened, and the same with other faults. Signatures are sorted by time.
+// outages returns the longest time between two signatures in which a leader was killed, and nothing
+// else happened, and the same with other faults. Signatures are sorted by time.
 func outages(rec *history.Recorder, signed []time.Duration, injected []injectedFault) (alone, overlapping time.Duration) {
 	for i, kill := range injected {
 		next, _ := slices.BinarySearch(signed, rec.At(kill.since))

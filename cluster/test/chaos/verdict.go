@@ -49,9 +49,10 @@ func onlyOverdue(err error) bool {
 	return err != nil && onlyOverdue(errors.Unwrap(err))
 }
 
-// referee applies one rule: that something has not happened in time is a violation only if the machine was not busy. Otherwise
-// it is a doubt, and a run with a doubt neither passes nor accuses the cluster. Something wrong that has happened, such as a
-// slashable signature, is a violation on any machine, and never goes through the referee.
+// referee applies one rule: that something has not happened in time is a violation only if the
+// machine was not busy. Otherwise it is a doubt, and a run with a doubt neither passes nor accuses
+// the cluster. Something wrong that has happened, such as a slashable signature, is a violation on
+// any machine, and never goes through the referee.
 type referee struct {
 	stalls stallMonitor
 
@@ -59,7 +60,8 @@ type referee struct {
 	doubts []string
 }
 
-// blameDelay takes what is still wrong when a time limit has just passed, and returns the violations.
+// blameDelay takes what is still wrong when a time limit has just passed, and returns the
+// violations.
 func (r *referee) blameDelay(findings ...string) (violations []string) {
 	stalled := r.stalls.stalledPercent(busyPeriod)
 	if stalled < busyPercent {
@@ -94,7 +96,8 @@ func (r *referee) hasDoubts() bool {
 	return len(r.doubts) > 0
 }
 
-// unjudged returns why a run could not judge, or nil. failure is the error that has just ended the run, or nil.
+// unjudged returns why a run could not judge, or nil. failure is the error that has just ended the
+// run, or nil.
 func (r *referee) unjudged(failure error) error {
 	if len(r.blame(failure)) > 0 {
 		return failure
@@ -107,7 +110,8 @@ func (r *referee) unjudged(failure error) error {
 	return fmt.Errorf("%w:\n    %s", errDoubts, strings.Join(r.doubts, "\n    "))
 }
 
-// conclude prints the verdict. The violations come last, because the command in ./broken reads from their heading to the end.
+// conclude prints the verdict. The violations come last, because the command in ./broken reads from
+// their heading to the end.
 func (p program) conclude(out io.Writer, violations []string, unjudged error) error {
 	if unjudged != nil {
 		fmt.Fprintf(out, "chaos: SEED=%d: COULD NOT JUDGE: %v\n", p.seed, unjudged)

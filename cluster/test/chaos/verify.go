@@ -44,8 +44,9 @@ func (s *testCluster) verifyDeposits(ctx context.Context) []string {
 	return limitViolations(misreported(report.Differences, truth.LostByOtherPayer()))
 }
 
-// misreported compares the differences that deposits verify reports with those that the test has caused. The other payer makes
-// invalid deposits on purpose, and a run can end before the valid one follows. The command must report exactly those keys.
+// misreported compares the differences that deposits verify reports with those that the test has
+// caused. The other payer makes invalid deposits on purpose, and a run can end before the valid one
+// follows. The command must report exactly those keys.
 func misreported(differences []verify.Difference, lost []string) (found []string) {
 	reported := map[string]bool{}
 	for _, d := range differences {

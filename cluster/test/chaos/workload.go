@@ -59,7 +59,8 @@ func startWorkload(ctx context.Context, s *testCluster, p program) (*workload, e
 			return nil, err
 		}
 	}
-	// On a slow machine, the other clients and the faults could delay the first deposits until the run ends without a signature.
+	// On a slow machine, the other clients and the faults could delay the first deposits until the
+	// run ends without a signature.
 	w.startValidatorsAndDepositors(ctx)
 	if err := w.validators.awaitSigning(ctx); err != nil {
 		w.stop()

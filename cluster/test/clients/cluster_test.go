@@ -21,7 +21,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-// cluster has three nodes with TLS, a development chain, and the logical cloud shop/web in the Kubernetes cluster acme/eu.
+// cluster has three nodes with TLS, a development chain, and the logical cloud shop/web in the
+// Kubernetes cluster acme/eu.
 type cluster struct {
 	*launcher.Cluster
 
@@ -46,7 +47,8 @@ func (c *cluster) keysteward(t *testing.T, args ...string) string {
 	return newShell(t).run(t, programs.Path(t, "keysteward"), args...)
 }
 
-// requireBothJobs checks the work of a client that has printed the public keys of two decrypted secrets, and written a kubeconfig.
+// requireBothJobs checks the work of a client that has printed the public keys of two decrypted
+// secrets, and written a kubeconfig.
 func (c *cluster) requireBothJobs(t *testing.T, sh shell, printed, user string) {
 	t.Helper()
 	require.Len(t, strings.Fields(printed), 2)

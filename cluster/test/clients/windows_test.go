@@ -23,7 +23,8 @@ func startWine(t *testing.T) (sh shell, drive string) {
 	sh.run(t, install, "wine", "wine")
 	// These two get no pipes, which Wine's background processes would keep open.
 	require.NoError(t, sh.command(t.Context(), "wineserver", "--persistent=300").Run())
-	t.Cleanup(func() { _ = sh.command(context.WithoutCancel(t.Context()), "wineserver", "--kill").Run() }) // Each prefix has its own.
+	// Each prefix has its own.
+	t.Cleanup(func() { _ = sh.command(context.WithoutCancel(t.Context()), "wineserver", "--kill").Run() })
 	require.NoError(t, sh.command(t.Context(), "wine", "wineboot").Run())
 
 	drive = filepath.Join(prefix, "drive_c")
@@ -59,7 +60,8 @@ func TestWindowsUserLogsInAndGetsAKubeconfig(t *testing.T) {
 	require.NoError(t, err, "%s", out)
 	require.Len(t, inProfile(".keysteward/config.tokens/*"), 1)
 	require.Regexp(t, "role +admin", keysteward("whoami"))
-	out, _ = sh.command(t.Context(), "wine", program, "status").CombinedOutput() // On a busy machine, something can need attention.
+	// On a busy machine, something can need attention.
+	out, _ = sh.command(t.Context(), "wine", program, "status").CombinedOutput()
 	require.Contains(t, string(out), "1 of 1 kubeconfig ready")
 	keysteward("backup --out monday.backup")
 	keysteward("backup verify monday.backup")

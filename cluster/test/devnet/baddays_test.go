@@ -13,7 +13,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// TestBadDays breaks the beacon nodes and clients of a shared pool with two copies. One pod has a released proxy.
+// TestBadDays breaks the beacon nodes and clients of a shared pool with two copies. One pod has a
+// released proxy.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestBadDays(t *testing.T) {
@@ -86,7 +87,8 @@ func (d *outageTest) stopBothBeaconNodes() {
 	d.from = d.Now() + 1
 }
 
-// updateToBadClient starts two new pods, so that both copies of some keys belong to them. It ends with the rollback.
+// updateToBadClient starts two new pods, so that both copies of some keys belong to them. It ends
+// with the rollback.
 func (d *outageTest) updateToBadClient() {
 	const epochs = 6 // A pod fails only after it has had its keys for four.
 	bad := []*poolPod{d.startWith("c", podOptions{malformed: true}), d.startWith("d", podOptions{malformed: true})}
@@ -111,8 +113,8 @@ func (d *outageTest) updateToBadClient() {
 	}
 }
 
-// losePeers lets pod a win the races for blocks and publish none, until the cluster names it and the operator pauses it. The next
-// step is judged from then on.
+// losePeers lets pod a win the races for blocks and publish none, until the cluster names it and
+// the operator pauses it. The next step is judged from then on.
 func (d *outageTest) losePeers() {
 	d.beaconA.set(withoutPeers)
 	d.beaconB.set(slow)

@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// The devnet reads the beacon node directly, so that no fault of the product's client can hide a missed duty.
+// The devnet reads the beacon node directly, so that no fault of the product's client can hide a
+// missed duty.
 
 var errNotFound = errors.New("not found")
 

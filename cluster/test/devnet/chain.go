@@ -78,7 +78,8 @@ func (d *Devnet) startChain(ctx context.Context, geth string) error {
 			"--p2p-allowlist", loopback+"/32", "--min-sync-peers", "0", "--minimum-peers-per-subnet", "0",
 			"--rpc-host", loopback, "--rpc-port", rpc, "--http-host", loopback, "--http-port", api,
 			"--execution-endpoint", "http://"+net.JoinHostPort(loopback, engine), "--jwt-secret", d.Path("jwt"),
-			"--slots-per-archive-point", strconv.FormatUint(d.FirstSlot(1), 10))...), // the judge reads old states
+			// the judge reads old states
+			"--slots-per-archive-point", strconv.FormatUint(d.FirstSlot(1), 10))...),
 	)
 }
 
@@ -143,7 +144,8 @@ func (d *Devnet) writeGenesis(ctx context.Context) error {
 	return nil
 }
 
-// writeSeedDeposits creates the mnemonic that the cluster will get, and the deposit data of its first keys.
+// writeSeedDeposits creates the mnemonic that the cluster will get, and the deposit data of its
+// first keys.
 func (d *Devnet) writeSeedDeposits(ctx context.Context) error {
 	var entropy [32]byte
 	_, _ = rand.Read(entropy[:]) // never fails
@@ -158,7 +160,8 @@ func (d *Devnet) writeSeedDeposits(ctx context.Context) error {
 		"--count", strconv.Itoa(d.SeedKeys), "--withdrawal-address", d.Nodes.FundedAddress().Hex(), "--out", d.Path(depositsFile))
 }
 
-// executionGenesis has Hoodi's rules and deposit contract. prysmctl sets the times of the forks up to Osaka.
+// executionGenesis has Hoodi's rules and deposit contract. prysmctl sets the times of the forks up
+// to Osaka.
 func (d *Devnet) executionGenesis() *core.Genesis {
 	config := *params.HoodiChainConfig
 	config.ChainID = big.NewInt(chainID)

@@ -11,7 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestConfirming lets two of three relays confirm the attestations of a shared pool with two copies.
+// TestConfirming lets two of three relays confirm the attestations of a shared pool with two
+// copies.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestConfirming(t *testing.T) {
@@ -78,7 +79,8 @@ func (d *outageTest) silence(relays []*beaconRelay, state beaconState, name stri
 	d.noneMissed(name)
 }
 
-// assertHeadVotes compares the pool's share of rewarded head votes with that of the control group. It allows a few votes for chance.
+// assertHeadVotes compares the pool's share of rewarded head votes with that of the control group.
+// It allows a few votes for chance.
 func (d *outageTest) assertHeadVotes(first, last uint64) {
 	const chance = 0.03
 	validators := d.validators()

@@ -9,7 +9,8 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// TestCopies checks that the cluster blames no healthy copy, and names one that loses its blocks or asks for none.
+// TestCopies checks that the cluster blames no healthy copy, and names one that loses its blocks or
+// asks for none.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestCopies(t *testing.T) {

@@ -1,5 +1,6 @@
-// Package devnet runs a real beacon chain with a Keysteward cluster on loopback: geth, Prysm's beacon node and
-// validator clients, and three nodes with TLS. A [Judge] tells from the chain which duties were done.
+// Package devnet runs a real beacon chain with a Keysteward cluster on loopback: geth, Prysm's
+// beacon node and validator clients, and three nodes with TLS. A [Judge] tells from the chain which
+// duties were done.
 package devnet
 
 import (
@@ -24,7 +25,8 @@ import (
 const (
 	// ControlKeys, from index 0, finalize the chain by themselves and never use Keysteward.
 	ControlKeys = 64
-	// OutsideKeys follow them. They run in the validator client named Outside, from which they can move in.
+	// OutsideKeys follow them. They run in the validator client named Outside, from which they can
+	// move in.
 	OutsideKeys = 16
 	Outside     = "outside"
 )
@@ -46,8 +48,8 @@ type Devnet struct {
 	running map[string]<-chan struct{} // programs that must not end
 }
 
-// Start starts a new chain, waits until it finalizes, and starts the cluster. With [Options.SeedKeys] it starts the cluster at once,
-// before genesis. It reports its progress to out.
+// Start starts a new chain, waits until it finalizes, and starts the cluster. With
+// [Options.SeedKeys] it starts the cluster at once, before genesis. It reports its progress to out.
 func Start(ctx context.Context, o Options, out io.Writer) (*Devnet, error) {
 	d := &Devnet{Options: o, running: map[string]<-chan struct{}{}}
 	fmt.Fprintln(out, "building keysteward and geth (first run: a few minutes)")
@@ -76,8 +78,8 @@ func Start(ctx context.Context, o Options, out io.Writer) (*Devnet, error) {
 	return d, nil
 }
 
-// runUntilFinality starts the interop validators. Nodes that start after the first finality take earlier deposits from the beacon
-// state, as on a public network.
+// runUntilFinality starts the interop validators. Nodes that start after the first finality take
+// earlier deposits from the beacon state, as on a public network.
 func (d *Devnet) runUntilFinality(ctx context.Context, out io.Writer) error {
 	err := errors.Join(d.launchInterop(ctx, "control", 0, ControlKeys), d.launchInterop(ctx, Outside, ControlKeys, OutsideKeys))
 	if err != nil {
@@ -90,7 +92,8 @@ func (d *Devnet) runUntilFinality(ctx context.Context, out io.Writer) error {
 	return d.Await(ctx, "finality", 10, func() bool { return d.Finalized(ctx) > 0 })
 }
 
-// open locks an empty folder. An earlier chain cannot continue: a beacon node without peers stays on its old head.
+// open locks an empty folder. An earlier chain cannot continue: a beacon node without peers stays
+// on its old head.
 func (d *Devnet) open(ctx context.Context) (err error) {
 	options := local.NodesOptions{Dir: d.Dir, Keysteward: d.Program, Count: 3, TLS: true, WithoutSigner: true}
 	if entries, _ := os.ReadDir(d.Dir); len(entries) > 0 {
@@ -129,7 +132,8 @@ func (d *Devnet) startNodes(ctx context.Context) error {
 		signer, _ := url.Parse(d.Nodes.Signers()[i])
 		return slices.Concat([]string{
 			"--signer-addr", signer.Host,
-			"--withdrawal-address", d.Nodes.FundedAddress().Hex(), // so that the cluster can send stake changes
+			// so that the cluster can send stake changes
+			"--withdrawal-address", d.Nodes.FundedAddress().Hex(),
 			"--compounding", // else top-ups are paid out at once
 			"--witness", "operator", "--rest-after-proof", (2 * d.EpochTime()).String(),
 		}, beacon, d.NodeFlags)
@@ -148,7 +152,8 @@ func (d *Devnet) Path(elements ...string) string {
 	return filepath.Join(append([]string{d.Dir}, elements...)...)
 }
 
-// Launch starts a program whose output is appended to NAME/log. If it ends without Stop, every Await fails.
+// Launch starts a program whose output is appended to NAME/log. If it ends without Stop, every
+// Await fails.
 func (d *Devnet) Launch(ctx context.Context, name, program string, args ...string) error {
 	ended, err := d.Nodes.Program(ctx, name, program, args...)
 	if err != nil {

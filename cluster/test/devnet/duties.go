@@ -65,8 +65,8 @@ func (d *Devnet) attestations(ctx context.Context, epoch uint64) (list []Duty, e
 	return list, err
 }
 
-// blocksAndSyncMessages counts a sync message for each seat, in the slot before the block that has it. Without
-// that block there is no such duty.
+// blocksAndSyncMessages counts a sync message for each seat, in the slot before the block that has
+// it. Without that block there is no such duty.
 func (d *Devnet) blocksAndSyncMessages(ctx context.Context, epoch uint64) (list []Duty, err error) {
 	proposers, err := d.Proposers(ctx, epoch)
 	if err != nil {

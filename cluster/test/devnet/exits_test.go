@@ -21,8 +21,9 @@ import (
 // syncPeriod is the number of epochs for which a sync committee of the minimal preset serves.
 const syncPeriod = 8
 
-// TestExits exits a member of the next sync committee. The beacon node drops the exit, and the leader dies. Prysm's client asks
-// for nothing once its validator has exited, so the test asks for the sync committee messages itself.
+// TestExits exits a member of the next sync committee. The beacon node drops the exit, and the
+// leader dies. Prysm's client asks for nothing once its validator has exited, so the test asks for
+// the sync committee messages itself.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestExits(t *testing.T) {
@@ -47,7 +48,8 @@ func TestExits(t *testing.T) {
 	s.awaitStake(t, key, "the exit", 6, func(v Stake) bool { return !strings.HasPrefix(v.Status, "active") })
 
 	s.awaitSlot(t, s.FirstSlot(begin)+1)
-	if slices.Contains(s.syncCommittee(end), Number(index)) { // It was chosen again while it was still active.
+	if slices.Contains(s.syncCommittee(end), Number(index)) {
+		// It was chosen again while it was still active.
 		end += syncPeriod
 	}
 	first := s.Now() + 1

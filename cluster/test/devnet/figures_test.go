@@ -15,8 +15,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// TestFigures compares the cluster's figures with the beacon node's rewards, across outages of the beacon node and of the cluster.
-// It ends with a restore.
+// TestFigures compares the cluster's figures with the beacon node's rewards, across outages of the
+// beacon node and of the cluster. It ends with a restore.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestFigures(t *testing.T) {
@@ -50,7 +50,8 @@ func (f *figures) awaitEpoch(epoch uint64) (o wire.Overview) {
 	return o
 }
 
-// onChain returns the duties of the pool's keys in these epochs, by the beacon node's rewards and blocks.
+// onChain returns the duties of the pool's keys in these epochs, by the beacon node's rewards and
+// blocks.
 func (f *figures) onChain(first, last uint64) wire.DutyCounts {
 	var duties []Duty
 	for epoch := first; epoch <= last; epoch++ {
@@ -63,8 +64,8 @@ func (f *figures) onChain(first, last uint64) wire.DutyCounts {
 	return counts
 }
 
-// loseBeaconNode cuts the cluster off from the chain for three epochs. Meanwhile the pod has its blocks built for another address,
-// and it misses all of the last epoch.
+// loseBeaconNode cuts the cluster off from the chain for three epochs. Meanwhile the pod has its
+// blocks built for another address, and it misses all of the last epoch.
 func (f *figures) loseBeaconNode() {
 	f.awaitSlot(f.T, f.nextEpoch(2)) // Just after the keys have moved, any address is right.
 	f.ofPod.set(misdirecting)

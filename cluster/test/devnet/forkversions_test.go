@@ -20,8 +20,9 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-// checkForkVersions requires that Prysm has crossed the fork without a refusal for its version, and that the check was active. It
-// then asks through Prysm's proxy as a client would that has missed the fork.
+// checkForkVersions requires that Prysm has crossed the fork without a refusal for its version, and
+// that the check was active. It then asks through Prysm's proxy as a client would that has missed
+// the fork.
 func (g *forkTransition) checkForkVersions(t *testing.T) {
 	t.Helper()
 	g.assertNoVersionRefused(t)

@@ -15,8 +15,9 @@ import (
 	"github.com/keysteward/keysteward/api/apitest"
 )
 
-// TestEveryPoolField lets Prysm propose as the chart starts it, over REST, for a pool that sets every field. The pool has only
-// one of its two copies, because a second would hide the failures of the first.
+// TestEveryPoolField lets Prysm propose as the chart starts it, over REST, for a pool that sets
+// every field. The pool has only one of its two copies, because a second would hide the failures of
+// the first.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestEveryPoolField(t *testing.T) {
@@ -26,8 +27,9 @@ func TestEveryPoolField(t *testing.T) {
 	_, err := s.client.Pool(poolName).Put(t.Context(), spec)
 	require.NoError(t, err)
 	s.alarms.May("keys-lack-copies")
-	s.alarms.May("block-paid-elsewhere") // The first block can have been prepared for the beacon node's default address.
-	s.alarms.Must("builders-not-set")    // Prysm 7.1.6 lacks the route, and must work all the same.
+	// The first block can have been prepared for the beacon node's default address.
+	s.alarms.May("block-paid-elsewhere")
+	s.alarms.Must("builders-not-set") // Prysm 7.1.6 lacks the route, and must work all the same.
 	p := s.startWith("a", podOptions{group: "east", flags: []string{"--enable-beacon-rest-api", "--enable-builder"}})
 	s.settle(p)
 	s.from = s.Now() + 2

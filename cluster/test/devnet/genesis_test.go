@@ -21,8 +21,8 @@ import (
 
 const genesisKeys = 64
 
-// TestGenesis runs a chain whose validators all come from the cluster's mnemonic and sign through it, as in
-// docs/start/test-network.md. There is no control group, so a busy machine fails it.
+// TestGenesis runs a chain whose validators all come from the cluster's mnemonic and sign through
+// it, as in docs/start/test-network.md. There is no control group, so a busy machine fails it.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestGenesis(t *testing.T) {
@@ -78,7 +78,8 @@ func (w *devnetTest) assertNoneMissedInFirstEpoch(t *testing.T) {
 	assert.Empty(t, all.missed, "late blocks also cost duties: use an idle machine or a longer SLOT")
 }
 
-// finalizeAcrossKill kills the leader while a deposit is pending, and waits until the chain has finalized that moment.
+// finalizeAcrossKill kills the leader while a deposit is pending, and waits until the chain has
+// finalized that moment.
 func (w *devnetTest) finalizeAcrossKill(t *testing.T) {
 	t.Helper()
 	w.await(t, "the deposit", 2, func() bool { return len(w.keysIn(t, wire.KeyStateDepositing)) > 0 })
@@ -93,7 +94,8 @@ func (p *pod) allocateNewKey(t *testing.T) {
 	p.allocate(t, "--remote-signer", "--out", p.path("config"))
 }
 
-// requirePaidOnce requires that the pod's key has the only deposit of the chain, and that the funding account sent nothing else.
+// requirePaidOnce requires that the pod's key has the only deposit of the chain, and that the
+// funding account sent nothing else.
 func (p *pod) requirePaidOnce(t *testing.T) {
 	t.Helper()
 	execution, err := ethclient.DialContext(t.Context(), p.ExecutionRPC)
@@ -115,7 +117,8 @@ func (p *pod) requirePaidOnce(t *testing.T) {
 func (s *sharedPool) stopChainByRestore() {
 	s.alarms.Must("restore-unconfirmed", "chain-without-blocks", "source-not-justified")
 	s.alarms.May("deposits-stopped", "deposits-waiting", "chain-not-finalizing", "keys-unserved")
-	s.alarms.May("beacon-node", "duties-unknown", "pool-stopped", "pod-failed") // An explanation for them is only a guess.
+	// An explanation for them is only a guess.
+	s.alarms.May("beacon-node", "duties-unknown", "pool-stopped", "pod-failed")
 	s.alarms.May(dutyAlarms...)
 	s.keysteward(s.T, "backup", "--out", s.Path("backup"))
 	s.keysteward(s.T, "restore", s.Path("backup"), "--force-older", "--yes")
@@ -127,7 +130,8 @@ func (s *sharedPool) stopChainByRestore() {
 	})
 }
 
-// followStatus runs only commands that the cluster has advised, and waits until the chain finalizes again.
+// followStatus runs only commands that the cluster has advised, and waits until the chain finalizes
+// again.
 func (s *sharedPool) followStatus() {
 	steps := s.runPrinted(s.awaitAdvice("keysteward restore status").Command)
 	const confirm = "keysteward restore confirm --validators-stopped --wait --hold-deposits"

@@ -20,8 +20,8 @@ const (
 	filesPool  = "files"
 )
 
-// TestGloas crosses the fork with two pools. The shared one loses its blocks there, because Prysm 7.1.6 cannot sign them
-// remotely. The other has keystores, and proposes.
+// TestGloas crosses the fork with two pools. The shared one loses its blocks there, because Prysm
+// 7.1.6 cannot sign them remotely. The other has keystores, and proposes.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestGloas(t *testing.T) {
@@ -34,7 +34,8 @@ func TestGloas(t *testing.T) {
 	assert.Regexp(t, fmt.Sprint("Gloas on .* in epoch ", gloasEpoch), w.logStatus(t))
 	w.awaitSlot(t, w.FirstSlot(gloasEpoch))
 	assert.NotContains(t, w.metric(t, "keysteward_enforced_fork_epoch"), "-1", "all nodes check versions when the fork begins")
-	// The new keys get no client, and Prysm serves the former sync committee in the first epoch of a period.
+	// The new keys get no client, and Prysm serves the former sync committee in the first epoch of
+	// a period.
 	w.alarms.May("duties-missed")
 	together(t, map[string]func(*testing.T){"remote signer": g.loseBlocks, "keystores": g.loseFees, "deposits": g.queueDeposits})
 	w.logStatus(t)
@@ -69,7 +70,8 @@ func (g *forkTransition) importKeys() {
 	g.files.allocate(g.T, "--pool", filesPool, "--out", g.files.path("keys"), "--slashing-protection", g.files.path("protection.json"))
 	_, start := g.files.documented(g.T)
 	g.files.startClient(g.T, append(start, g.ofFiles.validatorFlags()...)...)
-	// If a key proposes just after it was loaded, the beacon node has already had the payload built for its default address.
+	// If a key proposes just after it was loaded, the beacon node has already had the payload built
+	// for its default address.
 	g.alarms.May("block-paid-elsewhere")
 	g.settle(g.remote)
 	g.loadedAt = g.Now()
@@ -135,7 +137,8 @@ func (g *forkTransition) loseBlocks(t *testing.T) {
 	assert.Equal(t, due, reported)
 }
 
-// loseFees lets one block pay the pool, one lose its payload, and one pay the pool's former address.
+// loseFees lets one block pay the pool, one lose its payload, and one pay the pool's former
+// address.
 func (g *forkTransition) loseFees(t *testing.T) {
 	t.Helper()
 	ours := g.files.indexes(t)
@@ -167,7 +170,8 @@ func (g *forkTransition) loseFees(t *testing.T) {
 	assert.Zero(t, d.Day.PaymentUnknown)
 }
 
-// queueDeposits pays more deposits than an epoch takes, and compares the estimate for the last one with the chain.
+// queueDeposits pays more deposits than an epoch takes, and compares the estimate for the last one
+// with the chain.
 func (g *forkTransition) queueDeposits(t *testing.T) {
 	t.Helper()
 	g.alarms.May("pool-stopped") // These keys get no client.
@@ -189,7 +193,8 @@ func (g *forkTransition) queueDeposits(t *testing.T) {
 	g.awaitStake(t, last.Pubkey, "the activation", 8, func(s Stake) bool { return s.Status == "active_ongoing" })
 }
 
-// syncTogether lets all of the cluster's beacon nodes begin to sync after they have answered in an epoch, and then go down.
+// syncTogether lets all of the cluster's beacon nodes begin to sync after they have answered in an
+// epoch, and then go down.
 func (g *forkTransition) syncTogether(t *testing.T) {
 	t.Helper()
 	g.alarms.Must("attestation-unconfirmed", "beacon-node")

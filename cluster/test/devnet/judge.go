@@ -12,7 +12,8 @@ import (
 // Forever is the end of a shift that lasts as long as the test.
 const Forever = math.MaxUint64
 
-// Shift is a time in which some validators must do all their duties. Shifts can overlap, and share a name.
+// Shift is a time in which some validators must do all their duties. Shifts can overlap, and share
+// a name.
 type Shift struct {
 	Name       string
 	Validators []uint64
@@ -32,9 +33,10 @@ func (j *Judge) Expect(s Shift) {
 	j.shifts = append(j.shifts, s)
 }
 
-// Verdict writes the figures for the duties of each epoch from first on. A slot in which the control group missed a duty is
-// left out, with the slots before and after it: the machine was busy. The error lists the duties that were missed in the
-// others. It is also an error if less than two thirds of the slots are left, or no attestation of a name.
+// Verdict writes the figures for the duties of each epoch from first on. A slot in which the
+// control group missed a duty is left out, with the slots before and after it: the machine was
+// busy. The error lists the duties that were missed in the others. It is also an error if less than
+// two thirds of the slots are left, or no attestation of a name.
 func (j *Judge) Verdict(out io.Writer, first uint64, epochs [][]Duty) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()

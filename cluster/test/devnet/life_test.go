@@ -15,8 +15,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// TestLife is `make devnet-test`. New keys need seven epochs to become active, so validators of the genesis state move in
-// and go through the steps for pods meanwhile.
+// TestLife is `make devnet-test`. New keys need seven epochs to become active, so validators of the
+// genesis state move in and go through the steps for pods meanwhile.
 //
 //nolint:thelper,paralleltest // together runs subtests; the devnet's folder holds one chain at a time
 func TestLife(t *testing.T) {
@@ -40,21 +40,25 @@ func TestLife(t *testing.T) {
 			})
 		},
 	})
-	w.assertDuties(t, begin, max(w.EpochOf(w.Now())-2, w.EpochOf(moved)+2)) // the chain knows the duties up to the epoch before last
+	// the chain knows the duties up to the epoch before last
+	w.assertDuties(t, begin, max(w.EpochOf(w.Now())-2, w.EpochOf(moved)+2))
 	assertNoRefusal(t, w, staker, files, first, second)
 	w.logStatus(t)
 }
 
-// moveIn follows docs/validators/moving-validators.md. Pods that ask now get the keys as soon as their quarantine ends.
+// moveIn follows docs/validators/moving-validators.md. Pods that ask now get the keys as soon as
+// their quarantine ends.
 func moveIn(t *testing.T, w *devnetTest) {
 	t.Helper()
 	w.keysteward(t, "keys", "import", w.exportOutside(t))
-	w.keysteward(t, "keys", "confirm-stopped", "--all-imported", "--without-chain-check") // the pods must start before the fork
-	w.killLeader(t)                                                                       // deposits and quarantines are pending
+	// the pods must start before the fork
+	w.keysteward(t, "keys", "confirm-stopped", "--all-imported", "--without-chain-check")
+	// deposits and quarantines are pending
+	w.killLeader(t)
 }
 
-// restartWithKeystores restarts a pod late in an epoch, when most of its keys have attested: Prysm disables a key for
-// good if an imported file contradicts its own history.
+// restartWithKeystores restarts a pod late in an epoch, when most of its keys have attested: Prysm
+// disables a key for good if an imported file contradicts its own history.
 func restartWithKeystores(t *testing.T, p *pod) {
 	t.Helper()
 	from := p.startKeystores(t)
@@ -72,7 +76,8 @@ func restartWithKeystores(t *testing.T, p *pod) {
 	p.expect(t, name, from, Forever)
 }
 
-// signRemotely kills ten leaders just before proposals of the pod, then moves its keys. It returns the next pod's first slot.
+// signRemotely kills ten leaders just before proposals of the pod, then moves its keys. It returns
+// the next pod's first slot.
 func signRemotely(t *testing.T, first, second *pod) uint64 {
 	t.Helper()
 	w := first.devnetTest
@@ -89,7 +94,8 @@ func signRemotely(t *testing.T, first, second *pod) uint64 {
 		first.expect(t, "signer, leader killed", slot, w.Now())
 	}
 	w.awaitSlot(t, max(w.nextEpoch(1), w.FirstSlot(ForkEpoch+2))+1)
-	w.alarms.May("block-missed", "proposals-failing") // The keys have no client until the next pod runs.
+	// The keys have no client until the next pod runs.
+	w.alarms.May("block-missed", "proposals-failing")
 	end := first.stop(t)
 	first.expect(t, "signer", from, end)
 	first.expect(t, "signer, after the fork", w.FirstSlot(ForkEpoch), end)
@@ -101,7 +107,8 @@ func signRemotely(t *testing.T, first, second *pod) uint64 {
 	return from
 }
 
-// depositToRetirement follows docs/validators/stakes.md, and requires the beacon chain to show each effect.
+// depositToRetirement follows docs/validators/stakes.md, and requires the beacon chain to show each
+// effect.
 func depositToRetirement(t *testing.T, p *pod) {
 	t.Helper()
 	p.expect(t, "signer, new keys", p.startRemote(t), Forever)
@@ -139,8 +146,8 @@ func depositToRetirement(t *testing.T, p *pod) {
 // refusal matches what Prysm logs if it gets no signature, or if an import has disabled a key.
 var refusal = regexp.MustCompile(`(?im)^.*(failed to sign the request|not including slashable public key).*$`)
 
-// withdrawn matches requests that Prysm gave up: it was stopped, or the beacon node took until the end of the slot to
-// deliver a contribution.
+// withdrawn matches requests that Prysm gave up: it was stopped, or the beacon node took until the
+// end of the slot to deliver a contribution.
 var withdrawn = regexp.MustCompile(`context canceled|sign contribution.*context deadline exceeded`)
 
 // assertNoRefusal reads the clients' logs as well, because a killed node can lose its counts.

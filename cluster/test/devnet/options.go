@@ -35,16 +35,19 @@ type Options struct {
 	Slot   time.Duration
 	// Gloas is the epoch of that fork, or 0 if the chain stays at Fulu.
 	Gloas uint64
-	// BeaconFlags returns the flags that connect the nodes to the beacon node at this URL. If it is nil, they connect directly.
+	// BeaconFlags returns the flags that connect the nodes to the beacon node at this URL. If it is
+	// nil, they connect directly.
 	BeaconFlags func(beaconAPI string) []string
 	// NodeFlags are further flags of all nodes.
 	NodeFlags []string
-	// SeedKeys, unless it is 0, is the number of keys of the cluster's mnemonic that make up the genesis state, in place of the
-	// interop keys. Nothing signs for them until the caller starts a pod.
+	// SeedKeys, unless it is 0, is the number of keys of the cluster's mnemonic that make up the
+	// genesis state, in place of the interop keys. Nothing signs for them until the caller starts a
+	// pod.
 	SeedKeys int
 }
 
-// ReadOptions reads the environment that the Makefile sets, and finds Prysm. Relative paths begin at root.
+// ReadOptions reads the environment that the Makefile sets, and finds Prysm. Relative paths begin
+// at root.
 func ReadOptions(getenv func(string) string, root string) (Options, error) {
 	absolute := func(path string) string {
 		if path == "" || filepath.IsAbs(path) {
@@ -78,7 +81,8 @@ func ReadOptions(getenv func(string) string, root string) (Options, error) {
 	return o, err
 }
 
-// findPrysm looks in the folder, or in PATH if that is empty. It never mixes the two: their presets can differ.
+// findPrysm looks in the folder, or in PATH if that is empty. It never mixes the two: their presets
+// can differ.
 func findPrysm(folder string) (map[string]string, error) {
 	paths := map[string]string{}
 	var missing []string
@@ -96,7 +100,8 @@ func findPrysm(folder string) (map[string]string, error) {
 	return paths, nil
 }
 
-// compiledPreset reads the build tags. Programs that record none, such as scripts, count as mainnet.
+// compiledPreset reads the build tags. Programs that record none, such as scripts, count as
+// mainnet.
 func compiledPreset(paths map[string]string) (string, error) {
 	count := 0
 	for _, path := range paths {

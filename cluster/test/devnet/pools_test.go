@@ -45,7 +45,8 @@ spec: {namespaces: [default], payer: external, withdrawalAddress: "0x%s", feeRec
 	execution, err := ethclient.DialContext(t.Context(), w.ExecutionRPC)
 	require.NoError(t, err)
 	defer execution.Close()
-	w.alarms.Must("deposits-stopped") // The customer's ETH comes from the cluster's funding account.
+	// The customer's ETH comes from the cluster's funding account.
+	w.alarms.Must("deposits-stopped")
 	customer := w.newAccount(t, execution)
 	w.keysteward(t, "keys", "generate", "--pool", "acme", "--count", strconv.Itoa(p.count), "--out", w.Path("deposit_data.json"))
 	paid := w.pay(t, execution, customer, w.Path("deposit_data.json"))
@@ -61,7 +62,8 @@ spec: {namespaces: [default], payer: external, withdrawalAddress: "0x%s", feeRec
 		head, err := execution.HeaderByNumber(t.Context(), nil)
 		return err == nil && head.Coinbase == poolFees
 	})
-	_, _ = Ask[any](t.Context(), w.Devnet, "/eth/v1/beacon/pool/voluntary_exits", string(exit)) // the answer has no body
+	// the answer has no body
+	_, _ = Ask[any](t.Context(), w.Devnet, "/eth/v1/beacon/pool/voluntary_exits", string(exit))
 	w.awaitStake(t, paid[0], "the exit", 5, func(s Stake) bool { return strings.HasPrefix(s.Status, "exited") })
 	w.assertDuties(t, w.EpochOf(from), max(w.EpochOf(from)+1, w.EpochOf(w.Now())-2))
 	assertNoRefusal(t, w, p)
@@ -125,7 +127,8 @@ func (w *devnetTest) pay(t *testing.T, execution *ethclient.Client, from *ecdsa.
 	return keys
 }
 
-// startInPool is startRemote for paid keys of a pool. The client has its fee recipient only from the written configuration.
+// startInPool is startRemote for paid keys of a pool. The client has its fee recipient only from
+// the written configuration.
 func (p *pod) startInPool(t *testing.T, pool string) uint64 {
 	t.Helper()
 	ports, err := p.Nodes.FreePorts(t.Context(), 1)

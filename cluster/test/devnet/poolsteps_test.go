@@ -40,7 +40,8 @@ type sharedPool struct {
 	from         uint64   // first slot that no shift has
 }
 
-// newSharedPool returns an empty pool, and free keys for it. Those are of the genesis state, so they are active.
+// newSharedPool returns an empty pool, and free keys for it. Those are of the genesis state, so
+// they are active.
 func newSharedPool(t *testing.T, copies int64, changes ...func(*Options)) (s *sharedPool, keys []string) {
 	t.Helper()
 	released := programs.Released(t, releasedProxy) // Building it later would disturb the chain.
@@ -151,7 +152,8 @@ func (s *sharedPool) startWith(name string, o podOptions) *poolPod {
 	if o.beacon != nil {
 		flags = append(flags, o.beacon.validatorFlags()...)
 	}
-	flags = append(flags, o.flags...) // The chart's key file is left out, because Prysm 7.1.6 can hang with one.
+	// The chart's key file is left out, because Prysm 7.1.6 can hang with one.
+	flags = append(flags, o.flags...)
 	token := s.Path(p.name + "-token")
 	s.keysteward(s.T, "tokens", "create", p.name, "--pod", p.name, "--pool", poolName,
 		"--max-keys", strconv.FormatInt(max(OutsideKeys, s.size), 10), "--out", token)
@@ -238,7 +240,8 @@ func (p *poolPod) preStop() (wait func()) {
 	return func() { require.NoError(p, <-stopped) }
 }
 
-// awaitSlotEnd waits for the moment to break a pod. Earlier in a slot, it could have signed a message and not yet published it.
+// awaitSlotEnd waits for the moment to break a pod. Earlier in a slot, it could have signed a
+// message and not yet published it.
 func (s *sharedPool) awaitSlotEnd() {
 	require.NoError(s, sleep.For(s.Context(), time.Until(s.TimeOf(s.Now()+2).Add(-s.Slot/10))))
 }

@@ -58,7 +58,8 @@ const slowBlockTime = 250 * time.Millisecond
 
 var publishingPath = regexp.MustCompile(`^/eth/v\d/(beacon/(blocks|blinded_blocks|pool/)|validator/(aggregate|contribution)_and_proofs)`)
 
-// beaconRelay stands for a beacon node of one pod, or of the cluster. The devnet has only one real node, which does not survive a restart.
+// beaconRelay stands for a beacon node of one pod, or of the cluster. The devnet has only one real
+// node, which does not survive a restart.
 type beaconRelay struct {
 	server *httptest.Server
 	state  atomic.Int32
@@ -143,14 +144,16 @@ func (b *beaconRelay) set(state beaconState) {
 	}
 }
 
-// validatorFlags override those of the devnet. The relay does not speak gRPC, so Prysm must use the standard API.
+// validatorFlags override those of the devnet. The relay does not speak gRPC, so Prysm must use the
+// standard API.
 func (b *beaconRelay) validatorFlags() []string {
 	return []string{
 		"--enable-beacon-rest-api", "--beacon-rest-api-provider=" + b.server.URL, "--beacon-rpc-provider=" + b.server.Listener.Addr().String(),
 	}
 }
 
-// startMalformingRelay returns the URL of a signer that renames the data of each attestation, and passes other messages unchanged.
+// startMalformingRelay returns the URL of a signer that renames the data of each attestation, and
+// passes other messages unchanged.
 func startMalformingRelay(t *testing.T, signer string) string {
 	t.Helper()
 	return startRelay(t, signer, func(_ http.ResponseWriter, r *http.Request) bool {
@@ -161,7 +164,8 @@ func startMalformingRelay(t *testing.T, signer string) string {
 	}).URL
 }
 
-// startRelay forwards the requests for which pass returns true, and answers the others with what pass has written.
+// startRelay forwards the requests for which pass returns true, and answers the others with what
+// pass has written.
 func startRelay(t *testing.T, target string, pass func(http.ResponseWriter, *http.Request) bool) *httptest.Server {
 	t.Helper()
 	to, err := url.Parse(target)

@@ -13,7 +13,8 @@ import (
 
 const addedKeys = 4
 
-// TestShared lets Prysm clients join, leave and die in a shared pool. Its keys are those of the genesis state, which are active.
+// TestShared lets Prysm clients join, leave and die in a shared pool. Its keys are those of the
+// genesis state, which are active.
 //
 //nolint:paralleltest // TestLife needs the same folder, and the whole machine
 func TestShared(t *testing.T) {
@@ -44,9 +45,11 @@ func TestShared(t *testing.T) {
 	stopB()
 	s.noneMissed("rolling restart")
 
-	s.alarms.May("block-missed") // Once the keys have moved, the cluster cannot tell why they missed their last blocks.
+	// Once the keys have moved, the cluster cannot tell why they missed their last blocks.
+	s.alarms.May("block-missed")
 	s.add(all[:addedKeys])
-	s.expectKeys("keys added", all[:addedKeys], s.FirstSlot(s.EpochOf(s.Now()+1)+1), s.nextEpoch(3)) // Prysm begins with an epoch
+	// Prysm begins with an epoch
+	s.expectKeys("keys added", all[:addedKeys], s.FirstSlot(s.EpochOf(s.Now()+1)+1), s.nextEpoch(3))
 	s.keys = all[addedKeys:]
 	s.configure(2)
 	g := s.start("g")

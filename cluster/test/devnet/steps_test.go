@@ -34,7 +34,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-// devnetTest is a devnet with the steps that tests are made of. A step fails the test that it is given.
+// devnetTest is a devnet with the steps that tests are made of. A step fails the test that it is
+// given.
 type devnetTest struct {
 	*Devnet
 	judge  Judge
@@ -63,7 +64,8 @@ func newDevnetTest(t *testing.T, changes ...func(*Options)) *devnetTest {
 	return w
 }
 
-// readOverview also shows the items to the judge of alarms, because the caller may end one before the judge looks again.
+// readOverview also shows the items to the judge of alarms, because the caller may end one before
+// the judge looks again.
 func (w *devnetTest) readOverview(ctx context.Context, t *testing.T) (wire.Overview, error) {
 	t.Helper()
 	overview, err := w.client.Overview(ctx)
@@ -73,7 +75,8 @@ func (w *devnetTest) readOverview(ctx context.Context, t *testing.T) (wire.Overv
 	return overview, err
 }
 
-// judgeAlarms reads the attention list twice per slot. The test fails for any item that it has not announced by then.
+// judgeAlarms reads the attention list twice per slot. The test fails for any item that it has not
+// announced by then.
 func (w *devnetTest) judgeAlarms(t *testing.T) {
 	t.Helper()
 	var watching sync.WaitGroup
@@ -91,7 +94,8 @@ func (w *devnetTest) judgeAlarms(t *testing.T) {
 	})
 }
 
-// dutyAlarms are true while keys have no working client. Which of them appear depends on who proposes meanwhile.
+// dutyAlarms are true while keys have no working client. Which of them appear depends on who
+// proposes meanwhile.
 var dutyAlarms = []string{"duties-missed", "block-missed", "proposals-failing"}
 
 // together runs subtests at the same time, whatever -parallel says, and waits for them.
@@ -188,12 +192,14 @@ func (w *devnetTest) awaitProposer(t *testing.T, wanted func(index uint64) bool)
 	}
 }
 
-// exportOutside stops the outside validator client, and returns a folder with its keystores and slashing protection.
+// exportOutside stops the outside validator client, and returns a folder with its keystores and
+// slashing protection.
 func (w *devnetTest) exportOutside(t *testing.T) string {
 	t.Helper()
 	// Blocks need no excuse here: those of the quarantine and of the client's start raise no item.
 	w.alarms.May("keys-unconfirmed")
-	order, _ := new(big.Int).SetString("73eda753299d7d483339d80809a1d80553bda402fffe5bfeffffffff00000001", 16) // of BLS12-381
+	// of BLS12-381
+	order, _ := new(big.Int).SetString("73eda753299d7d483339d80809a1d80553bda402fffe5bfeffffffff00000001", 16)
 	keys := make([]keystore.Key, OutsideKeys)
 	for i := range keys { // as Prysm derives interop keys
 		hash := sha256.Sum256(append(binary.LittleEndian.AppendUint64(nil, uint64(ControlKeys+i)), make([]byte, 24)...))
@@ -235,8 +241,9 @@ func (p *pod) allocate(t *testing.T, flags ...string) {
 	require.Len(t, p.keys, p.count)
 }
 
-// startRemote allocates keys of the remote signer, and starts the proxy. It starts the client once the keys are active,
-// because Prysm would notice that an epoch late. It returns the first slot on duty.
+// startRemote allocates keys of the remote signer, and starts the proxy. It starts the client once
+// the keys are active, because Prysm would notice that an epoch late. It returns the first slot on
+// duty.
 func (p *pod) startRemote(t *testing.T) uint64 {
 	t.Helper()
 	ports, err := p.Nodes.FreePorts(t.Context(), 1)
@@ -260,8 +267,8 @@ func (p *pod) startRemote(t *testing.T) uint64 {
 		"--wallet-dir", p.path("wallet"))
 }
 
-// startKeystores does what an init container and the client do at each start. It returns the first slot on duty: the
-// slashing protection blocks the epoch in which it was written.
+// startKeystores does what an init container and the client do at each start. It returns the first
+// slot on duty: the slashing protection blocks the epoch in which it was written.
 func (p *pod) startKeystores(t *testing.T) uint64 {
 	t.Helper()
 	p.allocate(t, "--out", p.path("keys"), "--slashing-protection", p.path("protection.json"))
@@ -271,7 +278,8 @@ func (p *pod) startKeystores(t *testing.T) uint64 {
 	return max(unblocked, p.startClient(t, start...))
 }
 
-// documented returns the arguments of Prysm's two commands from the manual itself, with the pod's paths.
+// documented returns the arguments of Prysm's two commands from the manual itself, with the pod's
+// paths.
 func (p *pod) documented(t *testing.T) (importProtection, start []string) {
 	t.Helper()
 	manual, err := os.ReadFile(filepath.Join(p.root, "docs", "validators/fixed-keys.md"))

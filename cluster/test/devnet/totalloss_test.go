@@ -21,7 +21,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-// TestTotalLoss loses all nodes with their disks, and runs the runbook's four commands with a backup from a real S3 server.
+// TestTotalLoss loses all nodes with their disks, and runs the runbook's four commands with a
+// backup from a real S3 server.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestTotalLoss(t *testing.T) {
@@ -82,7 +83,8 @@ func (s *sharedPool) replaceAllNodes() {
 	require.NoError(s, s.Nodes.AwaitReady(s.Context()))
 }
 
-// startBucket starts an S3 server on loopback, and returns the flags with which nodes back up to it.
+// startBucket starts an S3 server on loopback, and returns the flags with which nodes back up to
+// it.
 func startBucket(t *testing.T) []string {
 	t.Helper()
 	const key = "only-for-this-test"

@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// TestWatching imports keys of which half still run in their old validator client. Of the others, one is started
-// outside the cluster later, and the rest go to a pod whose client is stopped.
+// TestWatching imports keys of which half still run in their old validator client. Of the others,
+// one is started outside the cluster later, and the rest go to a pod whose client is stopped.
 //
 //nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestWatching(t *testing.T) {
@@ -55,9 +55,11 @@ func TestWatching(t *testing.T) {
 	assert.LessOrEqual(t, w.Now()-stopped, w.FirstSlot(3))
 	w.awaitItem(t, "key-runs-elsewhere", "key "+free[0], 1)
 	var status string
-	// The command may ask another node, which learns of the item only with the leader's next report.
+	// The command may ask another node, which learns of the item only with the leader's next
+	// report.
 	w.await(t, "the stopped client in the output of status", 1, func() bool {
-		status, _ = w.Nodes.Keysteward(t.Context(), "status", "-o", "wide") // fails because something needs attention
+		// fails because something needs attention
+		status, _ = w.Nodes.Keysteward(t.Context(), "status", "-o", "wide")
 		return strings.Contains(status, "default/remote misses duties")
 	})
 	w.logf(t, "%s%s", status, w.keysteward(t, "keys", "show", p.keys[0]))

@@ -18,7 +18,8 @@ const (
 	healthy beaconState = iota
 	// late gets each block lateBy into its slot.
 	late
-	// lacksBlock never gets a block within its slot, like a correct beacon node that rejects the blocks of an invalid chain.
+	// lacksBlock never gets a block within its slot, like a correct beacon node that rejects the
+	// blocks of an invalid chain.
 	lacksBlock
 	unreachable
 	hanging
@@ -26,7 +27,8 @@ const (
 
 const lateBy = 3 * time.Second
 
-// newBeaconNode returns a node that agrees with the requests of c.chain. Their fork version has replaced 0x04000000.
+// newBeaconNode returns a node that agrees with the requests of c.chain. Their fork version has
+// replaced 0x04000000.
 func (c *cluster) newBeaconNode(state beaconState) *beacontest.Node {
 	n := beacontest.New(c.T, validator.Network{ChainID: 1})
 	n.SlotsPerEpoch = slotsPerEpoch

@@ -21,7 +21,8 @@ var allSigned = map[int]int{http.StatusOK: keyCount}
 func disconnect(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
 func hang(_ http.ResponseWriter, r *http.Request) {
-	_, _ = io.Copy(io.Discard, r.Body) // Otherwise the server does not notice that the proxy gives up.
+	// Otherwise the server does not notice that the proxy gives up.
+	_, _ = io.Copy(io.Discard, r.Body)
 	<-r.Context().Done()
 }
 
@@ -50,7 +51,8 @@ var faults = map[string]http.HandlerFunc{
 	"is of another cluster":      refuseAsStranger,
 }
 
-// podAfterFault returns a pod that knows its cluster and sends batches, and whose member then gets the fault.
+// podAfterFault returns a pod that knows its cluster and sends batches, and whose member then gets
+// the fault.
 func (c *cluster) podAfterFault(fault http.HandlerFunc) pod {
 	p := c.pod()
 	p.mustSign(c.chain.SyncMessage(firstSlot))

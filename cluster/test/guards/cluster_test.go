@@ -39,13 +39,15 @@ const (
 	slotsPerEpoch = 4
 	// firstSlot begins an epoch. Each test begins one second into it.
 	firstSlot = 400
-	// keyCount is how many keys the pod has. Their votes queue behind each other in the proxy, and form batches.
+	// keyCount is how many keys the pod has. Their votes queue behind each other in the proxy, and
+	// form batches.
 	keyCount = 6
 )
 
 var quiet = slog.New(slog.DiscardHandler)
 
-// cluster has three members, of which the last one leads. The pod ns/p has keyCount keys of the pool "own".
+// cluster has three members, of which the last one leads. The pod ns/p has keyCount keys of the
+// pool "own".
 type cluster struct {
 	*testing.T
 
@@ -101,7 +103,8 @@ func (m *member) counted() map[string]int64 {
 	return counts
 }
 
-// withCluster runs a parallel subtest. Each member's beacon node is in the given state from the start.
+// withCluster runs a parallel subtest. Each member's beacon node is in the given state from the
+// start.
 func withCluster(t *testing.T, name string, mode beacon.Mode, states [3]beaconState, test func(*cluster)) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) {

@@ -25,7 +25,8 @@ const (
 	twinWait = 500 * time.Millisecond
 )
 
-// joinPool starts a pod that signs through one member. The leader takes it for a pod that attests with all its keys.
+// joinPool starts a pod that signs through one member. The leader takes it for a pod that attests
+// with all its keys.
 func (c *cluster) joinPool(name string, m *member) pod {
 	id := &fsmpb.Pod{Namespace: "ns", Name: name, Uid: name}
 	var reporting sync.WaitGroup

@@ -56,7 +56,8 @@ func (p pod) mustSign(request []byte) {
 	require.Equal(p, http.StatusOK, w.Code, w.Body)
 }
 
-// signWithAll sends the request for each key, a millisecond apart, and counts the answers by status.
+// signWithAll sends the request for each key, a millisecond apart, and counts the answers by
+// status.
 func (p pod) signWithAll(request []byte) map[int]int {
 	statuses := make([]int, len(p.keys))
 	var asking sync.WaitGroup

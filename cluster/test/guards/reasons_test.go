@@ -83,7 +83,8 @@ var reasons = map[string]row{
 	"too-many-requests":  {asksOn, nil},
 }
 
-// otherCodes are the remaining codes of the state machine, which no duty gets today. They are injected, and must be final.
+// otherCodes are the remaining codes of the state machine, which no duty gets today. They are
+// injected, and must be final.
 var otherCodes = strings.Fields(`
 	account-stopped custody-fixed damaged-backup exists feature-level foreign-chain in-use incomplete key-in-use keyring-exists
 	no-keystores not-found not-pending not-planned offers-unknown pool-short ran-elsewhere restore-incomplete restore-unconfirmed
@@ -121,7 +122,8 @@ func TestCodesOutsideTheListAreKnown(t *testing.T) {
 	require.ElementsMatch(t, otherCodes, literals, "add a code to fsm/signerreason, or else to otherCodes")
 }
 
-// literalCodesIn returns the string literals that a file declares as, or converts to, an [fsm.Code].
+// literalCodesIn returns the string literals that a file declares as, or converts to, an
+// [fsm.Code].
 func literalCodesIn(t *testing.T, name string) (codes []string) {
 	t.Helper()
 	file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
@@ -247,12 +249,14 @@ func joinUnknownPool(c *cluster) answer {
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = p.proxy.Serve(c.Context(), listener) })
 	c.Cleanup(serving.Wait)
-	p.send(http.MethodGet, "/api/v1/eth2/publicKeys", nil) // The pod joins once its client has polled.
+	// The pod joins once its client has polled.
+	p.send(http.MethodGet, "/api/v1/eth2/publicKeys", nil)
 	c.goTo(firstSlot+1, time.Second)
 	return p.send(http.MethodGet, "/api/v1/eth2/publicKeys", nil)
 }
 
-// A follower learns that an entry is committed only with the leader's next message, and virtual time stands still until then.
+// A follower learns that an entry is committed only with the leader's next message, and virtual
+// time stands still until then.
 func TestMemberCatchesUpBeforeItRefusesAFeeRecipient(t *testing.T) {
 	t.Parallel()
 	withCluster(t, "follower", beacon.Enforce, [3]beaconState{}, func(c *cluster) {

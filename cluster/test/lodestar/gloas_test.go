@@ -46,7 +46,8 @@ type forkTransition struct {
 	gloas   int64 // epoch
 }
 
-// TestPoolCrossesGloas does what status asks for before the fork, and then takes both copies of a pool with every field across it.
+// TestPoolCrossesGloas does what status asks for before the fork, and then takes both copies of a
+// pool with every field across it.
 //
 //nolint:tparallel // The subtest only ends a pod.
 func TestPoolCrossesGloas(t *testing.T) {
@@ -120,7 +121,8 @@ func (x *forkTransition) apply(t *testing.T, spec wire.PoolSpec) {
 	require.NoError(t, err)
 }
 
-// awaitSettings waits until a client has the pool's four keys, all with the same settings, which contain a text. It returns those.
+// awaitSettings waits until a client has the pool's four keys, all with the same settings, which
+// contain a text. It returns those.
 func (x *forkTransition) awaitSettings(t *testing.T, p standIn, text string) (settings string) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -136,7 +138,8 @@ func (x *forkTransition) awaitSettings(t *testing.T, p standIn, text string) (se
 	return settings
 }
 
-// awaitCauses waits until the item has exactly these causes, or until it has ended if there are none. It returns its text.
+// awaitCauses waits until the item has exactly these causes, or until it has ended if there are
+// none. It returns its text.
 func (x *forkTransition) awaitCauses(t *testing.T, causes ...string) (text string) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -177,8 +180,8 @@ func (x *forkTransition) doDuties(t *testing.T, slot int64, pods ...standIn) []r
 	return slices.Concat(results...)
 }
 
-// cross moves the fork to the epoch after the next, and judges all duties until two epochs after it. Of the two blocks of a slot,
-// exactly one must be signed, and so must every other message.
+// cross moves the fork to the epoch after the next, and judges all duties until two epochs after
+// it. Of the two blocks of a slot, exactly one must be signed, and so must every other message.
 func (x *forkTransition) cross(t *testing.T, pods ...standIn) {
 	t.Helper()
 	first := x.chain.Slot(time.Now()) + 1

@@ -68,7 +68,8 @@ func (s standIn) get(t *testing.T, what string, answer any) error {
 	return json.Unmarshal(body, answer)
 }
 
-// startSharing starts a pod of the pool. Its client stops first, so that the proxy does not wait for other pods.
+// startSharing starts a pod of the pool. Its client stops first, so that the proxy does not wait
+// for other pods.
 func (c *cluster) startSharing(t *testing.T, name, group string, knowsGloas bool) standIn {
 	t.Helper()
 	keymanager := porttest.Reserve(t).String()
@@ -104,7 +105,8 @@ func startScheduleNode(t *testing.T, chain duties.Chain) *scheduleNode {
 	return &scheduleNode{node}
 }
 
-// schedule takes the configuration as Lodestar encodes it. The epoch 0 stands for a node that lacks Gloas.
+// schedule takes the configuration as Lodestar encodes it. The epoch 0 stands for a node that lacks
+// Gloas.
 func (n *scheduleNode) schedule(t *testing.T, encoder standIn, gloas int64) {
 	t.Helper()
 	what := "spec"

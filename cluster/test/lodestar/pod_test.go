@@ -141,8 +141,8 @@ func (p *pod) awaitBlock(t *testing.T, slot int64) {
 		slot, p.lines)
 }
 
-// requireDuties checks all signatures, and that no duty from the start to a slot was missed unless it
-// is excused. After a delay, Lodestar can repeat a duty.
+// requireDuties checks all signatures, and that no duty from the start to a slot was missed unless
+// it is excused. After a delay, Lodestar can repeat a duty.
 func (p *pod) requireDuties(t *testing.T, to int64, excused func(due time.Time) bool) {
 	t.Helper()
 	type duty struct {

@@ -87,9 +87,10 @@ func (d *backupTest) verifiedBackups() (names []string) {
 	return names
 }
 
-// awaitBackups waits until the leader has nothing left to do in this interval, requires count backups, and returns them.
-// Counting files would not do: a backup appears before its leader has passed the failpoints, and a new leader that has not
-// listed the folder yet would act on the test's next change.
+// awaitBackups waits until the leader has nothing left to do in this interval, requires count
+// backups, and returns them. Counting files would not do: a backup appears before its leader has
+// passed the failpoints, and a new leader that has not listed the folder yet would act on the
+// test's next change.
 func (d *backupTest) awaitBackups(count int) (names []string) {
 	d.t.Helper()
 	require.Eventually(d.t, func() bool {

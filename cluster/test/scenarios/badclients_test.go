@@ -257,7 +257,8 @@ func (d *portTest) sendInvalidMessages() {
 		} {
 			running.Go(func() {
 				answer, finished := exchange(c, text)
-				answer = strings.TrimPrefix(answer, "HTTP/1.1 505") // net/http's answer to other HTTP versions
+				// net/http's answer to other HTTP versions
+				answer = strings.TrimPrefix(answer, "HTTP/1.1 505")
 				if !finished || strings.Contains(answer, "HTTP/1.1 5") || strings.Contains(answer, "HTTP/1.1 2") {
 					d.t.Errorf("%s to %s: over: %t, answered %.300q", name, where, finished, answer)
 				}
@@ -337,8 +338,8 @@ func (d *portTest) issueCertificates(i int, now time.Time, lifetime time.Duratio
 	require.NoError(d.t, err)
 }
 
-// expireCertificates lets the certificates of all running nodes expire. The readiness checks of both
-// ports fail until there are new certificates.
+// expireCertificates lets the certificates of all running nodes expire. The readiness checks of
+// both ports fail until there are new certificates.
 func (d *portTest) expireCertificates() {
 	d.t.Helper()
 	for i := range 3 {

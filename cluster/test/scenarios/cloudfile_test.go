@@ -16,8 +16,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
 )
 
-// TestCloudInThreeCommands follows docs/clouds/logical-clouds.md with kubectl, in a Kubernetes cluster that
-// signs certificates and then does not.
+// TestCloudInThreeCommands follows docs/clouds/logical-clouds.md with kubectl, in a Kubernetes
+// cluster that signs certificates and then does not.
 func TestCloudInThreeCommands(t *testing.T) {
 	t.Parallel()
 	d := &cloudTest{t: t, files: t.TempDir(), launcher: newLauncher(t, 3, withTLS)}
@@ -61,7 +61,8 @@ func TestCloudInThreeCommands(t *testing.T) {
 		requireAnswer(alice, question, want[0])
 		requireAnswer(bob, question, want[1])
 	}
-	require.EventuallyWithT(t, func(t *assert.CollectT) { // controllers prepare the quota and the service account
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		// controllers prepare the quota and the service account
 		out, err := d.runKubectl(bob, "run", "web", "--image", "nginx")
 		require.NoError(t, err, out)
 	}, patience, pollTime)
@@ -75,7 +76,8 @@ func TestCloudInThreeCommands(t *testing.T) {
 	requireAnswer(bob, "list pods", "keysteward: the access token of this kubeconfig has expired or was revoked")
 	requireAnswer(alice, "list pods", "yes")
 
-	// The account moves to another namespace and stays there. The next registration finds no signer.
+	// The account moves to another namespace and stays there. The next registration finds no
+	// signer.
 	d.must("clouds", "terminate", "shop", "web", "--wait")
 	d.must("clouds", "delete", "shop", "web")
 	register := func(flags ...string) []string {

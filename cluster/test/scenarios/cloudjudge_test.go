@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
 )
 
-// judge downloads and tries the kubeconfig of each user in each cluster that the status calls ready. A cloud with pending changes is
-// not judged, because the API shows only its next rights.
+// judge downloads and tries the kubeconfig of each user in each cluster that the status calls
+// ready. A cloud with pending changes is not judged, because the API shows only its next rights.
 func (d *cloudTest) judge(status wire.LogicalCloudStatus) {
 	d.t.Helper()
 	for _, c := range status.Clusters {

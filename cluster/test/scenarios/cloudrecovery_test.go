@@ -20,8 +20,8 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-// requireRecoveryWithCorrectKubeconfig registers kubeconfigs that do not work. After an upload of the
-// correct one, the clouds are instantiated automatically.
+// requireRecoveryWithCorrectKubeconfig registers kubeconfigs that do not work. After an upload of
+// the correct one, the clouds are instantiated automatically.
 func (d *cloudTest) requireRecoveryWithCorrectKubeconfig() {
 	t := d.t
 	t.Helper()
@@ -108,8 +108,8 @@ func (d *cloudTest) requireMissingPermissionsReported() {
 	require.Contains(t, answer, "not allowed here")
 }
 
-// requireRecoveryFromDenial grants the permission, which instantiates the waiting clouds. The denied
-// one needs an update, which creates a new CSR.
+// requireRecoveryFromDenial grants the permission, which instantiates the waiting clouds. The
+// denied one needs an update, which creates a new CSR.
 func (d *cloudTest) requireRecoveryFromDenial() {
 	t := d.t
 	t.Helper()

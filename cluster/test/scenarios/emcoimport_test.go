@@ -71,7 +71,8 @@ func (d *cloudTest) requireImportKeepsAccess() {
 	require.Equal(t, before, get("-f", appliedByRsync))
 }
 
-// effects describes objects without their names. A binding has the rules of its role, and must be for the user only.
+// effects describes objects without their names. A binding has the rules of its role, and must be
+// for the user only.
 func effects(t *testing.T, objects []kubeObject, user string) (list []string) {
 	t.Helper()
 	for _, o := range objects {

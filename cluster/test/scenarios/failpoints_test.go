@@ -17,7 +17,8 @@ import (
 
 // This file stops nodes at failpoints.
 
-// newLauncherWithFailpoints returns a launcher whose nodes stop at the failpoints armed in a folder.
+// newLauncherWithFailpoints returns a launcher whose nodes stop at the failpoints armed in a
+// folder.
 func newLauncherWithFailpoints(t *testing.T, nodes int, points failpoint.Folder, flags ...string) *launcher {
 	t.Helper()
 	binary := programs.Path(t, "keysteward-failpoints")

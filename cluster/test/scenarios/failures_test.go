@@ -34,7 +34,8 @@ func latest[T ~string | ~[]byte](text *T) lazyString { return func() string { re
 // podUID is the UID of all pods that request keys.
 const podUID = "11111111-2222-4333-8444-555555555555"
 
-// requestKeys sends an allocation request to the nodes one after the other until the leader answers.
+// requestKeys sends an allocation request to the nodes one after the other until the leader
+// answers.
 func (l *launcher) requestKeys(t *testing.T, pod string, keys int) (status int, answer []byte) {
 	t.Helper()
 	body := wire.AllocationRequest{Namespace: "default", Pod: pod, PodUID: podUID, Keys: int64(keys)}
@@ -81,7 +82,8 @@ func TestRequestsWaitForAnUnreachableChain(t *testing.T) {
 	}
 }
 
-// requireWaitReasonIsReported requires that metrics and keysteward deposits report why deposits wait.
+// requireWaitReasonIsReported requires that metrics and keysteward deposits report why deposits
+// wait.
 func requireWaitReasonIsReported(t *testing.T, l *launcher) {
 	t.Helper()
 	require.Eventually(t, func() bool {
@@ -126,7 +128,8 @@ func TestNodeWithoutTheRightKeyRunsSealed(t *testing.T) {
 	}
 }
 
-// requireSealed waits until n3 has caught up and reports in its readiness and log that it is sealed.
+// requireSealed waits until n3 has caught up and reports in its readiness and log that it is
+// sealed.
 func requireSealed(t *testing.T, l *launcher, name string) {
 	t.Helper()
 	var r wire.Readiness

@@ -98,7 +98,8 @@ func (f *flow) finish() (holes int) {
 	return holes
 }
 
-// isTLS reports whether the data begins with a TLS handshake or alert record (RFC 8446, section 5.1).
+// isTLS reports whether the data begins with a TLS handshake or alert record (RFC 8446, section
+// 5.1).
 func (f *flow) isTLS() bool {
 	beginsWithRecord := len(f.begin) > 2 && (f.begin[0] == 22 || f.begin[0] == 21) && f.begin[1] == 3
 	return f.stream.size == 0 || beginsWithRecord

@@ -24,8 +24,8 @@ func (l *launcherProcess) verify() string {
 	return out
 }
 
-// Deposits use up the funding account. Further requests wait with the reason insufficient-funds until
-// the account gets ether.
+// Deposits use up the funding account. Further requests wait with the reason insufficient-funds
+// until the account gets ether.
 func TestFundingAccountIsEmptyAndRefilled(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

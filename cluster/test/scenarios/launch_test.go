@@ -96,8 +96,8 @@ func (l *launcherProcess) signal(sig syscall.Signal) {
 	require.NoError(l.t, l.cmd.Process.Signal(sig))
 }
 
-// waitExit waits until the launcher stops, requires that no processes are left, and returns the exit
-// code.
+// waitExit waits until the launcher stops, requires that no processes are left, and returns the
+// exit code.
 func (l *launcherProcess) waitExit() int {
 	l.t.Helper()
 	select {

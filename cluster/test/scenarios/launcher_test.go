@@ -22,7 +22,8 @@ import (
 
 func TestNewClusterGivesEachPodItsOwnKeys(t *testing.T) {
 	t.Parallel()
-	dir := filepath.Join(t.TempDir(), "a folder") // paths with spaces must be quoted in printed commands
+	// paths with spaces must be quoted in printed commands
+	dir := filepath.Join(t.TempDir(), "a folder")
 	layouts := keystore.Layouts()
 	l := launch(t, dir, "--examples", strconv.Itoa(len(layouts))).up()
 

@@ -55,7 +55,8 @@ func TestLeaderStopsWhenItsDataFolderIsEmptied(t *testing.T) {
 	}
 }
 
-// emptyFolder deletes files until none is left. Until its ID file is deleted, a running node can create a deleted file again.
+// emptyFolder deletes files until none is left. Until its ID file is deleted, a running node can
+// create a deleted file again.
 func emptyFolder(t *testing.T, dir string) {
 	t.Helper()
 	require.EventuallyWithT(t, func(t *assert.CollectT) {

@@ -105,7 +105,8 @@ type clientRun struct {
 	out *logtest.Log
 }
 
-// prepare returns a run for this pod and this token file, in which urls replace the page's three addresses.
+// prepare returns a run for this pod and this token file, in which urls replace the page's three
+// addresses.
 func (c manualClient) prepare(ctx context.Context, t *testing.T, pod, tokenFile string, urls []string) clientRun {
 	t.Helper()
 	replacer := strings.NewReplacer(`"`+c.pod+`"`, `"`+pod+`"`, "uid-", "uid-"+pod+"-",
@@ -128,8 +129,8 @@ func (r clientRun) result() string {
 	return r.out.String() + string(file)
 }
 
-// Each client runs once for each node that it can ask first, so the killed leader is that node or another. The funding account can
-// pay only one deposit until then, so every client is waiting.
+// Each client runs once for each node that it can ask first, so the killed leader is that node or
+// another. The funding account can pay only one deposit until then, so every client is waiting.
 func TestClientsOfTheManualSurviveAKilledLeader(t *testing.T) {
 	t.Parallel()
 	l := launch(t, t.TempDir(), "--funding-eth", "40").up()

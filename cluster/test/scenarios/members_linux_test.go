@@ -34,9 +34,9 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-// statefulSetTest is five nodes that are configured as pods ks-0 to ks-4 of a StatefulSet, each with
-// its own loopback address. The first three bootstrap the cluster. The StatefulSet and its pods
-// exist only as objects in a real API server, without a kubelet.
+// statefulSetTest is five nodes that are configured as pods ks-0 to ks-4 of a StatefulSet, each
+// with its own loopback address. The first three bootstrap the cluster. The StatefulSet and its
+// pods exist only as objects in a real API server, without a kubelet.
 type statefulSetTest struct {
 	*launcher
 

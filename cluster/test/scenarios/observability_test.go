@@ -90,8 +90,8 @@ func attribute(s *tracepb.Span, key string) string {
 	return ""
 }
 
-// One trace, and one request ID in the logs, connect a client's request with the commit and with the
-// deposit transactions.
+// One trace, and one request ID in the logs, connect a client's request with the commit and with
+// the deposit transactions.
 func TestRequestIsFollowedToItsDeposits(t *testing.T) {
 	t.Parallel()
 	traces := newReceiver(t)
@@ -173,7 +173,8 @@ func requireOneTrace(t *testing.T, got map[string][]*tracepb.Span, parent string
 	}
 }
 
-// requireOneRequestID requires log lines about the request, its command and its deposits with one ID.
+// requireOneRequestID requires log lines about the request, its command and its deposits with one
+// ID.
 func requireOneRequestID(t *testing.T, l *launcher, id, trace string) {
 	t.Helper()
 	require.NotEmpty(t, id)

@@ -70,7 +70,8 @@ func TestSignerServesPools(t *testing.T) {
 	admin.requireOperations(l)
 }
 
-// requireWebhookAtEveryNode expects the leader's own refusal, because this cluster has no beacon node.
+// requireWebhookAtEveryNode expects the leader's own refusal, because this cluster has no beacon
+// node.
 func (p *signingPod) requireWebhookAtEveryNode() {
 	request := map[string]any{"validatorIndex": "9", "validatorPubkey": p.keys[0], "nodeOperatorId": 12}
 	for _, node := range p.file.Nodes {
@@ -120,7 +121,8 @@ func (p *signingPod) requireShares() {
 	}
 	require.Contains(t, second.refused(0, moved, duties.Registration(moved, local.WithdrawalAddress), http.StatusPreconditionFailed),
 		"fee recipient")
-	second.refused(0, moved, chain.Block(chain.Slot(time.Now())+chain.SlotsPerEpoch, 0), http.StatusPreconditionFailed) // too early
+	// too early
+	second.refused(0, moved, chain.Block(chain.Slot(time.Now())+chain.SlotsPerEpoch, 0), http.StatusPreconditionFailed)
 	client := second.client(1)
 	defer client.Close()
 	_, err := client.Sign(t.Context(), moved, duties.Registration(moved, poolRecipient))
@@ -133,8 +135,9 @@ func (p *signingPod) requireShares() {
 	p.requireRepeatsCount(first, up)
 }
 
-// requireRepeatsCount lets a new pod at each node ask only for attestations that the first pod had signed. A follower answers
-// those alone, and the leader must still learn that the pod works. The pod is then released.
+// requireRepeatsCount lets a new pod at each node ask only for attestations that the first pod had
+// signed. A follower answers those alone, and the leader must still learn that the pod works. The
+// pod is then released.
 func (p *signingPod) requireRepeatsCount(first *signingPod, up wire.PoolPodReport) {
 	chain := p.file.Beacon
 	for node := range 3 {
@@ -201,7 +204,8 @@ func (p *signingPod) requireOperations(l *launcher) {
 		_, list := ask(t, http.MethodGet, node.Signer+"/api/v1/eth2/publicKeys", p.file.AdminTokenFile, asJSON, nil)
 		require.Contains(t, string(list), d.Pubkey)
 	}
-	// One of the three is the leader. Whatever was signed has its record, although the node that signed it is killed next.
+	// One of the three is the leader. Whatever was signed has its record, although the node that
+	// signed it is killed next.
 	for i := range p.file.Nodes {
 		l.stopNode(t, i, syscall.SIGKILL)
 		target := p.file.Nodes[(i+1)%3].Signer + "/api/v1/eth2/sign/" + d.Pubkey

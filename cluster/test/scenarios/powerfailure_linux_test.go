@@ -32,7 +32,8 @@ func TestPowerFailureOnAllNodesLosesNothingAcknowledged(t *testing.T) {
 	chain := pod.file.Beacon
 	slot := chain.Slot(time.Now())
 
-	// Any two disks must be enough, so one node returns late: first the leader, then each of its followers.
+	// Any two disks must be enough, so one node returns late: first the leader, then each of its
+	// followers.
 	for cut := range 3 {
 		leader, err := l.AwaitLeader(t.Context())
 		require.NoError(t, err)
@@ -81,7 +82,8 @@ func (l *launcher) cutPower(t *testing.T, disks []*faults.LoopDisk) {
 	}
 }
 
-// awaitDecision repeats a request for the pod's first key until the node signs it, or refuses it for good.
+// awaitDecision repeats a request for the pod's first key until the node signs it, or refuses it
+// for good.
 func (p *signingPod) awaitDecision(node int, request []byte) (refusal error) {
 	p.t.Helper()
 	signer := p.client(node)
@@ -97,7 +99,8 @@ func (p *signingPod) awaitDecision(node int, request []byte) (refusal error) {
 	return refusal
 }
 
-// keepCreatingTokens returns after the first token, and creates more in the background. stop returns the IDs of the acknowledged ones.
+// keepCreatingTokens returns after the first token, and creates more in the background. stop
+// returns the IDs of the acknowledged ones.
 func keepCreatingTokens(t *testing.T, admin *client.Client) (stop func() []string) {
 	t.Helper()
 	const maxAttempts = 100

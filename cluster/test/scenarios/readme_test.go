@@ -16,7 +16,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-// TestReadmeExample runs the README's example with installed programs in an empty folder, and compares its output with the page.
+// TestReadmeExample runs the README's example with installed programs in an empty folder, and
+// compares its output with the page.
 func TestReadmeExample(t *testing.T) {
 	t.Parallel()
 	example := printedCommands(t, regexp.MustCompile(`(?s)\n### Kill the leader\n.*?\n#`).FindString(readPage(t, "README.md")))
@@ -87,7 +88,8 @@ func readPage(t *testing.T, path string) string {
 	return readText(t, filepath.Join(root, path))
 }
 
-// installed returns the commands that prepare a shell of runInOneShell, with both programs in its PATH.
+// installed returns the commands that prepare a shell of runInOneShell, with both programs in its
+// PATH.
 func installed(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()

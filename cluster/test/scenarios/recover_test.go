@@ -38,8 +38,8 @@ func (l *launcher) awaitVoters(t *testing.T, want int) (c wire.Cluster) {
 	return c
 }
 
-// TestQuorumIsLostAndRecovered runs the runbook's commands for a lost quorum: two of three disks are
-// lost, the remaining node becomes the only member, and the others join under new IDs. Then it
+// TestQuorumIsLostAndRecovered runs the runbook's commands for a lost quorum: two of three disks
+// are lost, the remaining node becomes the only member, and the others join under new IDs. Then it
 // changes members manually.
 func TestQuorumIsLostAndRecovered(t *testing.T) {
 	t.Parallel()

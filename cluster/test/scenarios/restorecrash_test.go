@@ -33,9 +33,9 @@ type restoreTest struct {
 
 const laterProject = "later"
 
-// TestRestoreSurvivesItsLeaders stops leaders while they stage the parts of a backup, and before and
-// after the final command. Either all members have the restored state or none. Staged parts of an
-// interrupted restore are dropped, and the restore can be repeated.
+// TestRestoreSurvivesItsLeaders stops leaders while they stage the parts of a backup, and before
+// and after the final command. Either all members have the restored state or none. Staged parts of
+// an interrupted restore are dropped, and the restore can be repeated.
 func TestRestoreSurvivesItsLeaders(t *testing.T) {
 	t.Parallel()
 	d := &restoreTest{t: t, points: failpoint.Folder(t.TempDir()), file: filepath.Join(t.TempDir(), "state.ksbackup")}

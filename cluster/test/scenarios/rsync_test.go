@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubetest"
 )
 
-// TestCloudThroughRsync follows docs/clouds/emco.md with three nodes and kubectl. rsync and monitor are fakes.
+// TestCloudThroughRsync follows docs/clouds/emco.md with three nodes and kubectl. rsync and monitor
+// are fakes.
 func TestCloudThroughRsync(t *testing.T) {
 	t.Parallel()
 	d := &cloudTest{t: t, files: t.TempDir(), launcher: newLauncher(t, 3)}

@@ -64,8 +64,8 @@ func (d *runbookTest) allocate(t *testing.T, pod string, keys int) {
 	require.Eventually(t, func() bool { status, _ := d.requestKeys(t, pod, keys); return status == http.StatusOK }, 2*patience, pollTime)
 }
 
-// TestRunbook runs the runbook's commands for keys, members and backups. TestQuorumIsLostAndRecovered
-// covers the lost quorum.
+// TestRunbook runs the runbook's commands for keys, members and backups.
+// TestQuorumIsLostAndRecovered covers the lost quorum.
 func TestRunbook(t *testing.T) {
 	t.Parallel()
 	d := newRunbookTest(t)
@@ -146,7 +146,8 @@ func (d *runbookTest) backupAndRestore(t *testing.T) {
 	require.Contains(t, d.verifyAuditFiles(t, "--head", strings.TrimSpace(discarded)), "note: restore 1, by admin")
 }
 
-// verifyAuditFiles waits until the file of each node is complete and verifies. Files outlive data folders.
+// verifyAuditFiles waits until the file of each node is complete and verifies. Files outlive data
+// folders.
 func (d *runbookTest) verifyAuditFiles(t *testing.T, flags ...string) (out string) {
 	t.Helper()
 	for i := range initialMembers {
@@ -163,7 +164,8 @@ func (d *runbookTest) verifyAuditFiles(t *testing.T, flags ...string) (out strin
 func (d *runbookTest) confirmRestore(t *testing.T) {
 	t.Helper()
 	var out string
-	// The search for deposits derives thousands of keys, so its duration depends on the processor. It must only keep advancing.
+	// The search for deposits derives thousands of keys, so its duration depends on the processor.
+	// It must only keep advancing.
 	for !strings.Contains(out, "ready to confirm: ") {
 		before := out
 		require.Eventually(t, func() bool {

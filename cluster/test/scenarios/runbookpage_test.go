@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// runbook has the commands in the indented blocks of docs/runbook.md and of the pages on operations and restores, by
-// section. It records which ones ran, so that tests can require all of them.
+// runbook has the commands in the indented blocks of docs/runbook.md and of the pages on operations
+// and restores, by section. It records which ones ran, so that tests can require all of them.
 type runbook struct {
 	commands map[string][]string
 	ran      map[string]bool

@@ -87,7 +87,8 @@ func newSecretSearch(t *testing.T) *secretSearch {
 	l := newLauncher(t, 3, withTLS, func(o *local.NodesOptions) { o.Output = &printed })
 	temporary := l.Path("temporary")
 	require.NoError(t, os.Mkdir(temporary, 0o700))
-	l.Env = []string{"TMPDIR=" + temporary, "GOTRACEBACK=crash", "OTEL_BSP_SCHEDULE_DELAY=200"} // aborted nodes print all stacks
+	// aborted nodes print all stacks
+	l.Env = []string{"TMPDIR=" + temporary, "GOTRACEBACK=crash", "OTEL_BSP_SCHEDULE_DELAY=200"}
 	l.Flags = func(int) []string {
 		return []string{
 			"--seal", "passphrase:" + l.Path("passphrase"), "--seal", "file:" + l.Path("next-kek"),
@@ -145,7 +146,8 @@ func (r *secretSearch) mustRun(name string, args ...string) string {
 	return out
 }
 
-// markers are sent unencrypted to every port, and must be found there to prove that the search works.
+// markers are sent unencrypted to every port, and must be found there to prove that the search
+// works.
 func (r *secretSearch) markers() (list []secret) {
 	for _, port := range r.ports() {
 		list = append(list, secretText("control: marker of "+strconv.Itoa(port), marker(port)))

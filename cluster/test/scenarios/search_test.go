@@ -81,8 +81,8 @@ func (s secret) foundIn(content []byte) bool {
 	return len(newSearcher([]secret{s}).search(content)) > 0
 }
 
-// searcher searches for thousands of forms in one pass. A bit set of their first four bytes excludes
-// almost every position quickly.
+// searcher searches for thousands of forms in one pass. A bit set of their first four bytes
+// excludes almost every position quickly.
 type searcher struct {
 	prefixes [1 << 20 / 64]uint64
 	forms    map[uint32][]form
@@ -286,7 +286,8 @@ func TestSearchFindsSecretsInFilesAndProcesses(t *testing.T) {
 	dir := t.TempDir()
 	text := hex.EncodeToString(exampleSecret())
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "data", "snapshots"), 0o700))
-	large := append(make([]byte, 1<<20-10), exampleSecret()...) // the secret is split between two reads
+	// the secret is split between two reads
+	large := append(make([]byte, 1<<20-10), exampleSecret()...)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "data", "snapshots", "state.bin"), large, 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "log"), []byte("level=DEBUG token="+text+"\n"), 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "innocent"), []byte("nothing"), 0o600))

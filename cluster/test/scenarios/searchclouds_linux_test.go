@@ -122,7 +122,8 @@ func keySecrets(t *testing.T, name string, text []byte) []secret {
 	case *ecdsa.PrivateKey:
 		scalar, err := key.Bytes()
 		require.NoError(t, err)
-		return []secret{secretBytes(name, scalar), secretText(name+" as PEM", lines[2][:24])} // the public key follows
+		// the public key follows
+		return []secret{secretBytes(name, scalar), secretText(name+" as PEM", lines[2][:24])}
 	case ed25519.PrivateKey:
 		// All such keys have the same first 24 characters.
 		return []secret{secretBytes(name, key.Seed()), secretText(name+" as PEM", lines[1][24:])}

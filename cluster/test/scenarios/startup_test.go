@@ -12,7 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Each command and each pod's proxy initializes all packages of the program, also those that only a server needs.
+// Each command and each pod's proxy initializes all packages of the program, also those that only a
+// server needs.
 func TestPackagesAllocateLittleAtStartup(t *testing.T) {
 	t.Parallel()
 	const maxBytes = 2 << 20

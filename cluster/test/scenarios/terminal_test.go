@@ -82,7 +82,8 @@ func TestNewUserInATerminal(t *testing.T) {
 	show := "keysteward keys show " + user.shows(`(0x\w{10})… +held`)
 	user.press(show, "Enter")
 	user.shows(`keystores of 2 keys were downloaded for\s+default/validator-0`)
-	user.press("clear; "+show+" | head -n 12", "Enter") // The events have pushed the beginning off the screen.
+	// The events have pushed the beginning off the screen.
+	user.press("clear; "+show+" | head -n 12", "Enter")
 	user.shows(`holder +default/validator-0`)
 	requireCompletion(t, l, user.shows(`0x\w{96}`))
 

@@ -38,9 +38,10 @@ const (
 // timeToGenesis must cover steps 2 to 4 on a busy machine.
 const timeToGenesis = 90 * time.Second
 
-// TestRunATestNetwork runs the keysteward commands of docs/start/test-network.md as they are printed, except for the login, and
-// compares their output with the page. There is no Kubernetes: helm only renders the charts, and real processes take the place of
-// the pods. The execution client is real. The beacon node and the validator clients are simulated.
+// TestRunATestNetwork runs the keysteward commands of docs/start/test-network.md as they are
+// printed, except for the login, and compares their output with the page. There is no Kubernetes:
+// helm only renders the charts, and real processes take the place of the pods. The execution client
+// is real. The beacon node and the validator clients are simulated.
 func TestRunATestNetwork(t *testing.T) {
 	t.Parallel()
 	n := newTestNetwork(t)
@@ -114,7 +115,8 @@ func (n *testNetwork) writeValues(poolKeys int) {
 	}
 }
 
-// startChain starts a network whose genesis state has the reader's deposits, and after them those of another team.
+// startChain starts a network whose genesis state has the reader's deposits, and after them those
+// of another team.
 func (n *testNetwork) startChain() {
 	t := n.t
 	n.nodes = newLauncher(t, 3, func(o *local.NodesOptions) { o.WithoutSigner = true }).Nodes
@@ -174,7 +176,8 @@ func (n *testNetwork) run(command printedCommand) {
 		require.Contains(n.t, n.must(render), "http://beacon.ethereum.svc:3500")
 		n.startServers()
 	case begins("helm install main "):
-		rendered := n.must(render + " --set keysteward.caFrom=") // Only an installation can read that Secret.
+		// Only an installation can read that Secret.
+		rendered := n.must(render + " --set keysteward.caFrom=")
 		require.Contains(n.t, rendered, "--chain-config-file=/network/config.yaml")
 		n.startPods()
 	case begins("helm uninstall main "):
@@ -189,7 +192,8 @@ func (n *testNetwork) run(command printedCommand) {
 	}
 }
 
-// startServers gives the nodes nothing about the network but its beacon node, as the chart does. They keep the default quarantine.
+// startServers gives the nodes nothing about the network but its beacon node, as the chart does.
+// They keep the default quarantine.
 func (n *testNetwork) startServers() {
 	n.nodes.UseChain(local.ClusterChain{RPC: n.nodes.Chain().RPC})
 	n.nodes.Flags = func(i int) []string {
@@ -226,7 +230,8 @@ func (n *testNetwork) pollKeys() []string {
 	return slices.Collect(maps.Keys(served))
 }
 
-// awaitServed waits until the pods serve exactly these keys. The status counts a key as shared before a proxy has asked for it.
+// awaitServed waits until the pods serve exactly these keys. The status counts a key as shared
+// before a proxy has asked for it.
 func (n *testNetwork) awaitServed(keys []string) {
 	require.EventuallyWithT(n.t, func(c *assert.CollectT) {
 		require.ElementsMatch(c, keys, n.pollKeys())

@@ -126,7 +126,8 @@ func servedCertificates(t *testing.T, l *launcherProcess) (serials []string) {
 	return serials
 }
 
-// requireCertificatesReloaded replaces all certificates, and waits until the running nodes use them.
+// requireCertificatesReloaded replaces all certificates, and waits until the running nodes use
+// them.
 func requireCertificatesReloaded(t *testing.T, l *launcherProcess) {
 	t.Helper()
 	before := servedCertificates(t, l)

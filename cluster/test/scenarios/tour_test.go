@@ -19,8 +19,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-// firstTerminal starts `make run` with the programs that other tests have built. `make chaos` is only a dry run, because the
-// package chaos has a run of its own.
+// firstTerminal starts `make run` with the programs that other tests have built. `make chaos` is
+// only a dry run, because the package chaos has a run of its own.
 const firstTerminal = strictShell + `
 make() {
 	if [[ $1 == chaos ]]; then set -- --dry-run "$@"; fi
@@ -51,7 +51,8 @@ done
 // reloadWebPage fails if the tour has killed the node whose web page the reader has open.
 const reloadWebPage = `curl -sf -H 'Accept: text/html' --oauth2-bearer "$(cat .local/tokens/admin)" -o /dev/null "$follower/"`
 
-// finishTour stops all processes, as the tour's last step says. A background job ignores the signal of Ctrl-C, so it gets SIGTERM.
+// finishTour stops all processes, as the tour's last step says. A background job ignores the signal
+// of Ctrl-C, so it gets SIGTERM.
 const finishTour = `
 make kubernetes-down
 kill "$(sed -n 's/.*Restart it: kill .* //p' run.log | tail -1)"
@@ -68,9 +69,10 @@ keysteward clouds terminate shop blog --wait
 keysteward clouds delete shop blog
 `
 
-// TestTour runs the numbered steps of docs/start/getting-started.md and the page on the HTTP API, and compares their output with the
-// pages. Then it runs the steps again in the same folder, where the Kubernetes cluster is new, and the cloud of the API's page is still
-// live. Only the second run ends with the clean-up.
+// TestTour runs the numbered steps of docs/start/getting-started.md and the page on the HTTP API,
+// and compares their output with the pages. Then it runs the steps again in the same folder, where
+// the Kubernetes cluster is new, and the cloud of the API's page is still live. Only the second run
+// ends with the clean-up.
 func TestTour(t *testing.T) {
 	t.Parallel()
 	root, err := programs.Root()
@@ -94,7 +96,8 @@ func TestTour(t *testing.T) {
 	requirePrinted(t, linkedClone(t, root), commands)
 }
 
-// printedCommand is a command of a page, with the lines that it must print in this order. In these, "…" stands for any text.
+// printedCommand is a command of a page, with the lines that it must print in this order. In these,
+// "…" stands for any text.
 type printedCommand struct {
 	text   string
 	output []string
@@ -131,7 +134,8 @@ func printedCommands(t *testing.T, page string) (commands []printedCommand) {
 	return commands
 }
 
-// linkedClone returns a folder that looks like a built clone, so that the tour leaves the developer's own .local alone.
+// linkedClone returns a folder that looks like a built clone, so that the tour leaves the
+// developer's own .local alone.
 func linkedClone(t *testing.T, root string) string {
 	t.Helper()
 	for _, tool := range []string{"etcd", "kube-apiserver", "kube-controller-manager", "kubectl"} {
@@ -148,8 +152,8 @@ func linkedClone(t *testing.T, root string) string {
 	return dir
 }
 
-// runInOneShell returns the output of each command. The shell has its own namespaces, so the printed ports are free, `kill` reaches
-// only its own processes, and all of them end with it.
+// runInOneShell returns the output of each command. The shell has its own namespaces, so the
+// printed ports are free, `kill` reaches only its own processes, and all of them end with it.
 func runInOneShell(t *testing.T, dir string, commands []printedCommand) []string {
 	t.Helper()
 	const separator = "--- end of command ---"

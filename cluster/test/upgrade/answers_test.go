@@ -29,8 +29,8 @@ var paged = []string{"/v1/keys", "/v1/deposits", "/v1/audit"}
 // parts are the subresources of a logical cloud.
 var parts = []string{"cluster-references", "user-permissions", "cluster-quotas", "kv-pairs", "status"}
 
-// readAll reads every list of a cluster from one node, with stale reads where possible, because each
-// node must have the same data.
+// readAll reads every list of a cluster from one node, with stale reads where possible, because
+// each node must have the same data.
 func readAll(t *testing.T, api, tokenFile string) answers {
 	t.Helper()
 	a := answers{}
@@ -119,8 +119,8 @@ func get(t *testing.T, url, tokenFile string) (answer any) {
 	return answer
 }
 
-// missing returns the differences between two answers. The new answer can have more fields, and more
-// elements at the end of lists whose path matches grows. Paths that match except are ignored.
+// missing returns the differences between two answers. The new answer can have more fields, and
+// more elements at the end of lists whose path matches grows. Paths that match except are ignored.
 func missing(before, now any, place string, grows *regexp.Regexp, except ...*regexp.Regexp) (differences []string) {
 	if slices.ContainsFunc(except, func(e *regexp.Regexp) bool { return e.MatchString(place) }) {
 		return nil

@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// window is the compression window in bytes. It is large enough to find the data that all three nodes
-// have, which is most of it.
+// window is the compression window in bytes. It is large enough to find the data that all three
+// nodes have, which is most of it.
 const window = 64 << 20
 
 // unpack extracts an archive into a folder.

@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// These are the numbers of the imported keys that the recorded cluster blocked between its first backup and the restore of it.
+// These are the numbers of the imported keys that the recorded cluster blocked between its first
+// backup and the restore of it.
 const (
 	retiredAfterBackup byte = 11 + iota
 	exportedAfterBackup
@@ -27,7 +28,8 @@ func numberedSecret(t *testing.T, number byte) *validator.SecretKey {
 	return secret
 }
 
-// requireCarriedBlocks requires that the keys which a restore of the released version kept blocked are still out of use.
+// requireCarriedBlocks requires that the keys which a restore of the released version kept blocked
+// are still out of use.
 func (c *cluster) requireCarriedBlocks() {
 	t := c.t
 	t.Helper()
@@ -44,7 +46,8 @@ func (c *cluster) requireCarriedBlocks() {
 	}
 }
 
-// requireHeldPayments requires that the hold which a restore of the released version left still stops the funding account.
+// requireHeldPayments requires that the hold which a restore of the released version left still
+// stops the funding account.
 func (c *cluster) requireHeldPayments() {
 	c.t.Helper()
 	restore, err := c.client.Restore(c.t.Context())

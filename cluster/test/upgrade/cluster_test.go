@@ -29,8 +29,8 @@ import (
 type release struct {
 	commit string
 	level  int // its highest feature level
-	// ports are the first digits of the ports in its data. They are outside the ranges that other tests
-	// (cluster/local) and operating systems choose from.
+	// ports are the first digits of the ports in its data. They are outside the ranges that other
+	// tests (cluster/local) and operating systems choose from.
 	ports string
 }
 
@@ -71,7 +71,8 @@ func forEachRelease(t *testing.T, test func(*testing.T, release)) {
 
 var allReleases = flag.Bool("all-releases", false, "run the programs of all releases, not only of the first and the last two")
 
-// releasesToRun returns the releases whose programs are built and run. The data of all releases is always opened.
+// releasesToRun returns the releases whose programs are built and run. The data of all releases is
+// always opened.
 func releasesToRun() []release {
 	if *allReleases {
 		return releases
@@ -100,7 +101,8 @@ const (
 const (
 	members  = 3
 	patience = 2 * time.Minute // enough for a busy machine
-	// searchTime limits the search for deposits, which derives thousands of keys for each restore in a cluster's past.
+	// searchTime limits the search for deposits, which derives thousands of keys for each restore
+	// in a cluster's past.
 	searchTime = 10 * time.Minute
 )
 
@@ -151,7 +153,8 @@ func (c *cluster) startChain() {
 	if c.from.hasPools() {
 		config.Faucet = customerAccount()
 	}
-	// Processes that another test is just starting can still hold the port after that test closed it.
+	// Processes that another test is just starting can still hold the port after that test closed
+	// it.
 	require.Eventually(t, func() bool {
 		var err error
 		c.chain, err = devchain.Start(t.Context(), config)
@@ -223,7 +226,8 @@ func allocate(ctx context.Context, c *client.Client, pod string, n int64) (*wire
 	}
 }
 
-// allocateRemote gives a pod one key with the remote signer, and returns the key and the pod's client.
+// allocateRemote gives a pod one key with the remote signer, and returns the key and the pod's
+// client.
 func allocateRemote(t *testing.T, nodes *local.Nodes, c *client.Client, pod string) (string, *duties.Client) {
 	t.Helper()
 	a, err := c.AllocateToSigner(t.Context(), client.AllocateOptions{Namespace: "upgrade", Pod: pod, PodUID: pod + "-uid", Keys: 1}, nil)

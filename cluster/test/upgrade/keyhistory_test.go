@@ -12,14 +12,16 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// These name the imported key that the recorded cluster retired while a pod had its keystore, its last pool, and that pod.
+// These name the imported key that the recorded cluster retired while a pod had its keystore, its
+// last pool, and that pod.
 const (
 	retiredInPod byte = 21
 	lastPool          = "last"
 	keystorePod       = "kept-keystore"
 )
 
-// requireKeyHistory requires that the retired key still knows its pod and its pool: it returns to that pool, and is paused.
+// requireKeyHistory requires that the retired key still knows its pod and its pool: it returns to
+// that pool, and is paused.
 func (c *cluster) requireKeyHistory() {
 	t := c.t
 	t.Helper()

@@ -32,7 +32,8 @@ const sharedKeys = 3
 // firstBatch names the first keys that the pool customer offered.
 var firstBatch = wire.OfferRequest{ID: "first", Count: 6}
 
-// customerKey pays for offered keys. Its account is in the genesis block of recorded chains, so it must not change.
+// customerKey pays for offered keys. Its account is in the genesis block of recorded chains, so it
+// must not change.
 func customerKey() *ecdsa.PrivateKey {
 	return crypto.ToECDSAUnsafe(crypto.Keccak256([]byte("the customer of the upgrade tests")))
 }
@@ -60,7 +61,8 @@ func offer(t *testing.T, c *client.Client, request wire.OfferRequest) (batch []w
 	return batch
 }
 
-// signWithSharedKey lets a pod join the pool shared, and waits until it has all keys and gets a signature.
+// signWithSharedKey lets a pod join the pool shared, and waits until it has all keys and gets a
+// signature.
 func signWithSharedKey(t *testing.T, nodes *local.Nodes) (keys []string) {
 	t.Helper()
 	const pod = "sharing"
@@ -126,7 +128,8 @@ func (c *cluster) requirePauses() {
 	require.ElementsMatch(t, []string{"remote-paused-key", "remote-paused-pod", "remote-shrunk"}, paused)
 }
 
-// requireTokenLimits requires that the recorded tokens of a pool and of a pod are valid, and only for these.
+// requireTokenLimits requires that the recorded tokens of a pool and of a pod are valid, and only
+// for these.
 func (c *cluster) requireTokenLimits() {
 	t := c.t
 	t.Helper()

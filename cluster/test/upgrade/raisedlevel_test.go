@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// For a release with the present level, this tests only that its restore survives a crash of all nodes.
+// For a release with the present level, this tests only that its restore survives a crash of all
+// nodes.
 //
 //nolint:paralleltest // it needs the ports of TestReleasedBackupIsRestored
 func TestLevelIsRaisedDuringARestore(t *testing.T) {

@@ -90,7 +90,8 @@ type recording struct {
 	program string
 }
 
-// offerSignIn names a provider, without which a cloud can have no identities. The provider does not run.
+// offerSignIn names a provider, without which a cloud can have no identities. The provider does not
+// run.
 func (r *recording) offerSignIn() {
 	r.t.Helper()
 	roles := filepath.Join(r.t.TempDir(), "roles")
@@ -101,8 +102,9 @@ func (r *recording) offerSignIn() {
 	}
 }
 
-// awaitIdle waits until the state no longer changes: every deposit is final, the cloud waits for Kubernetes,
-// the pod of the shared pool is silent, and all members have announced their key-encryption keys.
+// awaitIdle waits until the state no longer changes: every deposit is final, the cloud waits for
+// Kubernetes, the pod of the shared pool is silent, and all members have announced their
+// key-encryption keys.
 func (r *recording) awaitIdle() {
 	r.t.Helper()
 	r.await("no pending work", func() bool {
@@ -336,8 +338,8 @@ func (r *recording) createCloud(cloud, cluster string) {
 	require.NoError(t, err)
 }
 
-// writeSnapshot makes one node write a snapshot and truncate its log. This needs failpoints, because
-// there are too few entries. The other nodes keep the whole log.
+// writeSnapshot makes one node write a snapshot and truncate its log. This needs failpoints,
+// because there are too few entries. The other nodes keep the whole log.
 func (r *recording) writeSnapshot() {
 	t := r.t
 	t.Helper()

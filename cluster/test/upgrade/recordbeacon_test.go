@@ -20,8 +20,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// useBeaconNode gives the nodes a beacon node for a while. That leaves a key with changed withdrawal credentials and a submitted
-// exit, and a funding account that was resumed after an unknown fork.
+// useBeaconNode gives the nodes a beacon node for a while. That leaves a key with changed
+// withdrawal credentials and a submitted exit, and a funding account that was resumed after an
+// unknown fork.
 func (r *recording) useBeaconNode() {
 	t := r.t
 	t.Helper()
@@ -62,7 +63,8 @@ func (r *recording) awaitKey(what string, pubkey validator.PublicKey, done func(
 	})
 }
 
-// startBeaconNode starts a node that has one active validator, and runs an unknown fork. It accepts exits, and never includes them.
+// startBeaconNode starts a node that has one active validator, and runs an unknown fork. It accepts
+// exits, and never includes them.
 func (r *recording) startBeaconNode(pubkey validator.PublicKey, credentials validator.Credentials) *beacontest.Node {
 	chain := r.nodes.Beacon()
 	node := beacontest.Start(r.t, validator.Network{

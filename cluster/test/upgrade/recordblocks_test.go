@@ -14,8 +14,9 @@ import (
 // blockedPool keeps these keys from the pods of other pools.
 const blockedPool = "blocked"
 
-// restoreOverBlocks blocks keys and revokes grants after a backup, and restores that backup. It comes before the recorded
-// backup, which therefore has the disputes, and the pauses that stand in for the blocks.
+// restoreOverBlocks blocks keys and revokes grants after a backup, and restores that backup. It
+// comes before the recorded backup, which therefore has the disputes, and the pauses that stand in
+// for the blocks.
 func (r *recording) restoreOverBlocks() {
 	t := r.t
 	t.Helper()

@@ -4,7 +4,8 @@ package upgrade
 
 import "github.com/stretchr/testify/require"
 
-// retireInPod moves an imported key through three pools, and retires it while a pod has its keystore.
+// retireInPod moves an imported key through three pools, and retires it while a pod has its
+// keystore.
 func (r *recording) retireInPod() {
 	r.t.Helper()
 	pubkey := r.importFree(retiredInPod)

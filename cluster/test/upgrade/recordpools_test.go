@@ -70,7 +70,8 @@ func (r *recording) allocateDespitePause(pool, pod string, n int) {
 	require.NoError(r.t, err)
 }
 
-// createOffers leaves one offered key each held, free, front-run and retired, and two without a deposit.
+// createOffers leaves one offered key each held, free, front-run and retired, and two without a
+// deposit.
 func (r *recording) createOffers() {
 	t := r.t
 	t.Helper()
@@ -86,9 +87,9 @@ func (r *recording) createOffers() {
 	require.NoError(t, err)
 }
 
-// restoreOverOffers offers keys that the backup does not have, restores it again, and confirms that all offered keys are
-// known. A new cluster would not know these keys, so they must come after the answers that its restore is compared with.
-// Payments stay held.
+// restoreOverOffers offers keys that the backup does not have, restores it again, and confirms that
+// all offered keys are known. A new cluster would not know these keys, so they must come after the
+// answers that its restore is compared with. Payments stay held.
 func (r *recording) restoreOverOffers() {
 	r.t.Helper()
 	require.NoError(r.t, r.client.Pool("customer").CompleteRegistration(r.t.Context()))
@@ -182,7 +183,8 @@ func (r *recording) createPoolTokens(suffix string) {
 	}
 }
 
-// createSafeguards creates a pool that bans keystores and has groups and graffiti, and an exit that counts toward the daily limit.
+// createSafeguards creates a pool that bans keystores and has groups and graffiti, and an exit that
+// counts toward the daily limit.
 func (r *recording) createSafeguards() {
 	r.t.Helper()
 	guarded := externalPool()

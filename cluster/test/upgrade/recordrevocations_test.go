@@ -13,7 +13,8 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-// createBuilders creates a pool with every setting for bids, and one whose list of builders is empty.
+// createBuilders creates a pool with every setting for bids, and one whose list of builders is
+// empty.
 func (r *recording) createBuilders() {
 	r.t.Helper()
 	bidding := externalPool()
@@ -29,7 +30,8 @@ func (r *recording) createBuilders() {
 	r.putPool("gossip", gossip)
 }
 
-// createSuspensions leaves one person suspended by her address, and one by her subject. A third suspension is lifted.
+// createSuspensions leaves one person suspended by her address, and one by her subject. A third
+// suspension is lifted.
 func (r *recording) createSuspensions() {
 	r.t.Helper()
 	lifted := wire.Person{Email: "lifted@example.org"}
@@ -70,8 +72,9 @@ func (r *recording) grant() (revoke func()) {
 	}
 }
 
-// narrowCloud takes back a permission that the backup has, so that the next restore disputes the cloud. A new cluster would
-// not know that, so it must come after the answers that its restore is compared with.
+// narrowCloud takes back a permission that the backup has, so that the next restore disputes the
+// cloud. A new cluster would not know that, so it must come after the answers that its restore is
+// compared with.
 func (r *recording) narrowCloud() {
 	t := r.t
 	t.Helper()

@@ -24,9 +24,11 @@ import (
 )
 
 var (
-	// growingLists match lists that get new elements while a cluster runs, or when it raises its feature level.
+	// growingLists match lists that get new elements while a cluster runs, or when it raises its
+	// feature level.
 	growingLists = regexp.MustCompile(`^\./v1/(audit\.records|seal\.keys\[\d+\]\.nodes|restore\.disputes\[\d+\]\.details)$`)
-	// runtimeValues match values that change with every start, with time or with new blocks, or that only the leader knows.
+	// runtimeValues match values that change with every start, with time or with new blocks, or
+	// that only the leader knows.
 	runtimeValues = regexp.MustCompile(`\.(appliedIndex|ageMs|leaseEndsInMs|recipient|leader|lag|api|depositEvents)$` +
 		`|^\./v1/pools\.pools\[\d+\]\.(keysLackingCopies|unservedKeys|pods\[\d+\]\.results)$` +
 		`|^\./v1/(audit\.head|cluster\.(term|featureLevel)|cluster\.nodes\[\d\]\.(sealed|silent)|deposits\.funds|seal\.node)$`)
@@ -83,7 +85,8 @@ func TestReleasedFoldersOpen(t *testing.T) {
 	})
 }
 
-// requireSigningHistory requires that the key refuses a slot of the recorded time, and signs a present one.
+// requireSigningHistory requires that the key refuses a slot of the recorded time, and signs a
+// present one.
 func (c *cluster) requireSigningHistory() {
 	c.t.Helper()
 	key, signer := allocateRemote(c.t, c.nodes, c.client, "remote")
@@ -110,8 +113,8 @@ func restoreReleasedBackup(t *testing.T, from release) {
 	require.NoError(t, err)
 	c.must("restore", from.file(backupFile), "--replace-cluster", empty.ClusterID, "--yes")
 	c.confirmRestore()
-	// Members, clouds' keys, and values that depend on the time of the restore differ. The recorded leader can still have shown
-	// why deposits waited before they were resumed.
+	// Members, clouds' keys, and values that depend on the time of the restore differ. The recorded
+	// leader can still have shown why deposits waited before they were resumed.
 	others := regexp.MustCompile(`^\./v1/(cluster|seal|restore|audit)\.|\.(fence|since|time|revision|generation|requestName|commonName)$` +
 		`|\.(instance|statusctxid|resources\[\d\]\.name)$|^\./v1/deposits\.waiting$`)
 	restored := readAnswers(t, from.file(restoredFile))
@@ -132,8 +135,9 @@ func restoreReleasedBackup(t *testing.T, from release) {
 	c.requireSecrets()
 }
 
-// dropPausesFromAfterTheBackup removes the pauses of keys whose keystores left the cluster after the backup. The release restored
-// the backup over that cluster, but an empty one cannot know of them.
+// dropPausesFromAfterTheBackup removes the pauses of keys whose keystores left the cluster after
+// the backup. The release restored the backup over that cluster, but an empty one cannot know of
+// them.
 func dropPausesFromAfterTheBackup(a answers) {
 	isLater := func(pause any) bool { return strings.Contains(fmt.Sprint(pause), "/after-the-backup ") }
 	if answer, has := a["/v1/signing/pauses"].(map[string]any); has {
@@ -157,7 +161,8 @@ func openReleased(t *testing.T, from release, without ...string) *cluster {
 	for _, name := range without {
 		require.NoError(t, os.RemoveAll(filepath.Join(dir, name)))
 	}
-	if len(without) == members { // new members can use other ports, so that both tests can run concurrently
+	if len(without) == members {
+		// new members can use other ports, so that both tests can run concurrently
 		file := filepath.Join(dir, "launcher.json")
 		launcher, err := os.ReadFile(file)
 		require.NoError(t, err)
@@ -190,12 +195,14 @@ func history(t *testing.T, a answers) []any {
 	return nil
 }
 
-// requireSameAnswers waits until a node's answers contain those of the released version, except for paths that match except.
+// requireSameAnswers waits until a node's answers contain those of the released version, except for
+// paths that match except.
 func (c *cluster) requireSameAnswers(api string, before answers, except ...*regexp.Regexp) {
 	t := c.t
 	t.Helper()
 	var differences []string
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); { // members announce their keys and addresses after the start
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); {
+		// members announce their keys and addresses after the start
 		now := readAll(t, api, c.nodes.AdminToken())
 		differences = missing(map[string]any(before), map[string]any(now), "", growingLists, except...)
 		if len(differences) == 0 {
@@ -205,8 +212,8 @@ func (c *cluster) requireSameAnswers(api string, before answers, except ...*rege
 	t.Fatalf("answers of %s differ from the released version:\n%s", api, strings.Join(differences, "\n"))
 }
 
-// requireSecrets allocates all keys that pods can get as keystores. It requires that each secret matches its
-// public key, and that this needs no new deposits.
+// requireSecrets allocates all keys that pods can get as keystores. It requires that each secret
+// matches its public key, and that this needs no new deposits.
 func (c *cluster) requireSecrets() {
 	t := c.t
 	t.Helper()
@@ -267,7 +274,8 @@ func (c *cluster) resumeAll() {
 	}
 }
 
-// placeAdoptedKeys moves the keys that the restore found on the chain into the pool default, which paid for them.
+// placeAdoptedKeys moves the keys that the restore found on the chain into the pool default, which
+// paid for them.
 func (c *cluster) placeAdoptedKeys() {
 	c.t.Helper()
 	for key, err := range c.client.Keys(c.t.Context(), "") {

@@ -38,7 +38,8 @@ func (c *cluster) requireNetwork() {
 	require.Equal(c.t, c.network(), now.Network)
 }
 
-// requireRevocations requires that what a restore of the released version withheld is still disputed, and grants nothing.
+// requireRevocations requires that what a restore of the released version withheld is still
+// disputed, and grants nothing.
 func (c *cluster) requireRevocations(clouds ...string) {
 	t := c.t
 	t.Helper()

@@ -179,8 +179,8 @@ func (r *rolling) level() int {
 	return cluster.FeatureLevel
 }
 
-// makeNewVersionLead pauses the last node with the old version until another one leads. The old node
-// must then apply entries of a new leader.
+// makeNewVersionLead pauses the last node with the old version until another one leads. The old
+// node must then apply entries of a new leader.
 func (r *rolling) makeNewVersionLead(old int) {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
@@ -204,8 +204,8 @@ func (r *rolling) makeNewVersionLead(old int) {
 	require.NoError(r.t, r.nodes.AwaitReady(ctx))
 }
 
-// A rolling upgrade under load: no request fails, no pod loses keys, no key gets two deposits, and the
-// feature level is raised when the last node has the new version.
+// A rolling upgrade under load: no request fails, no pod loses keys, no key gets two deposits, and
+// the feature level is raised when the last node has the new version.
 func TestRollingUpgradeFromReleasedVersion(t *testing.T) {
 	t.Parallel()
 	forEach(t, releasesToRun(), upgradeNodeByNode)
@@ -249,7 +249,8 @@ func upgradeNodeByNode(t *testing.T, from release) {
 			r.requireRefusals()
 			r.requireSameHash()
 			r.awaitAllocations(l)
-			for _, program := range []string{from.program(t), r.newer} { // downgrade a member, and upgrade it again
+			for _, program := range []string{from.program(t), r.newer} {
+				// downgrade a member, and upgrade it again
 				r.nodes.Use(program)
 				r.restart(i)
 				r.awaitAllocations(l)
@@ -296,8 +297,8 @@ func (r *rolling) createPools() {
 	r.pools = &poolAnswers{offered: offer(t, r.client, firstBatch), shared: signWithSharedKey(t, r.nodes), pauses: paused.Pauses}
 }
 
-// usePools requires that the pools of the older version are unchanged. It also adds commands about pools to the log, which
-// members of both versions must decide alike.
+// usePools requires that the pools of the older version are unchanged. It also adds commands about
+// pools to the log, which members of both versions must decide alike.
 func (r *rolling) usePools() {
 	t := r.t
 	t.Helper()
@@ -320,7 +321,8 @@ func (r *rolling) usePools() {
 	require.NoError(t, r.client.Pool(name).Delete(t.Context()))
 }
 
-// requireDefaultPool requires that a pool can be created, and that keys without a named pool are in the pool default.
+// requireDefaultPool requires that a pool can be created, and that keys without a named pool are in
+// the pool default.
 func (r *rolling) requireDefaultPool() {
 	r.t.Helper()
 	spec := wire.PoolSpec{Namespaces: []string{"upgrade"}, Payer: "external", WithdrawalAddress: local.WithdrawalAddress}
@@ -344,23 +346,24 @@ func (r *rolling) requireDefaultPool() {
 	}
 }
 
-// causeRefusal sends a request that is refused twice. The second refusal gets no audit record of its
-// own; the next record counts it.
+// causeRefusal sends a request that is refused twice. The second refusal gets no audit record of
+// its own; the next record counts it.
 func (r *rolling) causeRefusal(detail string) {
 	r.t.Helper()
 	pod := podWithoutKeys(len(r.refusals))
 	r.refusals = append(r.refusals, fmt.Sprintf(detail, "upgrade/"+pod))
 	for range 2 {
 		err := r.client.Release(r.t.Context(), client.ReleaseOptions{Namespace: "upgrade", Pod: pod, Fence: 1})
-		require.True(r.t, err == nil || client.IsType(err, client.TypeNotFound), "%v", err) // nil after a lost answer
+		// nil after a lost answer
+		require.True(r.t, err == nil || client.IsType(err, client.TypeNotFound), "%v", err)
 	}
 }
 
 // podWithoutKeys returns the name of a pod that never has keys.
 func podWithoutKeys(i int) string { return fmt.Sprint("no-keys-", i) }
 
-// requireRefusals requires that all nodes have the same audit records about refusals, with the texts of
-// the feature level at that time. Their hashes cover all earlier records.
+// requireRefusals requires that all nodes have the same audit records about refusals, with the
+// texts of the feature level at that time. Their hashes cover all earlier records.
 func (r *rolling) requireRefusals() {
 	r.t.Helper()
 	var first []wire.AuditRecord
@@ -414,8 +417,8 @@ func (r *rolling) checkpoints() (n int) {
 	return n
 }
 
-// requireSameHash requires equal running hashes: after two more checkpoints, a member with another hash
-// would have stopped.
+// requireSameHash requires equal running hashes: after two more checkpoints, a member with another
+// hash would have stopped.
 func (r *rolling) requireSameHash() {
 	r.t.Helper()
 	want := r.checkpoints() + 2

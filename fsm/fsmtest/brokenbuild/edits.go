@@ -1,7 +1,8 @@
 // Package brokenbuild takes safeguards out of the code, to check that a test notices.
 //
-// All broken builds of a test are one program. It is compiled with the go command's -overlay, so the source files stay as they are.
-// In the overlay, each edited function begins with edited copies of its body, and an environment variable selects among them.
+// All broken builds of a test are one program. It is compiled with the go command's -overlay, so
+// the source files stay as they are. In the overlay, each edited function begins with edited copies
+// of its body, and an environment variable selects among them.
 package brokenbuild
 
 import (
@@ -13,8 +14,8 @@ import (
 	"strings"
 )
 
-// Edit replaces a text that occurs once in a file, within the body of a function or the value of a variable. The new text can use
-// only the file's imports.
+// Edit replaces a text that occurs once in a file, within the body of a function or the value of a
+// variable. The new text can use only the file's imports.
 type Edit struct{ file, from, to string }
 
 // Replace returns an edit of a file, whose path is relative to the working directory.
@@ -77,7 +78,8 @@ func (s *source) add(build string, edits []Edit) error {
 	return err
 }
 
-// runAndReturn wraps the body in a function, because in a plain block its := would shadow named results.
+// runAndReturn wraps the body in a function, because in a plain block its := would shadow named
+// results.
 func (s *source) runAndReturn(f *ast.FuncType, body string) string {
 	if f.Results == nil {
 		return fmt.Sprintf("func() %s(); return", body)

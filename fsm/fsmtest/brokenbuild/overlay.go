@@ -9,7 +9,8 @@ import (
 	"slices"
 )
 
-// Variable is the environment variable that names the build to run. With any other value, the program runs without edits.
+// Variable is the environment variable that names the build to run. With any other value, the
+// program runs without edits.
 const Variable = "BROKEN_BUILD"
 
 // selector is added to each edited package.
@@ -36,7 +37,8 @@ func (set Set) Check() error {
 	return err
 }
 
-// WriteOverlay writes the edited files into a folder, and returns the value for the go command's -overlay.
+// WriteOverlay writes the edited files into a folder, and returns the value for the go command's
+// -overlay.
 func (set Set) WriteOverlay(dir string) (string, error) {
 	files, err := set.files()
 	if err != nil {

@@ -26,7 +26,8 @@ func (set Set) CompileTests(t *testing.T) Tests {
 	return Tests{path}
 }
 
-// Run runs one build on one processor. It returns the output if the tests fail, and "" if they pass.
+// Run runs one build on one processor. It returns the output if the tests fail, and "" if they
+// pass.
 func (b Tests) Run(t *testing.T, build string, args ...string) (failure string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), b.path, append([]string{"-test.timeout=10m"}, args...)...) //nolint:gosec // our own program
@@ -39,7 +40,8 @@ func (b Tests) Run(t *testing.T, build string, args ...string) (failure string) 
 	return ""
 }
 
-// RequireIntactPasses is the control: it shows that a failure comes from an edit, and not from the overlay or the arguments.
+// RequireIntactPasses is the control: it shows that a failure comes from an edit, and not from the
+// overlay or the arguments.
 func (b Tests) RequireIntactPasses(t *testing.T, args ...string) {
 	t.Helper()
 	require.Empty(t, b.Run(t, "", args...), "the tests fail without any edit")

@@ -32,8 +32,8 @@ type Backup struct {
 	key  backup.Key
 }
 
-// Prepare returns a backup of a state. The state stays in memory for as long as the backup is referenced. The error wraps
-// [node.ErrSealed] if the node is sealed.
+// Prepare returns a backup of a state. The state stays in memory for as long as the backup is
+// referenced. The error wraps [node.ErrSealed] if the node is sealed.
 func (m *Creator) Prepare(view *fsm.View, now time.Time) (*Backup, error) {
 	id := backup.NewFileID()
 	key, err := m.KeySource.BackupKey(view, id)
@@ -66,7 +66,8 @@ func (b *Backup) WriteTo(out io.Writer) (int64, error) {
 	return counted.n, nil
 }
 
-// Key returns the key that authenticates the file, so that the caller can verify the file after writing it.
+// Key returns the key that authenticates the file, so that the caller can verify the file after
+// writing it.
 func (b *Backup) Key() *backup.Key { return &b.key }
 
 func countsOf(view *fsm.View) backup.Counts {

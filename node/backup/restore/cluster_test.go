@@ -58,8 +58,8 @@ func kekOf(t *testing.T, digit string) seal.KEK {
 	return kek
 }
 
-// bootstrap bootstraps a cluster of three nodes with these key-encryption keys, and waits until it has a keyring
-// and supports restores.
+// bootstrap bootstraps a cluster of three nodes with these key-encryption keys, and waits until it
+// has a keyring and supports restores.
 func bootstrap(t *testing.T, keks ...seal.KEK) *cluster {
 	t.Helper()
 	c := &cluster{t: t}

@@ -21,26 +21,29 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// ErrInvalidState says that the file is authentic, but contains a state that no cluster could run with.
+// ErrInvalidState says that the file is authentic, but contains a state that no cluster could run
+// with.
 var ErrInvalidState = errors.New("state in the backup is invalid")
 
 // ErrNoMemory says that a restore would exceed this process's memory limit.
 var ErrNoMemory = errors.New("not enough memory for a restore")
 
-// memoryFactor estimates the additional memory that a restore needs, as a multiple of the size of the snapshot in the backup.
-// The uploaded snapshot is held twice: in the state machine and in the Raft log. The decoded state takes another two to three
-// times its size.
+// memoryFactor estimates the additional memory that a restore needs, as a multiple of the size of
+// the snapshot in the backup. The uploaded snapshot is held twice: in the state machine and in the
+// Raft log. The decoded state takes another two to three times its size.
 const memoryFactor = 5
 
-// Examine checks that the state in the backup can be restored, and must be called before [File.Restore]. It rejects a state
-// that no cluster could run with ([fsm.CheckBackup]). It also rejects a state that would exceed this process's memory limit,
-// because all members decode the state at the same moment and would all run out of memory.
+// Examine checks that the state in the backup can be restored, and must be called before
+// [File.Restore]. It rejects a state that no cluster could run with ([fsm.CheckBackup]). It also
+// rejects a state that would exceed this process's memory limit, because all members decode the
+// state at the same moment and would all run out of memory.
 func (f *File) Examine(view *fsm.View) error {
 	_, err := f.Foresee(view, Options{})
 	return err
 }
 
-// Foresee is [File.Examine], and also returns the state that a restore with these options would give.
+// Foresee is [File.Examine], and also returns the state that a restore with these options would
+// give.
 func (f *File) Foresee(view *fsm.View, w Options) (*fsm.View, error) {
 	if err := f.checkMemory(); err != nil {
 		return nil, err
@@ -78,16 +81,16 @@ func (f *File) Foresee(view *fsm.View, w Options) (*fsm.View, error) {
 	return restored, nil
 }
 
-// levelTime is how long a new cluster may take to reach the feature level that its members support. levelPoll is the time
-// between two checks of the level.
+// levelTime is how long a new cluster may take to reach the feature level that its members support.
+// levelPoll is the time between two checks of the level.
 const (
 	levelTime = 10 * time.Second
 	levelPoll = 100 * time.Millisecond
 )
 
-// AwaitLevel waits until the cluster has reached the feature level that the backup and the restore commands need. That
-// happens automatically within seconds if all members support the level. Otherwise AwaitLevel gives up, and a later step of
-// the restore fails.
+// AwaitLevel waits until the cluster has reached the feature level that the backup and the restore
+// commands need. That happens automatically within seconds if all members support the level.
+// Otherwise AwaitLevel gives up, and a later step of the restore fails.
 func (f *File) AwaitLevel(ctx context.Context, view func() *fsm.View) {
 	ctx, cancel := context.WithTimeout(ctx, levelTime)
 	defer cancel()
@@ -117,8 +120,8 @@ func (f *File) checkMemory() error {
 		ErrNoMemory, f.Trailer.Bytes>>20, need>>20, limit>>20)
 }
 
-// memoryLimit returns this process's memory limit in bytes, which is the lower of the limits of the Go runtime and of the
-// control group. It returns 0 if there is no limit.
+// memoryLimit returns this process's memory limit in bytes, which is the lower of the limits of the
+// Go runtime and of the control group. It returns 0 if there is no limit.
 func memoryLimit() uint64 {
 	limit := uint64(math.MaxInt64)
 	if n := debug.SetMemoryLimit(-1); n > 0 && uint64(n) < limit {

@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-// deposedLeader is a leader that loses leadership at the end of a restore, so that the outcome of the last
-// command is unknown. The staged parts are in a real state.
+// deposedLeader is a leader that loses leadership at the end of a restore, so that the outcome of
+// the last command is unknown. The staged parts are in a real state.
 type deposedLeader struct {
 	t       *testing.T
 	state   *fsm.StateMachine
@@ -57,8 +57,8 @@ func (o *deposedLeader) apply(cmd *fsmpb.Command) error {
 	return results[0].Err()
 }
 
-// The next session drops staged parts, so a restore that has not finished by then never will. The caller
-// learns this immediately and can retry.
+// The next session drops staged parts, so a restore that has not finished by then never will. The
+// caller learns this immediately and can retry.
 func TestOutcomeIsKnownWithTheNextSession(t *testing.T) {
 	t.Parallel()
 	file := stateFile(t, same)

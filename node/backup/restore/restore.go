@@ -6,17 +6,19 @@
 // Raft's own Restore is not used: a leader that fails between installing and replicating a
 // snapshot leaves a node whose log and state contradict each other.
 //
-//   - The file is authenticated again while it is staged, because it may have been corrupted on disk.
-//   - The leader decodes and checks the state before it proposes anything. The result of the check depends on the program's
-//     version, so the other members must not repeat it. Instead, the last command contains the hash of what was checked.
-//   - Staging a part is idempotent. The state records the restore's random ID, which shows whether the last command was
-//     applied. Staged parts are dropped when their leadership session ends, so an incomplete restore never completes under
-//     another leader.
-//   - A restore needs four times the file's size on disk: for the file, the log, a snapshot with the staged parts, and a
-//     snapshot of the result.
-//   - All members decode the state at the same moment. With too little memory they would all crash, and crash again at each
-//     start. So the leader rejects a file unless five times its size fits into the memory that is left below the leader's
-//     limit. The factor is an estimate.
+//   - The file is authenticated again while it is staged, because it may have been corrupted on
+//     disk.
+//   - The leader decodes and checks the state before it proposes anything. The result of the check
+//     depends on the program's version, so the other members must not repeat it. Instead, the last
+//     command contains the hash of what was checked.
+//   - Staging a part is idempotent. The state records the restore's random ID, which shows whether
+//     the last command was applied. Staged parts are dropped when their leadership session ends, so
+//     an incomplete restore never completes under another leader.
+//   - A restore needs four times the file's size on disk: for the file, the log, a snapshot with
+//     the staged parts, and a snapshot of the result.
+//   - All members decode the state at the same moment. With too little memory they would all crash,
+//     and crash again at each start. So the leader rejects a file unless five times its size fits
+//     into the memory that is left below the leader's limit. The factor is an estimate.
 package restore
 
 import (
@@ -38,8 +40,8 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// A restore can fail with these errors. It can also fail with the errors of package backup, with [node.ErrSealed], and with
-// the errors of a proposal.
+// A restore can fail with these errors. It can also fail with the errors of package backup, with
+// [node.ErrSealed], and with the errors of a proposal.
 var (
 	// ErrBusy says that another restore is running.
 	ErrBusy = errors.New("another restore is running")
@@ -52,7 +54,8 @@ var (
 	ErrOtherCluster = errors.New("backup is from another cluster")
 	// ErrOlder says that the restore would discard newer changes.
 	ErrOlder = errors.New("changes made after the backup would be lost")
-	// ErrStaging says that the parts of the backup could not be written to the Raft log in time. The state is unchanged.
+	// ErrStaging says that the parts of the backup could not be written to the Raft log in time.
+	// The state is unchanged.
 	ErrStaging = errors.New("backup could not be staged")
 	// ErrNewerState says that the state is from a newer version of the program.
 	ErrNewerState = errors.New("backup is from a newer version of Keysteward")
@@ -60,10 +63,11 @@ var (
 
 const (
 	tempFilePrefix = "restore-"
-	// maxFramingBytes is the maximum overhead of a backup file in bytes: the manifest, the length fields and the authentication
-	// tags.
+	// maxFramingBytes is the maximum overhead of a backup file in bytes: the manifest, the length
+	// fields and the authentication tags.
 	maxFramingBytes = 2<<20 + fsm.MaxStaged/1000
-	// diskSpaceFactor is the disk space that a restore needs, as a multiple of the file's size; see the package comment.
+	// diskSpaceFactor is the disk space that a restore needs, as a multiple of the file's size; see
+	// the package comment.
 	diskSpaceFactor = 4
 	// minFreeBytes is the number of bytes that must always stay free for the log.
 	minFreeBytes = 256 << 20
@@ -90,7 +94,8 @@ type Restorer struct {
 	memory func() uint64
 }
 
-// New returns a restorer that stores received files in the folder. It deletes the files that a killed process left there.
+// New returns a restorer that stores received files in the folder. It deletes the files that a
+// killed process left there.
 func New(folder string, log *slog.Logger) *Restorer {
 	left, _ := filepath.Glob(filepath.Join(folder, tempFilePrefix+"*"))
 	for _, path := range left {
@@ -106,8 +111,8 @@ func New(folder string, log *slog.Logger) *Restorer {
 type File struct {
 	Manifest backup.Manifest
 	Trailer  backup.Trailer
-	// [File.Examine] names the secrets that a restore would discard: imported keys by their public keys, and the seed by its
-	// fingerprint.
+	// [File.Examine] names the secrets that a restore would discard: imported keys by their public
+	// keys, and the seed by its fingerprint.
 	DiscardedImports [][]byte
 	DiscardedSeed    string
 
@@ -157,8 +162,8 @@ func (f *File) receive(ctx context.Context, keySource KeySource, in io.Reader) e
 	if err := f.restorer.checkSpace(uint64(n) * (diskSpaceFactor - 1)); err != nil { //nolint:gosec // not negative
 		return err
 	}
-	// Check the file for accidental damage first, which needs no key. Otherwise a damaged file could cause the misleading
-	// error that this node cannot decrypt the backup's keyring.
+	// Check the file for accidental damage first, which needs no key. Otherwise a damaged file
+	// could cause the misleading error that this node cannot decrypt the backup's keyring.
 	if _, _, err := f.verify(nil); err != nil {
 		return err
 	}
@@ -190,11 +195,13 @@ func (f *File) rewind() (*backup.Header, error) {
 
 // Options says which data the operator agrees to lose.
 type Options struct {
-	// Replace confirms that a backup of another cluster may replace this cluster. It must be this cluster's ID.
+	// Replace confirms that a backup of another cluster may replace this cluster. It must be this
+	// cluster's ID.
 	Replace string
 	// Force allows the restore to discard changes made after the backup.
 	Force bool
-	// KeepRemovedKEKs leaves the backup's keyring as it is, although key-encryption keys were removed since.
+	// KeepRemovedKEKs leaves the backup's keyring as it is, although key-encryption keys were
+	// removed since.
 	KeepRemovedKEKs bool
 }
 

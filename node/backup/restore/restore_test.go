@@ -276,8 +276,8 @@ func TestRestoreAfterErrors(t *testing.T) {
 	}
 }
 
-// If the outcome of the last command is unknown, it is read from the state. If the state does not show it
-// either, staged parts stay.
+// If the outcome of the last command is unknown, it is read from the state. If the state does not
+// show it either, staged parts stay.
 func TestEndOfUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	file := fileOf(t, 10)

@@ -22,7 +22,8 @@ const (
 	PointPartStaged failpoint.Name = "restore-part-staged"
 	// PointAllStaged is reached when all parts are staged and the state is still unchanged.
 	PointAllStaged failpoint.Name = "restore-all-staged"
-	// PointFinished is reached after the last command was proposed, before the caller learns the result.
+	// PointFinished is reached after the last command was proposed, before the caller learns the
+	// result.
 	PointFinished failpoint.Name = "restore-finished"
 )
 
@@ -35,11 +36,11 @@ type Proposer interface {
 }
 
 const (
-	// partTries is the maximum number of times that one part of the backup is proposed. A part is proposed again only if the
-	// outcome is unknown.
+	// partTries is the maximum number of times that one part of the backup is proposed. A part is
+	// proposed again only if the outcome is unknown.
 	partTries = 5
-	// finishTimeout is the timeout of the command that completes a restore. It is long because every member decodes the
-	// whole state.
+	// finishTimeout is the timeout of the command that completes a restore. It is long because
+	// every member decodes the whole state.
 	finishTimeout = 10 * time.Minute
 	// awaitTimeout limits how long to wait for the outcome of the command that completes a restore.
 	awaitTimeout = time.Minute
@@ -63,8 +64,9 @@ type Requester struct {
 	RequestID string
 }
 
-// Restore stages the backup and replaces the state. If the error wraps [node.ErrUnknownOutcome], the state may have been
-// replaced. After any other error the state is unchanged. Each call starts a new restore.
+// Restore stages the backup and replaces the state. If the error wraps [node.ErrUnknownOutcome],
+// the state may have been replaced. After any other error the state is unchanged. Each call starts
+// a new restore.
 func (f *File) Restore(ctx context.Context, p Proposer, requester Requester, w Options) (Done, error) {
 	if !f.examined {
 		return Done{}, errNotExamined
@@ -96,8 +98,8 @@ func (f *File) Restore(ctx context.Context, p Proposer, requester Requester, w O
 	return Done{Number: number}, nil
 }
 
-// stage uploads the backup's stream to the Raft log in parts. It authenticates the file again, because the file may have
-// been corrupted on disk.
+// stage uploads the backup's stream to the Raft log in parts. It authenticates the file again,
+// because the file may have been corrupted on disk.
 func (f *File) stage(ctx context.Context, p Proposer, command func() *fsmpb.Command, id string) error {
 	h, err := f.rewind()
 	if err != nil {
@@ -123,8 +125,8 @@ func (f *File) stage(ctx context.Context, p Proposer, command func() *fsmpb.Comm
 		cmd.Body = fsmpb.BodyOf(&fsmpb.StageRestore{RestoreId: id, Sequence: sequence, Data: data[:n]})
 		switch err := proposeWithRetry(ctx, p, cmd, partTries); {
 		case errors.Is(err, node.ErrUnknownOutcome):
-			// Do not wrap ErrUnknownOutcome. Whether or not this part was staged, the state was not replaced, so the restore
-			// is known to have failed.
+			// Do not wrap ErrUnknownOutcome. Whether or not this part was staged, the state was not
+			// replaced, so the restore is known to have failed.
 			return fmt.Errorf("%w at part %d: %v", ErrStaging, sequence, err) //nolint:errorlint // must not count as an unknown restore
 		case err != nil:
 			return fmt.Errorf("stage part %d of the backup: %w", sequence, err)
@@ -138,7 +140,8 @@ func (f *File) stage(ctx context.Context, p Proposer, command func() *fsmpb.Comm
 	}
 }
 
-// proposeWithRetry proposes a part, and proposes it again while the outcome is unknown. That is safe because staging is idempotent.
+// proposeWithRetry proposes a part, and proposes it again while the outcome is unknown. That is
+// safe because staging is idempotent.
 func proposeWithRetry(ctx context.Context, p Proposer, cmd *fsmpb.Command, tries int) error {
 	for {
 		_, err := p.Propose(ctx, cmd)
@@ -149,8 +152,8 @@ func proposeWithRetry(ctx context.Context, p Proposer, cmd *fsmpb.Command, tries
 	}
 }
 
-// finish proposes the command that replaces the state, and returns the number of the restore. It continues after the
-// caller's context has ended, so that the outcome becomes known.
+// finish proposes the command that replaces the state, and returns the number of the restore. It
+// continues after the caller's context has ended, so that the outcome becomes known.
 func (f *File) finish(ctx context.Context, p Proposer, command func() *fsmpb.Command, id string, w Options) (uint64, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
 	defer cancel()
@@ -182,12 +185,12 @@ func (f *File) command(view *fsm.View, id string, w Options) *fsmpb.FinishRestor
 	return c
 }
 
-// errStagingDropped means that the restore failed because of a leader change. A backup is uploaded (staged) to the Raft log in
-// parts, and a leader change discards the parts uploaded so far.
+// errStagingDropped means that the restore failed because of a leader change. A backup is uploaded
+// (staged) to the Raft log in parts, and a leader change discards the parts uploaded so far.
 var errStagingDropped = errors.New("the leader changed before the restore was complete")
 
-// await polls the state to find out whether the command that completes the restore was applied. The argument before is the
-// state's metadata at the time that command was proposed.
+// await polls the state to find out whether the command that completes the restore was applied. The
+// argument before is the state's metadata at the time that command was proposed.
 func (f *File) await(ctx context.Context, p Proposer, id string, before *fsmpb.Meta, unknown error) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
 	defer cancel()

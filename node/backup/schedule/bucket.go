@@ -25,19 +25,23 @@ import (
 
 // BucketConfig configures an S3-compatible bucket.
 type BucketConfig struct {
-	// Bucket is the name of the bucket. Prefix precedes all object names, and has no slash at either end.
+	// Bucket is the name of the bucket. Prefix precedes all object names, and has no slash at
+	// either end.
 	Bucket, Prefix string
-	// Endpoint is the server's URL. If it is empty, AWS is used. Plain http is allowed on loopback only.
+	// Endpoint is the server's URL. If it is empty, AWS is used. Plain http is allowed on loopback
+	// only.
 	Endpoint string
 	// Region is the region of the bucket. If it is empty, the client asks the server.
 	Region string
 	// PathStyle puts the bucket into the URL's path instead of the host name.
 	PathStyle bool
-	// CredentialsFile is an AWS shared credentials file (INI), and Profile selects a section in it. The file is read again when
-	// it changes. Without a file, the variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN apply, or else
-	// the IAM role of the machine or pod.
+	// CredentialsFile is an AWS shared credentials file (INI), and Profile selects a section in it.
+	// The file is read again when it changes. Without a file, the variables AWS_ACCESS_KEY_ID,
+	// AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN apply, or else the IAM role of the machine or
+	// pod.
 	CredentialsFile, Profile string
-	// CAFile contains the endpoint's certificate authorities in PEM. If it is empty, the system's authorities are used.
+	// CAFile contains the endpoint's certificate authorities in PEM. If it is empty, the system's
+	// authorities are used.
 	CAFile string
 	// Logger reports changes of CAFile. It may be nil.
 	Logger *slog.Logger
@@ -46,8 +50,8 @@ type BucketConfig struct {
 	roleEndpoint string
 }
 
-// partBytes is the size of each part of an upload. One part at a time is kept in memory. With S3's maximum of 10,000 parts,
-// a backup can have 160 GB.
+// partBytes is the size of each part of an upload. One part at a time is kept in memory. With S3's
+// maximum of 10,000 parts, a backup can have 160 GB.
 const partBytes = 16 << 20
 
 // Bucket stores backups in an existing S3-compatible bucket.
@@ -121,8 +125,8 @@ func (c *BucketConfig) credentials() *credentials.Credentials {
 	return credentials.New(roleCredentials{&credentials.IAM{Endpoint: c.roleEndpoint, Client: client}})
 }
 
-// roleCredentials gets the credentials of an IAM role, and reports why the role cannot be assumed. The provider chain of
-// minio-go would drop that error and send unsigned requests.
+// roleCredentials gets the credentials of an IAM role, and reports why the role cannot be assumed.
+// The provider chain of minio-go would drop that error and send unsigned requests.
 type roleCredentials struct{ *credentials.IAM }
 
 // RetrieveWithCredContext implements credentials.Provider.
@@ -139,13 +143,15 @@ func (r roleCredentials) RetrieveWithCredContext(cc *credentials.CredContext) (c
 	if arn := os.Getenv("AWS_ROLE_ARN"); arn != "" && os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "" {
 		role = "the role " + arn
 	}
-	// The cause is not wrapped, because a network error here would be mistaken for an unreachable bucket.
+	// The cause is not wrapped, because a network error here would be mistaken for an unreachable
+	// bucket.
 	return v, fmt.Errorf("%w: cannot assume %s: %v; correct the role, or set --backup-s3-credentials-file, "+
 		"or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", errNoCredentials, role, err)
 }
 
-// fileCredentials provides the credentials in a file. It rereads the file whenever the file changes. It also rereads it
-// every few minutes, because the file can specify a credential_process, whose credentials expire.
+// fileCredentials provides the credentials in a file. It rereads the file whenever the file
+// changes. It also rereads it every few minutes, because the file can specify a credential_process,
+// whose credentials expire.
 type fileCredentials struct {
 	path, profile string
 	read          time.Time
@@ -186,7 +192,8 @@ func (b *Bucket) object(name string) string { return path.Join(b.cfg.Prefix, nam
 func (b *Bucket) Put(ctx context.Context, name string, content io.WriterTo) error {
 	in, out := io.Pipe()
 	written := make(chan error, 1)
-	// The goroutine ends at the latest when the pipe is closed. Put waits for it by receiving from written.
+	// The goroutine ends at the latest when the pipe is closed. Put waits for it by receiving from
+	// written.
 	go func() {
 		_, err := content.WriteTo(out)
 		written <- err
@@ -239,7 +246,8 @@ func (b *Bucket) Remove(ctx context.Context, name string) error {
 // Reason implements Store.
 func (b *Bucket) Reason(err error) error { return bucketError(err) }
 
-// bucketError wraps an error of the server or the connection in the matching error of this package, such as [ErrDenied].
+// bucketError wraps an error of the server or the connection in the matching error of this package,
+// such as [ErrDenied].
 func bucketError(err error) error {
 	if err == nil {
 		return nil

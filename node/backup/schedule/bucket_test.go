@@ -199,8 +199,8 @@ func (a *authority) issue(t *testing.T, template *x509.Certificate, file string)
 	return cert, key
 }
 
-// Backups go only to an S3 server whose certificate the CA in CAFile issued. The error for other servers
-// names the certificate, and does not call them unreachable.
+// Backups go only to an S3 server whose certificate the CA in CAFile issued. The error for other
+// servers names the certificate, and does not call them unreachable.
 func TestBucketOverTLS(t *testing.T) {
 	t.Parallel()
 	right := newAuthority(t, "right")

@@ -12,9 +12,9 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// readCredentials reads a profile of a shared credentials file. It parses the file itself, because minio-go reads only UTF-8
-// and quotes invalid lines in its errors. Only profiles that have no keys or have a credential_process are passed to
-// minio-go.
+// readCredentials reads a profile of a shared credentials file. It parses the file itself, because
+// minio-go reads only UTF-8 and quotes invalid lines in its errors. Only profiles that have no keys
+// or have a credential_process are passed to minio-go.
 func readCredentials(path, profile string) (credentials.Value, error) {
 	text, err := textfile.ReadUpTo(path, textfile.MaxDocument)
 	if err != nil {
@@ -23,7 +23,8 @@ func readCredentials(path, profile string) (credentials.Value, error) {
 	defer clear(text)
 	decoded, invalid := textfile.Document(text)
 	defer clear(decoded)
-	// If decoding fails, parse the raw bytes, because perhaps only a comment is in a legacy code page.
+	// If decoding fails, parse the raw bytes, because perhaps only a comment is in a legacy code
+	// page.
 	if invalid == nil {
 		text = decoded
 	}

@@ -22,8 +22,8 @@ const temporaryPrefix = ".keysteward-backup-"
 // abandonedAfter is how old an incomplete file must be before it is deleted.
 const abandonedAfter = 24 * time.Hour
 
-// Folder stores backups in an existing folder, as files with mode 0600. It never creates the folder, because a missing
-// folder can mean that a disk is not mounted.
+// Folder stores backups in an existing folder, as files with mode 0600. It never creates the
+// folder, because a missing folder can mean that a disk is not mounted.
 type Folder struct{ path string }
 
 // NewFolder returns a store for the folder at path. It does not access the folder yet.

@@ -34,8 +34,8 @@ const (
 	// The delay after a failure doubles from retryFirst to retryMax.
 	retryFirst = 30 * time.Second
 	retryMax   = 30 * time.Minute
-	// An attempt has a timeout, so that it is repeated if the destination hangs. The timeout is the backup interval, limited to
-	// the range from shortestAttempt to longestAttempt.
+	// An attempt has a timeout, so that it is repeated if the destination hangs. The timeout is the
+	// backup interval, limited to the range from shortestAttempt to longestAttempt.
 	shortestAttempt = 10 * time.Minute
 	longestAttempt  = 12 * time.Hour
 	// removeTimeout bounds the removal of an invalid backup.
@@ -69,8 +69,8 @@ type Schedule struct {
 	log      *slog.Logger
 	metrics  *metrics
 	sessions chan leadership
-	// unverified has the names of backups that failed verification after they were written. Only the goroutine of Run uses
-	// it.
+	// unverified has the names of backups that failed verification after they were written. Only
+	// the goroutine of Run uses it.
 	unverified map[string]bool
 
 	mu     sync.Mutex
@@ -85,7 +85,8 @@ type leadership struct {
 
 // Status describes the state of scheduled backups.
 type Status struct {
-	// Store is the destination of the backups, and can be passed to [Files]. The field To is the destination's name.
+	// Store is the destination of the backups, and can be passed to [Files]. The field To is the
+	// destination's name.
 	Store Store
 	To    string
 	Every time.Duration
@@ -94,14 +95,16 @@ type Status struct {
 	Next time.Time
 	// Last is the newest backup. Its name is empty if no backup is known.
 	Last Entry
-	// Ahead names a backup which shows that the data folders were rolled back. No backup is deleted while there is one.
+	// Ahead names a backup which shows that the data folders were rolled back. No backup is deleted
+	// while there is one.
 	Ahead string
 	// Failures counts consecutive failed attempts. Code and Detail say why the last attempt failed.
 	Failures     int
 	Code, Detail string
 }
 
-// New checks the configuration and returns a schedule. Errors about the configuration wrap [ErrConfig].
+// New checks the configuration and returns a schedule. Errors about the configuration wrap
+// [ErrConfig].
 func New(cfg Config) (*Schedule, error) {
 	switch {
 	case cfg.Store == nil, cfg.Create == nil:
@@ -129,8 +132,9 @@ func (s *Schedule) Status() Status {
 	return s.status
 }
 
-// Controller returns the controller that tells [Schedule.Run] when this node leads. The controller writes no backups itself,
-// because a leadership session cannot end until its controllers return, and a write to a network folder can hang.
+// Controller returns the controller that tells [Schedule.Run] when this node leads. The controller
+// writes no backups itself, because a leadership session cannot end until its controllers return,
+// and a write to a network folder can hang.
 func (s *Schedule) Controller() node.Controller {
 	return node.ControllerFunc("backups", func(ctx context.Context, session *node.Session) error {
 		return s.announceSession(ctx, session.View)
@@ -194,8 +198,9 @@ func (s *Schedule) runSession(ctx context.Context, view func() *fsm.View) {
 
 // backUpIfDue creates a backup if one is due, and returns when the next backup is due.
 func (s *Schedule) backUpIfDue(ctx context.Context, view *fsm.View, start sessionStart) (due time.Time, err error) {
-	// Skip the backup while the cluster is new. Without a keyring, the cluster cannot authenticate a backup. And if it
-	// replaces a cluster that was lost, a backup of its empty state would become the newest one in the bucket.
+	// Skip the backup while the cluster is new. Without a keyring, the cluster cannot authenticate
+	// a backup. And if it replaces a cluster that was lost, a backup of its empty state would
+	// become the newest one in the bucket.
 	if view.Secret(fsm.SecretKeyring) == nil || view.IsEmpty() {
 		s.metrics.empty.Set(1)
 		return time.Now().Add(emptyPoll), nil
@@ -229,8 +234,9 @@ func (s *Schedule) backUpIfDue(ctx context.Context, view *fsm.View, start sessio
 	return now.Add(s.cfg.Every), nil
 }
 
-// newest returns the most recent backup in list, which must be sorted newest first. It ignores backups that a wrong clock has
-// dated in the future. Otherwise no further backup would be due until that date.
+// newest returns the most recent backup in list, which must be sorted newest first. It ignores
+// backups that a wrong clock has dated in the future. Otherwise no further backup would be due
+// until that date.
 func newest(list []Entry, now time.Time) (Entry, bool) {
 	for _, e := range list {
 		if !e.MadeAt.After(now.Add(maxClockSkew)) {
@@ -253,7 +259,8 @@ func (s *Schedule) createOne(ctx context.Context, view *fsm.View, now time.Time)
 	failpoint.Reach(PointWritten)
 	size, err := s.readBack(ctx, name, b)
 	if err != nil {
-		// The file must not count as a backup. Remove it, so that the next leader does not count it either.
+		// The file must not count as a backup. Remove it, so that the next leader does not count it
+		// either.
 		s.unverified[name] = true
 		return Entry{}, errors.Join(fmt.Errorf("read %s back from %s: %w", name, s.cfg.Store, err), s.removeInvalid(ctx, name))
 	}
@@ -284,17 +291,20 @@ func (s *Schedule) readBack(ctx context.Context, name string, b *create.Backup) 
 	return counted.n, nil
 }
 
-// prune deletes the oldest backups, so that only Config.Keep remain. It considers only the given [backup.Lineage], which means
-// this cluster's backups since its last restore. If a deletion fails, it is retried after the next backup.
+// prune deletes the oldest backups, so that only Config.Keep remain. It considers only the given
+// [backup.Lineage], which means this cluster's backups since its last restore. If a deletion fails,
+// it is retried after the next backup.
 func (s *Schedule) prune(ctx context.Context, all []Entry, lineage, created string, now time.Time) {
-	// Backups with a time in the future come from a wrong clock. They are neither counted nor deleted.
+	// Backups with a time in the future come from a wrong clock. They are neither counted nor
+	// deleted.
 	list := slices.DeleteFunc(ofLineage(all, lineage), func(e Entry) bool { return e.MadeAt.After(now.Add(maxClockSkew)) })
 	if s.cfg.Keep == 0 || len(list) <= s.cfg.Keep || s.Status().Ahead != "" {
 		return
 	}
 	for _, e := range list[s.cfg.Keep:] {
 		if e.Name == created {
-			// Keep the new backup. It can look old if this node's clock is behind the clocks of earlier leaders.
+			// Keep the new backup. It can look old if this node's clock is behind the clocks of
+			// earlier leaders.
 			continue
 		}
 		if err := s.cfg.Store.Remove(ctx, e.Name); err != nil {
@@ -306,9 +316,9 @@ func (s *Schedule) prune(ctx context.Context, all []Entry, lineage, created stri
 	}
 }
 
-// Learn shows e as the last backup in the status and the metrics, unless a newer backup is known. e may come from another
-// member. That way, a new leader can report the last backup even if it cannot list the destination. Learn does not affect when
-// the next backup is due.
+// Learn shows e as the last backup in the status and the metrics, unless a newer backup is known. e
+// may come from another member. That way, a new leader can report the last backup even if it cannot
+// list the destination. Learn does not affect when the next backup is due.
 func (s *Schedule) Learn(e Entry) {
 	s.updateStatus(func(st *Status) {
 		if e.MadeAt.After(st.Last.MadeAt) && !e.MadeAt.After(time.Now().Add(maxClockSkew)) {
@@ -336,21 +346,24 @@ func (s *Schedule) updateStatus(change func(*Status)) {
 	change(&s.status)
 }
 
-// sessionStart is what a leader knew when its session began. It had applied everything that was committed until then.
+// sessionStart is what a leader knew when its session began. It had applied everything that was
+// committed until then.
 type sessionStart struct {
 	at    time.Time
 	index uint64
 }
 
-// checkRollback looks among the backups of the cluster's own history for one that was made before this session, but has a
-// later state. Then the data folders were rolled back, as by volume snapshots, and the cluster has forgotten what it signed.
+// checkRollback looks among the backups of the cluster's own history for one that was made before
+// this session, but has a later state. Then the data folders were rolled back, as by volume
+// snapshots, and the cluster has forgotten what it signed.
 //
-// The index soon passes the backup's, which repairs nothing. So the finding lasts until a restore begins another history, or
-// the file is removed.
+// The index soon passes the backup's, which repairs nothing. So the finding lasts until a restore
+// begins another history, or the file is removed.
 func (s *Schedule) checkRollback(own []Entry, start sessionStart) {
 	known := s.Status().Ahead
 	i := slices.IndexFunc(own, func(e Entry) bool {
-		// Names have whole seconds. A later leader's backup must not count, although this one may not know of its successor yet.
+		// Names have whole seconds. A later leader's backup must not count, although this one may
+		// not know of its successor yet.
 		earlier := e.MadeAt.Add(time.Second).Before(start.at)
 		return e.Name == known || (earlier && backup.IndexOf(e.Name) > start.index)
 	})

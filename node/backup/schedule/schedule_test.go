@@ -93,8 +93,8 @@ func TestOtherFilesAreKept(t *testing.T) {
 	})
 }
 
-// A cluster that was restored for a test has the original's ID. Neither cluster counts or removes the
-// other's backups.
+// A cluster that was restored for a test has the original's ID. Neither cluster counts or removes
+// the other's backups.
 func TestRestoredClusterInTheSameStore(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
@@ -133,8 +133,8 @@ func TestRestoredClusterRemovesOnlyItsOwn(t *testing.T) {
 	})
 }
 
-// A backup with a time in the future, from a wrong clock, does not stop new backups and does not cause their
-// removal.
+// A backup with a time in the future, from a wrong clock, does not stop new backups and does not
+// cause their removal.
 func TestBackupWithAFutureTime(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
@@ -167,7 +167,8 @@ func TestFailures(t *testing.T) {
 		"empty":     {func(m *memory, _ *testSealer) { m.spoil = func([]byte) []byte { return nil } }, ReasonUnlike},
 		"altered for good": {func(m *memory, _ *testSealer) {
 			m.spoil = func(b []byte) []byte { b[len(b)/2] ^= 1; return b }
-			m.onRemove = func() error { return ErrDenied } // so it stays, but must not count as a backup
+			// so it stays, but must not count as a backup
+			m.onRemove = func() error { return ErrDenied }
 		}, ReasonDenied},
 		"sealed":     {func(_ *memory, v *testSealer) { v.err = node.ErrSealed }, ReasonSealed},
 		"no keyring": {func(_ *memory, v *testSealer) { v.err = fmt.Errorf("%w: none yet", node.ErrSealed) }, ReasonSealed},
@@ -208,8 +209,8 @@ func TestFailures(t *testing.T) {
 	}
 }
 
-// If leadership ends during the verification of a backup, the file is removed: the next leader would count it
-// as the newest backup.
+// If leadership ends during the verification of a backup, the file is removed: the next leader
+// would count it as the newest backup.
 func TestUnverifiedBackupIsRemoved(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {

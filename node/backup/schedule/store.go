@@ -23,8 +23,8 @@ type Entry struct {
 	Bytes  int64
 }
 
-// Store is a destination for backups. Files appear in it atomically. If the reason for a failure is known, the error wraps
-// one of this package's errors, such as [ErrDenied].
+// Store is a destination for backups. Files appear in it atomically. If the reason for a failure is
+// known, the error wraps one of this package's errors, such as [ErrDenied].
 type Store interface {
 	// String returns the destination without credentials.
 	String() string
@@ -36,8 +36,8 @@ type Store interface {
 	List(ctx context.Context) ([]Entry, error)
 	// Remove deletes a file, if it exists.
 	Remove(ctx context.Context, name string) error
-	// Reason classifies an error that occurred while reading a file from Open. It wraps the error in the matching error of
-	// this package, such as [ErrDenied].
+	// Reason classifies an error that occurred while reading a file from Open. It wraps the error
+	// in the matching error of this package, such as [ErrDenied].
 	Reason(err error) error
 }
 
@@ -72,7 +72,8 @@ type File struct {
 // AllClusters selects the backups of every cluster in [Files].
 const AllClusters = ""
 
-// Files reads the manifests of a cluster's backups, including the backups from before a restore. The newest comes first.
+// Files reads the manifests of a cluster's backups, including the backups from before a restore.
+// The newest comes first.
 func Files(ctx context.Context, store Store, clusterID string) ([]File, error) {
 	all, err := store.List(ctx)
 	if err != nil {
@@ -110,13 +111,13 @@ func manifestOf(ctx context.Context, store Store, name string) (backup.Manifest,
 	return h.Manifest, nil
 }
 
-// ErrRead says that a stored backup cannot be read. Every error from the reader that [Read] returns wraps both ErrRead and the
-// cause.
+// ErrRead says that a stored backup cannot be read. Every error from the reader that [Read] returns
+// wraps both ErrRead and the cause.
 var ErrRead = errors.New("cannot read backup")
 
-// Read returns the content of a stored backup. The argument stall is a timeout: the reader fails if the store delivers nothing
-// for that long. A network folder that hangs would otherwise block its caller forever, and with it every later restore. The
-// caller closes the reader.
+// Read returns the content of a stored backup. The argument stall is a timeout: the reader fails if
+// the store delivers nothing for that long. A network folder that hangs would otherwise block its
+// caller forever, and with it every later restore. The caller closes the reader.
 func Read(ctx context.Context, store Store, name string, stall time.Duration) io.ReadCloser {
 	in, out := io.Pipe()
 	fail := func(reason error) {

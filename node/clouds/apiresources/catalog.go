@@ -1,5 +1,6 @@
-// Package apiresources finds permissions and quotas that match nothing in a Kubernetes cluster. Kubernetes accepts such
-// objects without a warning, and the user's requests later fail with Forbidden.
+// Package apiresources finds permissions and quotas that match nothing in a Kubernetes cluster.
+// Kubernetes accepts such objects without a warning, and the user's requests later fail with
+// Forbidden.
 package apiresources
 
 import (
@@ -8,12 +9,13 @@ import (
 	"slices"
 )
 
-// Accept is the value of the Accept header that makes /api and /apis return all resources in one response (aggregated
-// discovery).
+// Accept is the value of the Accept header that makes /api and /apis return all resources in one
+// response (aggregated discovery).
 const Accept = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList," +
 	"application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList"
 
-// Catalog lists the API resources and the ClusterRoles of a cluster. It does not change after [Parse].
+// Catalog lists the API resources and the ClusterRoles of a cluster. It does not change after
+// [Parse].
 type Catalog struct {
 	resources    []servedResource
 	clusterRoles []string
@@ -43,8 +45,8 @@ type discoveryList struct {
 	} `json:"items"`
 }
 
-// Parse builds the catalog of a cluster. It takes the names of the cluster's ClusterRoles, and the responses to discovery
-// requests that were sent with the header [Accept].
+// Parse builds the catalog of a cluster. It takes the names of the cluster's ClusterRoles, and the
+// responses to discovery requests that were sent with the header [Accept].
 func Parse(clusterRoles []string, responses ...[]byte) (*Catalog, error) {
 	c := &Catalog{clusterRoles: clusterRoles}
 	for _, response := range responses {

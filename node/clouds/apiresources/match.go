@@ -12,18 +12,20 @@ import (
 type Mismatch struct {
 	// Name is the name as it was given. Text says what is wrong with it and what would match.
 	Name, Text string
-	// Permanent is false if the name may match later, after an extension has been installed in the cluster.
+	// Permanent is false if the name may match later, after an extension has been installed in the
+	// cluster.
 	Permanent bool
 }
 
-// onlyInRules lists resource names that are valid in RBAC rules although the API server does not serve them. For example,
-// Kubernetes checks "users" to authorize impersonation.
+// onlyInRules lists resource names that are valid in RBAC rules although the API server does not
+// serve them. For example, Kubernetes checks "users" to authorize impersonation.
 var onlyInRules = []string{"*", "users", "groups", "uids", "userextras", "signers", "podsecuritypolicies"}
 
 // checkedInNamespace lists the cluster-wide resources for which a Role can have an effect.
 var checkedInNamespace = []string{"namespaces", "clusterroles"}
 
-// Rule checks an RBAC rule. It returns a mismatch for each resource that matches nothing in any of the rule's API groups.
+// Rule checks an RBAC rule. It returns a mismatch for each resource that matches nothing in any of
+// the rule's API groups.
 func (c *Catalog) Rule(groups, resources []string, namespaced bool) []Mismatch {
 	var list []Mismatch
 	for _, name := range resources {
@@ -62,7 +64,8 @@ func (c *Catalog) match(groups []string, name string, namespaced bool) (text str
 
 func (r servedResource) mismatch(sub string, namespaced bool) string {
 	if isExtensible(r.group) && !strings.HasSuffix(r.group, ".k8s.io") {
-		// Accept every rule for a custom resource. Its webhooks may check permissions for any subresource, in any namespace.
+		// Accept every rule for a custom resource. Its webhooks may check permissions for any
+		// subresource, in any namespace.
 		return ""
 	}
 	if namespaced && r.Scope == "Cluster" && !slices.Contains(checkedInNamespace, r.Resource) {
@@ -72,14 +75,16 @@ func (r servedResource) mismatch(sub string, namespaced bool) string {
 	for _, s := range r.Subresources {
 		known = append(known, s.Name)
 	}
-	// Accept any subresource of nodes, because the kubelet checks some that the API server does not list.
+	// Accept any subresource of nodes, because the kubelet checks some that the API server does not
+	// list.
 	if sub == "" || sub == "finalizers" || r.Resource == "nodes" || slices.Contains(known, sub) {
 		return ""
 	}
 	return fmt.Sprintf("resource %q has no subresource %q, only %q", r.Resource, sub, known)
 }
 
-// isExtensible reports whether an API group can contain custom resources. The name of such a group must contain a dot.
+// isExtensible reports whether an API group can contain custom resources. The name of such a group
+// must contain a dot.
 func isExtensible(group string) bool { return group == "*" || strings.Contains(group, ".") }
 
 func groupsText(groups ...string) string {
@@ -93,8 +98,8 @@ func groupsText(groups ...string) string {
 	return strings.Join(names, " or ")
 }
 
-// Quota checks the limits of the form count/RESOURCE.GROUP in a quota. It returns a mismatch for each limit whose resource
-// does not exist in a namespace.
+// Quota checks the limits of the form count/RESOURCE.GROUP in a quota. It returns a mismatch for
+// each limit whose resource does not exist in a namespace.
 func (c *Catalog) Quota(hard map[string]string) []Mismatch {
 	var list []Mismatch
 	for _, name := range slices.Sorted(maps.Keys(hard)) {

@@ -43,9 +43,9 @@ func CheckResource(name string) error {
 	return nil
 }
 
-// CheckVerb returns an error if Kubernetes never checks the verb in these API groups. It accepts any lower-case verb if one
-// of the groups can contain custom resources. It also accepts a lower-case verb with a hyphen or a colon, because some
-// features of Kubernetes use such verbs.
+// CheckVerb returns an error if Kubernetes never checks the verb in these API groups. It accepts
+// any lower-case verb if one of the groups can contain custom resources. It also accepts a
+// lower-case verb with a hyphen or a colon, because some features of Kubernetes use such verbs.
 func CheckVerb(verb string, groups []string) error {
 	custom := slices.ContainsFunc(groups, isExtensible) || strings.ContainsAny(verb, "-:")
 	validCustomVerb := custom && verb == strings.ToLower(verb) && !strings.ContainsAny(verb, "*,")
@@ -60,8 +60,8 @@ var standardQuota = regexp.MustCompile(`^((requests\.|limits\.)?(cpu|memory|ephe
 	`(requests\.)?hugepages-.+|` +
 	`pods|services(\.nodeports|\.loadbalancers)?|replicationcontrollers|resourcequotas|secrets|configmaps|persistentvolumeclaims)$`)
 
-// IsCount reports whether the quota limit with this name is a count, as opposed to an amount of CPU, memory or storage.
-// Kubernetes requires a whole number for a count.
+// IsCount reports whether the quota limit with this name is a count, as opposed to an amount of
+// CPU, memory or storage. Kubernetes requires a whole number for a count.
 func IsCount(name string) bool {
 	if strings.Contains(name, "/") {
 		return !strings.HasPrefix(name, "requests.") && !strings.Contains(name, "kubernetes.io/")
@@ -70,7 +70,8 @@ func IsCount(name string) bool {
 	return !slices.ContainsFunc(amounts, func(part string) bool { return strings.Contains(name, part) })
 }
 
-// CheckQuota validates a resource name for a ResourceQuota. It rejects names that no Kubernetes cluster would enforce.
+// CheckQuota validates a resource name for a ResourceQuota. It rejects names that no Kubernetes
+// cluster would enforce.
 func CheckQuota(name string) error {
 	prefix, _, qualified := strings.Cut(name, "/")
 	switch {

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// These errors say why a signer's response is not the requested certificate. Every error of [Check] wraps one of them.
+// These errors say why a signer's response is not the requested certificate. Every error of [Check]
+// wraps one of them.
 var (
 	ErrEmpty          = errors.New("the certificate is empty")
 	ErrTooLarge       = errors.New("the certificate is too large")
@@ -37,14 +38,17 @@ const (
 	certificateBlock = "CERTIFICATE"
 )
 
-// Issued holds the certificate that a signer returned, and the values that the certificate is checked against.
+// Issued holds the certificate that a signer returned, and the values that the certificate is
+// checked against.
 type Issued struct {
 	// PEM is the certificate, optionally followed by intermediate certificates.
 	PEM []byte
-	// SPKI is the requested public key (SubjectPublicKeyInfo, DER), and CommonName is the requested name.
+	// SPKI is the requested public key (SubjectPublicKeyInfo, DER), and CommonName is the requested
+	// name.
 	SPKI       []byte
 	CommonName string
-	// Authority has the accepted CA certificates in PEM. It is empty if they are unknown. The certificate must be valid at Now.
+	// Authority has the accepted CA certificates in PEM. It is empty if they are unknown. The
+	// certificate must be valid at Now.
 	Authority []byte
 	Now       time.Time
 }
@@ -58,14 +62,16 @@ type Leaf struct {
 	NotBefore, NotAfter time.Time // Both times are in UTC.
 }
 
-// Check returns an error unless an issued certificate may be stored and served. The certificate must have the requested key,
-// exactly the requested common name and no organization. It must allow client authentication, and must not be a CA
-// certificate. It must be valid at i.Now, although its validity may begin up to [Skew] later. Finally, it must chain to
-// i.Authority. Errors wrap one of the variables above.
+// Check returns an error unless an issued certificate may be stored and served. The certificate
+// must have the requested key, exactly the requested common name and no organization. It must allow
+// client authentication, and must not be a CA certificate. It must be valid at i.Now, although its
+// validity may begin up to [Skew] later. Finally, it must chain to i.Authority. Errors wrap one of
+// the variables above.
 //
-// A cluster may use different CAs for client certificates and for its server certificate, and its kubeconfig contains only
-// the server's CA. So Check verifies the chain last, and returns the leaf even if the error is [ErrOtherAuthority]. In that
-// case all other checks have passed, and the caller decides whether to accept the certificate.
+// A cluster may use different CAs for client certificates and for its server certificate, and its
+// kubeconfig contains only the server's CA. So Check verifies the chain last, and returns the leaf
+// even if the error is [ErrOtherAuthority]. In that case all other checks have passed, and the
+// caller decides whether to accept the certificate.
 func Check(i Issued) (Leaf, error) {
 	chain, err := parseChain(i.PEM)
 	if err != nil {

@@ -40,8 +40,8 @@ var (
 	ErrZeroed = errors.New("the key was cleared from memory")
 )
 
-// ParseAlgorithm returns the algorithm with this name, ignoring case. For an empty name it returns the default algorithm.
-// The error wraps [ErrAlgorithm].
+// ParseAlgorithm returns the algorithm with this name, ignoring case. For an empty name it returns
+// the default algorithm. The error wraps [ErrAlgorithm].
 func ParseAlgorithm(name string) (Algorithm, error) {
 	for _, known := range []Algorithm{ECDSAP256, RSA4096, Ed25519} {
 		if strings.EqualFold(name, string(known)) {
@@ -54,10 +54,11 @@ func ParseAlgorithm(name string) (Algorithm, error) {
 	return "", fmt.Errorf("%w, not %.64q", ErrAlgorithm, name)
 }
 
-// Key is a private key that is redacted when it is printed. Only the methods PKCS8 and PEM reveal it. A Key is safe for
-// concurrent use, except during Zero.
+// Key is a private key that is redacted when it is printed. Only the methods PKCS8 and PEM reveal
+// it. A Key is safe for concurrent use, except during Zero.
 type Key struct {
-	// inner is a pointer to a pointer, so that fmt prints an address and not the key: fmt follows only one pointer.
+	// inner is a pointer to a pointer, so that fmt prints an address and not the key: fmt follows
+	// only one pointer.
 	inner **keyBytes
 }
 
@@ -88,8 +89,8 @@ func GenerateKey(algorithm Algorithm) (Key, error) {
 	return newKey(key, algorithm)
 }
 
-// ParseKey parses a DER-encoded PKCS#8 key (RFC 5958) and returns a copy of it. The error wraps [ErrKey] and contains no
-// part of the input.
+// ParseKey parses a DER-encoded PKCS#8 key (RFC 5958) and returns a copy of it. The error wraps
+// [ErrKey] and contains no part of the input.
 func ParseKey(pkcs8 []byte) (Key, error) {
 	parsed, err := x509.ParsePKCS8PrivateKey(pkcs8)
 	if err != nil {
@@ -148,10 +149,12 @@ func (k Key) Public() crypto.PublicKey { return k.data().public }
 // SPKI returns a copy of the public key as SubjectPublicKeyInfo, DER (RFC 5280).
 func (k Key) SPKI() []byte { return bytes.Clone(k.data().spki) }
 
-// PKCS8 returns a copy of the private key in PKCS#8, DER, which the caller must clear. It returns nil after Zero.
+// PKCS8 returns a copy of the private key in PKCS#8, DER, which the caller must clear. It returns
+// nil after Zero.
 func (k Key) PKCS8() []byte { return bytes.Clone(k.data().pkcs8) }
 
-// PEM returns a copy of the private key in PKCS#8, PEM, which the caller must clear. It returns nil after Zero.
+// PEM returns a copy of the private key in PKCS#8, PEM, which the caller must clear. It returns nil
+// after Zero.
 func (k Key) PEM() []byte {
 	if k.data().pkcs8 == nil {
 		return nil

@@ -5,7 +5,8 @@ import "strconv"
 // FieldManager owns the fields that Keysteward applies (server-side apply).
 const FieldManager = "keysteward"
 
-// Keysteward sets these labels on the objects that it creates in a cluster. Drift checks select objects by them.
+// Keysteward sets these labels on the objects that it creates in a cluster. Drift checks select
+// objects by them.
 const (
 	// LabelManagedBy is Kubernetes' common label; its value is ManagedBy.
 	LabelManagedBy = "app.kubernetes.io/managed-by"
@@ -17,7 +18,8 @@ const (
 	LabelCloud = "keysteward.io/cloud"
 	// LabelGeneration is the generation of the logical cloud, in decimal.
 	LabelGeneration = "keysteward.io/generation"
-	// LabelTeam is on the service account of a team's member. It is the [ObjectName] of the team's user, which has its generation.
+	// LabelTeam is on the service account of a team's member. It is the [ObjectName] of the team's
+	// user, which has its generation.
 	LabelTeam = "keysteward.io/team"
 )
 
@@ -41,8 +43,9 @@ const (
 	AnnotationLastUsed = "keysteward.io/last-used"
 )
 
-// Owner identifies the logical cloud that a Kubernetes object belongs to, including the cloud's generation and the cluster
-// reference. Project, Cloud and Reference are the names that the API uses.
+// Owner identifies the logical cloud that a Kubernetes object belongs to, including the cloud's
+// generation and the cluster reference. Project, Cloud and Reference are the names that the API
+// uses.
 type Owner struct {
 	ClusterID  string
 	Project    string
@@ -83,7 +86,8 @@ func (o Owner) ObjectName(kind, name string) string {
 	return ObjectName(o.CloudID(), o.Generation, kind, name)
 }
 
-// RequestName returns the [RequestName] of the owner's CSR. round numbers the attempts to get a certificate.
+// RequestName returns the [RequestName] of the owner's CSR. round numbers the attempts to get a
+// certificate.
 func (o Owner) RequestName(round uint64, random [8]byte) string {
 	return RequestName(o.ClusterID, o.Project, o.Cloud, o.Reference, o.Generation, round, random)
 }

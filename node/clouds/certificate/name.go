@@ -25,9 +25,10 @@ const (
 	reservedPrefix = "system:"
 )
 
-// CheckUser returns an error if a name is invalid for a cloud's user. The error wraps [ErrUser] and does not contain the
-// name. A valid name has 1 to [MaxUser] bytes of printable UTF-8 without spaces at the ends. A name is invalid if its
-// common name would begin with Kubernetes' reserved prefix "system:", in upper or lower case.
+// CheckUser returns an error if a name is invalid for a cloud's user. The error wraps [ErrUser] and
+// does not contain the name. A valid name has 1 to [MaxUser] bytes of printable UTF-8 without
+// spaces at the ends. A name is invalid if its common name would begin with Kubernetes' reserved
+// prefix "system:", in upper or lower case.
 func CheckUser(user string) error {
 	switch {
 	case user == "":
@@ -46,12 +47,12 @@ func CheckUser(user string) error {
 	return nil
 }
 
-// CommonName returns the name by which Kubernetes knows a cloud's user. The name has the form USER:HASH. USER is the first
-// 32 bytes of the user name at most, cut at a character boundary. HASH is 16 hexadecimal digits of the SHA-256 of cluster
-// ID, project, cloud, user and generation.
+// CommonName returns the name by which Kubernetes knows a cloud's user. The name has the form
+// USER:HASH. USER is the first 32 bytes of the user name at most, cut at a character boundary. HASH
+// is 16 hexadecimal digits of the SHA-256 of cluster ID, project, cloud, user and generation.
 //
-// The result has at most 49 bytes (X.509 allows 64 characters). It differs between generations, clouds and Keysteward
-// clusters. The user must pass [CheckUser].
+// The result has at most 49 bytes (X.509 allows 64 characters). It differs between generations,
+// clouds and Keysteward clusters. The user must pass [CheckUser].
 func CommonName(clusterID, project, cloud, user string, generation uint64) string {
 	sum := digest(generation, clusterID, project, cloud, user)
 	return truncate(user, maxUserInName) + ":" + hex.EncodeToString(sum[:8])
@@ -64,28 +65,30 @@ func CloudID(clusterID, project, cloud string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// RequestName returns the name of a CSR. The name is unique for each cloud, generation, reference, round (attempt to get a
-// certificate) and random value. The random value keeps other parties from predicting the name. The name is a DNS-1123
-// subdomain of at most 97 characters. If generation and round together have no more than six digits, it has at most 63
-// characters.
+// RequestName returns the name of a CSR. The name is unique for each cloud, generation, reference,
+// round (attempt to get a certificate) and random value. The random value keeps other parties from
+// predicting the name. The name is a DNS-1123 subdomain of at most 97 characters. If generation and
+// round together have no more than six digits, it has at most 63 characters.
 func RequestName(clusterID, project, cloud, reference string, generation, round uint64, random [8]byte) string {
 	sum := digest(0, reference)
 	return fmt.Sprintf("keysteward-%s-g%d-%x-r%d-%x",
 		CloudID(clusterID, project, cloud), generation, sum[:4], round, random)
 }
 
-// ObjectName returns the name of a cloud's object other than a CSR, such as the Role of a permission. The result is a
-// DNS-1123 label of at most 63 characters, and is unique for each cloud, generation, kind and name.
+// ObjectName returns the name of a cloud's object other than a CSR, such as the Role of a
+// permission. The result is a DNS-1123 label of at most 63 characters, and is unique for each
+// cloud, generation, kind and name.
 func ObjectName(cloudID string, generation uint64, kind, name string) string {
 	sum := digest(generation, cloudID, kind, name)
 	return "keysteward-" + cloudID + "-g" + strconv.FormatUint(generation, 10) + "-" + lowerBase32.EncodeToString(sum[:8])
 }
 
-// lowerBase32 encodes 64 bits in 13 characters. With hexadecimal digits, the longest object name would exceed 63 characters.
+// lowerBase32 encodes 64 bits in 13 characters. With hexadecimal digits, the longest object name
+// would exceed 63 characters.
 var lowerBase32 = base32.NewEncoding("0123456789abcdefghijklmnopqrstuv").WithPadding(base32.NoPadding)
 
-// digest returns the SHA-256 hash of the parts, followed by the number. Each part is preceded by its length. The lengths and
-// the number are encoded as 8 bytes, big-endian.
+// digest returns the SHA-256 hash of the parts, followed by the number. Each part is preceded by
+// its length. The lengths and the number are encoded as 8 bytes, big-endian.
 func digest(number uint64, parts ...string) [sha256.Size]byte {
 	var text []byte
 	for _, part := range parts {

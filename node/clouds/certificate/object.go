@@ -16,8 +16,8 @@ const (
 	MinExpirationSeconds = 600
 )
 
-// Wanted describes a CSR as the replicated state recorded it before it was created in Kubernetes. The object in Kubernetes
-// is compared with this description.
+// Wanted describes a CSR as the replicated state recorded it before it was created in Kubernetes.
+// The object in Kubernetes is compared with this description.
 type Wanted struct {
 	// Name is the name of the object, from [RequestName].
 	Name string
@@ -30,20 +30,20 @@ type Wanted struct {
 	// CommonName and SPKI (SubjectPublicKeyInfo, DER) are the expected content of Request.
 	CommonName string
 	SPKI       []byte
-	// ExpirationSeconds is the requested lifetime, which the signer may shorten. It is at least MinExpirationSeconds, or 0
-	// to use the signer's default.
+	// ExpirationSeconds is the requested lifetime, which the signer may shorten. It is at least
+	// MinExpirationSeconds, or 0 to use the signer's default.
 	ExpirationSeconds int32
 }
 
-// Usages returns the key usages that our CSRs request. Kubernetes' signer requires "client auth". It also allows "digital
-// signature", which TLS clients need with every kind of key.
+// Usages returns the key usages that our CSRs request. Kubernetes' signer requires "client auth".
+// It also allows "digital signature", which TLS clients need with every kind of key.
 func Usages() []certificates.KeyUsage {
 	return []certificates.KeyUsage{certificates.UsageDigitalSignature, certificates.UsageClientAuth}
 }
 
-// Approval returns a copy of the CSR with an added Approved condition, to be passed to UpdateApproval. The caller must first
-// check with [Approve] that the CSR may be approved. The CSR must not be approved already, because Kubernetes rejects a
-// second approval.
+// Approval returns a copy of the CSR with an added Approved condition, to be passed to
+// UpdateApproval. The caller must first check with [Approve] that the CSR may be approved. The CSR
+// must not be approved already, because Kubernetes rejects a second approval.
 func Approval(got *certificates.CertificateSigningRequest, now time.Time) *certificates.CertificateSigningRequest {
 	approved := got.DeepCopy()
 	approved.Status.Conditions = append(approved.Status.Conditions, certificates.CertificateSigningRequestCondition{

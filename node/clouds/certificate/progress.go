@@ -23,19 +23,21 @@ const (
 	StateFailed State = "failed"
 	// StateIssued means that the CSR has a certificate, which the caller must verify with [Check].
 	StateIssued State = "issued"
-	// StateForeign means that the CSR in Kubernetes differs from the one that Keysteward recorded in its state (see [Ours]).
+	// StateForeign means that the CSR in Kubernetes differs from the one that Keysteward recorded
+	// in its state (see [Ours]).
 	StateForeign State = "foreign"
 )
 
 // maxReason is the maximum length of the reason that Progress returns, in bytes.
 const maxReason = 512
 
-// Progress returns the state of a CSR that was read from Kubernetes, and the reason for that state. The reason is one
-// printable line of at most 512 bytes. It contains the reason and the message of the CSR's condition and, if Kubernetes knows
-// it, who set the condition. The reason is empty for StatePending and StateIssued.
+// Progress returns the state of a CSR that was read from Kubernetes, and the reason for that state.
+// The reason is one printable line of at most 512 bytes. It contains the reason and the message of
+// the CSR's condition and, if Kubernetes knows it, who set the condition. The reason is empty for
+// StatePending and StateIssued.
 //
-// A CSR that is not ours ([Ours]) is StateForeign, whatever its conditions are. Otherwise a CSR with a certificate is
-// StateIssued, whatever its conditions are.
+// A CSR that is not ours ([Ours]) is StateForeign, whatever its conditions are. Otherwise a CSR
+// with a certificate is StateIssued, whatever its conditions are.
 func Progress(w Wanted, got *certificates.CertificateSigningRequest) (State, string) {
 	if err := Ours(w, got); err != nil {
 		return StateForeign, printable(err.Error())

@@ -20,9 +20,10 @@ var ErrRequest = errors.New("unexpected certificate request")
 // oidCommonName is the attribute commonName (X.520).
 var oidCommonName = asn1.ObjectIdentifier{2, 5, 4, 3}
 
-// Request returns a DER-encoded PKCS#10 request (RFC 2986) that is signed by the key. The request contains a common name,
-// but no other names and no extensions. In particular it has no organization, which Kubernetes would treat as a group. After
-// Key.Zero, the error wraps [ErrZeroed].
+// Request returns a DER-encoded PKCS#10 request (RFC 2986) that is signed by the key. The request
+// contains a common name, but no other names and no extensions. In particular it has no
+// organization, which Kubernetes would treat as a group. After Key.Zero, the error wraps
+// [ErrZeroed].
 func Request(key Key, commonName string) ([]byte, error) {
 	signer, err := key.signer()
 	if err != nil {
@@ -41,8 +42,9 @@ func RequestPEM(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: requestBlock, Bytes: der})
 }
 
-// CheckRequest returns an error unless a DER-encoded request has a valid signature and contains exactly this common name and
-// this public key (SubjectPublicKeyInfo, DER). The error wraps [ErrRequest].
+// CheckRequest returns an error unless a DER-encoded request has a valid signature and contains
+// exactly this common name and this public key (SubjectPublicKeyInfo, DER). The error wraps
+// [ErrRequest].
 func CheckRequest(der []byte, commonName string, spki []byte) error {
 	request, err := x509.ParseCertificateRequest(der)
 	if err != nil {

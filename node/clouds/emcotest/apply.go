@@ -98,8 +98,8 @@ func (j job) create(o *unstructured.Unstructured) (*unstructured.Unstructured, e
 	return resourceOf(j.kube, o).Create(j.ctx, o, metav1.CreateOptions{FieldManager: manager})
 }
 
-// apply does a client-side apply, like kubectl apply. The real rsync sends a strategic merge patch, which has the same
-// effect on objects without merge keys.
+// apply does a client-side apply, like kubectl apply. The real rsync sends a strategic merge patch,
+// which has the same effect on objects without merge keys.
 func (j job) apply(o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	annotations := map[string]string{core.LastAppliedConfigAnnotation: string(encode(o.Object))}
 	maps.Copy(annotations, o.GetAnnotations())
@@ -123,8 +123,8 @@ func (j job) apply(o *unstructured.Unstructured) (*unstructured.Unstructured, er
 	return live, nil // The real rsync also drops the errors of a patch.
 }
 
-// approve approves a CSR, and copies its status to etcd through a ResourceBundleState. The real rsync does this for the
-// objects of every AppContext, but this fake does it only for CSRs.
+// approve approves a CSR, and copies its status to etcd through a ResourceBundleState. The real
+// rsync does this for the objects of every AppContext, but this fake does it only for CSRs.
 func (j job) approve(csr *unstructured.Unstructured, approval object) error {
 	conditions, _, _ := unstructured.NestedSlice(csr.Object, "status", "conditions")
 	csr.Object["status"] = object{"conditions": append(conditions, approval)}

@@ -47,7 +47,8 @@ type Monitor struct {
 	edits map[string]Edit
 }
 
-// Edit lets a test falsify the monitor's report. It receives the real CSR and returns the entries to report instead.
+// Edit lets a test falsify the monitor's report. It receives the real CSR and returns the entries
+// to report instead.
 type Edit func(*certificates.CertificateSigningRequest) []*certificates.CertificateSigningRequest
 
 // StartMonitor installs the CRD, and runs a monitor until the test ends.
@@ -95,14 +96,16 @@ func watchObjects(ctx context.Context, of dynamic.ResourceInterface, selector st
 	}
 }
 
-// SetEdit changes what is reported about the CSRs of a Keysteward cluster. A nil edit restores the normal reports.
+// SetEdit changes what is reported about the CSRs of a Keysteward cluster. A nil edit restores the
+// normal reports.
 func (m *Monitor) SetEdit(clusterID string, edit Edit) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.edits[clusterID] = edit
 }
 
-// Report copies a CSR into the status of the named ResourceBundleState. It does nothing if either of them does not exist.
+// Report copies a CSR into the status of the named ResourceBundleState. It does nothing if either
+// of them does not exist.
 func (m *Monitor) Report(ctx context.Context, name string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

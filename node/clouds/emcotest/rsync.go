@@ -22,13 +22,15 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// Rsync is a fake rsync that serves InstallApp and UninstallApp for one Kubernetes cluster. It copies the quirks of the real
-// rsync. It stops at the first object that it cannot apply, overwrites what kubectl applied, approves any CSR, and deletes
-// namespaces. It fails to delete an object that is missing. It reports success even if patches or deletions failed.
+// Rsync is a fake rsync that serves InstallApp and UninstallApp for one Kubernetes cluster. It
+// copies the quirks of the real rsync. It stops at the first object that it cannot apply,
+// overwrites what kubectl applied, approves any CSR, and deletes namespaces. It fails to delete an
+// object that is missing. It reports success even if patches or deletions failed.
 type Rsync struct {
 	// Address is the host and port on which the fake listens.
 	Address string
-	// Away makes the Kubernetes cluster unreachable, Down makes rsync itself unavailable, and NoDelete makes deletions fail.
+	// Away makes the Kubernetes cluster unreachable, Down makes rsync itself unavailable, and
+	// NoDelete makes deletions fail.
 	Away, Down, NoDelete atomic.Bool
 
 	ctx     context.Context
@@ -37,8 +39,9 @@ type Rsync struct {
 	cluster string
 	owned   sync.WaitGroup
 
-	mu     sync.Mutex
-	queues map[string][]bool // queues has the pending calls of each context: true for InstallApp, false for UninstallApp.
+	mu sync.Mutex
+	// queues has the pending calls of each context: true for InstallApp, false for UninstallApp.
+	queues map[string][]bool
 }
 
 // StartRsync runs an rsync until the test ends. cluster is PROVIDER+CLUSTER.
@@ -116,7 +119,8 @@ func (r *Rsync) next(id string) (install, more bool) {
 	return false, false
 }
 
-// interrupted reports whether a call of UninstallApp is queued for the AppContext, or the test has ended.
+// interrupted reports whether a call of UninstallApp is queued for the AppContext, or the test has
+// ended.
 func (r *Rsync) interrupted(id string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

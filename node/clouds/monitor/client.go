@@ -18,9 +18,9 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// These constants describe ResourceBundleStates, the custom resources into which EMCO's monitor copies the objects that it
-// watches. Group, Resource and Namespace locate them in the Kubernetes API. Label is set on a watched object, and names the
-// ResourceBundleState that receives the copy.
+// These constants describe ResourceBundleStates, the custom resources into which EMCO's monitor
+// copies the objects that it watches. Group, Resource and Namespace locate them in the Kubernetes
+// API. Label is set on a watched object, and names the ResourceBundleState that receives the copy.
 const (
 	Group     = "k8splugin.io"
 	Resource  = "resourcebundlestates"
@@ -31,12 +31,13 @@ const (
 	annotationRequest = "keysteward.io/request"
 )
 
-// Client manages one ResourceBundleState per CSR, because a shared one would exceed the size limit of Kubernetes objects.
-// It returns the errors of client-go.
+// Client manages one ResourceBundleState per CSR, because a shared one would exceed the size limit
+// of Kubernetes objects. It returns the errors of client-go.
 type Client struct{ REST rest.Interface }
 
-// bundleName returns the name of the ResourceBundleState in which EMCO's monitor reports a CSR. EMCO's rsync service reads
-// all ResourceBundleStates, including ours, so the name must have the form that rsync expects: NUMBER-APPLICATION.
+// bundleName returns the name of the ResourceBundleState in which EMCO's monitor reports a CSR.
+// EMCO's rsync service reads all ResourceBundleStates, including ours, so the name must have the
+// form that rsync expects: NUMBER-APPLICATION.
 func bundleName(request string) string {
 	sum := sha256.Sum256([]byte(request))
 	return fmt.Sprintf("%d-keysteward", binary.BigEndian.Uint64(sum[:])>>1)

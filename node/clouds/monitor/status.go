@@ -1,5 +1,5 @@
-// Package monitor reads the status of CSRs through EMCO's monitor. The monitor is an agent in the Kubernetes cluster that
-// copies labeled objects into custom resources called ResourceBundleStates.
+// Package monitor reads the status of CSRs through EMCO's monitor. The monitor is an agent in the
+// Kubernetes cluster that copies labeled objects into custom resources called ResourceBundleStates.
 package monitor
 
 import (
@@ -11,15 +11,17 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// Status is the part of a ResourceBundleState's status that lists CSRs. Other parties can modify it. So a CSR must never be
-// approved on the basis of a Status, and the certificates in a Status must be checked.
+// Status is the part of a ResourceBundleState's status that lists CSRs. Other parties can modify
+// it. So a CSR must never be approved on the basis of a Status, and the certificates in a Status
+// must be checked.
 type Status struct {
 	Requests []json.RawMessage `json:"csrStatuses"`
 }
 
-// Find looks for the CSR that w describes, and returns nil if no entry matches. Otherwise it returns the CSR built from w,
-// with the status of the matching entry that has progressed furthest. Entries are matched only by name and request, because
-// some versions of the CRD drop the UID and the lifetime.
+// Find looks for the CSR that w describes, and returns nil if no entry matches. Otherwise it
+// returns the CSR built from w, with the status of the matching entry that has progressed furthest.
+// Entries are matched only by name and request, because some versions of the CRD drop the UID and
+// the lifetime.
 func (s Status) Find(w certificate.Wanted) *certificates.CertificateSigningRequest {
 	found := certificate.Object(w)
 	best := -1

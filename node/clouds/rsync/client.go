@@ -31,8 +31,8 @@ const (
 // errRejected means that rsync responded, but refused to queue an AppContext.
 var errRejected = errors.New("rsync rejects it")
 
-// Client is a connection to rsync and to one member of its etcd. After an error, the caller should dial again, which finds
-// a working member and renews etcd's token.
+// Client is a connection to rsync and to one member of its etcd. After an error, the caller should
+// dial again, which finds a working member and renews etcd's token.
 type Client struct {
 	rsync, etcd *grpc.ClientConn
 	token       string
@@ -75,7 +75,8 @@ func dial(address string, t *TLS, options []grpc.DialOption) (*grpc.ClientConn, 
 	if config != nil {
 		transport = credentials.NewTLS(config)
 	}
-	// Use a plain TCP dialer. gRPC's own dialer would use proxies, and would mistake a host named "unix" for a Unix socket.
+	// Use a plain TCP dialer. gRPC's own dialer would use proxies, and would mistake a host named
+	// "unix" for a Unix socket.
 	tcp := func(ctx context.Context, _ string) (net.Conn, error) {
 		return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
 	}
@@ -85,7 +86,8 @@ func dial(address string, t *TLS, options []grpc.DialOption) (*grpc.ClientConn, 
 
 const scheme = "passthrough:///"
 
-// callError adds the server's name and address to the error of a call. It returns nil if err is nil.
+// callError adds the server's name and address to the error of a call. It returns nil if err is
+// nil.
 func callError(what string, conn *grpc.ClientConn, err error) error {
 	if err == nil {
 		return nil
@@ -120,8 +122,8 @@ func (c *Client) Ping(ctx context.Context) error {
 	return callError("rsync", c.rsync, err)
 }
 
-// call asks rsync to queue an AppContext. Instead of rsync's own message types it uses protobuf's wrapper types, which are
-// encoded like the first field of each of those messages.
+// call asks rsync to queue an AppContext. Instead of rsync's own message types it uses protobuf's
+// wrapper types, which are encoded like the first field of each of those messages.
 func (c *Client) call(ctx context.Context, method, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()

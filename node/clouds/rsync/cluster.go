@@ -12,36 +12,41 @@ import (
 )
 
 var (
-	// ErrFenced means that [Client.Claim] was called again for the same cluster, so this [Cluster] may no longer write to
-	// etcd.
+	// ErrFenced means that [Client.Claim] was called again for the same cluster, so this [Cluster]
+	// may no longer write to etcd.
 	ErrFenced = errors.New("another leader writes to etcd now")
 	// errChanged means that rsync has begun to work on an AppContext since we read it from etcd.
 	errChanged = errors.New("the context changed")
 )
 
-// Cluster manages the AppContexts that one Keysteward cluster has written for one Kubernetes cluster. An AppContext is a set
-// of Kubernetes objects that is stored in etcd for EMCO's rsync to apply. A Cluster is not safe for concurrent use, and must
-// not be used after an error.
+// Cluster manages the AppContexts that one Keysteward cluster has written for one Kubernetes
+// cluster. An AppContext is a set of Kubernetes objects that is stored in etcd for EMCO's rsync to
+// apply. A Cluster is not safe for concurrent use, and must not be used after an error.
 type Cluster struct {
 	// Pause returns the backoff before a call is repeated after this many attempts.
 	Pause func(attempts int) time.Duration
 	// LastWrite is when an AppContext was last written to etcd, marked for removal or deleted.
 	LastWrite time.Time
 
-	client   *Client
-	name     string // name is the cluster's name in EMCO.
-	prefix   string // prefix is the etcd key that [Client.Claim] writes. Each [Record] is stored under prefix + ID.
-	claim    int64  // claim is the etcd revision of the write by [Client.Claim]. It fences off former leaders.
+	client *Client
+	name   string // name is the cluster's name in EMCO.
+	// prefix is the etcd key that [Client.Claim] writes. Each [Record] is stored under prefix + ID.
+	prefix string
+	// claim is the etcd revision of the write by [Client.Claim]. It fences off former leaders.
+	claim    int64
 	contexts map[string]*trackedContext
 }
 
-// trackedContext is the record of an AppContext, together with this leader's attempts to install or remove it.
+// trackedContext is the record of an AppContext, together with this leader's attempts to install or
+// remove it.
 type trackedContext struct {
 	Record
 
-	appliedAt                   time.Time // appliedAt is when the context was last seen applied.
-	problem                     string    // problem describes the last failure. It is kept during retries.
-	retryNamespace              bool      // retryNamespace requests another attempt to create the namespace; see RetryNamespace.
+	appliedAt time.Time // appliedAt is when the context was last seen applied.
+	// problem describes the last failure. It is kept during retries.
+	problem string
+	// retryNamespace requests another attempt to create the namespace; see RetryNamespace.
+	retryNamespace              bool
 	install, uninstall, rewrite attempts
 }
 
@@ -50,7 +55,8 @@ type attempts struct {
 	next  time.Time
 }
 
-// backoffHasPassed reports whether the backoff has passed. If so, it counts a new attempt and starts the next backoff.
+// backoffHasPassed reports whether the backoff has passed. If so, it counts a new attempt and
+// starts the next backoff.
 func (c *Cluster) backoffHasPassed(a *attempts) bool {
 	if time.Now().Before(a.next) {
 		return false
@@ -60,11 +66,13 @@ func (c *Cluster) backoffHasPassed(a *attempts) bool {
 	return true
 }
 
-// Claim makes the caller the only Keysteward node that may write this cluster's AppContexts, and reads their records. It
-// overwrites a key in etcd, called the claim. etcd then rejects all writes that depend on an earlier claim.
+// Claim makes the caller the only Keysteward node that may write this cluster's AppContexts, and
+// reads their records. It overwrites a key in etcd, called the claim. etcd then rejects all writes
+// that depend on an earlier claim.
 //
-// The function confirm must fail unless the caller is the leader. Claim calls it after reading the old claim and before
-// replacing it. So a former leader cannot replace the claim of its successor, no matter where its process was paused.
+// The function confirm must fail unless the caller is the leader. Claim calls it after reading the
+// old claim and before replacing it. So a former leader cannot replace the claim of its successor,
+// no matter where its process was paused.
 func (c *Client) Claim(ctx context.Context, clusterID, provider, cluster string, confirm func() error) (*Cluster, error) {
 	k := &Cluster{client: c, name: provider + "+" + cluster, contexts: make(map[string]*trackedContext), LastWrite: time.Now()}
 	k.prefix = ownKeys + clusterID + "/" + k.name + "/"
@@ -92,7 +100,8 @@ func (c *Client) Claim(ctx context.Context, clusterID, provider, cluster string,
 	return k, nil
 }
 
-// Check returns an error unless rsync and etcd respond and no later call of [Client.Claim] has replaced our claim.
+// Check returns an error unless rsync and etcd respond and no later call of [Client.Claim] has
+// replaced our claim.
 func (c *Cluster) Check(ctx context.Context) error {
 	found, err := c.client.read(ctx, getOp(c.prefix))
 	if err != nil || found.revision(c.prefix) != c.claim {
@@ -113,7 +122,8 @@ func (c *Cluster) Records() []Record {
 // Has reports whether we have an AppContext with this ID in etcd.
 func (c *Cluster) Has(id string) bool { return c.contexts[id] != nil }
 
-// Exists reports whether rsync has created the objects of an AppContext, and we have not begun to remove them.
+// Exists reports whether rsync has created the objects of an AppContext, and we have not begun to
+// remove them.
 func (c *Cluster) Exists(ctx context.Context, id string) (bool, error) {
 	t := c.contexts[id]
 	s, err := c.read(ctx, id)
@@ -129,8 +139,9 @@ func (c *Cluster) read(ctx context.Context, id string) (*contextState, error) {
 	return &contextState{l, found}, nil
 }
 
-// commit writes to etcd, provided that no other leader has claimed the cluster and rsync has not touched the AppContext
-// since s was read. commit cannot tell the two failures apart, but the next read detects a lost claim.
+// commit writes to etcd, provided that no other leader has claimed the cluster and rsync has not
+// touched the AppContext since s was read. commit cannot tell the two failures apart, but the next
+// read detects a lost claim.
 func (c *Cluster) commit(ctx context.Context, s *contextState, writes ...*etcd.RequestOp) error {
 	status := s.root + "status/"
 	response, err := c.client.txn(ctx, &etcd.TxnRequest{

@@ -19,8 +19,8 @@ const (
 	maxPEM       = 64 << 10
 )
 
-// Config says how to reach rsync, EMCO's resource synchronizer, and the etcd that rsync reads from. A Config contains secrets,
-// so its JSON is stored encrypted.
+// Config says how to reach rsync, EMCO's resource synchronizer, and the etcd that rsync reads from.
+// A Config contains secrets, so its JSON is stored encrypted.
 type Config struct {
 	Address       string   `json:"address"`
 	TLS           *TLS     `json:"tls,omitempty"`
@@ -37,8 +37,8 @@ type TLS struct {
 	Key         string `json:"key,omitempty"`
 }
 
-// Check validates the configuration, and returns the JSON name of the first invalid field. The error never contains the
-// field's value.
+// Check validates the configuration, and returns the JSON name of the first invalid field. The
+// error never contains the field's value.
 func (c *Config) Check() (field string, err error) {
 	switch n := len(c.EtcdEndpoints); {
 	case !isAddress(c.Address):
@@ -67,7 +67,8 @@ func isAddress(address string) bool {
 	return err == nil && n > 0 && (net.ParseIP(host) != nil || len(validation.IsDNS1123Subdomain(name)) == 0)
 }
 
-// config builds the TLS configuration. It returns nil if t is nil, which means a connection without TLS.
+// config builds the TLS configuration. It returns nil if t is nil, which means a connection without
+// TLS.
 func (t *TLS) config() (*tls.Config, error) {
 	if t == nil {
 		return nil, nil

@@ -13,7 +13,8 @@ import (
 const (
 	ownKeys     = "/keysteward/"
 	contextKeys = "/context/"
-	activeKeys  = "/activecontext/" // rsync has a key here for each AppContext that is queued or in progress.
+	// rsync has a key here for each AppContext that is queued or in progress.
+	activeKeys = "/activecontext/"
 )
 
 // entries holds the keys and values that one transaction has read.
@@ -42,7 +43,8 @@ func (e entries) revision(key string) int64 {
 	return e[key].ModRevision
 }
 
-// decodeValue decodes the JSON value of a key. It returns the zero value if the key is missing or invalid.
+// decodeValue decodes the JSON value of a key. It returns the zero value if the key is missing or
+// invalid.
 func decodeValue[T any](e entries, key string) (v T) {
 	if e[key] != nil {
 		_ = json.Unmarshal(e[key].Value, &v)
@@ -54,7 +56,8 @@ func getOp(key string) *etcd.RequestOp {
 	return &etcd.RequestOp{Request: &etcd.RequestOp_RequestRange{RequestRange: &etcd.RangeRequest{Key: []byte(key)}}}
 }
 
-// getPrefixOp returns an operation that reads all keys with this prefix. The prefix must end with a slash.
+// getPrefixOp returns an operation that reads all keys with this prefix. The prefix must end with a
+// slash.
 func getPrefixOp(prefix string) *etcd.RequestOp {
 	op := getOp(prefix)
 	op.GetRequestRange().RangeEnd = prefixRangeEnd(prefix)

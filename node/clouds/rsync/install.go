@@ -13,7 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/monitor"
 )
 
-// rereadAfter is how long we assume that an applied AppContext is still applied before we read it from etcd again.
+// rereadAfter is how long we assume that an applied AppContext is still applied before we read it
+// from etcd again.
 const rereadAfter = time.Minute
 
 // Progress says how far rsync has got with an AppContext.
@@ -25,22 +26,22 @@ type Progress struct {
 	Problem string
 	// Reported has the status of the AppContext's CSRs, as EMCO's monitor reported it.
 	Reported monitor.Status
-	// Labels is set only for an AppContext that applies a namespace. It has the labels that Keysteward has set on that
-	// namespace.
+	// Labels is set only for an AppContext that applies a namespace. It has the labels that
+	// Keysteward has set on that namespace.
 	Labels map[string]string
 	// Annotations is like Labels.
 	Annotations map[string]string
 }
 
-// Install takes the next step toward getting an AppContext applied. It does not wait for rsync, so the caller repeats it
-// until the result is Done.
+// Install takes the next step toward getting an AppContext applied. It does not wait for rsync, so
+// the caller repeats it until the result is Done.
 func (c *Cluster) Install(ctx context.Context, want *Context) (Progress, error) {
 	t := c.contexts[want.ID]
 	switch {
 	case t == nil:
 		t = &trackedContext{}
-	// The AppContext is being removed but is wanted again, for example after a backup was restored. The removal must finish
-	// before it can be installed again.
+	// The AppContext is being removed but is wanted again, for example after a backup was restored.
+	// The removal must finish before it can be installed again.
 	case t.Retired || t.Emptied:
 		p, err := c.Remove(ctx, want.ID)
 		p.Done = false
@@ -68,8 +69,8 @@ func (c *Cluster) Install(ctx context.Context, want *Context) (Progress, error) 
 	return t.progress(s, done, err)
 }
 
-// progress builds the result of an installation or removal step. An error that affects only this AppContext is not returned.
-// That way, the caller continues with the other AppContexts.
+// progress builds the result of an installation or removal step. An error that affects only this
+// AppContext is not returned. That way, the caller continues with the other AppContexts.
 func (t *trackedContext) progress(s *contextState, done bool, err error) (Progress, error) {
 	p := Progress{Done: done && err == nil, Unreachable: !done && s.unreachable(), Reported: s.bundleStatus()}
 	if errors.Is(err, errRejected) {
@@ -85,8 +86,8 @@ func (t *trackedContext) progress(s *contextState, done bool, err error) (Progre
 	return p, err
 }
 
-// write replaces the record and all etcd keys of an AppContext in one transaction. It then asks rsync to install the
-// AppContext.
+// write replaces the record and all etcd keys of an AppContext in one transaction. It then asks
+// rsync to install the AppContext.
 func (c *Cluster) write(ctx context.Context, s *contextState, t *trackedContext, want *Context) error {
 	values := want.values(s.keyLayout)
 	writes := []*etcd.RequestOp{putOp(c.prefix+want.ID, want.Record)}
@@ -106,15 +107,16 @@ func (c *Cluster) write(ctx context.Context, s *contextState, t *trackedContext,
 	return c.callIfDue(ctx, &t.install, methodInstall, t.ID)
 }
 
-// installAgain asks rsync again to install an AppContext. This is needed if the installation failed, or if the AppContext
-// was written to etcd but rsync never queued it.
+// installAgain asks rsync again to install an AppContext. This is needed if the installation
+// failed, or if the AppContext was written to etcd but rsync never queued it.
 func (c *Cluster) installAgain(ctx context.Context, s *contextState, t *trackedContext) error {
 	if s.status() == instantiateFailed {
 		if !t.Emptied {
 			t.problem = fmt.Sprintf("rsync cannot apply %s to cluster %s: its log has the reason", cmp.Or(t.Slot, t.Resources[0]), c.name)
 		}
 		if t.Has(KindRequest) {
-			// Do not retry a CSR. rsync would approve it again, and Kubernetes rejects a second approval.
+			// Do not retry a CSR. rsync would approve it again, and Kubernetes rejects a second
+			// approval.
 			return nil
 		}
 	}

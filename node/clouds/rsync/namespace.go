@@ -11,18 +11,20 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// These are the steps in which rsync installs a namespace. They ensure that we patch only a namespace that we created,
-// because rsync's patch removes whatever kubectl applied earlier. We cannot look up who created a namespace, since rsync
-// cannot read objects for us. So every change first tries stepCreate, and goes on to stepLabel only if we created the
-// namespace earlier.
+// These are the steps in which rsync installs a namespace. They ensure that we patch only a
+// namespace that we created, because rsync's patch removes whatever kubectl applied earlier. We
+// cannot look up who created a namespace, since rsync cannot read objects for us. So every change
+// first tries stepCreate, and goes on to stepLabel only if we created the namespace earlier.
 const (
-	// stepCreate creates the namespace, and then a marker object in it. The marker is a RoleBinding without subjects. If the
-	// namespace already exists, this step fails and leaves the namespace untouched.
+	// stepCreate creates the namespace, and then a marker object in it. The marker is a RoleBinding
+	// without subjects. If the namespace already exists, this step fails and leaves the namespace
+	// untouched.
 	stepCreate = "create"
-	// stepLabel updates the labels of a namespace that we created earlier. Another party may have deleted and recreated the
-	// namespace since then, so the step first tests whether our marker RoleBinding still exists. It applies the marker
-	// without the required roleRef, which is valid as a patch but not as a new object. If the marker is missing, this fails,
-	// and rsync stops before it changes the labels.
+	// stepLabel updates the labels of a namespace that we created earlier. Another party may have
+	// deleted and recreated the namespace since then, so the step first tests whether our marker
+	// RoleBinding still exists. It applies the marker without the required roleRef, which is valid
+	// as a patch but not as a new object. If the marker is missing, this fails, and rsync stops
+	// before it changes the labels.
 	stepLabel = "label"
 )
 
@@ -33,9 +35,9 @@ func (c *Cluster) InstallNamespace(ctx context.Context, want Record, name string
 	return c.ApplyNamespace(ctx, want, kubeclient.ApplyMeta{Name: name, Labels: labels})
 }
 
-// ApplyNamespace takes the next step toward creating a namespace with these labels and annotations. If we created the namespace
-// earlier, it updates them instead. Done does not imply success: for example, another party's namespace is left as it is. The
-// [Progress] says what was actually set.
+// ApplyNamespace takes the next step toward creating a namespace with these labels and annotations.
+// If we created the namespace earlier, it updates them instead. Done does not imply success: for
+// example, another party's namespace is left as it is. The [Progress] says what was actually set.
 func (c *Cluster) ApplyNamespace(ctx context.Context, want Record, meta kubeclient.ApplyMeta) (Progress, error) {
 	t := c.contexts[want.ID]
 	if t == nil {
@@ -76,9 +78,9 @@ func (c *Cluster) ApplyNamespace(ctx context.Context, want Record, meta kubeclie
 	return p, err
 }
 
-// RetryNamespace makes [Cluster.ApplyNamespace] try again to create the namespace. It does nothing during the backoff
-// after the previous retry. Retries are needed because rsync does not report why a creation failed, so we cannot tell
-// whether the namespace exists.
+// RetryNamespace makes [Cluster.ApplyNamespace] try again to create the namespace. It does nothing
+// during the backoff after the previous retry. Retries are needed because rsync does not report why
+// a creation failed, so we cannot tell whether the namespace exists.
 func (c *Cluster) RetryNamespace(id string) {
 	if t := c.contexts[id]; t != nil && c.backoffHasPassed(&t.rewrite) {
 		t.retryNamespace = true
@@ -86,12 +88,12 @@ func (c *Cluster) RetryNamespace(id string) {
 	}
 }
 
-// namespaceResult works out whether we created the namespace and what we set on it, from our stored record r and from
-// rsync's last run.
+// namespaceResult works out whether we created the namespace and what we set on it, from our stored
+// record r and from rsync's last run.
 //
-// rsync creates the marker RoleBinding only after it has created the namespace (see stepCreate), so an applied marker proves
-// that the namespace is ours. The proof survives if rsync repeats the run: that run fails at the existing namespace, and
-// never gets to overwrite the marker's status.
+// rsync creates the marker RoleBinding only after it has created the namespace (see stepCreate), so
+// an applied marker proves that the namespace is ours. The proof survives if rsync repeats the run:
+// that run fails at the existing namespace, and never gets to overwrite the marker's status.
 func (s *contextState) namespaceResult(r *Record, namespace, marker string) (created bool, set kubeclient.ApplyMeta) {
 	justCreated := r.Step == stepCreate && s.statusOf(marker) == applied
 	switch {
@@ -157,7 +159,7 @@ func markerObject(id, namespace string) *kubeclient.ApplyConfiguration {
 	return kubeclient.NewApplyConfiguration(rbac.SchemeGroupVersion, kindMarker, meta)
 }
 
-// isNamespace reports whether r describes an AppContext that installs a namespace. Such a record normally has a Step. Older
-// Keysteward versions set no Step and patch the namespace no matter who created it. Their records are recognized by the kind
-// of their objects.
+// isNamespace reports whether r describes an AppContext that installs a namespace. Such a record
+// normally has a Step. Older Keysteward versions set no Step and patch the namespace no matter who
+// created it. Their records are recognized by the kind of their objects.
 func (r *Record) isNamespace() bool { return r.Step != "" || r.Has(KindNamespace) }

@@ -5,10 +5,12 @@ import (
 	"context"
 )
 
-// Remove takes the next step toward deleting the objects of an AppContext, and then the AppContext itself.
+// Remove takes the next step toward deleting the objects of an AppContext, and then the AppContext
+// itself.
 //
-// An AppContext with a Namespace is only deleted from etcd, and never uninstalled. Uninstalling would make rsync delete the
-// namespace with all its content, even if another party has recreated the namespace in the meantime.
+// An AppContext with a Namespace is only deleted from etcd, and never uninstalled. Uninstalling
+// would make rsync delete the namespace with all its content, even if another party has recreated
+// the namespace in the meantime.
 func (c *Cluster) Remove(ctx context.Context, id string) (Progress, error) {
 	t := c.contexts[id]
 	s, err := c.read(ctx, id)
@@ -28,7 +30,8 @@ func (c *Cluster) Remove(ctx context.Context, id string) (Progress, error) {
 	return t.progress(s, true, err)
 }
 
-// finished reports whether the removal is complete, so that the AppContext can be deleted from etcd.
+// finished reports whether the removal is complete, so that the AppContext can be deleted from
+// etcd.
 func (t *trackedContext) finished(s *contextState) bool {
 	if s.busy() {
 		return false
@@ -41,8 +44,9 @@ func (t *trackedContext) finished(s *contextState) bool {
 	return nothingInstalled || allRemoved
 }
 
-// patches reports whether the AppContext (EMCO's bundle of objects for rsync to apply) may update existing objects instead of
-// creating new ones. If so, there can be objects to delete even if rsync has never applied this AppContext.
+// patches reports whether the AppContext (EMCO's bundle of objects for rsync to apply) may update
+// existing objects instead of creating new ones. If so, there can be objects to delete even if
+// rsync has never applied this AppContext.
 func (r *Record) patches() bool { return r.Emptied || r.Version != "" }
 
 func (t *trackedContext) notDeletedReason() string {
@@ -57,12 +61,13 @@ func (c *Cluster) uninstall(ctx context.Context, s *contextState, t *trackedCont
 		if t.Emptied || !s.unreachable() || s.status() != instantiating {
 			return nil
 		}
-		// rsync is waiting for an unreachable cluster. Interrupt it with the uninstall call below. Otherwise it would apply
-		// the AppContext when the cluster is reachable again.
+		// rsync is waiting for an unreachable cluster. Interrupt it with the uninstall call below.
+		// Otherwise it would apply the AppContext when the cluster is reachable again.
 	case s.status() == terminated:
-		// rsync finished, but failed to delete some objects. Either they still exist or they were already missing; rsync
-		// does not say which, and it does not uninstall twice. So apply the objects again with empty content. That withdraws
-		// any access they grant, and ensures that they exist for the next attempt to delete them.
+		// rsync finished, but failed to delete some objects. Either they still exist or they were
+		// already missing; rsync does not say which, and it does not uninstall twice. So apply the
+		// objects again with empty content. That withdraws any access they grant, and ensures that
+		// they exist for the next attempt to delete them.
 		if !c.backoffHasPassed(&t.rewrite) {
 			return nil
 		}
@@ -78,8 +83,9 @@ func (c *Cluster) uninstall(ctx context.Context, s *contextState, t *trackedCont
 	return c.callIfDue(ctx, &t.uninstall, methodUninstall, t.ID)
 }
 
-// markRemoving records in etcd that the AppContext is being removed, so that every later leader finishes the removal. A removal
-// can never be called off, because an UninstallApp call of a former leader may still reach rsync at any time.
+// markRemoving records in etcd that the AppContext is being removed, so that every later leader
+// finishes the removal. A removal can never be called off, because an UninstallApp call of a former
+// leader may still reach rsync at any time.
 func (c *Cluster) markRemoving(ctx context.Context, s *contextState, t *trackedContext) error {
 	if t.Retired {
 		return nil

@@ -7,7 +7,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// rsync writes these statuses to etcd. The first group describes AppContexts, and the second group describes their objects.
+// rsync writes these statuses to etcd. The first group describes AppContexts, and the second group
+// describes their objects.
 const (
 	created           = "Created"
 	instantiating     = "Instantiating"
@@ -34,8 +35,8 @@ func (s *contextState) statusOf(key string) string {
 
 func (s *contextState) status() string { return s.statusOf(s.root) }
 
-// busy reports whether rsync is working on the AppContext. If the AppContext is marked as active but has no status, rsync
-// failed to start it, and it does not count as busy.
+// busy reports whether rsync is working on the AppContext. If the AppContext is marked as active
+// but has no status, rsync failed to start it, and it does not count as busy.
 func (s *contextState) busy() bool { return s.revision(s.active) != 0 && s.status() != "" }
 
 func (s *contextState) started() bool { return s.busy() || (s.status() != "" && s.status() != created) }
@@ -48,7 +49,8 @@ func (s *contextState) unreachable() bool {
 	return decodeValue[string](s.entries, s.cluster+"readystatus/") == "Retrying"
 }
 
-// firstWithoutStatus returns the name of the first object in r that does not have the given status, or "" if all have it.
+// firstWithoutStatus returns the name of the first object in r that does not have the given status,
+// or "" if all have it.
 func (s *contextState) firstWithoutStatus(status string, r *Record) string {
 	for _, name := range r.Resources {
 		if s.statusOf(s.resource(name)) != status {
@@ -58,16 +60,17 @@ func (s *contextState) firstWithoutStatus(status string, r *Record) string {
 	return ""
 }
 
-// mayHaveTakenEffect reports whether the AppContext may have taken effect in Kubernetes. Only its last object grants access or sets a
-// limit, so complete checks whether rsync has applied that object or still lists it as pending.
+// mayHaveTakenEffect reports whether the AppContext may have taken effect in Kubernetes. Only its
+// last object grants access or sets a limit, so complete checks whether rsync has applied that
+// object or still lists it as pending.
 func (s *contextState) mayHaveTakenEffect(r *Record) bool {
 	status := s.statusOf(s.resource(r.Resources[len(r.Resources)-1]))
 	return status == applied || status == pending
 }
 
-// removed reports whether an uninstalled AppContext has left nothing behind that grants access or sets a limit. It checks
-// each object, because rsync reports Terminated even if deletions failed. A leftover CSR is acceptable, because Kubernetes
-// deletes old CSRs itself.
+// removed reports whether an uninstalled AppContext has left nothing behind that grants access or
+// sets a limit. It checks each object, because rsync reports Terminated even if deletions failed. A
+// leftover CSR is acceptable, because Kubernetes deletes old CSRs itself.
 func (s *contextState) removed(r *Record) bool {
 	if s.firstWithoutStatus(deleted, r) == "" {
 		return true
@@ -78,17 +81,19 @@ func (s *contextState) removed(r *Record) bool {
 
 // bundleStatus returns the status that rsync copied from the context's ResourceBundleState.
 func (s *contextState) bundleStatus() (status monitor.Status) {
-	_ = json.Unmarshal([]byte(decodeValue[string](s.entries, s.cluster+"status/")), &status) // An invalid status counts as missing.
+	// An invalid status counts as missing.
+	_ = json.Unmarshal([]byte(decodeValue[string](s.entries, s.cluster+"status/")), &status)
 	return status
 }
 
 func (s *contextState) object(key string) (o kubeclient.ApplyConfiguration) {
-	_ = json.Unmarshal([]byte(decodeValue[string](s.entries, key)), &o) // If the object is invalid, rsync reports that.
+	// If the object is invalid, rsync reports that.
+	_ = json.Unmarshal([]byte(decodeValue[string](s.entries, key)), &o)
 	return o
 }
 
-// emptied returns a copy of the AppContext whose objects have no rules, subjects or spec, so that they grant and limit
-// nothing.
+// emptied returns a copy of the AppContext whose objects have no rules, subjects or spec, so that
+// they grant and limit nothing.
 func (s *contextState) emptied(r *Record) *Context {
 	c := &Context{Record: *r}
 	c.Retired = false

@@ -15,9 +15,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// nextBatch returns up to limit keys whose validators need a status check. The argument from is the public key to start at. It
-// skips keys with no known deposit: those that were only generated, or offered to another party for funding. It also skips
-// retired keys whose stake was withdrawn.
+// nextBatch returns up to limit keys whose validators need a status check. The argument from is the
+// public key to start at. It skips keys with no known deposit: those that were only generated, or
+// offered to another party for funding. It also skips retired keys whose stake was withdrawn.
 func nextBatch(view *fsm.View, from []byte, limit int) []*fsmpb.Key {
 	var keys []*fsmpb.Key
 	for k := range view.Keys(from) {
@@ -31,8 +31,8 @@ func nextBatch(view *fsm.View, from []byte, limit int) []*fsmpb.Key {
 	return keys
 }
 
-// checkBatch reads the validators of one batch, records changes, and retires the keys of validators that have exited or were
-// slashed.
+// checkBatch reads the validators of one batch, records changes, and retires the keys of validators
+// that have exited or were slashed.
 func (c *Controller) checkBatch(ctx context.Context, s Session, keys []*fsmpb.Key) error {
 	head, err := c.readBatch(ctx, beaconapi.StateHead, keys)
 	if err != nil {
@@ -60,9 +60,10 @@ func (c *Controller) checkBatch(ctx context.Context, s Session, keys []*fsmpb.Ke
 	return c.retire(ctx, s, ended, head.byKey)
 }
 
-// retireFrontRun retires keys whose deposit was front-run: the validator's withdrawal credentials differ from the
-// credentials in the cluster's deposit. Reading the head state is enough, because only a finalized deposit creates a
-// validator. A key that an operator has imported again is not retired.
+// retireFrontRun retires keys whose deposit was front-run: the validator's withdrawal credentials
+// differ from the credentials in the cluster's deposit. Reading the head state is enough, because
+// only a finalized deposit creates a validator. A key that an operator has imported again is not
+// retired.
 func (c *Controller) retireFrontRun(
 	ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validator,
 ) error {
@@ -96,10 +97,10 @@ func (c *Controller) retireFrontRun(
 
 var errNotFinal = beaconapi.NoFailover("the beacon node's finalized state is ahead of its finalized checkpoint")
 
-// retireByCheckpoint retires keys when the beacon node returns the finalized state but does not mark the response as
-// finalized. Prysm does that up to version 7.1.8. A key is retired only if its validator's exit epoch is not after the
-// finalized checkpoint. The key of a slashed validator is always retired: the validator exits later, but no reorg can undo
-// its offense.
+// retireByCheckpoint retires keys when the beacon node returns the finalized state but does not
+// mark the response as finalized. Prysm does that up to version 7.1.8. A key is retired only if its
+// validator's exit epoch is not after the finalized checkpoint. The key of a slashed validator is
+// always retired: the validator exits later, but no reorg can undo its offense.
 func (c *Controller) retireByCheckpoint(
 	ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validator,
 ) error {
@@ -117,8 +118,8 @@ func (c *Controller) retireByCheckpoint(
 	return fmt.Errorf("%w: %d keys cannot be retired yet", errNotFinal, len(keys)-len(final))
 }
 
-// keysToRetire returns the keys that are not retired yet although their validator has exited or was slashed. They may be
-// retired only if that information is finalized.
+// keysToRetire returns the keys that are not retired yet although their validator has exited or was
+// slashed. They may be retired only if that information is finalized.
 func keysToRetire(keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validator) []*fsmpb.Key {
 	return slices.DeleteFunc(slices.Clone(keys), func(k *fsmpb.Key) bool {
 		v, found := of[validator.PublicKey(k.GetPubkey())]
@@ -126,8 +127,8 @@ func keysToRetire(keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Valida
 	})
 }
 
-// recordStatus records the validators that have changed. If a key's validator is no longer on the chain, its status is
-// cleared.
+// recordStatus records the validators that have changed. If a key's validator is no longer on the
+// chain, its status is cleared.
 func (c *Controller) recordStatus(ctx context.Context, s Session, keys []*fsmpb.Key, a batchResponse) error {
 	cmd := &fsmpb.ObserveValidators{}
 	view := s.View()
@@ -151,8 +152,8 @@ func (c *Controller) recordStatus(ctx context.Context, s Session, keys []*fsmpb.
 	return c.propose(ctx, s, fsmpb.NewCommand(cmd))
 }
 
-// retire retires keys based on a finalized response, with one command per reason and status. A key that a sync committee still
-// needs is left to a later scan.
+// retire retires keys based on a finalized response, with one command per reason and status. A key
+// that a sync committee still needs is left to a later scan.
 func (c *Controller) retire(ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validator) error {
 	type ending struct{ reason, status string }
 	var order []ending
@@ -219,7 +220,8 @@ func hasChanged(k *fsmpb.Key, v *fsmpb.Validator) bool {
 		k.GetEffectiveBalanceGwei() != v.GetEffectiveBalanceGwei() || v.GetCredentials() != nil
 }
 
-// changedCredentials returns the validator's withdrawal credentials if the state has to record them, and nil otherwise.
+// changedCredentials returns the validator's withdrawal credentials if the state has to record
+// them, and nil otherwise.
 func changedCredentials(view *fsm.View, k *fsmpb.Key, v beaconapi.Validator) []byte {
 	var actual beaconapi.Bytes32
 	if !view.RecordsCredentials() || actual.UnmarshalText([]byte(v.Validator.WithdrawalCredentials)) != nil {

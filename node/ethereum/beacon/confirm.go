@@ -43,7 +43,8 @@ const (
 	ViewNotAsked = confirm.ViewNotAsked
 )
 
-// These errors mean that a message must not be signed. Only after ErrUndecided is it useful to repeat the request at this node.
+// These errors mean that a message must not be signed. Only after ErrUndecided is it useful to
+// repeat the request at this node.
 var (
 	ErrUnconfirmed = confirm.ErrUnconfirmed
 	ErrUnopposed   = confirm.ErrUnopposed

@@ -33,8 +33,8 @@ type Controller struct {
 	signer     ExitSigner
 }
 
-// New returns a controller without connecting to a beacon node. An error either wraps ErrConfig or comes from registering
-// the metrics.
+// New returns a controller without connecting to a beacon node. An error either wraps ErrConfig or
+// comes from registering the metrics.
 func New(cfg Config) (*Controller, error) {
 	n, err := beaconapi.NewNodes(cfg)
 	if err != nil {
@@ -47,8 +47,8 @@ func New(cfg Config) (*Controller, error) {
 	return &Controller{cfg: n.Config, nodes: n, client: n.Current(), log: n.Config.Logger, metrics: m}, nil
 }
 
-// Run scans periodically until ctx ends, and then returns nil. Errors are logged, and the next scan tries again. A
-// controller must run in only one session at a time.
+// Run scans periodically until ctx ends, and then returns nil. Errors are logged, and the next scan
+// tries again. A controller must run in only one session at a time.
 func (c *Controller) Run(ctx context.Context, s Session) error {
 	defer c.metrics.reset()
 	defer c.client.Config.HTTP.CloseIdleConnections()
@@ -109,10 +109,12 @@ func errorCode(err error) string {
 	}
 }
 
-// maxInvalidLogged limits how many rejected keys and invalid responses logInvalid logs during one scan of all keys.
+// maxInvalidLogged limits how many rejected keys and invalid responses logInvalid logs during one
+// scan of all keys.
 const maxInvalidLogged = 10
 
-// logInvalid warns that the beacon node rejected a key or returned invalid data for it, up to the limit maxInvalidLogged.
+// logInvalid warns that the beacon node rejected a key or returned invalid data for it, up to the
+// limit maxInvalidLogged.
 func (c *Controller) logInvalid(what string, reason error) {
 	c.invalidLogsLeft--
 	if c.invalidLogsLeft >= 0 {
@@ -123,10 +125,12 @@ func (c *Controller) logInvalid(what string, reason error) {
 	}
 }
 
-// maxFailures is how many batches of keys must fail in a row before the scan of all keys is aborted.
+// maxFailures is how many batches of keys must fail in a row before the scan of all keys is
+// aborted.
 const maxFailures = 3
 
-// scanKeys checks all keys, beginning at c.scanCursor. An error means that some keys were not checked.
+// scanKeys checks all keys, beginning at c.scanCursor. An error means that some keys were not
+// checked.
 func (c *Controller) scanKeys(ctx context.Context, s Session) error {
 	from := c.scanCursor
 	counted := maps.Clone(c.metrics.statusCounts)

@@ -78,8 +78,9 @@ func TestRetiredKeys(t *testing.T) {
 		"withdrawable":                  {"withdrawal_possible", "withdrawal_possible", false, fsm.RetiredExited},
 		"withdrawn":                     {"withdrawal_done", "withdrawal_done", false, fsm.RetiredWithdrawn},
 		"withdrawn after being slashed": {"withdrawal_done", "withdrawal_done", true, fsm.RetiredSlashed},
-		"over in the final state only":  {"active_ongoing", "exited_unslashed", false, ""}, // the head is behind
-		"a status to come":              {"active_consolidating", "active_consolidating", false, ""},
+		// the head is behind
+		"over in the final state only": {"active_ongoing", "exited_unslashed", false, ""},
+		"a status to come":             {"active_consolidating", "active_consolidating", false, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -90,7 +91,8 @@ func TestRetiredKeys(t *testing.T) {
 			s.Set(func(s *server) {
 				v.FinalStatus = x.finalized
 				v.Slashed = x.slashed
-				s.Spoil = func(_, body string) string { return body } // allow statuses that the interface does not define
+				// allow statuses that the interface does not define
+				s.Spoil = func(_, body string) string { return body }
 			})
 			d, j := newController(t, s)
 			for range 2 { // repeating it changes nothing
@@ -335,7 +337,8 @@ func TestValidatorOfAnotherOwnerIsRetired(t *testing.T) {
 	s := newServer(t)
 	s.Stake(keys[0], "pending_queued")
 	s.Stake(keys[1], "pending_queued").Credentials = validator.BLSCredentials(validator.PublicKey{1})
-	s.Stake(keys[2], "active_ongoing").Credentials = validator.AddressCredentials([20]byte{1}) // its owner can have changed them
+	// its owner can have changed them
+	s.Stake(keys[2], "active_ongoing").Credentials = validator.AddressCredentials([20]byte{1})
 	d, _ := newController(t, s)
 	require.NoError(t, d.scanKeys(t.Context(), c))
 	require.Equal(t, []string{"", fsm.RetiredForeign, ""}, []string{c.reason(keys[0]), c.reason(keys[1]), c.reason(keys[2])})

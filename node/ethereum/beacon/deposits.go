@@ -14,21 +14,22 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// bridgeEpochs is the length of the transition period after the Electra fork. During that period, the beacon state may
-// still lack deposits that were made before the fork (EIP-6110). Without a backlog, the transition takes about 200
-// epochs.
+// bridgeEpochs is the length of the transition period after the Electra fork. During that period,
+// the beacon state may still lack deposits that were made before the fork (EIP-6110). Without a
+// backlog, the transition takes about 200 epochs.
 const bridgeEpochs = 2048
 
-// Deposits reads deposits from the finalized state. Its errors are of the type *waiting.Reason. They also wrap
-// errors.ErrUnsupported if the finalized state does not contain all deposits, or if the beacon node cannot list deposits.
-// Deposits is not safe for concurrent use, and each series of reads must begin with FinalBlock.
+// Deposits reads deposits from the finalized state. Its errors are of the type *waiting.Reason.
+// They also wrap errors.ErrUnsupported if the finalized state does not contain all deposits, or if
+// the beacon node cannot list deposits. Deposits is not safe for concurrent use, and each series of
+// reads must begin with FinalBlock.
 type Deposits struct {
 	nodes *beaconapi.Nodes
 	// client is the beacon node that the last FinalBlock call has checked.
 	client *beaconapi.Client
-	// queueRead is true after Pending has read the queue of pending deposits. It stops the next FinalBlock call from failing
-	// over to another beacon node. That node could lag behind, and return a block older than the one at which the queue was
-	// read.
+	// queueRead is true after Pending has read the queue of pending deposits. It stops the next
+	// FinalBlock call from failing over to another beacon node. That node could lag behind, and
+	// return a block older than the one at which the queue was read.
 	queueRead bool
 }
 
@@ -62,8 +63,9 @@ type blockAnswer struct {
 	} `json:"data"`
 }
 
-// FinalBlock checks the beacon node, and returns the number and hash of the last execution block whose deposits are in the
-// finalized state. From the Gloas fork on, the number is 0, because beacon blocks contain only the hash.
+// FinalBlock checks the beacon node, and returns the number and hash of the last execution block
+// whose deposits are in the finalized state. From the Gloas fork on, the number is 0, because
+// beacon blocks contain only the hash.
 func (d *Deposits) FinalBlock(ctx context.Context) (uint64, [32]byte, error) {
 	var a blockAnswer
 	read := func(c *beaconapi.Client) (err error) {
@@ -80,7 +82,8 @@ func (d *Deposits) FinalBlock(ctx context.Context) (uint64, [32]byte, error) {
 	}
 	body := a.Data.Message.Body
 	if parent := body.Bid.Message.Parent; parent != (beaconapi.Bytes32{}) {
-		// From Gloas on, a block's payload is processed by the next block, so the state includes only the parent's payload.
+		// From Gloas on, a block's payload is processed by the next block, so the state includes
+		// only the parent's payload.
 		return 0, parent, d.toReason(err)
 	}
 	if err == nil && body.Payload.Number == 0 {
@@ -106,8 +109,8 @@ func (d *Deposits) finalBlock(ctx context.Context) (a blockAnswer, err error) {
 	return a, d.checkBridge(ctx, a.Data.Message.Slot)
 }
 
-// checkBridge fails if the slot is within bridgeEpochs of the Electra fork. It always succeeds on public networks, because
-// their transition period is over.
+// checkBridge fails if the slot is within bridgeEpochs of the Electra fork. It always succeeds on
+// public networks, because their transition period is over.
 func (d *Deposits) checkBridge(ctx context.Context, slot beaconapi.Number) error {
 	if slices.Contains(validator.NetworkNames(), d.client.Config.Network.Name) {
 		return nil
@@ -119,12 +122,12 @@ func (d *Deposits) checkBridge(ctx context.Context, slot beaconapi.Number) error
 	return err
 }
 
-// Validators returns the withdrawal credentials and the effective balance of each key that has a validator, whatever its
-// status. The results have no signature.
+// Validators returns the withdrawal credentials and the effective balance of each key that has a
+// validator, whatever its status. The results have no signature.
 func (d *Deposits) Validators(ctx context.Context, keys []validator.PublicKey) ([]validator.DepositData, error) {
 	var found []validator.DepositData
-	// slices.Chunk never yields an empty batch. That matters, because the beacon node answers an empty list of keys with all
-	// validators.
+	// slices.Chunk never yields an empty batch. That matters, because the beacon node answers an
+	// empty list of keys with all validators.
 	for batch := range slices.Chunk(keys, d.client.Config.Batch) {
 		more, err := d.validators(ctx, batch)
 		if err != nil {
@@ -172,9 +175,10 @@ func (d *Deposits) validators(ctx context.Context, keys []validator.PublicKey) (
 	return found, beaconapi.CheckVerified(a.Optimistic)
 }
 
-// HeadValidators looks the keys up in the head state. It returns the validators that have been active since genesis, and the keys
-// of all others. Every state of a network has its genesis validators, so the beacon node need not be synced, and nothing need be
-// final. Unlike the other methods, it is safe for concurrent use, and needs no call of FinalBlock.
+// HeadValidators looks the keys up in the head state. It returns the validators that have been
+// active since genesis, and the keys of all others. Every state of a network has its genesis
+// validators, so the beacon node need not be synced, and nothing need be final. Unlike the other
+// methods, it is safe for concurrent use, and needs no call of FinalBlock.
 func (d *Deposits) HeadValidators(
 	ctx context.Context, keys []validator.PublicKey,
 ) (genesis []validator.DepositData, others []validator.PublicKey, err error) {
@@ -252,7 +256,8 @@ type pendingEntry struct {
 	Signature string `json:"signature"`
 }
 
-// Data converts the entry. It checks only the length of the signature, because the deposit contract accepts any 96 bytes.
+// Data converts the entry. It checks only the length of the signature, because the deposit contract
+// accepts any 96 bytes.
 func (e pendingEntry) Data() (validator.DepositData, error) {
 	signature, err := hex.DecodeString(strings.TrimPrefix(e.Signature, "0x"))
 	if err != nil || len(signature) != len(validator.Signature{}) {
@@ -263,8 +268,9 @@ func (e pendingEntry) Data() (validator.DepositData, error) {
 	return data, err
 }
 
-// Pending streams the queue of pending deposits, and passes every deposit to the callback. It verifies no signatures.
-// After an error, the caller must discard the deposits that it has received.
+// Pending streams the queue of pending deposits, and passes every deposit to the callback. It
+// verifies no signatures. After an error, the caller must discard the deposits that it has
+// received.
 func (d *Deposits) Pending(ctx context.Context, each func(validator.DepositData)) error {
 	_, err := beaconapi.ReadList(ctx, d.client, "/eth/v1/beacon/states/finalized/pending_deposits", func(entry pendingEntry) error {
 		data, err := entry.Data()

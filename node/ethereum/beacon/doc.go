@@ -4,11 +4,11 @@
 //
 // Retirement is permanent, so retiring a key by mistake wastes its stake. A key is retired only if:
 //
-//   - the beacon node's chain ID and deposit contract are the configured ones, and so is its genesis, if
-//     the genesis is known;
+//   - the beacon node's chain ID and deposit contract are the configured ones, and so is its
+//     genesis, if the genesis is known;
 //   - the beacon node is neither syncing nor optimistic, and its execution client is online;
-//   - the response is from the finalized state and is not optimistic. If it is not marked as finalized, an
-//     exit must not be after the finalized checkpoint;
+//   - the response is from the finalized state and is not optimistic. If it is not marked as
+//     finalized, an exit must not be after the finalized checkpoint;
 //   - status, epochs and the slashed flag of the validator are consistent;
 //   - the validator is slashed, or no sync committee needs it any more (syncduty.go).
 //
@@ -17,14 +17,17 @@
 // skipped. After several consecutive failures the scan ends, and the next one continues after
 // the failed batches. A scan of all keys keeps only one batch in memory.
 //
-// After each scan, the controller sends the submitted exits again that the chain still lacks (resend.go).
+// After each scan, the controller sends the submitted exits again that the chain still lacks
+// (resend.go).
 //
 // The state records the effective balance instead of the actual balance, which changes for every
 // validator in every epoch.
 //
-// [Deposits] reads existing deposits from the finalized state, for the deposit index. [Exits] is used for voluntary exits and
-// stake changes. [Genesis] notices that a custom network has yet to begin, or was reset.
+// [Deposits] reads existing deposits from the finalized state, for the deposit index. [Exits] is
+// used for voluntary exits and stake changes. [Genesis] notices that a custom network has yet to
+// begin, or was reset.
 //
-// The other names are aliases for the internal packages, which have their documentation: [Watcher] for package watcher,
-// [Confirmer] and [ForkVersions] for package confirm, and [Config] for the client in package beaconapi.
+// The other names are aliases for the internal packages, which have their documentation: [Watcher]
+// for package watcher, [Confirmer] and [ForkVersions] for package confirm, and [Config] for the
+// client in package beaconapi.
 package beacon

@@ -52,8 +52,8 @@ type Validator struct {
 	ActivationEpoch, ExitEpoch, WithdrawableEpoch uint64
 	// EffectiveGwei is the effective balance.
 	EffectiveGwei uint64
-	// PendingGwei is the sum of the validator's queued partial withdrawals. LastPendingEpoch is the epoch in which the last
-	// of these withdrawals becomes payable.
+	// PendingGwei is the sum of the validator's queued partial withdrawals. LastPendingEpoch is the
+	// epoch in which the last of these withdrawals becomes payable.
 	PendingGwei, LastPendingEpoch uint64
 	// PendingUnknown says why the queue of partial withdrawals could not be read.
 	PendingUnknown string
@@ -95,7 +95,8 @@ func (e *Exits) Lookup(ctx context.Context, pubkeys []validator.PublicKey, use Q
 	})
 }
 
-// readValidator reads one validator from the head state. It returns nil if the chain does not know the key.
+// readValidator reads one validator from the head state. It returns nil if the chain does not know
+// the key.
 func readValidator(ctx context.Context, c *beaconapi.Client, pubkey validator.PublicKey) (*Validator, error) {
 	found := make(map[validator.PublicKey]*Validator)
 	err := addValidators(ctx, c, []validator.PublicKey{pubkey}, found)
@@ -153,10 +154,11 @@ type Rules struct {
 	CapellaForkVersion [4]byte
 	// MinActiveEpochs is how long a validator has to be active before it can exit.
 	MinActiveEpochs uint64
-	// ExitDelay is the minimum number of epochs until an exit takes effect. WithdrawalDelay is the number of further epochs
-	// until the stake can be withdrawn.
+	// ExitDelay is the minimum number of epochs until an exit takes effect. WithdrawalDelay is the
+	// number of further epochs until the stake can be withdrawn.
 	ExitDelay, WithdrawalDelay uint64
-	// SyncPeriod is the number of epochs for which a sync committee serves. It is 0 if the beacon node does not say.
+	// SyncPeriod is the number of epochs for which a sync committee serves. It is 0 if the beacon
+	// node does not say.
 	SyncPeriod uint64
 }
 
@@ -227,8 +229,9 @@ func (x Exit) MarshalJSON() ([]byte, error) {
 	return json.Marshal(signed)
 }
 
-// JustifiedEpoch returns the source epoch for attestations in the epoch that begins at firstSlot. It fails if the beacon
-// node's head is before that slot, because the processing at the end of an epoch can still justify a later source.
+// JustifiedEpoch returns the source epoch for attestations in the epoch that begins at firstSlot.
+// It fails if the beacon node's head is before that slot, because the processing at the end of an
+// epoch can still justify a later source.
 func (e *Exits) JustifiedEpoch(ctx context.Context, firstSlot uint64) (uint64, error) {
 	return beaconapi.AskSynced(ctx, e.nodes, func(c *beaconapi.Client, head uint64) (uint64, error) {
 		if head < firstSlot {
@@ -239,12 +242,13 @@ func (e *Exits) JustifiedEpoch(ctx context.Context, firstSlot uint64) (uint64, e
 	})
 }
 
-// submitGrace is how long the other beacon nodes may take once one has accepted an exit. A slower one gets the exit when it is
-// sent again.
+// submitGrace is how long the other beacon nodes may take once one has accepted an exit. A slower
+// one gets the exit when it is sent again.
 const submitGrace = time.Second
 
-// Submit sends an exit to all beacon nodes, and succeeds if one accepts it. Repeating is safe. The error wraps ErrExitRejected
-// only if no node can have the exit, because each one that it was sent to has called it invalid.
+// Submit sends an exit to all beacon nodes, and succeeds if one accepts it. Repeating is safe. The
+// error wraps ErrExitRejected only if no node can have the exit, because each one that it was sent
+// to has called it invalid.
 func (e *Exits) Submit(ctx context.Context, x Exit) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -275,7 +279,8 @@ func (e *Exits) Submit(ctx context.Context, x Exit) error {
 	all := errors.Join(slices.Concat(answers, unsent)...)
 	mayHaveArrived := func(err error) bool { return err != nil && !errors.Is(err, ErrExitRejected) }
 	if slices.ContainsFunc(answers, mayHaveArrived) {
-		return errors.New(all.Error()) // Not wrapped, because the rejection by another node does not decide the outcome.
+		// Not wrapped, because the rejection by another node does not decide the outcome.
+		return errors.New(all.Error())
 	}
 	return all
 }

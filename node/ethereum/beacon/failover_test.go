@@ -47,7 +47,8 @@ func TestNextBeaconNodeTakesOver(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, "exited_unslashed", v.Status)
 			good.Close()
-			bad.Set(func(s *server) { s.Syncing = s.Syncing || s.Lag > 0 }) // Otherwise it would serve as the last resort.
+			// Otherwise it would serve as the last resort.
+			bad.Set(func(s *server) { s.Syncing = s.Syncing || s.Lag > 0 })
 			_, err = e.Validator(t.Context(), validator.PublicKey(keys[0]))
 			require.ErrorContains(t, err, bad.Listener.Addr().String())
 			require.ErrorContains(t, err, good.Listener.Addr().String())

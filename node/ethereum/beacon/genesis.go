@@ -23,8 +23,8 @@ const (
 	recordInterval = 250 * time.Millisecond
 )
 
-// Genesis follows the genesis times of a member's beacon nodes on a custom network. If such a network is started again from the same
-// mnemonic, nothing else tells the two chains apart.
+// Genesis follows the genesis times of a member's beacon nodes on a custom network. If such a
+// network is started again from the same mnemonic, nothing else tells the two chains apart.
 type Genesis struct {
 	nodes *beaconapi.Nodes
 	// answers has the last answer of each beacon node, or nil before its first. Silence changes
@@ -62,7 +62,8 @@ func (g *Genesis) Watch(ctx context.Context) {
 	asking.Wait()
 }
 
-// Record is the leader's controller. It records the genesis time whenever the state lacks one, as after an upgrade or a restore.
+// Record is the leader's controller. It records the genesis time whenever the state lacks one, as
+// after an upgrade or a restore.
 func (g *Genesis) Record(ctx context.Context, s Session) error {
 	for sleep.For(ctx, recordInterval) == nil {
 		if recordedGenesis(s.View()) != 0 {
@@ -84,8 +85,9 @@ func (g *Genesis) Record(ctx context.Context, s Session) error {
 
 func recordedGenesis(view *fsm.View) uint64 { return view.Meta().GetNetwork().GetGenesisTime() }
 
-// recordableTime returns the answer that may be recorded, or 0. One odd beacon node must not decide, since its time would stop all members.
-// So the answer must be the time with which this member runs, or without one, that of most beacon nodes.
+// recordableTime returns the answer that may be recorded, or 0. One odd beacon node must not
+// decide, since its time would stop all members. So the answer must be the time with which this
+// member runs, or without one, that of most beacon nodes.
 func (g *Genesis) recordableTime(view *fsm.View) uint64 {
 	own := g.nodes.Config.GenesisTime
 	times := g.times(view)
@@ -99,7 +101,8 @@ func (g *Genesis) recordableTime(view *fsm.View) uint64 {
 }
 
 // times returns the genesis time of each beacon node, or 0 if it has named none for the network of
-// the data. The root with which this member runs can be unknown, or come from a foreign beacon node.
+// the data. The root with which this member runs can be unknown, or come from a foreign beacon
+// node.
 func (g *Genesis) times(view *fsm.View) []uint64 {
 	root := view.Meta().GetNetwork().GetGenesisValidatorsRoot()
 	times := make([]uint64, len(g.answers))
@@ -142,12 +145,14 @@ func (g *Genesis) CheckChain(view *fsm.View) error {
 		"so a new cluster is needed; see \"The network was reset\" in the runbook", times[0], recorded)
 }
 
-// OtherGenesis lists a member's beacon nodes that have another genesis time than the cluster. Members of different versions exchange it.
+// OtherGenesis lists a member's beacon nodes that have another genesis time than the cluster.
+// Members of different versions exchange it.
 type OtherGenesis struct {
 	// Expected is the recorded time, or without a record, the time with which the member runs.
 	Expected uint64        `json:"expected"`
 	Nodes    []NodeGenesis `json:"nodes"`
-	// All is true if the member has no other beacon node. Stops is true if it therefore signs and hands out nothing.
+	// All is true if the member has no other beacon node. Stops is true if it therefore signs and
+	// hands out nothing.
 	All   bool `json:"all,omitempty"`
 	Stops bool `json:"stops,omitempty"`
 }
@@ -181,7 +186,8 @@ func (g *Genesis) Others(view *fsm.View) *OtherGenesis {
 const (
 	// startTimeout limits how long a beacon node that hangs delays an operator's confirmation.
 	startTimeout = 3 * time.Second
-	// startCacheTTL is how long one answer serves, because a command confirms thousands of keys with one request each.
+	// startCacheTTL is how long one answer serves, because a command confirms thousands of keys
+	// with one request each.
 	startCacheTTL = 3 * time.Second
 )
 
@@ -192,9 +198,10 @@ type startCheck struct {
 	beforeGenesis bool
 }
 
-// IsToCome reports whether the chain has yet to begin, so that no validator can have signed on it. That needs this node's clock and
-// a beacon node of the expected network to say so. Any beacon node whose chain has begun overrules them, even on another network:
-// the chain before a reset accepts the same signatures.
+// IsToCome reports whether the chain has yet to begin, so that no validator can have signed on it.
+// That needs this node's clock and a beacon node of the expected network to say so. Any beacon node
+// whose chain has begun overrules them, even on another network: the chain before a reset accepts
+// the same signatures.
 func (g *Genesis) IsToCome(ctx context.Context) bool {
 	byClock := func() bool { return time.Now().Unix() < int64(g.nodes.Config.GenesisTime) } //nolint:gosec // seconds fit
 	if !byClock() {
@@ -210,7 +217,8 @@ func (g *Genesis) IsToCome(ctx context.Context) bool {
 	return g.start.beforeGenesis && byClock()
 }
 
-// isBeforeGenesis reports whether one of the beacon nodes waits for the expected genesis, and none has a chain that has begun.
+// isBeforeGenesis reports whether one of the beacon nodes waits for the expected genesis, and none
+// has a chain that has begun.
 func isBeforeGenesis(ctx context.Context, nodes []*beaconapi.Client) bool {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()

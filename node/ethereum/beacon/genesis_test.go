@@ -28,7 +28,8 @@ func (n nodesByHost) RoundTrip(r *http.Request) (*http.Response, error) {
 	return n[r.URL.Host].RoundTrip(r)
 }
 
-// genesisOn returns a member's view of beacon nodes with these genesis times. They are called node0, node1 and so on.
+// genesisOn returns a member's view of beacon nodes with these genesis times. They are called
+// node0, node1 and so on.
 func genesisOn(t *testing.T, own int64, times ...int64) (*Genesis, nodesByHost) {
 	t.Helper()
 	nodes := nodesByHost{}

@@ -18,9 +18,11 @@ const probeInterval = 12 * time.Second
 type Problem struct {
 	Host   string
 	Detail string
-	// Syncing is true if the beacon node answers but is not synced, so the problem may resolve itself.
+	// Syncing is true if the beacon node answers but is not synced, so the problem may resolve
+	// itself.
 	Syncing bool
-	// Behind is true if the beacon node's head is old although it claims to be synced. Such a node is used last.
+	// Behind is true if the beacon node's head is old although it claims to be synced. Such a node
+	// is used last.
 	Behind bool
 }
 
@@ -29,8 +31,8 @@ type health struct {
 	mu sync.Mutex
 	// probed has the result of each node's last probe.
 	probed map[*beaconapi.Client]error
-	// refused has the error of each beacon node that rejected requests when it was last used for the periodic check of all
-	// validators. Such a node can still pass the health probes.
+	// refused has the error of each beacon node that rejected requests when it was last used for
+	// the periodic check of all validators. Such a node can still pass the health probes.
 	refused map[*beaconapi.Client]error
 	// behind has an error for each beacon node whose head was old in the last comparison.
 	behind map[*beaconapi.Client]error
@@ -45,8 +47,8 @@ func (h *health) set(of *map[*beaconapi.Client]error, c *beaconapi.Client, err e
 	(*of)[c] = err
 }
 
-// Watch probes all beacon nodes until ctx ends. The periodic scans of the validators cannot replace these probes, because
-// scans are rare and use only one beacon node.
+// Watch probes all beacon nodes until ctx ends. The periodic scans of the validators cannot replace
+// these probes, because scans are rare and use only one beacon node.
 func (c *Controller) Watch(ctx context.Context) {
 	var probes sync.WaitGroup
 	for _, node := range c.nodes.Clients {
@@ -85,7 +87,8 @@ func (c *Controller) watchHeads(ctx context.Context) {
 		heads := c.nodes.ReadHeads(ctx)
 		for _, node := range c.nodes.Clients {
 			if _, answered := heads.Slots[node]; answered && clock.Slot == 0 {
-				clock, _ = node.Clock(ctx) // Until it can be read, the nodes are compared only with each other.
+				// Until it can be read, the nodes are compared only with each other.
+				clock, _ = node.Clock(ctx)
 			}
 			c.health.set(&c.health.behind, node, checkHead(heads, node, clock))
 		}
@@ -98,8 +101,9 @@ func (c *Controller) watchHeads(ctx context.Context) {
 	}
 }
 
-// checkHead compares a node's head with those of the others, or with the clock if no other node answers. If several nodes are
-// equally far behind the clock, the chain may be the cause, so none of them is blamed.
+// checkHead compares a node's head with those of the others, or with the clock if no other node
+// answers. If several nodes are equally far behind the clock, the chain may be the cause, so none
+// of them is blamed.
 func checkHead(heads *beaconapi.Heads, node *beaconapi.Client, clock beaconapi.Clock) error {
 	head, answered := heads.Slots[node]
 	if heads.Lag(node) > 0 {
@@ -114,15 +118,15 @@ func checkHead(heads *beaconapi.Heads, node *beaconapi.Client, clock beaconapi.C
 	return nil
 }
 
-// Problems lists the beacon nodes that cannot be used or are behind, and counts the others. It reports problems only while
-// Watch runs.
+// Problems lists the beacon nodes that cannot be used or are behind, and counts the others. It
+// reports problems only while Watch runs.
 func (c *Controller) Problems() (problems []Problem, usable int) {
 	c.health.mu.Lock()
 	defer c.health.mu.Unlock()
 	for _, node := range c.nodes.Clients {
 		err := c.health.probed[node]
-		// An error from a scan is reported only for the beacon node in use. The other nodes are not scanned, so their errors
-		// would never be cleared.
+		// An error from a scan is reported only for the beacon node in use. The other nodes are not
+		// scanned, so their errors would never be cleared.
 		if err == nil && node == c.nodes.Current() {
 			err = c.health.refused[node]
 		}
@@ -135,8 +139,8 @@ func (c *Controller) Problems() (problems []Problem, usable int) {
 	return problems, len(c.nodes.Clients) - len(problems)
 }
 
-// recordScan records whether a beacon node rejected requests during a scan of the validators. The health probes cannot
-// detect such rejections.
+// recordScan records whether a beacon node rejected requests during a scan of the validators. The
+// health probes cannot detect such rejections.
 func (h *health) recordScan(c *beaconapi.Client, err error) {
 	if err != nil && errorCode(err) != "refused" {
 		err = nil

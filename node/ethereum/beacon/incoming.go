@@ -16,9 +16,11 @@ const pathDeposits = "/eth/v1/beacon/states/head/pending_deposits"
 
 // Incoming is the stake that waits for a validator in the queues of the beacon chain.
 type Incoming struct {
-	// DepositsGwei is the sum of the queued deposits. It includes the first one if the key has no validator yet.
+	// DepositsGwei is the sum of the queued deposits. It includes the first one if the key has no
+	// validator yet.
 	DepositsGwei uint64
-	// Sources has the effective balance of each validator whose consolidation into this one is pending.
+	// Sources has the effective balance of each validator whose consolidation into this one is
+	// pending.
 	Sources map[validator.PublicKey]uint64
 }
 
@@ -28,8 +30,9 @@ func (e *Exits) Incoming(ctx context.Context, pubkey validator.PublicKey) (Incom
 	return all[pubkey], err
 }
 
-// IncomingOf reads the queues of deposits and consolidations once for all keys. On mainnet that can take seconds. With an error
-// it returns what it has found, so that a slow queue does not hide the other.
+// IncomingOf reads the queues of deposits and consolidations once for all keys. On mainnet that can
+// take seconds. With an error it returns what it has found, so that a slow queue does not hide the
+// other.
 func (e *Exits) IncomingOf(ctx context.Context, keys []*fsmpb.Key) (map[validator.PublicKey]Incoming, error) {
 	return beaconapi.AskSynced(ctx, e.nodes, func(c *beaconapi.Client, _ uint64) (map[validator.PublicKey]Incoming, error) {
 		var deposits map[validator.PublicKey]uint64
@@ -97,7 +100,8 @@ func addSources(ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key, all
 	return nil
 }
 
-// keysByIndex asks the beacon node only about the keys whose validator index the cluster has not recorded yet.
+// keysByIndex asks the beacon node only about the keys whose validator index the cluster has not
+// recorded yet.
 func keysByIndex(ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key) (map[uint64]validator.PublicKey, error) {
 	byIndex := make(map[uint64]validator.PublicKey, len(keys))
 	var unknown []validator.PublicKey

@@ -22,14 +22,16 @@ type nodeChain struct {
 	Justified
 
 	node *beaconapi.Client
-	// err is why the node cannot be used. One that is not synced can still name its justified epoch.
+	// err is why the node cannot be used. One that is not synced can still name its justified
+	// epoch.
 	err error
 	// silent is set if the node may be on our network, and has named no justified epoch.
 	silent bool
 }
 
-// AgreedChain asks all beacon nodes. It fails unless all answer, one is synced, and all synced ones are on the same chain and
-// have justified the same epoch. A node that is not synced disagrees only if it has justified more.
+// AgreedChain asks all beacon nodes. It fails unless all answer, one is synced, and all synced ones
+// are on the same chain and have justified the same epoch. A node that is not synced disagrees only
+// if it has justified more.
 func (e *Exits) AgreedChain(ctx context.Context) (Justified, error) {
 	all := make([]nodeChain, len(e.nodes.Clients))
 	var asking sync.WaitGroup

@@ -55,8 +55,8 @@ func (r *JustifiedRecorder) watchNode(ctx context.Context, s Session, c *beacona
 	}
 }
 
-// recordVoteSources records the sources of the votes that a pod can get from this node now. The controller for
-// exits reports a node that fails.
+// recordVoteSources records the sources of the votes that a pod can get from this node now. The
+// controller for exits reports a node that fails.
 func (r *JustifiedRecorder) recordVoteSources(ctx context.Context, s Session, c *beaconapi.Client) error {
 	if isAccepted := s.View().Accepts(fsmpb.NewCommand(&fsmpb.ObserveJustified{})) == nil; !isAccepted {
 		return nil
@@ -70,7 +70,8 @@ func (r *JustifiedRecorder) recordVoteSources(ctx context.Context, s Session, c 
 			return err
 		}
 	}
-	// Until an epoch has a block, the head's state lacks what the end of the last one has justified.
+	// Until an epoch has a block, the head's state lacks what the end of the last one has
+	// justified.
 	slot := r.clock.SlotAt(time.Now())
 	if !answered(headErr) || head.Slot/r.clock.PerEpoch >= slot/r.clock.PerEpoch {
 		return nil

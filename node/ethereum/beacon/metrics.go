@@ -55,7 +55,8 @@ func (m *metrics) reset() {
 	clear(m.statusCounts)
 }
 
-// maxStatuses limits the number of values of the label "status", because the beacon node chooses these values.
+// maxStatuses limits the number of values of the label "status", because the beacon node chooses
+// these values.
 const maxStatuses = 32
 
 func (m *metrics) count(status string) {
@@ -64,8 +65,9 @@ func (m *metrics) count(status string) {
 	}
 }
 
-// recordScan updates the metrics after a scan of all keys. whole is true if the scan reached the last key.
-// Otherwise the next scan continues where this one stopped, so the partial validator counts are kept for it.
+// recordScan updates the metrics after a scan of all keys. whole is true if the scan reached the
+// last key. Otherwise the next scan continues where this one stopped, so the partial validator
+// counts are kept for it.
 func (m *metrics) recordScan(err error, took time.Duration, whole bool) {
 	result := "done"
 	up := 1.0

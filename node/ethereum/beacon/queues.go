@@ -29,8 +29,8 @@ type pendingConsolidation struct {
 	Target beaconapi.Number `json:"target_index"`
 }
 
-// queueRules are the constants of the Electra and Gloas forks that limit withdrawal and consolidation requests. A constant
-// that the beacon node does not report is 0.
+// queueRules are the constants of the Electra and Gloas forks that limit withdrawal and
+// consolidation requests. A constant that the beacon node does not report is 0.
 type queueRules struct {
 	MaxWithdrawals    beaconapi.Number `json:"PENDING_PARTIAL_WITHDRAWALS_LIMIT"`
 	MaxConsolidations beaconapi.Number `json:"PENDING_CONSOLIDATIONS_LIMIT"`
@@ -40,8 +40,8 @@ type queueRules struct {
 	GloasQuotient     beaconapi.Number `json:"CONSOLIDATION_CHURN_LIMIT_QUOTIENT"`
 }
 
-// QueueObstacle checks whether the beacon chain currently ignores all requests of op's kind, for example because their queue
-// is full. It returns the reason, or "" if there is no obstacle.
+// QueueObstacle checks whether the beacon chain currently ignores all requests of op's kind, for
+// example because their queue is full. It returns the reason, or "" if there is no obstacle.
 func (e *Exits) QueueObstacle(ctx context.Context, op *fsmpb.StakeOperation) (string, error) {
 	moves := op.GetKind() == fsmpb.StakeOperation_KIND_CONSOLIDATION && !slices.Equal(op.GetPubkey(), op.GetTarget())
 	if !moves && op.GetKind() != fsmpb.StakeOperation_KIND_WITHDRAWAL {
@@ -76,12 +76,13 @@ func (e *Exits) QueueObstacle(ctx context.Context, op *fsmpb.StakeOperation) (st
 	return obstacle, err
 }
 
-// maxSummed is the maximum number of validators whose balances churnObstacle adds up. That many fit in one response of the
-// beacon node.
+// maxSummed is the maximum number of validators whose balances churnObstacle adds up. That many fit
+// in one response of the beacon node.
 const maxSummed = 10_000
 
-// churnObstacle returns a reason if the chain has too little stake to allow consolidations. The Beacon API does not report
-// the total stake, so this function adds up the balances. It does that only for a chain with at most maxSummed validators.
+// churnObstacle returns a reason if the chain has too little stake to allow consolidations. The
+// Beacon API does not report the total stake, so this function adds up the balances. It does that
+// only for a chain with at most maxSummed validators.
 func churnObstacle(ctx context.Context, c *beaconapi.Client, rules queueRules, fork string) (string, error) {
 	beyond, err := c.Validators(ctx, beaconapi.StateHead, []string{strconv.Itoa(maxSummed)})
 	if err != nil || len(beyond.Data) > 0 {

@@ -16,17 +16,20 @@ import (
 type batchResponse struct {
 	final bool
 	byKey map[validator.PublicKey]beaconapi.Validator
-	// unknown has the keys for which the beacon node gave no valid response. Such a key may still have a validator.
+	// unknown has the keys for which the beacon node gave no valid response. Such a key may still
+	// have a validator.
 	unknown map[validator.PublicKey]bool
 }
 
-// maxRequests limits the HTTP requests for one batch of keys. If the beacon node rejects a batch, the batch is bisected to
-// find the keys that caused the rejection. The limit is enough to find several such keys in a batch of 500.
+// maxRequests limits the HTTP requests for one batch of keys. If the beacon node rejects a batch,
+// the batch is bisected to find the keys that caused the rejection. The limit is enough to find
+// several such keys in a batch of 500.
 const maxRequests = 64
 
 var errRefused = errors.New("the beacon node rejects too many keys")
 
-// batchRequest tracks the lookup of the validators for one batch of keys, which can take several HTTP requests.
+// batchRequest tracks the lookup of the validators for one batch of keys, which can take several
+// HTTP requests.
 type batchRequest struct {
 	controller *Controller
 	state      string
@@ -35,8 +38,9 @@ type batchRequest struct {
 	answer       batchResponse
 }
 
-// readBatch reads the validators of keys. Keys that the beacon node rejects, and validators that cannot be decoded, are logged and
-// listed in batchResponse.unknown. An error means that the whole batch failed.
+// readBatch reads the validators of keys. Keys that the beacon node rejects, and validators that
+// cannot be decoded, are logged and listed in batchResponse.unknown. An error means that the whole
+// batch failed.
 func (c *Controller) readBatch(ctx context.Context, state string, keys []*fsmpb.Key) (batchResponse, error) {
 	q := &batchRequest{controller: c, state: state, requestsLeft: maxRequests, answer: batchResponse{
 		final: true, byKey: make(map[validator.PublicKey]beaconapi.Validator, len(keys)), unknown: make(map[validator.PublicKey]bool),
@@ -47,8 +51,8 @@ func (c *Controller) readBatch(ctx context.Context, state string, keys []*fsmpb.
 	return q.answer, nil
 }
 
-// request reads the validators of the keys. If the beacon node rejects the request, each half of the keys is requested
-// separately.
+// request reads the validators of the keys. If the beacon node rejects the request, each half of
+// the keys is requested separately.
 func (q *batchRequest) request(ctx context.Context, keys []*fsmpb.Key) error {
 	if q.requestsLeft == 0 {
 		return errRefused

@@ -20,22 +20,25 @@ type ExitSigner struct {
 	GenesisValidatorsRoot [32]byte
 }
 
-// ResendExits makes each scan send the submitted exits again that the chain still lacks. It must be called before Run.
+// ResendExits makes each scan send the submitted exits again that the chain still lacks. It must be
+// called before Run.
 func (c *Controller) ResendExits(signer ExitSigner) { c.signer = signer }
 
-// ExitOverdueAfter returns how long the chain may lack a submitted exit before that needs attention. By then the exit was sent
-// several times. The minimum covers custom networks whose epochs are shorter than the time between two scans.
+// ExitOverdueAfter returns how long the chain may lack a submitted exit before that needs
+// attention. By then the exit was sent several times. The minimum covers custom networks whose
+// epochs are shorter than the time between two scans.
 func ExitOverdueAfter(epoch time.Duration) time.Duration { return max(4*epoch, 40*time.Second) }
 
-// resendExits follows a scan, so the state says which exits the chain lacks. While a restore is unconfirmed nothing is signed,
-// because the cluster may be a rehearsal.
+// resendExits follows a scan, so the state says which exits the chain lacks. While a restore is
+// unconfirmed nothing is signed, because the cluster may be a rehearsal.
 func (c *Controller) resendExits(ctx context.Context, view *fsm.View) error {
 	if c.signer.Secrets == nil || view.RestoreOpen() {
 		return nil
 	}
 	var due []*fsmpb.Key
 	for k, exit := range view.AwaitedExits() {
-		// The distance counts in both directions, because the time is that of another leader's clock.
+		// The distance counts in both directions, because the time is that of another leader's
+		// clock.
 		justSent := time.Since(time.UnixMilli(exit.GetSinceWallMs())).Abs() < c.cfg.Every/2
 		if k.GetValidatorStatus() != "" && !justSent {
 			due = append(due, k)
@@ -72,8 +75,8 @@ func (s ExitSigner) sign(ctx context.Context, k *fsmpb.Key, x Exit, version [4]b
 	return secrets[0].Sign(validator.ExitSigningRoot(x.Epoch, x.ValidatorIndex, version, s.GenesisValidatorsRoot)), nil
 }
 
-// broadcast sends the exits to all beacon nodes at once. It takes at most the time between two scans, or that of one request,
-// so that a slow node does not hold up the next scan.
+// broadcast sends the exits to all beacon nodes at once. It takes at most the time between two
+// scans, or that of one request, so that a slow node does not hold up the next scan.
 func (c *Controller) broadcast(ctx context.Context, exits []Exit) error {
 	ctx, cancel := context.WithTimeout(ctx, max(c.cfg.Every, c.cfg.Timeout))
 	defer cancel()
@@ -86,7 +89,8 @@ func (c *Controller) broadcast(ctx context.Context, exits []Exit) error {
 	return errors.Join(failures...)
 }
 
-// postExits returns the first failure. It continues after a refusal, which can concern only one exit.
+// postExits returns the first failure. It continues after a refusal, which can concern only one
+// exit.
 func postExits(ctx context.Context, node *beaconapi.Client, exits []Exit) (first error) {
 	if err := node.CheckNetwork(ctx); err != nil {
 		return err

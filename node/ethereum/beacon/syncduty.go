@@ -11,32 +11,37 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// These are the values of the mainnet preset, which has the longest period. They apply if the beacon node does not state its own.
+// These are the values of the mainnet preset, which has the longest period. They apply if the
+// beacon node does not state its own.
 const (
 	defaultSyncPeriod    = 256
 	defaultSlotsPerEpoch = 32
 )
 
-// SyncDutyEnd returns the first epoch in which no sync committee can have a validator with this exit epoch. A committee is
-// chosen from the active validators at the start of the period before its own.
+// SyncDutyEnd returns the first epoch in which no sync committee can have a validator with this
+// exit epoch. A committee is chosen from the active validators at the start of the period before
+// its own.
 func (r Rules) SyncDutyEnd(exitEpoch uint64) uint64 {
 	period := cmp.Or(r.SyncPeriod, defaultSyncPeriod)
 	lastActive := max(exitEpoch, 1) - 1
 	return (lastActive/period + 2) * period
 }
 
-// syncDuties says which exited validators a sync committee still needs. It serves one scan with one beacon node.
+// syncDuties says which exited validators a sync committee still needs. It serves one scan with one
+// beacon node.
 type syncDuties struct {
 	rules     Rules
 	perEpoch  uint64
 	finalized uint64
-	// committees has the members by the first epoch that was asked for. It has nil if the beacon node could not tell.
+	// committees has the members by the first epoch that was asked for. It has nil if the beacon
+	// node could not tell.
 	committees map[uint64][]beaconapi.Number
 }
 
-// withoutSyncDuty removes the keys whose validator has exited, but still serves in a sync committee. Their validators are from
-// the finalized state, so no later committee can choose them. The key of a slashed validator is never held back, because it
-// probably runs elsewhere too. After an error, only such keys are returned.
+// withoutSyncDuty removes the keys whose validator has exited, but still serves in a sync
+// committee. Their validators are from the finalized state, so no later committee can choose them.
+// The key of a slashed validator is never held back, because it probably runs elsewhere too. After
+// an error, only such keys are returned.
 func (c *Controller) withoutSyncDuty(
 	ctx context.Context, keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validator,
 ) (free []*fsmpb.Key, err error) {
@@ -69,8 +74,8 @@ func readSyncDuties(ctx context.Context, node *beaconapi.Client) (*syncDuties, e
 	}, nil
 }
 
-// hasSyncDuty checks the committees from the finalized epoch to the end of the last one that can have the validator. These are
-// at most two. A committee that cannot be read counts as having it.
+// hasSyncDuty checks the committees from the finalized epoch to the end of the last one that can
+// have the validator. These are at most two. A committee that cannot be read counts as having it.
 func (c *Controller) hasSyncDuty(ctx context.Context, v beaconapi.Validator) bool {
 	d := c.syncDuties
 	period := d.rules.SyncPeriod

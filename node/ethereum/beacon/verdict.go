@@ -17,8 +17,9 @@ type Request struct {
 
 	// Included is the time of the transaction's block.
 	Included time.Time
-	// Passed is a block time by which the request had reached the beacon chain. A request first waits in the queue of a system
-	// contract on the execution layer. Passed is zero while the request may still be in that queue.
+	// Passed is a block time by which the request had reached the beacon chain. A request first
+	// waits in the queue of a system contract on the execution layer. Passed is zero while the
+	// request may still be in that queue.
 	Passed time.Time
 }
 
@@ -38,9 +39,9 @@ const (
 	unknown  = fsmpb.Verdict_VERDICT_UNKNOWN
 )
 
-// Judge determines what the beacon chain did with a request. The chain does not record rejected requests, so Judge looks for
-// the request's effect in the head state. If there is no effect, Judge draws a conclusion only once the beacon chain has
-// processed the request.
+// Judge determines what the beacon chain did with a request. The chain does not record rejected
+// requests, so Judge looks for the request's effect in the head state. If there is no effect, Judge
+// draws a conclusion only once the beacon chain has processed the request.
 func (e *Exits) Judge(ctx context.Context, r Request) (Verdict, error) {
 	return beaconapi.AskSynced(ctx, e.nodes, func(c *beaconapi.Client, head uint64) (Verdict, error) {
 		clock, err := c.Clock(ctx)
@@ -64,7 +65,8 @@ func effectOf(ctx context.Context, c *beaconapi.Client, r Request, clock beacona
 	if err != nil || v == nil {
 		return verdict(ignored, "it has no such validator"), err
 	}
-	// The chain may have advanced between reading head and reading the validator. Allow for up to readSlots slots.
+	// The chain may have advanced between reading head and reading the validator. Allow for up to
+	// readSlots slots.
 	const readSlots = 2
 	epoch := (head + readSlots) / clock.PerEpoch
 	switch {
@@ -82,7 +84,8 @@ func effectOf(ctx context.Context, c *beaconapi.Client, r Request, clock beacona
 	return effectOfConsolidation(ctx, c, r, v, epoch)
 }
 
-// effectOfWithdrawal evaluates a partial withdrawal. age is the number of epochs since its transaction was included.
+// effectOfWithdrawal evaluates a partial withdrawal. age is the number of epochs since its
+// transaction was included.
 func effectOfWithdrawal(ctx context.Context, c *beaconapi.Client, r Request, v *Validator, age, epoch uint64) (Verdict, error) {
 	rules, err := readRules(ctx, c)
 	if err == nil {

@@ -76,7 +76,8 @@ const ForkNotice = watcher.ForkNotice
 // SettlingEpochs is how long a validator client may take to use a new key or a new fee recipient.
 const SettlingEpochs = watcher.SettlingEpochs
 
-// ErrRunning means that restored keys may still sign elsewhere. ErrActive wraps it, and means that they do.
+// ErrRunning means that restored keys may still sign elsewhere. ErrActive wraps it, and means that
+// they do.
 var (
 	ErrRunning = watcher.ErrRunning
 	ErrActive  = watcher.ErrActive

@@ -18,8 +18,9 @@ const (
 	SkipQueue
 	// TryQueue reads the queue for a short time, unless that has just timed out.
 	TryQueue
-	// RecallQueue is like TryQueue, but reuses any recent result, so that the exits of one command share the read of their
-	// preview. A beacon node rejects an exit that a newer withdrawal prevents.
+	// RecallQueue is like TryQueue, but reuses any recent result, so that the exits of one command
+	// share the read of their preview. A beacon node rejects an exit that a newer withdrawal
+	// prevents.
 	RecallQueue
 )
 
@@ -90,7 +91,8 @@ func (e *Exits) tryQueue(ctx context.Context, use QueueUse) *withdrawalQueue {
 	return queue
 }
 
-// queueOfAnyNode gives each beacon node a share of the time, so that one that hangs leaves some for the others.
+// queueOfAnyNode gives each beacon node a share of the time, so that one that hangs leaves some for
+// the others.
 func (e *Exits) queueOfAnyNode(ctx context.Context) *withdrawalQueue {
 	ctx, cancel := context.WithTimeout(ctx, queueTimeout)
 	defer cancel()

@@ -1,5 +1,6 @@
-// Package beacontest is the stand-in for a beacon node in all tests. A test describes the chain in a [State], and switches on
-// [Faults]. Nodes disagree if their states differ. A request or an answer that violates beacon-api.yaml fails the test.
+// Package beacontest is the stand-in for a beacon node in all tests. A test describes the chain in
+// a [State], and switches on [Faults]. Nodes disagree if their states differ. A request or an
+// answer that violates beacon-api.yaml fails the test.
 package beacontest
 
 import (
@@ -20,15 +21,16 @@ import (
 	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
-// Node is a simulated beacon node. While requests can arrive, use its fields only within [Node.Set]. The functions in them run
-// under the same lock.
+// Node is a simulated beacon node. While requests can arrive, use its fields only within
+// [Node.Set]. The functions in them run under the same lock.
 type Node struct {
 	State
 	Faults
 	// Server is nil unless the node comes from [Start].
 	*httptest.Server
 
-	// Before and After, if set, can change the node around each answer, for example to move its head with the clock.
+	// Before and After, if set, can change the node around each answer, for example to move its
+	// head with the clock.
 	Before func()
 	After  func(Request)
 
@@ -56,7 +58,8 @@ type Answer struct {
 	Body   string
 }
 
-// New returns a healthy node without a socket. It is the transport of an HTTP client, and works in virtual time.
+// New returns a healthy node without a socket. It is the transport of an HTTP client, and works in
+// virtual time.
 func New(tb testing.TB, network validator.Network) *Node {
 	tb.Helper()
 	return &Node{tb: tb, State: State{
@@ -92,7 +95,8 @@ func (n *Node) Take(suffix string) []Request {
 	return slices.DeleteFunc(all, func(q Request) bool { return !strings.HasSuffix(q.Path, suffix) })
 }
 
-// Prepare creates the answer to a GET request in advance, so that a benchmark does not measure that. It replaces Intercept.
+// Prepare creates the answer to a GET request in advance, so that a benchmark does not measure
+// that. It replaces Intercept.
 func (n *Node) Prepare(uri string) {
 	op, q, err := parseRequest(n.tb.Context(), httptest.NewRequestWithContext(n.tb.Context(), http.MethodGet, uri, nil), "")
 	require.NoError(n.tb, err)

@@ -16,7 +16,8 @@ import (
 
 type route func(*Node, Request) Answer
 
-// routes is keyed by the operations of beacon-api.yaml, so a node cannot serve a route that is not specified.
+// routes is keyed by the operations of beacon-api.yaml, so a node cannot serve a route that is not
+// specified.
 var routes = map[string]route{
 	"getSyncingStatus":                  (*Node).syncStatus,
 	"getDepositContract":                (*Node).depositContract,

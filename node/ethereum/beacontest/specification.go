@@ -24,7 +24,8 @@ import (
 
 const (
 	mediaType = "application/json"
-	// maxChecked exempts lists of mainnet's size from the check, which would take longer than their tests. It is in bytes.
+	// maxChecked exempts lists of mainnet's size from the check, which would take longer than their
+	// tests. It is in bytes.
 	maxChecked = 1 << 20
 )
 
@@ -101,7 +102,8 @@ var (
 	seed   = maphash.MakeSeed()
 )
 
-// checkOnce skips the check if the same body has passed it for the same subject. The tests of a package repeat most messages.
+// checkOnce skips the check if the same body has passed it for the same subject. The tests of a
+// package repeat most messages.
 func checkOnce(subject any, body string, check func() error) error {
 	key := [2]any{subject, maphash.String(seed, body)}
 	if _, known := passed.Load(key); known {

@@ -31,7 +31,8 @@ type State struct {
 	// Deposits is the queue of pending deposits. The other queues are always empty.
 	Deposits []validator.DepositData
 
-	// The node answers 404 if the function for a request is nil. SyncCommittee returns nil for an internal error.
+	// The node answers 404 if the function for a request is nil. SyncCommittee returns nil for an
+	// internal error.
 	Committees    func(slot uint64) [][]uint64
 	SyncCommittee func(epoch uint64) []uint64
 	Proposer      func(slot uint64) uint64
@@ -45,10 +46,12 @@ func (s *State) Extend(b Block) {
 	s.HeadSlot = b.Slot
 }
 
-// Validator is a validator of the chain. If it exits, it does so in epoch 90, and is withdrawable in epoch 95.
+// Validator is a validator of the chain. If it exits, it does so in epoch 90, and is withdrawable
+// in epoch 95.
 type Validator struct {
 	Index int
-	// Status is that in the head state, and FinalStatus that in the finalized one. A state lacks the validator if its status is "".
+	// Status is that in the head state, and FinalStatus that in the finalized one. A state lacks
+	// the validator if its status is "".
 	Status, FinalStatus string
 	Slashed             bool
 	EffectiveGwei       uint64

@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// disagreement returns a reason to wait if the clients are on different chains. An unreachable client is compared by the last
-// response that it gave.
+// disagreement returns a reason to wait if the clients are on different chains. An unreachable
+// client is compared by the last response that it gave.
 func (s *Clients) disagreement() *waiting.Reason {
 	for _, what := range []struct {
 		name string
@@ -44,9 +44,9 @@ func (s *Clients) disagreement() *waiting.Reason {
 	return nil
 }
 
-// AgreeOnFinal returns an error if another client disagrees with the client in use about the newest final block. Each block
-// contains the hash of its parent, so clients that agree on this block also agree on all earlier blocks. A client that does
-// not have the block yet is ignored.
+// AgreeOnFinal returns an error if another client disagrees with the client in use about the newest
+// final block. Each block contains the hash of its parent, so clients that agree on this block also
+// agree on all earlier blocks. A client that does not have the block yet is ignored.
 func (s *Clients) AgreeOnFinal(ctx context.Context, status Status) error {
 	others := s.others()
 	used := s.current.client
@@ -72,8 +72,9 @@ func (s *Clients) AgreeOnFinal(ctx context.Context, status Status) error {
 	return nil
 }
 
-// FindReceipt asks every client except the one in use for the receipts of the transactions. It returns the URL of a client
-// that has a receipt for which matches returns true, or "" if there is no such client.
+// FindReceipt asks every client except the one in use for the receipts of the transactions. It
+// returns the URL of a client that has a receipt for which matches returns true, or "" if there is
+// no such client.
 func (s *Clients) FindReceipt(ctx context.Context, transactions []common.Hash, matches func(*Receipt) bool) (url string) {
 	others := s.others()
 	receipts := make([][]*Receipt, len(others))
@@ -108,8 +109,8 @@ func (s *Clients) SendToOthers(ctx context.Context, transactions [][]byte) {
 	})
 }
 
-// askEach makes calls to several clients concurrently. If a client fails, the results of its calls stay unset, and the
-// client is skipped until a later probe succeeds.
+// askEach makes calls to several clients concurrently. If a client fails, the results of its calls
+// stay unset, and the client is skipped until a later probe succeeds.
 func (s *Clients) askEach(ctx context.Context, list []*endpoint, calls func(i int) []rpc.BatchElem) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

@@ -1,9 +1,9 @@
 // Package chain reads blocks, receipts, nonces and the deposit contract from execution clients
 // over JSON-RPC. [Clients] selects one of several and fails over to another.
 //
-// The deposit controller uses the same client for a whole iteration of its loop, because receipts, nonces and
-// events from different clients may be inconsistent. Before a block counts as final or a deposit as lost, the other clients
-// are asked too.
+// The deposit controller uses the same client for a whole iteration of its loop, because receipts,
+// nonces and events from different clients may be inconsistent. Before a block counts as final or a
+// deposit as lost, the other clients are asked too.
 package chain
 
 import (
@@ -24,15 +24,15 @@ import (
 )
 
 const (
-	// maxResponse is the size limit of a response in bytes, enough for about 20,000 DepositEvents. If a response exceeds it, the
-	// deposit index requests fewer blocks.
+	// maxResponse is the size limit of a response in bytes, enough for about 20,000 DepositEvents.
+	// If a response exceeds it, the deposit index requests fewer blocks.
 	maxResponse = 32 << 20
 	// batchTimeout is the timeout of one HTTP request.
 	batchTimeout = 15 * time.Second
 )
 
-// Client is a connection to one execution client. The user, path and query of its address can hold credentials, so messages
-// use only the fields URL and Host.
+// Client is a connection to one execution client. The user, path and query of its address can hold
+// credentials, so messages use only the fields URL and Host.
 type Client struct {
 	rpc  *jsonrpc.Client
 	URL  string // URL has only the scheme and the host, and is used in errors.
@@ -48,8 +48,9 @@ func NewClient(services *outside.Services, address string) (*Client, error) {
 	return &Client{rpc: &jsonrpc.Client{Service: s, Timeout: batchTimeout, MaxResponse: maxResponse}, URL: s.Name, Host: s.Host}, nil
 }
 
-// Batch sends JSON-RPC calls in batches, and stores each result or error in its element of calls. Batch itself fails only if
-// an HTTP request fails or leaves a call unanswered. Its error is then a [waiting.Reason].
+// Batch sends JSON-RPC calls in batches, and stores each result or error in its element of calls.
+// Batch itself fails only if an HTTP request fails or leaves a call unanswered. Its error is then a
+// [waiting.Reason].
 func (c *Client) Batch(ctx context.Context, calls []rpc.BatchElem) error {
 	if err := c.rpc.Batch(ctx, calls); err != nil {
 		return waiting.For(waiting.ChainUnreachable, "request to execution client %s failed: %s", c.URL, withAdvice(err))
@@ -76,8 +77,8 @@ func (c *Client) callFailed(call rpc.BatchElem) *waiting.Reason {
 	return waiting.For(waiting.ChainUnreachable, "execution client %s answered %s with an error: %v", c.URL, call.Method, call.Error)
 }
 
-// Block has the fields of a block header that are needed here. The hash is taken from the client's response. Computing it
-// would require all header fields, including those that future forks add.
+// Block has the fields of a block header that are needed here. The hash is taken from the client's
+// response. Computing it would require all header fields, including those that future forks add.
 type Block struct {
 	Number  hexutil.Uint64 `json:"number"`
 	Hash    common.Hash    `json:"hash"`
@@ -94,7 +95,8 @@ type Receipt struct {
 	Logs        Logs           `json:"logs"`
 }
 
-// Logs are the logs in a response. Decoding fails if a log is null, so that callers never dereference a nil pointer.
+// Logs are the logs in a response. Decoding fails if a log is null, so that callers never
+// dereference a nil pointer.
 type Logs []*types.Log
 
 var errNullLog = errors.New("log is null")
@@ -112,7 +114,8 @@ func (l *Logs) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// GetBlock builds the call that reads a block by number or tag. *result stays nil if there is no such block.
+// GetBlock builds the call that reads a block by number or tag. *result stays nil if there is no
+// such block.
 func GetBlock(number any, result **Block) rpc.BatchElem {
 	if n, ok := number.(uint64); ok {
 		number = hexutil.Uint64(n)
@@ -120,13 +123,14 @@ func GetBlock(number any, result **Block) rpc.BatchElem {
 	return rpc.BatchElem{Method: "eth_getBlockByNumber", Args: []any{number, false}, Result: result}
 }
 
-// GetReceipt builds the call that reads a transaction's receipt. *result stays nil if there is no receipt.
+// GetReceipt builds the call that reads a transaction's receipt. *result stays nil if there is no
+// receipt.
 func GetReceipt(tx common.Hash, result **Receipt) rpc.BatchElem {
 	return rpc.BatchElem{Method: "eth_getTransactionReceipt", Args: []any{tx}, Result: result}
 }
 
-// GetNonce builds the call that reads how many transactions an account had sent as of a block. The argument at is the block's
-// number or tag.
+// GetNonce builds the call that reads how many transactions an account had sent as of a block. The
+// argument at is the block's number or tag.
 func GetNonce(account common.Address, at any, result *hexutil.Uint64) rpc.BatchElem {
 	if n, ok := at.(uint64); ok {
 		at = hexutil.Uint64(n)

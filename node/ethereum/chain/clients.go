@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	// maxLag is how many blocks a client may lag behind the most advanced client. Some lag is normal, because new blocks do not
-	// reach all clients at the same time.
+	// maxLag is how many blocks a client may lag behind the most advanced client. Some lag is
+	// normal, because new blocks do not reach all clients at the same time.
 	maxLag = 3
 	// probeTimeout is the timeout of the requests that go to every client in each iteration.
 	probeTimeout = 3 * time.Second
-	// A client that failed is skipped for a while, because a client that hangs would delay every iteration. The backoff starts at
-	// minBackoff and doubles with each failure, up to maxBackoff.
+	// A client that failed is skipped for a while, because a client that hangs would delay every
+	// iteration. The backoff starts at minBackoff and doubles with each failure, up to maxBackoff.
 	minBackoff = 5 * time.Second
 	maxBackoff = time.Minute
 )
@@ -41,15 +41,17 @@ type endpoint struct {
 	client    *Client
 	facts     *chainFacts // facts is nil before the client's first response.
 	head      uint64
-	responded bool      // responded is set if the client responded in this iteration.
-	problem   string    // problem says why the client is skipped. It is empty if the client is usable.
-	retryAt   time.Time // retryAt is the end of the backoff after a failure.
-	backoff   sleep.Backoff
-	logged    bool // logged is set once problem was logged.
+	responded bool // responded is set if the client responded in this iteration.
+	// problem says why the client is skipped. It is empty if the client is usable.
+	problem string
+	retryAt time.Time // retryAt is the end of the backoff after a failure.
+	backoff sleep.Backoff
+	logged  bool // logged is set once problem was logged.
 }
 
-// NewClients prepares all clients without connecting. Messages identify a client only by scheme and host, because the rest
-// of its URL is secret. So if several clients share a host, a number is appended to tell them apart.
+// NewClients prepares all clients without connecting. Messages identify a client only by scheme and
+// host, because the rest of its URL is secret. So if several clients share a host, a number is
+// appended to tell them apart.
 func NewClients(services *outside.Services, urls []string, log *slog.Logger, now func() time.Time, m *Metrics) (*Clients, error) {
 	s := &Clients{log: log, metrics: m, now: now}
 	hosts := make(map[string]int)
@@ -68,9 +70,10 @@ func NewClients(services *outside.Services, urls []string, log *slog.Logger, now
 	return s, nil
 }
 
-// Choose selects the execution client for one iteration of the deposit controller. It keeps the current client
-// while that is usable, and otherwise takes the first usable one. It fails if the clients are on different chains. If only one
-// client is configured, Choose returns it without a health check.
+// Choose selects the execution client for one iteration of the deposit controller. It keeps the
+// current client while that is usable, and otherwise takes the first usable one. It fails if the
+// clients are on different chains. If only one client is configured, Choose returns it without a
+// health check.
 func (s *Clients) Choose(ctx context.Context, contract [20]byte) (*Client, error) {
 	if len(s.list) == 1 {
 		s.use(s.list[0])
@@ -107,7 +110,8 @@ func (s *Clients) use(e *endpoint) {
 	s.metrics.setUsed(s.list, e)
 }
 
-// probe checks the clients that are not in backoff. If none of them is usable, it also checks the clients in backoff.
+// probe checks the clients that are not in backoff. If none of them is usable, it also checks the
+// clients in backoff.
 func (s *Clients) probe(ctx context.Context, contract [20]byte) {
 	now := s.now()
 	var due, failed []*endpoint
@@ -157,15 +161,16 @@ func (s *Clients) skipLagging() {
 	for _, e := range s.list {
 		if e.usable() && highest-e.head > maxLag {
 			e.problem = fmt.Sprintf("%d blocks behind, at block %d", highest-e.head, e.head)
-			// Leave this client out when the clients' code hashes of the deposit contract are compared. A lagging client may
-			// not have reached the block that created the contract.
+			// Leave this client out when the clients' code hashes of the deposit contract are
+			// compared. A lagging client may not have reached the block that created the contract.
 			e.facts.code = common.Hash{}
 		}
 	}
 }
 
-// SwitchClient stops using the current client if one of the reasons points to a fault of that client, because another client
-// may work. If no other client is usable, Choose selects the same client again.
+// SwitchClient stops using the current client if one of the reasons points to a fault of that
+// client, because another client may work. If no other client is usable, Choose selects the same
+// client again.
 func (s *Clients) SwitchClient(reasons ...*waiting.Reason) {
 	if s.current == nil || len(s.list) == 1 {
 		return
@@ -208,8 +213,9 @@ func (s *Clients) noneUsable() *waiting.Reason {
 	return waiting.For(code, "none of the %d execution clients is usable: %s", len(s.list), strings.Join(reasons, "; "))
 }
 
-// others returns the clients against which the current client's answers can be cross-checked: all others that responded to the
-// latest health check. Lagging clients are included, because they can still reveal a contradiction.
+// others returns the clients against which the current client's answers can be cross-checked: all
+// others that responded to the latest health check. Lagging clients are included, because they can
+// still reveal a contradiction.
 func (s *Clients) others() []*endpoint {
 	var list []*endpoint
 	for _, e := range s.list {

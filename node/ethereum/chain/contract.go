@@ -95,7 +95,8 @@ func ParseDepositEvent(log *types.Log, contract common.Address) (DepositEvent, e
 	}, nil
 }
 
-// CountDeposits builds the call that reads the number of deposits up to and including a block. DepositCount decodes the result.
+// CountDeposits builds the call that reads the number of deposits up to and including a block.
+// DepositCount decodes the result.
 func CountDeposits(contract common.Address, at any, result *hexutil.Bytes) rpc.BatchElem {
 	if n, ok := at.(uint64); ok {
 		at = hexutil.Uint64(n)
@@ -118,8 +119,8 @@ func DepositCount(output []byte) (uint64, bool) {
 	return binary.LittleEndian.Uint64(count), true
 }
 
-// CheckContract verifies that the configured address has a contract, and that this contract answers get_deposit_count like
-// the deposit contract.
+// CheckContract verifies that the configured address has a contract, and that this contract answers
+// get_deposit_count like the deposit contract.
 func (c *Client) CheckContract(ctx context.Context, network validator.Network) error {
 	contract := common.Address(network.DepositContract)
 	var code, output hexutil.Bytes
@@ -144,7 +145,8 @@ func (c *Client) CheckContract(ctx context.Context, network validator.Network) e
 	return nil
 }
 
-// Pays reports whether the receipt belongs to a successful transaction that made exactly this deposit.
+// Pays reports whether the receipt belongs to a successful transaction that made exactly this
+// deposit.
 func (r *Receipt) Pays(contract common.Address, d *fsmpb.Deposit) bool {
 	if r.Status != 1 {
 		return false

@@ -24,9 +24,11 @@ func (*Client) Close() {}
 // Deprecated: Clients need not be closed.
 func (*Clients) Close() {}
 
-// WithoutURL removes the URL, which can hold credentials, from an error of net/http or of go-ethereum's RPC client.
+// WithoutURL removes the URL, which can hold credentials, from an error of net/http or of
+// go-ethereum's RPC client.
 //
-// Deprecated: The errors of [Client] contain no credentials. For other errors, use Service.Explain of package outside.
+// Deprecated: The errors of [Client] contain no credentials. For other errors, use Service.Explain
+// of package outside.
 func WithoutURL(err error) error {
 	if failed, is := errors.AsType[*url.Error](err); is {
 		return failed.Err

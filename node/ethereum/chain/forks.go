@@ -6,7 +6,8 @@ import (
 	"github.com/ethereum/go-ethereum/params"
 )
 
-// GloasTime returns when a public network forks to Gloas, which go-ethereum calls Amsterdam. It is zero for other networks.
+// GloasTime returns when a public network forks to Gloas, which go-ethereum calls Amsterdam. It is
+// zero for other networks.
 func GloasTime(network string) time.Time {
 	configs := map[string]*params.ChainConfig{
 		"mainnet": params.MainnetChainConfig, "hoodi": params.HoodiChainConfig, "sepolia": params.SepoliaChainConfig,

@@ -19,8 +19,8 @@ import (
 // History is the result of comparing a chain with the replicated state.
 type History struct {
 	Known bool // Known is set if the state has a funding account on this chain.
-	// Confirmed is the number of the newest finalized block on which the chain and the replicated state agree. It is 0 if no
-	// block could be compared.
+	// Confirmed is the number of the newest finalized block on which the chain and the replicated
+	// state agree. It is 0 if no block could be compared.
 	Confirmed uint64
 }
 
@@ -32,20 +32,23 @@ type finalizedBlock struct {
 	onChain *Block // onChain is the block that the chain has at this number.
 }
 
-// HistoryChecker detects that a chain was reset. After a reset, the chain can have the same genesis block as before, but it
-// lacks the blocks that were final.
+// HistoryChecker detects that a chain was reset. After a reset, the chain can have the same genesis
+// block as before, but it lacks the blocks that were final.
 type HistoryChecker struct {
-	// newest caches the result of newestFinal. The cache is valid while the number of final deposits equals finalDeposits.
+	// newest caches the result of newestFinal. The cache is valid while the number of final
+	// deposits equals finalDeposits.
 	finalDeposits uint64
 	newest        *fsmpb.Deposit
 }
 
-// Check verifies that the execution client serves the chain that the cluster has used so far. If Check fails, the caller must
-// not use any data from this chain. The chain must meet three conditions:
+// Check verifies that the execution client serves the chain that the cluster has used so far. If
+// Check fails, the caller must not use any data from this chain. The chain must meet three
+// conditions:
 //
 //   - It has the expected genesis block.
 //   - It contains the blocks that the replicated state records as final.
-//   - For each deposit that is signed but not final, it reaches the block that was final at the time of signing.
+//   - For each deposit that is signed but not final, it reaches the block that was final at the
+//     time of signing.
 func (m *HistoryChecker) Check(ctx context.Context, c *Client, network validator.Network, view *fsm.View, s Status) (History, error) {
 	h := History{}
 	chainID := network.ChainID
@@ -82,8 +85,9 @@ func (c *Client) checkFinalized(ctx context.Context, chainID uint64, blocks []fi
 		case b.onChain == nil && b.number > uint64(s.Head.Number):
 			return 0, MissingFinalBlock(c.URL, s, text)
 		case IsPruned(calls[i].Error), b.onChain == nil && public && s.MayBePruned(b.number):
-			// The client has pruned this block, so skip the comparison. That is safe: public networks are never reset, and a
-			// reset of another network also shows in the funding account's nonces.
+			// The client has pruned this block, so skip the comparison. That is safe: public
+			// networks are never reset, and a reset of another network also shows in the funding
+			// account's nonces.
 			continue
 		case b.onChain == nil:
 			return 0, c.MissingBlock(b.number)
@@ -104,8 +108,9 @@ var publicGenesis = map[uint64]common.Hash{
 	1: params.MainnetGenesisHash, 11155111: params.SepoliaGenesisHash, 17000: holesky, 560048: params.HoodiGenesisHash,
 }
 
-// checkGenesis verifies the hash of the client's genesis block. The hash must match the one that was recorded with the
-// funding account. On a public network, it must also match the network's well-known hash.
+// checkGenesis verifies the hash of the client's genesis block. The hash must match the one that
+// was recorded with the funding account. On a public network, it must also match the network's
+// well-known hash.
 func checkGenesis(url string, network validator.Network, view *fsm.View, genesis *Block) error {
 	got := genesis.Hash
 	if want, public := publicGenesis[network.ChainID]; public && got != want {
@@ -125,22 +130,24 @@ func checkGenesis(url string, network validator.Network, view *fsm.View, genesis
 	return nil
 }
 
-// MissingFinalBlock builds the error for an execution client whose head is below a block that was already finalized.
+// MissingFinalBlock builds the error for an execution client whose head is below a block that was
+// already finalized.
 func MissingFinalBlock(url string, s Status, block string) *waiting.Reason {
 	return waiting.For(waiting.ChainReset, "the chain of execution client %s ends at block %d, before %s: the client is behind, "+
 		"or the chain was reset; until this ends, no deposit is signed, sent or treated as lost",
 		url, uint64(s.Head.Number), block)
 }
 
-// MissingBlock returns the error for an execution client that does not return a block, although its head has reached that
-// block's number.
+// MissingBlock returns the error for an execution client that does not return a block, although its
+// head has reached that block's number.
 func (c *Client) MissingBlock(number uint64) *waiting.Reason {
 	return waiting.For(waiting.ChainUnreachable, "execution client %s does not return block %d, although its chain is long enough",
 		c.URL, number)
 }
 
-// minHeadNumber returns the block number that the chain must at least have reached. Each deposit transaction records which
-// block was final when it was signed. The result is the highest of these numbers among the deposits that are not final yet.
+// minHeadNumber returns the block number that the chain must at least have reached. Each deposit
+// transaction records which block was final when it was signed. The result is the highest of these
+// numbers among the deposits that are not final yet.
 func minHeadNumber(view *fsm.View, chainID uint64) (number uint64) {
 	for d := range OpenDeposits(view) {
 		if d.GetChainId() == chainID {
@@ -152,8 +159,9 @@ func minHeadNumber(view *fsm.View, chainID uint64) (number uint64) {
 	return number
 }
 
-// finalizedBlocks returns up to two blocks that the chain must contain: the finalized block that a leader last recorded in
-// the replicated state, and the block that includes the newest final deposit.
+// finalizedBlocks returns up to two blocks that the chain must contain: the finalized block that a
+// leader last recorded in the replicated state, and the block that includes the newest final
+// deposit.
 func (m *HistoryChecker) finalizedBlocks(chainID uint64, view *fsm.View, s Status) []finalizedBlock {
 	var blocks []finalizedBlock
 	b := view.Meta().GetFinalBlock()
@@ -169,8 +177,8 @@ func (m *HistoryChecker) finalizedBlocks(chainID uint64, view *fsm.View, s Statu
 	return blocks
 }
 
-// newestFinal returns the final deposit with the highest block number on this chain. It scans all deposits only when the
-// number of final ones has changed.
+// newestFinal returns the final deposit with the highest block number on this chain. It scans all
+// deposits only when the number of final ones has changed.
 func (m *HistoryChecker) newestFinal(view *fsm.View, chainID uint64) *fsmpb.Deposit {
 	count := view.Meta().GetDepositCounts()[fsmpb.DepositState_DEPOSIT_STATE_FINAL]
 	if count == m.finalDeposits {

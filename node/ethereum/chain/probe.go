@@ -12,19 +12,21 @@ import (
 	"github.com/ethereum/go-ethereum/rpc"
 )
 
-// codeMaxAge is how long the hash of the contract's code is cached. The code itself cannot change, but the server behind the
-// URL can switch to another chain.
+// codeMaxAge is how long the hash of the contract's code is cached. The code itself cannot change,
+// but the server behind the URL can switch to another chain.
 const codeMaxAge = 10 * time.Minute
 
 // chainFacts identify a chain. They are equal for all clients of one chain.
 type chainFacts struct {
 	chainID string
 	genesis common.Hash
-	code    common.Hash // code is the Keccak-256 hash of the deposit contract's code, or zero if unknown.
-	read    time.Time   // read is the time at which code was read.
+	// code is the Keccak-256 hash of the deposit contract's code, or zero if unknown.
+	code common.Hash
+	read time.Time // read is the time at which code was read.
 }
 
-// updateStatus updates the client's status. It returns a description of the failure, or "" if the client responded properly.
+// updateStatus updates the client's status. It returns a description of the failure, or "" if the
+// client responded properly.
 func (e *endpoint) updateStatus(ctx context.Context, contract [20]byte, now time.Time) (problem string) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -61,7 +63,8 @@ func (e *endpoint) updateStatus(ctx context.Context, contract [20]byte, now time
 	e.backoff.Reset()
 	switch {
 	case e.problem != "":
-		// The client is syncing, so its head may be older than the contract. The code stays unknown.
+		// The client is syncing, so its head may be older than the contract. The code stays
+		// unknown.
 	case stale:
 		f.code = crypto.Keccak256Hash(code)
 		f.read = now
@@ -73,8 +76,9 @@ func (e *endpoint) updateStatus(ctx context.Context, contract [20]byte, now time
 	return ""
 }
 
-// SyncProblem interprets the response to eth_syncing, which is either false or the progress. It describes the problem if the
-// client is more than maxLag blocks behind. Otherwise it returns "", also for a client that is still indexing its blocks.
+// SyncProblem interprets the response to eth_syncing, which is either false or the progress. It
+// describes the problem if the client is more than maxLag blocks behind. Otherwise it returns "",
+// also for a client that is still indexing its blocks.
 func SyncProblem(response json.RawMessage) string {
 	var progress struct {
 		Current hexutil.Uint64 `json:"currentBlock"`

@@ -14,15 +14,17 @@ import (
 // Status is the status of a chain at one time.
 type Status struct {
 	Genesis, Head *Block
-	Final         uint64 // Final is the number of the newest final block. It is valid only if HasFinal is set.
-	HasFinal      bool
+	// Final is the number of the newest final block. It is valid only if HasFinal is set.
+	Final    uint64
+	HasFinal bool
 }
 
 // IsFinal reports whether the block with this number can no longer change.
 func (s Status) IsFinal(number uint64) bool { return s.HasFinal && number <= s.Final }
 
-// ReadStatus reads the chain's status and checks the chain ID. The parameters must and may are additional calls to send in
-// the same batch. ReadStatus fails if a call in must fails, but ignores failed calls in may.
+// ReadStatus reads the chain's status and checks the chain ID. The parameters must and may are
+// additional calls to send in the same batch. ReadStatus fails if a call in must fails, but ignores
+// failed calls in may.
 func (c *Client) ReadStatus(
 	ctx context.Context, network validator.Network, confirmations uint64, must, may []rpc.BatchElem,
 ) (s Status, err error) {
@@ -33,7 +35,8 @@ func (c *Client) ReadStatus(
 		GetBlock(uint64(0), &s.Genesis),
 		GetBlock("latest", &s.Head),
 	}, must...)
-	// The call for the finalized block may fail or return null, as it does before the first block is finalized.
+	// The call for the finalized block may fail or return null, as it does before the first block
+	// is finalized.
 	calls := slices.Concat(needed, []rpc.BatchElem{GetBlock("finalized", &finalized)}, may)
 	if err := c.Batch(ctx, calls); err != nil {
 		return s, err
@@ -56,8 +59,9 @@ func (c *Client) ReadStatus(
 	return s, nil
 }
 
-// finalBlock returns the number of the newest final block. Normally that is the finalized block. If confirmations is set (on
-// custom networks only), it is the newest block with that many confirmations. The head block has one confirmation.
+// finalBlock returns the number of the newest final block. Normally that is the finalized block. If
+// confirmations is set (on custom networks only), it is the newest block with that many
+// confirmations. The head block has one confirmation.
 func finalBlock(head uint64, finalized *Block, confirmations uint64) (uint64, bool) {
 	if confirmations > 0 {
 		return max(head+1, confirmations) - confirmations, head+1 >= confirmations

@@ -16,22 +16,26 @@ import (
 const (
 	// lookupTimeout limits the time that one execution client has for [Transactions].
 	lookupTimeout = 5 * time.Second
-	// maxExamined is how many transactions at the end of a block are compared with the state and their receipts.
+	// maxExamined is how many transactions at the end of a block are compared with the state and
+	// their receipts.
 	maxExamined = 4
 )
 
-// Transaction says who sent a transaction to whom. All fields are zero if there is no such transaction.
+// Transaction says who sent a transaction to whom. All fields are zero if there is no such
+// transaction.
 type Transaction struct {
 	From, To [20]byte
-	// ToContract and Empty are exact for a block's last transactions. For the others, a call with input counts as one of a
-	// contract, and every call as successful.
+	// ToContract and Empty are exact for a block's last transactions. For the others, a call with
+	// input counts as one of a contract, and every call as successful.
 	ToContract bool
-	// Empty is true if the transaction moved no ETH to its recipient: it had no value, or it failed.
+	// Empty is true if the transaction moved no ETH to its recipient: it had no value, or it
+	// failed.
 	Empty bool
 	Input string
 }
 
-// Transactions returns the transactions of a block, from the first execution client that has the block.
+// Transactions returns the transactions of a block, from the first execution client that has the
+// block.
 func Transactions(ctx context.Context, services *outside.Services, urls []string, blockHash [32]byte) ([]Transaction, error) {
 	var failures []error
 	for _, url := range urls {

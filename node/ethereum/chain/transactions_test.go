@@ -22,7 +22,8 @@ func TestTransactionsOfABlock(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, got)
 
-	// Each transaction has its own sender, because go-ethereum may leave a sender's second one for the next block.
+	// Each transaction has its own sender, because go-ethereum may leave a sender's second one for
+	// the next block.
 	from := func(i int) [20]byte { return crypto.PubkeyToAddress(chaintest.AccountKey(i).PublicKey) }
 	account := common.Address{7}
 	contract := common.Address(c.Network().DepositContract)

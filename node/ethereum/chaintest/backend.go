@@ -35,9 +35,10 @@ const blocksPerEpoch = 32
 // blocksBuilt counts the blocks of all chains and branches, so that no two of them are equal.
 var blocksBuilt atomic.Int64
 
-// Backend is go-ethereum with its own block builder, transaction pool and JSON-RPC methods. It does one thing at a time, and
-// each has taken full effect when the call returns: a transaction that was accepted is in the next block, and a new block's
-// receipts can be read. A block whose number is a multiple of 32 is finalized at once.
+// Backend is go-ethereum with its own block builder, transaction pool and JSON-RPC methods. It does
+// one thing at a time, and each has taken full effect when the call returns: a transaction that was
+// accepted is in the next block, and a new block's receipts can be read. A block whose number is a
+// multiple of 32 is finalized at once.
 type Backend struct {
 	t    testing.TB
 	geth *eth.Ethereum
@@ -63,8 +64,9 @@ func newBackend(t testing.TB, genesis *core.Genesis) *Backend {
 	require.NoError(t, err)
 	b := &Backend{t: t, geth: geth, rpc: server, jobs: make(chan func() error), outcomes: make(chan error)}
 
-	// Every block writes its own entries of the transaction index, so the background indexer is told that none are missing.
-	// It reads this at the next head. Until then, go-ethereum answers requests for unknown receipts with an error.
+	// Every block writes its own entries of the transaction index, so the background indexer is
+	// told that none are missing. It reads this at the next head. Until then, go-ethereum answers
+	// requests for unknown receipts with an error.
 	rawdb.WriteTxIndexTail(geth.ChainDb(), 0)
 	require.NoError(t, b.setHead(geth.BlockChain().Genesis()))
 	require.Eventually(t, geth.BlockChain().TxIndexDone, time.Minute, time.Millisecond)
@@ -82,7 +84,8 @@ func gethConfig(genesis *core.Genesis) *ethconfig.Config {
 	config.LogNoHistory = true
 	config.TxPool.NoLocals = true
 	config.TxPool.AccountSlots = 512
-	config.Miner.Recommit = time.Hour // After this time, go-ethereum adds no more transactions to a block.
+	// After this time, go-ethereum adds no more transactions to a block.
+	config.Miner.Recommit = time.Hour
 	config.RPCEVMTimeout = 0
 	config.TrieCleanCache = 0
 	config.SnapshotCache = 0
@@ -90,8 +93,8 @@ func gethConfig(genesis *core.Genesis) *ethconfig.Config {
 	return &config
 }
 
-// work runs all jobs. A mutex would order them too, but a caller in virtual time must not share its channels with the
-// goroutines of go-ethereum.
+// work runs all jobs. A mutex would order them too, but a caller in virtual time must not share its
+// channels with the goroutines of go-ethereum.
 func (b *Backend) work() {
 	for job := range b.jobs {
 		b.outcomes <- job()
@@ -183,7 +186,8 @@ func (b *Backend) answer(ctx context.Context, body []byte) ([]byte, error) {
 	return response.Body.Bytes(), nil
 }
 
-// submitter replaces go-ethereum's eth_sendRawTransaction, which returns before the transaction counts as pending.
+// submitter replaces go-ethereum's eth_sendRawTransaction, which returns before the transaction
+// counts as pending.
 type submitter struct{ geth *eth.Ethereum }
 
 var errFeeCap = errors.New("tx fee exceeds the configured cap (1.00 ether)")

@@ -35,15 +35,16 @@ type Chain struct {
 	Front   *Front
 }
 
-// These are account numbers for AccountKey. The first RichAccounts accounts own a million ETH each in the genesis block, and
-// all others own nothing.
+// These are account numbers for AccountKey. The first RichAccounts accounts own a million ETH each
+// in the genesis block, and all others own nothing.
 const (
 	Stranger     = 0 // Stranger is the account of third parties.
 	RichAccounts = 200
 	PoorAccount  = RichAccounts
 )
 
-// NewChain starts a chain with the rules of mainnet. The optional functions change the accounts of its genesis block.
+// NewChain starts a chain with the rules of mainnet. The optional functions change the accounts of
+// its genesis block.
 func NewChain(t testing.TB, changes ...func(types.GenesisAlloc)) *Chain {
 	t.Helper()
 	return NewChainAt(t, Osaka, changes...)
@@ -62,8 +63,8 @@ func NewChainAt(t testing.TB, fork Fork, changes ...func(types.GenesisAlloc)) *C
 	return &Chain{t: t, Backend: backend, Client: client, Front: NewFront(t, backend)}
 }
 
-// InVirtualTime runs a test with a new chain in a bubble of package synctest. The chain is outside the bubble, so time stands
-// still while a request is answered.
+// InVirtualTime runs a test with a new chain in a bubble of package synctest. The chain is outside
+// the bubble, so time stands still while a request is answered.
 func InVirtualTime(t *testing.T, test func(t *testing.T, c *Chain)) {
 	t.Helper()
 	c := NewChain(t)

@@ -13,9 +13,9 @@ import (
 	"github.com/ethereum/go-ethereum/core/types"
 )
 
-// Front is a proxy for an execution client. It has two hooks, which receive the method names of every request. One runs
-// before the request is forwarded, and the other after the response has arrived. If a hook returns false, the proxy breaks
-// the connection.
+// Front is a proxy for an execution client. It has two hooks, which receive the method names of
+// every request. One runs before the request is forwarded, and the other after the response has
+// arrived. If a hook returns false, the proxy breaks the connection.
 type Front struct {
 	URL    string
 	server *httptest.Server
@@ -77,7 +77,8 @@ func (f *Front) Hook(before, after func(methods []string) bool) {
 	f.after = after
 }
 
-// Refusing makes the client return an error for each call for which refuse returns true. Passing nil ends the refusals.
+// Refusing makes the client return an error for each call for which refuse returns true. Passing
+// nil ends the refusals.
 func (f *Front) Refusing(refuse func(call Call) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -91,7 +92,8 @@ func (f *Front) Changing(change func(call Call, result json.RawMessage) json.Raw
 	f.change = change
 }
 
-// forward sends a request to the client, and injects the faults that were set with Refusing, Changing and Prune.
+// forward sends a request to the client, and injects the faults that were set with Refusing,
+// Changing and Prune.
 func (f *Front) forward(ctx context.Context, backend *Backend, body []byte) (json.RawMessage, error) {
 	f.mu.Lock()
 	refuse := f.refuse
@@ -168,8 +170,8 @@ func (f *Front) Forget(keep func(*types.Log) bool) {
 	})
 }
 
-// Asked begins to record the requested methods, and returns a function that lists them. The next call of Hook ends the
-// recording.
+// Asked begins to record the requested methods, and returns a function that lists them. The next
+// call of Hook ends the recording.
 func (f *Front) Asked() func() []string {
 	var mu sync.Mutex
 	var all []string

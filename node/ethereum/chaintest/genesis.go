@@ -16,7 +16,8 @@ import (
 // Fork names the rules of a chain.
 type Fork string
 
-// Public networks run these forks. Amsterdam charges more gas for new state, and logs every transfer of ETH.
+// Public networks run these forks. Amsterdam charges more gas for new state, and logs every
+// transfer of ETH.
 const (
 	Osaka     Fork = "Osaka"
 	Amsterdam Fork = "Amsterdam"

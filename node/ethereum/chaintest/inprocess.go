@@ -11,11 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// ServeInProcess returns a URL for which [http.DefaultTransport] calls the handler directly. Tests in virtual time need
-// this: that transport shares its connections with all other tests, and a bubble must share no channel.
+// ServeInProcess returns a URL for which [http.DefaultTransport] calls the handler directly. Tests
+// in virtual time need this: that transport shares its connections with all other tests, and a
+// bubble must share no channel.
 func ServeInProcess(t testing.TB, handler http.Handler) (url string) {
 	t.Helper()
-	port, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0") // No real server gets this address.
+	// No real server gets this address.
+	port, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	address := port.Addr().String()
 	inProcess().handlers.Store(address, handler)

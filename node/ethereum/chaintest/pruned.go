@@ -18,12 +18,14 @@ func EarlierDeposits(n int64) func(types.GenesisAlloc) {
 	return func(alloc types.GenesisAlloc) {
 		contract := alloc[ContractAddress]
 		contract.Storage = maps.Clone(contract.Storage)
-		contract.Storage[common.Hash{31: 0x20}] = common.BigToHash(big.NewInt(n)) // deposit_count is in this storage slot.
+		// deposit_count is in this storage slot.
+		contract.Storage[common.Hash{31: 0x20}] = common.BigToHash(big.NewInt(n))
 		alloc[ContractAddress] = contract
 	}
 }
 
-// Prune simulates a client that has dropped all blocks and logs before the given block number. The genesis block is kept.
+// Prune simulates a client that has dropped all blocks and logs before the given block number. The
+// genesis block is kept.
 func (f *Front) Prune(before uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -20,7 +20,8 @@ const (
 	Ending
 )
 
-// PhaseOf returns the phase for a status of the Beacon API. An unknown status counts as [Ending], which allows the least.
+// PhaseOf returns the phase for a status of the Beacon API. An unknown status counts as [Ending],
+// which allows the least.
 func PhaseOf(status string) Phase {
 	switch {
 	case status == "":
@@ -45,13 +46,15 @@ type Facts struct {
 	Status string
 	// ExitWait says how long a recently activated validator must wait before it can exit.
 	ExitWait string
-	// PendingGwei is the sum of the queued partial withdrawals, of which the last is paid from LastPendingEpoch on.
+	// PendingGwei is the sum of the queued partial withdrawals, of which the last is paid from
+	// LastPendingEpoch on.
 	PendingGwei, LastPendingEpoch uint64
 	IncomingGwei                  uint64
 	// IncomingUnknown and WithdrawalsUnknown say why a queue of the beacon chain was not read.
 	IncomingUnknown, WithdrawalsUnknown string
 
-	// Destination is the pool to which the key would move or return. PodFollows is set if its holder would move with it.
+	// Destination is the pool to which the key would move or return. PodFollows is set if its
+	// holder would move with it.
 	Destination string
 	PodFollows  bool
 }
@@ -62,7 +65,8 @@ func Recorded(view *fsm.View, k *fsmpb.Key) Facts {
 	return Facts{View: view, Key: k, Open: view.OpenStakeChangeOf(k.GetPubkey()), Phase: PhaseOf(status), Status: status}
 }
 
-// reportFunc receives a condition with a detail for its sentence. It can receive one condition with several details.
+// reportFunc receives a condition with a detail for its sentence. It can receive one condition with
+// several details.
 type reportFunc func(c condition, detail string)
 
 // list reports all conditions of the key.
@@ -148,8 +152,9 @@ func (f Facts) listState(has reportFunc) {
 	}
 }
 
-// RetiredReason returns the reason to show for a key's retirement. A leader before version 0.8.0 records "withdrawn" once a
-// withdrawal is possible, although a validator with BLS credentials keeps its balance.
+// RetiredReason returns the reason to show for a key's retirement. A leader before version 0.8.0
+// records "withdrawn" once a withdrawal is possible, although a validator with BLS credentials
+// keeps its balance.
 func RetiredReason(k *fsmpb.Key) string {
 	if k.GetRetiredReason() == fsm.RetiredWithdrawn && k.GetValidatorStatus() == "withdrawal_possible" {
 		return fsm.RetiredExited

@@ -79,7 +79,8 @@ func (t *conditionTally) add(f Facts, detail string) {
 	}
 }
 
-// text names every detail, however many there are, because a pod that it omitted would pay its deposits again.
+// text names every detail, however many there are, because a pod that it omitted would pay its
+// deposits again.
 func (t *conditionTally) text(s sentence, op Operation) string {
 	details := slices.Sorted(maps.Keys(t.details))
 	for i, detail := range details {

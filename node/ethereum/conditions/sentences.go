@@ -3,8 +3,9 @@ package conditions
 // Imported is the code of the condition that the mnemonic cannot restore a key.
 const Imported = "imported"
 
-// sentence has the words for a condition. In text, {} stands for the details of all keys, such as their pods, and {ETH} for
-// the sum of their incoming stake. In any part, {pool} stands for the destination of a move.
+// sentence has the words for a condition. In text, {} stands for the details of all keys, such as
+// their pods, and {ETH} for the sum of their incoming stake. In any part, {pool} stands for the
+// destination of a move.
 type sentence struct {
 	// code is part of the API.
 	code, text, advice string

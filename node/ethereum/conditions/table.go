@@ -1,8 +1,8 @@
-// Package conditions decides what each operation on a key makes of the key's conditions. facts.go lists the conditions of a
-// key, table.go has the decisions, and sentences.go has the words.
+// Package conditions decides what each operation on a key makes of the key's conditions. facts.go
+// lists the conditions of a key, table.go has the decisions, and sentences.go has the words.
 //
-// The state machine keeps its own refusals of exports, imports, moves and retirements, because only those are free of races.
-// Rules about amounts and withdrawal credentials are in package stake.
+// The state machine keeps its own refusals of exports, imports, moves and retirements, because only
+// those are free of races. Rules about amounts and withdrawal credentials are in package stake.
 package conditions
 
 // Operation ends, moves or enlarges a stake, or moves a key.
@@ -10,7 +10,8 @@ type Operation int
 
 // These are the columns of the table.
 const (
-	// Exit is a voluntary exit. A refusal applies to its submission, because a signed exit can be submitted later.
+	// Exit is a voluntary exit. A refusal applies to its submission, because a signed exit can be
+	// submitted later.
 	Exit Operation = iota
 	// ExitRequest is an exit by a transaction of the withdrawal address.
 	ExitRequest
@@ -120,8 +121,10 @@ var table = [conditionCount][operationCount]Decision{
 	entersPause:          {pass, pass, pass, pass, pass, pass, pass, pass, pass, warn, pass},
 }
 
-// NeedsIncoming reports whether the operation depends on the beacon chain's queues of deposits and consolidations.
+// NeedsIncoming reports whether the operation depends on the beacon chain's queues of deposits and
+// consolidations.
 func (op Operation) NeedsIncoming() bool { return table[incomingUnknown][op] != Allow }
 
-// NeedsWithdrawals reports whether the operation depends on the beacon chain's queue of partial withdrawals.
+// NeedsWithdrawals reports whether the operation depends on the beacon chain's queue of partial
+// withdrawals.
 func (op Operation) NeedsWithdrawals() bool { return table[withdrawalsUnknown][op] != Allow }

@@ -13,15 +13,17 @@ import (
 )
 
 const (
-	// anchorRetry is the time between attempts to skip old blocks by relying on the beacon state (see Index.Anchor). The
-	// delay applies only if the index can continue by reading events in the meantime.
+	// anchorRetry is the time between attempts to skip old blocks by relying on the beacon state
+	// (see Index.Anchor). The delay applies only if the index can continue by reading events in the
+	// meantime.
 	anchorRetry = 5 * time.Minute
 	// lookBack is how many blocks countAt searches for the most recent event.
 	lookBack = 500
 )
 
-// Anchor returns the block up to which deposits are looked up in the beacon state instead of in events. It returns 0 if the
-// index does not use the beacon state. Once the anchor is set, it never returns to 0.
+// Anchor returns the block up to which deposits are looked up in the beacon state instead of in
+// events. It returns 0 if the index does not use the beacon state. Once the anchor is set, it never
+// returns to 0.
 func (x *Index) Anchor() uint64 {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -40,8 +42,9 @@ func (x *Index) wasComplete() bool {
 	return slices.ContainsFunc(x.checkpoints, func(c checkpoint) bool { return c.counted })
 }
 
-// needsAnchor reports whether the index should skip ahead and rely on the beacon state for the events that it lacks. An
-// index that has all events and keeps up with the chain does not need a beacon node.
+// needsAnchor reports whether the index should skip ahead and rely on the beacon state for the
+// events that it lacks. An index that has all events and keeps up with the chain does not need a
+// beacon node.
 func (x *Index) needsAnchor(e chain.Status) (needs, wasComplete bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -52,8 +55,9 @@ func (x *Index) needsAnchor(e chain.Status) (needs, wasComplete bool) {
 	return needs && !x.cfg.Now().Before(x.anchorAfter), wasComplete
 }
 
-// skipHistory makes the index start right after the block that the beacon node has finalized, so that older blocks need not
-// be read. It does so only if needsAnchor returns true and the beacon state has all deposits.
+// skipHistory makes the index start right after the block that the beacon node has finalized, so
+// that older blocks need not be read. It does so only if needsAnchor returns true and the beacon
+// state has all deposits.
 func (x *Index) skipHistory(ctx context.Context, c *chain.Client, e chain.Status) error {
 	if x.cfg.Beacon == nil {
 		return nil
@@ -82,9 +86,9 @@ func (x *Index) moveAnchor(ctx context.Context, c *chain.Client, e chain.Status)
 	}
 	at, err := x.countAt(ctx, c, state.block)
 	if err != nil {
-		// The index must start from a block whose deposit count is known. That count is unavailable for the finalized block,
-		// so start from the chain's head instead. Lookups in the beacon state must then wait until this head block is
-		// finalized.
+		// The index must start from a block whose deposit count is known. That count is unavailable
+		// for the finalized block, so start from the chain's head instead. Lookups in the beacon
+		// state must then wait until this head block is finalized.
 		at, err = x.countAt(ctx, c, e.Head)
 		if err != nil {
 			return err
@@ -102,10 +106,11 @@ func (x *Index) moveAnchor(ctx context.Context, c *chain.Client, e chain.Status)
 	return x.toReason(x.advance(nil, at, nil))
 }
 
-// countAt returns a checkpoint with the number of deposits up to block b. It first asks the contract. That can fail, because
-// execution clients keep the state of only a few blocks. In that case, countAt derives the number from the index of the most
-// recent event. If the client has omitted events, the number is too low, and the next event or the contract's count reveals
-// the gap.
+// countAt returns a checkpoint with the number of deposits up to block b. It first asks the
+// contract. That can fail, because execution clients keep the state of only a few blocks. In that
+// case, countAt derives the number from the index of the most recent event. If the client has
+// omitted events, the number is too low, and the next event or the contract's count reveals the
+// gap.
 func (x *Index) countAt(ctx context.Context, c *chain.Client, b *chain.Block) (checkpoint, error) {
 	at := checkpoint{number: uint64(b.Number), hash: b.Hash, counted: true}
 	contract := x.cfg.Network.DepositContract

@@ -13,10 +13,12 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// Beacon reads the finalized state of a beacon node. Its errors are of type [*waiting.Reason], which tells operators why
-// deposits are delayed. They wrap errors.ErrUnsupported if the state does not have all deposits.
+// Beacon reads the finalized state of a beacon node. Its errors are of type [*waiting.Reason],
+// which tells operators why deposits are delayed. They wrap errors.ErrUnsupported if the state does
+// not have all deposits.
 type Beacon interface {
-	// FinalBlock returns the execution block of the finalized state. number is 0 if only the hash is known.
+	// FinalBlock returns the execution block of the finalized state. number is 0 if only the hash
+	// is known.
 	FinalBlock(ctx context.Context) (number uint64, hash [32]byte, err error)
 	// Pending calls the function once for every deposit in the state's queue.
 	Pending(ctx context.Context, each func(validator.DepositData)) error
@@ -27,12 +29,14 @@ type Beacon interface {
 // maxAnswers limits the number of entries in beaconState.answers.
 const maxAnswers = 200_000
 
-// beaconState is what the beacon node knows about the deposits up to a block. The data is read in this order: the block, the
-// deposit queue, the validators. A deposit only ever moves from the queue to the validators. So this order misses no
-// deposit, even if the finalized state advances between the reads.
+// beaconState is what the beacon node knows about the deposits up to a block. The data is read in
+// this order: the block, the deposit queue, the validators. A deposit only ever moves from the
+// queue to the validators. So this order misses no deposit, even if the finalized state advances
+// between the reads.
 type beaconState struct {
-	block  *chain.Block
-	newest uint64 // newest is the highest block that can have been finalized when the deposit queue was read.
+	block *chain.Block
+	// newest is the highest block that can have been finalized when the deposit queue was read.
+	newest uint64
 	// pending has the queued deposits of each key, oldest first. Their signatures may be invalid.
 	pending map[validator.PublicKey][]validator.DepositData
 	answers map[validator.PublicKey]validatorLookup // answers caches the lookups of validators.
@@ -44,8 +48,8 @@ type validatorLookup struct {
 	validator *validator.DepositData // validator is nil if the key had none.
 }
 
-// firstDeposit returns the key's validator as a deposit. If the key has no validator, it returns the first queued deposit
-// that counts, or nil. The key must have been looked up.
+// firstDeposit returns the key's validator as a deposit. If the key has no validator, it returns
+// the first queued deposit that counts, or nil. The key must have been looked up.
 func (s *beaconState) firstDeposit(key validator.PublicKey, counts func(validator.DepositData) bool) *Event {
 	a := s.answers[key]
 	d := a.validator
@@ -59,7 +63,8 @@ func (s *beaconState) firstDeposit(key validator.PublicKey, counts func(validato
 	return &Event{Place: Place{BlockNumber: a.block}, Key: key, Credentials: d.Credentials, AmountGwei: d.AmountGwei}
 }
 
-// readBeaconState reads the deposit queue from a finalized state whose block number is at least minBlock.
+// readBeaconState reads the deposit queue from a finalized state whose block number is at least
+// minBlock.
 func (x *Index) readBeaconState(ctx context.Context, c *chain.Client, minBlock uint64) (*beaconState, error) {
 	block, err := x.beaconBlock(ctx, c, minBlock)
 	if err != nil {
@@ -82,8 +87,8 @@ func (x *Index) readBeaconState(ctx context.Context, c *chain.Client, minBlock u
 	return s, nil
 }
 
-// beaconBlock returns the execution block of the finalized state. It fails unless that block is in the execution client's
-// chain and its number is at least minBlock.
+// beaconBlock returns the execution block of the finalized state. It fails unless that block is in
+// the execution client's chain and its number is at least minBlock.
 func (x *Index) beaconBlock(ctx context.Context, c *chain.Client, minBlock uint64) (*chain.Block, error) {
 	number, hash, err := x.cfg.Beacon.FinalBlock(ctx)
 	if err != nil {
@@ -116,11 +121,12 @@ func (x *Index) beaconBlock(ctx context.Context, c *chain.Client, minBlock uint6
 	return block, nil
 }
 
-// Earlier looks up the keys' deposits in the finalized beacon state. It covers the blocks up to [Index.Anchor], and
-// [Index.Seen] covers the later ones. Without an anchor, the result is that of [Index.AtGenesis].
+// Earlier looks up the keys' deposits in the finalized beacon state. It covers the blocks up to
+// [Index.Anchor], and [Index.Seen] covers the later ones. Without an anchor, the result is that of
+// [Index.AtGenesis].
 //
-// The returned deposits are final. The beacon state does not say which transaction made a deposit, so each Place has no
-// hashes, and its block number is only an upper bound.
+// The returned deposits are final. The beacon state does not say which transaction made a deposit,
+// so each Place has no hashes, and its block number is only an upper bound.
 func (x *Index) Earlier(ctx context.Context, c *chain.Client, keys ...validator.PublicKey) (map[validator.PublicKey]*Event, error) {
 	if x.Anchor() == 0 {
 		return x.AtGenesis(ctx, keys...)
@@ -128,9 +134,9 @@ func (x *Index) Earlier(ctx context.Context, c *chain.Client, keys ...validator.
 	return x.earlierOrAtGenesis(ctx, c, keys, func(validator.DepositData) bool { return true })
 }
 
-// EarlierValid returns, for each key, the deposit in the beacon state that decides who owns its validator. Unlike
-// [Index.Earlier], it skips queued deposits with an invalid signature, which the beacon chain will discard. Its result
-// is empty without an anchor, where events come first.
+// EarlierValid returns, for each key, the deposit in the beacon state that decides who owns its
+// validator. Unlike [Index.Earlier], it skips queued deposits with an invalid signature, which the
+// beacon chain will discard. Its result is empty without an anchor, where events come first.
 func (x *Index) EarlierValid(ctx context.Context, c *chain.Client, keys ...validator.PublicKey) (map[validator.PublicKey]*Event, error) {
 	return x.earlierOrAtGenesis(ctx, c, keys, func(d validator.DepositData) bool { return d.Signed(x.cfg.Network.ForkVersion) })
 }
@@ -178,8 +184,8 @@ func (x *Index) depositsBeforeAnchor(
 	return found, nil
 }
 
-// CheckBeacon returns an error if Earlier depends on a beacon node and that node is unusable. Earlier itself does not notice
-// the failure when it answers from its cache.
+// CheckBeacon returns an error if Earlier depends on a beacon node and that node is unusable.
+// Earlier itself does not notice the failure when it answers from its cache.
 func (x *Index) CheckBeacon(ctx context.Context, c *chain.Client) error {
 	x.beaconMu.Lock()
 	defer x.beaconMu.Unlock()
@@ -190,8 +196,9 @@ func (x *Index) CheckBeacon(ctx context.Context, c *chain.Client) error {
 	return err
 }
 
-// askValidators asks the beacon node about the keys that are not cached yet, and caches the results. Even the result "no
-// deposit" need not expire, because any later deposit appears as an event in the index.
+// askValidators asks the beacon node about the keys that are not cached yet, and caches the
+// results. Even the result "no deposit" need not expire, because any later deposit appears as an
+// event in the index.
 func (x *Index) askValidators(ctx context.Context, c *chain.Client, keys []validator.PublicKey) error {
 	s := x.beacon
 	if len(s.answers) > maxAnswers {

@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// readAgainAfter is how long an event may be missing before the blocks that could contain it are read again. A client that
-// is still indexing old blocks may return the event later.
+// readAgainAfter is how long an event may be missing before the blocks that could contain it are
+// read again. A client that is still indexing old blocks may return the event later.
 const readAgainAfter = 10 * time.Minute
 
 var errNoCount = errors.New("invalid response to get_deposit_count")
@@ -38,8 +38,9 @@ func (c *countResult) count() (uint64, error) {
 	return n, nil
 }
 
-// decodeEvents decodes the events of a range of blocks, and returns the index that the next event must have. The contract
-// numbers its events consecutively, so a skipped index means that an event is missing. gap describes the first such event.
+// decodeEvents decodes the events of a range of blocks, and returns the index that the next event
+// must have. The contract numbers its events consecutively, so a skipped index means that an event
+// is missing. gap describes the first such event.
 func (x *Index) decodeEvents(url string, q *eventQuery) (events []Event, next uint64, gap *waiting.Reason) {
 	slices.SortFunc(q.logs, func(a, b *types.Log) int {
 		return cmp.Or(cmp.Compare(a.BlockNumber, b.BlockNumber), cmp.Compare(a.Index, b.Index))
@@ -48,7 +49,8 @@ func (x *Index) decodeEvents(url string, q *eventQuery) (events []Event, next ui
 	for _, log := range q.logs {
 		event, err := chain.ParseDepositEvent(log, x.cfg.Network.DepositContract)
 		if err != nil {
-			continue // The next event or the contract's count will reveal that this index is missing.
+			// The next event or the contract's count will reveal that this index is missing.
+			continue
 		}
 		events = append(events, Event{
 			Place: Place{BlockNumber: log.BlockNumber, BlockHash: log.BlockHash, TxHash: log.TxHash},
@@ -75,8 +77,8 @@ func (x *Index) compareCount(url string, q *eventQuery, next uint64) (gap *waiti
 	return nil, nil
 }
 
-// missingEvent builds the error for a DepositEvent that the execution client does not return, with advice for the operator.
-// evidence says how we know that the event exists.
+// missingEvent builds the error for a DepositEvent that the execution client does not return, with
+// advice for the operator. evidence says how we know that the event exists.
 func (x *Index) missingEvent(url string, index uint64, evidence string) *waiting.Reason {
 	start := x.startBlock()
 	text := fmt.Sprintf("execution client %s does not return the DepositEvent with index %d from block %d on, although %s",
@@ -96,12 +98,12 @@ func (x *Index) missingEvent(url string, index uint64, evidence string) *waiting
 	return &waiting.Reason{Code: waiting.EventsIncomplete, Detail: text}
 }
 
-// recordGap handles a DepositEvent that is missing from an execution client's answer. At first it only returns w, which
-// describes the gap, and the next update retries the same request.
+// recordGap handles a DepositEvent that is missing from an execution client's answer. At first it
+// only returns w, which describes the gap, and the next update retries the same request.
 //
-// A retry does not help if the event is in a block that is already indexed. So if a second client shows the gap too, or the
-// gap lasts for readAgainAfter, recordGap rewinds the index to the previous event and returns nil. The blocks since that
-// event are then read again.
+// A retry does not help if the event is in a block that is already indexed. So if a second client
+// shows the gap too, or the gap lasts for readAgainAfter, recordGap rewinds the index to the
+// previous event and returns nil. The blocks since that event are then read again.
 func (x *Index) recordGap(client string, w *waiting.Reason) error {
 	now := x.cfg.Now()
 	first := x.gap == nil
@@ -126,8 +128,9 @@ func (x *Index) recordGap(client string, w *waiting.Reason) error {
 	return x.toReason(x.keepCheckpoints(kept))
 }
 
-// Before returns the number of deposits that were made before the start block. No lookup can find these deposits. If the
-// index uses the beacon state, the number is 0. Otherwise the number is known only after the index has caught up once.
+// Before returns the number of deposits that were made before the start block. No lookup can find
+// these deposits. If the index uses the beacon state, the number is 0. Otherwise the number is
+// known only after the index has caught up once.
 func (x *Index) Before() (deposits uint64, known bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

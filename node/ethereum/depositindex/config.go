@@ -18,23 +18,25 @@ type Config struct {
 	Services *outside.Services
 	// Network is a public or a custom network.
 	Network validator.Network
-	// Confirmations is how many confirmations make a block final on a custom network. With 1, the head block is final at once.
-	// With 0, the chain's own finalized block is used.
+	// Confirmations is how many confirmations make a block final on a custom network. With 1, the
+	// head block is final at once. With 0, the chain's own finalized block is used.
 	Confirmations uint64
-	// StartBlock is the first block to index. It is normally 0 or the block in which the deposit contract was created. A later
-	// block is safe only if no key of this cluster's seed has a deposit before it. In that case, the execution client must
-	// still have the contract's state at block StartBlock-1.
+	// StartBlock is the first block to index. It is normally 0 or the block in which the deposit
+	// contract was created. A later block is safe only if no key of this cluster's seed has a
+	// deposit before it. In that case, the execution client must still have the contract's state at
+	// block StartBlock-1.
 	StartBlock uint64
 	// Beacon is optional. With it, old blocks need not be read: see [Index.Anchor].
 	Beacon Beacon
-	// HeadValidators looks keys up in a beacon node's head state. It returns the validators that have been active since genesis,
-	// which need not have an event, and the keys of all other validators. It must be safe for concurrent use. It is nil without a
-	// beacon node, and on mainnet, where every validator has an event.
+	// HeadValidators looks keys up in a beacon node's head state. It returns the validators that
+	// have been active since genesis, which need not have an event, and the keys of all other
+	// validators. It must be safe for concurrent use. It is nil without a beacon node, and on
+	// mainnet, where every validator has an event.
 	HeadValidators func(context.Context, []validator.PublicKey) (genesis []validator.DepositData, others []validator.PublicKey, err error)
 	// HeadMemory is how long those answers are reused; 0 means 12 seconds.
 	HeadMemory time.Duration
-	// IndexFile is the path of the index file; if it is empty, a temporary file is used. The file can be deleted while the node
-	// is stopped, and is then rebuilt from the chain.
+	// IndexFile is the path of the index file; if it is empty, a temporary file is used. The file
+	// can be deleted while the node is stopped, and is then rebuilt from the chain.
 	IndexFile string
 	// Poll is the time between checks for new blocks.
 	Poll time.Duration

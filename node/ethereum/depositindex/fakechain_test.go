@@ -30,11 +30,12 @@ type fakeChain struct {
 	head     uint64
 	perBlock uint64
 	genesis  byte
-	fork     uint64    // first block with other hashes and keys
-	most     int       // maximum events per response, after which the connection breaks; 0 means no limit
-	missing  blockSpan // blocks without logs
-	refuse   func(blockSpan) bool
-	asked    []blockSpan
+	fork     uint64 // first block with other hashes and keys
+	// maximum events per response, after which the connection breaks; 0 means no limit
+	most    int
+	missing blockSpan // blocks without logs
+	refuse  func(blockSpan) bool
+	asked   []blockSpan
 }
 
 // blockSpan is the range of blocks of a request.

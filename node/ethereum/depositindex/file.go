@@ -20,25 +20,32 @@ import (
 // errDamagedIndex means that the file has to be replaced. It can be rebuilt from the chain.
 var errDamagedIndex = errors.New("damaged deposit index")
 
-// indexFormat is the prefix of the value that is stored under rowIdentity. A file with a different prefix is replaced.
+// indexFormat is the prefix of the value that is stored under rowIdentity. A file with a different
+// prefix is replaced.
 const indexFormat = "deposit-events 1, "
 
-// These are the names of the file's buckets, and the keys of the rows (key-value pairs) in bucketAbout.
+// These are the names of the file's buckets, and the keys of the rows (key-value pairs) in
+// bucketAbout.
 var (
 	bucketAbout  = []byte("about")
 	bucketBlocks = []byte("blocks")
 	bucketEvents = []byte("events")
 
-	rowIdentity = []byte("identity") // rowIdentity has indexFormat followed by chainIdentity.String.
-	rowStart    = []byte("start")    // rowStart has the first indexed block.
-	rowBase     = []byte("base")     // rowBase has the number of events before the first indexed block.
-	rowAnchor   = []byte("anchor")   // rowAnchor has Index.Anchor. It is valid only if rowStart equals the anchor plus 1.
-	rowFinal    = []byte("final")    // rowFinal has the checkpoint row of the newest known final block.
-	rowSum      = []byte("sum")      // rowSum has the rowsSum of all other rows, and the number of events.
+	// rowIdentity has indexFormat followed by chainIdentity.String.
+	rowIdentity = []byte("identity")
+	rowStart    = []byte("start") // rowStart has the first indexed block.
+	// rowBase has the number of events before the first indexed block.
+	rowBase = []byte("base")
+	// rowAnchor has Index.Anchor. It is valid only if rowStart equals the anchor plus 1.
+	rowAnchor = []byte("anchor")
+	// rowFinal has the checkpoint row of the newest known final block.
+	rowFinal = []byte("final")
+	// rowSum has the rowsSum of all other rows, and the number of events.
+	rowSum = []byte("sum")
 )
 
-// indexFile is the bbolt file of the index. Every change is one transaction, so a checkpoint is never stored without the
-// events that it covers.
+// indexFile is the bbolt file of the index. Every change is one transaction, so a checkpoint is
+// never stored without the events that it covers.
 type indexFile struct {
 	path  string
 	db    *bbolt.DB
@@ -146,7 +153,8 @@ func (f *indexFile) view(do func(*bbolt.Tx) error) error {
 	return nil
 }
 
-// writeTx is one write transaction. It keeps the file's checksum (rowsSum) and its number of events up to date.
+// writeTx is one write transaction. It keeps the file's checksum (rowsSum) and its number of events
+// up to date.
 type writeTx struct {
 	tx     *bbolt.Tx
 	sum    rowsSum
@@ -201,8 +209,9 @@ func (w *writeTx) delete(bucket, key []byte) error {
 	return b.Delete(key)
 }
 
-// rowsSum is the checksum of the file: the sum of the SHA-256 hashes of all key-value pairs, modulo 2^256. The sum does not
-// depend on their order, so a write can update it without reading the rest of the file.
+// rowsSum is the checksum of the file: the sum of the SHA-256 hashes of all key-value pairs, modulo
+// 2^256. The sum does not depend on their order, so a write can update it without reading the rest
+// of the file.
 type rowsSum [4]uint64
 
 func (s *rowsSum) add(bucket, key, value []byte) {
@@ -258,7 +267,8 @@ func decodeUint64(row []byte) uint64 {
 	return binary.BigEndian.Uint64(row)
 }
 
-// recoverFaults calls do and turns panics and memory faults into errors. bbolt causes both when it reads a damaged page.
+// recoverFaults calls do and turns panics and memory faults into errors. bbolt causes both when it
+// reads a damaged page.
 func recoverFaults(do func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

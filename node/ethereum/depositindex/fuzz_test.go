@@ -67,7 +67,8 @@ func FuzzExecutionClient(f *testing.F) {
 	f.Fuzz(func(t *testing.T, answer []byte) {
 		l.text = answer
 		log := slog.New(slog.DiscardHandler)
-		two, err := chain.NewClients(nil, []string{server.URL, server.URL}, log, time.Now, nil) // two clients are compared
+		// two clients are compared
+		two, err := chain.NewClients(nil, []string{server.URL, server.URL}, log, time.Now, nil)
 		require.NoError(t, err)
 		_, _ = two.Choose(t.Context(), fakeNetwork.DepositContract)
 

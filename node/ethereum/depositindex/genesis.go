@@ -19,7 +19,8 @@ type headAnswer struct {
 	genesis      *Event // genesis is nil unless the validator has been active since genesis.
 }
 
-// headAnswers keeps recent answers, because the deposit controller repeats its lookups several times a second.
+// headAnswers keeps recent answers, because the deposit controller repeats its lookups several
+// times a second.
 type headAnswers struct {
 	mu    sync.Mutex
 	until time.Time
@@ -56,11 +57,13 @@ func (h *headAnswers) put(answers map[validator.PublicKey]headAnswer, until time
 	maps.Copy(h.byKey, answers)
 }
 
-// SeesGenesis reports whether keys can have a validator without an event, and the index can look such keys up.
+// SeesGenesis reports whether keys can have a validator without an event, and the index can look
+// such keys up.
 func (x *Index) SeesGenesis() bool { return x.cfg.HeadValidators != nil }
 
-// AtGenesis returns the stakes of those keys whose validators have been active since genesis. They are final, and their Place
-// is the zero value. AtGenesis needs no execution client, and works while the index is incomplete.
+// AtGenesis returns the stakes of those keys whose validators have been active since genesis. They
+// are final, and their Place is the zero value. AtGenesis needs no execution client, and works
+// while the index is incomplete.
 func (x *Index) AtGenesis(ctx context.Context, keys ...validator.PublicKey) (map[validator.PublicKey]*Event, error) {
 	answers, err := x.askHead(ctx, keys)
 	if err != nil {
@@ -75,8 +78,8 @@ func (x *Index) AtGenesis(ctx context.Context, keys ...validator.PublicKey) (map
 	return found, nil
 }
 
-// HasUnlistedValidator reports whether the key has a validator that [Index.Earlier] may omit. A genesis state can have one that
-// is not active, because its balance is too low.
+// HasUnlistedValidator reports whether the key has a validator that [Index.Earlier] may omit. A
+// genesis state can have one that is not active, because its balance is too low.
 func (x *Index) HasUnlistedValidator(ctx context.Context, key validator.PublicKey) (bool, error) {
 	if x.Anchor() > 0 {
 		return false, nil

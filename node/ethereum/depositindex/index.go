@@ -5,17 +5,20 @@
 // numbers them without gaps, which proves that none is missing: the numbers are consecutive, and
 // at the head the next number is the contract's own count.
 //
-// If a beacon node is configured, the index skips old blocks and begins after a finalized block, called the anchor
-// (anchor.go). Deposits up to the anchor are looked up in the beacon state (beaconstate.go). Without an anchor, only
-// genesis validators are looked up there, because they have no event (genesis.go).
+// If a beacon node is configured, the index skips old blocks and begins after a finalized block,
+// called the anchor (anchor.go). Deposits up to the anchor are looked up in the beacon state
+// (beaconstate.go). Without an anchor, only genesis validators are looked up there, because they
+// have no event (genesis.go).
 //
-// An event stays in the index even if a reorg removes its block. That is safe, because a stale event can only prevent a
-// deposit. Callers ignore the event once a different block at the same height is final.
+// An event stays in the index even if a reorg removes its block. That is safe, because a stale
+// event can only prevent a deposit. Callers ignore the event once a different block at the same
+// height is final.
 //
-// The events are stored in a bbolt file together with checkpoints. A checkpoint is a block up to which all events are
-// indexed, and it is written in one transaction with its events. The index keeps the newest 128 checkpoints, and one per
-// 10,000 blocks before them. So a deep reorg or a lagging client does not restart indexing. The file is verified whenever it
-// is opened (verify.go), and rebuilt if it is damaged.
+// The events are stored in a bbolt file together with checkpoints. A checkpoint is a block up to
+// which all events are indexed, and it is written in one transaction with its events. The index
+// keeps the newest 128 checkpoints, and one per 10,000 blocks before them. So a deep reorg or a
+// lagging client does not restart indexing. The file is verified whenever it is opened (verify.go),
+// and rebuilt if it is damaged.
 package depositindex
 
 import (
@@ -34,23 +37,26 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// Index has every DepositEvent from the start block up to the head. [Index.Run] updates it on every node. On the leader, the
-// deposit controller updates it concurrently. That is safe because a response is stored only if the index has not changed
-// since the request.
+// Index has every DepositEvent from the start block up to the head. [Index.Run] updates it on every
+// node. On the leader, the deposit controller updates it concurrently. That is safe because a
+// response is stored only if the index has not changed since the request.
 type Index struct {
 	cfg  Config
 	log  *slog.Logger
 	wake chan chan<- struct{} // wake ends an idle pause of Run: see catchUp.
 
-	beaconMu    sync.Mutex   // beaconMu is held during requests to the beacon node. Lock it before mu.
-	beacon      *beaconState // beacon is nil until the beacon state was read.
-	anchorAfter time.Time    // anchorAfter is the earliest time at which skipHistory may try again to skip old blocks.
+	// beaconMu is held during requests to the beacon node. Lock it before mu.
+	beaconMu sync.Mutex
+	beacon   *beaconState // beacon is nil until the beacon state was read.
+	// anchorAfter is the earliest time at which skipHistory may try again to skip old blocks.
+	anchorAfter time.Time
 
 	headState headAnswers
 
-	mu          sync.Mutex
-	path        string
-	tempDir     string // tempDir is a temporary folder, used if no path is configured. Close deletes it.
+	mu   sync.Mutex
+	path string
+	// tempDir is a temporary folder, used if no path is configured. Close deletes it.
+	tempDir     string
 	file        *indexFile
 	identity    string // identity identifies the chain and the contract; see rowIdentity.
 	events      uint64
@@ -59,16 +65,19 @@ type Index struct {
 	checkpoints []checkpoint // checkpoints has the checkpoints in ascending order.
 	final       *checkpoint  // final is the newest known final block.
 	anchor      uint64
-	rangeSizers map[string]*rangeSizer // rangeSizers has the number of blocks per request, by client URL.
-	gapClients  []string               // gapClients lists the execution clients whose responses have lacked an event since gapSince.
-	version     uint64                 // version grows with every change of the file.
-	head        uint64                 // head is the number of the newest known block.
-	gap         *waiting.Reason        // gap says which event is missing. It is nil if none is.
-	gapSince    time.Time              // gapSince is when an event was found missing. It is reset for a retry every readAgainAfter.
-	failure     *waiting.Reason        // failure says why the last update failed.
-	closed      bool
-	added       []validator.PublicKey // added has the keys with new events since the last Drain.
-	overflow    bool                  // overflow is set if more than maxAdded keys had new events.
+	// rangeSizers has the number of blocks per request, by client URL.
+	rangeSizers map[string]*rangeSizer
+	// gapClients lists the execution clients whose responses have lacked an event since gapSince.
+	gapClients []string
+	version    uint64          // version grows with every change of the file.
+	head       uint64          // head is the number of the newest known block.
+	gap        *waiting.Reason // gap says which event is missing. It is nil if none is.
+	// gapSince is when an event was found missing. It is reset for a retry every readAgainAfter.
+	gapSince time.Time
+	failure  *waiting.Reason // failure says why the last update failed.
+	closed   bool
+	added    []validator.PublicKey // added has the keys with new events since the last Drain.
+	overflow bool                  // overflow is set if more than maxAdded keys had new events.
 }
 
 // New returns an index without opening its file.
@@ -92,7 +101,8 @@ func (x *Index) Close() error {
 	return err
 }
 
-// openFor opens the file if it is not open yet. It replaces a file that belongs to another chain or contract.
+// openFor opens the file if it is not open yet. It replaces a file that belongs to another chain or
+// contract.
 func (x *Index) openFor(id chainIdentity) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -278,8 +288,8 @@ func (x *Index) noteAdded(events []Event) {
 	}
 }
 
-// Drain returns the public keys that have new events since its last call. If there were too many, it returns no keys and
-// sets overflow.
+// Drain returns the public keys that have new events since its last call. If there were too many,
+// it returns no keys and sets overflow.
 func (x *Index) Drain() (added []validator.PublicKey, overflow bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -351,8 +361,9 @@ func (x *Index) recordResult(e chain.Status, err error) {
 	}
 }
 
-// dropOldCheckpoints thins out old checkpoints. It is called after a checkpoint was added, and drops at most one. The newest
-// checkpoints are all kept (see recentCheckpoints). Of the older ones, it keeps one for every maxBlocks blocks.
+// dropOldCheckpoints thins out old checkpoints. It is called after a checkpoint was added, and
+// drops at most one. The newest checkpoints are all kept (see recentCheckpoints). Of the older
+// ones, it keeps one for every maxBlocks blocks.
 func dropOldCheckpoints(read []checkpoint) (kept, dropped []checkpoint) {
 	at := len(read) - recentCheckpoints
 	if at < 1 {

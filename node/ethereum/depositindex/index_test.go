@@ -123,7 +123,8 @@ func TestIndexContinuesAfterARestart(t *testing.T) {
 	rounds := 0
 	for complete := false; !complete; rounds++ {
 		x := New(s.cfg)
-		*x.rangeSizerOf(s.url) = rangeSizer{blocks: 10, hold: holdRequests} // so that a short chain needs several updates
+		// so that a short chain needs several updates
+		*x.rangeSizerOf(s.url) = rangeSizer{blocks: 10, hold: holdRequests}
 		var err error
 		complete, err = s.round(x)
 		require.NoError(t, err)

@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// Missing returns the keys that have no deposit at all, whether final or not. It is meant for previews. No payment may
-// depend on its result.
+// Missing returns the keys that have no deposit at all, whether final or not. It is meant for
+// previews. No payment may depend on its result.
 func (x *Index) Missing(ctx context.Context, keys []validator.PublicKey) (missing []validator.PublicKey, err error) {
 	x.catchUp(ctx)
 	if _, known := x.Before(); !known {

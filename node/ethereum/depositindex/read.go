@@ -14,11 +14,13 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// recentCheckpoints is how many of the newest checkpoints are always kept. They are used to find where a reorg began.
+// recentCheckpoints is how many of the newest checkpoints are always kept. They are used to find
+// where a reorg began.
 const recentCheckpoints = 128
 
-// ReadTo updates the index up to the head block of e, with a limited number of requests. It reports whether the index has
-// all events up to that block. A concurrent update may have added later events.
+// ReadTo updates the index up to the head block of e, with a limited number of requests. It reports
+// whether the index has all events up to that block. A concurrent update may have added later
+// events.
 func (x *Index) ReadTo(ctx context.Context, c *chain.Client, e chain.Status, h chain.History, requests int) (complete bool, err error) {
 	defer func() { x.recordResult(e, err) }()
 	id := chainIdentity{chainID: x.cfg.Network.ChainID, genesis: e.Genesis.Hash, contract: x.cfg.Network.DepositContract}
@@ -51,15 +53,15 @@ func (x *Index) ReadTo(ctx context.Context, c *chain.Client, e chain.Status, h c
 	}
 }
 
-// includes reports whether the index has all events up to block b. That is the case if b is the newest checkpoint, or an
-// earlier block of the same chain.
+// includes reports whether the index has all events up to block b. That is the case if b is the
+// newest checkpoint, or an earlier block of the same chain.
 func (x *Index) includes(ctx context.Context, c *chain.Client, b *chain.Block) (bool, error) {
 	x.mu.Lock()
 	last := x.lastCheckpoint()
 	if !last.counted && len(x.checkpoints) > 0 {
-		// Nothing proves that the newest checkpoint has all events. Only a checkpoint at the head of the chain is compared
-		// with the contract's deposit count, and this one was not at the head when it was written. Drop it, so that the next
-		// update reads its blocks again.
+		// Nothing proves that the newest checkpoint has all events. Only a checkpoint at the head
+		// of the chain is compared with the contract's deposit count, and this one was not at the
+		// head when it was written. Drop it, so that the next update reads its blocks again.
 		err := x.keepCheckpoints(len(x.checkpoints) - 1)
 		x.mu.Unlock()
 		return false, x.toReason(err)
@@ -83,9 +85,11 @@ func (x *Index) includes(ctx context.Context, c *chain.Client, b *chain.Block) (
 type eventQuery struct {
 	version  uint64
 	from, to uint64
-	isHead   bool // isHead is set if the range ends at the head. The deposit count at the head is then requested too.
-	isFirst  bool // isFirst is set if the deposit count before the start block is requested too.
-	final    *chain.Block
+	// isHead is set if the range ends at the head. The deposit count at the head is then requested
+	// too.
+	isHead  bool
+	isFirst bool // isFirst is set if the deposit count before the start block is requested too.
+	final   *chain.Block
 
 	refused       bool // refused is set if the client rejected the range, which may be too large.
 	before, after *chain.Block
@@ -110,8 +114,8 @@ func (x *Index) nextQuery(client string, head uint64, final *chain.Block) *event
 	return q
 }
 
-// readRange reads one range of blocks. It reads the last block's header before and after the events, to
-// detect a reorg.
+// readRange reads one range of blocks. It reads the last block's header before and after the
+// events, to detect a reorg.
 func (x *Index) readRange(ctx context.Context, c *chain.Client, q *eventQuery) error {
 	contract := common.Address(x.cfg.Network.DepositContract)
 	calls := []rpc.BatchElem{chain.GetBlock(q.to, &q.before), x.getEvents(q.from, q.to, &q.logs)}
@@ -125,7 +129,8 @@ func (x *Index) readRange(ctx context.Context, c *chain.Client, q *eventQuery) e
 	}
 	calls = append(calls, chain.GetBlock(q.to, &q.after))
 	if err := c.Batch(ctx, calls); err != nil {
-		x.shrinkRange(c.URL, q) // Request fewer blocks next time, because the response may have been too large.
+		// Request fewer blocks next time, because the response may have been too large.
+		x.shrinkRange(c.URL, q)
 		return err
 	}
 	for i, call := range calls {
@@ -165,7 +170,8 @@ func (x *Index) getEvents(from, to uint64, logs *chain.Logs) rpc.BatchElem {
 	}}}
 }
 
-// shrinkRange reduces the number of blocks per request. It returns false if the request was already for a single block.
+// shrinkRange reduces the number of blocks per request. It returns false if the request was already
+// for a single block.
 func (x *Index) shrinkRange(client string, q *eventQuery) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -173,8 +179,9 @@ func (x *Index) shrinkRange(client string, q *eventQuery) bool {
 	return q.to > q.from
 }
 
-// storeResponse stores the events that an execution client returned for a range of blocks. If no event is missing, it also
-// stores a checkpoint, which marks the range as indexed. It ignores the response if the index has changed since the request.
+// storeResponse stores the events that an execution client returned for a range of blocks. If no
+// event is missing, it also stores a checkpoint, which marks the range as indexed. It ignores the
+// response if the index has changed since the request.
 func (x *Index) storeResponse(url string, q *eventQuery) error {
 	if q.before == nil || q.after == nil || q.before.Hash != q.after.Hash {
 		return waiting.For(waiting.IndexingEvents, "block %d was reorganized during indexing", q.to)
@@ -196,7 +203,8 @@ func (x *Index) storeResponse(url string, q *eventQuery) error {
 		}
 	}
 	if gap != nil {
-		// An event is missing, so no checkpoint is written. The events that did arrive are valid and are stored.
+		// An event is missing, so no checkpoint is written. The events that did arrive are valid
+		// and are stored.
 		err := x.write(func(c *writeTx) error { return putEvents(c, events) }, func() { x.noteAdded(events) })
 		return errors.Join(x.toReason(err), x.recordGap(url, gap))
 	}

@@ -43,7 +43,8 @@ type checkpoint struct {
 	hash   common.Hash
 	// next is the number of events up to this block, which is the index of the next event.
 	next uint64
-	// counted is set if next was found to equal the contract's own deposit count, which proves that no event is missing.
+	// counted is set if next was found to equal the contract's own deposit count, which proves that
+	// no event is missing.
 	counted bool
 }
 
@@ -58,7 +59,8 @@ type chainIdentity struct {
 	contract common.Address
 }
 
-// String returns the text that is stored in the file's rowIdentity, so its format must never change.
+// String returns the text that is stored in the file's rowIdentity, so its format must never
+// change.
 func (i chainIdentity) String() string {
 	return fmt.Sprintf("contract %s on chain %d with genesis %s", i.contract, i.chainID, i.genesis)
 }

@@ -10,8 +10,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// rewind drops the checkpoints that a reorg has removed from the chain, and returns the newest final block. If even a final
-// block is missing, the client is on a different chain, and rewind calls handleOtherChain.
+// rewind drops the checkpoints that a reorg has removed from the chain, and returns the newest
+// final block. If even a final block is missing, the client is on a different chain, and rewind
+// calls handleOtherChain.
 func (x *Index) rewind(ctx context.Context, c *chain.Client, e chain.Status, h chain.History) (final *chain.Block, err error) {
 	for {
 		x.mu.Lock()
@@ -46,7 +47,8 @@ func (x *Index) rewind(ctx context.Context, c *chain.Client, e chain.Status, h c
 	}
 }
 
-// newestBelow returns the newest checkpoint whose block number is at most head, or nil if there is none.
+// newestBelow returns the newest checkpoint whose block number is at most head, or nil if there is
+// none.
 func (x *Index) newestBelow(head uint64) *checkpoint {
 	for i := len(x.checkpoints) - 1; i >= 0; i-- {
 		if x.checkpoints[i].number <= head {
@@ -56,9 +58,9 @@ func (x *Index) newestBelow(head uint64) *checkpoint {
 	return nil
 }
 
-// dropAfter performs one step of rewinding the index after a reorg. It drops all checkpoints that are newer than last. It
-// also drops last itself if last does not match now, which is the chain's current block at that height. done is true if there
-// was nothing to drop.
+// dropAfter performs one step of rewinding the index after a reorg. It drops all checkpoints that
+// are newer than last. It also drops last itself if last does not match now, which is the chain's
+// current block at that height. done is true if there was nothing to drop.
 func (x *Index) dropAfter(version uint64, last *checkpoint, now *chain.Block, url string, e chain.Status) (done bool, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -95,11 +97,13 @@ func (x *Index) keepCheckpoints(kept int) error {
 	}, func() { x.checkpoints = x.checkpoints[:kept:kept] })
 }
 
-// handleOtherChain resolves a conflict: the index has recorded a block (known) as final, but the execution client's chain
-// does not contain that block. The replicated state decides which side is wrong.
+// handleOtherChain resolves a conflict: the index has recorded a block (known) as final, but the
+// execution client's chain does not contain that block. The replicated state decides which side is
+// wrong.
 //
-// The index is rebuilt from scratch if the state has no record of the chain, or if the state and the client agree on a final
-// block at the same height or above. Otherwise the client's chain was reset, and the returned error tells the caller to wait.
+// The index is rebuilt from scratch if the state has no record of the chain, or if the state and
+// the client agree on a final block at the same height or above. Otherwise the client's chain was
+// reset, and the returned error tells the caller to wait.
 func (x *Index) handleOtherChain(
 	c *chain.Client, version uint64, known checkpoint, now *chain.Block, e chain.Status, h chain.History,
 ) error {

@@ -16,18 +16,19 @@ import (
 const (
 	// progressInterval is the minimum time between log lines about progress.
 	progressInterval = 10 * time.Second
-	// With Config.IdlePoll, the backoff after a failed update grows from firstIdleRetry to maxIdleRetry.
+	// With Config.IdlePoll, the backoff after a failed update grows from firstIdleRetry to
+	// maxIdleRetry.
 	firstIdleRetry = 30 * time.Second
 	maxIdleRetry   = 2 * time.Minute
 	// catchUpTimeout is how long a preview waits for an update.
 	catchUpTimeout = 3 * time.Second
 )
 
-// Run updates the index until ctx ends, and then returns nil. It runs on leaders and followers. If no execution client is
-// configured, it returns at once.
+// Run updates the index until ctx ends, and then returns nil. It runs on leaders and followers. If
+// no execution client is configured, it returns at once.
 //
-// The function view returns the node's applied state. Run indexes a chain only if it has the genesis block and the finalized
-// blocks that this state records.
+// The function view returns the node's applied state. Run indexes a chain only if it has the
+// genesis block and the finalized blocks that this state records.
 func (x *Index) Run(ctx context.Context, view func() *fsm.View) error {
 	if !x.cfg.Configured() {
 		return nil
@@ -56,7 +57,8 @@ func (x *Index) Run(ctx context.Context, view func() *fsm.View) error {
 	return nil
 }
 
-// idle pauses Run. If catchUp ends the pause, idle returns the channel to close after the next update.
+// idle pauses Run. If catchUp ends the pause, idle returns the channel to close after the next
+// update.
 func (x *Index) idle(ctx context.Context, pause time.Duration) (waiter chan<- struct{}) {
 	select {
 	case waiter = <-x.wake:
@@ -76,7 +78,8 @@ func (x *Index) catchUp(ctx context.Context) {
 	}
 }
 
-// updater is the loop of Run. It selects its execution client independently of the deposit controller.
+// updater is the loop of Run. It selects its execution client independently of the deposit
+// controller.
 type updater struct {
 	indexer        *Index
 	view           func() *fsm.View
@@ -89,8 +92,8 @@ type updater struct {
 	complete   bool
 }
 
-// requestsPerUpdate limits the requests for deposit logs in one update. The next update reads the chain's status again before
-// it continues.
+// requestsPerUpdate limits the requests for deposit logs in one update. The next update reads the
+// chain's status again before it continues.
 const requestsPerUpdate = 10
 
 func (k *updater) update(ctx context.Context) (complete bool, err error) {
@@ -117,8 +120,8 @@ func (k *updater) update(ctx context.Context) (complete bool, err error) {
 	return x.ReadTo(ctx, c, e, h, requestsPerUpdate)
 }
 
-// connect selects an execution client. It does not log the choice, because the deposit controller on the leader already
-// does.
+// connect selects an execution client. It does not log the choice, because the deposit controller
+// on the leader already does.
 func (k *updater) connect(ctx context.Context) (*chain.Client, error) {
 	cfg := k.indexer.cfg
 	if k.endpoints == nil {

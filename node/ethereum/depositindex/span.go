@@ -3,22 +3,24 @@ package depositindex
 const (
 	firstBlocks = 1_000 // firstBlocks is the number of blocks in the first request.
 	maxBlocks   = 10_000
-	// After a response with more than manyEvents events, the next request covers half as many blocks. After one with fewer than
-	// fewEvents, it covers twice as many.
+	// After a response with more than manyEvents events, the next request covers half as many
+	// blocks. After one with fewer than fewEvents, it covers twice as many.
 	manyEvents = 2_000
 	fewEvents  = 500
-	// holdRequests is how many requests must succeed after a client has refused a range, before a longer range is tried.
+	// holdRequests is how many requests must succeed after a client has refused a range, before a
+	// longer range is tried.
 	holdRequests = 100
 )
 
-// rangeSizer adapts the number of blocks in one log request to what an execution client accepts. Most RPC providers limit that
-// number.
+// rangeSizer adapts the number of blocks in one log request to what an execution client accepts.
+// Most RPC providers limit that number.
 type rangeSizer struct {
 	blocks uint64
-	// before saves the value that blocks had before failed requests began to halve it. It is 0 after a success.
+	// before saves the value that blocks had before failed requests began to halve it. It is 0
+	// after a success.
 	before uint64
-	// failed is set if a request for just one block has failed. The size of the range was then not the problem, so the next
-	// success restores the saved value.
+	// failed is set if a request for just one block has failed. The size of the range was then not
+	// the problem, so the next success restores the saved value.
 	failed bool
 	// hold is how many more requests must succeed before the span may grow again.
 	hold int

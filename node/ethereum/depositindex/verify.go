@@ -10,8 +10,8 @@ import (
 	"os"
 )
 
-// These are the parts of bbolt's file format (version 2) that the verifier reads. Sizes are in bytes, and numbers are little
-// endian.
+// These are the parts of bbolt's file format (version 2) that the verifier reads. Sizes are in
+// bytes, and numbers are little endian.
 //
 //	page    number 8, flags 2, count 2, overflow 4
 //	meta    magic 4, version 4, page size 4, flags 4, root 8, sequence 8, freelist 8, pages 8, transaction 8, FNV-1a of all before 8
@@ -28,10 +28,10 @@ const (
 	maxPageSize = 64 << 10
 )
 
-// verifyIndexFile checks the file before bbolt opens it. It reads every key-value pair and compares their checksum with the
-// stored one. This is necessary because bbolt does not verify its pages. On a damaged page, bbolt reads unmapped memory,
-// loops, or panics in the goroutine that searches for free pages. So this function must reject every file on which that
-// search would fail.
+// verifyIndexFile checks the file before bbolt opens it. It reads every key-value pair and compares
+// their checksum with the stored one. This is necessary because bbolt does not verify its pages. On
+// a damaged page, bbolt reads unmapped memory, loops, or panics in the goroutine that searches for
+// free pages. So this function must reject every file on which that search would fail.
 func verifyIndexFile(path string) error {
 	file, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -64,9 +64,11 @@ type fileVerifier struct {
 	visited  []uint64 // visited has one bit per page.
 	sum      rowsSum
 	events   uint64
-	written  []byte // written is the checksum and event count that the file stores under the key rowSum.
-	last     []byte // last is the previous key in the same bucket.
-	floor    []byte // floor is the lower bound for the next key. It comes from the parent branch pages.
+	// written is the checksum and event count that the file stores under the key rowSum.
+	written []byte
+	last    []byte // last is the previous key in the same bucket.
+	// floor is the lower bound for the next key. It comes from the parent branch pages.
+	floor []byte
 }
 
 func damagedError(format string, args ...any) error {
@@ -97,7 +99,8 @@ func (v *fileVerifier) meta() (root uint64, err error) {
 	if _, err := v.file.ReadAt(first, 0); err != nil {
 		return 0, damagedError("%v", err)
 	}
-	// The second meta page follows the first one. The page size is not known yet, so every possible offset is tried.
+	// The second meta page follows the first one. The page size is not known yet, so every possible
+	// offset is tried.
 	for at := 0; at+pageHeader+64 <= len(first); at += 512 {
 		m := first[at+pageHeader:][:64]
 		size := uint64(binary.LittleEndian.Uint32(m[8:]))
@@ -191,8 +194,8 @@ func (v *fileVerifier) page(page, bucket []byte) error {
 	return nil
 }
 
-// branch checks the key in an entry of a branch page, and then reads the entry's child page. The key matters because a wrong
-// one would hide rows from lookups.
+// branch checks the key in an entry of a branch page, and then reads the entry's child page. The
+// key matters because a wrong one would hide rows from lookups.
 func (v *fileVerifier) branch(entry []byte, i int, bucket []byte) error {
 	position := uint64(binary.LittleEndian.Uint32(entry))
 	keySize := uint64(binary.LittleEndian.Uint32(entry[4:]))
@@ -208,7 +211,8 @@ func (v *fileVerifier) branch(entry []byte, i int, bucket []byte) error {
 	return v.tree(binary.LittleEndian.Uint64(entry[8:]), bucket)
 }
 
-// row adds a key-value pair to the checksum. If the value is a bucket, row reads the contents of that bucket instead.
+// row adds a key-value pair to the checksum. If the value is a bucket, row reads the contents of
+// that bucket instead.
 func (v *fileVerifier) row(bucket, key, value []byte, isBucket bool) error {
 	if isBucket {
 		last := v.last

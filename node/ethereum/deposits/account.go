@@ -14,8 +14,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// openAccount records the funding account and its next nonce, unless the state already has the account. It waits until the
-// account has no pending transactions, because the next nonce is uncertain until then.
+// openAccount records the funding account and its next nonce, unless the state already has the
+// account. It waits until the account has no pending transactions, because the next nonce is
+// uncertain until then.
 func (it *depositIteration) openAccount(ctx context.Context) error {
 	if it.account(it.view) != nil || !it.cfg.Pays() {
 		return nil
@@ -54,8 +55,9 @@ func (it *depositIteration) isForThisChain(d transaction) bool {
 	return d.GetChainId() == it.cfg.Network.ChainID && len(d.GetAccount()) == 20
 }
 
-// otherAccounts returns calls that read the nonces of former funding accounts. It includes only accounts with transactions
-// that are not final yet. The calls store their results in the returned map.
+// otherAccounts returns calls that read the nonces of former funding accounts. It includes only
+// accounts with transactions that are not final yet. The calls store their results in the returned
+// map.
 func (it *depositIteration) otherAccounts() (map[common.Address]*hexutil.Uint64, []rpc.BatchElem) {
 	used := make(map[common.Address]*hexutil.Uint64)
 	var calls []rpc.BatchElem
@@ -70,9 +72,9 @@ func (it *depositIteration) otherAccounts() (map[common.Address]*hexutil.Uint64,
 	return used, calls
 }
 
-// checkNonces returns a reason to wait if the funding account's nonces on the chain contradict the state. The state was read
-// before the chain, and only this leader signs transactions. So if the chain has a higher nonce than the state, another
-// program has used the account.
+// checkNonces returns a reason to wait if the funding account's nonces on the chain contradict the
+// state. The state was read before the chain, and only this leader signs transactions. So if the
+// chain has a higher nonce than the state, another program has used the account.
 func (it *depositIteration) checkNonces() *waiting.Reason {
 	account := it.account(it.view)
 	if account == nil {
@@ -89,9 +91,10 @@ func (it *depositIteration) checkNonces() *waiting.Reason {
 			"or set an account that only Keysteward uses (--funding-keystore)",
 			address, it.chain.pending-1, next)
 	}
-	// Detect a chain that was reset. The cluster has signed transactions for the nonces from p.chain.latest up to next-1, but
-	// the chain has not used these nonces. So each of them must belong to a transaction that is not final yet. If one does
-	// not, the chain has lost a transaction that the cluster recorded as final.
+	// Detect a chain that was reset. The cluster has signed transactions for the nonces from
+	// p.chain.latest up to next-1, but the chain has not used these nonces. So each of them must
+	// belong to a transaction that is not final yet. If one does not, the chain has lost a
+	// transaction that the cluster recorded as final.
 	open := make(map[uint64]bool)
 	for _, d := range openTransactions(it.view) {
 		if it.isOwnTransaction(d) {

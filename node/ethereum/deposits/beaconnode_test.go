@@ -18,7 +18,8 @@ type chainBeacon struct {
 	events int
 }
 
-// newBeacon starts a node with the given numbers of validators and pending deposits. None of them belongs to the cluster.
+// newBeacon starts a node with the given numbers of validators and pending deposits. None of them
+// belongs to the cluster.
 func newBeacon(tb testing.TB, c *chaintest.Chain, validators, pending uint64) *chainBeacon {
 	tb.Helper()
 	b := &chainBeacon{Node: beacontest.Start(tb, c.Network()), chain: c}

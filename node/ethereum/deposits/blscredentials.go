@@ -9,7 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// laterForkMemory is how long a scheduled fork is remembered. Its absence is never remembered, because it allows a payment.
+// laterForkMemory is how long a scheduled fork is remembered. Its absence is never remembered,
+// because it allows a payment.
 const laterForkMemory = time.Minute
 
 // laterFork is the last fork after Gloas that a beacon node has named.
@@ -18,8 +19,9 @@ type laterFork struct {
 	readAt time.Time
 }
 
-// checkCredentials holds back a deposit with BLS credentials once any fork after Gloas is scheduled. Heze burns such deposits
-// when they leave the queue (EIP-8365), which can take weeks, so no distance to the fork is safe.
+// checkCredentials holds back a deposit with BLS credentials once any fork after Gloas is
+// scheduled. Heze burns such deposits when they leave the queue (EIP-8365), which can take weeks,
+// so no distance to the fork is safe.
 func (it *depositIteration) checkCredentials(ctx context.Context, view *fsm.View, k *fsmpb.Key) *waiting.Reason {
 	hasBLS := it.cfg.Withdrawal.Kind == BLS && view.TermsOf(k) == nil
 	if !hasBLS || it.cfg.ForkAfterGloas == nil {

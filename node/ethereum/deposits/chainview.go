@@ -29,11 +29,11 @@ type chainView struct {
 	balance *big.Int      // balance is the funding account's balance in wei.
 	code    hexutil.Bytes // code is the funding account's code, normally empty.
 	headAge time.Duration
-	// latest is the funding account's next nonce if only included transactions are counted. pending also counts the pending
-	// transactions.
+	// latest is the funding account's next nonce if only included transactions are counted. pending
+	// also counts the pending transactions.
 	latest, pending uint64
-	// nextNonces has the next unused nonce of each account. It covers the funding account, and former funding accounts with
-	// transactions that are not final yet.
+	// nextNonces has the next unused nonce of each account. It covers the funding account, and
+	// former funding accounts with transactions that are not final yet.
 	nextNonces map[common.Address]uint64
 }
 
@@ -102,7 +102,8 @@ func (it *depositIteration) readChainView(ctx context.Context) (err error) {
 	})
 	it.chain.Status, err = c.ReadStatus(ctx, cfg.Network, cfg.Confirmations, required, []rpc.BatchElem{{Method: "eth_syncing", Result: &syncing}})
 	if problem := chain.SyncProblem(syncing); problem != "" {
-		// This check comes before the check of err, because a syncing client has no state yet and fails the other calls.
+		// This check comes before the check of err, because a syncing client has no state yet and
+		// fails the other calls.
 		return waiting.For(waiting.ChainSyncing, "execution client %s is not ready: %s", c.URL, problem)
 	}
 	if err != nil {
@@ -122,22 +123,26 @@ func (it *depositIteration) readChainView(ctx context.Context) (err error) {
 	return nil
 }
 
-// requestsPerIteration limits the requests for DepositEvents in one iteration of the controller's loop. Without the limit, indexing a
-// long range of blocks would delay the work on the deposits in flight.
+// requestsPerIteration limits the requests for DepositEvents in one iteration of the controller's
+// loop. Without the limit, indexing a long range of blocks would delay the work on the deposits in
+// flight.
 const requestsPerIteration = 50
 
-// readEvents brings the local deposit index up to the chain head that was read at the start of this iteration. It makes at most
-// requestsPerIteration requests, so catching up can take several iterations.
+// readEvents brings the local deposit index up to the chain head that was read at the start of this
+// iteration. It makes at most requestsPerIteration requests, so catching up can take several
+// iterations.
 func (it *depositIteration) readEvents(ctx context.Context) (err error) {
 	it.indexed, err = it.index.ReadTo(ctx, it.client, it.chain.Status, it.history, requestsPerIteration)
 	return err
 }
 
-// finalInterval is how many blocks finality must advance before recordFinal stores a newer finalized block in the state.
+// finalInterval is how many blocks finality must advance before recordFinal stores a newer
+// finalized block in the state.
 const finalInterval = 32
 
-// recordFinal records a final block in the state before anything is signed. Later leaders and each node's deposit index
-// compare their chain with this block. That way they detect a different chain even if it has the same genesis block.
+// recordFinal records a final block in the state before anything is signed. Later leaders and each
+// node's deposit index compare their chain with this block. That way they detect a different chain
+// even if it has the same genesis block.
 func (it *depositIteration) recordFinal(ctx context.Context) error {
 	view := it.session.View()
 	final := it.chain.Final

@@ -22,7 +22,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// stakedScene returns a scene with one compounding validator of 64 ETH, which its funding account owns.
+// stakedScene returns a scene with one compounding validator of 64 ETH, which its funding account
+// owns.
 func stakedScene(t *testing.T, c *chaintest.Chain, number int) (s *scene, key []byte) {
 	t.Helper()
 	s = newScene(t, c, number, func(cfg *Config) {
@@ -73,7 +74,8 @@ func (s *scene) paidETH(key []byte) (amounts []uint64) {
 	return amounts
 }
 
-// A block's header commits to the requests that the system contracts pass to the beacon chain (EIP-7685).
+// A block's header commits to the requests that the system contracts pass to the beacon chain
+// (EIP-7685).
 func TestRequestsReachTheBeaconChain(t *testing.T) {
 	t.Parallel()
 	chaintest.OnEachFork(t, func(t *testing.T, c *chaintest.Chain) {

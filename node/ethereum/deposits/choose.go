@@ -17,12 +17,13 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// maxLosses is how often a deposit may be lost before the controller gives up on it. A deposit is lost if its transaction
-// reverts or another transaction uses its nonce. Each loss can cost gas.
+// maxLosses is how often a deposit may be lost before the controller gives up on it. A deposit is
+// lost if its transaction reverts or another transaction uses its nonce. Each loss can cost gas.
 const maxLosses = 3
 
-// chooseKeys returns the keys whose deposits should be signed in this iteration. It takes the oldest planned deposits first, as
-// many as the limits allow. It returns no keys while a check of the account, the chain or the settings fails.
+// chooseKeys returns the keys whose deposits should be signed in this iteration. It takes the
+// oldest planned deposits first, as many as the limits allow. It returns no keys while a check of
+// the account, the chain or the settings fails.
 func (it *depositIteration) chooseKeys(ctx context.Context, view *fsm.View) ([]*fsmpb.Key, error) {
 	obstacle := cmp.Or(
 		it.checkHealth(),
@@ -38,7 +39,8 @@ func (it *depositIteration) chooseKeys(ctx context.Context, view *fsm.View) ([]*
 		return nil, nil
 	}
 	if !it.isSeedSearched(view, it.chain.Genesis) {
-		// The search for existing deposits of the seed's keys must finish first. searchSeed has already reported this wait.
+		// The search for existing deposits of the seed's keys must finish first. searchSeed has
+		// already reported this wait.
 		return nil, nil
 	}
 	if w := it.checkForks(view); w != nil && hasAny(view.ToSign()) {
@@ -79,9 +81,10 @@ func (it *depositIteration) chooseKeys(ctx context.Context, view *fsm.View) ([]*
 	return keys, nil
 }
 
-// checkPoolSettings holds back a deposit if the key's pool has set a withdrawal address or an amount that this leader's command-line
-// flags forbid. It returns the reason, or nil. The flags override the pool's settings, so that an admin's API credential
-// alone is not enough to redirect the funding account's ETH. A disputed address is held back too.
+// checkPoolSettings holds back a deposit if the key's pool has set a withdrawal address or an
+// amount that this leader's command-line flags forbid. It returns the reason, or nil. The flags
+// override the pool's settings, so that an admin's API credential alone is not enough to redirect
+// the funding account's ETH. A disputed address is held back too.
 func (it *depositIteration) checkPoolSettings(view *fsm.View, k *fsmpb.Key, counts int) *waiting.Reason {
 	t := view.TermsOf(k)
 	switch {
@@ -99,8 +102,9 @@ func (it *depositIteration) checkPoolSettings(view *fsm.View, k *fsmpb.Key, coun
 	return nil
 }
 
-// isNonceUnsafe reports whether it is unsafe to use the funding account's next nonce. That is the case if a restore has
-// left the nonce uncertain, or if an earlier step of this iteration has found a transaction that it cannot account for.
+// isNonceUnsafe reports whether it is unsafe to use the funding account's next nonce. That is the
+// case if a restore has left the nonce uncertain, or if an earlier step of this iteration has found
+// a transaction that it cannot account for.
 func (it *depositIteration) isNonceUnsafe(view *fsm.View) bool {
 	isUnexplained := func(w *waiting.Reason) bool {
 		isMissing := w.Code == waiting.EventMissing || w.Code == waiting.ReceiptsMissing
@@ -109,7 +113,8 @@ func (it *depositIteration) isNonceUnsafe(view *fsm.View) bool {
 	return it.account(view).GetUnsettled() || slices.ContainsFunc(it.reasons, isUnexplained)
 }
 
-// freeSlots returns how many more deposits can be in flight, which means signed and not yet included.
+// freeSlots returns how many more deposits can be in flight, which means signed and not yet
+// included.
 func (it *depositIteration) freeSlots(view *fsm.View) int {
 	slots := it.cfg.InFlight
 	for _, state := range []fsmpb.DepositState{fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT} {
@@ -120,8 +125,8 @@ func (it *depositIteration) freeSlots(view *fsm.View) int {
 	return slots
 }
 
-// checkKey returns a reason to wait if the key must not get a deposit: its deposit was lost too often, or the chain already
-// has one for it.
+// checkKey returns a reason to wait if the key must not get a deposit: its deposit was lost too
+// often, or the chain already has one for it.
 func (it *depositIteration) checkKey(ctx context.Context, d *fsmpb.Deposit) (*waiting.Reason, error) {
 	if n := timesLost(d); n >= maxLosses {
 		return waiting.For(waiting.ContractReverts, "the deposit for 0x%x was lost %d times, last reason: %s",
@@ -160,8 +165,8 @@ func (it *depositIteration) checkBeaconState(ctx context.Context, pubkey []byte)
 		"if execution client %s has synced, run keysteward keys retire for this key, and another replaces it", pubkey, it.client.URL), nil
 }
 
-// timesLost returns how often the deposit was lost. It counts nonces, because a transaction and its replacements share one
-// nonce and are lost together.
+// timesLost returns how often the deposit was lost. It counts nonces, because a transaction and its
+// replacements share one nonce and are lost together.
 func timesLost(d *fsmpb.Deposit) int {
 	n := 0
 	for i, l := range d.GetLosses() {

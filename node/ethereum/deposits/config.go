@@ -27,17 +27,19 @@ import (
 // pending transactions of one account.
 const DefaultInFlight = 16
 
-// MaxInFlight is the maximum of Config.InFlight. A signed deposit takes less than 1 KiB in the Raft log.
+// MaxInFlight is the maximum of Config.InFlight. A signed deposit takes less than 1 KiB in the Raft
+// log.
 const MaxInFlight = 512
 
-// MaxStartIndex is the highest value allowed in Config.StartIndexes. EIP-2333 limits key indexes to 2^32, and this maximum
-// leaves room for new keys below that limit.
+// MaxStartIndex is the highest value allowed in Config.StartIndexes. EIP-2333 limits key indexes to
+// 2^32, and this maximum leaves room for new keys below that limit.
 const MaxStartIndex = 4_000_000_000
 
 // DefaultMaxFeeGwei is the default maximum fee in gwei per gas.
 const DefaultMaxFeeGwei = 2_000
 
-// DefaultReplaceAfter is the default of Config.ReplaceAfter. On public networks, 25 blocks take five minutes.
+// DefaultReplaceAfter is the default of Config.ReplaceAfter. On public networks, 25 blocks take
+// five minutes.
 const DefaultReplaceAfter = 25
 
 // These are the default poll intervals for custom and public networks.
@@ -46,7 +48,8 @@ const (
 	pollPublic = 4 * time.Second
 )
 
-// PollFor returns the poll interval for a custom network whose slots are known. A slot has at most one block.
+// PollFor returns the poll interval for a custom network whose slots are known. A slot has at most
+// one block.
 func PollFor(slot time.Duration) time.Duration {
 	const pollsPerSlot = 4
 	return min(max(slot/pollsPerSlot, pollCustom), pollPublic)
@@ -59,14 +62,17 @@ var ErrConfig = errors.New("invalid deposit configuration")
 type Config struct {
 	// Config selects the chain.
 	depositindex.Config
-	// Withdrawal determines the withdrawal credentials of new deposits. It is required if a funding account is configured.
+	// Withdrawal determines the withdrawal credentials of new deposits. It is required if a funding
+	// account is configured.
 	Withdrawal Withdrawal
-	// AllowedOwners are the withdrawal addresses that pools and top-ups may use, in addition to the address in Withdrawal.
+	// AllowedOwners are the withdrawal addresses that pools and top-ups may use, in addition to the
+	// address in Withdrawal.
 	AllowedOwners []common.Address
-	// Judge reports what the beacon chain did with a withdrawal, exit or consolidation request. It is nil without a beacon
-	// node.
+	// Judge reports what the beacon chain did with a withdrawal, exit or consolidation request. It
+	// is nil without a beacon node.
 	Judge func(context.Context, beacon.Request) (beacon.Verdict, error)
-	// ForkAfterGloas returns the name of such a fork if one is scheduled, and "" otherwise. It is nil without a beacon node.
+	// ForkAfterGloas returns the name of such a fork if one is scheduled, and "" otherwise. It is
+	// nil without a beacon node.
 	ForkAfterGloas func(context.Context) (string, error)
 	// CheckForks reports which unknown forks the chain runs. It may be nil, and must not block.
 	CheckForks func() beacon.ForkCheck
@@ -75,11 +81,13 @@ type Config struct {
 	// InFlight is the maximum number of deposits that are signed and not yet included, 1 to
 	// MaxInFlight; 0 means DefaultInFlight.
 	InFlight int
-	// UnusedBefore is the operator's confirmation that no other party made a deposit for a key of the cluster's seed before
-	// StartBlock. The cluster cannot check that, because it reads deposits only from StartBlock on. If the contract has any
-	// earlier deposits, nothing is signed without this confirmation.
+	// UnusedBefore is the operator's confirmation that no other party made a deposit for a key of
+	// the cluster's seed before StartBlock. The cluster cannot check that, because it reads
+	// deposits only from StartBlock on. If the contract has any earlier deposits, nothing is signed
+	// without this confirmation.
 	UnusedBefore bool
-	// StartIndexes are additional key indexes at which the search for existing deposits of the seed begins.
+	// StartIndexes are additional key indexes at which the search for existing deposits of the seed
+	// begins.
 	StartIndexes []uint64
 	// MaxFeeWei is the maximum fee in wei per gas, base fee and tip together (EIP-1559); 0 means
 	// DefaultMaxFeeGwei.
@@ -89,8 +97,9 @@ type Config struct {
 	ReplaceAfter uint64
 	// MaxPerDay is the maximum number of deposits within 24 hours of cluster time; 0 is no limit.
 	MaxPerDay int
-	// SpareKeys is how many keys to keep ready in addition to those that requests have reserved, from 0 to fsm.MaxSpareKeys. A
-	// key counts as spare if it is free or if its deposit is still pending.
+	// SpareKeys is how many keys to keep ready in addition to those that requests have reserved,
+	// from 0 to fsm.MaxSpareKeys. A key counts as spare if it is free or if its deposit is still
+	// pending.
 	SpareKeys int
 	// Off disables new deposits. Signed ones are still sent, replaced and tracked.
 	Off bool
@@ -98,16 +107,17 @@ type Config struct {
 	Funding funding.Signer
 	// Tracer is optional.
 	Tracer trace.Tracer
-	// Origins remembers the API request with which each pod asked for keys, so that a deposit can be traced back to that
-	// request. It may be nil.
+	// Origins remembers the API request with which each pod asked for keys, so that a deposit can
+	// be traced back to that request. It may be nil.
 	Origins *tracing.Origins
 	// Metrics is optional.
 	Metrics prometheus.Registerer
 
-	// shortSearch makes the search for the seed's existing deposits skip distant key indexes (see needsWideSearch). It is set
-	// by tests that share one chain.
+	// shortSearch makes the search for the seed's existing deposits skip distant key indexes (see
+	// needsWideSearch). It is set by tests that share one chain.
 	shortSearch bool
-	// searchedKeys derives the keys of that search. Tests replace it, so that they derive each key only once.
+	// searchedKeys derives the keys of that search. Tests replace it, so that they derive each key
+	// only once.
 	searchedKeys func(context.Context, *validator.Seed, []uint64) ([][]byte, error)
 }
 
@@ -207,8 +217,8 @@ func (c Config) checkCounts() error {
 	return nil
 }
 
-// checkNetwork rejects a custom network that has the name or chain ID of a public one. Deposits on such a network could be
-// signed for the wrong fork version, and their ETH would be lost.
+// checkNetwork rejects a custom network that has the name or chain ID of a public one. Deposits on
+// such a network could be signed for the wrong fork version, and their ETH would be lost.
 func (c Config) checkNetwork() error {
 	n := c.Network
 	if n.ChainID == 0 || n.DepositContract == ([20]byte{}) {

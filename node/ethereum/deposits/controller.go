@@ -23,9 +23,10 @@ import (
 type Session interface {
 	// View returns the applied state. It includes all entries logged before the session.
 	View() *fsm.View
-	// Propose fills in the command's version, session, caller and wall clock time, commits the command and returns its result.
-	// Afterwards View includes the change. The error wraps a *fsm.Refusal if the state machine rejected the command. Any other
-	// error means that the outcome is unknown or the session has ended.
+	// Propose fills in the command's version, session, caller and wall clock time, commits the
+	// command and returns its result. Afterwards View includes the change. The error wraps a
+	// *fsm.Refusal if the state machine rejected the command. Any other error means that the
+	// outcome is unknown or the session has ended.
 	Propose(ctx context.Context, cmd *fsmpb.Command) (any, error)
 }
 
@@ -36,43 +37,54 @@ type SeedSource interface {
 	Seed(ctx context.Context) (*validator.Seed, error)
 }
 
-// Controller derives keys and makes deposits. The package comment lists the states of a deposit and the invariants. Between
-// iterations, the controller keeps only what a new leader can rebuild, such as connections and caches.
+// Controller derives keys and makes deposits. The package comment lists the states of a deposit and
+// the invariants. Between iterations, the controller keeps only what a new leader can rebuild, such
+// as connections and caches.
 type Controller struct {
-	cfg              Config
-	seeds            SeedSource
-	log              *slog.Logger
-	metrics          *metrics
-	clients          *chain.Clients
-	client           *chain.Client // client serves the current iteration.
-	contractChecked  bool          // contractChecked is set once client is known to have the deposit contract.
-	index            *depositindex.Index
-	historyChecker   chain.HistoryChecker
-	statusReportedAt time.Time    // statusReportedAt is when the deposit status was last proposed to the Raft log.
-	failures         int          // failures counts consecutive failed iterations.
-	startRanges      []indexRange // startRanges has the ranges of key indexes that searchStartIndexes still has to search.
-	head             headWatch
-	thirdParty       thirdPartySearch
-	genesis          genesisSearch
-	// caughtUp is set if the last iteration ran all its steps, with a complete index and a chain that advances.
+	cfg     Config
+	seeds   SeedSource
+	log     *slog.Logger
+	metrics *metrics
+	clients *chain.Clients
+	client  *chain.Client // client serves the current iteration.
+	// contractChecked is set once client is known to have the deposit contract.
+	contractChecked bool
+	index           *depositindex.Index
+	historyChecker  chain.HistoryChecker
+	// statusReportedAt is when the deposit status was last proposed to the Raft log.
+	statusReportedAt time.Time
+	failures         int // failures counts consecutive failed iterations.
+	// startRanges has the ranges of key indexes that searchStartIndexes still has to search.
+	startRanges []indexRange
+	head        headWatch
+	thirdParty  thirdPartySearch
+	genesis     genesisSearch
+	// caughtUp is set if the last iteration ran all its steps, with a complete index and a chain
+	// that advances.
 	caughtUp  bool
 	idleRetry sleep.Backoff
-	// importsChecked is the number of the newest final block when checkImports last looked up the deposits of imported keys.
+	// importsChecked is the number of the newest final block when checkImports last looked up the
+	// deposits of imported keys.
 	importsChecked uint64
-	// waivedFrom throttles the deposit lookups for imported keys that an operator has cleared for use without a known
-	// deposit. checkImports skips those keys until the block with this number is final.
+	// waivedFrom throttles the deposit lookups for imported keys that an operator has cleared for
+	// use without a known deposit. checkImports skips those keys until the block with this number
+	// is final.
 	waivedFrom uint64
-	// offersChecked lets checkOffered skip its lookup if nothing has changed. It has two values from the last lookup: the
-	// number of the final block, and the number of keys that were waiting for an external payer's deposit.
+	// offersChecked lets checkOffered skip its lookup if nothing has changed. It has two values
+	// from the last lookup: the number of the final block, and the number of keys that were waiting
+	// for an external payer's deposit.
 	offersChecked [2]uint64
-	// verdictsAt is the block that was final when recordVerdicts last asked for the results of stake changes.
+	// verdictsAt is the block that was final when recordVerdicts last asked for the results of
+	// stake changes.
 	verdictsAt uint64
 	laterFork  laterFork
-	// includedLogged prevents repeated "deposit included" log lines. A key is removed when its deposit is final.
+	// includedLogged prevents repeated "deposit included" log lines. A key is removed when its
+	// deposit is final.
 	includedLogged map[validator.PublicKey]bool
 }
 
-// New returns a controller without connecting. It fails with ErrConfig, or if the metrics cannot be registered.
+// New returns a controller without connecting. It fails with ErrConfig, or if the metrics cannot be
+// registered.
 func New(cfg Config, seeds SeedSource) (*Controller, error) {
 	cfg, err := cfg.complete()
 	if err != nil {
@@ -98,8 +110,9 @@ func New(cfg Config, seeds SeedSource) (*Controller, error) {
 // Index returns the deposit index that the controller checks before signing.
 func (c *Controller) Index() *depositindex.Index { return c.index }
 
-// Run repeats the control loop until ctx ends, and then returns nil. Failed steps are retried, and their errors appear in
-// the deposit status. A controller runs in only one leadership session at a time.
+// Run repeats the control loop until ctx ends, and then returns nil. Failed steps are retried, and
+// their errors appear in the deposit status. A controller runs in only one leadership session at a
+// time.
 func (c *Controller) Run(ctx context.Context, s Session) error {
 	defer c.metrics.reset()
 	c.thirdParty = thirdPartySearch{}
@@ -126,9 +139,10 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 	return nil
 }
 
-// waitForWork pauses between two iterations, normally for the poll interval. After a successful iteration, it returns early if the
-// state has changed since view was taken and there is work to do. It always waits at least a tenth of the interval, so that
-// requests that arrive together are handled in one iteration.
+// waitForWork pauses between two iterations, normally for the poll interval. After a successful
+// iteration, it returns early if the state has changed since view was taken and there is work to
+// do. It always waits at least a tenth of the interval, so that requests that arrive together are
+// handled in one iteration.
 func (c *Controller) waitForWork(ctx context.Context, s Session, view *fsm.View, failed error) {
 	const minPart = 10 // The minimum wait is a tenth of the poll interval.
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Poll)
@@ -162,22 +176,24 @@ func hasWorkOnChain(view *fsm.View) bool {
 type depositIteration struct {
 	*Controller
 
-	session  Session
-	view     *fsm.View // view is the state as it was before the chain was read.
-	chain    chainView
-	history  chain.History
-	indexed  bool                 // indexed is set if the index includes the head that this iteration has read.
-	reasons  []*waiting.Reason    // reasons say why deposits wait. The most important one is first.
-	skipSend map[common.Hash]bool // skipSend has the hashes of the transactions that need not be sent in this iteration.
+	session Session
+	view    *fsm.View // view is the state as it was before the chain was read.
+	chain   chainView
+	history chain.History
+	// indexed is set if the index includes the head that this iteration has read.
+	indexed bool
+	reasons []*waiting.Reason // reasons say why deposits wait. The most important one is first.
+	// skipSend has the hashes of the transactions that need not be sent in this iteration.
+	skipSend map[common.Hash]bool
 	blocks   map[common.Hash]chain.Logs
 	// forkWait is why deposits with BLS credentials wait. It is valid once forksRead is set.
 	forkWait  *waiting.Reason
 	forksRead bool
 }
 
-// iterate runs one iteration of the control loop, step by step, until a step returns an error. A *waiting.Reason is an expected
-// obstacle, and appears in the deposit status at once. Any other error appears there only after failuresToReport iterations have
-// failed in a row.
+// iterate runs one iteration of the control loop, step by step, until a step returns an error. A
+// *waiting.Reason is an expected obstacle, and appears in the deposit status at once. Any other
+// error appears there only after failuresToReport iterations have failed in a row.
 func (c *Controller) iterate(ctx context.Context, s Session) error {
 	p := &depositIteration{Controller: c, session: s, view: s.View(), skipSend: make(map[common.Hash]bool), blocks: make(map[common.Hash]chain.Logs)}
 	if w := p.disabledReason(p.view); w != nil {
@@ -196,7 +212,8 @@ func (c *Controller) iterate(ctx context.Context, s Session) error {
 			if ctx.Err() != nil {
 				return fmt.Errorf("deposit pass interrupted: %w", ctx.Err())
 			}
-			// A cluster with only imported keys never gets a seed. That must not hide why the iteration has ended.
+			// A cluster with only imported keys never gets a seed. That must not hide why the
+			// iteration has ended.
 			p.reasons = slices.DeleteFunc(p.reasons, func(r *waiting.Reason) bool { return r.Code == waiting.SeedMissing })
 			p.addReason(w)
 			break
@@ -217,10 +234,12 @@ func (c *Controller) iterate(ctx context.Context, s Session) error {
 
 // steps returns the steps of the control loop that need an execution client.
 //
-// After a restore from a backup, fewer steps run until an operator confirms the restore. The backup lacks the cluster's latest
-// actions, so an unexpected transaction on the chain may be the cluster's own. Therefore no deposit is planned, declared lost
-// or attributed to a third party. Deposits that are already signed are still sent, because the funding account's next nonce can
-// be determined only after they are final. They are replaced only once an operator has asked for the confirmation.
+// After a restore from a backup, fewer steps run until an operator confirms the restore. The backup
+// lacks the cluster's latest actions, so an unexpected transaction on the chain may be the
+// cluster's own. Therefore no deposit is planned, declared lost or attributed to a third party.
+// Deposits that are already signed are still sent, because the funding account's next nonce can be
+// determined only after they are final. They are replaced only once an operator has asked for the
+// confirmation.
 func (it *depositIteration) steps() []func(context.Context) error {
 	if it.view.RestoreOpen() {
 		return []func(context.Context) error{
@@ -236,12 +255,12 @@ func (it *depositIteration) steps() []func(context.Context) error {
 	}
 }
 
-// failuresToReport is how many iterations must fail in a row before the deposit status shows the error. One or two failures are
-// normal when a leadership session ends or proposals conflict.
+// failuresToReport is how many iterations must fail in a row before the deposit status shows the
+// error. One or two failures are normal when a leadership session ends or proposals conflict.
 const failuresToReport = 3
 
-// reportFailure handles an unexpected error that ends an iteration. It records the error in the deposit status once failuresToReport
-// passes have failed in a row.
+// reportFailure handles an unexpected error that ends an iteration. It records the error in the
+// deposit status once failuresToReport passes have failed in a row.
 func (it *depositIteration) reportFailure(ctx context.Context, err error) error {
 	if ctx.Err() != nil || it.failures < failuresToReport-1 {
 		return err
@@ -253,7 +272,8 @@ func (it *depositIteration) reportFailure(ctx context.Context, err error) error 
 // addReason records a reason why deposits wait. The iteration continues.
 func (it *depositIteration) addReason(w *waiting.Reason) { it.reasons = append(it.reasons, w) }
 
-// addIfReason calls addReason and returns nil if err is a *waiting.Reason. It returns any other error unchanged.
+// addIfReason calls addReason and returns nil if err is a *waiting.Reason. It returns any other
+// error unchanged.
 func (it *depositIteration) addIfReason(err error) error {
 	if w := (*waiting.Reason)(nil); errors.As(err, &w) {
 		it.addReason(w)

@@ -74,8 +74,8 @@ func (x *trap) after(f *chaintest.Front, in *fsmtest.Session) {
 	in.After = func(*fsmpb.Command) bool { return x.step() }
 }
 
-// run runs iterations, with a block after each, until ctx ends or nothing changes. It gives up after
-// ten failed iterations, because a deposed leader fails forever.
+// run runs iterations, with a block after each, until ctx ends or nothing changes. It gives up
+// after ten failed iterations, because a deposed leader fails forever.
 func (x *trap) run(ctx context.Context, s *scene, d *Controller, in *fsmtest.Session) {
 	failures := 0
 	for range 100 {

@@ -21,9 +21,11 @@ const (
 	PointLoggedMined failpoint.Name = "logged-mined"
 	// PointFinal is after a deposit was proven final, and before KIND_FINAL is proposed.
 	PointFinal failpoint.Name = "final"
-	// PointReplacementSigned is after a replacement was signed, and before ReplaceDeposit is proposed.
+	// PointReplacementSigned is after a replacement was signed, and before ReplaceDeposit is
+	// proposed.
 	PointReplacementSigned failpoint.Name = "replacement-signed"
-	// PointReplacementLogged is after ReplaceDeposit was applied, and before the replacement is sent.
+	// PointReplacementLogged is after ReplaceDeposit was applied, and before the replacement is
+	// sent.
 	PointReplacementLogged failpoint.Name = "replacement-logged"
 )
 
@@ -43,8 +45,8 @@ func reachSent(found []*fsmpb.Observation) {
 	}
 }
 
-// reachObserving triggers the failpoints for deposits that were just seen included or finalized on the chain. Call it before
-// proposing these observations to Raft.
+// reachObserving triggers the failpoints for deposits that were just seen included or finalized on
+// the chain. Call it before proposing these observations to Raft.
 func reachObserving(found []*fsmpb.Observation) {
 	if !failpoint.Enabled {
 		return
@@ -57,8 +59,8 @@ func reachObserving(found []*fsmpb.Observation) {
 	}
 }
 
-// reachObserved triggers [PointLoggedMined] if a deposit was seen included in a block. Call it after the state machine has
-// applied the observations.
+// reachObserved triggers [PointLoggedMined] if a deposit was seen included in a block. Call it
+// after the state machine has applied the observations.
 func reachObserved(found []*fsmpb.Observation) {
 	if failpoint.Enabled && hasObservation(found, fsmpb.Observation_KIND_MINED) {
 		failpoint.Reach(PointLoggedMined)

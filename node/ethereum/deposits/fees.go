@@ -18,13 +18,15 @@ import (
 )
 
 const (
-	// gasLimit is the gas limit of a deposit. Because of the contract's Merkle tree, the cost depends on the number of earlier
-	// deposits. It ranges from 65,000 to 166,000 gas, and is 261,000 for the contract's first deposit.
+	// gasLimit is the gas limit of a deposit. Because of the contract's Merkle tree, the cost
+	// depends on the number of earlier deposits. It ranges from 65,000 to 166,000 gas, and is
+	// 261,000 for the contract's first deposit.
 	gasLimit = 400_000
-	// maxEstimate is the highest gas estimate that is accepted. It leaves a margin below gasLimit, because the cost can rise if
-	// other deposits are included before this one.
+	// maxEstimate is the highest gas estimate that is accepted. It leaves a margin below gasLimit,
+	// because the cost can rise if other deposits are included before this one.
 	maxEstimate = 350_000
-	// minTip is the minimum tip in wei per gas. Execution clients reject transactions without a tip.
+	// minTip is the minimum tip in wei per gas. Execution clients reject transactions without a
+	// tip.
 	minTip = params.GWei
 )
 
@@ -36,8 +38,9 @@ type fees struct {
 	capWei, tipWei *big.Int
 }
 
-// feesNow returns the fees for a new transaction. They are high enough even if the base fee doubles, but are capped at
-// maxWei per gas. It returns a reason to wait if maxWei does not cover the current base fee and tip.
+// feesNow returns the fees for a new transaction. They are high enough even if the base fee
+// doubles, but are capped at maxWei per gas. It returns a reason to wait if maxWei does not cover
+// the current base fee and tip.
 func feesNow(w chainView, maxWei uint64) (fees, *waiting.Reason) {
 	limit := new(big.Int).SetUint64(maxWei)
 	tip := maxBig(w.tip, big.NewInt(minTip))
@@ -49,16 +52,16 @@ func feesNow(w chainView, maxWei uint64) (fees, *waiting.Reason) {
 	return feesOf(w, maxWei), nil
 }
 
-// feesOf returns the fees for a new transaction. The fee cap is twice the base fee plus the tip, but at most maxWei, even if
-// that is too low for inclusion.
+// feesOf returns the fees for a new transaction. The fee cap is twice the base fee plus the tip,
+// but at most maxWei, even if that is too low for inclusion.
 func feesOf(w chainView, maxWei uint64) fees {
 	tip := maxBig(w.tip, big.NewInt(minTip))
 	capWei := new(big.Int).Lsh(w.Head.BaseFee.ToInt(), 1)
 	return fees{capWei: minBig(capWei.Add(capWei, tip), new(big.Int).SetUint64(maxWei)), tipWei: tip}
 }
 
-// affordableKeys returns as many keys from the start of the list as the funding account can pay for. The cost of transactions
-// that are signed but not yet included is set aside first.
+// affordableKeys returns as many keys from the start of the list as the funding account can pay
+// for. The cost of transactions that are signed but not yet included is set aside first.
 func (it *depositIteration) affordableKeys(keys []*fsmpb.Key, f fees) ([]*fsmpb.Key, error) {
 	reserved, err := it.reservedWei(it.session.View())
 	if err != nil {
@@ -113,8 +116,8 @@ func estimateGasCall(cfg Config, pay payment, result *quantity) rpc.BatchElem {
 // MaxFee returns MaxFeeWei or its default.
 func (c Config) MaxFee() uint64 { return cmp.Or(c.MaxFeeWei, DefaultMaxFeeGwei*params.GWei) }
 
-// KeyCost estimates the balance in wei that one more deposit needs at the given gas price in wei. Like the fees of a real
-// deposit, the estimate allows the base fee to double.
+// KeyCost estimates the balance in wei that one more deposit needs at the given gas price in wei.
+// Like the fees of a real deposit, the estimate allows the base fee to double.
 func (c Config) KeyCost(gasPrice *big.Int) *big.Int {
 	fee := minBig(new(big.Int).Lsh(gasPrice, 1), new(big.Int).SetUint64(c.MaxFee()))
 	wei := new(big.Int).Mul(fee, big.NewInt(gasLimit))

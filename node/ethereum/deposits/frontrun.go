@@ -17,9 +17,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// retireFrontRun retires the deposit's key if the deposit was front-run: an earlier valid deposit for the same key has
-// different withdrawal credentials, so the validator belongs to another party. d must be in a final block, and the index
-// must have reached that block.
+// retireFrontRun retires the deposit's key if the deposit was front-run: an earlier valid deposit
+// for the same key has different withdrawal credentials, so the validator belongs to another party.
+// d must be in a final block, and the index must have reached that block.
 func (it *depositIteration) retireFrontRun(ctx context.Context, d *fsmpb.Deposit) error {
 	view := it.session.View()
 	key := validator.PublicKey(d.GetPubkey())
@@ -48,8 +48,9 @@ func (it *depositIteration) retireFrontRun(ctx context.Context, d *fsmpb.Deposit
 	return nil
 }
 
-// firstValidDeposit returns the event that creates a key's validator, or nil if none of the events does. Anyone can deposit for a
-// key, but the beacon chain skips a first deposit whose signature is invalid.
+// firstValidDeposit returns the event that creates a key's validator, or nil if none of the events
+// does. Anyone can deposit for a key, but the beacon chain skips a first deposit whose signature is
+// invalid.
 func (it *depositIteration) firstValidDeposit(ctx context.Context, events []depositindex.Event) (*depositindex.Event, error) {
 	slices.SortFunc(events, func(a, b depositindex.Event) int { return cmp.Compare(a.BlockNumber, b.BlockNumber) })
 	sameBlock := func(a, b depositindex.Event) bool { return a.BlockHash == b.BlockHash }
@@ -71,9 +72,9 @@ func (it *depositIteration) firstValidDeposit(ctx context.Context, events []depo
 	return nil, nil
 }
 
-// depositsOf reads the DepositEvents of a block from the execution client, because the local deposit index does not store
-// their signatures. The result is cached until the end of this iteration. For a block that a reorg has replaced, it returns no
-// events.
+// depositsOf reads the DepositEvents of a block from the execution client, because the local
+// deposit index does not store their signatures. The result is cached until the end of this
+// iteration. For a block that a reorg has replaced, it returns no events.
 func (it *depositIteration) depositsOf(ctx context.Context, at depositindex.Place) (chain.Logs, error) {
 	if logs, known := it.blocks[at.BlockHash]; known {
 		return logs, nil

@@ -12,11 +12,12 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 )
 
-// gasInterval is the minimum time between status updates in which only the gas price has changed. That price changes with
-// every block.
+// gasInterval is the minimum time between status updates in which only the gas price has changed.
+// That price changes with every block.
 const gasInterval = 10 * time.Minute
 
-// maxCost returns the maximum cost of a key's deposit in wei: the amount plus the gas limit at the fee cap.
+// maxCost returns the maximum cost of a key's deposit in wei: the amount plus the gas limit at the
+// fee cap.
 func (it *depositIteration) maxCost(k *fsmpb.Key, f fees) *big.Int {
 	wei := new(big.Int).Mul(f.capWei, big.NewInt(gasLimit))
 	return wei.Add(wei, chain.GweiToWei(it.amountOf(k)))
@@ -72,8 +73,8 @@ func (w chainView) gasPrice() *big.Int { return new(big.Int).Add(w.Head.BaseFee.
 // countInterval is the minimum time between updates of the number of waiting deposits.
 const countInterval = 2 * time.Second
 
-// fundsChanged reports whether the funds have changed enough to justify an entry in the Raft log. That depends on which
-// fields have changed, and on the time since the last entry.
+// fundsChanged reports whether the funds have changed enough to justify an entry in the Raft log.
+// That depends on which fields have changed, and on the time since the last entry.
 func fundsChanged(old, now *fsmpb.Funds, since time.Duration) bool {
 	if now == nil {
 		return false
@@ -90,7 +91,8 @@ func fundsChanged(old, now *fsmpb.Funds, since time.Duration) bool {
 	if proto.Equal(was, is) {
 		return false
 	}
-	// Operators check the balance once all transactions are included, so this change is recorded without the usual long delay.
+	// Operators check the balance once all transactions are included, so this change is recorded
+	// without the usual long delay.
 	settled := is.GetInFlightWei() == "0" && was.GetInFlightWei() != "0"
 	countIsDue := (settled || was.GetWaiting() != is.GetWaiting()) && since >= countInterval
 	if was.GetMaxPerDay() != is.GetMaxPerDay() || was.GetDepositsOff() != is.GetDepositsOff() || since >= gasInterval ||

@@ -16,15 +16,16 @@ import (
 const (
 	// generateChunk is the number of keys per command.
 	generateChunk = 256
-	// generatePerIteration limits how many keys the deposit controller derives in one iteration of its loop. Deriving more would delay
-	// the deposits, which the same loop handles.
+	// generatePerIteration limits how many keys the deposit controller derives in one iteration of
+	// its loop. Deriving more would delay the deposits, which the same loop handles.
 	generatePerIteration = 1024
 )
 
 // missingKeys returns how many keys to generate for requests and as spare keys.
 func missingKeys(view *fsm.View) int { return view.Shortfall() + view.SpareShortfall() }
 
-// setSpareKeys records in the replicated state how many spare keys this leader is configured to keep.
+// setSpareKeys records in the replicated state how many spare keys this leader is configured to
+// keep.
 func (it *depositIteration) setSpareKeys(ctx context.Context) error {
 	want := uint32(it.cfg.SpareKeys) //nolint:gosec // checked against fsm.MaxSpareKeys
 	if it.cfg.Off || !it.cfg.Configured() {
@@ -40,8 +41,9 @@ func (it *depositIteration) setSpareKeys(ctx context.Context) error {
 	return nil
 }
 
-// generate derives the keys that are missing for requests and as spare keys. Each GenerateKeys command contains the index of
-// its first key, so the state machine can reject a command that is based on an outdated state.
+// generate derives the keys that are missing for requests and as spare keys. Each GenerateKeys
+// command contains the index of its first key, so the state machine can reject a command that is
+// based on an outdated state.
 func (it *depositIteration) generate(ctx context.Context) error {
 	if it.view.Secret(fsm.SecretSeed) == nil {
 		it.addReason(seedMissing())
@@ -54,7 +56,8 @@ func (it *depositIteration) generate(ctx context.Context) error {
 		return nil
 	}
 	if it.cfg.Configured() && !it.isSeedSearched(it.session.View(), nil) {
-		return nil // Wait until searchSeed has found the seed's existing deposits. It then calls generate.
+		// Wait until searchSeed has found the seed's existing deposits. It then calls generate.
+		return nil
 	}
 	seed, err := it.seed(ctx)
 	if err != nil {

@@ -11,16 +11,19 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// genesisSearch is the progress of searchGenesis. It outlasts a leadership session, because deriving the keys takes seconds.
+// genesisSearch is the progress of searchGenesis. It outlasts a leadership session, because
+// deriving the keys takes seconds.
 type genesisSearch struct {
-	restore string // restore is the ID of the state's last restore, which may have removed keys that were found.
+	// restore is the ID of the state's last restore, which may have removed keys that were found.
+	restore string
 	next    uint64 // next is the first key index that was not searched yet.
 	found   uint64 // found is the highest index with a genesis validator, plus 1.
 	done    bool
 }
 
-// watchGenesis finds the stakes that are in the genesis state. A chain can have no blocks until those keys sign. So this step
-// needs only a beacon node, and also runs if there is no execution client or the other steps have to wait.
+// watchGenesis finds the stakes that are in the genesis state. A chain can have no blocks until
+// those keys sign. So this step needs only a beacon node, and also runs if there is no execution
+// client or the other steps have to wait.
 func (it *depositIteration) watchGenesis(ctx context.Context) error {
 	if !it.index.SeesGenesis() || it.index.Anchor() > 0 {
 		return nil
@@ -34,8 +37,8 @@ func (it *depositIteration) watchGenesis(ctx context.Context) error {
 	return it.searchGenesis(ctx)
 }
 
-// observeGenesisOffers records the stakes of those offered keys that are in the genesis state. Their block is 0, so they are
-// older than any search, and the keys go into quarantine.
+// observeGenesisOffers records the stakes of those offered keys that are in the genesis state.
+// Their block is 0, so they are older than any search, and the keys go into quarantine.
 func (it *depositIteration) observeGenesisOffers(ctx context.Context, list []*fsmpb.FoundKey) error {
 	found, err := it.genesisValidators(ctx, list, it.stakeInState)
 	if err != nil {
@@ -49,7 +52,8 @@ func (it *depositIteration) observeGenesisOffers(ctx context.Context, list []*fs
 	return nil
 }
 
-// observeGenesisImports ends the wait for a deposit of those imported keys that are in the genesis state.
+// observeGenesisImports ends the wait for a deposit of those imported keys that are in the genesis
+// state.
 func (it *depositIteration) observeGenesisImports(ctx context.Context) error {
 	view := it.session.View()
 	var list []*fsmpb.FoundKey
@@ -76,8 +80,8 @@ func (it *depositIteration) observeGenesisImports(ctx context.Context) error {
 	return nil
 }
 
-// searchGenesis adopts the seed's genesis validators while searchSeed cannot run. It does not replace that search, which also
-// reads the events, and for which deposits still wait.
+// searchGenesis adopts the seed's genesis validators while searchSeed cannot run. It does not
+// replace that search, which also reads the events, and for which deposits still wait.
 func (it *depositIteration) searchGenesis(ctx context.Context) error {
 	view := it.session.View()
 	if restore := view.Meta().GetRestore().GetId(); restore != it.genesis.restore {
@@ -126,7 +130,8 @@ func (it *depositIteration) searchGenesisNext(ctx context.Context, seed *validat
 		s.next = indexes[len(indexes)-1] + 1
 		return nil
 	}
-	// Do not skip ahead after finding a key: the next call must first search the indexes that the plan has left out after it.
+	// Do not skip ahead after finding a key: the next call must first search the indexes that the
+	// plan has left out after it.
 	next := firstMissingIndex(indexes, found[0].GetIndex())
 	found = slices.DeleteFunc(found, func(f *fsmpb.FoundKey) bool { return f.GetIndex() >= next })
 	if err := it.adoptMore(ctx, withoutAdopted(it.session.View(), found)); err != nil {
@@ -147,12 +152,14 @@ func firstMissingIndex(indexes []uint64, from uint64) uint64 {
 	return from
 }
 
-// withoutAdopted omits the keys that were adopted before, so that a new leader neither proposes nor logs them again.
+// withoutAdopted omits the keys that were adopted before, so that a new leader neither proposes nor
+// logs them again.
 func withoutAdopted(view *fsm.View, found []*fsmpb.FoundKey) []*fsmpb.FoundKey {
 	return slices.DeleteFunc(slices.Clone(found), func(f *fsmpb.FoundKey) bool { return view.Key(f.GetPubkey()).GetAdopted() != nil })
 }
 
-// genesisValidators returns those keys of the list that are genesis validators, in the same order and with their stakes.
+// genesisValidators returns those keys of the list that are genesis validators, in the same order
+// and with their stakes.
 func (it *depositIteration) genesisValidators(
 	ctx context.Context, list []*fsmpb.FoundKey, toStake func(depositindex.Event) *fsmpb.Stake,
 ) (found []*fsmpb.FoundKey, err error) {

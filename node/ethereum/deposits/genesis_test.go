@@ -20,7 +20,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// youngNetwork is a scene whose beacon node has finalized nothing, and whose validators have all been active since genesis.
+// youngNetwork is a scene whose beacon node has finalized nothing, and whose validators have all
+// been active since genesis.
 type youngNetwork struct {
 	*scene
 
@@ -81,7 +82,8 @@ func (y *youngNetwork) offer(count uint32) [][]byte {
 	return keys
 }
 
-// skipOfferSearch saves the derivation of thousands of keys. It leaves the last index of that search.
+// skipOfferSearch saves the derivation of thousands of keys. It leaves the last index of that
+// search.
 func (y *youngNetwork) skipOfferSearch(gap uint64) (last uint64) {
 	last = fsm.FirstOfferedIndex + y.View().Meta().GetOffers().GetUsed() + gap - 1
 	y.Propose(fsmpb.NewCommand(&fsmpb.ObserveOffers{SearchedTo: last}))

@@ -9,7 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// stalledAfter is how old the head block may get before the chain counts as stalled. It equals 15 beacon chain slots.
+// stalledAfter is how old the head block may get before the chain counts as stalled. It equals 15
+// beacon chain slots.
 const stalledAfter = 3 * time.Minute
 
 // headWatch has the hash of the head block and the time from which its age is counted.
@@ -18,9 +19,9 @@ type headWatch struct {
 	since time.Time
 }
 
-// watchHead computes the age of the head block. On a public network it uses the block's timestamp. A custom network may
-// create blocks only on demand and with arbitrary timestamps. There, the age is how long unfinished transactions have been
-// waiting for a new block.
+// watchHead computes the age of the head block. On a public network it uses the block's timestamp.
+// A custom network may create blocks only on demand and with arbitrary timestamps. There, the age
+// is how long unfinished transactions have been waiting for a new block.
 func (it *depositIteration) watchHead() {
 	now := it.cfg.Now()
 	head := it.chain.Head
@@ -34,11 +35,13 @@ func (it *depositIteration) watchHead() {
 	it.metrics.headAge.WithLabelValues().Set(it.chain.headAge.Seconds())
 }
 
-// checkHealth returns why no new deposit may be signed, or nil. It checks for a stalled chain, and for a funding account that
-// has delegated its code (EIP-7702). Transactions that are already signed are still sent in both cases.
+// checkHealth returns why no new deposit may be signed, or nil. It checks for a stalled chain, and
+// for a funding account that has delegated its code (EIP-7702). Transactions that are already
+// signed are still sent in both cases.
 func (it *depositIteration) checkHealth() *waiting.Reason {
 	if it.chain.headAge >= stalledAfter {
-		// A stalled execution client may not have seen recent deposits, so a key could be paid for twice.
+		// A stalled execution client may not have seen recent deposits, so a key could be paid for
+		// twice.
 		return waiting.For(waiting.ChainStalled,
 			"execution client %s has had no block after %d for %v: check its beacon node, its peers and this node's clock",
 			it.client.URL, uint64(it.chain.Head.Number), it.chain.headAge.Round(time.Second))

@@ -9,11 +9,11 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// With Config.Off, an idle cluster reads the chain rarely, because providers charge for every call. These intervals keep five
-// nodes below 20,000 calls a day.
+// With Config.Off, an idle cluster reads the chain rarely, because providers charge for every call.
+// These intervals keep five nodes below 20,000 calls a day.
 //
-// A cluster that makes deposits never slows down. It would miss blocks that a reorg removes, and a third-party deposit in such
-// a block can be included again: see checkKey.
+// A cluster that makes deposits never slows down. It would miss blocks that a reorg removes, and a
+// third-party deposit in such a block can be included again: see checkKey.
 const (
 	idleIterationInterval = 3 * time.Minute
 	idleIndexInterval     = 15 * time.Minute
@@ -21,7 +21,8 @@ const (
 	maxIdleRetry = time.Minute
 )
 
-// waitWhileIdle extends the pause after an iteration, for as long as the cluster is idle. The iteration began with the state before.
+// waitWhileIdle extends the pause after an iteration, for as long as the cluster is idle. The
+// iteration began with the state before.
 func (c *Controller) waitWhileIdle(ctx context.Context, s Session, before *fsm.View) {
 	if !c.cfg.Off || !c.cfg.Configured() || !c.isIdle(before) {
 		return
@@ -56,7 +57,8 @@ func (c *Controller) isIdle(view *fsm.View) bool {
 	if hasWorkOnChain(view) || view.RestoreOpen() || c.isSearching(view) {
 		return false
 	}
-	// A public network finalizes blocks less often than an idle cluster reads them. A custom one can do so at any time.
+	// A public network finalizes blocks less often than an idle cluster reads them. A custom one
+	// can do so at any time.
 	return isPublic(c.cfg.Network) || !awaitsFinalBlock(view)
 }
 
@@ -68,7 +70,8 @@ func (c *Controller) isSearching(view *fsm.View) bool {
 	return !c.isSeedSearched(view, nil) || len(c.startRanges) > 0 || !c.thirdParty.scannedAll || needsOfferSearch(view)
 }
 
-// awaitsFinalBlock reports whether a key waits for another party's deposit, or a stake change for its result.
+// awaitsFinalBlock reports whether a key waits for another party's deposit, or a stake change for
+// its result.
 func awaitsFinalBlock(view *fsm.View) bool {
 	withoutDeposit := view.KeysWithDepositCheck(fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING)
 	return hasAny(withoutDeposit) || hasAny(view.AwaitedKeys()) || hasAny(view.AwaitedStakeChanges())

@@ -17,7 +17,8 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// runNodes runs the index of each node and the leader's controller until the test ends, at the pace of a public network.
+// runNodes runs the index of each node and the leader's controller until the test ends, at the pace
+// of a public network.
 func (s *scene) runNodes(nodes int) (leader *Controller) {
 	s.cfg.Poll = pollPublic
 	ctx, stop := context.WithCancel(s.t.Context())

@@ -18,8 +18,9 @@ func (it *depositIteration) disabledReason(view *fsm.View) *waiting.Reason {
 		"deposits are disabled on the leader (--deposits off): planned deposits wait, and requests are filled only with free keys")
 }
 
-// depositsLeftToday returns how many more deposits the daily limit allows now. limitReached is the reason to report once these are
-// used up. The times of earlier deposits are in the replicated state, so the limit survives restarts and leader changes.
+// depositsLeftToday returns how many more deposits the daily limit allows now. limitReached is the
+// reason to report once these are used up. The times of earlier deposits are in the replicated
+// state, so the limit survives restarts and leader changes.
 func (it *depositIteration) depositsLeftToday(view *fsm.View) (left int, limitReached *waiting.Reason) {
 	limit := it.cfg.MaxPerDay
 	if limit == 0 {
@@ -35,8 +36,8 @@ func (it *depositIteration) depositsLeftToday(view *fsm.View) (left int, limitRe
 		times = append(times, slices.Repeat([]uint64{s.GetPlannedAtMs()}, count)...)
 	}
 	slices.Sort(times)
-	// The limit applies to a sliding window of one day. Find the deposit that must leave the window for the count to fall
-	// below the limit. The next deposit is possible one day after that one.
+	// The limit applies to a sliding window of one day. Find the deposit that must leave the window
+	// for the count to fall below the limit. The next deposit is possible one day after that one.
 	now := view.Meta().GetClusterTimeMs()
 	first := now
 	if len(times) > 0 {

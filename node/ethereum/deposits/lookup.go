@@ -17,8 +17,8 @@ type pendingDeposit struct {
 	block uint64
 }
 
-// finalStakes returns the final deposit of each key, or nil for a key that has none. It also returns the first key whose deposit
-// is not final yet. The index must be complete.
+// finalStakes returns the final deposit of each key, or nil for a key that has none. It also
+// returns the first key whose deposit is not final yet. The index must be complete.
 func (it *depositIteration) finalStakes(ctx context.Context, pubkeys [][]byte) (stakes []*fsmpb.Stake, notFinal *pendingDeposit, err error) {
 	keys := make([]validator.PublicKey, len(pubkeys))
 	for i, pubkey := range pubkeys {
@@ -41,20 +41,21 @@ func (it *depositIteration) finalStakes(ctx context.Context, pubkeys [][]byte) (
 	for i, key := range keys {
 		switch {
 		case stakes[i] != nil:
-			// The index has an event for the key. The event is preferred to the beacon state, because it has the transaction hash.
+			// The index has an event for the key. The event is preferred to the beacon state,
+			// because it has the transaction hash.
 		case earlier[key] != nil:
 			stakes[i] = stakeOf(*earlier[key])
 		case pending[i] != 0 && notFinal == nil:
-			// The key has a deposit that is not final yet. pending[i] is its block number, which cannot be 0, because the
-			// genesis block has no deposits.
+			// The key has a deposit that is not final yet. pending[i] is its block number, which
+			// cannot be 0, because the genesis block has no deposits.
 			notFinal = &pendingDeposit{at: i, block: pending[i]}
 		}
 	}
 	return stakes, notFinal, nil
 }
 
-// indexedStakes returns two values for each key: its first final event (or nil), and the block number of an event that is
-// not final yet (or 0).
+// indexedStakes returns two values for each key: its first final event (or nil), and the block
+// number of an event that is not final yet (or 0).
 func (it *depositIteration) indexedStakes(ctx context.Context, keys []validator.PublicKey) (stakes []*fsmpb.Stake, pending []uint64, err error) {
 	type candidate struct {
 		at    int
@@ -98,8 +99,8 @@ func stakeOf(e depositindex.Event) *fsmpb.Stake {
 	return &fsmpb.Stake{TxHash: e.TxHash[:], BlockNumber: e.BlockNumber, Credentials: e.Credentials[:], AmountGwei: e.AmountGwei}
 }
 
-// inBeaconState reports whether the beacon state has a deposit for the key. Without an anchor, only a genesis validator
-// counts.
+// inBeaconState reports whether the beacon state has a deposit for the key. Without an anchor, only
+// a genesis validator counts.
 func (it *depositIteration) inBeaconState(ctx context.Context, pubkey []byte) (bool, error) {
 	earlier, err := it.index.Earlier(ctx, it.client, validator.PublicKey(pubkey))
 	return len(earlier) > 0, err

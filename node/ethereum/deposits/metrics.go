@@ -59,8 +59,9 @@ func (m *metrics) reset() {
 	}
 }
 
-// setThirdParty sets the numbers of keys with third-party deposits. signed counts the keys with a deposit that was signed
-// with the validator's secret key. topUps counts the keys with a deposit that has no such signature.
+// setThirdParty sets the numbers of keys with third-party deposits. signed counts the keys with a
+// deposit that was signed with the validator's secret key. topUps counts the keys with a deposit
+// that has no such signature.
 func (m *metrics) setThirdParty(signed, topUps int) {
 	m.thirdParty.WithLabelValues("valid").Set(float64(signed))
 	m.thirdParty.WithLabelValues("other").Set(float64(topUps))

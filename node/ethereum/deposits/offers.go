@@ -12,13 +12,13 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// offerGap is the gap limit of the search for offered keys, whose deposits an external party was asked to pay. The search
-// stops after this many consecutive seed indexes without a deposit. The limit exceeds the size of one offer, so that the
-// search gets past an offer that was never paid.
+// offerGap is the gap limit of the search for offered keys, whose deposits an external party was
+// asked to pay. The search stops after this many consecutive seed indexes without a deposit. The
+// limit exceeds the size of one offer, so that the search gets past an offer that was never paid.
 const offerGap = fsm.MaxOffer + 240
 
-// watchOffers tracks the deposits for offered keys, which an external party pays instead of the funding account. If this
-// step has to wait, the cluster's own deposits still continue.
+// watchOffers tracks the deposits for offered keys, which an external party pays instead of the
+// funding account. If this step has to wait, the cluster's own deposits still continue.
 func (it *depositIteration) watchOffers(ctx context.Context) error {
 	view := it.session.View()
 	if !it.indexed || !it.isSeedSearched(view, it.chain.Genesis) {
@@ -30,8 +30,8 @@ func (it *depositIteration) watchOffers(ctx context.Context) error {
 	return it.addIfReason(it.searchOffered(ctx, it.session.View()))
 }
 
-// checkOffered records the first valid deposit of each key that waits for an external payer. It repeats the lookup only when
-// the final block or the number of such keys has changed.
+// checkOffered records the first valid deposit of each key that waits for an external payer. It
+// repeats the lookup only when the final block or the number of such keys has changed.
 func (it *depositIteration) checkOffered(ctx context.Context, view *fsm.View) error {
 	awaited := awaitedKeys(view)
 	now := [2]uint64{it.chain.Final, uint64(len(awaited))}
@@ -58,9 +58,10 @@ func awaitedKeys(view *fsm.View) (awaited []*fsmpb.FoundKey) {
 	return awaited
 }
 
-// searchOffered searches the chain for keys that were offered to an external payer but are missing from the state. Such keys
-// were offered after the backup that was restored, or by an earlier cluster with the same seed. The search derives thousands
-// of keys, so it begins only when a pool has an external payer.
+// searchOffered searches the chain for keys that were offered to an external payer but are missing
+// from the state. Such keys were offered after the backup that was restored, or by an earlier
+// cluster with the same seed. The search derives thousands of keys, so it begins only when a pool
+// has an external payer.
 func (it *depositIteration) searchOffered(ctx context.Context, view *fsm.View) error {
 	if !needsOfferSearch(view) {
 		return nil
@@ -101,7 +102,8 @@ func (it *depositIteration) searchOffered(ctx context.Context, view *fsm.View) e
 	return it.observeOffers(ctx, &fsmpb.ObserveOffers{SearchedTo: to})
 }
 
-// offerSearchGap returns how many indexes to search after the last known offer. It is 0 if the chain has no unknown stake.
+// offerSearchGap returns how many indexes to search after the last known offer. It is 0 if the
+// chain has no unknown stake.
 func (it *depositIteration) offerSearchGap(view *fsm.View) (uint64, error) {
 	switch unknown, err := it.hasUnknownDeposits(view); {
 	case err != nil:
@@ -109,7 +111,8 @@ func (it *depositIteration) offerSearchGap(view *fsm.View) (uint64, error) {
 	case unknown:
 		return offerGap, nil
 	case it.index.SeesGenesis():
-		return wideGap, nil // Only the genesis state can have such keys, and the first offer waits for this search.
+		// Only the genesis state can have such keys, and the first offer waits for this search.
+		return wideGap, nil
 	}
 	return 0, nil
 }
@@ -135,8 +138,9 @@ func (it *depositIteration) unknownKeys(ctx context.Context, view *fsm.View, ind
 	return unknown, err
 }
 
-// firstDeposits looks up the deposits of the keys in list. found has the keys with a valid deposit in a finalized block, each
-// with its first such deposit. Among the other keys, notFinal is the first that has a deposit waiting for finality, or nil.
+// firstDeposits looks up the deposits of the keys in list. found has the keys with a valid deposit
+// in a finalized block, each with its first such deposit. Among the other keys, notFinal is the
+// first that has a deposit waiting for finality, or nil.
 func (it *depositIteration) firstDeposits(ctx context.Context, list []*fsmpb.FoundKey) (found []*fsmpb.FoundKey, notFinal *fsmpb.FoundKey, err error) {
 	keys := keysOfFound(list)
 	earlier, err := it.index.EarlierValid(ctx, it.client, keys...)
@@ -165,10 +169,11 @@ func (it *depositIteration) firstDeposits(ctx context.Context, list []*fsmpb.Fou
 	return found, notFinal, nil
 }
 
-// stakeInState reconstructs the deposit of a validator that is known only from the beacon state. That state has the current
-// withdrawal credentials, not those of the deposit, and the owner may have switched them since, for example to compounding.
-// Such a switch must not look like a wrong deposit. So if a valid switch explains the difference, the result has the
-// credentials that the payer was asked to use.
+// stakeInState reconstructs the deposit of a validator that is known only from the beacon state.
+// That state has the current withdrawal credentials, not those of the deposit, and the owner may
+// have switched them since, for example to compounding. Such a switch must not look like a wrong
+// deposit. So if a valid switch explains the difference, the result has the credentials that the
+// payer was asked to use.
 func (it *depositIteration) stakeInState(e depositindex.Event) *fsmpb.Stake {
 	view := it.session.View()
 	offer := view.TermsOf(view.Key(e.Key[:]))

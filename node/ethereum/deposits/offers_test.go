@@ -85,7 +85,8 @@ func requireFirstValidDepositDecides(t *testing.T, fromQueue bool) {
 	s.payOffered(0, thief, validator.MinDepositGwei, version) // a top-up
 	s.payOffered(1, thief, validator.MinDepositGwei, [4]byte{9})
 	s.payOffered(1, poolOwner, stake, version)
-	s.payOffered(2, thief, stake+validator.GweiPerETH, version) // more than its credentials can use, but valid
+	// more than its credentials can use, but valid
+	s.payOffered(2, thief, stake+validator.GweiPerETH, version)
 	s.payOffered(2, poolOwner, stake, version)
 	s.payOffered(3, poolOwner, stake, [4]byte{9})
 	if fromQueue { // A new leader begins its index after these deposits.

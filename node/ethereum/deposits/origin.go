@@ -18,8 +18,9 @@ type handledDeposit struct {
 	attempt *fsmpb.Attempt
 }
 
-// logRequests links the deposits in list to the API requests for keys that caused them. It logs one line for each request, and
-// adds a span for each deposit to the request's trace. It knows only the requests that this leader has received.
+// logRequests links the deposits in list to the API requests for keys that caused them. It logs one
+// line for each request, and adds a span for each deposit to the request's trace. It knows only the
+// requests that this leader has received.
 func (it *depositIteration) logRequests(ctx context.Context, step string, kind trace.SpanKind, began time.Time, list []handledDeposit) {
 	type share struct {
 		pod      string

@@ -18,25 +18,28 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// claim is a suspected outcome of a deposit: that it is final, or that it is lost. The outcome is proposed to the state
-// machine only after a final block has confirmed it.
+// claim is a suspected outcome of a deposit: that it is final, or that it is lost. The outcome is
+// proposed to the state machine only after a final block has confirmed it.
 type claim struct {
 	deposit *fsmpb.Deposit
 	kind    fsmpb.Observation_Kind
 	reason  string
-	block   *chain.Receipt // block is the deposit's receipt. It is nil if another transaction used the nonce.
+	// block is the deposit's receipt. It is nil if another transaction used the nonce.
+	block *chain.Receipt
 }
 
 // evidence is the data from the chain that isProven needs to check claims.
 type evidence struct {
-	blocks map[uint64]*chain.Block            // blocks has the chain's current blocks by number.
-	nonces map[common.Address]*hexutil.Uint64 // nonces has each account's nonce in the newest final block.
-	events bool                               // events is set if the index is complete up to the head.
+	blocks map[uint64]*chain.Block // blocks has the chain's current blocks by number.
+	// nonces has each account's nonce in the newest final block.
+	nonces map[common.Address]*hexutil.Uint64
+	// events is set if the index is complete up to the head.
+	events bool
 }
 
-// prove checks suspected outcomes of deposits (claims) against the finalized chain. For each confirmed outcome, it returns an
-// observation for the caller to record in the replicated state. Unconfirmed outcomes are left to a later iteration of the
-// controller.
+// prove checks suspected outcomes of deposits (claims) against the finalized chain. For each
+// confirmed outcome, it returns an observation for the caller to record in the replicated state.
+// Unconfirmed outcomes are left to a later iteration of the controller.
 func (it *depositIteration) prove(ctx context.Context, claims []claim) ([]*fsmpb.Observation, error) {
 	if len(claims) == 0 || !it.chain.HasFinal {
 		return nil, nil
@@ -71,8 +74,9 @@ func (it *depositIteration) prove(ctx context.Context, claims []claim) ([]*fsmpb
 	return proven, nil
 }
 
-// readEvidence reads the blocks, nonces and events that the claims need. It must run after the receipts were read. Only in
-// that order does a missing receipt show that a transaction is not in the final block.
+// readEvidence reads the blocks, nonces and events that the claims need. It must run after the
+// receipts were read. Only in that order does a missing receipt show that a transaction is not in
+// the final block.
 func (it *depositIteration) readEvidence(ctx context.Context, claims []claim) (evidence, error) {
 	e := evidence{blocks: make(map[uint64]*chain.Block), nonces: make(map[common.Address]*hexutil.Uint64)}
 	for _, c := range claims {
@@ -111,8 +115,8 @@ func (it *depositIteration) readEvidence(ctx context.Context, claims []claim) (e
 	return e, nil
 }
 
-// checkOtherClients returns a reason to wait if the claim is that a deposit is lost, but another execution client has a
-// receipt for that deposit.
+// checkOtherClients returns a reason to wait if the claim is that a deposit is lost, but another
+// execution client has a receipt for that deposit.
 func (it *depositIteration) checkOtherClients(ctx context.Context, c claim) *waiting.Reason {
 	if c.kind != fsmpb.Observation_KIND_LOST {
 		return nil
@@ -130,7 +134,8 @@ func (it *depositIteration) checkOtherClients(ctx context.Context, c claim) *wai
 		it.client.URL, c.deposit.GetPubkey(), other)
 }
 
-// isProven reports whether the final chain confirms the claim. If it does not, isProven may also return a reason to wait.
+// isProven reports whether the final chain confirms the claim. If it does not, isProven may also
+// return a reason to wait.
 func (it *depositIteration) isProven(ctx context.Context, c claim, e evidence) (bool, *waiting.Reason, error) {
 	if c.block != nil {
 		now := e.blocks[uint64(c.block.BlockNumber)]
@@ -141,8 +146,9 @@ func (it *depositIteration) isProven(ctx context.Context, c claim, e evidence) (
 		if !e.events {
 			return false, nil, nil
 		}
-		// Check whether the deposit was front-run, and retire the key if so. This must happen before the deposit is recorded
-		// as final (KIND_FINAL), because from then on pods can get the key.
+		// Check whether the deposit was front-run, and retire the key if so. This must happen
+		// before the deposit is recorded as final (KIND_FINAL), because from then on pods can get
+		// the key.
 		err := it.retireFrontRun(ctx, c.deposit)
 		return err == nil, nil, it.addIfReason(err)
 	}
@@ -153,8 +159,8 @@ func (it *depositIteration) isProven(ctx context.Context, c claim, e evidence) (
 	anchor := it.index.Anchor()
 	first := c.deposit.GetAttempts()[0]
 	if anchor > first.GetFinalBlock() {
-		// The index has only the events after the anchor block, but this deposit may have been included earlier. So look for
-		// it in the beacon state, which covers the earlier blocks.
+		// The index has only the events after the anchor block, but this deposit may have been
+		// included earlier. So look for it in the beacon state, which covers the earlier blocks.
 		switch exists, err := it.inBeaconState(ctx, c.deposit.GetPubkey()); {
 		case err != nil:
 			return false, nil, it.addIfReason(err)
@@ -172,11 +178,13 @@ func (it *depositIteration) isProven(ctx context.Context, c claim, e evidence) (
 	return it.neverIncluded(ctx, c.deposit)
 }
 
-// neverIncluded confirms that a deposit never reached the chain. It is called when another transaction seems to have used the
-// deposit's nonce. It examines the key's DepositEvents:
+// neverIncluded confirms that a deposit never reached the chain. It is called when another
+// transaction seems to have used the deposit's nonce. It examines the key's DepositEvents:
 //   - An event in a block that a reorg has replaced is ignored.
-//   - An event from one of the deposit's own transactions shows that the deposit was included after all.
-//   - A third party's event delays the decision until its block is final. retireForeign then retires the key.
+//   - An event from one of the deposit's own transactions shows that the deposit was included after
+//     all.
+//   - A third party's event delays the decision until its block is final. retireForeign then
+//     retires the key.
 func (it *depositIteration) neverIncluded(ctx context.Context, d *fsmpb.Deposit) (bool, *waiting.Reason, error) {
 	seen, err := it.index.Seen(validator.PublicKey(d.GetPubkey()))
 	if err != nil {
@@ -199,8 +207,8 @@ func (it *depositIteration) neverIncluded(ctx context.Context, d *fsmpb.Deposit)
 	return true, nil, nil
 }
 
-// isAttempt reports whether the cluster signed the transaction tx for this deposit. That includes earlier transactions that
-// were given up as lost.
+// isAttempt reports whether the cluster signed the transaction tx for this deposit. That includes
+// earlier transactions that were given up as lost.
 func isAttempt(d *fsmpb.Deposit, tx common.Hash) bool {
 	isCurrent := func(a *fsmpb.Attempt) bool { return bytes.Equal(a.GetTxHash(), tx[:]) }
 	isLost := func(l *fsmpb.Loss) bool { return bytes.Equal(l.GetTxHash(), tx[:]) }

@@ -16,9 +16,9 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// replaceStuck signs a replacement for every transaction that has been pending for too long, and commits it to the Raft log.
-// The replacement has the same nonce and higher fees. The earlier transactions are still tracked, because any of them can be
-// the one that is included.
+// replaceStuck signs a replacement for every transaction that has been pending for too long, and
+// commits it to the Raft log. The replacement has the same nonce and higher fees. The earlier
+// transactions are still tracked, because any of them can be the one that is included.
 func (it *depositIteration) replaceStuck(ctx context.Context) error {
 	if !it.view.MayReplace() {
 		return nil
@@ -44,15 +44,18 @@ func (it *depositIteration) replaceStuck(ctx context.Context) error {
 		}
 		reserved = more
 		if err := it.replaceOne(ctx, d, bumped); err != nil {
-			return it.addIfReason(err) // A reason to wait is only recorded, so that transactions signed earlier are still sent.
+			// A reason to wait is only recorded, so that transactions signed earlier are still
+			// sent.
+			return it.addIfReason(err)
 		}
 	}
 	return nil
 }
 
-// stuckTransactions lists the transactions that need a replacement, ordered by nonce. A transaction is stuck if its newest attempt has
-// been pending for ReplaceAfter blocks, and one of two conditions is met: the attempt has the account's next nonce on the
-// chain, or its fee cap is below the current base fee plus the minimum tip.
+// stuckTransactions lists the transactions that need a replacement, ordered by nonce. A transaction
+// is stuck if its newest attempt has been pending for ReplaceAfter blocks, and one of two
+// conditions is met: the attempt has the account's next nonce on the chain, or its fee cap is below
+// the current base fee plus the minimum tip.
 func (it *depositIteration) stuckTransactions() []transaction {
 	var list []transaction
 	head := uint64(it.chain.Head.Number)
@@ -74,8 +77,9 @@ func (it *depositIteration) stuckTransactions() []transaction {
 	return list
 }
 
-// replacementFees returns the fees for a replacement transaction: the current fees, raised to the minimum that execution clients
-// require of a replacement. It returns a reason to wait if the fee limit or the number of attempts forbids a replacement.
+// replacementFees returns the fees for a replacement transaction: the current fees, raised to the
+// minimum that execution clients require of a replacement. It returns a reason to wait if the fee
+// limit or the number of attempts forbids a replacement.
 func (it *depositIteration) replacementFees(d transaction) (fees, *waiting.Reason) {
 	last := d.GetAttempts()[len(d.GetAttempts())-1]
 	requiredCap := replacementFee(last.GetFeeCapWei())
@@ -99,8 +103,8 @@ func (it *depositIteration) replacementFees(d transaction) (fees, *waiting.Reaso
 	return fees{capWei: capWei, tipWei: tip}, nil
 }
 
-// replacementFee returns the fee raised by 12.5%, rounded up. Execution clients accept a replacement only if its fees are
-// higher by 10% or 12.5%, depending on the client.
+// replacementFee returns the fee raised by 12.5%, rounded up. Execution clients accept a
+// replacement only if its fees are higher by 10% or 12.5%, depending on the client.
 func replacementFee(wei uint64) *big.Int {
 	n := new(big.Int).SetUint64(wei)
 	eighth := new(big.Int).Add(n, big.NewInt(7))

@@ -13,9 +13,11 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// noncesUncertain reports whether the next nonce of a funding account was unknown when this iteration began. That happens after a
-// restore, because transactions that were signed after the backup may still be pending. [depositIteration.searchSeed] could miss the
-// deposits in those transactions. So it waits for an iteration that has read the deposit events after all of them became final.
+// noncesUncertain reports whether the next nonce of a funding account was unknown when this
+// iteration began. That happens after a restore, because transactions that were signed after the
+// backup may still be pending. [depositIteration.searchSeed] could miss the deposits in those
+// transactions. So it waits for an iteration that has read the deposit events after all of them
+// became final.
 func (it *depositIteration) noncesUncertain() bool {
 	if !it.view.RestoreOpen() {
 		return false
@@ -29,19 +31,20 @@ func (it *depositIteration) noncesUncertain() bool {
 	return false
 }
 
-// nonces has three transaction counts of an account: at the head block (latest), including pending transactions (pending),
-// and at the newest final block (final).
+// nonces has three transaction counts of an account: at the head block (latest), including pending
+// transactions (pending), and at the newest final block (final).
 type nonces struct {
 	account                *fsmpb.Account
 	latest, pending, final hexutil.Uint64
 }
 
-// recoverNonces records the next nonce of each account for which a restore has left it uncertain. The nonce is known once
-// all of the account's transactions on the chain are final, and the chain includes every deposit that the state records as
-// signed.
+// recoverNonces records the next nonce of each account for which a restore has left it uncertain.
+// The nonce is known once all of the account's transactions on the chain are final, and the chain
+// includes every deposit that the state records as signed.
 func (it *depositIteration) recoverNonces(ctx context.Context) error {
 	if it.view.RestoreOpen() {
-		// Forget the third-party deposits found so far, because this cluster may have made them itself after the backup.
+		// Forget the third-party deposits found so far, because this cluster may have made them
+		// itself after the backup.
 		it.thirdParty = thirdPartySearch{}
 	}
 	var list []*nonces
@@ -112,8 +115,8 @@ func (it *depositIteration) recoverNonce(ctx context.Context, n *nonces) error {
 	return nil
 }
 
-// reportUnconfirmed tells the operator that deposits are waiting for a restore to be confirmed. It does so only when the
-// confirmation is the last missing step of the restore.
+// reportUnconfirmed tells the operator that deposits are waiting for a restore to be confirmed. It
+// does so only when the confirmation is the last missing step of the restore.
 func (it *depositIteration) reportUnconfirmed(context.Context) error {
 	if view := it.session.View(); view.RestoreOpen() && len(view.RestoreMissing()) == 0 {
 		it.addReason(waiting.For(waiting.RestoreUnconfirmed, "the restore of a backup is not confirmed: see keysteward restore status"))
@@ -121,8 +124,9 @@ func (it *depositIteration) reportUnconfirmed(context.Context) error {
 	return nil
 }
 
-// dropLossClaims filters out the claims that a deposit was lost, as long as a restore is unconfirmed. The restored state lacks
-// what the cluster did after the backup, and that alone can make a deposit look lost.
+// dropLossClaims filters out the claims that a deposit was lost, as long as a restore is
+// unconfirmed. The restored state lacks what the cluster did after the backup, and that alone can
+// make a deposit look lost.
 func (it *depositIteration) dropLossClaims(claims []claim) []claim {
 	if !it.view.RestoreOpen() {
 		return claims

@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// handleForeignNonces stops deposits from the funding account if another program has used its nonces. After an operator has
-// resumed deposits, it skips those nonces as soon as they are final.
+// handleForeignNonces stops deposits from the funding account if another program has used its
+// nonces. After an operator has resumed deposits, it skips those nonces as soon as they are final.
 func (it *depositIteration) handleForeignNonces(ctx context.Context) error {
 	account := it.account(it.view)
 	used := it.chain.latest
@@ -50,12 +50,12 @@ func (it *depositIteration) stopAccount(ctx context.Context, account *fsmpb.Acco
 	return nil
 }
 
-// skipForeignNonces advances the account's next nonce past the nonces that another program used. It skips only nonces whose
-// transactions are final and that an operator has confirmed. It then ends the iteration, because the state that the iteration has read
-// is outdated.
+// skipForeignNonces advances the account's next nonce past the nonces that another program used. It
+// skips only nonces whose transactions are final and that an operator has confirmed. It then ends
+// the iteration, because the state that the iteration has read is outdated.
 //
-// AdvanceNonce contains the old and the new next nonce. So if it races with a SignDeposits command, the state machine
-// rejects the command that is logged later.
+// AdvanceNonce contains the old and the new next nonce. So if it races with a SignDeposits command,
+// the state machine rejects the command that is logged later.
 func (it *depositIteration) skipForeignNonces(ctx context.Context, account *fsmpb.Account) error {
 	address := it.cfg.Funding.Address()
 	var used hexutil.Uint64

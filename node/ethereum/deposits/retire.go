@@ -11,16 +11,19 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// retireForeign keeps the cluster from paying for a key that another party has already paid for. It checks the keys whose
-// deposit is planned but not signed, and retires each key that has a final deposit on the chain.
+// retireForeign keeps the cluster from paying for a key that another party has already paid for. It
+// checks the keys whose deposit is planned but not signed, and retires each key that has a final
+// deposit on the chain.
 //
-// A deposit that predates the search for the seed's existing deposits (searchSeed) is treated as if that search had found it:
-// the cluster adopts the key, which means that it keeps the key and pays nothing. In both cases, the pod's request that had
-// reserved the key gets a different key.
+// A deposit that predates the search for the seed's existing deposits (searchSeed) is treated as if
+// that search had found it: the cluster adopts the key, which means that it keeps the key and pays
+// nothing. In both cases, the pod's request that had reserved the key gets a different key.
 func (it *depositIteration) retireForeign(ctx context.Context) error {
 	view := it.session.View()
 	if !it.isSeedSearched(view, it.chain.Genesis) {
-		return nil // Wait for searchSeed, because an unknown deposit may come from an earlier use of this seed.
+		// Wait for searchSeed, because an unknown deposit may come from an earlier use of this
+		// seed.
+		return nil
 	}
 	earlier, err := it.earlierDeposits(ctx, view)
 	if err != nil {
@@ -58,8 +61,9 @@ func (it *depositIteration) retireForeign(ctx context.Context) error {
 func (it *depositIteration) earlierDeposits(ctx context.Context, view *fsm.View) (map[validator.PublicKey]*depositindex.Event, error) {
 	var keys []validator.PublicKey
 	if it.indexed {
-		// Look up the keys only if the index of deposit events is up to date. The caller treats a deposit as old if the
-		// beacon state has it and the index does not. With a lagging index, a recent deposit would look the same.
+		// Look up the keys only if the index of deposit events is up to date. The caller treats a
+		// deposit as old if the beacon state has it and the index does not. With a lagging index, a
+		// recent deposit would look the same.
 		for d := range view.ToSign() {
 			keys = append(keys, validator.PublicKey(d.GetPubkey()))
 		}
@@ -74,8 +78,8 @@ func (it *depositIteration) finalDeposit(ctx context.Context, key validator.Publ
 		return nil, err
 	}
 	for _, at := range events {
-		// Tell findThirdParty to check this key. It may have missed the event, because the key may not have been generated
-		// yet when the event was indexed.
+		// Tell findThirdParty to check this key. It may have missed the event, because the key may
+		// not have been generated yet when the event was indexed.
 		it.thirdParty.recheck(key)
 		if !it.chain.IsFinal(at.BlockNumber) {
 			continue

@@ -35,7 +35,8 @@ func (s seeds) Seed(context.Context) (*validator.Seed, error) {
 	return validator.SeedFromBytes(bytes.Repeat([]byte{s.number}, 64))
 }
 
-// derivedKeys has the public keys of each seed by index. Most tests use one seed, and a restore searches thousands of keys.
+// derivedKeys has the public keys of each seed by index. Most tests use one seed, and a restore
+// searches thousands of keys.
 var derivedKeys sync.Map
 
 func cachedPublicKeys(ctx context.Context, seed *validator.Seed, indexes []uint64) ([][]byte, error) {
@@ -43,7 +44,8 @@ func cachedPublicKeys(ctx context.Context, seed *validator.Seed, indexes []uint6
 	cache := ofSeed.(*sync.Map)
 	pubkeys := make([][]byte, len(indexes))
 	for i, index := range indexes {
-		// Parallel tests search the same indexes at the same time, so one waits for the other's derivation.
+		// Parallel tests search the same indexes at the same time, so one waits for the other's
+		// derivation.
 		once, _ := cache.LoadOrStore(index, sync.OnceValues(func() ([][]byte, error) {
 			return publicKeys(context.WithoutCancel(ctx), seed, []uint64{index})
 		}))

@@ -20,8 +20,9 @@ const (
 	searchPerIteration = 4096
 )
 
-// isSeedSearched reports whether the search for existing deposits of the seed is complete for the configured chain, contract and
-// start block. If genesis is not nil, the search must also have run on the chain with that genesis block.
+// isSeedSearched reports whether the search for existing deposits of the seed is complete for the
+// configured chain, contract and start block. If genesis is not nil, the search must also have run
+// on the chain with that genesis block.
 func (c *Controller) isSeedSearched(view *fsm.View, genesis *chain.Block) bool {
 	s := view.Meta().GetSeedSearch()
 	cfg := c.cfg
@@ -31,9 +32,10 @@ func (c *Controller) isSeedSearched(view *fsm.View, genesis *chain.Block) bool {
 		(genesis == nil || common.BytesToHash(s.GetGenesisHash()) == genesis.Hash)
 }
 
-// searchSeed searches for existing deposits of the seed's keys before any key is used. The seed may have been used before,
-// and validators may be running with its keys. Keys with a deposit are adopted: the cluster takes them over without
-// depositing again. The search needs a complete index. It is repeated if the operator sets an earlier start block.
+// searchSeed searches for existing deposits of the seed's keys before any key is used. The seed may
+// have been used before, and validators may be running with its keys. Keys with a deposit are
+// adopted: the cluster takes them over without depositing again. The search needs a complete index.
+// It is repeated if the operator sets an earlier start block.
 func (it *depositIteration) searchSeed(ctx context.Context) error {
 	view := it.session.View()
 	if it.isSeedSearched(view, it.chain.Genesis) || view.Secret(fsm.SecretSeed) == nil {
@@ -71,7 +73,8 @@ func (it *depositIteration) searchSeed(ctx context.Context) error {
 	return nil
 }
 
-// searchNext searches the next chunk of key indexes from searchPlan, and reports whether the search should continue.
+// searchNext searches the next chunk of key indexes from searchPlan, and reports whether the search
+// should continue.
 func (it *depositIteration) searchNext(ctx context.Context, seed *validator.Seed, holes []indexRange) (more bool, err error) {
 	view := it.session.View()
 	meta := view.Meta()
@@ -89,7 +92,9 @@ func (it *depositIteration) searchNext(ctx context.Context, seed *validator.Seed
 	for i, f := range found {
 		if len(c.GetFound()) > 0 && indexes[i] != s.GetNextIndex() {
 			notFinal = nil
-			break // Do not skip ahead after finding a key: the next call must first search the indexes right after that key.
+			// Do not skip ahead after finding a key: the next call must first search the indexes
+			// right after that key.
+			break
 		}
 		s.NextIndex = indexes[i] + 1
 		if f != nil {
@@ -112,8 +117,8 @@ func (it *depositIteration) searchNext(ctx context.Context, seed *validator.Seed
 	return !s.GetDone(), nil
 }
 
-// findKeys returns one entry per index: the key if it has a final deposit, and nil if it has no deposit. The list ends
-// before the first key whose deposit is not final.
+// findKeys returns one entry per index: the key if it has a final deposit, and nil if it has no
+// deposit. The list ends before the first key whose deposit is not final.
 func (it *depositIteration) findKeys(ctx context.Context, seed *validator.Seed, indexes []uint64) ([]*fsmpb.FoundKey, *pendingDeposit, error) {
 	pubkeys, err := it.cfg.searchedKeys(ctx, seed, indexes)
 	if err != nil {
@@ -143,7 +148,8 @@ func (it *depositIteration) searchProgress(old *fsmpb.SeedSearch) *fsmpb.SeedSea
 		BlockNumber: uint64(it.chain.Head.Number),
 	}
 	if before, known := it.index.Before(); !known || before > 0 {
-		s.StartBlock = cfg.StartBlock // The start block matters only if the index may lack earlier deposits.
+		// The start block matters only if the index may lack earlier deposits.
+		s.StartBlock = cfg.StartBlock
 	}
 	if fsm.SameSearch(s, old) && !old.GetDone() {
 		s.NextIndex = old.GetNextIndex()
@@ -152,7 +158,8 @@ func (it *depositIteration) searchProgress(old *fsmpb.SeedSearch) *fsmpb.SeedSea
 	return s
 }
 
-// adopt records the progress of the search in the state, together with the keys that were found to have a deposit.
+// adopt records the progress of the search in the state, together with the keys that were found to
+// have a deposit.
 func (it *depositIteration) adopt(ctx context.Context, c *fsmpb.AdoptKeys) error {
 	_, err := it.session.Propose(ctx, fsmpb.NewCommand(c))
 	if err != nil {
@@ -176,8 +183,8 @@ func (it *depositIteration) logAdopted(found []*fsmpb.FoundKey) {
 	}
 }
 
-// startIndexRanges returns the key indexes to search for existing deposits: a range of wideGap indexes from each start index that
-// the operator has named (Config.StartIndexes).
+// startIndexRanges returns the key indexes to search for existing deposits: a range of wideGap
+// indexes from each start index that the operator has named (Config.StartIndexes).
 func startIndexRanges(starts []uint64) []indexRange {
 	var ranges []indexRange
 	for _, start := range starts {
@@ -186,8 +193,9 @@ func startIndexRanges(starts []uint64) []indexRange {
 	return ranges
 }
 
-// searchStartIndexes searches for existing deposits, starting at each key index in Config.StartIndexes. It does so once per
-// process. New deposits do not wait for this search, because each key is checked before its deposit is signed.
+// searchStartIndexes searches for existing deposits, starting at each key index in
+// Config.StartIndexes. It does so once per process. New deposits do not wait for this search,
+// because each key is checked before its deposit is signed.
 func (it *depositIteration) searchStartIndexes(ctx context.Context) error {
 	view := it.session.View()
 	if len(it.startRanges) == 0 || !it.indexed || !it.isSeedSearched(view, it.chain.Genesis) || !canAdoptMore(view) {
@@ -241,7 +249,8 @@ func canAdoptMore(view *fsm.View) bool {
 	return view.Accepts(fsmpb.NewCommand(&fsmpb.AdoptMoreKeys{})) == nil
 }
 
-// adoptMore records keys that have an existing deposit but that searchSeed did not find. The keys must be ordered by index.
+// adoptMore records keys that have an existing deposit but that searchSeed did not find. The keys
+// must be ordered by index.
 func (it *depositIteration) adoptMore(ctx context.Context, found []*fsmpb.FoundKey) error {
 	for chunk := range slices.Chunk(found, searchChunk) {
 		_, err := it.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.AdoptMoreKeys{Found: chunk}))

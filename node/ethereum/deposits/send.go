@@ -72,7 +72,8 @@ func (it *depositIteration) send(ctx context.Context) error {
 	return it.observe(ctx, found)
 }
 
-// outgoingTransactions returns the newest attempt of every pending transaction, except those in skipSend.
+// outgoingTransactions returns the newest attempt of every pending transaction, except those in
+// skipSend.
 func (it *depositIteration) outgoingTransactions() []outgoing {
 	var out []outgoing
 	for _, d := range pendingTransactions(it.session.View()) {

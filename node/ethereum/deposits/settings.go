@@ -11,9 +11,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// DepositSettings returns the settings that must be equal on all members: network, contract, fork version, amount and
-// withdrawal. The text is empty for a member that cannot pay. Members of different versions compare it, so its format must
-// never change.
+// DepositSettings returns the settings that must be equal on all members: network, contract, fork
+// version, amount and withdrawal. The text is empty for a member that cannot pay. Members of
+// different versions compare it, so its format must never change.
 func (c Config) DepositSettings() string {
 	if !c.Pays() {
 		return ""
@@ -38,14 +38,16 @@ func (it *depositIteration) checkSettings(view *fsm.View) *waiting.Reason {
 		return w
 	}
 	if !it.isSeedSearched(view, it.chain.Genesis) {
-		// The search for existing deposits of the seed's keys is not finished. searchSeed reports that wait itself.
+		// The search for existing deposits of the seed's keys is not finished. searchSeed reports
+		// that wait itself.
 		return nil
 	}
 	return it.checkEarlierDeposits()
 }
 
-// compareSettings returns a reason to wait if another member's deposit settings differ from the leader's. Only an operator
-// can know which settings are right. Members without settings are ignored, because they make no deposits.
+// compareSettings returns a reason to wait if another member's deposit settings differ from the
+// leader's. Only an operator can know which settings are right. Members without settings are
+// ignored, because they make no deposits.
 func (it *depositIteration) compareSettings(view *fsm.View) *waiting.Reason {
 	ours := it.cfg.DepositSettings()
 	self := view.Meta().GetSessionNode()
@@ -75,9 +77,10 @@ func settingsDifference(a, b string) (onlyA, onlyB string) {
 	return subtract(a, b), subtract(b, a)
 }
 
-// checkEarlierDeposits holds back new deposits if the contract received any before --deposit-start-block. The deposit index
-// does not cover those earlier deposits. If one of them was for a key of our seed, the cluster would pay for that key again,
-// and only an operator can rule that out. While the index is incomplete, the function returns nil, because nothing is signed
+// checkEarlierDeposits holds back new deposits if the contract received any before
+// --deposit-start-block. The deposit index does not cover those earlier deposits. If one of them
+// was for a key of our seed, the cluster would pay for that key again, and only an operator can
+// rule that out. While the index is incomplete, the function returns nil, because nothing is signed
 // then anyway.
 func (it *depositIteration) checkEarlierDeposits() *waiting.Reason {
 	cfg := it.cfg

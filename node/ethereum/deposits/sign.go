@@ -91,7 +91,8 @@ func (it *depositIteration) sign(ctx context.Context) error {
 		Deposits: signed,
 	}))
 	if errors.Is(err, fsm.Refused(fsm.NotPlanned)) {
-		return nil // A request was withdrawn in the meantime. The next iteration chooses the keys again.
+		// A request was withdrawn in the meantime. The next iteration chooses the keys again.
+		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("log %d signed deposits: %w", len(signed), err)

@@ -14,12 +14,14 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// plannedForMS is how long a stake change may wait for its signature, in milliseconds of cluster time. After that, the
-// checks of the validator would be outdated, and the operator would no longer expect the payment.
+// plannedForMS is how long a stake change may wait for its signature, in milliseconds of cluster
+// time. After that, the checks of the validator would be outdated, and the operator would no longer
+// expect the payment.
 const plannedForMS = 10 * 60 * 1000
 
-// maxRequestsInFlight limits the withdrawals, exits and consolidations that are signed but not included. Each one raises its
-// contract's fee by up to 6%, so twelve would outgrow the double fee that a request offers, and the next would revert.
+// maxRequestsInFlight limits the withdrawals, exits and consolidations that are signed but not
+// included. Each one raises its contract's fee by up to 6%, so twelve would outgrow the double fee
+// that a request offers, and the next would revert.
 const maxRequestsInFlight = 8
 
 // StakePlanner returns a planner for the funding account, nil without an execution client.
@@ -56,8 +58,9 @@ func (it *depositIteration) expireChanges(ctx context.Context) error {
 	return nil
 }
 
-// signChanges signs planned stake changes and commits them to the Raft log. It does not send them. A change that cannot be
-// paid now fails instead of waiting, because an operator is waiting for the result and can repeat the change.
+// signChanges signs planned stake changes and commits them to the Raft log. It does not send them.
+// A change that cannot be paid now fails instead of waiting, because an operator is waiting for the
+// result and can repeat the change.
 func (it *depositIteration) signChanges(ctx context.Context) error {
 	view := it.session.View()
 	planned := changesIn(view, fsmpb.StakeChange_STATE_PLANNED)
@@ -114,7 +117,8 @@ func signedChange(s *fsmpb.StakeChange, a *fsmpb.Attempt) *fsmpb.Command {
 	return fsmpb.NewCommand(&fsmpb.SignStakeChange{Id: s.GetId(), Attempt: a})
 }
 
-// attemptChange checks the limits and the balance, simulates the transaction, and signs it with the account's next nonce.
+// attemptChange checks the limits and the balance, simulates the transaction, and signs it with the
+// account's next nonce.
 func (it *depositIteration) attemptChange(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb.Attempt, error) {
 	view := it.session.View()
 	if err := it.checkChange(view, s); err != nil {
@@ -148,13 +152,15 @@ func (it *depositIteration) attemptChange(ctx context.Context, s *fsmpb.StakeCha
 	return it.signTransaction(ctx, pay, it.account(view).GetNextNonce(), fees)
 }
 
-// checkChange checks a stake change against this leader's settings. The settings that limit deposits also limit top-ups.
+// checkChange checks a stake change against this leader's settings. The settings that limit
+// deposits also limit top-ups.
 func (it *depositIteration) checkChange(view *fsm.View, s *fsmpb.StakeChange) error {
 	if !it.isOwnTransaction(s) {
 		return fmt.Errorf("it was planned for funding account 0x%x on chain %d, which the leader does not use", s.GetAccount(), s.GetChainId())
 	}
-	// Check the validator that receives the stake. In a consolidation, that is the target validator. The withdrawal
-	// credentials stored in s can be used for the target too, because source and target have the same owner.
+	// Check the validator that receives the stake. In a consolidation, that is the target
+	// validator. The withdrawal credentials stored in s can be used for the target too, because
+	// source and target have the same owner.
 	credentials := validator.Credentials(s.GetCredentials())
 	if _, err := it.StakePlanner().CheckReceiver(view, s.GetOperation(), credentials); err != nil {
 		return err

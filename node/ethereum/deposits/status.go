@@ -10,15 +10,16 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// detailInterval is the minimum time between status updates in which only details have changed. The amounts and block
-// numbers in the status text change all the time.
+// detailInterval is the minimum time between status updates in which only details have changed. The
+// amounts and block numbers in the status text change all the time.
 const detailInterval = 30 * time.Second
 
-// reportStatus updates the deposit status in the replicated state if it has changed. The status shows the funding account's funds,
-// and the most important reason why deposits are waiting.
+// reportStatus updates the deposit status in the replicated state if it has changed. The status
+// shows the funding account's funds, and the most important reason why deposits are waiting.
 func (it *depositIteration) reportStatus(ctx context.Context) error {
 	if w := it.stoppedReason(it.session.View()); w != nil {
-		// Deposits stay stopped until an operator resumes them, so this reason takes priority over all others.
+		// Deposits stay stopped until an operator resumes them, so this reason takes priority over
+		// all others.
 		it.reasons = append([]*waiting.Reason{w}, it.reasons...)
 	}
 	var now waiting.Reason

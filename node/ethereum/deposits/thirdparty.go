@@ -24,7 +24,8 @@ const (
 	scanPerIteration = 20_000
 	// maxThirdPartyDeposits limits how many third-party deposits are kept in memory.
 	maxThirdPartyDeposits = 10_000
-	// updatePerIteration is how many third-party deposits are checked with the execution client in one iteration.
+	// updatePerIteration is how many third-party deposits are checked with the execution client in
+	// one iteration.
 	updatePerIteration = 64
 )
 
@@ -32,9 +33,13 @@ const (
 type thirdPartyDeposit struct {
 	depositindex.Place
 
-	key           validator.PublicKey
-	checked       bool // checked is set once the signature was checked. Until then, the field signedWithKey has no meaning.
-	signedWithKey bool // signedWithKey is set if the deposit was signed with the validator's secret key. A top-up needs no such signature.
+	key validator.PublicKey
+	// checked is set once the signature was checked. Until then, the field signedWithKey has no
+	// meaning.
+	checked bool
+	// signedWithKey is set if the deposit was signed with the validator's secret key. A top-up
+	// needs no such signature.
+	signedWithKey bool
 	final         bool
 }
 
@@ -43,8 +48,9 @@ type thirdPartyDeposit struct {
 type thirdPartySearch struct {
 	next       []byte // next is the public key at which the scan of all keys continues.
 	scannedAll bool
-	toRecheck  map[validator.PublicKey]bool // toRecheck has the keys to look up again because they have new events.
-	found      map[depositindex.Event]*thirdPartyDeposit
+	// toRecheck has the keys to look up again because they have new events.
+	toRecheck map[validator.PublicKey]bool
+	found     map[depositindex.Event]*thirdPartyDeposit
 }
 
 // recheck adds a key to look up in this iteration.
@@ -55,8 +61,8 @@ func (s *thirdPartySearch) recheck(key validator.PublicKey) {
 	s.toRecheck[key] = true
 }
 
-// addIndexed schedules a lookup of the keys that have new events. overflow means that there were too many such keys to list,
-// so the scan of all keys starts over.
+// addIndexed schedules a lookup of the keys that have new events. overflow means that there were
+// too many such keys to list, so the scan of all keys starts over.
 func (s *thirdPartySearch) addIndexed(added []validator.PublicKey, overflow bool) {
 	if overflow {
 		s.next = nil
@@ -67,18 +73,18 @@ func (s *thirdPartySearch) addIndexed(added []validator.PublicKey, overflow bool
 	}
 }
 
-// findThirdParty searches for third-party deposits for the cluster's keys, which can reveal that another party uses the same
-// seed. It checks keys in every state. It skips imported keys and keys that an external party pays for, because their owners
-// may add to the stake.
+// findThirdParty searches for third-party deposits for the cluster's keys, which can reveal that
+// another party uses the same seed. It checks keys in every state. It skips imported keys and keys
+// that an external party pays for, because their owners may add to the stake.
 func (it *depositIteration) findThirdParty(ctx context.Context) error {
 	s := &it.thirdParty
 	added, overflow := it.index.Drain()
-	// Read the state after the events. That way, if an event comes from one of this cluster's own deposits, the state already
-	// has that deposit.
+	// Read the state after the events. That way, if an event comes from one of this cluster's own
+	// deposits, the state already has that deposit.
 	view := it.session.View()
 	if !it.isSeedSearched(view, it.chain.Genesis) {
-		// Discard the findings until searchSeed has adopted the deposits from any earlier use of this seed. Before that, those
-		// deposits would be mistaken for third-party deposits.
+		// Discard the findings until searchSeed has adopted the deposits from any earlier use of
+		// this seed. Before that, those deposits would be mistaken for third-party deposits.
 		it.thirdParty = thirdPartySearch{}
 		return nil
 	}
@@ -117,7 +123,8 @@ func (it *depositIteration) scanKeys(view *fsm.View, limit int) error {
 	return nil
 }
 
-// findDeposits looks up a key's events in the index, and remembers those that are third-party deposits.
+// findDeposits looks up a key's events in the index, and remembers those that are third-party
+// deposits.
 func (it *depositIteration) findDeposits(view *fsm.View, k *fsmpb.Key) error {
 	if k == nil || k.GetImported() || fsm.IsOfferedIndex(k) {
 		return nil
@@ -139,14 +146,15 @@ func (it *depositIteration) findDeposits(view *fsm.View, k *fsmpb.Key) error {
 	return nil
 }
 
-// paidByUs reports whether the cluster can account for a deposit event. That is the case if the event comes from the
-// cluster's own deposit or top-up for the key, or if it is the existing deposit with which the key was adopted.
+// paidByUs reports whether the cluster can account for a deposit event. That is the case if the
+// event comes from the cluster's own deposit or top-up for the key, or if it is the existing
+// deposit with which the key was adopted.
 func paidByUs(view *fsm.View, k *fsmpb.Key, at depositindex.Place) bool {
 	adopted := k.GetAdopted()
 	lacksHash := common.BytesToHash(adopted.GetTxHash()) == common.Hash{}
 	if lacksHash && at.BlockNumber <= adopted.GetBlockNumber() {
-		// The key's existing deposit was found in the beacon state, which has no transaction hashes. So every event up to the
-		// recorded block counts as that deposit.
+		// The key's existing deposit was found in the beacon state, which has no transaction
+		// hashes. So every event up to the recorded block counts as that deposit.
 		return true
 	}
 	tx := at.TxHash
@@ -154,8 +162,8 @@ func paidByUs(view *fsm.View, k *fsmpb.Key, at depositindex.Place) bool {
 		view.IsStakeChange(k.GetPubkey(), tx[:])
 }
 
-// updateThirdPartyDeposits reviews the third-party deposits that were found. It drops those that a reorg has removed, and checks and
-// logs the new ones.
+// updateThirdPartyDeposits reviews the third-party deposits that were found. It drops those that a
+// reorg has removed, and checks and logs the new ones.
 func (it *depositIteration) updateThirdPartyDeposits(ctx context.Context, view *fsm.View) error {
 	var unchecked []*thirdPartyDeposit
 	asked := 0
@@ -184,8 +192,8 @@ func (it *depositIteration) updateThirdPartyDeposits(ctx context.Context, view *
 	return it.checkSignatures(ctx, unchecked)
 }
 
-// checkSignatures determines whether each third-party deposit was signed with the validator's secret key. It reads the
-// events from the execution client, because the index has no signatures.
+// checkSignatures determines whether each third-party deposit was signed with the validator's
+// secret key. It reads the events from the execution client, because the index has no signatures.
 func (it *depositIteration) checkSignatures(ctx context.Context, unchecked []*thirdPartyDeposit) error {
 	logs := make([]chain.Logs, len(unchecked))
 	calls := make([]rpc.BatchElem, len(unchecked))
@@ -200,8 +208,9 @@ func (it *depositIteration) checkSignatures(ctx context.Context, unchecked []*th
 			continue // A reorg may have replaced the deposit's block.
 		}
 		f.signedWithKey = slices.ContainsFunc(logs[i], it.signedDeposit(f))
-		// Retire the key if the third party front-ran the cluster's own deposit, although that deposit is already final.
-		// Earlier Keysteward versions marked a front-run deposit as final without retiring its key.
+		// Retire the key if the third party front-ran the cluster's own deposit, although that
+		// deposit is already final. Earlier Keysteward versions marked a front-run deposit as final
+		// without retiring its key.
 		d := it.session.View().Deposit(f.key[:])
 		if f.signedWithKey && d.GetState() == fsmpb.DepositState_DEPOSIT_STATE_FINAL {
 			if err := it.retireFrontRun(ctx, d); err != nil {
@@ -215,8 +224,8 @@ func (it *depositIteration) checkSignatures(ctx context.Context, unchecked []*th
 	return nil
 }
 
-// signedDeposit returns a predicate for logs. A log matches if it has the transaction and public key of the third-party
-// deposit f, and its deposit signature is valid.
+// signedDeposit returns a predicate for logs. A log matches if it has the transaction and public
+// key of the third-party deposit f, and its deposit signature is valid.
 func (it *depositIteration) signedDeposit(f *thirdPartyDeposit) func(*types.Log) bool {
 	return func(log *types.Log) bool {
 		if log.TxHash != f.TxHash {
@@ -244,10 +253,10 @@ func (f *thirdPartyDeposit) explanation() string {
 		"(keysteward deposits verify lists all deposits)"
 }
 
-// checkSeedUse holds back new deposits while another party appears to be depositing with the same seed. The evidence is a
-// third-party deposit that was signed with the secret of one of the cluster's keys. checkSeedUse returns a reason to wait
-// until that deposit is final. Waiting longer would not help: by then the key is either retired, or has received the cluster's
-// deposit too.
+// checkSeedUse holds back new deposits while another party appears to be depositing with the same
+// seed. The evidence is a third-party deposit that was signed with the secret of one of the
+// cluster's keys. checkSeedUse returns a reason to wait until that deposit is final. Waiting longer
+// would not help: by then the key is either retired, or has received the cluster's deposit too.
 func (it *depositIteration) checkSeedUse() *waiting.Reason {
 	for _, f := range it.thirdPartyDeposits() {
 		if f.signedWithKey && !f.final {
@@ -259,7 +268,8 @@ func (it *depositIteration) checkSeedUse() *waiting.Reason {
 	return nil
 }
 
-// thirdPartyDeposits returns the third-party deposits whose signatures have been checked, oldest first.
+// thirdPartyDeposits returns the third-party deposits whose signatures have been checked, oldest
+// first.
 func (it *depositIteration) thirdPartyDeposits() []*thirdPartyDeposit {
 	var list []*thirdPartyDeposit
 	for _, f := range it.thirdParty.found {
@@ -273,9 +283,9 @@ func (it *depositIteration) thirdPartyDeposits() []*thirdPartyDeposit {
 	return list
 }
 
-// reportThirdParty shows the third-party deposits to operators, in the metrics and as reasons in the deposit status. Any other
-// reason takes precedence, because deposits for unaffected keys continue. Third-party deposits for retired keys appear only in
-// the metrics.
+// reportThirdParty shows the third-party deposits to operators, in the metrics and as reasons in
+// the deposit status. Any other reason takes precedence, because deposits for unaffected keys
+// continue. Third-party deposits for retired keys appear only in the metrics.
 func (it *depositIteration) reportThirdParty() {
 	view := it.session.View()
 	all := map[waiting.Code]map[validator.PublicKey]bool{waiting.PaidByOthers: {}, waiting.SeedUsedElsewhere: {}}

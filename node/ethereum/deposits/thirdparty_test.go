@@ -171,7 +171,8 @@ func TestThirdPartyDepositsThatAreNotReported(t *testing.T) {
 	t.Run("imported", func(t *testing.T) {
 		t.Parallel()
 		s := newScene(t, chaintest.NewChain(t), 1)
-		secret, err := validator.SecretKeyFromBytes(bytes.Repeat([]byte{0x2a}, 32)) // not derived from the seed
+		// not derived from the seed
+		secret, err := validator.SecretKeyFromBytes(bytes.Repeat([]byte{0x2a}, 32))
 		require.NoError(t, err)
 		key := secret.PublicKey()
 		s.Propose(fsmpb.NewCommand(&fsmpb.ImportKeys{

@@ -10,8 +10,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/stake"
 )
 
-// transaction is a signed *fsmpb.Deposit or *fsmpb.StakeChange. Both kinds share the nonces and the balance of the funding
-// account, and are sent and replaced in the same way.
+// transaction is a signed *fsmpb.Deposit or *fsmpb.StakeChange. Both kinds share the nonces and the
+// balance of the funding account, and are sent and replaced in the same way.
 type transaction interface {
 	GetChainId() uint64
 	GetAccount() []byte

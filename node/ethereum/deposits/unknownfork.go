@@ -9,7 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// stopAtUnknownFork stops the funding account once for each fork that the chain runs and this version does not know.
+// stopAtUnknownFork stops the funding account once for each fork that the chain runs and this
+// version does not know.
 func (it *depositIteration) stopAtUnknownFork(ctx context.Context) error {
 	view := it.session.View()
 	if view.Meta().GetFeatureLevel() < fsm.RevocationLevel {
@@ -42,8 +43,8 @@ func (it *depositIteration) unconfirmedForks(view *fsm.View) (forks []string) {
 	return forks
 }
 
-// checkForks returns a reason to wait while an unknown fork may run that no operator has heard of. A custom network does not
-// wait for a beacon node that is down, because its deposits need none.
+// checkForks returns a reason to wait while an unknown fork may run that no operator has heard of.
+// A custom network does not wait for a beacon node that is down, because its deposits need none.
 func (it *depositIteration) checkForks(view *fsm.View) *waiting.Reason {
 	if it.cfg.CheckForks == nil {
 		return nil

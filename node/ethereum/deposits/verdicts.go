@@ -15,12 +15,13 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 )
 
-// queueTailSlot is the storage slot of the queue's tail in the withdrawal and consolidation contracts (EIP-7002, EIP-7251).
-// Its value is zero while the queue is empty.
+// queueTailSlot is the storage slot of the queue's tail in the withdrawal and consolidation
+// contracts (EIP-7002, EIP-7251). Its value is zero while the queue is empty.
 const queueTailSlot = "0x3"
 
-// recordVerdicts records what the beacon chain did with finalized withdrawal, exit and consolidation requests. It asks the
-// beacon node once per final block. If the beacon node fails, deposits continue.
+// recordVerdicts records what the beacon chain did with finalized withdrawal, exit and
+// consolidation requests. It asks the beacon node once per final block. If the beacon node fails,
+// deposits continue.
 func (it *depositIteration) recordVerdicts(ctx context.Context) error {
 	awaited := slices.Collect(it.session.View().AwaitedStakeChanges())
 	if len(awaited) == 0 || !it.chain.HasFinal || it.chain.Final == it.verdictsAt {
@@ -52,7 +53,8 @@ func (it *depositIteration) verdictOf(ctx context.Context, s *fsmpb.StakeChange)
 		return beacon.Verdict{Kind: fsmpb.Verdict_VERDICT_UNKNOWN, Reason: "the leader has no beacon node (--beacon-api) for its chain"}, nil
 	}
 	if !it.chain.IsFinal(s.GetBlockNumber()) {
-		// The change was recorded as final while another execution client was in use. The current client has not caught up yet.
+		// The change was recorded as final while another execution client was in use. The current
+		// client has not caught up yet.
 		return beacon.Verdict{Kind: fsmpb.Verdict_VERDICT_AWAITED}, nil
 	}
 	var included, final *chain.Block

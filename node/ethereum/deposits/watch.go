@@ -21,7 +21,8 @@ const observationChunk = 1000
 type txStatus struct {
 	deposit  *fsmpb.Deposit
 	included *chain.Receipt // included is the receipt of the included transaction, or nil.
-	known    *fsmpb.Attempt // known is the newest transaction that the execution client has, or nil.
+	// known is the newest transaction that the execution client has, or nil.
+	known *fsmpb.Attempt
 }
 
 // watch compares all open deposits with the chain and records changes.
@@ -64,8 +65,8 @@ func (it *depositIteration) observe(ctx context.Context, found []*fsmpb.Observat
 	return nil
 }
 
-// logObserved logs when a deposit is included and when it is final. An inclusion that is repeated after a reorg is not
-// logged again.
+// logObserved logs when a deposit is included and when it is final. An inclusion that is repeated
+// after a reorg is not logged again.
 func (it *depositIteration) logObserved(observations []*fsmpb.Observation) {
 	for _, o := range observations {
 		pubkey := validator.PublicKey(o.GetPubkey())
@@ -126,9 +127,10 @@ func (it *depositIteration) readTxStatuses(ctx context.Context) ([]txStatus, err
 	return statuses, nil
 }
 
-// assess decides what follows from the status of a deposit's transactions. Each of its three results may be nil. The
-// observation is progress that can be recorded at once. The claim is a suspected outcome (final or lost), which is recorded
-// only after a finalized block confirms it. The reason says why deposits have to wait.
+// assess decides what follows from the status of a deposit's transactions. Each of its three
+// results may be nil. The observation is progress that can be recorded at once. The claim is a
+// suspected outcome (final or lost), which is recorded only after a finalized block confirms it.
+// The reason says why deposits have to wait.
 func (it *depositIteration) assess(s txStatus) (*fsmpb.Observation, *claim, *waiting.Reason) {
 	if s.deposit.GetState() == fsmpb.DepositState_DEPOSIT_STATE_MINED {
 		return it.assessIncluded(s)

@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// watchChanges records the outcome of each stake change once that outcome is final. Until then the change stays pending, so
-// its transaction is sent again after a reorg.
+// watchChanges records the outcome of each stake change once that outcome is final. Until then the
+// change stays pending, so its transaction is sent again after a reorg.
 func (it *depositIteration) watchChanges(ctx context.Context) error {
 	for _, s := range changesIn(it.view, fsmpb.StakeChange_STATE_PENDING) {
 		if !it.isForThisChain(s) {
@@ -36,8 +36,9 @@ func (it *depositIteration) watchChanges(ctx context.Context) error {
 	return nil
 }
 
-// outcomeOf returns the outcome of a stake change, such as a top-up or a withdrawal, or nil if the outcome is not final yet.
-// It is called once the chain has included some transaction with the change's nonce.
+// outcomeOf returns the outcome of a stake change, such as a top-up or a withdrawal, or nil if the
+// outcome is not final yet. It is called once the chain has included some transaction with the
+// change's nonce.
 func (it *depositIteration) outcomeOf(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb.FinishStakeChange, error) {
 	receipts := make([]*chain.Receipt, len(s.GetAttempts()))
 	calls := make([]rpc.BatchElem, len(receipts))
@@ -76,9 +77,9 @@ func (it *depositIteration) includedOutcome(ctx context.Context, r *chain.Receip
 	return outcome, nil
 }
 
-// unknownOutcome handles a stake change whose nonce is used although none of its transactions has a receipt. The change may
-// still have been executed: the client may lack the receipt, or a restore may have lost the record of a replacement
-// transaction.
+// unknownOutcome handles a stake change whose nonce is used although none of its transactions has a
+// receipt. The change may still have been executed: the client may lack the receipt, or a restore
+// may have lost the record of a replacement transaction.
 func (it *depositIteration) unknownOutcome(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb.FinishStakeChange, error) {
 	account := common.Address(s.GetAccount())
 	nonce := s.GetAttempts()[0].GetNonce()

@@ -12,7 +12,8 @@ type WithdrawalKind int
 
 // These are the kinds of withdrawal credentials.
 const (
-	// BLS is a BLS withdrawal key, derived from the same seed and index as the validator's key (0x00).
+	// BLS is a BLS withdrawal key, derived from the same seed and index as the validator's key
+	// (0x00).
 	BLS WithdrawalKind = iota + 1
 	// Address is an execution address (0x01).
 	Address
@@ -44,7 +45,8 @@ func (w Withdrawal) check() error {
 	}
 }
 
-// example returns credentials of this kind. For BLS they are only a placeholder, because real ones differ for each key.
+// example returns credentials of this kind. For BLS they are only a placeholder, because real ones
+// differ for each key.
 func (w Withdrawal) example() validator.Credentials {
 	switch w.Kind {
 	case Address:

@@ -24,7 +24,8 @@ const (
 	// cutOffAfter is the age at which the log shows that this node is cut off. A leader writes an
 	// entry every 5 seconds.
 	cutOffAfter = 12 * time.Second
-	// lateVotesDivisor is the part of an epoch during which the votes of the previous one are awaited.
+	// lateVotesDivisor is the part of an epoch during which the votes of the previous one are
+	// awaited.
 	lateVotesDivisor = 4
 )
 

@@ -60,13 +60,15 @@ type Ledger struct {
 	logTime time.Time
 	// current is the epoch of logTime. All rings hold it and the epochs before it.
 	current int64
-	// completeEpochs has the epochs of which every entry was read. None before completeFrom can become so.
+	// completeEpochs has the epochs of which every entry was read. None before completeFrom can
+	// become so.
 	completeEpochs Set
 	completeFrom   int64
 	// keys is indexed by the keys' ordinals.
 	keys []keyRecord
 	rows map[Holder]*row
-	// nextEpochSignatures has the signatures for the epoch after current, for which the rings have no room yet.
+	// nextEpochSignatures has the signatures for the epoch after current, for which the rings have
+	// no room yet.
 	nextEpochSignatures []signature
 }
 

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// queueBytes limits the entries that wait. Each also keeps an old state in memory, and so counts
-	// entryBytes more than its length.
+	// queueBytes limits the entries that wait. Each also keeps an old state in memory, and so
+	// counts entryBytes more than its length.
 	queueBytes = 8 << 20
 	entryBytes = 512
 	// readEvery lets entries gather, so that applying one wakes no goroutine.

@@ -17,7 +17,8 @@ import (
 	"github.com/keysteward/keysteward/node/outside"
 )
 
-// External returns these errors. Failures of the signer are temporary, and a later call tries again.
+// External returns these errors. Failures of the signer are temporary, and a later call tries
+// again.
 var (
 	// ErrConfig means that the endpoint or the address is invalid.
 	ErrConfig = errors.New("invalid external signer configuration")
@@ -28,23 +29,25 @@ var (
 )
 
 const (
-	// signerTimeout is the timeout for one signature, which a person may have to approve. clef's own limit over HTTP is 30
-	// seconds.
+	// signerTimeout is the timeout for one signature, which a person may have to approve. clef's
+	// own limit over HTTP is 30 seconds.
 	signerTimeout = 25 * time.Second
-	// refusalPause is how long to wait after the signer has refused before asking it again. Without the pause, a person who
-	// approves the requests would be asked over and over.
+	// refusalPause is how long to wait after the signer has refused before asking it again. Without
+	// the pause, a person who approves the requests would be asked over and over.
 	refusalPause = 30 * time.Second
 	// codeTimedOut is the error code of go-ethereum's servers for a timeout.
 	codeTimedOut = -32002
 )
 
-// External is a Signer that delegates to another program: clef, or any program that implements eth_signTransaction. It
-// verifies that the result is the requested transaction, signed by the account. It sends one request at a time, so that
-// requests do not pile up while a person has to approve them. It prints as "[redacted]".
+// External is a Signer that delegates to another program: clef, or any program that implements
+// eth_signTransaction. It verifies that the result is the requested transaction, signed by the
+// account. It sends one request at a time, so that requests do not pile up while a person has to
+// approve them. It prints as "[redacted]".
 type External struct {
 	validator.Redacted
-	endpoint     string           // endpoint can contain a password.
-	name         string           // name is the endpoint without user, path and query, for use in errors.
+	endpoint string // endpoint can contain a password.
+	// name is the endpoint without user, path and query, for use in errors.
+	name         string
 	service      *outside.Service // service is nil for a socket.
 	address      common.Address
 	timeout      time.Duration
@@ -53,10 +56,11 @@ type External struct {
 	slot   chan struct{} // slot is a semaphore that allows one request at a time.
 	isClef bool          // Only the request in progress uses isClef.
 
-	mu           sync.Mutex
-	timedOut     *signRequest // timedOut is a request that has timed out but is still running.
-	refusal      error
-	refusedUntil time.Time // refusedUntil is when the cached refusal expires. Until then the signer is not asked again.
+	mu       sync.Mutex
+	timedOut *signRequest // timedOut is a request that has timed out but is still running.
+	refusal  error
+	// refusedUntil is when the cached refusal expires. Until then the signer is not asked again.
+	refusedUntil time.Time
 }
 
 // signRequest is a request to sign a transaction.
@@ -66,9 +70,9 @@ type signRequest struct {
 	err    error
 }
 
-// FromExternal returns a Signer for the account at address. The endpoint is an http or https URL, which can contain a
-// password, or the absolute path of an IPC socket. No connection is made before the first signature. Errors wrap ErrConfig
-// and do not contain the endpoint.
+// FromExternal returns a Signer for the account at address. The endpoint is an http or https URL,
+// which can contain a password, or the absolute path of an IPC socket. No connection is made before
+// the first signature. Errors wrap ErrConfig and do not contain the endpoint.
 func FromExternal(endpoint string, address [20]byte) (*External, error) {
 	name := endpoint
 	var service *outside.Service
@@ -126,10 +130,10 @@ var errStillOpen = errors.New("an earlier request is still open")
 
 // startRequest waits until the previous request has ended, and then starts a new one.
 //
-// A person may still be looking at a request that has timed out. So each request runs in a goroutine,
-// at most one at a time, until the signer responds or the connection fails. A late response is
-// dropped. That is safe, because a transaction is sent only after it has been committed to the Raft
-// log.
+// A person may still be looking at a request that has timed out. So each request runs in a
+// goroutine, at most one at a time, until the signer responds or the connection fails. A late
+// response is dropped. That is safe, because a transaction is sent only after it has been committed
+// to the Raft log.
 func (f *External) startRequest(ctx context.Context, tx *types.Transaction, chainID *big.Int) (*signRequest, error) {
 	if err := f.blockingError(); err != nil {
 		return nil, err
@@ -167,8 +171,9 @@ func (f *External) blockingError() error {
 	return nil
 }
 
-// redactError converts err into an error that does not reveal the credentials in the endpoint's URL. It quotes and shortens the
-// signer's message, because that message goes into the log and the replicated state.
+// redactError converts err into an error that does not reveal the credentials in the endpoint's
+// URL. It quotes and shortens the signer's message, because that message goes into the log and the
+// replicated state.
 func (f *External) redactError(ctx context.Context, err error) error {
 	var answer rpc.Error
 	switch {

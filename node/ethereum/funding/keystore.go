@@ -48,8 +48,9 @@ var plainKey = regexp.MustCompile(`^\s*["']?(0[xX])?[0-9a-fA-F]{64}["']?\s*$`)
 var errPlainKey = errors.New("an unencrypted key in hexadecimal: save its 64 digits without 0x as KEYFILE, run " +
 	"geth account import --keystore FOLDER --password PASSWORDFILE KEYFILE, and give the new file in FOLDER together with PASSWORDFILE")
 
-// FromKeystore decrypts keyFile with the password in passwordFile. A final newline is not part of the password, and the file
-// can have any encoding that package textfile reads. Errors never contain the password.
+// FromKeystore decrypts keyFile with the password in passwordFile. A final newline is not part of
+// the password, and the file can have any encoding that package textfile reads. Errors never
+// contain the password.
 func FromKeystore(keyFile, passwordFile string) (*Keystore, error) {
 	encrypted, err := textfile.ReadDocument(keyFile)
 	if err != nil && plainKey.MatchString(keyFile) {
@@ -77,9 +78,9 @@ func FromKeystore(keyFile, passwordFile string) (*Keystore, error) {
 	return &Keystore{address: key.Address, key: validator.Hide(key.PrivateKey)}, nil
 }
 
-// decryptWithFile decrypts a keystore with the contents of a password file. It first tries the bytes as they are, without
-// the final newline, and then other spellings of the same text (see textfile.Spellings). That is necessary because Web3
-// Secret Storage does not normalize passwords.
+// decryptWithFile decrypts a keystore with the contents of a password file. It first tries the
+// bytes as they are, without the final newline, and then other spellings of the same text (see
+// textfile.Spellings). That is necessary because Web3 Secret Storage does not normalize passwords.
 func decryptWithFile(encrypted, raw []byte) (*keystore.Key, error) {
 	line := bytes.TrimSuffix(bytes.TrimSuffix(raw, []byte("\n")), []byte("\r"))
 	key, err := decrypt(encrypted, line)
@@ -100,8 +101,8 @@ func decryptWithFile(encrypted, raw []byte) (*keystore.Key, error) {
 
 var errFormat = errors.New("expected an account in Web3 Secret Storage version 3, as geth account new writes it")
 
-// decrypt decrypts a keystore. It replaces go-ethereum's errors, because they quote the file. It also recovers from
-// go-ethereum's panics on missing parameters.
+// decrypt decrypts a keystore. It replaces go-ethereum's errors, because they quote the file. It
+// also recovers from go-ethereum's panics on missing parameters.
 func decrypt(encrypted, password []byte) (key *keystore.Key, err error) {
 	if err := json.Unmarshal(encrypted, new(struct{})); err != nil {
 		return nil, fmt.Errorf("%w: %w", textfile.JSONError(err, encrypted), errFormat)

@@ -9,8 +9,8 @@ import (
 	"github.com/ethereum/go-ethereum/core/types"
 )
 
-// None is the Signer of a cluster without a funding account. Such a cluster only watches the chain for deposits that others
-// pay.
+// None is the Signer of a cluster without a funding account. Such a cluster only watches the chain
+// for deposits that others pay.
 type None struct{}
 
 // Address returns the zero address.

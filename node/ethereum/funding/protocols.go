@@ -25,7 +25,8 @@ const (
 	probeTimeout = 5 * time.Second
 )
 
-// sign requests a signature, and verifies that the response is tx signed by the account. It has no timeout.
+// sign requests a signature, and verifies that the response is tx signed by the account. It has no
+// timeout.
 func (f *External) sign(ctx context.Context, tx *types.Transaction, chainID *big.Int) (*types.Transaction, error) {
 	signed, err := f.request(ctx, tx, chainID)
 	if err != nil {
@@ -55,9 +56,9 @@ func (f *External) check(asked, signed *types.Transaction, chainID *big.Int) err
 	return nil
 }
 
-// request asks the signer for a signature. It tries eth_signTransaction first, and checks whether the signer is clef only if
-// that call fails. The opposite order would not work with Web3Signer: it forwards unknown methods to an execution client,
-// and may not have one.
+// request asks the signer for a signature. It tries eth_signTransaction first, and checks whether
+// the signer is clef only if that call fails. The opposite order would not work with Web3Signer: it
+// forwards unknown methods to an execution client, and may not have one.
 func (f *External) request(ctx context.Context, tx *types.Transaction, chainID *big.Int) (*types.Transaction, error) {
 	client, err := rpc.DialOptions(ctx, f.endpoint, rpc.WithHTTPClient(&http.Client{Transport: outside.SameServer(nil)}))
 	if err != nil {
@@ -109,7 +110,8 @@ func isClef(ctx context.Context, client *rpc.Client) bool {
 	return client.CallContext(ctx, &version, "account_version") == nil && version != ""
 }
 
-// signTransaction calls eth_signTransaction for an EIP-1559 transaction. It returns nil if the result is not a transaction.
+// signTransaction calls eth_signTransaction for an EIP-1559 transaction. It returns nil if the
+// result is not a transaction.
 func (f *External) signTransaction(
 	ctx context.Context, client *rpc.Client, tx *types.Transaction, chainID *big.Int,
 ) (*types.Transaction, error) {
@@ -118,7 +120,8 @@ func (f *External) signTransaction(
 		"type": hexutil.Uint64(tx.Type()), "chainId": (*hexutil.Big)(chainID), "from": f.address, "to": tx.To(),
 		"nonce": hexutil.Uint64(tx.Nonce()), "value": (*hexutil.Big)(tx.Value()), "gas": hexutil.Uint64(tx.Gas()),
 		"maxFeePerGas": (*hexutil.Big)(tx.GasFeeCap()), "maxPriorityFeePerGas": (*hexutil.Big)(tx.GasTipCap()),
-		// The specification calls this field "input", but older versions of Web3Signer read only "data".
+		// The specification calls this field "input", but older versions of Web3Signer read only
+		// "data".
 		"input": hexutil.Bytes(tx.Data()), "data": hexutil.Bytes(tx.Data()),
 	})
 	if err != nil {
@@ -127,8 +130,8 @@ func (f *External) signTransaction(
 	return transactionIn(result), nil
 }
 
-// transactionIn decodes a result that is either the encoded transaction (Web3Signer) or an object that contains it (geth, clef).
-// It returns nil for any other result.
+// transactionIn decodes a result that is either the encoded transaction (Web3Signer) or an object
+// that contains it (geth, clef). It returns nil for any other result.
 func transactionIn(result json.RawMessage) *types.Transaction {
 	var object struct {
 		Raw hexutil.Bytes `json:"raw"`
@@ -152,7 +155,8 @@ func (r *refusal) Error() string { return r.Message }
 // ErrorCode implements rpc.Error.
 func (r *refusal) ErrorCode() int { return r.Code }
 
-// refusalIn extracts the JSON-RPC error from a response with HTTP status 400. It returns any other error unchanged.
+// refusalIn extracts the JSON-RPC error from a response with HTTP status 400. It returns any other
+// error unchanged.
 func refusalIn(err error) error {
 	var body struct {
 		Error *refusal `json:"error"`

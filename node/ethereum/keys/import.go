@@ -11,8 +11,9 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// ImportKeys encrypts the secrets and adds them to the state with one command. A few thousand keys fit into a command. The
-// result says for each key whether it was new; existing keys do not change. The caller clears the secrets.
+// ImportKeys encrypts the secrets and adds them to the state with one command. A few thousand keys
+// fit into a command. The result says for each key whether it was new; existing keys do not change.
+// The caller clears the secrets.
 func (s *Store) ImportKeys(
 	ctx context.Context, pool string, secrets []*validator.SecretKey, caller *fsmpb.Caller, requestID string,
 ) (fsm.Imported, error) {
@@ -49,8 +50,9 @@ func encryptKeys(ring *seal.Keyring, pool string, secrets []*validator.SecretKey
 	return c, nil
 }
 
-// Secrets returns the secrets of the keys, in the same order. It decrypts imported keys and derives the others from the
-// seed. The caller verifies that the secrets match the public keys, and clears them.
+// Secrets returns the secrets of the keys, in the same order. It decrypts imported keys and derives
+// the others from the seed. The caller verifies that the secrets match the public keys, and clears
+// them.
 func (s *Store) Secrets(ctx context.Context, keys []*fsmpb.Key) (secrets []*validator.SecretKey, err error) {
 	secrets = make([]*validator.SecretKey, len(keys))
 	defer func() {

@@ -45,7 +45,8 @@ type Cluster interface {
 
 // Store decrypts secrets on an unsealed node. It keeps the seed in memory.
 type Store struct {
-	// ReadsChain says that this node has an execution client. Imported keys then wait until their deposits are found.
+	// ReadsChain says that this node has an execution client. Imported keys then wait until their
+	// deposits are found.
 	ReadsChain bool
 
 	sealer Sealer
@@ -142,8 +143,8 @@ func OnAllCores(ctx context.Context, n int, derive func(i int) error) error {
 	return group.Wait()
 }
 
-// InstallSeed encrypts the seed and adds it to the state. Installing the same seed again changes nothing. A different seed
-// is rejected with [fsm.SeedExists].
+// InstallSeed encrypts the seed and adds it to the state. Installing the same seed again changes
+// nothing. A different seed is rejected with [fsm.SeedExists].
 func (s *Store) InstallSeed(ctx context.Context, seed *validator.Seed, caller *fsmpb.Caller, requestID string) error {
 	plain := seed.Bytes()
 	defer clear(plain)
@@ -162,8 +163,8 @@ func (s *Store) InstallSeed(ctx context.Context, seed *validator.Seed, caller *f
 	return nil
 }
 
-// proposeEncrypted passes the keyring to build, which encrypts secrets with it and returns a command. It then proposes that
-// command.
+// proposeEncrypted passes the keyring to build, which encrypts secrets with it and returns a
+// command. It then proposes that command.
 func (s *Store) proposeEncrypted(ctx context.Context, build func(*seal.Keyring) (*fsmpb.Command, error)) (any, error) {
 	value, err := seal.ProposeSealed(ctx, s.sealer, s.node, build)
 	if errors.Is(err, node.ErrSealed) {

@@ -12,22 +12,25 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// These refusal codes do not come from the state machine, because they play no part in slashing protection.
+// These refusal codes do not come from the state machine, because they play no part in slashing
+// protection.
 const (
 	NotInShare = fsm.Code(signerreason.NotInShare)
 	PodFailed  = fsm.Code(signerreason.PodFailed)
 )
 
-// slotsAhead is how many slots in advance a pod of a shared pool may have a block or an attestation signed. After a signature
-// for a future slot, slashing protection refuses earlier ones. Without this limit, one pod could thus keep all other pods from
-// using the key until a distant slot.
+// slotsAhead is how many slots in advance a pod of a shared pool may have a block or an attestation
+// signed. After a signature for a future slot, slashing protection refuses earlier ones. Without
+// this limit, one pod could thus keep all other pods from using the key until a distant slot.
 const slotsAhead = 2
 
-// ErrAskLeader means that this node lacks the information to check a signing request, so the caller must ask the leader. A
-// newly elected leader returns it too, until the pod has reported its keys to that leader.
+// ErrAskLeader means that this node lacks the information to check a signing request, so the caller
+// must ask the leader. A newly elected leader returns it too, until the pod has reported its keys
+// to that leader.
 var ErrAskLeader = errors.New("the pod has not yet reported its keys to the leader")
 
-// Kind classifies a message to be signed. It distinguishes only the messages that this package treats specially.
+// Kind classifies a message to be signed. It distinguishes only the messages that this package
+// treats specially.
 type Kind uint8
 
 // These are the kinds of messages.
@@ -36,9 +39,11 @@ const (
 	Attestation
 	Block
 	SyncMessage
-	// outdatedAttestation occurs only in [Answers], without keys. Leaders of earlier versions ignore it.
+	// outdatedAttestation occurs only in [Answers], without keys. Leaders of earlier versions
+	// ignore it.
 	outdatedAttestation
-	// firstBlock occurs only in the journal, where it marks the slots for which a pod has asked for a block with any key.
+	// firstBlock occurs only in the journal, where it marks the slots for which a pod has asked for
+	// a block with any key.
 	firstBlock
 )
 
@@ -52,9 +57,10 @@ type Request struct {
 	Root [32]byte
 }
 
-// Check decides whether a pod may ask for this signature. It returns nil, an [*fsm.Refusal], or [ErrAskLeader]. Every request of
-// a pod must pass Check before anything is written to the Raft log. All checks use the same view, so a pod cannot evade one by
-// joining or leaving a pool meanwhile. A stale view can cause a wrong refusal.
+// Check decides whether a pod may ask for this signature. It returns nil, an [*fsm.Refusal], or
+// [ErrAskLeader]. Every request of a pod must pass Check before anything is written to the Raft
+// log. All checks use the same view, so a pod cannot evade one by joining or leaving a pool
+// meanwhile. A stale view can cause a wrong refusal.
 func (s *Shares) Check(view *fsm.View, r *Request) error {
 	use := fsm.Use{Purpose: fsm.ForMessage, Pod: r.Pod}
 	if r.Kind == Attestation || r.Kind == Block {
@@ -71,8 +77,9 @@ func (s *Shares) Check(view *fsm.View, r *Request) error {
 	}
 	m := view.PoolPod(r.Pod)
 	inShare := s.isOrWasInShare(m, r.Key)
-	// If the pod is marked as failed and another pod can propose, refuse to sign its block. Only one block can be signed per
-	// slot, so the proposal would be missed if the failed pod got the signature and then did not publish the block.
+	// If the pod is marked as failed and another pod can propose, refuse to sign its block. Only
+	// one block can be signed per slot, so the proposal would be missed if the failed pod got the
+	// signature and then did not publish the block.
 	doubtful := r.Kind == Block && hasFailed(m)
 	if inShare && !doubtful {
 		return nil
@@ -93,7 +100,8 @@ func (s *Shares) Check(view *fsm.View, r *Request) error {
 	return nil
 }
 
-// checkAssigned returns nil if the leader has assigned the key to the pod, or took it away less than graceEpochs ago.
+// checkAssigned returns nil if the leader has assigned the key to the pod, or took it away less
+// than graceEpochs ago.
 func (t *podTracker) checkAssigned(m *fsmpb.PoolPod, key validator.PublicKey) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -113,7 +121,8 @@ func (t *podTracker) coveredByOther(view *fsm.View, m *fsmpb.PoolPod, key valida
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	epoch := t.epochAt(t.cfg.Now())
-	if table == nil || t.pod(m, t.cfg.Now()).work == fsmpb.PoolPod_WORK_WORKING { // The pod has recovered since its last report.
+	if table == nil || t.pod(m, t.cfg.Now()).work == fsmpb.PoolPod_WORK_WORKING {
+		// The pod has recovered since its last report.
 		return false
 	}
 	for _, seat := range table.responsiblePods(key) {

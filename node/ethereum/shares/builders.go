@@ -12,8 +12,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// builderConfig is the body of /eth/v1/validator/{pubkey}/builder_config in the keymanager API. No value is left to a client's
-// default, because these differ: two copies of a key would ask other builders, or choose other bids.
+// builderConfig is the body of /eth/v1/validator/{pubkey}/builder_config in the keymanager API. No
+// value is left to a client's default, because these differ: two copies of a key would ask other
+// builders, or choose other bids.
 type builderConfig struct {
 	MinBid      uint64         `json:"min_bid,string"`
 	BoostFactor uint64         `json:"builder_boost_factor,string"`
@@ -36,8 +37,8 @@ func AuthDataOf(b *fsmpb.Builder) []byte {
 	return []byte(canonicalHost(u.Hostname()))
 }
 
-// canonicalHost spells a host as the URL standard does, because a builder compares it byte for byte. An IPv6 address has its
-// short form in brackets, and only hexadecimal groups.
+// canonicalHost spells a host as the URL standard does, because a builder compares it byte for
+// byte. An IPv6 address has its short form in brackets, and only hexadecimal groups.
 func canonicalHost(host string) string {
 	address, err := netip.ParseAddr(host)
 	if err != nil || address.Is4() {

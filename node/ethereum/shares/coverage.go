@@ -11,19 +11,20 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Coverage is the leader's view of whether each key of a shared pool is loaded by enough working pods. A pod is working if it
-// is healthy and attests. Keys that are paused or known to have no validator duties are left out.
+// Coverage is the leader's view of whether each key of a shared pool is loaded by enough working
+// pods. A pod is working if it is healthy and attests. Keys that are paused or known to have no
+// validator duties are left out.
 type Coverage struct {
 	Pool string `json:"pool"`
-	// Unserved counts the keys that are loaded by no working pod. Lacking counts the keys that have fewer copies on working
-	// pods than the pool requires.
+	// Unserved counts the keys that are loaded by no working pod. Lacking counts the keys that have
+	// fewer copies on working pods than the pool requires.
 	Unserved int `json:"unserved,omitempty"`
 	Lacking  int `json:"lacking,omitempty"`
-	// OneGroup counts the keys that depend on a single group of pods, because all working pods with the key are in that group.
-	// It is 0 if the pool does not divide its pods into groups.
+	// OneGroup counts the keys that depend on a single group of pods, because all working pods with
+	// the key are in that group. It is 0 if the pool does not divide its pods into groups.
 	OneGroup int `json:"oneGroup,omitempty"`
-	// Loaded maps a pod's UID to the number of keys that its validator client has loaded. Working has the UIDs of the pods
-	// that are healthy and attest.
+	// Loaded maps a pod's UID to the number of keys that its validator client has loaded. Working
+	// has the UIDs of the pods that are healthy and attest.
 	Loaded  map[string]int  `json:"loaded,omitempty"`
 	Working map[string]bool `json:"working,omitempty"`
 	// Results has the record of each pod, by NAMESPACE/NAME/UID. Callers must not change them.
@@ -33,13 +34,14 @@ type Coverage struct {
 // ResultsOf returns the record of a pod, or nil if there is none.
 func (c *Coverage) ResultsOf(p *fsmpb.Pod) *Results { return c.Results[podIDOf(p).String()] }
 
-// stableCacheFactor extends the cache lifetime of a large pool's [Coverage] while its pods and their keys are unchanged. It
-// multiplies scanPause, the minimum time between two scans of the pool's keys. The longer lifetime is acceptable, because the
-// counts can then change only if signing is paused or a validator's status changes.
+// stableCacheFactor extends the cache lifetime of a large pool's [Coverage] while its pods and
+// their keys are unchanged. It multiplies scanPause, the minimum time between two scans of the
+// pool's keys. The longer lifetime is acceptable, because the counts can then change only if
+// signing is paused or a validator's status changes.
 const stableCacheFactor = 16
 
-// countedCoverage is a cached [Coverage]. It is valid for at least one slot, unless a pod or the assignment of keys to pods
-// (table) changes.
+// countedCoverage is a cached [Coverage]. It is valid for at least one slot, unless a pod or the
+// assignment of keys to pods (table) changes.
 type countedCoverage struct {
 	Coverage
 
@@ -57,8 +59,8 @@ func (c countedCoverage) outdated(table *assignmentTable, changes uint64, now ti
 	return c.table != table || c.changes != changes || age >= max(slot, stableCacheFactor*pause)
 }
 
-// Coverage returns, for each shared pool, how well its keys are served. It returns nil unless this node has been the leader long
-// enough to have a report from every pod.
+// Coverage returns, for each shared pool, how well its keys are served. It returns nil unless this
+// node has been the leader long enough to have a report from every pod.
 func (s *Shares) Coverage() (list []Coverage) {
 	if s == nil {
 		return nil
@@ -89,7 +91,8 @@ type copiesOfKey struct {
 	pods       int
 	firstGroup string
 	twoGroups  bool
-	// hasFaultless is true if one of the pods has no fault. best is the only such pod, or else the only pod. It is nil if there are several.
+	// hasFaultless is true if one of the pods has no fault. best is the only such pod, or else the
+	// only pod. It is nil if there are several.
 	hasFaultless bool
 	best         *Results
 }
@@ -145,7 +148,8 @@ func (t *podTracker) countCoverage(view *fsm.View, pool uint32, table *assignmen
 	return c
 }
 
-// servingPod is a copy of what the leader knows of a pod. With it, counting a large pool blocks no report and no duty.
+// servingPod is a copy of what the leader knows of a pod. With it, counting a large pool blocks no
+// report and no duty.
 type servingPod struct {
 	state results.State
 	// loaded lacks the keys that the pod has loaded but does not use, which unused counts.
@@ -172,8 +176,9 @@ func (t *podTracker) servingPod(view *fsm.View, m *fsmpb.PoolPod, now time.Time)
 	return serving
 }
 
-// addPod adds one pod's loaded keys to c and to the per-key counts in copies. The pod counts as a copy of a key only if it is
-// healthy. If the key's validator is active, the pod must also be attesting.
+// addPod adds one pod's loaded keys to c and to the per-key counts in copies. The pod counts as a
+// copy of a key only if it is healthy. If the key's validator is active, the pod must also be
+// attesting.
 func (c *Coverage) addPod(view *fsm.View, m *fsmpb.PoolPod, p servingPod, group string, copies map[validator.PublicKey]copiesOfKey) {
 	uid := m.GetPod().GetUid()
 	c.Results[podIDOf(m.GetPod()).String()] = p.results

@@ -1,18 +1,21 @@
-// Package shares divides the keys of shared pools among their pods. A pod's share is the set of keys assigned to it. A pool's
-// setting "copies" is the number of pods that should have each key.
+// Package shares divides the keys of shared pools among their pods. A pod's share is the set of
+// keys assigned to it. A pool's setting "copies" is the number of pods that should have each key.
 //
-// Slashing protection does not depend on shares: if two pods send conflicting requests for a key, the key's signing history
-// lets only one through. Shares only save needless work, and stop a compromised pod from blocking all keys. An extra copy of a
-// key is therefore harmless. A pod that seems to have failed keeps its keys, and other pods get them as well.
+// Slashing protection does not depend on shares: if two pods send conflicting requests for a key,
+// the key's signing history lets only one through. Shares only save needless work, and stop a
+// compromised pod from blocking all keys. An extra copy of a key is therefore harmless. A pod that
+// seems to have failed keeps its keys, and other pods get them as well.
 //
-// Every node computes the same shares from the state (table.go, shares.go), decides who may ask for a signature (access.go), and
-// tells the leader what it has answered (journal.go). The leader tracks the pods (tracker.go, pod.go), tells each one which keys
-// its client is to have (keychoice.go), and counts the copies that work (coverage.go). It compares each pod's requests with the chain
-// (results.go), and lets a pod whose last block was lost go last (order.go).
+// Every node computes the same shares from the state (table.go, shares.go), decides who may ask for
+// a signature (access.go), and tells the leader what it has answered (journal.go). The leader
+// tracks the pods (tracker.go, pod.go), tells each one which keys its client is to have
+// (keychoice.go), and counts the copies that work (coverage.go). It compares each pod's requests
+// with the chain (results.go), and lets a pod whose last block was lost go last (order.go).
 //
 // # States of a pod
 //
-// The replicated state has two values for each pod: presence and work. Presence follows the reports of the pod's proxy:
+// The replicated state has two values for each pod: presence and work. Presence follows the reports
+// of the pod's proxy:
 //
 //	from     to       cause                                                         function
 //	absent   ready    The proxy reports a client that answers.                      podTracker.join
@@ -25,7 +28,8 @@
 //	any      absent   The pool no longer lists the pod's namespace.                 podTracker.presence
 //	silent   absent   Another UID of the pod's name joins.                          podTracker.join
 //
-// Work follows only the pod's signatures. An attestation counts if it is signed, or loses the race against another pod's:
+// Work follows only the pod's signatures. An attestation counts if it is signed, or loses the race
+// against another pod's:
 //
 //	from     to       cause                                                         function
 //	any      working  A node answers an attestation of the pod.                     podRecord.recordAttestations
@@ -35,12 +39,13 @@
 //	                  attestations are refused for their fork version.
 //	failed   new      The pool has no active keys, and the pod is not paused.       podTracker.applyReport
 //
-// A key is due once the pod has attested with it, or has had it for four epochs. Below feature level 6 the work is not in the
-// log, so a failed pod causes no extra copies. A pod that signs through a node of version 9b7ab5f5 then counts as working if its
-// proxy reports signed attestations, but it covers no key.
+// A key is due once the pod has attested with it, or has had it for four epochs. Below feature
+// level 6 the work is not in the log, so a failed pod causes no extra copies. A pod that signs
+// through a node of version 9b7ab5f5 then counts as working if its proxy reports signed
+// attestations, but it covers no key.
 //
-// From both values and the pod's results, podTracker.stateOf derives one [results.State]. Its table of rights is all that access,
-// handover, order and coverage know of the quality of another pod.
+// From both values and the pod's results, podTracker.stateOf derives one [results.State]. Its table
+// of rights is all that access, handover, order and coverage know of the quality of another pod.
 //
 // # The keys of a pod
 //
@@ -51,16 +56,18 @@
 //	borrowed  It has yet to show that it works, and has no active key otherwise.
 //	kept      It had the key in one of these ways, and the key is not covered.
 //
-// A key is covered once its handover is complete: every pod that should have the key has recently attested with it, and
-// loaded it in an earlier epoch, so that it knows the key's proposals. Failed pods are not counted. If the key's former pod is
-// leaving, one of the new pods is enough.
+// A key is covered once its handover is complete: every pod that should have the key has recently
+// attested with it, and loaded it in an earlier epoch, so that it knows the key's proposals. Failed
+// pods are not counted. If the key's former pod is leaving, one of the new pods is enough.
 //
 // # Invariants
 //
-//   - A pod keeps a key of its pool until that key is covered, and may sign with every key that it is given. Kept keys may
-//     exceed the pod's key limit, except those kept across a leader change or only for sync committee messages.
+//   - A pod keeps a key of its pool until that key is covered, and may sign with every key that it
+//     is given. Kept keys may exceed the pod's key limit, except those kept across a leader change
+//     or only for sync committee messages.
 //   - A new leader restarts all timers, and counts only the attestations that were reported to it.
-//   - Once the faults end, every key is in exactly as many pods as the pool has copies, if the pods have room.
+//   - Once the faults end, every key is in exactly as many pods as the pool has copies, if the pods
+//     have room.
 //
 // TestSimulation in client/signerproxy checks them with models of the validator clients.
 package shares

@@ -9,7 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Holding is a pod with the keys assigned to it, either by a fixed allocation or from a shared pool.
+// Holding is a pod with the keys assigned to it, either by a fixed allocation or from a shared
+// pool.
 type Holding struct {
 	Pod         *fsmpb.Pod
 	Pool        uint32
@@ -25,7 +26,8 @@ type Holding struct {
 	PoolPod    *fsmpb.PoolPod
 }
 
-// Serves reports whether the pod may use its keys. It returns false while the keys are in quarantine.
+// Serves reports whether the pod may use its keys. It returns false while the keys are in
+// quarantine.
 func (h Holding) Serves() bool {
 	return h.PoolPod != nil || h.Allocation.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
 }
@@ -38,7 +40,8 @@ func Allocated(a *fsmpb.Allocation) Holding {
 	}
 }
 
-// Holdings iterates over all pods and their keys: first the pods with allocations, then the pods of shared pools.
+// Holdings iterates over all pods and their keys: first the pods with allocations, then the pods of
+// shared pools.
 func (s *Shares) Holdings(view *fsm.View) iter.Seq[Holding] {
 	return func(yield func(Holding) bool) {
 		for a := range view.Allocations() {
@@ -62,7 +65,8 @@ func (s *Shares) Holdings(view *fsm.View) iter.Seq[Holding] {
 	}
 }
 
-// PodsOf returns the pods that serve a key: the pod that holds it by allocation, and the pods to which a shared pool assigns it.
+// PodsOf returns the pods that serve a key: the pod that holds it by allocation, and the pods to
+// which a shared pool assigns it.
 func (s *Shares) PodsOf(k *fsmpb.Key) (pods []*fsmpb.Pod) {
 	if k.GetState() == fsmpb.KeyState_KEY_STATE_HELD {
 		pods = append(pods, k.GetHolder())
@@ -78,8 +82,8 @@ func (s *Shares) PodsOf(k *fsmpb.Key) (pods []*fsmpb.Pod) {
 	return pods
 }
 
-// SharedByNamespace counts, for each namespace, the distinct keys that shared pools assign to its pods. It leaves out keys that
-// a pod of that namespace also holds by allocation.
+// SharedByNamespace counts, for each namespace, the distinct keys that shared pools assign to its
+// pods. It leaves out keys that a pod of that namespace also holds by allocation.
 func (s *Shares) SharedByNamespace(view *fsm.View) map[string]int {
 	counts := map[string]int{}
 	if s == nil {
@@ -91,8 +95,9 @@ func (s *Shares) SharedByNamespace(view *fsm.View) map[string]int {
 			counts[namespace] += n
 		}
 	}
-	// Subtract the keys that a pod of the same namespace also holds through a fixed allocation. A key can be assigned in both
-	// ways after its pool has become shared, while pods from before that change still run.
+	// Subtract the keys that a pod of the same namespace also holds through a fixed allocation. A
+	// key can be assigned in both ways after its pool has become shared, while pods from before
+	// that change still run.
 	for a := range view.Allocations() {
 		t := tables[a.GetPool()]
 		if t == nil || !Allocated(a).Serves() {

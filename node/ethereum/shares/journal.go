@@ -10,23 +10,26 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// maxBlocks is how many signed blocks a node remembers. That is four epochs on a chain whose validators are all ours.
+// maxBlocks is how many signed blocks a node remembers. That is four epochs on a chain whose
+// validators are all ours.
 const maxBlocks = 128
 
-// Answers tells the leader for which keys a node has answered one pod's signing requests. It covers one kind of message in one
-// epoch. The JSON form must stay compatible, because the members may run different versions.
+// Answers tells the leader for which keys a node has answered one pod's signing requests. It covers
+// one kind of message in one epoch. The JSON form must stay compatible, because the members may run
+// different versions.
 type Answers struct {
 	Pod   *fsmpb.Pod            `json:"pod"`
 	Kind  Kind                  `json:"kind"`
 	Epoch uint64                `json:"epoch"`
 	Keys  []validator.PublicKey `json:"keys"`
-	// Signed is false if the requests lost a race. Slot is set for blocks. Version 0.7.0 sets neither, and reports no blocks.
+	// Signed is false if the requests lost a race. Slot is set for blocks. Version 0.7.0 sets
+	// neither, and reports no blocks.
 	Signed bool   `json:"signed,omitempty"`
 	Slot   uint64 `json:"slot,omitempty"`
 }
 
-// SignedBlock records which pod asked a node to sign the block of a slot. The JSON form must stay compatible, because it is
-// sent between members that may run different versions.
+// SignedBlock records which pod asked a node to sign the block of a slot. The JSON form must stay
+// compatible, because it is sent between members that may run different versions.
 type SignedBlock struct {
 	Slot      uint64 `json:"slot"`
 	Namespace string `json:"namespace"`
@@ -34,9 +37,10 @@ type SignedBlock struct {
 	UID       string `json:"uid"`
 }
 
-// journal records the signing requests that pods of shared pools sent to this node in the last two epochs. It is needed
-// because not every request leaves a trace in the replicated state. A retry adds no Raft log entry, and neither does a request
-// that loses to another pod's request for the same duty.
+// journal records the signing requests that pods of shared pools sent to this node in the last two
+// epochs. It is needed because not every request leaves a trace in the replicated state. A retry
+// adds no Raft log entry, and neither does a request that loses to another pod's request for the
+// same duty.
 type journal struct {
 	mu     sync.Mutex
 	duties map[dutyGroup]map[duty]entry
@@ -58,7 +62,8 @@ type answerGroup struct {
 	signed bool
 }
 
-// duty identifies one duty of a key within an epoch. The slot is 0 for an attestation, because a key attests once per epoch.
+// duty identifies one duty of a key within an epoch. The slot is 0 for an attestation, because a
+// key attests once per epoch.
 type duty struct {
 	key  validator.PublicKey
 	slot uint64
@@ -70,8 +75,8 @@ type entry struct {
 	answered bool
 }
 
-// journalKeys returns the map keys under which the journal records a request. It returns false if the request is too old, or of a
-// kind that is not tracked.
+// journalKeys returns the map keys under which the journal records a request. It returns false if
+// the request is too old, or of a kind that is not tracked.
 func (s *Shares) journalKeys(r *Request) (dutyGroup, duty, bool) {
 	present := s.slotAt(s.cfg.Now())
 	slot := r.Slot
@@ -85,9 +90,9 @@ func (s *Shares) journalKeys(r *Request) (dutyGroup, duty, bool) {
 	return p, duty{r.Key, slot}, r.Kind != OtherMessage && p.epoch+1 >= s.epochOf(present)
 }
 
-// Asked records a signing request from a pod of a shared pool, after [Shares.Check] has allowed it. It returns true if this
-// pod has already sent this node a different message for the same duty. That lets the caller tell a pod that contradicts
-// itself from two pods that compete for one duty.
+// Asked records a signing request from a pod of a shared pool, after [Shares.Check] has allowed it.
+// It returns true if this pod has already sent this node a different message for the same duty.
+// That lets the caller tell a pod that contradicts itself from two pods that compete for one duty.
 func (s *Shares) Asked(r *Request) (contradicts bool) {
 	p, d, counts := s.journalKeys(r)
 	if !counts {
@@ -98,7 +103,8 @@ func (s *Shares) Asked(r *Request) (contradicts bool) {
 	return known && first.root != root
 }
 
-// isFirstOfSlot reports whether this is the pod's first request to this node for a block of its slot.
+// isFirstOfSlot reports whether this is the pod's first request to this node for a block of its
+// slot.
 func (s *Shares) isFirstOfSlot(r *Request) bool {
 	_, known := s.journal.add(dutyGroup{podIDOf(r.Pod), firstBlock, s.epochOf(r.Slot)}, duty{slot: r.Slot}, 0)
 	return !known
@@ -118,8 +124,8 @@ func (j *journal) add(p dutyGroup, d duty, root uint64) (entry, bool) {
 	return entry{}, false
 }
 
-// Answered records the outcome of a signing request. The request was either signed, or refused because another pod was first
-// with the same duty. [Shares.Asked] must have been called before.
+// Answered records the outcome of a signing request. The request was either signed, or refused
+// because another pod was first with the same duty. [Shares.Asked] must have been called before.
 func (s *Shares) Answered(r *Request, signed bool) {
 	p, d, _ := s.journalKeys(r)
 	j := &s.journal
@@ -141,7 +147,8 @@ func (s *Shares) Answered(r *Request, signed bool) {
 	}
 }
 
-// RefusedAsOutdated records that a request was refused for its fork version. Unlike silence, that shows a fault of the pod itself.
+// RefusedAsOutdated records that a request was refused for its fork version. Unlike silence, that
+// shows a fault of the pod itself.
 func (s *Shares) RefusedAsOutdated(r *Request) {
 	p, _, counts := s.journalKeys(r)
 	if !counts || r.Kind != Attestation || s.cfg.View().PoolPod(r.Pod) == nil {
@@ -154,8 +161,8 @@ func (s *Shares) RefusedAsOutdated(r *Request) {
 	j.unsent[answerGroup{dutyGroup: p}] = nil
 }
 
-// TakeAnswers returns what this node has answered since the last call, for [Shares.RecordAnswers] on the leader.
-// It also forgets old epochs.
+// TakeAnswers returns what this node has answered since the last call, for [Shares.RecordAnswers]
+// on the leader. It also forgets old epochs.
 func (s *Shares) TakeAnswers() (list []Answers) {
 	epoch := s.epochAt(s.cfg.Now())
 	j := &s.journal

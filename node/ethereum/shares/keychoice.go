@@ -13,7 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Share tells a pod which keys and settings its validator client should use. It is PoolShare in openapi.yaml.
+// Share tells a pod which keys and settings its validator client should use. It is PoolShare in
+// openapi.yaml.
 type Share struct {
 	ShareVersion   string                `json:"shareVersion"`
 	Keys           []validator.PublicKey `json:"keys,omitempty"`
@@ -39,16 +40,18 @@ type keyChoice struct {
 	version string
 	// covered is false while the pod must keep some key until another pod has taken that key over.
 	covered bool
-	// onlyOwn is true if the pod has only its regular keys: no extra copies for failed pods, no borrowed key and none to hand
-	// over.
+	// onlyOwn is true if the pod has only its regular keys: no extra copies for failed pods, no
+	// borrowed key and none to hand over.
 	onlyOwn bool
-	// loadedAt caches a successful check that the validator client has loaded all of these keys. It holds the pod's
-	// loadedVersion at the time of the check, so the check is repeated only when that version changes.
+	// loadedAt caches a successful check that the validator client has loaded all of these keys. It
+	// holds the pod's loadedVersion at the time of the check, so the check is repeated only when
+	// that version changes.
 	loadedAt string
 }
 
-// lendable caches the active key that a pool's pods can borrow to prove that they attest. The key is nil if there is none. It is
-// cached for at least one slot, because finding it can take a scan of all keys.
+// lendable caches the active key that a pool's pods can borrow to prove that they attest. The key
+// is nil if there is none. It is cached for at least one slot, because finding it can take a scan
+// of all keys.
 type lendable struct {
 	key   []byte
 	at    time.Time
@@ -72,7 +75,8 @@ func (s *Shares) withoutKeys(pool *fsmpb.Pool, reason string) Share {
 	return share
 }
 
-// fixedShare answers the report of a pod that has a fixed allocation of keys instead of being in a shared pool.
+// fixedShare answers the report of a pod that has a fixed allocation of keys instead of being in a
+// shared pool.
 func (s *Shares) fixedShare(view *fsm.View, r *Report) (Share, error) {
 	a := view.Allocation(r.Pod.GetNamespace(), r.Pod.GetName())
 	isHeld := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
@@ -109,12 +113,13 @@ func versionOf(keys []validator.PublicKey) string {
 	return strconv.FormatUint(sum, 16)
 }
 
-// turnWait is how long a report waits for a processor to choose the pod's keys. It is shorter than the second after which a
-// proxy sends its report to another node too.
+// turnWait is how long a report waits for a processor to choose the pod's keys. It is shorter than
+// the second after which a proxy sends its report to another node too.
 const turnWait = 500 * time.Millisecond
 
-// shareFor returns the pod's share. Choosing its keys takes time in proportion to their number, so that waits behind all duties.
-// If its turn does not come, the pod keeps its keys until a later report.
+// shareFor returns the pod's share. Choosing its keys takes time in proportion to their number, so
+// that waits behind all duties. If its turn does not come, the pod keeps its keys until a later
+// report.
 func (t *podTracker) shareFor(ctx context.Context, pool *fsmpb.Pool, r *Report) Share {
 	share, needsTurn := t.tryShareFor(pool, r, false)
 	if !needsTurn {
@@ -148,8 +153,8 @@ func (t *podTracker) tryShareFor(pool *fsmpb.Pool, r *Report, hasTurn bool) (sha
 	share = t.shareOf(pool)
 	share.LoadedVersion = p.loadedVersion
 	share.ShareVersion = r.ShareVersion
-	// Leave the pod's keys unchanged while its validator client is down. After a leader change, also wait until the pod has
-	// reported which keys it has loaded.
+	// Leave the pod's keys unchanged while its validator client is down. After a leader change,
+	// also wait until the pod has reported which keys it has loaded.
 	known := p.live && !p.inherited
 	stale := known && t.isChoiceStale(view, table, m, p, now)
 	needsTurn = stale && table.isCurrentFor(m)
@@ -169,9 +174,9 @@ func (t *podTracker) tryShareFor(pool *fsmpb.Pool, r *Report, hasTurn bool) (sha
 	return share, needsTurn
 }
 
-// isChoiceStale reports whether the cached choice of keys for a pod (p.choice) is stale. It is stale as soon as the pool's
-// assignment table or the pod's record changes. It also expires after one slot if the pod has keys beyond its regular ones,
-// or may need to borrow a key.
+// isChoiceStale reports whether the cached choice of keys for a pod (p.choice) is stale. It is
+// stale as soon as the pool's assignment table or the pod's record changes. It also expires after
+// one slot if the pod has keys beyond its regular ones, or may need to borrow a key.
 func (t *podTracker) isChoiceStale(view *fsm.View, table *assignmentTable, m *fsmpb.PoolPod, p *podRecord, now time.Time) bool {
 	a := &p.choice
 	if a.table != table || a.member != m {
@@ -186,7 +191,8 @@ func (t *podTracker) isChoiceStale(view *fsm.View, table *assignmentTable, m *fs
 	return p.work != fsmpb.PoolPod_WORK_WORKING && t.keyToLend(view, m.GetPool(), table, now) != nil
 }
 
-// chooseKeys chooses the keys that a pod's client should load. See "The keys of a pod" in the package comment.
+// chooseKeys chooses the keys that a pod's client should load. See "The keys of a pod" in the
+// package comment.
 func (t *podTracker) chooseKeys(view *fsm.View, table *assignmentTable, m *fsmpb.PoolPod, p *podRecord, now time.Time) keyChoice {
 	id := podIDOf(m.GetPod())
 	share := table.shares[id]
@@ -220,15 +226,17 @@ func (t *podTracker) chooseKeys(view *fsm.View, table *assignmentTable, m *fsmpb
 	return a
 }
 
-// keyToLend returns the key of an active validator in the pool, or nil if there is none. A pod counts as working only after
-// it has attested, so a pod without an active key of its own borrows this key.
+// keyToLend returns the key of an active validator in the pool, or nil if there is none. A pod
+// counts as working only after it has attested, so a pod without an active key of its own borrows
+// this key.
 func (t *podTracker) keyToLend(view *fsm.View, pool uint32, table *assignmentTable, now time.Time) []byte {
 	l := t.lendable[pool]
 	if table == nil {
 		return l.key
 	}
 	pause := scanPause(len(table.keys))
-	// A search in vain reads all keys. It is repeated rarely, until a pod's attestation shows that a key is active.
+	// A search in vain reads all keys. It is repeated rarely, until a pod's attestation shows that
+	// a key is active.
 	if l.key == nil && !t.attestedEpochs[poolEpoch{pool, t.epochAt(now)}] {
 		pause *= stableCacheFactor
 	}

@@ -29,8 +29,8 @@ func newProposers(t *testing.T, copies uint32) *proposers {
 	return &proposers{w, validator.PublicKey(w.keys[0]), map[*client]int{}}
 }
 
-// propose lets the pods ask for a block in the given order, and shows the outcome to the leader. It returns the pod that got the
-// signature.
+// propose lets the pods ask for a block in the given order, and shows the outcome to the leader. It
+// returns the pod that got the signature.
 func (w *proposers) propose(outcome results.Outcome, order ...*client) *client {
 	slot := w.shares.slotAt(w.now)
 	requestOf := func(c *client) *Request { return &Request{Pod: c.pod, Key: w.key, Kind: Block, Slot: slot} }

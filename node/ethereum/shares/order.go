@@ -9,12 +9,14 @@ import (
 const (
 	// twinWait is the longest time for which a request for a block waits for another pod's.
 	twinWait = 500 * time.Millisecond
-	// waitDeadlineInSlot is the time into the slot at which all waiting ends. From Gloas on, attesters need the block after 3 seconds.
+	// waitDeadlineInSlot is the time into the slot at which all waiting ends. From Gloas on,
+	// attesters need the block after 3 seconds.
 	waitDeadlineInSlot = 2 * time.Second
 )
 
-// TimeToSpare returns how long a request could wait for the block of another pod. If that is positive, the caller asks
-// [Shares.LetsTwinGoFirst] on the leader. That happens once for each pod and slot, so that no pod can flood the leader.
+// TimeToSpare returns how long a request could wait for the block of another pod. If that is
+// positive, the caller asks [Shares.LetsTwinGoFirst] on the leader. That happens once for each pod
+// and slot, so that no pod can flood the leader.
 func (s *Shares) TimeToSpare(r *Request) time.Duration {
 	if r.Kind != Block {
 		return 0
@@ -31,8 +33,9 @@ func (s *Shares) TimeToSpare(r *Request) time.Duration {
 	return min(left, twinWait)
 }
 
-// LetsTwinGoFirst reports whether a request for a block should wait, because the pod's last block was lost and another pod can be
-// expected to propose. It is true only on the leader, and only once for each pod and slot.
+// LetsTwinGoFirst reports whether a request for a block should wait, because the pod's last block
+// was lost and another pod can be expected to propose. It is true only on the leader, and only once
+// for each pod and slot.
 func (s *Shares) LetsTwinGoFirst(r *Request) bool {
 	t := s.tracker.Load()
 	if t == nil || !(*t.goingLast.Load())[podIDOf(r.Pod)] {

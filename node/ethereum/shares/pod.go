@@ -9,28 +9,32 @@ import (
 )
 
 const (
-	// startEpochs is how long a client may take to use a new key. A running Teku needs three epochs.
+	// startEpochs is how long a client may take to use a new key. A running Teku needs three
+	// epochs.
 	startEpochs = 4
-	// graceEpochs is how long a pod may still sign with a key after being told to remove it. A client may poll only once an
-	// epoch.
+	// graceEpochs is how long a pod may still sign with a key after being told to remove it. A
+	// client may poll only once an epoch.
 	graceEpochs = 3
 	// lookupSlots is how long Nimbus takes to look up the validator of a new key.
 	lookupSlots = 3
 )
 
-// podRecord is the leader's in-memory record of a pod in a shared pool. The package comment describes the states of a pod.
+// podRecord is the leader's in-memory record of a pod in a shared pool. The package comment
+// describes the states of a pod.
 type podRecord struct {
-	// live is true while the pod reports that its validator client responds. lastLive is the time of the last such report.
+	// live is true while the pod reports that its validator client responds. lastLive is the time
+	// of the last such report.
 	live     bool
 	lastLive time.Time
-	// inherited is true if the pod joined its pool under an earlier leader, and has not yet told this leader which keys it has
-	// loaded.
+	// inherited is true if the pod joined its pool under an earlier leader, and has not yet told
+	// this leader which keys it has loaded.
 	inherited bool
 
-	// work says whether the pod is new, working or failed. A change is replicated when the pod's next report arrives.
+	// work says whether the pod is new, working or failed. A change is replicated when the pod's
+	// next report arrives.
 	work fsmpb.PoolPod_Work
-	// signing is set when the pod attests, and cleared when it misses a whole epoch. Unlike work, it also changes during an
-	// outage of the whole pool, when no other pod attests either.
+	// signing is set when the pod attests, and cleared when it misses a whole epoch. Unlike work,
+	// it also changes during an outage of the whole pool, when no other pod attests either.
 	signing bool
 	// attestedBefore is one more than the epoch of the pod's latest attestation.
 	attestedBefore uint64
@@ -42,28 +46,32 @@ type podRecord struct {
 	choice        keyChoice
 
 	results Results
-	// steadyFrom is the epoch since which the pod has worked without a break, through nodes that report all its requests.
+	// steadyFrom is the epoch since which the pod has worked without a break, through nodes that
+	// report all its requests.
 	steadyFrom uint64
-	// blocks has the requests of the last rememberedEpochs, by slot. waitedIn is the last slot in which one could wait for a twin.
+	// blocks has the requests of the last rememberedEpochs, by slot. waitedIn is the last slot in
+	// which one could wait for a twin.
 	blocks   map[uint64]blockRequest
 	waitedIn uint64
 }
 
-// podKey is the leader's record of one key of a pod. It exists if the key is or recently was assigned to the pod, or if the pod
-// has loaded it. All numbers are epochs.
+// podKey is the leader's record of one key of a pod. It exists if the key is or recently was
+// assigned to the pod, or if the pod has loaded it. All numbers are epochs.
 type podKey struct {
 	assigned, loaded bool
-	// signedVotes has a bit for each epoch in which the pod got the key's attestation signed. The lowest is for its latest request.
-	// unusedEpochs counts the epochs since then in which another pod attested. Both fit into the padding of this struct.
+	// signedVotes has a bit for each epoch in which the pod got the key's attestation signed. The
+	// lowest is for its latest request. unusedEpochs counts the epochs since then in which another
+	// pod attested. Both fit into the padding of this struct.
 	signedVotes, unusedEpochs uint8
-	// dueFrom is the first epoch in which the pod must attest with the key. After the key is taken away, allowedUntil is the
-	// first epoch in which the pod may no longer sign with it.
+	// dueFrom is the first epoch in which the pod must attest with the key. After the key is taken
+	// away, allowedUntil is the first epoch in which the pod may no longer sign with it.
 	dueFrom, allowedUntil uint64
-	// attestsUntil is the epoch in which the pod's last attestation with the key stops counting as evidence that the pod uses
-	// the key. syncsUntil is the same for sync committee messages.
+	// attestsUntil is the epoch in which the pod's last attestation with the key stops counting as
+	// evidence that the pod uses the key. syncsUntil is the same for sync committee messages.
 	attestsUntil, syncsUntil uint64
-	// proposesFrom is the first epoch whose proposals the client fetches with the key. An attestation does not show that: Nimbus
-	// attests with a new key within slots, but keeps the list of proposals that it had for the epoch.
+	// proposesFrom is the first epoch whose proposals the client fetches with the key. An
+	// attestation does not show that: Nimbus attests with a new key within slots, but keeps the
+	// list of proposals that it had for the epoch.
 	proposesFrom uint64
 }
 
@@ -71,7 +79,8 @@ func (k *podKey) isLoaded() bool              { return k != nil && k.loaded }
 func (k *podKey) attestsIn(epoch uint64) bool { return k.isLoaded() && epoch < k.attestsUntil }
 func (k *podKey) syncsIn(epoch uint64) bool   { return k.isLoaded() && epoch < k.syncsUntil }
 
-// isUnused reports whether the pod leaves the key to others for longer than any client needs to notice an activation.
+// isUnused reports whether the pod leaves the key to others for longer than any client needs to
+// notice an activation.
 func (k *podKey) isUnused() bool { return k.unusedEpochs >= startEpochs }
 
 // voteBit returns the bit of signedVotes for an epoch, or 0 if there is none.
@@ -100,8 +109,8 @@ func (k *podKey) recordAttestation(epoch uint64, signed bool) {
 // servesIn reports whether the pod can be expected to attest and to propose with the key.
 func (k *podKey) servesIn(epoch uint64) bool { return k.attestsIn(epoch) && epoch >= k.proposesFrom }
 
-// forgetSignatures clears the evidence that the pod signs with the key. It is called when the client has lost or must remove the
-// key.
+// forgetSignatures clears the evidence that the pod signs with the key. It is called when the
+// client has lost or must remove the key.
 func (k *podKey) forgetSignatures() {
 	k.attestsUntil = 0
 	k.syncsUntil = 0
@@ -114,7 +123,8 @@ func (p *podRecord) key(key validator.PublicKey) *podKey {
 	return p.keys[key]
 }
 
-// recordState records the state that the pod has reported, and returns the matching value for the replicated state.
+// recordState records the state that the pod has reported, and returns the matching value for the
+// replicated state.
 func (p *podRecord) recordState(state string, now time.Time) fsmpb.PoolPod_State {
 	p.live = state == Up || state == Leaving
 	if p.live {
@@ -132,7 +142,8 @@ func (p *podRecord) recordState(state string, now time.Time) fsmpb.PoolPod_State
 	}
 }
 
-// recordLoaded records which keys the pod's client has. The new ones propose from the given epoch on. To a new leader, all are new.
+// recordLoaded records which keys the pod's client has. The new ones propose from the given epoch
+// on. To a new leader, all are new.
 func (p *podRecord) recordLoaded(listed map[validator.PublicKey]bool, version string, proposesFrom uint64) {
 	for key := range listed {
 		if k := p.key(key); !k.loaded {
@@ -149,9 +160,10 @@ func (p *podRecord) recordLoaded(listed map[validator.PublicKey]bool, version st
 	p.loadedVersion = version
 }
 
-// rebuildAssignment rebuilds a pod's key assignment after a leader change. It assumes that the previous leader assigned the keys that the
-// pod reports as loaded. A compromised pod could abuse that to claim the whole pool. So beyond the keys that this leader's
-// assignment table gives to the pod, adopt accepts only as many as the pod's key limit.
+// rebuildAssignment rebuilds a pod's key assignment after a leader change. It assumes that the
+// previous leader assigned the keys that the pod reports as loaded. A compromised pod could abuse
+// that to claim the whole pool. So beyond the keys that this leader's assignment table gives to the
+// pod, adopt accepts only as many as the pod's key limit.
 func (p *podRecord) rebuildAssignment(view *fsm.View, table *assignmentTable, m *fsmpb.PoolPod, epoch uint64) {
 	p.inherited = false
 	worked := p.work == fsmpb.PoolPod_WORK_WORKING || !recordsWork(view)
@@ -174,13 +186,15 @@ func (p *podRecord) rebuildAssignment(view *fsm.View, table *assignmentTable, m 
 			attested = attestedRecently(view, key[:], epoch)
 		}
 	}
-	// A pod that worked under the previous leader is assumed to be signing still. The exception is a pod that has active keys,
-	// none of which attested in this epoch or the last: its outage began before the leader change.
+	// A pod that worked under the previous leader is assumed to be signing still. The exception is
+	// a pod that has active keys, none of which attested in this epoch or the last: its outage
+	// began before the leader change.
 	stillSigning := worked && (attested || !due)
 	p.signing = p.signing || stillSigning
 }
 
-// assign records which keys are now assigned to the pod. Keys that it loses stay usable for graceEpochs.
+// assign records which keys are now assigned to the pod. Keys that it loses stay usable for
+// graceEpochs.
 func (p *podRecord) assign(keys map[validator.PublicKey]bool, epoch, proposesFrom uint64) {
 	for key := range keys {
 		if k := p.key(key); !k.assigned {
@@ -202,7 +216,8 @@ func (p *podRecord) assign(keys map[validator.PublicKey]bool, epoch, proposesFro
 	}
 }
 
-// hasLoadedChoice reports whether the pod's client has loaded all keys that the leader last assigned to it.
+// hasLoadedChoice reports whether the pod's client has loaded all keys that the leader last
+// assigned to it.
 func (p *podRecord) hasLoadedChoice() bool {
 	if p.loadedVersion != "" && p.choice.loadedAt == p.loadedVersion {
 		return true
@@ -216,7 +231,8 @@ func (p *podRecord) hasLoadedChoice() bool {
 	return true
 }
 
-// recordAttestations records that the remote signer has answered the pod's requests to sign attestations with these keys.
+// recordAttestations records that the remote signer has answered the pod's requests to sign
+// attestations with these keys.
 func (p *podRecord) recordAttestations(keys []validator.PublicKey, epoch uint64, signed bool) {
 	p.results.Failed = false
 	p.work = fsmpb.PoolPod_WORK_WORKING
@@ -229,14 +245,16 @@ func (p *podRecord) recordAttestations(keys []validator.PublicKey, epoch uint64,
 	}
 }
 
-// recordProposal records that the remote signer has answered the pod's request to sign a block. A slot has only one proposer.
+// recordProposal records that the remote signer has answered the pod's request to sign a block. A
+// slot has only one proposer.
 func (p *podRecord) recordProposal(keys []validator.PublicKey, slot uint64, signed bool) {
 	if len(keys) > 0 && !p.blocks[slot].signed {
 		p.blocks[slot] = blockRequest{keys[0], signed}
 	}
 }
 
-// recordSyncMessages records that the remote signer has answered the pod's requests to sign sync committee messages with these keys.
+// recordSyncMessages records that the remote signer has answered the pod's requests to sign sync
+// committee messages with these keys.
 func (p *podRecord) recordSyncMessages(keys []validator.PublicKey, epoch uint64) {
 	for _, key := range keys {
 		if k := p.keys[key]; k != nil && k.assigned {
@@ -245,8 +263,9 @@ func (p *podRecord) recordSyncMessages(keys []validator.PublicKey, epoch uint64)
 	}
 }
 
-// endEpoch checks whether the pod missed all of its attestations in an epoch that has ended. If so, the pod stops counting as
-// signing. It is also marked as failed if the fault is its own: other pods of its pool did attest, or it has missed a fork.
+// endEpoch checks whether the pod missed all of its attestations in an epoch that has ended. If so,
+// the pod stops counting as signing. It is also marked as failed if the fault is its own: other
+// pods of its pool did attest, or it has missed a fork.
 func (p *podRecord) endEpoch(view *fsm.View, epoch uint64, othersWorked bool) (failed bool) {
 	if !p.live || p.attestedBefore > epoch || !p.hasDueKey(view, epoch) {
 		return false

@@ -16,7 +16,8 @@ const (
 	Left    = "left"
 )
 
-// Report is a pod's PoolPodReport (openapi.yaml), and what the node that received it knows of the pod.
+// Report is a pod's PoolPodReport (openapi.yaml), and what the node that received it knows of the
+// pod.
 type Report struct {
 	Pool          string                `json:"pool"`
 	Node          string                `json:"node"`
@@ -25,9 +26,10 @@ type Report struct {
 	ShareVersion  string                `json:"shareVersion"`
 	LoadedVersion string                `json:"loadedVersion"`
 	Loaded        []validator.PublicKey `json:"loaded"`
-	// Waiting has one bit for each loaded key, set until the validator client first requests an attestation with that key.
-	// Attested is true if the client has requested an attestation since the last report. Both fields matter only while some
-	// member still runs the older version 9b7ab5f5.
+	// Waiting has one bit for each loaded key, set until the validator client first requests an
+	// attestation with that key. Attested is true if the client has requested an attestation since
+	// the last report. Both fields matter only while some member still runs the older version
+	// 9b7ab5f5.
 	Waiting  []byte `json:"waiting"`
 	Attested bool   `json:"attested"`
 	// Client is read only by the node that receives the report.
@@ -36,13 +38,16 @@ type Report struct {
 	Pod     *fsmpb.Pod    `json:"pod"`
 	Caller  *fsmpb.Caller `json:"caller"`
 	MaxKeys uint32        `json:"maxKeys"`
-	// MustNotJoin forbids the leader to add the pod to a pool because of this report. The node that received the report sets
-	// it if it has skipped the credential check that joining requires. Older versions omit it.
+	// MustNotJoin forbids the leader to add the pod to a pool because of this report. The node that
+	// received the report sets it if it has skipped the credential check that joining requires.
+	// Older versions omit it.
 	MustNotJoin bool `json:"mustNotJoin,omitempty"`
-	// SendsAnswers is set by the node that received the report. It means that this node tells the leader which signing
-	// requests it has answered, so the leader need not rely on the pod's own claims. Older versions do not set it.
+	// SendsAnswers is set by the node that received the report. It means that this node tells the
+	// leader which signing requests it has answered, so the leader need not rely on the pod's own
+	// claims. Older versions do not set it.
 	SendsAnswers bool `json:"sendsAnswers,omitempty"`
-	// SendsBlocks means that those answers include the requests for blocks. Version 0.7.0 does not set it.
+	// SendsBlocks means that those answers include the requests for blocks. Version 0.7.0 does not
+	// set it.
 	SendsBlocks bool `json:"sendsBlocks,omitempty"`
 }
 
@@ -57,7 +62,8 @@ type ClientFindings struct {
 	GloasEpoch         *uint64 `json:"gloasEpoch,omitempty"`
 }
 
-// PoolOfPod returns the pool whose keys a pod serves, as a pod of a shared pool or with an allocation.
+// PoolOfPod returns the pool whose keys a pod serves, as a pod of a shared pool or with an
+// allocation.
 func PoolOfPod(view *fsm.View, p *fsmpb.Pod) (pool string, serves bool) {
 	if m := view.PoolPod(p); m != nil {
 		return view.PoolName(m.GetPool()), true
@@ -67,7 +73,8 @@ func PoolOfPod(view *fsm.View, p *fsmpb.Pod) (pool string, serves bool) {
 	return view.PoolName(a.GetPool()), isHeld && a.GetPod().GetUid() == p.GetUid()
 }
 
-// Joins reports whether the report asks to join a pool. It does not check whether the pod has already joined.
+// Joins reports whether the report asks to join a pool. It does not check whether the pod has
+// already joined.
 func (r *Report) Joins() bool { return r.Pool != "" && r.State == Up }
 
 // loadedOfPool returns the listed keys that belong to the pool.
@@ -81,12 +88,12 @@ func (r *Report) loadedOfPool(view *fsm.View, pool uint32) map[validator.PublicK
 	return listed
 }
 
-// claimsAttestation reports whether the pod itself claims to be attesting: its validator client has just requested an
-// attestation, and at least one loaded key is no longer marked in r.Waiting.
+// claimsAttestation reports whether the pod itself claims to be attesting: its validator client has
+// just requested an attestation, and at least one loaded key is no longer marked in r.Waiting.
 //
-// The leader falls back on this claim if the pod signs through a member of an older version, because such a member does not
-// report what it has signed. The claim keeps the pod from counting as idle, but does not prove that the pod has taken over
-// any key.
+// The leader falls back on this claim if the pod signs through a member of an older version,
+// because such a member does not report what it has signed. The claim keeps the pod from counting
+// as idle, but does not prove that the pod has taken over any key.
 func (r *Report) claimsAttestation(p *podRecord) bool {
 	if !r.Attested {
 		return false

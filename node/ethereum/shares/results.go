@@ -14,9 +14,11 @@ import (
 type Results = results.Record
 
 const (
-	// rememberedEpochs is how long a pod's requests wait to be compared with the chain. It is the size of podKey.signedVotes.
+	// rememberedEpochs is how long a pod's requests wait to be compared with the chain. It is the
+	// size of podKey.signedVotes.
 	rememberedEpochs = 8
-	// votesPerLock is how many votes are counted before reports and duties get the tracker's lock again.
+	// votesPerLock is how many votes are counted before reports and duties get the tracker's lock
+	// again.
 	votesPerLock = 1000
 )
 
@@ -26,7 +28,8 @@ type blockRequest struct {
 	signed bool
 }
 
-// RecordChain adds an epoch of the chain to the pods' results. It does nothing unless this node leads.
+// RecordChain adds an epoch of the chain to the pods' results. It does nothing unless this node
+// leads.
 func (s *Shares) RecordChain(e *results.Epoch) {
 	if s == nil {
 		return
@@ -91,7 +94,8 @@ func (t *podTracker) copiesOf(proposal results.Proposal) (c results.Copies) {
 	return c
 }
 
-// owesDuties reports whether the pod had to do all duties of the key in an epoch, and the leader would have heard of them.
+// owesDuties reports whether the pod had to do all duties of the key in an epoch, and the leader
+// would have heard of them.
 func (p *podRecord) owesDuties(k *podKey, epoch uint64) bool {
 	return k != nil && k.assigned && max(p.steadyFrom, k.dueFrom, k.proposesFrom) <= epoch
 }

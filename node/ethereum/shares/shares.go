@@ -23,14 +23,15 @@ type Config struct {
 	SecondsPerSlot, SlotsPerEpoch int64
 	// Now is the clock; nil is the real one.
 	Now func() time.Time
-	// AwaitTurn waits until more urgent work leaves a processor for choosing a pod's keys. After a success, the caller calls
-	// leave. If it is nil, nothing waits.
+	// AwaitTurn waits until more urgent work leaves a processor for choosing a pod's keys. After a
+	// success, the caller calls leave. If it is nil, nothing waits.
 	AwaitTurn func(ctx context.Context, pod *fsmpb.Pod) (leave func(), err error)
 	// Logger may be nil.
 	Logger *slog.Logger
 }
 
-// Shares is one node's view of which keys are assigned to which pods, for all shared pools. A nil *Shares assigns no keys.
+// Shares is one node's view of which keys are assigned to which pods, for all shared pools. A nil
+// *Shares assigns no keys.
 type Shares struct {
 	cfg         Config
 	slot, epoch time.Duration
@@ -51,8 +52,8 @@ type tables struct {
 	reusedUntil time.Time
 }
 
-// scannedPerSecond rate-limits the background scans over a pool's keys, in keys per second. For example, a pool of 100,000
-// keys is scanned once every 5 seconds.
+// scannedPerSecond rate-limits the background scans over a pool's keys, in keys per second. For
+// example, a pool of 100,000 keys is scanned once every 5 seconds.
 const scannedPerSecond = 20_000
 
 func scanPause(keys int) time.Duration { return time.Duration(keys/scannedPerSecond) * time.Second }
@@ -74,16 +75,17 @@ func New(cfg Config) *Shares {
 	}
 }
 
-// Update recomputes which keys are assigned to which pods, from this node's state. It returns how long the caller should wait
-// before the next call. Call it after state changes: the node remembers a pod's former keys only from assignments that it has
-// computed.
+// Update recomputes which keys are assigned to which pods, from this node's state. It returns how
+// long the caller should wait before the next call. Call it after state changes: the node remembers
+// a pod's former keys only from assignments that it has computed.
 func (s *Shares) Update() time.Duration {
 	s.currentTables()
 	return s.tables.Load().reusedUntil.Sub(s.cfg.Now())
 }
 
-// recentTables returns each pool's table of key assignments. The tables of large pools can lag a few seconds behind the state. That
-// saves a node from dividing their keys again after every command.
+// recentTables returns each pool's table of key assignments. The tables of large pools can lag a
+// few seconds behind the state. That saves a node from dividing their keys again after every
+// command.
 func (s *Shares) recentTables() map[uint32]*assignmentTable {
 	t := s.tables.Load()
 	if t == nil {
@@ -159,26 +161,30 @@ func (s *Shares) tableOf(view *fsm.View, pool *fsmpb.Pool, pods []*fsmpb.PoolPod
 	return t
 }
 
-// sameAssignmentInputs reports whether two records of a pod lead to the same assignment of keys. Of the pod's status, it compares only
-// whether the pod has failed, because a new pod and a working pod get the same keys.
+// sameAssignmentInputs reports whether two records of a pod lead to the same assignment of keys. Of
+// the pod's status, it compares only whether the pod has failed, because a new pod and a working
+// pod get the same keys.
 func sameAssignmentInputs(a, b *fsmpb.PoolPod) bool {
 	return podIDOf(a.GetPod()) == podIDOf(b.GetPod()) && a.GetNode() == b.GetNode() && a.GetGroup() == b.GetGroup() &&
 		a.GetMaxKeys() == b.GetMaxKeys() && hasFailed(a) == hasFailed(b)
 }
 
-// isRecentlyReassigned reports whether a key was reassigned so recently that its new pod may not be using it yet.
+// isRecentlyReassigned reports whether a key was reassigned so recently that its new pod may not be
+// using it yet.
 func (s *Shares) isRecentlyReassigned(at, now time.Time) bool {
 	return now.Sub(at) < startEpochs*s.epoch
 }
 
-// isOrWasInShare reports whether the key is assigned to the pod, or was until recently. While a key moves to another pod, its
-// former pod can still ask for signatures. Counting the key for that pod too saves an access check with the leader.
+// isOrWasInShare reports whether the key is assigned to the pod, or was until recently. While a key
+// moves to another pod, its former pod can still ask for signatures. Counting the key for that pod
+// too saves an access check with the leader.
 func (s *Shares) isOrWasInShare(m *fsmpb.PoolPod, key validator.PublicKey) bool {
 	id := podIDOf(m.GetPod())
 	allows := func(t *assignmentTable) bool {
 		return t != nil && (t.assigns(id, key) || s.isRecentlyReassigned(t.former[id][key], s.cfg.Now()))
 	}
-	// Try the cached table first, because recomputing a large table would delay the signature too long.
+	// Try the cached table first, because recomputing a large table would delay the signature too
+	// long.
 	last := s.tables.Load()
 	if last != nil && allows(last.byPool[m.GetPool()]) {
 		return true
@@ -186,8 +192,8 @@ func (s *Shares) isOrWasInShare(m *fsmpb.PoolPod, key validator.PublicKey) bool 
 	return allows(s.recentTables()[m.GetPool()])
 }
 
-// Of returns the keys that a shared pool assigns to the pod. Callers must not change them. In a large pool they can be a few
-// seconds old; those of [Shares.Holdings] are current.
+// Of returns the keys that a shared pool assigns to the pod. Callers must not change them. In a
+// large pool they can be a few seconds old; those of [Shares.Holdings] are current.
 func (s *Shares) Of(m *fsmpb.PoolPod) [][]byte {
 	if s == nil || m == nil {
 		return nil
@@ -207,11 +213,13 @@ func (s *Shares) epochOf(slot uint64) uint64 { return slot / uint64(s.cfg.SlotsP
 
 func (s *Shares) epochAt(now time.Time) uint64 { return s.epochOf(s.slotAt(now)) }
 
-// settleTime is how long no pod must have changed before a large pool is divided again. It is shorter than the time between two
-// reports, so a pod that joins alone gets its keys with its second report.
+// settleTime is how long no pod must have changed before a large pool is divided again. It is
+// shorter than the time between two reports, so a pod that joins alone gets its keys with its
+// second report.
 const settleTime = 750 * time.Millisecond
 
-// podChanges follows the changes of pods since the keys were divided, so that pods that join together cause one division.
+// podChanges follows the changes of pods since the keys were divided, so that pods that join
+// together cause one division.
 type podChanges struct {
 	mu   sync.Mutex
 	next fsm.Changes
@@ -219,7 +227,8 @@ type podChanges struct {
 	first, last time.Time
 }
 
-// settledAt returns when the keys should be divided again: settleTime after the last change, but at most limit after the first.
+// settledAt returns when the keys should be divided again: settleTime after the last change, but at
+// most limit after the first.
 func (c *podChanges) settledAt(view func() *fsm.View, now time.Time, limit time.Duration) (at time.Time, changed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -20,8 +20,8 @@ type assignmentTable struct {
 	keys   [][]byte
 	ready  []*fsmpb.PoolPod
 	owners map[validator.PublicKey]owners
-	// shares lists each pod's keys: first its regular keys, then extra copies of failed pods' keys. ownCount is the number of
-	// regular keys.
+	// shares lists each pod's keys: first its regular keys, then extra copies of failed pods' keys.
+	// ownCount is the number of regular keys.
 	shares   map[podID][][]byte
 	ownCount map[podID]int
 	// byNamespace returns the result of countByNamespace, which is computed once.
@@ -30,8 +30,9 @@ type assignmentTable struct {
 	former map[podID]map[validator.PublicKey]time.Time
 }
 
-// owners lists the pods to which a key is assigned: first its regular pods, then those that stand in for failed pods. Each entry
-// is an index into assignmentTable.ready, plus one. Unused entries at the end are 0.
+// owners lists the pods to which a key is assigned: first its regular pods, then those that stand
+// in for failed pods. Each entry is an index into assignmentTable.ready, plus one. Unused entries
+// at the end are 0.
 type owners [2 * fsm.MaxCopies]uint16
 
 func (o *owners) list() []uint16 {
@@ -57,9 +58,9 @@ func hasFailed(m *fsmpb.PoolPod) bool { return m.GetWork() == fsmpb.PoolPod_WORK
 
 func maxKeysOf(m *fsmpb.PoolPod) int { return cmp.Or(int(m.GetMaxKeys()), math.MaxInt) }
 
-// assignKeys assigns each key to the ready pods with the highest scores (rendezvous hashing), skipping pods that are full. It then
-// assigns the keys of failed pods to other pods as well. Members of different versions must agree on the result, so a change
-// needs a new feature level.
+// assignKeys assigns each key to the ready pods with the highest scores (rendezvous hashing),
+// skipping pods that are full. It then assigns the keys of failed pods to other pods as well.
+// Members of different versions must agree on the result, so a change needs a new feature level.
 func assignKeys(keys [][]byte, ready []*fsmpb.PoolPod, copies int, groups []string) *assignmentTable {
 	t := &assignmentTable{
 		copies: copies, groups: groups, keys: keys, ready: ready, owners: make(map[validator.PublicKey]owners, len(keys)),
@@ -85,8 +86,9 @@ func assignKeys(keys [][]byte, ready []*fsmpb.PoolPod, copies int, groups []stri
 	return t
 }
 
-// assignCopies assigns keys to pods until each key has t.copies pods. A candidate that is marked as ignored (a failed pod) gets no
-// further keys, and does not count toward that number. Every key gets its first pod before any key gets a second.
+// assignCopies assigns keys to pods until each key has t.copies pods. A candidate that is marked as
+// ignored (a failed pod) gets no further keys, and does not count toward that number. Every key
+// gets its first pod before any key gets a second.
 func (t *assignmentTable) assignCopies(candidates []candidate, all []owners) {
 	taken := make([]*candidate, 0, fsm.MaxCopies)
 	for round := range min(t.copies, len(candidates)) {
@@ -113,8 +115,8 @@ func (t *assignmentTable) assignCopies(candidates []candidate, all []owners) {
 // candidate is the working data that assignKeys keeps for one ready pod.
 type candidate struct {
 	hash uint64
-	// group and node are numeric IDs for the pod's group and Kubernetes node. The ID of a group or node is the index of its
-	// first pod in assignmentTable.ready.
+	// group and node are numeric IDs for the pod's group and Kubernetes node. The ID of a group or
+	// node is the index of its first pod in assignmentTable.ready.
 	group, node  int
 	capacityLeft int
 	ignored      bool
@@ -138,7 +140,8 @@ func (t *assignmentTable) candidates() []candidate {
 	return candidates
 }
 
-// groupOf returns the pod's group. Pods that claim none of the pool's groups are together in the group "".
+// groupOf returns the pod's group. Pods that claim none of the pool's groups are together in the
+// group "".
 func (t *assignmentTable) groupOf(m *fsmpb.PoolPod) string {
 	if slices.Contains(t.groups, m.GetGroup()) {
 		return m.GetGroup()
@@ -146,24 +149,26 @@ func (t *assignmentTable) groupOf(m *fsmpb.PoolPod) string {
 	return ""
 }
 
-// These weights spread the copies of a key across failure domains. A candidate pod scores otherNode if no pod on its
-// Kubernetes node has the key yet, and otherGroup if no pod in its group has it. The sum is called the pod's distance, and
-// the largest distance wins.
+// These weights spread the copies of a key across failure domains. A candidate pod scores otherNode
+// if no pod on its Kubernetes node has the key yet, and otherGroup if no pod in its group has it.
+// The sum is called the pod's distance, and the largest distance wins.
 const (
 	otherNode  = 1
 	otherGroup = 2
 )
 
-// chooseCandidate picks the pod that gets the next copy of a key. It returns an index into candidates, or -1 if no pod can take the key.
-// taken lists the pods that already have the key, and choose prefers a pod in another group and on another Kubernetes node
-// than those. The highest rendezvous hash score breaks ties.
+// chooseCandidate picks the pod that gets the next copy of a key. It returns an index into
+// candidates, or -1 if no pod can take the key. taken lists the pods that already have the key, and
+// choose prefers a pod in another group and on another Kubernetes node than those. The highest
+// rendezvous hash score breaks ties.
 func chooseCandidate(candidates []candidate, key uint64, taken []*candidate) int {
 	best := -1
 	bestDistance := -1
 	bestScore := uint64(0)
 	for i := range candidates {
 		s := &candidates[i]
-		// All versions must compute the same score. Feature level 5 defines it without the hash's highest and lowest bit.
+		// All versions must compute the same score. Feature level 5 defines it without the hash's
+		// highest and lowest bit.
 		score := mix(key^s.hash)&^(1<<63) | 1
 		cannotWin := bestDistance == otherGroup+otherNode && score <= bestScore
 		if cannotWin || s.capacityLeft == 0 || s.ignored || slices.Contains(taken, s) {
@@ -232,7 +237,8 @@ func (t *assignmentTable) ownersOf(key validator.PublicKey) (pods []*fsmpb.PoolP
 	return pods
 }
 
-// responsiblePods returns the pods that should have the key and have not failed, as indexes into t.ready.
+// responsiblePods returns the pods that should have the key and have not failed, as indexes into
+// t.ready.
 func (t *assignmentTable) responsiblePods(key validator.PublicKey) (candidates []int) {
 	o := t.owners[key]
 	for _, owner := range o.list() {

@@ -101,7 +101,8 @@ func TestSharesAreEvenAndMoveLittle(t *testing.T) {
 	}
 }
 
-// The copies of a key are in as many groups as possible, with and without the pods that have failed.
+// The copies of a key are in as many groups as possible, with and without the pods that have
+// failed.
 func TestExtraCopiesAndGroups(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -17,10 +17,11 @@ import (
 )
 
 const (
-	// minSilence is the minimum time without a report before a pod counts as silent. It matters on chains with short slots,
-	// because pods report only once a second.
+	// minSilence is the minimum time without a report before a pod counts as silent. It matters on
+	// chains with short slots, because pods report only once a second.
 	minSilence = 3 * time.Second
-	// dropAfter is the silence after which a pod is removed from its pool. It joins again with its next report.
+	// dropAfter is the silence after which a pod is removed from its pool. It joins again with its
+	// next report.
 	dropAfter  = 10 * time.Minute
 	checkEvery = 250 * time.Millisecond
 )
@@ -36,7 +37,8 @@ type Session interface {
 	Propose(ctx context.Context, cmd *fsmpb.Command) (any, error)
 }
 
-// podTracker holds what the leader knows about the pods. Each leadership session has a new one, so all timers restart.
+// podTracker holds what the leader knows about the pods. Each leadership session has a new one, so
+// all timers restart.
 type podTracker struct {
 	*Shares
 
@@ -50,19 +52,21 @@ type podTracker struct {
 	counting sync.Mutex
 	coverage map[uint32]countedCoverage
 
-	// goingLast includes all pods that let a twin go first, so that the blocks of the others never wait for mu.
+	// goingLast includes all pods that let a twin go first, so that the blocks of the others never
+	// wait for mu.
 	goingLast atomic.Pointer[map[podID]bool]
 
 	mu      sync.Mutex
 	checked time.Time
-	// checkedEpoch is the high-water mark of the check for pods that did not attest in an epoch. Each epoch up to it was either
-	// checked, or skipped because this node observed only part of that epoch.
+	// checkedEpoch is the high-water mark of the check for pods that did not attest in an epoch.
+	// Each epoch up to it was either checked, or skipped because this node observed only part of
+	// that epoch.
 	checkedEpoch uint64
 	pods         map[podID]*podRecord
 	// attestedEpochs has the epochs in which some pod of a pool has attested.
 	attestedEpochs map[poolEpoch]bool
-	// changes invalidates the cache in coverage. It is incremented whenever a pod changes in a way that can affect
-	// [Coverage].
+	// changes invalidates the cache in coverage. It is incremented whenever a pod changes in a way
+	// that can affect [Coverage].
 	changes  uint64
 	lendable map[uint32]lendable
 	// chainNext is the first epoch of the chain that is not in the pods' results.
@@ -109,7 +113,8 @@ func (t *podTracker) pod(m *fsmpb.PoolPod, now time.Time) *podRecord {
 	return t.pods[id]
 }
 
-// stateOf returns the leader's in-memory record of a pod, and its state. Only a pod that is out can lack a record.
+// stateOf returns the leader's in-memory record of a pod, and its state. Only a pod that is out can
+// lack a record.
 func (t *podTracker) stateOf(view *fsm.View, m *fsmpb.PoolPod) (*podRecord, results.State) {
 	switch p := t.pods[podIDOf(m.GetPod())]; {
 	case p == nil, !p.live, p.work == fsmpb.PoolPod_WORK_FAILED, isPodPaused(view, m):
@@ -129,11 +134,12 @@ func isPodPaused(view *fsm.View, m *fsmpb.PoolPod) bool {
 	return view.Pause(inPool) != nil
 }
 
-// recordsWork reports whether the cluster's feature level allows replicating a pod's Work and Group fields.
+// recordsWork reports whether the cluster's feature level allows replicating a pod's Work and Group
+// fields.
 func recordsWork(view *fsm.View) bool { return view.Meta().GetFeatureLevel() >= fsm.SafeguardLevel }
 
-// check applies the timeouts of pods and commits the resulting changes. A command that fails is repeated by the next check, so
-// only the first failure of a series is logged.
+// check applies the timeouts of pods and commits the resulting changes. A command that fails is
+// repeated by the next check, so only the first failure of a series is logged.
 func (t *podTracker) check(ctx context.Context) {
 	view := t.session.View()
 	var failure error
@@ -151,13 +157,14 @@ func (t *podTracker) check(ctx context.Context) {
 	t.failing = failure != nil
 }
 
-// applyTimeouts returns updated records for the pods that have become silent or must be removed. After the end of an epoch, it also
-// checks which pods failed to attest.
+// applyTimeouts returns updated records for the pods that have become silent or must be removed.
+// After the end of an epoch, it also checks which pods failed to attest.
 func (t *podTracker) applyTimeouts(view *fsm.View) (records []*fsmpb.PoolPod) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.cfg.Now()
-	stalled := now.Sub(t.checked) > t.silence/2 // This node was stalled, so it may have missed reports.
+	// This node was stalled, so it may have missed reports.
+	stalled := now.Sub(t.checked) > t.silence/2
 	t.checked = now
 	if stalled {
 		t.checkedEpoch = t.epochAt(now)
@@ -191,8 +198,8 @@ func (t *podTracker) applyTimeouts(view *fsm.View) (records []*fsmpb.PoolPod) {
 	return records
 }
 
-// presence returns the state that a pod should have, given the time since its last report. STATE_UNSPECIFIED means that the pod
-// must be removed from its pool.
+// presence returns the state that a pod should have, given the time since its last report.
+// STATE_UNSPECIFIED means that the pod must be removed from its pool.
 func (t *podTracker) presence(view *fsm.View, m *fsmpb.PoolPod, p *podRecord, now time.Time) fsmpb.PoolPod_State {
 	switch silent := now.Sub(p.lastLive); {
 	case silent > dropAfter, !fsm.AllowsNamespace(view.PoolByID(m.GetPool()), m.GetPod().GetNamespace()):
@@ -205,7 +212,8 @@ func (t *podTracker) presence(view *fsm.View, m *fsmpb.PoolPod, p *podRecord, no
 	}
 }
 
-// proposePod writes the pod's record m to the replicated state. If m.State is unspecified, it removes the pod from its pool instead.
+// proposePod writes the pod's record m to the replicated state. If m.State is unspecified, it
+// removes the pod from its pool instead.
 func (t *podTracker) proposePod(ctx context.Context, view *fsm.View, m *fsmpb.PoolPod, by *fsmpb.Caller) error {
 	body := &fsmpb.SetPoolPod{Pool: view.PoolName(m.GetPool()), Pod: m}
 	// The command identifies the pool by name, so the numeric ID is cleared.
@@ -217,8 +225,8 @@ func (t *podTracker) proposePod(ctx context.Context, view *fsm.View, m *fsmpb.Po
 	return err
 }
 
-// RecordAnswers takes a node's report of the signing requests that it has answered for each pod. The leader uses these
-// reports as evidence that a pod's validator client works.
+// RecordAnswers takes a node's report of the signing requests that it has answered for each pod.
+// The leader uses these reports as evidence that a pod's validator client works.
 func (s *Shares) RecordAnswers(list []Answers) error {
 	t := s.tracker.Load()
 	if t == nil {
@@ -253,8 +261,9 @@ func (s *Shares) RecordAnswers(list []Answers) error {
 	return nil
 }
 
-// Report records a pod's status report, and returns the keys that the pod should use. If the pod is not entitled to keys, the
-// error wraps an [*fsm.Refusal]. The caller passes one report at a time for each pod name.
+// Report records a pod's status report, and returns the keys that the pod should use. If the pod is
+// not entitled to keys, the error wraps an [*fsm.Refusal]. The caller passes one report at a time
+// for each pod name.
 func (s *Shares) Report(ctx context.Context, r *Report) (Share, error) {
 	t := s.tracker.Load()
 	if t == nil {
@@ -282,7 +291,8 @@ func (s *Shares) Report(ctx context.Context, r *Report) (Share, error) {
 	by := r.Caller
 	claimed := next.GetState() != m.GetState() || next.GetGroup() != m.GetGroup()
 	if !claimed {
-		// At most the Work field has changed. The leader decides that field, so do not attribute the command to the pod.
+		// At most the Work field has changed. The leader decides that field, so do not attribute
+		// the command to the pod.
 		by = nil
 	}
 	if claimed || next.GetWork() != m.GetWork() {
@@ -293,7 +303,8 @@ func (s *Shares) Report(ctx context.Context, r *Report) (Share, error) {
 	return t.shareFor(ctx, pool, r), nil
 }
 
-// join prepares for a pod to join its pool. It removes silent pods with the same name, and fails if the name is still taken.
+// join prepares for a pod to join its pool. It removes silent pods with the same name, and fails if
+// the name is still taken.
 func (t *podTracker) join(ctx context.Context, view *fsm.View, r *Report) error {
 	for m := range view.PoolPodsNamed(r.Pod.GetNamespace(), r.Pod.GetName()) {
 		if m.GetState() != fsmpb.PoolPod_STATE_SILENT {
@@ -312,7 +323,8 @@ func (t *podTracker) join(ctx context.Context, view *fsm.View, r *Report) error 
 	return nil
 }
 
-// applyReport applies a pod's report to the leader's memory, and returns the pod's new record for the replicated state.
+// applyReport applies a pod's report to the leader's memory, and returns the pod's new record for
+// the replicated state.
 func (t *podTracker) applyReport(view *fsm.View, m *fsmpb.PoolPod, r *Report) *fsmpb.PoolPod {
 	table := t.recentTables()[m.GetPool()]
 	listed := r.loadedOfPool(view, m.GetPool())

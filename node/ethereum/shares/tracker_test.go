@@ -463,7 +463,8 @@ func TestOneShareForAName(t *testing.T) {
 	require.Nil(t, w.View().PoolPod(w.pods[0].pod))
 }
 
-// BenchmarkLeader has 100,000 keys with two copies on 100 pods. An operation is a second of the leader's work, without HTTP.
+// BenchmarkLeader has 100,000 keys with two copies on 100 pods. An operation is a second of the
+// leader's work, without HTTP.
 func BenchmarkLeader(b *testing.B) {
 	w := newPool(b, 100_000, 2, fsm.FeatureLevel)
 	w.shares.slot = 12 * time.Second

@@ -41,9 +41,11 @@ type client struct {
 	state, group string
 	limit        uint32
 	share        Share
-	// from is the first epoch in which it uses a key: like Prysm, the one after that in which it got it.
+	// from is the first epoch in which it uses a key: like Prysm, the one after that in which it
+	// got it.
 	from map[validator.PublicKey]uint64
-	// A broken client asks for no signatures. One that syncs asks for sync messages with all its keys.
+	// A broken client asks for no signatures. One that syncs asks for sync messages with all its
+	// keys.
 	dead, broken, syncs bool
 	// A node of version 9b7ab5f5 does not tell the leader what it answers.
 	usesOldNode bool
@@ -222,7 +224,8 @@ func (w *world) report(c *client) {
 	}
 }
 
-// requireSteady checks that every key is loaded as often as it should be, and that nothing is written.
+// requireSteady checks that every key is loaded as often as it should be, and that nothing is
+// written.
 func (w *world) requireSteady(copies int) {
 	w.Helper()
 	before := w.View().Meta().GetNextAudit()

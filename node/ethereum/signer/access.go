@@ -24,8 +24,9 @@ func accessRequest(p *fsmpb.Pod, pubkey validator.PublicKey, m *message.Message)
 	return r
 }
 
-// checkAccess returns nil if [shares.Shares.Check] allows the request. Before refusing, this node catches up with the Raft log
-// and checks again. If Check cannot decide locally, checkAccess asks the leader.
+// checkAccess returns nil if [shares.Shares.Check] allows the request. Before refusing, this node
+// catches up with the Raft log and checks again. If Check cannot decide locally, checkAccess asks
+// the leader.
 func (s *Signer) checkAccess(ctx context.Context, r *shares.Request) error {
 	err := s.shares.Check(s.node.View(), r)
 	if finalRefusal(err) != nil {
@@ -41,16 +42,18 @@ func (s *Signer) checkAccess(ctx context.Context, r *shares.Request) error {
 		return err
 	}
 	checks := s.shareChecks
-	// The leader has a separate endpoint for block proposals. Use it only if the pod is marked as failed, to stay compatible
-	// with a leader of version 9b7ab5f5. That version lacks the endpoint, but it also never marks a pod as failed.
+	// The leader has a separate endpoint for block proposals. Use it only if the pod is marked as
+	// failed, to stay compatible with a leader of version 9b7ab5f5. That version lacks the
+	// endpoint, but it also never marks a pod as failed.
 	if r.Kind == shares.Block && s.node.View().PoolPod(r.Pod).GetWork() == fsmpb.PoolPod_WORK_FAILED {
 		checks = s.blockChecks
 	}
 	return s.retry(ctx, func(ctx context.Context) error { return checks.ask(ctx, r.Pod, r.Key) })
 }
 
-// refuseIfCurrent runs check on this node's state and returns any refusal as an error. The local state may be stale, so after
-// a refusal the node catches up with the leader and runs check again. Only that second result counts.
+// refuseIfCurrent runs check on this node's state and returns any refusal as an error. The local
+// state may be stale, so after a refusal the node catches up with the leader and runs check again.
+// Only that second result counts.
 func (s *Signer) refuseIfCurrent(ctx context.Context, check func(*fsm.View) *fsm.Refusal) error {
 	if check(s.node.View()) == nil {
 		return nil
@@ -64,8 +67,8 @@ func (s *Signer) refuseIfCurrent(ctx context.Context, check func(*fsm.View) *fsm
 	return nil
 }
 
-// newAccessBatcherFor returns a batcher that asks the leader whether a pod may sign messages of this kind. The argument path is the
-// leader's HTTP endpoint for that question.
+// newAccessBatcherFor returns a batcher that asks the leader whether a pod may sign messages of
+// this kind. The argument path is the leader's HTTP endpoint for that question.
 func (l *leaderClient) newAccessBatcherFor(path string, kind shares.Kind) *accessBatcher {
 	return newAccessBatcher(func(ctx context.Context, k *fsmpb.KeysOfPod) (got leaderResponse, err error) {
 		ctx, cancel := l.attemptContext(ctx)

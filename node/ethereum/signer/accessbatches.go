@@ -11,15 +11,16 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// collectFor is how long a pod's access checks are collected before they are sent to the leader as one batch. A flood of
-// checks for one pod thus costs the leader at most 50 requests a second.
+// collectFor is how long a pod's access checks are collected before they are sent to the leader as
+// one batch. A flood of checks for one pod thus costs the leader at most 50 requests a second.
 const collectFor = 20 * time.Millisecond
 
-// accessBatcher batches the access checks that this node sends to the leader, such as whether a pod may sign with a key. Each batch is
-// for one pod. A check never joins a batch that is already in flight, because the leader may have computed that
-// batch's answer before the check began.
+// accessBatcher batches the access checks that this node sends to the leader, such as whether a pod
+// may sign with a key. Each batch is for one pod. A check never joins a batch that is already in
+// flight, because the leader may have computed that batch's answer before the check began.
 type accessBatcher struct {
-	// send sends one batch to the leader. It must set its own timeout, because its context is never canceled.
+	// send sends one batch to the leader. It must set its own timeout, because its context is never
+	// canceled.
 	send func(context.Context, *fsmpb.KeysOfPod) (leaderResponse, error)
 
 	mu sync.Mutex
@@ -39,8 +40,8 @@ func newAccessBatcher(send func(context.Context, *fsmpb.KeysOfPod) (leaderRespon
 	return &accessBatcher{send: send, collecting: make(map[string]*accessBatch)}
 }
 
-// ask asks the leader whether the pod may use the key, as part of the pod's next batch. It returns an error if the leader
-// refuses or does not answer. The pod can be nil.
+// ask asks the leader whether the pod may use the key, as part of the pod's next batch. It returns
+// an error if the leader refuses or does not answer. The pod can be nil.
 func (b *accessBatcher) ask(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey) error {
 	own, place := b.join(ctx, p, pubkey)
 	select {
@@ -54,8 +55,8 @@ func (b *accessBatcher) ask(ctx context.Context, p *fsmpb.Pod, pubkey validator.
 	return own.err
 }
 
-// join adds the key to the pod's next batch for the leader, and starts a batch if there is none. It returns the batch and the
-// key's position in it.
+// join adds the key to the pod's next batch for the leader, and starts a batch if there is none. It
+// returns the batch and the key's position in it.
 func (b *accessBatcher) join(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey) (own *accessBatch, place int) {
 	pod := p.FullName() + "/" + p.GetUid()
 	b.mu.Lock()
@@ -64,7 +65,8 @@ func (b *accessBatcher) join(ctx context.Context, p *fsmpb.Pod, pubkey validator
 	if own == nil {
 		own = &accessBatch{request: &fsmpb.KeysOfPod{Pod: p}, done: make(chan struct{})}
 		b.collecting[pod] = own
-		// Detach the batch from this request's context, because the batch serves other requests too.
+		// Detach the batch from this request's context, because the batch serves other requests
+		// too.
 		time.AfterFunc(collectFor, func() { b.run(context.WithoutCancel(ctx), pod, own) })
 	}
 	own.request.Pubkeys = append(own.request.Pubkeys, pubkey[:])

@@ -11,16 +11,19 @@ import (
 )
 
 const (
-	// answersEvery is how often a node tells the leader which requests of shared pools it has answered.
+	// answersEvery is how often a node tells the leader which requests of shared pools it has
+	// answered.
 	answersEvery = 250 * time.Millisecond
-	// answersAttempts is how many times a node tries to send the leader one list of answered signing requests. The attempts
-	// outlast a leader change. They must be limited, because a leader that runs Keysteward version 9b7ab5f5 refuses them all.
+	// answersAttempts is how many times a node tries to send the leader one list of answered
+	// signing requests. The attempts outlast a leader change. They must be limited, because a
+	// leader that runs Keysteward version 9b7ab5f5 refuses them all.
 	answersAttempts = 8
 )
 
-// decideAndRecord runs the slashing protection check decide, and records the outcome if the pod is in a shared pool. Several
-// pods of such a pool can use one key, so a conflict with an earlier message normally means that another pod was faster
-// (fsm.LostRace). If the same pod asked for both messages, the refusal is changed to fsm.Slashable.
+// decideAndRecord runs the slashing protection check decide, and records the outcome if the pod is
+// in a shared pool. Several pods of such a pool can use one key, so a conflict with an earlier
+// message normally means that another pod was faster (fsm.LostRace). If the same pod asked for both
+// messages, the refusal is changed to fsm.Slashable.
 func (s *Signer) decideAndRecord(r *shares.Request, decide func() error) error {
 	if r.Kind == shares.OtherMessage || s.node.View().PoolPod(r.Pod) == nil {
 		return decide()
@@ -40,9 +43,10 @@ func (s *Signer) decideAndRecord(r *shares.Request, decide func() error) error {
 	return err
 }
 
-// sendAnswers periodically tells the leader which signing requests of shared pools this node has answered, until the context
-// ends. From these reports the leader learns which pods really use their keys. Losing a report is safe: it only delays a key's
-// move to another pod, or causes an extra pod to get the key.
+// sendAnswers periodically tells the leader which signing requests of shared pools this node has
+// answered, until the context ends. From these reports the leader learns which pods really use
+// their keys. Losing a report is safe: it only delays a key's move to another pod, or causes an
+// extra pod to get the key.
 func (s *Signer) sendAnswers(ctx context.Context) {
 	for sleep.For(ctx, answersEvery) == nil {
 		list := s.shares.TakeAnswers()

@@ -11,13 +11,14 @@ import (
 )
 
 const (
-	// maxBatchBytes limits the estimated size of a command. Once a batch reaches this size, no more queries are added to
-	// it.
+	// maxBatchBytes limits the estimated size of a command. Once a batch reaches this size, no more
+	// queries are added to it.
 	maxBatchBytes = 64 << 10
-	// maxInFlight is the number of commands that may wait for the leader at the same time. A higher number would spread the
-	// same queries over more, smaller commands.
+	// maxInFlight is the number of commands that may wait for the leader at the same time. A higher
+	// number would spread the same queries over more, smaller commands.
 	maxInFlight = 1
-	// Each key adds about keyBytes to a command. Each distinct message, and each pod that signs it, adds about groupBytes.
+	// Each key adds about keyBytes to a command. Each distinct message, and each pod that signs it,
+	// adds about groupBytes.
 	keyBytes   = 50
 	groupBytes = 150
 )
@@ -26,8 +27,8 @@ const (
 type signingQuery struct {
 	pod    *fsmpb.Pod
 	pubkey validator.PublicKey
-	// request describes the block or attestation to sign. Its Signers field is empty. It is read-only, because retries reuse
-	// it.
+	// request describes the block or attestation to sign. Its Signers field is empty. It is
+	// read-only, because retries reuse it.
 	request *fsmpb.SigningRequest
 	// answer is buffered, because the caller may have stopped waiting.
 	answer chan error
@@ -44,11 +45,13 @@ type signingQuery struct {
 //
 // These invariants hold:
 //
-//  1. At most maxInFlight commands are in flight. run takes queries only when it can send a command, so the queries
-//     that arrive during one round trip form the next command. No timer delays a query.
+//  1. At most maxInFlight commands are in flight. run takes queries only when it can send a
+//     command, so the queries that arrive during one round trip form the next command. No timer
+//     delays a query.
 //  2. Every query that run takes is answered exactly once, and run returns only after that.
-//  3. The answer is nil only if the leader has allowed this message for this key and this pod. Decisions are matched to
-//     queries by their position, and an answer with the wrong number of decisions fails all queries.
+//  3. The answer is nil only if the leader has allowed this message for this key and this pod.
+//     Decisions are matched to queries by their position, and an answer with the wrong number of
+//     decisions fails all queries.
 //
 // A failed command is not repeated here: [Signer.retry] asks again.
 type decisionBatcher struct {
@@ -60,8 +63,8 @@ func newDecisionBatcher(ask func(context.Context, *fsmpb.DecideSignatures) (fsm.
 	return &decisionBatcher{queue: make(chan *signingQuery), ask: ask}
 }
 
-// decide asks whether the pod may sign the request with the key, and returns nil if it may. An error that does not wrap
-// [ErrRefused] means that the outcome is unknown.
+// decide asks whether the pod may sign the request with the key, and returns nil if it may. An
+// error that does not wrap [ErrRefused] means that the outcome is unknown.
 func (b *decisionBatcher) decide(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, request *fsmpb.SigningRequest) error {
 	q := &signingQuery{pod: p, pubkey: pubkey, request: request, answer: make(chan error, 1)}
 	select {
@@ -98,7 +101,8 @@ func (b *decisionBatcher) run(ctx context.Context) {
 			return
 		case first := <-b.queue:
 			list := b.gather(first)
-			// The goroutine releases the semaphore only after it has answered all queries, so run can wait for it.
+			// The goroutine releases the semaphore only after it has answered all queries, so run
+			// can wait for it.
 			go func() {
 				defer func() { <-slots }()
 				b.send(ctx, list)
@@ -109,7 +113,8 @@ func (b *decisionBatcher) run(ctx context.Context) {
 
 // gather returns a batch with the queries that are waiting now, as many as fit into one command.
 func (b *decisionBatcher) gather(first *signingQuery) *batch {
-	// Let the other requests of a proxy's batch reach the queue. They would otherwise need a log entry of their own.
+	// Let the other requests of a proxy's batch reach the queue. They would otherwise need a log
+	// entry of their own.
 	runtime.Gosched()
 	list := newBatch()
 	list.add(first)
@@ -142,8 +147,8 @@ func (b *decisionBatcher) send(ctx context.Context, list *batch) {
 	}
 }
 
-// batch is the content of one command. It groups the queries by message and then by pod, which keeps the command small:
-// validators that vote the same way share a signing root.
+// batch is the content of one command. It groups the queries by message and then by pod, which
+// keeps the command small: validators that vote the same way share a signing root.
 type batch struct {
 	requests []*fsmpb.SigningRequest
 	// groups[i][j] lists the queries that the j-th pod has asked about the message requests[i].
@@ -155,8 +160,8 @@ type batch struct {
 	size int
 }
 
-// podOfMessage identifies a pod within one message. It includes the pod's namespace, name and UID, because a decision for
-// one pod must never be given to another.
+// podOfMessage identifies a pod within one message. It includes the pod's namespace, name and UID,
+// because a decision for one pod must never be given to another.
 type podOfMessage struct {
 	message              int
 	namespace, name, uid string
@@ -193,8 +198,8 @@ func (b *batch) add(q *signingQuery) {
 	b.size += keyBytes
 }
 
-// flatten flattens the batch into the order in which the command lists the keys. The leader answers in the same order, so its
-// i-th decision belongs to the i-th element of the result.
+// flatten flattens the batch into the order in which the command lists the keys. The leader answers
+// in the same order, so its i-th decision belongs to the i-th element of the result.
 func (b *batch) flatten() (list []*signingQuery) {
 	for _, pods := range b.groups {
 		for _, queries := range pods {

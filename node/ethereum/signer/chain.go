@@ -20,9 +20,10 @@ func (c Chain) slot(now time.Time) uint64 {
 	return uint64(max(0, int64(now.Sub(c.GenesisTime)/time.Second)) / c.SecondsPerSlot) //nolint:gosec // not negative
 }
 
-// check rejects a message for another chain. It also rejects a block or an attestation for a slot beyond the next epoch. Once
-// such a message was signed, slashing protection would refuse all messages of that kind for earlier slots. The error for a
-// future slot wraps ErrUnavailable rather than ErrRefused, since this node may be the one that has the wrong time.
+// check rejects a message for another chain. It also rejects a block or an attestation for a slot
+// beyond the next epoch. Once such a message was signed, slashing protection would refuse all
+// messages of that kind for earlier slots. The error for a future slot wraps ErrUnavailable rather
+// than ErrRefused, since this node may be the one that has the wrong time.
 func (c Chain) check(m *message.Message, now time.Time) error {
 	if m.HasFork && m.GenesisValidatorsRoot != c.GenesisValidatorsRoot {
 		return fmt.Errorf("%w: genesis_validators_root 0x%x is of another chain: expected 0x%x",
@@ -35,8 +36,8 @@ func (c Chain) check(m *message.Message, now time.Time) error {
 }
 
 func (c Chain) checkEpoch(slot uint64, now time.Time) error {
-	// A key gets no watermark if its former signer stopped before genesis, and that can be this cluster before a restore. The
-	// watermark's margin covers one slot.
+	// A key gets no watermark if its former signer stopped before genesis, and that can be this
+	// cluster before a restore. The watermark's margin covers one slot.
 	if early := c.GenesisTime.Sub(now); early > time.Duration(c.SecondsPerSlot)*time.Second {
 		return fmt.Errorf("%w: genesis is in %s by the cluster's clocks, and no block or attestation is signed before: correct the clocks",
 			ErrUnavailable, early.Round(time.Second))
@@ -47,8 +48,8 @@ func (c Chain) checkEpoch(slot uint64, now time.Time) error {
 	if now.Before(c.GenesisTime) {
 		next = 0 // A restore at this time covers no later epoch.
 	}
-	// The second condition allows for clock skew. It matters on chains with very short epochs, where the tolerated skew can be
-	// longer than an epoch.
+	// The second condition allows for clock skew. It matters on chains with very short epochs,
+	// where the tolerated skew can be longer than an epoch.
 	if slot/length > next && slot > c.slot(now.Add(clockTolerance+time.Second)) {
 		return fmt.Errorf("%w: slot %d is in epoch %d, but it is slot %d in epoch %d by the cluster's clocks: correct the clocks",
 			ErrUnavailable, slot, slot/length, present, present/length)

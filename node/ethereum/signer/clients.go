@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// findingsValidFor is how long a proxy's findings count. It reports every few seconds, unless it has turned to another node.
+	// findingsValidFor is how long a proxy's findings count. It reports every few seconds, unless
+	// it has turned to another node.
 	findingsValidFor = 30 * time.Second
 	// maxNotesOfKind limits the pods that are reported for one reason.
 	maxNotesOfKind = 50
@@ -23,13 +24,15 @@ const (
 	maxSettingsError = 2048
 )
 
-// ClientNote says what a node knows of a pod's validator client. Members of different versions exchange it.
+// ClientNote says what a node knows of a pod's validator client. Members of different versions
+// exchange it.
 type ClientNote struct {
 	Namespace string `json:"namespace"`
 	Pod       string `json:"pod"`
 	UID       string `json:"uid"`
 	Pool      string `json:"pool"`
-	// NeedsBuilders is true if the client registers with relays, and neither it nor its pool is known to have builders for Gloas.
+	// NeedsBuilders is true if the client registers with relays, and neither it nor its pool is
+	// known to have builders for Gloas.
 	NeedsBuilders bool `json:"needsBuilders,omitempty"`
 	// LacksBuilderConfig is true if its keymanager API lacks that route, which came with Gloas.
 	LacksBuilderConfig bool `json:"lacksBuilderConfig,omitempty"`
@@ -37,14 +40,16 @@ type ClientNote struct {
 	BuildersError string `json:"buildersError,omitempty"`
 	// SettingsError says why its other settings differ from its pool's.
 	SettingsError string `json:"settingsError,omitempty"`
-	// GloasEpoch is the epoch of that fork in the client's own schedule. ScheduleUnread is true if its proxy reports none.
+	// GloasEpoch is the epoch of that fork in the client's own schedule. ScheduleUnread is true if
+	// its proxy reports none.
 	GloasEpoch     *uint64 `json:"gloasEpoch,omitempty"`
 	ScheduleUnread bool    `json:"scheduleUnread,omitempty"`
 	// NamedRecipient is when it last had a registration or its preferences signed.
 	NamedRecipient time.Time `json:"namedRecipient,omitzero"`
 }
 
-// clientTracker remembers what the requests and reports to this node have shown of each pod's validator client.
+// clientTracker remembers what the requests and reports to this node have shown of each pod's
+// validator client.
 type clientTracker struct {
 	mu sync.Mutex
 	// pods is keyed by namespace, name and UID.
@@ -115,7 +120,8 @@ func (c *client) note(now time.Time, poolHasBuilders bool) (n ClientNote) {
 	return n
 }
 
-// notes returns a note for each pod of which something is to be said. It forgets the pods that have left.
+// notes returns a note for each pod of which something is to be said. It forgets the pods that have
+// left.
 func (c *clientTracker) notes(view *fsm.View, now time.Time) (notes []ClientNote) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,7 +134,8 @@ func (c *clientTracker) notes(view *fsm.View, now time.Time) (notes []ClientNote
 		}
 		n.Pool = pool
 		if !serves {
-			// A pod that refuses its fee recipient counts as down, and is dropped from its pool while it still reports.
+			// A pod that refuses its fee recipient counts as down, and is dropped from its pool
+			// while it still reports.
 			n = ClientNote{SettingsError: n.SettingsError}
 		}
 		if n == (ClientNote{Pool: pool}) {
@@ -142,7 +149,8 @@ func (c *clientTracker) notes(view *fsm.View, now time.Time) (notes []ClientNote
 	return notes
 }
 
-// limitNotes bounds a list of notes. It keeps some of each kind, and one for each pool that needs builders.
+// limitNotes bounds a list of notes. It keeps some of each kind, and one for each pool that needs
+// builders.
 func limitNotes(notes []ClientNote) []ClientNote {
 	slices.SortFunc(notes, func(a, b ClientNote) int {
 		return cmp.Or(b.NamedRecipient.Compare(a.NamedRecipient), cmp.Compare(a.UID, b.UID))
@@ -163,7 +171,8 @@ func limitNotes(notes []ClientNote) []ClientNote {
 			fits(n.SettingsError != "", "settings", maxNotesOfKind),
 			fits(!n.NamedRecipient.IsZero(), "recipient", maxNotesOfKind),
 			fits(n.ScheduleUnread, "unread", maxNotesOfKind),
-			// Each date is a kind of its own, so that updated clients cannot displace an outdated one.
+			// Each date is a kind of its own, so that updated clients cannot displace an outdated
+			// one.
 			n.GloasEpoch != nil && fits(true, fmt.Sprint("epoch ", *n.GloasEpoch), maxNotesOfKind),
 		}
 		if slices.Contains(reasons, true) {

@@ -20,7 +20,7 @@ func awaitClock(ctx context.Context, clock *wallclock.Clock) error {
 	return nil
 }
 
-// CheckClock returns an error while this node's wall clock differs from the median of the voters' clocks. Such a node can
-// still sign, because slots are computed from the median. But it cannot tell whether a credential has expired, so it should
-// not lead.
+// CheckClock returns an error while this node's wall clock differs from the median of the voters'
+// clocks. Such a node can still sign, because slots are computed from the median. But it cannot
+// tell whether a credential has expired, so it should not lead.
 func (s *Signer) CheckClock() error { return s.clock.Check() }

@@ -11,17 +11,20 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
 
-// decisionTime is the part of a request's time that is not spent waiting for beacon nodes. It is left for the leader's decision,
-// or for the reason of a failure to reach the caller before that gives up.
+// decisionTime is the part of a request's time that is not spent waiting for beacon nodes. It is
+// left for the leader's decision, or for the reason of a failure to reach the caller before that
+// gives up.
 const decisionTime = 100 * time.Millisecond
 
-// holdTime is how long a vote waits for beacon nodes if its caller repeats it. The caller thus learns that this node works, before
-// it would turn to one that may have no beacon nodes. In signer-proxy, a vote can queue behind another for as long again.
+// holdTime is how long a vote waits for beacon nodes if its caller repeats it. The caller thus
+// learns that this node works, before it would turn to one that may have no beacon nodes. In
+// signer-proxy, a vote can queue behind another for as long again.
 const holdTime = 200 * time.Millisecond
 
-// confirm checks an attestation's source and target against the beacon nodes, and returns an error if it must not be signed.
-// It must run before the leader is asked to approve the signature. Otherwise a refused attestation would enter the key's
-// signing history, and could block the correct attestation of another pod that shares the key.
+// confirm checks an attestation's source and target against the beacon nodes, and returns an error
+// if it must not be signed. It must run before the leader is asked to approve the signature.
+// Otherwise a refused attestation would enter the key's signing history, and could block the
+// correct attestation of another pod that shares the key.
 func (s *Signer) confirm(ctx context.Context, by Requester, a *message.Attestation, now time.Time) error {
 	if s.confirmer == nil || a == nil {
 		return nil
@@ -43,11 +46,13 @@ func (s *Signer) confirm(ctx context.Context, by Requester, a *message.Attestati
 	return nil
 }
 
-// limitWait returns the context in which a vote waits for beacon nodes. The request's context must have a deadline.
+// limitWait returns the context in which a vote waits for beacon nodes. The request's context must
+// have a deadline.
 func (s *Signer) limitWait(ctx context.Context, by Requester) (context.Context, context.CancelFunc) {
 	deadline, _ := ctx.Deadline()
 	switch {
-	case by.RepeatsUntil.IsZero(), s.confirmer.Mode == beacon.Warn: // In that mode, a vote is signed when its wait ends.
+	case by.RepeatsUntil.IsZero(), s.confirmer.Mode == beacon.Warn:
+		// In that mode, a vote is signed when its wait ends.
 	case time.Until(by.RepeatsUntil) > holdTime+2*decisionTime:
 		return context.WithTimeoutCause(ctx, holdTime, beacon.ErrAskAgain)
 	case by.RepeatsUntil.Before(deadline):

@@ -33,7 +33,7 @@ func TestUnconfirmedVoteNeverReachesTheLog(t *testing.T) {
 	before := c.entries()
 	require.Equal(t, "unconfirmed", c.attest(by, key, thisEpoch, 1))
 	require.Equal(t, before, c.entries())
-	// The confirmed vote gets as far as the leader, which knows that the key has moved in during this epoch.
-	// On a busy machine, the beacon node's answer can take longer than a vote waits.
+	// The confirmed vote gets as far as the leader, which knows that the key has moved in during
+	// this epoch. On a busy machine, the beacon node's answer can take longer than a vote waits.
 	require.Eventually(t, func() bool { return c.attest(by, key, confirmed, 2) == "low-watermark" }, rafttest.Patience, time.Millisecond)
 }

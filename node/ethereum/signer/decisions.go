@@ -12,8 +12,8 @@ import (
 )
 
 // This file makes the signer wait for slashing protection. The state machine decides
-// (fsm/signing.go), and [Signer.checkSlashingProtection] gets that decision before a signature is made. These
-// invariants hold:
+// (fsm/signing.go), and [Signer.checkSlashingProtection] gets that decision before a signature is
+// made. These invariants hold:
 //
 //   - A new block or attestation is allowed only after the leader has committed it to the key's
 //     history. Without that answer, nothing new is signed.
@@ -39,8 +39,9 @@ type decisionQueue struct {
 	slots *ratelimit.Slots
 }
 
-// checkSlashingProtection enforces slashing protection. For a block or an attestation, it returns nil only once the
-// committed state allows the signature. Other messages cannot be slashed and always pass.
+// checkSlashingProtection enforces slashing protection. For a block or an attestation, it returns
+// nil only once the committed state allows the signature. Other messages cannot be slashed and
+// always pass.
 //
 // A request goes into the Raft log only if it changes the key's signing history, or if its refusal
 // needs an audit record. For each pod, only the first refusal with a given code needs one.

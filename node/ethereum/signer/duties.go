@@ -18,11 +18,12 @@ import (
 )
 
 const (
-	// refusalMemory is how long a refusal is remembered. It is longer than two epochs, and a validator attests in every epoch.
-	// A lasting problem therefore causes a new refusal before the previous one is forgotten.
+	// refusalMemory is how long a refusal is remembered. It is longer than two epochs, and a
+	// validator attests in every epoch. A lasting problem therefore causes a new refusal before the
+	// previous one is forgotten.
 	refusalMemory = 15 * time.Minute
-	// maxRefusals limits the number of Refusals, and thus memory and metric series. Beyond the limit, the failures of
-	// further pods are added up in entries without a pod name.
+	// maxRefusals limits the number of Refusals, and thus memory and metric series. Beyond the
+	// limit, the failures of further pods are added up in entries without a pod name.
 	maxRefusals = 100
 	// logEvery is the time between two log lines for one pod and reason.
 	logEvery = 10 * time.Second
@@ -36,8 +37,8 @@ type DutyHour struct {
 	Signed, Missed int64
 }
 
-// Failure describes a request of a validator client that was not answered with status 200. A field is empty if its value is
-// not known.
+// Failure describes a request of a validator client that was not answered with status 200. A field
+// is empty if its value is not known.
 type Failure struct {
 	Pod    *fsmpb.Pod
 	Key    string
@@ -47,17 +48,20 @@ type Failure struct {
 	Err    error
 }
 
-// Refusals summarizes the recent failures of one pod for one reason. Key and Detail describe the latest failure.
+// Refusals summarizes the recent failures of one pod for one reason. Key and Detail describe the
+// latest failure.
 type Refusals struct {
 	Namespace, Pod, UID, Reason string
 	Key, Detail                 string
 	Count                       int64
-	// Unverified counts the votes among them that failed only because this node's beacon nodes were silent or lacked the block.
+	// Unverified counts the votes among them that failed only because this node's beacon nodes were
+	// silent or lacked the block.
 	Unverified int64
 	// Duty is true if one of the failed requests was for a block or an attestation.
 	Duty        bool
 	First, Last time.Time
-	// Corrected is true if the reason is [WrongRecipient], and the pod has since named the right address for each refused key.
+	// Corrected is true if the reason is [WrongRecipient], and the pod has since named the right
+	// address for each refused key.
 	Corrected bool
 
 	logged time.Time
@@ -68,7 +72,8 @@ type dutyStats struct {
 	mu       sync.Mutex
 	hours    [24]DutyHour
 	refusals []*Refusals
-	// wrongKeys has, for the refusals of a fee recipient, the keys that have not named the right one since.
+	// wrongKeys has, for the refusals of a fee recipient, the keys that have not named the right
+	// one since.
 	wrongKeys map[*Refusals]map[string]bool
 	byPod     *prometheus.CounterVec
 }
@@ -94,11 +99,13 @@ func (d *dutyStats) recordSigned(now time.Time, t message.Type) {
 	}
 }
 
-// recordFailure counts a failure. It returns the updated summary, and whether it is time to log that summary.
+// recordFailure counts a failure. It returns the updated summary, and whether it is time to log
+// that summary.
 func (d *dutyStats) recordFailure(now time.Time, f Failure) (sum Refusals, log bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	// A duty does not count as missed if another pod is responsible for the key, because that pod may have signed.
+	// A duty does not count as missed if another pod is responsible for the key, because that pod
+	// may have signed.
 	ofOtherPod := []fsm.Code{fsm.NotHolder, fsm.LostRace, shares.NotInShare, shares.PodFailed}
 	if isDuty(f.Type) && !slices.Contains(ofOtherPod, fsm.Code(f.Reason)) && !errors.Is(f.Err, ErrUnknownKey) {
 		d.hour(now).Missed++
@@ -187,14 +194,15 @@ func (d *dutyStats) recent(now time.Time) (hours []DutyHour, refusals []Refusals
 	return slices.DeleteFunc(slices.Clone(d.hours[:]), func(h DutyHour) bool { return now.Sub(h.Start) >= 24*time.Hour }), refusals
 }
 
-// Duties returns the counts for each hour of the last day that had requests, in no particular order. It also returns the
-// refusals that last occurred within the past 15 minutes.
+// Duties returns the counts for each hour of the last day that had requests, in no particular
+// order. It also returns the refusals that last occurred within the past 15 minutes.
 func (s *Signer) Duties() ([]DutyHour, []Refusals) { return s.duties.recent(time.Now()) }
 
-// Failed counts and logs a failed request. The failure may come from [Signer.Sign] or from its caller. The log matters
-// because some validator clients do not show the reason to their operator.
+// Failed counts and logs a failed request. The failure may come from [Signer.Sign] or from its
+// caller. The log matters because some validator clients do not show the reason to their operator.
 func (s *Signer) Failed(f Failure) {
-	// A proxy that has asked several nodes for a vote cancels the other requests once one is answered.
+	// A proxy that has asked several nodes for a vote cancels the other requests once one is
+	// answered.
 	if errors.Is(f.Err, beacon.ErrUndecided) && errors.Is(f.Err, context.Canceled) {
 		return
 	}

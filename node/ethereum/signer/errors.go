@@ -11,18 +11,19 @@ import (
 
 // [Signer.Sign] returns these errors. In each case, nothing was signed.
 var (
-	// ErrUnknownKey means that the key does not exist, or that it belongs to another namespace or pool than the caller.
+	// ErrUnknownKey means that the key does not exist, or that it belongs to another namespace or
+	// pool than the caller.
 	ErrUnknownKey = errors.New("unknown key")
-	// ErrRefused means that the pod must not sign the message, so repeating the request is useless. If the state machine
-	// refused, the error also wraps a [*fsm.Refusal].
+	// ErrRefused means that the pod must not sign the message, so repeating the request is useless.
+	// If the state machine refused, the error also wraps a [*fsm.Refusal].
 	ErrRefused = errors.New("signature refused")
-	// ErrUnavailable means that no decision was reached in time, that this node is sealed, or that a restore keeps it from
-	// signing.
+	// ErrUnavailable means that no decision was reached in time, that this node is sealed, or that
+	// a restore keeps it from signing.
 	ErrUnavailable = errors.New("signer unavailable")
 )
 
-// These refusal codes do not come from the state machine. A node decides them on its own, because they play no part in
-// slashing protection.
+// These refusal codes do not come from the state machine. A node decides them on its own, because
+// they play no part in slashing protection.
 const (
 	WrongRecipient   = fsm.Code(signerreason.FeeRecipient)
 	Unconfirmed      = fsm.Code(signerreason.Unconfirmed)

@@ -39,7 +39,8 @@ func (sameSecret) Secrets(context.Context, []*fsmpb.Key) ([]*validator.SecretKey
 	return []*validator.SecretKey{secret}, err
 }
 
-// cluster is a real node with its signer. It has two keys in the default pool, and the shared pool "shared" without keys.
+// cluster is a real node with its signer. It has two keys in the default pool, and the shared pool
+// "shared" without keys.
 type cluster struct {
 	*Signer
 
@@ -114,7 +115,8 @@ var (
 	nextEpoch = message.Attestation{Slot: presentSlot + 32, Source: 100, Target: 101}
 )
 
-// signNextEpoch first sets the watermark of an imported key, which covers the epoch of its first request.
+// signNextEpoch first sets the watermark of an imported key, which covers the epoch of its first
+// request.
 func (c cluster) signNextEpoch(by Requester, key validator.PublicKey) {
 	c.t.Helper()
 	require.Equal(c.t, "low-watermark", c.attest(by, key, thisEpoch, 0))

@@ -14,7 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
-// newForkedCluster has a beacon node on which version 0x08000000 has replaced 0x07000000 in slot 3200, the first of epoch 100.
+// newForkedCluster has a beacon node on which version 0x08000000 has replaced 0x07000000 in slot
+// 3200, the first of epoch 100.
 func newForkedCluster(t *testing.T) cluster {
 	t.Helper()
 	node := beacontest.Start(t, validator.Network{ChainID: 1})

@@ -9,8 +9,8 @@ import (
 // maxHashedRoots is large enough for the distinct messages of one slot.
 const maxHashedRoots = 256
 
-// hashedRoots caches the curve points of the newest signing roots. All validators that vote the same way sign the same root,
-// and hashing a root to the curve takes half the time of a signature.
+// hashedRoots caches the curve points of the newest signing roots. All validators that vote the
+// same way sign the same root, and hashing a root to the curve takes half the time of a signature.
 type hashedRoots struct {
 	mu     sync.Mutex
 	points map[[32]byte]validator.HashedRoot

@@ -10,9 +10,10 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// explainLate changes the reason of a refusal from fsm.Slashable to [LateRequest] if the request is for a past duty, and its only
-// fault is that the key has signed a later one. That happens when requests wait during an outage, and arrive out of order. The
-// request stays refused, because the history does not say what else was signed for that duty.
+// explainLate changes the reason of a refusal from fsm.Slashable to [LateRequest] if the request is
+// for a past duty, and its only fault is that the key has signed a later one. That happens when
+// requests wait during an outage, and arrive out of order. The request stays refused, because the
+// history does not say what else was signed for that duty.
 func (s *Signer) explainLate(ctx context.Context, pubkey validator.PublicKey, m *message.Message, err error) error {
 	refusal := finalRefusal(err)
 	if refusal == nil || refusal.Code != fsm.Slashable || !s.isPast(m) {
@@ -38,7 +39,8 @@ func (s *Signer) isPast(m *message.Message) bool {
 	return slotOf(m) < present
 }
 
-// precedes reports whether a correct client can have made the message before the last one of the history.
+// precedes reports whether a correct client can have made the message before the last one of the
+// history.
 func precedes(m *message.Message, h *fsmpb.SigningHistory) bool {
 	a := m.Attestation
 	if a == nil {

@@ -35,14 +35,15 @@ const (
 const (
 	// askTimeout limits one request to the leader. It is long enough for two writes to a slow disk.
 	askTimeout = 2 * time.Second
-	// maxMessage is the maximum length of a request to the leader, or of its response, in bytes. It is large because a
-	// response can list all keys of a pool.
+	// maxMessage is the maximum length of a request to the leader, or of its response, in bytes. It
+	// is large because a response can list all keys of a pool.
 	maxMessage = 32 << 20
 	// idleTimeout keeps the connection to the leader open between slots.
 	idleTimeout = time.Minute
 )
 
-// leaderClient sends requests to the Raft leader. If this node is the Raft leader, it answers them itself.
+// leaderClient sends requests to the Raft leader. If this node is the Raft leader, it answers them
+// itself.
 type leaderClient struct {
 	node   *node.Node
 	chain  Chain
@@ -51,7 +52,8 @@ type leaderClient struct {
 	clock  *wallclock.Clock
 
 	maxExitsPerDay uint32
-	// disputedAt is when a member last asked for signatures on another chain, before the state had recorded one.
+	// disputedAt is when a member last asked for signatures on another chain, before the state had
+	// recorded one.
 	disputedAt atomic.Pointer[time.Time]
 }
 
@@ -61,16 +63,18 @@ type refusalJSON struct {
 	Detail string   `json:"detail"`
 }
 
-// leaderResponse is the leader's answer about a list of keys. Refused maps a key's position in that list to its refusal. All other
-// keys may sign.
+// leaderResponse is the leader's answer about a list of keys. Refused maps a key's position in that
+// list to its refusal. All other keys may sign.
 type leaderResponse struct {
 	Keys    int                 `json:"keys"`
 	Refused map[int]refusalJSON `json:"refused,omitempty"`
-	// Index is the leader's applied log index at the time when it checked that the pod may use the keys.
+	// Index is the leader's applied log index at the time when it checked that the pod may use the
+	// keys.
 	Index uint64 `json:"index,omitempty"`
 }
 
-// attemptContext returns the context for one request to the leader. It ends after askTimeout, or when the leader changes.
+// attemptContext returns the context for one request to the leader. It ends after askTimeout, or
+// when the leader changes.
 func (l *leaderClient) attemptContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancelTimeout := context.WithTimeout(ctx, askTimeout)
 	ctx, cancel := l.node.UntilLeaderChanges(ctx)
@@ -80,12 +84,13 @@ func (l *leaderClient) attemptContext(ctx context.Context) (context.Context, con
 	}
 }
 
-// decide asks the leader whether a batch of blocks and attestations may be signed. It returns one decision for each key, after
-// the leader has committed the batch through Raft.
+// decide asks the leader whether a batch of blocks and attestations may be signed. It returns one
+// decision for each key, after the leader has committed the batch through Raft.
 func (l *leaderClient) decide(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error) {
 	ctx, cancel := l.attemptContext(ctx)
 	defer cancel()
-	c.GenesisValidatorsRoot = l.chain.GenesisValidatorsRoot[:] // Chain.check has compared it with each request's.
+	// Chain.check has compared it with each request's.
+	c.GenesisValidatorsRoot = l.chain.GenesisValidatorsRoot[:]
 	if l.node.Leads() {
 		return l.propose(ctx, c)
 	}
@@ -103,12 +108,13 @@ func (l *leaderClient) decide(ctx context.Context, c *fsmpb.DecideSignatures) (f
 	return list, nil
 }
 
-// propose commits a batch of signing requests through Raft, and returns for each key whether it may sign. It runs on the
-// leader. A request for a slot beyond the next epoch is refused without being proposed. The current epoch comes from the
-// median of the voters' clocks.
+// propose commits a batch of signing requests through Raft, and returns for each key whether it may
+// sign. It runs on the leader. A request for a slot beyond the next epoch is refused without being
+// proposed. The current epoch comes from the median of the voters' clocks.
 func (l *leaderClient) propose(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error) {
-	// Decide nothing if another member has reported a restore from backup that this node has not applied. The leader must
-	// check this itself, because the member that sent the request may not have heard of the restore.
+	// Decide nothing if another member has reported a restore from backup that this node has not
+	// applied. The leader must check this itself, because the member that sent the request may not
+	// have heard of the restore.
 	if err := l.node.MissedRestore(); err != nil {
 		return nil, err
 	}
@@ -155,9 +161,10 @@ func (l *leaderClient) propose(ctx context.Context, c *fsmpb.DecideSignatures) (
 	return list, nil
 }
 
-// withoutEarly filters out the requests that came too early, because their slot is beyond the next epoch. It returns a command
-// with the remaining requests, and the number of keys in the original command. Each removed key gets a refusal in the map
-// early, under its position in the original command.
+// withoutEarly filters out the requests that came too early, because their slot is beyond the next
+// epoch. It returns a command with the remaining requests, and the number of keys in the original
+// command. Each removed key gets a refusal in the map early, under its position in the original
+// command.
 func (l *leaderClient) withoutEarly(
 	c *fsmpb.DecideSignatures, now time.Time, early map[int]*fsm.Refusal,
 ) (rest *fsmpb.DecideSignatures, keys int) {
@@ -180,7 +187,8 @@ func (l *leaderClient) withoutEarly(
 	return rest, keys
 }
 
-// firstError returns the refusal of the answer's first key as an error, or nil if that key may sign.
+// firstError returns the refusal of the answer's first key as an error, or nil if that key may
+// sign.
 func (a *leaderResponse) firstError() error {
 	if refusal, is := a.Refused[0]; is {
 		return refusedError(&fsm.Refusal{Code: refusal.Code, Detail: refusal.Detail})
@@ -213,9 +221,9 @@ func (l *leaderClient) catchUp(ctx context.Context) error {
 	}
 }
 
-// accessHandler returns the function with which the leader answers the question "may this pod sign this kind of message with these
-// keys?". The answer is based on a linearizable read. The message's slot is not checked here, because the member that asks has
-// already done that.
+// accessHandler returns the function with which the leader answers the question "may this pod sign
+// this kind of message with these keys?". The answer is based on a linearizable read. The message's
+// slot is not checked here, because the member that asks has already done that.
 func (l *leaderClient) accessHandler(kind shares.Kind) func(context.Context, *fsmpb.KeysOfPod) (leaderResponse, error) {
 	return func(ctx context.Context, k *fsmpb.KeysOfPod) (leaderResponse, error) {
 		if err := l.node.MissedRestore(); err != nil {
@@ -288,8 +296,8 @@ func (l *leaderClient) ask(ctx context.Context, path string, question, got any) 
 func (s *Signer) Handlers() map[string]http.Handler {
 	return map[string]http.Handler{
 		DecidePath: handler(func(ctx context.Context, c *fsmpb.DecideSignatures) (leaderResponse, error) {
-			// A follower can learn that this node leads just before this node's leadership session begins, so wait for that
-			// session.
+			// A follower can learn that this node leads just before this node's leadership session
+			// begins, so wait for that session.
 			s.leader.node.AwaitLeader(ctx)
 			list, err := s.leader.propose(ctx, c)
 			got := leaderResponse{Keys: len(list)}
@@ -305,8 +313,8 @@ func (s *Signer) Handlers() map[string]http.Handler {
 	}
 }
 
-// handler returns an HTTP handler that decodes the request, calls decide and encodes the result. If decide fails, the status
-// is 503 and the requesting member tries again.
+// handler returns an HTTP handler that decodes the request, calls decide and encodes the result. If
+// decide fails, the status is 503 and the requesting member tries again.
 func handler[Q, A any](decide func(context.Context, *Q) (A, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxMessage))

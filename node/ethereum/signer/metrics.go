@@ -45,8 +45,8 @@ func (m *metrics) register(r prometheus.Registerer) error {
 	if r == nil {
 		return nil
 	}
-	// Create these series with the value 0, because Prometheus sees no increase in a counter that first appears with the value
-	// 1.
+	// Create these series with the value 0, because Prometheus sees no increase in a counter that
+	// first appears with the value 1.
 	for _, reason := range []fsm.Code{fsm.Slashable, fsm.NotHolder, WrongRecipient, Unconfirmed, SupersededFork} {
 		m.refused.WithLabelValues(string(reason))
 	}

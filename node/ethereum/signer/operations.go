@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// SignOperation signs an exit or a deposit. The caller must already be authorized. The leader commits an audit record before
-// anything is signed. The errors are the same as for [Signer.Sign].
+// SignOperation signs an exit or a deposit. The caller must already be authorized. The leader
+// commits an audit record before anything is signed. The errors are the same as for [Signer.Sign].
 func (s *Signer) SignOperation(
 	ctx context.Context, by *fsmpb.Caller, pubkey validator.PublicKey, op *message.Operation,
 ) (validator.Signature, error) {
@@ -68,9 +68,9 @@ func (l *leaderClient) commitOperation(ctx context.Context, cmd *fsmpb.Command) 
 	return got, err
 }
 
-// commandFor converts a member's request for an exit or a deposit to the command that the leader proposes. Members of every
-// version request an exit by sending the exit's audit record. The leader builds the command from that record, and adds the
-// daily exit limit from its own configuration.
+// commandFor converts a member's request for an exit or a deposit to the command that the leader
+// proposes. Members of every version request an exit by sending the exit's audit record. The leader
+// builds the command from that record, and adds the daily exit limit from its own configuration.
 func (l *leaderClient) commandFor(asked *fsmpb.Command) (*fsmpb.Command, error) {
 	if asked.GetApproveDeposit() != nil {
 		return &fsmpb.Command{Body: asked.GetBody()}, nil

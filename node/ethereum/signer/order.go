@@ -8,14 +8,16 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// orderPath is where a member asks the leader whether a request for a block should wait. Leaders of 0.7.0 answer 404.
+// orderPath is where a member asks the leader whether a request for a block should wait. Leaders of
+// 0.7.0 answer 404.
 const orderPath = "/peer/v1/signatures/order"
 
 // orderTimeout limits that question, since a block is worth more than the answer.
 const orderTimeout = 200 * time.Millisecond
 
-// awaitTwin delays a request for a block if the pod's last block was lost, until another pod has the signature or the time to spare
-// is over. It cannot fail, and the request holds no place in any queue meanwhile.
+// awaitTwin delays a request for a block if the pod's last block was lost, until another pod has
+// the signature or the time to spare is over. It cannot fail, and the request holds no place in any
+// queue meanwhile.
 func (s *Signer) awaitTwin(ctx context.Context, r *shares.Request) (waited bool) {
 	spare := s.shares.TimeToSpare(r)
 	if spare <= 0 {

@@ -12,16 +12,17 @@ import (
 )
 
 const (
-	// overdueVotes is how many votes on payloads a pod's validators must have had on average before their absence counts. The
-	// voters are drawn at random and by balance. Even with half of the average balance, bad luck has a chance of e^-16.
+	// overdueVotes is how many votes on payloads a pod's validators must have had on average before
+	// their absence counts. The voters are drawn at random and by balance. Even with half of the
+	// average balance, bad luck has a chance of e^-16.
 	overdueVotes = 32
 	// maxOutdated limits the pods that are reported, and maxWatchedPods those that are counted.
 	maxOutdated    = 20
 	maxWatchedPods = 10_000
 )
 
-// OutdatedPod is a pod that attests, but asks for none of the messages that Gloas has added. Members of different versions
-// exchange it.
+// OutdatedPod is a pod that attests, but asks for none of the messages that Gloas has added.
+// Members of different versions exchange it.
 type OutdatedPod struct {
 	Namespace string `json:"namespace"`
 	Pod       string `json:"pod"`
@@ -45,7 +46,8 @@ func isOfGloas(t message.Type) bool {
 	}, t)
 }
 
-// recordRequest records a request. An attestation counts only if it was signed, and a message of Gloas also if it was not.
+// recordRequest records a request. An attestation counts only if it was signed, and a message of
+// Gloas also if it was not.
 func (w *forkWatch) recordRequest(now time.Time, p *fsmpb.Pod, t message.Type, signed bool) {
 	attested := signed && t == message.TypeAttestation
 	if !attested && !isOfGloas(t) {
@@ -65,8 +67,9 @@ func (w *forkWatch) recordRequest(now time.Time, p *fsmpb.Pod, t message.Type, s
 	}
 }
 
-// OutdatedPods returns the pods whose validator client seems not to know Gloas. The argument is how often an average validator
-// attests for each of its votes on a payload, or 0 before the fork. Counting begins with the first call after the fork.
+// OutdatedPods returns the pods whose validator client seems not to know Gloas. The argument is how
+// often an average validator attests for each of its votes on a payload, or 0 before the fork.
+// Counting begins with the first call after the fork.
 func (s *Signer) OutdatedPods(attestationsPerVote uint64) (outdated []OutdatedPod) {
 	if attestationsPerVote == 0 {
 		return nil

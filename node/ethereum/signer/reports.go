@@ -13,9 +13,10 @@ import (
 	"github.com/keysteward/keysteward/node/ratelimit"
 )
 
-// These constants limit how often a pod may join a shared pool, leave it or change its state. Even a client in a crash loop
-// stays below the limit. Many pods can share one token or certificate, so the limit per credential is changingPods times as
-// high. That lets all pods of the largest pool start at once.
+// These constants limit how often a pod may join a shared pool, leave it or change its state. Even
+// a client in a crash loop stays below the limit. Many pods can share one token or certificate, so
+// the limit per credential is changingPods times as high. That lets all pods of the largest pool
+// start at once.
 const (
 	changesPerSecond = 0.2
 	changesBurst     = 20
@@ -28,8 +29,8 @@ type shareAnswer struct {
 	Refused *refusalJSON `json:"refused,omitempty"`
 }
 
-// Share sends a pod's status report to the leader, and returns the keys that the pod should use (its share). The errors are
-// the same as for [Signer.Sign].
+// Share sends a pod's status report to the leader, and returns the keys that the pod should use
+// (its share). The errors are the same as for [Signer.Sign].
 func (s *Signer) Share(ctx context.Context, r *shares.Report) (shares.Share, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
@@ -57,15 +58,15 @@ func (s *Signer) answerReport(ctx context.Context, r *shares.Report) (got shareA
 	if err := cmp.Or(s.leader.node.MissedRestore(), s.leader.node.WrongNetwork()); err != nil {
 		return got, err
 	}
-	// Handle one report at a time per pod name. Otherwise concurrent reports with different UIDs could all find the name free
-	// and join.
+	// Handle one report at a time per pod name. Otherwise concurrent reports with different UIDs
+	// could all find the name free and join.
 	leave, err := s.reporting.Enter(ctx, r.Pod.FullName())
 	if err != nil {
 		return got, fmt.Errorf("waiting for an earlier report of pod %s: %w", r.Pod.FullName(), err)
 	}
 	defer leave()
-	// Verify the leadership before telling a pod that it has left its pool. A deposed leader may have missed that the pod
-	// joined, and would report success while the pod is still in the pool.
+	// Verify the leadership before telling a pod that it has left its pool. A deposed leader may
+	// have missed that the pod joined, and would report success while the pod is still in the pool.
 	if r.State == shares.Left {
 		if err := s.node.ReadBarrier(ctx); err != nil {
 			return got, err
@@ -74,7 +75,8 @@ func (s *Signer) answerReport(ctx context.Context, r *shares.Report) (got shareA
 	if r.MustNotJoin && r.Joins() && s.node.View().PoolPod(r.Pod) == nil {
 		return shareAnswer{Refused: &refusalJSON{fsm.WrongState, "the pod has just left its pool: repeat the report to join again"}}, nil
 	}
-	// Finish this report even if the caller disconnects, because the next report must see its outcome.
+	// Finish this report even if the caller disconnects, because the next report must see its
+	// outcome.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.timeout)
 	defer cancel()
 	got.Share, err = s.shares.Report(ctx, r)
@@ -88,14 +90,15 @@ func (s *Signer) awaitReportTurn(ctx context.Context, p *fsmpb.Pod) (leave func(
 	return s.scheduler.acquire(ctx, p.FullName(), lowestUrgency, s.chain.slot(s.clock.Now()))
 }
 
-// TrackPods records which pods of shared pools work, until the leadership session ends. The leader must run it.
+// TrackPods records which pods of shared pools work, until the leadership session ends. The leader
+// must run it.
 func (s *Signer) TrackPods(ctx context.Context, session shares.Session) error {
 	return s.shares.Run(ctx, limitedSession{session, s.changes})
 }
 
-// limitedSession rate-limits the Raft commands that result from pods' status reports. Such commands are expensive: each adds a
-// log entry and an audit record, and makes every node redistribute the pool's keys. Commands that the leader initiates itself
-// have no Caller, and are not limited.
+// limitedSession rate-limits the Raft commands that result from pods' status reports. Such commands
+// are expensive: each adds a log entry and an audit record, and makes every node redistribute the
+// pool's keys. Commands that the leader initiates itself have no Caller, and are not limited.
 type limitedSession struct {
 	shares.Session
 
@@ -106,7 +109,8 @@ type limitedSession struct {
 func (l limitedSession) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
 	by := cmd.GetCaller()
 	p := cmd.GetSetPoolPod().GetPod().GetPod()
-	// The state machine would refuse the command, and the proxy repeats its report every second. That must not use up the limit.
+	// The state machine would refuse the command, and the proxy repeats its report every second.
+	// That must not use up the limit.
 	if l.View().RestoreOpen() {
 		return nil, &fsm.Refusal{Code: fsm.RestoreUnconfirmed, Detail: restoreIsOpen}
 	}
@@ -119,8 +123,8 @@ func (l limitedSession) Propose(ctx context.Context, cmd *fsmpb.Command) (any, e
 	return l.Session.Propose(ctx, cmd)
 }
 
-// finalRefusal returns the refusal that err wraps, if any. It returns nil for fsm.StaleSession, because the next leader may
-// accept the request.
+// finalRefusal returns the refusal that err wraps, if any. It returns nil for fsm.StaleSession,
+// because the next leader may accept the request.
 func finalRefusal(err error) (refusal *fsm.Refusal) {
 	if errors.As(err, &refusal) && refusal.Code != fsm.StaleSession {
 		return refusal

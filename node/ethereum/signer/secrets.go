@@ -78,8 +78,9 @@ func (c *secretCache) has(pubkey validator.PublicKey) bool {
 	return known
 }
 
-// load derives or decrypts a secret and stores it. It verifies that a derived secret belongs to the public key. An imported
-// secret needs no such check, because its encryption binds it to the public key.
+// load derives or decrypts a secret and stores it. It verifies that a derived secret belongs to the
+// public key. An imported secret needs no such check, because its encryption binds it to the public
+// key.
 func (c *secretCache) load(ctx context.Context, view *fsm.View, pubkey validator.PublicKey) error {
 	k := view.Key(pubkey[:])
 	if k == nil {
@@ -149,8 +150,9 @@ func (m *lockedMemory) free() {
 // preloadEvery is the shortest time between two searches for new keys.
 const preloadEvery = 200 * time.Millisecond
 
-// preloadSecrets runs in the background until the context ends. It loads the secrets of all keys that pods use through the signer.
-// A request does not wait for prepare: it loads a missing secret itself.
+// preloadSecrets runs in the background until the context ends. It loads the secrets of all keys
+// that pods use through the signer. A request does not wait for prepare: it loads a missing secret
+// itself.
 func (s *Signer) preloadSecrets(ctx context.Context) {
 	for {
 		view := s.node.View()
@@ -161,7 +163,8 @@ func (s *Signer) preloadSecrets(ctx context.Context) {
 		if !view.WatchSigner().Wait(ctx.Done()) {
 			return
 		}
-		// Wait before scanning the keys again, so that a burst of state changes causes only one scan.
+		// Wait before scanning the keys again, so that a burst of state changes causes only one
+		// scan.
 		if sleep.For(ctx, pause) != nil {
 			return
 		}
@@ -178,7 +181,8 @@ func (s *Signer) loadAll(ctx context.Context, view *fsm.View) {
 				return
 			}
 			if pubkey := validator.PublicKey(key); !s.secrets.has(pubkey) {
-				// Ignore errors. A signing request for this key tries to load the secret again, and reports the failure.
+				// Ignore errors. A signing request for this key tries to load the secret again, and
+				// reports the failure.
 				_ = s.secrets.load(ctx, view, pubkey)
 			}
 		}

@@ -7,9 +7,10 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// signatureCache remembers the signatures that clients ask for again by the thousand: each key's last builder registration, and its
-// selection proofs for two consecutive epochs. A client asks for the registration in every epoch. Prysm asks for a selection proof
-// an epoch ahead, and again when that epoch begins. Every other pod that shares the key asks for the same proof.
+// signatureCache remembers the signatures that clients ask for again by the thousand: each key's
+// last builder registration, and its selection proofs for two consecutive epochs. A client asks for
+// the registration in every epoch. Prysm asks for a selection proof an epoch ahead, and again when
+// that epoch begins. Every other pod that shares the key asks for the same proof.
 //
 // A signature is returned only for the key and the signing root that it was made for.
 type signatureCache struct {

@@ -32,13 +32,13 @@ type Config struct {
 	// Keys decrypts and derives secrets.
 	Keys  Keys
 	Chain Chain
-	// Confirmer checks an attestation's source and target with beacon nodes before it is signed. If it is nil, that check is
-	// skipped.
+	// Confirmer checks an attestation's source and target with beacon nodes before it is signed. If
+	// it is nil, that check is skipped.
 	Confirmer *beacon.Confirmer
 	// ForkVersions says which fork versions are superseded. If it is nil, every version is signed.
 	ForkVersions *beacon.ForkVersions
-	// MaxExitsPerDay limits how many validators of each pool may exit per day. It applies while this node is the leader. 0
-	// means no limit.
+	// MaxExitsPerDay limits how many validators of each pool may exit per day. It applies while
+	// this node is the leader. 0 means no limit.
 	MaxExitsPerDay uint32
 	// Timeout limits the total wait for a decision, including leader changes. 0 means 2.5 seconds.
 	Timeout  time.Duration
@@ -60,15 +60,18 @@ type Signer struct {
 	// confirmer and forkVersions may be nil.
 	confirmer    *beacon.Confirmer
 	forkVersions *beacon.ForkVersions
-	// This node's state may be stale or incomplete, so it asks the leader before it refuses a signing request. These fields
-	// batch those queries. updates catches up with the leader's state. shareChecks asks whether a pod may use a key.
-	// blockChecks asks whether a pod that is marked as failed may propose a block.
+	// This node's state may be stale or incomplete, so it asks the leader before it refuses a
+	// signing request. These fields batch those queries. updates catches up with the leader's
+	// state. shareChecks asks whether a pod may use a key. blockChecks asks whether a pod that is
+	// marked as failed may propose a block.
 	updates, shareChecks, blockChecks *accessBatcher
-	// reporting lets the leader handle one report at a time for each pod name. changes rate-limits the state changes of pods.
+	// reporting lets the leader handle one report at a time for each pod name. changes rate-limits
+	// the state changes of pods.
 	reporting *ratelimit.Slots
 	changes   *ratelimit.Pods
-	// blocks and votes batch the slashing protection checks of blocks and of attestations into Raft commands. They are
-	// separate queues, so that a block does not wait behind a large batch of attestations.
+	// blocks and votes batch the slashing protection checks of blocks and of attestations into Raft
+	// commands. They are separate queues, so that a block does not wait behind a large batch of
+	// attestations.
 	blocks, votes  decisionQueue
 	scheduler      *scheduler
 	signatureCache *signatureCache
@@ -113,7 +116,8 @@ func New(cfg Config) (*Signer, error) {
 	return s, s.metrics.register(cfg.Registry)
 }
 
-// Shares returns the component that divides the keys of shared pools among pods, or nil if s is nil.
+// Shares returns the component that divides the keys of shared pools among pods, or nil if s is
+// nil.
 func (s *Signer) Shares() *shares.Shares {
 	if s == nil {
 		return nil
@@ -121,8 +125,9 @@ func (s *Signer) Shares() *shares.Shares {
 	return s.shares
 }
 
-// Run loads secret keys before they are needed, compares the members' clocks, and sends requests for signing decisions to the
-// leader, until the context ends. It also reports to the leader which requests of shared pools this node has answered.
+// Run loads secret keys before they are needed, compares the members' clocks, and sends requests
+// for signing decisions to the leader, until the context ends. It also reports to the leader which
+// requests of shared pools this node has answered.
 func (s *Signer) Run(ctx context.Context) error {
 	defer s.secrets.clear()
 	var sending sync.WaitGroup
@@ -146,7 +151,8 @@ type Requester struct {
 	Pod *fsmpb.Pod
 	// Credential identifies the token or certificate, for the limits that apply to each credential.
 	Credential string
-	// RepeatsUntil is when the caller gives up, if it repeats a request after [beacon.ErrAskAgain]. Otherwise it is zero.
+	// RepeatsUntil is when the caller gives up, if it repeats a request after [beacon.ErrAskAgain].
+	// Otherwise it is zero.
 	RepeatsUntil time.Time
 	// InBatch is true if the answers to other requests wait for this one.
 	InBatch bool
@@ -242,27 +248,27 @@ func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.Publ
 	return signature, err
 }
 
-// Update returns once this node has applied everything that was committed before the call. Call it before concluding from
-// this node's state that a pod has no keys.
+// Update returns once this node has applied everything that was committed before the call. Call it
+// before concluding from this node's state that a pod has no keys.
 func (s *Signer) Update(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	return s.retry(ctx, func(ctx context.Context) error { return s.updates.ask(ctx, nil, validator.PublicKey{}) })
 }
 
-// staleAfter is how long a node still trusts its own state after it has lost contact with the leader. It is longer than an
-// election.
+// staleAfter is how long a node still trusts its own state after it has lost contact with the
+// leader. It is longer than an election.
 const staleAfter = 5 * time.Second
 
-// Stale reports whether this node has been without a leader for so long that its state cannot be trusted: keys may have
-// moved, and tokens may have been revoked.
+// Stale reports whether this node has been without a leader for so long that its state cannot be
+// trusted: keys may have moved, and tokens may have been revoked.
 func (s *Signer) Stale() bool {
 	silent := s.node.LastContact()
 	return silent < 0 || silent > staleAfter
 }
 
-// Ready returns an error if this node cannot sign because it is sealed, its disk hangs, its flags name another network, it
-// has missed a restore, or it has a restore that is not confirmed yet.
+// Ready returns an error if this node cannot sign because it is sealed, its disk hangs, its flags
+// name another network, it has missed a restore, or it has a restore that is not confirmed yet.
 func (s *Signer) Ready() error {
 	if reason, sealed := s.secrets.keys.Sealed(); sealed {
 		return fmt.Errorf("%w: this node is sealed: %s", ErrUnavailable, reason)
@@ -276,7 +282,8 @@ func (s *Signer) Ready() error {
 	return s.checkRestore()
 }
 
-// checkDisk fails while the disk hangs, because the node then learns of no new state and no new leader.
+// checkDisk fails while the disk hangs, because the node then learns of no new state and no new
+// leader.
 func (s *Signer) checkDisk() error {
 	if err := s.node.DiskHangs(); err != nil {
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
@@ -296,11 +303,13 @@ func (s *Signer) checkRestore() error {
 	return nil
 }
 
-// retryPause is the time before a failed request to the leader is repeated. A leader change ends the wait early.
+// retryPause is the time before a failed request to the leader is repeated. A leader change ends
+// the wait early.
 const retryPause = 20 * time.Millisecond
 
-// retry calls ask until it succeeds, the request is refused, or the context ends. Repeating is safe even if an earlier
-// attempt was committed, because the state machine allows the same message again.
+// retry calls ask until it succeeds, the request is refused, or the context ends. Repeating is safe
+// even if an earlier attempt was committed, because the state machine allows the same message
+// again.
 func (s *Signer) retry(ctx context.Context, ask func(context.Context) error) error {
 	for {
 		if err := s.checkDisk(); err != nil {
@@ -318,8 +327,9 @@ func (s *Signer) retry(ctx context.Context, ask func(context.Context) error) err
 	}
 }
 
-// explain adjusts the error for a pod that does not hold the key. If the holder is in the pod's namespace, the error says
-// which pod the holder is. A key of another namespace or pool is reported as unknown, like a key that does not exist.
+// explain adjusts the error for a pod that does not hold the key. If the holder is in the pod's
+// namespace, the error says which pod the holder is. A key of another namespace or pool is reported
+// as unknown, like a key that does not exist.
 func (s *Signer) explain(p *fsmpb.Pod, pubkey validator.PublicKey, err error) error {
 	refusal := (*fsm.Refusal)(nil)
 	lacksKey := errors.As(err, &refusal) && (refusal.Code == fsm.NotHolder || refusal.Code == fsm.NotFound)
@@ -358,7 +368,8 @@ func (s *Signer) PublicKeys(p *fsmpb.Pod) []validator.PublicKey {
 // maxSilence is how long the leader may be silent before the signer counts as unhealthy.
 const maxSilence = 2 * time.Second
 
-// Healthy returns nil if this node can be expected to sign now, and otherwise the reason why it cannot.
+// Healthy returns nil if this node can be expected to sign now, and otherwise the reason why it
+// cannot.
 func (s *Signer) Healthy() error {
 	if err := s.Ready(); err != nil {
 		return err

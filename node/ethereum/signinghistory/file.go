@@ -1,5 +1,6 @@
-// Package signinghistory reads and writes slashing protection files (EIP-3076, version 5). For each key it keeps only the
-// highest block and attestation, which is enough to prevent slashable signatures.
+// Package signinghistory reads and writes slashing protection files (EIP-3076, version 5). For each
+// key it keeps only the highest block and attestation, which is enough to prevent slashable
+// signatures.
 package signinghistory
 
 import (
@@ -36,8 +37,8 @@ type keyJSON struct {
 	PublicKey    *validator.PublicKey `json:"pubkey"`
 	Blocks       []blockJSON          `json:"signed_blocks"`
 	Attestations []attestationJSON    `json:"signed_attestations"`
-	// Status appears only in responses of the keymanager API. In such a response, the data array has a status for each key
-	// instead of the key's history.
+	// Status appears only in responses of the keymanager API. In such a response, the data array
+	// has a status for each key instead of the key's history.
 	Status json.RawMessage `json:"status,omitempty"`
 }
 

@@ -10,21 +10,24 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Key has the highest block and attestation that a validator has signed. Each is nil if the validator has signed none.
+// Key has the highest block and attestation that a validator has signed. Each is nil if the
+// validator has signed none.
 type Key struct {
 	PublicKey   validator.PublicKey
 	Block       *Block
 	Attestation *Attestation
 }
 
-// Block describes the block with the highest slot that a validator has signed. Root is its signing root, or empty if unknown.
+// Block describes the block with the highest slot that a validator has signed. Root is its signing
+// root, or empty if unknown.
 type Block struct {
 	Slot uint64
 	Root []byte
 }
 
-// Attestation has the highest source epoch and the highest target epoch, which may come from two different attestations.
-// Root is the signing root of the attestation with the highest target, or empty if it is unknown.
+// Attestation has the highest source epoch and the highest target epoch, which may come from two
+// different attestations. Root is the signing root of the attestation with the highest target, or
+// empty if it is unknown.
 type Attestation struct {
 	Source, Target uint64
 	Root           []byte
@@ -42,16 +45,17 @@ func (k Key) LastEpoch(slotsPerEpoch uint64) uint64 {
 	return epoch
 }
 
-// IsEmpty reports whether the entry records no signatures. Slot 0 and target epoch 0 count as none; Teku exports slot 0 for
-// a key that never proposed a block.
+// IsEmpty reports whether the entry records no signatures. Slot 0 and target epoch 0 count as none;
+// Teku exports slot 0 for a key that never proposed a block.
 func (k Key) IsEmpty() bool {
 	return (k.Block == nil || k.Block.Slot == 0) && (k.Attestation == nil || k.Attestation.Target == 0)
 }
 
 // add merges an entry of the file into k. raw is the JSON text of that entry.
 func (k *Key) add(d keyJSON, raw []byte) error {
-	// Older versions of Teku wrote {} if nothing was signed, so an empty record is skipped. A record that lacks the slot or the
-	// epochs but has other values is an error, because it may describe a signature in an unknown format.
+	// Older versions of Teku wrote {} if nothing was signed, so an empty record is skipped. A
+	// record that lacks the slot or the epochs but has other values is an error, because it may
+	// describe a signature in an unknown format.
 	type members struct {
 		Blocks       []map[string]any `json:"signed_blocks"`
 		Attestations []map[string]any `json:"signed_attestations"`
@@ -109,7 +113,8 @@ func (k *Key) addAttestation(a Attestation) {
 	last.Source = max(last.Source, a.Source)
 }
 
-// raiseTarget raises the target epoch to the source epoch if an invalid attestation has left the source above the target.
+// raiseTarget raises the target epoch to the source epoch if an invalid attestation has left the
+// source above the target.
 func (k *Key) raiseTarget() {
 	if a := k.Attestation; a != nil && a.Source > a.Target {
 		a.Target = a.Source

@@ -19,31 +19,35 @@ const maxEntry = 256 << 20
 // maxDepth limits how deeply a history may be nested in other JSON values.
 const maxDepth = 4
 
-// wrappers are the names of the JSON fields in which APIs return a history, as an object or as a string. The first two are
-// spellings from the keymanager API, and the third is from Prysm's own API.
+// wrappers are the names of the JSON fields in which APIs return a history, as an object or as a
+// string. The first two are spellings from the keymanager API, and the third is from Prysm's own
+// API.
 var wrappers = []string{"slashing_protection", "slashingprotection", "file"}
 
 var errNoMetadata = displayableErrorf("metadata is missing")
 
-// displayableError is an error that is safe to show to users. Errors from encoding/json are not safe, because they can quote a secret
-// from the input.
+// displayableError is an error that is safe to show to users. Errors from encoding/json are not
+// safe, because they can quote a secret from the input.
 type displayableError struct {
 	error
-	value string // value is the offending text as it appears in the file. It is used to find the line.
+	// value is the offending text as it appears in the file. It is used to find the line.
+	value string
 }
 
 func displayableErrorf(format string, args ...any) error {
 	return displayableError{error: fmt.Errorf(format, args...)}
 }
 
-// Decode parses a slashing protection file that is already in memory. See [Read] for the accepted formats.
+// Decode parses a slashing protection file that is already in memory. See [Read] for the accepted
+// formats.
 func Decode(raw []byte) (*File, error) { return Read(bytes.NewReader(raw)) }
 
-// Read reads a slashing protection file. It accepts numbers with or without quotes, and any encoding that package textfile
-// reads. Several entries for one key are merged. The file can have any size, since only one entry is in memory at a time.
+// Read reads a slashing protection file. It accepts numbers with or without quotes, and any
+// encoding that package textfile reads. Several entries for one key are merged. The file can have
+// any size, since only one entry is in memory at a time.
 //
-// It also reads API responses of validator clients that contain a history. A file may have several histories of one chain,
-// one after the other or in a list. Errors name the line.
+// It also reads API responses of validator clients that contain a history. A file may have several
+// histories of one chain, one after the other or in a list. Errors name the line.
 func Read(in io.Reader) (*File, error) { return read(in, maxEntry) }
 
 func read(in io.Reader, limit int64) (*File, error) {
@@ -96,8 +100,9 @@ func newReader(text io.Reader, limit int64, into *merged) *reader {
 	return r
 }
 
-// Read supplies the input of the JSON decoder, and fails if the decoder would buffer more than r.limit bytes. It fills p as
-// far as possible. The decoder rescans pending white space after each read, so many short reads would be slow.
+// Read supplies the input of the JSON decoder, and fails if the decoder would buffer more than
+// r.limit bytes. It fills p as far as possible. The decoder rescans pending white space after each
+// read, so many short reads would be slow.
 func (r *reader) Read(p []byte) (n int, err error) {
 	remaining := r.limit - (r.size - r.decoder.InputOffset())
 	if remaining <= 0 {
@@ -148,9 +153,10 @@ func (r *reader) lineOf(err error) int {
 		return r.lines + 1 - lineEnds(rest[len(bytes.TrimRight(rest, " \t\n")):])
 	}
 	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax {
-		// The offset in err is unusable, because it does not count the bytes that were read with Decoder.Token. The value
-		// that failed is still at the start of the unread input, so parse it with a new decoder to get a correct offset. If
-		// that succeeds, the error was a missing comma or colon, and the start of the value is the right position.
+		// The offset in err is unusable, because it does not count the bytes that were read with
+		// Decoder.Token. The value that failed is still at the start of the unread input, so parse
+		// it with a new decoder to get a correct offset. If that succeeds, the error was a missing
+		// comma or colon, and the start of the value is the right position.
 		rest = bytes.TrimLeft(rest, " \t\n,:")
 		retryErr := json.NewDecoder(bytes.NewReader(rest)).Decode(new(json.RawMessage))
 		if again, ok := errors.AsType[*json.SyntaxError](retryErr); ok {
@@ -160,7 +166,8 @@ func (r *reader) lineOf(err error) int {
 	return r.lines + 1 - lineEnds(rest) - r.linesAhead
 }
 
-// value reads a history, a list of histories, or a string that contains a history. start is the value's first token.
+// value reads a history, a list of histories, or a string that contains a history. start is the
+// value's first token.
 func (r *reader) value(start json.Token, depth int) error {
 	text, isText := start.(string)
 	switch {

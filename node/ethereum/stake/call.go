@@ -1,6 +1,7 @@
-// Package stake checks and encodes transactions that change existing validators: top-ups, withdrawals and exits (EIP-7002),
-// and consolidations (EIP-7251). The contracts accept any request and keep its ETH, even if the beacon chain then ignores
-// the request. So every operation is checked first. Package deposits signs and sends the transactions.
+// Package stake checks and encodes transactions that change existing validators: top-ups,
+// withdrawals and exits (EIP-7002), and consolidations (EIP-7251). The contracts accept any request
+// and keep its ETH, even if the beacon chain then ignores the request. So every operation is
+// checked first. Package deposits signs and sends the transactions.
 package stake
 
 import (
@@ -21,12 +22,14 @@ import (
 )
 
 const (
-	// GasLimit is the gas limit of a stake change. It covers the worst case, in which the contract queues the request in
-	// storage slots that were never used before. A gas estimate could miss that case, because the position in the queue depends
-	// on other requests. Unused gas costs nothing.
+	// GasLimit is the gas limit of a stake change. It covers the worst case, in which the contract
+	// queues the request in storage slots that were never used before. A gas estimate could miss
+	// that case, because the position in the queue depends on other requests. Unused gas costs
+	// nothing.
 	GasLimit = 1_000_000
-	// minFeeWei is the lowest fee that is sent to a system contract with a request. An empty queue requires only 1 wei, but
-	// the required fee grows exponentially with the queue, and a transaction that pays too little reverts.
+	// minFeeWei is the lowest fee that is sent to a system contract with a request. An empty queue
+	// requires only 1 wei, but the required fee grows exponentially with the queue, and a
+	// transaction that pays too little reverts.
 	minFeeWei = params.GWei
 	// maxFeeWei is the maximum fee that a request offers. The contract does not refund any excess.
 	maxFeeWei = params.Ether / 100
@@ -41,7 +44,8 @@ type Call struct {
 	FeeWei int64
 }
 
-// ErrFeeTooHigh means that a request is not possible until the contract's queue is shorter. It wraps [ErrImpossible].
+// ErrFeeTooHigh means that a request is not possible until the contract's queue is shorter. It
+// wraps [ErrImpossible].
 var ErrFeeTooHigh = impossible("many requests are queued")
 
 // Contract returns the address of the contract to call for an operation.
@@ -56,15 +60,17 @@ func Contract(network validator.Network, op *fsmpb.StakeOperation) common.Addres
 	}
 }
 
-// NewCall encodes a valid operation. A withdrawal, exit or consolidation offers twice the contract's fee, but at least
-// minFeeWei. Errors wrap [ErrImpossible] or come from the execution client.
+// NewCall encodes a valid operation. A withdrawal, exit or consolidation offers twice the
+// contract's fee, but at least minFeeWei. Errors wrap [ErrImpossible] or come from the execution
+// client.
 func NewCall(
 	ctx context.Context, client *chain.Client, network validator.Network, op *fsmpb.StakeOperation, credentials validator.Credentials,
 ) (call Call, err error) {
 	call.To = Contract(network, op)
 	switch op.GetKind() {
 	case fsmpb.StakeOperation_KIND_TOP_UP:
-		// A top-up needs no signature, because the beacon chain verifies only the signature of a key's first deposit.
+		// A top-up needs no signature, because the beacon chain verifies only the signature of a
+		// key's first deposit.
 		call.Input, call.Wei, err = chain.DepositCall(validator.DepositData{
 			PublicKey: validator.PublicKey(op.GetPubkey()), Credentials: credentials, AmountGwei: op.GetAmountGwei(),
 		})
@@ -80,7 +86,8 @@ func NewCall(
 	return call, err
 }
 
-// readFee returns a system contract's current fee in wei. The contract returns it when it is called without input.
+// readFee returns a system contract's current fee in wei. The contract returns it when it is called
+// without input.
 func readFee(ctx context.Context, client *chain.Client, contract common.Address) (int64, error) {
 	var output hexutil.Bytes
 	if err := client.All(ctx, rpc.BatchElem{

@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Receiver returns the public key of the validator to which the operation adds stake, or nil if there is none.
+// Receiver returns the public key of the validator to which the operation adds stake, or nil if
+// there is none.
 func Receiver(op *fsmpb.StakeOperation) []byte {
 	switch {
 	case op.GetKind() == fsmpb.StakeOperation_KIND_TOP_UP:
@@ -22,8 +23,9 @@ func Receiver(op *fsmpb.StakeOperation) []byte {
 	return op.GetTarget()
 }
 
-// CheckReceiver checks that the ETH goes to a key that is not retired, and to an owner whom the operator has allowed.
-// credentials are the withdrawal credentials of the validator that [Receiver] returns. Errors wrap [ErrImpossible].
+// CheckReceiver checks that the ETH goes to a key that is not retired, and to an owner whom the
+// operator has allowed. credentials are the withdrawal credentials of the validator that [Receiver]
+// returns. Errors wrap [ErrImpossible].
 func (p *Planner) CheckReceiver(view *fsm.View, op *fsmpb.StakeOperation, credentials validator.Credentials) (warning string, err error) {
 	key := Receiver(op)
 	if key == nil {
@@ -53,15 +55,16 @@ func (p *Planner) CheckReceiver(view *fsm.View, op *fsmpb.StakeOperation, creden
 	return p.checkOwner(v, deposited, fsm.PoolID(k) != 0 || view.TermsOf(k) != nil)
 }
 
-// Allows reports whether the credentials have a withdrawal address that the operator has allowed, with --withdrawal-address
-// or --allowed-withdrawal-addresses.
+// Allows reports whether the credentials have a withdrawal address that the operator has allowed,
+// with --withdrawal-address or --allowed-withdrawal-addresses.
 func (p *Planner) Allows(c validator.Credentials) bool {
 	owner, has := c.Address()
 	return has && owner != [20]byte{} && (owner == p.Withdrawal || slices.Contains(p.Allowed, owner))
 }
 
-// checkOwner checks that the cluster may top up a validator, given who can withdraw the ETH afterward. deposited has the
-// withdrawal credentials of the cluster's own deposit for the key. It is nil if the cluster made no deposit.
+// checkOwner checks that the cluster may top up a validator, given who can withdraw the ETH
+// afterward. deposited has the withdrawal credentials of the cluster's own deposit for the key. It
+// is nil if the cluster made no deposit.
 func (p *Planner) checkOwner(v Validator, deposited *validator.Credentials, ofPool bool) (warning string, err error) {
 	_, hasAddress := v.Credentials.Address()
 	_, hadAddress := cmp.Or(deposited, &validator.Credentials{}).Address()
@@ -69,7 +72,8 @@ func (p *Planner) checkOwner(v Validator, deposited *validator.Credentials, ofPo
 	case p.Allows(v.Credentials):
 		return "", nil
 	case deposited != nil && !hasAddress:
-		// Allow the top-up: the validator has BLS credentials, whose withdrawal key is derived from the cluster's own seed.
+		// Allow the top-up: the validator has BLS credentials, whose withdrawal key is derived from
+		// the cluster's own seed.
 		return "", nil
 	case len(p.Allowed) > 0, ofPool:
 		return "", impossible("validator %s belongs to %s, which is neither --withdrawal-address nor in --allowed-withdrawal-addresses",

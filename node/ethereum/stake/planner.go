@@ -15,16 +15,18 @@ import (
 	"github.com/keysteward/keysteward/node/outside"
 )
 
-// Planner checks stake operations and builds their contract calls. It sends nothing, and works without the deposit controller.
+// Planner checks stake operations and builds their contract calls. It sends nothing, and works
+// without the deposit controller.
 type Planner struct {
 	Network validator.Network
 	// Account is the funding account, zero if the cluster has none.
 	Account common.Address
 	// Withdrawal is the withdrawal address of new validators; zero with BLS credentials.
 	Withdrawal common.Address
-	// Allowed lists the withdrawal addresses, besides Withdrawal, whose validators the cluster may top up. An empty list
-	// relaxes the check for keys in the default pool that another party deposited for: an unknown address then causes a
-	// warning instead of a refusal. See [Planner.checkOwner].
+	// Allowed lists the withdrawal addresses, besides Withdrawal, whose validators the cluster may
+	// top up. An empty list relaxes the check for keys in the default pool that another party
+	// deposited for: an unknown address then causes a warning instead of a refusal. See
+	// [Planner.checkOwner].
 	Allowed []common.Address
 	// RPC has the URLs of the execution clients.
 	RPC []string
@@ -32,9 +34,10 @@ type Planner struct {
 	Services *outside.Services
 }
 
-// Recorded describes a validator based only on the cluster's own transactions. It fails unless the cluster has made a final
-// deposit for the key. For any other key, only the beacon chain knows whether its deposit was valid, and a top-up after an
-// invalid deposit is lost. Errors wrap [ErrImpossible].
+// Recorded describes a validator based only on the cluster's own transactions. It fails unless the
+// cluster has made a final deposit for the key. For any other key, only the beacon chain knows
+// whether its deposit was valid, and a top-up after an invalid deposit is lost. Errors wrap
+// [ErrImpossible].
 func (p *Planner) Recorded(view *fsm.View, pubkey validator.PublicKey) (Validator, error) {
 	d := view.Deposit(pubkey[:])
 	if d.GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL || d.GetChainId() != p.Network.ChainID {
@@ -55,13 +58,14 @@ func (p *Planner) Recorded(view *fsm.View, pubkey validator.PublicKey) (Validato
 	return v, nil
 }
 
-// CanSend reports whether the funding account can send the operation. Any account can pay a top-up. The beacon chain accepts
-// the other operations only from the validator's withdrawal address.
+// CanSend reports whether the funding account can send the operation. Any account can pay a top-up.
+// The beacon chain accepts the other operations only from the validator's withdrawal address.
 func (p *Planner) CanSend(op *fsmpb.StakeOperation, v Validator) bool {
 	return p.Account != common.Address{} && (op.GetKind() == fsmpb.StakeOperation_KIND_TOP_UP || v.Owner() == p.Account)
 }
 
-// Call builds the contract call for op with [NewCall], using the first execution client that responds.
+// Call builds the contract call for op with [NewCall], using the first execution client that
+// responds.
 func (p *Planner) Call(ctx context.Context, op *fsmpb.StakeOperation, v Validator) (Call, error) {
 	var failures []error
 	for _, url := range p.RPC {

@@ -25,29 +25,31 @@ type Validator struct {
 	PublicKey   validator.PublicKey
 	Credentials validator.Credentials
 	BalanceGwei uint64
-	// Status is the validator status of the Beacon API, or [StatusQueued]. It is empty without a beacon node.
+	// Status is the validator status of the Beacon API, or [StatusQueued]. It is empty without a
+	// beacon node.
 	Status string
 	// Recent is set if the validator has not been active for long enough to exit.
 	Recent bool
 	// Low is set if the validator's effective balance is below 32 ETH.
 	Low bool
-	// PendingGwei is the sum of the validator's partial withdrawals in the beacon chain's queue. LastPendingEpoch is the epoch
-	// from which the last of them is paid.
+	// PendingGwei is the sum of the validator's partial withdrawals in the beacon chain's queue.
+	// LastPendingEpoch is the epoch from which the last of them is paid.
 	PendingGwei, LastPendingEpoch uint64
 	// PendingUnknown says why that queue could not be read.
 	PendingUnknown string
 	// IncomingGwei is the stake that queued deposits and pending consolidations will add.
 	IncomingGwei uint64
-	// Open is the cluster's unfinished stake change for this validator, or nil if there is none. The beacon chain will process
-	// that change before any new one.
+	// Open is the cluster's unfinished stake change for this validator, or nil if there is none.
+	// The beacon chain will process that change before any new one.
 	Open *fsmpb.StakeChange
 }
 
 // StatusQueued is the status while the beacon chain has not processed the key's deposit.
 const StatusQueued = "pending_deposit"
 
-// Check verifies that the beacon chain would carry out op for the validator v. It covers only the rules (as of Electra) that
-// depend on nothing but the validators involved. target is used only for consolidations. Errors wrap [ErrImpossible].
+// Check verifies that the beacon chain would carry out op for the validator v. It covers only the
+// rules (as of Electra) that depend on nothing but the validators involved. target is used only for
+// consolidations. Errors wrap [ErrImpossible].
 func Check(op *fsmpb.StakeOperation, v, target Validator) (warnings []string, err error) {
 	sides := []Validator{v, target}
 	roles := Roles(&fsmpb.StakeOperation{Kind: op.GetKind(), Pubkey: v.PublicKey[:], Target: target.PublicKey[:]})
@@ -126,7 +128,8 @@ func (v Validator) Owner() common.Address {
 	return address
 }
 
-// Roles returns what the operation is for its validator, and then for the target of a consolidation.
+// Roles returns what the operation is for its validator, and then for the target of a
+// consolidation.
 func Roles(op *fsmpb.StakeOperation) []conditions.Operation {
 	switch op.GetKind() {
 	case fsmpb.StakeOperation_KIND_TOP_UP:
@@ -169,8 +172,9 @@ func checkConditions(role conditions.Operation, pubkey validator.PublicKey, fact
 	return nil
 }
 
-// ExitObstacle describes the validator's pending partial withdrawal, or returns "" if there is none. While such a withdrawal
-// is pending, the beacon chain accepts neither an exit of any kind nor a consolidation.
+// ExitObstacle describes the validator's pending partial withdrawal, or returns "" if there is
+// none. While such a withdrawal is pending, the beacon chain accepts neither an exit of any kind
+// nor a consolidation.
 func (v Validator) ExitObstacle() string {
 	pending := conditions.Facts{PendingGwei: v.PendingGwei, LastPendingEpoch: v.LastPendingEpoch, Open: v.Open}
 	return conditions.Refusal(conditions.Exit, pending)

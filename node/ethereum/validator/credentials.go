@@ -14,9 +14,11 @@ var ErrCredentials = errors.New("malformed withdrawal credentials")
 const (
 	// blsPrefix marks the hash of a BLS key.
 	blsPrefix = 0x00
-	// addressPrefix marks an execution address. The balance above 32 ETH is withdrawn automatically.
+	// addressPrefix marks an execution address. The balance above 32 ETH is withdrawn
+	// automatically.
 	addressPrefix = 0x01
-	// compoundingPrefix marks an execution address. The balance compounds up to 2048 ETH (EIP-7251).
+	// compoundingPrefix marks an execution address. The balance compounds up to 2048 ETH
+	// (EIP-7251).
 	compoundingPrefix = 0x02
 )
 
@@ -57,8 +59,8 @@ func ParseCredentials(raw []byte) (Credentials, error) {
 	return credentials, nil
 }
 
-// Check rejects an unknown prefix, nonzero bytes between the prefix and the address, and the zero address. A stake with such
-// credentials is lost.
+// Check rejects an unknown prefix, nonzero bytes between the prefix and the address, and the zero
+// address. A stake with such credentials is lost.
 func (c Credentials) Check() error {
 	switch c[0] {
 	case blsPrefix:
@@ -98,8 +100,9 @@ func (c Credentials) Address() (address [20]byte, ok bool) {
 	return address, c == AddressCredentials(address) || c == CompoundingCredentials(address)
 }
 
-// CanBecome reports whether a validator's withdrawal credentials can change from c to later. Credentials with an address can
-// change their prefix but keep the address (EIP-7251). BLS credentials can change to any address (Capella).
+// CanBecome reports whether a validator's withdrawal credentials can change from c to later.
+// Credentials with an address can change their prefix but keep the address (EIP-7251). BLS
+// credentials can change to any address (Capella).
 func (c Credentials) CanBecome(later Credentials) bool {
 	was, hadAddress := c.Address()
 	is, hasAddress := later.Address()

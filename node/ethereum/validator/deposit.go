@@ -49,8 +49,8 @@ func (d DepositData) Verify(forkVersion [4]byte) error {
 	return nil
 }
 
-// Signed reports whether the public key and the signature are valid, so that the beacon chain accepts d as a key's first
-// deposit. It checks neither the credentials nor the amount.
+// Signed reports whether the public key and the signature are valid, so that the beacon chain
+// accepts d as a key's first deposit. It checks neither the credentials nor the amount.
 func (d DepositData) Signed(forkVersion [4]byte) bool {
 	return d.PublicKey.Check() == nil && d.Signature.Verify(d.PublicKey, d.SigningRoot(forkVersion))
 }

@@ -15,12 +15,12 @@ const DepositCLIVersion = "2.7.0"
 // ErrDuplicate means that two deposits have the same public key. The second would only be a top-up.
 var ErrDuplicate = errors.New("more than one deposit for a public key")
 
-// plainName matches network names that need no JSON escapes. Other names are rejected, because Go would escape them
-// differently from the Ethereum deposit CLI, which uses Python.
+// plainName matches network names that need no JSON escapes. Other names are rejected, because Go
+// would escape them differently from the Ethereum deposit CLI, which uses Python.
 var plainName = regexp.MustCompile(`^[A-Za-z0-9._ -]+$`)
 
-// EncodeDepositFile verifies the deposits and writes deposit_data.json for launchpads. The output equals the file of the
-// Ethereum deposit CLI byte for byte.
+// EncodeDepositFile verifies the deposits and writes deposit_data.json for launchpads. The output
+// equals the file of the Ethereum deposit CLI byte for byte.
 func EncodeDepositFile(w io.Writer, n Network, deposits []DepositData) error {
 	if !plainName.MatchString(n.Name) {
 		return fmt.Errorf("invalid network name %q: expected letters, digits, dots, dashes, underscores and spaces", n.Name)

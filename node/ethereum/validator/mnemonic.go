@@ -30,9 +30,9 @@ func NewMnemonic(entropy [32]byte) (Mnemonic, error) {
 	return Mnemonic{words: Hide(&words)}, nil
 }
 
-// ParseMnemonic parses a mnemonic of 12, 15, 18, 21 or 24 words in any language of BIP-39. It accepts the same layouts as
-// [mnemonic.Parse]. Errors wrap ErrMnemonic. They reveal nothing of the mnemonic, except for at most one suggested
-// correction.
+// ParseMnemonic parses a mnemonic of 12, 15, 18, 21 or 24 words in any language of BIP-39. It
+// accepts the same layouts as [mnemonic.Parse]. Errors wrap ErrMnemonic. They reveal nothing of the
+// mnemonic, except for at most one suggested correction.
 func ParseMnemonic(text string) (Mnemonic, error) {
 	sentence, err := mnemonic.Parse(text)
 	if err != nil {

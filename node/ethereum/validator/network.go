@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// Network has the parameters of an Ethereum network that are needed for deposit data and slashing protection.
+// Network has the parameters of an Ethereum network that are needed for deposit data and slashing
+// protection.
 type Network struct {
 	// Name is the network_name in deposit files, lower case.
 	Name string
@@ -15,7 +16,8 @@ type Network struct {
 	ChainID uint64
 	// ForkVersion is the genesis fork version, for which deposits are signed.
 	ForkVersion [4]byte
-	// CapellaForkVersion is the fork version of Capella, for which exits are signed; zero if unknown.
+	// CapellaForkVersion is the fork version of Capella, for which exits are signed; zero if
+	// unknown.
 	CapellaForkVersion [4]byte
 	DepositContract    [20]byte
 	// DepositContractBlock is the block in which the deposit contract was created.
@@ -83,9 +85,9 @@ func unhex(text string) []byte {
 	return decoded
 }
 
-// CheckRecipient refuses the deposit contract as the recipient of a stake or of fees, because nothing can be withdrawn from
-// it. The address of mainnet's deposit contract is refused on every network, because people are likely to paste it by
-// mistake.
+// CheckRecipient refuses the deposit contract as the recipient of a stake or of fees, because
+// nothing can be withdrawn from it. The address of mainnet's deposit contract is refused on every
+// network, because people are likely to paste it by mistake.
 func (n Network) CheckRecipient(address [20]byte) error {
 	if address == n.DepositContract || address == networks["mainnet"].DepositContract {
 		return fmt.Errorf("%s is the deposit contract, from which nothing can be withdrawn: give the owner's address", FormatAddress(address))

@@ -27,7 +27,8 @@ func (k PublicKey) String() string { return "0x" + hex.EncodeToString(k[:]) }
 // MarshalText returns what String returns.
 func (k PublicKey) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
-// UnmarshalText parses 96 hexadecimal digits with an optional 0x prefix. On error it leaves k unchanged.
+// UnmarshalText parses 96 hexadecimal digits with an optional 0x prefix. On error it leaves k
+// unchanged.
 func (k *PublicKey) UnmarshalText(text []byte) error {
 	digits := strings.TrimPrefix(string(text), "0x")
 	if len(digits) != 2*len(k) {

@@ -53,8 +53,8 @@ func TestPureGoAcceptsTheSameSignatures(t *testing.T) {
 	})
 }
 
-// The three highest bits of a point say whether it is compressed, infinity, or negated. The pairing alone would accept
-// infinity as the signature of the key infinity.
+// The three highest bits of a point say whether it is compressed, infinity, or negated. The pairing
+// alone would accept infinity as the signature of the key infinity.
 func TestPureGoAcceptsTheSameEncodings(t *testing.T) {
 	t.Parallel()
 	key, err := SecretKeyFromBytes(unhex(vectorSecret))

@@ -11,8 +11,8 @@ const redaction = "[redacted]"
 // Redacted is embedded in a struct with a secret. The struct then prints as "[redacted]" with
 // every verb of fmt, in log/slog, and in encoding/json.
 //
-// If that struct is an unexported field of another struct, fmt cannot call its methods and prints its fields instead. So the
-// secret itself must be stored in a Hidden.
+// If that struct is an unexported field of another struct, fmt cannot call its methods and prints
+// its fields instead. So the secret itself must be stored in a Hidden.
 type Redacted struct{}
 
 // String returns "[redacted]".
@@ -33,8 +33,8 @@ func (Redacted) MarshalJSON() ([]byte, error) { return []byte(`"` + redaction + 
 // MarshalText returns "[redacted]" to every other text encoder.
 func (Redacted) MarshalText() ([]byte, error) { return []byte(redaction), nil }
 
-// Hidden stores a secret behind two pointers. fmt follows at most one pointer, so it prints an address instead of the
-// secret. The zero value contains nil.
+// Hidden stores a secret behind two pointers. fmt follows at most one pointer, so it prints an
+// address instead of the secret. The zero value contains nil.
 type Hidden[T any] struct{ outer **T }
 
 // Hide returns a Hidden with this pointer. It does not copy the secret.

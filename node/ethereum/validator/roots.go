@@ -26,8 +26,9 @@ func (d DepositData) SigningRoot(forkVersion [4]byte) [32]byte {
 	return SigningRoot(d.MessageRoot(), Domain(depositDomain, forkVersion, [32]byte{}))
 }
 
-// ExitSigningRoot is the message that a validator signs to exit from the given epoch on. Since Deneb, an exit must be signed
-// with the fork version of Capella, whatever the current fork is (EIP-7044).
+// ExitSigningRoot is the message that a validator signs to exit from the given epoch on. Since
+// Deneb, an exit must be signed with the fork version of Capella, whatever the current fork is
+// (EIP-7044).
 func ExitSigningRoot(epoch, validatorIndex uint64, capellaVersion [4]byte, genesisValidatorsRoot [32]byte) [32]byte {
 	exit := ssz.Container(ssz.Uint64(epoch), ssz.Uint64(validatorIndex))
 	return SigningRoot(exit, Domain(exitDomain, capellaVersion, genesisValidatorsRoot))

@@ -5,8 +5,9 @@ import "errors"
 // ErrSecretKey is returned by SecretKeyFromBytes.
 var ErrSecretKey = errors.New("malformed BLS secret key: expected 32 bytes, big endian, above zero and below the group order")
 
-// ErrNeedsCgo is the refusal of a build without cgo to derive a key or to sign. [SeedFromBytes] and [NewDepositData] return it.
-// [Mnemonic.Seed], [SecretKey.Sign], [SecretKey.SignHashed] and [HashRoot] return no error, so they panic: check [CanSign] first.
+// ErrNeedsCgo is the refusal of a build without cgo to derive a key or to sign. [SeedFromBytes] and
+// [NewDepositData] return it. [Mnemonic.Seed], [SecretKey.Sign], [SecretKey.SignHashed] and
+// [HashRoot] return no error, so they panic: check [CanSign] first.
 var ErrNeedsCgo = errors.New("deriving keys and signing need the C library blst, and this program was built without cgo")
 
 // domainSeparation is the ciphersuite of the consensus specification.
@@ -19,8 +20,8 @@ type SecretKey struct {
 	key Hidden[scalar]
 }
 
-// SecretKeyFromBytes copies a key of 32 bytes, big endian. It returns ErrSecretKey if the length is wrong, or if the number
-// is zero or not below the group order.
+// SecretKeyFromBytes copies a key of 32 bytes, big endian. It returns ErrSecretKey if the length is
+// wrong, or if the number is zero or not below the group order.
 func SecretKeyFromBytes(secret []byte) (*SecretKey, error) {
 	key, valid := parseScalar(secret)
 	if !valid {
@@ -37,7 +38,8 @@ func (k *SecretKey) PublicKey() PublicKey {
 	return publicKeyOf(k.key.Reveal())
 }
 
-// Sign signs a signing root: the hash tree root of an object and its domain. It panics unless [CanSign].
+// Sign signs a signing root: the hash tree root of an object and its domain. It panics unless
+// [CanSign].
 func (k *SecretKey) Sign(root [32]byte) Signature {
 	return sign(k.key.Reveal(), root)
 }
@@ -45,13 +47,14 @@ func (k *SecretKey) Sign(root [32]byte) Signature {
 // HashedRoot is a signing root as a point of the curve.
 type HashedRoot struct{ point *hashedPoint }
 
-// HashRoot hashes a signing root to the curve. This step does not depend on the key, and is half of the work of a signature.
+// HashRoot hashes a signing root to the curve. This step does not depend on the key, and is half of
+// the work of a signature.
 func HashRoot(root [32]byte) HashedRoot {
 	return HashedRoot{hashToCurve(root)}
 }
 
-// SignHashed signs a root that HashRoot has already hashed to the curve. It is faster than Sign when many keys sign the same
-// root.
+// SignHashed signs a root that HashRoot has already hashed to the curve. It is faster than Sign
+// when many keys sign the same root.
 func (k *SecretKey) SignHashed(root HashedRoot) Signature {
 	return signHashed(k.key.Reveal(), root.point)
 }

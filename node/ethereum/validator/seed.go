@@ -32,9 +32,10 @@ type Seed struct {
 }
 
 type seedState struct {
-	mu      sync.RWMutex
-	bytes   [seedLength]byte
-	account *scalar // account is the key at m/12381/3600, the parent of all validator keys. It is nil after Zero.
+	mu    sync.RWMutex
+	bytes [seedLength]byte
+	// account is the key at m/12381/3600, the parent of all validator keys. It is nil after Zero.
+	account *scalar
 }
 
 // SeedFromBytes copies a seed. It must have 64 bytes, like every BIP-39 seed.
@@ -80,8 +81,8 @@ func (s *Seed) SigningKey(index uint64) (*SecretKey, error) {
 	return s.child(index, 0, 0)
 }
 
-// WithdrawalKey derives the key for a validator's 0x00 credentials, at the path m/12381/3600/index/0. Errors wrap ErrIndex
-// or ErrZeroed.
+// WithdrawalKey derives the key for a validator's 0x00 credentials, at the path
+// m/12381/3600/index/0. Errors wrap ErrIndex or ErrZeroed.
 func (s *Seed) WithdrawalKey(index uint64) (*SecretKey, error) {
 	return s.child(index, 0)
 }

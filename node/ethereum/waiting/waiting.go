@@ -6,7 +6,8 @@ import "fmt"
 // Code is a stable identifier of a reason. The API and the metrics show it.
 type Code string
 
-// These are the reasons why deposits wait. All except Stopped end automatically when their cause ends.
+// These are the reasons why deposits wait. All except Stopped end automatically when their cause
+// ends.
 const (
 	// Unconfigured means that no execution client is configured.
 	Unconfigured Code = "deposits-unconfigured"
@@ -36,38 +37,46 @@ const (
 	WrongChainID Code = "wrong-chain-id"
 	// ClientsDisagree means that the execution clients are on different chains.
 	ClientsDisagree Code = "clients-disagree"
-	// ForeignGenesis means that the chain has the configured chain ID, but not the expected genesis block.
+	// ForeignGenesis means that the chain has the configured chain ID, but not the expected genesis
+	// block.
 	ForeignGenesis Code = "foreign-genesis"
 	// ContractMissing means that there is no deposit contract at the configured address.
 	ContractMissing Code = "contract-missing"
-	// PendingTransactions means that the funding account has pending transactions, so its next nonce is unknown.
+	// PendingTransactions means that the funding account has pending transactions, so its next
+	// nonce is unknown.
 	PendingTransactions Code = "pending-transactions"
 	// DepositsOff means that new deposits are disabled on the leader.
 	DepositsOff Code = "deposits-off"
 	// DailyLimit means that the limit of deposits within 24 hours is reached.
 	DailyLimit Code = "daily-limit"
-	// OwnerNotAllowed means that a pool's withdrawal address is disputed, or not allowed by the leader's flags. Other pools continue.
+	// OwnerNotAllowed means that a pool's withdrawal address is disputed, or not allowed by the
+	// leader's flags. Other pools continue.
 	OwnerNotAllowed Code = "owner-not-allowed"
-	// BLSCredentials means that a scheduled fork can burn deposits with BLS withdrawal credentials. Other deposits continue.
+	// BLSCredentials means that a scheduled fork can burn deposits with BLS withdrawal credentials.
+	// Other deposits continue.
 	BLSCredentials Code = "bls-credentials"
-	// InsufficientFunds means that the balance of the funding account is too low for the next deposit.
+	// InsufficientFunds means that the balance of the funding account is too low for the next
+	// deposit.
 	InsufficientFunds Code = "insufficient-funds"
 	// FeeCapReached means that the chain requires a higher fee than configured.
 	FeeCapReached Code = "fee-cap-reached"
-	// ContractReverts means that the deposit contract reverts a deposit, in a simulation or on chain.
+	// ContractReverts means that the deposit contract reverts a deposit, in a simulation or on
+	// chain.
 	ContractReverts Code = "contract-reverts"
 	// EventMissing means that a deposit transaction succeeded without a DepositEvent.
 	EventMissing Code = "event-missing"
-	// ReceiptsMissing means that a deposit is on the chain, but the execution client has no receipt for it.
+	// ReceiptsMissing means that a deposit is on the chain, but the execution client has no receipt
+	// for it.
 	ReceiptsMissing Code = "receipts-missing"
 	// ForeignTransaction means that another program used the funding account.
 	ForeignTransaction Code = "foreign-transaction"
-	// ForeignDeposit means that a planned deposit is not made because a third party deposited for the key.
+	// ForeignDeposit means that a planned deposit is not made because a third party deposited for
+	// the key.
 	ForeignDeposit Code = "foreign-deposit"
 	// PaidByOthers means that there are third-party deposits. Deposits for other keys continue.
 	PaidByOthers Code = "paid-by-others"
-	// SeedUsedElsewhere means that a third-party deposit was signed with the secret key of one of the cluster's validators. New
-	// deposits wait until that deposit is final.
+	// SeedUsedElsewhere means that a third-party deposit was signed with the secret key of one of
+	// the cluster's validators. New deposits wait until that deposit is final.
 	SeedUsedElsewhere Code = "seed-used-elsewhere"
 	// ChainReset means that a finalized block or transaction is missing from the chain.
 	ChainReset Code = "chain-reset"
@@ -79,12 +88,13 @@ const (
 	SearchingSeed Code = "searching-seed"
 	// EventsIncomplete means that the execution client does not return every DepositEvent.
 	EventsIncomplete Code = "events-incomplete"
-	// RestoreUnsettled means that a backup was restored, and the next nonce of the funding account is not known yet.
+	// RestoreUnsettled means that a backup was restored, and the next nonce of the funding account
+	// is not known yet.
 	RestoreUnsettled Code = "restore-unsettled"
 	// RestoreUnconfirmed means that a restored backup is not confirmed.
 	RestoreUnconfirmed Code = "restore-unconfirmed"
-	// EarlierUnknown means that the contract received deposits before the block at which the deposit index starts. Some of
-	// them may be for keys of the cluster's seed.
+	// EarlierUnknown means that the contract received deposits before the block at which the
+	// deposit index starts. Some of them may be for keys of the cluster's seed.
 	EarlierUnknown Code = "earlier-deposits-unknown"
 	// FlagsDiffer means that the members' deposit settings differ.
 	FlagsDiffer Code = "flags-differ"
@@ -98,19 +108,21 @@ const (
 	SignerRefused Code = "signer-refused"
 	// Failing means that the controller fails repeatedly with an error that has no code of its own.
 	Failing Code = "failing"
-	// UnknownFork means that the chain runs a fork that this version does not know, and the feature level is too low for a stop.
+	// UnknownFork means that the chain runs a fork that this version does not know, and the feature
+	// level is too low for a stop.
 	UnknownFork Code = "unknown-fork"
-	// Stopped means that another program used the funding account, or that the chain runs an unknown fork.
-	// An operator must resume deposits.
+	// Stopped means that another program used the funding account, or that the chain runs an
+	// unknown fork. An operator must resume deposits.
 	Stopped Code = "stopped"
 )
 
-// Reason says why deposits wait. When it is returned as an error, it ends an iteration of the deposit controller early.
+// Reason says why deposits wait. When it is returned as an error, it ends an iteration of the
+// deposit controller early.
 type Reason struct {
 	Code   Code
 	Detail string
-	// OtherAccount is set if the reason is about a former funding account. Such a reason does not stop deposits from the
-	// current funding account.
+	// OtherAccount is set if the reason is about a former funding account. Such a reason does not
+	// stop deposits from the current funding account.
 	OtherAccount bool
 	// Cause is the underlying error. It may be nil.
 	Cause error

@@ -10,33 +10,38 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// absenceCheck is how often [absenceTracker.await] checks whether this node still replicates to the unreachable member.
+// absenceCheck is how often [absenceTracker.await] checks whether this node still replicates to the
+// unreachable member.
 const absenceCheck = 50 * time.Millisecond
 
-// absenceTracker lets replication resume quickly when an unreachable member returns. When a replication request fails, the error is
-// withheld from the Raft library until the member answers a heartbeat again.
+// absenceTracker lets replication resume quickly when an unreachable member returns. When a
+// replication request fails, the error is withheld from the Raft library until the member answers a
+// heartbeat again.
 //
-// The library doubles its backoff after each failed request, up to 10 s, and successful heartbeats do not reset it. So a
-// member that returns would get no entries for up to 10 s, and nothing could be committed if another member failed during
-// that time. If the library sees only one failure per outage, the backoff stays short.
+// The library doubles its backoff after each failed request, up to 10 s, and successful heartbeats
+// do not reset it. So a member that returns would get no entries for up to 10 s, and nothing could
+// be committed if another member failed during that time. If the library sees only one failure per
+// outage, the backoff stays short.
 type absenceTracker struct {
-	// replicates reports whether this node is the leader in the given term and id is still a member.
+	// replicates reports whether this node is the leader in the given term and id is still a
+	// member.
 	replicates func(id raft.ServerID, term uint64) bool
-	// transferTerm is the last term in which this node began a leadership transfer. In that term, [absenceTracker.await] returns at
-	// once. A blocked replication goroutine would stall the transfer, and the Raft library refuses all commands during a
-	// transfer.
+	// transferTerm is the last term in which this node began a leadership transfer. In that term,
+	// [absenceTracker.await] returns at once. A blocked replication goroutine would stall the
+	// transfer, and the Raft library refuses all commands during a transfer.
 	transferTerm atomic.Uint64
 	log          *slog.Logger
 
 	mu sync.Mutex
-	// returned has a channel for each absent member. It is closed when the member answers a heartbeat.
+	// returned has a channel for each absent member. It is closed when the member answers a
+	// heartbeat.
 	returned map[raft.ServerID]chan struct{}
 	// answeredAt has the time at which each member last answered a heartbeat.
 	answeredAt map[raft.ServerID]time.Time
 	// logged has the members whose absence was logged.
 	logged map[raft.ServerID]bool
-	// failedTransfers maps a member to the term in which a leadership transfer to it failed. The entry is deleted when
-	// replication to that member resumes.
+	// failedTransfers maps a member to the term in which a leadership transfer to it failed. The
+	// entry is deleted when replication to that member resumes.
 	failedTransfers map[raft.ServerID]uint64
 }
 
@@ -50,19 +55,21 @@ func (a *absenceTracker) transferFailed(id raft.ServerID, term uint64) {
 	a.failedTransfers[id] = term
 }
 
-// replicated records that replication to a member is making progress, which allows leadership transfers to that member again.
+// replicated records that replication to a member is making progress, which allows leadership
+// transfers to that member again.
 func (a *absenceTracker) replicated(id raft.ServerID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.failedTransfers, id)
 }
 
-// mayTransferTo reports whether a leadership transfer to the member is safe. It is unsafe after a failed transfer in the same
-// term, until replication to the member has resumed.
+// mayTransferTo reports whether a leadership transfer to the member is safe. It is unsafe after a
+// failed transfer in the same term, until replication to the member has resumed.
 //
-// The failed transfer may have left a replication request queued in the Raft library. A second transfer would wait behind
-// that request without a timeout, and the library refuses all commands during a transfer. If the term ended during that wait,
-// the library would keep refusing commands in all later terms.
+// The failed transfer may have left a replication request queued in the Raft library. A second
+// transfer would wait behind that request without a timeout, and the library refuses all commands
+// during a transfer. If the term ended during that wait, the library would keep refusing commands
+// in all later terms.
 func (a *absenceTracker) mayTransferTo(id raft.ServerID, term uint64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -107,7 +114,8 @@ func (a *absenceTracker) answeredWithin(id raft.ServerID, d time.Duration) bool 
 	return time.Since(a.answeredAt[id]) < d
 }
 
-// await returns when the member answers a heartbeat, or when this node stops replicating to it in this term.
+// await returns when the member answers a heartbeat, or when this node stops replicating to it in
+// this term.
 func (a *absenceTracker) await(id raft.ServerID, term uint64) {
 	back := a.channelOf(id)
 	for a.transferTerm.Load() != term && a.replicates(id, term) {

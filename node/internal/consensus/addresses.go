@@ -7,13 +7,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// addressOverrides overrides the addresses in the Raft configuration for members that were found at a new address. The configuration
-// itself cannot change without a leader. An override affects only where this node connects: votes and quorums count IDs, and
-// every connection begins with the ID of its intended recipient.
+// addressOverrides overrides the addresses in the Raft configuration for members that were found at
+// a new address. The configuration itself cannot change without a leader. An override affects only
+// where this node connects: votes and quorums count IDs, and every connection begins with the ID of
+// its intended recipient.
 type addressOverrides struct{ byID sync.Map }
 
-// addressOverride is the override for one member. It applies only while the configuration still lists the member at its old address
-// (from).
+// addressOverride is the override for one member. It applies only while the configuration still
+// lists the member at its old address (from).
 type addressOverride struct{ from, to raft.ServerAddress }
 
 func (m *addressOverrides) address(id raft.ServerID, stored raft.ServerAddress) raft.ServerAddress {
@@ -24,8 +25,9 @@ func (m *addressOverrides) address(id raft.ServerID, stored raft.ServerAddress) 
 	return stored
 }
 
-// ForgetOutdatedAddress drops a member's address override once the member's address in the Raft configuration has changed. Otherwise
-// the stale override would take effect again if the member later returned to its old address.
+// ForgetOutdatedAddress drops a member's address override once the member's address in the Raft
+// configuration has changed. Otherwise the stale override would take effect again if the member
+// later returned to its old address.
 func (r *Raft) ForgetOutdatedAddress(s raft.Server) {
 	m := &r.trans.moves
 	v, _ := m.byID.Load(s.ID)
@@ -43,7 +45,8 @@ func (r *Raft) Servers() []raft.Server {
 	return list
 }
 
-// otherVoters returns the voters apart from this node and the given member, and the size of a majority of all voters.
+// otherVoters returns the voters apart from this node and the given member, and the size of a
+// majority of all voters.
 func (r *Raft) otherVoters(without raft.ServerID) (voters []raft.Server, quorum int) {
 	voters = slices.DeleteFunc(r.Servers(), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
 	quorum = len(voters)/2 + 1
@@ -68,7 +71,8 @@ func (r *Raft) AddressOf(s raft.Server) raft.ServerAddress {
 	return r.trans.moves.address(s.ID, s.Address)
 }
 
-// UseAddress makes this node reach a member at another address, for as long as the configuration has the stored one.
+// UseAddress makes this node reach a member at another address, for as long as the configuration
+// has the stored one.
 func (r *Raft) UseAddress(id raft.ServerID, stored, address raft.ServerAddress) {
 	r.trans.moves.byID.Store(id, addressOverride{from: stored, to: address})
 }

@@ -9,27 +9,33 @@ import (
 
 // This file slows down elections that do not help. T stands for the configured heartbeat timeout.
 //
-//   - Each term without a leader doubles the library's timeouts, because storing a term and a vote can take longer than T. A
-//     leader that cannot be reached counts as none, or it would keep winning against candidates with slower voters.
-//   - A slow leader that follows a slow leader doubles the patience of the verdict, because the load probably follows the leader.
-//     Patience is halved again 60T after its last change.
+//   - Each term without a leader doubles the library's timeouts, because storing a term and a vote
+//     can take longer than T. A leader that cannot be reached counts as none, or it would keep
+//     winning against candidates with slower voters.
+//   - A slow leader that follows a slow leader doubles the patience of the verdict, because the
+//     load probably follows the leader. Patience is halved again 60T after its last change.
 //
 // These invariants hold:
 //
 //  1. A leader whose process has ended is replaced at once, because that needs no timeout.
-//  2. A leader that has worked well and then falls silent adds no patience. So each of several lost machines costs the same.
-//  3. A leader sends its heartbeats at the usual rate, so the members need not agree on their timeouts.
+//  2. A leader that has worked well and then falls silent adds no patience. So each of several lost
+//     machines costs the same.
+//  3. A leader sends its heartbeats at the usual rate, so the members need not agree on their
+//     timeouts.
 
 const (
-	// maxPatience keeps the default heartbeat timeout below the 2.5 s that a signing request may take.
+	// maxPatience keeps the default heartbeat timeout below the 2.5 s that a signing request may
+	// take.
 	maxPatience = 4
-	// These three are in heartbeat timeouts. A leader has worked well if it still answers after establishedAfter.
+	// These three are in heartbeat timeouts. A leader has worked well if it still answers after
+	// establishedAfter.
 	establishedAfter = 2
 	successorWindow  = 10
 	patientFor       = 60
 	// maxBackoff lets an election succeed while a sync takes about a heartbeat timeout.
 	maxBackoff = 8
-	// UnfitTimeoutFactor multiplies the election timeout of a node that should not lead, so that other nodes tend to win elections.
+	// UnfitTimeoutFactor multiplies the election timeout of a node that should not lead, so that
+	// other nodes tend to win elections.
 	UnfitTimeoutFactor = 4
 )
 
@@ -38,12 +44,14 @@ type slowTerms struct {
 	heartbeatTimeout time.Duration
 	patience         int64
 	changedAt        time.Time
-	// lastTerm is the last term whose leader was slow, and lastAt is when this node last found that.
+	// lastTerm is the last term whose leader was slow, and lastAt is when this node last found
+	// that.
 	lastTerm uint64
 	lastAt   time.Time
 }
 
-// observe records whether the leader of the current term has been slow recently, and returns the resulting patience.
+// observe records whether the leader of the current term has been slow recently, and returns the
+// resulting patience.
 func (s *slowTerms) observe(now time.Time, term uint64, isSlow bool) int64 {
 	followsSlowLeader := term > s.lastTerm && now.Sub(s.lastAt) < successorWindow*s.heartbeatTimeout
 	switch {
@@ -77,8 +85,9 @@ func (d *failureDetector) adjustPatience() {
 	d.raft.trans.patience.Store(patience)
 }
 
-// leadershipEnded lets the other voters stand first for a while: however leadership was lost, this node may have been the cause. If it
-// was lost at once, the term counts as slow, so that a node that keeps losing its lease gets a longer one.
+// leadershipEnded lets the other voters stand first for a while: however leadership was lost, this
+// node may have been the cause. If it was lost at once, the term counts as slow, so that a node
+// that keeps losing its lease gets a longer one.
 func (d *failureDetector) leadershipEnded(term uint64, began time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -91,7 +100,8 @@ func (d *failureDetector) scaleByPatience(timeout time.Duration) time.Duration {
 	return time.Duration(d.slowTerms.patience * int64(timeout))
 }
 
-// Patience returns the factor by which this node lengthens the library's timeouts and its lease because of overload.
+// Patience returns the factor by which this node lengthens the library's timeouts and its lease
+// because of overload.
 func (r *Raft) Patience() int64 { return r.trans.patience.Load() }
 
 // SetUnfit says whether other nodes should lead instead of this one.
@@ -135,7 +145,8 @@ func (b *backoff) observe(term uint64, hasLeader bool) int64 {
 	return b.factor
 }
 
-// hasReachableLeader reports whether the leader of a term has answered this node, or is this node and serves a majority.
+// hasReachableLeader reports whether the leader of a term has answered this node, or is this node
+// and serves a majority.
 func (r *Raft) hasReachableLeader(term uint64) bool {
 	if r.State() == raft.Leader {
 		return r.servesMajority()
@@ -143,26 +154,29 @@ func (r *Raft) hasReachableLeader(term uint64) bool {
 	return r.detector.answeredTerm.Load() == term
 }
 
-// electionDiskTime estimates how long an election or a leadership transfer waits for disks. First the candidate and then its voters make
-// two writes, probably on disks like this one.
+// electionDiskTime estimates how long an election or a leadership transfer waits for disks. First
+// the candidate and then its voters make two writes, probably on disks like this one.
 func (r *Raft) electionDiskTime() time.Duration {
 	storing := (4 * stableSyncs * r.SyncTime()).Round(r.cfg.HeartbeatTimeout)
 	return min(storing, 3*r.cfg.HeartbeatTimeout)
 }
 
-// setRaftTimeouts gives Raft the timeouts for this node's patience, backoff, role and fitness to lead.
+// setRaftTimeouts gives Raft the timeouts for this node's patience, backoff, role and fitness to
+// lead.
 func (r *Raft) setRaftTimeouts() {
 	r.reloading.Lock()
 	defer r.reloading.Unlock()
 	term := r.newestTerm()
 	leads := r.State() == raft.Leader
 	factor := max(r.Patience(), r.backoff.observe(term, r.hasReachableLeader(term)))
-	if leads { // A leader's election timeout limits only transfers, during which it takes no entries.
+	if leads {
+		// A leader's election timeout limits only transfers, during which it takes no entries.
 		factor = r.Patience()
 	}
 	old := r.ReloadableConfig()
 	next := old
-	// The heartbeat timeout grows too, or a voter would stand while its candidate still waits for other votes.
+	// The heartbeat timeout grows too, or a voter would stand while its candidate still waits for
+	// other votes.
 	next.HeartbeatTimeout = time.Duration(factor * int64(r.cfg.HeartbeatTimeout))
 	next.ElectionTimeout = max(r.cfg.ElectionTimeout, next.HeartbeatTimeout)
 	if r.shouldNotLead.Load() {

@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
-// starve makes nodes believe that they lack processor time, until the returned function is called or the test ends.
+// starve makes nodes believe that they lack processor time, until the returned function is called
+// or the test ends.
 func starve(t *testing.T, nodes ...*Raft) (end func()) {
 	t.Helper()
 	ctx, end := context.WithCancel(t.Context())
@@ -80,7 +81,8 @@ func TestOnlyRepeatedStallsAreStarvation(t *testing.T) {
 	require.Less(t, n.ProcessorWaitShare(), 0.05)
 }
 
-// Whichever node leads is silent for most of a timeout, again and again, as if the load followed it.
+// Whichever node leads is silent for most of a timeout, again and again, as if the load followed
+// it.
 func TestLoadThatFollowsTheLeaderCausesFewElections(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {

@@ -9,14 +9,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// diskWaits times Raft's reads and writes. Times are for each sync, so that different writes can be compared. They leave out the
-// time in which this process has waited for a processor.
+// diskWaits times Raft's reads and writes. Times are for each sync, so that different writes can be
+// compared. They leave out the time in which this process has waited for a processor.
 type diskWaits struct {
 	heartbeatTimeout time.Duration
 	processor        *processorWaits
 
 	mu sync.Mutex
-	// pending has the unfinished operations, and writes the last finished ones with a sync. Both begin with the oldest.
+	// pending has the unfinished operations, and writes the last finished ones with a sync. Both
+	// begin with the oldest.
 	pending, writes []diskOperation
 	// peaks has each recent write that took longer than all later ones.
 	peaks []diskOperation
@@ -73,7 +74,8 @@ func (w *diskWaits) isRecent(o diskOperation) bool {
 	return o.ended.IsZero() || time.Since(o.ended) < 2*w.heartbeatTimeout
 }
 
-// longest returns how long the oldest unfinished operation has waited in all, or 0 if there is none.
+// longest returns how long the oldest unfinished operation has waited in all, or 0 if there is
+// none.
 func (w *diskWaits) longest() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -110,7 +112,8 @@ func (w *diskWaits) delay() (d diskDelay) {
 	return d
 }
 
-// minDurationOf is 0 for operations that overlap, because a single stall may have delayed both, and for those that are far apart.
+// minDurationOf is 0 for operations that overlap, because a single stall may have delayed both, and
+// for those that are far apart.
 func (w *diskWaits) minDurationOf(first, second diskOperation) time.Duration {
 	if between := second.began.Sub(first.ended); between < 0 || between >= 2*w.heartbeatTimeout {
 		return 0
@@ -118,8 +121,8 @@ func (w *diskWaits) minDurationOf(first, second diskOperation) time.Duration {
 	return min(first.took, w.timeOf(second))
 }
 
-// slowestRecentWrite covers the last two heartbeat timeouts. A small test write alone would prove too little: the leader may be waiting for a
-// large entry that is just as slow on this disk.
+// slowestRecentWrite covers the last two heartbeat timeouts. A small test write alone would prove
+// too little: the leader may be waiting for a large entry that is just as slow on this disk.
 func (w *diskWaits) slowestRecentWrite() (slowest time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -162,13 +165,15 @@ func (w *diskWaits) typical() time.Duration {
 // SyncTime returns how long a sync of this node's disk takes: the median of the last five writes.
 func (r *Raft) SyncTime() time.Duration { return r.waits.typical() }
 
-// hangFactor is the number of heartbeat timeouts after which a disk that does not answer makes a node not ready.
+// hangFactor is the number of heartbeat timeouts after which a disk that does not answer makes a
+// node not ready.
 const hangFactor = 4
 
 var errDiskHangs = errors.New("the member's disk hangs")
 
-// DiskHangs reports whether this node's disk has not answered for so long that the node should serve no client. The
-// limit is four heartbeat timeouts. It is one timeout if the node has given up leadership because of its disk (giveway.go).
+// DiskHangs reports whether this node's disk has not answered for so long that the node should
+// serve no client. The limit is four heartbeat timeouts. It is one timeout if the node has given up
+// leadership because of its disk (giveway.go).
 func (r *Raft) DiskHangs() (waited time.Duration, hangs bool) {
 	waited = r.waits.longest()
 	limit := hangFactor * r.cfg.HeartbeatTimeout

@@ -14,7 +14,8 @@ func TestDiskIsStalledByOneLongOperationOrTwoSlowOnesInARow(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		w := &diskWaits{heartbeatTimeout: 500 * ms, processor: &processorWaits{}}
-		// stalls runs an operation, and reports whether the disk counted as stalled just before its end.
+		// stalls runs an operation, and reports whether the disk counted as stalled just before its
+		// end.
 		stalls := func(takes time.Duration) (stalled bool) {
 			require.NoError(t, w.timed(1, func() error {
 				<-time.After(takes)

@@ -13,8 +13,9 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// failureDetector decides when a follower begins an election. It probes the leader (probe.go), reaches a verdict (verdict.go), and gathers a
-// majority of such verdicts (prevote.go). T stands for the heartbeat timeout.
+// failureDetector decides when a follower begins an election. It probes the leader (probe.go),
+// reaches a verdict (verdict.go), and gathers a majority of such verdicts (prevote.go). T stands
+// for the heartbeat timeout.
 //
 // With respect to the leader of one term, a follower is in one of these states:
 //
@@ -37,12 +38,15 @@ import (
 //
 // These invariants hold:
 //
-//  1. A leader is abandoned only if a majority could do better: its members can write, and reach one that can lead. So leadership
-//     stays where it is if all links or disks are slow, and a follower with a bad link of its own keeps following.
-//  2. A node stands at most once against a leader, and only with the pre-votes of a majority whose logs are no newer than its own.
-//     If that election fails, the library's timeouts begin the next (backoff.go).
+//  1. A leader is abandoned only if a majority could do better: its members can write, and reach
+//     one that can lead. So leadership stays where it is if all links or disks are slow, and a
+//     follower with a bad link of its own keeps following.
+//  2. A node stands at most once against a leader, and only with the pre-votes of a majority whose
+//     logs are no newer than its own. If that election fails, the library's timeouts begin the next
+//     (backoff.go).
 //
-// Raft's safety depends on none of this: a rejected request is like a lost one, and the result is an ordinary election.
+// Raft's safety depends on none of this: a rejected request is like a lost one, and the result is
+// an ordinary election.
 type failureDetector struct {
 	raft    *Raft
 	timeout time.Duration
@@ -59,9 +63,11 @@ type failureDetector struct {
 	suspectedAt time.Time
 }
 
-// watchedLeader is all that a node knows about the leader of one term. Durations in it are times of [processorWaits.now].
+// watchedLeader is all that a node knows about the leader of one term. Durations in it are times of
+// [processorWaits.now].
 type watchedLeader struct {
-	// The server of probeState is empty if this node has only heard of the term from another follower.
+	// The server of probeState is empty if this node has only heard of the term from another
+	// follower.
 	*probeState
 	preVoteState
 
@@ -96,17 +102,20 @@ func (d *failureDetector) watchLeader(term uint64, leader raft.Server) {
 		probeState: d.newProbeState(leader), preVoteState: preVoteState{ballots: map[raft.ServerID]ballot{}},
 		term: term, since: now, heartbeats: arrivals{last: now}, servedMajority: now, voters: map[raft.ServerID]*probeState{},
 	}
-	// The first answer needs a name lookup and two handshakes, so it gets as much time as any later connection.
+	// The first answer needs a name lookup and two handshakes, so it gets as much time as any later
+	// connection.
 	d.leader.answers.last += (renewAfter - 1) * d.timeout
 	d.reviewSoon()
 }
 
-// isCurrent reports whether this node knows the watched leader, and has begun to store no later term.
+// isCurrent reports whether this node knows the watched leader, and has begun to store no later
+// term.
 func (d *failureDetector) isCurrent() bool {
 	return d.leader.server.ID != "" && d.raft.newestTerm() <= d.leader.term
 }
 
-// LeaderIsDown reports whether requests to the leader of this term are futile: it refuses connections, or is being replaced.
+// LeaderIsDown reports whether requests to the leader of this term are futile: it refuses
+// connections, or is being replaced.
 func (r *Raft) LeaderIsDown(term uint64) bool {
 	w := r.detector
 	w.mu.Lock()
@@ -136,8 +145,9 @@ func (d *failureDetector) intercept(rpc raft.RPC) (answered bool) {
 	case *raft.RequestPreVoteRequest:
 		return d.interceptPreVote(rpc, q)
 	case *raft.RequestVoteRequest:
-		// Raft denies votes until its own timer finds the leader silent, except during a leadership transfer. The candidate already
-		// has a majority of pre-votes, so denying the vote would only waste an election.
+		// Raft denies votes until its own timer finds the leader silent, except during a leadership
+		// transfer. The candidate already has a majority of pre-votes, so denying the vote would
+		// only waste an election.
 		q.LeadershipTransfer = q.LeadershipTransfer || d.doubts()
 		d.leader.yieldTo(raft.ServerID(q.ID))
 	}
@@ -164,7 +174,8 @@ func (d *failureDetector) accepts(q *raft.AppendEntriesRequest) bool {
 			return false
 		}
 		last := position{q.Entries[n-1].Term, q.Entries[n-1].Index}
-		if last != d.received && q.PrevLogEntry <= d.raft.LastIndex() { // Raft rejects entries after a gap.
+		if last != d.received && q.PrevLogEntry <= d.raft.LastIndex() {
+			// Raft rejects entries after a gap.
 			d.received = last
 			d.raft.trans.inflow.noteEntry()
 		}
@@ -253,12 +264,14 @@ func (d *failureDetector) review() map[task]bool {
 func (d *failureDetector) noteVerdict() {
 	l := d.leader
 	switch v := d.verdict(); {
-	// A node that is served waits to be asked, because older members never say that they are served.
+	// A node that is served waits to be asked, because older members never say that they are
+	// served.
 	case !d.isCurrent(), v == healthy, v == servingMinority:
 		l.downSince = time.Time{}
 	case l.downSince.IsZero():
 		l.downSince = time.Now()
-	case v != abandoned && time.Since(l.downSince) > 2*d.timeout: // No majority agrees, so the cause may be here.
+	case v != abandoned && time.Since(l.downSince) > 2*d.timeout:
+		// No majority agrees, so the cause may be here.
 		d.suspectedAt = time.Now()
 	}
 }
@@ -282,7 +295,8 @@ func (d *failureDetector) start(ctx context.Context, running *sync.WaitGroup, t 
 	return stop
 }
 
-// keepTestingDisk makes sure that this node has a recent write, unless its disk is known to be slow.
+// keepTestingDisk makes sure that this node has a recent write, unless its disk is known to be
+// slow.
 func (d *failureDetector) keepTestingDisk(ctx context.Context) {
 	for ; ctx.Err() == nil; _ = sleep.For(ctx, d.timeout/ticksPerTimeout) {
 		d.mu.Lock()

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file answers pre-votes: ours (prevote.go), and those that the library sends after its own timeouts. The methods of [failureDetector] in
-// it need its mutex.
+// This file answers pre-votes: ours (prevote.go), and those that the library sends after its own
+// timeouts. The methods of [failureDetector] in it need its mutex.
 
 func (d *failureDetector) interceptPreVote(rpc raft.RPC, q *raft.RequestPreVoteRequest) (answered bool) {
 	asker := raft.ServerID(q.ID)
@@ -41,7 +41,8 @@ func (d *failureDetector) interceptPreVote(rpc raft.RPC, q *raft.RequestPreVoteR
 	return true
 }
 
-// verdictFor returns the verdict on the leader of a term, or healthy if the asker would be no better.
+// verdictFor returns the verdict on the leader of a term, or healthy if the asker would be no
+// better.
 func (d *failureDetector) verdictFor(asker raft.ServerID, term uint64) verdict {
 	if d.raft.State() == raft.Leader || term < d.leader.term {
 		return healthy
@@ -58,8 +59,8 @@ func (d *failureDetector) verdictFor(asker raft.ServerID, term uint64) verdict {
 	return d.verdict()
 }
 
-// inferRefusal serves a node that does not know the leader, as just after its start. If all voters but the asker refuse connections,
-// so does the leader.
+// inferRefusal serves a node that does not know the leader, as just after its start. If all voters
+// but the asker refuse connections, so does the leader.
 func (d *failureDetector) inferRefusal(asker raft.ServerID) {
 	l := d.leader
 	if l.server.ID != "" {
@@ -88,7 +89,8 @@ func (d *failureDetector) prefers(asker raft.ServerID, theirs position) bool {
 	return !own.newerThan(theirs)
 }
 
-// allowsElectionBy reports whether the library may answer its own pre-vote. It would grant one that only spoils an election.
+// allowsElectionBy reports whether the library may answer its own pre-vote. It would grant one that
+// only spoils an election.
 func (d *failureDetector) allowsElectionBy(asker raft.ServerID) bool {
 	cannotVote := d.raft.waits.delay().pending >= d.timeout
 	hasChosen := d.yields() && d.leader.yieldedTo != asker && !d.isStuck()
@@ -98,12 +100,14 @@ func (d *failureDetector) allowsElectionBy(asker raft.ServerID) bool {
 	return !cannotVote && !hasChosen && !electing && !noBetter
 }
 
-// isStuck reports whether our pre-votes have led to no election. They must not block the library's for good.
+// isStuck reports whether our pre-votes have led to no election. They must not block the library's
+// for good.
 func (d *failureDetector) isStuck() bool {
 	return !d.leader.downSince.IsZero() && time.Since(d.leader.downSince) > abandonFor*d.timeout
 }
 
-// noteRival notes the library's pre-vote of a voter that comes before this node, by its log or else by its ID.
+// noteRival notes the library's pre-vote of a voter that comes before this node, by its log or else
+// by its ID.
 func (d *failureDetector) noteRival(asker raft.ServerID, theirs position) {
 	own := d.lastEntry()
 	winsTie := own == theirs && string(asker) < d.raft.cfg.ID
@@ -112,8 +116,9 @@ func (d *failureDetector) noteRival(asker raft.ServerID, theirs position) {
 	}
 }
 
-// isOvertaken reports whether this node has supported another one while it waited for the answer to a pre-vote of the library. If
-// two such requests cross, both nodes would stand, and split the vote. It takes the mutex itself.
+// isOvertaken reports whether this node has supported another one while it waited for the answer to
+// a pre-vote of the library. If two such requests cross, both nodes would stand, and split the
+// vote. It takes the mutex itself.
 func (d *failureDetector) isOvertaken(q *raft.RequestPreVoteRequest, sent time.Time) bool {
 	if slices.Contains([]string{leaderDownAddress, abandonAddress, doubtAddress, testWriteAddress}, string(q.Addr)) {
 		return false
@@ -129,12 +134,14 @@ func (p *preVoteState) yieldTo(voter raft.ServerID) {
 	p.yieldedAt = time.Now()
 }
 
-// yields reports whether this node waits for another voter's election. It then neither competes nor supports a third one.
+// yields reports whether this node waits for another voter's election. It then neither competes nor
+// supports a third one.
 func (d *failureDetector) yields() bool { return time.Since(d.leader.yieldedAt) < d.yieldTime() }
 
 func (d *failureDetector) yieldTime() time.Duration { return d.silentAfter() / 2 }
 
-// verdictPrefix begins the sender's address in our answers to pre-votes. Version 0.5.0 and older send no verdict.
+// verdictPrefix begins the sender's address in our answers to pre-votes. Version 0.5.0 and older
+// send no verdict.
 const verdictPrefix = "the leader is "
 
 func respond(rpc raft.RPC, v verdict, granted bool) {
@@ -164,7 +171,8 @@ func (p position) orNewer(o position) position {
 
 func (d *failureDetector) lastEntry() position { return d.raft.lastEntry().orNewer(d.received) }
 
-// lastEntry returns the position of the last entry in the log or in the snapshot, whichever is newer.
+// lastEntry returns the position of the last entry in the log or in the snapshot, whichever is
+// newer.
 func (r *Raft) lastEntry() position {
 	stats := r.Stats()
 	read := func(of string) (p position) {

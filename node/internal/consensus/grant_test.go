@@ -16,7 +16,8 @@ func TestWhomAVoterPrefers(t *testing.T) {
 	rafttest.Run(t, func(t *testing.T) {
 		c, _ := stableLeader(t)
 		w := c.members[1].detector
-		// The leader's request for a vote can arrive after its first entry. The voter then yields to it for a while.
+		// The leader's request for a vote can arrive after its first entry. The voter then yields
+		// to it for a while.
 		<-time.After(w.timeout)
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -111,7 +112,8 @@ func TestOwnPauseDoesNotCountAgainstTheLeader(t *testing.T) {
 	rafttest.Run(t, func(t *testing.T) {
 		var w processorWaits
 		w.tick(50*ms, 0)
-		for _, counted := range []time.Duration{50 * ms, 50 * ms, 250 * ms} { // The third is that of a starved process.
+		for _, counted := range []time.Duration{50 * ms, 50 * ms, 250 * ms} {
+			// The third is that of a starved process.
 			before := w.now()
 			<-time.After(time.Minute)
 			require.Equal(t, counted, w.now()-before)

@@ -49,7 +49,8 @@ func (s memoryStore) SetVote(term uint64, candidate []byte) error {
 	return errors.Join(s.SetUint64([]byte(raftlog.KeyLastVoteTerm), term), s.Set([]byte(raftlog.KeyLastVoteCand), candidate))
 }
 
-// member runs a Raft with stores in memory, and a state machine that only collects its commands. It can be restarted.
+// member runs a Raft with stores in memory, and a state machine that only collects its commands. It
+// can be restarted.
 type member struct {
 	*Raft
 	t       *testing.T
@@ -145,7 +146,8 @@ func newCluster(t *testing.T, size int, options ...func(*member)) *testCluster {
 	return c
 }
 
-// stableLeader returns a cluster of three in which no timeout passes. Its first member leads until the test elects another one.
+// stableLeader returns a cluster of three in which no timeout passes. Its first member leads until
+// the test elects another one.
 func stableLeader(t *testing.T) (*testCluster, *member) {
 	t.Helper()
 	c := newCluster(t, 3, func(m *member) {

@@ -14,8 +14,9 @@ type pendingHeartbeat struct {
 	err      error
 }
 
-// heartbeat sends a heartbeat. The library cannot change a leader's lease, so it is extended here: while the member is excused,
-// heartbeat returns without an answer. That acknowledges no entry and confirms no read.
+// heartbeat sends a heartbeat. The library cannot change a leader's lease, so it is extended here:
+// while the member is excused, heartbeat returns without an answer. That acknowledges no entry and
+// confirms no read.
 func (t *transport) heartbeat(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
 	pending := t.startHeartbeat(id, to, *q)
 	for !t.mayExtendLease(id) {
@@ -30,14 +31,16 @@ func (t *transport) heartbeat(id raft.ServerID, to raft.ServerAddress, q *raft.A
 	return nil
 }
 
-// mayExtendLease reports whether this node has a reason to extend its lease, and the member has answered within the longer one. A
-// single stall is such a reason, because the lease would end during the second.
+// mayExtendLease reports whether this node has a reason to extend its lease, and the member has
+// answered within the longer one. A single stall is such a reason, because the lease would end
+// during the second.
 func (t *transport) mayExtendLease(id raft.ServerID) bool {
 	overloaded := t.patience.Load() > 1 || t.stalledRecently()
 	return overloaded && t.absences.answeredWithin(id, maxPatience*t.heartbeatTimeout)
 }
 
-// startHeartbeat sends a heartbeat, unless the member has not answered the last one of this term yet.
+// startHeartbeat sends a heartbeat, unless the member has not answered the last one of this term
+// yet.
 func (t *transport) startHeartbeat(id raft.ServerID, to raft.ServerAddress, q raft.AppendEntriesRequest) *pendingHeartbeat {
 	type memberInTerm struct {
 		id   raft.ServerID

@@ -8,8 +8,8 @@ import (
 
 const (
 	cachedEntries = 1024
-	// cachedBytes is the maximum size of a cached entry. Without a limit, the entries that restore a backup would fill half a
-	// gigabyte of cache.
+	// cachedBytes is the maximum size of a cached entry. Without a limit, the entries that restore
+	// a backup would fill half a gigabyte of cache.
 	cachedBytes = 64 << 10
 )
 

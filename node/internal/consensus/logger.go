@@ -12,23 +12,24 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// NewLogger passes messages of the Raft library to slog. The function leaving reports whether the node is shutting down.
-// Connection errors are expected then, so they are logged at debug level.
+// NewLogger passes messages of the Raft library to slog. The function leaving reports whether the
+// node is shutting down. Connection errors are expected then, so they are logged at debug level.
 func NewLogger(to *slog.Logger, leaving func() bool) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Info, Output: discard{}})
 	l.RegisterSink(&sink{to.With("part", "raft"), leaving})
 	return l
 }
 
-// replicationFailures are the Raft library's log messages about failed replication to a member. The library repeats them for
-// as long as the member is down, like its messages about failed heartbeats. They are therefore lowered to debug level, and
-// [absenceTracker] logs a single line instead.
+// replicationFailures are the Raft library's log messages about failed replication to a member. The
+// library repeats them for as long as the member is down, like its messages about failed
+// heartbeats. They are therefore lowered to debug level, and [absenceTracker] logs a single line
+// instead.
 var replicationFailures = []string{
 	"failed to appendEntries to", "failed to pipeline appendEntries", "failed to start pipeline replication to",
 }
 
-// needlessWarnings are always lowered to debug level. A temporary snapshot is the one that is being written, because a node
-// deletes leftovers when it starts.
+// needlessWarnings are always lowered to debug level. A temporary snapshot is the one that is being
+// written, because a node deletes leftovers when it starts.
 var needlessWarnings = []string{"failed to heartbeat to", "failed to contact", "found temporary snapshot"}
 
 type discard struct{}
@@ -57,8 +58,8 @@ func (s *sink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	s.to.Log(context.Background(), to, msg, args...) //nolint:sloglint // messages of the library
 }
 
-// aboutConnections reports whether the arguments of a log message contain a connection error. Such errors are expected while
-// a node stops.
+// aboutConnections reports whether the arguments of a log message contain a connection error. Such
+// errors are expected while a node stops.
 func aboutConnections(args []any) bool {
 	for _, arg := range args {
 		err, ok := arg.(error)

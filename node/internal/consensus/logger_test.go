@@ -21,8 +21,8 @@ type decodingError struct{ cause error }
 func (e decodingError) Error() string { return "msgpack decode error: " + e.cause.Error() }
 func (e decodingError) Cause() error  { return e.cause }
 
-// Messages of the library about closed connections are errors only while the node runs. Other errors
-// always are.
+// Messages of the library about closed connections are errors only while the node runs. Other
+// errors always are.
 func TestRaftLoggerWhileLeaving(t *testing.T) {
 	t.Parallel()
 	closed := &net.OpError{Op: "read", Net: "tcp", Err: net.ErrClosed}

@@ -8,12 +8,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pipeline wraps the Raft library's pipeline. It drops requests that say nothing new, and closes the pipeline when a request is
-// blocked for too long.
+// pipeline wraps the Raft library's pipeline. It drops requests that say nothing new, and closes
+// the pipeline when a request is blocked for too long.
 //
-// The library's pipeline can block forever. Its reader exits at the first unsuccessful response. If two requests are pending
-// at that moment, the next request waits for a response that nobody reads. Replication to that member would stop until
-// another node leads, and Raft could not shut down. Once the pipeline is closed, the library continues with single requests.
+// The library's pipeline can block forever. Its reader exits at the first unsuccessful response. If
+// two requests are pending at that moment, the next request waits for a response that nobody reads.
+// Replication to that member would stop until another node leads, and Raft could not shut down.
+// Once the pipeline is closed, the library continues with single requests.
 type pipeline struct {
 	raft.AppendPipeline
 
@@ -21,7 +22,8 @@ type pipeline struct {
 	trans     *transport
 	responses chan raft.AppendFuture
 	stop      context.CancelFunc
-	// These fields describe the last request that was sent. The library sends all from one goroutine.
+	// These fields describe the last request that was sent. The library sends all from one
+	// goroutine.
 	sentAt     time.Time
 	sentCommit uint64
 }
@@ -36,7 +38,8 @@ func (t *transport) newPipeline(to raft.ServerID, p raft.AppendPipeline) *pipeli
 	return w
 }
 
-// forward passes each response on to Raft once the leader has written the same entries to its own disk.
+// forward passes each response on to Raft once the leader has written the same entries to its own
+// disk.
 func (p *pipeline) forward(ctx context.Context) {
 	for {
 		select {
@@ -74,11 +77,12 @@ func (p *pipeline) AppendEntries(q *raft.AppendEntriesRequest, a *raft.AppendEnt
 	return p.AppendPipeline.AppendEntries(q, a)
 }
 
-// isNeedless reports whether a request only repeats the commit index, which an idle leader does as often as it sends heartbeats.
-// The repetitions also find a broken connection. So one is sent in each heartbeat timeout, and all are sent while the answer to
-// a heartbeat is overdue.
+// isNeedless reports whether a request only repeats the commit index, which an idle leader does as
+// often as it sends heartbeats. The repetitions also find a broken connection. So one is sent in
+// each heartbeat timeout, and all are sent while the answer to a heartbeat is overdue.
 func (p *pipeline) isNeedless(q *raft.AppendEntriesRequest) bool {
-	// A leadership transfer repeats the request until the member has caught up. Only sending it keeps that loop from spinning.
+	// A leadership transfer repeats the request until the member has caught up. Only sending it
+	// keeps that loop from spinning.
 	if term := p.trans.absences.transferTerm.Load(); term > 0 && term == q.Term {
 		return false
 	}

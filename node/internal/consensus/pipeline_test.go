@@ -11,8 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
-// A pipeline whose responses are no longer read is closed after a timeout or when the node stops, so
-// that it blocks no goroutine forever.
+// A pipeline whose responses are no longer read is closed after a timeout or when the node stops,
+// so that it blocks no goroutine forever.
 func TestTrapPipelineThatBlocks(t *testing.T) {
 	t.Parallel()
 	for name, stop := range map[string]func(from *transport){

@@ -9,27 +9,32 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// This file has the asking side of the pre-vote that replaces a leader. The answering side is in grant.go, and the states are in
-// failuredetector.go.
+// This file has the asking side of the pre-vote that replaces a leader. The answering side is in
+// grant.go, and the states are in failuredetector.go.
 
-// Our messages travel as the library's pre-vote requests, with one of these markers in place of the sender's address.
+// Our messages travel as the library's pre-vote requests, with one of these markers in place of the
+// sender's address.
 const (
-	// leaderDownAddress marks the pre-vote: "is the leader down for you too, and would you elect me?".
+	// leaderDownAddress marks the pre-vote: "is the leader down for you too, and would you elect
+	// me?".
 	leaderDownAddress = "refused-by-the-leader"
 	// abandonAddress marks the message that a majority has found the leader of a term down.
 	abandonAddress = "abandons-the-leader"
 )
 
 const (
-	// rankDelay makes a split vote unlikely: the voters ask to be elected in the order of their IDs, one rankDelay apart.
+	// rankDelay makes a split vote unlikely: the voters ask to be elected in the order of their
+	// IDs, one rankDelay apart.
 	rankDelay = 10 * time.Millisecond
-	// suspectRanks is the number of extra rankDelays for a node that may be a bad leader. It wins only if no other node does.
+	// suspectRanks is the number of extra rankDelays for a node that may be a bad leader. It wins
+	// only if no other node does.
 	suspectRanks = 12
 	// suspectFor is how long a node suspects itself, in heartbeat timeouts.
 	suspectFor = 20
 	// abandonFor is how long a follower rejects an abandoned leader, in heartbeat timeouts.
 	abandonFor = 4
-	// firstAskPause is the shortest pause between two pre-votes. The other voters may reach their verdict a moment later.
+	// firstAskPause is the shortest pause between two pre-votes. The other voters may reach their
+	// verdict a moment later.
 	firstAskPause = 2 * time.Millisecond
 )
 
@@ -37,7 +42,8 @@ const (
 type preVoteState struct {
 	// ballots has the last answer of each other voter.
 	ballots map[raft.ServerID]ballot
-	// competedAt is when this node last asked to be elected, and stoodAt is when it began the election.
+	// competedAt is when this node last asked to be elected, and stoodAt is when it began the
+	// election.
 	competedAt, stoodAt time.Time
 	// requestedAt is when another voter last asked this node.
 	requestedAt time.Time
@@ -48,7 +54,8 @@ type preVoteState struct {
 	rivalAt time.Time
 }
 
-// ballot is a voter's answer to a pre-vote. Its verdict is healthy if the asking node would be no better.
+// ballot is a voter's answer to a pre-vote. Its verdict is healthy if the asking node would be no
+// better.
 type ballot struct {
 	verdict verdict
 	granted bool
@@ -59,17 +66,19 @@ func (d *failureDetector) hasAbandoned() bool {
 	return time.Since(d.leader.abandonedAt) < abandonFor*d.timeout
 }
 
-// isLogFrozen reports whether this node takes no entries from the leader, so that logs can be compared. A refusal allows that for a
-// moment without a majority, which saves a round of pre-votes after a crash.
+// isLogFrozen reports whether this node takes no entries from the leader, so that logs can be
+// compared. A refusal allows that for a moment without a majority, which saves a round of pre-votes
+// after a crash.
 func (d *failureDetector) isLogFrozen() bool { return d.hasAbandoned() || d.wasJustRefused() }
 
 func (d *failureDetector) wasJustRefused() bool { return time.Since(d.leader.refusedSince) < d.timeout }
 
-// awaitsSuccessor bridges the time from the end of wasJustRefused until the leader is abandoned. With one more entry, this node
-// would deny its vote to the candidate that has its pre-vote.
+// awaitsSuccessor bridges the time from the end of wasJustRefused until the leader is abandoned.
+// With one more entry, this node would deny its vote to the candidate that has its pre-vote.
 func (d *failureDetector) awaitsSuccessor() bool { return d.symptom() == refusing && d.yields() }
 
-// isStanding is true while this node may still be storing its term and vote. It keeps asking, so that the voters keep yielding.
+// isStanding is true while this node may still be storing its term and vote. It keeps asking, so
+// that the voters keep yielding.
 func (d *failureDetector) isStanding() bool {
 	return time.Since(d.leader.stoodAt) < 2*d.timeout && d.raft.State() == raft.Candidate
 }
@@ -88,8 +97,9 @@ func (d *failureDetector) requestPreVotes(ctx context.Context, l *watchedLeader,
 	}
 }
 
-// nextRequest returns the pre-vote to send, if any, and the pause after it. Until it is this node's turn, the request names an empty
-// log, so that the voter answers with its verdict but grants nothing.
+// nextRequest returns the pre-vote to send, if any, and the pause after it. Until it is this node's
+// turn, the request names an empty log, so that the voter answers with its verdict but grants
+// nothing.
 func (d *failureDetector) nextRequest(l *watchedLeader, voter raft.Server, mayStand bool) (q *raft.RequestPreVoteRequest, pause time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -113,8 +123,8 @@ func (d *failureDetector) nextRequest(l *watchedLeader, voter raft.Server, maySt
 	return q, pause
 }
 
-// hasTurn reports whether this node may ask to be elected. One that cannot lead comes last. It wins only if its log is the newest,
-// and then transfers leadership.
+// hasTurn reports whether this node may ask to be elected. One that cannot lead comes last. It wins
+// only if its log is the newest, and then transfers leadership.
 func (d *failureDetector) hasTurn(mayStand bool) bool {
 	l := d.leader
 	voters, _ := d.raft.otherVoters(l.server.ID)
@@ -154,8 +164,8 @@ func (d *failureDetector) requestPreVote(ctx context.Context, voter raft.Server,
 	return b
 }
 
-// recordBallot records a ballot, and abandons the leader if a majority has found it down. If this node is to stand now, count returns why,
-// and otherwise healthy.
+// recordBallot records a ballot, and abandons the leader if a majority has found it down. If this
+// node is to stand now, count returns why, and otherwise healthy.
 func (d *failureDetector) recordBallot(l *watchedLeader, voter raft.Server, b ballot) (cause verdict) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -194,7 +204,8 @@ func (d *failureDetector) majority(counts func(ballot) bool) bool {
 	return n >= quorum
 }
 
-// abandon begins to reject the leader of a term. Each node passes the message on once, because the first may not reach all.
+// abandon begins to reject the leader of a term. Each node passes the message on once, because the
+// first may not reach all.
 func (d *failureDetector) abandon(term uint64) {
 	if term != d.leader.term || d.hasAbandoned() {
 		return
@@ -208,8 +219,9 @@ func (d *failureDetector) abandon(term uint64) {
 	d.reviewSoon()
 }
 
-// startElection makes Raft begin an election at once, without its own pre-votes. Only a follower can be told that. Raft may have become a
-// candidate by its own timeout, so it first gets a heartbeat in the leader's name.
+// startElection makes Raft begin an election at once, without its own pre-votes. Only a follower
+// can be told that. Raft may have become a candidate by its own timeout, so it first gets a
+// heartbeat in the leader's name.
 func (d *failureDetector) startElection(ctx context.Context, l *watchedLeader, cause verdict) {
 	r := d.raft
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
@@ -233,8 +245,9 @@ func (d *failureDetector) startElection(ctx context.Context, l *watchedLeader, c
 	}
 }
 
-// withdrawCandidacy lets a node whose election has not begun ask again, or support another voter. Otherwise it could block all elections: if
-// Raft still waits for the votes of an earlier attempt, the heartbeat leaves it a candidate that denies the library's pre-votes too.
+// withdrawCandidacy lets a node whose election has not begun ask again, or support another voter.
+// Otherwise it could block all elections: if Raft still waits for the votes of an earlier attempt,
+// the heartbeat leaves it a candidate that denies the library's pre-votes too.
 func (d *failureDetector) withdrawCandidacy(l *watchedLeader) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -255,8 +268,8 @@ func (r *Raft) markedRequest(marker string, term uint64) *raft.RequestPreVoteReq
 	}
 }
 
-// startRequest sends a request in the background, which ends at the latest with the transport's timeout, or when the link is closed.
-// If it fails, the channel is closed without an answer.
+// startRequest sends a request in the background, which ends at the latest with the transport's
+// timeout, or when the link is closed. If it fails, the channel is closed without an answer.
 func (r *Raft) startRequest(to raft.Server, q *raft.RequestPreVoteRequest) <-chan raft.RequestPreVoteResponse {
 	answer := make(chan raft.RequestPreVoteResponse, 1)
 	go func() {

@@ -10,8 +10,9 @@ import (
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
-// Two members stand in the same term, and the winner ends just after its election. The loser gets the third member's pre-vote just
-// before that member receives the winner's entry. So only the third member can be elected, and it needs the loser's support.
+// Two members stand in the same term, and the winner ends just after its election. The loser gets
+// the third member's pre-vote just before that member receives the winner's entry. So only the
+// third member can be elected, and it needs the loser's support.
 func TestLoserThatCannotStandAgainSupportsAnother(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {

@@ -16,21 +16,24 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// A probe asks a member whether it would decide a request in time. Like a request, it travels on a connection that the asking node
-// has dialed. It is a question of the term protocol (terms.go), so a member of version 0.5.0 or older answers with its term, which
-// shows only that it runs.
+// A probe asks a member whether it would decide a request in time. Like a request, it travels on a
+// connection that the asking node has dialed. It is a question of the term protocol (terms.go), so
+// a member of version 0.5.0 or older answers with its term, which shows only that it runs.
 
-// These are the questions. A voter sends probeServed to a leader that serves it, and whose entries it can store.
+// These are the questions. A voter sends probeServed to a leader that serves it, and whose entries
+// it can store.
 const (
 	probePlain  byte = 'p'
 	probeServed byte = 's'
 )
 
 const (
-	// probesPerTimeout is high enough that the pauses of a mild CPU limit make no late answer, and low enough that a lost packet does.
+	// probesPerTimeout is high enough that the pauses of a mild CPU limit make no late answer, and
+	// low enough that a lost packet does.
 	probesPerTimeout = 6
-	// renewAfter is the age of a connection, in heartbeat timeouts, at which its successor is dialed. At twice that age it is closed
-	// even without a successor, because a firewall can drop new connections and keep the old ones.
+	// renewAfter is the age of a connection, in heartbeat timeouts, at which its successor is
+	// dialed. At twice that age it is closed even without a successor, because a firewall can drop
+	// new connections and keep the old ones.
 	renewAfter = 4
 )
 
@@ -45,8 +48,9 @@ type health struct {
 	commitWait time.Duration
 }
 
-// In an encoded answer, the first byte is healthMark, which no term begins with. The second has the flags. Then come the two delays
-// of the disk and the wait for a commit, in milliseconds and 2 bytes each. Version 0.6.0 sends 0 for the wait, and ignores it.
+// In an encoded answer, the first byte is healthMark, which no term begins with. The second has the
+// flags. Then come the two delays of the disk and the wait for a commit, in milliseconds and 2
+// bytes each. Version 0.6.0 sends 0 for the wait, and ignores it.
 const (
 	healthMark      = 0x80
 	minorityFlag    = 1
@@ -117,7 +121,8 @@ func (r *Raft) ownHealth() health {
 	return health{disk: r.waits.delay(), servesMinority: !r.servesMajority(), established: established, commitWait: r.ownCommitWait()}
 }
 
-// probeState is what the probes of one member have shown. The mutex of the [failureDetector] guards all but server.
+// probeState is what the probes of one member have shown. The mutex of the [failureDetector] guards
+// all but server.
 type probeState struct {
 	server raft.Server
 	// Until answered is true, answers has the time from which the silence counts.
@@ -170,7 +175,8 @@ func (d *failureDetector) connect(ctx context.Context, p *probeState) (net.Conn,
 	return conn, nil
 }
 
-// explainFailure finds out whether a connection has failed because the port refuses it, or because the member knows no probes.
+// explainFailure finds out whether a connection has failed because the port refuses it, or because
+// the member knows no probes.
 func (d *failureDetector) explainFailure(ctx context.Context, p *probeState, failure error) {
 	timedOut := errors.Is(failure, context.DeadlineExceeded) || errors.Is(failure, os.ErrDeadlineExceeded)
 	refused := !timedOut && d.raft.cfg.Link.Refuses(ctx, string(p.server.Address))

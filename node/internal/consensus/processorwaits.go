@@ -11,14 +11,16 @@ import (
 const (
 	// ticksPerTimeout is the number of ticks in a heartbeat timeout.
 	ticksPerTimeout = 10
-	// stallTicks is the delay, in ticks, that counts as a stall. Shorter delays add up, as far as they exceed half a tick.
+	// stallTicks is the delay, in ticks, that counts as a stall. Shorter delays add up, as far as
+	// they exceed half a tick.
 	stallTicks = 2
 	// waitPeriod is the time over which the waits are summed.
 	waitPeriod = 15 * time.Second
 )
 
-// processorWaits measures how late a sleeping goroutine wakes up. That delay shows a lack of processor time whatever its cause:
-// the node's own work, other processes, a container's limit, or the host of a virtual machine.
+// processorWaits measures how late a sleeping goroutine wakes up. That delay shows a lack of
+// processor time whatever its cause: the node's own work, other processes, a container's limit, or
+// the host of a virtual machine.
 type processorWaits struct {
 	mu     sync.Mutex
 	stalls recentDelays
@@ -31,12 +33,14 @@ type processorWaits struct {
 	awake time.Duration
 	// lost is the value of [processorWaits.stalled] at the last tick.
 	lost time.Duration
-	// elapsed and waited are sums over the current period. share is their ratio in the last complete one.
+	// elapsed and waited are sums over the current period. share is their ratio in the last
+	// complete one.
 	elapsed, waited time.Duration
 	share           float64
 }
 
-// recentDelays has a countdown, in ticks, for each of the last two delays. It reaches 0 when its delay is older than lateWindow.
+// recentDelays has a countdown, in ticks, for each of the last two delays. It reaches 0 when its
+// delay is older than lateWindow.
 type recentDelays struct{ last, previous int }
 
 func (d *recentDelays) add() {
@@ -51,7 +55,8 @@ func (d *recentDelays) tick() {
 
 func (d *recentDelays) repeated() bool { return d.previous > 0 }
 
-// runTicker makes the ticks by which this node measures its own delays and the leader's, until the context ends.
+// runTicker makes the ticks by which this node measures its own delays and the leader's, until the
+// context ends.
 func (r *Raft) runTicker(ctx context.Context) {
 	interval := r.cfg.HeartbeatTimeout / ticksPerTimeout
 	r.processor.tick(interval, 0)
@@ -66,8 +71,9 @@ func (r *Raft) runTicker(ctx context.Context) {
 	}
 }
 
-// now reads a clock that stands still while this process does not run, so that it does not blame others for its own delays. A starved
-// process would then hardly ever notice a silence. So its clock counts each stall, up to half a heartbeat timeout.
+// now reads a clock that stands still while this process does not run, so that it does not blame
+// others for its own delays. A starved process would then hardly ever notice a silence. So its
+// clock counts each stall, up to half a heartbeat timeout.
 func (w *processorWaits) now() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -81,7 +87,8 @@ func (w *processorWaits) sinceTick() time.Duration {
 	return min(time.Since(w.tickedAt), w.interval)
 }
 
-// stalled returns the sum of all delays so far, without the tenth of a tick that any timer may be late.
+// stalled returns the sum of all delays so far, without the tenth of a tick that any timer may be
+// late.
 func (w *processorWaits) stalled() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -119,14 +126,16 @@ func (w *processorWaits) tick(interval, delay time.Duration) {
 	}
 }
 
-// starved reports whether this process has stalled twice within lateWindow. A single pause does not count, however long.
+// starved reports whether this process has stalled twice within lateWindow. A single pause does not
+// count, however long.
 func (w *processorWaits) starved() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.stalls.repeated()
 }
 
-// stalledRecently reports whether this process has stalled within lateWindow, even if no tick has recorded that yet.
+// stalledRecently reports whether this process has stalled within lateWindow, even if no tick has
+// recorded that yet.
 func (w *processorWaits) stalledRecently() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -143,5 +152,6 @@ func (w *processorWaits) lastShare() float64 {
 // Starved reports whether this process lacks processor time at the moment.
 func (r *Raft) Starved() bool { return r.processor.starved() }
 
-// ProcessorWaitShare returns the share of the last waitPeriod for which this process has waited for a processor.
+// ProcessorWaitShare returns the share of the last waitPeriod for which this process has waited for
+// a processor.
 func (r *Raft) ProcessorWaitShare() float64 { return r.processor.lastShare() }

@@ -9,17 +9,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file measures the result that a leader exists for: entries are committed. The leader says how long its entries have waited,
-// and each follower knows whether more of them is still arriving.
+// This file measures the result that a leader exists for: entries are committed. The leader says
+// how long its entries have waited, and each follower knows whether more of them is still arriving.
 
-// commitProgress notes when a leader last committed an entry, or had none to commit. Its time is that of [processorWaits.now].
+// commitProgress notes when a leader last committed an entry, or had none to commit. Its time is
+// that of [processorWaits.now].
 type commitProgress struct {
 	mu        sync.Mutex
 	committed uint64
 	at        time.Duration
 }
 
-// ownCommitWait returns how long this node has led with waiting entries and without a commit. Each tick must call it.
+// ownCommitWait returns how long this node has led with waiting entries and without a commit. Each
+// tick must call it.
 func (r *Raft) ownCommitWait() time.Duration {
 	p := &r.commits
 	p.mu.Lock()
@@ -34,8 +36,8 @@ func (r *Raft) ownCommitWait() time.Duration {
 	return now - p.at
 }
 
-// CommitWait returns how long the leader has had entries waiting without a commit. It is 0 if no leader has said so, which those of
-// version 0.6.0 and older never do.
+// CommitWait returns how long the leader has had entries waiting without a commit. It is 0 if no
+// leader has said so, which those of version 0.6.0 and older never do.
 func (r *Raft) CommitWait() time.Duration {
 	if r.State() == raft.Leader {
 		return r.ownCommitWait()
@@ -49,14 +51,15 @@ func (r *Raft) CommitWait() time.Duration {
 	return w.leader.health.commitWait
 }
 
-// withoutProgress returns how long the leader has neither committed its entries nor brought more of them to this node. It needs
-// the mutex.
+// withoutProgress returns how long the leader has neither committed its entries nor brought more of
+// them to this node. It needs the mutex.
 func (d *failureDetector) withoutProgress() time.Duration {
 	return min(d.leader.health.commitWait, d.raft.trans.inflow.idle())
 }
 
-// stalledAfter is how long a leader may make no progress. That outlasts two retransmissions of a lost packet. It leaves a signing
-// request time for the election, also if this node lacks processor time or has doubled its patience once.
+// stalledAfter is how long a leader may make no progress. That outlasts two retransmissions of a
+// lost packet. It leaves a signing request time for the election, also if this node lacks processor
+// time or has doubled its patience once.
 func (d *failureDetector) stalledAfter() time.Duration {
 	return d.silentAfter() + max(2*d.timeout, d.scaleByPatience(d.timeout))
 }
@@ -64,8 +67,9 @@ func (d *failureDetector) stalledAfter() time.Duration {
 // smallRequest is a size in bytes that no heartbeat reaches.
 const smallRequest = 1 << 10
 
-// inflow notes when a follower last got something new: an entry, or more bytes of one request than ever since the last entry. So a
-// large entry on a slow link is progress, and one that is sent again and again, and always breaks off, is none.
+// inflow notes when a follower last got something new: an entry, or more bytes of one request than
+// ever since the last entry. So a large entry on a slow link is progress, and one that is sent
+// again and again, and always breaks off, is none.
 type inflow struct {
 	// timeout is how long the leader waits for the answer to a request. A snapshot gets longer.
 	timeout time.Duration
@@ -74,7 +78,8 @@ type inflow struct {
 	longest  int
 	at       time.Time
 	snapshot bool
-	// futile means that a request has taken longer than timeout, so the leader will send it again even if it arrives.
+	// futile means that a request has taken longer than timeout, so the leader will send it again
+	// even if it arrives.
 	futile bool
 }
 
@@ -137,7 +142,8 @@ type meteredConn struct {
 	net.Conn
 
 	inflow *inflow
-	// unanswered counts the bytes that were read since the last write. The library never reads and writes at the same time.
+	// unanswered counts the bytes that were read since the last write. The library never reads and
+	// writes at the same time.
 	unanswered int
 	began      time.Time
 }

@@ -1,5 +1,6 @@
-// Package consensus has all that adapts hashicorp/raft: the transport, the stores' wrappers, early elections, and reads that write
-// nothing. It knows neither the member that runs it nor the state machine.
+// Package consensus has all that adapts hashicorp/raft: the transport, the stores' wrappers, early
+// elections, and reads that write nothing. It knows neither the member that runs it nor the state
+// machine.
 //
 // DESIGN.md in this folder lists what it assumes about the library.
 package consensus
@@ -42,7 +43,8 @@ type Config struct {
 	RPCTimeout time.Duration
 }
 
-// Host is the member that runs a [Raft]. It is not called before [Raft.Run] or [Raft.GiveWayIfDiskHangs].
+// Host is the member that runs a [Raft]. It is not called before [Raft.Run] or
+// [Raft.GiveWayIfDiskHangs].
 type Host interface {
 	// MayStand reports whether this member could work as the leader.
 	MayStand() bool
@@ -51,15 +53,18 @@ type Host interface {
 
 	// LeaderFoundDown is called when [Raft.LeaderIsDown] has become true.
 	LeaderFoundDown()
-	// ReplacesLateLeader is called when this member begins an election because the leader is silent or late.
+	// ReplacesLateLeader is called when this member begins an election because the leader is silent
+	// or late.
 	ReplacesLateLeader()
-	// GaveWay is called when this member has given up leadership, after it has waited so long for its disk.
+	// GaveWay is called when this member has given up leadership, after it has waited so long for
+	// its disk.
 	GaveWay(term uint64, waited time.Duration)
 	// WaitedForProcessor is called with the delay of each tick.
 	WaitedForProcessor(delay time.Duration)
 }
 
-// Raft is the library's Raft with the adaptations of this package. Five of the library's methods must not be used:
+// Raft is the library's Raft with the adaptations of this package. Five of the library's methods
+// must not be used:
 //
 //	instead of                   use
 //	VerifyLeader                 [Raft.NewReadIndex]
@@ -94,7 +99,8 @@ type Raft struct {
 	commits  commitProgress
 	// leadsSince is nil unless this node leads.
 	leadsSince atomic.Pointer[time.Time]
-	// abandonedTerm is the last term whose leader another voter has abandoned. abandonSignal signals such a message.
+	// abandonedTerm is the last term whose leader another voter has abandoned. abandonSignal
+	// signals such a message.
 	abandonedTerm atomic.Uint64
 	abandonSignal chan struct{}
 	// testWrites carries a leader's questions about this node's disk; see released.go.
@@ -102,10 +108,11 @@ type Raft struct {
 }
 
 const (
-	// snapshotAfter is the number of new log entries after which Raft takes a snapshot, if its host has asked for none.
+	// snapshotAfter is the number of new log entries after which Raft takes a snapshot, if its host
+	// has asked for none.
 	snapshotAfter = 65_536
-	// trailingLogs is the number of entries kept after a snapshot, so that a follower can catch up from the log after an
-	// outage.
+	// trailingLogs is the number of entries kept after a snapshot, so that a follower can catch up
+	// from the log after an outage.
 	trailingLogs = 131_072
 )
 
@@ -139,7 +146,8 @@ func New(cfg Config) (_ *Raft, err error) {
 	return r, nil
 }
 
-// Run watches the leader and this process until the context ends. Without it, only the library's timeouts begin elections.
+// Run watches the leader and this process until the context ends. Without it, only the library's
+// timeouts begin elections.
 func (r *Raft) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	for _, work := range []func(context.Context){r.detector.run, r.watchRole, r.runTicker, r.answerTestWrites} {
@@ -148,8 +156,8 @@ func (r *Raft) Run(ctx context.Context) {
 	running.Wait()
 }
 
-// Close stops the library, closes the link, and waits for the last write. The library may never answer the requests that are still
-// pending, so their callers must have returned before.
+// Close stops the library, closes the link, and waits for the last write. The library may never
+// answer the requests that are still pending, so their callers must have returned before.
 func (r *Raft) Close() error {
 	down := r.Shutdown()
 	err := r.cfg.Link.Close() // Closing the link unblocks pending requests.

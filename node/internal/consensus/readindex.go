@@ -9,15 +9,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// askAllAfter is how long a read waits before it asks all voters for their terms. At first it asks only the voters that
-// answered fastest last time.
+// askAllAfter is how long a read waits before it asks all voters for their terms. At first it asks
+// only the voters that answered fastest last time.
 const askAllAfter = 2 * time.Millisecond
 
-// ReadIndex confirms linearizable reads without writing a log entry (Ongaro's dissertation, section 6.4).
+// ReadIndex confirms linearizable reads without writing a log entry (Ongaro's dissertation, section
+// 6.4).
 //
-// A voter stores a higher term before it votes in that term. So if a majority still reports the leader's term, no other
-// leader had been elected when the voters were asked. Then this leader's commit index covers every write that was
-// acknowledged by then. That includes the writes of earlier terms, because the leader's first entry is committed.
+// A voter stores a higher term before it votes in that term. So if a majority still reports the
+// leader's term, no other leader had been elected when the voters were asked. Then this leader's
+// commit index covers every write that was acknowledged by then. That includes the writes of
+// earlier terms, because the leader's first entry is committed.
 type ReadIndex struct {
 	raft    *Raft
 	term    uint64
@@ -30,13 +32,14 @@ type ReadIndex struct {
 	stop func()
 }
 
-// NewReadIndex returns a ReadIndex for the leader of a term, which must have committed an entry in that term.
+// NewReadIndex returns a ReadIndex for the leader of a term, which must have committed an entry in
+// that term.
 func (r *Raft) NewReadIndex(term uint64) *ReadIndex {
 	return &ReadIndex{raft: r, term: term, stop: func() {}}
 }
 
-// Confirm returns the index that must be applied before a read is answered. It reports false if no majority has confirmed the
-// term when limit fires. It must not be called concurrently.
+// Confirm returns the index that must be applied before a read is answered. It reports false if no
+// majority has confirmed the term when limit fires. It must not be called concurrently.
 func (r *ReadIndex) Confirm(ctx context.Context, limit <-chan time.Time) (index uint64, confirmed bool) {
 	index = r.raft.CommitIndex()
 	if servers := r.raft.Servers(); !slices.Equal(servers, r.servers) {
@@ -48,8 +51,8 @@ func (r *ReadIndex) Confirm(ctx context.Context, limit <-chan time.Time) (index 
 // Close closes the connections to the voters.
 func (r *ReadIndex) Close() { r.stop() }
 
-// connect starts one [termClient] for each voter in servers, except this node, and recomputes the quorum. It first stops the
-// previous clients.
+// connect starts one [termClient] for each voter in servers, except this node, and recomputes the
+// quorum. It first stops the previous clients.
 func (r *ReadIndex) connect(ctx context.Context, servers []raft.Server) {
 	r.stop()
 	var running sync.WaitGroup
@@ -72,8 +75,8 @@ func (r *ReadIndex) connect(ctx context.Context, servers []raft.Server) {
 	r.quorum = (len(r.voters)+own)/2 + 1 - own
 }
 
-// majorityAgrees asks the voters for their terms, and reports whether a majority has the leader's term. Each round has its
-// own channel, so that an answer to an earlier round cannot count.
+// majorityAgrees asks the voters for their terms, and reports whether a majority has the leader's
+// term. Each round has its own channel, so that an answer to an earlier round cannot count.
 func (r *ReadIndex) majorityAgrees(limit <-chan time.Time) bool {
 	answers := make(chan termAnswer, len(r.voters))
 	asked := 0

@@ -9,8 +9,9 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// This file has what only a cluster with members of version 0.5.0 or older needs. Those send no probes and no verdicts. A follower of
-// such a version checks only heartbeats, and a leader checks its own disk.
+// This file has what only a cluster with members of version 0.5.0 or older needs. Those send no
+// probes and no verdicts. A follower of such a version checks only heartbeats, and a leader checks
+// its own disk.
 
 // These markers are used like those of prevote.go.
 const (
@@ -31,8 +32,9 @@ func (d *failureDetector) verdictOfReleased(ctx context.Context, voter raft.Serv
 	return healthy
 }
 
-// probeFirstRelease probes a member of version 0.1.0, which closes connections of the term protocol, with pre-votes for term 0. It
-// returns when one fails, or if the member should know that protocol.
+// probeFirstRelease probes a member of version 0.1.0, which closes connections of the term
+// protocol, with pre-votes for term 0. It returns when one fails, or if the member should know that
+// protocol.
 func (d *failureDetector) probeFirstRelease(ctx context.Context, p *probeState) {
 	for ; ctx.Err() == nil; _ = sleep.For(ctx, d.timeout/4) {
 		asking, cancel := context.WithTimeout(ctx, renewAfter*d.timeout)
@@ -45,8 +47,8 @@ func (d *failureDetector) probeFirstRelease(ctx context.Context, p *probeState) 
 	}
 }
 
-// releasedCanReplace reports whether a majority without this leader has fast disks, and needs to be told because it has a member that
-// does not probe.
+// releasedCanReplace reports whether a majority without this leader has fast disks, and needs to be
+// told because it has a member that does not probe.
 func (r *Raft) releasedCanReplace(ctx context.Context, term uint64) bool {
 	voters, quorum := r.otherVoters("")
 	if !slices.ContainsFunc(voters, r.cfg.Host.IsUnsealed) {
@@ -84,7 +86,8 @@ func (r *Raft) queueTestWrite(rpc raft.RPC) {
 	}
 }
 
-// answerTestWrites answers a leader's questions about this node's disk, one at a time, until the context ends.
+// answerTestWrites answers a leader's questions about this node's disk, one at a time, until the
+// context ends.
 func (r *Raft) answerTestWrites(ctx context.Context) {
 	limit := r.cfg.HeartbeatTimeout / 2
 	for {

@@ -16,8 +16,8 @@ func (m *member) server() raft.Server {
 	return raft.Server{ID: raft.ServerID(m.cfg.ID), Address: raft.ServerAddress(m.address)}
 }
 
-// actAsReleased replaces a member by a fake that has no term protocol, and grants the marked pre-votes without a verdict. The
-// upgrade tests run the real releases.
+// actAsReleased replaces a member by a fake that has no term protocol, and grants the marked
+// pre-votes without a verdict. The upgrade tests run the real releases.
 func (m *member) actAsReleased(grants ...string) {
 	m.down()
 	m.cfg.Link = rafttest.Link(m.t, m.address, "", nil)
@@ -87,7 +87,8 @@ func TestReleasedMembersAreAskedInTheirOwnWay(t *testing.T) {
 	})
 }
 
-// Followers of version 0.5.0 or older never report that their leader serves them, so each of its terms counts as one without a leader.
+// Followers of version 0.5.0 or older never report that their leader serves them, so each of its
+// terms counts as one without a leader.
 func TestFollowersWithoutProbesDoNotLengthenTimeouts(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {

@@ -9,7 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Without its rule, a script can still pass by the luck of the library's timeouts, so it is repeated.
+// Without its rule, a script can still pass by the luck of the library's timeouts, so it is
+// repeated.
 func TestElectionScriptsFailWithoutTheirRules(t *testing.T) {
 	t.Parallel()
 	tests := brokenBuilds().CompileTests(t)

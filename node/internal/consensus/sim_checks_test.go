@@ -9,12 +9,14 @@ import (
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
-// checkPhase knows no faults. It knows which conditions are healthy, and sees who got decisions and who led.
+// checkPhase knows no faults. It knows which conditions are healthy, and sees who got decisions and
+// who led.
 
 const (
 	// healthySync is the manual's limit.
 	healthySync = 100 * ms
-	// anyFaultsWait is how long a healthy majority may have to wait after any combination of faults.
+	// anyFaultsWait is how long a healthy majority may have to wait after any combination of
+	// faults.
 	anyFaultsWait = 15 * time.Second
 	// memory is how long the members may still act on conditions that have ended.
 	memory   = 5 * time.Second
@@ -53,8 +55,9 @@ func (p *phase) checkReplacements() error {
 	return nil
 }
 
-// checkTerms checks that even a fault that no election can cure causes only a few. A sealed leader keeps transferring leadership, and may
-// get it back. These terms are its own decision. A large entry that a path loses is a new fault each time.
+// checkTerms checks that even a fault that no election can cure causes only a few. A sealed leader
+// keeps transferring leadership, and may get it back. These terms are its own decision. A large
+// entry that a path loses is a new fault each time.
 func (p *phase) checkTerms() error {
 	if p.newTerms() > fewTerms+2*(p.transfers.Load()+p.largeEntriesAtRisk()) {
 		return fmt.Errorf("%d new terms", p.newTerms())
@@ -75,7 +78,8 @@ func (p *phase) newTerms() uint64 { return p.lastSample().term - p.samples[0].te
 
 func (p *phase) lastSample() sample { return p.samples[len(p.samples)-1] }
 
-// longestWait returns the length of the longest time in which less than a majority of the members got a decision.
+// longestWait returns the length of the longest time in which less than a majority of the members
+// got a decision.
 func (p *phase) longestWait() (longest time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -113,7 +117,8 @@ func (p *phase) allowedWait() time.Duration {
 	return p.timeToNotice() + 25*sync + 15*p.roundTrip()
 }
 
-// timeToNotice is longer if a member still works in part, because decisions can fail while probes succeed.
+// timeToNotice is longer if a member still works in part, because decisions can fail while probes
+// succeed.
 func (c *conditions) timeToNotice() time.Duration {
 	worksInPart := func(p rafttest.Path) bool {
 		lossy := p.Loss > 0 && p.Loss < 1
@@ -157,7 +162,8 @@ func (c *conditions) largestHealthy() (largest []int) {
 	return largest
 }
 
-// healthyMajorities returns each majority whose members can write and reach each other, and of which one can lead.
+// healthyMajorities returns each majority whose members can write and reach each other, and of
+// which one can lead.
 func (c *conditions) healthyMajorities() (majorities [][]int) {
 	for g := range group(1 << c.size) {
 		members := g.of([]int{0, 1, 2, 3, 4})

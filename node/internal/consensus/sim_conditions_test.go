@@ -22,7 +22,8 @@ type conditions struct {
 	paths    [maxMembers][maxMembers]rafttest.Path
 	// leaderLoad pauses whichever member leads.
 	leaderLoad rhythm
-	// transferTo has the members to which an operator transfers leadership as the phase begins. The next phase does not inherit it.
+	// transferTo has the members to which an operator transfers leadership as the phase begins. The
+	// next phase does not inherit it.
 	transferTo []int
 }
 
@@ -32,7 +33,8 @@ type machine struct {
 	pauses          rhythm
 }
 
-// rhythm describes a process that alternates between running and being paused. The zero value never pauses.
+// rhythm describes a process that alternates between running and being paused. The zero value never
+// pauses.
 type rhythm struct{ runs, paused time.Duration }
 
 // pausedFor returns what is left of the pause at a time since the start of the rhythm.
@@ -193,7 +195,8 @@ const (
 
 func oneOf[V any](r *rand.Rand, values ...V) V { return values[r.IntN(len(values))] }
 
-// drawHistory begins with conditions that the manual allows. Each further phase adds faults, and may first repair the earlier ones.
+// drawHistory begins with conditions that the manual allows. Each further phase adds faults, and
+// may first repair the earlier ones.
 func drawHistory(seed uint64) history {
 	r := rand.New(rand.NewPCG(seed, 0))
 	h := history{size: oneOf(r, 3, 3, 5)}

@@ -21,12 +21,15 @@ import (
 )
 
 const (
-	// askEvery is how often each member asks for a decision, and askTimeout is how long it waits for one, as the signer does.
+	// askEvery is how often each member asks for a decision, and askTimeout is how long it waits
+	// for one, as the signer does.
 	askEvery   = 250 * ms
 	askTimeout = 2 * time.Second
-	// sessionCommits is the number of entries that a node commits in a row before it works as the leader.
+	// sessionCommits is the number of entries that a node commits in a row before it works as the
+	// leader.
 	sessionCommits = 3
-	// The first command of a phase has largeEntry bytes, as an import of keys has, and so does one in every largeEvery.
+	// The first command of a phase has largeEntry bytes, as an import of keys has, and so does one
+	// in every largeEvery.
 	largeEntry = 48 << 10
 	largeEvery = 10 * time.Second
 )
@@ -66,7 +69,8 @@ func (m *simMember) IsUnsealed(s raft.Server) bool {
 func (m *simMember) ReplacesLateLeader()              { m.sim.phase.Load().candidates.Add(1) }
 func (m *simMember) WaitedForProcessor(time.Duration) { m.awaitRunning() }
 
-// await blocks until left returns no time, or the member has crashed. It asks again whenever the conditions change.
+// await blocks until left returns no time, or the member has crashed. It asks again whenever the
+// conditions change.
 func (m *simMember) await(left func(*phase) time.Duration) {
 	for {
 		p := m.sim.phase.Load()
@@ -83,7 +87,8 @@ func (m *simMember) await(left func(*phase) time.Duration) {
 
 func (m *simMember) awaitRunning() {
 	m.await(func(p *phase) time.Duration {
-		offset := time.Duration(m.number) * 370 * ms // The members must not all pause at the same time.
+		// The members must not all pause at the same time.
+		offset := time.Duration(m.number) * 370 * ms
 		left := p.machines[m.number].pauses.pausedFor(time.Since(m.sim.began) + offset)
 		if since := m.sessionStart(); since != nil {
 			left = max(left, p.leaderLoad.pausedFor(time.Since(*since)))
@@ -193,8 +198,9 @@ func (p *simProcess) decide(ctx context.Context) bool {
 	}
 }
 
-// coalesce passes one entry at a time to Raft, as a node does. Otherwise the library's loop would choose at random between storing
-// new entries and committing earlier ones, which can delay a commit by many syncs.
+// coalesce passes one entry at a time to Raft, as a node does. Otherwise the library's loop would
+// choose at random between storing new entries and committing earlier ones, which can delay a
+// commit by many syncs.
 func (p *simProcess) coalesce(ctx context.Context) {
 	for {
 		select {

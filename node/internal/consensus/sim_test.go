@@ -18,10 +18,12 @@ import (
 	"github.com/keysteward/keysteward/node/test/rafttest"
 )
 
-// The files sim_*_test.go simulate elections: the real library and this package run in virtual time, on a network and on disks in
-// memory. A seed fixes the faults, but not the library's random timeouts, so a failure prints its trace.
+// The files sim_*_test.go simulate elections: the real library and this package run in virtual
+// time, on a network and on disks in memory. A seed fixes the faults, but not the library's random
+// timeouts, so a failure prints its trace.
 //
-// A pause holds a member's reads, writes and ticks. Unlike in a paused process, its other timers still fire.
+// A pause holds a member's reads, writes and ticks. Unlike in a paused process, its other timers
+// still fire.
 
 var (
 	histories = flag.Uint64("histories", 12, "number of random histories that the simulation of elections plays")
@@ -75,7 +77,8 @@ type phase struct {
 
 type sample struct {
 	at time.Time
-	// term is the highest that a member has stored. leader is the member with a session in that term, or -1.
+	// term is the highest that a member has stored. leader is the member with a session in that
+	// term, or -1.
 	term   uint64
 	leader int
 }

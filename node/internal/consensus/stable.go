@@ -21,9 +21,9 @@ type VoteStore interface {
 // stableSyncs is the number of syncs in one write to a [VoteStore]: one of Pebble, and two of bolt.
 const stableSyncs = 3
 
-// stableStore keeps Raft's term and votes. Raft panics if storing a term returns an error, and the panic would interrupt the
-// node's shutdown. So a failed write ends the calling goroutine instead. That goroutine is Raft's main loop, which must not
-// continue without the stored term.
+// stableStore keeps Raft's term and votes. Raft panics if storing a term returns an error, and the
+// panic would interrupt the node's shutdown. So a failed write ends the calling goroutine instead.
+// That goroutine is Raft's main loop, which must not continue without the stored term.
 type stableStore struct {
 	VoteStore
 
@@ -34,7 +34,8 @@ type stableStore struct {
 	// writing is true during a write, so while this node takes part in an election.
 	writing atomic.Bool
 	wroteAt atomic.Pointer[time.Time]
-	// voteTerm waits for its candidate. Raft sets the two in a row, and counts or grants the vote only after both.
+	// voteTerm waits for its candidate. Raft sets the two in a row, and counts or grants the vote
+	// only after both.
 	voteTerm uint64
 }
 
@@ -50,8 +51,8 @@ func (s *stableStore) Set(name, value []byte) error {
 
 // SetUint64 implements raft.StableStore.
 //
-// An unchanged value is not written. This protects the goroutine that calls New: Raft stores the unchanged term from that
-// goroutine at startup, and a failed write must not end it.
+// An unchanged value is not written. This protects the goroutine that calls New: Raft stores the
+// unchanged term from that goroutine at startup, and a failed write must not end it.
 func (s *stableStore) SetUint64(name []byte, v uint64) error {
 	switch string(name) {
 	case raftlog.KeyLastVoteTerm:
@@ -81,7 +82,8 @@ func (s *stableStore) write(operation func() error) {
 // newestTerm is ahead of CurrentTerm while a new term is being stored.
 func (r *Raft) newestTerm() uint64 { return r.stable.newTerm.Load() }
 
-// wroteWithin reports whether this node stores a term or a vote, or has just done so. The election may then be about to succeed.
+// wroteWithin reports whether this node stores a term or a vote, or has just done so. The election
+// may then be about to succeed.
 func (s *stableStore) wroteWithin(d time.Duration) bool {
 	if s.writing.Load() {
 		return true

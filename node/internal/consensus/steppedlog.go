@@ -2,8 +2,8 @@ package consensus
 
 import "github.com/hashicorp/raft"
 
-// steppedLog deletes old entries only in large steps. The library deletes some after every snapshot, and each deletion can make the
-// store rewrite the entries that remain.
+// steppedLog deletes old entries only in large steps. The library deletes some after every
+// snapshot, and each deletion can make the store rewrite the entries that remain.
 type steppedLog struct {
 	raft.LogStore
 
@@ -11,7 +11,8 @@ type steppedLog struct {
 	trailing uint64
 }
 
-// DeleteRange implements raft.LogStore. Entries that conflict with a leader's reach to the end of the log, and are always deleted.
+// DeleteRange implements raft.LogStore. Entries that conflict with a leader's reach to the end of
+// the log, and are always deleted.
 func (l steppedLog) DeleteRange(from, to uint64) error {
 	last, err := l.LastIndex()
 	if err != nil {

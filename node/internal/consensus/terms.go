@@ -12,11 +12,11 @@ import (
 	"github.com/keysteward/keysteward/node/link"
 )
 
-// The term protocol asks a member for its Raft term. The client sends a zero byte, and the member answers with its term in 8
-// big-endian bytes. Two other values of that byte are probes (probe.go).
+// The term protocol asks a member for its Raft term. The client sends a zero byte, and the member
+// answers with its term in 8 big-endian bytes. Two other values of that byte are probes (probe.go).
 
-// redialAfter is how long a termClient waits after a failure before it connects again. During that time, queries for the
-// member's Raft term fail immediately.
+// redialAfter is how long a termClient waits after a failure before it connects again. During that
+// time, queries for the member's Raft term fail immediately.
 const redialAfter = 100 * time.Millisecond
 
 func (r *Raft) answerTerms(conn net.Conn) {
@@ -42,7 +42,8 @@ func (r *Raft) answerTerms(conn net.Conn) {
 type termClient struct {
 	link   *link.Link
 	server raft.Server
-	// questions holds at most one pending question. A question is simply the channel on which to send the answer.
+	// questions holds at most one pending question. A question is simply the channel on which to
+	// send the answer.
 	questions chan chan<- termAnswer
 }
 
@@ -51,8 +52,8 @@ type termAnswer struct {
 	term uint64 // The term is 0 after an error.
 }
 
-// ask queues a question, replacing any that was not sent yet. It must not be called concurrently. The channel answers must
-// have room for the answer in its buffer.
+// ask queues a question, replacing any that was not sent yet. It must not be called concurrently.
+// The channel answers must have room for the answer in its buffer.
 func (c *termClient) ask(answers chan<- termAnswer) {
 	select {
 	case <-c.questions:
@@ -84,8 +85,9 @@ func (c *termClient) run(ctx context.Context) {
 	}
 }
 
-// answerUntilFailure connects to the member, asks for its Raft term, and sends the result to the reply channel q. It then
-// serves further queries over the same connection. When a query fails, it returns that query's reply channel.
+// answerUntilFailure connects to the member, asks for its Raft term, and sends the result to the
+// reply channel q. It then serves further queries over the same connection. When a query fails, it
+// returns that query's reply channel.
 func (c *termClient) answerUntilFailure(ctx context.Context, q chan<- termAnswer) chan<- termAnswer {
 	conn, err := c.link.DialTerms(ctx, c.server)
 	if err != nil {

@@ -11,7 +11,8 @@ var (
 	errLateTransfer  = errors.New("another leader was elected before the transfer arrived")
 )
 
-// TransferTo transfers leadership to a voter. It refuses a transfer that could block the library: see [absenceTracker.mayTransferTo].
+// TransferTo transfers leadership to a voter. It refuses a transfer that could block the library:
+// see [absenceTracker.mayTransferTo].
 func (r *Raft) TransferTo(to raft.Server) error {
 	absences := &r.trans.absences
 	term := r.CurrentTerm()
@@ -26,8 +27,8 @@ func (r *Raft) TransferTo(to raft.Server) error {
 	return err
 }
 
-// isLateTransfer reports whether the sender of a transfer has been replaced. The request has no term, so Raft would obey it, and
-// depose the successor.
+// isLateTransfer reports whether the sender of a transfer has been replaced. The request has no
+// term, so Raft would obey it, and depose the successor.
 func (r *Raft) isLateTransfer(q *raft.TimeoutNowRequest) bool {
 	_, leader := r.LeaderWithID()
 	return leader != "" && leader != raft.ServerID(q.ID)

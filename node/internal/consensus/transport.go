@@ -20,18 +20,23 @@ const (
 )
 
 // transport carries Raft requests between members. It differs from the library's transport:
-//   - It never installs the library's fast path for heartbeats. On that path, a connection's goroutine can raise the term
-//     while the leader's loop is running. A deposed leader would then write commands in a term that it never led.
-//   - Each connection begins with the ID of the intended recipient, and a node accepts only connections with its own ID.
-//   - It adds a candidate's ID to the candidate's address, because the library remembers a vote by the address alone.
-//     Otherwise a member that took over the address of another could get a second vote in the same term.
+//   - It never installs the library's fast path for heartbeats. On that path, a connection's
+//     goroutine can raise the term while the leader's loop is running. A deposed leader would then
+//     write commands in a term that it never led.
+//   - Each connection begins with the ID of the intended recipient, and a node accepts only
+//     connections with its own ID.
+//   - It adds a candidate's ID to the candidate's address, because the library remembers a vote by
+//     the address alone. Otherwise a member that took over the address of another could get a
+//     second vote in the same term.
 //   - It records the first commit index that a leader sends.
 //   - It notes whether entries still arrive: see [inflow].
 //   - It shows each request to the [failureDetector], which may answer it in Raft's place.
-//   - It answers heartbeats while Raft waits for the disk, and can stop sending for a leader whose disk hangs: see giveway.go.
+//   - It answers heartbeats while Raft waits for the disk, and can stop sending for a leader whose
+//     disk hangs: see giveway.go.
 //   - It extends the lease of a leader that lacks processor time: see lease.go.
 //   - It resumes replication as soon as an absent member answers again: see [absenceTracker].
-//   - It passes on the acknowledgement of an entry to Raft only after this node has written the entry too.
+//   - It passes on the acknowledgement of an entry to Raft only after this node has written the
+//     entry too.
 type transport struct {
 	*raft.NetworkTransport
 	rpcs     chan raft.RPC
@@ -53,10 +58,12 @@ type transport struct {
 	heartbeatTimeout time.Duration
 	// patience is the factor by which this node lengthens its timeouts (backoff.go).
 	patience atomic.Int64
-	// These fields extend a leader's lease (lease.go). pendingHeartbeats has at most one entry for each member and term.
+	// These fields extend a leader's lease (lease.go). pendingHeartbeats has at most one entry for
+	// each member and term.
 	stalledRecently   func() bool
 	pendingHeartbeats sync.Map
-	// committed is the first commit index that a leader has sent to this node, or 0 if none has arrived.
+	// committed is the first commit index that a leader has sent to this node, or 0 if none has
+	// arrived.
 	committed atomic.Uint64
 	// awaitDisk waits until the log is on disk up to an index, and returns the error of that write.
 	awaitDisk func(index uint64) error
@@ -92,12 +99,13 @@ func newTransport(cfg Config, waits *diskWaits, intercept func(raft.RPC) bool) *
 	return t
 }
 
-// serve begins to take the requests of other members. They wait until then, because the failure detector needs the running library, and none
-// may pass it unseen.
+// serve begins to take the requests of other members. They wait until then, because the failure
+// detector needs the running library, and none may pass it unseen.
 func (t *transport) serve() { t.running.Go(t.forward) }
 
-// forward passes requests of other members to Raft. One that must wait for Raft holds up no other. That keeps the order on each
-// connection, because the library reads the next request only after it has answered the last.
+// forward passes requests of other members to Raft. One that must wait for Raft holds up no other.
+// That keeps the order on each connection, because the library reads the next request only after it
+// has answered the last.
 func (t *transport) forward() {
 	for {
 		var rpc raft.RPC
@@ -123,15 +131,17 @@ func (t *transport) forward() {
 	}
 }
 
-// busyCheck is how often deliver checks for a blocked disk while it waits for Raft to accept a request.
+// busyCheck is how often deliver checks for a blocked disk while it waits for Raft to accept a
+// request.
 const busyCheck = 20 * time.Millisecond
 
-// deliver passes a request to Raft's main loop. If the request is a heartbeat and that loop waits for the disk, deliver
-// answers in its place. Otherwise slow disks on the followers would depose the leader, and no successor could do better. The
-// answer acknowledges nothing and changes no state: it only renews the leader's lease.
+// deliver passes a request to Raft's main loop. If the request is a heartbeat and that loop waits
+// for the disk, deliver answers in its place. Otherwise slow disks on the followers would depose
+// the leader, and no successor could do better. The answer acknowledges nothing and changes no
+// state: it only renews the leader's lease.
 //
-// Once the disk has been silent for the transport's timeout, all requests fail. Their senders have given up by then, and
-// each waiting request would keep a connection open.
+// Once the disk has been silent for the transport's timeout, all requests fail. Their senders have
+// given up by then, and each waiting request would keep a connection open.
 func (t *transport) deliver(rpc raft.RPC) {
 	check := time.NewTicker(busyCheck)
 	defer check.Stop()
@@ -159,13 +169,14 @@ func isHeartbeat(request any) bool {
 	return ok && len(q.Entries) == 0 && q.PrevLogEntry == 0 && q.LeaderCommitIndex == 0
 }
 
-// silenceTerm stops this node from sending as the leader of the term. All further heartbeats, entries and snapshots of that
-// term fail.
+// silenceTerm stops this node from sending as the leader of the term. All further heartbeats,
+// entries and snapshots of that term fail.
 func (t *transport) silenceTerm(term uint64) { t.silenced.Store(term) }
 
 func (t *transport) isSilenced(term uint64) bool { return term > 0 && term == t.silenced.Load() }
 
-// inject passes a request of this node's own making to Raft, and reports whether Raft has handled it before the context ended.
+// inject passes a request of this node's own making to Raft, and reports whether Raft has handled
+// it before the context ended.
 func (t *transport) inject(ctx context.Context, request any) bool {
 	handled := make(chan raft.RPCResponse, 1)
 	select {
@@ -199,13 +210,14 @@ func (t *transport) Close() error {
 	return nil
 }
 
-// dialTarget returns the dial target for a member, in the form ID@ADDRESS, with the member's present address.
+// dialTarget returns the dial target for a member, in the form ID@ADDRESS, with the member's
+// present address.
 func (t *transport) dialTarget(id raft.ServerID, stored raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(id) + "@" + t.moves.address(id, stored)
 }
 
-// DecodePeer implements raft.Transport. It removes the candidate's ID, which [transport.forward] adds to the address in a
-// vote request.
+// DecodePeer implements raft.Transport. It removes the candidate's ID, which [transport.forward]
+// adds to the address in a vote request.
 func (t *transport) DecodePeer(peer []byte) raft.ServerAddress {
 	return raft.ServerAddress(peer[bytes.IndexByte(peer, '@')+1:])
 }
@@ -249,7 +261,8 @@ func (t *transport) awaitOwnCopy(q *raft.AppendEntriesRequest) error {
 // RequestVote implements raft.Transport.
 func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
 	err := t.NetworkTransport.RequestVote(id, t.dialTarget(id, to), q, a)
-	if err == nil { // A new leader's lease can then be extended before its first heartbeat is answered.
+	if err == nil {
+		// A new leader's lease can then be extended before its first heartbeat is answered.
 		t.absences.answered(id)
 	}
 	return err
@@ -275,8 +288,8 @@ func (t *transport) InstallSnapshot(
 	return t.NetworkTransport.InstallSnapshot(id, t.dialTarget(id, to), q, a, data)
 }
 
-// TimeoutNow implements raft.Transport. It waits only for a heartbeat timeout, because the library takes no entries until it returns,
-// even after the transfer has timed out.
+// TimeoutNow implements raft.Transport. It waits only for a heartbeat timeout, because the library
+// takes no entries until it returns, even after the transfer has timed out.
 func (t *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
 	var response raft.TimeoutNowResponse
 	done := make(chan error, 1)

@@ -32,8 +32,8 @@ func twoTransports(t *testing.T) (from, to *transport, address raft.ServerAddres
 	return from, to, raft.ServerAddress(k.Advertised())
 }
 
-// Heartbeats must go through the main loop, whatever handler Raft installs: the fast path can raise a
-// leader's term concurrently.
+// Heartbeats must go through the main loop, whatever handler Raft installs: the fast path can raise
+// a leader's term concurrently.
 func TestHeartbeatsAreSerial(t *testing.T) {
 	t.Parallel()
 	rafttest.Run(t, func(t *testing.T) {

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// This file answers one question: would the leader decide this node's request in time? The methods of [failureDetector] in it need its mutex.
+// This file answers one question: would the leader decide this node's request in time? The methods
+// of [failureDetector] in it need its mutex.
 
 // verdict says why the leader is down for one follower.
 type verdict string
@@ -18,7 +19,8 @@ const (
 	silent verdict = "silent"
 	// slow means that they are late repeatedly, or that the leader's writes are slow.
 	slow verdict = "slow"
-	// stalled means that the leader's entries wait, and neither are committed nor arrive here (progress.go).
+	// stalled means that the leader's entries wait, and neither are committed nor arrive here
+	// (progress.go).
 	stalled verdict = "stalled"
 	// servingMinority means that the leader serves this node, but no majority.
 	servingMinority verdict = "serving a minority"
@@ -29,7 +31,8 @@ const (
 // lateWindow is how long a delay is remembered, in heartbeat timeouts.
 const lateWindow = 4
 
-// arrivals times messages that should come several times in a heartbeat timeout. Its times are those of [processorWaits.now].
+// arrivals times messages that should come several times in a heartbeat timeout. Its times are
+// those of [processorWaits.now].
 type arrivals struct {
 	last time.Duration
 	// stalled is the value of [processorWaits.stalled] at the last message.
@@ -63,12 +66,14 @@ func (d *failureDetector) countDelays(a *arrivals) (n int) {
 	return n
 }
 
-// isLate reports whether a gap reaches lateAfter, or lasts a timeout (times the patience) even without this node's own stalls.
+// isLate reports whether a gap reaches lateAfter, or lasts a timeout (times the patience) even
+// without this node's own stalls.
 func (d *failureDetector) isLate(g gap) bool {
 	return g.length >= d.lateAfter() || g.length-g.ownStalls >= d.scaleByPatience(d.timeout)
 }
 
-// lateAfter is the time from which a message is late, whoever has caused the delay. It is longer on a node that lacks processor time.
+// lateAfter is the time from which a message is late, whoever has caused the delay. It is longer on
+// a node that lacks processor time.
 func (d *failureDetector) lateAfter() time.Duration {
 	if d.raft.Starved() {
 		return d.silentAfter()
@@ -76,7 +81,8 @@ func (d *failureDetector) lateAfter() time.Duration {
 	return d.silentAfter() / 2
 }
 
-// slowWriteThreshold does not grow with patience, because a signing request can wait for six writes in a row.
+// slowWriteThreshold does not grow with patience, because a signing request can wait for six writes
+// in a row.
 func (d *failureDetector) slowWriteThreshold() time.Duration { return d.timeout / 2 }
 
 func (d *failureDetector) silentAfter() time.Duration {
@@ -131,7 +137,8 @@ func (d *failureDetector) servesMinority() bool {
 	return lasting && d.raft.waits.slowestRecentWrite() < d.fastWriteThreshold()
 }
 
-// fastWriteThreshold is the time that this node's writes must stay below, if it is to hold slowness against the leader.
+// fastWriteThreshold is the time that this node's writes must stay below, if it is to hold slowness
+// against the leader.
 func (d *failureDetector) fastWriteThreshold() time.Duration {
 	return max(d.timeout, d.leader.health.disk.perWrite()) / 2
 }
@@ -152,7 +159,8 @@ func (d *failureDetector) isFitSuccessor(p *probeState) bool {
 	if p == nil || !p.answered || !p.refusedSince.IsZero() {
 		return false
 	}
-	// Any member that answers is better than no leader, but only a prompt one is better than a slow leader.
+	// Any member that answers is better than no leader, but only a prompt one is better than a slow
+	// leader.
 	if d.verdict() == slow && d.countDelays(&p.answers) > 0 {
 		return false
 	}

@@ -13,11 +13,12 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// clusterFile contains the ID of the node's cluster, followed by the word "joining" while the node is joining. The file is
-// written before the node asks to be added.
+// clusterFile contains the ID of the node's cluster, followed by the word "joining" while the node
+// is joining. The file is written before the node asks to be added.
 //
-// The cluster ID is also in the log, but the log's entries may not be applied yet. The word "joining" matters for a node
-// that has a log but is not a member: it shows whether the node has yet to join or was removed.
+// The cluster ID is also in the log, but the log's entries may not be applied yet. The word
+// "joining" matters for a node that has a log but is not a member: it shows whether the node has
+// yet to join or was removed.
 const clusterFile = "cluster"
 
 const joiningMarker = " joining"
@@ -59,7 +60,8 @@ func (f *Folder) RecordJoining(clusterID string) error {
 	return f.writeCluster(clusterID, true)
 }
 
-// RecordCluster stores which cluster the node is a member of. With an empty ID, the node forgets its cluster.
+// RecordCluster stores which cluster the node is a member of. With an empty ID, the node forgets
+// its cluster.
 func (f *Folder) RecordCluster(clusterID string) error { return f.writeCluster(clusterID, false) }
 
 // writeCluster writes the cluster file if its content changes.
@@ -70,8 +72,8 @@ func (f *Folder) writeCluster(cluster string, joining bool) error {
 	if b.cluster == cluster && b.joining == joining {
 		return nil
 	}
-	// Check that the data folder was not replaced since this process opened it. A replacement may belong to a new node, and
-	// must not be written to.
+	// Check that the data folder was not replaced since this process opened it. A replacement may
+	// belong to a new node, and must not be written to.
 	if err := f.held.check(); err != nil {
 		return fmt.Errorf("record the node's cluster: %w", err)
 	}

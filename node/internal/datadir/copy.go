@@ -16,7 +16,8 @@ import (
 	"github.com/keysteward/keysteward/node/stablestore"
 )
 
-// CopyForRecovery copies everything that a recovery changes into a new subfolder, and returns its path.
+// CopyForRecovery copies everything that a recovery changes into a new subfolder, and returns its
+// path.
 func (f *Folder) CopyForRecovery(now time.Time) (string, error) {
 	from := f.path
 	if err := checkSpace(from); err != nil {
@@ -46,8 +47,8 @@ func (f *Folder) CopyForRecovery(now time.Time) (string, error) {
 	return to, errors.Join(atomicfile.SyncFolder(to), atomicfile.SyncFolder(from))
 }
 
-// recoveredParts lists the files and folders that a recovery changes, and the other files that are needed to undo a
-// recovery.
+// recoveredParts lists the files and folders that a recovery changes, and the other files that are
+// needed to undo a recovery.
 var recoveredParts = []string{idFile, clusterFile, restoreFile, formatFile, stablestore.File, raftlog.Folder, snapshotsFolder}
 
 // checkSpace checks that the copy and the new snapshot fit on the disk.

@@ -1,5 +1,6 @@
-// Package datadir keeps the data folder of a member: its identity, its format, its stores and its free space. It verifies all data
-// before any is used, and notices if the folder is replaced. It knows neither the member nor the state machine.
+// Package datadir keeps the data folder of a member: its identity, its format, its stores and its
+// free space. It verifies all data before any is used, and notices if the folder is replaced. It
+// knows neither the member nor the state machine.
 //
 // DESIGN.md in this folder lists the files, and how each kind of damage is found.
 package datadir
@@ -31,15 +32,17 @@ type Folder struct {
 
 	path   string
 	nodeID string
-	// held keeps the folder's permanent files open. One of them is the lock file, so closing them unlocks the folder.
+	// held keeps the folder's permanent files open. One of them is the lock file, so closing them
+	// unlocks the folder.
 	held *heldFiles
 	// cluster records which cluster the node belongs to.
 	cluster clusterRecord
 	restore reportedRestore
 }
 
-// Open locks the data folder, creates it with mode 0700 if necessary, and reads or creates the node's ID. It does not
-// create an ID in a folder that has other content: that content could belong to a node that has lost its ID file.
+// Open locks the data folder, creates it with mode 0700 if necessary, and reads or creates the
+// node's ID. It does not create an ID in a folder that has other content: that content could belong
+// to a node that has lost its ID file.
 func Open(path, name string) (_ *Folder, err error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("data folder: %w", err)
@@ -80,7 +83,8 @@ func Open(path, name string) (_ *Folder, err error) {
 	return f, nil
 }
 
-// OpenExisting locks the data folder of a stopped node, whatever its name. The error wraps [ErrNoData] if no node has used it.
+// OpenExisting locks the data folder of a stopped node, whatever its name. The error wraps
+// [ErrNoData] if no node has used it.
 func OpenExisting(path string) (*Folder, error) {
 	id, err := os.ReadFile(filepath.Join(path, idFile))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -57,8 +57,9 @@ func (f *Folder) format() (int, error) {
 	return format, nil
 }
 
-// verifyStable compares the term and the vote in the stable store with their copies in the log store. Each value is written
-// to the log store first. So the copy can be newer than the value in the stable store, but never older.
+// verifyStable compares the term and the vote in the stable store with their copies in the log
+// store. Each value is written to the log store first. So the copy can be newer than the value in
+// the stable store, but never older.
 func (f *Folder) verifyStable(inLog raftlog.Found) error {
 	format, err := f.format()
 	if err != nil || format < dataFormat {
@@ -87,13 +88,16 @@ func (f *Folder) verifyStable(inLog raftlog.Found) error {
 	return nil
 }
 
-// openStable opens the stable store, which holds the term and the vote. The folder must have been verified.
+// openStable opens the stable store, which holds the term and the vote. The folder must have been
+// verified.
 //
-// The log store has a copy of both values. The stable store is rebuilt from that copy if the two differ. That can happen after
-// version 0.1.0 has run on the folder, or after a crash between the writes to the two stores.
+// The log store has a copy of both values. The stable store is rebuilt from that copy if the two
+// differ. That can happen after version 0.1.0 has run on the folder, or after a crash between the
+// writes to the two stores.
 //
-// A folder of format 1 has no stable store yet, so openStable creates one from the copy. It writes the format file last. After
-// a crash before that step, the next start ignores the new store and creates it again.
+// A folder of format 1 has no stable store yet, so openStable creates one from the copy. It writes
+// the format file last. After a crash before that step, the next start ignores the new store and
+// creates it again.
 func (f *Folder) openStable(inLog *raftlog.Store, log *slog.Logger, fail func(error)) (*stablestore.Store, error) {
 	format, err := f.format()
 	if err != nil {

@@ -14,11 +14,12 @@ import (
 // node was running. Later writes are lost, so the node must stop.
 var ErrFolderLost = errors.New("the data folder was deleted or replaced while the node ran")
 
-// Lost returns an error that wraps [ErrFolderLost] if the folder was deleted or replaced since it was opened.
+// Lost returns an error that wraps [ErrFolderLost] if the folder was deleted or replaced since it
+// was opened.
 func (f *Folder) Lost() error { return f.held.check() }
 
-// Poll is like [Folder.Lost], but returns an error only if the previous poll failed too. A network file system can briefly
-// report files as missing while it switches servers.
+// Poll is like [Folder.Lost], but returns an error only if the previous poll failed too. A network
+// file system can briefly report files as missing while it switches servers.
 func (f *Folder) Poll() error {
 	err := f.Lost()
 	before := f.LastPoll()
@@ -37,8 +38,9 @@ func (f *Folder) LastPoll() error {
 	return nil
 }
 
-// heldFiles detects that a data folder was deleted or replaced. It tracks folders and files that the node never replaces
-// while it runs. It keeps them open, because a file system may reuse the inode number of a closed file.
+// heldFiles detects that a data folder was deleted or replaced. It tracks folders and files that
+// the node never replaces while it runs. It keeps them open, because a file system may reuse the
+// inode number of a closed file.
 type heldFiles struct {
 	// mu guards files. It is held during checks, which wait for the disk.
 	mu    sync.Mutex

@@ -65,7 +65,8 @@ func checkNew(path string) error {
 		switch e.Name() {
 		case "lost+found": // The file system creates this folder.
 		case lockFile, idFile + atomicfile.Suffix: // A failed start leaves these files behind.
-		case idFile: // Another process has just created the ID. The lock decides which process runs.
+		case idFile:
+			// Another process has just created the ID. The lock decides which process runs.
 			return nil
 		default:
 			err := fmt.Errorf("%s contains %q but no %s: %w", path, e.Name(), idFile, ErrForeignFolder)

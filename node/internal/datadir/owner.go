@@ -12,9 +12,9 @@ import (
 // ErrNotOwner says that another user owns the data folder.
 var ErrNotOwner = errors.New("data folder belongs to another user")
 
-// CheckOwner fails unless this process runs as the same user as the node. Otherwise the node could not read the files that
-// this process creates. The node's user is taken from the owner of the ID file, because the folder itself can belong to root
-// if it is a mounted volume.
+// CheckOwner fails unless this process runs as the same user as the node. Otherwise the node could
+// not read the files that this process creates. The node's user is taken from the owner of the ID
+// file, because the folder itself can belong to root if it is a mounted volume.
 func CheckOwner(folder string, euid int) error {
 	owner, err := ownerOf(filepath.Join(folder, idFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -30,8 +30,8 @@ func CheckOwner(folder string, euid int) error {
 	return nil
 }
 
-// withOwner adds the owner of the file to a permission error. If the file is inaccessible, it adds the owner of the nearest
-// accessible parent folder.
+// withOwner adds the owner of the file to a permission error. If the file is inaccessible, it adds
+// the owner of the nearest accessible parent folder.
 func withOwner(err error) error { return withOwnerFor(err, os.Geteuid()) }
 
 func withOwnerFor(err error, euid int) error {

@@ -14,9 +14,10 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// restoreFile is the name of the file that records that this node has missed the restore of a backup. Restores are numbered.
-// When other members report restores that this node has not applied, the highest number is written to this file. It must
-// survive a restart, because the members that reported it may be unreachable by then.
+// restoreFile is the name of the file that records that this node has missed the restore of a
+// backup. Restores are numbered. When other members report restores that this node has not applied,
+// the highest number is written to this file. It must survive a restart, because the members that
+// reported it may be unreachable by then.
 const restoreFile = "reported-restore"
 
 // reportedRestore is the content of the restore file.
@@ -45,8 +46,8 @@ func (f *Folder) readRestore() error {
 	return nil
 }
 
-// ForgetRestore deletes the restore file. Only a recovery may call it, because its operator confirms that
-// all other members are lost.
+// ForgetRestore deletes the restore file. Only a recovery may call it, because its operator
+// confirms that all other members are lost.
 func (f *Folder) ForgetRestore() error {
 	if err := os.Remove(filepath.Join(f.path, restoreFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("delete the number of the last restore: %w", err)
@@ -54,11 +55,13 @@ func (f *Folder) ForgetRestore() error {
 	return atomicfile.SyncFolder(f.path)
 }
 
-// ReportedRestore returns the highest number that was passed to [Folder.RecordRestore]. It never waits for the disk.
+// ReportedRestore returns the highest number that was passed to [Folder.RecordRestore]. It never
+// waits for the disk.
 func (f *Folder) ReportedRestore() uint64 { return f.restore.number.Load() }
 
-// RecordRestore stores the number of a restore, unless a higher one is stored. If the write fails, the number still takes effect
-// in memory, and the next call tries again to store it. It calls raised when the number in memory rises, before the write.
+// RecordRestore stores the number of a restore, unless a higher one is stored. If the write fails,
+// the number still takes effect in memory, and the next call tries again to store it. It calls
+// raised when the number in memory rises, before the write.
 func (f *Folder) RecordRestore(number uint64, raised func()) error {
 	r := &f.restore
 	r.mu.Lock()

@@ -23,8 +23,8 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// These are the names of a snapshot's files. Raft's checksum in meta.json covers only state.bin, so the checksum of
-// meta.json is kept in a file of its own. That file can be missing after a crash.
+// These are the names of a snapshot's files. Raft's checksum in meta.json covers only state.bin, so
+// the checksum of meta.json is kept in a file of its own. That file can be missing after a crash.
 const (
 	snapshotsFolder = "snapshots"
 	metaFile        = "meta.json"
@@ -40,8 +40,8 @@ type snapshotStore struct {
 	held   *heldFiles
 }
 
-// Create implements raft.SnapshotStore. It fails if the data folder was deleted, because the Raft library would otherwise
-// create the folder again.
+// Create implements raft.SnapshotStore. It fails if the data folder was deleted, because the Raft
+// library would otherwise create the folder again.
 func (s snapshotStore) Create(
 	v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport,
 ) (raft.SnapshotSink, error) {
@@ -59,7 +59,8 @@ type checksumSink struct {
 	raft.SnapshotSink
 
 	folder string
-	// ended is true once the sink was closed or canceled. Raft calls Close even after that, and Close must then do nothing.
+	// ended is true once the sink was closed or canceled. Raft calls Close even after that, and
+	// Close must then do nothing.
 	ended bool
 }
 
@@ -100,9 +101,10 @@ type storedMeta struct {
 	CRC []byte
 }
 
-// newestSnapshot checks all snapshots and returns the newest, or the zero value if there is none. It fails if the newest
-// snapshot is damaged. The Raft library would skip that snapshot, but the node may then lack entries that it has
-// acknowledged. A damaged snapshot that is older than an intact one is only logged.
+// newestSnapshot checks all snapshots and returns the newest, or the zero value if there is none.
+// It fails if the newest snapshot is damaged. The Raft library would skip that snapshot, but the
+// node may then lack entries that it has acknowledged. A damaged snapshot that is older than an
+// intact one is only logged.
 func newestSnapshot(folder string, log *slog.Logger) (newest raft.SnapshotMeta, err error) {
 	entries, err := os.ReadDir(folder)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -178,12 +180,13 @@ func newer(a, b raft.SnapshotMeta) bool {
 // removal.
 var errFilesMissing = errors.New("snapshot files are missing")
 
-// readSnapshot checks a snapshot without applying it. If the snapshot is damaged or incomplete, the returned term and index
-// come from the name of its folder. An error that does not wrap ErrDamaged means that a file could not be read.
+// readSnapshot checks a snapshot without applying it. If the snapshot is damaged or incomplete, the
+// returned term and index come from the name of its folder. An error that does not wrap ErrDamaged
+// means that a file could not be read.
 //
-// The Raft library orders snapshots by their meta.json alone, so a corrupted meta.json could make an old snapshot look like
-// the newest. inPlace is true if there is no such risk: meta.json is either intact, or is invalid JSON, which makes the
-// library skip the snapshot.
+// The Raft library orders snapshots by their meta.json alone, so a corrupted meta.json could make
+// an old snapshot look like the newest. inPlace is true if there is no such risk: meta.json is
+// either intact, or is invalid JSON, which makes the library skip the snapshot.
 func readSnapshot(folder string) (found raft.SnapshotMeta, inPlace bool, err error) {
 	name := filepath.Base(folder)
 	found.ID = name
@@ -212,13 +215,15 @@ func readSnapshotMeta(folder string, named raft.SnapshotMeta) (meta storedMeta, 
 		return meta, false, err
 	}
 	if err := json.Unmarshal(text, &meta); err != nil {
-		// Parse the file again as the Raft library does, to learn whether the library would skip this snapshot. Unlike
-		// json.Unmarshal, its decoder ignores data after the JSON value, so it may still accept the file.
+		// Parse the file again as the Raft library does, to learn whether the library would skip
+		// this snapshot. Unlike json.Unmarshal, its decoder ignores data after the JSON value, so
+		// it may still accept the file.
 		inPlace := json.NewDecoder(bytes.NewReader(text)).Decode(new(storedMeta)) != nil
 		return meta, inPlace, fmt.Errorf("%w: invalid %s: %w", ErrDamaged, metaFile, err)
 	}
 	switch sum, err := os.ReadFile(filepath.Join(folder, metaSumFile)); {
-	case errors.Is(err, fs.ErrNotExist): // Older versions wrote no checksum, and a crash can lose it.
+	case errors.Is(err, fs.ErrNotExist):
+		// Older versions wrote no checksum, and a crash can lose it.
 	case err != nil:
 		return meta, false, err
 	case strings.TrimSpace(string(sum)) != sumText(text):
@@ -251,12 +256,13 @@ func checkState(path string, meta storedMeta) error {
 	return nil
 }
 
-// damagedPrefix is the prefix in the name of a damaged snapshot that was moved out of the snapshot folder.
+// damagedPrefix is the prefix in the name of a damaged snapshot that was moved out of the snapshot
+// folder.
 const damagedPrefix = "damaged-snapshot-"
 
-// moveDamagedSnapshots moves old snapshots with an invalid meta.json out of the snapshot folder. The Raft library ignores
-// such snapshots and never deletes them, so the node would warn about them at every start. Call it after newestSnapshot,
-// which ensures that a newer snapshot is intact.
+// moveDamagedSnapshots moves old snapshots with an invalid meta.json out of the snapshot folder.
+// The Raft library ignores such snapshots and never deletes them, so the node would warn about them
+// at every start. Call it after newestSnapshot, which ensures that a newer snapshot is intact.
 func moveDamagedSnapshots(data string, log *slog.Logger) {
 	folder := filepath.Join(data, snapshotsFolder)
 	list, err := os.ReadDir(folder)
@@ -281,8 +287,8 @@ func moveDamagedSnapshots(data string, log *slog.Logger) {
 	}
 }
 
-// removeIncomplete removes snapshots that a crash interrupted, because the Raft library leaves them behind. Failures are
-// only logged.
+// removeIncomplete removes snapshots that a crash interrupted, because the Raft library leaves them
+// behind. Failures are only logged.
 func removeIncomplete(folder string, log *slog.Logger) {
 	list, err := os.ReadDir(folder)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

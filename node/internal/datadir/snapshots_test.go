@@ -89,7 +89,8 @@ func TestIncompleteSnapshotsAreRemoved(t *testing.T) {
 	require.True(t, journal.Has(left))
 }
 
-// The library never removes a snapshot with an unreadable meta.json. A start logs it once, and moves it away.
+// The library never removes a snapshot with an unreadable meta.json. A start logs it once, and
+// moves it away.
 func TestUnreadableOlderSnapshotIsSetAside(t *testing.T) {
 	t.Parallel()
 	path, newest, older := withSnapshots(t)

@@ -19,7 +19,8 @@ import (
 const (
 	// DefaultMinFreeDisk is the free space required on large disks, in bytes.
 	DefaultMinFreeDisk = 256 << 20
-	// minFreePart lowers the default for small disks: at most 1/minFreePart of a disk has to be free.
+	// minFreePart lowers the default for small disks: at most 1/minFreePart of a disk has to be
+	// free.
 	minFreePart = 20
 )
 
@@ -55,8 +56,8 @@ var (
 	diskLow  = gauge.Desc("disk_low", "1 while less than --min-free-disk is free.")
 )
 
-// NewDisk measures the free space of a folder with the given function. minFree is the number of bytes that must be free: 0 is the
-// default, and a negative number requires nothing.
+// NewDisk measures the free space of a folder with the given function. minFree is the number of
+// bytes that must be free: 0 is the default, and a negative number requires nothing.
 func NewDisk(folder string, minFree int64, measure func(folder string) (Space, error)) *Disk {
 	d := &Disk{folder: folder, min: minFree, measure: measure}
 	d.Refresh()
@@ -74,8 +75,9 @@ func (d *Disk) required(all uint64) uint64 {
 	return uint64(d.min)
 }
 
-// Refresh measures the free space. Once the disk is low on space, it counts as healthy again only when the free space
-// exceeds the minimum by an eighth. This keeps small writes from toggling the state.
+// Refresh measures the free space. Once the disk is low on space, it counts as healthy again only
+// when the free space exceeds the minimum by an eighth. This keeps small writes from toggling the
+// state.
 func (d *Disk) Refresh() {
 	s, err := d.measure(d.folder)
 	d.mu.Lock()
@@ -139,8 +141,8 @@ func (d *Disk) Collect(ch chan<- prometheus.Metric) {
 	emit(diskLow, gauge.OneIf(d.low))
 }
 
-// Sizes returns the size of the data folder in bytes, by kind of content. Files that disappear during the scan are
-// skipped.
+// Sizes returns the size of the data folder in bytes, by kind of content. Files that disappear
+// during the scan are skipped.
 func Sizes(folder string) map[string]int64 {
 	sizes := map[string]int64{"log": 0, "snapshots": 0, "deposit-events": 0, "other": 0}
 	entries, err := os.ReadDir(folder)

@@ -19,12 +19,13 @@ type StoreConfig struct {
 	Logger        *slog.Logger
 	RaftLogger    hclog.Logger
 	SnapshotsKept int
-	// Failed is called when the log, the term or the vote cannot be written, or turns out to be damaged.
+	// Failed is called when the log, the term or the vote cannot be written, or turns out to be
+	// damaged.
 	Failed func(error)
 }
 
-// OpenStores verifies all data, removes what a crash has left behind, upgrades the format, and opens the stores for a node that
-// starts. The folder must be closed even after an error.
+// OpenStores verifies all data, removes what a crash has left behind, upgrades the format, and
+// opens the stores for a node that starts. The folder must be closed even after an error.
 func (f *Folder) OpenStores(cfg StoreConfig) (err error) {
 	if err := f.Verify(cfg.Logger); err != nil {
 		return err
@@ -70,7 +71,8 @@ func (f *Folder) OpenStoresReadOnly(cfg StoreConfig) (err error) {
 	return f.openSnapshots(cfg)
 }
 
-// MakeWritable follows [Folder.OpenStoresReadOnly], and opens the log and the stable store for a recovery.
+// MakeWritable follows [Folder.OpenStoresReadOnly], and opens the log and the stable store for a
+// recovery.
 func (f *Folder) MakeWritable(cfg StoreConfig) error {
 	err := f.Log.Close()
 	f.Log = nil

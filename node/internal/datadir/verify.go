@@ -12,24 +12,27 @@ import (
 	"github.com/keysteward/keysteward/node/raftlog"
 )
 
-// ErrDamaged says that the data on disk differs from what the node wrote. The node must not start, because it could vote and
-// lead while lacking entries or votes that it has acknowledged.
+// ErrDamaged says that the data on disk differs from what the node wrote. The node must not start,
+// because it could vote and lead while lacking entries or votes that it has acknowledged.
 var ErrDamaged = raftlog.ErrDamaged
 
-// Verify checks all data in the folder before any of it is used, and changes nothing. A new folder is valid.
+// Verify checks all data in the folder before any of it is used, and changes nothing. A new folder
+// is valid.
 func (f *Folder) Verify(log *slog.Logger) error { return f.verifyWith(log, nil) }
 
-// verifyStopped checks all data in a stopped node's folder before an inspection or a recovery. Unlike Verify, it accepts a
-// damaged log entry with a warning if the newest snapshot already includes that entry. A running node must be stricter,
-// because it may have to send the entry to a member that lags behind.
+// verifyStopped checks all data in a stopped node's folder before an inspection or a recovery.
+// Unlike Verify, it accepts a damaged log entry with a warning if the newest snapshot already
+// includes that entry. A running node must be stricter, because it may have to send the entry to a
+// member that lags behind.
 func (f *Folder) verifyStopped(log *slog.Logger) error {
 	return f.verifyWith(log, func(index uint64, err error) {
 		log.Warn("damaged log entry covered by snapshot", "index", index, "error", err)
 	})
 }
 
-// verifyWith checks all data in the folder. The optional callback "covered" relaxes the check: damaged log entries that the
-// newest snapshot already includes are passed to the callback instead of causing an error.
+// verifyWith checks all data in the folder. The optional callback "covered" relaxes the check:
+// damaged log entries that the newest snapshot already includes are passed to the callback instead
+// of causing an error.
 func (f *Folder) verifyWith(log *slog.Logger, covered func(index uint64, err error)) error {
 	began := time.Now()
 	// The format is checked first, because the files of a newer format would look damaged.
@@ -60,12 +63,14 @@ func (f *Folder) verifyWith(log *slog.Logger, covered func(index uint64, err err
 	return nil
 }
 
-// missingLog is called for a folder that has no log. It returns an error if the folder shows that a log once existed.
+// missingLog is called for a folder that has no log. It returns an error if the folder shows that a
+// log once existed.
 func (f *Folder) missingLog() error {
 	if cluster, joining := f.Cluster(); cluster != "" && !joining {
 		return fmt.Errorf("%w: the node was a cluster member, but its log %s is missing", ErrDamaged, raftlog.Folder)
 	}
-	// The snapshot folder and the format file are created after the log, so they cannot exist without it.
+	// The snapshot folder and the format file are created after the log, so they cannot exist
+	// without it.
 	for _, later := range []string{snapshotsFolder, formatFile} {
 		if _, err := os.Lstat(filepath.Join(f.path, later)); err == nil {
 			return fmt.Errorf("%w: %s exists, but the log %s is missing", ErrDamaged, later, raftlog.Folder)

@@ -13,57 +13,65 @@ import (
 )
 
 const (
-	// Tolerance is how far two clocks may differ and still agree. Readings are only exact to a second.
+	// Tolerance is how far two clocks may differ and still agree. Readings are only exact to a
+	// second.
 	Tolerance = 3 * time.Second
-	// acceptJumpAfter is how long a node ignores a sudden jump of its own wall clock. If the majority's clocks confirm the new
-	// time, the node accepts it at once.
+	// acceptJumpAfter is how long a node ignores a sudden jump of its own wall clock. If the
+	// majority's clocks confirm the new time, the node accepts it at once.
 	acceptJumpAfter = 5 * time.Minute
-	// readClocksEvery is the normal interval for polling the other voters' clocks. The shorter readClocksAtStart applies after
-	// startup, until a majority has answered.
+	// readClocksEvery is the normal interval for polling the other voters' clocks. The shorter
+	// readClocksAtStart applies after startup, until a majority has answered.
 	readClocksEvery   = time.Second
 	readClocksAtStart = 50 * time.Millisecond
 )
 
 var errNotCompared = errors.New("this node has not yet compared its clock with a majority of the voters")
 
-// Clock gives the time on which the voters agree, and tolerates one wrong wall clock in the cluster. A wrong clock must not stop
-// the signing. Nor may it date a signature or a proof of termination in the far future, because slashing protection would then
-// block the key until that time.
+// Clock gives the time on which the voters agree, and tolerates one wrong wall clock in the
+// cluster. A wrong clock must not stop the signing. Nor may it date a signature or a proof of
+// termination in the far future, because slashing protection would then block the key until that
+// time.
 //
-// The time is the median of the voters' wall clocks, and advances with this node's monotonic clock. These rules apply:
+// The time is the median of the voters' wall clocks, and advances with this node's monotonic clock.
+// These rules apply:
 //
-//  1. With an even number of clocks, the median is the earlier of the middle two, because an early time only delays duties.
-//  2. A voter that stops answering keeps its last reading, so a jump while another node is down is still outvoted.
-//  3. This node's own vote ignores a jump for acceptJumpAfter. That protects a cluster with a single node.
+//  1. With an even number of clocks, the median is the earlier of the middle two, because an early
+//     time only delays duties.
+//  2. A voter that stops answering keeps its last reading, so a jump while another node is down is
+//     still outvoted.
+//  3. This node's own vote ignores a jump for acceptJumpAfter. That protects a cluster with a
+//     single node.
 //
-// [Clock.Outvoted] needs more evidence than the median, or leadership would pass from a right clock to one that is behind. A
-// majority must agree. Failing that, a confirmed clock decides: one with which a majority agreed earlier, and which has not jumped.
+// [Clock.Outvoted] needs more evidence than the median, or leadership would pass from a right clock
+// to one that is behind. A majority must agree. Failing that, a confirmed clock decides: one with
+// which a majority agreed earlier, and which has not jumped.
 //
 // A clock is stored as its origin: the time that it would have shown when this process started.
 type Clock struct {
-	// wall reads this node's wall clock. The function read fetches the wall clocks of the other voters.
+	// wall reads this node's wall clock. The function read fetches the wall clocks of the other
+	// voters.
 	wall    func() time.Time
 	read    func(context.Context) []reading
 	log     *slog.Logger
 	started time.Time
-	// origin is the start time of this process according to the median of the voters' clocks, in Unix nanoseconds. The current
-	// time is origin plus the monotonic time since then.
+	// origin is the start time of this process according to the median of the voters' clocks, in
+	// Unix nanoseconds. The current time is origin plus the monotonic time since then.
 	origin atomic.Int64
 	// known is closed once the clocks of a majority of the voters have been read.
 	known   chan struct{}
 	verdict atomic.Pointer[verdict]
 	running atomic.Bool
 
-	// steady is this node's own input to the median: its wall clock, with recent jumps ignored. Like origin, it is expressed
-	// as the start time of this process. steadyAt is when the wall clock last agreed with steady. Only the method Run uses
-	// these and the following fields.
+	// steady is this node's own input to the median: its wall clock, with recent jumps ignored.
+	// Like origin, it is expressed as the start time of this process. steadyAt is when the wall
+	// clock last agreed with steady. Only the method Run uses these and the following fields.
 	steady, steadyAt time.Time
 	others           map[string]vote
 	wrong            bool
 }
 
-// reading is one sample of a voter's wall clock: showed is the voter's time, and at is this node's monotonic time at that
-// moment. Both are zero if the voter did not answer.
+// reading is one sample of a voter's wall clock: showed is the voter's time, and at is this node's
+// monotonic time at that moment. Both are zero if the voter did not answer.
 type reading struct {
 	voter         string
 	voterTime, at time.Time
@@ -79,8 +87,9 @@ func newClock(wall func() time.Time, read func(context.Context) []reading, log *
 	return c
 }
 
-// originOf converts a clock reading to the time that the same clock would have shown when this process started. It strips Go's
-// monotonic reading, which would hide a jump of the wall clock from comparisons.
+// originOf converts a clock reading to the time that the same clock would have shown when this
+// process started. It strips Go's monotonic reading, which would hide a jump of the wall clock from
+// comparisons.
 func (c *Clock) originOf(showed, at time.Time) time.Time {
 	return showed.Round(0).Add(-at.Sub(c.started))
 }
@@ -91,8 +100,8 @@ func (c *Clock) Now() time.Time { return time.Unix(0, c.origin.Load()).Add(time.
 // Offset returns how far this node's wall clock is ahead of [Clock.Now].
 func (c *Clock) Offset() time.Duration { return c.offsetFrom(time.Unix(0, c.origin.Load())) }
 
-// offsetFrom reads the other clock both before and after the wall clock. Otherwise a pause of the process between two readings
-// would look like an offset.
+// offsetFrom reads the other clock both before and after the wall clock. Otherwise a pause of the
+// process between two readings would look like an offset.
 func (c *Clock) offsetFrom(origin time.Time) time.Duration {
 	before := origin.Add(time.Since(c.started))
 	wall := c.wall()
@@ -100,8 +109,8 @@ func (c *Clock) offsetFrom(origin time.Time) time.Duration {
 	return max(wall.Sub(after), min(0, wall.Sub(before)))
 }
 
-// Await blocks until the clocks of a majority have been read. [Clock.Now] cannot be trusted earlier, because a node can start with
-// a wrong clock.
+// Await blocks until the clocks of a majority have been read. [Clock.Now] cannot be trusted
+// earlier, because a node can start with a wrong clock.
 func (c *Clock) Await(ctx context.Context) error {
 	if c.isKnown() {
 		return nil
@@ -123,7 +132,8 @@ func (c *Clock) isKnown() bool {
 	}
 }
 
-// Run compares the clocks until the context ends. It returns at once if another call already does that.
+// Run compares the clocks until the context ends. It returns at once if another call already does
+// that.
 func (c *Clock) Run(ctx context.Context) {
 	if !c.running.CompareAndSwap(false, true) {
 		return
@@ -153,10 +163,12 @@ func checkOffset(offset time.Duration) error {
 	return nil
 }
 
-// Decided reports whether the voters' clocks show which time is right. That is never so for a single node.
+// Decided reports whether the voters' clocks show which time is right. That is never so for a
+// single node.
 func (c *Clock) Decided() bool { return c.verdict.Load().decided }
 
-// Outvoted is like [Clock.Check], but returns nil while the comparison is undecided, because this node's clock may be the right one.
+// Outvoted is like [Clock.Check], but returns nil while the comparison is undecided, because this
+// node's clock may be the right one.
 func (c *Clock) Outvoted() error {
 	v := c.verdict.Load()
 	if !v.decided {
@@ -165,7 +177,8 @@ func (c *Clock) Outvoted() error {
 	return checkOffset(c.offsetFrom(v.origin))
 }
 
-// Timestamp returns the time of this node's wall clock, or the agreed time if that clock is outvoted.
+// Timestamp returns the time of this node's wall clock, or the agreed time if that clock is
+// outvoted.
 func (c *Clock) Timestamp() time.Time {
 	if v := c.verdict.Load(); v.decided && c.offsetFrom(v.origin).Abs() > Tolerance {
 		return v.origin.Add(time.Since(c.started))
@@ -173,8 +186,8 @@ func (c *Clock) Timestamp() time.Time {
 	return c.wall()
 }
 
-// Suspects returns the other voters whose clocks may be wrong, by ID, and how far each is ahead of this node's clock. The map must
-// not be modified.
+// Suspects returns the other voters whose clocks may be wrong, by ID, and how far each is ahead of
+// this node's clock. The map must not be modified.
 func (c *Clock) Suspects() map[string]time.Duration { return c.verdict.Load().suspects }
 
 func (c *Clock) logChange() {

@@ -19,7 +19,8 @@ import (
 // down is the offset of a voter that does not answer.
 const down = time.Duration(-1)
 
-// wallClocks has the offsets of all voters' wall clocks from the true time. The first one is this node's.
+// wallClocks has the offsets of all voters' wall clocks from the true time. The first one is this
+// node's.
 type wallClocks struct {
 	mu      sync.Mutex
 	offsets []time.Duration

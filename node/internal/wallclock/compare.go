@@ -12,7 +12,8 @@ type vote struct {
 	confirmed bool
 }
 
-// verdict is the result of a comparison. If it is decided, origin is the right clock. confirmed is about this node's clock.
+// verdict is the result of a comparison. If it is decided, origin is the right clock. confirmed is
+// about this node's clock.
 type verdict struct {
 	origin             time.Time
 	decided, confirmed bool
@@ -54,7 +55,8 @@ func (b ballot) decide(median time.Time) (origin time.Time, decided bool) {
 	return median, false
 }
 
-// compare sets this clock by the wall clocks of all voters. readings has one element for each of the other voters.
+// compare sets this clock by the wall clocks of all voters. readings has one element for each of
+// the other voters.
 func (c *Clock) compare(readings []reading) {
 	wall := c.wall()
 	now := time.Now()
@@ -68,8 +70,8 @@ func (c *Clock) compare(readings []reading) {
 	wasConfirmed := c.verdict.Load().confirmed && !jumped
 	b := ballot{votes: slices.AppendSeq([]vote{{own, wasConfirmed}}, maps.Values(c.others)), voters: len(readings) + 1}
 	median := c.median()
-	// Prefer this node's clock if it agrees, because it is more exact than a remote reading. This also accepts a jump at once if
-	// the majority confirms it.
+	// Prefer this node's clock if it agrees, because it is more exact than a remote reading. This
+	// also accepts a jump at once if the majority confirms it.
 	if clocksAgree(own, median) || b.supports(own) {
 		median = own
 		c.steady = own

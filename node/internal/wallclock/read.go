@@ -13,15 +13,16 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// Path is the HTTP path at which members read each other's wall clocks. The time is in the response's Date header. Members that
-// run an older version can answer with 404, but that response has a Date header too.
+// Path is the HTTP path at which members read each other's wall clocks. The time is in the
+// response's Date header. Members that run an older version can answer with 404, but that response
+// has a Date header too.
 const Path = "/peer/v1/clock"
 
 // confirmedHeader is present if the clock is confirmed. See [Clock].
 const confirmedHeader = "X-Keysteward-Clock-Confirmed"
 
-// New returns a clock that sends no requests before [Clock.Run]. The function voters returns the addresses of the other voters by
-// their IDs, or nil if this node is not in a cluster yet.
+// New returns a clock that sends no requests before [Clock.Run]. The function voters returns the
+// addresses of the other voters by their IDs, or nil if this node is not in a cluster yet.
 func New(client *http.Client, voters func() map[string]string, log *slog.Logger) *Clock {
 	return newClock(failpoint.Now, func(ctx context.Context) []reading { return readClocks(ctx, client, voters()) }, log)
 }
@@ -51,8 +52,8 @@ func readClocks(ctx context.Context, client *http.Client, voters map[string]stri
 	return readings
 }
 
-// readClock returns a member's wall clock time, and the local time of that reading. It returns zero times if the request fails
-// or takes more than a second, which would make the reading too inexact.
+// readClock returns a member's wall clock time, and the local time of that reading. It returns zero
+// times if the request fails or takes more than a second, which would make the reading too inexact.
 func readClock(ctx context.Context, client *http.Client, address string) reading {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -67,7 +68,8 @@ func readClock(ctx context.Context, client *http.Client, address string) reading
 	}
 	took := time.Since(began)
 	defer response.Body.Close()
-	_, _ = io.Copy(io.Discard, response.Body) // The connection is reused only after its body has been read.
+	// The connection is reused only after its body has been read.
+	_, _ = io.Copy(io.Discard, response.Body)
 	showed, err := http.ParseTime(response.Header.Get("Date"))
 	if err != nil || took > time.Second {
 		return reading{}

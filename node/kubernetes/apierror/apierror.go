@@ -20,16 +20,16 @@ import (
 
 // Reason explains why there was no usable response.
 type Reason struct {
-	// Untrusted means that the server did not prove that it is the expected API server. If it is false, the server or the
-	// network is unreachable.
+	// Untrusted means that the server did not prove that it is the expected API server. If it is
+	// false, the server or the network is unreachable.
 	Untrusted bool
-	// Detail describes the problem. The same failure always yields the same text, so that callers can avoid logging it
-	// repeatedly.
+	// Detail describes the problem. The same failure always yields the same text, so that callers
+	// can avoid logging it repeatedly.
 	Detail string
 }
 
-// Explain classifies the error of a request that got no response. The detail omits local addresses and ports, because they
-// differ on every attempt.
+// Explain classifies the error of a request that got no response. The detail omits local addresses
+// and ports, because they differ on every attempt.
 func Explain(err error) Reason {
 	var (
 		unknown  x509.UnknownAuthorityError
@@ -68,9 +68,10 @@ func Explain(err error) Reason {
 	return Reason{false, "connection lost"}
 }
 
-// NoStreamingList reports whether an API server rejected a watch that asked for the initial list to be sent as events.
-// Servers without the WatchList feature reject such watches. Callers should not report this as a failure: client-go falls
-// back to a normal list request, which reveals any real problem.
+// NoStreamingList reports whether an API server rejected a watch that asked for the initial list to
+// be sent as events. Servers without the WatchList feature reject such watches. Callers should not
+// report this as a failure: client-go falls back to a normal list request, which reveals any real
+// problem.
 func NoStreamingList(o metav1.ListOptions, err error) bool {
 	return o.SendInitialEvents != nil && *o.SendInitialEvents &&
 		(apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsInternalError(err))

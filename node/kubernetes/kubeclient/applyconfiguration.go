@@ -8,17 +8,21 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// ApplyConfiguration holds the fields to send in a server-side apply. Unlike the types of k8s.io/api, it leaves empty fields
-// out of the request. That matters because a field manager owns every field that it sends. The API server removes an owned
-// field once the manager omits it, but keeps the fields that the manager never sent.
+// ApplyConfiguration holds the fields to send in a server-side apply. Unlike the types of
+// k8s.io/api, it leaves empty fields out of the request. That matters because a field manager owns
+// every field that it sends. The API server removes an owned field once the manager omits it, but
+// keeps the fields that the manager never sent.
 type ApplyConfiguration struct {
 	metav1.TypeMeta `json:",inline"`
 
-	Metadata ApplyMeta         `json:"metadata"`
-	Spec     *ApplyLimits      `json:"spec,omitempty"`     // Spec is for a ResourceQuota or LimitRange.
-	Rules    []rbac.PolicyRule `json:"rules,omitempty"`    // Rules is for a Role or ClusterRole.
-	Subjects []rbac.Subject    `json:"subjects,omitempty"` // Subjects is for a RoleBinding or ClusterRoleBinding.
-	RoleRef  *rbac.RoleRef     `json:"roleRef,omitempty"`  // RoleRef is for a RoleBinding or ClusterRoleBinding.
+	Metadata ApplyMeta `json:"metadata"`
+	// Spec is for a ResourceQuota or LimitRange.
+	Spec  *ApplyLimits      `json:"spec,omitempty"`
+	Rules []rbac.PolicyRule `json:"rules,omitempty"` // Rules is for a Role or ClusterRole.
+	// Subjects is for a RoleBinding or ClusterRoleBinding.
+	Subjects []rbac.Subject `json:"subjects,omitempty"`
+	// RoleRef is for a RoleBinding or ClusterRoleBinding.
+	RoleRef *rbac.RoleRef `json:"roleRef,omitempty"`
 }
 
 // ApplyMeta is the metadata of [ApplyConfiguration].

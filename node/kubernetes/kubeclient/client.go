@@ -1,6 +1,6 @@
-// Package kubeclient provides typed clients for the Kubernetes resources that Keysteward uses, on top of client-go's REST
-// client. The typed clients of client-go are avoided, because they register the types of every API group, which takes a
-// fifth of the time to compile Keysteward.
+// Package kubeclient provides typed clients for the Kubernetes resources that Keysteward uses, on
+// top of client-go's REST client. The typed clients of client-go are avoided, because they register
+// the types of every API group, which takes a fifth of the time to compile Keysteward.
 package kubeclient
 
 import (
@@ -28,7 +28,8 @@ var (
 
 func newScheme() *runtime.Scheme {
 	scheme := runtime.NewScheme()
-	metav1.AddToGroupVersion(scheme, schema.GroupVersion{Version: "v1"}) // The API server's error objects have this version.
+	// The API server's error objects have this version.
+	metav1.AddToGroupVersion(scheme, schema.GroupVersion{Version: "v1"})
 	for _, add := range []func(*runtime.Scheme) error{
 		apps.AddToScheme, authentication.AddToScheme, authorization.AddToScheme, certificates.AddToScheme, core.AddToScheme, rbac.AddToScheme,
 	} {

@@ -89,7 +89,8 @@ func (g *Core) ServiceAccounts(namespace string) *ServiceAccounts {
 	return newResource[core.ServiceAccount, core.ServiceAccountList](g.client, "serviceaccounts", namespace)
 }
 
-// Read returns a document that is not a resource, such as /version. accept is the Accept header of the request.
+// Read returns a document that is not a resource, such as /version. accept is the Accept header of
+// the request.
 func (g *Core) Read(ctx context.Context, path, accept string) ([]byte, error) {
 	return g.client.Get().AbsPath(path).SetHeader("Accept", accept).DoRaw(ctx)
 }

@@ -35,7 +35,8 @@ func (r *SigningRequests) UpdateApproval(
 	return r.send(ctx, r.forResource(r.client.Put()).Name(name).SubResource("approval").VersionedParams(&options, parameters).Body(request))
 }
 
-// Reviews asks the API server to identify the user behind a token or behind this client (authentication.k8s.io/v1).
+// Reviews asks the API server to identify the user behind a token or behind this client
+// (authentication.k8s.io/v1).
 type Reviews struct{ client rest.Interface }
 
 // NewReviews creates a client without connecting.
@@ -54,7 +55,8 @@ func (r *Reviews) Token(ctx context.Context, spec authentication.TokenReviewSpec
 	return response.Status, err
 }
 
-// PublicKeys returns the keys with which the API server signs the tokens of service accounts, as a JWK Set.
+// PublicKeys returns the keys with which the API server signs the tokens of service accounts, as a
+// JWK Set.
 func (r *Reviews) PublicKeys(ctx context.Context) ([]byte, error) {
 	return r.client.Get().AbsPath("/openid/v1/jwks").SetHeader("Accept", "application/jwk-set+json").DoRaw(ctx)
 }

@@ -17,9 +17,9 @@ type object interface {
 	metav1.Object
 }
 
-// Resource reads and writes the objects of one resource. T is a pointer to the object type, and L is a pointer to its list
-// type. Each method sends one request, like the method of that name in client-go's typed clients, and returns client-go's
-// errors (k8s.io/apimachinery/pkg/api/errors).
+// Resource reads and writes the objects of one resource. T is a pointer to the object type, and L
+// is a pointer to its list type. Each method sends one request, like the method of that name in
+// client-go's typed clients, and returns client-go's errors (k8s.io/apimachinery/pkg/api/errors).
 type Resource[T object, L runtime.Object] struct {
 	client    rest.Interface
 	name      string

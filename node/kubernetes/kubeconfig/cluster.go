@@ -23,8 +23,8 @@ type Public struct {
 	Server string
 	// TLSServerName is the name in the server's certificate, if it is not the host of Server.
 	TLSServerName string
-	// CA holds the PEM certificates of the CAs that may sign the server's certificate. It is empty if the server uses a
-	// public CA.
+	// CA holds the PEM certificates of the CAs that may sign the server's certificate. It is empty
+	// if the server uses a public CA.
 	CA []byte
 }
 
@@ -32,7 +32,8 @@ type Public struct {
 // marshals.
 type Cluster struct {
 	Public
-	// secret is a pointer to a pointer, so that fmt prints an address and not the credential: fmt follows only one pointer.
+	// secret is a pointer to a pointer, so that fmt prints an address and not the credential: fmt
+	// follows only one pointer.
 	secret **credential
 }
 
@@ -44,9 +45,10 @@ type credential struct {
 	canonical        []byte
 }
 
-// Canonical returns a minimal, self-contained kubeconfig for the cluster, which is meant to be stored encrypted. Passing it
-// to [Parse] yields the same Cluster. The result is a copy that contains secrets, and the caller must clear it. It is nil
-// for a Cluster that was not created by Parse.
+// Canonical returns a minimal, self-contained kubeconfig for the cluster, which is meant to be
+// stored encrypted. Passing it to [Parse] yields the same Cluster. The result is a copy that
+// contains secrets, and the caller must clear it. It is nil for a Cluster that was not created by
+// Parse.
 func (c Cluster) Canonical() []byte {
 	if c.secret == nil {
 		return nil
@@ -69,12 +71,12 @@ func (c Cluster) NotAfter() time.Time {
 	return certificate
 }
 
-// Config returns the configuration for client-go. The result depends only on the kubeconfig, and not on files or on the
-// environment (such as proxy settings). The caller sets rate limits, timeouts and the user agent. The only error is
-// [ErrEmpty].
+// Config returns the configuration for client-go. The result depends only on the kubeconfig, and
+// not on files or on the environment (such as proxy settings). The caller sets rate limits,
+// timeouts and the user agent. The only error is [ErrEmpty].
 //
-// The configuration has a proxy function, which stops client-go from sharing connections between clients. So keep one client
-// per cluster.
+// The configuration has a proxy function, which stops client-go from sharing connections between
+// clients. So keep one client per cluster.
 func (c Cluster) Config() (*rest.Config, error) {
 	if c.secret == nil {
 		return nil, ErrEmpty

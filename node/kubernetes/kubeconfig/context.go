@@ -10,9 +10,9 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// Current returns the cluster and the user of the kubeconfig's current context. If no context is selected and there is
-// exactly one, Current selects it. The error is a [*Refused]. howToSelect is included in the error to tell the user how to
-// select a context.
+// Current returns the cluster and the user of the kubeconfig's current context. If no context is
+// selected and there is exactly one, Current selects it. The error is a [*Refused]. howToSelect is
+// included in the error to tell the user how to select a context.
 func Current(config *clientcmdapi.Config, howToSelect string) (*clientcmdapi.Cluster, *clientcmdapi.AuthInfo, error) {
 	names := slices.Sorted(maps.Keys(config.Contexts))
 	if config.CurrentContext == "" && len(names) == 1 {

@@ -12,11 +12,12 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// MaxSize is the maximum size of a kubeconfig in bytes, not counting any base64 encoding of the whole file.
+// MaxSize is the maximum size of a kubeconfig in bytes, not counting any base64 encoding of the
+// whole file.
 const MaxSize = 256 << 10
 
-// Decode returns the text of a kubeconfig in UTF-8, from any format that [Unwrap] accepts. It rejects a kubeconfig that is
-// larger than [MaxSize].
+// Decode returns the text of a kubeconfig in UTF-8, from any format that [Unwrap] accepts. It
+// rejects a kubeconfig that is larger than [MaxSize].
 func Decode(data []byte) ([]byte, error) {
 	const widest = 4 // A character has this many bytes in UTF-32.
 	if len(data) > widest*MaxSize*3/2 {
@@ -30,8 +31,9 @@ func Decode(data []byte) ([]byte, error) {
 	return text, err
 }
 
-// Unwrap returns the text of a kubeconfig in UTF-8. The input may be plain text, the manifest of a Secret that contains the
-// kubeconfig, or base64 (RFC 4648, either alphabet, with or without padding and line breaks). The error is a [*Refused].
+// Unwrap returns the text of a kubeconfig in UTF-8. The input may be plain text, the manifest of a
+// Secret that contains the kubeconfig, or base64 (RFC 4648, either alphabet, with or without
+// padding and line breaks). The error is a [*Refused].
 func Unwrap(data []byte) ([]byte, error) {
 	text, err := decodeText(data)
 	if err != nil {
@@ -50,7 +52,8 @@ func decodeText(data []byte) ([]byte, error) {
 		return nil, refuse("", "empty: provide the file that kubectl uses for the cluster")
 	case bytes.HasPrefix(content, []byte("-----BEGIN ")):
 		return nil, refuse("", "a certificate or key in PEM: provide the file that kubectl uses for the cluster")
-	case bytes.ContainsRune(content, ':'): // Every kubeconfig contains a colon, and base64 never does.
+	case bytes.ContainsRune(content, ':'):
+		// Every kubeconfig contains a colon, and base64 never does.
 		return bytes.TrimRight(text, " \t\n"), nil
 	}
 	defer clear(text)
@@ -91,8 +94,9 @@ func fromBase64(text []byte) ([]byte, error) {
 	return decoded[:n], err
 }
 
-// fromSecret extracts the kubeconfig from the manifest of a Secret. It searches all keys of the Secret, because Cluster API,
-// vcluster and other tools each use a different key. If text is not a Secret, it is returned unchanged.
+// fromSecret extracts the kubeconfig from the manifest of a Secret. It searches all keys of the
+// Secret, because Cluster API, vcluster and other tools each use a different key. If text is not a
+// Secret, it is returned unchanged.
 func fromSecret(text []byte) ([]byte, error) {
 	var secret struct {
 		Kind       string            `json:"kind"`

@@ -16,16 +16,17 @@ import (
 // it contains the input.
 var lineNumber = regexp.MustCompile(`line \d{1,7}`)
 
-// wrongType extracts the field name from client-go's error about a value of the wrong type. wrongKind extracts the kind from
-// client-go's error about a manifest that is not a kubeconfig.
+// wrongType extracts the field name from client-go's error about a value of the wrong type.
+// wrongKind extracts the kind from client-go's error about a manifest that is not a kubeconfig.
 var (
 	wrongType = regexp.MustCompile(`cannot unmarshal (array|bool|number|object|string) into Go struct field \w*\.([-.\w]{1,80}) of type`)
 	wrongKind = regexp.MustCompile(`^no kind "([A-Z][A-Za-z]{1,24})" is registered`)
 )
 
-// Load parses a kubeconfig in the same way as kubectl. Its errors are of type [*Refused], and point to a field, an entry or
-// a line without quoting secrets. client-go's own errors quote whole entries, including private keys. So never use
-// clientcmd.Load or clientcmd.LoadFromFile where errors are shown.
+// Load parses a kubeconfig in the same way as kubectl. Its errors are of type [*Refused], and point
+// to a field, an entry or a line without quoting secrets. client-go's own errors quote whole
+// entries, including private keys. So never use clientcmd.Load or clientcmd.LoadFromFile where
+// errors are shown.
 func Load(raw []byte) (*clientcmdapi.Config, error) {
 	text, err := textfile.Document(raw)
 	if err != nil {
@@ -65,8 +66,8 @@ type entry struct {
 	} `json:"user"`
 }
 
-// findFault looks for the entry that made client-go reject a kubeconfig, and returns an error that describes it. It returns
-// nil if it finds no such entry.
+// findFault looks for the entry that made client-go reject a kubeconfig, and returns an error that
+// describes it. It returns nil if it finds no such entry.
 func findFault(text []byte) error {
 	var file struct {
 		Clusters []entry `json:"clusters"`
@@ -95,7 +96,8 @@ func findFault(text []byte) error {
 	return nil
 }
 
-// notBase64 returns the name of the first field that must be base64 but is not, or "" if there is none.
+// notBase64 returns the name of the first field that must be base64 but is not, or "" if there is
+// none.
 func (e *entry) notBase64() string {
 	for _, data := range []struct {
 		field string

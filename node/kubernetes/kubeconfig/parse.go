@@ -43,9 +43,9 @@ func Parse(data []byte) (Cluster, error) {
 	return Cluster{Public: public, secret: &secret}, nil
 }
 
-// DecodePEM converts the given kubeconfig fields to plain UTF-8. This is needed because kubectl embeds a PEM file in
-// whatever encoding the file was saved in. A field that cannot be converted is left unchanged, and is rejected later when it
-// is parsed.
+// DecodePEM converts the given kubeconfig fields to plain UTF-8. This is needed because kubectl
+// embeds a PEM file in whatever encoding the file was saved in. A field that cannot be converted is
+// left unchanged, and is rejected later when it is parsed.
 func DecodePEM(fields ...*[]byte) {
 	for _, field := range fields {
 		if text, err := textfile.PEM(*field); err == nil {
@@ -83,8 +83,9 @@ func (p Public) cluster() *clientcmdapi.Cluster {
 	return &clientcmdapi.Cluster{Server: p.Server, TLSServerName: p.TLSServerName, CertificateAuthorityData: p.CA}
 }
 
-// ParseAddress reads only the cluster's address and CA from a kubeconfig, in any format that [Parse] accepts. It is used for
-// clusters that Keysteward does not connect to itself. Credentials are optional and are discarded.
+// ParseAddress reads only the cluster's address and CA from a kubeconfig, in any format that
+// [Parse] accepts. It is used for clusters that Keysteward does not connect to itself. Credentials
+// are optional and are discarded.
 func ParseAddress(data []byte) (Cluster, error) {
 	text, err := Decode(data)
 	if err != nil {
@@ -115,7 +116,8 @@ func ParseAddress(data []byte) (Cluster, error) {
 
 // Refused says why a kubeconfig is rejected. It never contains secrets.
 type Refused struct {
-	// Field is the rejected field, such as "user.exec". It is empty if the file as a whole is rejected.
+	// Field is the rejected field, such as "user.exec". It is empty if the file as a whole is
+	// rejected.
 	Field string
 	// Reason says what is wrong and how to fix it.
 	Reason string
@@ -133,8 +135,9 @@ func refuse(field, reason string) error { return &Refused{Field: field, Reason: 
 
 const certificateBlock = "CERTIFICATE"
 
-// certificates extracts the certificates from a PEM field. Any other PEM block is an error, unless the parameter others is
-// true. Pass true for a field in which some programs store the key together with the certificate.
+// certificates extracts the certificates from a PEM field. Any other PEM block is an error, unless
+// the parameter others is true. Pass true for a field in which some programs store the key together
+// with the certificate.
 func certificates(field string, data []byte, others bool) (text []byte, first *x509.Certificate, err error) {
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != certificateBlock {

@@ -42,8 +42,8 @@ func readCluster(c *clientcmdapi.Cluster) (Public, error) {
 	return Public{Server: c.Server, TLSServerName: c.TLSServerName, CA: ca}, nil
 }
 
-// CheckServer checks the URL of an API server. The error is a [*Refused]. It never includes the URL, which may contain a
-// password.
+// CheckServer checks the URL of an API server. The error is a [*Refused]. It never includes the
+// URL, which may contain a password.
 func CheckServer(server string) error {
 	const field = "cluster.server"
 	if server == "" {

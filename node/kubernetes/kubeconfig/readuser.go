@@ -65,8 +65,8 @@ func checkUser(u *clientcmdapi.AuthInfo) error {
 	return nil
 }
 
-// checkKeyPair checks that a PEM certificate and a PEM private key belong together. It returns both without any other PEM blocks,
-// and the time at which the certificate expires.
+// checkKeyPair checks that a PEM certificate and a PEM private key belong together. It returns both
+// without any other PEM blocks, and the time at which the certificate expires.
 func checkKeyPair(certificate, key []byte) (cert, private []byte, notAfter time.Time, err error) {
 	cert, leaf, err := certificates("user.client-certificate-data", certificate, true)
 	if err != nil {
@@ -85,8 +85,9 @@ func checkKeyPair(certificate, key []byte) (cert, private []byte, notAfter time.
 	return cert, private, leaf.NotAfter.UTC(), nil
 }
 
-// firstKey returns the first private key in a PEM text, without its headers, or nil if there is none. It skips other
-// blocks, because elliptic curve keys often follow a block with their parameters.
+// firstKey returns the first private key in a PEM text, without its headers, or nil if there is
+// none. It skips other blocks, because elliptic curve keys often follow a block with their
+// parameters.
 func firstKey(text []byte) []byte {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "PRIVATE KEY" || strings.HasSuffix(block.Type, " PRIVATE KEY") {

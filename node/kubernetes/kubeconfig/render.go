@@ -13,12 +13,14 @@ import (
 // ErrRender is wrapped by errors of [Render] and [RenderExec].
 var ErrRender = errors.New("cannot create a kubeconfig")
 
-// Entry describes one Kubernetes cluster in a user's kubeconfig. A logical cloud has one entry per cluster reference, which is
-// its named link to a registered cluster.
+// Entry describes one Kubernetes cluster in a user's kubeconfig. A logical cloud has one entry per
+// cluster reference, which is its named link to a registered cluster.
 type Entry struct {
-	// Reference is the name of the cluster reference. The kubeconfig uses it as the name of the cluster.
+	// Reference is the name of the cluster reference. The kubeconfig uses it as the name of the
+	// cluster.
 	Reference string
-	// Cluster has the Kubernetes cluster's connection details that are not secret, such as its URL and CA.
+	// Cluster has the Kubernetes cluster's connection details that are not secret, such as its URL
+	// and CA.
 	Cluster Public
 	// Certificate and Key are the user's credentials, in PEM. [RenderExec] needs neither.
 	Certificate []byte
@@ -35,13 +37,15 @@ func (e Entry) Format(f fmt.State, _ rune) {
 	_, _ = io.WriteString(f, "entry "+e.Reference+" [key redacted]")
 }
 
-// Render returns a kubeconfig for a user of a logical cloud, with credentials for each of the cloud's cluster references.
-// Each cluster entry is named after its reference. Each context is named "<user>@<reference>" and uses the given namespace.
-// The first context is the current one. If there is a single reference, the user entry is named after the user. Otherwise
-// each context has its own user entry with the same name as the context. The result is deterministic.
+// Render returns a kubeconfig for a user of a logical cloud, with credentials for each of the
+// cloud's cluster references. Each cluster entry is named after its reference. Each context is
+// named "<user>@<reference>" and uses the given namespace. The first context is the current one. If
+// there is a single reference, the user entry is named after the user. Otherwise each context has
+// its own user entry with the same name as the context. The result is deterministic.
 //
-// Errors wrap [ErrRender]. Render fails if there are no entries, if a reference occurs twice, if a certificate or key is
-// empty, if a key does not match its certificate, or if clientcmd rejects the result.
+// Errors wrap [ErrRender]. Render fails if there are no entries, if a reference occurs twice, if a
+// certificate or key is empty, if a key does not match its certificate, or if clientcmd rejects the
+// result.
 func Render(user, namespace string, entries []Entry) ([]byte, error) {
 	return render(user, namespace, entries, func(e Entry) (*clientcmdapi.AuthInfo, error) {
 		if e.Token != "" {
@@ -100,17 +104,18 @@ as for "keysteward kubeconfig get". Or request a kubeconfig with an embedded cer
 type Plugin struct {
 	// Project and Cloud name the logical cloud.
 	Project, Cloud string
-	// User is passed to the command as --user. It is empty for the default user. The flag is then omitted, because earlier
-	// releases of the command do not support it.
+	// User is passed to the command as --user. It is empty for the default user. The flag is then
+	// omitted, because earlier releases of the command do not support it.
 	User string
 	// Args are further arguments, such as "--server" and a URL. They are stored in a file, so they
 	// must not contain secrets.
 	Args []string
 }
 
-// RenderExec returns a kubeconfig for a user of a logical cloud. The kubeconfig calls a credential plugin instead of
-// containing certificates and keys. So the kubeconfig contains no secrets, and stays valid when certificates are renewed.
-// Every cluster reference has its own user entry, which is named in the same way as in Render. Errors wrap [ErrRender].
+// RenderExec returns a kubeconfig for a user of a logical cloud. The kubeconfig calls a credential
+// plugin instead of containing certificates and keys. So the kubeconfig contains no secrets, and
+// stays valid when certificates are renewed. Every cluster reference has its own user entry, which
+// is named in the same way as in Render. Errors wrap [ErrRender].
 func RenderExec(user, namespace string, plugin Plugin, entries []Entry) ([]byte, error) {
 	if plugin.Project == "" || plugin.Cloud == "" {
 		return nil, fmt.Errorf("%w: the plugin requires a project and a cloud", ErrRender)

@@ -17,7 +17,8 @@ func TokenValidity(token string) (issued, expires time.Time) {
 	return claimTime(claims.Issued), claimTime(claims.Expires)
 }
 
-// TokenAccount returns the name of the service account that a token is for, without verifying it. It is empty for other tokens.
+// TokenAccount returns the name of the service account that a token is for, without verifying it.
+// It is empty for other tokens.
 func TokenAccount(token string) string {
 	account, isAccount := strings.CutPrefix(claimsOf(token).Subject, "system:serviceaccount:")
 	if !isAccount {

@@ -130,8 +130,9 @@ func (c *Cluster) Rebuild() {
 // StopSigner stops kube-controller-manager: nothing is signed, no namespace is deleted.
 func (c *Cluster) StopSigner() { c.managers.stop() }
 
-// StartSigner starts kube-controller-manager, which begins to work a second or two later. The API server must already be
-// running, because kube-controller-manager exits after waiting ten seconds for it.
+// StartSigner starts kube-controller-manager, which begins to work a second or two later. The API
+// server must already be running, because kube-controller-manager exits after waiting ten seconds
+// for it.
 func (c *Cluster) StartSigner() {
 	c.t.Helper()
 	c.managers = start(c.t, c.dir, "kube-controller-manager", c.managerFlags()...)
@@ -147,9 +148,9 @@ func (c *Cluster) awaitReady() {
 	})
 }
 
-// etcd listens on Unix sockets in the test's directory, which is the working directory of all processes. So it needs no
-// ports and is not reachable from outside. etcd also requires an address to advertise. That is etcdNowhere, which nothing
-// connects to.
+// etcd listens on Unix sockets in the test's directory, which is the working directory of all
+// processes. So it needs no ports and is not reachable from outside. etcd also requires an address
+// to advertise. That is etcdNowhere, which nothing connects to.
 const (
 	etcdClients = "unix://clients:0"
 	etcdPeers   = "unix://peers:0"
@@ -170,8 +171,8 @@ func (c *Cluster) startEtcd() {
 		"--listen-peer-urls", etcdPeers, "--initial-advertise-peer-urls", etcdNowhere, "--initial-cluster", "default="+etcdNowhere)
 }
 
-// startServer starts the API server. It sets --advertise-address, because the API server cannot detect its own address on a
-// machine without a network.
+// startServer starts the API server. It sets --advertise-address, because the API server cannot
+// detect its own address on a machine without a network.
 func (c *Cluster) startServer() {
 	c.t.Helper()
 	p := c.pki
@@ -185,8 +186,8 @@ func (c *Cluster) startServer() {
 		"--authorization-mode", "Node,RBAC", "--profiling=false")
 }
 
-// managerFlags returns the flags of kube-controller-manager. They raise its rate limit, because the default of 20 requests
-// per second would slow down the signing of certificates.
+// managerFlags returns the flags of kube-controller-manager. They raise its rate limit, because the
+// default of 20 requests per second would slow down the signing of certificates.
 func (c *Cluster) managerFlags() []string {
 	p := c.pki
 	return []string{

@@ -7,8 +7,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
-// StartEtcd starts a standalone etcd that stops when the test ends, and returns its host and port. scheme is "http" or
-// "https". With "https", flags must configure TLS.
+// StartEtcd starts a standalone etcd that stops when the test ends, and returns its host and port.
+// scheme is "http" or "https". With "https", flags must configure TLS.
 func StartEtcd(t testing.TB, scheme string, flags ...string) string {
 	t.Helper()
 	address := porttest.Reserve(t).String()

@@ -15,8 +15,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 )
 
-// Gateway starts a stand-in for a management server such as Rancher in front of the cluster. It ends TLS, so the API server sees no
-// client certificates. It passes requests with its own token on as an administrator's. Others get 401, unless passesTokens returns true.
+// Gateway starts a stand-in for a management server such as Rancher in front of the cluster. It
+// ends TLS, so the API server sees no client certificates. It passes requests with its own token on
+// as an administrator's. Others get 401, unless passesTokens returns true.
 func (c *Cluster) Gateway(t testing.TB, passesTokens func() bool) (address string, kubeconfig []byte) {
 	t.Helper()
 	unchanged := proxyTo(t, rest.AnonymousClientConfig(c.Admin))
@@ -29,13 +30,15 @@ func (c *Cluster) Gateway(t testing.TB, passesTokens func() bool) (address strin
 	})
 }
 
-// GatewayWith is like [Cluster.Gateway], but others answers the requests that lack the gateway's own token.
+// GatewayWith is like [Cluster.Gateway], but others answers the requests that lack the gateway's
+// own token.
 func (c *Cluster) GatewayWith(t testing.TB, others http.HandlerFunc) (address string, kubeconfig []byte) {
 	t.Helper()
 	const own = "of-the-gateway"
 	asAdmin := proxyTo(t, c.Admin)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// Otherwise a quick answer closes the request's body while the proxy still reads it, and the proxy cuts the answer off.
+		// Otherwise a quick answer closes the request's body while the proxy still reads it, and
+		// the proxy cuts the answer off.
 		_ = http.NewResponseController(w).EnableFullDuplex()
 		if r.Header.Get("Authorization") != "Bearer "+own {
 			others(w, r)
@@ -66,7 +69,8 @@ func proxyTo(t testing.TB, config *rest.Config) *httputil.ReverseProxy {
 	require.NoError(t, err)
 	proxy := httputil.NewSingleHostReverseProxy(target)
 	proxy.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
-	// The API server ends an HTTP/2 connection after a request without a valid login, which would fail the other requests on it.
+	// The API server ends an HTTP/2 connection after a request without a valid login, which would
+	// fail the other requests on it.
 	config = rest.CopyConfig(config)
 	config.NextProtos = []string{"http/1.1"}
 	proxy.Transport, err = rest.TransportFor(config)

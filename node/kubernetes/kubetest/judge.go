@@ -43,7 +43,8 @@ type Promise struct {
 	Grants []Grant
 }
 
-// authorizerLag is how long the API server may take to see a new role or binding, which it learns from a watch.
+// authorizerLag is how long the API server may take to see a new role or binding, which it learns
+// from a watch.
 const authorizerLag = 5 * time.Second
 
 // RequireKept fails the test unless [Cluster.Judge] accepts the kubeconfig.
@@ -57,8 +58,9 @@ func (c *Cluster) RequireKept(t testing.TB, kubeconfig []byte, p Promise) {
 	require.NoError(t, err, "the cloud is called ready, but not for %s", p.User)
 }
 
-// Judge returns an error unless a kubeconfig logs in as the promised user, and has the promised rights and no others. It compares the
-// rules that the API server reports in the namespaces of the promise, and in kube-system, where all cluster-wide rights show.
+// Judge returns an error unless a kubeconfig logs in as the promised user, and has the promised
+// rights and no others. It compares the rules that the API server reports in the namespaces of the
+// promise, and in kube-system, where all cluster-wide rights show.
 func (c *Cluster) Judge(ctx context.Context, kubeconfig []byte, p Promise) error {
 	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
 	if err != nil {

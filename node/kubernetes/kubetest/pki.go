@@ -96,8 +96,8 @@ func (p *pki) config(port int, user string, groups ...string) *rest.Config {
 		Host: fmt.Sprintf("https://127.0.0.1:%d", port), QPS: -1,
 		TLSClientConfig: rest.TLSClientConfig{CAFile: p.file("ca.crt"), CertFile: p.file(user + ".crt"), KeyFile: p.file("server.key")},
 	}
-	// Load the files into the configuration. If it kept the file names, client-go would watch the files for as long as the
-	// process runs.
+	// Load the files into the configuration. If it kept the file names, client-go would watch the
+	// files for as long as the process runs.
 	require.NoError(p.t, rest.LoadTLSFiles(c))
 	c.CAFile = ""
 	c.CertFile = ""

@@ -20,7 +20,8 @@ import (
 // ServiceAccount is the service account of all pods.
 const ServiceAccount = "validator"
 
-// tokenLife is the lifetime of the tokens in seconds. It is the shortest that the API server allows.
+// tokenLife is the lifetime of the tokens in seconds. It is the shortest that the API server
+// allows.
 const tokenLife = 600
 
 var createOptions metav1.CreateOptions
@@ -54,7 +55,8 @@ func (c *Cluster) DeletePod(namespace, name string) {
 	require.NoError(c.t, c.core.Pods(namespace).Delete(c.t.Context(), name, metav1.DeleteOptions{GracePeriodSeconds: &now}))
 }
 
-// PodToken returns a token that is bound to the pod, like the one that the kubelet mounts into a pod.
+// PodToken returns a token that is bound to the pod, like the one that the kubelet mounts into a
+// pod.
 func (c *Cluster) PodToken(namespace, name, uid string, audiences ...string) string {
 	c.t.Helper()
 	return c.token(namespace, audiences, &authentication.BoundObjectReference{
@@ -78,8 +80,8 @@ func (c *Cluster) token(namespace string, audiences []string, to *authentication
 	return request.Status.Token
 }
 
-// Sign changes the claims of a token and signs it again with the cluster's key. Tests use it to get tokens that the API
-// server would not issue, such as an expired one.
+// Sign changes the claims of a token and signs it again with the cluster's key. Tests use it to get
+// tokens that the API server would not issue, such as an expired one.
 func (c *Cluster) Sign(token string, change func(claims map[string]any)) string {
 	c.t.Helper()
 	parts := strings.Split(token, ".")

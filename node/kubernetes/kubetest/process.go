@@ -43,7 +43,8 @@ func start(t testing.TB, dir, name string, args ...string) *process {
 	return p
 }
 
-// run starts the process and waits for it on one thread. That thread must outlive the process (see withParent).
+// run starts the process and waits for it on one thread. That thread must outlive the process (see
+// withParent).
 func (p *process) run(started chan<- error) {
 	runtime.LockOSThread() // The thread is never unlocked, so it ends with the goroutine.
 	defer close(p.done)
@@ -83,7 +84,8 @@ func (p *process) stop() {
 	})
 }
 
-// kill ends the process at once. That is enough at the end of a test, which needs no data afterwards.
+// kill ends the process at once. That is enough at the end of a test, which needs no data
+// afterwards.
 func (p *process) kill() {
 	_ = p.cmd.Process.Kill()
 	<-p.done

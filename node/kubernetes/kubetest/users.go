@@ -12,8 +12,9 @@ import (
 	rbac "k8s.io/client-go/kubernetes/typed/rbac/v1"
 )
 
-// UserKubeconfig creates a user, grants it these rules cluster-wide and nothing else, and returns the path of a
-// self-contained kubeconfig for it. The rules are in effect by the time it returns. Each name can be used only once.
+// UserKubeconfig creates a user, grants it these rules cluster-wide and nothing else, and returns
+// the path of a self-contained kubeconfig for it. The rules are in effect by the time it returns.
+// Each name can be used only once.
 func (c *Cluster) UserKubeconfig(name string, rules ...rbacv1.PolicyRule) string {
 	c.t.Helper()
 	client, err := rbac.NewForConfig(c.Admin)
@@ -45,8 +46,8 @@ func (c *Cluster) bind(name, user, role string) {
 	require.NoError(c.t, err)
 }
 
-// awaitRule waits until the API server enforces an RBAC rule. A new rule takes effect shortly after the request that created
-// it has returned.
+// awaitRule waits until the API server enforces an RBAC rule. A new rule takes effect shortly after
+// the request that created it has returned.
 func (c *Cluster) awaitRule(user string, rule *rbacv1.PolicyRule) {
 	c.t.Helper()
 	client, err := access.NewForConfig(c.Admin)

@@ -37,7 +37,8 @@ const (
 	removeTimeout = time.Second
 )
 
-// ErrReplaced means that Kubernetes has deleted this process's pod, and another pod now has its name.
+// ErrReplaced means that Kubernetes has deleted this process's pod, and another pod now has its
+// name.
 var ErrReplaced = errors.New("pod was replaced by another one of the same name")
 
 // Config identifies the pod in which this process runs, and says how to reach Kubernetes.
@@ -81,8 +82,8 @@ func New(cfg Config) (*Controller, error) {
 // Name implements [node.Controller].
 func (c *Controller) Name() string { return "leader-label" }
 
-// Run implements [node.Controller]. Until the context ends, it keeps the label on this pod and removes it from the other
-// pods of the same StatefulSet.
+// Run implements [node.Controller]. Until the context ends, it keeps the label on this pod and
+// removes it from the other pods of the same StatefulSet.
 func (c *Controller) Run(ctx context.Context, _ *node.Session) error { return c.keepLabeled(ctx) }
 
 func (c *Controller) keepLabeled(ctx context.Context) error {
@@ -185,8 +186,8 @@ func (c *Controller) ownPod(ctx context.Context) (*v1.Pod, error) {
 	return pod, nil
 }
 
-// label sets the label of a pod, or removes it if value is nil. The patch contains the UID, so it cannot affect another pod
-// of the same name.
+// label sets the label of a pod, or removes it if value is nil. The patch contains the UID, so it
+// cannot affect another pod of the same name.
 func (c *Controller) label(ctx context.Context, pod *v1.Pod, value *string) error {
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{
 		"uid": pod.UID, "labels": map[string]*string{Label: value},
@@ -195,9 +196,11 @@ func (c *Controller) label(ctx context.Context, pod *v1.Pod, value *string) erro
 		return fmt.Errorf("label pod %s: %w", pod.Name, err)
 	}
 	_, err = c.pods.Patch(ctx, pod.Name, types.MergePatchType, patch, metav1.PatchOptions{})
-	replaced := apierrors.IsConflict(err) || apierrors.IsInvalid(err) // The API server rejects a patch with another UID.
+	// The API server rejects a patch with another UID.
+	replaced := apierrors.IsConflict(err) || apierrors.IsInvalid(err)
 	switch {
-	case err == nil, value == nil && (replaced || apierrors.IsNotFound(err)): // A deleted pod has no label to remove.
+	case err == nil, value == nil && (replaced || apierrors.IsNotFound(err)):
+		// A deleted pod has no label to remove.
 		return nil
 	case replaced:
 		return fmt.Errorf("label pod %s: %w", pod.Name, ErrReplaced)
@@ -205,7 +208,8 @@ func (c *Controller) label(ctx context.Context, pod *v1.Pod, value *string) erro
 	return fmt.Errorf("label pod %s: %s", pod.Name, stableErrorText(err))
 }
 
-// removeLabel tries once to remove the label from this pod. If that fails, the next leader removes it.
+// removeLabel tries once to remove the label from this pod. If that fails, the next leader removes
+// it.
 func (c *Controller) removeLabel(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, removeTimeout)
 	defer cancel()
@@ -227,8 +231,8 @@ func sameController(a, b *v1.Pod) bool {
 	return x != nil && y != nil && x.UID == y.UID
 }
 
-// stableErrorText reduces a Kubernetes error to a fixed text without varying details. A failure that repeats then has the same text,
-// and is logged only once.
+// stableErrorText reduces a Kubernetes error to a fixed text without varying details. A failure
+// that repeats then has the same text, and is logged only once.
 func stableErrorText(err error) string {
 	if r := apierrors.ReasonForError(err); r != metav1.StatusReasonUnknown {
 		return string(r)

@@ -6,19 +6,19 @@ import (
 	core "k8s.io/api/core/v1"
 )
 
-// reasonStatusUnknown is the termination reason that the kubelet writes when the container runtime no longer knows a
-// container (k8s.io/kubernetes/pkg/kubelet/container).
+// reasonStatusUnknown is the termination reason that the kubelet writes when the container runtime
+// no longer knows a container (k8s.io/kubernetes/pkg/kubelet/container).
 const reasonStatusUnknown = "ContainerStatusUnknown"
 
-// The kubelet gives the condition ContainersReady one of these reasons when it sets a terminal phase
-// (k8s.io/kubernetes/pkg/kubelet/status).
+// The kubelet gives the condition ContainersReady one of these reasons when it sets a terminal
+// phase (k8s.io/kubernetes/pkg/kubelet/status).
 const (
 	reasonPodCompleted = "PodCompleted"
 	reasonPodFailed    = "PodFailed"
 )
 
-// runningReason returns why a container of the pod may still be running, or "" if none can be. A container without a status,
-// or a status without a container, counts as possibly running.
+// runningReason returns why a container of the pod may still be running, or "" if none can be. A
+// container without a status, or a status without a container, counts as possibly running.
 func runningReason(pod *core.Pod) string {
 	for _, kind := range []struct {
 		word     string
@@ -87,8 +87,9 @@ func containerRunningReason(s *core.ContainerStatus) string {
 	return ""
 }
 
-// neverStarted reports whether the status shows that the container has never started. It is false for a container that ran
-// and that the runtime has since forgotten, because such a container still has a last termination state.
+// neverStarted reports whether the status shows that the container has never started. It is false
+// for a container that ran and that the runtime has since forgotten, because such a container still
+// has a last termination state.
 func neverStarted(s *core.ContainerStatus) bool {
 	started := s.Started != nil && *s.Started
 	if s.ContainerID != "" || s.ImageID != "" || s.RestartCount != 0 || started || s.Ready ||
@@ -102,11 +103,14 @@ func neverStarted(s *core.ContainerStatus) bool {
 	return s.State.Waiting != nil
 }
 
-// phaseSetByKubelet reports whether it was the kubelet that set the terminal phase. The kubelet does so only when no
-// container can run, whereas other components set the phase and leave old container statuses. Any of these signs counts:
+// phaseSetByKubelet reports whether it was the kubelet that set the terminal phase. The kubelet
+// does so only when no container can run, whereas other components set the phase and leave old
+// container statuses. Any of these signs counts:
 //   - ContainersReady is false with a reason that the kubelet sets together with a terminal phase.
-//   - A regular container that never started has a terminated state, which the kubelet writes only in its last update.
-//   - No regular container ever started, and the kubelet has updated ContainersReady since the deletion.
+//   - A regular container that never started has a terminated state, which the kubelet writes only
+//     in its last update.
+//   - No regular container ever started, and the kubelet has updated ContainersReady since the
+//     deletion.
 func phaseSetByKubelet(pod *core.Pod) bool {
 	updated := false
 	for _, c := range pod.Status.Conditions {

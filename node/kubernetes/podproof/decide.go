@@ -12,19 +12,22 @@ const (
 	Deleted
 	// Gone means that a consistent read found no pod with the name.
 	Gone
-	// Replaced means that a watch or a consistent read found a pod with the same name and another UID.
+	// Replaced means that a watch or a consistent read found a pod with the same name and another
+	// UID.
 	Replaced
 )
 
 // Evidence is everything known about a pod.
 type Evidence struct {
 	Presence Presence
-	// LastStatus is the last known status of the pod, if any. Decide ignores it if it belongs to a pod with another UID.
+	// LastStatus is the last known status of the pod, if any. Decide ignores it if it belongs to a
+	// pod with another UID.
 	LastStatus PodStatus
-	// NodeStatus is the current status of the pod's Kubernetes node, or zero if unknown. The node is looked up by name, so
-	// the status may belong to a new node that has taken over the name.
+	// NodeStatus is the current status of the pod's Kubernetes node, or zero if unknown. The node
+	// is looked up by name, so the status may belong to a new node that has taken over the name.
 	NodeStatus NodeStatus
-	// NodeUID is the UID of the pod's Kubernetes node, as recorded in the pod's allocation. It is empty if unknown.
+	// NodeUID is the UID of the pod's Kubernetes node, as recorded in the pod's allocation. It is
+	// empty if unknown.
 	NodeUID string
 }
 
@@ -40,7 +43,8 @@ const (
 	Quarantine
 	// Terminated means that the pod's containers provably terminated.
 	Terminated
-	// OutOfService means that an operator confirmed with a taint that the pod's Kubernetes node is switched off.
+	// OutOfService means that an operator confirmed with a taint that the pod's Kubernetes node is
+	// switched off.
 	OutOfService
 )
 
@@ -51,15 +55,17 @@ func (k Kind) String() string {
 // IsProof reports whether this kind of decision proves that the pod can no longer sign.
 func (k Kind) IsProof() bool { return k == Terminated || k == OutOfService }
 
-// Decision says what the evidence means for a pod's keys. Code and Detail give the reason for a quarantine, or say why a pod
-// that is being deleted has not terminated. If the pod is proven to have stopped, Detail says what was observed.
+// Decision says what the evidence means for a pod's keys. Code and Detail give the reason for a
+// quarantine, or say why a pod that is being deleted has not terminated. If the pod is proven to
+// have stopped, Detail says what was observed.
 type Decision struct {
 	Kind         Kind
 	Code, Detail string
 }
 
-// Decide decides what the evidence proves about the pod with this UID. A LastStatus that proves termination remains proof,
-// even if the pod is later deleted or replaced, or its Kubernetes node changes.
+// Decide decides what the evidence proves about the pod with this UID. A LastStatus that proves
+// termination remains proof, even if the pod is later deleted or replaced, or its Kubernetes node
+// changes.
 func Decide(uid string, e Evidence) Decision {
 	if uid == "" || e.LastStatus.UID != uid {
 		e.LastStatus = PodStatus{}
@@ -84,9 +90,10 @@ func Decide(uid string, e Evidence) Decision {
 	}
 }
 
-// outOfService reports whether the out-of-service taint proves that the pod has stopped. Two things must hold: an operator
-// has confirmed with the taint that the pod's Kubernetes node is switched off, and the node will not restart the pod when it
-// comes back. The taint must be on the very node that was recorded for the pod, not on a new node with the same name.
+// outOfService reports whether the out-of-service taint proves that the pod has stopped. Two things
+// must hold: an operator has confirmed with the taint that the pod's Kubernetes node is switched
+// off, and the node will not restart the pod when it comes back. The taint must be on the very node
+// that was recorded for the pod, not on a new node with the same name.
 func (e *Evidence) outOfService() bool {
 	last := e.LastStatus
 	node := e.NodeStatus

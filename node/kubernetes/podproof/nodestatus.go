@@ -10,18 +10,21 @@ import (
 // known.
 type NodeStatus struct {
 	Name string
-	// UID is the UID of the Node object. It matters because another machine may register under the same name.
+	// UID is the UID of the Node object. It matters because another machine may register under the
+	// same name.
 	UID string
 	// Known means that the Node object exists.
 	Known bool
-	// Ready means that the condition Ready is true: the kubelet has recently reported that it is ready.
+	// Ready means that the condition Ready is true: the kubelet has recently reported that it is
+	// ready.
 	Ready bool
-	// OutOfService means that the Kubernetes node has the taint node.kubernetes.io/out-of-service. An operator sets this
-	// taint to confirm that the node is switched off.
+	// OutOfService means that the Kubernetes node has the taint node.kubernetes.io/out-of-service.
+	// An operator sets this taint to confirm that the node is switched off.
 	OutOfService bool
 }
 
-// ReadNode extracts the status of a Kubernetes node. The result keeps no reference to the Node object.
+// ReadNode extracts the status of a Kubernetes node. The result keeps no reference to the Node
+// object.
 func ReadNode(node *core.Node) NodeStatus {
 	return NodeStatus{
 		Name: node.Name, UID: string(node.UID), Known: true,

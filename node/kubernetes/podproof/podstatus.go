@@ -6,13 +6,14 @@ import (
 	core "k8s.io/api/core/v1"
 )
 
-// PodStatus holds the relevant status of a pod in a few hundred bytes. The zero value stands for no pod.
+// PodStatus holds the relevant status of a pod in a few hundred bytes. The zero value stands for no
+// pod.
 type PodStatus struct {
 	Namespace, Name, UID string
 	// Node is the Kubernetes node to which the pod is bound, if any.
 	Node string
-	// NeverBound means that the pod is being deleted and was never bound to a Kubernetes node. The API server does not bind a
-	// pod that is being deleted.
+	// NeverBound means that the pod is being deleted and was never bound to a Kubernetes node. The
+	// API server does not bind a pod that is being deleted.
 	NeverBound bool
 	// Deleting means that the pod has a deletion timestamp, so it is never bound or started again.
 	Deleting bool
@@ -20,18 +21,22 @@ type PodStatus struct {
 	TerminalPhase bool
 	// GarbageCollected means that the pod garbage collector is deleting the pod.
 	GarbageCollected bool
-	// ToleratesOutOfService means that the pod tolerates the out-of-service taint. The taint then proves nothing about the pod.
+	// ToleratesOutOfService means that the pod tolerates the out-of-service taint. The taint then
+	// proves nothing about the pod.
 	ToleratesOutOfService bool
-	// Mirror means that the object only mirrors a static pod, which runs whether or not the object exists.
+	// Mirror means that the object only mirrors a static pod, which runs whether or not the object
+	// exists.
 	Mirror bool
-	// Terminated means that all containers of the pod provably terminated and will not be restarted.
+	// Terminated means that all containers of the pod provably terminated and will not be
+	// restarted.
 	Terminated bool
-	// UnprovenReason says why Terminated is false. It is set only for pods that are being deleted or have a terminal phase.
+	// UnprovenReason says why Terminated is false. It is set only for pods that are being deleted
+	// or have a terminal phase.
 	UnprovenReason string
 }
 
-// reasonPodGC is the reason that the pod garbage collector writes into a pod's DisruptionTarget condition
-// (k8s.io/kubernetes/pkg/controller/podgc).
+// reasonPodGC is the reason that the pod garbage collector writes into a pod's DisruptionTarget
+// condition (k8s.io/kubernetes/pkg/controller/podgc).
 const reasonPodGC = "DeletionByPodGC"
 
 // ReadPod extracts the status of a pod. The result keeps no reference to the Pod object.
@@ -50,7 +55,8 @@ func ReadPod(pod *core.Pod) PodStatus {
 	return s
 }
 
-// unprovenReason returns why the object does not prove that all containers terminated, or "" if it does.
+// unprovenReason returns why the object does not prove that all containers terminated, or "" if it
+// does.
 func (s *PodStatus) unprovenReason(pod *core.Pod) string {
 	switch {
 	case !s.Deleting:

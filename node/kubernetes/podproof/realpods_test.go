@@ -32,22 +32,23 @@ func TestRealPods(t *testing.T) {
 		"unreachable-being-deleted":       present(CodeNodeUnreachable, Terminating),
 		"collected-out-of-service-failed": present(CodeContainerUnknown, Quarantine),
 
-		"deleted":                   present("", Terminated),
-		"deleted-exit-code":         present("", Terminated),
-		"deleted-killed":            present("", Terminated),
-		"deleted-restarted":         present("", Terminated),
-		"deleted-crash-looping":     present("", Terminated),
-		"deleted-ephemeral":         present("", Terminated),
-		"deleted-init-failed":       present("", Terminated),
-		"deleted-in-init":           present("", Terminated),
-		"deleted-image-missing":     present("", Terminated),
-		"deleted-volume-missing":    present("", Terminated),
-		"deleted-unscheduled":       present("", Terminated),
-		"deleted-completed":         present("", Terminated),
-		"deleted-failed":            present("", Terminated),
-		"evicted":                   present("", Terminated),
-		"unreachable-came-back":     present("", Terminated),
-		"deleted-container-removed": present("", Terminated), // the kubelet had seen that it was killed
+		"deleted":                present("", Terminated),
+		"deleted-exit-code":      present("", Terminated),
+		"deleted-killed":         present("", Terminated),
+		"deleted-restarted":      present("", Terminated),
+		"deleted-crash-looping":  present("", Terminated),
+		"deleted-ephemeral":      present("", Terminated),
+		"deleted-init-failed":    present("", Terminated),
+		"deleted-in-init":        present("", Terminated),
+		"deleted-image-missing":  present("", Terminated),
+		"deleted-volume-missing": present("", Terminated),
+		"deleted-unscheduled":    present("", Terminated),
+		"deleted-completed":      present("", Terminated),
+		"deleted-failed":         present("", Terminated),
+		"evicted":                present("", Terminated),
+		"unreachable-came-back":  present("", Terminated),
+		// the kubelet had seen that it was killed
+		"deleted-container-removed": present("", Terminated),
 		"force-deleted":             present(CodeForceDeleted, Quarantine),
 		"unreachable-force-deleted": present(CodeForceDeleted, Quarantine),
 		"collected-out-of-service":  present(CodeContainerUnknown, Quarantine),
@@ -97,8 +98,8 @@ func TestRealPodsWithoutDeletion(t *testing.T) {
 	}
 }
 
-// TestOldStatusesAreNoProof uses statuses from before the deletion, with a phase that the kubelet did
-// not set.
+// TestOldStatusesAreNoProof uses statuses from before the deletion, with a phase that the kubelet
+// did not set.
 func TestOldStatusesAreNoProof(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"deleted-init-failed", "deleted-in-init"} {

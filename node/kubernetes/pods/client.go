@@ -54,8 +54,9 @@ func newClient(from *rest.Config, wrap func(http.RoundTripper) http.RoundTripper
 // close closes idle connections.
 func (c *client) close() { utilnet.CloseIdleConnectionsFor(c.transport) }
 
-// identity returns a value that identifies the Kubernetes cluster: the UID of the namespace kube-system, which exists in
-// every cluster and is never deleted. The read is consistent, and does not come from a cache.
+// identity returns a value that identifies the Kubernetes cluster: the UID of the namespace
+// kube-system, which exists in every cluster and is never deleted. The read is consistent, and does
+// not come from a cache.
 func (c *client) identity(ctx context.Context) (string, error) {
 	ns, err := c.api.Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
 	if err != nil {

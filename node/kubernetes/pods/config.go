@@ -20,15 +20,16 @@ var ErrConfig = errors.New("invalid pod watcher configuration")
 type Config struct {
 	// Kubernetes is the connection to the cluster that runs the pods.
 	Kubernetes *rest.Config
-	// View returns the replicated state as this node has applied it. The watcher remembers a deleted pod for as long as that
-	// state refers to the pod.
+	// View returns the replicated state as this node has applied it. The watcher remembers a
+	// deleted pod for as long as that state refers to the pod.
 	View func() *fsm.View
 	// Namespaces lists the namespaces to watch. If it is empty, all are watched.
 	Namespaces []string
-	// Node is the ID of this Keysteward node. It is recorded in proofs of termination and in Kubernetes Events.
+	// Node is the ID of this Keysteward node. It is recorded in proofs of termination and in
+	// Kubernetes Events.
 	Node string
-	// RestAfterProof is how long keys stay in quarantine after their pod is proven to have stopped. It is measured in
-	// cluster time.
+	// RestAfterProof is how long keys stay in quarantine after their pod is proven to have stopped.
+	// It is measured in cluster time.
 	RestAfterProof time.Duration
 	// Logger receives the log messages. By default they are discarded.
 	Logger *slog.Logger
@@ -41,10 +42,12 @@ type Config struct {
 	wrapTransport func(http.RoundTripper) http.RoundTripper
 	// now returns the current time. Tests replace it.
 	now func() time.Time
-	// maxWatchLag is how long an existing pod may be missing from the watcher's list, since a watch can be slightly behind. If a
-	// pod is missing for longer, the watcher lists the pods again. relistPause is the minimum time between two such lists.
+	// maxWatchLag is how long an existing pod may be missing from the watcher's list, since a watch
+	// can be slightly behind. If a pod is missing for longer, the watcher lists the pods again.
+	// relistPause is the minimum time between two such lists.
 	maxWatchLag, relistPause time.Duration
-	// withdrawAfter is how long to wait after a pod was deleted before its pending request for keys is withdrawn.
+	// withdrawAfter is how long to wait after a pod was deleted before its pending request for keys
+	// is withdrawn.
 	withdrawAfter time.Duration
 }
 

@@ -12,16 +12,17 @@ import (
 // maxLookups limits concurrent reads.
 const maxLookups = 8
 
-// deletionConfirmer reads individual pods that are missing from the watcher's list, to confirm that they were deleted. If such a pod
-// still exists, the list is wrong and the pods are listed again. The confirmer also reads Kubernetes nodes, for example to
-// confirm a taint.
+// deletionConfirmer reads individual pods that are missing from the watcher's list, to confirm that
+// they were deleted. If such a pod still exists, the list is wrong and the pods are listed again.
+// The confirmer also reads Kubernetes nodes, for example to confirm a taint.
 type deletionConfirmer struct {
 	w        *Watcher
 	answered chan struct{} // answered signals that there are new results.
 	wake     chan struct{}
 
-	mu        sync.Mutex
-	wanted    map[string]*lookup // The key is a pod's UID, or "/" followed by the name of a Kubernetes node.
+	mu sync.Mutex
+	// The key is a pod's UID, or "/" followed by the name of a Kubernetes node.
+	wanted    map[string]*lookup
 	iteration int
 	relisted  time.Time
 }
@@ -40,8 +41,9 @@ func newDeletionConfirmer(w *Watcher) *deletionConfirmer {
 	return &deletionConfirmer{w: w, answered: make(chan struct{}, 1), wake: make(chan struct{}, 1), wanted: make(map[string]*lookup)}
 }
 
-// begin starts collecting the lookups that one iteration of the control loop needs. The loop requests them with
-// [deletionConfirmer.want] and [deletionConfirmer.wantNode]. Then [deletionConfirmer.end] drops every lookup that this iteration did not request.
+// begin starts collecting the lookups that one iteration of the control loop needs. The loop
+// requests them with [deletionConfirmer.want] and [deletionConfirmer.wantNode]. Then
+// [deletionConfirmer.end] drops every lookup that this iteration did not request.
 func (c *deletionConfirmer) begin() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -50,8 +52,8 @@ func (c *deletionConfirmer) begin() {
 
 func (c *deletionConfirmer) want(pod *fsmpb.Pod) { c.add(pod.GetUid(), lookup{pod: pod}) }
 
-// wantNode schedules a consistent read of a Kubernetes node. The control loop must call it in every iteration for as long as
-// it needs the read.
+// wantNode schedules a consistent read of a Kubernetes node. The control loop must call it in every
+// iteration for as long as it needs the read.
 func (c *deletionConfirmer) wantNode(name string) { c.add("/"+name, lookup{node: name}) }
 
 func (c *deletionConfirmer) add(key string, l lookup) {
@@ -101,7 +103,8 @@ func (c *deletionConfirmer) run(ctx context.Context) {
 	}
 }
 
-// due returns up to maxLookups lookups that should run now. If there are none, pause is the time until the next one.
+// due returns up to maxLookups lookups that should run now. If there are none, pause is the time
+// until the next one.
 func (c *deletionConfirmer) due(now time.Time) (list []*lookup, pause time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -149,9 +152,9 @@ func (c *deletionConfirmer) runLookup(ctx context.Context, l *lookup) {
 	}
 }
 
-// relistLocked handles a pod that exists in Kubernetes but is missing from the watcher's list. The first time, it only
-// schedules another read, because the watch may be behind. If the pod is still missing then, it makes the watcher list the
-// pods again.
+// relistLocked handles a pod that exists in Kubernetes but is missing from the watcher's list. The
+// first time, it only schedules another read, because the watch may be behind. If the pod is still
+// missing then, it makes the watcher list the pods again.
 func (c *deletionConfirmer) relistLocked(l *lookup, now time.Time) {
 	l.found++
 	l.failures = 0

@@ -15,30 +15,34 @@ import (
 
 // Session is the leadership session in which the controller runs.
 type Session interface {
-	// View returns the applied state. It includes every entry that was in the Raft log before the session began.
+	// View returns the applied state. It includes every entry that was in the Raft log before the
+	// session began.
 	View() *fsm.View
-	// Propose fills in the command's version, session and wall-clock time, proposes the command, and returns its result once
-	// it is applied. After Propose returns without an error, View shows the change.
+	// Propose fills in the command's version, session and wall-clock time, proposes the command,
+	// and returns its result once it is applied. After Propose returns without an error, View shows
+	// the change.
 	Propose(ctx context.Context, cmd *fsmpb.Command) (any, error)
 }
 
 const (
 	maxObservations = 500 // This many observations fit into one command.
-	// coalesceFor is how long the control loop waits after a change, so that it can handle further changes in the same
-	// iteration.
+	// coalesceFor is how long the control loop waits after a change, so that it can handle further
+	// changes in the same iteration.
 	coalesceFor = 20 * time.Millisecond
-	// throttleFactor throttles the control loop. After each iteration, the loop sleeps at least throttleFactor times as long as the
-	// iteration took. So the loop is busy for at most a tenth of the time.
+	// throttleFactor throttles the control loop. After each iteration, the loop sleeps at least
+	// throttleFactor times as long as the iteration took. So the loop is busy for at most a tenth
+	// of the time.
 	throttleFactor = 9
-	// maxPause is the longest time between two iterations of the control loop, in case a notification is missed.
+	// maxPause is the longest time between two iterations of the control loop, in case a
+	// notification is missed.
 	maxPause = time.Minute
-	// proposeAgainAfter is the retry delay for a report about a pod (an observation) that was proposed, but did not change
-	// the replicated state.
+	// proposeAgainAfter is the retry delay for a report about a pod (an observation) that was
+	// proposed, but did not change the replicated state.
 	proposeAgainAfter = time.Minute
 )
 
-// Controller writes what a [Watcher] observes to the replicated state. It keeps no state from one leadership session to the
-// next.
+// Controller writes what a [Watcher] observes to the replicated state. It keeps no state from one
+// leadership session to the next.
 type Controller struct{ w *Watcher }
 
 // Controller returns the controller for the leader.
@@ -83,8 +87,9 @@ func (c *Controller) Run(ctx context.Context, s Session) error {
 type controlLoop struct {
 	w       *Watcher
 	session Session
-	// proposed records when observations were proposed that the state machine may have ignored. They are held back for
-	// proposeAgainAfter. Otherwise every iteration would find them missing from the state and propose them again.
+	// proposed records when observations were proposed that the state machine may have ignored.
+	// They are held back for proposeAgainAfter. Otherwise every iteration would find them missing
+	// from the state and propose them again.
 	proposed  map[observationKey]time.Time
 	confirmer *deletionConfirmer
 	keyEvents *keyEvents
@@ -106,8 +111,9 @@ func observationKeyOf(o *fsmpb.PodObservation) observationKey {
 	return observationKey{o.GetPod().GetUid(), o.GetFence(), o.GetKind(), o.GetProof().GetKind(), o.GetCode(), o.GetDetail()}
 }
 
-// iterate is one iteration of the control loop. It checks the pod of every allocation, and returns the observations that the
-// replicated state does not have yet. identity says which Kubernetes cluster the observations come from.
+// iterate is one iteration of the control loop. It checks the pod of every allocation, and returns
+// the observations that the replicated state does not have yet. identity says which Kubernetes
+// cluster the observations come from.
 func (l *controlLoop) iterate(view *fsm.View) (identity string, list []*fsmpb.PodObservation) {
 	now := time.Now()
 	for key, at := range l.proposed {
@@ -135,8 +141,9 @@ func (l *controlLoop) iterate(view *fsm.View) (identity string, list []*fsmpb.Po
 	return identity, list
 }
 
-// checkPod returns the observation to propose for the pod of one allocation. It returns nil if there is nothing new, or if
-// the pod or its Kubernetes node must be read from the API server before anything can be decided.
+// checkPod returns the observation to propose for the pod of one allocation. It returns nil if
+// there is nothing new, or if the pod or its Kubernetes node must be read from the API server
+// before anything can be decided.
 func (l *controlLoop) checkPod(view *fsm.View, a *fsmpb.Allocation, identity string) *fsmpb.PodObservation {
 	if o := otherClusterObservation(view, a, identity); o != nil {
 		return o
@@ -156,7 +163,8 @@ func (l *controlLoop) checkPod(view *fsm.View, a *fsmpb.Allocation, identity str
 	}
 	o := newObservation(a, e, d, identity)
 	if o.GetKind() == fsmpb.PodObservation_KIND_SEEN && a.GetNode() == "" && o.GetNode() != "" {
-		// The pod's Kubernetes node is recorded only once, so wait until the UID of that node is known.
+		// The pod's Kubernetes node is recorded only once, so wait until the UID of that node is
+		// known.
 		if known, ask := l.w.isNodeKnown(e); !known {
 			if ask {
 				l.confirmer.wantNode(o.GetNode())
@@ -167,7 +175,8 @@ func (l *controlLoop) checkPod(view *fsm.View, a *fsmpb.Allocation, identity str
 	return o
 }
 
-// listedIdentity returns the identity of the connected Kubernetes cluster, or "" if no pods have been listed from it yet.
+// listedIdentity returns the identity of the connected Kubernetes cluster, or "" if no pods have
+// been listed from it yet.
 func (w *Watcher) listedIdentity() string {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
@@ -218,8 +227,8 @@ func (l *controlLoop) logObservation(o *fsmpb.PodObservation) {
 			"pod", pod, "uid", o.GetPod().GetUid(), "proof", o.GetProof().GetKind().String(), "seen", o.GetProof().GetDetail())
 	case fsmpb.PodObservation_KIND_GONE:
 		a := l.session.View().Allocation(o.GetPod().GetNamespace(), o.GetPod().GetName())
-		// The keys of a pod that is gone normally go into quarantine. Keys that never left the remote signer are freed at
-		// once instead, and the pod's allocation then no longer exists.
+		// The keys of a pod that is gone normally go into quarantine. Keys that never left the
+		// remote signer are freed at once instead, and the pod's allocation then no longer exists.
 		if a.GetPod().GetUid() != o.GetPod().GetUid() {
 			l.w.log.Info("keys freed", "pod", pod, "uid", o.GetPod().GetUid(), "code", o.GetCode(), "reason", o.GetDetail())
 			return

@@ -13,7 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
 )
 
-// confirmationValidFor is how long we trust a consistent read that found a Kubernetes node to be out of service.
+// confirmationValidFor is how long we trust a consistent read that found a Kubernetes node to be
+// out of service.
 const confirmationValidFor = 10 * time.Second
 
 // absence is the result of a consistent read that found a pod deleted or replaced.
@@ -22,9 +23,10 @@ type absence struct {
 	presence podproof.Presence // presence is Gone or Replaced.
 }
 
-// evidence returns what the watcher knows about the allocation's pod. identity names the Kubernetes cluster that the evidence
-// must come from. The result ask is true if the pod is missing from the watcher's list although no deletion was observed. The
-// caller must then schedule a read of the pod with Watcher.confirm.
+// evidence returns what the watcher knows about the allocation's pod. identity names the Kubernetes
+// cluster that the evidence must come from. The result ask is true if the pod is missing from the
+// watcher's list although no deletion was observed. The caller must then schedule a read of the pod
+// with Watcher.confirm.
 func (w *Watcher) evidence(a *fsmpb.Allocation, identity string) (e podproof.Evidence, ask bool) {
 	pod := a.GetPod()
 	w.mu.RLock()
@@ -58,11 +60,12 @@ func (w *Watcher) evidence(a *fsmpb.Allocation, identity string) (e podproof.Evi
 	return e, false
 }
 
-// lastStatusOf returns the last status of a deleted pod. If this Keysteward node never saw the pod, it builds a status from
-// the allocation.
+// lastStatusOf returns the last status of a deleted pod. If this Keysteward node never saw the pod,
+// it builds a status from the allocation.
 //
-// Such a status leaves ToleratesOutOfService false, which is safe. If the pod did tolerate the out-of-service taint, its
-// allocation names no Kubernetes node, so the taint cannot be taken as proof that the pod has stopped.
+// Such a status leaves ToleratesOutOfService false, which is safe. If the pod did tolerate the
+// out-of-service taint, its allocation names no Kubernetes node, so the taint cannot be taken as
+// proof that the pod has stopped.
 func (w *Watcher) lastStatusOf(a *fsmpb.Allocation, past *pastPod) podproof.PodStatus {
 	if past != nil {
 		return past.last
@@ -74,8 +77,8 @@ func (w *Watcher) lastStatusOf(a *fsmpb.Allocation, past *pastPod) podproof.PodS
 	return s
 }
 
-// confirm checks with a consistent read whether a pod that is missing from the watcher's list still exists. If the pod was
-// deleted or replaced, confirm records this in w.absent and returns true.
+// confirm checks with a consistent read whether a pod that is missing from the watcher's list still
+// exists. If the pod was deleted or replaced, confirm records this in w.absent and returns true.
 func (w *Watcher) confirm(ctx context.Context, pod *fsmpb.Pod) (deleted bool, err error) {
 	w.mu.RLock()
 	before := w.identity
@@ -90,8 +93,8 @@ func (w *Watcher) confirm(ctx context.Context, pod *fsmpb.Pod) (deleted bool, er
 	case string(found.UID) == pod.GetUid():
 		return false, nil
 	}
-	// Check the cluster's identity again, because the response may have come from a different Kubernetes cluster than the
-	// list of pods did.
+	// Check the cluster's identity again, because the response may have come from a different
+	// Kubernetes cluster than the list of pods did.
 	now, err := w.client.identity(ctx)
 	if err != nil {
 		return false, err
@@ -111,8 +114,9 @@ type confirmation struct {
 	at  time.Time
 }
 
-// isConfirmedOutOfService reports whether a recent consistent read confirmed that exactly this Kubernetes node is out of service and
-// not ready. The watch alone is not enough: it may be outdated, and the Kubernetes node may be running again.
+// isConfirmedOutOfService reports whether a recent consistent read confirmed that exactly this
+// Kubernetes node is out of service and not ready. The watch alone is not enough: it may be
+// outdated, and the Kubernetes node may be running again.
 func (w *Watcher) isConfirmedOutOfService(status podproof.NodeStatus) bool {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
@@ -120,11 +124,13 @@ func (w *Watcher) isConfirmedOutOfService(status podproof.NodeStatus) bool {
 	return known && confirmed.uid == status.UID && w.cfg.now().Sub(confirmed.at) < confirmationValidFor
 }
 
-// isNodeKnown reports whether the caller can stop waiting for information about the pod's Kubernetes node.
+// isNodeKnown reports whether the caller can stop waiting for information about the pod's
+// Kubernetes node.
 //
-// The result known is true once the node has been looked up, even if it does not exist. It is also true if Keysteward lacks
-// permission to read nodes, because the caller would otherwise wait forever. The result ask is true if a direct read of the
-// node may help, since the node watch can lag slightly behind the pod watch.
+// The result known is true once the node has been looked up, even if it does not exist. It is also
+// true if Keysteward lacks permission to read nodes, because the caller would otherwise wait
+// forever. The result ask is true if a direct read of the node may help, since the node watch can
+// lag slightly behind the pod watch.
 func (w *Watcher) isNodeKnown(e podproof.Evidence) (known, ask bool) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
@@ -132,8 +138,8 @@ func (w *Watcher) isNodeKnown(e podproof.Evidence) (known, ask bool) {
 	return e.NodeStatus.Name != "" || nodes.problem.code == CodeForbidden, nodes.synced
 }
 
-// confirmNode fetches a Kubernetes node with a consistent read and stores its status. If the node is out of service and not
-// ready, confirmNode records that for isConfirmedOutOfService.
+// confirmNode fetches a Kubernetes node with a consistent read and stores its status. If the node
+// is out of service and not ready, confirmNode records that for isConfirmedOutOfService.
 func (w *Watcher) confirmNode(ctx context.Context, name string) error {
 	w.mu.RLock()
 	before := w.identity
@@ -157,8 +163,8 @@ func (w *Watcher) confirmNode(ctx context.Context, name string) error {
 	case now != before || now != w.identity:
 		return fmt.Errorf("connected to another Kubernetes cluster: %s, not %s", now, before)
 	case w.nodeStatuses[name] != watched:
-		// The watch reported a change during the read, and that may be newer than the answer. The control loop asks for
-		// another read if it still needs one.
+		// The watch reported a change during the read, and that may be newer than the answer. The
+		// control loop asks for another read if it still needs one.
 		delete(w.confirmedOutOfService, name)
 		return nil
 	case status.Known && status.OutOfService && !status.Ready:
@@ -181,10 +187,11 @@ func (w *Watcher) relist(namespace string) {
 
 // Status is the state of a watcher's connection.
 type Status struct {
-	// Identity identifies the Kubernetes cluster by the UID of its namespace kube-system. It is empty before the first response.
+	// Identity identifies the Kubernetes cluster by the UID of its namespace kube-system. It is
+	// empty before the first response.
 	Identity string
-	// Code and Detail say why information about pods is missing or outdated. Both are empty if the information is up to
-	// date.
+	// Code and Detail say why information about pods is missing or outdated. Both are empty if the
+	// information is up to date.
 	Code, Detail string
 	// Pods is the number of watched pods.
 	Pods int
@@ -215,8 +222,8 @@ func (w *Watcher) Status() Status {
 	return s
 }
 
-// Check returns a readiness check. The check is informational and never makes the node unready: without information about
-// pods, the node still serves requests, and no pod loses its keys.
+// Check returns a readiness check. The check is informational and never makes the node unready:
+// without information about pods, the node still serves requests, and no pod loses its keys.
 func (w *Watcher) Check() node.Check {
 	s := w.Status()
 	if s.Code != "" {

@@ -394,7 +394,8 @@ func testReturnedNode(t *testing.T, cluster *kubetest.Cluster) {
 	s.awaitProof(pod, terminated)
 }
 
-// testNodeReturnsDuringRead lets a Kubernetes node return while the answer that it is out of service is still on its way.
+// testNodeReturnsDuringRead lets a Kubernetes node return while the answer that it is out of
+// service is still on its way.
 func testNodeReturnsDuringRead(t *testing.T, cluster *kubetest.Cluster) {
 	t.Helper()
 	const name = "back-during-read"

@@ -11,18 +11,22 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
 )
 
-// keyEvents posts Kubernetes Events about changes of allocations, whatever caused them. It finds the changes by comparing the
-// allocations in each iteration of the control loop with those in the previous iteration.
+// keyEvents posts Kubernetes Events about changes of allocations, whatever caused them. It finds
+// the changes by comparing the allocations in each iteration of the control loop with those in the
+// previous iteration.
 //
-// A new leader has no previous iteration to compare with. At first it posts only why pods are waiting for keys or still hold
-// them, and assumes that the old leader has posted the rest. If a change fell between the two leaders, it shows up later,
-// because Events about ongoing states are repeated once per eventPeriod.
+// A new leader has no previous iteration to compare with. At first it posts only why pods are
+// waiting for keys or still hold them, and assumes that the old leader has posted the rest. If a
+// change fell between the two leaders, it shows up later, because Events about ongoing states are
+// repeated once per eventPeriod.
 type keyEvents struct {
 	w           *Watcher
 	iteration   int
 	allocations map[podName]*keyState
-	waiting     map[podName]*keyState // waiting has the pods that wait for the keys of an earlier pod of the same name.
-	unreachable map[string]int64      // unreachable records, by pod UID, when EventKeysHeld was last posted.
+	// waiting has the pods that wait for the keys of an earlier pod of the same name.
+	waiting map[podName]*keyState
+	// unreachable records, by pod UID, when EventKeysHeld was last posted.
+	unreachable map[string]int64
 }
 
 // keyState is the last seen state of an allocation or request.
@@ -34,11 +38,12 @@ type keyState struct {
 	state     fsmpb.AllocationState
 	code      string
 	proof     fsmpb.Proof_Kind
-	period    int64 // period says when an Event about this state was last posted (see Watcher.period).
+	// period says when an Event about this state was last posted (see Watcher.period).
+	period int64
 }
 
-// reported returns true if an earlier Event still covers the current state: the state has not changed, and the Event is not
-// yet due to be repeated.
+// reported returns true if an earlier Event still covers the current state: the state has not
+// changed, and the Event is not yet due to be repeated.
 func (e *keyEvents) reported(was, is *keyState) bool {
 	if was == nil || was.uid != is.uid {
 		return false
@@ -55,7 +60,8 @@ func newKeyEvents(w *Watcher) *keyEvents {
 
 func (e *keyEvents) begin() { e.iteration++ }
 
-// update compares an allocation with its state in the previous iteration, and posts Events about the changes.
+// update compares an allocation with its state in the previous iteration, and posts Events about
+// the changes.
 func (e *keyEvents) update(view *fsm.View, a *fsmpb.Allocation) {
 	pod := a.GetPod()
 	name := podName{pod.GetNamespace(), pod.GetName()}
@@ -100,8 +106,9 @@ func codeOf(a *fsmpb.Allocation) string {
 	return a.GetCode()
 }
 
-// describeHolder describes the pod of an allocation for use in an Event. It leaves out the expiry time of the lease, because each
-// renewal would otherwise change the Event's text and cause a new Event.
+// describeHolder describes the pod of an allocation for use in an Event. It leaves out the expiry
+// time of the lease, because each renewal would otherwise change the Event's text and cause a new
+// Event.
 func describeHolder(a *fsmpb.Allocation) podproof.Holder {
 	p := a.GetPod()
 	h := podproof.Holder{Namespace: p.GetNamespace(), Name: p.GetName(), UID: p.GetUid(), Node: a.GetNode(), NodeUID: a.GetNodeUid()}
@@ -111,12 +118,14 @@ func describeHolder(a *fsmpb.Allocation) podproof.Holder {
 	return h
 }
 
-// quarantineEndAdvice returns a text for operators that lists the ways to end the quarantine of an allocation's keys.
+// quarantineEndAdvice returns a text for operators that lists the ways to end the quarantine of an
+// allocation's keys.
 func quarantineEndAdvice(a *fsmpb.Allocation) string {
 	return strings.Join(podproof.EndedBy(codeOf(a), describeHolder(a)), "; or ")
 }
 
-// recoveryAdvice returns advice for a pod that may still run although its keys are in quarantine. It returns "" for other pods.
+// recoveryAdvice returns advice for a pod that may still run although its keys are in quarantine.
+// It returns "" for other pods.
 func recoveryAdvice(name podName, a *fsmpb.Allocation) string {
 	switch codeOf(a) {
 	case podproof.CodeReleased, podproof.CodeContainerUnknown, podproof.CodeOtherKubernetes:
@@ -129,7 +138,8 @@ func deleteCommand(name podName) string {
 	return "kubectl delete pod -n " + name.namespace + " " + name.name
 }
 
-// whenFreeText returns a phrase that says when the keys become free. The allocation's pod must be proven to have stopped.
+// whenFreeText returns a phrase that says when the keys become free. The allocation's pod must be
+// proven to have stopped.
 func (e *keyEvents) whenFreeText(view *fsm.View, a *fsmpb.Allocation) string {
 	//nolint:gosec // bounded by the state
 	left := time.Duration(a.GetFreeAtMs()-min(a.GetFreeAtMs(), view.Meta().GetClusterTimeMs())) * time.Millisecond
@@ -140,7 +150,8 @@ func (e *keyEvents) whenFreeText(view *fsm.View, a *fsmpb.Allocation) string {
 		left.Round(time.Second))
 }
 
-// postWaiting posts an Event on a new pod that is waiting for the keys of an earlier pod with the same name.
+// postWaiting posts an Event on a new pod that is waiting for the keys of an earlier pod with the
+// same name.
 func (e *keyEvents) postWaiting(view *fsm.View, name podName, is *keyState, a *fsmpb.Allocation) {
 	r := view.Request(name.namespace, name.name)
 	if !r.GetBlocked() || r.GetPod().GetUid() == is.uid {
@@ -165,7 +176,8 @@ func (e *keyEvents) postWaiting(view *fsm.View, name podName, is *keyState, a *f
 		now.keys, is.uid, codeOf(a), a.GetDetail(), quarantineEndAdvice(a))
 }
 
-// updateTerminating posts an Event if a pod cannot terminate because its Kubernetes node is unreachable.
+// updateTerminating posts an Event if a pod cannot terminate because its Kubernetes node is
+// unreachable.
 func (e *keyEvents) updateTerminating(a *fsmpb.Allocation, d podproof.Decision) {
 	uid := a.GetPod().GetUid()
 	if d.Kind != podproof.Terminating || d.Code == "" || a.GetRemote() {
@@ -180,7 +192,8 @@ func (e *keyEvents) updateTerminating(a *fsmpb.Allocation, d podproof.Decision) 
 	}
 }
 
-// end is called after each iteration of the control loop. It posts an Event for each allocation that no longer exists.
+// end is called after each iteration of the control loop. It posts an Event for each allocation
+// that no longer exists.
 func (e *keyEvents) end(view *fsm.View) {
 	for name, was := range e.allocations {
 		if was.iteration != e.iteration {

@@ -21,14 +21,17 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// maxRetrySteps limits how often a backoff is doubled. It is more than enough to get from RetryMin to RetryMax.
+// maxRetrySteps limits how often a backoff is doubled. It is more than enough to get from RetryMin
+// to RetryMax.
 const maxRetrySteps = 30
 
-// maxRestartBackoffSteps caps the failure count that is used for the backoff before a watch is restarted. This keeps the backoff to a
-// second or two. A longer one would not help, because restarts are rare and have unrelated causes.
+// maxRestartBackoffSteps caps the failure count that is used for the backoff before a watch is
+// restarted. This keeps the backoff to a second or two. A longer one would not help, because
+// restarts are rare and have unrelated causes.
 const maxRestartBackoffSteps = 4
 
-// listWatch keeps one list up to date with a watch. The list holds either pods or the Kubernetes nodes.
+// listWatch keeps one list up to date with a watch. The list holds either pods or the Kubernetes
+// nodes.
 type listWatch struct {
 	w         *Watcher
 	name      string // name appears in logs: "pods", "pods of NAMESPACE" or "nodes".
@@ -39,7 +42,8 @@ type listWatch struct {
 	watch     func(context.Context, metav1.ListOptions) (watch.Interface, error)
 
 	// The watcher's lock guards the following fields.
-	synced    bool   // synced is set once the store has the list of the connected Kubernetes cluster.
+	// synced is set once the store has the list of the connected Kubernetes cluster.
+	synced    bool
 	identity  string // identity identifies the Kubernetes cluster that was listed.
 	problem   reason
 	lastEvent time.Time // lastEvent is the time of the last event or list.
@@ -89,9 +93,10 @@ func (l *listWatch) listForReflector(ctx context.Context, o metav1.ListOptions) 
 	return list, nil
 }
 
-// watchForReflector opens a watch for the reflector. The watch either resumes at a resource version, or starts afresh and delivers the
-// initial list as events. Only a resumed watch delivers the events that were missed during an outage. So an attempt to resume
-// is repeated until it succeeds, or until the API server no longer has those events.
+// watchForReflector opens a watch for the reflector. The watch either resumes at a resource
+// version, or starts afresh and delivers the initial list as events. Only a resumed watch delivers
+// the events that were missed during an outage. So an attempt to resume is repeated until it
+// succeeds, or until the API server no longer has those events.
 func (l *listWatch) watchForReflector(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 	sendsAll := o.SendInitialEvents != nil && *o.SendInitialEvents
 	begins := o.ResourceVersion == "" || sendsAll
@@ -104,7 +109,8 @@ func (l *listWatch) watchForReflector(ctx context.Context, o metav1.ListOptions)
 	}
 }
 
-// open opens a watch. It refuses to resume a watch if the stored list came from another Kubernetes cluster.
+// open opens a watch. It refuses to resume a watch if the stored list came from another Kubernetes
+// cluster.
 func (l *listWatch) open(ctx context.Context, o metav1.ListOptions, begins bool) (watch.Interface, error) {
 	listed, err := l.identify(ctx)
 	if err != nil {
@@ -124,8 +130,9 @@ func (l *listWatch) open(ctx context.Context, o metav1.ListOptions, begins bool)
 	return newWatchFilter(w, l.onEvent), nil
 }
 
-// identify reads the identity of the connected Kubernetes cluster. If the identity has changed, the watcher discards
-// everything it knows. identify reports whether the stored list came from the connected cluster.
+// identify reads the identity of the connected Kubernetes cluster. If the identity has changed, the
+// watcher discards everything it knows. identify reports whether the stored list came from the
+// connected cluster.
 func (l *listWatch) identify(ctx context.Context) (listed bool, err error) {
 	is, err := l.w.client.identity(ctx)
 	if err != nil {
@@ -137,8 +144,8 @@ func (l *listWatch) identify(ctx context.Context) (listed bool, err error) {
 	return l.synced && l.identity == is, nil
 }
 
-// acceptList stores a list that was just read, by running the callback take. It returns an error instead if the identity of
-// the Kubernetes cluster changed while the list was being read.
+// acceptList stores a list that was just read, by running the callback take. It returns an error
+// instead if the identity of the Kubernetes cluster changed while the list was being read.
 func (l *listWatch) acceptList(take func()) error {
 	l.w.mu.RLock()
 	before := l.w.identity
@@ -163,8 +170,8 @@ func (l *listWatch) acceptList(take func()) error {
 	return nil
 }
 
-// onEvent is called for each watch event before the event reaches the store. It remembers deleted pods, because only the
-// deletion event has a pod's last state.
+// onEvent is called for each watch event before the event reaches the store. It remembers deleted
+// pods, because only the deletion event has a pod's last state.
 func (l *listWatch) onEvent(e watch.Event) {
 	l.w.mu.Lock()
 	defer l.w.mu.Unlock()
@@ -174,11 +181,12 @@ func (l *listWatch) onEvent(e watch.Event) {
 	}
 }
 
-// noteError records the outcome of a request, and logs it if it differs from the previous outcome. It returns the error to
-// pass to client-go's reflector.
+// noteError records the outcome of a request, and logs it if it differs from the previous outcome.
+// It returns the error to pass to client-go's reflector.
 //
-// Most errors are replaced by a plain error with the same text, so that the reflector uses its normal backoff. The reflector
-// has special handling for a refused connection: it waits for the API server even after its context is canceled.
+// Most errors are replaced by a plain error with the same text, so that the reflector uses its
+// normal backoff. The reflector has special handling for a refused connection: it waits for the API
+// server even after its context is canceled.
 func (l *listWatch) noteError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return err
@@ -204,13 +212,14 @@ func (l *listWatch) noteError(ctx context.Context, err error) error {
 	return errors.New(err.Error())
 }
 
-// shortWatch works around a rule of client-go's reflector: if a watch ends within a second and without events, the reflector
-// lists everything again instead of resuming the watch. So watchFilter delays the end of such a watch until it has lasted this
-// long.
+// shortWatch works around a rule of client-go's reflector: if a watch ends within a second and
+// without events, the reflector lists everything again instead of resuming the watch. So
+// watchFilter delays the end of such a watch until it has lasted this long.
 const shortWatch = 1100 * time.Millisecond
 
-// watchFilter wraps a watch. It passes each event to a callback before the reflector receives it. It also hides connection
-// errors from the reflector, which would otherwise list everything again and miss the events in between.
+// watchFilter wraps a watch. It passes each event to a callback before the reflector receives it.
+// It also hides connection errors from the reflector, which would otherwise list everything again
+// and miss the events in between.
 type watchFilter struct {
 	from   watch.Interface
 	result chan watch.Event

@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
 )
 
-// metrics exports the state of the watches. On the leader, it also exports the number of keys in quarantine.
+// metrics exports the state of the watches. On the leader, it also exports the number of keys in
+// quarantine.
 type metrics struct {
 	w       *Watcher
 	session atomic.Pointer[Session]
@@ -107,7 +108,8 @@ func proofLabel(kind fsmpb.Proof_Kind) string {
 		return podproof.OutOfService.String()
 	case fsmpb.Proof_KIND_LEASE_EXPIRED:
 		return "lease-expired"
-	case fsmpb.Proof_KIND_REMOTE_SIGNER, fsmpb.Proof_KIND_UNSPECIFIED: // Keys of the remote signer have no quarantine.
+	case fsmpb.Proof_KIND_REMOTE_SIGNER, fsmpb.Proof_KIND_UNSPECIFIED:
+		// Keys of the remote signer have no quarantine.
 	}
 	return "unknown"
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
 )
 
-// specificity ranks the reason codes of a quarantine by how much they say about what happened to the pod. The code that is
-// stored in an allocation is replaced only by a more specific one.
+// specificity ranks the reason codes of a quarantine by how much they say about what happened to
+// the pod. The code that is stored in an allocation is replaced only by a more specific one.
 func specificity(code string) int {
 	switch code {
 	case "":
@@ -22,15 +22,17 @@ func specificity(code string) int {
 	return 4
 }
 
-// newObservation turns a decision about a pod into an observation to propose for the pod's allocation. It returns nil if the
-// replicated state needs no update. Proposing the same observation twice is harmless.
+// newObservation turns a decision about a pod into an observation to propose for the pod's
+// allocation. It returns nil if the replicated state needs no update. Proposing the same
+// observation twice is harmless.
 func newObservation(a *fsmpb.Allocation, e podproof.Evidence, d podproof.Decision, identity string) *fsmpb.PodObservation {
 	if a.GetProof() != nil {
 		return nil
 	}
 	o := &fsmpb.PodObservation{Pod: a.GetPod(), Fence: a.GetFence(), Detail: d.Detail}
-	// Record the pod's Kubernetes node, because an out-of-service taint on that node can prove that the pod has stopped. Skip
-	// this for a pod that tolerates the taint, because the taint then proves nothing.
+	// Record the pod's Kubernetes node, because an out-of-service taint on that node can prove that
+	// the pod has stopped. Skip this for a pod that tolerates the taint, because the taint then
+	// proves nothing.
 	if !e.LastStatus.ToleratesOutOfService {
 		o.NodeUid = nodeUIDOf(e)
 		o.Node = e.LastStatus.Node
@@ -63,24 +65,26 @@ func newObservation(a *fsmpb.Allocation, e podproof.Evidence, d podproof.Decisio
 	return nil
 }
 
-// losesKeysWithoutProof reports whether the pod loses its keys although there is no proof that it has stopped. There are two cases:
+// losesKeysWithoutProof reports whether the pod loses its keys although there is no proof that it
+// has stopped. There are two cases:
 //
 //   - The decision d calls for a quarantine.
-//   - The pod uses the remote signer, and is being deleted on an unreachable Kubernetes node. It may still run, but the
-//     signer refuses its requests once it has lost its keys.
+//   - The pod uses the remote signer, and is being deleted on an unreachable Kubernetes node. It
+//     may still run, but the signer refuses its requests once it has lost its keys.
 func losesKeysWithoutProof(a *fsmpb.Allocation, d podproof.Decision) bool {
 	remotePodIsCutOff := a.GetRemote() && d.Code == podproof.CodeNodeUnreachable
 	return d.Kind == podproof.Quarantine || remotePodIsCutOff
 }
 
-// terminatingChanged reports whether the allocation's reason code must be updated to d.Code. While a pod holds its keys, that
-// code says why the pod's termination is delayed. The result is false once the pod has lost its keys.
+// terminatingChanged reports whether the allocation's reason code must be updated to d.Code. While
+// a pod holds its keys, that code says why the pod's termination is delayed. The result is false
+// once the pod has lost its keys.
 func terminatingChanged(a *fsmpb.Allocation, d podproof.Decision) bool {
 	return a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD && a.GetCode() != d.Code
 }
 
-// nodeUIDOf returns the UID of the pod's Kubernetes node. It returns "" once the pod no longer exists, because another
-// Kubernetes node may have taken the name by then.
+// nodeUIDOf returns the UID of the pod's Kubernetes node. It returns "" once the pod no longer
+// exists, because another Kubernetes node may have taken the name by then.
 func nodeUIDOf(e podproof.Evidence) string {
 	if e.Presence != podproof.Present {
 		return ""
@@ -95,10 +99,11 @@ func withProof(o *fsmpb.PodObservation, kind fsmpb.Proof_Kind) *fsmpb.PodObserva
 	return o
 }
 
-// otherClusterObservation handles an allocation whose pod ran in a different Kubernetes cluster than the connected one. The
-// connected cluster knows nothing about that pod, and a misconfigured address must not put all keys into quarantine. So the
-// result is nil unless a new pod with the same name is waiting for the keys. In that case the observation quarantines the
-// keys, which lets the new pod learn why it has to wait.
+// otherClusterObservation handles an allocation whose pod ran in a different Kubernetes cluster
+// than the connected one. The connected cluster knows nothing about that pod, and a misconfigured
+// address must not put all keys into quarantine. So the result is nil unless a new pod with the
+// same name is waiting for the keys. In that case the observation quarantines the keys, which lets
+// the new pod learn why it has to wait.
 func otherClusterObservation(view *fsm.View, a *fsmpb.Allocation, identity string) *fsmpb.PodObservation {
 	if a.GetKubernetesUid() == "" || a.GetKubernetesUid() == identity || a.GetProof() != nil ||
 		a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_HELD ||

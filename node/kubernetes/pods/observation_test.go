@@ -97,7 +97,8 @@ func TestPodsOfAnotherCluster(t *testing.T) {
 	require.NotNil(t, newObservation(a, deleted, podproof.Decide("u", deleted), "k"))
 }
 
-// TestPodOnUnreachableNode is about a pod that is being deleted, but whose Kubernetes node is silent.
+// TestPodOnUnreachableNode is about a pod that is being deleted, but whose Kubernetes node is
+// silent.
 func TestPodOnUnreachableNode(t *testing.T) {
 	t.Parallel()
 	s := newState(t, 2)

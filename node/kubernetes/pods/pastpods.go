@@ -11,19 +11,21 @@ import (
 )
 
 const (
-	// keepUnreferenced is how long a deleted pod is remembered if the replicated state has no allocation or request for it. An
-	// allocation or request may still appear, because this node's state can lag behind the leader's, and because a pod can be
-	// deleted while its keys are being assigned.
+	// keepUnreferenced is how long a deleted pod is remembered if the replicated state has no
+	// allocation or request for it. An allocation or request may still appear, because this node's
+	// state can lag behind the leader's, and because a pod can be deleted while its keys are being
+	// assigned.
 	keepUnreferenced = 10 * time.Minute
-	// maxUnreferenced limits how many deleted pods without an allocation or request are remembered. At the limit, they take
-	// about 2 MB.
+	// maxUnreferenced limits how many deleted pods without an allocation or request are remembered.
+	// At the limit, they take about 2 MB.
 	maxUnreferenced = 8192
 )
 
 // pastPod is the last known status of a pod whose object no longer exists.
 type pastPod struct {
 	last podproof.PodStatus
-	// deleted is set if a watch reported the deletion. Otherwise the pod was only missing from a list.
+	// deleted is set if a watch reported the deletion. Otherwise the pod was only missing from a
+	// list.
 	deleted bool
 	at      time.Time
 }
@@ -36,8 +38,8 @@ func (w *Watcher) rememberDeletedLocked(pod *core.Pod) {
 	w.notifyLocked()
 }
 
-// rememberMissingLocked remembers the last status of a pod that has disappeared without a deletion event. It does so only if
-// the pod has an allocation or a request.
+// rememberMissingLocked remembers the last status of a pod that has disappeared without a deletion
+// event. It does so only if the pod has an allocation or a request.
 func (w *Watcher) rememberMissingLocked(s *podproof.PodStatus) {
 	if past := w.pastPods[s.UID]; past == nil && w.referenced(s) {
 		w.pastPods[s.UID] = &pastPod{last: *s, at: w.cfg.now()}
@@ -60,9 +62,10 @@ func (w *Watcher) limitPastPodsLocked() {
 	}
 }
 
-// forgetPastPodsLocked evicts entries from the cache of deleted pods. A pod that still has an allocation or a request is
-// always kept. The other pods expire after keepUnreferenced. If more than maxUnreferenced of them remain, the oldest are
-// evicted down to half that limit, so that the next cleanup is not needed soon.
+// forgetPastPodsLocked evicts entries from the cache of deleted pods. A pod that still has an
+// allocation or a request is always kept. The other pods expire after keepUnreferenced. If more
+// than maxUnreferenced of them remain, the oldest are evicted down to half that limit, so that the
+// next cleanup is not needed soon.
 func (w *Watcher) forgetPastPodsLocked() {
 	now := w.cfg.now()
 	var unreferenced []string

@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/podproof"
 )
 
-// podListWatch returns a listWatch for the pods of a namespace, or of all namespaces if namespace is empty.
+// podListWatch returns a listWatch for the pods of a namespace, or of all namespaces if namespace
+// is empty.
 func (w *Watcher) podListWatch(namespace string) *listWatch {
 	l := &listWatch{
 		w: w, name: "pods", namespace: namespace, example: &core.Pod{},
@@ -34,8 +35,8 @@ func (w *Watcher) podListWatch(namespace string) *listWatch {
 	return l
 }
 
-// putPodLocked stores a pod's status. It notifies the controller only if the status has changed, because most updates from a
-// kubelet do not affect PodStatus.
+// putPodLocked stores a pod's status. It notifies the controller only if the status has changed,
+// because most updates from a kubelet do not affect PodStatus.
 func (w *Watcher) putPodLocked(s *podproof.PodStatus) {
 	s.Namespace = unique.Make(s.Namespace).Value()
 	s.Node = unique.Make(s.Node).Value()
@@ -59,8 +60,8 @@ func (w *Watcher) removePodLocked(meta *metav1.ObjectMeta) {
 	}
 }
 
-// replacePodsLocked replaces the stored pods of a namespace with a new list. If a stored pod is not in the new list, we do
-// not know how it ended, so it is treated as missing and not as deleted.
+// replacePodsLocked replaces the stored pods of a namespace with a new list. If a stored pod is not
+// in the new list, we do not know how it ended, so it is treated as missing and not as deleted.
 func (w *Watcher) replacePodsLocked(namespace string, all []*podproof.PodStatus) {
 	is := make(map[podName]string, len(all))
 	for _, s := range all {

@@ -16,19 +16,24 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// These constants are the values of the Reason field in the Kubernetes Events that are posted on pods. They are stable.
+// These constants are the values of the Reason field in the Kubernetes Events that are posted on
+// pods. They are stable.
 const (
-	// EventKeysRest reports that the pod's keys are in quarantine; the message says why and what ends it.
+	// EventKeysRest reports that the pod's keys are in quarantine; the message says why and what
+	// ends it.
 	EventKeysRest = "KeysRest"
 	// EventKeysProven reports that termination of the pod is proven.
 	EventKeysProven = "KeysProven"
 	// EventKeysFree reports that the pod's keys were freed, reassigned or retired.
 	EventKeysFree = "KeysFree"
-	// EventKeysWaiting reports that the pod waits for quarantined keys of an earlier pod of the same name.
+	// EventKeysWaiting reports that the pod waits for quarantined keys of an earlier pod of the
+	// same name.
 	EventKeysWaiting = "KeysWaiting"
-	// EventKeysHeld reports that the pod is being deleted and holds its keys until it has terminated.
+	// EventKeysHeld reports that the pod is being deleted and holds its keys until it has
+	// terminated.
 	EventKeysHeld = "KeysHeld"
-	// EventLeaseRanOut reports that the holder did not renew its lease; its sidecar has stopped the validator.
+	// EventLeaseRanOut reports that the holder did not renew its lease; its sidecar has stopped the
+	// validator.
 	EventLeaseRanOut = "LeaseRanOut"
 	// EventNotAllowed reports that the pod is not allowed to request keys.
 	EventNotAllowed = "KeysNotAllowed"
@@ -42,28 +47,31 @@ const (
 	postsPerSec = 10
 	postsBurst  = 50
 
-	// Any pod in any namespace can cause an EventNotAllowed. These Events have their own queue and rate limit, so that they
-	// cannot delay the others.
+	// Any pod in any namespace can cause an EventNotAllowed. These Events have their own queue and
+	// rate limit, so that they cannot delay the others.
 	maxRefusals    = 32
 	refusalsPerSec = 1
 	refusalsBurst  = 10
 )
 
-// eventPeriod is how often an Event is repeated while its state lasts. Kubernetes deletes Events after an hour by default,
-// so an Event stays visible even if one repetition is lost, for example when the leader changes.
+// eventPeriod is how often an Event is repeated while its state lasts. Kubernetes deletes Events
+// after an hour by default, so an Event stays visible even if one repetition is lost, for example
+// when the leader changes.
 const eventPeriod = 20 * time.Minute
 
-// period returns the number of the current eventPeriod. All nodes compute it in the same way from their clocks.
+// period returns the number of the current eventPeriod. All nodes compute it in the same way from
+// their clocks.
 func (w *Watcher) period() int64 { return w.cfg.now().Truncate(eventPeriod).Unix() }
 
-// isRepeatDue reports whether it is time to post a Kubernetes Event again, which happens once per eventPeriod. The argument is
-// what w.period returned when the Event was last posted. Repetitions are postponed while the queue is at least half full, so
-// that new Events are not dropped.
+// isRepeatDue reports whether it is time to post a Kubernetes Event again, which happens once per
+// eventPeriod. The argument is what w.period returned when the Event was last posted. Repetitions
+// are postponed while the queue is at least half full, so that new Events are not dropped.
 func (w *Watcher) isRepeatDue(period int64) bool {
 	return period != w.period() && len(w.poster.queue) < maxPosts/2
 }
 
-// eventPoster posts Events on a best-effort basis: it drops those that fail, and never blocks callers.
+// eventPoster posts Events on a best-effort basis: it drops those that fail, and never blocks
+// callers.
 type eventPoster struct {
 	w       *Watcher
 	queue   chan *core.Event
@@ -79,9 +87,9 @@ func newEventPoster(w *Watcher, maxQueued, perSec, burst int) *eventPoster {
 	}
 }
 
-// Post posts an Event of type Warning or Normal on a pod, without blocking. The same Event is posted at most once per
-// eventPeriod, because this node remembers what it has recently posted. All Keysteward nodes give identical Events the same
-// name, so Kubernetes stores only one of them.
+// Post posts an Event of type Warning or Normal on a pod, without blocking. The same Event is
+// posted at most once per eventPeriod, because this node remembers what it has recently posted. All
+// Keysteward nodes give identical Events the same name, so Kubernetes stores only one of them.
 func (w *Watcher) Post(namespace, name, uid string, warning bool, reason, message string) {
 	if len(message) > maxMessage {
 		message = message[:maxMessage]

@@ -30,8 +30,8 @@ const (
 // reason says why something does not work. The zero value means that there is no problem.
 type reason struct{ code, detail string }
 
-// explain converts an error into a code and a detail text. It returns the zero value for nil. The same failure always yields
-// the same result, so that callers can avoid logging it repeatedly.
+// explain converts an error into a code and a detail text. It returns the zero value for nil. The
+// same failure always yields the same result, so that callers can avoid logging it repeatedly.
 func explain(err error) reason {
 	if err == nil {
 		return reason{}

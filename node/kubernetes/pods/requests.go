@@ -13,12 +13,13 @@ import (
 // auditName identifies the controller in audit records.
 const auditName = "pods"
 
-// maxWithdrawn is the maximum number of key requests that one iteration of the control loop withdraws.
+// maxWithdrawn is the maximum number of key requests that one iteration of the control loop
+// withdraws.
 const maxWithdrawn = 64
 
-// withdraw cancels the key requests of pods that were deleted a while ago and not replaced. Otherwise such a request could
-// trigger a deposit, which would stake ETH for a pod that does not exist. No key moves to another pod, so no proof of
-// termination is required.
+// withdraw cancels the key requests of pods that were deleted a while ago and not replaced.
+// Otherwise such a request could trigger a deposit, which would stake ETH for a pod that does not
+// exist. No key moves to another pod, so no proof of termination is required.
 func (l *controlLoop) withdraw(ctx context.Context, view *fsm.View) error {
 	taken := 0
 	for request := range view.Requests() {

@@ -14,8 +14,8 @@ type podName struct{ namespace, name string }
 
 func podNameOf(s *podproof.PodStatus) podName { return podName{s.Namespace, s.Name} }
 
-// compactObject is a compact replacement for a Pod or Node object, which saves memory while a list is read. It holds only the
-// object's status and the metadata that the reflector needs.
+// compactObject is a compact replacement for a Pod or Node object, which saves memory while a list
+// is read. It holds only the object's status and the metadata that the reflector needs.
 type compactObject[T any] struct {
 	metav1.ObjectMeta
 	status T
@@ -37,7 +37,8 @@ func (s *store[T]) readObject(obj any) (*T, *metav1.ObjectMeta, error) {
 	return s.read(obj)
 }
 
-// Transformer implements cache.TransformingStore. It reduces each object to its status as soon as the object is read.
+// Transformer implements cache.TransformingStore. It reduces each object to its status as soon as
+// the object is read.
 func (s *store[T]) Transformer() cache.TransformFunc {
 	return func(obj any) (any, error) {
 		status, meta, err := s.readObject(obj)

@@ -12,14 +12,16 @@ import (
 // maxNamed is the maximum number of namespaces that unwatchedPods.String lists.
 const maxNamed = 5
 
-// unwatchedPods summarizes the pods that have an allocation, are not proven to have stopped, and are in a namespace that is
-// not watched. We cannot see when these pods terminate, so an operator must confirm it.
+// unwatchedPods summarizes the pods that have an allocation, are not proven to have stopped, and
+// are in a namespace that is not watched. We cannot see when these pods terminate, so an operator
+// must confirm it.
 type unwatchedPods struct {
 	pods       int
 	namespaces []string // The names are sorted.
 }
 
-// unwatchedPods finds the allocations without proof of termination whose pods are in unwatched namespaces.
+// unwatchedPods finds the allocations without proof of termination whose pods are in unwatched
+// namespaces.
 func (w *Watcher) unwatchedPods(view *fsm.View) (e unwatchedPods) {
 	if len(w.cfg.Namespaces) == 0 {
 		return e
@@ -53,7 +55,8 @@ func (e unwatchedPods) String() string {
 		format.Count(e.pods, "pod holds", "pods hold"), strings.Join(names, ", "), more)
 }
 
-// logUnwatchedPods logs a warning about pods in unwatched namespaces, unless the warning is the same as last time.
+// logUnwatchedPods logs a warning about pods in unwatched namespaces, unless the warning is the
+// same as last time.
 func (l *controlLoop) logUnwatchedPods(view *fsm.View) {
 	is := l.w.unwatchedPods(view).String()
 	if is != l.unwatchedPods && is != "" {

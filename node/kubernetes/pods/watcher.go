@@ -12,32 +12,41 @@ import (
 // forgetEvery is the time between two cleanups of remembered pods.
 const forgetEvery = time.Minute
 
-// Watcher watches the pods and the Kubernetes nodes of a Kubernetes cluster. It runs on every Keysteward node.
+// Watcher watches the pods and the Kubernetes nodes of a Kubernetes cluster. It runs on every
+// Keysteward node.
 type Watcher struct {
 	cfg     Config
 	log     *slog.Logger
 	client  *client
 	metrics *metrics
 	poster  *eventPoster
-	// refusals posts Kubernetes Events on pods that are not allowed to request keys (EventNotAllowed).
-	refusals    *eventPoster
-	listWatches []*listWatch // The last entry watches the Kubernetes nodes, and all others watch pods.
+	// refusals posts Kubernetes Events on pods that are not allowed to request keys
+	// (EventNotAllowed).
+	refusals *eventPoster
+	// The last entry watches the Kubernetes nodes, and all others watch pods.
+	listWatches []*listWatch
 
-	mu                    sync.RWMutex
-	identity              string // identity names the Kubernetes cluster that the following fields describe.
-	pods                  map[podName]*podproof.PodStatus
-	nodeStatuses          map[string]podproof.NodeStatus
-	pastPods              map[string]*pastPod     // pastPods has the last known status of deleted pods, by UID.
-	pastPodsLimit         int                     // pastPodsLimit is the size of pastPods above which it is cleaned up.
-	absent                map[string]absence      // absent has the pods whose deletion a direct read confirmed, by UID.
-	confirmedOutOfService map[string]confirmation // confirmedOutOfService has the Kubernetes nodes confirmed as out of service, by name.
-	lists                 int                     // lists counts how often pods were listed.
-	confirmProblem        reason                  // confirmProblem says why direct reads of pods or Kubernetes nodes fail.
-	changed               chan struct{}
+	mu sync.RWMutex
+	// identity names the Kubernetes cluster that the following fields describe.
+	identity     string
+	pods         map[podName]*podproof.PodStatus
+	nodeStatuses map[string]podproof.NodeStatus
+	// pastPods has the last known status of deleted pods, by UID.
+	pastPods map[string]*pastPod
+	// pastPodsLimit is the size of pastPods above which it is cleaned up.
+	pastPodsLimit int
+	// absent has the pods whose deletion a direct read confirmed, by UID.
+	absent map[string]absence
+	// confirmedOutOfService has the Kubernetes nodes confirmed as out of service, by name.
+	confirmedOutOfService map[string]confirmation
+	lists                 int // lists counts how often pods were listed.
+	// confirmProblem says why direct reads of pods or Kubernetes nodes fail.
+	confirmProblem reason
+	changed        chan struct{}
 }
 
-// New returns a watcher that has not connected yet. It fails if the configuration is invalid ([ErrConfig]) or if the metrics
-// cannot be registered.
+// New returns a watcher that has not connected yet. It fails if the configuration is invalid
+// ([ErrConfig]) or if the metrics cannot be registered.
 func New(cfg Config) (*Watcher, error) {
 	cfg, err := cfg.complete()
 	if err != nil {
@@ -89,8 +98,9 @@ func (w *Watcher) Run(ctx context.Context) error {
 	}
 }
 
-// setIdentity records the identity of the connected Kubernetes cluster. If the identity has changed, the watcher discards
-// all that it knows about pods and Kubernetes nodes, and lists them again.
+// setIdentity records the identity of the connected Kubernetes cluster. If the identity has
+// changed, the watcher discards all that it knows about pods and Kubernetes nodes, and lists them
+// again.
 func (w *Watcher) setIdentity(is string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -110,7 +120,8 @@ func (w *Watcher) setIdentity(is string) {
 	for _, l := range w.listWatches {
 		l.synced = false
 		if was != "" && l.restart != nil {
-			// Working watches are restarted too, because they may still be connected to the previous Kubernetes cluster.
+			// Working watches are restarted too, because they may still be connected to the
+			// previous Kubernetes cluster.
 			l.restart()
 		}
 	}
@@ -125,7 +136,8 @@ func (w *Watcher) notifyLocked() {
 	}
 }
 
-// listWatchOf returns the listWatch that covers the pods of a namespace, or nil if the namespace is not watched.
+// listWatchOf returns the listWatch that covers the pods of a namespace, or nil if the namespace is
+// not watched.
 func (w *Watcher) listWatchOf(namespace string) *listWatch {
 	for _, l := range w.listWatches[:len(w.listWatches)-1] {
 		if l.namespace == "" || l.namespace == namespace {

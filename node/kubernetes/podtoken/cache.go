@@ -19,22 +19,23 @@ import (
 
 // These constants are the limits of a [Cache].
 const (
-	// KeepAccepted is the longest time that an accepted token is cached. So the token of a deleted pod can keep working for
-	// this long.
+	// KeepAccepted is the longest time that an accepted token is cached. So the token of a deleted
+	// pod can keep working for this long.
 	KeepAccepted = 10 * time.Second
 	// KeepRefused is how long a rejection is cached.
 	KeepRefused = 2 * time.Second
 	// maxCached is the maximum number of cached results.
 	maxCached     = 20_000
 	reviewTimeout = 5 * time.Second
-	// reviewRate and reviewBurst limit the reviews per second, and maxConcurrent limits how many run at a time.
+	// reviewRate and reviewBurst limit the reviews per second, and maxConcurrent limits how many
+	// run at a time.
 	reviewRate    = 500
 	reviewBurst   = 1000
 	maxConcurrent = 64
 )
 
-// Cache caches the results of token reviews for a short time, and runs at most one review per token at a time. It stores
-// only the hash of a token, never the token itself.
+// Cache caches the results of token reviews for a short time, and runs at most one review per token
+// at a time. It stores only the hash of a token, never the token itself.
 type Cache struct {
 	reviewer Reviewer
 	audience string
@@ -56,15 +57,18 @@ type acceptedPod struct {
 	pod     Pod
 	expires time.Time
 	refresh time.Time // refresh is when the next review is due.
-	// used is when the token's last review ended, even without an answer. Every token in use is reviewed regularly.
+	// used is when the token's last review ended, even without an answer. Every token in use is
+	// reviewed regularly.
 	used time.Time
-	// rejected is true if Kubernetes has rejected the token although its signature is valid. Without this mark,
-	// [Cache.Presume] would accept the token on its signature alone while Kubernetes is unreachable.
+	// rejected is true if Kubernetes has rejected the token although its signature is valid.
+	// Without this mark, [Cache.Presume] would accept the token on its signature alone while
+	// Kubernetes is unreachable.
 	rejected bool
 }
 
-// Recall returns the pod of a token that Kubernetes accepted earlier. It keeps doing so until the token expires or a later
-// review rejects it. The result may be outdated, so use it only for requests that let a pod keep what it already has.
+// Recall returns the pod of a token that Kubernetes accepted earlier. It keeps doing so until the
+// token expires or a later review rejects it. The result may be outdated, so use it only for
+// requests that let a pod keep what it already has.
 func (c *Cache) Recall(token string) (Pod, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -72,23 +76,25 @@ func (c *Cache) Recall(token string) (Pod, bool) {
 	return v.pod, known && !v.rejected && failpoint.Now().Before(v.expires)
 }
 
-// Refresh starts a new review in the background for a token that [Cache.Recall] knows, if the last review is old enough.
-// Each review is delayed by up to a second. Without the delay, the reviews would compete with signing for the CPU, because
-// all pods send their requests at the same moment of an Ethereum slot. A review has its own timeout and does not end with
-// ctx.
+// Refresh starts a new review in the background for a token that [Cache.Recall] knows, if the last
+// review is old enough. Each review is delayed by up to a second. Without the delay, the reviews
+// would compete with signing for the CPU, because all pods send their requests at the same moment
+// of an Ethereum slot. A review has its own timeout and does not end with ctx.
 func (c *Cache) Refresh(ctx context.Context, token string) {
 	key := sha256.Sum256([]byte(token))
 	now := failpoint.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if v, known := c.accepted[key]; known && !v.rejected && !now.Before(v.refresh) {
-		v.refresh = now.Add(reviewTimeout) // If this review fails, the next one is due after its timeout.
+		// If this review fails, the next one is due after its timeout.
+		v.refresh = now.Add(reviewTimeout)
 		c.accepted[key] = v
 		time.AfterFunc(time.Duration(key[0])*time.Second/256, func() { _, _ = c.Review(context.WithoutCancel(ctx), token) })
 	}
 }
 
-// updateAccepted records the outcome r of a token's review in c.accepted, from which [Cache.Recall] answers.
+// updateAccepted records the outcome r of a token's review in c.accepted, from which [Cache.Recall]
+// answers.
 func (c *Cache) updateAccepted(token string, r *result, expires time.Time) {
 	key := sha256.Sum256([]byte(token))
 	switch {
@@ -114,8 +120,8 @@ func (c *Cache) remember(key [sha256.Size]byte, entry acceptedPod) {
 	c.accepted[key] = entry
 }
 
-// shrinkAccepted drops the expired entries of c.accepted. If that frees less than a tenth, it also drops arbitrary entries, so
-// that the next scan is not due at once.
+// shrinkAccepted drops the expired entries of c.accepted. If that frees less than a tenth, it also
+// drops arbitrary entries, so that the next scan is not due at once.
 func (c *Cache) shrinkAccepted() {
 	now := failpoint.Now()
 	maps.DeleteFunc(c.accepted, func(_ [sha256.Size]byte, v acceptedPod) bool { return !now.Before(v.expires) })
@@ -133,7 +139,8 @@ type result struct {
 	pod   Pod
 	err   error
 	until time.Time // until is when the result expires. It is zero while the result is pending.
-	// revoked is true if Kubernetes has rejected a token that it had signed, usually because the pod was deleted.
+	// revoked is true if Kubernetes has rejected a token that it had signed, usually because the
+	// pod was deleted.
 	revoked bool
 }
 
@@ -146,7 +153,8 @@ func NewCache(reviewer Reviewer, audience string) *Cache {
 	}
 }
 
-// CheckClaims rejects a token whose claims alone show that it is invalid. It sends no request. Errors wrap [ErrRefused].
+// CheckClaims rejects a token whose claims alone show that it is invalid. It sends no request.
+// Errors wrap [ErrRefused].
 func (c *Cache) CheckClaims(token string) error {
 	if _, ok := c.stillAccepted(sha256.Sum256([]byte(token))); ok {
 		return nil
@@ -155,9 +163,10 @@ func (c *Cache) CheckClaims(token string) error {
 	return err
 }
 
-// stillAccepted returns the token's pod if the cache has an unexpired, successful review of the token. A review that is
-// still running does not count. The token's claims need not be checked again: they were checked before the review, and the
-// cached result expires no later than the token.
+// stillAccepted returns the token's pod if the cache has an unexpired, successful review of the
+// token. A review that is still running does not count. The token's claims need not be checked
+// again: they were checked before the review, and the cached result expires no later than the
+// token.
 func (c *Cache) stillAccepted(key [sha256.Size]byte) (Pod, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -167,7 +176,8 @@ func (c *Cache) stillAccepted(key [sha256.Size]byte) (Pod, bool) {
 	return Pod{}, false
 }
 
-// Review implements [Reviewer]. It asks Kubernetes only if the token passes [CheckClaims] and no result is cached.
+// Review implements [Reviewer]. It asks Kubernetes only if the token passes [CheckClaims] and no
+// result is cached.
 func (c *Cache) Review(ctx context.Context, token string) (Pod, error) {
 	key := sha256.Sum256([]byte(token))
 	if pod, ok := c.stillAccepted(key); ok {
@@ -189,8 +199,8 @@ func (c *Cache) Review(ctx context.Context, token string) (Pod, error) {
 	}
 }
 
-// ReviewAgain asks Kubernetes to review a token even if the cache holds a successful review. If a review of the token is
-// already running, it waits for that result.
+// ReviewAgain asks Kubernetes to review a token even if the cache holds a successful review. If a
+// review of the token is already running, it waits for that result.
 func (c *Cache) ReviewAgain(ctx context.Context, token string) (Pod, error) {
 	c.mu.Lock()
 	if r := c.results[sha256.Sum256([]byte(token))]; r != nil && r.err == nil && !r.until.IsZero() {
@@ -200,8 +210,8 @@ func (c *Cache) ReviewAgain(ctx context.Context, token string) (Pod, error) {
 	return c.Review(ctx, token)
 }
 
-// resultFor returns the cached or pending result for a token. If there is none, it creates a pending result and returns true with
-// it. The caller must then review the token.
+// resultFor returns the cached or pending result for a token. If there is none, it creates a
+// pending result and returns true with it. The caller must then review the token.
 func (c *Cache) resultFor(key [sha256.Size]byte) (r *result, isNew bool) {
 	now := failpoint.Now()
 	c.mu.Lock()
@@ -220,7 +230,8 @@ func (c *Cache) resultFor(key [sha256.Size]byte) (r *result, isNew bool) {
 	return r, true
 }
 
-// evict drops expired results. If the cache is over its size limit, it also drops the oldest results.
+// evict drops expired results. If the cache is over its size limit, it also drops the oldest
+// results.
 func (c *Cache) evict(now time.Time) {
 	for len(c.order) > 0 {
 		oldest := c.results[c.order[0]]
@@ -233,7 +244,8 @@ func (c *Cache) evict(now time.Time) {
 	}
 }
 
-// runReview reviews a token and completes r. Other callers may wait for the result, so the review continues when ctx ends.
+// runReview reviews a token and completes r. Other callers may wait for the result, so the review
+// continues when ctx ends.
 func (c *Cache) runReview(ctx context.Context, r *result, token string, expires time.Time) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reviewTimeout)
 	defer cancel()

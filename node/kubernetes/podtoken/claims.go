@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// maxToken is the maximum length of a token in bytes. A typical Kubernetes token has about 1,200 bytes.
+	// maxToken is the maximum length of a token in bytes. A typical Kubernetes token has about
+	// 1,200 bytes.
 	maxToken = 8 << 10
 	// skew is how far our clock may be ahead of the clock of Kubernetes.
 	skew = time.Minute
@@ -45,15 +46,16 @@ func (a *audiences) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal(data, (*[]string)(a))
 }
 
-// IsJWT reports whether a bearer token looks like a Kubernetes token: a signed JWT in compact form (RFC 7515) of limited
-// length. It decodes nothing.
+// IsJWT reports whether a bearer token looks like a Kubernetes token: a signed JWT in compact form
+// (RFC 7515) of limited length. It decodes nothing.
 func IsJWT(token string) bool {
 	return len(token) <= maxToken && strings.Count(token, ".") == 2 && strings.HasPrefix(token, "eyJ")
 }
 
-// CheckClaims reads a token's claims without verifying its signature, and returns its expiry. It rejects tokens for other
-// audiences, expired tokens, and tokens that are not bound to a pod. A review would reject these tokens anyway. Rejecting
-// them here keeps a flood of them from causing requests to Kubernetes. Errors wrap [ErrRefused].
+// CheckClaims reads a token's claims without verifying its signature, and returns its expiry. It
+// rejects tokens for other audiences, expired tokens, and tokens that are not bound to a pod. A
+// review would reject these tokens anyway. Rejecting them here keeps a flood of them from causing
+// requests to Kubernetes. Errors wrap [ErrRefused].
 func CheckClaims(token, audience string, now time.Time) (expires time.Time, err error) {
 	if !IsJWT(token) {
 		return expires, fmt.Errorf("%w: not a JWT", ErrRefused)

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// A probe is sent if no review has ended for probeAfter, or during an outage for probeAgainAfter.
+	// A probe is sent if no review has ended for probeAfter, or during an outage for
+	// probeAgainAfter.
 	probeAfter      = 20 * time.Second
 	probeAgainAfter = 2 * time.Second
 	// maxFailures is how many answered reviews in a row end any outage.
@@ -22,18 +23,21 @@ const (
 
 // health sums up the recent reviews.
 type health struct {
-	// failures rises with each failed review and falls with each answered one, so that occasional answers do not end an outage.
+	// failures rises with each failed review and falls with each answered one, so that occasional
+	// answers do not end an outage.
 	failures          int
 	since, lastReview time.Time
 	reason            string
 }
 
-// Outage describes a period in which most reviews fail. Members exchange it, so its JSON must stay compatible.
+// Outage describes a period in which most reviews fail. Members exchange it, so its JSON must stay
+// compatible.
 type Outage struct {
 	Reason string `json:"reason"`
 	// Lasted is a duration, because the clocks of members can differ.
 	Lasted time.Duration `json:"lasted"`
-	// FirstExpiry is the earliest time at which a pod has no valid token left. It is zero if no token is in use.
+	// FirstExpiry is the earliest time at which a pod has no valid token left. It is zero if no
+	// token is in use.
 	FirstExpiry time.Time `json:"firstExpiry,omitzero"`
 	// NoKeys means that [Cache.Presume] lacks the public keys, as after a start during the outage.
 	NoKeys bool `json:"noKeys,omitempty"`
@@ -55,8 +59,8 @@ func (c *Cache) noteReview(err error) {
 	h.reason = strings.TrimPrefix(err.Error(), ErrUnavailable.Error()+": ")
 }
 
-// Probe keeps [Cache.Outage] current while pods cause no reviews, until the context ends. They cause none at a member that they
-// do not use, or once their tokens have expired.
+// Probe keeps [Cache.Outage] current while pods cause no reviews, until the context ends. They
+// cause none at a member that they do not use, or once their tokens have expired.
 func (c *Cache) Probe(ctx context.Context) {
 	for pause := probeAfter; sleep.For(ctx, pause) == nil; pause = probeAgainAfter {
 		if c.probeIsDue() {
@@ -74,7 +78,8 @@ func (c *Cache) probeIsDue() bool {
 	return quiet >= probeAfter || (c.health.failures > 0 && quiet >= probeAgainAfter)
 }
 
-// Outage returns nil while reviews work. FirstExpiry covers only the pods for which needsToken returns true.
+// Outage returns nil while reviews work. FirstExpiry covers only the pods for which needsToken
+// returns true.
 func (c *Cache) Outage(needsToken func(Pod) bool) *Outage {
 	c.mu.Lock()
 	h := c.health
@@ -92,8 +97,8 @@ func (c *Cache) Outage(needsToken func(Pod) bool) *Outage {
 	return outage
 }
 
-// newestTokens returns when the newest token of each pod expires. It omits a token that went out of use while it was valid,
-// because its pod may send a newer one to another member.
+// newestTokens returns when the newest token of each pod expires. It omits a token that went out of
+// use while it was valid, because its pod may send a newer one to another member.
 func (c *Cache) newestTokens() map[Pod]time.Time {
 	now := failpoint.Now()
 	c.mu.Lock()

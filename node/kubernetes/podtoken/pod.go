@@ -5,8 +5,8 @@ import (
 	"errors"
 )
 
-// Pod is the pod to which a token is bound. Its fields come from the review by Kubernetes, or from claims whose
-// signature was verified.
+// Pod is the pod to which a token is bound. Its fields come from the review by Kubernetes, or from
+// claims whose signature was verified.
 type Pod struct {
 	Namespace, Name, UID string
 	// ServiceAccount is the name of the pod's service account.
@@ -23,6 +23,7 @@ var (
 
 // Reviewer verifies pod tokens. Errors wrap [ErrRefused] or [ErrUnavailable].
 type Reviewer interface {
-	// Review returns the pod to which the token is bound. [Cache.Probe] passes the empty token, which is rejected if reviews work.
+	// Review returns the pod to which the token is bound. [Cache.Probe] passes the empty token,
+	// which is rejected if reviews work.
 	Review(ctx context.Context, token string) (Pod, error)
 }

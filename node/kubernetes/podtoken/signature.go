@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// keysInterval is the time between two fetches of the public keys. After a failed fetch, keysRetry applies instead.
+	// keysInterval is the time between two fetches of the public keys. After a failed fetch,
+	// keysRetry applies instead.
 	keysInterval = 5 * time.Minute
 	keysRetry    = 15 * time.Second
 )
@@ -26,8 +27,8 @@ var algorithms = []jose.SignatureAlgorithm{jose.RS256, jose.ES256, jose.ES384, j
 // KeySource returns the public keys with which Kubernetes signs tokens, as a JWK Set (RFC 7517).
 type KeySource func(ctx context.Context) ([]byte, error)
 
-// FollowKeys polls Kubernetes to keep the public keys for [Cache.Presume] up to date, until the context ends. After a failure, the previous keys
-// stay in use.
+// FollowKeys polls Kubernetes to keep the public keys for [Cache.Presume] up to date, until the
+// context ends. After a failure, the previous keys stay in use.
 func (c *Cache) FollowKeys(ctx context.Context, source KeySource, log *slog.Logger) {
 	logged := false
 	for {
@@ -59,11 +60,12 @@ func (c *Cache) fetchKeys(ctx context.Context, source KeySource) error {
 	return nil
 }
 
-// Presume is the fallback for when Kubernetes does not answer a TokenReview. It verifies the token locally: the token must be
-// signed by Kubernetes, unexpired, and not rejected by an earlier review. From then on, [Cache.Recall] also accepts the token.
+// Presume is the fallback for when Kubernetes does not answer a TokenReview. It verifies the token
+// locally: the token must be signed by Kubernetes, unexpired, and not rejected by an earlier
+// review. From then on, [Cache.Recall] also accepts the token.
 //
-// A signature does not show that the pod still exists. So call Presume only after a review got no answer, and only for
-// requests that let a pod keep what it already has.
+// A signature does not show that the pod still exists. So call Presume only after a review got no
+// answer, and only for requests that let a pod keep what it already has.
 func (c *Cache) Presume(token string) (Pod, bool) {
 	expires, err := CheckClaims(token, c.audience, failpoint.Now())
 	if err != nil {

@@ -1,3 +1,3 @@
-// Package statefulset watches the StatefulSet that runs the members of the Keysteward cluster, and reports how many replicas
-// it should have.
+// Package statefulset watches the StatefulSet that runs the members of the Keysteward cluster, and
+// reports how many replicas it should have.
 package statefulset

@@ -7,10 +7,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// RolloutAdvice tells the operator how to continue a rolling update that has stalled. It is empty if there is none.
+// RolloutAdvice tells the operator how to continue a rolling update that has stalled. It is empty
+// if there is none.
 //
-// Kubernetes replaces the next pod only when the previous one is ready, and a member is ready only with a quorum. So an update
-// never ends if it corrects a mistake that keeps all pods from starting, such as a wrong image tag.
+// Kubernetes replaces the next pod only when the previous one is ready, and a member is ready only
+// with a quorum. So an update never ends if it corrects a mistake that keeps all pods from
+// starting, such as a wrong image tag.
 func (w *Watcher) RolloutAdvice() string { return rolloutAdvice(w.cached()) }
 
 func rolloutAdvice(set *apps.StatefulSet) string {

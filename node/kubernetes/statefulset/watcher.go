@@ -34,8 +34,8 @@ type Config struct {
 	Logger          *slog.Logger
 }
 
-// Watcher tracks the desired number of replicas while [Watcher.Run] is running. It requires permission to get, list and
-// watch the StatefulSet.
+// Watcher tracks the desired number of replicas while [Watcher.Run] is running. It requires
+// permission to get, list and watch the StatefulSet.
 type Watcher struct {
 	cfg        Config
 	sets       *kubeclient.StatefulSets // sets has a timeout for each request.
@@ -91,7 +91,8 @@ func (w *Watcher) lister() *cache.ListWatch {
 	}
 }
 
-// logProblem logs when the watch starts to fail, when it fails for a new reason, and when it recovers.
+// logProblem logs when the watch starts to fail, when it fails for a new reason, and when it
+// recovers.
 func (w *Watcher) logProblem(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
@@ -138,9 +139,11 @@ func (w *Watcher) Wanted(context.Context) (int, error) {
 	return 0, fmt.Errorf("%s does not exist: %w", w, ErrUnknown)
 }
 
-// Confirmed reads the desired number of replicas directly from the API server. The error wraps [ErrUnknown].
+// Confirmed reads the desired number of replicas directly from the API server. The error wraps
+// [ErrUnknown].
 func (w *Watcher) Confirmed(ctx context.Context) (int, error) {
-	set, err := w.sets.Get(ctx, w.cfg.Name, metav1.GetOptions{}) // Without a resource version, the read is consistent.
+	// Without a resource version, the read is consistent.
+	set, err := w.sets.Get(ctx, w.cfg.Name, metav1.GetOptions{})
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w: %s", w, ErrUnknown, stableErrorText(err))
 	}
@@ -175,9 +178,10 @@ func firstOrdinal(set *apps.StatefulSet) int {
 	return int(set.Spec.Ordinals.Start)
 }
 
-// Ordinal returns the position of a pod among the replicas, counted from spec.ordinals.start. ok is false if the name does
-// not belong to this StatefulSet. If the pod's number is below spec.ordinals.start, Ordinal returns math.MaxInt, so that the
-// pod lies outside any number of replicas.
+// Ordinal returns the position of a pod among the replicas, counted from spec.ordinals.start. ok is
+// false if the name does not belong to this StatefulSet. If the pod's number is below
+// spec.ordinals.start, Ordinal returns math.MaxInt, so that the pod lies outside any number of
+// replicas.
 func (w *Watcher) Ordinal(name string) (i int, ok bool) {
 	text, ok := strings.CutPrefix(name, w.cfg.Name+"-")
 	i, err := strconv.Atoi(text)

@@ -8,12 +8,13 @@ import (
 const (
 	// maxBatch is the maximum number of calls per request. go-ethereum allows 1,000.
 	maxBatch = 100
-	// A batch of up to smallBatch calls shrinks only if it still meets a rate limit after pausesBeforeSplit pauses. If the service
-	// counts requests instead of calls, smaller batches would make things worse.
+	// A batch of up to smallBatch calls shrinks only if it still meets a rate limit after
+	// pausesBeforeSplit pauses. If the service counts requests instead of calls, smaller batches
+	// would make things worse.
 	smallBatch        = 10
 	pausesBeforeSplit = 2
-	// A reduced size is kept for statedLimitLife if the service has blamed the batch. Otherwise the refusal may have had
-	// another cause, and the size is kept only for guessedLimitLife.
+	// A reduced size is kept for statedLimitLife if the service has blamed the batch. Otherwise the
+	// refusal may have had another cause, and the size is kept only for guessedLimitLife.
 	statedLimitLife  = time.Hour
 	guessedLimitLife = 5 * time.Minute
 )
@@ -27,7 +28,8 @@ type batchSize struct {
 	pauses, suspect int
 }
 
-// size returns the size to try. An outdated limit grows by doubling, so that one refusal finds it again if it still holds.
+// size returns the size to try. An outdated limit grows by doubling, so that one refusal finds it
+// again if it still holds.
 func (b *batchSize) size() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -51,7 +53,8 @@ func (b *batchSize) keepSize(size int, life time.Duration) {
 	b.limitUntil = time.Now().Add(life)
 }
 
-// noteRateLimited reports whether a request may exceed a limit of calls per second on its own, so that no pause would help.
+// noteRateLimited reports whether a request may exceed a limit of calls per second on its own, so
+// that no pause would help.
 func (b *batchSize) noteRateLimited(count int) (tooLarge bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

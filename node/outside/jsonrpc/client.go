@@ -1,7 +1,8 @@
-// Package jsonrpc sends JSON-RPC calls to an outside service, in batches of a size that the service accepts.
+// Package jsonrpc sends JSON-RPC calls to an outside service, in batches of a size that the service
+// accepts.
 //
-// It uses the call type of go-ethereum, but not its client. That client drops the reason when a whole batch is refused, and
-// does not show Retry-After.
+// It uses the call type of go-ethereum, but not its client. That client drops the reason when a
+// whole batch is refused, and does not show Retry-After.
 package jsonrpc
 
 import (
@@ -19,18 +20,20 @@ import (
 // Client calls one service. It is safe for concurrent use.
 type Client struct {
 	Service *outside.Service
-	// Timeout limits each HTTP request, and MaxResponse the bytes of its response. Both are required.
+	// Timeout limits each HTTP request, and MaxResponse the bytes of its response. Both are
+	// required.
 	Timeout     time.Duration
 	MaxResponse int64
 
 	batchSize
 }
 
-// Batch makes the calls, and stores each result or error in its element. If Batch returns nil, the service has answered every
-// call. A rate limit is never a call's answer.
+// Batch makes the calls, and stores each result or error in its element. If Batch returns nil, the
+// service has answered every call. A rate limit is never a call's answer.
 //
-// The calls can be spread over several requests, which are sent in order, one at a time. A refused request is repeated in
-// halves, down to single calls without a batch. So all calls must be safe to repeat.
+// The calls can be spread over several requests, which are sent in order, one at a time. A refused
+// request is repeated in halves, down to single calls without a batch. So all calls must be safe to
+// repeat.
 func (c *Client) Batch(ctx context.Context, calls []rpc.BatchElem) error {
 	size := c.size()
 	guessed := false
@@ -57,7 +60,8 @@ func (c *Client) Batch(ctx context.Context, calls []rpc.BatchElem) error {
 			size = half
 			c.keepSize(size, guessedLimitLife)
 		case refusal.RateLimited && !waited:
-			waited = true // The next request waits for a brief pause, and fails during a longer one.
+			// The next request waits for a brief pause, and fails during a longer one.
+			waited = true
 		case count > 1 && mayBeTooLarge(refusal):
 			size = half
 			guessed = true

@@ -23,8 +23,8 @@ type counter struct{ calls atomic.Int64 }
 
 func (c *counter) Next() int64 { return c.calls.Add(1) }
 
-// provider is go-ethereum's server behind a fake gateway that refuses batches above a limit. If refuse is nil, the server
-// itself has the limit.
+// provider is go-ethereum's server behind a fake gateway that refuses batches above a limit. If
+// refuse is nil, the server itself has the limit.
 type provider struct {
 	limit   int
 	refuse  func(http.ResponseWriter, []message)

@@ -16,7 +16,8 @@ import (
 	"github.com/keysteward/keysteward/node/outside"
 )
 
-// lastID numbers the calls. No ID is used twice, so a cached response cannot pass for the answer to a later call.
+// lastID numbers the calls. No ID is used twice, so a cached response cannot pass for the answer to
+// a later call.
 var lastID atomic.Int64
 
 type message struct {
@@ -43,8 +44,9 @@ func (e *callError) Error() string { return cmp.Or(e.Message, fmt.Sprint("JSON-R
 // ErrorCode implements rpc.Error.
 func (e *callError) ErrorCode() int { return e.Code }
 
-// codeResponseTooLarge is geth's error for the calls that it leaves out once a batch's response has reached its limit. Other
-// services reject a transaction with this code, so it is the answer of a call that was sent alone.
+// codeResponseTooLarge is geth's error for the calls that it leaves out once a batch's response has
+// reached its limit. Other services reject a transaction with this code, so it is the answer of a
+// call that was sent alone.
 const codeResponseTooLarge = -32003
 
 // request sends one HTTP request. Without asBatch, there must be exactly one call.
@@ -94,8 +96,8 @@ func (c *Client) decode(a outside.Answer) ([]response, error) {
 	return nil, refusalFor("not a JSON-RPC response: "+a.Secrets.Reason(text), 0)
 }
 
-// storeResponses gives each call its response. It returns a refusal if a call got none, or got an error that is about the request rather
-// than the call.
+// storeResponses gives each call its response. It returns a refusal if a call got none, or got an
+// error that is about the request rather than the call.
 func storeResponses(responses []response, unanswered map[string]*rpc.BatchElem, secrets outside.Secrets) error {
 	var firstError, ofRequest *outside.Refusal
 	several := len(unanswered) > 1

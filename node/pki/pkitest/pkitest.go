@@ -66,13 +66,15 @@ func NewAuthority(t testing.TB, name string, changes ...Change) *Authority {
 	return &Authority{Certificate: sign(t, template, template, key, key), key: key}
 }
 
-// Intermediate creates a certificate authority below this one. Its certificates come with their chain.
+// Intermediate creates a certificate authority below this one. Its certificates come with their
+// chain.
 func (a *Authority) Intermediate(t testing.TB, name string, changes ...Change) *Authority {
 	t.Helper()
 	return a.CrossSign(t, NewAuthority(t, name, changes...))
 }
 
-// CrossSign returns the other certificate authority with a second certificate, which this one has issued.
+// CrossSign returns the other certificate authority with a second certificate, which this one has
+// issued.
 func (a *Authority) CrossSign(t testing.TB, other *Authority) *Authority {
 	t.Helper()
 	signed := &Authority{Certificate: sign(t, other.Certificate, a.Certificate, other.key, a.key), key: other.key}
@@ -92,7 +94,8 @@ func (a *Authority) Pool() *x509.CertPool {
 	return pool
 }
 
-// Issue creates a certificate for the given host names and IP addresses. It is valid for servers and clients for 500 hours.
+// Issue creates a certificate for the given host names and IP addresses. It is valid for servers
+// and clients for 500 hours.
 func (a *Authority) Issue(t testing.TB, hosts []string, changes ...Change) (certificate, key []byte) {
 	t.Helper()
 	template := &x509.Certificate{
@@ -167,7 +170,8 @@ func sign(t testing.TB, template, parent *x509.Certificate, key, by *ecdsa.Priva
 	return c
 }
 
-// SignRequest returns a client certificate in PEM for the request's subject and key. It is valid for an hour.
+// SignRequest returns a client certificate in PEM for the request's subject and key. It is valid
+// for an hour.
 func (a *Authority) SignRequest(t testing.TB, request *x509.CertificateRequest) []byte {
 	t.Helper()
 	require.NoError(t, request.CheckSignature())

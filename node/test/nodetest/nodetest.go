@@ -30,8 +30,9 @@ func Open(tb testing.TB, cfg node.Config) Member {
 	return OpenOn(tb, l, cfg)
 }
 
-// OpenOn opens a node without starting it, and closes it when the test ends. Unless cfg says otherwise, the node is named n1,
-// has an empty folder and the timeouts of rafttest, and is never sealed.
+// OpenOn opens a node without starting it, and closes it when the test ends. Unless cfg says
+// otherwise, the node is named n1, has an empty folder and the timeouts of rafttest, and is never
+// sealed.
 func OpenOn(tb testing.TB, l *link.Link, cfg node.Config) Member {
 	tb.Helper()
 	cfg.Name = cmp.Or(cfg.Name, "n1")

@@ -1,9 +1,10 @@
 // Package porttest reserves loopback ports for tests.
 //
-// A test cannot find a free port by listening and closing the listener, because the kernel may give that port to another
-// test right away. So this package keeps a socket bound to the port, and never listens on it. Linux then picks the port
-// neither for port 0 nor for an outgoing connection, but a server that asks for it by number can still listen on it. Other
-// systems would refuse that server, so there the package only finds a free port.
+// A test cannot find a free port by listening and closing the listener, because the kernel may give
+// that port to another test right away. So this package keeps a socket bound to the port, and never
+// listens on it. Linux then picks the port neither for port 0 nor for an outgoing connection, but a
+// server that asks for it by number can still listen on it. Other systems would refuse that server,
+// so there the package only finds a free port.
 package porttest
 
 import (
@@ -20,14 +21,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Reserve returns an address on 127.0.0.1 whose port belongs to the test until it ends. Servers can start, stop and restart
-// there. While none listens, connections are refused.
+// Reserve returns an address on 127.0.0.1 whose port belongs to the test until it ends. Servers can
+// start, stop and restart there. While none listens, connections are refused.
 func Reserve(tb testing.TB) netip.AddrPort {
 	tb.Helper()
 	return ReserveOn(tb, "127.0.0.1")[0]
 }
 
-// ReserveOn is like [Reserve], but reserves the same port number on each of the given IPv4 addresses.
+// ReserveOn is like [Reserve], but reserves the same port number on each of the given IPv4
+// addresses.
 func ReserveOn(tb testing.TB, hosts ...string) []netip.AddrPort {
 	tb.Helper()
 	var reserved []netip.AddrPort
@@ -35,7 +37,8 @@ func ReserveOn(tb testing.TB, hosts ...string) []netip.AddrPort {
 	for _, host := range hosts {
 		address, err := bind(tb, netip.AddrPortFrom(netip.MustParseAddr(host), port))
 		if port != 0 && errors.Is(err, unix.EADDRINUSE) {
-			return ReserveOn(tb, hosts...) // The port was free only on the earlier hosts, so try another one.
+			// The port was free only on the earlier hosts, so try another one.
+			return ReserveOn(tb, hosts...)
 		}
 		require.NoError(tb, err, "reserve a port on %s", host)
 		reserved = append(reserved, address)
@@ -79,7 +82,8 @@ func newSocket() (int, error) {
 	return socket, err
 }
 
-// NewUnstartedServer is like [httptest.NewUnstartedServer], but no other server gets the port after this one is closed.
+// NewUnstartedServer is like [httptest.NewUnstartedServer], but no other server gets the port after
+// this one is closed.
 func NewUnstartedServer(tb testing.TB, handler http.Handler) *httptest.Server {
 	tb.Helper()
 	server := httptest.NewUnstartedServer(handler)

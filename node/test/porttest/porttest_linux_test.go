@@ -23,7 +23,8 @@ func TestServersComeAndGoOnAReservedPort(t *testing.T) {
 	}
 }
 
-// Linux has fewer than 30,000 ports to choose from, so it would pick many of these if they were free.
+// Linux has fewer than 30,000 ports to choose from, so it would pick many of these if they were
+// free.
 func TestKernelGivesNoReservedPortAway(t *testing.T) {
 	t.Parallel()
 	reserved := map[string]bool{}

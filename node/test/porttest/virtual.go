@@ -15,21 +15,23 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-// InVirtualTime is [timetest.Run] for a test with HTTP servers. Virtual time stands still while a goroutine waits for a
-// socket. So the servers that this package creates for the inner t listen in memory, and clients connect with [Dialer].
+// InVirtualTime is [timetest.Run] for a test with HTTP servers. Virtual time stands still while a
+// goroutine waits for a socket. So the servers that this package creates for the inner t listen in
+// memory, and clients connect with [Dialer].
 func InVirtualTime(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	present := time.Now().Truncate(time.Second)
 	timetest.Run(t, func(t *testing.T) {
-		time.Sleep(time.Until(present)) // virtual time begins in 2000, before the genesis of any chain
+		// virtual time begins in 2000, before the genesis of any chain
+		time.Sleep(time.Until(present))
 		networks.Store(t, new(network))
 		t.Cleanup(func() { networks.Delete(t) })
 		test(t)
 	})
 }
 
-// Dialer returns the function that connects to the servers of a test in virtual time. For other tests it returns nil, with
-// which clients use sockets.
+// Dialer returns the function that connects to the servers of a test in virtual time. For other
+// tests it returns nil, with which clients use sockets.
 func Dialer(tb testing.TB) func(ctx context.Context, network, address string) (net.Conn, error) {
 	tb.Helper()
 	if n := networkOf(tb); n != nil {

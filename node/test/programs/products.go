@@ -8,7 +8,8 @@ import (
 	"syscall"
 )
 
-// product is a program of this module. Tests have their own builds, which leave those of `make build` alone.
+// product is a program of this module. Tests have their own builds, which leave those of `make
+// build` alone.
 type product struct {
 	source string // the main package
 	tags   string
@@ -21,8 +22,8 @@ var products = map[string]product{
 	"keysteward-failpoints": {source: ".", tags: "failpoints", file: "failpoints/keysteward"},
 }
 
-// build returns the path of the up-to-date program. It passes no flag to the compiler, so that the packages that were
-// compiled for the tests are used again.
+// build returns the path of the up-to-date program. It passes no flag to the compiler, so that the
+// packages that were compiled for the tests are used again.
 func (p product) build(root string) (string, error) {
 	if err := p.dependOnSources(root); err != nil {
 		return "", err
@@ -31,7 +32,8 @@ func (p product) build(root string) (string, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
 		return "", err
 	}
-	// The tests of several packages ask at once. The first one links the program, and the others find it up to date.
+	// The tests of several packages ask at once. The first one links the program, and the others
+	// find it up to date.
 	lock, err := os.Create(path + ".lock")
 	if err != nil {
 		return "", err
@@ -44,8 +46,9 @@ func (p product) build(root string) (string, error) {
 	return path, err
 }
 
-// dependOnSources calls Stat on each source file of the program: go test caches a result only while no
-// file that the test accessed has changed, and could otherwise repeat a result for an outdated program.
+// dependOnSources calls Stat on each source file of the program: go test caches a result only while
+// no file that the test accessed has changed, and could otherwise repeat a result for an outdated
+// program.
 func (p product) dependOnSources(root string) error {
 	const files = `{{with .Module}}{{if .Main}}{{$.Dir}}{{range $.GoFiles}}
 {{$.Dir}}/{{.}}{{end}}{{range $.EmbedFiles}}

@@ -1,6 +1,7 @@
 // Package programs finds the programs that tests start: keysteward, keysteward-failpoints,
-// keysteward-local, and tools such as geth or kube-apiserver. It builds missing and outdated ones, so that
-// a single test works in a new clone. Our own programs need only Go; scripts/tool gets the others.
+// keysteward-local, and tools such as geth or kube-apiserver. It builds missing and outdated ones,
+// so that a single test works in a new clone. Our own programs need only Go; scripts/tool gets the
+// others.
 package programs
 
 import (
@@ -26,7 +27,8 @@ func Path(t testing.TB, name string) string {
 	return path
 }
 
-// Released returns the path of keysteward as a released commit builds it. The only build tag is failpoints.
+// Released returns the path of keysteward as a released commit builds it. The only build tag is
+// failpoints.
 func Released(t testing.TB, commit string, tag ...string) string {
 	t.Helper()
 	root, err := Root()
@@ -75,7 +77,8 @@ func Root() (string, error) {
 	return "", errors.New("no parent folder contains scripts/tool")
 }
 
-// run returns the trimmed output of a program. The program survives the end of the calling test, because others wait for it.
+// run returns the trimmed output of a program. The program survives the end of the calling test,
+// because others wait for it.
 func run(dir, program string, args ...string) (string, error) {
 	cmd := exec.CommandContext(context.Background(), program, args...) //nolint:gosec // go, or our own script
 	var out, log bytes.Buffer

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// conn is one end of a connection in memory. Unlike with [net.Pipe], a write does not wait for the reader.
+// conn is one end of a connection in memory. Unlike with [net.Pipe], a write does not wait for the
+// reader.
 type conn struct {
 	address net.Addr
 	peer    *conn

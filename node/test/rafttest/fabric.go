@@ -32,12 +32,13 @@ type Path struct {
 	// Loss is the share of the packets that are lost, whichever side has opened their connection.
 	Loss     float64
 	Firewall Firewall
-	// LosesLarge loses every packet above [LargePacket], as a wrong MTU does. A connection then stalls at its first large message.
+	// LosesLarge loses every packet above [LargePacket], as a wrong MTU does. A connection then
+	// stalls at its first large message.
 	LosesLarge bool
 	// Bandwidth limits each connection, in bytes per second. 0 means no limit.
 	Bandwidth int
-	// Stalls is the share of the connections opened before StallsSince that deliver nothing and report no error, as behind a proxy
-	// that hangs.
+	// Stalls is the share of the connections opened before StallsSince that deliver nothing and
+	// report no error, as behind a proxy that hangs.
 	Stalls      float64
 	StallsSince time.Time
 }
@@ -45,7 +46,8 @@ type Path struct {
 // LargePacket is the size in bytes above which [Path.LosesLarge] loses a packet.
 const LargePacket = 1400
 
-// Fabric models TCP on paths that delay and lose packets, between processes that can be paused. It is for virtual time.
+// Fabric models TCP on paths that delay and lose packets, between processes that can be paused. It
+// is for virtual time.
 type Fabric struct {
 	// Path returns the present state of a path.
 	Path func(from, to string) Path
@@ -53,7 +55,8 @@ type Fabric struct {
 	AwaitRunning func(address string)
 }
 
-// These are Linux's first pauses before it repeats a lost packet. Each further pause is twice as long.
+// These are Linux's first pauses before it repeats a lost packet. Each further pause is twice as
+// long.
 const (
 	retransmitData = 200 * time.Millisecond
 	retransmitSYN  = time.Second
@@ -99,7 +102,8 @@ func (f *Fabric) handshake(ctx context.Context, from, to string) error {
 
 func (p Path) losesPacket() bool { return rand.Float64() < p.Loss } //nolint:gosec // no secret
 
-// fabricConn is one end of a connection in a [Fabric]. What the peer writes to inbox can be read from the embedded conn.
+// fabricConn is one end of a connection in a [Fabric]. What the peer writes to inbox can be read
+// from the embedded conn.
 type fabricConn struct {
 	*conn
 
@@ -180,7 +184,8 @@ func (c *fabricConn) enqueueSlowly(data []byte, bandwidth int) {
 	}
 }
 
-// transmit delivers the packets that are due, and sets a timer for the next one. The caller holds the mutex.
+// transmit delivers the packets that are due, and sets a timer for the next one. The caller holds
+// the mutex.
 func (c *fabricConn) transmit(pauseIfLost time.Duration) {
 	path := c.fabric.Path(c.from, c.to)
 	if !c.dialed {

@@ -36,7 +36,8 @@ func Addresses(hosts ...string) []string {
 	return addresses
 }
 
-// Link opens a member's port in the network in memory. The arguments advertise and security are those of [link.Serve].
+// Link opens a member's port in the network in memory. The arguments advertise and security are
+// those of [link.Serve].
 func Link(tb testing.TB, address, advertise string, security *link.Security) *link.Link {
 	tb.Helper()
 	k, err := link.Serve(Listen(tb, address), advertise, security)
@@ -55,8 +56,8 @@ func Listen(tb testing.TB, address string) net.Listener {
 	return l
 }
 
-// Dial connects to a port in the network in memory. As with TCP, it succeeds before the listener accepts the connection, and
-// is refused if nothing listens.
+// Dial connects to a port in the network in memory. As with TCP, it succeeds before the listener
+// accepts the connection, and is refused if nothing listens.
 func Dial(ctx context.Context, address string) (net.Conn, error) {
 	return dial(ctx, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}, address)
 }

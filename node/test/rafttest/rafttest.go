@@ -1,4 +1,5 @@
-// Package rafttest runs real Raft nodes inside a test's process, in virtual time and on a network in memory.
+// Package rafttest runs real Raft nodes inside a test's process, in virtual time and on a network
+// in memory.
 package rafttest
 
 import (
@@ -8,7 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/timetest"
 )
 
-// These timeouts are for all nodes in tests. In real time, shorter ones would let a busy machine cause elections.
+// These timeouts are for all nodes in tests. In real time, shorter ones would let a busy machine
+// cause elections.
 const (
 	HeartbeatTimeout = time.Second
 	ElectionTimeout  = HeartbeatTimeout
@@ -18,13 +20,15 @@ const (
 // Patience is how long a test waits for a condition before it fails.
 const Patience = time.Minute
 
-// Run runs a test in virtual time, which advances only while all of the test's goroutines wait. So neither a busy processor
-// nor a slow disk causes a timeout. The nodes must use [Link], because a goroutine that waits for a real socket stops the
-// time. So does one that waits for a mutex, or that never waits.
+// Run runs a test in virtual time, which advances only while all of the test's goroutines wait. So
+// neither a busy processor nor a slow disk causes a timeout. The nodes must use [Link], because a
+// goroutine that waits for a real socket stops the time. So does one that waits for a mutex, or
+// that never waits.
 func Run(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	timetest.Run(t, func(t *testing.T) {
-		// Some goroutines of Raft wait for a timer before they notice a shutdown. One that is left after this fails the test.
+		// Some goroutines of Raft wait for a timer before they notice a shutdown. One that is left
+		// after this fails the test.
 		t.Cleanup(func() { <-time.After(Patience) })
 		test(t)
 	})

@@ -1,10 +1,12 @@
 // Package timetest runs tests in virtual time, also under the race detector.
 //
-// The runtime of Go 1.26 has one race context for all timers of a [synctest] bubble, but fires a timer that is already due on
-// the thread that reads or sets it. If two threads do that at once, the race detector crashes: with SIGSEGV, or with
-// "ThreadSanitizer: CHECK failed". That cannot happen on one processor.
+// The runtime of Go 1.26 has one race context for all timers of a [synctest] bubble, but fires a
+// timer that is already due on the thread that reads or sets it. If two threads do that at once,
+// the race detector crashes: with SIGSEGV, or with "ThreadSanitizer: CHECK failed". That cannot
+// happen on one processor.
 //
-// Once TestTimersThatAreDueTogether passes under -race with [synctest.Test], this package is no longer needed.
+// Once TestTimersThatAreDueTogether passes under -race with [synctest.Test], this package is no
+// longer needed.
 package timetest
 
 import (
@@ -14,8 +16,9 @@ import (
 	"testing/synctest"
 )
 
-// Run is [synctest.Test]. Under the race detector, the process uses one processor while any such test runs. At other times it
-// keeps all of them, because the detector finds more races among goroutines that run in parallel.
+// Run is [synctest.Test]. Under the race detector, the process uses one processor while any such
+// test runs. At other times it keeps all of them, because the detector finds more races among
+// goroutines that run in parallel.
 func Run(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	if raceDetector {

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/text/encoding/unicode/utf32"
 )
 
-// Forms returns the text in each encoding and with each line ending that editors and shells use. The map's keys describe the
-// variants.
+// Forms returns the text in each encoding and with each line ending that editors and shells use.
+// The map's keys describe the variants.
 func Forms(t testing.TB, text string) map[string]string {
 	t.Helper()
 	text = strings.TrimSuffix(text, "\n") + "\n"
@@ -51,8 +51,8 @@ const (
 	markedNumber = "9182736455463728190918273645"
 )
 
-// Broken returns invalid files of all formats, by name. Each file contains a recognizable secret at a place that a parser's
-// error message would quote.
+// Broken returns invalid files of all formats, by name. Each file contains a recognizable secret at
+// a place that a parser's error message would quote.
 func Broken() map[string]string {
 	const (
 		kube    = "apiVersion: v1\nkind: Config\ncurrent-context: c\ncontexts: [{name: c, context: {cluster: k, user: u}}]\n"
@@ -90,8 +90,9 @@ func Broken() map[string]string {
 	return files
 }
 
-// Leaks reports whether output contains the start of a secret from [Broken] as text, hexadecimal, base64 or decimal bytes.
-// It also looks for the secret's first character in the form in which package json quotes it.
+// Leaks reports whether output contains the start of a secret from [Broken] as text, hexadecimal,
+// base64 or decimal bytes. It also looks for the secret's first character in the form in which
+// package json quotes it.
 func Leaks(output string) bool {
 	start := []byte(marked[:6])
 	for _, trace := range []string{

@@ -12,11 +12,13 @@ import (
 	pb "github.com/wealdtech/eth2-signer-api/pb/v1"
 )
 
-// load asks for one attestation of each key, until the keys or the time are used up. All keys vote alike.
+// load asks for one attestation of each key, until the keys or the time are used up. All keys vote
+// alike.
 type load struct {
 	Keys  [][]byte
 	Epoch uint64
-	// AtOnce attestations are in progress at a time: in one call if Batch is true, and otherwise each in its own.
+	// AtOnce attestations are in progress at a time: in one call if Batch is true, and otherwise
+	// each in its own.
 	AtOnce   int
 	Batch    bool
 	Duration time.Duration

@@ -1,8 +1,10 @@
-// Command dirk-client asks a running Dirk for attestations, so that benchmarks can compare the cluster with it.
+// Command dirk-client asks a running Dirk for attestations, so that benchmarks can compare the
+// cluster with it.
 //
 //	dirk-client ADDRESS FOLDER
 //
-// FOLDER has ca.crt, client.crt and client.key. Each line of standard input is a [load] in JSON, and is answered by a [result].
+// FOLDER has ca.crt, client.crt and client.key. Each line of standard input is a [load] in JSON,
+// and is answered by a [result].
 package main
 
 import (

@@ -1,8 +1,9 @@
-// Command pause waits for a signal and reaps zombie processes. It is the first process (PID 1) of each pod on the
-// node that scripts/node starts, and of the node itself, so it inherits all orphaned processes.
+// Command pause waits for a signal and reaps zombie processes. It is the first process (PID 1) of
+// each pod on the node that scripts/node starts, and of the node itself, so it inherits all
+// orphaned processes.
 //
-// If it gets a folder, it makes new subfolders accessible to all users: Kubernetes creates volumes there for root
-// only, but pods run as other users.
+// If it gets a folder, it makes new subfolders accessible to all users: Kubernetes creates volumes
+// there for root only, but pods run as other users.
 package main
 
 import (

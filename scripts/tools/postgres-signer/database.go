@@ -76,7 +76,8 @@ func fill(ctx context.Context, pool *pgxpool.Pool, keys map[string]key) error {
 	if err != nil {
 		return err
 	}
-	// Not the empty tables: PostgreSQL would plan to read them without their indexes, and keep those plans as they grow.
+	// Not the empty tables: PostgreSQL would plan to read them without their indexes, and keep
+	// those plans as they grow.
 	_, err = pool.Exec(ctx, `vacuum analyze validators, low_watermarks, metadata`)
 	return err
 }

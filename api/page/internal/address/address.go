@@ -1,4 +1,5 @@
-// Package address has the addresses of the pages of single keys, pods and pools, for the views and their dialogs.
+// Package address has the addresses of the pages of single keys, pods and pools, for the views and
+// their dialogs.
 package address
 
 import (
@@ -11,7 +12,8 @@ import (
 // Key returns the address of a key's page.
 func Key(pubkey string) string { return "/ui/key?open=" + url.QueryEscape(pubkey) }
 
-// Pod returns the address of the page of NAMESPACE/NAME. A query may contain the slash, which keeps the address readable.
+// Pod returns the address of the page of NAMESPACE/NAME. A query may contain the slash, which keeps
+// the address readable.
 func Pod(name string) string {
 	return "/ui/pod?open=" + strings.ReplaceAll(url.QueryEscape(name), "%2F", "/")
 }
@@ -19,7 +21,8 @@ func Pod(name string) string {
 // Pool returns the address of a pool's page.
 func Pool(name string) string { return "/ui/pools?open=" + url.QueryEscape(name) }
 
-// OfTarget returns the address of the key or pod that a pause names, or "" for a pool and for all keys.
+// OfTarget returns the address of the key or pod that a pause names, or "" for a pool and for all
+// keys.
 func OfTarget(t *fsmpb.PauseTarget) string {
 	switch t.GetScope() {
 	case fsmpb.PauseTarget_SCOPE_KEY:

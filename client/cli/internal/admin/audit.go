@@ -110,7 +110,8 @@ func auditTable(g *kit.Grid, all AuditListing) {
 	g.Note("%s; the cluster keeps %d to %d", format.Plural(len(all.Records), "record"), all.Anchor.Seq+1, all.Head.Seq)
 }
 
-// detailText returns the detail of a record. A refusal is recorded as a code with arguments, which is translated to a sentence.
+// detailText returns the detail of a record. A refusal is recorded as a code with arguments, which
+// is translated to a sentence.
 func detailText(r wire.AuditRecord) string {
 	if r.Outcome == audit.OutcomeDone {
 		return r.Detail

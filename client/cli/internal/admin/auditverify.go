@@ -87,8 +87,9 @@ func (f *auditVerifyFlags) run(ctx context.Context, cmd *cobra.Command, c *clien
 	return errors.Join(err, f.Print(cmd.OutOrStdout(), report, func(g *kit.Grid) { auditVerifyTable(g, report, err == nil) }))
 }
 
-// verify checks the audit files, the cluster's records, or both. It asks the cluster for its newest record before it reads
-// the files. The files can then be expected to contain every record up to that newest one.
+// verify checks the audit files, the cluster's records, or both. It asks the cluster for its newest
+// record before it reads the files. The files can then be expected to contain every record up to
+// that newest one.
 func (f *auditVerifyFlags) verify(ctx context.Context, c *client.Client, noted []audit.Head) (*auditverify.Report, error) {
 	lacksFile := len(f.files) == 0 && (f.allowGaps || f.maxLag > 0)
 	lacksServer := c == nil && f.maxLag > 0
@@ -126,8 +127,8 @@ func (f *auditVerifyFlags) read(noted []audit.Head) (*auditverify.Shipped, error
 	return auditverify.ReadFiles(files, noted)
 }
 
-// auditVerifyTable prints the report. It prints the head of the audit log only if the verification succeeded, because users
-// save the head for later runs.
+// auditVerifyTable prints the report. It prints the head of the audit log only if the verification
+// succeeded, because users save the head for later runs.
 func auditVerifyTable(g *kit.Grid, r *auditverify.Report, good bool) {
 	for _, gap := range r.Gaps {
 		g.Note("gap: the files lack records %d to %d: %s", gap.First, gap.Last, gap.Reason)

@@ -63,8 +63,8 @@ places. Names, counts and public keys are readable in the file.
 }
 
 func (f *backupFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client) error {
-	// Reject a file name that looks like an output format, such as "json". In list commands --output selects a format, and
-	// KEYSTEWARD_OUTPUT may have been set for those commands.
+	// Reject a file name that looks like an output format, such as "json". In list commands
+	// --output selects a format, and KEYSTEWARD_OUTPUT may have been set for those commands.
 	inheritedFormat := !kit.OnCommandLine(cmd, "output") && (f.out == kit.OutputWide || f.out == kit.OutputName)
 	isFormat := slices.Contains(kit.Outputs, f.out) || inheritedFormat
 	if isFormat && !cmd.Flags().Changed("out") {
@@ -133,8 +133,8 @@ type partialFile struct {
 	size int64
 }
 
-// begin creates the temporary file in the destination's folder. If the download is restarted, begin truncates the existing
-// temporary file instead.
+// begin creates the temporary file in the destination's folder. If the download is restarted, begin
+// truncates the existing temporary file instead.
 func (p *partialFile) begin(name string) (err error) {
 	if p.file != nil {
 		if _, err := p.file.Seek(0, io.SeekStart); err != nil {

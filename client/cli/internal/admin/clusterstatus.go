@@ -18,8 +18,9 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// laggingEntries is how many log entries a member may be behind the leader before it is shown as lagging. Even a busy
-// cluster commits fewer entries than this between two status reports from a healthy member.
+// laggingEntries is how many log entries a member may be behind the leader before it is shown as
+// lagging. Even a busy cluster commits fewer entries than this between two status reports from a
+// healthy member.
 const laggingEntries = 5000
 
 // diskCheck is the name of a readiness check.
@@ -57,7 +58,8 @@ those that report no problem: free disk space, and a complete deposit index.
 type clusterState struct {
 	wire.Cluster
 
-	// Readiness maps a member's ID to the result of its readiness checks. It has only the members that this command could reach.
+	// Readiness maps a member's ID to the result of its readiness checks. It has only the members
+	// that this command could reach.
 	Readiness map[string]wire.Readiness `json:"readiness,omitempty"`
 }
 
@@ -77,8 +79,8 @@ func (l *listing) clusterStatus(ctx context.Context, cmd *cobra.Command, c *clie
 
 var errNoLeader = errors.New("the cluster has no leader: see \"No leader\" in the runbook")
 
-// check returns an error if the cluster has no leader or no quorum. A member is not counted as down just because this
-// command cannot reach it: the command may run behind a port-forward.
+// check returns an error if the cluster has no leader or no quorum. A member is not counted as down
+// just because this command cannot reach it: the command may run behind a port-forward.
 func (s clusterState) check() error {
 	if s.Leader == "" {
 		return errNoLeader
@@ -160,7 +162,8 @@ func (s clusterState) role(node wire.Node) string {
 	}
 }
 
-// state returns the STATE column of a member, from the leader's report and the member's own answer. The text has no spaces.
+// state returns the STATE column of a member, from the leader's report and the member's own answer.
+// The text has no spaces.
 func (s clusterState) state(node wire.Node) string {
 	own, answered := s.Readiness[node.ID]
 	failed := map[string]string{}
@@ -189,7 +192,8 @@ func (s clusterState) state(node wire.Node) string {
 	return cmp.Or(strings.Join(states, ","), "ready")
 }
 
-// diskOfOlderNode reads the detail of a failed disk check, which is all that nodes before version 0.7.0 report.
+// diskOfOlderNode reads the detail of a failed disk check, which is all that nodes before version
+// 0.7.0 report.
 func diskOfOlderNode(detail string) *wire.DiskState {
 	return &wire.DiskState{Low: strings.Contains(detail, format.DiskFull), Hangs: strings.Contains(detail, format.DiskHangs)}
 }
@@ -208,7 +212,8 @@ func reportAge(node wire.Node) string {
 	return (time.Duration(node.AgeMs) * time.Millisecond).Round(100 * time.Millisecond).String()
 }
 
-// indexNotes prints the state of each member's deposit index. It omits a complete one, unless all is set.
+// indexNotes prints the state of each member's deposit index. It omits a complete one, unless all
+// is set.
 func indexNotes(g *kit.Grid, cluster wire.Cluster, all bool) {
 	for _, node := range cluster.Nodes {
 		e := node.DepositEvents
@@ -231,7 +236,8 @@ func indexText(e wire.DepositEvents) string {
 	return text
 }
 
-// settingsNotes prints the deposit settings of all members, but only if the members do not all have the same settings.
+// settingsNotes prints the deposit settings of all members, but only if the members do not all have
+// the same settings.
 func settingsNotes(g *kit.Grid, cluster wire.Cluster) {
 	first := ""
 	differ := false

@@ -98,7 +98,8 @@ func currentContextCommand(a *kit.App) *cobra.Command {
 	}
 }
 
-// warnOfVariables warns if environment variables override the current context. Users could otherwise change the wrong cluster.
+// warnOfVariables warns if environment variables override the current context. Users could
+// otherwise change the wrong cluster.
 func warnOfVariables(a *kit.App, cmd *cobra.Command) {
 	var set []string
 	for _, name := range []string{

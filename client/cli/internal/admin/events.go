@@ -21,7 +21,8 @@ type eventFlags struct {
 	kit.Listing
 
 	last int
-	// continued is true after the first run of --watch. Later runs print only the events after newest.
+	// continued is true after the first run of --watch. Later runs print only the events after
+	// newest.
 	continued bool
 	newest    wire.Event
 }
@@ -75,8 +76,8 @@ func (l *eventFlags) unseen(ctx context.Context, c *client.Client, limit int) ([
 	return slices.DeleteFunc(list, func(e wire.Event) bool { return l.newest.ID != "" && !isLaterEvent(e, l.newest) }), err
 }
 
-// isLaterEvent reports whether e is later than other. A restore reuses sequence numbers, and changes the
-// first part of the IDs.
+// isLaterEvent reports whether e is later than other. A restore reuses sequence numbers, and
+// changes the first part of the IDs.
 func isLaterEvent(e, other wire.Event) bool {
 	history, _, _ := strings.Cut(other.ID, "-")
 	if strings.HasPrefix(e.ID, history+"-") {

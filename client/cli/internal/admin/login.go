@@ -102,7 +102,8 @@ func (f *loginFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
 		session, err := c.Session(ctx)
 		who := fmt.Sprintf(" as %s (%s)", session.Name, session.Role)
 		if client.IsType(err, client.TypeNotFound) {
-			// Older servers have no session endpoint, so a different request is used to check the credentials.
+			// Older servers have no session endpoint, so a different request is used to check the
+			// credentials.
 			who = ""
 			_, err = c.Cluster(ctx)
 		}
@@ -125,8 +126,8 @@ func (f *loginFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
 	})(cmd, args)
 }
 
-// target returns the name of the context to save, and sets f.Servers. It runs before the user is asked for a token, so that
-// its errors appear early.
+// target returns the name of the context to save, and sets f.Servers. It runs before the user is
+// asked for a token, so that its errors appear early.
 func (f *loginFlags) target(cmd *cobra.Command, a *kit.App, name string) (string, error) {
 	switch {
 	case strings.HasPrefix(name, "kst_"):
@@ -210,8 +211,9 @@ func (f *loginFlags) save(ctx context.Context, a *kit.App, name string) (err err
 	})
 }
 
-// kubernetesFlags are the flags of "login --kubernetes". They cannot be set by environment variables, because
-// KEYSTEWARD_KUBERNETES and KEYSTEWARD_NAMESPACE have other meanings in other commands.
+// kubernetesFlags are the flags of "login --kubernetes". They cannot be set by environment
+// variables, because KEYSTEWARD_KUBERNETES and KEYSTEWARD_NAMESPACE have other meanings in other
+// commands.
 var kubernetesFlags = []string{"kubernetes", "namespace", "release", "kubeconfig", kit.FlagKubeContext}
 
 func (f *loginFlags) addKubernetesFlags(cmd *cobra.Command) {
@@ -238,16 +240,16 @@ func (f *loginFlags) checkKubernetesFlags(cmd *cobra.Command) error {
 	return nil
 }
 
-// kubernetesTarget finds the servers through the Kubernetes API, sets f.Servers, and returns the name under which login
-// saves them. It also records the kubeconfig's context, so that later commands reach the same cluster after kubectl has
-// switched contexts.
+// kubernetesTarget finds the servers through the Kubernetes API, sets f.Servers, and returns the
+// name under which login saves them. It also records the kubeconfig's context, so that later
+// commands reach the same cluster after kubectl has switched contexts.
 func (f *loginFlags) kubernetesTarget(cmd *cobra.Command, a *kit.App, file *contexts.File, name string) (_ string, err error) {
 	name = cmp.Or(name, f.release.Release)
 	if err := contexts.CheckName(name); err != nil {
 		return "", kit.UsageError(err)
 	}
-	// Ignore credential files that come from environment variables. They belong to the servers in KEYSTEWARD_SERVER, which
-	// may be a different cluster.
+	// Ignore credential files that come from environment variables. They belong to the servers in
+	// KEYSTEWARD_SERVER, which may be a different cluster.
 	for flag, value := range f.Files() {
 		if !kit.OnCommandLine(cmd, flag) {
 			*value = ""
@@ -332,8 +334,8 @@ func printOwnClouds(ctx context.Context, cmd *cobra.Command, c *client.Client) {
 // maxTokenInput limits a token on standard input, in bytes. Token files have the same limit.
 const maxTokenInput = 64 << 10
 
-// readToken reads the token that login will store. It reads no token if the credentials are in files, because later commands
-// can read those files themselves.
+// readToken reads the token that login will store. It reads no token if the credentials are in
+// files, because later commands can read those files themselves.
 func (f *loginFlags) readToken(cmd *cobra.Command, a *kit.App) (err error) {
 	info, statErr := os.Stat(f.TokenFile)
 	if statErr == nil && (!info.Mode().IsRegular() || f.TokenFile == os.Stdin.Name()) {
@@ -371,7 +373,8 @@ func askHidden(ctx context.Context, in *os.File, out io.Writer, prompt string) (
 	}
 	restore := func() { _ = term.Restore(int(in.Fd()), state) }
 	defer restore()
-	// The terminal is restored as soon as the first signal arrives, because a second signal ends the process without cleanup.
+	// The terminal is restored as soon as the first signal arrives, because a second signal ends
+	// the process without cleanup.
 	defer context.AfterFunc(ctx, restore)()
 	line, err := term.NewTerminal(struct {
 		io.Reader

@@ -188,8 +188,8 @@ func transferCommand(a *kit.App) *cobra.Command {
 	return cmd
 }
 
-// findMember returns the ID of the member with this ID or name. If no member matches, it returns name unchanged, and leaves
-// it to the cluster to report the error.
+// findMember returns the ID of the member with this ID or name. If no member matches, it returns
+// name unchanged, and leaves it to the cluster to report the error.
 func findMember(ctx context.Context, c *client.Client, name string) (string, error) {
 	cluster, err := c.ClusterOfLeader(ctx)
 	if err != nil {

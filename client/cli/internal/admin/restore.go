@@ -142,9 +142,10 @@ func (f *restoreConfirmFlags) restoreToConfirm(ctx context.Context, c *client.Cl
 // restorePoll is how often "restore confirm --wait" checks whether the restore can be confirmed.
 const restorePoll = time.Second
 
-// confirm confirms the restore. With --wait it polls the restore's status after a refusal, until all preconditions are met. It
-// does not simply retry, because each refused attempt would add an audit record. The first attempt is needed even so: it lets
-// the cluster replace the stuck transactions that it may be waiting for.
+// confirm confirms the restore. With --wait it polls the restore's status after a refusal, until
+// all preconditions are met. It does not simply retry, because each refused attempt would add an
+// audit record. The first attempt is needed even so: it lets the cluster replace the stuck
+// transactions that it may be waiting for.
 func (f *restoreConfirmFlags) confirm(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, word wire.RestoreWord) error {
 	if err := c.ConfirmRestoreWith(ctx, word); !f.wait || !client.IsType(err, "restore-incomplete") {
 		return err
@@ -160,8 +161,9 @@ func (f *restoreConfirmFlags) confirm(ctx context.Context, cmd *cobra.Command, a
 		if len(missing) == 0 {
 			break
 		}
-		// Fail at once if the chain shows that keys still sign: a validator is running, despite --validators-stopped. If the
-		// command kept waiting, it could mistake a temporary outage of that validator for a stop, and confirm the restore.
+		// Fail at once if the chain shows that keys still sign: a validator is running, despite
+		// --validators-stopped. If the command kept waiting, it could mistake a temporary outage of
+		// that validator for a stop, and confirm the restore.
 		if i := slices.IndexFunc(missing, func(m wire.RestoreMissing) bool { return m.KeysActive }); i >= 0 {
 			return fmt.Errorf("the restore is not confirmed: %s", missing[i].Detail)
 		}

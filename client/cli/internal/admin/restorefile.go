@@ -73,7 +73,8 @@ func restoreFileCommand(a *kit.App) *cobra.Command {
 	cmd.Flags().BoolVar(&f.keepKEKs, "keep-removed-keks", false,
 		"do not remove key-encryption keys again that were removed after the backup: their holders can open new backups")
 	kit.WithoutVariable(cmd, "keep-removed-keks")
-	kit.WithoutVariable(cmd, "dry-run") // Released scripts can have set the variable for other commands.
+	// Released scripts can have set the variable for other commands.
+	kit.WithoutVariable(cmd, "dry-run")
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	return cmd
 }

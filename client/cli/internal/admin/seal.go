@@ -76,7 +76,8 @@ func sealNodeOf(n client.NodeSeal, unsealed bool, reason string) sealNode {
 	return one
 }
 
-// requireAnyAnswer returns nil if at least one node answered, and otherwise the errors of all nodes.
+// requireAnyAnswer returns nil if at least one node answered, and otherwise the errors of all
+// nodes.
 func requireAnyAnswer(nodes []client.NodeSeal) error {
 	var failures []error
 	for _, n := range nodes {
@@ -146,8 +147,8 @@ func sealTable(g *kit.Grid, state SealState) {
 	}
 }
 
-// encryptedItemsText lists what a data key encrypts. All but the seed and imported keys are the credentials
-// of Kubernetes clusters and the private keys of logical clouds.
+// encryptedItemsText lists what a data key encrypts. All but the seed and imported keys are the
+// credentials of Kubernetes clusters and the private keys of logical clouds.
 func encryptedItemsText(t wire.SealTerm) string {
 	var parts []string
 	others := t.Records - t.ImportedKeys
@@ -300,10 +301,12 @@ and that node is sealed from then on.
 	return cmd
 }
 
-// backupListTimeout limits the listing of backups, so that an unresponsive backup destination cannot block "seal remove".
+// backupListTimeout limits the listing of backups, so that an unresponsive backup destination
+// cannot block "seal remove".
 const backupListTimeout = 30 * time.Second
 
-// removedKeyNotes prints which backups can only be restored with the key-encryption key that was removed.
+// removedKeyNotes prints which backups can only be restored with the key-encryption key that was
+// removed.
 func removedKeyNotes(ctx context.Context, g *kit.Grid, c *client.Client, removed string) {
 	ctx, cancel := context.WithTimeout(ctx, backupListTimeout)
 	defer cancel()

@@ -77,7 +77,8 @@ func (f *statusFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c
 	return err
 }
 
-// overviewOf also warns if the configured servers belong to different clusters, because it then shows only one of them.
+// overviewOf also warns if the configured servers belong to different clusters, because it then
+// shows only one of them.
 func overviewOf(ctx context.Context, cmd *cobra.Command, c *client.Client) (wire.Overview, error) {
 	compared := make(chan error, 1)
 	go func() { compared <- c.CompareServers(ctx) }()
@@ -99,7 +100,8 @@ func (f *statusFlags) view(cmd *cobra.Command, a *kit.App, o wire.Overview) *sta
 	switch {
 	case f.Saved.Name != "":
 		v.source = "context " + f.Saved.Name
-	case len(f.Servers) == 1 && !f.Watching: // A watch can outlive its server, and continue at another member.
+	case len(f.Servers) == 1 && !f.Watching:
+		// A watch can outlive its server, and continue at another member.
 		v.source = f.Servers[0]
 	default:
 		v.source = "answered by " + v.memberName(o.Node)

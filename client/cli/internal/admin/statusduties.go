@@ -25,7 +25,8 @@ func countsText(n wire.DutyCounts) string {
 	return text
 }
 
-// periodText describes the period that the duty counts cover. Older servers do not report when the period starts.
+// periodText describes the period that the duty counts cover. Older servers do not report when the
+// period starts.
 func periodText(d wire.ChainDuties) string {
 	text := fmt.Sprintf("within 24 hours, up to epoch %d", d.Epoch)
 	if !d.Since.IsZero() {
@@ -37,8 +38,8 @@ func periodText(d wire.ChainDuties) string {
 	return text
 }
 
-// chainDuties prints how the validators performed their duties on the chain. It lists the pods that missed a duty, or all
-// pods with --output wide.
+// chainDuties prints how the validators performed their duties on the chain. It lists the pods that
+// missed a duty, or all pods with --output wide.
 func (v *statusView) chainDuties() {
 	d := v.ChainDuties
 	if len(d.Hours) > 0 {
@@ -82,8 +83,9 @@ func (v *statusView) chainDuties() {
 	printFirstItems(v, "Upcoming", d.Upcoming, proposal("proposes in"))
 }
 
-// confirmations prints the last known state of the beacon nodes that each member uses to confirm attestations. It also
-// prints their source and target checkpoints if a beacon node disagrees, or with --output wide.
+// confirmations prints the last known state of the beacon nodes that each member uses to confirm
+// attestations. It also prints their source and target checkpoints if a beacon node disagrees, or
+// with --output wide.
 func (v *statusView) confirmations() {
 	label := "Confirm"
 	var details []string
@@ -110,7 +112,8 @@ func (v *statusView) confirmations() {
 	}
 }
 
-// printFirstItems prints the first itemsPerCode elements of a list, or all of them with --output wide.
+// printFirstItems prints the first itemsPerCode elements of a list, or all of them with --output
+// wide.
 func printFirstItems[T any](v *statusView, label string, list []T, text func(T) string) {
 	for i, element := range list {
 		if i == itemsPerCode && !v.all {

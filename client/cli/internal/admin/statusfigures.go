@@ -137,8 +137,8 @@ func (v *statusView) pools() {
 	}
 }
 
-// podsOfPool summarizes the pods of a shared pool, as in "3 pods, 1 failed". The first number counts the pods that serve
-// keys, which are those in the states ready and leaving.
+// podsOfPool summarizes the pods of a shared pool, as in "3 pods, 1 failed". The first number
+// counts the pods that serve keys, which are those in the states ready and leaving.
 func podsOfPool(pods []wire.PoolPod) string {
 	states := map[string]int{}
 	for _, p := range pods {

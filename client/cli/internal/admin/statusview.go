@@ -22,7 +22,8 @@ const (
 	styleCommand = kit.StyleCommand
 )
 
-// itemsPerCode limits how many attention items with the same code are shown, so that many similar items do not hide the others.
+// itemsPerCode limits how many attention items with the same code are shown, so that many similar
+// items do not hide the others.
 const itemsPerCode = 3
 
 // statusView draws an overview.
@@ -84,7 +85,8 @@ func (v *statusView) nextCommands() {
 	v.text.WriteString("To add validators, give the servers --network, and then run keysteward init.\n")
 }
 
-// paragraph prints label, and then text, wrapped in the space to the right of the label. The label must be ASCII.
+// paragraph prints label, and then text, wrapped in the space to the right of the label. The label
+// must be ASCII.
 func (v *statusView) paragraph(label, style, text string) {
 	if text == "" {
 		return
@@ -120,7 +122,8 @@ func (v *statusView) headline() {
 	if v.Cluster.Leader != "" {
 		leader = "leader " + v.memberName(v.Cluster.Leader)
 	}
-	// The headline names the leader, because many attention items can push the list of members off the screen.
+	// The headline names the leader, because many attention items can push the list of members off
+	// the screen.
 	v.paragraph("", style, verdict+" ("+joinNonEmpty(", ", v.source, strings.TrimPrefix(v.Network, "custom"), leader)+")")
 	const staleAfter = 5 * time.Second
 	if age := time.Duration(v.AgeMs) * time.Millisecond; age > staleAfter {
@@ -177,8 +180,8 @@ func (v *statusView) notes() {
 	}
 }
 
-// fixCommand returns the command that resolves an attention item. If a development cluster is low on funds, it returns a
-// command that adds ETH to the funding account.
+// fixCommand returns the command that resolves an attention item. If a development cluster is low
+// on funds, it returns a command that adds ETH to the funding account.
 func (v *statusView) fixCommand(item wire.AttentionItem) string {
 	missing, ok := new(big.Float).SetString(kit.InETH(v.Money.MissingWei))
 	if attention.Of(item) != attention.FundsLow || v.localDir == "" || !ok {

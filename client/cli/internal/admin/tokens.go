@@ -105,7 +105,8 @@ func (f *tokensCreateFlags) run(ctx context.Context, cmd *cobra.Command, c *clie
 		return err
 	}
 	token := client.NewToken()
-	// The file is written before the token is registered, so that a failed write cannot lose a valid token.
+	// The file is written before the token is registered, so that a failed write cannot lose a
+	// valid token.
 	if f.out != "" {
 		if err := kit.CreateFile(f.out, []byte(token+"\n"), 0o600); err != nil {
 			return fmt.Errorf("--out: %w", err)
@@ -126,7 +127,8 @@ func (f *tokensCreateFlags) run(ctx context.Context, cmd *cobra.Command, c *clie
 	return nil
 }
 
-// revokeUnprinted revokes a token that could not be printed, so that a failed command leaves no valid token behind.
+// revokeUnprinted revokes a token that could not be printed, so that a failed command leaves no
+// valid token behind.
 func (f *tokensCreateFlags) revokeUnprinted(ctx context.Context, c *client.Client, id string, cause error) error {
 	var err error
 	if f.cloud.cloud != "" {
@@ -161,7 +163,8 @@ func (f *tokensCreateFlags) show(cmd *cobra.Command, created wire.Token, token c
 	return f.Print(cmd.OutOrStdout(), shown, nil)
 }
 
-// CreatedToken is the JSON output of "tokens create". No other JSON output of the token commands contains the token itself.
+// CreatedToken is the JSON output of "tokens create". No other JSON output of the token commands
+// contains the token itself.
 type CreatedToken struct {
 	wire.Token
 
@@ -341,8 +344,9 @@ func (f *tokensRevokeFlags) run(ctx context.Context, cmd *cobra.Command, c *clie
 
 var tokenID = regexp.MustCompile(`^[0-9a-f]{16}$`)
 
-// tokenIDs resolves IDs and names of access tokens to IDs. What has the form of an ID is never taken as a name, so that
-// repeating a revocation cannot hit a token that is named after the revoked one.
+// tokenIDs resolves IDs and names of access tokens to IDs. What has the form of an ID is never
+// taken as a name, so that repeating a revocation cannot hit a token that is named after the
+// revoked one.
 func tokenIDs(ctx context.Context, c *client.Client, cloud cloudName, args []string) ([]string, error) {
 	if err := rejectSecrets(args); err != nil {
 		return nil, err
@@ -390,7 +394,8 @@ func rejectSecrets(ids []string) error {
 	return nil
 }
 
-// cloudName is the value of --cloud in the token commands: PROJECT/CLOUD, or only CLOUD, which leaves project empty.
+// cloudName is the value of --cloud in the token commands: PROJECT/CLOUD, or only CLOUD, which
+// leaves project empty.
 type cloudName struct{ project, cloud string }
 
 func (n *cloudName) String() string { return strings.TrimPrefix(n.project+"/"+n.cloud, "/") }
@@ -429,7 +434,8 @@ func (n *cloudName) revoke(ctx context.Context, c *client.Client, id string) err
 	return c.RevokeCloudToken(ctx, n.project, n.cloud, id)
 }
 
-// limitToCloud validates the flags --cloud and --user, and restricts the new token's grant to that logical cloud and user.
+// limitToCloud validates the flags --cloud and --user, and restricts the new token's grant to that
+// logical cloud and user.
 func (f *tokensCreateFlags) limitToCloud(cmd *cobra.Command, grant *client.TokenGrant) error {
 	if f.cloud.cloud == "" {
 		userWithoutProject := grant.Role == wire.TokenRoleUser && len(grant.Projects) != 1

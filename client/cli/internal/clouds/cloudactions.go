@@ -111,8 +111,8 @@ func (f *cloudActionFlags) run(cmd *cobra.Command, a *kit.App, args []string) er
 	})(cmd, args)
 }
 
-// start sends the action to the servers. If the cloud is already in the action's target state, or is moving to that state,
-// start succeeds and started is false.
+// start sends the action to the servers. If the cloud is already in the action's target state, or
+// is moving to that state, start succeeds and started is false.
 func (f *cloudActionFlags) start(
 	ctx context.Context, c *client.Client, project, cloud string,
 ) (_ wire.LogicalCloudStatus, started bool, _ error) {
@@ -137,7 +137,8 @@ func (f *cloudActionFlags) start(
 	return status, false, refusal
 }
 
-// awaitCloud prints the progress in each Kubernetes cluster until an action is done. Then it prints the warnings.
+// awaitCloud prints the progress in each Kubernetes cluster until an action is done. Then it prints
+// the warnings.
 func awaitCloud(
 	ctx context.Context, a *kit.App, cmd *cobra.Command, c *client.Client, project, cloud string, action client.CloudAction, quiet bool,
 ) (wire.LogicalCloudStatus, error) {
@@ -168,9 +169,9 @@ func awaitCloud(
 
 // isSettled reports whether an action on a logical cloud has finished.
 //
-// s.State can be Instantiated while the cloud is still being removed from a Kubernetes cluster that it no longer uses. The
-// state ignores such a removal, because that cluster may be permanently lost. isSettled returns false until each removal has
-// finished or reports a problem.
+// s.State can be Instantiated while the cloud is still being removed from a Kubernetes cluster that
+// it no longer uses. The state ignores such a removal, because that cluster may be permanently
+// lost. isSettled returns false until each removal has finished or reports a problem.
 func isSettled(s wire.LogicalCloudStatus) bool {
 	if s.State == wire.CloudStateInstantiated {
 		leaving := func(c wire.CloudClusterStatus) bool { return c.Step == wire.CloudStepRemove && c.Reason.Code == "" }
@@ -189,7 +190,8 @@ func firstReason(s wire.LogicalCloudStatus) string {
 	return ""
 }
 
-// clusterProgress prints a line whenever the status of the cloud in one of its Kubernetes clusters changes.
+// clusterProgress prints a line whenever the status of the cloud in one of its Kubernetes clusters
+// changes.
 type clusterProgress struct {
 	meter *kit.Meter
 	// printed contains the last printed line for each cluster reference.
@@ -208,7 +210,8 @@ func (p *clusterProgress) show(s wire.LogicalCloudStatus) {
 	}
 }
 
-// failedAfterReady reports whether all steps in a cluster were done, and a later problem keeps its kubeconfigs from working.
+// failedAfterReady reports whether all steps in a cluster were done, and a later problem keeps its
+// kubeconfigs from working.
 func failedAfterReady(c wire.CloudClusterStatus) bool {
 	return c.Step == wire.CloudStepReady && !c.Ready
 }
@@ -262,8 +265,8 @@ func (f *cloudActionFlags) showTermination(ctx context.Context, cmd *cobra.Comma
 	})
 }
 
-// namespaceEffects returns what a termination is about to do to the namespace in each cluster. Older servers have no preview, so only servers
-// that do not answer are an error.
+// namespaceEffects returns what a termination is about to do to the namespace in each cluster.
+// Older servers have no preview, so only servers that do not answer are an error.
 func (f *cloudActionFlags) namespaceEffects(ctx context.Context, c *client.Client, project, cloud string) (lines []string, _ error) {
 	if f.action != client.Terminate || f.Quiet {
 		return nil, nil

@@ -176,7 +176,8 @@ type anyPlan interface {
 	Apply(ctx context.Context) error
 }
 
-// applyRun is one run of "keysteward apply". If a document fails, the run records the error and continues with the others.
+// applyRun is one run of "keysteward apply". If a document fails, the run records the error and
+// continues with the others.
 type applyRun struct {
 	flags  *applyFlags
 	out    io.Writer
@@ -184,7 +185,8 @@ type applyRun struct {
 	failed error
 }
 
-// start prints a plan and applies it, unless this is a dry run. It reports whether the plan was applied successfully.
+// start prints a plan and applies it, unless this is a dry run. It reports whether the plan was
+// applied successfully.
 func (r *applyRun) start(ctx context.Context, plan anyPlan, heading string, changes []document.Change) bool {
 	r.plans = append(r.plans, plan)
 	r.printLine("%s", heading)
@@ -205,8 +207,9 @@ func (r *applyRun) recordResult(plan anyPlan, err error) bool {
 	return err == nil
 }
 
-// pruneOthers implements --prune --all. In the projects that the files name, it deletes every logical cloud that no file
-// defines. It deletes nothing after a failure, because the cloud that failed may be the replacement for one of those clouds.
+// pruneOthers implements --prune --all. In the projects that the files name, it deletes every
+// logical cloud that no file defines. It deletes nothing after a failure, because the cloud that
+// failed may be the replacement for one of those clouds.
 func (r *applyRun) pruneOthers(ctx context.Context, cmd *cobra.Command, c *client.Client, clouds []*cloudfile.Cloud) {
 	if !r.flags.all || r.failed != nil {
 		return
@@ -298,8 +301,9 @@ func readCloudFiles(cmd *cobra.Command, paths []string) (*documents, error) {
 	return all, nil
 }
 
-// cloudFileNames expands each folder in paths to the files in it, and skips hidden files. It must include subfolders, because
-// "apply --prune --all" deletes logical clouds whose definitions it has not read.
+// cloudFileNames expands each folder in paths to the files in it, and skips hidden files. It must
+// include subfolders, because "apply --prune --all" deletes logical clouds whose definitions it has
+// not read.
 func cloudFileNames(paths []string) (names []string, err error) {
 	for _, path := range paths {
 		if info, err := os.Stat(path); err != nil || !info.IsDir() {
@@ -318,8 +322,8 @@ func cloudFileNames(paths []string) (names []string, err error) {
 	return names, nil
 }
 
-// filesBelow returns the YAML and JSON files in a folder and its subfolders. It follows symbolic links; if they form a
-// loop, the operating system returns an error.
+// filesBelow returns the YAML and JSON files in a folder and its subfolders. It follows symbolic
+// links; if they form a loop, the operating system returns an error.
 func filesBelow(folder string) (names []string, err error) {
 	entries, err := os.ReadDir(folder)
 	for _, entry := range entries {

@@ -14,16 +14,16 @@ import (
 	"github.com/keysteward/keysteward/client/internal/cloudfile"
 )
 
-// cloudChange is the last step of a command that changes a logical cloud or one of its parts: with --update, it applies
-// the change to the Kubernetes clusters.
+// cloudChange is the last step of a command that changes a logical cloud or one of its parts: with
+// --update, it applies the change to the Kubernetes clusters.
 type cloudChange struct {
 	planned, update bool
 	options         client.ActOptions
 }
 
-// addTo adds the flag --update to cmd if planned is true. planned means that the command only stages its change: the
-// Kubernetes clusters get it with the next "clouds update", or at once with --update. The first two arguments of such a
-// command must be the project and the cloud.
+// addTo adds the flag --update to cmd if planned is true. planned means that the command only
+// stages its change: the Kubernetes clusters get it with the next "clouds update", or at once with
+// --update. The first two arguments of such a command must be the project and the cloud.
 func (f *cloudChange) addTo(cmd *cobra.Command, planned bool) {
 	f.planned = planned
 	if !planned {
@@ -43,7 +43,8 @@ func (f *cloudChange) addTo(cmd *cobra.Command, planned bool) {
 	}
 }
 
-// finish updates the clusters if --update is given. Otherwise it tells the user which changes still need an update.
+// finish updates the clusters if --update is given. Otherwise it tells the user which changes still
+// need an update.
 func (f *cloudChange) finish(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, args []string, quiet bool) error {
 	nothingToDo := quiet && !f.update
 	if !f.planned || nothingToDo {

@@ -52,8 +52,8 @@ func (f *cloudFields) addTo(cmd *cobra.Command) {
 	kit.Complete(cmd, "cluster-role", "view", "edit", "admin")
 }
 
-// repeatedText is a flag that can be repeated to give several values. It reports its type as "string" to stay compatible
-// with releases in which the flag took a single value.
+// repeatedText is a flag that can be repeated to give several values. It reports its type as
+// "string" to stay compatible with releases in which the flag took a single value.
 type repeatedText struct{ values *[]string }
 
 func (r repeatedText) String() string { return strings.Join(*r.values, ",") }
@@ -142,8 +142,8 @@ func parsePairs(list []string) map[string]string {
 	return all
 }
 
-// replaceLabels returns the given labels together with the old Pod Security labels. Pod Security labels are only removed by
-// "--pod-security none".
+// replaceLabels returns the given labels together with the old Pod Security labels. Pod Security
+// labels are only removed by "--pod-security none".
 func replaceLabels(old, given map[string]string) map[string]string {
 	labels := map[string]string{}
 	maps.Copy(labels, old)

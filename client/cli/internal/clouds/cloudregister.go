@@ -94,7 +94,8 @@ func (f *registerFlags) command(a *kit.App, use, short string) *cobra.Command {
 	return cmd
 }
 
-// read loads the file of --kubeconfig, and embeds the files that it refers to. It validates the result as the servers do.
+// read loads the file of --kubeconfig, and embeds the files that it refers to. It validates the
+// result as the servers do.
 func (f *registerFlags) read() (flat []byte, cluster kubeconfig.Cluster, err error) {
 	path := f.kubeconfig
 	if path == "-" {
@@ -104,7 +105,8 @@ func (f *registerFlags) read() (flat []byte, cluster kubeconfig.Cluster, err err
 		path = os.Stdin.Name()
 	}
 	if _, err := os.Stat(path); err != nil {
-		// The value looks like a list of files. It could also be the text of a kubeconfig, so the error must not show it.
+		// The value looks like a list of files. It could also be the text of a kubeconfig, so the
+		// error must not show it.
 		if len(filepath.SplitList(path)) > 1 {
 			return nil, cluster, errors.New("--kubeconfig: expected the name of one file; join several with kubectl config view --raw --minify " +
 				"--flatten")
@@ -177,8 +179,8 @@ func (f *registerFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	return err
 }
 
-// prepare returns the metadata of the Kubernetes cluster if the cluster is already registered. Otherwise it makes sure that
-// the cluster's provider exists.
+// prepare returns the metadata of the Kubernetes cluster if the cluster is already registered.
+// Otherwise it makes sure that the cluster's provider exists.
 func (f *registerFlags) prepare(
 	ctx context.Context, cmd *cobra.Command, c *client.Client, args []string, server string,
 ) (_ wire.ObjectMetadata, exists bool, _ error) {
@@ -203,8 +205,8 @@ func (f *registerFlags) prepare(
 	return wire.ObjectMetadata{Name: args[1]}, false, err
 }
 
-// test asks the leader to check the registered cluster. It prints problems even with --quiet, and fails only if the
-// request for --move-clouds does.
+// test asks the leader to check the registered cluster. It prints problems even with --quiet, and
+// fails only if the request for --move-clouds does.
 func (f *registerFlags) test(ctx context.Context, cmd *cobra.Command, clusters client.KubernetesClusters, args []string) error {
 	verb := "check"
 	check := clusters.Check
@@ -260,7 +262,8 @@ func (f *registerFlags) checkAccountNamespace(cmd *cobra.Command) error {
 	return nil
 }
 
-// applyAccount creates Keysteward's service account with an administrator's kubeconfig, and returns the account's connection settings.
+// applyAccount creates Keysteward's service account with an administrator's kubeconfig, and returns
+// the account's connection settings.
 func (f *registerFlags) applyAccount(ctx context.Context, cmd *cobra.Command, admin []byte) (kubeconfig.Cluster, error) {
 	ctx, cancel := f.Limit(ctx)
 	defer cancel()

@@ -58,7 +58,8 @@ func (f *cloudStatusFlags) show(cmd *cobra.Command, status wire.LogicalCloudStat
 	return f.Print(cmd.OutOrStdout(), status, func(g *kit.Grid) { cloudStatusTable(g, status, !oneTable) })
 }
 
-// watchStatus prints the status after each change. An interruption is the normal way to end it, and is not an error.
+// watchStatus prints the status after each change. An interruption is the normal way to end it, and
+// is not an error.
 func (f *cloudStatusFlags) watchStatus(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 	var last *wire.LogicalCloudStatus
 	var failure error
@@ -104,7 +105,8 @@ func cloudStatusTable(g *kit.Grid, s wire.LogicalCloudStatus, withUsers bool) {
 	}
 }
 
-// cloudUserRows prints a table of users if the cloud has more than one user, or if a user has a token instead of a certificate.
+// cloudUserRows prints a table of users if the cloud has more than one user, or if a user has a
+// token instead of a certificate.
 func cloudUserRows(g *kit.Grid, s wire.LogicalCloudStatus) {
 	var rows [][]any
 	needed := false
@@ -138,8 +140,8 @@ func teamNotes(s wire.LogicalCloudStatus) (lines []string) {
 	return lines
 }
 
-// clusterWarnings returns warnings about individual Kubernetes clusters, such as an unfinished removal. The overall state of
-// the cloud does not show these problems.
+// clusterWarnings returns warnings about individual Kubernetes clusters, such as an unfinished
+// removal. The overall state of the cloud does not show these problems.
 func clusterWarnings(s wire.LogicalCloudStatus) (lines []string) {
 	for _, cluster := range s.Clusters {
 		prefix := fmt.Sprintf("warning: %s/%s in %s: ", s.Project, s.Cloud, cluster.Reference)
@@ -157,7 +159,8 @@ func clusterWarnings(s wire.LogicalCloudStatus) (lines []string) {
 	return lines
 }
 
-// pendingNotes returns lines that list the changes to a cloud that have not been applied to its clusters yet.
+// pendingNotes returns lines that list the changes to a cloud that have not been applied to its
+// clusters yet.
 func pendingNotes(s wire.LogicalCloudStatus) []string {
 	if len(s.PendingChanges) == 0 {
 		return nil

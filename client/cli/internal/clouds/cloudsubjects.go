@@ -19,8 +19,8 @@ import (
 // specEdit changes one entry of a list in a cloud's spec.
 type specEdit func(s *wire.LogicalCloudSpec, name string) error
 
-// subjectCommands returns the commands that add or delete a single user, group or ClusterRole of a logical cloud. They
-// complement "clouds change", which can only replace a whole list.
+// subjectCommands returns the commands that add or delete a single user, group or ClusterRole of a
+// logical cloud. They complement "clouds change", which can only replace a whole list.
 func subjectCommands(a *kit.App) []*cobra.Command {
 	var grant wire.CloudClusterRole
 	addRole := specCommand(a, "add", "ClusterRole", func(s *wire.LogicalCloudSpec, name string) error {

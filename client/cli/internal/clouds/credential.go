@@ -92,7 +92,8 @@ func (f *credentialFlags) check(cmd *cobra.Command, a *kit.App) error {
 	return nil
 }
 
-// connect returns a client. If the kubeconfig passes an access token, that token replaces the caller's own credentials.
+// connect returns a client. If the kubeconfig passes an access token, that token replaces the
+// caller's own credentials.
 func (f *credentialFlags) connect(cmd *cobra.Command, a *kit.App) (*client.Client, error) {
 	token, _ := a.LookupEnv(UserTokenVariable)
 	if token == "" {
@@ -121,7 +122,8 @@ func (f *credentialFlags) run(cmd *cobra.Command, a *kit.App) error {
 	defer cancel()
 	err = f.printCredential(ctx, cmd, a, c)
 	if token, _ := a.LookupEnv(UserTokenVariable); token != "" && client.IsType(err, client.TypeUnauthenticated) {
-		// The error is not wrapped, because that would add the usual advice about --token-file, which is wrong here.
+		// The error is not wrapped, because that would add the usual advice about --token-file,
+		// which is wrong here.
 		return errors.New("the access token of this kubeconfig has expired or was revoked: ask an operator for a new kubeconfig: " + err.Error())
 	}
 	return err
@@ -133,8 +135,8 @@ func (f *credentialFlags) printCredential(ctx context.Context, cmd *cobra.Comman
 		For: f.cacheFor, Means: classifyError,
 		Warn: func(err error) { log.WarnContext(ctx, "continuing after error", "reason", err.Error()) },
 		Fetch: func(ctx context.Context, wait bool) (credential.Credential, error) {
-			// Print messages about retries only if kubectl is blocked until a retry succeeds. That is the case when there is
-			// no cached certificate to fall back on.
+			// Print messages about retries only if kubectl is blocked until a retry succeeds. That
+			// is the case when there is no cached certificate to fall back on.
 			f.Muted.Store(!wait)
 			if f.Saved.SSO {
 				return f.fetchWithVersion(ctx, c, wait)
@@ -183,8 +185,9 @@ func (f *credentialFlags) options() client.KubeconfigOptions {
 	return client.KubeconfigOptions{Project: f.project, Cloud: f.cloud, Reference: f.reference, User: f.user, Hold: -1}
 }
 
-// tokenReuse is how long a token is used before it is replaced. Each new one costs a request to Kubernetes. But a token must outlast an
-// outage, and only Kubernetes knows whether its service account was deleted and created again.
+// tokenReuse is how long a token is used before it is replaced. Each new one costs a request to
+// Kubernetes. But a token must outlast an outage, and only Kubernetes knows whether its service
+// account was deleted and created again.
 const tokenReuse = 10 * time.Minute
 
 // isCurrent reports whether the cached credential is still the newest one.
@@ -202,7 +205,8 @@ func (f *credentialFlags) isCurrent(ctx context.Context, c *client.Client, kept 
 	return serial != "" && serial == cmp.Or(kept.Serial, kept.Version), err
 }
 
-// outageReasons are the reasons for which the servers cannot use a Kubernetes cluster at all. kubectl does not wait for their end.
+// outageReasons are the reasons for which the servers cannot use a Kubernetes cluster at all.
+// kubectl does not wait for their end.
 var outageReasons = []string{"cluster-unreachable", "cluster-authority", "cluster-unauthorized"}
 
 // classifyError decides what an error of the server means for the cached certificate.
@@ -216,7 +220,8 @@ func classifyError(err error) credential.Meaning {
 		return credential.Pending
 	case errors.Is(err, client.ErrUnavailable), errors.Is(err, context.DeadlineExceeded), answered && problem.Status >= 500:
 		return credential.Away
-	case errors.Is(err, client.ErrAnswer), errors.Is(err, client.ErrRedirect): // This is a gateway's page, or the way to it.
+	case errors.Is(err, client.ErrAnswer), errors.Is(err, client.ErrRedirect):
+		// This is a gateway's page, or the way to it.
 		return credential.Away
 	case answered:
 		return credential.Gone
@@ -252,7 +257,8 @@ func (f *credentialFlags) cacheFolder(a *kit.App) (folder string, err error) {
 
 var errSignedOut = errors.New("you are not signed in")
 
-// completionTimeout limits the wait while a shell completes a word, because the shell then accepts no input.
+// completionTimeout limits the wait while a shell completes a word, because the shell then accepts
+// no input.
 const completionTimeout = 3 * time.Second
 
 // runSignedIn answers kubectl with a person's session, and renews the session if it has ended.
@@ -267,7 +273,8 @@ func (f *credentialFlags) runSignedIn(cmd *cobra.Command, a *kit.App) error {
 	if !errors.Is(err, errSignedOut) {
 		return err
 	}
-	// The input decides nothing: it is a pipe in "cat pod.yaml | kubectl apply -f -", and a terminal while a shell completes a word.
+	// The input decides nothing: it is a pipe in "cat pod.yaml | kubectl apply -f -", and a
+	// terminal while a shell completes a word.
 	if !a.Terminal(cmd.ErrOrStderr()) {
 		return fmt.Errorf("%w: run %s", err, saved.LoginCommand())
 	}
@@ -314,8 +321,9 @@ func (f *credentialFlags) printCredentialWithSession(cmd *cobra.Command, a *kit.
 	return err
 }
 
-// fetchWithVersion gets a token, and the version by which the plugin later sees whether the token is still right. It asks for the
-// version first, so that a change in between makes the token look outdated.
+// fetchWithVersion gets a token, and the version by which the plugin later sees whether the token
+// is still right. It asks for the version first, so that a change in between makes the token look
+// outdated.
 func (f *credentialFlags) fetchWithVersion(ctx context.Context, c *client.Client, wait bool) (credential.Credential, error) {
 	version, err := c.CertificateSerial(ctx, f.options())
 	if classifyError(err) == credential.Away {

@@ -95,7 +95,8 @@ func (f *importEMCOFlags) source() (from emco.Source, err error) {
 	if f.emcoToken != "" {
 		from.Token, err = client.ReadToken(f.emcoToken)
 		if err != nil {
-			// The error is not wrapped, because that would add advice about --token-file, which is a different flag.
+			// The error is not wrapped, because that would add advice about --token-file, which is
+			// a different flag.
 			return from, errors.New("--emco-token-file: " + err.Error())
 		}
 	}
@@ -121,8 +122,8 @@ func (f *importEMCOFlags) source() (from emco.Source, err error) {
 	return from, err
 }
 
-// useTarget points the connection at the Keysteward servers, which come from --to, the environment or the context. In this
-// command, --server is the address of EMCO.
+// useTarget points the connection at the Keysteward servers, which come from --to, the environment
+// or the context. In this command, --server is the address of EMCO.
 func (f *importEMCOFlags) useTarget(cmd *cobra.Command, a *kit.App) error {
 	given := cmd.Flags().Changed("to")
 	if given && kit.OnCommandLine(cmd, kit.FlagContext) {

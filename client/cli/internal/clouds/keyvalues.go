@@ -105,7 +105,8 @@ func parseKeyValues(raw []byte) ([]json.RawMessage, error) {
 	}
 	asJSON, err := yaml.YAMLToJSONStrict(text)
 	if err != nil && json.Valid(text) && !strings.Contains(err.Error(), "already set") {
-		asJSON = text // The YAML parser refuses some escapes of JSON, but also finds duplicate names.
+		// The YAML parser refuses some escapes of JSON, but also finds duplicate names.
+		asJSON = text
 	} else if err != nil {
 		return nil, textfile.YAMLError(err)
 	}

@@ -89,7 +89,8 @@ func kubeconfigGetCommand(a *kit.App) *cobra.Command {
 	return cmd
 }
 
-// optionalCloudArguments leaves it to the command to demand a cloud, because that depends on the credentials.
+// optionalCloudArguments leaves it to the command to demand a cloud, because that depends on the
+// credentials.
 func optionalCloudArguments(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -164,7 +165,8 @@ type fetchedKubeconfig struct {
 	text   []byte
 	// plugin, if set, replaces the credentials.
 	plugin *kubefile.Plugin
-	// warned is set if the server has warned that the kubeconfig may not work, and unavailable if it knows so.
+	// warned is set if the server has warned that the kubeconfig may not work, and unavailable if
+	// it knows so.
 	warned, unavailable bool
 }
 
@@ -199,7 +201,8 @@ func (f *kubeconfigFlags) get(
 	w := kit.NewWaiting(cmd.ErrOrStderr(), a.Terminal(cmd.ErrOrStderr()), f.Quiet)
 	defer w.End()
 	if w.Terminal {
-		// Ask the server to answer every second, so that the elapsed time on the terminal keeps advancing.
+		// Ask the server to answer every second, so that the elapsed time on the terminal keeps
+		// advancing.
 		o.Hold = time.Second
 	}
 	return c.AwaitKubeconfig(ctx, o, func(p wire.PendingKubeconfig) { w.Show(pendingLine(p)) })

@@ -69,7 +69,8 @@ type yamlDocument []byte
 
 func (d yamlDocument) MarshalJSON() ([]byte, error) { return yaml.YAMLToJSON(d) }
 
-// tokenExpiry returns the earliest expiry of the tokens in a kubeconfig, or the zero time if there is none.
+// tokenExpiry returns the earliest expiry of the tokens in a kubeconfig, or the zero time if there
+// is none.
 func tokenExpiry(text []byte) (first time.Time) {
 	// The error is ignored, because the caller has already validated the kubeconfig.
 	config, _ := kubeconfig.Load(text)
@@ -118,7 +119,8 @@ func (f *kubeconfigFlags) mergePaths(a *kit.App) []string {
 	return kubefile.Paths(variable)
 }
 
-// mergeInto merges the kubeconfigs in their order. One whose names are taken does not keep the others out.
+// mergeInto merges the kubeconfigs in their order. One whose names are taken does not keep the
+// others out.
 func (f *kubeconfigFlags) mergeInto(ctx context.Context, cmd *cobra.Command, a *kit.App, all []fetchedKubeconfig) error {
 	paths := f.mergePaths(a)
 	total := kubefile.Merged{Files: f.removed.Files}
@@ -152,7 +154,8 @@ func (f *kubeconfigFlags) mergeInto(ctx context.Context, cmd *cobra.Command, a *
 	return errors.Join(taken...)
 }
 
-// noteOtherNamespaces is needed because an entry from before 0.9.0 does not say whether the user or the cloud has changed the namespace.
+// noteOtherNamespaces is needed because an entry from before 0.9.0 does not say whether the user or
+// the cloud has changed the namespace.
 func (f *kubeconfigFlags) noteOtherNamespaces(cmd *cobra.Command, merged kubefile.Merged) {
 	for _, name := range merged.Contexts {
 		if namespace, differs := merged.OtherNamespaces[name]; differs && !f.Quiet {

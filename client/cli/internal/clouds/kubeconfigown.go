@@ -17,7 +17,8 @@ import (
 	"github.com/keysteward/keysteward/client/kubefile"
 )
 
-// The kubeconfigs of a person pass these arguments to the plugin. They also tell a later merge whose entry it is.
+// The kubeconfigs of a person pass these arguments to the plugin. They also tell a later merge
+// whose entry it is.
 const (
 	userArgument    = "--user="
 	sessionArgument = "--sso-context"
@@ -30,7 +31,8 @@ type ownRequest struct {
 	unavailable bool
 }
 
-// getOwn delivers kubeconfigs that use a person's session. A cloud or a cluster that fails does not keep her from the others.
+// getOwn delivers kubeconfigs that use a person's session. A cloud or a cluster that fails does not
+// keep her from the others.
 func (f *kubeconfigFlags) getOwn(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, args []string) error {
 	own, err := c.OwnClouds(ctx)
 	if err != nil {
@@ -66,8 +68,8 @@ func (f *kubeconfigFlags) getOwn(ctx context.Context, cmd *cobra.Command, a *kit
 	return errors.Join(failures...)
 }
 
-// isOfOneProject decides whether a merge may choose kubectl's current context. Any project can name any person or group, and must
-// not receive what she means to send to another one.
+// isOfOneProject decides whether a merge may choose kubectl's current context. Any project can name
+// any person or group, and must not receive what she means to send to another one.
 func isOfOneProject(own wire.OwnClouds) bool {
 	return !slices.ContainsFunc(own.Clouds, func(c wire.OwnCloud) bool { return c.Project != own.Clouds[0].Project })
 }
@@ -96,8 +98,8 @@ func (f *kubeconfigFlags) receiveOwn(
 	return got, err
 }
 
-// ownRequests returns the requests for the person's kubeconfigs that the arguments select. An inactive cloud is an error only if
-// she has no other, because any project can name her.
+// ownRequests returns the requests for the person's kubeconfigs that the arguments select. An
+// inactive cloud is an error only if she has no other, because any project can name her.
 func (f *kubeconfigFlags) ownRequests(cmd *cobra.Command, own wire.OwnClouds, args []string) ([]ownRequest, error) {
 	all, inactive := requestsFor(own)
 	if len(args) == 0 && len(all) == 0 {
@@ -115,7 +117,8 @@ func (f *kubeconfigFlags) ownRequests(cmd *cobra.Command, own wire.OwnClouds, ar
 	})
 	switch {
 	case len(wanted) == 0:
-		return []ownRequest{{KubeconfigOptions: f.options(args)}}, nil // The server's refusal gives the reason.
+		// The server's refusal gives the reason.
+		return []ownRequest{{KubeconfigOptions: f.options(args)}}, nil
 	case len(wanted) > 1 && f.context != "":
 		return nil, fmt.Errorf("--kube-context names one context, and you have %d users in this cloud: choose one, as in --user %s",
 			len(wanted), wanted[0].User)
@@ -123,7 +126,8 @@ func (f *kubeconfigFlags) ownRequests(cmd *cobra.Command, own wire.OwnClouds, ar
 	return wanted, nil
 }
 
-// requestsFor returns a request for each context of a person, and a reason for each cloud that she cannot use.
+// requestsFor returns a request for each context of a person, and a reason for each cloud that she
+// cannot use.
 func requestsFor(own wire.OwnClouds) (all []ownRequest, inactive []error) {
 	for _, cloud := range own.Clouds {
 		if cloud.Inactive {
@@ -139,8 +143,9 @@ func requestsFor(own wire.OwnClouds) (all []ownRequest, inactive []error) {
 	return all, inactive
 }
 
-// removeEnded removes the contexts that earlier merges wrote for this session's context, and that the list of her clouds lacks.
-// Only that list decides. A cloud stays on it while its clusters fail, or while her access to it is suspended.
+// removeEnded removes the contexts that earlier merges wrote for this session's context, and that
+// the list of her clouds lacks. Only that list decides. A cloud stays on it while its clusters
+// fail, or while her access to it is suspended.
 func (f *kubeconfigFlags) removeEnded(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, own wire.OwnClouds) error {
 	cluster, err := c.Cluster(ctx)
 	if err != nil {
@@ -163,7 +168,8 @@ func (f *kubeconfigFlags) removeEnded(ctx context.Context, cmd *cobra.Command, a
 	return nil
 }
 
-// signedInAs returns the user and the session's context from the arguments of a plugin. Each is empty if it is not there.
+// signedInAs returns the user and the session's context from the arguments of a plugin. Each is
+// empty if it is not there.
 func signedInAs(args []string) (user, session string) {
 	for i, arg := range args {
 		if name, found := strings.CutPrefix(arg, userArgument); found {
@@ -176,7 +182,8 @@ func signedInAs(args []string) (user, session string) {
 	return user, session
 }
 
-// hasContext reports whether a person has a user of a cloud in one of its clusters. An empty user stands for any.
+// hasContext reports whether a person has a user of a cloud in one of its clusters. An empty user
+// stands for any.
 func hasContext(own wire.OwnClouds, user string, origin kubefile.Origin) bool {
 	return slices.ContainsFunc(own.Clouds, func(c wire.OwnCloud) bool {
 		sameCloud := c.Project == origin.Project && c.Cloud == origin.Cloud

@@ -15,15 +15,17 @@ import (
 	"github.com/keysteward/keysteward/client/kubefile"
 )
 
-// A kubeconfig passes the token and the CA to "keysteward credential" in these environment variables, so that the kubeconfig
-// also works on another machine. Arguments are not used, because other users of that machine could read them.
+// A kubeconfig passes the token and the CA to "keysteward credential" in these environment
+// variables, so that the kubeconfig also works on another machine. Arguments are not used, because
+// other users of that machine could read them.
 const (
 	UserTokenVariable = "KEYSTEWARD_USER_TOKEN"
 	UserCAVariable    = "KEYSTEWARD_USER_CA"
 )
 
-// withPlugin delivers a kubeconfig that runs "keysteward credential". The kubeconfig gets a new access token with the role
-// "user". A caller with the role "user" cannot create tokens, so in that case the kubeconfig gets the caller's own token.
+// withPlugin delivers a kubeconfig that runs "keysteward credential". The kubeconfig gets a new
+// access token with the role "user". A caller with the role "user" cannot create tokens, so in that
+// case the kubeconfig gets the caller's own token.
 func (f *kubeconfigFlags) withPlugin(
 	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, o client.KubeconfigOptions, deliver func(*kubefile.Plugin) error,
 ) error {
@@ -77,7 +79,8 @@ func (f *kubeconfigFlags) pluginArguments(o client.KubeconfigOptions, reference 
 	return []string{"credential", "--project", o.Project, "--cloud", o.Cloud, "--ref", reference, "--server", strings.Join(f.Servers, ",")}
 }
 
-// ownUserToken returns the caller's token if the caller has the role "user". Otherwise it returns refusal as the error.
+// ownUserToken returns the caller's token if the caller has the role "user". Otherwise it returns
+// refusal as the error.
 func (f *kubeconfigFlags) ownUserToken(ctx context.Context, c *client.Client, refusal error) (client.Token, error) {
 	switch caller, err := c.Session(ctx); {
 	case err != nil || caller.Role != string(wire.TokenRoleUser):
@@ -88,8 +91,8 @@ func (f *kubeconfigFlags) ownUserToken(ctx context.Context, c *client.Client, re
 	return f.Token, nil
 }
 
-// OwnCommand returns the command that starts this program: [kit.CommandName] if the PATH resolves that name to the running
-// executable, and otherwise the path of the executable.
+// OwnCommand returns the command that starts this program: [kit.CommandName] if the PATH resolves
+// that name to the running executable, and otherwise the path of the executable.
 func OwnCommand() string {
 	own, err := os.Executable()
 	if err != nil {

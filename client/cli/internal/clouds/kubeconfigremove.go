@@ -81,7 +81,8 @@ func (f *kubeconfigRemoveFlags) run(cmd *cobra.Command, a *kit.App, args []strin
 	return nil
 }
 
-// areContexts reports whether the arguments are names of contexts, such as alice@eu. The name of a project has no @.
+// areContexts reports whether the arguments are names of contexts, such as alice@eu. The name of a
+// project has no @.
 func areContexts(args []string) bool {
 	return len(args) > 0 && !slices.ContainsFunc(args, func(arg string) bool { return !strings.Contains(arg, "@") })
 }

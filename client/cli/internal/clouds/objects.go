@@ -16,7 +16,8 @@ import (
 	"github.com/keysteward/keysteward/client/internal/document"
 )
 
-// objectKind describes one kind of object in the /v2 API. The commands for that kind are built from it.
+// objectKind describes one kind of object in the /v2 API. The commands for that kind are built from
+// it.
 type objectKind[T any] struct {
 	// singular is the singular name of the kind, such as "logical cloud".
 	singular string
@@ -28,19 +29,23 @@ type objectKind[T any] struct {
 	createdText string
 	columns     []column[T]
 	examples    string
-	// changeExample is the example of the command that changes an object, after "keysteward clouds".
+	// changeExample is the example of the command that changes an object, after "keysteward
+	// clouds".
 	changeExample string
 	metadata      func(*T) *wire.ObjectMetadata
 	objects       func(c *client.Client, parents []string) objectClient[T]
-	// planned is true if changes to such objects reach the Kubernetes clusters only after "clouds update" is run.
+	// planned is true if changes to such objects reach the Kubernetes clusters only after "clouds
+	// update" is run.
 	planned bool
-	// filter adds flags to the list command, and returns the function that applies them. It may be nil.
+	// filter adds flags to the list command, and returns the function that applies them. It may be
+	// nil.
 	filter func(l *kit.Listing, cmd *cobra.Command) (hides func(T) bool)
 	// document returns what --output yaml prints instead of the object. It may be nil.
 	document func(ctx context.Context, c *client.Client, parents []string, object T) (any, error)
 }
 
-// objectClient is the part of the API client that handles one kind of object. Some implementations also implement creator or updater.
+// objectClient is the part of the API client that handles one kind of object. Some implementations
+// also implement creator or updater.
 type objectClient[T any] interface {
 	List(ctx context.Context) ([]T, error)
 	Get(ctx context.Context, name string) (T, error)
@@ -55,7 +60,8 @@ type updater[T any] interface {
 	Put(ctx context.Context, object T) (T, error)
 }
 
-// column is one field of an object. It is a column in a list, and a row when a single object is shown.
+// column is one field of an object. It is a column in a list, and a row when a single object is
+// shown.
 type column[T any] struct {
 	title string
 	value func(T) any
@@ -68,13 +74,14 @@ type objectFlags[T any] interface {
 	apply(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string, object *T) error
 }
 
-// flagChecker is implemented by those fields types that can validate their flags before any request is sent.
+// flagChecker is implemented by those fields types that can validate their flags before any request
+// is sent.
 type flagChecker interface {
 	check(cmd *cobra.Command, fresh bool) error
 }
 
-// commands returns the commands to list, show, create, change and delete objects. The callback "with" must return a new
-// value on each call, because commands cannot share flags.
+// commands returns the commands to list, show, create, change and delete objects. The callback
+// "with" must return a new value on each call, because commands cannot share flags.
 func (k objectKind[T]) commands(a *kit.App, with func() objectFlags[T]) []*cobra.Command {
 	return []*cobra.Command{
 		k.listCommand(a), k.getCommand(a), k.createCommand(a, with()), k.updateCommand(a, "update", with()), k.deleteCommand(a),
@@ -181,9 +188,10 @@ func (k objectKind[T]) createCommand(a *kit.App, with objectFlags[T]) *cobra.Com
 	return cmd
 }
 
-// plannedPart reports whether the user must run "clouds update" after creating or deleting an object of this kind. That is
-// true for parts of a logical cloud, such as quotas. It is false for the cloud itself: a cloud that was just created or
-// deleted is not deployed anywhere, so there is nothing to update.
+// plannedPart reports whether the user must run "clouds update" after creating or deleting an
+// object of this kind. That is true for parts of a logical cloud, such as quotas. It is false for
+// the cloud itself: a cloud that was just created or deleted is not deployed anywhere, so there is
+// nothing to update.
 func (k objectKind[T]) plannedPart() bool { return k.planned && len(k.parents) == len(cloudParents) }
 
 // create creates the object. It also succeeds if the object already exists with the same content.
@@ -381,7 +389,8 @@ func (k objectKind[T]) table(g *kit.Grid, list []objectWithParents[T], withParen
 	}
 }
 
-// listEntry returns an object's JSON or YAML in a list. The API's objects do not name their parents, so withParents adds them.
+// listEntry returns an object's JSON or YAML in a list. The API's objects do not name their
+// parents, so withParents adds them.
 func (k objectKind[T]) listEntry(ctx context.Context, c *client.Client, l *kit.Listing, p objectWithParents[T], withParents bool) (any, error) {
 	isDocument := k.document != nil && l.Form == kit.OutputYAML
 	if isDocument || !withParents {

@@ -15,8 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// rsyncFlags are the flags that say how to reach rsync, EMCO's resource synchronizer, and its etcd. They are set for each
-// cluster provider.
+// rsyncFlags are the flags that say how to reach rsync, EMCO's resource synchronizer, and its etcd.
+// They are set for each cluster provider.
 type rsyncFlags struct {
 	connection        wire.RsyncConnection
 	passwordFile      string
@@ -73,9 +73,10 @@ func (f *rsyncFlags) apply(_ context.Context, cmd *cobra.Command, _ *client.Clie
 	return nil
 }
 
-// providerObjects wraps the API client for cluster providers, to keep the secrets of rsync connections out of error messages.
-// When an object already exists, [objectKind.create] normally prints how it differs from the new one. That output could include the
-// secrets, so the wrapper's Create returns a plain error instead of the "already exists" problem.
+// providerObjects wraps the API client for cluster providers, to keep the secrets of rsync
+// connections out of error messages. When an object already exists, [objectKind.create] normally
+// prints how it differs from the new one. That output could include the secrets, so the wrapper's
+// Create returns a plain error instead of the "already exists" problem.
 type providerObjects struct {
 	client.Editable[wire.ClusterProvider]
 }

@@ -34,7 +34,8 @@ type allocateFlags struct {
 	pool                   string
 	remoteSigner, shrink   bool
 	signerURL              string
-	// missingKeys is the number of keys that were not free when the cluster began to pay for the request.
+	// missingKeys is the number of keys that were not free when the cluster began to pay for the
+	// request.
 	missingKeys int
 }
 
@@ -121,7 +122,8 @@ func LayoutNames() []string {
 	return names
 }
 
-// keystoreSettings contains the settings for receiving keys and writing their keystores, parsed from the flags.
+// keystoreSettings contains the settings for receiving keys and writing their keystores, parsed
+// from the flags.
 type keystoreSettings struct {
 	layout   keystore.Layout
 	kdf      keystore.KDF
@@ -144,8 +146,8 @@ func (f *allocateFlags) keystoreSettings(cmd *cobra.Command) (keystoreSettings, 
 	if p.kem == 0 {
 		return p, kit.Usagef("--kem %q: choose one of mlkem768x25519, x25519", f.kem)
 	}
-	// Giving --slashing-protection shortens the quarantine of the keys. The flag must therefore point to a file that the
-	// validator client can import, and not to a device such as /dev/null.
+	// Giving --slashing-protection shortens the quarantine of the keys. The flag must therefore
+	// point to a file that the validator client can import, and not to a device such as /dev/null.
 	if info, err := os.Stat(f.slashingProtection); err == nil && !info.Mode().IsRegular() {
 		return p, kit.Usagef("--slashing-protection %s: not a regular file: name the file that the validator client imports",
 			f.slashingProtection)
@@ -197,8 +199,8 @@ func (f *allocateFlags) checkPodAndLayout(cmd *cobra.Command) error {
 	return nil
 }
 
-// identifyFromToken takes the pod's identity from a projected service-account token, unless flags specify the pod. If the token is
-// unusable, the error is reported later.
+// identifyFromToken takes the pod's identity from a projected service-account token, unless flags
+// specify the pod. If the token is unusable, the error is reported later.
 func (f *allocateFlags) identifyFromToken(cmd *cobra.Command) {
 	if f.TokenFile == "" || cmd.Flags().Changed("pod") {
 		return
@@ -222,7 +224,8 @@ func (f *allocateFlags) identifyFromToken(cmd *cobra.Command) {
 	_ = cmd.Flags().Set("pod", f.pod)
 }
 
-// readPassword reads the password from a file. If file is empty, it returns the zero value, which selects a random password.
+// readPassword reads the password from a file. If file is empty, it returns the zero value, which
+// selects a random password.
 func readPassword(file string) (keystore.Password, error) {
 	if file == "" {
 		return keystore.Password{}, nil
@@ -234,9 +237,9 @@ func readPassword(file string) (keystore.Password, error) {
 	return password, nil
 }
 
-// run allocates keys and writes their keystores. It checks everything that it can before the first request. It sends a
-// request even if all keystores exist, because a restarted init container must learn whether the keys still belong to the
-// pod.
+// run allocates keys and writes their keystores. It checks everything that it can before the first
+// request. It sends a request even if all keystores exist, because a restarted init container must
+// learn whether the keys still belong to the pod.
 func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 	if f.remoteSigner {
 		return f.runRemote(cmd, a)
@@ -299,8 +302,8 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 	return nil
 }
 
-// requestKeys marks the output folder as owned by this pod, and then requests keys. If the servers refuse the request, ask undoes that
-// change to the folder.
+// requestKeys marks the output folder as owned by this pod, and then requests keys. If the servers
+// refuse the request, ask undoes that change to the folder.
 func (f *allocateFlags) requestKeys(
 	ctx context.Context, c *client.Client, has []validator.PublicKey, kem wire.RecipientKem, m *kit.Meter,
 ) (*client.KeySet, error) {
@@ -343,7 +346,8 @@ func (f *allocateFlags) options(folder *Claimed, m *kit.Meter) client.AllocateOp
 	return o
 }
 
-// writeSlashingProtection writes the low watermarks to the file of --slashing-protection. It must run before the first keystore is written.
+// writeSlashingProtection writes the low watermarks to the file of --slashing-protection. It must
+// run before the first keystore is written.
 func (f *allocateFlags) writeSlashingProtection(a *kit.App, held wire.Allocation) error {
 	if f.slashingProtection == "" {
 		return nil
@@ -355,7 +359,8 @@ func (f *allocateFlags) writeSlashingProtection(a *kit.App, held wire.Allocation
 	return interchange.Write(f.slashingProtection, data)
 }
 
-// warnOfHigherSource explains a file that keeps the pod from attesting, so that the operator keeps it.
+// warnOfHigherSource explains a file that keeps the pod from attesting, so that the operator keeps
+// it.
 func warnOfHigherSource(cmd *cobra.Command, file wire.SlashingProtection) {
 	if file.HighestJustifiedEpoch == 0 {
 		return
@@ -404,8 +409,9 @@ func (f *allocateFlags) writeProposer(cmd *cobra.Command, held wire.Allocation) 
 	return changed, err
 }
 
-// explainLostKeys adds instructions to an error about keys that the pod has lost. Choosing another folder is not enough,
-// because the validator that uses this folder would continue to sign with the lost keys.
+// explainLostKeys adds instructions to an error about keys that the pod has lost. Choosing another
+// folder is not enough, because the validator that uses this folder would continue to sign with the
+// lost keys.
 func (f *allocateFlags) explainLostKeys(err error) error {
 	return fmt.Errorf("%w: another pod may hold the keys in %s, so they must NOT sign any more: "+
 		"stop the validator that uses this folder, move the folder away, then repeat the command", err, f.out)
@@ -414,12 +420,15 @@ func (f *allocateFlags) explainLostKeys(err error) error {
 // prysmDatabase is the folder of Prysm's minimal slashing protection database, in its --datadir.
 const prysmDatabase = "validator-client-data"
 
-// preparePrysmData creates a --datadir into which Prysm can import slashing protection any number of times.
+// preparePrysmData creates a --datadir into which Prysm can import slashing protection any number
+// of times.
 //
-// Prysm has two kinds of slashing protection database. The complete one mistakes a low watermark for a double vote, and
-// disables the key. The minimal one keeps only the highest values, which is what is needed here. However, Prysm can import
-// into the minimal database only if its folder exists. Also, v7.1.6 writes the imported data to a subfolder with the same
-// name, which the validator client never reads. That subfolder is therefore created as a symbolic link to its parent.
+// Prysm has two kinds of slashing protection database. The complete one mistakes a low watermark
+// for a double vote, and disables the key. The minimal one keeps only the highest values, which is
+// what is needed here. However, Prysm can import into the minimal database only if its folder
+// exists. Also, v7.1.6 writes the imported data to a subfolder with the same name, which the
+// validator client never reads. That subfolder is therefore created as a symbolic link to its
+// parent.
 func preparePrysmData(out string) error {
 	dir := filepath.Join(out, keystore.PrysmData)
 	if _, err := os.Lstat(filepath.Join(dir, "validator.db")); err == nil {

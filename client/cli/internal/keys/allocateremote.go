@@ -20,13 +20,14 @@ import (
 // defaultSignerURL is where keysteward signer-proxy listens.
 const defaultSignerURL = "http://" + defaultSignerListen
 
-// lodestarWarning is printed for --layout lodestar. If the signer refuses the selection proof of one key, Lodestar skips the
-// duties of all its keys.
+// lodestarWarning is printed for --layout lodestar. If the signer refuses the selection proof of
+// one key, Lodestar skips the duties of all its keys.
 const lodestarWarning = "warning: with a fixed list of keys, Lodestar misses the duties of all of them when one is moved, slashed or " +
 	"returned: start Lodestar with --keymanager, and keysteward signer-proxy with --keymanager-url"
 
-// runRemote allocates keys for use through the remote signer, so the pod receives no secret keys. The first request commits
-// the pod to remote signing: it cannot get keystores afterward. So runRemote does all possible checks before that request.
+// runRemote allocates keys for use through the remote signer, so the pod receives no secret keys.
+// The first request commits the pod to remote signing: it cannot get keystores afterward. So
+// runRemote does all possible checks before that request.
 func (f *allocateFlags) runRemote(cmd *cobra.Command, a *kit.App) error {
 	if err := f.checkRemote(cmd); err != nil {
 		return err
@@ -96,8 +97,9 @@ func (f *allocateFlags) checkRemote(cmd *cobra.Command) error {
 	return nil
 }
 
-// requestRemoteKeys marks the output folder as owned by this pod, and then requests keys for the remote signer. If the servers refuse
-// the request, requestRemoteKeys undoes that change to the folder.
+// requestRemoteKeys marks the output folder as owned by this pod, and then requests keys for the
+// remote signer. If the servers refuse the request, requestRemoteKeys undoes that change to the
+// folder.
 func (f *allocateFlags) requestRemoteKeys(ctx context.Context, c *client.Client, m *kit.Meter) (*wire.Allocation, error) {
 	folder, err := ClaimFolder(f.out, f.namespace, f.pod, f.podUID)
 	if err != nil {

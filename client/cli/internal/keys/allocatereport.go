@@ -31,7 +31,8 @@ func (f *allocateFlags) progress(m *kit.Meter) func(client.Progress) {
 	}
 }
 
-// noteDeposits also counts a request whose keys are only being generated, because the next answer can already be the last.
+// noteDeposits also counts a request whose keys are only being generated, because the next answer
+// can already be the last.
 func (f *allocateFlags) noteDeposits(p *wire.PendingAllocation) {
 	if p.Depositing > 0 || p.Reason.Code == "generating" {
 		f.missingKeys = max(f.missingKeys, p.Depositing+p.Missing)
@@ -45,8 +46,8 @@ func (f *allocateFlags) reportDeposits(m *kit.Meter) {
 	}
 }
 
-// reportKeptSettings tells the user if the existing keystores use a different key derivation function or password than the
-// flags ask for.
+// reportKeptSettings tells the user if the existing keystores use a different key derivation
+// function or password than the flags ask for.
 func (f *allocateFlags) reportKeptSettings(cmd *cobra.Command, p keystoreSettings, podUID string, m *kit.Meter) {
 	if !cmd.Flags().Changed("kdf") {
 		p.kdf = ""
@@ -66,8 +67,8 @@ func (f *allocateFlags) reportKeptSettings(cmd *cobra.Command, p keystoreSetting
 		"and repeat the command with --pod-uid %s", f.out, what, podUID))
 }
 
-// warnOfKept names the settings that the client's files have and the pool lacks. They are not removed, because they can be the
-// operator's own.
+// warnOfKept names the settings that the client's files have and the pool lacks. They are not
+// removed, because they can be the operator's own.
 func (f *allocateFlags) warnOfKept(w io.Writer, pool string, settings clientconfig.Proposer, keys []validator.PublicKey) {
 	list, err := settings.Kept(f.out, f.layout, f.remoteSigner, keys)
 	if err != nil {

@@ -68,7 +68,8 @@ func podNames(a wire.Allocation) []string { return []string{a.Pod, a.Namespace +
 
 var assignmentStates = []string{string(wire.KeyStateHeld), string(wire.KeyStateShared), string(wire.KeyStateResting)}
 
-// assignmentState returns the state of a pod's keys, under the name that the command "keys list" shows for it.
+// assignmentState returns the state of a pod's keys, under the name that the command "keys list"
+// shows for it.
 func assignmentState(a wire.Allocation) string {
 	if a.Shared {
 		return string(wire.KeyStateShared)
@@ -76,7 +77,8 @@ func assignmentState(a wire.Allocation) string {
 	return string(a.State)
 }
 
-// assignmentsTable prints one row for each key and pod. The column SIGNER appears only if a pod uses the remote signer.
+// assignmentsTable prints one row for each key and pod. The column SIGNER appears only if a pod
+// uses the remote signer.
 func assignmentsTable(g *kit.Grid, list wire.Assignments) {
 	g.HeaderWithPool("NAMESPACE", "POD", "UID", "STATE", "FENCE", "PUBLIC KEY", "SIGNER")
 	g.OmitIfAll("SIGNER", "keystore")

@@ -18,8 +18,8 @@ func KeyCandidates(ctx context.Context, c *client.Client, l kit.CommandLine) (ki
 	}
 	keys, more, err := keysWithPrefix(ctx, c, digits)
 	if more {
-		// Suggest nothing if the list is incomplete. The shell would fill in the common prefix of the listed keys, and that
-		// prefix could exclude other matching keys.
+		// Suggest nothing if the list is incomplete. The shell would fill in the common prefix of
+		// the listed keys, and that prefix could exclude other matching keys.
 		return nil, errors.New("too many keys: type 0x and more digits")
 	}
 	return kit.CandidatesOf(keys, func(k wire.Key) (string, string) { return k.Pubkey, string(k.State) + " " + holder(k) }), err

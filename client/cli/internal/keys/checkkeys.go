@@ -115,8 +115,9 @@ func (f *checkFlags) open(ctx context.Context, dir string, warnings io.Writer) (
 	return keys, nil
 }
 
-// rows decrypts the keystores in dir, and returns one result for each key or file, in the form of an import report. It also
-// decrypts the key shares of distributed validators, which an import refuses.
+// rows decrypts the keystores in dir, and returns one result for each key or file, in the form of
+// an import report. It also decrypts the key shares of distributed validators, which an import
+// refuses.
 func (f *checkFlags) rows(ctx context.Context, dir string, warnings io.Writer) ([]importRow, error) {
 	files, err := keystore.Find(ctx, dir, nil)
 	if err != nil {

@@ -17,22 +17,24 @@ import (
 	"github.com/keysteward/keysteward/node/atomicfile"
 )
 
-// ClaimFile is the name of the file that records which pod owns a folder. The pod UID is also written to keystore.PodUIDFile,
-// for use by scripts. In folders from older releases, keystore.PodUIDFile contains the whole claim. ClaimFile must begin with
-// that file's name, so that package keystore does not take it for another program's file.
+// ClaimFile is the name of the file that records which pod owns a folder. The pod UID is also
+// written to keystore.PodUIDFile, for use by scripts. In folders from older releases,
+// keystore.PodUIDFile contains the whole claim. ClaimFile must begin with that file's name, so that
+// package keystore does not take it for another program's file.
 const ClaimFile = keystore.PodUIDFile + ".claim"
 
-// claim is the content of ClaimFile. The first line is the pod UID, and the second is namespace/pod. Once a server has
-// answered, a third line has the cluster ID and the highest fencing token seen. Later runs reject an answer from another
-// cluster or with a lower fencing token, because the answering server may have an outdated state.
+// claim is the content of ClaimFile. The first line is the pod UID, and the second is
+// namespace/pod. Once a server has answered, a third line has the cluster ID and the highest
+// fencing token seen. Later runs reject an answer from another cluster or with a lower fencing
+// token, because the answering server may have an outdated state.
 type claim struct {
 	podUID, pod string
 	cluster     string
 	fence       int64
 }
 
-// exportOwner is the value of claim.pod for a folder that "keys export" writes. In such a claim, podUID is the ID of the
-// export.
+// exportOwner is the value of claim.pod for a folder that "keys export" writes. In such a claim,
+// podUID is the ID of the export.
 const exportOwner = "a key export"
 
 func (c claim) owner() string {
@@ -68,11 +70,13 @@ type Claimed struct {
 	written *claim
 }
 
-// ClaimFolder records in dir that the folder belongs to a pod. It fails if the folder belongs to another pod.
+// ClaimFolder records in dir that the folder belongs to a pod. It fails if the folder belongs to
+// another pod.
 //
-// It must run before the first request, because it stores the pod UID. If the UID were lost, the next run would count as
-// another pod, and would wait forever for the keys that the first run holds. A UID passed in the parameter "given" replaces
-// the stored UID, because Kubernetes attaches the same volume to a replacement pod.
+// It must run before the first request, because it stores the pod UID. If the UID were lost, the
+// next run would count as another pod, and would wait forever for the keys that the first run
+// holds. A UID passed in the parameter "given" replaces the stored UID, because Kubernetes attaches
+// the same volume to a replacement pod.
 func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 	made, err := atomicfile.MakeFolder(dir)
 	if err != nil {
@@ -107,8 +111,8 @@ func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 		if text, _ := os.ReadFile(filepath.Join(dir, keystore.PodUIDFile)); string(text) == kept.podUID+"\n" {
 			return c, nil
 		}
-		// PodUIDFile is missing because the claim is new, or it contains a whole claim in the old format. Write both ClaimFile
-		// and PodUIDFile in the current format.
+		// PodUIDFile is missing because the claim is new, or it contains a whole claim in the old
+		// format. Write both ClaimFile and PodUIDFile in the current format.
 		_, err = kept.writeFirst(dir)
 		if err == nil {
 			err = replaceIn(dir, keystore.PodUIDFile, kept.podUID+"\n")
@@ -132,7 +136,8 @@ func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 func (c *Claimed) recordAnswer(cluster string, fence int64) error {
 	kept, err := readClaim(c.dir)
 	if err != nil || kept == nil || kept.podUID != c.PodUID || (kept.cluster == cluster && kept.fence >= fence) {
-		// If err is nil, there is nothing to store: the claim is up to date, or another run has replaced or removed it.
+		// If err is nil, there is nothing to store: the claim is up to date, or another run has
+		// replaced or removed it.
 		return err
 	}
 	kept.cluster = cluster
@@ -143,8 +148,8 @@ func (c *Claimed) recordAnswer(cluster string, fence int64) error {
 	return nil
 }
 
-// Undo removes the claim that this run wrote, and the folders that it created. Call it only if the request had no effect.
-// It ignores errors, because a remaining claim does no harm.
+// Undo removes the claim that this run wrote, and the folders that it created. Call it only if the
+// request had no effect. It ignores errors, because a remaining claim does no harm.
 func (c *Claimed) Undo() {
 	if c.written != nil {
 		stored, err := readClaim(c.dir)
@@ -166,8 +171,9 @@ func (c *Claimed) Undo() {
 
 // readClaim returns the claim in dir, or nil if there is none.
 func readClaim(dir string) (*claim, error) {
-	// Read PodUIDFile before ClaimFile, because a concurrent run writes them in the opposite order. Otherwise this run could
-	// see a new PodUIDFile without its ClaimFile, and would mistake it for a claim in the old format.
+	// Read PodUIDFile before ClaimFile, because a concurrent run writes them in the opposite order.
+	// Otherwise this run could see a new PodUIDFile without its ClaimFile, and would mistake it for
+	// a claim in the old format.
 	name := filepath.Join(dir, keystore.PodUIDFile)
 	raw, err := os.ReadFile(name)
 	if whole, other := os.ReadFile(filepath.Join(dir, ClaimFile)); !errors.Is(other, os.ErrNotExist) {
@@ -204,7 +210,8 @@ func parseClaim(text string) (claim, bool) {
 	return c, err == nil && n >= 0 && cluster != ""
 }
 
-// writeFirst writes the claim unless the folder already has one. It returns the claim that is in the file afterwards.
+// writeFirst writes the claim unless the folder already has one. It returns the claim that is in
+// the file afterwards.
 func (c claim) writeFirst(dir string) (*claim, error) {
 	temporary, err := writeTemporary(dir, c.text())
 	if err != nil {
@@ -244,8 +251,8 @@ func replaceIn(dir, name, text string) error {
 	return atomicfile.SyncFolder(dir)
 }
 
-// writeTemporary writes text to a new temporary file in dir, and returns its path. The name begins with keystore.PodUIDFile,
-// so that package keystore does not take it for another program's file.
+// writeTemporary writes text to a new temporary file in dir, and returns its path. The name begins
+// with keystore.PodUIDFile, so that package keystore does not take it for another program's file.
 func writeTemporary(dir, text string) (string, error) {
 	// CreateTemp gives the file mode 0600.
 	f, err := os.CreateTemp(dir, keystore.PodUIDFile+".tmp-*")

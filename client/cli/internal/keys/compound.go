@@ -91,8 +91,9 @@ func (f *compoundFlags) runCompound(cmd *cobra.Command, a *kit.App, keys []strin
 	return r.convert(keys)
 }
 
-// compoundRun makes many validators compounding. It keeps nothing of its own between runs: the cluster's stake changes say what
-// was sent, and their IDs keep two runs from sending the same request.
+// compoundRun makes many validators compounding. It keeps nothing of its own between runs: the
+// cluster's stake changes say what was sent, and their IDs keep two runs from sending the same
+// request.
 type compoundRun struct {
 	*compoundFlags
 
@@ -124,7 +125,8 @@ func (r *compoundRun) convert(keys []string) error {
 	if err := r.confirm(); err != nil {
 		return err
 	}
-	// The transactions for wallets come first, so that a long wait for the fee does not hold them back.
+	// The transactions for wallets come first, so that a long wait for the fee does not hold them
+	// back.
 	if err := r.printCalls(); err != nil {
 		return err
 	}
@@ -163,7 +165,8 @@ func (r *compoundRun) showPlan() error {
 	return nil
 }
 
-// checkAllConverted returns an error if a validator will not become compounding through this run, so that no script assumes that it does.
+// checkAllConverted returns an error if a validator will not become compounding through this run,
+// so that no script assumes that it does.
 func (r *compoundRun) checkAllConverted() error {
 	const maxNamed = 10
 	var left []error
@@ -303,8 +306,8 @@ func (r *compoundRun) selectKeys(ctx context.Context, named []string) (keys []wi
 	return keys, nil
 }
 
-// planOne decides about a validator. An earlier request that may still succeed counts whatever its ID, so that a new --id
-// repeats only those that have failed.
+// planOne decides about a validator. An earlier request that may still succeed counts whatever its
+// ID, so that a new --id repeats only those that have failed.
 func (r *compoundRun) planOne(ctx context.Context, c *conversion, earlier []wire.StakeChange) error {
 	if i := slices.IndexFunc(earlier, maySucceed); i >= 0 {
 		c.updateOutcome(earlier[i])
@@ -347,7 +350,8 @@ func (c *conversion) updateOutcome(s wire.StakeChange) {
 	}
 }
 
-// refusalOf returns the reason if the servers have refused one validator, and others can still be converted.
+// refusalOf returns the reason if the servers have refused one validator, and others can still be
+// converted.
 func refusalOf(err error) (reason string, refused bool) {
 	p, is := errors.AsType[*client.Problem](err)
 	if !is || p.Type != client.TypeWrongState || isFeeTooHigh(err) {
@@ -363,12 +367,15 @@ func isFeeTooHigh(err error) bool {
 }
 
 const (
-	// compoundGroup is how many requests are planned between two checks of the fee. The leader signs them only as fast as blocks
-	// include the earlier ones, so the next check sees their effect.
+	// compoundGroup is how many requests are planned between two checks of the fee. The leader
+	// signs them only as fast as blocks include the earlier ones, so the next check sees their
+	// effect.
 	compoundGroup = 8
-	// feePoll is the time between two checks of a fee that is too high. The fee changes once per block.
+	// feePoll is the time between two checks of a fee that is too high. The fee changes once per
+	// block.
 	feePoll = 4 * time.Second
-	// feeGrowth is the number of queued requests by which the contract's fee grows e-fold (EIP-7251).
+	// feeGrowth is the number of queued requests by which the contract's fee grows e-fold
+	// (EIP-7251).
 	feeGrowth  = 17
 	weiPerGwei = 1_000_000_000
 )
@@ -423,8 +430,9 @@ func (r *compoundRun) sendGroup(ctx context.Context, group []*conversion) error 
 	return nil
 }
 
-// awaitEach polls the changes that were sent until each has failed or is far enough. A change that fails without a transaction
-// ends the run, because its cause, such as a lack of funds, would fail the others too.
+// awaitEach polls the changes that were sent until each has failed or is far enough. A change that
+// fails without a transaction ends the run, because its cause, such as a lack of funds, would fail
+// the others too.
 func (r *compoundRun) awaitEach(ctx context.Context, list []*conversion, farEnough func(wire.StakeChange) bool, progress string) error {
 	for i, c := range list {
 		for polls := 0; c.Outcome == outcomeSent && !farEnough(c.change); polls++ {
@@ -448,7 +456,8 @@ func (r *compoundRun) awaitEach(ctx context.Context, list []*conversion, farEnou
 	return nil
 }
 
-// preview checks a validator. It waits while the servers refuse the contract's fee, except in a dry run.
+// preview checks a validator. It waits while the servers refuse the contract's fee, except in a dry
+// run.
 func (r *compoundRun) preview(ctx context.Context, pubkey string) (wire.StakePreview, error) {
 	for {
 		p, err := r.client.PreviewStakeChange(ctx, compoundingOperation(pubkey))
@@ -461,8 +470,8 @@ func (r *compoundRun) preview(ctx context.Context, pubkey string) (wire.StakePre
 	}
 }
 
-// awaitFee waits until the contract's fee is within the limit. Older servers do not report the fee, but offer at least twice
-// as much.
+// awaitFee waits until the contract's fee is within the limit. Older servers do not report the fee,
+// but offer at least twice as much.
 func (r *compoundRun) awaitFee(ctx context.Context, pubkey string) error {
 	for {
 		p, err := r.preview(ctx, pubkey)
@@ -499,7 +508,8 @@ func (r *compoundRun) pauseForFee(ctx context.Context) error {
 	return nil
 }
 
-// printCalls prints the transactions for wallets, and warns if they would raise the fee above what they offer.
+// printCalls prints the transactions for wallets, and warns if they would raise the fee above what
+// they offer.
 func (r *compoundRun) printCalls() error {
 	calls := r.withOutcome(outcomePrint)
 	for _, c := range calls {

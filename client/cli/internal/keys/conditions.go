@@ -23,8 +23,9 @@ type conditionCheck struct {
 	warned  bool
 }
 
-// warnOfConditions prints the servers' warnings about an operation, and leaves refusals to the operation itself. It fails only
-// if the operation would fail too: after an interruption, or if no server takes the request. The operation has its own --timeout.
+// warnOfConditions prints the servers' warnings about an operation, and leaves refusals to the
+// operation itself. It fails only if the operation would fail too: after an interruption, or if no
+// server takes the request. The operation has its own --timeout.
 func warnOfConditions(ctx context.Context, cmd *cobra.Command, c *client.Client, check wire.KeyCheck, force bool) (conditionCheck, error) {
 	return warnOfBatches(ctx, cmd, c, check, slices.Chunk(check.Pubkeys, client.MaxCheckedKeys), force)
 }
@@ -79,8 +80,8 @@ func warnOfValidators(cmd *cobra.Command, ofEach [][]string) {
 	}
 }
 
-// warnOfImported follows the import, because some files name their keys only when they are decrypted. The keys are in quarantine,
-// so the warnings still come before their use.
+// warnOfImported follows the import, because some files name their keys only when they are
+// decrypted. The keys are in quarantine, so the warnings still come before their use.
 func (r *importRun) warnOfImported(ctx context.Context, cmd *cobra.Command) {
 	check := wire.KeyCheck{Operation: wire.KeyCheckOperationImport, Pool: r.flags.pool}
 	for _, row := range r.rows {
@@ -94,7 +95,8 @@ func (r *importRun) warnOfImported(ctx context.Context, cmd *cobra.Command) {
 	r.warnOfLeftPauses(ctx, cmd, check.Pubkeys)
 }
 
-// warnOfLeftPauses names the paused pools that returning keys leave. A check after the import sees only their new pool.
+// warnOfLeftPauses names the paused pools that returning keys leave. A check after the import sees
+// only their new pool.
 func (r *importRun) warnOfLeftPauses(ctx context.Context, cmd *cobra.Command, imported []string) {
 	leaving := make(map[string]int)
 	for _, text := range imported {

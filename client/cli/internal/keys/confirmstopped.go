@@ -27,7 +27,8 @@ type confirmStoppedFlags struct {
 	namedBeforeGenesis bool
 }
 
-// parallelRequests is the number of confirmations that are sent at once. The leader can write them to its log together.
+// parallelRequests is the number of confirmations that are sent at once. The leader can write them
+// to its log together.
 const parallelRequests = 16
 
 func confirmStoppedCommand(a *kit.App) *cobra.Command {
@@ -113,7 +114,8 @@ func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 	return nil
 }
 
-// checkGenesis refuses --all-adopted before genesis, when no check can show which of those keys other teams run.
+// checkGenesis refuses --all-adopted before genesis, when no check can show which of those keys
+// other teams run.
 func (f *confirmStoppedFlags) checkGenesis(ctx context.Context, c *client.Client, keys []wire.Key) error {
 	hasAdopted := slices.ContainsFunc(keys, func(k wire.Key) bool { return !k.Imported && !k.Returned })
 	if f.withoutChainCheck || (!hasAdopted && !f.allAdopted) {
@@ -179,7 +181,8 @@ func (f *confirmStoppedFlags) keys(ctx context.Context, c *client.Client, args [
 	return keys, nil
 }
 
-// confirmAll confirms the keys in parallel. It returns how many were confirmed, even if it also returns an error.
+// confirmAll confirms the keys in parallel. It returns how many were confirmed, even if it also
+// returns an error.
 func (f *confirmStoppedFlags) confirmAll(ctx context.Context, c *client.Client, keys []wire.Key, progress func(done int)) (int, error) {
 	var mu sync.Mutex
 	done := 0

@@ -46,7 +46,8 @@ func (f *credentialFilter) addTo(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// selection checks the flags. An empty value is an error, because the list may decide which validators a script changes.
+// selection checks the flags. An empty value is an error, because the list may decide which
+// validators a script changes.
 func (f *credentialFilter) selection(cmd *cobra.Command) (func(wire.Key) bool, error) {
 	kind := strings.ToLower(f.kind)
 	if cmd.Flags().Changed(flagCredentials) && !slices.Contains(credentialKinds, kind) {

@@ -169,8 +169,8 @@ func networkOf(name, forkVersion string) (validator.Network, error) {
 	return network, nil
 }
 
-// credentials returns the function that gives each key its withdrawal credentials. It also returns sample credentials of
-// the same type, because the allowed amount depends on the type.
+// credentials returns the function that gives each key its withdrawal credentials. It also returns
+// sample credentials of the same type, because the allowed amount depends on the type.
 func (f *depositDataFlags) credentials(cmd *cobra.Command, network validator.Network) (credentialsOf, validator.Credentials, error) {
 	var sample validator.Credentials
 	switch {
@@ -273,8 +273,8 @@ func (d *depositFiles) checkFlags(cmd *cobra.Command) error {
 	return nil
 }
 
-// names returns the names of the files needed for the given number of keys. The numbers in the names are padded to equal
-// length, so that a shell lists the files in order.
+// names returns the names of the files needed for the given number of keys. The numbers in the
+// names are padded to equal length, so that a shell lists the files in order.
 func (d *depositFiles) names(keys int) []string {
 	if d.perFile == 0 {
 		return []string{d.out}
@@ -288,7 +288,8 @@ func (d *depositFiles) names(keys int) []string {
 	return names
 }
 
-// existing returns the name of the first output file that already exists, or "". The number of keys determines the file names.
+// existing returns the name of the first output file that already exists, or "". The number of keys
+// determines the file names.
 func (d *depositFiles) existing(keys int) string {
 	for _, name := range d.names(keys) {
 		if _, err := os.Lstat(name); err == nil {
@@ -307,7 +308,8 @@ func (d *depositFiles) describe(keys int) string {
 	return fmt.Sprintf("%d files, %s to %s", len(names), names[0], names[len(names)-1])
 }
 
-// write writes content, which is one deposit_data.json, and splits it if --keys-per-file is given. It never replaces a file.
+// write writes content, which is one deposit_data.json, and splits it if --keys-per-file is given.
+// It never replaces a file.
 func (d *depositFiles) write(cmd *cobra.Command, content []byte) error {
 	var deposits []struct {
 		Pubkey string `json:"pubkey"`
@@ -350,7 +352,8 @@ func (d *depositFiles) writeParts(cmd *cobra.Command, content []byte) error {
 	return nil
 }
 
-// joinDeposits returns a deposit_data.json with these entries. An element may also be several entries, separated by commas.
+// joinDeposits returns a deposit_data.json with these entries. An element may also be several
+// entries, separated by commas.
 func joinDeposits(entries [][]byte) []byte {
 	return slices.Concat([]byte("["), bytes.Join(entries, []byte(", ")), []byte("]"))
 }

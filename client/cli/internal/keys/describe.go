@@ -24,8 +24,8 @@ const (
 	describedEvents = 10
 )
 
-// fetchOptional starts a request whose failure does not fail the command. The result waits for its answer,
-// and can be called repeatedly.
+// fetchOptional starts a request whose failure does not fail the command. The result waits for its
+// answer, and can be called repeatedly.
 func fetchOptional[T any](ctx context.Context, ask func(context.Context) (T, error)) func() (T, error) {
 	var answer T
 	var err error

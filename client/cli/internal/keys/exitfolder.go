@@ -17,7 +17,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// exitFolder is a folder with one signed exit per file, in the format that Lido's validator ejector reads.
+// exitFolder is a folder with one signed exit per file, in the format that Lido's validator ejector
+// reads.
 type exitFolder struct {
 	path      string
 	encrypted bool
@@ -25,9 +26,10 @@ type exitFolder struct {
 	random    io.Reader
 }
 
-// readExitPassword reads the password that encrypts signed exits. It refuses a file with control characters or a byte-order
-// mark. Lido's ejector uses every byte of the file, while EIP-2335 drops control characters, so the two could end up with
-// different passwords. The ejector would then skip every exit with only a warning.
+// readExitPassword reads the password that encrypts signed exits. It refuses a file with control
+// characters or a byte-order mark. Lido's ejector uses every byte of the file, while EIP-2335 drops
+// control characters, so the two could end up with different passwords. The ejector would then skip
+// every exit with only a warning.
 func readExitPassword(file string) (keystore.Password, error) {
 	if file == "" {
 		return keystore.Password{}, nil
@@ -50,9 +52,9 @@ func readExitPassword(file string) (keystore.Password, error) {
 
 func (f exitFolder) file(pubkey string) string { return filepath.Join(f.path, pubkey+".json") }
 
-// has reports whether the folder already contains the signed exit of v. It fails if the file of v contains something else. It
-// also fails if the file's encryption does not match --password-file, because Lido's ejector uses one password for the whole
-// folder.
+// has reports whether the folder already contains the signed exit of v. It fails if the file of v
+// contains something else. It also fails if the file's encryption does not match --password-file,
+// because Lido's ejector uses one password for the whole folder.
 func (f exitFolder) has(v wire.ExitPreview) (bool, error) {
 	text, err := textfile.ReadDocument(f.file(v.Pubkey))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -13,7 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// lookUp asks the servers what their beacon node knows about these validators. The caller passes at most [client.MaxExitBatch] keys.
+// lookUp asks the servers what their beacon node knows about these validators. The caller passes at
+// most [client.MaxExitBatch] keys.
 func (r *exitRun) lookUp(pubkeys []string) (wire.ExitPreviews, error) {
 	if !r.oneByOne {
 		ctx := r.cmd.Context()
@@ -48,8 +49,8 @@ func (r *exitRun) lookUpOne(pubkey string) (wire.ExitPreview, error) {
 	return r.client.PreviewExit(ctx, key)
 }
 
-// lookUpNamed looks up the validators of the keys that the user named. With --print or --out, a key without a validator is skipped.
-// If the exits are to be submitted, such a key is an error.
+// lookUpNamed looks up the validators of the keys that the user named. With --print or --out, a key
+// without a validator is skipped. If the exits are to be submitted, such a key is an error.
 func (r *exitRun) lookUpNamed(keys []string) (validators []wire.ExitPreview, _ error) {
 	if r.pool != "" {
 		all, err := r.poolKeys()
@@ -109,8 +110,8 @@ func staysWhenPoolExits(k wire.Key) bool {
 	return isExiting(k.ValidatorStatus) || noValidator || runsElsewhere
 }
 
-// mayBeAnotherTeams reports whether a key is adopted and retired. Teams that share a mnemonic retire
-// each other's keys, but an operator also retires her own if it has leaked.
+// mayBeAnotherTeams reports whether a key is adopted and retired. Teams that share a mnemonic
+// retire each other's keys, but an operator also retires her own if it has leaked.
 func mayBeAnotherTeams(k wire.Key) bool { return k.RetiredReason == "operator" && isAdopted(k) }
 
 // warnOfRetired names each validator that may keep losing stake although its pool has exited. A
@@ -139,7 +140,8 @@ func (r *exitRun) warnOfRetired(keys []wire.Key) {
 	}
 }
 
-// lookUpPool returns the pool's validators that are not exiting yet, lowest index first. It returns at most --count of them.
+// lookUpPool returns the pool's validators that are not exiting yet, lowest index first. It returns
+// at most --count of them.
 func (r *exitRun) lookUpPool() (validators []wire.ExitPreview, _ error) {
 	keys, err := r.poolKeys()
 	if err != nil {
@@ -148,8 +150,8 @@ func (r *exitRun) lookUpPool() (validators []wire.ExitPreview, _ error) {
 	total := len(keys)
 	r.warnOfRetired(keys)
 	keys = slices.DeleteFunc(keys, staysWhenPoolExits)
-	// The servers learn validator indexes with a delay. Keys without a known index are sorted to the front, because any of
-	// them could turn out to have the lowest index.
+	// The servers learn validator indexes with a delay. Keys without a known index are sorted to
+	// the front, because any of them could turn out to have the lowest index.
 	slices.SortStableFunc(keys, func(a, b wire.Key) int { return cmp.Compare(knownIndex(a), knownIndex(b)) })
 	indexed := make(map[string]bool)
 	pubkeys := make([]string, len(keys))
@@ -194,7 +196,8 @@ func knownIndex(key wire.Key) int64 {
 	return *key.ValidatorIndex
 }
 
-// isExiting reports whether a validator status of the Beacon API means that the exit has begun or is complete.
+// isExiting reports whether a validator status of the Beacon API means that the exit has begun or
+// is complete.
 func isExiting(status string) bool {
 	return status == "active_exiting" || status == "active_slashed" ||
 		strings.HasPrefix(status, "exited") || strings.HasPrefix(status, "withdrawal")

@@ -79,7 +79,8 @@ Signed and submitted exits both count toward the servers' --max-exits-per-day.
 	flags.StringVar(&f.passwordFile, "password-file", "",
 		"file with a password, without a line end, that encrypts the files of --out (EIP-2335)")
 	for _, name := range []string{"count", "out", "password-file"} {
-		// These flags ignore their environment variables, which may have been set for other commands.
+		// These flags ignore their environment variables, which may have been set for other
+		// commands.
 		kit.WithoutVariable(cmd, name)
 	}
 	_ = cmd.MarkFlagDirname("out")
@@ -94,8 +95,8 @@ func (f *exitFlags) check(cmd *cobra.Command, keys []string) error {
 	case len(keys) == 0 && f.pool == "":
 		return kit.Usagef("keys exit needs public keys or --pool, got none")
 	case given("out") && (f.out == "" || f.print):
-		// Reject an empty --out, which an unset shell variable can cause. It would act like a missing --out, so the exits
-		// would be submitted instead of saved to files.
+		// Reject an empty --out, which an unset shell variable can cause. It would act like a
+		// missing --out, so the exits would be submitted instead of saved to files.
 		return kit.Usagef("--out needs the name of a folder, and no --print")
 	case given("password-file") && (f.out == "" || f.passwordFile == ""):
 		return kit.Usagef("--password-file needs the name of a file, and --out")
@@ -111,8 +112,8 @@ func (f *exitFlags) check(cmd *cobra.Command, keys []string) error {
 	return nil
 }
 
-// exitRun is one run of "keys exit". --timeout applies to each request separately, so the time that the user takes to
-// confirm does not count.
+// exitRun is one run of "keys exit". --timeout applies to each request separately, so the time that
+// the user takes to confirm does not count.
 type exitRun struct {
 	*exitFlags
 
@@ -122,7 +123,8 @@ type exitRun struct {
 	request wire.ExitRequest
 	folder  exitFolder
 	skipped []error
-	// whyUndelivered is the warning about the first submitted exit that no beacon node is known to have.
+	// whyUndelivered is the warning about the first submitted exit that no beacon node is known to
+	// have.
 	whyUndelivered string
 	// oneByOne is set if the servers run an older version that does not support batches of exits.
 	oneByOne bool
@@ -168,8 +170,9 @@ func (f *exitFlags) run(cmd *cobra.Command, a *kit.App, keys []string) (err erro
 	return err
 }
 
-// skips reports whether the run can continue after err, and records the error if so. The run continues if the error affects
-// only one key and the exits are being signed without being submitted.
+// skips reports whether the run can continue after err, and records the error if so. The run
+// continues if the error affects only one key and the exits are being signed without being
+// submitted.
 func (r *exitRun) skips(err error) bool {
 	skip := r.signsOnly() && (client.IsType(err, client.TypeWrongState) || client.IsType(err, client.TypeNotFound))
 	if skip {
@@ -178,7 +181,8 @@ func (r *exitRun) skips(err error) bool {
 	return skip
 }
 
-// exitReport is the JSON output of keys exit without --print. It has no signatures, because anyone could submit them.
+// exitReport is the JSON output of keys exit without --print. It has no signatures, because anyone
+// could submit them.
 type exitReport struct {
 	Keys      []string `json:"keys"`
 	Submitted bool     `json:"submitted"`
@@ -253,7 +257,8 @@ func (r *exitRun) signAll(wanted []wire.ExitPreview, report *exitReport) error {
 	return nil
 }
 
-// withoutExitFile creates the folder of --out, and returns the validators that have no file in it yet.
+// withoutExitFile creates the folder of --out, and returns the validators that have no file in it
+// yet.
 func (r *exitRun) withoutExitFile(all []wire.ExitPreview) (wanted []wire.ExitPreview, _ error) {
 	if r.out == "" {
 		return all, nil
@@ -274,7 +279,8 @@ func (r *exitRun) withoutExitFile(all []wire.ExitPreview) (wanted []wire.ExitPre
 	return wanted, nil
 }
 
-// confirm prints the validators and the consequences of their exits, and asks for confirmation unless --yes is given.
+// confirm prints the validators and the consequences of their exits, and asks for confirmation
+// unless --yes is given.
 func (r *exitRun) confirm(validators []wire.ExitPreview) error {
 	obstacles := showExits(r.cmd.ErrOrStderr(), validators)
 	if !r.signsOnly() && obstacles == 0 {
@@ -332,7 +338,8 @@ func showExits(w io.Writer, validators []wire.ExitPreview) (obstacles int) {
 	return obstacles
 }
 
-// showDutiesEnd says until when the validators must keep running. Older servers do not know of the sync committee duty.
+// showDutiesEnd says until when the validators must keep running. Older servers do not know of the
+// sync committee duty.
 func showDutiesEnd(w io.Writer, validators []wire.ExitPreview) {
 	last := slices.MaxFunc(validators, func(a, b wire.ExitPreview) int { return a.ExitsAt.Compare(b.ExitsAt) })
 	if last.SyncDutyEndsAt.IsZero() {
@@ -344,8 +351,8 @@ func showDutiesEnd(w io.Writer, validators []wire.ExitPreview) {
 
 func minuteText(t time.Time) string { return t.UTC().Format("2006-01-02 15:04") + " UTC" }
 
-// dayText formats t, the earliest time of a withdrawal. The text says "or later", because exits of other validators can delay the
-// withdrawal.
+// dayText formats t, the earliest time of a withdrawal. The text says "or later", because exits of
+// other validators can delay the withdrawal.
 func dayText(t time.Time) string {
 	if t.IsZero() {
 		return ""
@@ -362,8 +369,8 @@ type SignedExit struct {
 	Signature string `json:"signature"`
 }
 
-// signsBatches reports whether many exits are signed in one request. Exits that are to be submitted are always sent one by
-// one, because each submission can fail separately.
+// signsBatches reports whether many exits are signed in one request. Exits that are to be submitted
+// are always sent one by one, because each submission can fail separately.
 func (r *exitRun) signsBatches() bool {
 	return r.signsOnly() && r.request.ValidatorIndex == nil && !r.oneByOne
 }
@@ -375,7 +382,8 @@ func (r *exitRun) batchSize() int {
 	return 1
 }
 
-// sign asks the servers to sign the exits of a batch. The servers also submit the exits if r.request asks for that.
+// sign asks the servers to sign the exits of a batch. The servers also submit the exits if
+// r.request asks for that.
 func (r *exitRun) sign(batch []wire.ExitPreview) ([]wire.SignedExit, error) {
 	ctx, cancel := r.Limit(r.cmd.Context())
 	defer cancel()
@@ -400,8 +408,9 @@ func (r *exitRun) sign(batch []wire.ExitPreview) ([]wire.SignedExit, error) {
 	return []wire.SignedExit{exit}, nil
 }
 
-// recordedExit finds out whether a failed request has left an exit behind, which then counts as submitted. The servers record an
-// exit before they send it, so that can follow a lost answer, an interruption, or the failure of an older server's beacon node.
+// recordedExit finds out whether a failed request has left an exit behind, which then counts as
+// submitted. The servers record an exit before they send it, so that can follow a lost answer, an
+// interruption, or the failure of an older server's beacon node.
 func (r *exitRun) recordedExit(ctx context.Context, pubkey validator.PublicKey, index int64, failure error) (wire.SignedExit, error) {
 	const patience = 5 * time.Second
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
@@ -422,8 +431,8 @@ func (r *exitRun) recordedExit(ctx context.Context, pubkey validator.PublicKey, 
 	return wire.SignedExit{}, fmt.Errorf("%w; this exit may be recorded, and will be sent if it is: see keysteward keys show", failure)
 }
 
-// isRefusedExit reports whether the servers have answered that they did nothing. A wrong state does not say so, because that is
-// also the answer to the retry of a request that has succeeded.
+// isRefusedExit reports whether the servers have answered that they did nothing. A wrong state does
+// not say so, because that is also the answer to the retry of a request that has succeeded.
 func isRefusedExit(failure error) bool {
 	p, answered := errors.AsType[*client.Problem](failure)
 	if !answered || p.Status == http.StatusInternalServerError || errors.Is(failure, client.ErrOutcomeUnknown) {

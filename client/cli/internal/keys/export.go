@@ -122,8 +122,9 @@ func (f *exportFlags) exportOffered(ctx context.Context, cmd *cobra.Command, c *
 	return nil
 }
 
-// checkCredentials fails if the withdrawal credentials of a deposit differ from the pool's, for example because they belong
-// to a former owner. Current servers leave such deposits out, but older servers do not.
+// checkCredentials fails if the withdrawal credentials of a deposit differ from the pool's, for
+// example because they belong to a former owner. Current servers leave such deposits out, but older
+// servers do not.
 func checkCredentials(d validator.DepositData, pool wire.Pool) error {
 	wanted, err := credentialsOfPool(pool.Spec)
 	if err != nil || d.Credentials != wanted {
@@ -202,8 +203,8 @@ func (f *exportFlags) exportPaid(ctx context.Context, cmd *cobra.Command, c *cli
 	return nil
 }
 
-// network determines which Ethereum network the deposits were signed for. A wrong result is detected later, when their
-// signatures are verified.
+// network determines which Ethereum network the deposits were signed for. A wrong result is
+// detected later, when their signatures are verified.
 func (f *exportFlags) network(ctx context.Context, c *client.Client, chainID int64) (validator.Network, error) {
 	servers, err := c.DepositPage(ctx, wire.DepositStatePlanned, "")
 	if err != nil {
@@ -218,10 +219,11 @@ func (f *exportFlags) network(ctx context.Context, c *client.Client, chainID int
 	if servers.Network != "" {
 		return networkOf(servers.Network, cmp.Or(f.forkVersion, servers.ForkVersion))
 	}
-	// The servers did not report a network, because they run an older version or no longer have an execution client. Try to
-	// find the network by its chain ID.
+	// The servers did not report a network, because they run an older version or no longer have an
+	// execution client. Try to find the network by its chain ID.
 	for _, name := range validator.NetworkNames() {
-		// A custom network can have the chain ID of a public one, so a given --fork-version must match too.
+		// A custom network can have the chain ID of a public one, so a given --fork-version must
+		// match too.
 		if n, err := networkOf(name, f.forkVersion); err == nil && n.ChainID == uint64(chainID) { //nolint:gosec // chain IDs are below 2^63
 			return n, nil
 		}

@@ -194,7 +194,8 @@ func (f *exportKeysFlags) export(cmd *cobra.Command, a *kit.App, c *client.Clien
 	return nil
 }
 
-// encodedHistory returns the slashing protection file of an export, or nil if the servers do not know the beacon chain.
+// encodedHistory returns the slashing protection file of an export, or nil if the servers do not
+// know the beacon chain.
 func encodedHistory(ctx context.Context, c *client.Client, keys []validator.PublicKey, exportID string) ([]byte, error) {
 	file, err := c.HistoryOfExport(ctx, keys, exportID)
 	if client.IsType(err, client.TypeNoWatermarks) {
@@ -232,7 +233,8 @@ func (f *exportKeysFlags) write(cmd *cobra.Command, a *kit.App, p keystoreSettin
 
 func HistoryFileName(layout keystore.Layout) string {
 	if layout == keystore.Teku {
-		// Avoid the extension .json, because Teku loads every such file in the folder as a keystore.
+		// Avoid the extension .json, because Teku loads every such file in the folder as a
+		// keystore.
 		return "slashing_protection.eip3076"
 	}
 	return "slashing_protection.json"

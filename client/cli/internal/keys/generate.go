@@ -21,8 +21,9 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// offerTimeout is the default timeout for generating, registering or exporting deposit data that another party pays for. It is
-// long enough for the leader to search the chain for existing deposits.
+// offerTimeout is the default timeout for generating, registering or exporting deposit data that
+// another party pays for. It is long enough for the leader to search the chain for existing
+// deposits.
 const offerTimeout = 10 * time.Minute
 
 type generateFlags struct {
@@ -80,8 +81,8 @@ this pool, or --no-earlier-files. For those of other pools, see keysteward keys 
 	return cmd
 }
 
-// batch is the content of the file FILE.batch. If the command is interrupted and repeated, this file lets it continue with
-// the same keys.
+// batch is the content of the file FILE.batch. If the command is interrupted and repeated, this
+// file lets it continue with the same keys.
 type batch struct {
 	wire.OfferRequest
 
@@ -120,8 +121,8 @@ func (f *generateFlags) checkOut() error {
 	return fmt.Errorf("--out %s exists: nothing was generated; for more keys, name a new file", name)
 }
 
-// storeBatch stores a new batch in the batch file. If an interrupted run has left a batch file behind, claim returns the batch
-// from that file instead.
+// storeBatch stores a new batch in the batch file. If an interrupted run has left a batch file
+// behind, claim returns the batch from that file instead.
 func (f *generateFlags) storeBatch(wanted batch) (_ batch, fresh bool, _ error) {
 	name := f.batchFile()
 	text, err := textfile.ReadDocument(name)
@@ -164,9 +165,10 @@ func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	if err != nil {
 		return err
 	}
-	// Tell the servers about the deposit data that was generated before (the files given with --earlier), and confirm that
-	// there is no more, so that no key is generated twice. Skip this if the cluster itself pays the pool's deposits, because
-	// the servers refuse to generate deposit data for such a pool anyway.
+	// Tell the servers about the deposit data that was generated before (the files given with
+	// --earlier), and confirm that there is no more, so that no key is generated twice. Skip this
+	// if the cluster itself pays the pool's deposits, because the servers refuse to generate
+	// deposit data for such a pool anyway.
 	if (f.noEarlier || len(f.earlier) > 0) && pool.Spec.Payer == wire.PoolSpecPayerPayerExternal {
 		if err := earlier.checkOwner(pool); err != nil {
 			return err
@@ -229,8 +231,8 @@ func (f *generateFlags) offer(ctx context.Context, c *client.Client, pool wire.P
 	return content, err
 }
 
-// depositSettingsCheck returns a function that checks that a deposit has the pool's withdrawal credentials and the expected amount.
-// Wrong credentials would give the stake to another party.
+// depositSettingsCheck returns a function that checks that a deposit has the pool's withdrawal
+// credentials and the expected amount. Wrong credentials would give the stake to another party.
 func (f *generateFlags) depositSettingsCheck(spec wire.PoolSpec, amountGwei int64) func(validator.DepositData) error {
 	credentials, invalid := credentialsOfPool(spec)
 	amount := cmp.Or(uint64(amountGwei), uint64(spec.AmountGwei), validator.ActivationGwei) //nolint:gosec // not negative

@@ -71,7 +71,8 @@ A pod that lost its keys never signs again: delete it.
 	return cmd
 }
 
-// identify takes the pod's identity from a projected service-account token, unless flags specify the pod.
+// identify takes the pod's identity from a projected service-account token, unless flags specify
+// the pod.
 func (f *holdFlags) identify(cmd *cobra.Command) error {
 	if f.TokenFile != "" && (f.pod == "" || f.podUID == "") {
 		token, err := client.ReadToken(f.TokenFile)
@@ -151,8 +152,8 @@ func (f *holdFlags) keeper(a *kit.App, c *client.Client, log *slog.Logger) (*lea
 	})
 }
 
-// leaseError adds lease.ErrLost to err if the pod has lost its keys, and lease.ErrOff if leases are disabled. Other errors
-// are returned unchanged, and do not end the lease.
+// leaseError adds lease.ErrLost to err if the pod has lost its keys, and lease.ErrOff if leases are
+// disabled. Other errors are returned unchanged, and do not end the lease.
 func leaseError(err error) error {
 	switch {
 	case client.IsType(err, client.TypeNotTheHolder):

@@ -69,11 +69,12 @@ Rejected are:
 	return cmd
 }
 
-// resultEmpty is the result for a key that has no signature in the file. The value is part of the JSON output.
+// resultEmpty is the result for a key that has no signature in the file. The value is part of the
+// JSON output.
 const resultEmpty wire.HistoryResult = "empty"
 
-// markEmpty changes the result to resultEmpty if the entry records no signature. Such an entry forbids nothing, so it must
-// not count as slashing protection.
+// markEmpty changes the result to resultEmpty if the entry records no signature. Such an entry
+// forbids nothing, so it must not count as slashing protection.
 func markEmpty(result *wire.ImportedHistory, entry signinghistory.Key) {
 	if result.Result == wire.HistoryResultImported && entry.IsEmpty() {
 		result.Result = resultEmpty

@@ -123,8 +123,8 @@ func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err erro
 	return errors.Join(printed, err, r.historyFailure(), r.refusal(path))
 }
 
-// inOtherPools counts the keys of this import that already belong to a pool other than the given one. The import does not move
-// them.
+// inOtherPools counts the keys of this import that already belong to a pool other than the given
+// one. The import does not move them.
 func (r *importRows) inOtherPools(pool string) (n int) {
 	for key := range r.first {
 		if k, known := r.known[key]; known && pool != "" && !k.reimportable && kit.PoolName(k.pool) != pool {
@@ -134,7 +134,8 @@ func (r *importRows) inOtherPools(pool string) (n int) {
 	return n
 }
 
-// readExistingPassword reads the password of keystores that another program wrote. If file is empty, it returns the zero value.
+// readExistingPassword reads the password of keystores that another program wrote. If file is
+// empty, it returns the zero value.
 func readExistingPassword(file string) (password keystore.Password, err error) {
 	if file == "" {
 		return password, nil

@@ -38,14 +38,16 @@ func (h *histories) add(name string, file *signinghistory.File) {
 	h.roots = append(h.roots, file.GenesisValidatorsRoot)
 }
 
-// protects reports whether the import will store slashing protection for the key, with at least one past signature.
+// protects reports whether the import will store slashing protection for the key, with at least one
+// past signature.
 func (h *histories) protects(key validator.PublicKey) bool {
 	hasSignature := func(entry historyEntry) bool { return !entry.IsEmpty() }
 	return !h.unsupported && slices.ContainsFunc(h.byKey[key], hasSignature)
 }
 
-// readHistories reads the file of --slashing-protection. Without that flag, it reads the slashing protection files that
-// were found beside the keystores. It adds the found files to files.Skipped, so that the report lists them.
+// readHistories reads the file of --slashing-protection. Without that flag, it reads the slashing
+// protection files that were found beside the keystores. It adds the found files to files.Skipped,
+// so that the report lists them.
 func (f *importFlags) readHistories(files *keystore.Inventory) (*histories, error) {
 	h := &histories{byKey: map[validator.PublicKey][]historyEntry{}}
 	if f.protection != "" {
@@ -84,9 +86,9 @@ func (r *importRun) postHistory(ctx context.Context, root [32]byte, keys []signi
 	return r.client.ImportHistory(ctx, &signinghistory.File{GenesisValidatorsRoot: root, Keys: keys}, r.now(), nil)
 }
 
-// checkChain fails if a slashing protection file belongs to another chain than the cluster's. It lets the servers decide: it
-// sends them a dummy import with the file's genesis validators root and the all-zero public key. No cluster has that key, so
-// nothing is stored.
+// checkChain fails if a slashing protection file belongs to another chain than the cluster's. It
+// lets the servers decide: it sends them a dummy import with the file's genesis validators root and
+// the all-zero public key. No cluster has that key, so nothing is stored.
 func (r *importRun) checkChain(ctx context.Context) error {
 	h := r.histories
 	for i, root := range h.roots {
@@ -112,14 +114,14 @@ func (r *importRun) checkChain(ctx context.Context) error {
 	return nil
 }
 
-// storesNoHistory reports whether err means that the servers cannot store slashing protection, because they do not know
-// the beacon chain or are too old.
+// storesNoHistory reports whether err means that the servers cannot store slashing protection,
+// because they do not know the beacon chain or are too old.
 func storesNoHistory(err error) bool {
 	return client.IsType(err, client.TypeNoWatermarks) || kit.IsUnknownRoute(err)
 }
 
-// postHistories sends all slashing protection entries of the keys. A request can name a key only once, so a key with
-// several entries takes several rounds.
+// postHistories sends all slashing protection entries of the keys. A request can name a key only
+// once, so a key with several entries takes several rounds.
 func (r *importRun) postHistories(
 	ctx context.Context, keys []batchKey, result func(batchKey, *ImportedProtection, wire.ImportedHistory),
 ) error {
@@ -145,11 +147,12 @@ func (r *importRun) postHistories(
 	}
 }
 
-// checkHistories marks new keys as refused if the cluster would reject their slashing protection. To find out, it sends the
-// protection before the keys are imported: for an unknown key, the cluster validates the data but does not store it.
+// checkHistories marks new keys as refused if the cluster would reject their slashing protection.
+// To find out, it sends the protection before the keys are imported: for an unknown key, the
+// cluster validates the data but does not store it.
 //
-// A retired key that is imported again is already known, so the cluster would store its protection. A dry run must change
-// nothing, and therefore skips such keys.
+// A retired key that is imported again is already known, so the cluster would store its protection.
+// A dry run must change nothing, and therefore skips such keys.
 func (r *importRun) checkHistories(ctx context.Context, keys []batchKey) error {
 	keys = slices.DeleteFunc(r.withResult(keys, resultWouldImport), func(key batchKey) bool {
 		r.rows[key.row].NoHistory = !r.histories.protects(key.public)
@@ -165,13 +168,14 @@ func (r *importRun) checkHistories(ctx context.Context, keys []batchKey) error {
 	})
 }
 
-// importHistories imports the slashing protection of the keys. That includes keys that the cluster already has, because
-// an earlier run may have ended between importing a key and importing its protection.
+// importHistories imports the slashing protection of the keys. That includes keys that the cluster
+// already has, because an earlier run may have ended between importing a key and importing its
+// protection.
 func (r *importRun) importHistories(ctx context.Context, keys []batchKey) error {
 	for _, key := range keys {
-		// Warn about a key that an earlier run imported, if it is still in quarantine and the supplied files do not protect
-		// it. That run may have told the user to come back with a slashing protection file, so the user expects the key to be
-		// covered.
+		// Warn about a key that an earlier run imported, if it is still in quarantine and the
+		// supplied files do not protect it. That run may have told the user to come back with a
+		// slashing protection file, so the user expects the key to be covered.
 		known := r.known[key.public]
 		if known.imported && known.state == wire.KeyStateResting && len(r.histories.files) > 0 {
 			r.rows[key.row].NoHistory = !r.histories.protects(key.public)
@@ -194,9 +198,10 @@ func (r *importRun) importHistories(ctx context.Context, keys []batchKey) error 
 			return
 		}
 		file.Error = "the cluster rejected it for some keys"
-		// Importing the same folder a second time should succeed. By then a pod may sign with the key through the remote
-		// signer, and the cluster rejects slashing protection for such a key. So a rejection for a held key counts as a
-		// failure only if the user gave --slashing-protection explicitly.
+		// Importing the same folder a second time should succeed. By then a pod may sign with the
+		// key through the remote signer, and the cluster rejects slashing protection for such a
+		// key. So a rejection for a held key counts as a failure only if the user gave
+		// --slashing-protection explicitly.
 		if r.flags.protection != "" || r.known[key.public].state != wire.KeyStateHeld {
 			r.rows[key.row].HistoryFailed = true
 		}

@@ -8,12 +8,14 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// The command reports these import results in addition to the results that the API defines. The values are part of the JSON output.
+// The command reports these import results in addition to the results that the API defines. The
+// values are part of the JSON output.
 const (
 	resultWouldImport = "would be imported"
 	// resultOwn means that the cluster already has the key, derived from its seed.
 	resultOwn = "own key"
-	// resultRetired means that the cluster has retired the key and does not allow it to be imported again.
+	// resultRetired means that the cluster has retired the key and does not allow it to be imported
+	// again.
 	resultRetired   = "retired"
 	resultDuplicate = "duplicate"
 	ResultRefused   = "refused"
@@ -21,7 +23,8 @@ const (
 	resultUnknown   = "not known"
 )
 
-// MaxSkippedRows limits how many skipped files the table lists for each reason. A data folder can have thousands of them.
+// MaxSkippedRows limits how many skipped files the table lists for each reason. A data folder can
+// have thousands of them.
 const MaxSkippedRows = 20
 
 // importRow is the result for a key or a file.
@@ -32,9 +35,11 @@ type importRow struct {
 	Reason    string `json:"reason,omitempty"`
 	NoDeposit bool   `json:"noDeposit,omitempty"`
 	Disabled  bool   `json:"disabled,omitempty"`
-	// NoHistory is true if the import stores no past signature for the key, so the key gets no slashing protection from it.
+	// NoHistory is true if the import stores no past signature for the key, so the key gets no
+	// slashing protection from it.
 	NoHistory bool `json:"noHistory,omitempty"`
-	// HistoryFailed is true if the key is in the cluster, but importing its slashing protection failed.
+	// HistoryFailed is true if the key is in the cluster, but importing its slashing protection
+	// failed.
 	HistoryFailed bool `json:"historyFailed,omitempty"`
 }
 
@@ -124,7 +129,8 @@ func (r ImportReport) warnings(g *kit.Grid) {
 // ImportedProtection is the result for a slashing protection file.
 type ImportedProtection struct {
 	File string `json:"file"`
-	// Keys has one result for each key that appears in File and whose keystore is part of the same import.
+	// Keys has one result for each key that appears in File and whose keystore is part of the same
+	// import.
 	Keys  []wire.ImportedHistory `json:"keys"`
 	Error string                 `json:"error,omitempty"`
 }

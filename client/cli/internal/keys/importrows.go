@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// KeystoresPerBatch is how many keystores are processed at a time. It limits how many secret keys are in memory, and how
-// much work is lost if the import is interrupted.
+// KeystoresPerBatch is how many keystores are processed at a time. It limits how many secret keys
+// are in memory, and how much work is lost if the import is interrupted.
 const KeystoresPerBatch = 200
 
 const ReasonShare = "share of a distributed validator's key: it cannot validate alone; import the combined key"
@@ -25,8 +25,8 @@ type knownKey struct {
 	imported, reimportable, noDeposit bool
 }
 
-// importRows collects the report of an import: one row for each key, and one for each file without a key. "keys check"
-// uses it too, with no known keys.
+// importRows collects the report of an import: one row for each key, and one for each file without
+// a key. "keys check" uses it too, with no known keys.
 type importRows struct {
 	rows  []importRow
 	known map[validator.PublicKey]knownKey
@@ -34,15 +34,15 @@ type importRows struct {
 	first map[validator.PublicKey]int
 	// claims counts, for each public key, the keystores that claim to contain it.
 	claims map[validator.PublicKey]int
-	// copies maps the index of a refused row to the public key that its file claims to contain. The refusal is dropped if
-	// another file or the cluster has that key.
+	// copies maps the index of a refused row to the public key that its file claims to contain. The
+	// refusal is dropped if another file or the cluster has that key.
 	copies map[int]validator.PublicKey
 	// opener must be zeroed after the last batch.
 	opener keystore.Opener
 }
 
-// batchKey links a key of an import to its row in the report. A key that occurs in several files has only one batchKey, for
-// the first file.
+// batchKey links a key of an import to its row in the report. A key that occurs in several files
+// has only one batchKey, for the first file.
 type batchKey struct {
 	public validator.PublicKey
 	// secret is nil unless the key is to be imported.
@@ -61,8 +61,8 @@ func newImportRows(files keystore.Inventory, known map[validator.PublicKey]known
 	return r
 }
 
-// open adds a row to the report for each keystore of a batch. It decrypts the keystores whose keys the cluster does not have
-// yet. The caller must zero the secrets.
+// open adds a row to the report for each keystore of a batch. It decrypts the keystores whose keys
+// the cluster does not have yet. The caller must zero the secrets.
 func (r *importRows) open(
 	ctx context.Context, batch []keystore.Found, password keystore.Password, progress func(done int),
 ) ([]batchKey, error) {
@@ -100,9 +100,10 @@ func openFailure(err error) string {
 	return err.Error()
 }
 
-// isKnown reports whether the cluster already has a keystore's key, so that the import can skip decrypting it. It relies on
-// the unverified public key that the keystore states. If several keystores state the same public key, one of them may really
-// contain a different key. In that case the public key must also appear in the file's path, where validator clients put it.
+// isKnown reports whether the cluster already has a keystore's key, so that the import can skip
+// decrypting it. It relies on the unverified public key that the keystore states. If several
+// keystores state the same public key, one of them may really contain a different key. In that case
+// the public key must also appear in the file's path, where validator clients put it.
 func (r *importRows) isKnown(found keystore.Found) bool {
 	known, ok := r.known[found.PublicKey]
 	if !ok || known.reimportable {
@@ -159,7 +160,8 @@ func (r *importRows) classify(key validator.PublicKey, file string) importRow {
 	return row
 }
 
-// refuse adds a row for a file that cannot be imported. key is the zero value if the file states no public key.
+// refuse adds a row for a file that cannot be imported. key is the zero value if the file states no
+// public key.
 func (r *importRows) refuse(file string, key validator.PublicKey, reason string, damaged bool) {
 	row := importRow{Result: ResultRefused, File: file, Reason: reason}
 	if key != (validator.PublicKey{}) && !damaged {
@@ -169,9 +171,10 @@ func (r *importRows) refuse(file string, key validator.PublicKey, reason string,
 	r.rows = append(r.rows, row)
 }
 
-// finish completes the import report. It first adds a row for each skipped file. It then reviews the files that were refused
-// but are not damaged. If the key of such a file is also in a usable file or already in the cluster, no key is missing, so the
-// refusal is dropped. Of these keys, finish returns the ones that are in the cluster but in no usable file.
+// finish completes the import report. It first adds a row for each skipped file. It then reviews
+// the files that were refused but are not damaged. If the key of such a file is also in a usable
+// file or already in the cluster, no key is missing, so the refusal is dropped. Of these keys,
+// finish returns the ones that are in the cluster but in no usable file.
 func (r *importRows) finish(skipped []keystore.Skipped) (known []batchKey) {
 	for _, one := range skipped {
 		if one.Damaged || one.Unavailable {

@@ -30,12 +30,13 @@ type importRun struct {
 	password  keystore.Password
 	histories *histories
 
-	// sent counts the keys that were sent to the cluster. stored counts the keys for which the cluster returned a result.
+	// sent counts the keys that were sent to the cluster. stored counts the keys for which the
+	// cluster returned a result.
 	sent, stored int
 }
 
-// knownKeys returns all keys of the cluster. It first checks that the leader accepts keys from this caller, so that a
-// refusal comes before the slow decryption.
+// knownKeys returns all keys of the cluster. It first checks that the leader accepts keys from this
+// caller, so that a refusal comes before the slow decryption.
 func (r *importRun) knownKeys(ctx context.Context) (map[validator.PublicKey]knownKey, error) {
 	if _, err := r.client.Seed(ctx); err != nil {
 		return nil, err
@@ -63,13 +64,15 @@ func (r *importRun) knownKeys(ctx context.Context) (map[validator.PublicKey]know
 	return known, nil
 }
 
-// clusterPays reports whether the leader has a funding account and makes deposits. It is false if that is unknown.
+// clusterPays reports whether the leader has a funding account and makes deposits. It is false if
+// that is unknown.
 func (r *importRun) clusterPays(ctx context.Context) bool {
 	page, err := r.client.DepositPage(ctx, wire.DepositStatePlanned, "")
 	return err == nil && page.Funds.Account != "" && !page.Pace.Off
 }
 
-// importAll imports all files in batches. Afterwards the report has a row for every file, even if an error is returned.
+// importAll imports all files in batches. Afterwards the report has a row for every file, even if
+// an error is returned.
 func (r *importRun) importAll(ctx context.Context, files keystore.Inventory) (err error) {
 	defer r.opener.Zero()
 	found := slices.DeleteFunc(files.Found, func(one keystore.Found) bool {
@@ -118,7 +121,8 @@ func (r *importRun) store(ctx context.Context, keys []batchKey) (err error) {
 	return err
 }
 
-// batches splits the keys again, because one wallet can hold many keys, and one request names one pool.
+// batches splits the keys again, because one wallet can hold many keys, and one request names one
+// pool.
 func (r *importRun) batches(keys []batchKey) (batches [][]batchKey) {
 	byPool := map[string][]batchKey{}
 	for _, key := range keys {
@@ -131,7 +135,8 @@ func (r *importRun) batches(keys []batchKey) (batches [][]batchKey) {
 	return batches
 }
 
-// poolFor returns the pool to name for a key. A returning key's former pool is named too, because older servers would forget it.
+// poolFor returns the pool to name for a key. A returning key's former pool is named too, because
+// older servers would forget it.
 func (r *importRun) poolFor(key batchKey) string {
 	if known := r.known[key.public]; known.reimportable {
 		return cmp.Or(r.flags.pool, known.pool)
@@ -139,7 +144,8 @@ func (r *importRun) poolFor(key batchKey) string {
 	return r.flags.pool
 }
 
-// checkFormerPool refuses the rows of a batch that would return to a missing pool. It reports whether the batch can be imported.
+// checkFormerPool refuses the rows of a batch that would return to a missing pool. It reports
+// whether the batch can be imported.
 func (r *importRun) checkFormerPool(ctx context.Context, keys []batchKey) (bool, error) {
 	pool := r.poolFor(keys[0])
 	if pool == r.flags.pool {
@@ -168,8 +174,9 @@ func (r *importRun) storeBatch(ctx context.Context, keys []batchKey) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	// Ignore cancellation from here on, so that an interruption cannot leave keys without their slashing protection. The
-	// protection needs a second request, because the cluster accepts it only for keys that it already has.
+	// Ignore cancellation from here on, so that an interruption cannot leave keys without their
+	// slashing protection. The protection needs a second request, because the cluster accepts it
+	// only for keys that it already has.
 	ctx = context.WithoutCancel(ctx)
 	if fresh := r.withResult(keys, resultWouldImport); r.flags.dryRun {
 		r.previewDeposits(ctx, fresh)
@@ -184,8 +191,9 @@ func (r *importRun) withResult(keys []batchKey, results ...string) []batchKey {
 	return slices.DeleteFunc(slices.Clone(keys), func(key batchKey) bool { return !slices.Contains(results, r.rows[key.row].Result) })
 }
 
-// previewDeposits flags the report rows of keys that have no deposit. Only a dry run calls it. If the lookup fails, it prints
-// a message and continues, because that failure would not stop a real import either.
+// previewDeposits flags the report rows of keys that have no deposit. Only a dry run calls it. If
+// the lookup fails, it prints a message and continues, because that failure would not stop a real
+// import either.
 func (r *importRun) previewDeposits(ctx context.Context, keys []batchKey) {
 	if len(keys) == 0 {
 		return
@@ -223,21 +231,24 @@ func (r *importRun) importKeys(ctx context.Context, pool string, keys []batchKey
 			return err
 		}
 	}
-	// The cluster returned no result for the remaining keys. It may still have stored them, without their slashing protection.
+	// The cluster returned no result for the remaining keys. It may still have stored them, without
+	// their slashing protection.
 	for _, key := range keys[len(results):] {
 		r.rows[key.row].HistoryFailed = len(r.histories.byKey[key.public]) > 0
 	}
 	return err
 }
 
-// explainKnown corrects the result "known" for a key that was new or retired when this import began. That result can be the answer
-// to a retry of a request that had succeeded, or a refusal to import a retired key again. The key's state tells which.
+// explainKnown corrects the result "known" for a key that was new or retired when this import
+// began. That result can be the answer to a retry of a request that had succeeded, or a refusal to
+// import a retired key again. The key's state tells which.
 func (r *importRun) explainKnown(ctx context.Context, public validator.PublicKey, row *importRow) error {
 	key, err := r.client.Key(ctx, public)
 	switch {
 	case err != nil && r.known[public].reimportable:
 		return err
-	case err != nil: // The key is in the cluster either way, and its slashing protection must follow.
+	case err != nil:
+		// The key is in the cluster either way, and its slashing protection must follow.
 	case key.State == wire.KeyStateRetired:
 		row.Result = resultRetired
 		row.remark("it can return once all nodes are upgraded and no deposit for it is pending")

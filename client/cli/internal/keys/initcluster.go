@@ -25,9 +25,10 @@ type initFlags struct {
 	out string
 	yes bool
 
-	// earlier is the seed fingerprint that an older release would compute from the same input, or empty if it would be the
-	// same. Older releases use every byte of the passphrase file as the passphrase. If the cluster's seed has this
-	// fingerprint, the error about a different seed can explain the cause.
+	// earlier is the seed fingerprint that an older release would compute from the same input, or
+	// empty if it would be the same. Older releases use every byte of the passphrase file as the
+	// passphrase. If the cluster's seed has this fingerprint, the error about a different seed can
+	// explain the cause.
 	earlier string
 }
 
@@ -173,8 +174,8 @@ func (f *initFlags) seed(cmd *cobra.Command, a *kit.App) (*validator.Seed, error
 	return mnemonic.Seed(passphrase.text), confirmMnemonic(cmd, mnemonic, f.yes)
 }
 
-// maxSubmissions limits how many times the seed is submitted. The seed is encrypted for the current leader, so it must be
-// submitted again whenever the leader changes.
+// maxSubmissions limits how many times the seed is submitted. The seed is encrypted for the current
+// leader, so it must be submitted again whenever the leader changes.
 const maxSubmissions = 5
 
 // submitSeed submits the seed, encrypted for the current leader.
@@ -204,7 +205,8 @@ func (f *initFlags) submitSeed(cmd *cobra.Command, c *client.Client, status wire
 	}
 }
 
-// repeatHint adds a hint to err that explains how to repeat the command with the mnemonic that was just generated.
+// repeatHint adds a hint to err that explains how to repeat the command with the mnemonic that was
+// just generated.
 func (f *initFlags) repeatHint(err error) error {
 	switch {
 	case f.file != "":
@@ -247,7 +249,8 @@ const (
 	confirmAttempts    = 3
 )
 
-// confirmMnemonic prints a mnemonic and asks for some of its words, to ensure that the user has a copy.
+// confirmMnemonic prints a mnemonic and asks for some of its words, to ensure that the user has a
+// copy.
 func confirmMnemonic(cmd *cobra.Command, mnemonic validator.Mnemonic, yes bool) error {
 	w := cmd.ErrOrStderr()
 	words := strings.Fields(mnemonic.Reveal())

@@ -26,13 +26,14 @@ type keyUse int
 const (
 	severalKeys keyUse = iota
 	oneKey
-	// shownKey means that the command takes one key, of which the first digits are enough. Only read-only commands use it.
+	// shownKey means that the command takes one key, of which the first digits are enough. Only
+	// read-only commands use it.
 	shownKey
 )
 
-// takeKeys lets a command accept public keys, validator indexes and ranges of the seed, as arguments or in a file. They are
-// resolved to full public keys, without duplicates, before the command's RunE is called. The value of the flag --into is
-// resolved in the same way.
+// takeKeys lets a command accept public keys, validator indexes and ranges of the seed, as
+// arguments or in a file. They are resolved to full public keys, without duplicates, before the
+// command's RunE is called. The value of the flag --into is resolved in the same way.
 func takeKeys(a *kit.App, cmd *cobra.Command, use keyUse) *cobra.Command {
 	cmd.Flags().String(FlagKeysFile, "", "file with public keys or validator indexes, in place of PUBLICKEY; - for standard input")
 	_ = cmd.MarkFlagFilename(FlagKeysFile)
@@ -74,7 +75,8 @@ func flagOrRangeError(cmd *cobra.Command, err error) error {
 	return kit.FlagError(cmd, err)
 }
 
-// keyLookup resolves keyNames to whole public keys. It contacts the servers only for abbreviations and indexes.
+// keyLookup resolves keyNames to whole public keys. It contacts the servers only for abbreviations
+// and indexes.
 type keyLookup struct {
 	cmd *cobra.Command
 	app *kit.App
@@ -118,7 +120,8 @@ func (l *keyLookup) resolveAll(names []keyName) ([]string, error) {
 	return keys, nil
 }
 
-// resolveSeveral returns the keys that a name stands for. It can omit keys that it has returned before.
+// resolveSeveral returns the keys that a name stands for. It can omit keys that it has returned
+// before.
 func (l *keyLookup) resolveSeveral(name keyName) ([]string, error) {
 	if name.kind != seedName || l.use != severalKeys {
 		key, err := l.resolveOne(name)
@@ -134,7 +137,8 @@ func (l *keyLookup) resolveSeveral(name keyName) ([]string, error) {
 	return l.seed.take(r)
 }
 
-// resolveFlag resolves the key in the named flag to a full public key. It does nothing if the command has no such flag.
+// resolveFlag resolves the key in the named flag to a full public key. It does nothing if the
+// command has no such flag.
 func (l *keyLookup) resolveFlag(name string) error {
 	names, err := keysOfFlag(l.cmd, name, oneKey)
 	if err != nil || len(names) == 0 {
@@ -210,9 +214,10 @@ func (l *keyLookup) resolveSeedIndex(text string) (string, error) {
 
 var errNoIndex = errors.New("no key of the cluster has the validator index")
 
-// resolveValidatorIndex resolves the validator index in text to a public key. A bare number can be ambiguous: 1234 could also be the first
-// digits of another public key (see "keys show"), or another key's derivation index (see "keys list"). In that case resolveValidatorIndex
-// fails, and the user must write "index:1234".
+// resolveValidatorIndex resolves the validator index in text to a public key. A bare number can be
+// ambiguous: 1234 could also be the first digits of another public key (see "keys show"), or
+// another key's derivation index (see "keys list"). In that case resolveValidatorIndex fails, and
+// the user must write "index:1234".
 func (l *keyLookup) resolveValidatorIndex(ctx context.Context, text string) (string, error) {
 	number, explicit := strings.CutPrefix(text, "index:")
 	if err := l.load(ctx, number); err != nil {
@@ -245,7 +250,8 @@ func (l *keyLookup) resolveValidatorIndex(ctx context.Context, text string) (str
 	return key, nil
 }
 
-// beginningWith returns the keys that begin with digits. It returns nil if digits is not a valid abbreviation of a key.
+// beginningWith returns the keys that begin with digits. It returns nil if digits is not a valid
+// abbreviation of a key.
 func (l *keyLookup) beginningWith(digits string) []wire.Key {
 	if !shortKey.MatchString(digits) {
 		return nil
@@ -279,7 +285,8 @@ func (l *keyLookup) load(ctx context.Context, number string) (err error) {
 	return nil
 }
 
-// candidates returns all keys. A command that shows one key needs only those that its number can mean, if the servers can find them.
+// candidates returns all keys. A command that shows one key needs only those that its number can
+// mean, if the servers can find them.
 func (l *keyLookup) candidates(ctx context.Context, number string) (keys []wire.Key, _ error) {
 	if l.use == shownKey {
 		matches, err := keysMatchingNumber(ctx, l.client, number)
@@ -296,7 +303,8 @@ func (l *keyLookup) candidates(ctx context.Context, number string) (keys []wire.
 	return keys, nil
 }
 
-// keysMatchingNumber returns the keys that have the number as their validator index or their first digits, sorted by public key.
+// keysMatchingNumber returns the keys that have the number as their validator index or their first
+// digits, sorted by public key.
 func keysMatchingNumber(ctx context.Context, c *client.Client, number string) ([]wire.Key, error) {
 	index, err := strconv.ParseUint(number, 10, 64)
 	if err != nil {
@@ -324,7 +332,8 @@ func publicKeys(args []string) (keys []validator.PublicKey, err error) {
 	return keys, nil
 }
 
-// KeyOfFlag returns the public key that a flag of a read-only command names, in any form that `keys show` accepts.
+// KeyOfFlag returns the public key that a flag of a read-only command names, in any form that `keys
+// show` accepts.
 func KeyOfFlag(cmd *cobra.Command, c *client.Client, flag string) (string, error) {
 	names, err := keysOfFlag(cmd, flag, shownKey)
 	if err != nil {
@@ -339,8 +348,9 @@ func KeyOfFlag(cmd *cobra.Command, c *client.Client, flag string) (string, error
 
 const (
 	publicKeyDigits = 96
-	// cursorDigits is the maximum number of typed digits that are sent to the servers. That many digits are enough to
-	// identify a key. Further digits are not sent, because the text could be a secret key that was pasted by mistake.
+	// cursorDigits is the maximum number of typed digits that are sent to the servers. That many
+	// digits are enough to identify a key. Further digits are not sent, because the text could be a
+	// secret key that was pasted by mistake.
 	cursorDigits = 12
 )
 
@@ -350,8 +360,9 @@ var shortKey = regexp.MustCompile(`^(?:0x)?([0-9a-f]{4,95})(?:(?:…|\.\.\.)([0-
 // printedKey matches a result of [kit.Abbreviated].
 var printedKey = regexp.MustCompile(`^0x[0-9a-f]{10}(…|\.\.\.)$`)
 
-// allowsAbbreviation reports whether word may stand for the only key that begins so. Commands that change a key accept only
-// what tables print. A mistyped digit of ten is unlikely to select another key, and the dots show that the rest was not lost.
+// allowsAbbreviation reports whether word may stand for the only key that begins so. Commands that
+// change a key accept only what tables print. A mistyped digit of ten is unlikely to select another
+// key, and the dots show that the rest was not lost.
 func (u keyUse) allowsAbbreviation(word string) bool {
 	if u == shownKey {
 		return shortKey.MatchString(word)
@@ -361,14 +372,16 @@ func (u keyUse) allowsAbbreviation(word string) bool {
 
 // keysWithPrefix returns up to a page of the keys that begin with these hex digits.
 func keysWithPrefix(ctx context.Context, c *client.Client, digits string) (keys []wire.Key, more bool, err error) {
-	// Pad the prefix with zeros to get a cursor, which is the public key after which the page begins.
+	// Pad the prefix with zeros to get a cursor, which is the public key after which the page
+	// begins.
 	from := digits[:min(len(digits), cursorDigits)]
 	page, err := c.KeyPage(ctx, "", "0x"+from+strings.Repeat("0", publicKeyDigits-len(from)))
 	keys = slices.DeleteFunc(page.Keys, func(key wire.Key) bool { return !strings.HasPrefix(key.Pubkey, "0x"+digits) })
 	return keys, page.NextCursor != "" && len(keys) == len(page.Keys), err
 }
 
-// keyOfAbbreviation returns the one public key that the abbreviation text stands for. text must match shortKey.
+// keyOfAbbreviation returns the one public key that the abbreviation text stands for. text must
+// match shortKey.
 func keyOfAbbreviation(ctx context.Context, c *client.Client, text string) (string, error) {
 	parts := shortKey.FindStringSubmatch(text)
 	keys, more, err := keysWithPrefix(ctx, c, parts[1])

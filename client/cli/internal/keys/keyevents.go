@@ -40,7 +40,8 @@ func eventSentence(e wire.Event, key wire.Key) (event, detail string) {
 func printKeyHistory(
 	ctx context.Context, g *kit.Grid, c *client.Client, pubkey validator.PublicKey, key wire.Key, words eventFormatter,
 ) {
-	// Without an ordinal the request would be refused, and would count as an attempt to gain access.
+	// Without an ordinal the request would be refused, and would count as an attempt to gain
+	// access.
 	if key.Ordinal == 0 {
 		g.Note("Events are shown only to admins without limits, by servers from 0.8.0.")
 		return
@@ -62,7 +63,8 @@ func printKeyHistory(
 	}
 }
 
-// eventDetail puts an event's object before its detail, unless the object is the key itself or the cluster.
+// eventDetail puts an event's object before its detail, unless the object is the key itself or the
+// cluster.
 func eventDetail(e wire.Event, key wire.Key) string {
 	isKey := strings.TrimPrefix(e.Object, "key ") == key.Pubkey
 	if isKey || e.Object == "" || strings.HasPrefix(e.Action, "restore.") {

@@ -24,11 +24,14 @@ import (
 )
 
 const (
-	// maxKeysFile limits the size of --keys-file, in bytes. It is enough for a million keys in UTF-16.
+	// maxKeysFile limits the size of --keys-file, in bytes. It is enough for a million keys in
+	// UTF-16.
 	maxKeysFile = 256 << 20
-	// maxKeyNames limits the memory for a file of short numbers. A file of public keys reaches maxKeysFile first.
+	// maxKeyNames limits the memory for a file of short numbers. A file of public keys reaches
+	// maxKeysFile first.
 	maxKeyNames = 3_000_000
-	// thousands matches a thousands separator, as various languages write it, and the three digits after it.
+	// thousands matches a thousands separator, as various languages write it, and the three digits
+	// after it.
 	thousands = `[,'\x{a0}\x{202f}][0-9]{3}`
 	// maxGroupedNumber is more than the length of any text that groupedNumber matches, in bytes.
 	maxGroupedNumber = 40
@@ -40,12 +43,14 @@ const (
 
 var (
 	validatorIndex = regexp.MustCompile(`^(index:)?(0|[1-9][0-9]{0,17})$`)
-	// groupedNumber matches an ambiguous number such as 1,234, which could be one index or a list of two.
+	// groupedNumber matches an ambiguous number such as 1,234, which could be one index or a list
+	// of two.
 	groupedNumber = regexp.MustCompile(`(?i)^(?:seed:(?:[0-9]{1,10}-)?)?((?:[1-9][0-9]{0,2}|[1-9]` + thousands + `)` + thousands + `),?$`)
-	// attemptedKey matches the beginning of a word that was meant as a key, rather than as the name or content of a column.
+	// attemptedKey matches the beginning of a word that was meant as a key, rather than as the name
+	// or content of a column.
 	attemptedKey = regexp.MustCompile(`^(0x|index:|[0-9]+$|[0-9a-f]{8})`)
-	// misspelledRange matches a word that is a range in another notation, such as 0-63 or index:0..63, or a
-	// part of a range with spaces.
+	// misspelledRange matches a word that is a range in another notation, such as 0-63 or
+	// index:0..63, or a part of a range with spaces.
 	misspelledRange = regexp.MustCompile(`^(?:` + rangeEnd + rangeDash + rangeEnd + `|seeds?[:=]?[0-9]{0,10})$`)
 )
 
@@ -54,8 +59,9 @@ var errMisspelledRange = errors.New("this resembles a range, but only indexes of
 var errNumberAfterSeedIndex = errors.New("a number after one index of the seed is ambiguous: " +
 	"write a range as seed:64-127, another index of the seed as seed:127, and a validator index as index:127")
 
-// keyName is a public key, its abbreviation, a validator index or a range of the seed, in lower case. Errors show its position
-// but not its text, because the text could be a secret that was pasted by mistake.
+// keyName is a public key, its abbreviation, a validator index or a range of the seed, in lower
+// case. Errors show its position but not its text, because the text could be a secret that was
+// pasted by mistake.
 type keyName struct {
 	text string
 	kind nameKind
@@ -85,8 +91,8 @@ type keyList struct {
 
 func newKeyList(use keyUse) *keyList { return &keyList{use: use, kinds: make(map[string]nameKind)} }
 
-// keyNames reads the keys from the arguments and from --keys-file. A list that is given but empty is an error, because some
-// commands act on all keys if they get none.
+// keyNames reads the keys from the arguments and from --keys-file. A list that is given but empty
+// is an error, because some commands act on all keys if they get none.
 func keyNames(cmd *cobra.Command, args []string, use keyUse) ([]keyName, error) {
 	list := newKeyList(use)
 	var files []string
@@ -98,8 +104,8 @@ func keyNames(cmd *cobra.Command, args []string, use keyUse) ([]keyName, error) 
 			files = append(files, arg)
 			continue
 		}
-		// The argument may come from $(cat FILE) with a UTF-16 file. The shell drops the zero bytes, which leaves ASCII text
-		// after a byte-order mark. Remove that mark.
+		// The argument may come from $(cat FILE) with a UTF-16 file. The shell drops the zero
+		// bytes, which leaves ASCII text after a byte-order mark. Remove that mark.
 		if _, err := list.split(cmd.Context(), strings.TrimPrefix(arg, "\xff\xfe")); err != nil {
 			return nil, withPosition(err, fmt.Sprintf("argument %d", i+1))
 		}
@@ -134,8 +140,8 @@ func keysOfFlag(cmd *cobra.Command, flag string, use keyUse) ([]keyName, error) 
 	return list.names, nil
 }
 
-// readInterruptibly returns as soon as ctx ends, although a read from a pipe or terminal cannot be canceled. The list must not be
-// used after an error.
+// readInterruptibly returns as soon as ctx ends, although a read from a pipe or terminal cannot be
+// canceled. The list must not be used after an error.
 func (l *keyList) readInterruptibly(ctx context.Context, file string, stdin io.Reader) error {
 	done := make(chan error, 1)
 	go func() { done <- l.read(ctx, file, stdin) }()
@@ -186,7 +192,8 @@ func (l *keyList) addLines(ctx context.Context, text, label string) error {
 		if err != nil {
 			return withPosition(err, fmt.Sprintf("%s, line %d", label, number))
 		}
-		// A number on the same line as a key could be a row number or a balance, so it must not be taken as an index.
+		// A number on the same line as a key could be a row number or a balance, so it must not be
+		// taken as an index.
 		if has.mixesKeysAndNumbers() {
 			return kit.Usagef("%s, line %d has public keys and numbers: keep one column, either the keys or their validator indexes",
 				label, number)
@@ -206,12 +213,13 @@ func (s kindSet) mixesKeysAndNumbers() bool {
 	return s[seedName] && s[numberName]
 }
 
-// nameError is about a text with names. Its position is added later, because formatting one for every line would take longer
-// than parsing the line.
+// nameError is about a text with names. Its position is added later, because formatting one for
+// every line would take longer than parsing the line.
 type nameError struct {
 	error
 
-	item   int  // item counts the words of the text from 1. It is 0 if the error is about all of it.
+	// item counts the words of the text from 1. It is 0 if the error is about all of it.
+	item   int
 	isText bool // isText is set if the word does not resemble any name of a key.
 }
 
@@ -236,7 +244,8 @@ func separatesKeys(r rune) bool {
 	return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) || r == '“' || r == '”'
 }
 
-// split adds the names in a text. It splits at spaces and punctuation, so it also accepts a JSON list.
+// split adds the names in a text. It splits at spaces and punctuation, so it also accepts a JSON
+// list.
 func (l *keyList) split(ctx context.Context, text string) (has kindSet, err error) {
 	if err := checkGroupedNumbers(text); err != nil {
 		return has, err
@@ -322,8 +331,9 @@ func (u keyUse) kindOf(word string) (nameKind, error) {
 	return 0, fmt.Errorf("%w; give all of its digits, or a validator index", withoutCharacter(err, word))
 }
 
-// withoutCharacter replaces the parse error of word with one that gives only the position of the invalid character, because
-// word could be a secret. It returns err unchanged if all digits are hexadecimal.
+// withoutCharacter replaces the parse error of word with one that gives only the position of the
+// invalid character, because word could be a secret. It returns err unchanged if all digits are
+// hexadecimal.
 func withoutCharacter(err error, word string) error {
 	digits := strings.TrimPrefix(word, "0x")
 	if i := strings.IndexFunc(digits, func(r rune) bool { return !unicode.Is(unicode.ASCII_Hex_Digit, r) }); i >= 0 {
@@ -332,7 +342,8 @@ func withoutCharacter(err error, word string) error {
 	return err
 }
 
-// keyTable is a CSV file with a column "pubkey", as the web page exports it and as a spreadsheet saves it again.
+// keyTable is a CSV file with a column "pubkey", as the web page exports it and as a spreadsheet
+// saves it again.
 type keyTable struct {
 	rows   *csv.Reader
 	column int
@@ -344,7 +355,8 @@ func findKeyTable(text string) *keyTable {
 		return nil
 	}
 	if strings.HasPrefix(text, "sep=") {
-		text = "#" + text // This is Excel's name for the separator. As a comment, it still counts in line numbers.
+		// This is Excel's name for the separator. As a comment, it still counts in line numbers.
+		text = "#" + text
 	}
 	for _, separator := range ",;\t" {
 		t := &keyTable{rows: csv.NewReader(strings.NewReader(text))}
@@ -364,7 +376,8 @@ func findKeyTable(text string) *keyTable {
 	return nil
 }
 
-// namesColumn reports whether the text begins as a table can. Parsing a list of one long line as CSV would need many times its size.
+// namesColumn reports whether the text begins as a table can. Parsing a list of one long line as
+// CSV would need many times its size.
 func namesColumn(text string) bool {
 	const maxHeader = 1 << 20
 	return strings.Contains(strings.ToLower(text[:min(len(text), maxHeader)]), "pubkey")
@@ -380,7 +393,8 @@ func (t *keyTable) nextRow() ([]string, error) {
 	}
 }
 
-// addKeys accepts only whole public keys, because a number in that column has probably slipped in from another one.
+// addKeys accepts only whole public keys, because a number in that column has probably slipped in
+// from another one.
 func (t *keyTable) addKeys(ctx context.Context, list *keyList, label string) error {
 	for ctx.Err() == nil {
 		row, err := t.nextRow()
@@ -439,8 +453,8 @@ type seedKey struct {
 // seedKeys are the cluster's keys that derive from its seed, ordered by index.
 type seedKeys struct {
 	keys []seedKey
-	// skipTo has, for each position that take has returned, a later position up to which all were returned. So overlapping ranges
-	// cost no more than their union.
+	// skipTo has, for each position that take has returned, a later position up to which all were
+	// returned. So overlapping ranges cost no more than their union.
 	skipTo map[int]int
 }
 
@@ -458,7 +472,8 @@ func loadSeedKeys(ctx context.Context, c *client.Client) (*seedKeys, error) {
 	return s, nil
 }
 
-// positions returns the positions of a range's keys, without the end. It fails unless the cluster has every one of them.
+// positions returns the positions of a range's keys, without the end. It fails unless the cluster
+// has every one of them.
 func (s *seedKeys) positions(r seedRange) (from, to int, err error) {
 	from = sort.Search(len(s.keys), func(i int) bool { return s.keys[i].index >= r.first })
 	//nolint:gosec // positions are not negative

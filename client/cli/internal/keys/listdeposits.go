@@ -62,7 +62,8 @@ func (l *listing) deposits(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	})
 }
 
-// depositsOfPods returns the deposits whose keys belong to the pods that --namespace and --pod select.
+// depositsOfPods returns the deposits whose keys belong to the pods that --namespace and --pod
+// select.
 func (l *listing) depositsOfPods(ctx context.Context, c *client.Client, all []wire.Deposit) ([]wire.Deposit, error) {
 	if l.OnlyNamespace == "" && l.OnlyPod == "" {
 		return all, nil
@@ -104,7 +105,8 @@ func (l *listing) deposit(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	})
 }
 
-// nonceText returns the nonce of a deposit as text. It is empty if the deposit has no transaction yet.
+// nonceText returns the nonce of a deposit as text. It is empty if the deposit has no transaction
+// yet.
 func nonceText(d wire.Deposit) string {
 	if len(d.Attempts) == 0 && d.TxHash == "" {
 		return ""

@@ -170,7 +170,8 @@ var exitStates = map[string]string{
 	"included":  "included in the chain: keep the validator running until its key is retired",
 }
 
-// queueCell describes a key's place in the queue of deposits, without spaces. It is empty if the key does not wait there.
+// queueCell describes a key's place in the queue of deposits, without spaces. It is empty if the
+// key does not wait there.
 func queueCell(key wire.Key) string {
 	q := key.DepositQueue
 	switch {
@@ -199,11 +200,12 @@ func useRows(g *kit.Grid, uses wire.KeyUses) {
 	}
 }
 
-// hasFoundDeposit reports whether the chain has a deposit for the key that the cluster did not make.
+// hasFoundDeposit reports whether the chain has a deposit for the key that the cluster did not
+// make.
 func hasFoundDeposit(key wire.Key) bool { return key.Adopted != wire.Stake{} }
 
-// isAdopted reports whether the key was derived from the seed and turned out to have a deposit on the chain already. Keys that
-// were generated for an external payer do not count.
+// isAdopted reports whether the key was derived from the seed and turned out to have a deposit on
+// the chain already. Keys that were generated for an external payer do not count.
 func isAdopted(key wire.Key) bool { return hasFoundDeposit(key) && !key.External }
 
 func foundDepositRows(g *kit.Grid, key wire.Key) {

@@ -8,7 +8,8 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
-// listing has the flags that list commands share. Its methods run the commands for deposits and pools.
+// listing has the flags that list commands share. Its methods run the commands for deposits and
+// pools.
 type listing struct{ kit.Listing }
 
 func blankIfZero(n int64) string {
@@ -18,7 +19,8 @@ func blankIfZero(n int64) string {
 	return strconv.FormatInt(n, 10)
 }
 
-// forEachPage calls page repeatedly, each time with the cursor that the previous call returned, until that cursor is empty.
+// forEachPage calls page repeatedly, each time with the cursor that the previous call returned,
+// until that cursor is empty.
 func forEachPage(page func(cursor string) (next string, err error)) error {
 	seen := map[string]bool{"": true}
 	for cursor := ""; ; {

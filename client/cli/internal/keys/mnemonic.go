@@ -50,8 +50,9 @@ func (f *mnemonicFlags) mnemonic() (validator.Mnemonic, error) {
 	return mnemonic, nil
 }
 
-// passphrase is the content of a BIP-39 passphrase file, read in two ways. The field text is the decoded text. The field
-// earlier contains the undecoded bytes, which older releases use. If the two differ, they produce different seeds.
+// passphrase is the content of a BIP-39 passphrase file, read in two ways. The field text is the
+// decoded text. The field earlier contains the undecoded bytes, which older releases use. If the
+// two differ, they produce different seeds.
 type passphrase struct{ text, earlier string }
 
 // passphrase reads --mnemonic-passphrase-file. Without that flag, it returns the zero value.
@@ -83,8 +84,8 @@ func (f *mnemonicFlags) passphrase() (passphrase, error) {
 	return passphrase{string(text), earlier}, nil
 }
 
-// checkPassphrase rejects characters that are probably unintended. A wrong passphrase would cause no error later: it would
-// silently produce different keys.
+// checkPassphrase rejects characters that are probably unintended. A wrong passphrase would cause
+// no error later: it would silently produce different keys.
 func checkPassphrase(text string) error {
 	switch {
 	case strings.ContainsAny(text, "\r\n"):

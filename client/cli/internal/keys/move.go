@@ -86,7 +86,8 @@ func (f *moveFlags) run(cmd *cobra.Command, a *kit.App, keys []string) error {
 	return nil
 }
 
-// moveBatches keeps the keys of each pod together, because a pod follows its keys only if one request moves them all.
+// moveBatches keeps the keys of each pod together, because a pod follows its keys only if one
+// request moves them all.
 func moveBatches(ctx context.Context, c *client.Client, keys []string) ([][]string, error) {
 	if len(keys) <= client.MaxMovedKeys {
 		return [][]string{keys}, nil
@@ -119,8 +120,8 @@ func moveBatches(ctx context.Context, c *client.Client, keys []string) ([][]stri
 	return append(batches, batch), nil
 }
 
-// confirm prints the warnings about the move. It asks for confirmation only on a terminal, because existing scripts without
-// --yes must keep working.
+// confirm prints the warnings about the move. It asks for confirmation only on a terminal, because
+// existing scripts without --yes must keep working.
 func (f *moveFlags) confirm(cmd *cobra.Command, a *kit.App, c *client.Client, batches [][]string) error {
 	effects, err := f.effects(cmd, c, batches)
 	if err != nil {
@@ -145,7 +146,8 @@ func (f *moveFlags) confirm(cmd *cobra.Command, a *kit.App, c *client.Client, ba
 	return kit.ConfirmByWord(cmd, "A validator misses its duties while no pod has its key.", "move", format.Plural(len(keys), "key"))
 }
 
-// effects fails if the move would be refused. Its sentences are for older servers, which report no conditions.
+// effects fails if the move would be refused. Its sentences are for older servers, which report no
+// conditions.
 func (f *moveFlags) effects(cmd *cobra.Command, c *client.Client, batches [][]string) ([]string, error) {
 	ctx := cmd.Context()
 	losses := make(map[string]int)

@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// offeredFile builds a deposit_data.json from deposit data that the servers return in pages. It verifies each page while the
-// next pages arrive.
+// offeredFile builds a deposit_data.json from deposit data that the servers return in pages. It
+// verifies each page while the next pages arrive.
 type offeredFile struct {
 	// networkName, if set, replaces the name of the network that the servers report.
 	networkName string

@@ -18,7 +18,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// keysPerPause is the maximum number of keys that the servers accept in one request to pause or resume.
+// keysPerPause is the maximum number of keys that the servers accept in one request to pause or
+// resume.
 const keysPerPause = 1000
 
 type pauseFlags struct {
@@ -91,7 +92,8 @@ func (f *pauseFlags) command(a *kit.App, cmd *cobra.Command) *cobra.Command {
 	return takeKeys(a, cmd, severalKeys)
 }
 
-// targets returns the keys, pods and pools that the user has selected. Each element of the list is sent in one request.
+// targets returns the keys, pods and pools that the user has selected. Each element of the list is
+// sent in one request.
 func (f *pauseFlags) targets(keys []string) (list []wire.PauseTargets, err error) {
 	wide := wire.PauseTargets{All: f.all, Pools: f.pools}
 	for _, pod := range f.pods {

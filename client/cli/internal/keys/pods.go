@@ -196,7 +196,8 @@ func describePod(ctx context.Context, c *client.Client, canvas kit.Canvas, p pod
 	}
 }
 
-// pauseCovers reports whether a pause names a pod, its pool or one of its keys. No pause stops keystores.
+// pauseCovers reports whether a pause names a pod, its pool or one of its keys. No pause stops
+// keystores.
 func pauseCovers(p wire.Pause, a wire.Allocation) bool {
 	if !a.RemoteSigner && !a.Shared {
 		return false

@@ -138,7 +138,8 @@ func PoolCandidates(ctx context.Context, c *client.Client, _ kit.CommandLine) (k
 	return kit.CandidatesOf(pools, func(p wire.Pool) (string, string) { return p.Name, kit.Counts(p.Keys, kit.KeyStates) }), err
 }
 
-// poolRows adds the pool, the external payer and the withdrawal credentials to the output of "keys show", if the key has them.
+// poolRows adds the pool, the external payer and the withdrawal credentials to the output of "keys
+// show", if the key has them.
 func poolRows(g *kit.Grid, key wire.Key) {
 	if key.Pool != "" {
 		g.Row("pool", key.Pool)
@@ -151,8 +152,8 @@ func poolRows(g *kit.Grid, key wire.Key) {
 	}
 }
 
-// requirePool fails if --pool is missing. It does not use [kit.RequireFlags], whose error suggests an environment variable
-// that --pool ignores.
+// requirePool fails if --pool is missing. It does not use [kit.RequireFlags], whose error suggests
+// an environment variable that --pool ignores.
 func requirePool(name string) error {
 	if name == "" {
 		return kit.Usagef("--pool is required: see keysteward pools list")

@@ -20,7 +20,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// maxDepositFile limits the size of a deposit_data.json, in bytes. It is enough for 100,000 deposits in UTF-16.
+// maxDepositFile limits the size of a deposit_data.json, in bytes. It is enough for 100,000
+// deposits in UTF-16.
 const maxDepositFile = 256 << 20
 
 type registerFlags struct {
@@ -90,7 +91,8 @@ type filedDeposit struct {
 
 type filedDeposits []filedDeposit
 
-// readDepositFiles reads deposit_data.json files. If a key appears more than once, only its first entry is returned.
+// readDepositFiles reads deposit_data.json files. If a key appears more than once, only its first
+// entry is returned.
 func readDepositFiles(names []string) (all filedDeposits, _ error) {
 	seen := map[validator.PublicKey]bool{}
 	for _, name := range names {
@@ -116,7 +118,8 @@ func readDepositFile(name string) ([]validator.DepositData, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Accept a single object as a list of one, because PowerShell writes such a list without brackets.
+	// Accept a single object as a list of one, because PowerShell writes such a list without
+	// brackets.
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
 		text = fmt.Appendf(nil, "[%s]", text)
 	}
@@ -149,8 +152,8 @@ func readDepositFile(name string) ([]validator.DepositData, error) {
 	return deposits, nil
 }
 
-// checkOwner fails if the withdrawal address of a deposit differs from the pool's. The pool's owner would otherwise get the
-// fees that another party's validator earns.
+// checkOwner fails if the withdrawal address of a deposit differs from the pool's. The pool's owner
+// would otherwise get the fees that another party's validator earns.
 func (all filedDeposits) checkOwner(pool wire.Pool) error {
 	for _, d := range all {
 		address, _ := d.Credentials.Address()

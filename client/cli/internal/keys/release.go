@@ -51,7 +51,8 @@ flag needs --pod-uid, the UID of the stopped pod: see keysteward assignments.
 	return cmd
 }
 
-// podArgument sets --pod to the argument. It runs before variables are read, so the argument overrides them as the flag does.
+// podArgument sets --pod to the argument. It runs before variables are read, so the argument
+// overrides them as the flag does.
 func podArgument(cmd *cobra.Command, args []string) error {
 	if err := kit.OptionalArgument("pod")(cmd, args); err != nil || len(args) == 0 {
 		return err
@@ -108,8 +109,8 @@ func (f *releaseFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	return nil
 }
 
-// removeFromPool removes the pod from its shared pool. It is tried for a pod that has neither an allocation nor a waiting
-// request.
+// removeFromPool removes the pod from its shared pool. It is tried for a pod that has neither an
+// allocation nor a waiting request.
 func (f *releaseFlags) removeFromPool(ctx context.Context, cmd *cobra.Command, c *client.Client) error {
 	err := c.Release(ctx, client.ReleaseOptions{Namespace: f.namespace, Pod: f.pod, PodUID: f.podUID, Fence: f.fence})
 	switch {
@@ -124,7 +125,8 @@ func (f *releaseFlags) removeFromPool(ctx context.Context, cmd *cobra.Command, c
 	return nil
 }
 
-// withoutKeys handles a pod that holds no keys. Its stop still matters if it has the keystores of retired ones.
+// withoutKeys handles a pod that holds no keys. Its stop still matters if it has the keystores of
+// retired ones.
 func (f *releaseFlags) withoutKeys(ctx context.Context, cmd *cobra.Command, c *client.Client) error {
 	if f.confirmStopped {
 		err := c.Release(ctx, client.ReleaseOptions{Namespace: f.namespace, Pod: f.pod, PodUID: f.podUID, ConfirmStopped: true})
@@ -152,8 +154,8 @@ func (f *releaseFlags) result(podUID, outcome string, keys []string) releaseOutp
 	return releaseOutput{Namespace: f.namespace, Pod: f.pod, PodUID: podUID, Outcome: outcome, Keys: kit.OrEmpty(keys)}
 }
 
-// releaseOptions selects the allocation or waiting request to release. It always sets the UID, because another pod may
-// get the same name before the request arrives.
+// releaseOptions selects the allocation or waiting request to release. It always sets the UID,
+// because another pod may get the same name before the request arrives.
 func (f *releaseFlags) releaseOptions(before wire.PodStatus, fenceGiven bool) client.ReleaseOptions {
 	o := client.ReleaseOptions{
 		Namespace: f.namespace, Pod: f.pod, PodUID: f.podUID, Fence: f.fence, ConfirmStopped: f.confirmStopped,

@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// reasonStopped is the reason code of deposits that wait for an operator to run "deposits resume". That command has no effect
-// on deposits with any other reason code.
+// reasonStopped is the reason code of deposits that wait for an operator to run "deposits resume".
+// That command has no effect on deposits with any other reason code.
 const reasonStopped = "stopped"
 
 type resumeFlags struct {
@@ -94,7 +94,8 @@ func (f *resumeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	return nil
 }
 
-// resume names the reasons of an account's stop, and ends it. A person is asked if there are several, since she may know of only one.
+// resume names the reasons of an account's stop, and ends it. A person is asked if there are
+// several, since she may know of only one.
 func (f *resumeFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.Client, account wire.FundingAccount) error {
 	reasons := strings.Split(account.Stop.Reason, "; also: ")
 	needsConfirmation := len(reasons) > 1 && f.app.ReadsTerminal(cmd.InOrStdin())

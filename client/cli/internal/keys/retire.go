@@ -108,7 +108,8 @@ func (f *retireFlags) retire(ctx context.Context, cmd *cobra.Command, c *client.
 	return nil
 }
 
-// retirementText returns one line that says why a key was retired. The line is empty if the key is not retired.
+// retirementText returns one line that says why a key was retired. The line is empty if the key is
+// not retired.
 func retirementText(reason, detail string) string {
 	if detail == "" {
 		return reason

@@ -37,7 +37,8 @@ type signerProxyFlags struct {
 	operations, leave bool
 }
 
-// defaultSignerListen is the default address of the proxy. Generated configurations of validator clients use the same default.
+// defaultSignerListen is the default address of the proxy. Generated configurations of validator
+// clients use the same default.
 const defaultSignerListen = "127.0.0.1:9000"
 
 func SignerProxyCommand(a *kit.App) *cobra.Command {
@@ -83,8 +84,8 @@ unless you give --listen-any-address.`,
 		"UID of the pod that holds the keys (not needed with that pod's service-account token, or with --pool)")
 	flags.StringVar(&f.pod, "pod", "", "name of that pod, for --pool outside Kubernetes or if others have the same --pod-uid")
 	flags.StringVarP(&f.namespace, "namespace", "n", "default", "namespace of --pod")
-	// For backward compatibility, --pod does not take its default from KEYSTEWARD_POD. Existing sidecars may set that variable
-	// for other commands, and it must not affect the proxy.
+	// For backward compatibility, --pod does not take its default from KEYSTEWARD_POD. Existing
+	// sidecars may set that variable for other commands, and it must not affect the proxy.
 	kit.WithoutVariable(cmd, "pod")
 	flags.StringVar(&f.CAFile, "ca-file", "", "PEM file with the CAs of the nodes' certificates (default: the system's)")
 	flags.StringVar(&f.CertFile, "client-cert", "", "PEM file with a client certificate, instead of a token (needs --client-key)")
@@ -125,7 +126,8 @@ func (f *signerProxyFlags) check(cmd *cobra.Command) error {
 			return err
 		}
 	}
-	// The token file is checked only if it exists and is not empty. The validator client may not have written it yet.
+	// The token file is checked only if it exists and is not empty. The validator client may not
+	// have written it yet.
 	if info, err := os.Stat(f.share.KeymanagerTokenFile); err == nil && info.Size() > 0 {
 		if _, err := signerproxy.ReadKeymanagerToken(f.share.KeymanagerTokenFile); err != nil {
 			return fmt.Errorf("--keymanager-token-file: %w", err)
@@ -163,8 +165,8 @@ func (f *signerProxyFlags) identify(cmd *cobra.Command) (err error) {
 		if f.pod == "" {
 			return kit.Usagef("--pod is required with --pool, unless --token-file is the service-account token of a pod")
 		}
-		// Derive the default UID from the names of the pool, the namespace and the pod. A restarted proxy then has the same
-		// UID, and is assigned the same keys.
+		// Derive the default UID from the names of the pool, the namespace and the pod. A restarted
+		// proxy then has the same UID, and is assigned the same keys.
 		f.podUID = cmp.Or(f.podUID, fmt.Sprintf("%.16x", sha256.Sum256([]byte(f.share.Pool+"/"+f.namespace+"/"+f.pod))))
 		return client.CheckPod(f.namespace, f.pod)
 	case f.TokenFile == "":
@@ -241,7 +243,8 @@ func (f *signerProxyFlags) addShareFlags(cmd *cobra.Command) {
 	flags.BoolVar(&f.leave, "leave", false, "make the proxy at --listen leave its pool, and wait until the validator client may stop")
 	flags.BoolVar(&f.operations, "operations", false,
 		"ask for no pod, so that tools can sign exits and deposits (needs --signer-operations on the servers)")
-	// These flags ignore their environment variables. KEYSTEWARD_POOL, for example, may be set to a pool that is not shared.
+	// These flags ignore their environment variables. KEYSTEWARD_POOL, for example, may be set to a
+	// pool that is not shared.
 	for _, name := range []string{"pool", "leave", "operations"} {
 		kit.WithoutVariable(cmd, name)
 	}
@@ -256,8 +259,8 @@ func (f *signerProxyFlags) localURL() string {
 	return "http://" + net.JoinHostPort(host, port)
 }
 
-// askToLeave asks a running proxy to leave its pool. A preStop hook needs this command, because the image has no other
-// HTTP client.
+// askToLeave asks a running proxy to leave its pool. A preStop hook needs this command, because the
+// image has no other HTTP client.
 func (f *signerProxyFlags) askToLeave(cmd *cobra.Command) error {
 	request, err := http.NewRequestWithContext(cmd.Context(), http.MethodPost, f.localURL()+signerproxy.LeavePath, nil)
 	if err != nil {

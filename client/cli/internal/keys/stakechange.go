@@ -28,8 +28,8 @@ do the same a second time, give a new --id.
 
 `
 
-// stakeCommand returns a command that takes a public key and changes the stake of that key. The callback fill sets the other
-// fields of the operation.
+// stakeCommand returns a command that takes a public key and changes the stake of that key. The
+// callback fill sets the other fields of the operation.
 func stakeCommand(a *kit.App, use, short, help string, fill func(*wire.StakeOperation) error) *cobra.Command {
 	f := &stakeFlags{}
 	cmd := &cobra.Command{Use: use, Short: short, Long: short + ".\n" + help + stakeHelp + kit.ExitHelp, Args: kit.OneArgument("public key")}
@@ -62,8 +62,8 @@ func (f *stakeFlags) addTo(cmd *cobra.Command) {
 	flags.BoolVar(&f.wait, "wait", false, "wait until the transaction is finalized, and the beacon chain has accepted or ignored a request")
 }
 
-// defaultChangeID derives the ID of a change from its operation. The result must stay the same in all versions, or a
-// repeated command would pay again.
+// defaultChangeID derives the ID of a change from its operation. The result must stay the same in
+// all versions, or a repeated command would pay again.
 func defaultChangeID(op wire.StakeOperation) string {
 	id := fmt.Sprintf("%s-%.14s", op.Kind, op.Pubkey)
 	if op.AmountGwei > 0 {
@@ -113,7 +113,8 @@ func (f *stakeFlags) run(cmd *cobra.Command, c *client.Client, op wire.StakeOper
 	return f.request(cmd, c, id, op)
 }
 
-// wasNeverSigned reports whether a change has failed without a transaction, so that its ID can be used again.
+// wasNeverSigned reports whether a change has failed without a transaction, so that its ID can be
+// used again.
 func wasNeverSigned(s wire.StakeChange) bool {
 	return s.State == wire.StakeChangeStateFailed && s.TxHash == ""
 }
@@ -129,8 +130,9 @@ func showStake(cmd *cobra.Command, p wire.StakePreview) {
 	}
 }
 
-// printTransaction prints the transaction, for the validator's owner to send from a wallet. Unless the user asked for this
-// with --print, it also returns an error, so that no script assumes that the change was made.
+// printTransaction prints the transaction, for the validator's owner to send from a wallet. Unless
+// the user asked for this with --print, it also returns an error, so that no script assumes that
+// the change was made.
 func (f *stakeFlags) printTransaction(cmd *cobra.Command, tx wire.WalletTransaction) error {
 	if err := kit.PrintJSONLine(cmd, tx); err != nil || f.print {
 		return err
@@ -139,7 +141,8 @@ func (f *stakeFlags) printTransaction(cmd *cobra.Command, tx wire.WalletTransact
 		tx.From)
 }
 
-// request asks for confirmation and submits the change. --timeout starts again after the confirmation.
+// request asks for confirmation and submits the change. --timeout starts again after the
+// confirmation.
 func (f *stakeFlags) request(cmd *cobra.Command, c *client.Client, id string, op wire.StakeOperation) error {
 	if verb, object := describeOperation(op); !f.yes {
 		if err := kit.ConfirmByWord(cmd, "This cannot be undone.", verb, object); err != nil {
@@ -157,8 +160,8 @@ func (f *stakeFlags) request(cmd *cobra.Command, c *client.Client, id string, op
 
 const stakePoll = 500 * time.Millisecond
 
-// await prints each state that the change goes through. It returns once the change is signed. With --wait, it returns once
-// the outcome is known.
+// await prints each state that the change goes through. It returns once the change is signed. With
+// --wait, it returns once the outcome is known.
 func (f *stakeFlags) await(ctx context.Context, cmd *cobra.Command, c *client.Client, s wire.StakeChange) (err error) {
 	for id, shown := s.ID, ""; ; {
 		kit.SetResult(cmd, s)

@@ -116,7 +116,8 @@ func stakeChangesCommand(a *kit.App) *cobra.Command {
 	})
 }
 
-// ethAmount matches an amount of ETH. It allows no comma, because 1,000 is one ETH for some users and a thousand for others.
+// ethAmount matches an amount of ETH. It allows no comma, because 1,000 is one ETH for some users
+// and a thousand for others.
 var ethAmount = regexp.MustCompile(`^([0-9]{1,4})(?:\.([0-9]{1,9}))?$`)
 
 // parseETH returns the value of --amount-eth in gwei.

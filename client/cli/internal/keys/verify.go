@@ -106,8 +106,8 @@ func (f *verifyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c
 	}
 	m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
 	defer m.Close()
-	// Progress is shown only until the scan first reaches the head of the chain. After that, only a few new blocks are read,
-	// to check differences again.
+	// Progress is shown only until the scan first reaches the head of the chain. After that, only a
+	// few new blocks are read, to check differences again.
 	atHead := false
 	cfg.Progress = func(done, total uint64) {
 		if !atHead {

@@ -48,8 +48,8 @@ func Quoted(args []string) string {
 	return `"` + strings.Join(args, `", "`) + `"`
 }
 
-// ConfigureBuiltins makes cobra's help and completion commands check their arguments like all other commands. Set the
-// output streams first, because the completion command copies them.
+// ConfigureBuiltins makes cobra's help and completion commands check their arguments like all other
+// commands. Set the output streams first, because the completion command copies them.
 func ConfigureBuiltins(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
@@ -69,8 +69,8 @@ func ConfigureBuiltins(root *cobra.Command) {
 	}
 }
 
-// checkAsUsage wraps the argument checks of cmd and its subcommands, so that their errors count as usage errors. This is
-// needed for the commands that package main adds.
+// checkAsUsage wraps the argument checks of cmd and its subcommands, so that their errors count as
+// usage errors. This is needed for the commands that package main adds.
 func checkAsUsage(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		checkAsUsage(sub)
@@ -99,8 +99,9 @@ func commandExists(cmd *cobra.Command, path []string) error {
 	return SubcommandOnly(found, rest)
 }
 
-// RejectEmptyLimits fails if one of the named flags is given with an empty value. Use it for flags where no value means no
-// restriction, so that an unset shell variable cannot silently lift the restriction.
+// RejectEmptyLimits fails if one of the named flags is given with an empty value. Use it for flags
+// where no value means no restriction, so that an unset shell variable cannot silently lift the
+// restriction.
 func RejectEmptyLimits(cmd *cobra.Command, flags ...string) error {
 	for _, name := range flags {
 		if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == flag.DefValue {
@@ -144,7 +145,8 @@ func RequireFlags(cmd *cobra.Command, flags ...string) error {
 	return nil
 }
 
-// OptionalWords returns the part of a usage line in which each word needs the one before it, such as [PROJECT [CLOUD]].
+// OptionalWords returns the part of a usage line in which each word needs the one before it, such
+// as [PROJECT [CLOUD]].
 func OptionalWords(words []string) string {
 	if len(words) == 0 {
 		return ""

@@ -12,7 +12,8 @@ type Candidates map[string]string
 // CommandLine is what the user has typed before the Tab key.
 type CommandLine struct {
 	Word string
-	// Names maps a kind of object, such as "NAMESPACE", to the name that the user has already typed for it.
+	// Names maps a kind of object, such as "NAMESPACE", to the name that the user has already typed
+	// for it.
 	Names map[string]string
 }
 

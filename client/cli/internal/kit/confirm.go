@@ -13,8 +13,9 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// ReadLine reads one line, and returns early when ctx ends. A read from a terminal cannot be interrupted, so the reading
-// goroutine is then left behind. That is harmless, because the process is about to exit.
+// ReadLine reads one line, and returns early when ctx ends. A read from a terminal cannot be
+// interrupted, so the reading goroutine is then left behind. That is harmless, because the process
+// is about to exit.
 func ReadLine(ctx context.Context, r *bufio.Reader) (string, error) {
 	type line struct {
 		text string

@@ -18,8 +18,8 @@ import (
 	"github.com/keysteward/keysteward/client/internal/kubeaccess"
 )
 
-// ConnectionOf builds a Connection from the flags of cmd. Use it to send requests before the command itself runs, as shell
-// completion does.
+// ConnectionOf builds a Connection from the flags of cmd. Use it to send requests before the
+// command itself runs, as shell completion does.
 func ConnectionOf(cmd *cobra.Command) *Connection {
 	n := &Connection{}
 	flags := cmd.Flags()
@@ -48,14 +48,16 @@ type Connection struct {
 
 	// Token is an access token that is used instead of TokenFile.
 	Token client.Token
-	// Saved is the saved context (see "keysteward login") from which the servers were taken, if any.
+	// Saved is the saved context (see "keysteward login") from which the servers were taken, if
+	// any.
 	Saved     contexts.Context
 	NoRetries bool
 	// onRetry, if set, receives the messages about failed attempts, which are then not printed.
 	onRetry func(line string, repeated bool)
 }
 
-// AddTo adds the connection flags to cmd. The timeout is the default of --timeout; 0 means no limit.
+// AddTo adds the connection flags to cmd. The timeout is the default of --timeout; 0 means no
+// limit.
 func (n *Connection) AddTo(cmd *cobra.Command, timeout time.Duration) {
 	flags := cmd.Flags()
 	flags.StringSliceVar(&n.Servers, "server", nil, "URLs of members, separated by commas; other members are found through them")
@@ -87,7 +89,8 @@ func (n *Connection) Open(cmd *cobra.Command, a *App) (*client.Client, error) {
 	if (n.Cert == "") != (n.Key == "") {
 		return nil, Usagef("--client-cert and --client-key must be given together")
 	}
-	// An unusable token file is reported now, before the command prepares anything for its requests.
+	// An unusable token file is reported now, before the command prepares anything for its
+	// requests.
 	if n.TokenFile != "" {
 		if _, err := client.ReadToken(n.TokenFile); err != nil {
 			return nil, err
@@ -121,8 +124,9 @@ func (n *Connection) WithoutCredentials(cmd *cobra.Command, a *App) client.Confi
 	}
 }
 
-// kubernetesDialTimeout limits the time to connect to a member through a Kubernetes port forward. It leaves time to run the
-// kubeconfig's exec plugin, and to pass through the API server and the kubelet.
+// kubernetesDialTimeout limits the time to connect to a member through a Kubernetes port forward.
+// It leaves time to run the kubeconfig's exec plugin, and to pass through the API server and the
+// kubelet.
 const kubernetesDialTimeout = 10 * time.Second
 
 func (n *Connection) throughKubernetes(ctx context.Context, config *client.Config) error {
@@ -157,7 +161,8 @@ func (n *Connection) Logger(cmd *cobra.Command) *slog.Logger {
 	return slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
-// Limit applies --timeout to a wait that the client does not limit itself, such as a loop that polls.
+// Limit applies --timeout to a wait that the client does not limit itself, such as a loop that
+// polls.
 func (n *Connection) Limit(ctx context.Context) (context.Context, context.CancelFunc) {
 	if n.Timeout == 0 {
 		return context.WithCancel(ctx)
@@ -165,13 +170,15 @@ func (n *Connection) Limit(ctx context.Context) (context.Context, context.Cancel
 	return context.WithTimeout(ctx, n.Timeout)
 }
 
-// DefaultTimeout is the usual default of --timeout. It is longer than an election, so a command survives a change of the leader.
+// DefaultTimeout is the usual default of --timeout. It is longer than an election, so a command
+// survives a change of the leader.
 const DefaultTimeout = 30 * time.Second
 
 type clientFunc = func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error
 
-// With returns the RunE function of a command that needs a client. --timeout limits each wait of that client, so
-// reading a file, answering a prompt and sending many requests do not use it up. With --wait or --watch it limits the whole command.
+// With returns the RunE function of a command that needs a client. --timeout limits each wait of
+// that client, so reading a file, answering a prompt and sending many requests do not use it up.
+// With --wait or --watch it limits the whole command.
 func (n *Connection) With(a *App, work clientFunc) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		c, err := n.Open(cmd, a)
@@ -195,15 +202,17 @@ func isSwitchedOn(cmd *cobra.Command, flag string) bool {
 const (
 	// reportEvery is the shortest time between two lines about the same kind of failure.
 	reportEvery = 5 * time.Second
-	// outageEndsAfter is how long requests must go without a failure before the next failure counts as a new outage.
+	// outageEndsAfter is how long requests must go without a failure before the next failure counts
+	// as a new outage.
 	outageEndsAfter = time.Minute
 )
 
 // localPort matches the part of a network error that differs with every connection.
 var localPort = regexp.MustCompile(`:\d+->`)
 
-// RetryReport returns a callback for [client.Config].Trouble that tells the user why a request is being retried. The callback
-// calls the function "say" with one line of text for each reason, once per outage.
+// RetryReport returns a callback for [client.Config].Trouble that tells the user why a request is
+// being retried. The callback calls the function "say" with one line of text for each reason, once
+// per outage.
 func (n *Connection) RetryReport(report func(line string)) func(error) {
 	return n.describeRetries(func(line string, repeated bool) {
 		if !repeated {
@@ -212,7 +221,8 @@ func (n *Connection) RetryReport(report func(line string)) func(error) {
 	})
 }
 
-// describeRetries calls say at the first failure, whenever the kind of failure changes, and otherwise once per reportEvery.
+// describeRetries calls say at the first failure, whenever the kind of failure changes, and
+// otherwise once per reportEvery.
 func (n *Connection) describeRetries(report func(line string, repeated bool)) func(error) {
 	again := "trying again"
 	if n.Timeout > 0 {

@@ -1,2 +1,3 @@
-// Package kit contains the code that all commands share: connections, saved contexts, flags, tables and progress output.
+// Package kit contains the code that all commands share: connections, saved contexts, flags, tables
+// and progress output.
 package kit

@@ -13,8 +13,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// RenameToOut renames a flag for an output file to --out. The old name, passed in "released", keeps working, and so does its
-// environment variable. The new flag ignores KEYSTEWARD_OUT, because scripts set that variable for "keysteward allocate".
+// RenameToOut renames a flag for an output file to --out. The old name, passed in "released", keeps
+// working, and so does its environment variable. The new flag ignores KEYSTEWARD_OUT, because
+// scripts set that variable for "keysteward allocate".
 func RenameToOut(cmd *cobra.Command, released string) {
 	old := cmd.Flags().Lookup(released)
 	cmd.Flags().AddFlag(&pflag.Flag{Name: "out", Value: old.Value, DefValue: old.DefValue, Usage: old.Usage})
@@ -70,8 +71,9 @@ func BindEnv(cmd *cobra.Command, lookup func(string) (string, bool)) error {
 	return nil
 }
 
-// WithoutVariable makes a flag ignore its environment variable, which may be set for other commands. For example,
-// KEYSTEWARD_POD in a container must not filter the lists that are printed there.
+// WithoutVariable makes a flag ignore its environment variable, which may be set for other
+// commands. For example, KEYSTEWARD_POD in a container must not filter the lists that are printed
+// there.
 func WithoutVariable(cmd *cobra.Command, flag string) {
 	_ = cmd.Flags().SetAnnotation(flag, noVariable, []string{})
 }
@@ -89,16 +91,20 @@ func FlagText(cmd *cobra.Command, flag string) string {
 }
 
 var (
-	// ourVariable matches the name in an entry of the environment. It ends at any separator, so that "NAME: secret=" shows no secret.
+	// ourVariable matches the name in an entry of the environment. It ends at any separator, so
+	// that "NAME: secret=" shows no secret.
 	ourVariable = regexp.MustCompile(`(?i)^KEYSTEWARD[\w-]+`)
-	// serviceLink matches the entries that Kubernetes sets for each Service. Only its value distinguishes NAME_PORT from a mistake.
+	// serviceLink matches the entries that Kubernetes sets for each Service. Only its value
+	// distinguishes NAME_PORT from a mistake.
 	serviceLink = regexp.MustCompile(`^\w+_(SERVICE_HOST=|SERVICE_PORT\w*=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)`)
 )
 
-// WarnOfUnknownVariables logs the names in environment that look like ours, but are neither in known nor set a flag of any command.
+// WarnOfUnknownVariables logs the names in environment that look like ours, but are neither in
+// known nor set a flag of any command.
 func WarnOfUnknownVariables(cmd *cobra.Command, log *slog.Logger, environment, known []string) {
 	own := variablesOf(cmd)
-	// Another command's KEYSTEWARD_MAX_KEYS is more likely meant as this one's KEYSTEWARD_MAX_KEYS_PER_POD.
+	// Another command's KEYSTEWARD_MAX_KEYS is more likely meant as this one's
+	// KEYSTEWARD_MAX_KEYS_PER_POD.
 	others := slices.DeleteFunc(allVariables(cmd.Root()), func(other string) bool {
 		return slices.ContainsFunc(own, func(name string) bool { return strings.HasPrefix(name, other+"_") })
 	})

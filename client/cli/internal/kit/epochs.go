@@ -136,7 +136,8 @@ func (c *epochChart) name(row wire.EpochRow, withNamespace bool) string {
 	return OneLine(name)
 }
 
-// truncateStart shortens a name from its start, because the names of pods differ in their last characters.
+// truncateStart shortens a name from its start, because the names of pods differ in their last
+// characters.
 func (c *epochChart) truncateStart(name string, width int) string {
 	if uniseg.StringWidth(name) <= width {
 		return name

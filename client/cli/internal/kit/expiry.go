@@ -8,8 +8,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// ExpiryAfter parses the value of --expires-in and returns the expiry time. For a duration of 0 it returns the zero time,
-// which means no expiry.
+// ExpiryAfter parses the value of --expires-in and returns the expiry time. For a duration of 0 it
+// returns the zero time, which means no expiry.
 func ExpiryAfter(text string) (time.Time, error) {
 	lasts, err := parseExpiry(text)
 	if lasts == 0 {

@@ -10,13 +10,15 @@ import (
 	"github.com/rivo/uniseg"
 )
 
-// optionalColumns lists the columns that are hidden if a table is too wide. They are hidden in this order until the table fits.
+// optionalColumns lists the columns that are hidden if a table is too wide. They are hidden in this
+// order until the table fits.
 var optionalColumns = []string{
 	"UID", "FENCE", "RAFT", "API", "FROM", "CREATED", "BY", "ISSUER", "HOSTS", "TRANSACTION", "PLANNED",
 	"AUTHORITY", "REGISTERED", "USER ENDPOINT", "USERS GET", "LABELS", "EXPIRATION", "KEY", "RENEWS AT", "DESCRIPTION",
 }
 
-// longHex matches public keys and hashes. It does not match addresses: users send money to those, so they are never abbreviated.
+// longHex matches public keys and hashes. It does not match addresses: users send money to those,
+// so they are never abbreviated.
 var longHex = regexp.MustCompile(`(0x[0-9a-f]{10})[0-9a-f]{54,}`)
 
 // Abbreviated shortens public keys to a prefix that all commands accept.
@@ -30,7 +32,8 @@ func Abbreviated(text string) string {
 // datePart matches the date at the start of a timestamp. A line break is allowed after the date.
 var datePart = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)T`)
 
-// narrowestText is the preferred minimum width of a column with wrapped sentences. Narrower text is hard to read.
+// narrowestText is the preferred minimum width of a column with wrapped sentences. Narrower text is
+// hard to read.
 const narrowestText = 20
 
 // fittedTable is a table whose columns are sized to fit the width of a terminal.
@@ -46,9 +49,9 @@ type fittedTable struct {
 	below bool
 }
 
-// Fit narrows a table to the given width. It takes these steps in order until the table fits: abbreviate keys, hide optional
-// and empty columns, wrap the last column or move it below its row, and wrap the widest columns. Fit modifies the rows in
-// place.
+// Fit narrows a table to the given width. It takes these steps in order until the table fits:
+// abbreviate keys, hide optional and empty columns, wrap the last column or move it below its row,
+// and wrap the widest columns. Fit modifies the rows in place.
 func Fit(titles []string, rows [][]string, width int) *fittedTable {
 	t := &fittedTable{titles: titles, rows: rows, width: width}
 	t.measure()
@@ -102,8 +105,9 @@ func (t *fittedTable) excess() int {
 	return sum - t.width
 }
 
-// hideOptional hides optional and empty columns until the table fits. Hiding a wide column can make room for a narrow one
-// that was hidden earlier, so hideOptional then restores every column that fits again.
+// hideOptional hides optional and empty columns until the table fits. Hiding a wide column can make
+// room for a narrow one that was hidden earlier, so hideOptional then restores every column that
+// fits again.
 func (t *fittedTable) hideOptional() {
 	full := slices.Clone(t.widths)
 	var empty []string
@@ -128,8 +132,9 @@ func (t *fittedTable) hideOptional() {
 	}
 }
 
-// nextToNarrow returns the index of the column to narrow next, usually the widest. It prefers to leave the first column up to
-// half of the table's width, because users copy names from that column.
+// nextToNarrow returns the index of the column to narrow next, usually the widest. It prefers to
+// leave the first column up to half of the table's width, because users copy names from that
+// column.
 func (t *fittedTable) nextToNarrow() int {
 	if others := t.widths[1:]; len(others) > 0 && t.widths[0] <= t.width/2 && slices.Max(others) > narrowestText/2 {
 		return 1 + slices.Index(others, slices.Max(others))
@@ -153,7 +158,8 @@ func (t *fittedTable) Print(w io.Writer, withTitles bool) {
 func (t *fittedTable) printRow(w io.Writer, row []string) {
 	split := wrapAnywhere
 	if t.titles == nil {
-		// When a single object is shown, long words such as its public key stay whole, so that they can be copied.
+		// When a single object is shown, long words such as its public key stay whole, so that they
+		// can be copied.
 		split = Wrap
 	}
 	var lines []string

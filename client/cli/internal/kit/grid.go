@@ -13,29 +13,33 @@ import (
 // ColumnGap is the number of spaces between columns.
 const ColumnGap = 2
 
-// Grid prints tables with aligned columns, and lines of text between the tables. It removes characters that could control
-// a terminal, because the texts come from servers.
+// Grid prints tables with aligned columns, and lines of text between the tables. It removes
+// characters that could control a terminal, because the texts come from servers.
 type Grid struct {
 	w *bufio.Writer
-	// Width is the maximum width of a table. If it is 0, nothing is abbreviated or hidden, which is what scripts expect.
+	// Width is the maximum width of a table. If it is 0, nothing is abbreviated or hidden, which is
+	// what scripts expect.
 	Width int
 	// rowsOnly omits titles and notes.
 	rowsOnly  bool
 	namesOnly bool
-	// NameCells is the number of leading cells in each row that --output name prints, joined by slashes.
+	// NameCells is the number of leading cells in each row that --output name prints, joined by
+	// slashes.
 	NameCells int
 	// visit, if set, receives the rows, which are then not printed.
 	visit func(titles, row []string)
 
 	titles []string
 	rows   [][]string
-	// usualValues has pairs of a column title and a value. The column is omitted if all of its cells have that value.
+	// usualValues has pairs of a column title and a value. The column is omitted if all of its
+	// cells have that value.
 	usualValues [][2]string
 }
 
 func NewGrid(w io.Writer) *Grid { return &Grid{w: bufio.NewWriter(w), NameCells: 1} }
 
-// Header sets the column titles for the rows that follow. In a table without titles, each row is a name and a value.
+// Header sets the column titles for the rows that follow. In a table without titles, each row is a
+// name and a value.
 func (g *Grid) Header(titles ...any) { g.titles = cellTexts(titles) }
 
 // OmitIfAll leaves a column out of the table if all of its cells have this value.

@@ -37,8 +37,8 @@ func (l *Listing) Command(a *App, use, short string, args cobra.PositionalArgs, 
 	return cmd
 }
 
-// List returns a command that prints a list of objects. Each row must begin with the object's name, for --output name. The
-// command also has the flag --watch, which calls run repeatedly.
+// List returns a command that prints a list of objects. Each row must begin with the object's name,
+// for --output name. The command also has the flag --watch, which calls run repeatedly.
 func (l *Listing) List(a *App, use, short string, args cobra.PositionalArgs, run clientFunc) *cobra.Command {
 	cmd := l.Watchable(a, l.Command(a, use, short, args, run), run)
 	cmd.PreRunE = func(*cobra.Command, []string) error { return cmp.Or(l.checkState(), l.checkNamespace()) }
@@ -50,7 +50,8 @@ func (l *Listing) ByState(cmd *cobra.Command, states []string) *cobra.Command {
 	l.states = states
 	cmd.Flags().StringVar(&l.State, "state", "", "show only this state: "+strings.Join(states, ", "))
 	Complete(cmd, "state", states...)
-	// Scripts set KEYSTEWARD_STATE for the lists of keys and deposits. The variable must not filter any other list.
+	// Scripts set KEYSTEWARD_STATE for the lists of keys and deposits. The variable must not filter
+	// any other list.
 	if !slices.Equal(states, KeyStates) && !slices.Equal(states, DepositStates) {
 		WithoutVariable(cmd, "state")
 	}
@@ -96,7 +97,8 @@ func (l *Listing) checkState() error {
 	return nil
 }
 
-// StateWords maps the API's names of states to the words that the documentation uses, where the two differ.
+// StateWords maps the API's names of states to the words that the documentation uses, where the two
+// differ.
 var StateWords = map[string]string{string(wire.KeyStateResting): "quarantined", string(wire.DepositStateMined): "included"}
 
 func (l *Listing) HasState(state string) bool { return l.State == "" || l.State == state }
@@ -109,16 +111,16 @@ func (l *Listing) HasPod(namespace, pod string) bool {
 	return l.InNamespace(namespace) && (l.OnlyPod == "" || l.OnlyPod == pod)
 }
 
-// HasKey reports whether a key passes the filters --namespace and --pod. It passes if a matching pod has the key or has
-// reserved it.
+// HasKey reports whether a key passes the filters --namespace and --pod. It passes if a matching
+// pod has the key or has reserved it.
 func (l *Listing) HasKey(key wire.Key) bool {
 	namespace, pod, _ := strings.Cut(key.ReservedBy, "/")
 	matches := func(p wire.Pod) bool { return l.HasPod(p.Namespace, p.Pod) }
 	return l.HasPod(namespace, pod) || slices.ContainsFunc(PodsOf(key), matches)
 }
 
-// PodsOf returns the pods that serve a key. If the server sent no such list, it returns the key's holder. That happens for a
-// key in quarantine, and with older servers.
+// PodsOf returns the pods that serve a key. If the server sent no such list, it returns the key's
+// holder. That happens for a key in quarantine, and with older servers.
 func PodsOf(key wire.Key) []wire.Pod {
 	switch {
 	case key.Pods != nil:

@@ -8,8 +8,8 @@ import (
 	"github.com/schollz/progressbar/v3"
 )
 
-// Meter shows progress: a bar on a terminal, otherwise lines, and nothing with --quiet. It is not safe
-// for concurrent use.
+// Meter shows progress: a bar on a terminal, otherwise lines, and nothing with --quiet. It is not
+// safe for concurrent use.
 type Meter struct {
 	w        io.Writer
 	Terminal bool
@@ -28,7 +28,8 @@ func (a *App) Meter(w io.Writer, quiet bool) *Meter {
 	return &Meter{w: w, Terminal: a.Terminal(w), quiet: quiet, printed: -1}
 }
 
-// Show displays progress such as "keys imported: 3 of 10", where label is the text before the colon.
+// Show displays progress such as "keys imported: 3 of 10", where label is the text before the
+// colon.
 func (m *Meter) Show(label string, done, total int) {
 	if m.quiet {
 		return
@@ -81,8 +82,8 @@ func (m *Meter) Close() {
 	}
 }
 
-// waitIndicator shows what a command is waiting for. On a terminal it updates a single line, which includes the elapsed time.
-// Otherwise it prints a new line for each change.
+// waitIndicator shows what a command is waiting for. On a terminal it updates a single line, which
+// includes the elapsed time. Otherwise it prints a new line for each change.
 type waitIndicator struct {
 	w        io.Writer
 	Terminal bool

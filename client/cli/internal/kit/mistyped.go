@@ -20,7 +20,8 @@ func Suggest(cmd *cobra.Command, typed, command string) {
 	Annotate(cmd, suggestionPrefix+typed, command)
 }
 
-// unknownCommand returns the error for a mistyped subcommand of cmd. It suggests the most similar subcommand.
+// unknownCommand returns the error for a mistyped subcommand of cmd. It suggests the most similar
+// subcommand.
 func unknownCommand(cmd *cobra.Command, typed string) error {
 	text := fmt.Sprintf("unknown command %q for %q", typed, cmd.CommandPath())
 	suggested := cmd.Annotations[suggestionPrefix+strings.ToLower(typed)]
@@ -30,7 +31,8 @@ func unknownCommand(cmd *cobra.Command, typed string) error {
 	return BadUsage{errors.New(text)}
 }
 
-// FileOrMistypedSubcommand checks the arguments of a command that takes one file and also has subcommands.
+// FileOrMistypedSubcommand checks the arguments of a command that takes one file and also has
+// subcommands.
 func FileOrMistypedSubcommand(cmd *cobra.Command, args []string) error {
 	if err := OneArgument("file")(cmd, args); err != nil {
 		return err
@@ -50,8 +52,9 @@ func subcommands(cmd *cobra.Command) (names []string) {
 	return names
 }
 
-// FlagError explains why the flags of cmd cannot be parsed. If the user mistypes a subcommand, cobra parses its flags as
-// flags of the parent command. In that case FlagError reports only the mistyped subcommand.
+// FlagError explains why the flags of cmd cannot be parsed. If the user mistypes a subcommand,
+// cobra parses its flags as flags of the parent command. In that case FlagError reports only the
+// mistyped subcommand.
 func FlagError(cmd *cobra.Command, err error) error {
 	if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 {
 		if cmd.Args == nil || cmd.Args(cmd, args) != nil || closestName(args[0], subcommands(cmd)) != "" {
@@ -71,8 +74,8 @@ func FlagError(cmd *cobra.Command, err error) error {
 	return BadUsage{err}
 }
 
-// valueError returns an error that says what kind of value a flag expects. The parameter name is the flag or environment
-// variable that had the invalid value.
+// valueError returns an error that says what kind of value a flag expects. The parameter name is
+// the flag or environment variable that had the invalid value.
 func valueError(name string, err *pflag.InvalidValueError) error {
 	expected := map[string]string{
 		"duration": "a duration, such as 30s or 10m", "bool": "true or false",
@@ -88,8 +91,8 @@ func valueError(name string, err *pflag.InvalidValueError) error {
 	return fmt.Errorf("%s %q: expected %s", name, err.GetValue(), expected)
 }
 
-// closestName returns the name with the smallest edit distance to typed. A name that begins with typed counts as one edit
-// away. The result is empty if no name is similar.
+// closestName returns the name with the smallest edit distance to typed. A name that begins with
+// typed counts as one edit away. The result is empty if no name is similar.
 func closestName(typed string, names []string) string {
 	best := ""
 	fewest := 3

@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-// CutParent splits a name as commands print it, such as NAMESPACE/POD or PROJECT/CLOUD, at its last slash. Without a slash, the
-// parent is empty. parentKind is for the error, such as "namespace".
+// CutParent splits a name as commands print it, such as NAMESPACE/POD or PROJECT/CLOUD, at its last
+// slash. Without a slash, the parent is empty. parentKind is for the error, such as "namespace".
 func CutParent(text, parentKind string) (parent, name string, err error) {
 	parent, name = path.Split(text)
 	if name == "" || parent == "/" {
@@ -23,8 +23,9 @@ func CutParent(text, parentKind string) (parent, name string, err error) {
 	return strings.TrimSuffix(parent, "/"), name, nil
 }
 
-// SplitPaths turns arguments such as "shop/web", "eu" into "shop", "web", "eu". It stops at limit names, because the name
-// of a user or group can have slashes itself. What is not a path stays whole, so that the command's error shows it as typed.
+// SplitPaths turns arguments such as "shop/web", "eu" into "shop", "web", "eu". It stops at limit
+// names, because the name of a user or group can have slashes itself. What is not a path stays
+// whole, so that the command's error shows it as typed.
 func SplitPaths(args []string, limit int) []string {
 	names := slices.Clone(args)
 	for i := 0; i < len(names) && len(names) < limit; i++ {
@@ -36,7 +37,8 @@ func SplitPaths(args []string, limit int) []string {
 	return names
 }
 
-// TakePaths lets a command whose arguments are up to limit nested names also take them joined by slashes.
+// TakePaths lets a command whose arguments are up to limit nested names also take them joined by
+// slashes.
 func TakePaths(cmd *cobra.Command, limit int) {
 	split := func(step func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 		if step == nil {
@@ -52,8 +54,9 @@ func TakePaths(cmd *cobra.Command, limit int) {
 // nestedFlags lists the flags whose value can begin with that of another flag, the innermost first.
 var nestedFlags = []struct{ flag, parent string }{{"pod", "namespace"}, {"ref", "cloud"}, {"cloud", "project"}, {"cluster", "provider"}}
 
-// SplitFlags turns --pod staking/a into --namespace staking --pod a, and likewise the other nestedFlags. Two different
-// parents are an error, except that the command line overrides a variable.
+// SplitFlags turns --pod staking/a into --namespace staking --pod a, and likewise the other
+// nestedFlags. Two different parents are an error, except that the command line overrides a
+// variable.
 func SplitFlags(cmd *cobra.Command) error {
 	flags := cmd.Flags()
 	for _, nested := range nestedFlags {
@@ -87,7 +90,8 @@ func replaceValue(flag *pflag.Flag, value string) error {
 	return flag.Value.Set(value)
 }
 
-// Named returns the elements of a list that the optional argument names, or all without an argument. kind is for the error.
+// Named returns the elements of a list that the optional argument names, or all without an
+// argument. kind is for the error.
 func Named[T any](list []T, args []string, kind string, namesOf func(T) []string) ([]T, error) {
 	if len(args) == 0 {
 		return list, nil

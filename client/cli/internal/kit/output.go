@@ -14,7 +14,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// PrintResult prints sentence if the output format is a table. In any other format, it prints object instead.
+// PrintResult prints sentence if the output format is a table. In any other format, it prints
+// object instead.
 func (l *Listing) PrintResult(w io.Writer, object any, sentence string) error {
 	if l.Form != OutputTable {
 		return l.Print(w, object, nil)
@@ -37,7 +38,8 @@ const (
 var Outputs = []string{OutputTable, outputJSON, OutputYAML}
 
 type Output struct {
-	// Form is the value of --output. The method check replaces OutputWide by OutputTable, and sets Wide.
+	// Form is the value of --output. The method check replaces OutputWide by OutputTable, and sets
+	// Wide.
 	Form      string
 	Wide      bool
 	isList    bool
@@ -56,8 +58,8 @@ func (o *Output) AddTo(cmd *cobra.Command) {
 	Complete(cmd, "output", o.forms()...)
 }
 
-// AddListFlags adds --no-headers and --output name to a list command. Each row of its table must begin with the object's name.
-// Call it after [Output.AddTo].
+// AddListFlags adds --no-headers and --output name to a list command. Each row of its table must
+// begin with the object's name. Call it after [Output.AddTo].
 func (o *Output) AddListFlags(cmd *cobra.Command) {
 	o.isList = true
 	Complete(cmd, "output", o.forms()...)
@@ -147,10 +149,12 @@ func resultOf(cmd *cobra.Command) *result {
 	return r
 }
 
-// AddResult adds --output to a command that reports in sentences. The command must call [SetResult] or [PrintDocument].
+// AddResult adds --output to a command that reports in sentences. The command must call [SetResult]
+// or [PrintDocument].
 //
-// With JSON or YAML, standard output has only the result, and the sentences go to standard error, because they can have
-// instructions that prevent a slashing. The flag ignores KEYSTEWARD_OUTPUT, which released scripts set for other commands.
+// With JSON or YAML, standard output has only the result, and the sentences go to standard error,
+// because they can have instructions that prevent a slashing. The flag ignores KEYSTEWARD_OUTPUT,
+// which released scripts set for other commands.
 func AddResult(cmd *cobra.Command) {
 	o := &Output{}
 	o.AddTo(cmd)
@@ -172,10 +176,12 @@ func AddResult(cmd *cobra.Command) {
 	})
 }
 
-// SetResult sets what --output prints when the command ends, even if it then fails. A later call replaces the value.
+// SetResult sets what --output prints when the command ends, even if it then fails. A later call
+// replaces the value.
 func SetResult(cmd *cobra.Command, value any) { resultOf(cmd).value = value }
 
-// PrintDocument prints text at once, or with JSON or YAML the value instead. Nothing goes to standard error, so both can have secrets.
+// PrintDocument prints text at once, or with JSON or YAML the value instead. Nothing goes to
+// standard error, so both can have secrets.
 func PrintDocument(cmd *cobra.Command, text []byte, value any) error {
 	r := resultOf(cmd)
 	if r.printed && r.Form == OutputYAML {
@@ -198,7 +204,8 @@ func PrintJSONLine(cmd *cobra.Command, value any) error {
 	return PrintDocument(cmd, append(line, '\n'), value)
 }
 
-// LacksResult reports whether a command has run without producing the result that [AddResult] requires.
+// LacksResult reports whether a command has run without producing the result that [AddResult]
+// requires.
 func LacksResult(cmd *cobra.Command) bool {
 	if cmd.Context() == nil {
 		return false
@@ -239,8 +246,8 @@ func printYAML(w io.Writer, value any) error {
 	return encoder.Close()
 }
 
-// escapeNonASCII replaces the non-ASCII characters in a JSON text with YAML escape sequences. This is safe because such characters
-// occur only inside strings.
+// escapeNonASCII replaces the non-ASCII characters in a JSON text with YAML escape sequences. This
+// is safe because such characters occur only inside strings.
 func escapeNonASCII(text []byte) []byte {
 	var safe []byte
 	for _, r := range string(text) {
@@ -253,8 +260,8 @@ func escapeNonASCII(text []byte) []byte {
 	return safe
 }
 
-// removeQuotes removes unnecessary quotes. Texts that begin with 0x keep them: YAML 1.1 readers would parse a
-// public key as an integer.
+// removeQuotes removes unnecessary quotes. Texts that begin with 0x keep them: YAML 1.1 readers
+// would parse a public key as an integer.
 func removeQuotes(node *yaml.Node) {
 	text := node.Kind == yaml.ScalarNode && node.Tag == "!!str"
 	var plain yaml.Node
@@ -264,7 +271,8 @@ func removeQuotes(node *yaml.Node) {
 	case strings.HasPrefix(node.Value, "0x"):
 		node.Style = yaml.DoubleQuotedStyle
 	case plain.Encode(node.Value) == nil:
-		// The encoder quotes a text that would otherwise be read as another type, such as yes or 1.0.
+		// The encoder quotes a text that would otherwise be read as another type, such as yes or
+		// 1.0.
 		node.Style = plain.Style
 	}
 	for _, inner := range node.Content {

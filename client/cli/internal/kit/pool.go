@@ -9,7 +9,8 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-// poolFlag is the value of --pool. It rejects an empty name, so that an unset shell variable cannot select another owner's keys.
+// poolFlag is the value of --pool. It rejects an empty name, so that an unset shell variable cannot
+// select another owner's keys.
 type poolFlag struct{ name *string }
 
 func (p poolFlag) String() string { return *p.name }
@@ -24,8 +25,9 @@ func (p poolFlag) Set(name string) error {
 	return nil
 }
 
-// AddPoolFlag adds a flag --pool that ignores KEYSTEWARD_POOL. That variable is meant for the commands that a validator pod
-// runs (see [AddPodsPoolFlag]), and must not silently select a pool for other commands.
+// AddPoolFlag adds a flag --pool that ignores KEYSTEWARD_POOL. That variable is meant for the
+// commands that a validator pod runs (see [AddPodsPoolFlag]), and must not silently select a pool
+// for other commands.
 func AddPoolFlag(cmd *cobra.Command, name *string, usage string) {
 	AddPodsPoolFlag(cmd, name, usage)
 	WithoutVariable(cmd, "pool")
@@ -41,12 +43,13 @@ func (l *Listing) ByPool(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// HeaderWithPool sets the column titles, and appends the title POOL. Each row must then end with a [PoolName]. The column is
-// omitted if all rows are in the default pool.
+// HeaderWithPool sets the column titles, and appends the title POOL. Each row must then end with a
+// [PoolName]. The column is omitted if all rows are in the default pool.
 func (g *Grid) HeaderWithPool(titles ...any) {
 	g.Header(append(titles, "POOL")...)
 	g.OmitIfAll("POOL", client.DefaultPool)
 }
 
-// PoolName returns the name to show for the pool field of a server's answer. Servers leave that field empty for the default pool.
+// PoolName returns the name to show for the pool field of a server's answer. Servers leave that
+// field empty for the default pool.
 func PoolName(field string) string { return cmp.Or(field, client.DefaultPool) }

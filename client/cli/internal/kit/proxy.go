@@ -8,11 +8,12 @@ import (
 	"golang.org/x/net/http/httpproxy"
 )
 
-// IgnoredProxy is the annotation with the name of a variable whose proxy the command would use if it followed that variable.
+// IgnoredProxy is the annotation with the name of a variable whose proxy the command would use if
+// it followed that variable.
 const IgnoredProxy = "keysteward-ignored-proxy"
 
-// proxiedCommands are what people need for their kubeconfigs. The others connect directly, because a proxy would learn which
-// servers hold validator keys.
+// proxiedCommands are what people need for their kubeconfigs. The others connect directly, because
+// a proxy would learn which servers hold validator keys.
 var proxiedCommands = []string{"login", "whoami", "kubeconfig get", "credential"}
 
 // Proxy returns the value of [client.Config].Proxy for a command.
@@ -49,7 +50,8 @@ func (a *App) firstVariable(names ...string) (name, value string) {
 	return "", ""
 }
 
-// ProxyStep returns advice for a command that has reached no server, or "" if it has ignored no proxy.
+// ProxyStep returns advice for a command that has reached no server, or "" if it has ignored no
+// proxy.
 func ProxyStep(cmd *cobra.Command) string {
 	variable := cmd.Annotations[IgnoredProxy]
 	if variable == "" {

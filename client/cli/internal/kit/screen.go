@@ -44,8 +44,8 @@ func (a *App) Controls(w io.Writer) bool {
 
 var colorSequence = regexp.MustCompile("\x1b\\[[0-9;]*m")
 
-// screen redraws a text in place on a terminal, with a last line that shows the age of the text. It does not change any
-// terminal mode, so the terminal needs no reset if the command is killed.
+// screen redraws a text in place on a terminal, with a last line that shows the age of the text. It
+// does not change any terminal mode, so the terminal needs no reset if the command is killed.
 type screen struct {
 	w io.Writer
 
@@ -58,7 +58,8 @@ func (s *screen) show(text string, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.updated.IsZero() {
-		// Before the first text is drawn, earlier output is scrolled off the screen, so that it is not overwritten.
+		// Before the first text is drawn, earlier output is scrolled off the screen, so that it is
+		// not overwritten.
 		_, height := SizeOf(s.w)
 		fmt.Fprint(s.w, strings.Repeat("\n", height))
 	}
@@ -95,6 +96,7 @@ func (s *screen) draw(footer string) {
 		}
 		end += len(line)
 	}
-	// Some terminals copy the screen to their scrollback if it is cleared from the top. So the first line is cleared separately.
+	// Some terminals copy the screen to their scrollback if it is cleared from the top. So the
+	// first line is cleared separately.
 	fmt.Fprint(s.w, home+"\x1b[K\n"+clearBelow+home+s.text[:end]+firstColumns(footer, width)+"\n")
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// checkedOutput is a standard output that remembers its first error, so that commands need not check each line that they print.
+// checkedOutput is a standard output that remembers its first error, so that commands need not
+// check each line that they print.
 type checkedOutput struct {
 	out     io.Writer
 	failure atomic.Pointer[error]
@@ -51,12 +52,14 @@ var writtenPaths = []string{"out", "mnemonic-out", "slashing-protection", "memor
 // stdoutValue is the annotation with the value of a flag that selects standard output.
 const stdoutValue = "stdout-value"
 
-// AllowStdout lets "--out -" mean standard output. The command then finds the given value in the flag.
+// AllowStdout lets "--out -" mean standard output. The command then finds the given value in the
+// flag.
 func AllowStdout(cmd *cobra.Command, value string) {
 	_ = cmd.Flags().SetAnnotation("out", stdoutValue, []string{value})
 }
 
-// ResolveDashes ensures that no command writes to a file named "-". It refuses that name unless [AllowStdout] was called.
+// ResolveDashes ensures that no command writes to a file named "-". It refuses that name unless
+// [AllowStdout] was called.
 func ResolveDashes(cmd *cobra.Command) error {
 	for _, name := range writtenPaths {
 		if FlagText(cmd, name) != "-" {

@@ -18,7 +18,8 @@ func YesNo(yes bool) string {
 	return "no"
 }
 
-// OneLine joins lines and replaces characters that could control a terminal. Use it for any text that comes from a server.
+// OneLine joins lines and replaces characters that could control a terminal. Use it for any text
+// that comes from a server.
 func OneLine(text string) string {
 	lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })
 	return strings.Map(func(r rune) rune {
@@ -31,8 +32,8 @@ func OneLine(text string) string {
 
 func InETH(wei string) string { return Decimal(wei, format.ETHDigits) }
 
-// Decimal formats an integer divided by 10^places, for example to show wei as ETH. It takes the integer as text, as servers
-// send it, and returns invalid text unchanged.
+// Decimal formats an integer divided by 10^places, for example to show wei as ETH. It takes the
+// integer as text, as servers send it, and returns invalid text unchanged.
 func Decimal(wei string, places int) string {
 	n, ok := new(big.Int).SetString(wei, 10)
 	if !ok {
@@ -57,8 +58,8 @@ func Each[T, U any](list []T, of func(T) U) []U {
 	return result
 }
 
-// Wrap splits a text at spaces into lines of at most width columns; 0 is no limit. Longer words stay
-// whole.
+// Wrap splits a text at spaces into lines of at most width columns; 0 is no limit. Longer words
+// stay whole.
 func Wrap(text string, width int) []string {
 	if width <= 0 || uniseg.StringWidth(text) <= width {
 		return []string{text}
@@ -77,8 +78,8 @@ func Wrap(text string, width int) []string {
 	return lines
 }
 
-// wrapAnywhere splits a text into lines of at most width columns. Unlike Wrap, it also splits words that are too long,
-// preferably after punctuation.
+// wrapAnywhere splits a text into lines of at most width columns. Unlike Wrap, it also splits words
+// that are too long, preferably after punctuation.
 func wrapAnywhere(text string, width int) (lines []string) {
 	for _, line := range Wrap(text, width) {
 		for line != "" {
@@ -93,7 +94,8 @@ func wrapAnywhere(text string, width int) (lines []string) {
 	return lines
 }
 
-// firstColumns returns the longest prefix of text that fits into width columns. The prefix has at least one character.
+// firstColumns returns the longest prefix of text that fits into width columns. The prefix has at
+// least one character.
 func firstColumns(text string, width int) string {
 	if len(text) <= width {
 		return text

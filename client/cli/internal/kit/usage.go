@@ -19,6 +19,6 @@ func UsageError(err error) error { return BadUsage{err} }
 
 func Usagef(format string, args ...any) error { return BadUsage{fmt.Errorf(format, args...)} }
 
-// ErrAttention makes a command exit with a failure. The error is not printed, because the command's output already has
-// the reasons.
+// ErrAttention makes a command exit with a failure. The error is not printed, because the command's
+// output already has the reasons.
 var ErrAttention = errors.New("the cluster needs attention")

@@ -18,7 +18,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// These annotations of a command record where its connection settings came from, if they did not come from flags.
+// These annotations of a command record where its connection settings came from, if they did not
+// come from flags.
 const (
 	UsedContext     = "context"
 	UsedLocalDir    = "local-dir"
@@ -41,15 +42,17 @@ func Annotate(cmd *cobra.Command, name, value string) {
 const (
 	FlagContext     = "context"
 	FlagKubeContext = "kube-context"
-	// TokenVariable can contain an access token. There is no flag for it, because all users of a machine can read command lines.
+	// TokenVariable can contain an access token. There is no flag for it, because all users of a
+	// machine can read command lines.
 	TokenVariable = "KEYSTEWARD_TOKEN"
 )
 
-// AddContextFlag adds --context to a command that sends requests. If the command already has a flag --context that
-// selects a context of a kubeconfig, that flag is renamed to --kube-context.
+// AddContextFlag adds --context to a command that sends requests. If the command already has a flag
+// --context that selects a context of a kubeconfig, that flag is renamed to --kube-context.
 func AddContextFlag(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	// The command "hold" has no --context flag, because it kills processes and should only run in a pod.
+	// The command "hold" has no --context flag, because it kills processes and should only run in a
+	// pod.
 	if flags.Lookup("server") == nil || cmd.Name() == "login" || cmd.Name() == "hold" {
 		return
 	}
@@ -66,8 +69,9 @@ func AddContextFlag(cmd *cobra.Command) {
 	released.Usage = added.Usage + "; with --server: the same as --kube-context"
 }
 
-// KeepKubeContext treats --context as --kube-context if --server is given too. This keeps scripts for older releases working,
-// in which --context selected a kubeconfig context and --server was required.
+// KeepKubeContext treats --context as --kube-context if --server is given too. This keeps scripts
+// for older releases working, in which --context selected a kubeconfig context and --server was
+// required.
 func KeepKubeContext(cmd *cobra.Command) error {
 	flags := cmd.Flags()
 	if flags.Lookup(FlagKubeContext) == nil || flags.Changed(FlagKubeContext) {
@@ -80,8 +84,8 @@ func KeepKubeContext(cmd *cobra.Command) error {
 	return flags.Set(FlagKubeContext, FlagText(cmd, FlagContext))
 }
 
-// Resolve fills in missing connection settings from KEYSTEWARD_TOKEN and the selected context. If the servers come from a
-// flag or an environment variable, the context is ignored entirely.
+// Resolve fills in missing connection settings from KEYSTEWARD_TOKEN and the selected context. If
+// the servers come from a flag or an environment variable, the context is ignored entirely.
 func (n *Connection) Resolve(cmd *cobra.Command, a *App) error {
 	if OnCommandLine(cmd, FlagContext) {
 		if err := n.ignoreVariables(cmd); err != nil {
@@ -93,8 +97,8 @@ func (n *Connection) Resolve(cmd *cobra.Command, a *App) error {
 			Annotate(cmd, CredentialsFrom, TokenVariable)
 		}
 	}
-	// Even an empty --server disables the context. Otherwise --server "$URL" with an unset variable would fall back to the
-	// current context, which may belong to another cluster.
+	// Even an empty --server disables the context. Otherwise --server "$URL" with an unset variable
+	// would fall back to the current context, which may belong to another cluster.
 	if len(n.Servers) > 0 || OnCommandLine(cmd, "server") || cmd.Flags().Lookup(FlagContext) == nil {
 		return nil
 	}
@@ -117,8 +121,8 @@ func (n *Connection) Resolve(cmd *cobra.Command, a *App) error {
 	return nil
 }
 
-// ignoreVariables drops the settings that came from environment variables. It is called if --context is on the command
-// line, because the variables may belong to another cluster.
+// ignoreVariables drops the settings that came from environment variables. It is called if
+// --context is on the command line, because the variables may belong to another cluster.
 func (n *Connection) ignoreVariables(cmd *cobra.Command) error {
 	switch {
 	case OnCommandLine(cmd, "server"):
@@ -182,10 +186,12 @@ func ContextNames(file *contexts.File) []string {
 	return Each(file.Contexts, func(c contexts.Context) string { return c.Name })
 }
 
-// maxCACopy keeps a system's whole bundle of CAs out of the contexts file, which has a maximum size.
+// maxCACopy keeps a system's whole bundle of CAs out of the contexts file, which has a maximum
+// size.
 const maxCACopy = 64 << 10
 
-// OnlyCertificates returns the certificates in a PEM file. It leaves out everything else, such as a private key.
+// OnlyCertificates returns the certificates in a PEM file. It leaves out everything else, such as a
+// private key.
 func OnlyCertificates(file string) (string, error) {
 	text, err := textfile.ReadPEM(file)
 	var certificates []byte
@@ -197,7 +203,8 @@ func OnlyCertificates(file string) (string, error) {
 	return string(certificates), err
 }
 
-// CopyCA updates the context's copy of its CA file. A person downloads that file once, and later cleans up her downloads.
+// CopyCA updates the context's copy of its CA file. A person downloads that file once, and later
+// cleans up her downloads.
 func CopyCA(c *contexts.Context) {
 	if !c.SSO || c.CAFile == "" {
 		c.CACopy = ""
@@ -213,8 +220,8 @@ func CopyCA(c *contexts.Context) {
 	}
 }
 
-// copiedCA returns the context's copy of the CA file if the file is missing, and nil otherwise. A file that exists has precedence,
-// so that replacing it still replaces the CA.
+// copiedCA returns the context's copy of the CA file if the file is missing, and nil otherwise. A
+// file that exists has precedence, so that replacing it still replaces the CA.
 func (n *Connection) copiedCA() []byte {
 	if n.Saved.CACopy == "" || n.CAFile != n.Saved.CAFile {
 		return nil

@@ -19,11 +19,12 @@ import (
 const (
 	// watchThrottle is the minimum time between two updates.
 	watchThrottle = 200 * time.Millisecond
-	// watchPoll is how often the output is updated if no event arrives. Some changes, such as a member becoming unreachable,
-	// cause no event, and older servers send no events at all.
+	// watchPoll is how often the output is updated if no event arrives. Some changes, such as a
+	// member becoming unreachable, cause no event, and older servers send no events at all.
 	watchPoll = 2 * time.Second
-	// These factors make slow lists update less often. The minimum time between updates is at least throttleFactor times the
-	// duration of the last read. The polling interval is at least pollFactor times that duration.
+	// These factors make slow lists update less often. The minimum time between updates is at least
+	// throttleFactor times the duration of the last read. The polling interval is at least
+	// pollFactor times that duration.
 	throttleFactor = 2
 	pollFactor     = 20
 )
@@ -33,22 +34,23 @@ type frame struct {
 	bytes.Buffer
 
 	target io.Writer
-	// state has the values that are compared to detect a change. It leaves out ages, which differ in every run.
+	// state has the values that are compared to detect a change. It leaves out ages, which differ
+	// in every run.
 	state []byte
 }
 
 func (f *frame) Size() (int, int) { return SizeOf(f.target) }
 
-// WatchFor registers the values on which the output written to w depends. With --watch, the output is printed again when one
-// of these values changes.
+// WatchFor registers the values on which the output written to w depends. With --watch, the output
+// is printed again when one of these values changes.
 func WatchFor(w io.Writer, values ...any) {
 	if f, ok := w.(*frame); ok {
 		f.state = fmt.Appendln(f.state, values...)
 	}
 }
 
-// watchRows makes --watch print a table again when one of its cells changes. It ignores the columns AGE and LAG, which change
-// constantly.
+// watchRows makes --watch print a table again when one of its cells changes. It ignores the columns
+// AGE and LAG, which change constantly.
 func watchRows(w io.Writer, table func(*Grid)) {
 	if _, ok := w.(*frame); !ok || table == nil {
 		return
@@ -116,9 +118,9 @@ func (l *Listing) newWatcher(a *App, cmd *cobra.Command) *watcher {
 	return w
 }
 
-// watch calls run after each change, until the context ends or run fails without output. If run fails but has output, as it
-// does for a cluster without a leader, follow continues. When the context ends, follow returns the error of the last run, if
-// any.
+// watch calls run after each change, until the context ends or run fails without output. If run
+// fails but has output, as it does for a cluster without a leader, follow continues. When the
+// context ends, follow returns the error of the last run, if any.
 func (w *watcher) watch(ctx context.Context, c *client.Client, run func(*frame) error) (result error) {
 	changed, stop := w.subscribe(ctx, c)
 	defer stop()
@@ -145,16 +147,17 @@ func (w *watcher) watch(ctx context.Context, c *client.Client, run func(*frame) 
 	}
 }
 
-// hasEnded reports whether ctx has ended. It also checks the deadline, because a connection can time out before the context does.
+// hasEnded reports whether ctx has ended. It also checks the deadline, because a connection can
+// time out before the context does.
 func hasEnded(ctx context.Context) bool {
 	deadline, limited := ctx.Deadline()
 	overdue := limited && time.Now().After(deadline)
 	return ctx.Err() != nil || overdue
 }
 
-// refreshDuration returns how long the last refresh took. The caller scales its delays by the result, so that large lists refresh less
-// often. The result is 0 if slowness is not due to the list's size: a request has failed, or the list does not grow with the
-// number of keys.
+// refreshDuration returns how long the last refresh took. The caller scales its delays by the
+// result, so that large lists refresh less often. The result is 0 if slowness is not due to the
+// list's size: a request has failed, or the list does not grow with the number of keys.
 func (w *watcher) refreshDuration(began time.Time) time.Duration {
 	if !w.perKey || w.stale.Load() {
 		return 0
@@ -181,7 +184,8 @@ func (w *watcher) subscribe(ctx context.Context, c *client.Client) (_ <-chan str
 	return changed, func() { cancel(); running.Wait() }
 }
 
-// waitForChange waits for a change, but at most for limit. It returns false if the context has ended.
+// waitForChange waits for a change, but at most for limit. It returns false if the context has
+// ended.
 func waitForChange(ctx context.Context, changed <-chan struct{}, limit time.Duration) bool {
 	select {
 	case <-ctx.Done():

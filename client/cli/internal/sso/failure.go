@@ -7,13 +7,15 @@ import (
 	"time"
 )
 
-// One kubectl command runs its plugin about five times, and programs such as k9s run it without end. Each run is a new process, so
-// a failure that has cost a browser tab or a wait is kept in a file beside the contexts, where the next runs find it.
+// One kubectl command runs its plugin about five times, and programs such as k9s run it without
+// end. Each run is a new process, so a failure that has cost a browser tab or a wait is kept in a
+// file beside the contexts, where the next runs find it.
 const (
 	signInFailure  = "failed-sign-in"
 	requestFailure = "failed-request"
 
-	// signInPause is how long no program opens a browser after a failed sign-in. The program that began it never does so again.
+	// signInPause is how long no program opens a browser after a failed sign-in. The program that
+	// began it never does so again.
 	signInPause = time.Minute
 	// credentialPause is how long one program gets the same failure for the same credential.
 	credentialPause = 10 * time.Second
@@ -52,7 +54,8 @@ func (s Saved) ForgetFailures() {
 	_ = os.Remove(s.failureFile(requestFailure))
 }
 
-// failedSignIn returns an error if the plugin must not open a browser, because an earlier sign-in has failed.
+// failedSignIn returns an error if the plugin must not open a browser, because an earlier sign-in
+// has failed.
 func (s Saved) failedSignIn() error {
 	f, found := s.loadFailure(signInFailure)
 	sameProgram := f.Program == s.Program
@@ -67,7 +70,8 @@ func (s Saved) RememberFailure(credential string, reason error) {
 	s.saveFailure(requestFailure, credential, reason)
 }
 
-// RecentFailure returns why the same program has just failed to get a credential, or "" if it has not.
+// RecentFailure returns why the same program has just failed to get a credential, or "" if it has
+// not.
 func (s Saved) RecentFailure(credential string) string {
 	f, found := s.loadFailure(requestFailure)
 	sameRequest := f.Program == s.Program && f.Subject == credential

@@ -30,7 +30,8 @@ func (s Saved) LoginCommand() string {
 	return "keysteward login " + s.Name + " --sso --server " + strings.Join(s.Servers, ",")
 }
 
-// find refuses a context that was replaced since the kubeconfig was written. Its credential may be an admin's, or for other servers.
+// find refuses a context that was replaced since the kubeconfig was written. Its credential may be
+// an admin's, or for other servers.
 func (s Saved) find(file *contexts.File) (contexts.Context, error) {
 	c, _ := file.Get(s.Name)
 	if !c.SSO || !slices.Equal(c.Servers, s.Servers) {
@@ -53,7 +54,8 @@ func (s Saved) Read() (contexts.Context, client.Token, error) {
 	return c, token, nil
 }
 
-// Renew replaces a session that has ended. Of the processes that do so together, one signs in, and the others share its outcome.
+// Renew replaces a session that has ended. Of the processes that do so together, one signs in, and
+// the others share its outcome.
 func (s Saved) Renew(ctx context.Context, ended client.Token, signIn func() (client.Token, error), waiting func()) error {
 	lock := flock.New(s.failureFile("sign-in"))
 	defer lock.Close()

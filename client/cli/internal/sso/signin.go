@@ -38,7 +38,8 @@ func (b *Browser) AddTo(cmd *cobra.Command) {
 	cmd.Flags().Uint16Var(&b.port, "sso-port", 0, "port of 127.0.0.1 to which the browser returns after signing in (default: a free one)")
 }
 
-// SignIn returns a new session. It uses the servers and the CA of the connection, and none of its credentials.
+// SignIn returns a new session. It uses the servers and the CA of the connection, and none of its
+// credentials.
 func (b *Browser) SignIn(ctx context.Context, cmd *cobra.Command, a *kit.App, n *kit.Connection) (client.Token, error) {
 	c, err := client.New(n.WithoutCredentials(cmd, a))
 	if err != nil {
@@ -69,8 +70,8 @@ func (b *Browser) SignIn(ctx context.Context, cmd *cobra.Command, a *kit.App, n 
 	return awaitBrowser(ctx, listener, attempt)
 }
 
-// openBrowser reports whether it has started a program that opens the address. That program gets none of this process's files:
-// kubectl reads the plugin's output until all who hold it have ended.
+// openBrowser reports whether it has started a program that opens the address. That program gets
+// none of this process's files: kubectl reads the plugin's output until all who hold it have ended.
 func openBrowser(a *kit.App, address string) bool {
 	words := browserCommand(a, runtime.GOOS)
 	if len(words) == 0 {
@@ -108,7 +109,8 @@ func browserCommand(a *kit.App, system string) []string {
 
 const (
 	headerTimeout = 10 * time.Second
-	// lastPageTimeout is how long the browser has to receive its last page. It can hold a spare connection for longer.
+	// lastPageTimeout is how long the browser has to receive its last page. It can hold a spare
+	// connection for longer.
 	lastPageTimeout = 250 * time.Millisecond
 )
 

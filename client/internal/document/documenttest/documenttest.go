@@ -10,8 +10,9 @@ import (
 	"github.com/keysteward/keysteward/client/internal/document"
 )
 
-// RequireDecisions fails for each field of a spec, at any depth, that is neither in syntax.UnsafeIfEmpty nor in others. That maps
-// the name of an enclosing field to those of its fields that may be empty, or that a later check refuses, separated by spaces.
+// RequireDecisions fails for each field of a spec, at any depth, that is neither in
+// syntax.UnsafeIfEmpty nor in others. That maps the name of an enclosing field to those of its
+// fields that may be empty, or that a later check refuses, separated by spaces.
 func RequireDecisions[Spec any](t *testing.T, syntax document.Syntax, others map[string]string) {
 	t.Helper()
 	visitFields("spec", reflect.TypeFor[Spec](), func(parent, name string) {

@@ -18,16 +18,19 @@ import (
 	"strings"
 )
 
-// maxNesting is how deeply archives may be nested: an archive may contain an archive, but no further one.
+// maxNesting is how deeply archives may be nested: an archive may contain an archive, but no
+// further one.
 const maxNesting = 2
 
-// archiveError is an error whose text is safe to show. Errors of the archive libraries can quote the archive's content.
+// archiveError is an error whose text is safe to show. Errors of the archive libraries can quote
+// the archive's content.
 type archiveError string
 
 func (e archiveError) Error() string { return string(e) }
 
 var (
-	// unsupportedSignatures are the first bytes of 7-Zip, RAR, xz, Zstandard, age, OpenPGP, OpenSSL and Ansible Vault files.
+	// unsupportedSignatures are the first bytes of 7-Zip, RAR, xz, Zstandard, age, OpenPGP, OpenSSL
+	// and Ansible Vault files.
 	unsupportedSignatures = []string{
 		"7z\xbc\xaf", "Rar!\x1a", "\xfd7zXZ", "\x28\xb5\x2f\xfd", "age-encryption.org/", "-----BEGIN AGE ",
 		"-----BEGIN PGP MESSAGE", "Salted__", "$ANSIBLE_VAULT;",
@@ -35,7 +38,8 @@ var (
 	archiveName = regexp.MustCompile(`(?i)\.(zip|tar|tgz|gz|bz2|xz|zst|lz4|7z|rar|gpg|pgp|age|enc)$`)
 )
 
-// unpacked holds the files of all archives. They stay in memory, so that no secret is written to disk.
+// unpacked holds the files of all archives. They stay in memory, so that no secret is written to
+// disk.
 type unpacked struct {
 	files   map[string]Source
 	folders map[string][]string
@@ -62,7 +66,8 @@ func startsWith(head []byte, starts ...string) bool {
 
 func isTar(head []byte) bool { return len(head) > 262 && string(head[257:262]) == "ustar" }
 
-// examineArchive reports whether the file is an archive. If it is, the files inside it are queued for examination.
+// examineArchive reports whether the file is an archive. If it is, the files inside it are queued
+// for examination.
 func (f *finder) examineArchive(one file, r Reader, head []byte) bool {
 	a := &archive{finder: f, name: filepath.Clean(one.Name), nesting: one.nesting + 1}
 	all := io.MultiReader(bytes.NewReader(head), r)
@@ -109,8 +114,8 @@ func (a *archive) unpack(read func() error) {
 	}
 }
 
-// path returns the path of an archive member. The result never leaves the archive's own path, even if the member's name
-// contains "..".
+// path returns the path of an archive member. The result never leaves the archive's own path, even
+// if the member's name contains "..".
 func (a *archive) path(member string) string {
 	return filepath.Join(a.name, path.Clean("/"+strings.ReplaceAll(member, `\`, "/")))
 }
@@ -225,14 +230,16 @@ func (a *archive) unpackStream(r io.Reader) error {
 
 func (a *archive) unpackTar(r io.Reader) error {
 	const block = 512
-	// Limit the size of the whole tar stream, because the limit on file content does not count the tar headers.
+	// Limit the size of the whole tar stream, because the limit on file content does not count the
+	// tar headers.
 	counted := &io.LimitedReader{R: r, N: 4 * a.limits.unpacked}
 	members := tar.NewReader(counted)
 	for {
 		before := counted.N
 		header, err := members.Next()
 		if errors.Is(err, io.EOF) && before-counted.N >= block {
-			// The end-of-archive marker was read. An archive without that marker may be truncated, and is an error.
+			// The end-of-archive marker was read. An archive without that marker may be truncated,
+			// and is an error.
 			return nil
 		}
 		if err == nil {

@@ -20,8 +20,8 @@ var noKey validator.PublicKey
 // vaults are the Web3Signer key types whose secrets are in a vault or HSM instead of a file.
 var vaults = []string{"hashicorp", "azure-secret", "azure-key", "aws-secret", "aws-kms", "yubihsm", "yubihsm2", "interlock"}
 
-// recognizeConfiguration handles objects that describe keys without containing a keystore, such as an entry that says where a key is.
-// It reports whether it recognized the object.
+// recognizeConfiguration handles objects that describe keys without containing a keystore, such as
+// an entry that says where a key is. It reports whether it recognized the object.
 func (d *document) recognizeConfiguration(o object) bool {
 	switch {
 	case o.has("voting_public_key", "voting_keystore_path") && !o.has("voting_keystore"):
@@ -64,7 +64,8 @@ func (d *document) lighthouse(o object) {
 	})
 }
 
-// isWeb3Signer reports whether the object is a key configuration of Web3Signer. It also accepts mistyped and future types.
+// isWeb3Signer reports whether the object is a key configuration of Web3Signer. It also accepts
+// mistyped and future types.
 func isWeb3Signer(o object) bool {
 	kind := o.text("type")
 	namesKey := kind != "" && o.has("keystoreFile", "privateKey")
@@ -101,8 +102,9 @@ func (d *document) clusterLock(o object) {
 	d.addOther(d.nextEntryName(), Harmless, "list of distributed validators")
 }
 
-// readNeighbors reads configuration files that are next to the searched path but not part of it. These files can supply
-// details such as passwords for the keys that were found, but never add keys.
+// readNeighbors reads configuration files that are next to the searched path but not part of it.
+// These files can supply details such as passwords for the keys that were found, but never add
+// keys.
 func (f *finder) readNeighbors() {
 	outside := newFinder(f.limits)
 	outside.shares = f.shares

@@ -14,7 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// document is a JSON or YAML file that is being searched. Its entries are the keystores and other recognized objects, at any depth.
+// document is a JSON or YAML file that is being searched. Its entries are the keystores and other
+// recognized objects, at any depth.
 type document struct {
 	*finder
 	file file
@@ -41,8 +42,8 @@ func (d *document) read(text []byte) error {
 	return err
 }
 
-// nextEntryName counts the next entry of the file and returns its name, such as FILE#2. If the entry is the whole file, the name has
-// no number.
+// nextEntryName counts the next entry of the file and returns its name, such as FILE#2. If the
+// entry is the whole file, the name has no number.
 func (d *document) nextEntryName() string {
 	d.entries++
 	if d.single {
@@ -62,7 +63,8 @@ func (d *document) source(o object) Source {
 	return inMemory(name, data)
 }
 
-// inline returns a source for a password that is written in the file itself. It returns nil if password is nil.
+// inline returns a source for a password that is written in the file itself. It returns nil if
+// password is nil.
 func (d *document) inline(password any) []Source {
 	if password == nil {
 		return nil
@@ -70,7 +72,8 @@ func (d *document) inline(password any) []Source {
 	return []Source{inMemory(d.file.Name, []byte(textOf(password)))}
 }
 
-// visit searches a JSON or YAML value for keys. If password is not nil, it is assigned to the keystores that are found.
+// visit searches a JSON or YAML value for keys. If password is not nil, it is assigned to the
+// keystores that are found.
 func (d *document) visit(value, password any) {
 	if d.count > d.limits.files {
 		return
@@ -95,7 +98,8 @@ func (d *document) visit(value, password any) {
 	}
 }
 
-// visitText refuses a string value that may hide keys. Keystores that it can identify are left to [finder.refuseUnread].
+// visitText refuses a string value that may hide keys. Keystores that it can identify are left to
+// [finder.refuseUnread].
 func (d *document) visitText(text []byte) {
 	var found keyTraces
 	found.scan(text)
@@ -121,8 +125,8 @@ func (d *document) visitEmbedded(text []byte, password any) {
 	}
 }
 
-// visitFields searches the fields of an object. It matches keystores with their passwords in the same way as the keymanager
-// API and Lighthouse's validator manager.
+// visitFields searches the fields of an object. It matches keystores with their passwords in the
+// same way as the keymanager API and Lighthouse's validator manager.
 func (d *document) visitFields(o object, password any) {
 	for _, name := range []string{"password", "keystores_password", "voting_keystore_password"} {
 		if o.has(name) {
@@ -169,7 +173,8 @@ func (d *document) recognize(o object, password any) bool {
 	return true
 }
 
-// recognizeSecret treats the manifest of a Kubernetes Secret as an archive, with one file for each data entry.
+// recognizeSecret treats the manifest of a Kubernetes Secret as an archive, with one file for each
+// data entry.
 func (d *document) recognizeSecret(o object) {
 	a := &archive{finder: d.finder, name: d.nextEntryName(), nesting: d.file.nesting + 1}
 	a.unpack(func() error {

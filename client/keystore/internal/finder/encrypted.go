@@ -11,7 +11,8 @@ const (
 	publicDigits = 96
 )
 
-// isEncrypted reports whether the object looks like a keystore, even if it has lost some of its fields.
+// isEncrypted reports whether the object looks like a keystore, even if it has lost some of its
+// fields.
 func isEncrypted(o object) bool {
 	hasCryptoOfKey := o.has("crypto") && (o.text("version") == "4" || o.has("uuid", "pubkey", "address"))
 	hasKeystoreFields := o.has("pubkey") && o.has("uuid") && o.has("version")
@@ -45,8 +46,9 @@ func (d *document) recognizeEncrypted(o object, password any) {
 	d.Keys = append(d.Keys, key)
 }
 
-// otherSecret recognizes objects that are encrypted like a validator's keystore but hold something else, such as a wallet's
-// seed. It returns a description of such an object, and "" for any other object.
+// otherSecret recognizes objects that are encrypted like a validator's keystore but hold something
+// else, such as a wallet's seed. It returns a description of such an object, and "" for any other
+// object.
 func otherSecret(o object, name string) string {
 	switch {
 	case o.has("nextaccount", "next_account"):
@@ -64,8 +66,8 @@ func otherSecret(o object, name string) string {
 	return ""
 }
 
-// isCache recognizes the key caches of Lighthouse, ethdo and Lodestar. If Lodestar's cache has only one key, only the file
-// name distinguishes it from a keystore.
+// isCache recognizes the key caches of Lighthouse, ethdo and Lodestar. If Lodestar's cache has only
+// one key, only the file name distinguishes it from a keystore.
 func isCache(o object, name string) bool {
 	keys := len(ciphertext(o)) / secretDigits
 	hasSeveralKeys := keys > 1 && len(o.text("pubkey")) == keys*publicDigits

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// headSize is the number of bytes that are read from every file. Binary files and logs are not read further, because
-	// data folders contain large ones.
+	// headSize is the number of bytes that are read from every file. Binary files and logs are not
+	// read further, because data folders contain large ones.
 	headSize = 64 << 10
 
 	reasonNoKey = "not a keystore"
@@ -23,7 +23,8 @@ const (
 
 var (
 	keystoreName = regexp.MustCompile(`(?i)^((voting-|all-accounts\.)?keystore(-m_.*|-\d+)?|(0x)?[0-9a-f]{96})\.json(\.txt|\.bak)?$`)
-	// jsonName matches the names of JSON files. These include UUIDs, which ethdo and Dirk use as file names.
+	// jsonName matches the names of JSON files. These include UUIDs, which ethdo and Dirk use as
+	// file names.
 	jsonName     = regexp.MustCompile(`(?i)\.json$|^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 	yamlName     = regexp.MustCompile(`(?i)\.ya?ml$`)
 	runtimeName  = regexp.MustCompile(`(?i)(^|\.)(lock|log|pid|sock|ipc|jar)($|[.-]\d|\.(gz|xz|zst|bz2)$)`)
@@ -31,29 +32,32 @@ var (
 
 	historyStart = regexp.MustCompile(
 		`^\{\s*"(metadata"\s*:\s*\{\s*"(interchange_format|genesis_validators_root)|data"\s*:\s*\[\s*\{\s*"(pubkey|signed_))`)
-	// answerStart matches the start of the keymanager API's answer to DELETE, which contains slashing protection but no keystores.
+	// answerStart matches the start of the keymanager API's answer to DELETE, which contains
+	// slashing protection but no keystores.
 	answerStart = regexp.MustCompile(`^\{\s*"data"\s*:\s*\[\s*\{\s*"(status|message)"`)
-	// keyFragments matches text that is typical of keystores, key configurations and slashing protection. It identifies such
-	// files even if they cannot be parsed.
+	// keyFragments matches text that is typical of keystores, key configurations and slashing
+	// protection. It identifies such files even if they cannot be parsed.
 	keyFragments = regexp.MustCompile(`^[\[{\s]+"(cry|keystores"|voting_keystore)|"crypto"\s*:\s*\{\s*($|"(k|c))|"kdf\\?"\s*:|` +
 		`"interchange_format_version\\?"\s*:|` +
 		`(?s:checksum.*aes-128-ctr|aes-128-ctr.*checksum)|(?m:^[\s-]*(voting_public_key|voting_keystore_path|keystorefile|` +
 		`privatekey):|^\s*type:\W*file-)`)
-	// secretManifest matches the manifest of a Secret, or of an object that stands for one, even if it cannot be parsed.
+	// secretManifest matches the manifest of a Secret, or of an object that stands for one, even if
+	// it cannot be parsed.
 	secretManifest = regexp.MustCompile(`(?m)(^[\s-]*|[{,]\s*)["']?kind["']?\s*:[\s"']*\w*secret`)
 	// longValue matches a word that is long enough to be a secret key.
 	longValue = regexp.MustCompile(`[a-z0-9+/]{43}`)
 )
 
-// markers are substrings that show that a file is worth parsing for keys or their configuration. The list must cover every
-// format that document.visit recognizes. A file without a marker is parsed only if its name suggests keys or JSON.
+// markers are substrings that show that a file is worth parsing for keys or their configuration.
+// The list must cover every format that document.visit recognizes. A file without a marker is
+// parsed only if its name suggests keys or JSON.
 var markers = []string{
 	`"cry`, "crypto:", "kdf", "aes-128-ctr", `"keystores"`, `"uuid"`, "voting_", "interchange_format", "public_shares",
 	"type:", `"type"`, "privatekey", "keystorefile", `"remote`, `"url"`, "kind:", `"kind"`,
 }
 
-// foldASCII returns the ASCII characters of a text in lower case, without zero bytes. This makes ASCII words searchable in
-// any Unicode encoding, even in a damaged file.
+// foldASCII returns the ASCII characters of a text in lower case, without zero bytes. This makes
+// ASCII words searchable in any Unicode encoding, even in a damaged file.
 func foldASCII(raw []byte) []byte {
 	text := make([]byte, 0, len(raw))
 	for _, b := range raw {
@@ -78,8 +82,8 @@ func hasMarker(folded []byte) bool {
 	return containsAny(folded, markers...)
 }
 
-// isHistory reports whether a text is slashing protection. It needs only the start of the file, because a complete history
-// can take gigabytes.
+// isHistory reports whether a text is slashing protection. It needs only the start of the file,
+// because a complete history can take gigabytes.
 func isHistory(folded []byte) bool {
 	if answerStart.Match(folded) {
 		return bytes.Contains(folded, []byte(`"slashing_protection"`))
@@ -173,8 +177,9 @@ func (f *finder) examineText(one file, rest io.Reader, head []byte) {
 	}
 }
 
-// examineDocument parses a file as JSON or YAML, and reports whether it has added the file or its entries to the result. The
-// parameter "named" is true if the file's name implies one of these formats, so that a parse error must be reported.
+// examineDocument parses a file as JSON or YAML, and reports whether it has added the file or its
+// entries to the result. The parameter "named" is true if the file's name implies one of these
+// formats, so that a parse error must be reported.
 func (f *finder) examineDocument(one file, named bool, folded []byte) (added bool) {
 	base := filepath.Base(one.Name)
 	text, err := one.Text()
@@ -198,8 +203,8 @@ func (f *finder) examineDocument(one file, named bool, folded []byte) (added boo
 func (f *finder) invalid(one file, folded []byte, err error) {
 	switch {
 	case bytes.Contains(folded, []byte(`"interchange_format_version`)) && !bytes.Contains(folded, []byte("crypto")):
-		// A damaged slashing protection file is still listed in Histories. Otherwise the keys could be imported without
-		// their protection.
+		// A damaged slashing protection file is still listed in Histories. Otherwise the keys could
+		// be imported without their protection.
 		f.Histories = append(f.Histories, one.Source)
 	case filepath.Base(one.Name) == definitionsFile:
 		f.addOther(one.Name, Unavailable, errorWithoutPath(err))

@@ -1,8 +1,9 @@
-// Package finder lists the validator keys, passwords and slashing protection in the files of validator clients and signers.
-// It decrypts nothing.
+// Package finder lists the validator keys, passwords and slashing protection in the files of
+// validator clients and signers. It decrypts nothing.
 //
-// A file is recognized by its content. Its name is used to locate passwords, and to decide whether a file that cannot be
-// read may have been a key. Every file appears in the result, and the reason for skipping a file never quotes its content.
+// A file is recognized by its content. Its name is used to locate passwords, and to decide whether
+// a file that cannot be read may have been a key. Every file appears in the result, and the reason
+// for skipping a file never quotes its content.
 package finder
 
 import (
@@ -15,19 +16,22 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// limits bounds a search. The standard values are documented in docs/validators/moving-validators.md. Tests use smaller ones.
+// limits bounds a search. The standard values are documented in
+// docs/validators/moving-validators.md. Tests use smaller ones.
 type limits struct {
 	// files bounds the number of files and folders, including those in archives.
 	files int
 	// depth bounds the nesting of folders.
 	depth int
-	// unpacked bounds the total unpacked size of all archives in bytes, and the size of each text file.
+	// unpacked bounds the total unpacked size of all archives in bytes, and the size of each text
+	// file.
 	unpacked int64
 }
 
 var standardLimits = limits{files: 200_000, depth: 32, unpacked: 128 << 20}
 
-// ErrLimit is wrapped by the error of a search that finds too many files, or folders that are nested too deeply.
+// ErrLimit is wrapped by the error of a search that finds too many files, or folders that are
+// nested too deeply.
 var ErrLimit = errors.New("give a folder that is closer to the keys")
 
 // Format is the way a Key is stored.
@@ -46,12 +50,14 @@ const (
 // Key is the source of one secret key, or of all keys of a wallet.
 type Key struct {
 	Source
-	// Configured are the passwords that are explicitly assigned to the key, by a configuration file or by the file that
-	// contains the key.
+	// Configured are the passwords that are explicitly assigned to the key, by a configuration file
+	// or by the file that contains the key.
 	Configured []Source
-	// Nearby are the password files that were found in the usual places near the key, the most likely first.
+	// Nearby are the password files that were found in the usual places near the key, the most
+	// likely first.
 	Nearby []Source
-	// PublicKey is the public key that the file states, or zero if it states none. It is not verified.
+	// PublicKey is the public key that the file states, or zero if it states none. It is not
+	// verified.
 	PublicKey validator.PublicKey
 	Format    Format
 	Scrypt    bool
@@ -69,7 +75,8 @@ const (
 	Harmless Kind = iota
 	// Damaged means that the file may be a damaged keystore.
 	Damaged
-	// Unavailable means that the file refers to keys, or may contain keys, that this search cannot read.
+	// Unavailable means that the file refers to keys, or may contain keys, that this search cannot
+	// read.
 	Unavailable
 )
 
@@ -103,7 +110,8 @@ type finder struct {
 	hasLinks bool
 	unpacked unpacked
 
-	// expected maps a file to the keystores that it has traces of, and readMessages has those that were read. See traces.go.
+	// expected maps a file to the keystores that it has traces of, and readMessages has those that
+	// were read. See traces.go.
 	expected     map[string][]string
 	readMessages map[string]bool
 
@@ -124,7 +132,8 @@ func newFinder(l limits) *finder {
 	}
 }
 
-// Find searches a folder, a file or a pipe. The function progress receives the number of files that were read.
+// Find searches a folder, a file or a pipe. The function progress receives the number of files that
+// were read.
 func Find(ctx context.Context, path string, progress func(done, total int)) (Result, error) {
 	return newFinder(standardLimits).find(ctx, path, progress)
 }

@@ -16,7 +16,8 @@ import (
 // object is a JSON object or a YAML mapping.
 type object map[string]any
 
-// get returns the value of a field. It ignores the case of the name, as encoding/json does when it decodes a keystore.
+// get returns the value of a field. It ignores the case of the name, as encoding/json does when it
+// decodes a keystore.
 func (o object) get(name string) any {
 	if value, ok := o[name]; ok {
 		return value
@@ -64,7 +65,8 @@ func publicKey(text string) validator.PublicKey {
 	return key
 }
 
-// parseJSON returns all JSON values in a text. After an error, it also returns the values that precede the error.
+// parseJSON returns all JSON values in a text. After an error, it also returns the values that
+// precede the error.
 func parseJSON(text []byte) ([]any, error) {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
@@ -80,8 +82,9 @@ func parseJSON(text []byte) ([]any, error) {
 	}
 }
 
-// parseYAML returns all YAML documents in a text. After an error, it also returns the documents that precede the error. It
-// keeps scalars as strings, because a value such as 007 can be a password.
+// parseYAML returns all YAML documents in a text. After an error, it also returns the documents
+// that precede the error. It keeps scalars as strings, because a value such as 007 can be a
+// password.
 func parseYAML(text []byte) ([]any, error) {
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	var values []any
@@ -103,8 +106,8 @@ func parseYAML(text []byte) ([]any, error) {
 	}
 }
 
-// scalarsToStrings tags all scalars as strings. It returns false for a huge mapping, which would take too long to decode,
-// because the YAML library compares each name with all others.
+// scalarsToStrings tags all scalars as strings. It returns false for a huge mapping, which would
+// take too long to decode, because the YAML library compares each name with all others.
 func scalarsToStrings(node *yaml.Node) bool {
 	if node.Kind == yaml.ScalarNode && node.Tag != "!!null" && node.Tag != "!!merge" {
 		node.Tag = "!!str"

@@ -8,15 +8,16 @@ import (
 )
 
 const (
-	// maxPasswords bounds the passwords that are tried for one key, because each attempt can take seconds.
+	// maxPasswords bounds the passwords that are tried for one key, because each attempt can take
+	// seconds.
 	maxPasswords   = 8
 	reasonPassword = "password file"
 )
 
 var (
 	passwordEndings = []string{".txt", ".password", ".pass", ".passwd", ".passphrase", ".pwd", ".pw", ".secret"}
-	// passwordName matches the name of a folder of passwords, or of a password file that may apply to all nearby keys. The
-	// name's extension must be removed first.
+	// passwordName matches the name of a folder of passwords, or of a password file that may apply
+	// to all nearby keys. The name's extension must be removed first.
 	passwordName   = regexp.MustCompile(`(pass(word|phrase|wd)s?[^.]*|(^|[-_.]|wallet|keystore)(pass|pwd?|secrets)|^secret)$`)
 	passwordFolder = regexp.MustCompile(`(^|[-_.])(pass(word|phrase|wd)?s?|pwd?|secrets?)$`)
 )
@@ -28,8 +29,8 @@ type passwordIndex struct {
 	folders []string
 }
 
-// stem returns a file name in lower case, without the prefix 0x and without the extensions of keystores and password files. A
-// keystore is matched with a password file that has the same stem.
+// stem returns a file name in lower case, without the prefix 0x and without the extensions of
+// keystores and password files. A keystore is matched with a password file that has the same stem.
 func stem(name string) string {
 	name = strings.ToLower(name)
 	for {
@@ -42,8 +43,8 @@ func stem(name string) string {
 	}
 }
 
-// completeKeys fills in what other files say about each key: its passwords, and whether it is disabled or a share of a
-// distributed key.
+// completeKeys fills in what other files say about each key: its passwords, and whether it is
+// disabled or a share of a distributed key.
 func (f *finder) completeKeys() {
 	isKey := make(map[string]bool, len(f.Keys))
 	used := map[string]bool{}
@@ -65,8 +66,9 @@ func (f *finder) completeKeys() {
 		}
 	}
 	for i, other := range f.Others {
-		// Report a skipped file as a password file if a key uses it. This includes KEYSTORE.json.txt beside KEYSTORE.json,
-		// which would otherwise be reported as a damaged keystore.
+		// Report a skipped file as a password file if a key uses it. This includes
+		// KEYSTORE.json.txt beside KEYSTORE.json, which would otherwise be reported as a damaged
+		// keystore.
 		if used[other.Name] && (other.Reason == reasonNoKey || isKey[strings.TrimSuffix(other.Name, ".txt")]) {
 			f.Others[i] = Other{Name: other.Name, Reason: reasonPassword}
 		}
@@ -83,7 +85,8 @@ func addPasswords(list []Source, more ...Source) []Source {
 	return list
 }
 
-// passwordFiles returns the paths at which the key's password may be. Files for this key come before files that apply to all keys.
+// passwordFiles returns the paths at which the key's password may be. Files for this key come
+// before files that apply to all keys.
 func (f *finder) passwordFiles(key *Key, loose map[string][]string) []string {
 	if key.Format == Raw {
 		return nil
@@ -99,14 +102,16 @@ func (f *finder) passwordFiles(key *Key, loose map[string][]string) []string {
 	}
 	for _, s := range []string{stem(filepath.Base(key.Name)), stem(key.PublicKey.String())} {
 		if len(loose[s]) == 1 {
-			// Exactly one of the searched files is named after this key, so it is tried as the password, whatever folder it is in.
+			// Exactly one of the searched files is named after this key, so it is tried as the
+			// password, whatever folder it is in.
 			own = append(own, loose[s]...)
 		}
 	}
 	return slices.Compact(append(own, common...))
 }
 
-// looseFiles returns the searched files that may hold passwords, indexed by their names without extensions (see stem).
+// looseFiles returns the searched files that may hold passwords, indexed by their names without
+// extensions (see stem).
 func (f *finder) looseFiles() map[string][]string {
 	loose := map[string][]string{}
 	for _, other := range f.Others {
@@ -118,9 +123,9 @@ func (f *finder) looseFiles() map[string][]string {
 	return loose
 }
 
-// standardPasswords returns the paths where a keystore's password would be in the layouts that Keysteward writes, and in
-// Teku's layout with the folders "keys" and "passwords". These paths are tried first, and finding them needs no permission
-// to list a folder.
+// standardPasswords returns the paths where a keystore's password would be in the layouts that
+// Keysteward writes, and in Teku's layout with the folders "keys" and "passwords". These paths are
+// tried first, and finding them needs no permission to list a folder.
 func standardPasswords(name string) []string {
 	folder := filepath.Dir(name)
 	text := strings.TrimSuffix(filepath.Base(name), filepath.Ext(name)) + ".txt"
@@ -135,8 +140,8 @@ func standardPasswords(name string) []string {
 	return names
 }
 
-// ownPasswords returns the files that are named like the keystore, its public key or its folder. It searches the keystore's
-// folder and nearby password folders.
+// ownPasswords returns the files that are named like the keystore, its public key or its folder. It
+// searches the keystore's folder and nearby password folders.
 func (f *finder) ownPasswords(name string, key *Key) []string {
 	folder := filepath.Dir(name)
 	own := stem(filepath.Base(name))

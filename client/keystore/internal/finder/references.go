@@ -12,7 +12,8 @@ import (
 type reference struct {
 	// name is the name of the entry, and file is the configuration file that contains it.
 	name, file string
-	// keystore and passwordFile are the paths as the configuration gives them. They may be valid only on another machine.
+	// keystore and passwordFile are the paths as the configuration gives them. They may be valid
+	// only on another machine.
 	keystore, passwordFile string
 	passwords              []Source
 	publicKey              validator.PublicKey
@@ -25,16 +26,18 @@ type reference struct {
 type resolver struct {
 	*finder
 	byPublicKey map[validator.PublicKey][]*Key
-	// byPath maps the real path of a file to the keys in that file. A file with an entry here is not examined again.
+	// byPath maps the real path of a file to the keys in that file. A file with an entry here is
+	// not examined again.
 	byPath map[string][]*Key
 	byBase map[string][]Source
-	// guessed records the files that were not at their configured path, but were found elsewhere. It maps each file's real
-	// path to the configured path.
+	// guessed records the files that were not at their configured path, but were found elsewhere.
+	// It maps each file's real path to the configured path.
 	guessed map[string]string
 }
 
-// followReferences processes the configuration entries that point to keystores. It gives each keystore the password from its
-// entry, and adds keystores that are outside the searched path to the result.
+// followReferences processes the configuration entries that point to keystores. It gives each
+// keystore the password from its entry, and adds keystores that are outside the searched path to
+// the result.
 func (f *finder) followReferences() {
 	if len(f.references) == 0 {
 		return
@@ -89,8 +92,9 @@ func (r *resolver) keys(ref reference) []*Key {
 	if keys := r.byPublicKey[ref.publicKey]; len(keys) > 0 || ref.outside {
 		return keys
 	}
-	// The keystore may have been moved. Accept a file outside the searched path only if both its name and its folder's name
-	// match the configured path. The file name alone is too little evidence to import a key.
+	// The keystore may have been moved. Accept a file outside the searched path only if both its
+	// name and its folder's name match the configured path. The file name alone is too little
+	// evidence to import a key.
 	s, ok := r.locate(ref.file, ref.keystore, 2)
 	if !ok {
 		return nil
@@ -119,10 +123,11 @@ func exactPath(configuration, path string) string {
 	return filepath.Join(filepath.Dir(configuration), path)
 }
 
-// locate finds the file that a configuration refers to, even if its folder was moved. It first tries the exact path. Then it
-// tries ever shorter suffixes (a/b/key.json, b/key.json, key.json) in the configuration's folder and the folders above. A
-// match outside the searched path counts only if the suffix has at least minParts elements. As a last resort, locate takes a
-// file with the same name, if the search has found exactly one.
+// locate finds the file that a configuration refers to, even if its folder was moved. It first
+// tries the exact path. Then it tries ever shorter suffixes (a/b/key.json, b/key.json, key.json) in
+// the configuration's folder and the folders above. A match outside the searched path counts only
+// if the suffix has at least minParts elements. As a last resort, locate takes a file with the same
+// name, if the search has found exactly one.
 func (r *resolver) locate(configuration, path string, minParts int) (Source, bool) {
 	parts := strings.FieldsFunc(path, func(c rune) bool { return c == '/' || c == '\\' })
 	if len(parts) == 0 {

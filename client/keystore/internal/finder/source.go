@@ -12,10 +12,11 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// Source is content that can be read later. It is either a file on disk, which is read again each time, or data that is kept
-// in memory, such as a file from an archive.
+// Source is content that can be read later. It is either a file on disk, which is read again each
+// time, or data that is kept in memory, such as a file from an archive.
 type Source struct {
-	// Name is a path. An archive appears in the path as a folder, and FILE#2 means the second entry of FILE.
+	// Name is a path. An archive appears in the path as a folder, and FILE#2 means the second entry
+	// of FILE.
 	Name string
 	data validator.Hidden[[]byte]
 }
@@ -60,8 +61,8 @@ func (s Source) Text() ([]byte, error) {
 	}
 	text, err := textfile.Document(raw)
 	if err != nil && json.Valid(raw) {
-		// Accept valid JSON even if its text encoding is invalid. For example, a keystore's "description" field may be in a
-		// legacy code page, which does not affect the key.
+		// Accept valid JSON even if its text encoding is invalid. For example, a keystore's
+		// "description" field may be in a legacy code page, which does not affect the key.
 		return raw, nil
 	}
 	clear(raw)
@@ -77,7 +78,8 @@ func (f *finder) lookUp(name string) (Source, bool) {
 	return Source{Name: name}, err == nil && info.Mode().IsRegular()
 }
 
-// realPath returns the absolute path without symbolic links, which identifies a file that has several names.
+// realPath returns the absolute path without symbolic links, which identifies a file that has
+// several names.
 func realPath(name string) string {
 	if absolute, err := filepath.Abs(name); err == nil {
 		name = absolute
@@ -97,8 +99,8 @@ func contains(folder, name string) bool {
 	return err == nil && filepath.IsLocal(relative)
 }
 
-// ancestors returns the folder and its ancestors, nearest first. It climbs to the parent of the search root (f.root), or by the
-// given number of levels, whichever leads higher.
+// ancestors returns the folder and its ancestors, nearest first. It climbs to the parent of the
+// search root (f.root), or by the given number of levels, whichever leads higher.
 func (f *finder) ancestors(folder string, levels int) []string {
 	all := []string{folder}
 	for (len(all) <= levels || contains(f.root, folder)) && parent(folder) != folder {

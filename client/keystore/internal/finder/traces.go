@@ -11,25 +11,30 @@ import (
 	"strings"
 )
 
-// The parsers know only some formats, so what they did not find proves nothing. Each file is therefore also scanned for traces
-// of keys, without regard to its syntax. A file is harmless only if the parsers have accounted for all its traces.
+// The parsers know only some formats, so what they did not find proves nothing. Each file is
+// therefore also scanned for traces of keys, without regard to its syntax. A file is harmless only
+// if the parsers have accounted for all its traces.
 
 const (
 	reasonUnread    = "contains a key, or an archive, in a form that cannot be read: save it as a file of its own, without base64"
 	reasonEncrypted = "encrypted or external values, which may contain keys: decrypt or fetch them, or move the file away"
 
-	// minEncoded is the length of the shortest base64 text that is examined. A secret key alone is longer.
+	// minEncoded is the length of the shortest base64 text that is examined. A secret key alone is
+	// longer.
 	minEncoded = 40
-	// scanOverlap is larger than an encoded keystore, so that each lies whole within one window of a scan.
+	// scanOverlap is larger than an encoded keystore, so that each lies whole within one window of
+	// a scan.
 	scanOverlap = 8 << 10
 )
 
 var (
-	// keystoreMessage matches a keystore's checksum, and the start of its ciphertext, in any quotes. Both identify the keystore.
+	// keystoreMessage matches a keystore's checksum, and the start of its ciphertext, in any
+	// quotes. Both identify the keystore.
 	keystoreMessage = regexp.MustCompile(`message\W{1,16}([0-9a-f]{64})`)
 	// encodedArchives are the beginnings of zip and gzip files in base64.
 	encodedArchives = []string{"UEsDB", "H4sI"}
-	// encryptedValues are what SOPS, Ansible Vault, age and OpenPGP put into a document, in lower case.
+	// encryptedValues are what SOPS, Ansible Vault, age and OpenPGP put into a document, in lower
+	// case.
 	encryptedValues = []string{"enc[aes256_gcm,", "$ansible_vault;", "-----begin age ", "-----begin pgp message"}
 )
 
@@ -43,7 +48,8 @@ type keyTraces struct {
 	marked bool
 }
 
-// scanRest scans what follows the head of a file, with little memory. It fails if that is more than limit bytes.
+// scanRest scans what follows the head of a file, with little memory. It fails if that is more than
+// limit bytes.
 func (t *keyTraces) scanRest(head []byte, rest io.Reader, limit int64) error {
 	window := make([]byte, scanOverlap+headSize)
 	defer clear(window)
@@ -83,7 +89,8 @@ func (t *keyTraces) scan(raw []byte) {
 	}
 }
 
-// scanEncoded scans a run of base64 characters. Other words can precede the encoded text, so it tries each alignment.
+// scanEncoded scans a run of base64 characters. Other words can precede the encoded text, so it
+// tries each alignment.
 func (t *keyTraces) scanEncoded(run []byte) {
 	if startsWith(run, encodedArchives...) {
 		t.opaque = reasonUnread
@@ -91,7 +98,8 @@ func (t *keyTraces) scanEncoded(run []byte) {
 	decoded := make([]byte, len(run))
 	defer clear(decoded)
 	for offset := range 4 {
-		n, _ := base64.RawStdEncoding.Decode(decoded, run[offset:]) // Only the last character can be left over.
+		// Only the last character can be left over.
+		n, _ := base64.RawStdEncoding.Decode(decoded, run[offset:])
 		folded := foldASCII(decoded[:n])
 		identified := t.addMessages(folded)
 		if !identified && hasMarker(folded) && keyFragments.Match(folded) {
@@ -112,8 +120,8 @@ func (t *keyTraces) addMessages(folded []byte) (found bool) {
 	return len(matches) > 0
 }
 
-// joinLines removes what can interrupt base64: line ends, also escaped ones, indentation, comment signs, and the zero bytes of
-// UTF-16.
+// joinLines removes what can interrupt base64: line ends, also escaped ones, indentation, comment
+// signs, and the zero bytes of UTF-16.
 func joinLines(raw []byte) []byte {
 	joined := make([]byte, 0, len(raw))
 	for _, b := range raw {
@@ -158,7 +166,8 @@ func (f *finder) expect(name string, messages []string) {
 	}
 }
 
-// refuseUnread refuses each file with traces of a keystore that was read nowhere, unless a part of it is refused already.
+// refuseUnread refuses each file with traces of a keystore that was read nowhere, unless a part of
+// it is refused already.
 func (f *finder) refuseUnread() {
 	for _, other := range f.Others {
 		if other.Kind == Harmless {

@@ -20,14 +20,14 @@ type file struct {
 	nesting int
 }
 
-// ignoredFolder matches folders with deleted, old or unfinished files. The search skips them, because the keys in them may be
-// in use elsewhere.
+// ignoredFolder matches folders with deleted, old or unfinished files. The search skips them,
+// because the keys in them may be in use elsewhere.
 var ignoredFolder = regexp.MustCompile(`^(\.git|\.Trash.*|\$RECYCLE\.BIN|\.snapshots?|\.zfs|lost\+found|\.keysteward-tmp-.*)$`)
 
 const reasonIgnored = "folder with old, deleted or temporary files: not searched"
 
-// start queues the file at path, or all files below it, for examination. Files are listed before any is examined, so that an
-// exceeded limit is reported at once.
+// start queues the file at path, or all files below it, for examination. Files are listed before
+// any is examined, so that an exceeded limit is reported at once.
 func (f *finder) start(ctx context.Context, path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -85,7 +85,8 @@ func (f *finder) walk(ctx context.Context, folder, resolved string, depth int) e
 	return nil
 }
 
-// list records an entry of a folder. If the entry is a folder that must be searched, list returns its real path.
+// list records an entry of a folder. If the entry is a folder that must be searched, list returns
+// its real path.
 func (f *finder) list(name, realFolder string, mode fs.FileMode) string {
 	resolved := filepath.Join(realFolder, filepath.Base(name))
 	if mode&fs.ModeSymlink != 0 {
@@ -113,7 +114,8 @@ func (f *finder) list(name, realFolder string, mode fs.FileMode) string {
 	return ""
 }
 
-// readFolder returns the sorted entries of a folder. It stops reading once it has more entries than the file limit.
+// readFolder returns the sorted entries of a folder. It stops reading once it has more entries than
+// the file limit.
 func (f *finder) readFolder(folder string) ([]fs.DirEntry, error) {
 	// The trailing separator makes Open fail for a named pipe instead of blocking.
 	dir, err := os.Open(folder + string(filepath.Separator))
@@ -133,7 +135,8 @@ func (f *finder) readFolder(folder string) ([]fs.DirEntry, error) {
 	return all, err
 }
 
-// mountLink is the symbolic link to the current version of a Kubernetes volume. The volume's files are links that go through it.
+// mountLink is the symbolic link to the current version of a Kubernetes volume. The volume's files
+// are links that go through it.
 const mountLink = "..data"
 
 func withoutMountVersions(entries []fs.DirEntry) []fs.DirEntry {

@@ -20,7 +20,8 @@ type build struct {
 	phase, only string
 	// expected is a pattern of the violations that the edits cause. Others do not count.
 	expected string
-	// auditOnly means that only the audit after the faults finds them. A run cannot end early then, so the first one is short.
+	// auditOnly means that only the audit after the faults finds them. A run cannot end early then,
+	// so the first one is short.
 	auditOnly bool
 	edits     []edit
 }
@@ -46,7 +47,8 @@ var builds = []build{
 		name: "serial-transport", phase: faults, only: "slow-leader",
 		expected: "entry [0-9]+ differs|decided differently|differs from the others",
 		edits: []edit{
-			// Of two embedded methods with one name, the shallower one counts. So Raft gets the library's SetHeartbeatHandler.
+			// Of two embedded methods with one name, the shallower one counts. So Raft gets the
+			// library's SetHeartbeatHandler.
 			{consensus + "raft.go", "r.Raft, err = raft.NewRaft(", `
 				type library interface{ SetHeartbeatHandler(func(raft.RPC)) }
 				type ours struct{ *transport }

@@ -98,12 +98,14 @@ func (r *runner) test(ctx context.Context, b build) int {
 func (r *runner) chaos(ctx context.Context, b build, seed uint64, duration time.Duration) result {
 	dir := r.path(b.name)
 	defer os.RemoveAll(dir)
-	// A control also runs with --until, to check that this invents no violation. An empty pattern matches all.
+	// A control also runs with --until, to check that this invents no violation. An empty pattern
+	// matches all.
 	cmd := exec.CommandContext(ctx, r.path("chaos"), //nolint:gosec // our own program
 		"--keysteward", r.path("keysteward"), "--geth", r.geth, "--dir", dir, "--phase", b.phase, "--only", b.only,
 		"--until", b.expected, "--seed", strconv.FormatUint(seed, 10), "--duration", duration.String())
 	cmd.Env = append(cmd.Environ(), brokenbuild.Variable+"="+b.name)
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // It must stop its nodes and unmount their disks.
+	// It must stop its nodes and unmount their disks.
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState == nil {
 		return result{-1, err.Error()}

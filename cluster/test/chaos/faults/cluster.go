@@ -14,7 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// Cluster is a cluster for faults: nodes with TLS and failpoints, and the links between them. Close it.
+// Cluster is a cluster for faults: nodes with TLS and failpoints, and the links between them. Close
+// it.
 type Cluster struct {
 	Nodes *local.Nodes
 	// Points is the value of failpoint.Variable for all nodes.

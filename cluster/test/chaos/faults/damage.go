@@ -63,9 +63,9 @@ const (
 	snapshots  = "snapshots"
 )
 
-// Damage kills a node, damages its files at random positions and restarts it. The node must exit, or
-// the error wraps ErrNotNoticed. It is healed by a restart with an empty disk: the node joins with a
-// new ID.
+// Damage kills a node, damages its files at random positions and restarts it. The node must exit,
+// or the error wraps ErrNotNoticed. It is healed by a restart with an empty disk: the node joins
+// with a new ID.
 func (s Cluster) Damage(i int, d Damage, r *rand.Rand) Fault {
 	return New("damage of "+NodeName(i)+": "+string(d), func(ctx context.Context) (func(context.Context) error, error) {
 		if err := s.kill(ctx, i); err != nil {
@@ -89,7 +89,8 @@ func (s Cluster) Damage(i int, d Damage, r *rand.Rand) Fault {
 	})
 }
 
-// Replace kills a node and empties its disk. It is healed by a restart: the node joins with a new ID.
+// Replace kills a node and empties its disk. It is healed by a restart: the node joins with a new
+// ID.
 func (s Cluster) Replace(i int) Fault {
 	return New("replace "+NodeName(i), func(ctx context.Context) (func(context.Context) error, error) {
 		if err := s.kill(ctx, i); err != nil {
@@ -183,8 +184,8 @@ func changeOccurrences(log string, what []byte, how func(b []byte, at int) []byt
 	return err
 }
 
-// drawEntry returns the last bytes of a random log entry. They are so few that the files nearly always
-// contain them contiguously.
+// drawEntry returns the last bytes of a random log entry. They are so few that the files nearly
+// always contain them contiguously.
 func drawEntry(data string, r *rand.Rand) ([]byte, error) {
 	const part = 32
 	var list [][]byte
@@ -223,7 +224,8 @@ func (d Damage) inflictSnapshot(folder string, r *rand.Rand) error {
 	}
 }
 
-// newestSnapshot returns the snapshot folder (TERM-INDEX-MILLISECONDS) with the highest term and index.
+// newestSnapshot returns the snapshot folder (TERM-INDEX-MILLISECONDS) with the highest term and
+// index.
 func newestSnapshot(folder string) (path string, err error) {
 	list, err := filepath.Glob(filepath.Join(folder, "*-*-*[0-9]"))
 	var newest [3]uint64

@@ -14,8 +14,8 @@ import (
 // ballast is the file that fills a disk.
 const ballast = "ballast"
 
-// MountDisk mounts a separate disk in memory for a node that was not started yet. Unmount it after the
-// node has stopped; this copies its data to the folder.
+// MountDisk mounts a separate disk in memory for a node that was not started yet. Unmount it after
+// the node has stopped; this copies its data to the folder.
 func (s Cluster) MountDisk(i int, bytes int64) (unmount func() error, err error) {
 	data := s.Nodes.DataDir(i)
 	if err := os.MkdirAll(data, 0o700); err != nil {
@@ -47,9 +47,9 @@ func keepFiles(folder string, unmount func() error) error {
 	return nil
 }
 
-// DiskFull fills a disk of MountDisk except for the given number of bytes. With 0 the node must exit at
-// its next write, otherwise transfer its leadership and report that it is not ready. It is healed by
-// freeing the space and starting the node.
+// DiskFull fills a disk of MountDisk except for the given number of bytes. With 0 the node must
+// exit at its next write, otherwise transfer its leadership and report that it is not ready. It is
+// healed by freeing the space and starting the node.
 func (s Cluster) DiskFull(i int, left uint64) Fault {
 	return New(fmt.Sprintf("disk of %s full except for %d bytes", NodeName(i), left),
 		func(context.Context) (func(context.Context) error, error) {

@@ -1,7 +1,7 @@
 // Package faults injects faults into a cluster of real processes and the links between them.
 //
-// A [Fault] is independent of others: a caller that injects several at once must not affect the same
-// part of a node twice, nor let more than a minority lose its data.
+// A [Fault] is independent of others: a caller that injects several at once must not affect the
+// same part of a node twice, nor let more than a minority lose its data.
 //
 //	Cluster.Kill, Pause, Replace      processes, and a restart with an empty disk
 //	Cluster.LogFails, LogStalls       EIO, a failed fsync, ENOSPC; slow writes

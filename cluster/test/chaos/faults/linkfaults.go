@@ -37,8 +37,8 @@ func (s Cluster) BlockOutgoing(i int) Fault {
 	return linkFault("block traffic from "+NodeName(i), func() []func() { return s.Links.from(i, s.Links.Block) })
 }
 
-// Firewall blocks the connections that others open to a member, while those that it opens keep working. After
-// [Cluster.RelaySigners], pods do not reach it either.
+// Firewall blocks the connections that others open to a member, while those that it opens keep
+// working. After [Cluster.RelaySigners], pods do not reach it either.
 func (s Cluster) Firewall(i int) Fault {
 	return linkFault(NodeName(i)+" accepts no connections", func() []func() {
 		undo := s.Links.to(i, s.Links.BlockCalls)
@@ -85,7 +85,8 @@ func (s Cluster) Delay(i int, r *rand.Rand) Fault {
 	})
 }
 
-// LosePackets loses between 5 and 50 percent of the packets to a member, from it, or both. r determines the details.
+// LosePackets loses between 5 and 50 percent of the packets to a member, from it, or both. r
+// determines the details.
 func (s Cluster) LosePackets(i int, r *rand.Rand) Fault {
 	percent := 5 + r.IntN(46)
 	what := drawTrafficSelector(r)

@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
 )
 
-// The cluster commits writes although its leader is isolated, cannot send, cannot receive, is slow, or has expired
-// certificates.
+// The cluster commits writes although its leader is isolated, cannot send, cannot receive, is slow,
+// or has expired certificates.
 func TestFaultsOfLinks(t *testing.T) {
 	t.Parallel()
 	s := startCluster(t, nil)

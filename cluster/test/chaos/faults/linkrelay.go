@@ -59,7 +59,9 @@ func (l *Links) relay(conn net.Conn, caller, member int, to string) {
 	if ok {
 		far, _ = (&net.Dialer{Timeout: time.Second}).DialContext(l.ctx, "tcp", cmp.Or(l.diversionOf(member), to))
 	}
-	if far == nil { // a port cannot refuse only one of its callers; a reset before the first byte means the same to them
+	if far == nil {
+		// a port cannot refuse only one of its callers; a reset before the first byte means the
+		// same to them
 		l.noteRefusal(d)
 		_ = conn.(*net.TCPConn).SetLinger(0)
 		return
@@ -84,7 +86,8 @@ type packet struct {
 // maxPackets limits the data in transit of a connection.
 const maxPackets = 256
 
-// forward forwards data in order until one connection is closed, then closes both. If there was no data, it returns why reading ended.
+// forward forwards data in order until one connection is closed, then closes both. If there was no
+// data, it returns why reading ended.
 func (l *Links) forward(to, from net.Conn, call, d direction, delay func(d direction, share float64) time.Duration) (empty error) {
 	packets := make(chan packet, maxPackets)
 	writerDone := make(chan struct{})
@@ -142,10 +145,12 @@ func (l *Links) deliver(to net.Conn, p packet, call, d direction) bool {
 	return err == nil
 }
 
-// firstRetransmission is the shortest retransmission timeout of Linux. It doubles with each loss of the same packet.
+// firstRetransmission is the shortest retransmission timeout of Linux. It doubles with each loss of
+// the same packet.
 const firstRetransmission = 200 * time.Millisecond
 
-// retransmit waits until a transmission of the packet is not lost, or until the link loses no packets anymore.
+// retransmit waits until a transmission of the packet is not lost, or until the link loses no
+// packets anymore.
 func (l *Links) retransmit(p packet, d direction) error {
 	for timeout := firstRetransmission; rand.IntN(100) < l.lossOf(d); timeout *= 2 { //nolint:gosec // not a secret
 		p.due = p.due.Add(timeout)

@@ -9,11 +9,12 @@ import (
 	"time"
 )
 
-// Links are TCP proxies, one for each member. A member advertises the address of its proxy, and uses a
-// separate loopback host to listen and connect, so that a proxy can identify both ends of a connection.
+// Links are TCP proxies, one for each member. A member advertises the address of its proxy, and
+// uses a separate loopback host to listen and connect, so that a proxy can identify both ends of a
+// connection.
 //
-// As after a network failure, blocked connections stay open, and their data arrives when the link is
-// open again.
+// As after a network failure, blocked connections stay open, and their data arrives when the link
+// is open again.
 type Links struct {
 	ctx     context.Context // ends when the links are closed
 	cancel  context.CancelFunc
@@ -25,9 +26,11 @@ type Links struct {
 
 	mu      sync.Mutex
 	blocked map[direction]int
-	// blockedCalls applies only to the connections that the first member opens, but to both of their directions.
+	// blockedCalls applies only to the connections that the first member opens, but to both of
+	// their directions.
 	blockedCalls map[direction]int
-	// refusing counts the faults that make a member's proxy refuse a caller. refused has the times of all refusals, right or wrong.
+	// refusing counts the faults that make a member's proxy refuse a caller. refused has the times
+	// of all refusals, right or wrong.
 	refusing map[direction]int
 	refused  map[direction][]time.Time
 	conns    map[net.Conn]direction
@@ -47,8 +50,8 @@ type direction struct{ from, to int }
 // memberHost returns the loopback host of a member, from 0.
 func memberHost(i int) string { return fmt.Sprintf("127.0.0.%d", i+2) }
 
-// NewLinks listens at each address for connections to the member with that index, which listens at the
-// same port of its memberHost. Close them.
+// NewLinks listens at each address for connections to the member with that index, which listens at
+// the same port of its memberHost. Close them.
 func NewLinks(ctx context.Context, addresses []string) (*Links, error) {
 	return newLinks(ctx, addresses, false)
 }
@@ -85,22 +88,23 @@ func (l *Links) Close() {
 	l.running.Wait()
 }
 
-// Block blocks traffic from one member to another until undo is called. The other direction stays open,
-// except for new connections, which need both. A direction that is blocked repeatedly opens after the
-// last undo.
+// Block blocks traffic from one member to another until undo is called. The other direction stays
+// open, except for new connections, which need both. A direction that is blocked repeatedly opens
+// after the last undo.
 func (l *Links) Block(from, to int) (undo func()) {
 	l.change(func() { l.blocked[direction{from, to}]++ })
 	return sync.OnceFunc(func() { l.change(func() { l.blocked[direction{from, to}]-- }) })
 }
 
-// BlockCalls blocks the present and new connections that one member opens to another, until undo is called. Those that the other
-// member opens keep working.
+// BlockCalls blocks the present and new connections that one member opens to another, until undo is
+// called. Those that the other member opens keep working.
 func (l *Links) BlockCalls(from, to int) (undo func()) {
 	l.change(func() { l.blockedCalls[direction{from, to}]++ })
 	return sync.OnceFunc(func() { l.change(func() { l.blockedCalls[direction{from, to}]-- }) })
 }
 
-// Refuse ends the connections between two members, and resets new ones until undo is called, as if each process had ended.
+// Refuse ends the connections between two members, and resets new ones until undo is called, as if
+// each process had ended.
 func (l *Links) Refuse(a, b int) (undo func()) {
 	there := direction{a, b}
 	back := direction{b, a}
@@ -116,7 +120,8 @@ func (l *Links) Refuse(a, b int) (undo func()) {
 	return sync.OnceFunc(func() { l.change(func() { l.refusing[there]--; l.refusing[back]-- }) })
 }
 
-// RefusedBy counts the members whose connection to this one was refused, or closed without an answer, between two times.
+// RefusedBy counts the members whose connection to this one was refused, or closed without an
+// answer, between two times.
 func (l *Links) RefusedBy(member int, from, until time.Time) (callers int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -152,19 +157,22 @@ func (l *Links) Delay(from, to int, by time.Duration) (undo func()) {
 	return l.slow(l.late, direction{from, to}, by)
 }
 
-// DelayRequests is like [Links.Delay], but only for the connections that the first member opens. So it still answers in time.
+// DelayRequests is like [Links.Delay], but only for the connections that the first member opens. So
+// it still answers in time.
 func (l *Links) DelayRequests(from, to int, by time.Duration) (undo func()) {
 	return l.slow(l.lateRequests, direction{from, to}, by)
 }
 
-// Scatter delays each connection from one member to another by a different time up to most, until undo
-// is called. So messages on different connections arrive in another order. It adds to [Links.Delay].
+// Scatter delays each connection from one member to another by a different time up to most, until
+// undo is called. So messages on different connections arrive in another order. It adds to
+// [Links.Delay].
 func (l *Links) Scatter(from, to int, most time.Duration) (undo func()) {
 	return l.slow(l.scatter, direction{from, to}, most)
 }
 
-// Lose loses this percentage of the packets from one member to another until undo is called. The proxies see streams, so they
-// model what TCP makes of a loss: the data arrives after a retransmission timeout, and all later data waits for it.
+// Lose loses this percentage of the packets from one member to another until undo is called. The
+// proxies see streams, so they model what TCP makes of a loss: the data arrives after a
+// retransmission timeout, and all later data waits for it.
 func (l *Links) Lose(from, to, percent int) (undo func()) {
 	d := direction{from, to}
 	l.change(func() { l.loss[d] += percent })
@@ -174,15 +182,16 @@ func (l *Links) Lose(from, to, percent int) (undo func()) {
 // largePacket is the size in bytes above which [Links.LoseLarge] loses a packet.
 const largePacket = 1400
 
-// LoseLarge loses the large packets from one member to another until undo is called, as a wrong MTU does. So each connection stalls
-// at its first large message.
+// LoseLarge loses the large packets from one member to another until undo is called, as a wrong MTU
+// does. So each connection stalls at its first large message.
 func (l *Links) LoseLarge(from, to int) (undo func()) {
 	d := direction{from, to}
 	l.change(func() { l.losesLarge[d]++ })
 	return sync.OnceFunc(func() { l.change(func() { l.losesLarge[d]-- }) })
 }
 
-// Divert ends the connections to a member, and leads new ones to another address until undo is called.
+// Divert ends the connections to a member, and leads new ones to another address until undo is
+// called.
 func (l *Links) Divert(member int, address string) (undo func()) {
 	set := func(address string) {
 		l.change(func() {
@@ -232,7 +241,8 @@ func (l *Links) change(how func()) {
 	l.changed = make(chan struct{})
 }
 
-// await waits until these directions are open for a connection that was opened in the direction call.
+// await waits until these directions are open for a connection that was opened in the direction
+// call.
 func (l *Links) await(call direction, needed ...direction) error {
 	isBlocked := func(d direction) bool { return l.blocked[d] > 0 }
 	return l.awaitState(func() bool {

@@ -108,8 +108,8 @@ func TestLinksRefuseStrangers(t *testing.T) {
 	require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
 }
 
-// An isolated member neither sends nor receives, in existing and new connections. Other members are not affected.
-// Delayed data arrives after healing.
+// An isolated member neither sends nor receives, in existing and new connections. Other members are
+// not affected. Delayed data arrives after healing.
 func TestLinksCut(t *testing.T) {
 	t.Parallel()
 	const (
@@ -220,7 +220,8 @@ func TestLinksCloseWhileCut(t *testing.T) {
 	require.Error(t, err)
 }
 
-// Each connection has its own delay, so data can arrive out of order between connections, but not within one.
+// Each connection has its own delay, so data can arrive out of order between connections, but not
+// within one.
 func TestLinksScatter(t *testing.T) {
 	t.Parallel()
 	links := newLinkedMembers(t, 2)

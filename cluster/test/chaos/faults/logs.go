@@ -10,8 +10,8 @@ import (
 // endsTime is the limit until a node with a failing log exits. All nodes write every few seconds.
 const endsTime = 30 * time.Second
 
-// LogFails lets all writes of a node's log fail: with EIO before or after the write (a failed fsync),
-// or with ENOSPC. The node must exit.
+// LogFails lets all writes of a node's log fail: with EIO before or after the write (a failed
+// fsync), or with ENOSPC. The node must exit.
 func (s Cluster) LogFails(i int, how failpoint.LogFault) Fault {
 	return New("log of "+NodeName(i)+": "+string(how), func(ctx context.Context) (func(context.Context) error, error) {
 		if err := s.Points.FailLog(NodeName(i), how); err != nil {

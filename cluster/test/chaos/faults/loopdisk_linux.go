@@ -24,14 +24,17 @@ const (
 	withoutFlush    = 2
 )
 
-// cleanUp thaws and unmounts the folder $1 as soon as its input ends. It runs as a process of its own, because nodes cannot
-// even be killed while they wait for a frozen disk. So the disk is also released if the test crashes or is killed.
+// cleanUp thaws and unmounts the folder $1 as soon as its input ends. It runs as a process of its
+// own, because nodes cannot even be killed while they wait for a frozen disk. So the disk is also
+// released if the test crashes or is killed.
 const cleanUp = `read -r _; mountpoint -q "$1" || exit; fsfreeze --unfreeze "$1" 2>/dev/null; umount --lazy "$1"`
 
-// LoopDisk is an ext4 file system on a loop device in memory. It holds the data, the log and the audit file of one node.
+// LoopDisk is an ext4 file system on a loop device in memory. It holds the data, the log and the
+// audit file of one node.
 type LoopDisk struct {
 	node, folder string
-	// root stays open, so that a request to freeze or shut down can never reach another file system.
+	// root stays open, so that a request to freeze or shut down can never reach another file
+	// system.
 	root *os.File
 	// memory has all that has reached the device.
 	memory  *os.File
@@ -53,8 +56,8 @@ func CheckLoopDisks() error {
 	return nil
 }
 
-// MountLoopDisk mounts a disk for a node that was not started yet. Unmount it after the node has stopped; this copies its files
-// to the folder.
+// MountLoopDisk mounts a disk for a node that was not started yet. Unmount it after the node has
+// stopped; this copies its files to the folder.
 func (s Cluster) MountLoopDisk(ctx context.Context, i int, bytes int64) (_ *LoopDisk, unmount func() error, err error) {
 	folder := filepath.Dir(s.Nodes.DataDir(i))
 	d := &LoopDisk{node: NodeName(i), folder: folder}
@@ -82,7 +85,8 @@ func (d *LoopDisk) create(ctx context.Context, bytes int64) error {
 	})
 }
 
-// CutPower discards all writes that have not reached the device, and mounts what is left. Kill the node first.
+// CutPower discards all writes that have not reached the device, and mounts what is left. Kill the
+// node first.
 func (d *LoopDisk) CutPower(ctx context.Context) error {
 	if err := unix.IoctlSetPointerInt(int(d.root.Fd()), shutdownRequest, withoutFlush); err != nil {
 		return fmt.Errorf("shut down the disk of %s: %w", d.node, err)

@@ -19,7 +19,8 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// TestFaultsOfNodes injects all faults into one cluster, one after the other. Each must have its effect and heal.
+// TestFaultsOfNodes injects all faults into one cluster, one after the other. Each must have its
+// effect and heal.
 func TestFaultsOfNodes(t *testing.T) { //nolint:tparallel // one cluster, one after the other
 	t.Parallel()
 	s := startCluster(t, nil)
@@ -88,8 +89,9 @@ func TestFaultsOfNodes(t *testing.T) { //nolint:tparallel // one cluster, one af
 		const year = 365 * 24 * time.Hour
 		answers := func(i, status int) {
 			t.Helper()
-			// Such a clock rejects the members' certificates. So a follower that needs a new connection to ask the leader about
-			// an expired token tries for two seconds, and only then refuses the token itself.
+			// Such a clock rejects the members' certificates. So a follower that needs a new
+			// connection to ask the leader about an expired token tries for two seconds, and only
+			// then refuses the token itself.
 			require.EventuallyWithT(t, func(c *assert.CollectT) {
 				assert.Equal(c, status, s.get(i, "/v1/keys?consistency=stale", string(token), patience))
 			}, patience, tick)
@@ -113,7 +115,8 @@ func TestFaultsOfNodes(t *testing.T) { //nolint:tparallel // one cluster, one af
 	})
 }
 
-// A node that cannot store the new cluster stops, and bootstraps it after a restart with a working disk.
+// A node that cannot store the new cluster stops, and bootstraps it after a restart with a working
+// disk.
 func TestFoundingWithoutADisk(t *testing.T) {
 	t.Parallel()
 	s := startCluster(t, nil)

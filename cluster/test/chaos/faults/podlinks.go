@@ -12,10 +12,12 @@ import (
 	"strings"
 )
 
-// Pods stands for all callers of the remote signers, in the place of a member's index in [Cluster.PodLinks].
+// Pods stands for all callers of the remote signers, in the place of a member's index in
+// [Cluster.PodLinks].
 const Pods = -1
 
-// RelaySigners makes all traffic of the remote signers pass through PodLinks. Their URLs stay the same. Call it before Start.
+// RelaySigners makes all traffic of the remote signers pass through PodLinks. Their URLs stay the
+// same. Call it before Start.
 func (s *Cluster) RelaySigners(ctx context.Context) (err error) {
 	addresses := s.Nodes.Signers()
 	for i, url := range addresses {
@@ -41,7 +43,8 @@ func (s Cluster) BlockPods(i int) Fault {
 	})
 }
 
-// Impostor lets a handler answer at the address of a node's signer, with that node's certificate. It needs [Cluster.RelaySigners].
+// Impostor lets a handler answer at the address of a node's signer, with that node's certificate.
+// It needs [Cluster.RelaySigners].
 func (s Cluster) Impostor(name string, i int, answer http.Handler) Fault {
 	return New(name, func(context.Context) (func(context.Context) error, error) {
 		args := s.Nodes.ServerArgs(i)

@@ -9,10 +9,10 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Linearizable checks with Porcupine that the operations have a sequential order, with each one between
-// its begin and end, or, if its outcome is unknown, at any time after its begin or never. It returns
-// the violations, and then also writes an HTML visualization to the file picture, unless that is empty.
-// decided is false if it reached the limit.
+// Linearizable checks with Porcupine that the operations have a sequential order, with each one
+// between its begin and end, or, if its outcome is unknown, at any time after its begin or never.
+// It returns the violations, and then also writes an HTML visualization to the file picture, unless
+// that is empty. decided is false if it reached the limit.
 func Linearizable(ops []Op, limit time.Duration, picture string) (found []string, decided bool) {
 	all := operations(ops)
 	result, info := porcupine.CheckOperationsVerbose(model, all, limit)
@@ -41,7 +41,8 @@ func draw(info porcupine.LinearizationInfo, picture string) error {
 	return nil
 }
 
-// nonLinearizablePods returns the pods whose history is not linearizable, with the first operation that shows it.
+// nonLinearizablePods returns the pods whose history is not linearizable, with the first operation
+// that shows it.
 func nonLinearizablePods(all []porcupine.Operation) (found []string) {
 	for _, part := range byPod(all) {
 		if porcupine.CheckOperations(model, part) {
@@ -63,7 +64,8 @@ func nonLinearizablePods(all []porcupine.Operation) (found []string) {
 	return found
 }
 
-// endedBy returns the operations that ended up to the given one, and those in progress at that time.
+// endedBy returns the operations that ended up to the given one, and those in progress at that
+// time.
 func endedBy(part []porcupine.Operation, at int) []porcupine.Operation {
 	var some []porcupine.Operation
 	until := part[min(at, len(part)-1)].Return

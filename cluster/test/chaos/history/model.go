@@ -22,16 +22,16 @@ const (
 type podState struct {
 	phase phase
 	uid   string
-	// fence of the allocation, or its minimum before it was observed. Without an allocation it is the
-	// last one.
+	// fence of the allocation, or its minimum before it was observed. Without an allocation it is
+	// the last one.
 	fence int64
 	exact bool
 	keys  string // separated by spaces
-	// waiting are the sorted UIDs that can have a request. It can be fulfilled at any time, which later
-	// reads show.
+	// waiting are the sorted UIDs that can have a request. It can be fulfilled at any time, which
+	// later reads show.
 	waiting string
-	// askedAgain is the last UID that asked while it could be waiting. Its earlier request may have been fulfilled unobserved, so
-	// that the later one waits for more keys.
+	// askedAgain is the last UID that asked while it could be waiting. Its earlier request may have
+	// been fulfilled unobserved, so that the later one waits for more keys.
 	askedAgain string
 }
 

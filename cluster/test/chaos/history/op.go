@@ -1,8 +1,8 @@
-// Package history records the operations of clients during faults, and checks whether a correct cluster
-// could have responded this way.
+// Package history records the operations of clients during faults, and checks whether a correct
+// cluster could have responded this way.
 //
-// Each operation has a begin and an end on one monotonic clock. One with an unknown outcome can take
-// effect at any time after its begin, even long after its end, or never.
+// Each operation has a begin and an end on one monotonic clock. One with an unknown outcome can
+// take effect at any time after its begin, even long after its end, or never.
 package history
 
 import (

@@ -11,7 +11,8 @@ import (
 // maxOfAKind limits the reported violations of one kind.
 const maxOfAKind = 5
 
-// CheckReads compares all reads, including stale ones, by their applied index. It returns the violations.
+// CheckReads compares all reads, including stale ones, by their applied index. It returns the
+// violations.
 func CheckReads(ops []Op) []string {
 	reads := slices.DeleteFunc(slices.Clone(ops), func(o Op) bool {
 		isWrite := o.Kind != Read && o.Kind != StaleRead
@@ -146,8 +147,8 @@ func nothingFromTheFuture(ops []Op) (found []string) {
 	return found
 }
 
-// highestRead finds the read with the highest index that had ended at a given time. Operations and times
-// must be sorted by begin.
+// highestRead finds the read with the highest index that had ended at a given time. Operations and
+// times must be sorted by begin.
 type highestRead[K comparable] struct {
 	pending map[K][]Op // not ended at the last given time
 	best    map[K]Op

@@ -52,8 +52,8 @@ func (s *Signing) Begin(pod, uid string, keys []string, now time.Duration) {
 	}
 }
 
-// End records that the pod with this UID has terminated, or is about to release keys that stay in the
-// cluster.
+// End records that the pod with this UID has terminated, or is about to release keys that stay in
+// the cluster.
 func (s *Signing) End(uid string, now time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -99,7 +99,8 @@ func (a *audit) auditEvents() {
 	}
 }
 
-// auditPayments checks that each transaction of the account is one deposit or stake change, and that nonces have no gaps.
+// auditPayments checks that each transaction of the account is one deposit or stake change, and
+// that nonces have no gaps.
 func (a *audit) auditPayments() {
 	for i, p := range a.ledger.payments {
 		if p.nonce != uint64(i) {
@@ -121,8 +122,8 @@ func (a *audit) auditPayments() {
 	}
 }
 
-// auditDeposits checks that each deposit in the state is final, and has a unique nonce and the right
-// transaction.
+// auditDeposits checks that each deposit in the state is final, and has a unique nonce and the
+// right transaction.
 func (a *audit) auditDeposits() {
 	owner := map[int64]string{}
 	for _, d := range a.deposits {

@@ -44,7 +44,8 @@ func (a *audit) auditChanges(changes []wire.StakeChange) {
 	a.ledger = &remaining
 }
 
-// executes compares a transaction with the formats of EIP-7002 and EIP-7251, or with its DepositEvent.
+// executes compares a transaction with the formats of EIP-7002 and EIP-7251, or with its
+// DepositEvent.
 func (a *audit) executes(p payment, op wire.StakeOperation) bool {
 	contract := params.WithdrawalQueueAddress
 	input := fmt.Sprintf("%s%016x", op.Pubkey, op.AmountGwei)

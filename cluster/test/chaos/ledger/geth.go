@@ -28,8 +28,8 @@ const (
 
 var errGeth = errors.New("geth failed")
 
-// StartGeth starts geth on a new chain with the deposit contract and a rich funding account, and waits
-// for the first block.
+// StartGeth starts geth on a new chain with the deposit contract and a rich funding account, and
+// waits for the first block.
 func StartGeth(ctx context.Context, geth, dir string, nodes *local.Nodes) (*ethclient.Client, error) {
 	genesis, err := devchain.GethGenesis(devchain.DefaultChainID, nodes.FundedAddress(), payerAddress())
 	if err != nil {
@@ -79,8 +79,9 @@ func ChainOf(nodes *local.Nodes) local.ClusterChain {
 	}
 }
 
-// Flags make validators compounding and the funding account their owner, so that it can make every stake change.
-// They allow payments for every pool, so that only the state machine keeps them from the external one.
+// Flags make validators compounding and the funding account their owner, so that it can make every
+// stake change. They allow payments for every pool, so that only the state machine keeps them from
+// the external one.
 func Flags(nodes *local.Nodes) []string {
 	flags := []string{"--compounding", "--withdrawal-address", nodes.FundedAddress().Hex()}
 	for _, name := range slices.Sorted(maps.Keys(Pools())) {

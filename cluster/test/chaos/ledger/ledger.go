@@ -1,5 +1,5 @@
-// Package ledger reads all blocks of a geth with the real deposit contract, and compares them with the
-// state of the nodes.
+// Package ledger reads all blocks of a geth with the real deposit contract, and compares them with
+// the state of the nodes.
 package ledger
 
 import (
@@ -21,8 +21,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/chain"
 )
 
-// Ledger contains all transactions of the funding account and all deposits. It is read from blocks and
-// receipts, independently of the product's code.
+// Ledger contains all transactions of the funding account and all deposits. It is read from blocks
+// and receipts, independently of the product's code.
 type Ledger struct {
 	account common.Address
 	head    uint64 // last block that was read
@@ -32,7 +32,8 @@ type Ledger struct {
 	// latest and pending are the account's next nonce without and with geth's pool.
 	latest, pending uint64
 	payments        []payment // of the account, in order
-	// deposits and stake are without those of the other payer, who has sent othersGwei and may have more in geth's pool.
+	// deposits and stake are without those of the other payer, who has sent othersGwei and may have
+	// more in geth's pool.
 	deposits   []depositEvent
 	othersGwei uint64
 	payerBusy  bool

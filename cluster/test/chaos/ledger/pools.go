@@ -21,7 +21,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// The pools of the test. Each has a withdrawal address of its own, so the chain says whose a key is.
+// The pools of the test. Each has a withdrawal address of its own, so the chain says whose a key
+// is.
 const (
 	Default   = "default"
 	Limited   = "limited"
@@ -60,7 +61,8 @@ func (l *Ledger) poolWith(credentials string) string {
 	return ""
 }
 
-// PoolOf returns the pool whose credentials the key's first valid deposit has, "" if they are another party's.
+// PoolOf returns the pool whose credentials the key's first valid deposit has, "" if they are
+// another party's.
 func (l *Ledger) PoolOf(pubkey string) (pool string, paid bool) {
 	credentials, paid := l.owners[pubkey]
 	return l.poolWith(credentials), paid
@@ -77,13 +79,14 @@ func (l *Ledger) noteOwner(event []byte, gwei uint64) {
 	}
 }
 
-// LostByOtherPayer returns the keys for which the other payer has made a deposit, and nobody a valid one.
+// LostByOtherPayer returns the keys for which the other payer has made a deposit, and nobody a
+// valid one.
 func (l *Ledger) LostByOtherPayer() []string {
 	return slices.DeleteFunc(slices.Clone(l.othersKeys), func(pubkey string) bool { return l.owners[pubkey] != "" })
 }
 
-// Overpaid returns the payments of the funding account for offered keys, for a second stake of a key, and beyond the limit of a
-// pool. No later block undoes them.
+// Overpaid returns the payments of the funding account for offered keys, for a second stake of a
+// key, and beyond the limit of a pool. No later block undoes them.
 func (l *Ledger) Overpaid(offered []string) (found []string) {
 	keys := map[string]map[string]bool{}
 	for _, e := range l.deposits {
@@ -107,7 +110,8 @@ func (l *Ledger) Overpaid(offered []string) (found []string) {
 	return found
 }
 
-// Mismatches returns the keys that a node has in another pool or state than the chain allows. Nothing may be pending.
+// Mismatches returns the keys that a node has in another pool or state than the chain allows.
+// Nothing may be pending.
 func (l *Ledger) Mismatches(keys []wire.Key, offered []string) (found []string) {
 	if l.payerBusy {
 		return []string{"the other payer has pending transactions"}
@@ -144,7 +148,8 @@ func payerKey() *ecdsa.PrivateKey {
 
 func payerAddress() common.Address { return crypto.PubkeyToAddress(payerKey().PublicKey) }
 
-// Pay sends a deposit from another account than the funding account. The transaction may be sent although it fails.
+// Pay sends a deposit from another account than the funding account. The transaction may be sent
+// although it fails.
 func Pay(ctx context.Context, client *ethclient.Client, d validator.DepositData) error {
 	data, wei, err := chain.DepositCall(d)
 	if err != nil {

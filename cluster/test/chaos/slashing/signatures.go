@@ -1,5 +1,6 @@
-// Package slashing checks the signatures that simulated validators received from the remote signer. It
-// knows only what they can know: public keys, messages, signatures, and when they had which keys.
+// Package slashing checks the signatures that simulated validators received from the remote signer.
+// It knows only what they can know: public keys, messages, signatures, and when they had which
+// keys.
 package slashing
 
 import (
@@ -11,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/cluster/test/chaos/history"
 )
 
-// ViaProxy is the Node of a signature that came through a signer proxy, which does not name the node.
+// ViaProxy is the Node of a signature that came through a signer proxy, which does not name the
+// node.
 const ViaProxy = -1
 
 // Signature is what a pod received for a request.
@@ -66,8 +68,8 @@ func (s *Signatures) Ask(pubkey string, message []byte, now time.Duration) {
 	}
 }
 
-// Add records a signature whose request was recorded. It reports whether it is the first one for this
-// message.
+// Add records a signature whose request was recorded. It reports whether it is the first one for
+// this message.
 func (s *Signatures) Add(g Signature) (isNew bool) {
 	var err error
 	g.duty, err = read(g.Message)
@@ -131,8 +133,8 @@ func (s *Signatures) Invalid() []string {
 	return found
 }
 
-// Foreign returns signatures that a pod received while another one had the key. A repeat of an earlier
-// request is allowed: its decision can be older.
+// Foreign returns signatures that a pod received while another one had the key. A repeat of an
+// earlier request is allowed: its decision can be older.
 func (s *Signatures) Foreign(periods func(pubkey string) []history.Period) (found []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -151,7 +153,8 @@ func (s *Signatures) Foreign(periods func(pubkey string) []history.Period) (foun
 	return found
 }
 
-// Forbidden returns the signatures for which why has a reason. It gets the time at which any pod first asked for the message.
+// Forbidden returns the signatures for which why has a reason. It gets the time at which any pod
+// first asked for the message.
 func (s *Signatures) Forbidden(why func(g *Signature, first time.Duration) string) (found []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

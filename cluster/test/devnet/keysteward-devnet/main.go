@@ -1,4 +1,5 @@
-// Command keysteward-devnet is `make devnet`: it runs a beacon chain and a cluster until it is interrupted.
+// Command keysteward-devnet is `make devnet`: it runs a beacon chain and a cluster until it is
+// interrupted.
 package main
 
 import (
@@ -73,7 +74,8 @@ func run(ctx context.Context) (err error) {
 	return d.Broken()
 }
 
-// writeEnv writes variables for a shell, and a function that starts a validator client on the chain.
+// writeEnv writes variables for a shell, and a function that starts a validator client on the
+// chain.
 func writeEnv(d *devnet.Devnet) error {
 	var env strings.Builder
 	for _, v := range [][2]string{

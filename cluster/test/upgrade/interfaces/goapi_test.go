@@ -64,8 +64,9 @@ func goList(t *testing.T, args ...string) []string {
 
 func isInternal(path string) bool { return slices.Contains(strings.Split(path, "/"), "internal") }
 
-// keepsValues reports whether the values of a package's constants are promised. A client's constants go over the wire. Those of
-// the server, such as its feature level and its limits, change with a release.
+// keepsValues reports whether the values of a package's constants are promised. A client's
+// constants go over the wire. Those of the server, such as its feature level and its limits, change
+// with a release.
 func keepsValues(p *types.Package) bool {
 	return p.Path() == module+"api/wire" || strings.HasPrefix(p.Path()+"/", module+"client/")
 }
@@ -86,8 +87,8 @@ func renamesIn(p *types.Package) (list []rename) {
 	return list
 }
 
-// underFormerNames returns the released lines that are still true, because a type in them is an alias
-// of the renamed one.
+// underFormerNames returns the released lines that are still true, because a type in them is an
+// alias of the renamed one.
 func underFormerNames(t *testing.T, lines []string, renames []rename) (still []string) {
 	t.Helper()
 	released, err := os.ReadFile("go.txt")

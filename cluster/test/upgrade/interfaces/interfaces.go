@@ -1,8 +1,10 @@
-// Package interfaces protects released interfaces: commands and flags, environment variables, metrics,
-// alert names, the values of both charts, the HTTP API, and the exported Go API of all shipped packages. Each has a
-// file here that lists it. Tests fail if the present code lacks a line.
+// Package interfaces protects released interfaces: commands and flags, environment variables,
+// metrics, alert names, the values of both charts, the HTTP API, and the exported Go API of all
+// shipped packages. Each has a file here that lists it. Tests fail if the present code lacks a
+// line.
 //
-// `make freeze` adds the lines of a commit that is being released; until then an interface may change. No line is ever removed.
+// `make freeze` adds the lines of a commit that is being released; until then an interface may
+// change. No line is ever removed.
 package interfaces
 
 import (
@@ -20,8 +22,8 @@ import (
 //go:embed *.txt
 var lists embed.FS
 
-// Record is the environment variable with which `make freeze` makes the tests add new lines. Its value
-// is the path of this folder.
+// Record is the environment variable with which `make freeze` makes the tests add new lines. Its
+// value is the path of this folder.
 const Record = "KEYSTEWARD_RECORD_INTERFACES"
 
 // Check fails the test if a line of the file is missing from now, the lines of the present code.

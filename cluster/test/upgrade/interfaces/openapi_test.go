@@ -35,8 +35,9 @@ func TestReleasedHTTPAPIStays(t *testing.T) {
 	}
 }
 
-// withoutPprofSlash returns a copy of a released document in which /debug/pprof/ is spelled as today, because linters reject
-// a path that ends with a slash. The released path is still served, which api/servertest checks.
+// withoutPprofSlash returns a copy of a released document in which /debug/pprof/ is spelled as
+// today, because linters reject a path that ends with a slash. The released path is still served,
+// which api/servertest checks.
 func withoutPprofSlash(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -102,8 +103,8 @@ func withoutWords(t *testing.T, path string) []byte {
 	return short.Bytes()
 }
 
-// strip removes comments and descriptions. It keeps properties that are named description, whose value
-// is no text.
+// strip removes comments and descriptions. It keeps properties that are named description, whose
+// value is no text.
 func strip(n *yaml.Node) {
 	n.HeadComment = ""
 	n.LineComment = ""

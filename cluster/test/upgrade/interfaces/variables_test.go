@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/cluster/test/upgrade/interfaces"
 )
 
-// Some environment variables belong to no flag, so environment.txt lacks them. Their constants are internal to the
-// commands, so this test finds them in the source code.
+// Some environment variables belong to no flag, so environment.txt lacks them. Their constants are
+// internal to the commands, so this test finds them in the source code.
 func TestReleasedVariablesWithoutFlagsStay(t *testing.T) {
 	t.Parallel()
 	constant := regexp.MustCompile(`= "(KEYSTEWARD_[A-Z_]+)"`)

@@ -1,7 +1,9 @@
-// Package results has the rules by which a pod is evaluated. The watcher finds what reached the chain in an [Epoch], package shares
-// knows which pod asked for what, and a [Record] sums up both for one pod.
+// Package results has the rules by which a pod is evaluated. The watcher finds what reached the
+// chain in an [Epoch], package shares knows which pod asked for what, and a [Record] sums up both
+// for one pod.
 //
-// A pod's twin is another pod with the same key. A pod is at fault only if its twin, or the rest of the chain, did better.
+// A pod's twin is another pod with the same key. A pod is at fault only if its twin, or the rest of
+// the chain, did better.
 package results
 
 import "github.com/keysteward/keysteward/node/ethereum/validator"
@@ -11,7 +13,8 @@ type Epoch struct {
 	Number uint64
 	// Proposals has the oldest first.
 	Proposals []Proposal
-	// Votes has, by the ID of their pool, the included attestations that can be compared with those of other validators.
+	// Votes has, by the ID of their pool, the included attestations that can be compared with those
+	// of other validators.
 	Votes map[uint32][]KeyVote
 	// Synced has the keys with an included sync committee message.
 	Synced []validator.PublicKey
@@ -28,13 +31,15 @@ type Proposal struct {
 type Outcome uint8
 
 const (
-	// Excused means that the proposal failed for a reason that does not lie with a pod, such as a pause.
+	// Excused means that the proposal failed for a reason that does not lie with a pod, such as a
+	// pause.
 	Excused Outcome = iota
 	// Landed means that the block is canonical.
 	Landed
 	// Lost means that the chain lacks the block, or the payload that its proposer had to publish.
 	Lost
-	// Doubtful is a loss that the network can explain, such as a reorg. So can a pod that publishes late: it goes last, without blame.
+	// Doubtful is a loss that the network can explain, such as a reorg. So can a pod that publishes
+	// late: it goes last, without blame.
 	Doubtful
 )
 

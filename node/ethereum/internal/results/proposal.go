@@ -5,10 +5,12 @@ import (
 	"time"
 )
 
-// lossMemory is how long a single lost block counts against a pod. Its attention item lasts as long.
+// lossMemory is how long a single lost block counts against a pod. Its attention item lasts as
+// long.
 const lossMemory = time.Hour
 
-// Copies sorts the pods that had the key of a proposal by what they did. Several get the signature if they ask for the same block.
+// Copies sorts the pods that had the key of a proposal by what they did. Several get the signature
+// if they ask for the same block.
 type Copies struct {
 	Signed, LostRace, DidNotAsk []*Record
 }
@@ -77,7 +79,8 @@ func (r *Record) forgetLosses() {
 	r.inARow = Losses{}
 }
 
-// Expire ends the effects of a single loss after lossMemory. A pod that goes last gets no block with which it could end them.
+// Expire ends the effects of a single loss after lossMemory. A pod that goes last gets no block
+// with which it could end them.
 func Expire(r *Record, now time.Time) {
 	if r.Lost.areRepeated() {
 		return

@@ -2,7 +2,8 @@ package results
 
 import "time"
 
-// These are the numbers of omissions in a row that are a fault. A healthy Prysm skips a proposal now and then.
+// These are the numbers of omissions in a row that are a fault. A healthy Prysm skips a proposal
+// now and then.
 const (
 	skippedBlocks     = 4
 	skippedSyncEpochs = 3
@@ -12,7 +13,8 @@ const (
 type Record struct {
 	// Since is when the leader began the record.
 	Since time.Time `json:"since"`
-	// Failed is true if the pod has stopped attesting through its own fault, and not through a pause.
+	// Failed is true if the pod has stopped attesting through its own fault, and not through a
+	// pause.
 	Failed bool `json:"failed,omitempty"`
 
 	BlocksDue    int64 `json:"blocksDue,omitempty"`
@@ -23,15 +25,18 @@ type Record struct {
 	SkippedBlocks int `json:"skippedBlocks,omitempty"`
 	// Lost is empty again an hour after a single loss.
 	Lost Losses `json:"lost,omitzero"`
-	// GoesLast is true while the pod's requests for blocks wait for a twin that has lost no block, or an earlier one.
+	// GoesLast is true while the pod's requests for blocks wait for a twin that has lost no block,
+	// or an earlier one.
 	GoesLast bool `json:"goesLast,omitempty"`
 
-	// SyncDue and SyncAsked count one duty for each key and epoch. SkippedSync counts the latest epochs in a row with a skipped one.
+	// SyncDue and SyncAsked count one duty for each key and epoch. SkippedSync counts the latest
+	// epochs in a row with a skipped one.
 	SyncDue     int64 `json:"syncDue,omitempty"`
 	SyncAsked   int64 `json:"syncAsked,omitempty"`
 	SkippedSync int   `json:"skippedSync,omitempty"`
 
-	// KeysInUse counts the keys with which the pod attested in the last whole epoch. It is nil until the leader has seen one.
+	// KeysInUse counts the keys with which the pod attested in the last whole epoch. It is nil
+	// until the leader has seen one.
 	KeysInUse *int64 `json:"keysInUse,omitempty"`
 	// KeysUnused counts the keys with which only a twin has attested for several epochs.
 	KeysUnused int64 `json:"keysUnused,omitempty"`
@@ -42,7 +47,8 @@ type Record struct {
 	WrongVotes VoteStreak `json:"wrongVotes,omitzero"`
 
 	pausedAt time.Time
-	// inARow is like Lost, but does not expire. lostAt is the time of the latest loss, including a doubtful one.
+	// inARow is like Lost, but does not expire. lostAt is the time of the latest loss, including a
+	// doubtful one.
 	inARow Losses
 	lostAt time.Time
 }
@@ -80,8 +86,8 @@ func (r *Record) Faults() (faults []string) {
 	return faults
 }
 
-// Pause forgets the faults, because an operator pauses a pod to repair it, and its next block can be weeks away. KeysUnused stays,
-// since the next epoch corrects it.
+// Pause forgets the faults, because an operator pauses a pod to repair it, and its next block can
+// be weeks away. KeysUnused stays, since the next epoch corrects it.
 func (r *Record) Pause(now time.Time) {
 	r.pausedAt = now
 	r.Failed = false

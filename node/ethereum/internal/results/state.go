@@ -1,12 +1,14 @@
 package results
 
-// State is the one judgment of a pod on which the leader acts. A pod has the first state that applies to it.
+// State is the one judgment of a pod on which the leader acts. A pod has the first state that
+// applies to it.
 type State uint8
 
 const (
 	// Out means that the pod's client does not answer, or that the pod has failed or is paused.
 	Out State = iota
-	// Idle means that the pod does not attest, and is not to blame: it is new, has no duties, or no pod of its pool attests.
+	// Idle means that the pod does not attest, and is not to blame: it is new, has no duties, or no
+	// pod of its pool attests.
 	Idle
 	// SkipsBlocks means that only twins asked for the latest blocks of its keys.
 	SkipsBlocks
@@ -22,7 +24,8 @@ const (
 type Rights struct {
 	// TakeKeys lets it take over keys from a pod that stays.
 	TakeKeys bool
-	// Replace lets it stand in for a proposer: a failed twin gets no block, and a stopping one need not wait for another pod.
+	// Replace lets it stand in for a proposer: a failed twin gets no block, and a stopping one need
+	// not wait for another pod.
 	Replace bool
 	// Work makes it a copy of its active keys.
 	Work bool
@@ -32,7 +35,8 @@ type Rights struct {
 	Relieve bool
 }
 
-// May is the table of what each state may do. A right applies only to the keys that the pod is seen to serve.
+// May is the table of what each state may do. A right applies only to the keys that the pod is seen
+// to serve.
 func (s State) May() Rights {
 	return [...]Rights{
 		Out:         {},
@@ -44,7 +48,8 @@ func (s State) May() Rights {
 	}[s]
 }
 
-// StateOf returns the state of a pod that attests. The caller knows whether it is [Out] or [Idle] instead.
+// StateOf returns the state of a pod that attests. The caller knows whether it is [Out] or [Idle]
+// instead.
 func StateOf(r *Record) State {
 	switch {
 	case r.SkipsBlocks():
@@ -63,7 +68,8 @@ func StateOf(r *Record) State {
 // Deprecated: use GoesLast and [Record.SkipsBlocks].
 func (r *Record) MayGoFirst() bool { return !r.GoesLast && StateOf(r).May().BeAwaited }
 
-// FailsProposals reports whether the pod is known to lose or to skip blocks. One lost block does not show that.
+// FailsProposals reports whether the pod is known to lose or to skip blocks. One lost block does
+// not show that.
 //
 // Deprecated: use Lost and [Record.SkipsBlocks].
 func (r *Record) FailsProposals() bool { return !StateOf(r).May().Replace }

@@ -10,8 +10,8 @@ const (
 	WrongTarget
 )
 
-// Votes are a fault once most of them were wrong in each of wrongEpochs, and wrongVotes in all. The second limit protects a pod
-// with one key from bad luck.
+// Votes are a fault once most of them were wrong in each of wrongEpochs, and wrongVotes in all. The
+// second limit protects a pod with one key from bad luck.
 const (
 	wrongEpochs = 3
 	wrongVotes  = 6

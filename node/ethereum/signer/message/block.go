@@ -8,8 +8,8 @@ var blockHeader = container{
 	{"body_root", roots},
 }
 
-// versionedBlock is the payload of BLOCK_V2. Since Bellatrix, clients send only the block header, which has the same root as
-// the block. For earlier forks they can send the whole block.
+// versionedBlock is the payload of BLOCK_V2. Since Bellatrix, clients send only the block header,
+// which has the same root as the block. For earlier forks they can send the whole block.
 var versionedBlock = choice(func(payload map[string][]byte) schema {
 	switch version := version(payload); {
 	case payload["block_header"] == nil && version == "PHASE0":

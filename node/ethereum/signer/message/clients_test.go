@@ -16,8 +16,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// The files have the requests of real clients on a chain of the minimal preset, each with Keysteward's answer. Only Lodestar
-// states its signing roots. For the others, the evidence is the signatures with which they did their duties on that chain.
+// The files have the requests of real clients on a chain of the minimal preset, each with
+// Keysteward's answer. Only Lodestar states its signing roots. For the others, the evidence is the
+// signatures with which they did their duties on that chain.
 func TestRequestsOfOtherClientsGiveTheRecordedRoots(t *testing.T) {
 	t.Parallel()
 	network := Network{GenesisForkVersion: [4]byte{0x10, 0, 0, 0x38}, SlotsPerEpoch: 8, Minimal: true}

@@ -14,7 +14,8 @@ type field struct {
 	schema schema
 }
 
-// container is an SSZ container, which is an object in JSON. Unknown members of the object are ignored.
+// container is an SSZ container, which is an object in JSON. Unknown members of the object are
+// ignored.
 type container []field
 
 func (c container) read(r *reader) ([32]byte, *Error) {
@@ -34,8 +35,8 @@ func (c container) required(r *reader, roots *[maxFields][32]byte) *Error {
 	return err
 }
 
-// fields reads the object and stores the root of each field in the container's order. It returns a bit mask of the missing
-// fields. A field that is null counts as missing.
+// fields reads the object and stores the root of each field in the container's order. It returns a
+// bit mask of the missing fields. A field that is null counts as missing.
 func (c container) fields(r *reader, roots *[maxFields][32]byte) (missing uint32, err *Error) {
 	missing = 1<<len(c) - 1
 	seen := uint32(0)
@@ -97,8 +98,9 @@ func (p progressive) read(r *reader) ([32]byte, *Error) {
 	return ssz.Pair(tree.Root(), ssz.Uint64(1<<len(p)-1)), nil
 }
 
-// record is the schema of a JSON object that is not hashed as a whole. Its root is that of one value inside the object. That
-// value is saved in reader.saved while the object is read, and the field root is its index there.
+// record is the schema of a JSON object that is not hashed as a whole. Its root is that of one
+// value inside the object. That value is saved in reader.saved while the object is read, and the
+// field root is its index there.
 type record struct {
 	container container
 	root      savedField
@@ -110,8 +112,8 @@ func (c record) read(r *reader) ([32]byte, *Error) {
 	return r.saved[c.root], err
 }
 
-// choice is an object whose schema depends on its members. The function receives the members that are not null, and returns
-// the schema.
+// choice is an object whose schema depends on its members. The function receives the members that
+// are not null, and returns the schema.
 type choice func(members map[string][]byte) schema
 
 func (c choice) read(r *reader) ([32]byte, *Error) {
@@ -160,7 +162,8 @@ func (p byPreset) read(r *reader) ([32]byte, *Error) {
 	return p.mainnet.read(r)
 }
 
-// saveAs reads a basic value and also stores its root in reader.saved, for use after the request is read.
+// saveAs reads a basic value and also stores its root in reader.saved, for use after the request is
+// read.
 type saveAs struct {
 	schema schema
 	as     savedField
@@ -172,8 +175,8 @@ func (k saveAs) read(r *reader) ([32]byte, *Error) {
 	return root, err
 }
 
-// savedField identifies a value that the reader saves while it hashes a request, such as the slot. It is an index into
-// reader.saved.
+// savedField identifies a value that the reader saves while it hashes a request, such as the slot.
+// It is an index into reader.saved.
 type savedField int
 
 const (

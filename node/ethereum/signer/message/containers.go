@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// This file describes the objects that validators sign, with the field names of the consensus specification.
+// This file describes the objects that validators sign, with the field names of the consensus
+// specification.
 
 var (
 	roots      = vector(32)
@@ -18,8 +19,9 @@ var (
 
 var checkpoint = container{{"epoch", uint64s{}}, {"root", roots}}
 
-// attestationData is the schema of AttestationData. Reading it also saves the slot and the checkpoints for the slashing rules.
-// Never use it within a block, because the attestation's slot would overwrite the block's slot.
+// attestationData is the schema of AttestationData. Reading it also saves the slot and the
+// checkpoints for the slashing rules. Never use it within a block, because the attestation's slot
+// would overwrite the block's slot.
 var attestationData = container{
 	{"slot", saveAs{uint64s{}, slot}},
 	{"index", uint64s{}},
@@ -28,7 +30,8 @@ var attestationData = container{
 	{"target", container{{"epoch", saveAs{uint64s{}, targetEpoch}}, {"root", saveAs{roots, targetRoot}}}},
 }
 
-// These are the schemas of the attestation inside an aggregate. Each fork that changed the format has its own.
+// These are the schemas of the attestation inside an aggregate. Each fork that changed the format
+// has its own.
 var (
 	phase0Attestation = container{
 		{"aggregation_bits", bitlist(2048)},
@@ -63,7 +66,8 @@ var (
 	gloasAggregate = aggregateAndProof(gloasAttestation)
 )
 
-// anyAggregate selects the schema by the payload's version. Without a version, it assumes a fork before Gloas.
+// anyAggregate selects the schema by the payload's version. Without a version, it assumes a fork
+// before Gloas.
 var anyAggregate = choice(func(payload map[string][]byte) schema {
 	if version := version(payload); version == "" || beforeGloas[version] {
 		return eitherShape(payload, earlyAggregate)
@@ -71,12 +75,13 @@ var anyAggregate = choice(func(payload map[string][]byte) schema {
 	return eitherShape(payload, gloasAggregate)
 })
 
-// laterAggregate reads an aggregate with the schema of the Gloas fork. Electra and Gloas aggregates look the same in JSON, so
-// anyAggregate can guess wrong for a request without a version. This schema is tried next if the signing root does not match.
+// laterAggregate reads an aggregate with the schema of the Gloas fork. Electra and Gloas aggregates
+// look the same in JSON, so anyAggregate can guess wrong for a request without a version. This
+// schema is tried next if the signing root does not match.
 var laterAggregate = choice(func(payload map[string][]byte) schema { return eitherShape(payload, gloasAggregate) })
 
-// eitherShape returns the schema for a payload that is either the bare object or the object wrapped in {"version", "data"}.
-// Clients send both forms with the same request type.
+// eitherShape returns the schema for a payload that is either the bare object or the object wrapped
+// in {"version", "data"}. Clients send both forms with the same request type.
 func eitherShape(payload map[string][]byte, object schema) schema {
 	if bytes.HasPrefix(payload["data"], []byte("{")) {
 		object = container{{"data", object}}

@@ -10,9 +10,11 @@ import (
 type Kind int
 
 const (
-	// Malformed means that the request has invalid JSON, an unknown type, or a missing or invalid field.
+	// Malformed means that the request has invalid JSON, an unknown type, or a missing or invalid
+	// field.
 	Malformed Kind = iota + 1
-	// Incomplete means that the request has no fork_info, or does not have the payload that its type requires.
+	// Incomplete means that the request has no fork_info, or does not have the payload that its
+	// type requires.
 	Incomplete
 	// WrongRoot means that the signing root in the request differs from the computed one.
 	WrongRoot

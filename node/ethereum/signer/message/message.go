@@ -5,15 +5,18 @@ type Message struct {
 	Type Type
 	// Root is the signing root, computed from the payload.
 	Root [32]byte
-	// HasFork is false for message types that are valid in every fork. GenesisValidatorsRoot is zero for those types.
+	// HasFork is false for message types that are valid in every fork. GenesisValidatorsRoot is
+	// zero for those types.
 	HasFork               bool
 	GenesisValidatorsRoot [32]byte
-	// ForkVersion is the version in Root, and Epoch is the message's epoch, which has selected it. They are set if HasFork is.
+	// ForkVersion is the version in Root, and Epoch is the message's epoch, which has selected it.
+	// They are set if HasFork is.
 	ForkVersion [4]byte
 	Epoch       uint64
 	// Slot is 0 for messages without a slot.
 	Slot uint64
-	// FeeRecipient is set only for validator registrations, proposer preferences and execution payload envelopes.
+	// FeeRecipient is set only for validator registrations, proposer preferences and execution
+	// payload envelopes.
 	FeeRecipient *[20]byte
 	// Block is set for BLOCK and BLOCK_V2.
 	Block *Block
@@ -68,8 +71,8 @@ func parse(body []byte, network Network) (*Message, *Error) {
 	return message, nil
 }
 
-// TypeOf returns the type of a request, even if the rest of the request is invalid. It returns "" if the type is missing or
-// is not one that Parse accepts.
+// TypeOf returns the type of a request, even if the rest of the request is invalid. It returns ""
+// if the type is missing or is not one that Parse accepts.
 func TypeOf(body []byte) Type {
 	name, _ := typeOf(body)
 	return name

@@ -59,9 +59,11 @@ func (h *hexBytes) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// ExitDomain has the inputs for the signing domain of an exit. Since Deneb, they are the same in every fork (EIP-7044).
+// ExitDomain has the inputs for the signing domain of an exit. Since Deneb, they are the same in
+// every fork (EIP-7044).
 type ExitDomain struct {
-	// CapellaVersion is zero if it is unknown. The fork version in the request is then used instead.
+	// CapellaVersion is zero if it is unknown. The fork version in the request is then used
+	// instead.
 	CapellaVersion        [4]byte
 	GenesisValidatorsRoot [32]byte
 }

@@ -1,7 +1,8 @@
 package message
 
-// This file describes what proposers and the payload timeliness committee sign since Gloas. A payload holds every
-// transaction of a block, so its lists are progressive, which means that they have no length limit.
+// This file describes what proposers and the payload timeliness committee sign since Gloas. A
+// payload holds every transaction of a block, so its lists are progressive, which means that they
+// have no length limit.
 
 var payloadVote = container{
 	{"beacon_block_root", roots},

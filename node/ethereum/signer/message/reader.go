@@ -14,7 +14,8 @@ type reader struct {
 	saved   [savedFieldCount][32]byte
 	// ignored counts the members that no schema names.
 	ignored int
-	// doubt says why the schema may not be the one of the message's fork. It is empty if there is no such reason.
+	// doubt says why the schema may not be the one of the message's fork. It is empty if there is
+	// no such reason.
 	doubt string
 }
 
@@ -39,8 +40,8 @@ func (r *reader) accept(c byte) bool {
 	return true
 }
 
-// members yields the names of an object's members. The caller reads the member's value after each name. If the object is
-// malformed, the last iteration yields an error.
+// members yields the names of an object's members. The caller reads the member's value after each
+// name. If the object is malformed, the last iteration yields an error.
 func (r *reader) members() iter.Seq2[[]byte, *Error] {
 	return func(yield func([]byte, *Error) bool) {
 		if !r.accept('{') {
@@ -67,8 +68,8 @@ func (r *reader) members() iter.Seq2[[]byte, *Error] {
 	}
 }
 
-// elements yields the index of each element of an array, and the caller reads the element. It yields an error if the array
-// has more than limit elements. A limit of 0 means no limit.
+// elements yields the index of each element of an array, and the caller reads the element. It
+// yields an error if the array has more than limit elements. A limit of 0 means no limit.
 func (r *reader) elements(limit uint64) iter.Seq2[uint64, *Error] {
 	return func(yield func(uint64, *Error) bool) {
 		if !r.accept('[') {
@@ -88,8 +89,8 @@ func (r *reader) elements(limit uint64) iter.Seq2[uint64, *Error] {
 	}
 }
 
-// more reports whether the current object or array has another element, and consumes the comma before that element. bracket
-// is the closing bracket of the object or array.
+// more reports whether the current object or array has another element, and consumes the comma
+// before that element. bracket is the closing bracket of the object or array.
 func (r *reader) more(bracket byte, first bool) (bool, *Error) {
 	switch {
 	case r.accept(bracket):
@@ -118,8 +119,8 @@ func (r *reader) text() ([]byte, *Error) {
 	return inner, nil
 }
 
-// rawString reads a string without decoding its escapes. It is meant for hexadecimal and decimal digits, which clients never
-// escape.
+// rawString reads a string without decoding its escapes. It is meant for hexadecimal and decimal
+// digits, which clients never escape.
 func (r *reader) rawString() ([]byte, *Error) {
 	if r.peek() != '"' {
 		return nil, r.unexpected("a string")
@@ -156,7 +157,8 @@ func (r *reader) literal() []byte {
 	return r.data[start:]
 }
 
-// value reads any value and returns its bytes. It does not validate the value, but only matches quotes and counts brackets.
+// value reads any value and returns its bytes. It does not validate the value, but only matches
+// quotes and counts brackets.
 func (r *reader) value() ([]byte, *Error) {
 	r.peek()
 	start := r.offset

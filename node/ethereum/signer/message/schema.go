@@ -17,7 +17,8 @@ type schema interface {
 	read(r *reader) ([32]byte, *Error)
 }
 
-// newTree returns a Merkle tree for up to limit chunks. A limit of 0 selects a progressive tree, which is unbounded.
+// newTree returns a Merkle tree for up to limit chunks. A limit of 0 selects a progressive tree,
+// which is unbounded.
 func newTree(limit uint64) ssz.Tree {
 	if limit == 0 {
 		return ssz.NewProgressiveTree()
@@ -115,7 +116,8 @@ func (r *reader) hex() ([]byte, *Error) {
 	return digits, err
 }
 
-// addBytes splits data into 32-byte chunks and adds them to the tree. It pads the last chunk with zeros.
+// addBytes splits data into 32-byte chunks and adds them to the tree. It pads the last chunk with
+// zeros.
 func addBytes(tree *ssz.Tree, data []byte) {
 	for len(data) > 0 {
 		var chunk [32]byte
@@ -124,8 +126,8 @@ func addBytes(tree *ssz.Tree, data []byte) {
 	}
 }
 
-// addHex decodes hexadecimal digits and adds the bytes to the tree in 32-byte chunks. It decodes one chunk at a time, to avoid
-// a copy of the whole value.
+// addHex decodes hexadecimal digits and adds the bytes to the tree in 32-byte chunks. It decodes
+// one chunk at a time, to avoid a copy of the whole value.
 func addHex(tree *ssz.Tree, digits []byte) *Error {
 	for len(digits) > 0 {
 		var chunk [32]byte
@@ -155,7 +157,8 @@ func (size vector) read(r *reader) ([32]byte, *Error) {
 	return tree.Root(), err
 }
 
-// byteList is the schema of a list of bytes. byteList(n) allows at most n bytes, and byteList(0) has no limit.
+// byteList is the schema of a list of bytes. byteList(n) allows at most n bytes, and byteList(0)
+// has no limit.
 type byteList uint64
 
 func (limit byteList) read(r *reader) ([32]byte, *Error) {
@@ -172,8 +175,8 @@ func (limit byteList) read(r *reader) ([32]byte, *Error) {
 	return ssz.Pair(tree.Root(), ssz.Uint64(length)), err
 }
 
-// bitlist is the schema of a list of bits. bitlist(n) allows at most n bits, and bitlist(0) has no limit. In the encoding, the
-// highest set bit marks the end of the list.
+// bitlist is the schema of a list of bits. bitlist(n) allows at most n bits, and bitlist(0) has no
+// limit. In the encoding, the highest set bit marks the end of the list.
 type bitlist uint64
 
 func (limit bitlist) read(r *reader) ([32]byte, *Error) {

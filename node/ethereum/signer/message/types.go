@@ -25,12 +25,13 @@ const (
 	TypeProposerPreferences               Type = "PROPOSER_PREFERENCES"
 	TypeExecutionPayloadEnvelope          Type = "EXECUTION_PAYLOAD_ENVELOPE"
 	TypeBuilderRequestAuth                Type = "BUILDER_REQUEST_AUTH"
-	// TypePayloadAttestation is what Grandine and early Gloas builds of Lighthouse send for PAYLOAD_ATTESTATION_MESSAGE.
+	// TypePayloadAttestation is what Grandine and early Gloas builds of Lighthouse send for
+	// PAYLOAD_ATTESTATION_MESSAGE.
 	TypePayloadAttestation Type = "PAYLOAD_ATTESTATION"
 )
 
-// unsupportedTypes lists the request types of the Web3Signer API that this signer rejects, each with the reason for the error
-// message.
+// unsupportedTypes lists the request types of the Web3Signer API that this signer rejects, each
+// with the reason for the error message.
 var unsupportedTypes = map[Type]string{
 	"VOLUNTARY_EXIT":        "exits are signed with keysteward keys exit, or with --signer-operations for callers that name no pod",
 	"DEPOSIT":               "deposits are signed with keysteward keys generate, or with --signer-operations for admins that name no pod",
@@ -43,12 +44,12 @@ type spec struct {
 	// otherNames are what some clients call that field.
 	otherNames []string
 	domain     [4]byte
-	// epoch says which value of the message determines its fork: the epoch, the target epoch, or the slot. A slot is
-	// converted to its epoch.
+	// epoch says which value of the message determines its fork: the epoch, the target epoch, or
+	// the slot. A slot is converted to its epoch.
 	epoch  savedField
 	schema schema
-	// alternative is a second schema for the payload. It is tried if the first does not yield the signing root that the
-	// request states.
+	// alternative is a second schema for the payload. It is tried if the first does not yield the
+	// signing root that the request states.
 	alternative schema
 	// genesis is set for messages that are valid in all forks and have no fork_info.
 	genesis bool
@@ -88,7 +89,8 @@ var payloadVotes = &spec{
 	domain: [4]byte{12}, schema: versioned(payloadVote),
 }
 
-// namedAsIn returns the spec with the name that the payload has in a request. Of several names, the request's first counts.
+// namedAsIn returns the spec with the name that the payload has in a request. Of several names, the
+// request's first counts.
 func (s *spec) namedAsIn(body []byte) *spec {
 	if len(s.otherNames) == 0 {
 		return s

@@ -13,15 +13,16 @@ import (
 const (
 	// maxEdits is the maximum edit distance between a mistyped word and the suggested word.
 	maxEdits = 2
-	// maxLetters is the length above which a word gets no suggestion. No mistyped word is that long.
+	// maxLetters is the length above which a word gets no suggestion. No mistyped word is that
+	// long.
 	maxLetters = 16
 )
 
 // diagnose returns an error that says why the words are not a mnemonic.
 func diagnose(typed []string) error {
 	l, wrong := closestList(typed)
-	// Suggest a correction only if few words are unknown. Otherwise the text may be some other secret, and a suggestion would
-	// reveal part of it.
+	// Suggest a correction only if few words are unknown. Otherwise the text may be some other
+	// secret, and a suggestion would reveal part of it.
 	mistyped := len(wrong) > 0 && 3*len(wrong) <= len(typed)
 	count := fmt.Sprintf("%d words, expected 12, 15, 18, 21 or 24", len(typed))
 	switch {
@@ -48,7 +49,8 @@ func diagnose(typed []string) error {
 	return errors.New(text + "; compare it with your written copy")
 }
 
-// closestList returns the word list that contains most of the typed words, and the positions of the words that it lacks.
+// closestList returns the word list that contains most of the typed words, and the positions of the
+// words that it lacks.
 func closestList(typed []string) (closest *wordlist, wrong []int) {
 	for _, l := range lists() {
 		var places []int
@@ -65,9 +67,9 @@ func closestList(typed []string) (closest *wordlist, wrong []int) {
 	return closest, wrong
 }
 
-// suggest returns the word that was most likely meant at this position, or "" if no single word stands out. The checksum is
-// used only to choose among similarly spelled words. It cannot identify the word alone, because up to one word in 16 gives a
-// valid checksum.
+// suggest returns the word that was most likely meant at this position, or "" if no single word
+// stands out. The checksum is used only to choose among similarly spelled words. It cannot identify
+// the word alone, because up to one word in 16 gives a valid checksum.
 func (l *wordlist) suggest(typed []string, place int) string {
 	abbreviated := !slices.ContainsFunc(typed, func(word string) bool { return word != typed[place] && abbreviate(fold(word)) != fold(word) })
 	candidates := l.nearest(fold(typed[place]), abbreviated)
@@ -84,7 +86,8 @@ func (l *wordlist) suggest(typed []string, place int) string {
 	return l.words[candidates[0]]
 }
 
-// nearest returns the indexes of the words that have the smallest edit distance from the given word.
+// nearest returns the indexes of the words that have the smallest edit distance from the given
+// word.
 func (l *wordlist) nearest(folded string, abbreviated bool) (indexes []int) {
 	letters := []rune(folded)
 	if len(letters) > maxLetters {

@@ -13,14 +13,15 @@ import (
 
 var (
 	invisible = regexp.MustCompile(`\p{Cf}`)
-	// heading matches the usual titles above a mnemonic, and the title that keysteward init writes. Other text is not skipped,
-	// because it could be a passphrase.
+	// heading matches the usual titles above a mnemonic, and the title that keysteward init writes.
+	// Other text is not skipped, because it could be a passphrase.
 	heading = regexp.MustCompile(
 		`^[^\pL\d]*(this mnemonic restores[^\r\n\d]*|(mnemonic|(mnemonic|seed|(secret )?recovery) (phrase|words)|words)"? *[:=])`)
 	// token matches a number, a Chinese word, a word with a mistyped digit in it, or another word.
 	token = regexp.MustCompile(`(\d+)(?:(?:st|nd|rd|th)(?:[^\pL\pM\d]|$))?|\p{Han}|[a-z]+\d[a-z]+|[\pL\pM]+`)
-	// unnumberedToken matches the words and numbers of a text that has too few numbers to be a numbered list. In such a text,
-	// a digit next to a letter is a typing error and belongs to the word.
+	// unnumberedToken matches the words and numbers of a text that has too few numbers to be a
+	// numbered list. In such a text, a digit next to a letter is a typing error and belongs to the
+	// word.
 	unnumberedToken = regexp.MustCompile(`\d*[a-z][\pL\pM\d]*|` + token.String())
 	digits          = regexp.MustCompile(`\d+`)
 )
@@ -63,8 +64,9 @@ func wordsOf(text string) ([]string, error) {
 	return words, nil
 }
 
-// withoutCaptions removes the caption "word" from text such as "Word 1: cable". But "word" can also be part of a mnemonic,
-// because it is in the English BIP-39 list. So it is removed only if every entry has the form "word NUMBER WORD".
+// withoutCaptions removes the caption "word" from text such as "Word 1: cable". But "word" can also
+// be part of a mnemonic, because it is in the English BIP-39 list. So it is removed only if every
+// entry has the form "word NUMBER WORD".
 func withoutCaptions(words []string, labels []label) []string {
 	if len(words) != 2*len(labels) {
 		return words
@@ -79,9 +81,10 @@ func withoutCaptions(words []string, labels []label) []string {
 	return kept
 }
 
-// orderByNumbers puts the words of a numbered mnemonic in the order of their numbers, which can start at 1 or 0. If there are as many
-// numbers as words, the nth number belongs to the nth word, whether it is written before, after or above it. Otherwise each
-// number belongs to the next word, and the words after that continue the count, as in "1. cable fence 3. ocean".
+// orderByNumbers puts the words of a numbered mnemonic in the order of their numbers, which can
+// start at 1 or 0. If there are as many numbers as words, the nth number belongs to the nth word,
+// whether it is written before, after or above it. Otherwise each number belongs to the next word,
+// and the words after that continue the count, as in "1. cable fence 3. ocean".
 func orderByNumbers(words []string, labels []label) ([]string, error) {
 	first := 1
 	if slices.ContainsFunc(labels, func(l label) bool { return l.number == 0 }) {

@@ -1,7 +1,8 @@
 // Package mnemonic creates BIP-39 mnemonics, and reads them as people write them down.
 //
-// The seed is derived from the text of the words, so misreading a word would silently produce different keys. Therefore a
-// text is accepted only if it is unambiguous, and typing errors are reported but never corrected.
+// The seed is derived from the text of the words, so misreading a word would silently produce
+// different keys. Therefore a text is accepted only if it is unambiguous, and typing errors are
+// reported but never corrected.
 package mnemonic
 
 import (
@@ -31,8 +32,9 @@ func Parse(text string) (string, error) {
 		}
 		sentence := l.sentence(indexes)
 		if sentence == strings.Join(typed, " ") {
-			// Accept a text that is a valid mnemonic exactly as typed, because BIP-39 defines its seed. It does not matter
-			// whether its words could also be abbreviations in another language.
+			// Accept a text that is a valid mnemonic exactly as typed, because BIP-39 defines its
+			// seed. It does not matter whether its words could also be abbreviations in another
+			// language.
 			return sentence, nil
 		}
 		if !slices.Contains(readings, sentence) {

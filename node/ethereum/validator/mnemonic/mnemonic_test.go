@@ -49,7 +49,8 @@ func forms(sentence string) []string {
 		"This mnemonic restores all keys. It is shown once: write it down.\n\n"+strings.Join(numbered, ""))
 }
 
-// testdata/languages.tsv has the SHA-256 of each list's file in bitcoin/bips, and a mnemonic from bitcoinjs' bip39 3.1.2.
+// testdata/languages.tsv has the SHA-256 of each list's file in bitcoin/bips, and a mnemonic from
+// bitcoinjs' bip39 3.1.2.
 func TestAllLanguagesInAllForms(t *testing.T) {
 	t.Parallel()
 	table, err := os.ReadFile("testdata/languages.tsv")

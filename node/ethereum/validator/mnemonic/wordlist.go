@@ -99,8 +99,9 @@ func (l *wordlist) sentence(indexes []int) string {
 	return strings.Join(words, " ")
 }
 
-// splitUnspaced splits Japanese or Korean text without spaces into words. The split is unambiguous, because no word in these
-// lists is a prefix of another. Any remainder that matches no word becomes the last word. It returns nil for other text.
+// splitUnspaced splits Japanese or Korean text without spaces into words. The split is unambiguous,
+// because no word in these lists is a prefix of another. Any remainder that matches no word becomes
+// the last word. It returns nil for other text.
 func splitUnspaced(text string) (words []string) {
 	if first, _ := utf8.DecodeRuneInString(text); !unicode.In(first, unicode.Hiragana, unicode.Hangul) {
 		return nil

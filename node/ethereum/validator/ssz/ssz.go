@@ -1,5 +1,5 @@
-// Package ssz computes hash tree roots of the consensus specification (SSZ merkleization). Data is split into chunks of 32
-// bytes, which become the leaves of a Merkle tree.
+// Package ssz computes hash tree roots of the consensus specification (SSZ merkleization). Data is
+// split into chunks of 32 bytes, which become the leaves of a Merkle tree.
 package ssz
 
 import (

@@ -2,7 +2,8 @@ package ssz
 
 import "math/bits"
 
-// maxDepth is the maximum depth of a tree. A tree of this depth has room for more chunks than fit in memory.
+// maxDepth is the maximum depth of a tree. A tree of this depth has room for more chunks than fit
+// in memory.
 const maxDepth = 40
 
 // zeros has, for each depth, the root of a tree whose chunks are all zero.
@@ -13,20 +14,23 @@ var zeros = func() (roots [maxDepth + 1][32]byte) {
 	return roots
 }()
 
-// Tree computes the Merkle root of chunks that are added one by one. It stores only the roots of complete subtrees, not the
-// chunks.
+// Tree computes the Merkle root of chunks that are added one by one. It stores only the roots of
+// complete subtrees, not the chunks.
 type Tree struct {
 	depth int
-	count uint64 // count is the number of chunks in the tree. In a progressive tree it counts only the last subtree.
+	// count is the number of chunks in the tree. In a progressive tree it counts only the last
+	// subtree.
+	count uint64
 	// full[i] is the root of 2^i chunks if bit i of count is set.
 	full [maxDepth + 1][32]byte
 
 	progressive bool
-	finished    [][32]byte // finished has the roots of a progressive tree's subtrees, except the last.
+	// finished has the roots of a progressive tree's subtrees, except the last.
+	finished [][32]byte
 }
 
-// NewTree returns a tree for at most limit chunks; the caller must not add more. The tree is padded with zero chunks to
-// limit, rounded up to a power of two.
+// NewTree returns a tree for at most limit chunks; the caller must not add more. The tree is padded
+// with zero chunks to limit, rounded up to a power of two.
 func NewTree(limit uint64) Tree {
 	if limit < 2 {
 		return Tree{}

@@ -1,5 +1,5 @@
-// Command coredns answers for the Services of the node that scripts/node starts: CoreDNS without the
-// plugins that nothing here uses, whose libraries take minutes to compile.
+// Command coredns answers for the Services of the node that scripts/node starts: CoreDNS without
+// the plugins that nothing here uses, whose libraries take minutes to compile.
 package main
 
 import (

@@ -17,9 +17,10 @@ type Header struct {
 	Slot uint64
 }
 
-// Header returns the canonical block with the given ID, which is "head" or a slot. For "head", it fails if the block is
-// optimistic. For a slot, it ignores the optimistic flag: a verified head implies verified ancestors, and Prysm sets the flag
-// for a while on blocks that were just finalized.
+// Header returns the canonical block with the given ID, which is "head" or a slot. For "head", it
+// fails if the block is optimistic. For a slot, it ignores the optimistic flag: a verified head
+// implies verified ancestors, and Prysm sets the flag for a while on blocks that were just
+// finalized.
 func (c *Client) Header(ctx context.Context, id string) (h Header, exists bool, err error) {
 	answer, err := Ask[struct {
 		Optimistic *bool `json:"execution_optimistic"`
@@ -72,9 +73,11 @@ type Bid struct {
 
 	ParentHash Bytes32 `json:"parent_block_hash"`
 	Builder    Number  `json:"builder_index"`
-	// Gwei is what the protocol pays from the builder's balance. For a withheld payload, it may pay nothing.
+	// Gwei is what the protocol pays from the builder's balance. For a withheld payload, it may pay
+	// nothing.
 	Gwei Number `json:"value"`
-	// PromisedGwei is what the builder promises to pay within the payload. The protocol does not enforce it.
+	// PromisedGwei is what the builder promises to pay within the payload. The protocol does not
+	// enforce it.
 	PromisedGwei Number `json:"execution_payment"`
 }
 
@@ -140,8 +143,8 @@ type indexedAttestation struct {
 	Validators []Number `json:"attesting_indices"`
 }
 
-// Block returns the block with this root, which must be the verified head or one of its ancestors. It prefers the blinded form,
-// which leaves out the transactions.
+// Block returns the block with this root, which must be the verified head or one of its ancestors.
+// It prefers the blinded form, which leaves out the transactions.
 func (c *Client) Block(ctx context.Context, root Bytes32) (b *Block, exists bool, err error) {
 	if !c.lacksBlindedBlocks.Load() {
 		b, err = c.blockFrom(ctx, "/eth/v1/beacon/blinded_blocks/", root)
@@ -171,7 +174,8 @@ func (c *Client) blockFrom(ctx context.Context, path string, root Bytes32) (*Blo
 		return nil, err
 	}
 	m := answer.Data.Message
-	// Reject a response without the list. Treating it as an empty list would count as evidence that no validator has voted.
+	// Reject a response without the list. Treating it as an empty list would count as evidence that
+	// no validator has voted.
 	if m.Body.Attestations == nil {
 		return nil, fmt.Errorf("block %s from beacon node %s has no list of attestations", root.String(), c.Origin)
 	}
@@ -210,7 +214,8 @@ func (c *Client) FeeRecipientOf(ctx context.Context, b *Block) (Address, error) 
 	case b.Bid.Builder != SelfBuilt:
 		return b.Bid.FeeRecipient, nil
 	}
-	// The bid of a self-built block pays nothing, and Lighthouse leaves its address zero. Only the payload says who was paid.
+	// The bid of a self-built block pays nothing, and Lighthouse leaves its address zero. Only the
+	// payload says who was paid.
 	var envelope struct {
 		Data struct {
 			Message struct {

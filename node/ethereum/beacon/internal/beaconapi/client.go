@@ -1,5 +1,6 @@
-// Package beaconapi is the client for beacon nodes. A [Client] sends requests to one of them and checks its responses,
-// and [Nodes] fails over between several. It knows nothing of the cluster's state.
+// Package beaconapi is the client for beacon nodes. A [Client] sends requests to one of them and
+// checks its responses, and [Nodes] fails over between several. It knows nothing of the cluster's
+// state.
 package beaconapi
 
 import (
@@ -15,7 +16,8 @@ import (
 	"github.com/keysteward/keysteward/node/outside"
 )
 
-// MaxResponse is the maximum size of a response, in bytes. A response with 500 validators has about 300,000 bytes.
+// MaxResponse is the maximum size of a response, in bytes. A response with 500 validators has about
+// 300,000 bytes.
 const MaxResponse = 8 << 20
 
 // These are state IDs of the Beacon API.
@@ -24,8 +26,8 @@ const (
 	StateFinalized = "finalized"
 )
 
-// Client is a connection to one beacon node. The user, path and query of the configured URL can hold credentials, so errors
-// and logs use only the fields Origin and Host.
+// Client is a connection to one beacon node. The user, path and query of the configured URL can
+// hold credentials, so errors and logs use only the fields Origin and Host.
 type Client struct {
 	Config  Config
 	service *outside.Service
@@ -33,8 +35,8 @@ type Client struct {
 	Origin string
 	// Host is used in logs.
 	Host string
-	// lacksBlindedBlocks is set once the beacon node has turned out not to serve blinded blocks (blocks without transactions).
-	// Later requests then ask for full blocks right away.
+	// lacksBlindedBlocks is set once the beacon node has turned out not to serve blinded blocks
+	// (blocks without transactions). Later requests then ask for full blocks right away.
 	lacksBlindedBlocks atomic.Bool
 	// onNetwork is set if the last [Client.CheckNetwork] has succeeded.
 	onNetwork atomic.Bool
@@ -84,7 +86,8 @@ func Ask[T any](ctx context.Context, c *Client, method, path string, body []byte
 	return answer, nil
 }
 
-// Send returns the body of a response with status 200. Unlike those of [Ask], its errors do not name the request.
+// Send returns the body of a response with status 200. Unlike those of [Ask], its errors do not
+// name the request.
 func (c *Client) Send(ctx context.Context, method, path string, body []byte) (data []byte, err error) {
 	err = c.stream(ctx, method, path, body, func(response io.Reader) (err error) {
 		data, err = io.ReadAll(io.LimitReader(response, MaxResponse+1))
@@ -113,8 +116,9 @@ func (c *Client) stream(ctx context.Context, method, path string, body []byte, r
 	}
 	advice := outside.Advice(err, "--beacon-api")
 	if refusal, ok := errors.AsType[*outside.Refusal](err); ok && refusal.Pause > 0 {
-		// The refusal says nothing about this request, and may be that of an earlier one. It is not wrapped, so that no caller
-		// concludes from its status that a block is missing or an endpoint is unsupported.
+		// The refusal says nothing about this request, and may be that of an earlier one. It is not
+		// wrapped, so that no caller concludes from its status that a block is missing or an
+		// endpoint is unsupported.
 		return fmt.Errorf("%w: %s: %s", ErrBusy, err.Error(), advice)
 	}
 	if IsRefusal(err) && !HasStatus(err, http.StatusUnauthorized, http.StatusForbidden) {

@@ -83,8 +83,9 @@ func (c *Client) Genesis(ctx context.Context) (Genesis, error) {
 	return Genesis{Time: uint64(a.Data.Time), ValidatorsRoot: [32]byte(root)}, nil
 }
 
-// HasBegun reports whether anything in the beacon node's sync status says that its chain has begun. A node that is stuck at slot 0
-// knows the present slot from its own clock, and reports the distance to it.
+// HasBegun reports whether anything in the beacon node's sync status says that its chain has begun.
+// A node that is stuck at slot 0 knows the present slot from its own clock, and reports the
+// distance to it.
 func (c *Client) HasBegun(ctx context.Context) (bool, error) {
 	status, err := GetData[struct {
 		HeadSlot  *Number `json:"head_slot"`

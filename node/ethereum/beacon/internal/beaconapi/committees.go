@@ -6,16 +6,17 @@ import (
 	"fmt"
 )
 
-// MaxValidatorIndex limits the memory that is allocated for a wrong validator index in a response. Mainnet has used about a
-// thirtieth of this range.
+// MaxValidatorIndex limits the memory that is allocated for a wrong validator index in a response.
+// Mainnet has used about a thirtieth of this range.
 const MaxValidatorIndex = 1 << 26
 
-// Committees says who had to attest in one epoch. It has all validators, so it stays valid when the cluster's keys change.
+// Committees says who had to attest in one epoch. It has all validators, so it stays valid when the
+// cluster's keys change.
 type Committees struct {
 	FirstSlot uint64
 	Members   map[CommitteeID][]uint32
-	// positions maps a validator index to the slot in which the validator had to attest. The epoch's first slot is 1. The value
-	// 0 means that the validator was not active.
+	// positions maps a validator index to the slot in which the validator had to attest. The
+	// epoch's first slot is 1. The value 0 means that the validator was not active.
 	positions []uint16
 	Active    int
 }
@@ -29,7 +30,8 @@ type committee struct {
 	Validators []Number `json:"validators"`
 }
 
-// readFromState calls read with the head state. If the beacon node refuses that, it tries the state at the given slot.
+// readFromState calls read with the head state. If the beacon node refuses that, it tries the state
+// at the given slot.
 func readFromState[T any](slot uint64, read func(statePath string) (T, error)) (T, error) {
 	result, err := read("/eth/v1/beacon/states/" + StateHead)
 	if IsRefusal(err) {
@@ -83,8 +85,8 @@ func (k *Committees) SlotOf(index uint64) (slot uint64, due bool) {
 
 var errOtherCommittees = errors.New("the bits of an attestation do not fit the committees")
 
-// AddVoters adds to voters the validators whose votes the attestation contains. The attestation has one aggregation bit for each
-// member of its committees, in committee order.
+// AddVoters adds to voters the validators whose votes the attestation contains. The attestation has
+// one aggregation bit for each member of its committees, in committee order.
 func (k *Committees) AddVoters(voters *Bits, a Attestation) error {
 	var indexes []uint64
 	if a.Committees == nil {
@@ -137,7 +139,8 @@ type ProposerDuty struct {
 	Slot  Number `json:"slot"`
 }
 
-// Proposers reads the proposers of an epoch, with the older request if the beacon node refuses the newer one.
+// Proposers reads the proposers of an epoch, with the older request if the beacon node refuses the
+// newer one.
 func (c *Client) Proposers(ctx context.Context, epoch uint64) ([]ProposerDuty, error) {
 	duties, err := GetData[[]ProposerDuty](ctx, c, fmt.Sprint("/eth/v2/validator/duties/proposer/", epoch))
 	if IsRefusal(err) {

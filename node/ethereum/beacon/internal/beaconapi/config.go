@@ -37,14 +37,15 @@ type Config struct {
 	Network validator.Network
 	// GenesisTime is that of the expected network, in Unix seconds. 0 accepts any.
 	GenesisTime uint64
-	// Every is the time between the starts of two scans. A scan checks the validators of all keys once. 0 means Epoch.
+	// Every is the time between the starts of two scans. A scan checks the validators of all keys
+	// once. 0 means Epoch.
 	Every time.Duration
 	// Batch is the number of keys per request; 0 means 500.
 	Batch int
 	// Timeout limits each request. 0 means 30 s.
 	Timeout time.Duration
-	// Transactions returns the transactions of the execution block with this hash. It is optional: without it, the watcher
-	// cannot tell whether a builder has paid for a block.
+	// Transactions returns the transactions of the execution block with this hash. It is optional:
+	// without it, the watcher cannot tell whether a builder has paid for a block.
 	Transactions func(ctx context.Context, blockHash [32]byte) ([]Transaction, error)
 	// LastTransaction returns the last of them.
 	//

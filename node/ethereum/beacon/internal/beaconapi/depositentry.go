@@ -16,8 +16,8 @@ type DepositEntry struct {
 	Balance     Number  `json:"effective_balance"`
 }
 
-// Data converts the entry. It does not check that the public key is a point on the curve, because the deposit contract
-// accepts any 48 bytes.
+// Data converts the entry. It does not check that the public key is a point on the curve, because
+// the deposit contract accepts any 48 bytes.
 func (e DepositEntry) Data() (validator.DepositData, error) {
 	key, err := hex.DecodeString(strings.TrimPrefix(e.Pubkey, "0x"))
 	if err != nil || len(key) != len(validator.PublicKey{}) {

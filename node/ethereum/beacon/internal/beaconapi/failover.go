@@ -8,8 +8,9 @@ import (
 	"sync/atomic"
 )
 
-// Nodes holds the configured beacon nodes. One of them is used until it fails or falls behind. A failover repeats a whole
-// operation rather than a single request, because each node must be checked before its answers can be trusted.
+// Nodes holds the configured beacon nodes. One of them is used until it fails or falls behind. A
+// failover repeats a whole operation rather than a single request, because each node must be
+// checked before its answers can be trusted.
 type Nodes struct {
 	Config  Config
 	Clients []*Client
@@ -44,8 +45,9 @@ func (n *Nodes) FailOver(failed *Client) {
 	n.currentIndex.Store(int64((slices.Index(n.Clients, failed) + 1) % len(n.Clients)))
 }
 
-// Try calls do with one node after another, beginning with the node in use and ending with those that are behind. It stops when
-// a call succeeds, or when it fails with an error that switching nodes would not fix.
+// Try calls do with one node after another, beginning with the node in use and ending with those
+// that are behind. It stops when a call succeeds, or when it fails with an error that switching
+// nodes would not fix.
 func (n *Nodes) Try(ctx context.Context, do func(*Client) error) (err error) {
 	for _, c := range n.failoverOrder(ctx) {
 		failure := do(c)
@@ -53,7 +55,8 @@ func (n *Nodes) Try(ctx context.Context, do func(*Client) error) (err error) {
 			n.currentIndex.Store(int64(slices.Index(n.Clients, c)))
 			return failure
 		}
-		// The switch happens even if ctx has ended, so that the caller's next attempt does not hang on the same node.
+		// The switch happens even if ctx has ended, so that the caller's next attempt does not hang
+		// on the same node.
 		n.FailOver(c)
 		switch {
 		case len(n.Clients) == 1:
@@ -75,15 +78,16 @@ func isFaultOfNode(err error) bool {
 	return err != nil && !errors.As(err, new(*noFailoverError))
 }
 
-// NoFailover returns a sentinel error that ends [Nodes.Try], because another beacon node would not help.
+// NoFailover returns a sentinel error that ends [Nodes.Try], because another beacon node would not
+// help.
 func NoFailover(text string) error { return &noFailoverError{text} }
 
 type noFailoverError struct{ text string }
 
 func (e *noFailoverError) Error() string { return e.text }
 
-// AskSynced finds a beacon node that is synced and on the right network. It calls read with that node and the node's head
-// slot.
+// AskSynced finds a beacon node that is synced and on the right network. It calls read with that
+// node and the node's head slot.
 func AskSynced[T any](ctx context.Context, n *Nodes, read func(c *Client, head uint64) (T, error)) (result T, err error) {
 	err = n.Try(ctx, func(c *Client) error {
 		head, err := c.SyncedHead(ctx)

@@ -19,8 +19,9 @@ const (
 // ErrNoData means that a response lacks its list, which must not count as an empty one.
 var ErrNoData = errors.New("the response has no list named data")
 
-// ReadList streams the list in a response, and passes every element to the callback. It returns the fork name from the
-// response's field "version". After an error, the caller must discard the elements that it has received.
+// ReadList streams the list in a response, and passes every element to the callback. It returns the
+// fork name from the response's field "version". After an error, the caller must discard the
+// elements that it has received.
 func ReadList[T any](ctx context.Context, c *Client, path string, each func(T) error) (fork string, err error) {
 	var optimistic *bool
 	listed := false
@@ -69,8 +70,8 @@ func decodeEach(in *json.Decoder, opening json.Delim, element func() error) erro
 	return err
 }
 
-// Read decodes a response that is too long to keep in memory. The error wraps errors.ErrUnsupported if the beacon node does
-// not provide the requested resource.
+// Read decodes a response that is too long to keep in memory. The error wraps errors.ErrUnsupported
+// if the beacon node does not provide the requested resource.
 func (c *Client) Read(ctx context.Context, path string, limit int64, decode func(*json.Decoder) error) error {
 	err := c.stream(ctx, http.MethodGet, path, nil, func(body io.Reader) error {
 		return decode(json.NewDecoder(io.LimitReader(body, limit)))

@@ -16,9 +16,10 @@ import (
 // livenessBatch is the number of validators in one request. The response has about 1 MB.
 const livenessBatch = 25_000
 
-// Live returns the validators among indexes that the beacon node saw active in the epoch, which must be recent. Unlike canonical
-// blocks, this liveness request can reveal a vote on another fork. A validator's absence proves nothing: some beacon nodes see
-// only part of the votes, forget them after a restart, or do not serve the request.
+// Live returns the validators among indexes that the beacon node saw active in the epoch, which
+// must be recent. Unlike canonical blocks, this liveness request can reveal a vote on another fork.
+// A validator's absence proves nothing: some beacon nodes see only part of the votes, forget them
+// after a restart, or do not serve the request.
 func (c *Client) Live(ctx context.Context, epoch uint64, indexes []uint64) (live Bits, err error) {
 	for batch := range slices.Chunk(indexes, livenessBatch) {
 		texts := make([]string, len(batch))
@@ -52,7 +53,8 @@ func (c *Client) Live(ctx context.Context, epoch uint64, indexes []uint64) (live
 
 var trackingOff = regexp.MustCompile(`(?i)liveness tracking (is )?(not enabled|disabled)`)
 
-// isTrackingOff recognizes the answer of Grandine without --track-liveness. Any other server error may hide a live validator.
+// isTrackingOff recognizes the answer of Grandine without --track-liveness. Any other server error
+// may hide a live validator.
 func isTrackingOff(err error) bool {
 	refused, is := errors.AsType[*outside.Refusal](err)
 	return is && refused.Status == http.StatusInternalServerError && trackingOff.MatchString(refused.Reason)

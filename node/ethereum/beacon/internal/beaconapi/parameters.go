@@ -7,8 +7,8 @@ import (
 	"strconv"
 )
 
-// Parameters describe a beacon node's network, in the notation of the Beacon API. A parameter that the beacon node does not
-// report is empty.
+// Parameters describe a beacon node's network, in the notation of the Beacon API. A parameter that
+// the beacon node does not report is empty.
 type Parameters struct {
 	ChainID, DepositContract                               string
 	GenesisTime, GenesisValidatorsRoot, GenesisForkVersion string

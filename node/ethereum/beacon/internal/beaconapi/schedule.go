@@ -15,7 +15,8 @@ var KnownForks = []string{"GENESIS", "ALTAIR", "BELLATRIX", "CAPELLA", "DENEB", 
 // Gloas is the name of that fork in a [Schedule].
 const Gloas = "GLOAS"
 
-// Schedule is the configuration of a chain: its forks, and the constants that each of them changes. The zero value has neither.
+// Schedule is the configuration of a chain: its forks, and the constants that each of them changes.
+// The zero value has neither.
 type Schedule struct {
 	Constants map[string]uint64
 	// Forks has the past and the scheduled forks, oldest first.
@@ -28,7 +29,8 @@ type Schedule struct {
 	GasLimits []GasLimit
 }
 
-// GasLimit is the gas limit for which proposers vote from an epoch on, unless they have one of their own.
+// GasLimit is the gas limit for which proposers vote from an epoch on, unless they have one of
+// their own.
 type GasLimit struct {
 	Epoch Number `json:"EPOCH"`
 	Gas   Number `json:"GAS_LIMIT"`
@@ -112,7 +114,8 @@ func parseSchedule(spec map[string]json.RawMessage) *Schedule {
 	return s
 }
 
-// findSuccessors returns the fork that ends each version. An upgrade without a version of its own ends none.
+// findSuccessors returns the fork that ends each version. An upgrade without a version of its own
+// ends none.
 func findSuccessors(spec map[string]json.RawMessage, forks []ScheduledFork) map[[4]byte]ScheduledFork {
 	successors := make(map[[4]byte]ScheduledFork)
 	var inForce []ScheduledFork
@@ -137,8 +140,8 @@ func findSuccessors(spec map[string]json.RawMessage, forks []ScheduledFork) map[
 	return successors
 }
 
-// Value returns a constant as it applies in an epoch, or 0 if the configuration lacks it. A fork changes a constant by appending
-// its own name, as in ATTESTATION_DUE_BPS_GLOAS.
+// Value returns a constant as it applies in an epoch, or 0 if the configuration lacks it. A fork
+// changes a constant by appending its own name, as in ATTESTATION_DUE_BPS_GLOAS.
 func (s *Schedule) Value(name string, epoch uint64) uint64 {
 	for _, f := range slices.Backward(s.Forks) {
 		if value, changed := s.Constants[name+"_"+f.name]; changed && f.Epoch <= epoch {
@@ -153,8 +156,8 @@ func (s *Schedule) HasBegun(fork string, epoch uint64) bool {
 	return slices.ContainsFunc(s.Forks, func(f ScheduledFork) bool { return f.name == fork && f.Epoch <= epoch })
 }
 
-// Deadlines returns how long after the start of a slot its attestations and its aggregates are due. Configurations from before
-// Fulu do not say, because it was always after one and two thirds.
+// Deadlines returns how long after the start of a slot its attestations and its aggregates are due.
+// Configurations from before Fulu do not say, because it was always after one and two thirds.
 func (s *Schedule) Deadlines(epoch uint64, slot time.Duration) (attestation, aggregate time.Duration) {
 	const wholeSlot = 10_000
 	part := func(name string) time.Duration {
@@ -163,7 +166,8 @@ func (s *Schedule) Deadlines(epoch uint64, slot time.Duration) (attestation, agg
 	return cmp.Or(part("ATTESTATION_DUE_BPS"), slot/3), cmp.Or(part("AGGREGATE_DUE_BPS"), 2*slot/3)
 }
 
-// SlotMs returns the length of an epoch's slots in milliseconds, or 0 if the configuration lacks it.
+// SlotMs returns the length of an epoch's slots in milliseconds, or 0 if the configuration lacks
+// it.
 func (s *Schedule) SlotMs(epoch uint64) uint64 {
 	for _, l := range slices.Backward(s.SlotLengths) {
 		if uint64(l.Epoch) <= epoch {
@@ -178,7 +182,8 @@ func (s *Schedule) SlotMs(epoch uint64) uint64 {
 	return cmp.Or(1000*s.Value("SECONDS_PER_SLOT", epoch), ms)
 }
 
-// ForkAfterGloas returns the first past or scheduled fork that is not Gloas or one of its predecessors.
+// ForkAfterGloas returns the first past or scheduled fork that is not Gloas or one of its
+// predecessors.
 func (s *Schedule) ForkAfterGloas() (fork ScheduledFork, exists bool) {
 	upToGloas := KnownForks[:slices.Index(KnownForks, Gloas)+1]
 	for _, f := range s.Forks {

@@ -44,8 +44,8 @@ type genesisAnswer struct {
 	} `json:"data"`
 }
 
-// CheckNode returns an error if the beacon node cannot be used. The error wraps [ErrSyncing] or [ErrForeign], or is the error of
-// a failed request.
+// CheckNode returns an error if the beacon node cannot be used. The error wraps [ErrSyncing] or
+// [ErrForeign], or is the error of a failed request.
 func (c *Client) CheckNode(ctx context.Context) error {
 	if _, err := c.SyncedHead(ctx); err != nil {
 		return err
@@ -53,9 +53,11 @@ func (c *Client) CheckNode(ctx context.Context) error {
 	return c.CheckNetwork(ctx)
 }
 
-// SyncedHead returns the slot of the beacon node's head. It fails unless the node is synced and has verified that head.
+// SyncedHead returns the slot of the beacon node's head. It fails unless the node is synced and has
+// verified that head.
 func (c *Client) SyncedHead(ctx context.Context) (uint64, error) {
-	// The timeout is shorter here, so that a beacon node that hangs leaves time to try the next one.
+	// The timeout is shorter here, so that a beacon node that hangs leaves time to try the next
+	// one.
 	ctx, cancel := context.WithTimeout(ctx, c.Config.Timeout/3)
 	defer cancel()
 	syncing, err := Ask[syncingAnswer](ctx, c, http.MethodGet, "/eth/v1/node/syncing", nil)
@@ -65,7 +67,8 @@ func (c *Client) SyncedHead(ctx context.Context) (uint64, error) {
 	switch d := syncing.Data; {
 	case d.IsSyncing == nil:
 		return 0, fmt.Errorf("%w: its response does not say whether it is syncing", ErrSyncing)
-	case d.ELOffline: // It comes first, because such a node soon reports that it is syncing or optimistic too.
+	case d.ELOffline:
+		// It comes first, because such a node soon reports that it is syncing or optimistic too.
 		return 0, ErrExecutionOffline
 	case *d.IsSyncing:
 		return 0, fmt.Errorf("%w: it is syncing", ErrSyncing)
@@ -83,7 +86,8 @@ func CheckVerified(optimistic *bool) error {
 	return nil
 }
 
-// CheckNetwork returns an error that wraps [ErrForeign] if the beacon node has another deposit contract, chain ID or genesis.
+// CheckNetwork returns an error that wraps [ErrForeign] if the beacon node has another deposit
+// contract, chain ID or genesis.
 func (c *Client) CheckNetwork(ctx context.Context) (err error) {
 	defer func() { c.onNetwork.Store(err == nil) }()
 	contract, err := Ask[contractAnswer](ctx, c, http.MethodGet, "/eth/v1/config/deposit_contract", nil)
@@ -124,8 +128,8 @@ func sameContract(n validator.Network, a contractAnswer) error {
 	return nil
 }
 
-// sameGenesis checks that the beacon node has the genesis of the expected network. This tells apart networks that have the
-// same chain ID.
+// sameGenesis checks that the beacon node has the genesis of the expected network. This tells apart
+// networks that have the same chain ID.
 func sameGenesis(n validator.Network, a genesisAnswer) error {
 	if !isHex(a.Data.ForkVersion, n.ForkVersion[:]) {
 		return fmt.Errorf("%w: genesis fork version %.20q, expected 0x%x", ErrForeign, a.Data.ForkVersion, n.ForkVersion)

@@ -12,8 +12,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// ValidatorsAnswer is the response to postStateValidators. A response without the field execution_optimistic counts as
-// optimistic. A response without the field finalized counts as not finalized.
+// ValidatorsAnswer is the response to postStateValidators. A response without the field
+// execution_optimistic counts as optimistic. A response without the field finalized counts as not
+// finalized.
 type ValidatorsAnswer struct {
 	Optimistic *bool             `json:"execution_optimistic"`
 	Finalized  *bool             `json:"finalized"`
@@ -43,7 +44,8 @@ type Validator struct {
 
 var errContradiction = errors.New("inconsistent status and epochs")
 
-// statusForm matches any well-formed status, even an unknown one, because the Beacon API has renamed statuses before.
+// statusForm matches any well-formed status, even an unknown one, because the Beacon API has
+// renamed statuses before.
 var statusForm = regexp.MustCompile(`^[a-z]+(_[a-zA-Z]+)*$`)
 
 // MaxStatus is the maximum length of a validator's status, in bytes.
@@ -81,7 +83,8 @@ func (v Validator) isConsistent() bool {
 		if !slashed {
 			return false
 		}
-	// The withdrawal_ statuses apply to both slashed and unslashed validators. The remaining ones imply "not slashed".
+	// The withdrawal_ statuses apply to both slashed and unslashed validators. The remaining ones
+	// imply "not slashed".
 	case !strings.HasPrefix(v.Status, "withdrawal_"):
 		if slashed {
 			return false
@@ -97,7 +100,8 @@ func (v Validator) hasEnded() bool {
 	return strings.HasPrefix(v.Status, "exited_") || strings.HasPrefix(v.Status, "withdrawal_")
 }
 
-// Validators reads validators by public key or index. The response may omit requested validators, and may contain others.
+// Validators reads validators by public key or index. The response may omit requested validators,
+// and may contain others.
 func (c *Client) Validators(ctx context.Context, state string, ids []string) (ValidatorsAnswer, error) {
 	body, err := json.Marshal(struct {
 		IDs []string `json:"ids"`

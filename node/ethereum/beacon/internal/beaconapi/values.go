@@ -29,7 +29,8 @@ func (n *Number) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// FarFuture is FAR_FUTURE_EPOCH of the consensus specifications. It marks an event that is not scheduled.
+// FarFuture is FAR_FUTURE_EPOCH of the consensus specifications. It marks an event that is not
+// scheduled.
 const FarFuture Number = math.MaxUint64
 
 // Bytes32 is a hash or withdrawal credentials.
@@ -98,7 +99,8 @@ func (b *Bits) Count() (n int) {
 	return n
 }
 
-// listLength returns the length of a bit list, which its highest bit marks. It returns -1 if that mark is missing.
+// listLength returns the length of a bit list, which its highest bit marks. It returns -1 if that
+// mark is missing.
 func (b *Bits) listLength() int {
 	last := len(*b) - 1
 	if last < 0 || (*b)[last] == 0 {

@@ -11,53 +11,60 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// pollInterval is the time between two requests to a beacon node that does not have the slot's block yet.
+// pollInterval is the time between two requests to a beacon node that does not have the slot's
+// block yet.
 const pollInterval = 50 * time.Millisecond
 
-// beaconNode is a beacon node that a [Confirmer] queries. Confirmer.mu protects all fields except client, name and queries.
+// beaconNode is a beacon node that a [Confirmer] queries. Confirmer.mu protects all fields except
+// client, name and queries.
 type beaconNode struct {
 	client  *beaconapi.Client
 	name    string
 	queries chan voteQuery
 
-	// asking is true while a query to the beacon node is in flight. askedAt is when the latest query began, and nextSlot is
-	// that query's slot plus 1.
+	// asking is true while a query to the beacon node is in flight. askedAt is when the latest
+	// query began, and nextSlot is that query's slot plus 1.
 	asking   bool
 	askedAt  time.Time
 	nextSlot uint64
-	// lackedBlockAt is when the beacon node last reported that it lacks the block of the queried slot. Each new query resets
-	// it.
+	// lackedBlockAt is when the beacon node last reported that it lacks the block of the queried
+	// slot. Each new query resets it.
 	lackedBlockAt time.Time
-	// vote is the node's last answer. It is nil if there was none, or if the node has said since that it is syncing.
+	// vote is the node's last answer. It is nil if there was none, or if the node has said since
+	// that it is syncing.
 	vote    *Vote
 	syncing bool
 	// answeredSlot is the slot of the latest query that has finished.
 	answeredSlot uint64
-	// silent is set when a query fails or takes too long, and cleared by the next answer. [Confirmer.Confirm] does not wait
-	// for a silent beacon node.
+	// silent is set when a query fails or takes too long, and cleared by the next answer.
+	// [Confirmer.Confirm] does not wait for a silent beacon node.
 	silent bool
 	// failure is the error of the latest query to the beacon node, or nil.
 	failure error
-	// dissents is true if this beacon node's last vote differed from another node's, and too few nodes agreed with it. It is
-	// also set if this node is syncing while another returns a vote for the same or a later slot.
+	// dissents is true if this beacon node's last vote differed from another node's, and too few
+	// nodes agreed with it. It is also set if this node is syncing while another returns a vote for
+	// the same or a later slot.
 	dissents bool
 }
 
-// voteQuery asks what a beacon node would vote for in a slot. The slot's attestations are due at the given time.
+// voteQuery asks what a beacon node would vote for in a slot. The slot's attestations are due at
+// the given time.
 type voteQuery struct {
 	slot uint64
 	due  time.Time
-	// timeout limits the query. After that long, the aggregates are due, and an answer helps no vote of the slot.
+	// timeout limits the query. After that long, the aggregates are due, and an answer helps no
+	// vote of the slot.
 	timeout time.Duration
 }
 
-// awaitsBlock reports whether the beacon node responds but still lacks the slot's block, so it is too early to ask for its vote.
+// awaitsBlock reports whether the beacon node responds but still lacks the slot's block, so it is
+// too early to ask for its vote.
 func (n *beaconNode) awaitsBlock() bool {
 	return n.asking && !n.silent && time.Since(n.lackedBlockAt) < maxWaitWithoutBlock
 }
 
-// askAll asks each beacon node, in the background, what it would vote for in the current slot. It skips nodes that have a
-// query in flight or were already asked in this slot.
+// askAll asks each beacon node, in the background, what it would vote for in the current slot. It
+// skips nodes that have a query in flight or were already asked in this slot.
 func (c *Confirmer) askAll(now time.Time) {
 	slot := c.clock.SlotAt(now)
 	attestation, aggregate := c.schedule.Load().Deadlines(slot/c.clock.PerEpoch, c.clock.Slot)
@@ -65,8 +72,8 @@ func (c *Confirmer) askAll(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, w := range c.beaconNodes {
-		// Compare nextSlot with == and not >=. Otherwise, if the cluster's clock were set back, no beacon node would be asked
-		// until the clock had caught up.
+		// Compare nextSlot with == and not >=. Otherwise, if the cluster's clock were set back, no
+		// beacon node would be asked until the clock had caught up.
 		if w.asking || w.nextSlot == slot+1 {
 			continue
 		}
@@ -78,8 +85,9 @@ func (c *Confirmer) askAll(now time.Time) {
 	}
 }
 
-// markSlowNodesSilent marks the beacon nodes that have not answered within maxWait as silent, so that later calls of
-// [Confirmer.Confirm] do not wait for them. It reports whether a beacon node still has time to answer.
+// markSlowNodesSilent marks the beacon nodes that have not answered within maxWait as silent, so
+// that later calls of [Confirmer.Confirm] do not wait for them. It reports whether a beacon node
+// still has time to answer.
 func (c *Confirmer) markSlowNodesSilent() (answerIsDue bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -104,13 +112,15 @@ func (c *Confirmer) updateAndWake(do func()) {
 	c.wake()
 }
 
-// wake lets all calls of [Confirmer.Confirm] that wait for beacon nodes check again. The caller holds the lock.
+// wake lets all calls of [Confirmer.Confirm] that wait for beacon nodes check again. The caller
+// holds the lock.
 func (c *Confirmer) wake() {
 	close(c.changed)
 	c.changed = make(chan struct{})
 }
 
-// runQueries sends the queued questions to one beacon node and records the answers, until the context ends.
+// runQueries sends the queued questions to one beacon node and records the answers, until the
+// context ends.
 func (c *Confirmer) runQueries(ctx context.Context, w *beaconNode) {
 	for {
 		select {
@@ -126,9 +136,9 @@ func (c *Confirmer) runQueries(ctx context.Context, w *beaconNode) {
 	}
 }
 
-// queryVote returns what the beacon node would vote for in the slot. It first waits until the node has the slot's block, or until
-// attestations are due. Asking earlier would make validators vote for an old head, because Prysm caches its first answer of a
-// slot for all its clients.
+// queryVote returns what the beacon node would vote for in the slot. It first waits until the node
+// has the slot's block, or until attestations are due. Asking earlier would make validators vote
+// for an old head, because Prysm caches its first answer of a slot for all its clients.
 func (c *Confirmer) queryVote(ctx context.Context, w *beaconNode, q voteQuery) (*Vote, error) {
 	ctx, cancel := context.WithTimeout(ctx, q.timeout)
 	defer cancel()
@@ -152,8 +162,9 @@ func (n *beaconNode) record(slot uint64, vote *Vote, err error) {
 	n.answeredSlot = slot
 	n.asking = false
 	n.failure = err
-	// A syncing beacon node counts against a vote, because it may have rejected the chain that the others follow. An offline
-	// execution client implies no such disagreement, so that case counts as silent (not answering) instead.
+	// A syncing beacon node counts against a vote, because it may have rejected the chain that the
+	// others follow. An offline execution client implies no such disagreement, so that case counts
+	// as silent (not answering) instead.
 	n.syncing = errors.Is(err, beaconapi.ErrSyncing) && !errors.Is(err, beaconapi.ErrExecutionOffline)
 	n.silent = err != nil && !n.syncing
 	if !n.silent {
@@ -173,7 +184,8 @@ func ReadVote(ctx context.Context, c *beaconapi.Client, slot, perEpoch uint64) (
 	}
 	path := fmt.Sprint("/eth/v1/validator/attestation_data?slot=", slot)
 	data, err := beaconapi.GetData[attestationData](ctx, c, path+"&committee_index=0")
-	if beaconapi.HasStatus(err, http.StatusBadRequest) { // From Gloas on, the request has no committee index.
+	if beaconapi.HasStatus(err, http.StatusBadRequest) {
+		// From Gloas on, the request has no committee index.
 		data, err = beaconapi.GetData[attestationData](ctx, c, path)
 	}
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package confirm checks a message with several beacon nodes before it is signed: [Confirmer] the source and target of an
-// attestation, and [ForkVersions] the fork version. Both run on every node.
+// Package confirm checks a message with several beacon nodes before it is signed: [Confirmer] the
+// source and target of an attestation, and [ForkVersions] the fork version. Both run on every node.
 package confirm
 
 import (
@@ -24,8 +24,8 @@ type Mode string
 const (
 	// Warn allows every vote, and reports what Enforce would have refused.
 	Warn Mode = "warn"
-	// Enforce refuses an unconfirmed vote if at least one beacon node disagrees with it. If confirmations are missing only
-	// because beacon nodes do not answer, the vote is allowed.
+	// Enforce refuses an unconfirmed vote if at least one beacon node disagrees with it. If
+	// confirmations are missing only because beacon nodes do not answer, the vote is allowed.
 	Enforce Mode = "enforce"
 	// Strict refuses every vote that too few beacon nodes confirm, even if none of them disagrees.
 	Strict Mode = "strict"
@@ -33,24 +33,29 @@ const (
 
 // These errors mean that a vote must not be signed.
 var (
-	// ErrUnconfirmed means that too few beacon nodes confirm the vote. The request should not be repeated.
+	// ErrUnconfirmed means that too few beacon nodes confirm the vote. The request should not be
+	// repeated.
 	ErrUnconfirmed = errors.New("attestation not confirmed")
-	// ErrUnopposed is the ErrUnconfirmed of a vote that no beacon node is against. Another member may get more answers.
+	// ErrUnopposed is the ErrUnconfirmed of a vote that no beacon node is against. Another member
+	// may get more answers.
 	ErrUnopposed = fmt.Errorf("%w", ErrUnconfirmed)
-	// ErrUndecided means that beacon nodes still wait for the slot's block, so the request can be repeated.
+	// ErrUndecided means that beacon nodes still wait for the slot's block, so the request can be
+	// repeated.
 	ErrUndecided = errors.New("attestation not confirmed yet")
-	// ErrAskAgain is the ErrUndecided of a vote that has not failed yet, because its caller repeats it. To get this error, the
-	// caller makes it the cause with which its context ends.
+	// ErrAskAgain is the ErrUndecided of a vote that has not failed yet, because its caller repeats
+	// it. To get this error, the caller makes it the cause with which its context ends.
 	ErrAskAgain = fmt.Errorf("%w: the beacon nodes have not checked it yet", ErrUndecided)
 )
 
 const (
 	// maxWait is how long a beacon node may take to answer before it counts as silent.
 	maxWait = 500 * time.Millisecond
-	// maxWaitWithoutBlock replaces maxWait once the beacon node has said that it lacks the slot's block. It may have rejected that
-	// block, and computing an epoch's first vote without one can be slow.
+	// maxWaitWithoutBlock replaces maxWait once the beacon node has said that it lacks the slot's
+	// block. It may have rejected that block, and computing an epoch's first vote without one can
+	// be slow.
 	maxWaitWithoutBlock = time.Second
-	// earlySlots is the number of slots at the start of an epoch in which a late block can make honest nodes see different targets.
+	// earlySlots is the number of slots at the start of an epoch in which a late block can make
+	// honest nodes see different targets.
 	earlySlots = 2
 )
 
@@ -63,8 +68,8 @@ type Checkpoint struct {
 // String returns the epoch and the start of the root.
 func (c Checkpoint) String() string { return fmt.Sprintf("%d/0x%x", c.Epoch, c.Root[:4]) }
 
-// Vote is the slot, source and target of an attestation. After a vote for a wrong chain, a validator may be unable to return to
-// the correct chain without being slashed.
+// Vote is the slot, source and target of an attestation. After a vote for a wrong chain, a
+// validator may be unable to return to the correct chain without being slashed.
 type Vote struct {
 	Slot           uint64
 	Source, Target Checkpoint
@@ -97,11 +102,13 @@ func (c Confirmation) Check(urls []string) error {
 	return nil
 }
 
-// Confirmer decides whether enough beacon nodes see the source and target of a vote. Each node of the cluster has its own.
+// Confirmer decides whether enough beacon nodes see the source and target of a vote. Each node of
+// the cluster has its own.
 //
-// Once enough beacon nodes have returned the same source and target, that pair stays confirmed for its epoch. Checking a vote
-// for a confirmed pair takes no lock. Any other vote triggers a query to each beacon node that was not yet asked in this slot
-// (beaconnode.go), and is then decided by the nodes' latest answers. So the number of queries does not depend on what pods request.
+// Once enough beacon nodes have returned the same source and target, that pair stays confirmed for
+// its epoch. Checking a vote for a confirmed pair takes no lock. Any other vote triggers a query to
+// each beacon node that was not yet asked in this slot (beaconnode.go), and is then decided by the
+// nodes' latest answers. So the number of queries does not depend on what pods request.
 type Confirmer struct {
 	Confirmation
 
@@ -111,34 +118,37 @@ type Confirmer struct {
 	metrics *confirmMetrics
 	// schedule has the deadlines within a slot. It is empty until a beacon node has served it.
 	schedule atomic.Pointer[beaconapi.Schedule]
-	// confirmed caches the sources and targets on which enough beacon nodes agree. It is copied on write, so readers need no
-	// lock.
+	// confirmed caches the sources and targets on which enough beacon nodes agree. It is copied on
+	// write, so readers need no lock.
 	confirmed atomic.Pointer[[]confirmedVote]
 
 	mu          sync.Mutex
 	beaconNodes []*beaconNode
-	// changed wakes the waiting requests: it is closed and replaced whenever the state of a beacon node changes.
+	// changed wakes the waiting requests: it is closed and replaced whenever the state of a beacon
+	// node changes.
 	changed chan struct{}
-	// unconfirmed and disputed summarize the votes that were allowed although too few beacon nodes confirmed them. A vote is
-	// counted in disputed if a beacon node disagreed with it, and in unconfirmed otherwise.
+	// unconfirmed and disputed summarize the votes that were allowed although too few beacon nodes
+	// confirmed them. A vote is counted in disputed if a beacon node disagreed with it, and in
+	// unconfirmed otherwise.
 	unconfirmed, disputed Doubt
 }
 
-// confirmedVote is a source checkpoint that enough beacon nodes have returned in an epoch. Its target is set only if enough of
-// them also agree on the target.
+// confirmedVote is a source checkpoint that enough beacon nodes have returned in an epoch. Its
+// target is set only if enough of them also agree on the target.
 type confirmedVote struct {
 	epoch  uint64
 	source Checkpoint
 	target *Checkpoint
 }
 
-// NewConfirmer returns a Confirmer for a chain with the given genesis time and slot timing. The Confirmer queries beacon nodes
-// only while [Confirmer.Run] runs.
+// NewConfirmer returns a Confirmer for a chain with the given genesis time and slot timing. The
+// Confirmer queries beacon nodes only while [Confirmer.Run] runs.
 func NewConfirmer(
 	cfg beaconapi.Config, settings Confirmation, genesis time.Time, slot time.Duration, slotsPerEpoch uint64,
 ) (*Confirmer, error) {
 	if cfg.Services != nil {
-		// Attestations depend on these few requests, so a rate limit that other requests have reached must not hold them back.
+		// Attestations depend on these few requests, so a rate limit that other requests have
+		// reached must not hold them back.
 		cfg.Services = &outside.Services{Headers: cfg.Services.Headers}
 	}
 	n, err := beaconapi.NewNodes(cfg)
@@ -165,9 +175,10 @@ func NewConfirmer(
 	return c, err
 }
 
-// Run queries the beacon nodes until the context ends. It does so whenever a vote needs confirmation, and also in the middle of
-// each epoch, so that a cluster node that gets no votes still learns when the beacon nodes agree again. The argument now is the
-// clock from which the cluster computes slots.
+// Run queries the beacon nodes until the context ends. It does so whenever a vote needs
+// confirmation, and also in the middle of each epoch, so that a cluster node that gets no votes
+// still learns when the beacon nodes agree again. The argument now is the clock from which the
+// cluster computes slots.
 func (c *Confirmer) Run(ctx context.Context, now func() time.Time) {
 	defer c.cfg.HTTP.CloseIdleConnections()
 	var asking sync.WaitGroup
@@ -179,7 +190,8 @@ func (c *Confirmer) Run(ctx context.Context, now func() time.Time) {
 	offset := halfEpoch + c.clock.Slot/2
 	for {
 		next := c.clock.StartOf(c.clock.EpochAt(now().Add(-offset)) + 1).Add(offset)
-		if sleep.For(ctx, min(halfEpoch, next.Sub(now()))) != nil { // Sleep in steps, because the clock can be corrected.
+		if sleep.For(ctx, min(halfEpoch, next.Sub(now()))) != nil {
+			// Sleep in steps, because the clock can be corrected.
 			break
 		}
 		if at := now(); !at.Before(next) {
@@ -189,7 +201,8 @@ func (c *Confirmer) Run(ctx context.Context, now func() time.Time) {
 	asking.Wait()
 }
 
-// watchSchedule reads the chain's configuration once per epoch, because an upgrade of the beacon nodes can schedule a fork.
+// watchSchedule reads the chain's configuration once per epoch, because an upgrade of the beacon
+// nodes can schedule a fork.
 func (c *Confirmer) watchSchedule(ctx context.Context) {
 	for {
 		err := c.nodes.Try(ctx, func(node *beaconapi.Client) error {
@@ -209,9 +222,10 @@ func (c *Confirmer) watchSchedule(ctx context.Context) {
 	}
 }
 
-// Confirm returns nil if the vote may be signed, and an error that wraps [ErrUnconfirmed] if it must not be. While the beacon
-// nodes wait for the slot's block, Confirm waits too, because most validator clients do not repeat a request. If the context
-// ends first, the error wraps [ErrUndecided]. The argument now is the time by which the cluster computes slots.
+// Confirm returns nil if the vote may be signed, and an error that wraps [ErrUnconfirmed] if it
+// must not be. While the beacon nodes wait for the slot's block, Confirm waits too, because most
+// validator clients do not repeat a request. If the context ends first, the error wraps
+// [ErrUndecided]. The argument now is the time by which the cluster computes slots.
 func (c *Confirmer) Confirm(ctx context.Context, v Vote, now time.Time) error {
 	if c.isConfirmed(v) {
 		c.metrics.confirmed.Inc()
@@ -247,7 +261,8 @@ func (c *Confirmer) attempt(ctx context.Context, v Vote, now time.Time) error {
 	for changed := c.stateChanged(v, present); changed != nil; changed = c.stateChanged(v, present) {
 		select {
 		case <-changed:
-		case <-ctx.Done(): // A vote that is repeated in short requests never reaches the other deadline.
+		case <-ctx.Done():
+			// A vote that is repeated in short requests never reaches the other deadline.
 			if c.markSlowNodesSilent() {
 				return ErrUndecided
 			}
@@ -267,9 +282,9 @@ func (c *Confirmer) isConfirmed(v Vote) bool {
 		if known.epoch != v.Target.Epoch || known.source != v.Source {
 			continue
 		}
-		// In the first two slots of an epoch, accept any target, because a late block can make honest nodes disagree on it.
-		// That is safe: only a wrong source locks a validator into a chain, and two slots have too few votes to justify a
-		// wrong target.
+		// In the first two slots of an epoch, accept any target, because a late block can make
+		// honest nodes disagree on it. That is safe: only a wrong source locks a validator into a
+		// chain, and two slots have too few votes to justify a wrong target.
 		sameTarget := known.target != nil && *known.target == v.Target
 		if c.isEarly(v.Slot) || sameTarget {
 			return true
@@ -278,8 +293,8 @@ func (c *Confirmer) isConfirmed(v Vote) bool {
 	return false
 }
 
-// stateChanged returns a channel that is closed when the state of any beacon node changes. It returns nil if the vote is confirmed,
-// or if no pending answer is worth waiting for.
+// stateChanged returns a channel that is closed when the state of any beacon node changes. It
+// returns nil if the vote is confirmed, or if no pending answer is worth waiting for.
 func (c *Confirmer) stateChanged(v Vote, present uint64) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -303,7 +318,8 @@ const (
 	against
 )
 
-// stanceOf compares a vote with the beacon node's last answer of the present epoch. The caller holds the lock.
+// stanceOf compares a vote with the beacon node's last answer of the present epoch. The caller
+// holds the lock.
 func (c *Confirmer) stanceOf(w *beaconNode, v Vote, present uint64) stance {
 	seen := c.voteOf(w, present)
 	switch {
@@ -315,14 +331,15 @@ func (c *Confirmer) stanceOf(w *beaconNode, v Vote, present uint64) stance {
 		return against
 	case seen.Target == v.Target, c.isEarly(v.Slot):
 		return inFavor
-	case c.isEarly(seen.Slot) && seen.Slot < present: // A late block may have changed the node's target since it answered.
+	case c.isEarly(seen.Slot) && seen.Slot < present:
+		// A late block may have changed the node's target since it answered.
 		return abstains
 	}
 	return against
 }
 
-// voteOf returns the attestation data that the beacon node last reported, if that data is for the same epoch as slot.
-// Otherwise it returns nil.
+// voteOf returns the attestation data that the beacon node last reported, if that data is for the
+// same epoch as slot. Otherwise it returns nil.
 func (c *Confirmer) voteOf(w *beaconNode, slot uint64) *Vote {
 	if w.vote == nil || w.vote.Slot/c.clock.PerEpoch != slot/c.clock.PerEpoch {
 		return nil
@@ -338,9 +355,9 @@ func (c *Confirmer) decide(v Vote, present uint64, now time.Time) error {
 		c.metrics.confirmed.Inc()
 		return nil
 	}
-	// Find out whether a retry could change the result. hopeful counts the beacon nodes that confirm the vote, or may still do
-	// so once they get the slot's block. unheard counts the nodes that wait for that block and are neither for nor against the
-	// vote yet.
+	// Find out whether a retry could change the result. hopeful counts the beacon nodes that
+	// confirm the vote, or may still do so once they get the slot's block. unheard counts the nodes
+	// that wait for that block and are neither for nor against the vote yet.
 	var opposed, hopeful, unheard int
 	for _, w := range c.beaconNodes {
 		s := c.stanceOf(w, v, present)
@@ -402,8 +419,9 @@ func (c *Confirmer) explain(v Vote, present uint64) string {
 		v.Source, v.Target, c.Needed, len(views), strings.Join(views, ", "))
 }
 
-// compare compares the beacon nodes' answers, after one of them has answered for the slot. It confirms the votes on which
-// enough nodes agree, and marks the nodes that dissent. The caller holds the lock.
+// compare compares the beacon nodes' answers, after one of them has answered for the slot. It
+// confirms the votes on which enough nodes agree, and marks the nodes that dissent. The caller
+// holds the lock.
 func (c *Confirmer) compare(slot uint64) {
 	var seen []Vote
 	for _, w := range c.beaconNodes {
@@ -420,9 +438,10 @@ func (c *Confirmer) compare(slot uint64) {
 			disagrees := func(other Vote) bool { return c.disagree(*v, other) }
 			w.dissents = !c.isConfirmed(*v) && slices.ContainsFunc(seen, disagrees)
 		} else if w.syncing && slices.ContainsFunc(seen, isRecent) {
-			// Treat a syncing node as if it disagreed with the others. If most of the network follows an invalid chain, a
-			// correct node rejects that chain and may only report that it is syncing. An older vote shows no disagreement,
-			// because its node may have begun to sync too.
+			// Treat a syncing node as if it disagreed with the others. If most of the network
+			// follows an invalid chain, a correct node rejects that chain and may only report that
+			// it is syncing. An older vote shows no disagreement, because its node may have begun
+			// to sync too.
 			w.dissents = true
 		}
 	}
@@ -451,7 +470,8 @@ func (c *Confirmer) confirmIfAgreed(v Vote, seen []Vote) {
 		agreed.target = &v.Target
 		c.unconfirmed = Doubt{}
 	}
-	// Drop redundant and old entries, but keep those of the previous epoch, which a late vote can still need.
+	// Drop redundant and old entries, but keep those of the previous epoch, which a late vote can
+	// still need.
 	list := slices.DeleteFunc(slices.Clone(*c.confirmed.Load()), func(old confirmedVote) bool {
 		sameSource := old.epoch == agreed.epoch && old.source == agreed.source
 		sameTarget := old.target != nil && agreed.target != nil && *old.target == v.Target

@@ -21,7 +21,8 @@ import (
 
 const confirmSlot = 12 * time.Second
 
-// These are the behaviors of a beacon node. One that follows a chain is named after the chain's source and target.
+// These are the behaviors of a beacon node. One that follows a chain is named after the chain's
+// source and target.
 const (
 	right       = "aa"
 	wrong       = "bb"
@@ -81,7 +82,8 @@ func (j *jury) slowDown(node int, delay time.Duration) {
 	j.nodes[node].Set(func(n *beacontest.Node) { n.Delay = delay })
 }
 
-// questions returns the time within the slot of each request for attestation data, once all nodes that can answer have done so.
+// questions returns the time within the slot of each request for attestation data, once all nodes
+// that can answer have done so.
 func (j *jury) questions() (times []time.Duration) {
 	synctest.Wait()
 	for _, n := range j.nodes {
@@ -323,7 +325,8 @@ func TestOnlyTheSourceCountsInTheFirstTwoSlots(t *testing.T) {
 
 		j.become(isDown, isDown, isDown)
 		j.goTo(11, 2)
-		j.requireSigned("ad", 0) // The targets of the first slots do not count against a later vote.
+		// The targets of the first slots do not count against a later vote.
+		j.requireSigned("ad", 0)
 		j.requireError("ba", ErrUnconfirmed)
 
 		j.become(right, right, right)

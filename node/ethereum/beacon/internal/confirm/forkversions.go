@@ -14,7 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// ErrSuperseded means that a message has the version of a former fork, so the chain would reject its signature.
+// ErrSuperseded means that a message has the version of a former fork, so the chain would reject
+// its signature.
 var ErrSuperseded = errors.New("superseded fork version")
 
 const (
@@ -24,13 +25,16 @@ const (
 	headCacheTTL = 20 * time.Millisecond
 )
 
-// ForkVersions knows which fork versions the chain has left behind. Each node of the cluster has its own.
+// ForkVersions knows which fork versions the chain has left behind. Each node of the cluster has
+// its own.
 //
-// It must never stop a right client, so every doubt is resolved in favor of signing. A version is superseded only if:
+// It must never stop a right client, so every doubt is resolved in favor of signing. A version is
+// superseded only if:
 //
 //   - every beacon node has been asked for its schedule;
-//   - all that have ever served one name the same next fork, which begins no later than the message's epoch. A node that is
-//     syncing or silent still counts with its last schedule, because it may be the only one to know that a fork was called off;
+//   - all that have ever served one name the same next fork, which begins no later than the
+//     message's epoch. A node that is syncing or silent still counts with its last schedule,
+//     because it may be the only one to know that a fork was called off;
 //   - at least one of them is synced, and all that are synced have a block of that fork.
 type ForkVersions struct {
 	cfg     beaconapi.Config
@@ -49,11 +53,13 @@ type forkSource struct {
 	asked atomic.Bool
 	// rules is nil until the node has served a schedule of this network.
 	rules atomic.Pointer[beaconapi.Schedule]
-	// head is the slot of the node's last block. It is nil while the node is not synced or does not answer.
+	// head is the slot of the node's last block. It is nil while the node is not synced or does not
+	// answer.
 	head atomic.Pointer[uint64]
 }
 
-// NewForkVersions returns a ForkVersions that allows every version until [ForkVersions.Run] has reached the beacon nodes.
+// NewForkVersions returns a ForkVersions that allows every version until [ForkVersions.Run] has
+// reached the beacon nodes.
 func NewForkVersions(cfg beaconapi.Config, genesis time.Time, slot time.Duration, slotsPerEpoch uint64) (*ForkVersions, error) {
 	n, err := beaconapi.NewNodes(cfg)
 	if err != nil {
@@ -83,7 +89,8 @@ func (f *ForkVersions) Run(ctx context.Context) {
 	watchers.Wait()
 }
 
-// watchNode reads a node's schedule and head once per epoch, and repeats in each slot what has failed.
+// watchNode reads a node's schedule and head once per epoch, and repeats in each slot what has
+// failed.
 func (f *ForkVersions) watchNode(ctx context.Context, source *forkSource) {
 	var readAt time.Time
 	for {
@@ -125,14 +132,16 @@ func (s *forkSource) readHead(ctx context.Context) {
 	s.head.Store(&head)
 }
 
-// Check returns an error that wraps [ErrSuperseded] if the version is known to be superseded in a message's epoch, and otherwise
-// nil. It takes no lock and sends no request, unless only the fork's first block is missing for a refusal.
+// Check returns an error that wraps [ErrSuperseded] if the version is known to be superseded in a
+// message's epoch, and otherwise nil. It takes no lock and sends no request, unless only the fork's
+// first block is missing for a refusal.
 func (f *ForkVersions) Check(ctx context.Context, version [4]byte, epoch uint64) error {
 	next, agreed := f.successorOf(version)
 	if !agreed || epoch < next.Epoch {
 		return nil
 	}
-	// Clients vote as soon as the block arrives, so a head that was read beforehand would be too old.
+	// Clients vote as soon as the block arrives, so a head that was read beforehand would be too
+	// old.
 	if _, behind := f.countNodesAtFork(next); len(behind) > 0 {
 		f.readHeads(ctx, next)
 	}
@@ -165,7 +174,8 @@ func (f *ForkVersions) successorOf(version [4]byte) (next beaconapi.ScheduledFor
 	return next, agreed
 }
 
-// countNodesAtFork counts the synced nodes that have a block of the fork, and returns the other synced ones.
+// countNodesAtFork counts the synced nodes that have a block of the fork, and returns the other
+// synced ones.
 func (f *ForkVersions) countNodesAtFork(fork beaconapi.ScheduledFork) (atFork int, behind []*forkSource) {
 	for _, source := range f.sources {
 		switch head := source.head.Load(); {
@@ -184,7 +194,8 @@ func (f *ForkVersions) hasBlock(fork beaconapi.ScheduledFork) bool {
 	return atFork > 0 && len(behind) == 0
 }
 
-// readHeads asks the nodes that lack a block of the fork. Requests that arrive meanwhile share the next reading.
+// readHeads asks the nodes that lack a block of the fork. Requests that arrive meanwhile share the
+// next reading.
 func (f *ForkVersions) readHeads(ctx context.Context, fork beaconapi.ScheduledFork) {
 	arrived := time.Now()
 	select {

@@ -11,15 +11,16 @@ import (
 
 // These are the states of a beacon node in a [View].
 const (
-	// ViewAgrees means that the beacon node has reported source and target checkpoints, and they are not in dispute.
+	// ViewAgrees means that the beacon node has reported source and target checkpoints, and they
+	// are not in dispute.
 	ViewAgrees = "agrees"
-	// ViewDiffers means that the checkpoints that the beacon node last reported differ from another beacon node's, and that
-	// too few beacon nodes confirmed them.
+	// ViewDiffers means that the checkpoints that the beacon node last reported differ from another
+	// beacon node's, and that too few beacon nodes confirmed them.
 	ViewDiffers = "differs"
 	ViewSyncing = "syncing"
 	ViewSilent  = "silent"
-	// ViewNotAsked means that the beacon node has not been queried yet. This occurs only within an epoch of this process's
-	// start.
+	// ViewNotAsked means that the beacon node has not been queried yet. This occurs only within an
+	// epoch of this process's start.
 	ViewNotAsked = "not-asked"
 )
 
@@ -27,17 +28,19 @@ const (
 type View struct {
 	Host  string `json:"host"`
 	State string `json:"state"`
-	// Source and Target are the checkpoints that the beacon node reported, in the states [ViewAgrees] and [ViewDiffers].
-	// Detail describes the failure in the states [ViewSyncing] and [ViewSilent].
+	// Source and Target are the checkpoints that the beacon node reported, in the states
+	// [ViewAgrees] and [ViewDiffers]. Detail describes the failure in the states [ViewSyncing] and
+	// [ViewSilent].
 	Source string `json:"source,omitempty"`
 	Target string `json:"target,omitempty"`
 	Detail string `json:"detail,omitempty"`
-	// Against is set in the state [ViewSilent] if the node still counts as against, because it was when it last answered.
+	// Against is set in the state [ViewSilent] if the node still counts as against, because it was
+	// when it last answered.
 	Against bool `json:"against,omitempty"`
 }
 
-// Doubt summarizes the attestations that were signed although too few beacon nodes confirmed their checkpoints. Detail
-// describes the last of these attestations.
+// Doubt summarizes the attestations that were signed although too few beacon nodes confirmed their
+// checkpoints. Detail describes the last of these attestations.
 type Doubt struct {
 	First  time.Time `json:"first"`
 	Last   time.Time `json:"last"`
@@ -62,8 +65,8 @@ func (d *Doubt) unlessOlder(now time.Time, memory time.Duration) Doubt {
 	return *d
 }
 
-// doubtRetention returns how long unconfirmed attestations stay in the report after the last of them was signed. That is two
-// epochs, the longest time between two attestations of a key.
+// doubtRetention returns how long unconfirmed attestations stay in the report after the last of
+// them was signed. That is two epochs, the longest time between two attestations of a key.
 func (c *Confirmer) doubtRetention() time.Duration { return c.clock.StartOf(2).Sub(c.clock.Genesis) }
 
 // Report is the state of a node's [Confirmer]. Members of different versions exchange it.
@@ -71,10 +74,11 @@ type Report struct {
 	Needed int    `json:"needed"`
 	Mode   Mode   `json:"mode"`
 	Views  []View `json:"views"`
-	// Unconfirmed summarizes the attestations that were signed although too few beacon nodes responded to confirm them. It is
-	// reset when an attestation is confirmed.
+	// Unconfirmed summarizes the attestations that were signed although too few beacon nodes
+	// responded to confirm them. It is reset when an attestation is confirmed.
 	Unconfirmed Doubt `json:"unconfirmed,omitzero"`
-	// Disputed summarizes the attestations that a beacon node contradicted. They were signed only because the mode is [Warn].
+	// Disputed summarizes the attestations that a beacon node contradicted. They were signed only
+	// because the mode is [Warn].
 	Disputed Doubt `json:"disputed,omitzero"`
 }
 

@@ -1,4 +1,5 @@
-// Package keystate has what the beacon chain's two controllers both read from the replicated state or write to it.
+// Package keystate has what the beacon chain's two controllers both read from the replicated state
+// or write to it.
 package keystate
 
 import (
@@ -22,7 +23,8 @@ type Session interface {
 // ErrCluster means that a proposal has failed.
 var ErrCluster = beaconapi.NoFailover("cannot record the status of validators")
 
-// MayChange reports whether the key has a validator whose status can still change, or is about to get one.
+// MayChange reports whether the key has a validator whose status can still change, or is about to
+// get one.
 func MayChange(k *fsmpb.Key) bool {
 	unpaid := k.GetState() == fsmpb.KeyState_KEY_STATE_GENERATED || k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED
 	withdrawn := k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED && k.GetValidatorStatus() == "withdrawal_done"

@@ -10,16 +10,19 @@ import (
 )
 
 const (
-	// inclusionEpochs is the number of epochs from the start of an epoch until its attestations can no longer be included.
+	// inclusionEpochs is the number of epochs from the start of an epoch until its attestations can
+	// no longer be included.
 	inclusionEpochs = 2
-	// maxBacklog is the maximum number of past epochs that the watcher reads after an outage. That is one day on mainnet.
+	// maxBacklog is the maximum number of past epochs that the watcher reads after an outage. That
+	// is one day on mainnet.
 	maxBacklog = 225
-	// maxAttempts is how many times the watcher tries to read an epoch before it continues without the missing data.
+	// maxAttempts is how many times the watcher tries to read an epoch before it continues without
+	// the missing data.
 	maxAttempts = 3
 )
 
-// catchUp evaluates the epochs that were missed during an outage, until it is close to the chain's head. It reads them one at
-// a time, so that few blocks are in memory however long the outage was.
+// catchUp evaluates the epochs that were missed during an outage, until it is close to the chain's
+// head. It reads them one at a time, so that few blocks are in memory however long the outage was.
 func (w *Watcher) catchUp(ctx context.Context, c *beaconapi.Client, s keystate.Session, head beaconapi.Header) error {
 	present := head.Slot / w.clock.PerEpoch
 	w.next = max(w.next, max(present, maxBacklog)-maxBacklog)
@@ -52,8 +55,8 @@ func (w *Watcher) firstBlockOf(ctx context.Context, c *beaconapi.Client, epoch u
 	return h, exists, err
 }
 
-// evaluateAll evaluates every remaining epoch whose attestations are complete: the watcher has read all blocks that can include
-// them.
+// evaluateAll evaluates every remaining epoch whose attestations are complete: the watcher has read
+// all blocks that can include them.
 func (w *Watcher) evaluateAll(ctx context.Context, c *beaconapi.Client, s keystate.Session) error {
 	present := w.chain.tip().Slot / w.clock.PerEpoch
 	for w.next+inclusionEpochs <= present {
@@ -64,8 +67,9 @@ func (w *Watcher) evaluateAll(ctx context.Context, c *beaconapi.Client, s keysta
 	return nil
 }
 
-// evaluateNext evaluates the validators' duties in w.next, the oldest epoch that has not been evaluated. It skips the epoch if
-// its data is unavailable. An error means that the caller should try the same epoch again in the next slot.
+// evaluateNext evaluates the validators' duties in w.next, the oldest epoch that has not been
+// evaluated. It skips the epoch if its data is unavailable. An error means that the caller should
+// try the same epoch again in the next slot.
 func (w *Watcher) evaluateNext(ctx context.Context, c *beaconapi.Client, s keystate.Session, present uint64) error {
 	epoch := w.next
 	w.chain.forgetBefore(epoch)
@@ -95,15 +99,17 @@ func (w *Watcher) evaluateNext(ctx context.Context, c *beaconapi.Client, s keyst
 	return nil
 }
 
-// shouldRetry counts a failed attempt to read an epoch, and reports whether to retry that epoch. Only a success resets the count.
-// So after maxAttempts failures, each following epoch gets a single attempt until one succeeds.
+// shouldRetry counts a failed attempt to read an epoch, and reports whether to retry that epoch.
+// Only a success resets the count. So after maxAttempts failures, each following epoch gets a
+// single attempt until one succeeds.
 func (w *Watcher) shouldRetry(ctx context.Context) bool {
 	w.attempts++
 	return w.attempts < maxAttempts || ctx.Err() != nil
 }
 
-// skipHalf skips the older half of the epochs that remain to be read. Trying them one by one would be slow: a beacon node that
-// lacks one old epoch usually lacks its neighbors, and each attempt can take until the timeout.
+// skipHalf skips the older half of the epochs that remain to be read. Trying them one by one would
+// be slow: a beacon node that lacks one old epoch usually lacks its neighbors, and each attempt can
+// take until the timeout.
 func (w *Watcher) skipHalf(present uint64, reason error) {
 	next := max(w.next+1, (w.next+present-inclusionEpochs)/2)
 	if reason == nil {
@@ -123,9 +129,9 @@ type epochRecord struct {
 	syncSeats    []beaconapi.Number
 }
 
-// recordOf collects an epoch's attestations, blocks, missed proposals and sync committee. If the attestations cannot be read,
-// it returns nil and an error. If only the proposers or the sync committee cannot be read, it returns a partial record
-// together with the error.
+// recordOf collects an epoch's attestations, blocks, missed proposals and sync committee. If the
+// attestations cannot be read, it returns nil and an error. If only the proposers or the sync
+// committee cannot be read, it returns a partial record together with the error.
 func (w *Watcher) recordOf(ctx context.Context, c *beaconapi.Client, epoch uint64) (*epochRecord, error) {
 	v, err := w.chain.votesOf(ctx, c, epoch)
 	if err != nil {

@@ -11,19 +11,20 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// depositsPerEpoch limits the average number of queued deposits that are read per epoch, to about 7 MB. A longer queue is read
-// less often.
+// depositsPerEpoch limits the average number of queued deposits that are read per epoch, to about 7
+// MB. A longer queue is read less often.
 const depositsPerEpoch = 16_384
 
-// Queue sums up the keys that have no validator yet, because their deposit waits in the beacon chain's queue. It is zero if
-// there are none.
+// Queue sums up the keys that have no validator yet, because their deposit waits in the beacon
+// chain's queue. It is zero if there are none.
 type Queue struct {
 	// Length counts the deposits of all parties.
 	Length int                  `json:"length"`
 	Pools  map[string]PoolQueue `json:"pools"`
 }
 
-// PoolQueue counts the queued keys of one pool. Last is when the last of them is expected to leave the queue.
+// PoolQueue counts the queued keys of one pool. Last is when the last of them is expected to leave
+// the queue.
 type PoolQueue struct {
 	Keys int       `json:"keys"`
 	Last time.Time `json:"last,omitzero"`
@@ -33,7 +34,8 @@ type PoolQueue struct {
 type QueuePlace struct {
 	// Place begins at 1.
 	Place, Length int
-	// Expected is when the chain creates the validator, if it finalizes. It is zero if the beacon node does not state the pace.
+	// Expected is when the chain creates the validator, if it finalizes. It is zero if the beacon
+	// node does not state the pace.
 	Expected time.Time
 }
 
@@ -56,7 +58,8 @@ func (w *Watcher) Queued(pubkey []byte) (place QueuePlace, queued bool) {
 	return place, queued
 }
 
-// readQueue updates q and the places of the keys. It sends no request unless a paid key lacks its validator.
+// readQueue updates q and the places of the keys. It sends no request unless a paid key lacks its
+// validator.
 func (w *Watcher) readQueue(ctx context.Context, c *beaconapi.Client, view *fsm.View, pace *queuePredictor, q *Queue) error {
 	awaited := make(map[validator.PublicKey]string)
 	for k := range view.Keys(nil) {
@@ -131,14 +134,15 @@ func readQueuePositions(
 	return places, err
 }
 
-// queuePredictor predicts process_pending_deposits of the consensus specifications. It assumes the highest churn that the chain
-// allows, because the Beacon API does not report the total stake.
+// queuePredictor predicts process_pending_deposits of the consensus specifications. It assumes the
+// highest churn that the chain allows, because the Beacon API does not report the total stake.
 type queuePredictor struct {
 	clock   beaconapi.Clock
 	present uint64
 	// An epoch takes at most maxCount deposits, and adds churn gwei to the budget.
 	churn, maxCount uint64
-	// The last deposit is processed at the start of epoch. That epoch has then taken count deposits, and has budget gwei left.
+	// The last deposit is processed at the start of epoch. That epoch has then taken count
+	// deposits, and has budget gwei left.
 	epoch, count, budget uint64
 }
 
@@ -162,7 +166,8 @@ func (p *queuePredictor) begin(epoch uint64) {
 	p.budget = p.churn
 }
 
-// add returns when the next deposit of the queue is processed. The deposit was made in the given slot.
+// add returns when the next deposit of the queue is processed. The deposit was made in the given
+// slot.
 func (p *queuePredictor) add(gwei, slot uint64) time.Time {
 	if p.churn == 0 || p.maxCount == 0 {
 		return time.Time{}

@@ -14,10 +14,12 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// missedDutyThreshold is a noise threshold: up to this many missed duties in one epoch can be bad luck rather than a fault.
+// missedDutyThreshold is a noise threshold: up to this many missed duties in one epoch can be bad
+// luck rather than a fault.
 const missedDutyThreshold = 3
 
-// startEpochs is the number of missed epochs that no start of a client explains, even with a doppelganger check.
+// startEpochs is the number of missed epochs that no start of a client explains, even with a
+// doppelganger check.
 const startEpochs = 4
 
 // HolderOf returns the pool and the pod that have a key now.
@@ -36,8 +38,8 @@ func (w *Watcher) proposal(k *fsmpb.Key, h Holder, slot uint64) Proposal {
 	}
 }
 
-// evaluate evaluates a finished epoch. It pauses the keys that signed outside the cluster, counts the duties that each key
-// performed or missed, and publishes the counts.
+// evaluate evaluates a finished epoch. It pauses the keys that signed outside the cluster, counts
+// the duties that each key performed or missed, and publishes the counts.
 func (w *Watcher) evaluate(ctx context.Context, c *beaconapi.Client, s keystate.Session, r *epochRecord) error {
 	view := s.View()
 	keys := keysByValidatorIndex(view)
@@ -69,8 +71,8 @@ type epochTally struct {
 	proposalTally
 
 	w *Watcher
-	// These maps hold each key's duty counts by validator index. The map before has the counts that were last published. The
-	// map keys has the new counts, which include this epoch.
+	// These maps hold each key's duty counts by validator index. The map before has the counts that
+	// were last published. The map keys has the new counts, which include this epoch.
 	before, keys map[uint64]KeyDuties
 	pods         map[Holder]*podTally
 	// isConclusive has the slots whose votes are evaluated.
@@ -107,8 +109,8 @@ func (w *Watcher) newEpochTally(view *fsm.View, r *epochRecord) *epochTally {
 	return t
 }
 
-// heldSince returns when the key was assigned to its pod. The result settled is true if that was before the epoch began, or if
-// no pod holds the key.
+// heldSince returns when the key was assigned to its pod. The result settled is true if that was
+// before the epoch began, or if no pod holds the key.
 func (t *epochTally) heldSince(k *fsmpb.Key) (wallMs int64, settled bool) {
 	if k.GetState() != fsmpb.KeyState_KEY_STATE_HELD {
 		return 0, true
@@ -129,7 +131,8 @@ func (t *epochTally) podOf(k *fsmpb.Key, slot uint64) *podTally {
 	return t.pods[h]
 }
 
-// count adds the counts of a slot to the totals of the key and of its pod. It returns the pod's tally.
+// count adds the counts of a slot to the totals of the key and of its pod. It returns the pod's
+// tally.
 func (t *epochTally) count(k *fsmpb.Key, slot uint64, counts Counts) *podTally {
 	index := k.GetValidatorIndex()
 	d, known := t.keys[index]
@@ -178,7 +181,8 @@ func (t *epochTally) addAttestation(k *fsmpb.Key) {
 		return
 	}
 	pod.unexcused++
-	// The history of a key without a pod can be an imported one. Such a key is idle, but has not stopped.
+	// The history of a key without a pod can be an imported one. Such a key is idle, but has not
+	// stopped.
 	hasSigned := false
 	if d.Why != WhyUnassigned {
 		last := t.view.SigningHistory(k.GetPubkey()).GetAttestation()
@@ -194,8 +198,9 @@ func (t *epochTally) addAttestation(k *fsmpb.Key) {
 	pod.overdue = pod.overdue || d.unexcusedMisses >= startEpochs
 }
 
-// addSyncMessages counts the sync committee messages of the given keys. For every block, each committee seat of a key counts
-// as one message, either included or missed. A block contains the messages that were signed in the previous slot.
+// addSyncMessages counts the sync committee messages of the given keys. For every block, each
+// committee seat of a key counts as one message, either included or missed. A block contains the
+// messages that were signed in the previous slot.
 func (t *epochTally) addSyncMessages(keys map[uint64]*fsmpb.Key) {
 	// unexcused counts only the slots for which the key has no excuse.
 	unexcused := make(map[*fsmpb.Key]Counts)
@@ -223,7 +228,8 @@ func (t *epochTally) addSyncMessages(keys map[uint64]*fsmpb.Key) {
 	t.evaluateSync(unexcused)
 }
 
-// evaluateSync marks the keys that missed most of the sync committee messages for which they had no excuse.
+// evaluateSync marks the keys that missed most of the sync committee messages for which they had no
+// excuse.
 func (t *epochTally) evaluateSync(unexcused map[*fsmpb.Key]Counts) {
 	for k, n := range unexcused {
 		if n.SyncMessages > 0 {
@@ -232,7 +238,8 @@ func (t *epochTally) evaluateSync(unexcused map[*fsmpb.Key]Counts) {
 		_, settled := t.heldSince(k)
 		heldLongEnough := k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && settled
 		served := k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED || heldLongEnough
-		// A free key of an active validator is reported for its attestations, but that of an exited one has none.
+		// A free key of an active validator is reported for its attestations, but that of an exited
+		// one has none.
 		abandoned := k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && fsm.HasExited(k)
 		reported := served || abandoned
 		if reported && n.MissedSyncMessages > max(missedDutyThreshold, n.SyncMessages) {
@@ -277,9 +284,10 @@ func (t *epochTally) groups() (pools, pods []Group) {
 	return pools, pods
 }
 
-// hasStopped reports whether the last summary says that the whole pool has stopped attesting. This preserves that status
-// across a leader change. A new leader cannot always tell by itself that the keys used to attest, because pods that sign with
-// local keystores add nothing to the signing history.
+// hasStopped reports whether the last summary says that the whole pool has stopped attesting. This
+// preserves that status across a leader change. A new leader cannot always tell by itself that the
+// keys used to attest, because pods that sign with local keystores add nothing to the signing
+// history.
 func (w *Watcher) hasStopped(pool string) bool {
 	s := w.Summary()
 	return s != nil && slices.ContainsFunc(s.Pools, func(g Group) bool { return g.Pool == pool && g.Stopped })
@@ -295,12 +303,14 @@ func worstFirst(a, b Group) int {
 
 func (t *epochTally) publish(elsewhere map[string]int) {
 	w := t.w
-	keys := t.keys // Storing &t.keys instead would keep the whole tally from being garbage collected.
+	// Storing &t.keys instead would keep the whole tally from being garbage collected.
+	keys := t.keys
 	w.keys.Store(&keys)
 	pools, pods := t.groups()
 	fresh := t.epoch > w.countedEpoch
 	w.metrics.count(t.epoch, pods, fresh)
-	// Keep the summary if an earlier leader has counted this epoch. That leader had more data, such as the preceding epoch.
+	// Keep the summary if an earlier leader has counted this epoch. That leader had more data, such
+	// as the preceding epoch.
 	if !fresh {
 		return
 	}

@@ -14,13 +14,16 @@ import (
 )
 
 const (
-	// maxPausedAtOnce is how many keys of one pool can be paused in one epoch for signing outside the cluster. If more are
-	// found, none of them is paused, because wrong data from a beacon node must not stop all validators. The limit is per
-	// pool, so that an owner who exceeds it does not disable the protection for other owners.
+	// maxPausedAtOnce is how many keys of one pool can be paused in one epoch for signing outside
+	// the cluster. If more are found, none of them is paused, because wrong data from a beacon node
+	// must not stop all validators. The limit is per pool, so that an owner who exceeds it does not
+	// disable the protection for other owners.
 	maxPausedAtOnce = 64
-	// clockMargin allows for clock skew, in slots: the timestamp of a proof of termination can lag a validator client's clock.
+	// clockMargin allows for clock skew, in slots: the timestamp of a proof of termination can lag
+	// a validator client's clock.
 	clockMargin = 2
-	// findingsAtOnce is the maximum number of keys that one Raft command reports as active or inactive.
+	// findingsAtOnce is the maximum number of keys that one Raft command reports as active or
+	// inactive.
 	findingsAtOnce = 1000
 )
 
@@ -30,16 +33,18 @@ func findingOf(k *fsmpb.Key, blockSlot uint64) *fsmpb.ObserveActivity_Finding {
 	return &fsmpb.ObserveActivity_Finding{Pubkey: k.GetPubkey(), ProvenWallMs: k.GetProvenWallMs(), BlockSlot: blockSlot}
 }
 
-// firstEpochOfOutsideActivity returns the first epoch in which a key's activity can count as signing outside the cluster. That is the first whole
-// epoch after the key's last proof of termination or operator confirmation, and after the last restore.
+// firstEpochOfOutsideActivity returns the first epoch in which a key's activity can count as
+// signing outside the cluster. That is the first whole epoch after the key's last proof of
+// termination or operator confirmation, and after the last restore.
 func (w *Watcher) firstEpochOfOutsideActivity(view *fsm.View, k *fsmpb.Key) uint64 {
 	restore := view.Meta().GetRestore()
 	since := time.UnixMilli(max(k.GetProvenWallMs(), restore.GetWallMs(), restore.GetConfirmedWallMs()))
 	return (w.clock.SlotAt(since)+clockMargin)/w.clock.PerEpoch + 1
 }
 
-// pauseKeysActiveElsewhere pauses the keys that signed outside the cluster in an epoch. It skips pools with more than maxPausedAtOnce such
-// keys, and returns the number of such keys for each skipped pool.
+// pauseKeysActiveElsewhere pauses the keys that signed outside the cluster in an epoch. It skips
+// pools with more than maxPausedAtOnce such keys, and returns the number of such keys for each
+// skipped pool.
 func (w *Watcher) pauseKeysActiveElsewhere(
 	ctx context.Context, s keystate.Session, keys map[uint64]*fsmpb.Key, r *epochRecord,
 ) (map[string]int, error) {
@@ -67,9 +72,10 @@ func (w *Watcher) pauseKeysActiveElsewhere(
 	return tooMany, w.reportActivity(ctx, s, r.epoch, active, nil)
 }
 
-// signedElsewhere checks whether the key signed outside the cluster in an epoch. It returns a finding if the chain has an
-// attestation or a block of the key that this cluster cannot have signed. It returns nil if the key is already paused for that
-// reason. The argument blockSlot is the slot of the key's block, or 0 if it proposed none.
+// signedElsewhere checks whether the key signed outside the cluster in an epoch. It returns a
+// finding if the chain has an attestation or a block of the key that this cluster cannot have
+// signed. It returns nil if the key is already paused for that reason. The argument blockSlot is
+// the slot of the key's block, or 0 if it proposed none.
 func (w *Watcher) signedElsewhere(view *fsm.View, k *fsmpb.Key, epoch uint64, voted bool, blockSlot uint64) *fsmpb.ObserveActivity_Finding {
 	var f *fsmpb.ObserveActivity_Finding
 	switch {
@@ -85,8 +91,8 @@ func (w *Watcher) signedElsewhere(view *fsm.View, k *fsmpb.Key, epoch uint64, vo
 	return f
 }
 
-// reportActivity records in the replicated state which keys were active outside the cluster in an epoch, and which were quiet. It
-// records nothing if the cluster's feature level is too low.
+// reportActivity records in the replicated state which keys were active outside the cluster in an
+// epoch, and which were quiet. It records nothing if the cluster's feature level is too low.
 func (w *Watcher) reportActivity(ctx context.Context, s keystate.Session, epoch uint64, active, quiet findings) error {
 	var commands []*fsmpb.ObserveActivity
 	for part := range slices.Chunk(active, findingsAtOnce) {

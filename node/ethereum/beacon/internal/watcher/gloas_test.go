@@ -14,7 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 )
 
-// recordedGloas serves what Prysm 7.1.6 answered on a devnet that forked in epoch 10. A block's root is replaced by its slot.
+// recordedGloas serves what Prysm 7.1.6 answered on a devnet that forked in epoch 10. A block's
+// root is replaced by its slot.
 func recordedGloas(t *testing.T) *beaconapi.Client {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

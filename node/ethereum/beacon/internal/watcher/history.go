@@ -14,24 +14,29 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 )
 
-// auditHistory says what held at an earlier time, because a duty is evaluated minutes or hours after its slot. It is built from the audit
-// records, so it also knows what happened under earlier leaders.
+// auditHistory says what held at an earlier time, because a duty is evaluated minutes or hours
+// after its slot. It is built from the audit records, so it also knows what happened under earlier
+// leaders.
 type auditHistory struct {
-	// restore is the number of the last restore; a new restore resets the history. next is the first unread audit record.
+	// restore is the number of the last restore; a new restore resets the history. next is the
+	// first unread audit record.
 	restore, next uint64
 	// completeFrom is the time before which records are missing. It is zero if none are.
 	completeFrom time.Time
-	// began has the start of each current pause, and ended has the finished pauses. Both are keyed by the paused target's name.
+	// began has the start of each current pause, and ended has the finished pauses. Both are keyed
+	// by the paused target's name.
 	began map[string]time.Time
 	ended map[string][]Span
 	// recipients has the fee recipients that each pool has had, oldest first.
 	recipients map[string][]recipient
-	// freed has the end of a quarantine without a pod, and moves has the changes of pool. Both are keyed by the public key's bytes.
+	// freed has the end of a quarantine without a pod, and moves has the changes of pool. Both are
+	// keyed by the public key's bytes.
 	freed map[string]time.Time
 	moves map[string][]move
 }
 
-// recipient is a pool's fee recipient from a time on. The address is in hex, and empty if validator clients could choose it.
+// recipient is a pool's fee recipient from a time on. The address is in hex, and empty if validator
+// clients could choose it.
 type recipient struct {
 	since   time.Time
 	address string
@@ -114,7 +119,8 @@ func (h *auditHistory) forgetBefore(t time.Time) {
 	maps.DeleteFunc(h.freed, func(_ string, at time.Time) bool { return at.Before(t) })
 	maps.DeleteFunc(h.moves, func(_ string, moves []move) bool { return moves[len(moves)-1].at.Before(t) })
 	for pool, list := range h.recipients {
-		for len(list) > 2 && list[2].since.Before(t) { // The last change stays, for [RecipientChanges].
+		for len(list) > 2 && list[2].since.Before(t) {
+			// The last change stays, for [RecipientChanges].
 			list = list[1:]
 		}
 		h.recipients[pool] = list
@@ -140,7 +146,8 @@ func (h *auditHistory) poolAt(view *fsm.View, k *fsmpb.Key, t time.Time) string 
 	return view.PoolOf(k)
 }
 
-// recipientAt returns the address to which a key owed its fees at a time, or nil if its validator client could choose.
+// recipientAt returns the address to which a key owed its fees at a time, or nil if its validator
+// client could choose.
 func (h *auditHistory) recipientAt(view *fsm.View, k *fsmpb.Key, t time.Time) (owed *beaconapi.Address, known bool) {
 	list := h.recipients[h.poolAt(view, k, t)]
 	for _, r := range slices.Backward(list) {
@@ -157,10 +164,12 @@ func (h *auditHistory) recipientAt(view *fsm.View, k *fsmpb.Key, t time.Time) (o
 	return nil, len(list) == 0 || h.completeFrom.IsZero()
 }
 
-// RecipientChanges follows the fee recipients of the pools. The zero value is ready, and is not safe for concurrent use.
+// RecipientChanges follows the fee recipients of the pools. The zero value is ready, and is not
+// safe for concurrent use.
 type RecipientChanges struct{ past auditHistory }
 
-// Latest returns when each pool last changed its fee recipient, as far as the audit records show it.
+// Latest returns when each pool last changed its fee recipient, as far as the audit records show
+// it.
 func (r *RecipientChanges) Latest(view *fsm.View, now time.Time) map[string]time.Time {
 	r.past.read(view)
 	r.past.forgetBefore(now)

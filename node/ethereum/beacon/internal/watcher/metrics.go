@@ -59,8 +59,8 @@ func seriesOf(n Counts) []dutySeries {
 	}
 }
 
-// count adds the duties of an epoch to the metrics. If fresh is false, an earlier leader has counted the epoch, and count only
-// creates the series.
+// count adds the duties of an epoch to the metrics. If fresh is false, an earlier leader has
+// counted the epoch, and count only creates the series.
 func (m *dutyMetrics) count(epoch uint64, pods []Group, fresh bool) {
 	m.epoch.WithLabelValues().Set(float64(epoch))
 	present := make(map[Holder]bool)

@@ -32,13 +32,16 @@ type Outlook struct {
 	Scheduled []Fork `json:"scheduled,omitempty"`
 	// Nodes has the schedule of each beacon node, in the order of the configuration.
 	Nodes []NodeSchedule `json:"nodes,omitempty"`
-	// OtherSlots is set if slots have another length than the cluster assumes, now or within 14 days.
+	// OtherSlots is set if slots have another length than the cluster assumes, now or within 14
+	// days.
 	OtherSlots SlotChange `json:"otherSlots,omitzero"`
-	// PayloadVotes is the number of votes on payloads that all validators cast in an epoch. It is 0 before Gloas.
+	// PayloadVotes is the number of votes on payloads that all validators cast in an epoch. It is 0
+	// before Gloas.
 	PayloadVotes uint64   `json:"payloadVotes,omitempty"`
 	Finality     Finality `json:"finality,omitzero"`
 	Queue        Queue    `json:"queue,omitzero"`
-	// Problem is why a part of the outlook could not be read although a beacon node was usable. That part keeps its last value.
+	// Problem is why a part of the outlook could not be read although a beacon node was usable.
+	// That part keeps its last value.
 	Problem string `json:"problem,omitempty"`
 }
 
@@ -64,19 +67,22 @@ type Finality struct {
 	At        time.Time `json:"at"`
 	Present   uint64    `json:"present"`
 	Finalized uint64    `json:"finalized"`
-	// Justified is the justified epoch, and Head is the epoch of the beacon node's head. Both are 0 before version 0.9.0.
+	// Justified is the justified epoch, and Head is the epoch of the beacon node's head. Both are 0
+	// before version 0.9.0.
 	Justified uint64 `json:"justified,omitempty"`
 	Head      uint64 `json:"head,omitempty"`
 }
 
-// IsStalled reports whether the chain is in an inactivity leak, as is_in_inactivity_leak of the consensus specifications does.
+// IsStalled reports whether the chain is in an inactivity leak, as is_in_inactivity_leak of the
+// consensus specifications does.
 func (f Finality) IsStalled() bool {
 	const minEpochsToInactivityPenalty = 4
 	return f.Present > f.Finalized+1+minEpochsToInactivityPenalty
 }
 
-// watchOutlook reads the outlook once per epoch, until ctx ends. It runs beside the reading of blocks, because a long queue of
-// deposits takes seconds to read, and must not delay the reaction to a slashing.
+// watchOutlook reads the outlook once per epoch, until ctx ends. It runs beside the reading of
+// blocks, because a long queue of deposits takes seconds to read, and must not delay the reaction
+// to a slashing.
 func (w *Watcher) watchOutlook(ctx context.Context, s keystate.Session) {
 	for {
 		now := time.Now()
@@ -155,7 +161,8 @@ func (o *Outlook) setForks(rules *beaconapi.Schedule, clock beaconapi.Clock, now
 	}
 }
 
-// firstSlotChange finds the first epoch from present to horizon whose slots differ from those of the clock.
+// firstSlotChange finds the first epoch from present to horizon whose slots differ from those of
+// the clock.
 func firstSlotChange(rules *beaconapi.Schedule, clock beaconapi.Clock, present, horizon uint64) SlotChange {
 	epochs := []uint64{present}
 	for _, f := range rules.Forks {

@@ -21,8 +21,8 @@ const (
 
 // owedFees says who must get the fees of a block.
 type owedFees struct {
-	// accepted has the pool's fee recipient in the block's slot, and then the one that it had shortly before. It is empty if any
-	// address is right.
+	// accepted has the pool's fee recipient in the block's slot, and then the one that it had
+	// shortly before. It is empty if any address is right.
 	accepted []beaconapi.Address
 	// uncertain is true if the pool may have had yet another address.
 	uncertain bool
@@ -46,12 +46,14 @@ func (c *dutyContext) owedFeesOf(k *fsmpb.Key, slot uint64) (d owedFees) {
 // paymentVerdict says whether a block has paid the fees that it owes.
 type paymentVerdict struct {
 	result payment
-	// paidTo got the fees. paidBy is the builder that sent them there, or nil if the block itself names that address.
+	// paidTo got the fees. paidBy is the builder that sent them there, or nil if the block itself
+	// names that address.
 	paidTo beaconapi.Address
 	paidBy *beaconapi.Address
 }
 
-// paymentOf checks whether a block has paid the fees that it owes. Whatever the block does not prove is unknown.
+// paymentOf checks whether a block has paid the fees that it owes. Whatever the block does not
+// prove is unknown.
 func (w *Watcher) paymentOf(ctx context.Context, c *beaconapi.Client, b *beaconapi.Block, d owedFees) paymentVerdict {
 	if len(d.accepted) == 0 && !d.uncertain {
 		return paymentVerdict{result: paidAsOwed}
@@ -93,8 +95,8 @@ func (w *Watcher) evaluatePayment(ctx context.Context, c *beaconapi.Client, b *b
 	return paymentVerdict{result: paymentUnknown}, err
 }
 
-// maxPaymentTransactions is how many transactions at the end of a block count as its payment, whoever sent them. A relay that adjusts a
-// bid pays from its own account.
+// maxPaymentTransactions is how many transactions at the end of a block count as its payment,
+// whoever sent them. A relay that adjusts a bid pays from its own account.
 const maxPaymentTransactions = 2
 
 func (d owedFees) isPaidBy(tx beaconapi.Transaction) bool {
@@ -107,8 +109,9 @@ func (d owedFees) isNamedIn(tx beaconapi.Transaction) bool {
 	})
 }
 
-// evaluateTransactions evaluates a block from before Gloas that names another fee recipient. A builder names itself, and pays the
-// proposer with a transaction. The fees went elsewhere only if no transaction can have passed them on to the pool.
+// evaluateTransactions evaluates a block from before Gloas that names another fee recipient. A
+// builder names itself, and pays the proposer with a transaction. The fees went elsewhere only if
+// no transaction can have passed them on to the pool.
 func (d owedFees) evaluateTransactions(list []beaconapi.Transaction, named beaconapi.Address) paymentVerdict {
 	v := paymentVerdict{result: paidElsewhere, paidTo: named}
 	for i, tx := range list {
@@ -128,16 +131,19 @@ func (d owedFees) evaluateTransactions(list []beaconapi.Transaction, named beaco
 	return v
 }
 
-// lostPayload reports whether a block earned nothing because the next block did not build on its payload.
+// lostPayload reports whether a block earned nothing because the next block did not build on its
+// payload.
 func (w *chainWindow) lostPayload(b *beaconapi.Block) bool {
 	return w.lacksPayload(b) && b.Bid.Gwei == 0
 }
 
-// builderQuorumPercent is BUILDER_PAYMENT_THRESHOLD_NUMERATOR over its denominator in the consensus specifications.
+// builderQuorumPercent is BUILDER_PAYMENT_THRESHOLD_NUMERATOR over its denominator in the consensus
+// specifications.
 const builderQuorumPercent = 60
 
-// mayBeUnpaid reports whether a builder's payload is missing, and the block got too few of its slot's votes to make the builder pay
-// anyway (process_builder_pending_payments). The protocol weighs votes by balance. Blocks do not show that, so each counts as one.
+// mayBeUnpaid reports whether a builder's payload is missing, and the block got too few of its
+// slot's votes to make the builder pay anyway (process_builder_pending_payments). The protocol
+// weighs votes by balance. Blocks do not show that, so each counts as one.
 func (w *chainWindow) mayBeUnpaid(b *beaconapi.Block, k *beaconapi.Committees) bool {
 	if !w.lacksPayload(b) {
 		return false

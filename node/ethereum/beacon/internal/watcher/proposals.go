@@ -11,8 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 )
 
-// Streak counts the latest proposals of a pool that have all failed: the block was missed, or its payload was lost. Failures that
-// are no pod's fault neither count nor end it.
+// Streak counts the latest proposals of a pool that have all failed: the block was missed, or its
+// payload was lost. Failures that are no pod's fault neither count nor end it.
 type Streak struct {
 	Count int       `json:"count"`
 	Last  time.Time `json:"last"`
@@ -26,7 +26,8 @@ const recoveryBlocks = 5
 // IsFaultOfPod reports whether a failed proposal counts against the validator clients of its pool.
 func (p Proposal) IsFaultOfPod() bool { return !isExcused(p.Why) && p.Why != WhyUnassigned }
 
-// proposalTally has the proposals of one epoch, by their result. A mispaid proposal is also in succeeded.
+// proposalTally has the proposals of one epoch, by their result. A mispaid proposal is also in
+// succeeded.
 type proposalTally struct {
 	succeeded, missed, withoutPayload, mispaid []Proposal
 }

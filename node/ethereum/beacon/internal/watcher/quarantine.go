@@ -13,14 +13,16 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// proofID identifies one confirmation that a key's last holder has stopped, by the key and the time of the confirmation.
+// proofID identifies one confirmation that a key's last holder has stopped, by the key and the time
+// of the confirmation.
 type proofID struct {
 	pubkey validator.PublicKey
 	wallMs int64
 }
 
-// checkQuarantines ends the quarantine of keys that were inactive on the chain for two consecutive epochs. Any sign of activity
-// counts against a key. Inactivity counts only in an epoch that passes [epochVotes.checkConclusive].
+// checkQuarantines ends the quarantine of keys that were inactive on the chain for two consecutive
+// epochs. Any sign of activity counts against a key. Inactivity counts only in an epoch that passes
+// [epochVotes.checkConclusive].
 func (w *Watcher) checkQuarantines(ctx context.Context, c *beaconapi.Client, s keystate.Session, present uint64) error {
 	view := s.View()
 	if w.checkedEpoch >= present || present < inclusionEpochs {
@@ -92,8 +94,8 @@ func (w *Watcher) checkKeys(ctx context.Context, c *beaconapi.Client, s keystate
 	return w.recordInactive(ctx, s, keys, settled.epoch)
 }
 
-// recordInactive records that the keys were inactive in an epoch. It ends the quarantine of the keys that were also inactive in the
-// previous epoch.
+// recordInactive records that the keys were inactive in an epoch. It ends the quarantine of the
+// keys that were also inactive in the previous epoch.
 func (w *Watcher) recordInactive(ctx context.Context, s keystate.Session, keys []*fsmpb.Key, epoch uint64) error {
 	quiet := make(map[proofID]uint64, len(keys))
 	var cleared findings
@@ -111,8 +113,9 @@ func (w *Watcher) recordInactive(ctx context.Context, s keystate.Session, keys [
 	return nil
 }
 
-// indexesOf returns the validator index of each key that has a validator. If the replicated state has no index for a key,
-// indexesOf asks the beacon node, because the replicated state can be an epoch behind.
+// indexesOf returns the validator index of each key that has a validator. If the replicated state
+// has no index for a key, indexesOf asks the beacon node, because the replicated state can be an
+// epoch behind.
 func indexesOf(ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key) (map[*fsmpb.Key]uint64, error) {
 	indexes := make(map[*fsmpb.Key]uint64, len(keys))
 	var unknown []*fsmpb.Key

@@ -181,7 +181,8 @@ func TestDeepReorgPausesNoKeyForTheVotesOfOthers(t *testing.T) {
 	w.confirm(false)
 	w.until(14)
 	w.nextSlot()
-	w.reorg(11*watchedSlots + 2) // This changes the committees of epochs 13 and 14, which the watcher has read.
+	// This changes the committees of epochs 13 and 14, which the watcher has read.
+	w.reorg(11*watchedSlots + 2)
 	w.until(18)
 	require.Empty(t, w.paused())
 	total, epochs := w.total()

@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 )
 
-// These are the reasons for a missed duty. No reason is known for a pod that signs with its own keystores.
+// These are the reasons for a missed duty. No reason is known for a pod that signs with its own
+// keystores.
 const (
 	WhyUnassigned = "unassigned"
 	WhyOutage     = "outage"
@@ -27,29 +28,34 @@ const (
 	WhyBuilder = "builder"
 )
 
-// isExcused reports whether the cluster or the chain kept the key from its duty, so that its pod is not at fault.
+// isExcused reports whether the cluster or the chain kept the key from its duty, so that its pod is
+// not at fault.
 func isExcused(why string) bool {
 	return slices.Contains([]string{WhyOutage, WhyRestore, WhyPaused, WhyStarting, WhyChain}, why)
 }
 
-// SettlingEpochs is how long a validator client may take to use a new key or a new fee recipient. Clients fetch their duties and
-// tell their beacon node the fee recipient once per epoch, for the epoch that follows.
+// SettlingEpochs is how long a validator client may take to use a new key or a new fee recipient.
+// Clients fetch their duties and tell their beacon node the fee recipient once per epoch, for the
+// epoch that follows.
 const SettlingEpochs = 2
 
-// minOutage is the shortest gap between Raft log entries that counts as an outage. Shorter gaps are harmless: a working leader
-// writes an entry every 5 seconds, and a signing request survives a leader change.
+// minOutage is the shortest gap between Raft log entries that counts as an outage. Shorter gaps are
+// harmless: a working leader writes an entry every 5 seconds, and a signing request survives a
+// leader change.
 const minOutage = 8 * time.Second
 
-// dutyContext has the data that explains a missed duty: the pauses, outages and restore at the time of the duty's slot. That
-// slot can be hours ago.
+// dutyContext has the data that explains a missed duty: the pauses, outages and restore at the time
+// of the duty's slot. That slot can be hours ago.
 type dutyContext struct {
 	view    *fsm.View
 	clock   beaconapi.Clock
 	past    *auditHistory
 	outages []Span
-	// voteless is the set of slots of which the chain has no vote, although other validators than ours had to vote.
+	// voteless is the set of slots of which the chain has no vote, although other validators than
+	// ours had to vote.
 	voteless map[uint64]bool
-	// unsigned is the set of validators for which no attestation was signed in the epoch. It is nil if that was not recorded.
+	// unsigned is the set of validators for which no attestation was signed in the epoch. It is nil
+	// if that was not recorded.
 	unsigned map[uint64]bool
 }
 
@@ -85,19 +91,22 @@ func (c *dutyContext) wasStarting(k *fsmpb.Key, at time.Time) bool {
 	return justMoved || c.past.freed[string(k.GetPubkey())].After(settled)
 }
 
-// movedSince reports whether the key has changed its pool after a slot. Who had to serve it then is unknown.
+// movedSince reports whether the key has changed its pool after a slot. Who had to serve it then is
+// unknown.
 func (c *dutyContext) movedSince(k *fsmpb.Key, slot uint64) bool {
 	return c.past.poolAt(c.view, k, c.clock.TimeOf(slot)) != c.view.PoolOf(k)
 }
 
-// wasInImportQuarantine reports whether the key was still in the quarantine of its import in a slot. Such a duty is not the cluster's.
+// wasInImportQuarantine reports whether the key was still in the quarantine of its import in a
+// slot. Such a duty is not the cluster's.
 func (c *dutyContext) wasInImportQuarantine(k *fsmpb.Key, slot uint64) bool {
 	restoredAt := c.view.Meta().GetRestore().GetConfirmedWallMs()
 	importedSinceRestore := fsm.IsFromOutside(k) && k.GetProvenWallMs() > restoredAt
 	return importedSinceRestore && c.past.freed[string(k.GetPubkey())].After(c.clock.TimeOf(slot))
 }
 
-// votelessSlots returns the slots that lack all votes for a reason that cannot lie with the given keys.
+// votelessSlots returns the slots that lack all votes for a reason that cannot lie with the given
+// keys.
 func (v *epochVotes) votelessSlots(ours map[uint64]*fsmpb.Key) map[uint64]bool {
 	voted := make(map[uint64]bool)
 	for id, members := range v.committees.Members {
@@ -124,8 +133,9 @@ func (v *epochVotes) votelessSlots(ours map[uint64]*fsmpb.Key) map[uint64]bool {
 	return voteless
 }
 
-// restoreSpan returns the period in which the last restore prevented signing. The period includes the whole epoch after the one
-// in which the restore was confirmed, because the low watermarks block signing until then.
+// restoreSpan returns the period in which the last restore prevented signing. The period includes
+// the whole epoch after the one in which the restore was confirmed, because the low watermarks
+// block signing until then.
 func (c *dutyContext) restoreSpan() Span {
 	r := c.view.Meta().GetRestore()
 	if r == nil {
@@ -184,14 +194,15 @@ func (c *dutyContext) whyNoBlock(k *fsmpb.Key, slot uint64) string {
 // notedEpochs is the number of epochs for which [unsignedNotes] are kept.
 const notedEpochs = 32
 
-// unsignedNotes says for which validators the remote signer had signed no attestation when an epoch ended. That cannot be found
-// out later, because a signing history has only the last attestation.
+// unsignedNotes says for which validators the remote signer had signed no attestation when an epoch
+// ended. That cannot be found out later, because a signing history has only the last attestation.
 type unsignedNotes struct {
 	mu      sync.Mutex
 	byEpoch map[uint64][]uint64
 }
 
-// note records the validators for which no attestation was signed in the epoch. It must run right after the epoch ends.
+// note records the validators for which no attestation was signed in the epoch. It must run right
+// after the epoch ends.
 func (n *unsignedNotes) note(view *fsm.View, epoch uint64) {
 	unsigned := []uint64{}
 	for k := range view.Keys(nil) {

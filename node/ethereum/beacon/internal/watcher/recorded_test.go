@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 )
 
-// recordedEpoch is the epoch of testdata/prysm/epoch.json. That file has the answers of Prysm 7.1.6 by request, on a chain with
-// the minimal preset and 80 validators, of which 16 had stopped.
+// recordedEpoch is the epoch of testdata/prysm/epoch.json. That file has the answers of Prysm 7.1.6
+// by request, on a chain with the minimal preset and 80 validators, of which 16 had stopped.
 const recordedEpoch = 9
 
 func recordedChain(t *testing.T) (*beaconapi.Client, map[string]json.RawMessage) {

@@ -17,15 +17,16 @@ import (
 var (
 	// ErrRunning means that validators may still run elsewhere.
 	ErrRunning = errors.New("validators of the lost cluster may still run")
-	// ErrActive means that the chain shows restored keys signing after the restore, so they still run elsewhere, for example
-	// in the cluster that made the backup. It wraps [ErrRunning].
+	// ErrActive means that the chain shows restored keys signing after the restore, so they still
+	// run elsewhere, for example in the cluster that made the backup. It wraps [ErrRunning].
 	ErrActive = fmt.Errorf("%w", ErrRunning)
 )
 
 const (
-	// restoreSlots delays the check for validator activity after a restore. Attestations are included in later blocks, so an
-	// epoch is checked only once this many slots of the next epoch have been read. The delay is short, because waiting for all
-	// late attestations would make the restored cluster miss another epoch of duties.
+	// restoreSlots delays the check for validator activity after a restore. Attestations are
+	// included in later blocks, so an epoch is checked only once this many slots of the next epoch
+	// have been read. The delay is short, because waiting for all late attestations would make the
+	// restored cluster miss another epoch of duties.
 	restoreSlots = 2
 	// maxNamed is how many keys an error lists.
 	maxNamed = 5
@@ -35,8 +36,9 @@ const (
 type restoreEvidence struct {
 	epoch  uint64
 	active beaconapi.Bits
-	// doubt is nil if a validator's absence from active proves that it was not running. Otherwise it says why that is
-	// uncertain, for example because the beacon node did not serve all blocks of the epoch.
+	// doubt is nil if a validator's absence from active proves that it was not running. Otherwise
+	// it says why that is uncertain, for example because the beacon node did not serve all blocks
+	// of the epoch.
 	doubt error
 }
 
@@ -45,8 +47,9 @@ func (w *Watcher) firstAfterRestore(view *fsm.View) uint64 {
 	return w.clock.EpochAt(time.UnixMilli(view.Meta().GetRestore().GetWallMs()-1)) + 1
 }
 
-// checkRestore records which validators were active in the last full epoch, for use by [Watcher.CheckRestored]. It does so
-// once per epoch while a restore awaits the operator's confirmation.
+// checkRestore records which validators were active in the last full epoch, for use by
+// [Watcher.CheckRestored]. It does so once per epoch while a restore awaits the operator's
+// confirmation.
 func (w *Watcher) checkRestore(ctx context.Context, c *beaconapi.Client, view *fsm.View) error {
 	if !view.RestoreOpen() {
 		w.sinceRestore.Store(nil)
@@ -82,12 +85,14 @@ func (w *Watcher) checkRestore(ctx context.Context, c *beaconapi.Client, view *f
 	return nil
 }
 
-// CheckRestored guards against double signing after a restore, by checking that the original cluster has stopped signing. It
-// examines the keys that this cluster would sign with or assign once the restore is confirmed. All of them must have been
-// inactive on the chain in the latest full epoch since the restore. If that is not proven, the error wraps [ErrRunning].
+// CheckRestored guards against double signing after a restore, by checking that the original
+// cluster has stopped signing. It examines the keys that this cluster would sign with or assign
+// once the restore is confirmed. All of them must have been inactive on the chain in the latest
+// full epoch since the restore. If that is not proven, the error wraps [ErrRunning].
 //
-// The result is quiet only if one of those keys was with the remote signer, because idle keys say nothing about the original
-// cluster. Call CheckRestored on the leader, because only the leader's watcher collects the chain data.
+// The result is quiet only if one of those keys was with the remote signer, because idle keys say
+// nothing about the original cluster. Call CheckRestored on the leader, because only the leader's
+// watcher collects the chain data.
 func (w *Watcher) CheckRestored(view *fsm.View, now time.Time) (quiet bool, err error) {
 	keys := unusedKeys(view)
 	if len(keys) == 0 {
@@ -132,11 +137,13 @@ func (w *Watcher) checkInactive(view *fsm.View, keys []*fsmpb.Key, now time.Time
 	return nil
 }
 
-// unusedKeys returns the keys that must be inactive on the chain after a restore: quarantined keys that no pod holds as a
-// keystore. That includes keys that had no validator or had never signed when the backup was made.
+// unusedKeys returns the keys that must be inactive on the chain after a restore: quarantined keys
+// that no pod holds as a keystore. That includes keys that had no validator or had never signed
+// when the backup was made.
 func unusedKeys(view *fsm.View) (list []*fsmpb.Key) {
 	for k := range view.Keys(nil) {
-		// These keys may run outside the cluster, and stay out of use when the restore is confirmed.
+		// These keys may run outside the cluster, and stay out of use when the restore is
+		// confirmed.
 		unconfirmed := fsm.IsQuarantinedSinceImport(k) && k.GetProof() == nil
 		paused := k.GetPaused() &&
 			view.Pause(fsm.KeyTarget(k.GetPubkey())).GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE

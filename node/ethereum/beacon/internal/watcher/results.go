@@ -10,8 +10,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// SendResultsTo names the function that gets each evaluated epoch, to attribute it to the pods of shared pools. It must not be called
-// while [Watcher.Run] runs.
+// SendResultsTo names the function that gets each evaluated epoch, to attribute it to the pods of
+// shared pools. It must not be called while [Watcher.Run] runs.
 func (w *Watcher) SendResultsTo(record func(*results.Epoch)) { w.record = record }
 
 // rootAt returns the root of the last canonical block up to a slot.
@@ -35,8 +35,8 @@ func (w *chainWindow) voterSetFor(a beaconapi.Attestation, v *epochVotes) *beaco
 	return &v.right
 }
 
-// conclusiveSlots returns the slots in which at least four fifths of the other validators' votes are right. In any other slot, a
-// late block or a reorg can explain a wrong vote.
+// conclusiveSlots returns the slots in which at least four fifths of the other validators' votes
+// are right. In any other slot, a late block or a reorg can explain a wrong vote.
 func (v *epochVotes) conclusiveSlots(ours map[uint64]*fsmpb.Key) map[uint64]bool {
 	others := make(map[uint64]results.VoteCounts)
 	for id, members := range v.committees.Members {
@@ -77,7 +77,8 @@ func (t *epochTally) addVote(k *fsmpb.Key, slot uint64, pod *podTally) {
 	}
 }
 
-// evaluateVotes continues the streaks of wrong votes, and marks the pods and pools in which they are a fault.
+// evaluateVotes continues the streaks of wrong votes, and marks the pods and pools in which they
+// are a fault.
 func (t *epochTally) evaluateVotes() {
 	streaks := make(map[Holder]results.VoteStreak)
 	for holder, pod := range t.pods {
@@ -93,7 +94,8 @@ func (t *epochTally) evaluateVotes() {
 	t.w.wrongVotes = streaks
 }
 
-// hadChainWideLosses reports whether the other validators lost several blocks of the epoch too, and at least a quarter of theirs.
+// hadChainWideLosses reports whether the other validators lost several blocks of the epoch too, and
+// at least a quarter of theirs.
 func (r *epochRecord) hadChainWideLosses(ours map[uint64]*fsmpb.Key) bool {
 	var included, lost int
 	for _, b := range r.blocks {

@@ -17,7 +17,8 @@ type NodeSchedule struct {
 	Read bool `json:"read,omitempty"`
 	// Gloas is zero if the node has no date for that fork.
 	Gloas Fork `json:"gloas,omitzero"`
-	// GasLimit is the default of proposers from Gloas on, or now if that is later. It is 0 if the network schedules none.
+	// GasLimit is the default of proposers from Gloas on, or now if that is later. It is 0 if the
+	// network schedules none.
 	GasLimit uint64 `json:"gasLimit,omitempty"`
 	// Unknown has the forks that the leader's version does not know, whenever they begin.
 	Unknown []Fork `json:"unknown,omitempty"`
@@ -41,11 +42,13 @@ func (w *Watcher) scheduleOf(c *beaconapi.Client, rules *beaconapi.Schedule, pre
 	return n
 }
 
-// maxEpochsAhead is years on any network. Configurations also use huge epochs for "never", whose time would overflow.
+// maxEpochsAhead is years on any network. Configurations also use huge epochs for "never", whose
+// time would overflow.
 const maxEpochsAhead = 1_000_000
 
-// readSchedules asks every beacon node that is not in fresh for its schedule. A node that does not answer keeps its last one.
-// It need not be synced, because one that lacks a fork falls behind once that begins.
+// readSchedules asks every beacon node that is not in fresh for its schedule. A node that does not
+// answer keeps its last one. It need not be synced, because one that lacks a fork falls behind once
+// that begins.
 func (w *Watcher) readSchedules(ctx context.Context, last []NodeSchedule, fresh map[*beaconapi.Client]NodeSchedule) []NodeSchedule {
 	ctx, cancel := context.WithTimeout(ctx, w.nodes.Config.Timeout/3)
 	defer cancel()
@@ -73,7 +76,8 @@ func (w *Watcher) readSchedules(ctx context.Context, last []NodeSchedule, fresh 
 	return list
 }
 
-// UnknownForks returns the forks that this version does not know and that begin until a time, by any beacon node's schedule.
+// UnknownForks returns the forks that this version does not know and that begin until a time, by
+// any beacon node's schedule.
 func (o Outlook) UnknownForks(until time.Time) (unknown []Fork) {
 	all := slices.Concat([]Fork{o.Fork}, o.Scheduled)
 	for _, n := range o.Nodes {
@@ -90,7 +94,8 @@ func (o Outlook) UnknownForks(until time.Time) (unknown []Fork) {
 
 // ForkCheck says whether the chain runs forks that this version does not know.
 type ForkCheck struct {
-	// Asked is true once a beacon node has answered this node or an earlier leader, or all have failed to.
+	// Asked is true once a beacon node has answered this node or an earlier leader, or all have
+	// failed to.
 	Asked bool
 	// Answered is true if one has answered.
 	Answered bool

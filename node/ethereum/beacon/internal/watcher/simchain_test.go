@@ -22,8 +22,8 @@ var simNetwork = validator.Network{
 	DepositContract: [20]byte{19: 0x42}, GenesisValidatorsRoot: [32]byte{31: 7},
 }
 
-// simChain produces the blocks of a beacon node. As on a real chain, committees depend on the blocks up to two epochs before.
-// Slots last one second.
+// simChain produces the blocks of a beacon node. As on a real chain, committees depend on the
+// blocks up to two epochs before. Slots last one second.
 type simChain struct {
 	// node needs no lock, because the watcher sends requests only while a test waits for it.
 	node                          *beacontest.Node
@@ -34,7 +34,8 @@ type simChain struct {
 	// waiting is the first slot whose attestations no block has included.
 	waiting uint64
 
-	// These decide what the next blocks contain. The last validator proposes in the slots that proposers lacks.
+	// These decide what the next blocks contain. The last validator proposes in the slots that
+	// proposers lacks.
 	attests      func(epoch, index uint64) bool
 	syncs        func(index uint64) bool
 	proposers    map[uint64]uint64

@@ -11,8 +11,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// recordSlashings records the status of the validators that a block has slashed. This pauses their pool if the pool is set to
-// pause after a slashing. beacon.Controller retires their keys once the slashing is finalized.
+// recordSlashings records the status of the validators that a block has slashed. This pauses their
+// pool if the pool is set to pause after a slashing. beacon.Controller retires their keys once the
+// slashing is finalized.
 func (w *Watcher) recordSlashings(ctx context.Context, c *beaconapi.Client, s keystate.Session) error {
 	for batch := range slices.Chunk(w.slashed, c.Config.Batch) {
 		found, err := validatorsOf(ctx, c, batch)
@@ -38,7 +39,8 @@ func (w *Watcher) recordSlashings(ctx context.Context, c *beaconapi.Client, s ke
 	return nil
 }
 
-// validatorsOf returns the validators of one batch of keys from the head state. It fails if any of them is invalid.
+// validatorsOf returns the validators of one batch of keys from the head state. It fails if any of
+// them is invalid.
 func validatorsOf(ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key) (map[validator.PublicKey]beaconapi.Validator, error) {
 	answer, err := c.Validators(ctx, beaconapi.StateHead, keystate.IDs(keys))
 	if err != nil {

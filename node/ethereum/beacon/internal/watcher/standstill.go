@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// Standstill describes a chain without recent blocks: all usable beacon nodes say that they are synced, but none has a block of the
-// last epoch. Such a chain shows neither activity nor its absence. Beacon nodes that are all stuck look the same.
+// Standstill describes a chain without recent blocks: all usable beacon nodes say that they are
+// synced, but none has a block of the last epoch. Such a chain shows neither activity nor its
+// absence. Beacon nodes that are all stuck look the same.
 type Standstill struct {
 	// Head is the highest slot with a block. It is 0 if the chain has only its genesis.
 	Head uint64 `json:"head"`
@@ -23,8 +24,9 @@ func (s *Standstill) String() string {
 	return fmt.Sprintf("the chain has no blocks after slot %d", s.Head)
 }
 
-// standstillOf judges the heads that the beacon nodes have answered in one slot. It returns nil if the chain has recent blocks, or
-// if none has answered. A public network does not stand still: its beacon nodes are stuck.
+// standstillOf judges the heads that the beacon nodes have answered in one slot. It returns nil if
+// the chain has recent blocks, or if none has answered. A public network does not stand still: its
+// beacon nodes are stuck.
 func (w *Watcher) standstillOf(heads []uint64, now time.Time) *Standstill {
 	if len(heads) == 0 || !w.mayWaitForOurKeys() {
 		return nil

@@ -20,13 +20,15 @@ const (
 // Counts are duties as the chain recorded them. The fields are in the order of wire.DutyCounts.
 type Counts struct {
 	Attested int64 `json:"attested,omitempty"`
-	// LostPayloads counts the proposed blocks that earned no fees, because the chain lacks their payload.
+	// LostPayloads counts the proposed blocks that earned no fees, because the chain lacks their
+	// payload.
 	LostPayloads       int64 `json:"lostPayloads,omitempty"`
 	MissedAttestations int64 `json:"missedAttestations,omitempty"`
 	MissedProposals    int64 `json:"missedProposals,omitempty"`
 	MissedSyncMessages int64 `json:"missedSyncMessages,omitempty"`
-	// PaidElsewhere counts the blocks that paid an address other than the pool's fee recipient. PaymentUnknown counts the
-	// blocks whose payment could not be determined. Proposed includes both kinds.
+	// PaidElsewhere counts the blocks that paid an address other than the pool's fee recipient.
+	// PaymentUnknown counts the blocks whose payment could not be determined. Proposed includes
+	// both kinds.
 	PaidElsewhere  int64 `json:"paidElsewhere,omitempty"`
 	PaymentUnknown int64 `json:"paymentUnknown,omitempty"`
 	Proposed       int64 `json:"proposed,omitempty"`
@@ -47,8 +49,8 @@ func (c Counts) Plus(d Counts) Counts {
 	return c
 }
 
-// Holder is the pool and pod to which a key's duties are attributed. Namespace and Pod are empty for the keys of a shared pool,
-// and for keys that no pod held for the whole epoch.
+// Holder is the pool and pod to which a key's duties are attributed. Namespace and Pod are empty
+// for the keys of a shared pool, and for keys that no pod held for the whole epoch.
 type Holder struct {
 	Pool      string `json:"pool"`
 	Namespace string `json:"namespace,omitempty"`
@@ -60,22 +62,27 @@ type Group struct {
 	Holder
 	Counts
 
-	// Failing counts the keys that missed their attestation in both this epoch and the previous one. Misses due to a pause, a
-	// restore or a cluster outage do not count.
+	// Failing counts the keys that missed their attestation in both this epoch and the previous
+	// one. Misses due to a pause, a restore or a cluster outage do not count.
 	//
-	// If a whole pod seems to be down, its keys count after a single miss. A pod seems down if none of its keys attested, and
-	// either it has more than missedDutyThreshold misses or their most frequent reason is WhyNotSigned.
+	// If a whole pod seems to be down, its keys count after a single miss. A pod seems down if none
+	// of its keys attested, and either it has more than missedDutyThreshold misses or their most
+	// frequent reason is WhyNotSigned.
 	Failing int64 `json:"failing,omitempty"`
-	// FailingSync counts the keys that missed most of their sync messages, apart from pauses, restores and outages.
+	// FailingSync counts the keys that missed most of their sync messages, apart from pauses,
+	// restores and outages.
 	FailingSync int64 `json:"failingSync,omitempty"`
-	// FailingSyncKey is one of these keys. It is empty in the sum of a pool, and before version 0.8.0.
+	// FailingSyncKey is one of these keys. It is empty in the sum of a pool, and before version
+	// 0.8.0.
 	FailingSyncKey string `json:"failingSyncKey,omitempty"`
 	// Why is the most frequent reason for missed attestations.
 	Why string `json:"why,omitempty"`
-	// Stopped is true if a whole pool has stopped attesting. None of its keys attested in this epoch, although several of
-	// them had attested earlier and were still allowed to sign, or although a pod has had startEpochs to attest with one.
+	// Stopped is true if a whole pool has stopped attesting. None of its keys attested in this
+	// epoch, although several of them had attested earlier and were still allowed to sign, or
+	// although a pod has had startEpochs to attest with one.
 	Stopped bool `json:"stopped,omitempty"`
-	// WrongVotes is set in [Summary.Pods] once the included attestations have been wrong for too long.
+	// WrongVotes is set in [Summary.Pods] once the included attestations have been wrong for too
+	// long.
 	WrongVotes results.VoteStreak `json:"wrongVotes,omitzero"`
 }
 
@@ -83,13 +90,15 @@ type Group struct {
 type KeyDuties struct {
 	Counts
 
-	// Epoch is the last epoch that was read. MissedInRow counts the consecutive missed attestations up to that epoch.
+	// Epoch is the last epoch that was read. MissedInRow counts the consecutive missed attestations
+	// up to that epoch.
 	Epoch       uint64
 	MissedInRow int64
 	Why         string
 	// NextProposal is zero if none is known.
 	NextProposal time.Time
-	// since is when the key was assigned to its pod, in Unix milliseconds. MissedInRow restarts when that changes.
+	// since is when the key was assigned to its pod, in Unix milliseconds. MissedInRow restarts
+	// when that changes.
 	since int64
 	// unexcusedMisses counts the latest misses in a row for which a pod had the key and no excuse.
 	unexcusedMisses int
@@ -106,7 +115,8 @@ type Proposal struct {
 	Index  uint64    `json:"index"`
 	// Why is the reason for a missed block or a lost payload. It is empty if that is unknown.
 	Why string `json:"why,omitempty"`
-	// PaidTo and OwedTo are set for a block that paid another address than the fee recipient of its pool.
+	// PaidTo and OwedTo are set for a block that paid another address than the fee recipient of its
+	// pool.
 	PaidTo string `json:"paidTo,omitempty"`
 	OwedTo string `json:"owedTo,omitempty"`
 	// PaidBy is set if a builder sent the fees there with a transaction.
@@ -118,14 +128,17 @@ type Hour struct {
 	Counts
 
 	Start time.Time `json:"start"`
-	// Epochs counts the epochs that were read, and First is the start of the first one. Version 9b7ab5f5 sets neither.
+	// Epochs counts the epochs that were read, and First is the start of the first one. Version
+	// 9b7ab5f5 sets neither.
 	Epochs int       `json:"epochs,omitempty"`
 	First  time.Time `json:"first,omitzero"`
-	// Pools has the counts of the first maxPoolsOfHour pools that had duties in the hour. Version 9b7ab5f5 does not set it.
+	// Pools has the counts of the first maxPoolsOfHour pools that had duties in the hour. Version
+	// 9b7ab5f5 does not set it.
 	Pools map[string]PoolHour `json:"pools,omitempty"`
 }
 
-// PoolHour counts the attestations and proposals of a pool. Its JSON is short, because a summary can have hundreds.
+// PoolHour counts the attestations and proposals of a pool. Its JSON is short, because a summary
+// can have hundreds.
 type PoolHour struct {
 	Done   int64 `json:"d,omitempty"`
 	Missed int64 `json:"m,omitempty"`
@@ -155,21 +168,22 @@ type Span struct {
 
 func (s Span) overlaps(other Span) bool { return s.From.Before(other.To) && other.From.Before(s.To) }
 
-// Summary reports the duties of the cluster's validators as the chain recorded them. Its size is bounded. Members of different
-// versions exchange it.
+// Summary reports the duties of the cluster's validators as the chain recorded them. Its size is
+// bounded. Members of different versions exchange it.
 type Summary struct {
 	// At is the time of the last change.
 	At time.Time `json:"at"`
-	// Epoch is the last epoch that was read, or 0 if none was. Pools, Pods and Elsewhere describe that epoch.
+	// Epoch is the last epoch that was read, or 0 if none was. Pools, Pods and Elsewhere describe
+	// that epoch.
 	Epoch uint64    `json:"epoch"`
 	Began time.Time `json:"began,omitzero"`
 	Ended time.Time `json:"ended,omitzero"`
 	Pools []Group   `json:"pools,omitempty"`
 	// Pods is sorted so that the pods with the most failing keys come first.
 	Pods []Group `json:"pods,omitempty"`
-	// ElsewhereByPool counts, for each pool, the keys that signed outside the cluster and were left unpaused. Such a key is
-	// normally paused automatically, but not if its pool has too many of them. Elsewhere is the total over all pools. Members
-	// of older versions know only Elsewhere.
+	// ElsewhereByPool counts, for each pool, the keys that signed outside the cluster and were left
+	// unpaused. Such a key is normally paused automatically, but not if its pool has too many of
+	// them. Elsewhere is the total over all pools. Members of older versions know only Elsewhere.
 	ElsewhereByPool map[string]int `json:"elsewhereByPool,omitempty"`
 	Elsewhere       int            `json:"elsewhere,omitempty"`
 	// Hours, Missed, WithoutPayload and Mispaid cover a day, and have the oldest first.
@@ -187,18 +201,20 @@ type Summary struct {
 	Outages []Span `json:"outages,omitempty"`
 	// Problem is why the last attempt to read duties failed although a beacon node was usable.
 	Problem string `json:"problem,omitempty"`
-	// Standstill is nil while the chain has recent blocks, or no beacon node is usable, and on a public network.
+	// Standstill is nil while the chain has recent blocks, or no beacon node is usable, and on a
+	// public network.
 	Standstill *Standstill `json:"standstill,omitempty"`
 }
 
-// IsNewerThan reports whether s is more recent than other. A new leader continues the most recent summary.
+// IsNewerThan reports whether s is more recent than other. A new leader continues the most recent
+// summary.
 func (s *Summary) IsNewerThan(other *Summary) bool {
 	laterInEpoch := s.Epoch == other.Epoch && s.At.After(other.At)
 	return s.Epoch > other.Epoch || laterInEpoch
 }
 
-// AttestationsPerPayloadVote returns how often an average validator attests for each of its votes on a payload, rounded up. It
-// returns 0 before Gloas, or if s is nil.
+// AttestationsPerPayloadVote returns how often an average validator attests for each of its votes
+// on a payload, rounded up. It returns 0 before Gloas, or if s is nil.
 func (s *Summary) AttestationsPerPayloadVote() uint64 {
 	if s == nil || s.Outlook.PayloadVotes == 0 || s.Validators <= 0 {
 		return 0

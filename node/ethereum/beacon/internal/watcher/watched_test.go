@@ -17,14 +17,16 @@ import (
 
 const watchedSlots = 4
 
-// watched is a cluster, its watcher and a chain. Key i has the validator index i, and all other validators always attest.
+// watched is a cluster, its watcher and a chain. Key i has the validator index i, and all other
+// validators always attest.
 type watched struct {
 	*fsmtest.State
 	*simChain
 
 	t       testing.TB
 	watcher *Watcher
-	// onChain says which of the cluster's keys attest, and signs for which of them the pod "remote" asks.
+	// onChain says which of the cluster's keys attest, and signs for which of them the pod "remote"
+	// asks.
 	onChain func(epoch, index uint64) bool
 	signs   func(index uint64) bool
 	// leaderless stops the watcher.
@@ -121,7 +123,8 @@ func (w *watched) resume(t *fsmpb.PauseTarget) {
 	}))
 }
 
-// until runs to the end of the first slot of an epoch, in which the watcher judges the epoch before the last.
+// until runs to the end of the first slot of an epoch, in which the watcher judges the epoch before
+// the last.
 func (w *watched) until(epoch uint64) {
 	for w.slot < epoch*w.perEpoch {
 		w.nextSlot()

@@ -1,5 +1,6 @@
-// Package watcher reads the duties of the cluster's validators from blocks, and detects slashings and keys that also
-// run outside the cluster. It runs on the leader. [Watcher] says which file does what.
+// Package watcher reads the duties of the cluster's validators from blocks, and detects slashings
+// and keys that also run outside the cluster. It runs on the leader. [Watcher] says which file does
+// what.
 package watcher
 
 import (
@@ -21,21 +22,27 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// Watcher is a controller that follows the blocks of the canonical chain, and finds in them what the cluster's validators did.
-// It keeps duties in memory. It replicates only slashings, and findings about keys that may run outside the cluster.
+// Watcher is a controller that follows the blocks of the canonical chain, and finds in them what
+// the cluster's validators did. It keeps duties in memory. It replicates only slashings, and
+// findings about keys that may run outside the cluster.
 //
-// Once in each slot it extends its cache of recent blocks ([chainWindow]) to the chain's head. Then it runs the tasks that are due:
+// Once in each slot it extends its cache of recent blocks ([chainWindow]) to the chain's head. Then
+// it runs the tasks that are due:
 //
 //   - With each block, it records slashings (slashings.go).
-//   - With the first block of an epoch, it reads the epoch's committees and proposers. It evaluates the epoch before the last, whose
-//     attestations can no longer be included (backlog.go, duties.go, results.go), and checks the keys in quarantine (quarantine.go).
+//   - With the first block of an epoch, it reads the epoch's committees and proposers. It evaluates
+//     the epoch before the last, whose attestations can no longer be included (backlog.go,
+//     duties.go, results.go), and checks the keys in quarantine (quarantine.go).
 //   - With the second slot of an epoch, it checks an open restore (restore.go).
 //
-// Beside that, it reads the forks, the finality and the queue of deposits once per epoch (outlook.go).
+// Beside that, it reads the forks, the finality and the queue of deposits once per epoch
+// (outlook.go).
 //
-// A task that fails is repeated in the next slot. A failed request never counts as evidence that a key is inactive.
+// A task that fails is repeated in the next slot. A failed request never counts as evidence that a
+// key is inactive.
 type Watcher struct {
-	// The outlook has its own failover, so that its failures do not change the beacon node from which blocks are read.
+	// The outlook has its own failover, so that its failures do not change the beacon node from
+	// which blocks are read.
 	nodes, outlookNodes *beaconapi.Nodes
 	clock               beaconapi.Clock
 	log                 *slog.Logger
@@ -44,7 +51,8 @@ type Watcher struct {
 	// updating serializes the changes of summary.
 	updating       sync.Mutex
 	queuePositions atomic.Pointer[queuePositions]
-	// keys has the duties by validator index. Both keys and sinceRestore are nil while this node is not the leader.
+	// keys has the duties by validator index. Both keys and sinceRestore are nil while this node is
+	// not the leader.
 	keys         atomic.Pointer[map[uint64]KeyDuties]
 	sinceRestore atomic.Pointer[restoreEvidence]
 	unsigned     unsignedNotes
@@ -59,22 +67,26 @@ type Watcher struct {
 // sessionState is the watcher's working state, which is reset for each leadership session.
 type sessionState struct {
 	chain *chainWindow
-	// verifiedNode is the beacon node that has passed [beaconapi.Client.CheckNode] in the epoch verifiedEpoch.
+	// verifiedNode is the beacon node that has passed [beaconapi.Client.CheckNode] in the epoch
+	// verifiedEpoch.
 	verifiedNode  *beaconapi.Client
 	verifiedEpoch uint64
 	// ownKeys has the keys by validator index, as they were in the epoch ownKeysEpoch.
 	ownKeys      map[uint64]*fsmpb.Key
 	ownKeysEpoch uint64
-	// next is the oldest epoch whose duties have not been evaluated yet. attempts counts consecutive failures to read an
-	// epoch. Only a success resets it; skipping an epoch does not.
+	// next is the oldest epoch whose duties have not been evaluated yet. attempts counts
+	// consecutive failures to read an epoch. Only a success resets it; skipping an epoch does not.
 	next     uint64
 	attempts int
-	// countedEpoch is the last epoch that was added to the summary's totals, by this leader or an earlier one.
+	// countedEpoch is the last epoch that was added to the summary's totals, by this leader or an
+	// earlier one.
 	countedEpoch uint64
-	// checkedEpoch is the epoch of the last quarantine check. cachedEpoch is the epoch in which the proposers were last read.
+	// checkedEpoch is the epoch of the last quarantine check. cachedEpoch is the epoch in which the
+	// proposers were last read.
 	checkedEpoch, cachedEpoch uint64
-	// lastInactiveEpoch holds the last epoch in which a quarantined key was seen inactive on the chain. It covers the keys whose
-	// quarantine cannot end until they have been inactive for two epochs in a row.
+	// lastInactiveEpoch holds the last epoch in which a quarantined key was seen inactive on the
+	// chain. It covers the keys whose quarantine cannot end until they have been inactive for two
+	// epochs in a row.
 	lastInactiveEpoch map[proofID]uint64
 	// slashed has the keys whose slashing is in a block, but not yet in the state.
 	slashed []*fsmpb.Key
@@ -83,8 +95,8 @@ type sessionState struct {
 	wrongVotes map[Holder]results.VoteStreak
 }
 
-// New returns a Watcher for a chain with the given genesis time and slot timing. An error either wraps ErrConfig or comes
-// from registering the metrics.
+// New returns a Watcher for a chain with the given genesis time and slot timing. An error either
+// wraps ErrConfig or comes from registering the metrics.
 func New(cfg beaconapi.Config, genesis time.Time, slot time.Duration, slotsPerEpoch uint64) (*Watcher, error) {
 	n, err := beaconapi.NewNodes(cfg)
 	if err != nil {
@@ -96,14 +108,15 @@ func New(cfg beaconapi.Config, genesis time.Time, slot time.Duration, slotsPerEp
 	return w, err
 }
 
-// Run follows the chain until ctx ends, and then returns nil. The argument earlier is a previous leader's summary of duties,
-// which Run continues. It may be nil. The argument withoutLeader is the period without a leader that preceded this leadership
-// session, or zero if that is unknown.
+// Run follows the chain until ctx ends, and then returns nil. The argument earlier is a previous
+// leader's summary of duties, which Run continues. It may be nil. The argument withoutLeader is the
+// period without a leader that preceded this leadership session, or zero if that is unknown.
 func (w *Watcher) Run(ctx context.Context, s keystate.Session, earlier *Summary, withoutLeader Span) error {
 	w.begin(earlier, withoutLeader, time.Now())
 	defer w.end()
-	// At the end of each epoch, record the validators for which the remote signer has signed no attestation. That cannot be
-	// found out later, so it runs in its own goroutine, where a slow beacon node cannot delay it.
+	// At the end of each epoch, record the validators for which the remote signer has signed no
+	// attestation. That cannot be found out later, so it runs in its own goroutine, where a slow
+	// beacon node cannot delay it.
 	var background sync.WaitGroup
 	defer background.Wait()
 	background.Go(func() {
@@ -118,10 +131,12 @@ func (w *Watcher) Run(ctx context.Context, s keystate.Session, earlier *Summary,
 	background.Go(func() { w.watchOutlook(ctx, s) })
 	for {
 		w.step(ctx, s, time.Now())
-		// Sleep until the next midpoint of a slot. By then, the slot's block has almost always arrived.
+		// Sleep until the next midpoint of a slot. By then, the slot's block has almost always
+		// arrived.
 		half := w.clock.Slot / 2
 		next := w.clock.TimeOf(w.clock.SlotAt(time.Now().Add(half))).Add(half)
-		// Before genesis, that midpoint is far away, and the beacon nodes are still checked once per slot.
+		// Before genesis, that midpoint is far away, and the beacon nodes are still checked once
+		// per slot.
 		if sleep.For(ctx, min(time.Until(next), w.clock.Slot)) != nil {
 			return nil
 		}
@@ -138,8 +153,8 @@ func (w *Watcher) begin(earlier *Summary, withoutLeader Span, now time.Time) {
 		stopped = withoutLeader.From
 		w.update(func(s *Summary) { s.addOutage(withoutLeader) })
 	}
-	// Start by repeating the last epoch that was evaluated. A key counts as failing only after two missed epochs in a row, so
-	// the first new epoch needs the results of the epoch before it.
+	// Start by repeating the last epoch that was evaluated. A key counts as failing only after two
+	// missed epochs in a row, so the first new epoch needs the results of the epoch before it.
 	w.next = max(w.clock.EpochAt(stopped), inclusionEpochs+1) - inclusionEpochs - 1
 	if s := w.Summary(); s != nil && s.Epoch > 0 {
 		w.countedEpoch = s.Epoch
@@ -175,12 +190,15 @@ func (w *Watcher) step(ctx context.Context, s keystate.Session, now time.Time) {
 			w.verifiedNode = nil
 			return err
 		}
-		if head.Slot == 0 { // There are no duties to read yet, and a beacon node need not serve them before genesis.
+		if head.Slot == 0 {
+			// There are no duties to read yet, and a beacon node need not serve them before
+			// genesis.
 			return nil
 		}
 		return w.read(ctx, c, s, head)
 	})
-	if !reached { // Drop the error, because beacon.Controller already reports unusable beacon nodes.
+	if !reached {
+		// Drop the error, because beacon.Controller already reports unusable beacon nodes.
 		err = nil
 	}
 	if ctx.Err() == nil {
@@ -202,7 +220,8 @@ func (w *Watcher) verifyNode(ctx context.Context, c *beaconapi.Client, epoch uin
 }
 
 func headOf(ctx context.Context, c *beaconapi.Client) (beaconapi.Header, error) {
-	// The timeout is shorter here, so that a beacon node that hangs leaves time to try the next one.
+	// The timeout is shorter here, so that a beacon node that hangs leaves time to try the next
+	// one.
 	ctx, cancel := context.WithTimeout(ctx, c.Config.Timeout/3)
 	defer cancel()
 	head, exists, err := c.Header(ctx, beaconapi.StateHead)
@@ -244,7 +263,8 @@ func (w *Watcher) read(ctx context.Context, c *beaconapi.Client, s keystate.Sess
 	)
 }
 
-// extendWindow extends the cache of recent blocks up to the given block. It adds the keys that the new blocks slash to w.slashed.
+// extendWindow extends the cache of recent blocks up to the given block. It adds the keys that the
+// new blocks slash to w.slashed.
 func (w *Watcher) extendWindow(ctx context.Context, c *beaconapi.Client, to beaconapi.Header) error {
 	added, err := w.chain.moveTo(ctx, c, to.Root, w.next)
 	for _, b := range added {
@@ -257,14 +277,16 @@ func (w *Watcher) extendWindow(ctx context.Context, c *beaconapi.Client, to beac
 	return err
 }
 
-// cacheEpochDuties reads and caches the committees and proposers of the present epoch, because not every beacon node serves them later. It
-// publishes the cluster's block proposals for this epoch and the next.
+// cacheEpochDuties reads and caches the committees and proposers of the present epoch, because not
+// every beacon node serves them later. It publishes the cluster's block proposals for this epoch
+// and the next.
 func (w *Watcher) cacheEpochDuties(ctx context.Context, c *beaconapi.Client, view *fsm.View, epoch uint64) error {
 	_, committeesErr := w.chain.committeesOf(ctx, c, epoch)
 	_, syncErr := w.chain.syncCommitteeOf(ctx, c, epoch)
 	present, proposersErr := w.chain.proposersOf(ctx, c, epoch)
 	if proposersErr == nil && w.cachedEpoch < epoch {
-		next, _ := c.Proposers(ctx, epoch+1) // Ignore errors: before Fulu, the next epoch's proposers may be unknown.
+		// Ignore errors: before Fulu, the next epoch's proposers may be unknown.
+		next, _ := c.Proposers(ctx, epoch+1)
 		var upcoming []Proposal
 		for _, d := range slices.Concat(present, next) {
 			if k := view.Key(w.ownKeys[uint64(d.Index)].GetPubkey()); k != nil && len(upcoming) < maxProposals {
@@ -295,8 +317,8 @@ func (w *Watcher) noteProblem(err error, standstill *Standstill) {
 	})
 }
 
-// update applies change to a shallow copy of the summary, and publishes the copy. So change must replace slices instead of
-// modifying them.
+// update applies change to a shallow copy of the summary, and publishes the copy. So change must
+// replace slices instead of modifying them.
 func (w *Watcher) update(change func(*Summary)) {
 	w.updating.Lock()
 	defer w.updating.Unlock()
@@ -309,7 +331,8 @@ func (w *Watcher) update(change func(*Summary)) {
 	w.summary.Store(&next)
 }
 
-// Summary returns what this node learned when it last led, or nil if it never did. Callers must not change it.
+// Summary returns what this node learned when it last led, or nil if it never did. Callers must not
+// change it.
 func (w *Watcher) Summary() *Summary { return w.summary.Load() }
 
 // Key returns the duties of a validator since this node became the leader.
@@ -326,8 +349,8 @@ func (w *Watcher) Key(index uint64) (d KeyDuties, known bool) {
 	return d, known
 }
 
-// keysByValidatorIndex returns the keys that have a validator, by validator index. It omits retired keys, and keys that have been in quarantine
-// since their import.
+// keysByValidatorIndex returns the keys that have a validator, by validator index. It omits retired
+// keys, and keys that have been in quarantine since their import.
 func keysByValidatorIndex(view *fsm.View) map[uint64]*fsmpb.Key {
 	keys := make(map[uint64]*fsmpb.Key)
 	for k := range view.Keys(nil) {

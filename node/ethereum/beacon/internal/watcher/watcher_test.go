@@ -20,7 +20,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacontest"
 )
 
-// newWorking has a pod whose four keys do all their duties through the remote signer, and has judged epoch 13.
+// newWorking has a pod whose four keys do all their duties through the remote signer, and has
+// judged epoch 13.
 func newWorking(t *testing.T) *watched {
 	t.Helper()
 	w := newWatched(t, 4)
@@ -111,7 +112,8 @@ func TestReorgReplacesTheDutiesOfDroppedBlocks(t *testing.T) {
 			Block:   &fsmpb.SignedBlock{Slot: 61, SigningRoot: keyAt(1)[16:]},
 		}},
 	}))
-	w.watcher.chain.facts(15).proposers = nil // The watcher has read them before this test named the proposer.
+	// The watcher has read them before this test named the proposer.
+	w.watcher.chain.facts(15).proposers = nil
 	w.until(16)
 	w.noBlock = map[uint64]bool{61: true}
 	w.onChain = func(epoch, i uint64) bool { return epoch != 15 || i != 1 }
@@ -320,7 +322,8 @@ func TestWhoWasPaidForABlock(t *testing.T) {
 			w.feeRecipient = tc.recipient
 			w.proposers = map[uint64]uint64{50: 0}
 			w.until(13)
-			w.movePool(&fsmpb.PoolSettings{FeeRecipient: keyAt(9)[28:]}) // The block owes its fees to the former address.
+			// The block owes its fees to the former address.
+			w.movePool(&fsmpb.PoolSettings{FeeRecipient: keyAt(9)[28:]})
 			w.changeLeader(w.watcher.Summary(), Span{})
 			w.until(14)
 			total, _ := w.total()
@@ -366,8 +369,8 @@ func TestRunEndsWithItsContext(t *testing.T) {
 	require.Equal(t, []Span{outage}, w.watcher.Summary().Outages)
 }
 
-// BenchmarkWatchEpoch has 100,000 keys among a million validators. It includes the sending of the simulated beacon node's answers,
-// but not the creation of its committees.
+// BenchmarkWatchEpoch has 100,000 keys among a million validators. It includes the sending of the
+// simulated beacon node's answers, but not the creation of its committees.
 func BenchmarkWatchEpoch(b *testing.B) {
 	const (
 		keys   = 100_000

@@ -12,21 +12,25 @@ import (
 
 // chainWindow is the recent part of the canonical chain. These invariants hold:
 //
-//  1. Each block is the parent of the next one. A slot between two of them is therefore known to be empty.
-//  2. Committees and proposers belong to the same chain as the blocks. A reorg removes those that it may have changed.
-//  3. A vote or a block that a reorg has dropped is remembered, because it shows that its key runs somewhere.
+//  1. Each block is the parent of the next one. A slot between two of them is therefore known to be
+//     empty.
+//  2. Committees and proposers belong to the same chain as the blocks. A reorg removes those that
+//     it may have changed.
+//  3. A vote or a block that a reorg has dropped is remembered, because it shows that its key runs
+//     somewhere.
 type chainWindow struct {
 	perEpoch uint64
 	// blocks has the oldest first.
 	blocks []*beaconapi.Block
 	epochs map[uint64]*epochFacts
-	// syncCommittees caches the members of the sync committee for each period. syncPeriod is the length of a period in epochs.
+	// syncCommittees caches the members of the sync committee for each period. syncPeriod is the
+	// length of a period in epochs.
 	syncCommittees map[uint64][]beaconapi.Number
 	syncPeriod     uint64
 }
 
-// epochFacts has the data about an epoch that is not in its canonical blocks. Committees and proposers are nil until they are
-// read.
+// epochFacts has the data about an epoch that is not in its canonical blocks. Committees and
+// proposers are nil until they are read.
 type epochFacts struct {
 	committees    *beaconapi.Committees
 	proposers     []beaconapi.ProposerDuty
@@ -53,16 +57,19 @@ func (w *chainWindow) hasStartOf(epoch uint64) bool {
 	return len(w.blocks) > 0 && w.blocks[0].Slot <= epoch*w.perEpoch
 }
 
-// lengthUpTo returns the number of blocks up to the one with this root, or 0 if the window lacks that block.
+// lengthUpTo returns the number of blocks up to the one with this root, or 0 if the window lacks
+// that block.
 func (w *chainWindow) lengthUpTo(root beaconapi.Bytes32) int {
 	return 1 + slices.IndexFunc(w.blocks, func(b *beaconapi.Block) bool { return b.Root == root })
 }
 
-// moveTo makes the block with this root the newest block of the window, and returns the added blocks. It fetches the block and
-// its ancestors until they connect to a block that the window already has.
+// moveTo makes the block with this root the newest block of the window, and returns the added
+// blocks. It fetches the block and its ancestors until they connect to a block that the window
+// already has.
 //
-// It stops earlier if the beacon node lacks an ancestor, or on reaching the start of the epoch given by the argument from. If
-// the fetched blocks do not connect to the window, they replace it. After an error the window is unchanged.
+// It stops earlier if the beacon node lacks an ancestor, or on reaching the start of the epoch
+// given by the argument from. If the fetched blocks do not connect to the window, they replace it.
+// After an error the window is unchanged.
 func (w *chainWindow) moveTo(
 	ctx context.Context, c *beaconapi.Client, root beaconapi.Bytes32, from uint64,
 ) (added []*beaconapi.Block, err error) {
@@ -94,8 +101,8 @@ func (w *chainWindow) moveTo(
 	return added, nil
 }
 
-// dropAfter truncates the window after a reorg. The argument kept is how many of the oldest blocks remain. The votes and
-// proposers of the dropped blocks are remembered.
+// dropAfter truncates the window after a reorg. The argument kept is how many of the oldest blocks
+// remain. The votes and proposers of the dropped blocks are remembered.
 func (w *chainWindow) dropAfter(kept int) {
 	if kept == len(w.blocks) {
 		return
@@ -110,8 +117,8 @@ func (w *chainWindow) dropAfter(kept int) {
 	} else {
 		clear(w.syncCommittees)
 	}
-	// Forget the duties that the reorg may have changed. A block in epoch N affects proposers from epoch N+1 on, and committees
-	// from N+2 on.
+	// Forget the duties that the reorg may have changed. A block in epoch N affects proposers from
+	// epoch N+1 on, and committees from N+2 on.
 	for epoch, facts := range w.epochs {
 		if epoch > forkEpoch {
 			facts.proposers = nil
@@ -125,15 +132,17 @@ func (w *chainWindow) dropAfter(kept int) {
 func (w *chainWindow) rememberDropped(b *beaconapi.Block) {
 	for _, a := range b.Attestations {
 		if facts := w.epochs[uint64(a.Data.Slot)/w.perEpoch]; facts != nil && facts.committees != nil {
-			_ = facts.committees.AddVoters(&facts.droppedVoters, a) // Skip an attestation that does not fit the committees.
+			// Skip an attestation that does not fit the committees.
+			_ = facts.committees.AddVoters(&facts.droppedVoters, a)
 		}
 	}
 	facts := w.facts(b.Slot / w.perEpoch)
 	facts.droppedBlocks = append(facts.droppedBlocks, &beaconapi.Block{Header: b.Header, Proposer: b.Proposer})
 }
 
-// forgetBefore removes the data of all epochs before the given one. It keeps the last block at or before the epoch's first
-// slot, because that block proves that the window covers the epoch from its start.
+// forgetBefore removes the data of all epochs before the given one. It keeps the last block at or
+// before the epoch's first slot, because that block proves that the window covers the epoch from
+// its start.
 func (w *chainWindow) forgetBefore(epoch uint64) {
 	for len(w.blocks) > 1 && w.blocks[1].Slot <= epoch*w.perEpoch {
 		w.blocks = slices.Delete(w.blocks, 0, 1)
@@ -142,16 +151,16 @@ func (w *chainWindow) forgetBefore(epoch uint64) {
 	maps.DeleteFunc(w.syncCommittees, func(period uint64, _ []beaconapi.Number) bool { return (period+1)*w.syncPeriod <= epoch })
 }
 
-// blocksOf returns the canonical blocks of an epoch. It leaves out the genesis block, which names validator 0 although no one
-// proposed it.
+// blocksOf returns the canonical blocks of an epoch. It leaves out the genesis block, which names
+// validator 0 although no one proposed it.
 func (w *chainWindow) blocksOf(epoch uint64) []*beaconapi.Block {
 	return slices.DeleteFunc(slices.Clone(w.blocks), func(b *beaconapi.Block) bool { return b.Slot/w.perEpoch != epoch || b.Slot == 0 })
 }
 
 var errReorg = errors.New("the chain changed while its committees were read")
 
-// committeesOf returns the attestation committees of an epoch, and caches them. The epoch must not be later than that of the
-// window's newest block.
+// committeesOf returns the attestation committees of an epoch, and caches them. The epoch must not
+// be later than that of the window's newest block.
 func (w *chainWindow) committeesOf(ctx context.Context, c *beaconapi.Client, epoch uint64) (*beaconapi.Committees, error) {
 	facts := w.facts(epoch)
 	if facts.committees != nil {
@@ -161,7 +170,8 @@ func (w *chainWindow) committeesOf(ctx context.Context, c *beaconapi.Client, epo
 	if err != nil {
 		return nil, err
 	}
-	// Check that the window's tip is still canonical, because the response does not say which fork the committees belong to.
+	// Check that the window's tip is still canonical, because the response does not say which fork
+	// the committees belong to.
 	h, exists, err := c.HeaderAt(ctx, w.tip().Slot)
 	if err != nil {
 		return nil, err
@@ -185,7 +195,8 @@ func (w *chainWindow) proposersOf(ctx context.Context, c *beaconapi.Client, epoc
 	return facts.proposers, err
 }
 
-// syncCommitteeOf returns the sync committee of an epoch. It reads the committee once for each period.
+// syncCommitteeOf returns the sync committee of an epoch. It reads the committee once for each
+// period.
 func (w *chainWindow) syncCommitteeOf(ctx context.Context, c *beaconapi.Client, epoch uint64) ([]beaconapi.Number, error) {
 	if w.syncPeriod == 0 {
 		period, err := c.SyncPeriod(ctx)
@@ -212,8 +223,9 @@ type epochVotes struct {
 	included   beaconapi.Bits
 	// These sets divide included by how the votes compare with the canonical chain.
 	right, wrongHead, wrongTarget beaconapi.Bits
-	// voted is the set of validators with an attestation in any block, even in one that a reorg has dropped. active also
-	// contains the validators that proposed a block in the epoch, whether it was dropped or not.
+	// voted is the set of validators with an attestation in any block, even in one that a reorg has
+	// dropped. active also contains the validators that proposed a block in the epoch, whether it
+	// was dropped or not.
 	voted, active beaconapi.Bits
 	// isComplete is true if the window reaches back to the start of the epoch.
 	isComplete bool
@@ -251,9 +263,9 @@ func (w *chainWindow) votesOf(ctx context.Context, c *beaconapi.Client, epoch ui
 	return v, nil
 }
 
-// checkConclusive checks that a missing vote in this epoch proves that the validator was not running. That requires all blocks
-// of the epoch, and the votes of at least half of the validators. A chain with fewer votes may be a minority fork, and the
-// validator may be voting on another fork.
+// checkConclusive checks that a missing vote in this epoch proves that the validator was not
+// running. That requires all blocks of the epoch, and the votes of at least half of the validators.
+// A chain with fewer votes may be a minority fork, and the validator may be voting on another fork.
 func (v *epochVotes) checkConclusive(advice string) error {
 	if !v.isComplete {
 		return fmt.Errorf("the beacon node has not served all blocks of epoch %d", v.epoch)

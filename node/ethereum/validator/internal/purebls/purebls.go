@@ -1,4 +1,5 @@
-// Package purebls checks BLS12-381 keys and signatures without C, by means of gnark-crypto. It accepts exactly what blst accepts.
+// Package purebls checks BLS12-381 keys and signatures without C, by means of gnark-crypto. It
+// accepts exactly what blst accepts.
 //
 // It cannot sign, because the time of gnark-crypto's multiplication depends on the scalar.
 package purebls
@@ -10,15 +11,17 @@ import (
 	"github.com/consensys/gnark-crypto/ecc/bls12-381/fr"
 )
 
-// IsSecretKey reports whether secret has 32 bytes, and is a big-endian number above zero and below the group order.
+// IsSecretKey reports whether secret has 32 bytes, and is a big-endian number above zero and below
+// the group order.
 func IsSecretKey(secret []byte) bool {
 	var number fr.Element
 	defer number.SetZero()
 	return number.SetBytesCanonical(secret) == nil && !number.IsZero()
 }
 
-// PublicKey returns the compressed public key of a secret key. It splits the secret into two random summands and multiplies
-// each, so that repeated measurements of the time never see the same scalar.
+// PublicKey returns the compressed public key of a secret key. It splits the secret into two random
+// summands and multiplies each, so that repeated measurements of the time never see the same
+// scalar.
 func PublicKey(secret *[32]byte) [48]byte {
 	var mask, rest fr.Element
 	defer mask.SetZero()

@@ -1,5 +1,6 @@
-// Command generate prints test vectors, one per line. Each is a signing request with a random payload, and its signing root.
-// An independent implementation, github.com/attestantio/go-eth2-client, computes the roots. Run it with:
+// Command generate prints test vectors, one per line. Each is a signing request with a random
+// payload, and its signing root. An independent implementation,
+// github.com/attestantio/go-eth2-client, computes the roots. Run it with:
 //
 //	cd node/ethereum/signer/message/testdata/generate && go mod tidy && go run . > ../vectors.jsonl
 package main
@@ -140,8 +141,8 @@ func root(h hashed) phase0.Root {
 	return root
 }
 
-// add appends a test vector. Successive calls vary the request's fork, so that it begins before, at or after the message's
-// epoch.
+// add appends a test vector. Successive calls vary the request's fork, so that it begins before, at
+// or after the message's epoch.
 func add(name, payloadName string, payload any, signed hashed, domainType byte, slot phase0.Slot, epoch phase0.Epoch) {
 	fork := &phase0.Fork{PreviousVersion: *fill[phase0.Version](), CurrentVersion: *fill[phase0.Version](), Epoch: epoch}
 	version := fork.CurrentVersion
@@ -180,8 +181,8 @@ func fill[T any]() *T {
 func fillValue(v reflect.Value, tag reflect.StructTag) {
 	switch known := v.Addr().Interface().(type) {
 	case *bitfield.Bitlist:
-		// Half of the bitlists get a boundary length: 256 and 1280 bits exactly fill the last chunk, and also the last subtree
-		// of a progressive list.
+		// Half of the bitlists get a boundary length: 256 and 1280 bits exactly fill the last
+		// chunk, and also the last subtree of a progressive list.
 		*known = bitfield.NewBitlist([]uint64{random.Uint64N(2049), random.Uint64N(2049), 256, 1280}[random.IntN(4)])
 		for i := range known.Len() {
 			known.SetBitAt(i, random.IntN(2) == 1)
@@ -225,8 +226,8 @@ func fillValue(v reflect.Value, tag reflect.StructTag) {
 	}
 }
 
-// listLength picks a random length for the list v: up to 2,000 for bytes, and up to 7 for other elements. It never exceeds the
-// list's ssz-max tag.
+// listLength picks a random length for the list v: up to 2,000 for bytes, and up to 7 for other
+// elements. It never exceeds the list's ssz-max tag.
 func listLength(v reflect.Value, tag reflect.StructTag) int {
 	most := 2000
 	if v.Type().Elem().Kind() != reflect.Uint8 {
