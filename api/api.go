@@ -106,10 +106,16 @@ func newAPI(cfg Config) (*httpserver.Server, *access.Gate, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	own := []httpserver.Route{httpserver.NewRoute(http.MethodGet, "/openapi.yaml", httpserver.Public, httpserver.WithoutState, serveOpenAPI)}
+	own := []httpserver.Route{httpserver.NewRoute(http.MethodGet,
+		"/openapi.yaml", httpserver.Public, httpserver.WithoutState, serveOpenAPI)}
 	page := page.New(page.Config{
-		Overview: overview, Events: events, Validators: cfg.Validators, OIDC: cfg.OIDC, WithoutClouds: cfg.WithoutClouds,
-		TokenHint: cfg.TokenHint, OneAddress: cfg.HTTP.ForwardToLeader,
+		Overview:      overview,
+		Events:        events,
+		Validators:    cfg.Validators,
+		OIDC:          cfg.OIDC,
+		WithoutClouds: cfg.WithoutClouds,
+		TokenHint:     cfg.TokenHint,
+		OneAddress:    cfg.HTTP.ForwardToLeader,
 	})
 	own = slices.Concat(own, overview.Routes(), events.Routes(), page.Routes(), sessions.Routes())
 	cloudService := clouds.New(cfg.Clouds, cfg.Clusters)

@@ -120,7 +120,9 @@ func (c *Client) AllocateKeys(ctx context.Context, options AllocateOptions, prog
 // AllocateToSigner requests keys that the pod uses through the remote signer, and waits until the
 // pod has them or ctx ends. Unlike AllocateKeys, it returns no secrets, and ignores the options
 // KEM, Has and SlashingProtection.
-func (c *Client) AllocateToSigner(ctx context.Context, options AllocateOptions, progress func(Progress)) (*wire.Allocation, error) {
+func (c *Client) AllocateToSigner(
+	ctx context.Context, options AllocateOptions, progress func(Progress),
+) (*wire.Allocation, error) {
 	request := options.request()
 	request.RemoteSigner = true
 	request.Shrink = options.Shrink
@@ -147,7 +149,9 @@ func (c *Client) AllocateToSigner(ctx context.Context, options AllocateOptions, 
 }
 
 func (o AllocateOptions) request() wire.AllocationRequest {
-	return wire.AllocationRequest{Namespace: o.Namespace, Pod: o.Pod, PodUID: o.PodUID, Keys: o.Keys, Pool: poolField(o.Pool)}
+	return wire.AllocationRequest{
+		Namespace: o.Namespace, Pod: o.Pod, PodUID: o.PodUID, Keys: o.Keys, Pool: poolField(o.Pool),
+	}
 }
 
 // retryUntilDone returns the context and the options for requests that are repeated until ctx ends.
@@ -156,7 +160,10 @@ func retryUntilDone(ctx context.Context, progress func(Progress)) (context.Conte
 	if progress == nil {
 		progress = func(Progress) {}
 	}
-	return ensureRequestID(ctx), call{retryForever: true, onRetry: func(err error) { progress(Progress{Trouble: err}) }}, progress
+	return ensureRequestID(ctx), call{
+		retryForever: true,
+		onRetry:      func(err error) { progress(Progress{Trouble: err}) },
+	}, progress
 }
 
 // knownClusterID returns the cluster's ID. It fails if options.ClusterID is set to a different ID.

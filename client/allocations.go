@@ -43,7 +43,9 @@ type allocationAnswer struct {
 
 // allocate sends one request for a pod's keys, with the retry options from q. See
 // [Client.Allocate].
-func (c *Client) allocate(ctx context.Context, request wire.AllocationRequest, wait time.Duration, q call) (allocationAnswer, error) {
+func (c *Client) allocate(
+	ctx context.Context, request wire.AllocationRequest, wait time.Duration, q call,
+) (allocationAnswer, error) {
 	var answer allocationAnswer
 	if err := checkRequest(request); err != nil {
 		return answer, err

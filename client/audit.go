@@ -31,7 +31,12 @@ type AuditFilter struct {
 // AuditPage returns a page of matching audit records, beginning at the sequence number from.
 func (c *Client) AuditPage(ctx context.Context, f AuditFilter, from int64) (wire.AuditPage, error) {
 	query := url.Values{}
-	for name, value := range map[string]string{"action": f.Action, "caller": f.Caller, "object": f.Object, "key": f.Key} {
+	for name, value := range map[string]string{
+		"action": f.Action,
+		"caller": f.Caller,
+		"object": f.Object,
+		"key":    f.Key,
+	} {
 		if value != "" {
 			query.Set(name, value)
 		}
@@ -52,7 +57,10 @@ func (c *Client) AuditPage(ctx context.Context, f AuditFilter, from int64) (wire
 // KeyEvents returns what happened to a key, including the pods that had it. Only admins without
 // limits may call it.
 func (c *Client) KeyEvents(ctx context.Context, pubkey validator.PublicKey) (wire.KeyEvents, error) {
-	list, err := doAs[wire.KeyEvents](ctx, c, call{method: http.MethodGet, path: pathKeys + "/" + pubkey.String() + "/events"})
+	list, err := doAs[wire.KeyEvents](ctx, c, call{
+		method: http.MethodGet,
+		path:   pathKeys + "/" + pubkey.String() + "/events",
+	})
 	if err != nil {
 		return list, fmt.Errorf("events of key %s: %w", pubkey, err)
 	}

@@ -89,7 +89,12 @@ type RestoreWish = RestoreOptions
 func (c *Client) RestoreBackup(
 	ctx context.Context, w RestoreOptions, open func() (content io.ReadCloser, size int64, err error),
 ) (wire.RestoredBackup, error) {
-	return c.restore(ctx, w, call{method: http.MethodPut, path: pathSnapshot, contentType: backup.MediaType, stream: &stream{openBody: open}})
+	return c.restore(ctx, w, call{
+		method:      http.MethodPut,
+		path:        pathSnapshot,
+		contentType: backup.MediaType,
+		stream:      &stream{openBody: open},
+	})
 }
 
 // RestoreStoredBackup replaces the cluster's state with a backup that the leader reads from its
@@ -145,7 +150,12 @@ func (c *Client) StoredBackups(ctx context.Context) (wire.Backups, error) {
 
 func (c *Client) listBackups(ctx context.Context, flag string) (wire.Backups, error) {
 	const readTime = 20 * time.Second // This is the server's own time limit.
-	b, err := doAs[wire.Backups](ctx, c, call{method: http.MethodGet, path: pathBackups, query: url.Values{flag: {"true"}}, wait: readTime})
+	b, err := doAs[wire.Backups](ctx, c, call{
+		method: http.MethodGet,
+		path:   pathBackups,
+		query:  url.Values{flag: {"true"}},
+		wait:   readTime,
+	})
 	if err != nil {
 		return b, fmt.Errorf("list backups: %w", err)
 	}
@@ -186,7 +196,10 @@ func (c *Client) ConfirmRestoreWith(ctx context.Context, confirmation wire.Resto
 
 // ConfirmToken reactivates an access token that a restore suspended.
 func (c *Client) ConfirmToken(ctx context.Context, id string) (wire.Token, error) {
-	t, err := doAs[wire.Token](ctx, c, call{method: http.MethodPost, path: pathTokens + "/" + url.PathEscape(id) + "/confirm"})
+	t, err := doAs[wire.Token](ctx, c, call{
+		method: http.MethodPost,
+		path:   pathTokens + "/" + url.PathEscape(id) + "/confirm",
+	})
 	if err != nil {
 		return t, fmt.Errorf("confirm token %s: %w", id, err)
 	}

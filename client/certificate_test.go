@@ -41,12 +41,18 @@ func TestClientCertificate(t *testing.T) {
 		_, _ = w.Write([]byte(`{"clusterId":"x","nodes":[]}`))
 	}))
 	server.TLS = &tls.Config{
-		Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: callers, MinVersion: tls.VersionTLS12,
+		Certificates: []tls.Certificate{pair},
+		ClientAuth:   tls.RequireAndVerifyClientCert,
+		ClientCAs:    callers,
+		MinVersion:   tls.VersionTLS12,
 	}
 	server.StartTLS()
 	t.Cleanup(server.Close)
 	config := Config{
-		Servers: []string{server.URL}, CAFile: filepath.Join(node, "api-ca.crt"), CertFile: alice + ".crt", KeyFile: alice + ".key",
+		Servers:  []string{server.URL},
+		CAFile:   filepath.Join(node, "api-ca.crt"),
+		CertFile: alice + ".crt",
+		KeyFile:  alice + ".key",
 	}
 	c, err := New(config)
 	require.NoError(t, err)
@@ -111,7 +117,11 @@ func TestOpenClientFollowsItsCertificateAndCAFiles(t *testing.T) {
 		next, err := tls.LoadX509KeyPair(filepath.Join(node, "api.crt"), filepath.Join(node, "api.key"))
 		require.NoError(t, err)
 		pair.Store(&next)
-		c := Config{CAFile: filepath.Join(dir, "ca"), CertFile: filepath.Join(dir, "crt"), KeyFile: filepath.Join(dir, "key")}
+		c := Config{
+			CAFile:   filepath.Join(dir, "ca"),
+			CertFile: filepath.Join(dir, "crt"),
+			KeyFile:  filepath.Join(dir, "key"),
+		}
 		for from, to := range map[string]string{
 			filepath.Join(node, "api-ca.crt"): c.CAFile, issued + ".crt": c.CertFile, issued + ".key": c.KeyFile,
 		} {
@@ -122,9 +132,16 @@ func TestOpenClientFollowsItsCertificateAndCAFiles(t *testing.T) {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, r.TLS.PeerCertificates[0].Subject.CommonName)
 	}))
-	server.TLS = &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		return &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*pair.Load()}, ClientAuth: tls.RequireAnyClientCert}, nil
-	}}
+	server.TLS = &tls.Config{
+		MinVersion: tls.VersionTLS13,
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			return &tls.Config{
+				MinVersion:   tls.VersionTLS13,
+				Certificates: []tls.Certificate{*pair.Load()},
+				ClientAuth:   tls.RequireAnyClientCert,
+			}, nil
+		},
+	}
 	config := replaceAll("alice")
 	server.StartTLS()
 	t.Cleanup(server.Close)
@@ -153,7 +170,11 @@ func TestHandshakeUsesTheLastCertificateWhileItsFileBlocks(t *testing.T) {
 	alice, err := folder.IssueCaller(pki.Caller{Name: "alice", Role: "admin"}, time.Hour)
 	require.NoError(t, err)
 	file := alice + ".crt"
-	_, transport, err := Config{Servers: []string{"https://127.0.0.1:1"}, CertFile: file, KeyFile: alice + ".key"}.Connect()
+	_, transport, err := Config{
+		Servers:  []string{"https://127.0.0.1:1"},
+		CertFile: file,
+		KeyFile:  alice + ".key",
+	}.Connect()
 	require.NoError(t, err)
 	// Opening a named pipe blocks until it has a writer.
 	require.NoError(t, os.Remove(file))

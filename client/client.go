@@ -55,7 +55,12 @@ type podID struct{ namespace, pod, uid string }
 // New checks a configuration and returns a client. It sends nothing. Errors about servers
 // and tokens wrap ErrServer and ErrToken.
 func New(config Config) (*Client, error) {
-	c := &Client{config: config.withDefaults(), silentAfter: silentAfter, fences: map[podID]int64{}, clusterByOrigin: map[string]string{}}
+	c := &Client{
+		config:          config.withDefaults(),
+		silentAfter:     silentAfter,
+		fences:          map[podID]int64{},
+		clusterByOrigin: map[string]string{},
+	}
 	var err error
 	c.servers, c.transport, err = c.config.Open()
 	if err != nil {
@@ -75,10 +80,11 @@ type Transport interface {
 // [Client] has no method for. Open sends nothing. When CAFile, CertFile or KeyFile changes on disk,
 // the transport reloads the files and makes new connections.
 func (c Config) Open() (servers []*url.URL, _ Transport, err error) {
-	transport, err := reload.NewTransport("CA and client certificate", c.Logger, func(files *reload.Files) (reload.Transport, error) {
-		files.Add(c.CAFile, c.CertFile, c.KeyFile)
-		return c.connectWithBypass()
-	})
+	transport, err := reload.NewTransport(
+		"CA and client certificate", c.Logger, func(files *reload.Files) (reload.Transport, error) {
+			files.Add(c.CAFile, c.CertFile, c.KeyFile)
+			return c.connectWithBypass()
+		})
 	if err == nil {
 		servers, err = c.parseServers()
 	}
@@ -154,7 +160,11 @@ func newTransport(config Config) (*http.Transport, error) {
 		MaxResponseHeaderBytes: 64 << 10,
 	}
 	if config.Proxy != nil {
-		transport.DialTLSContext = proxyDialer{config: config, dial: transport.DialContext, transport: transport}.dialTLS
+		transport.DialTLSContext = proxyDialer{
+			config:    config,
+			dial:      transport.DialContext,
+			transport: transport,
+		}.dialTLS
 	}
 	return transport, nil
 }

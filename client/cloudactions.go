@@ -41,7 +41,10 @@ func (c *Client) cloudStatus(ctx context.Context, project, cloud string) (wire.L
 	if err := checkNames(cloudNames(project, cloud)...); err != nil {
 		return wire.LogicalCloudStatus{}, err
 	}
-	return doAs[wire.LogicalCloudStatus](ctx, c, call{method: http.MethodGet, path: cloudPath(project, cloud) + "/status"})
+	return doAs[wire.LogicalCloudStatus](ctx, c, call{
+		method: http.MethodGet,
+		path:   cloudPath(project, cloud) + "/status",
+	})
 }
 
 // Act starts an action and returns the cloud's status. Use AwaitCloud to wait for the action to
@@ -70,11 +73,18 @@ func (o ActOptions) query() url.Values {
 }
 
 // PreviewTermination returns what [Terminate] would delete with these options. It changes nothing.
-func (c *Client) PreviewTermination(ctx context.Context, project, cloud string, o ActOptions) (wire.TerminationPreview, error) {
+func (c *Client) PreviewTermination(
+	ctx context.Context, project, cloud string, o ActOptions,
+) (wire.TerminationPreview, error) {
 	if err := checkNames(cloudNames(project, cloud)...); err != nil {
 		return wire.TerminationPreview{}, err
 	}
-	q := call{method: http.MethodGet, path: cloudPath(project, cloud) + "/termination", query: o.query(), wait: previewTime}
+	q := call{
+		method: http.MethodGet,
+		path:   cloudPath(project, cloud) + "/termination",
+		query:  o.query(),
+		wait:   previewTime,
+	}
 	preview, err := doAs[wire.TerminationPreview](ctx, c, q)
 	if err != nil {
 		return preview, fmt.Errorf("preview the termination of logical cloud %s/%s: %w", project, cloud, err)
@@ -86,7 +96,9 @@ func (c *Client) PreviewTermination(ctx context.Context, project, cloud string, 
 const previewTime = 3 * time.Second
 
 // ActWith is [Client.Act] with options.
-func (c *Client) ActWith(ctx context.Context, project, cloud string, action CloudAction, o ActOptions) (wire.LogicalCloudStatus, error) {
+func (c *Client) ActWith(
+	ctx context.Context, project, cloud string, action CloudAction, o ActOptions,
+) (wire.LogicalCloudStatus, error) {
 	ctx, cancel := c.limitWait(ctx)
 	defer cancel()
 	since := c.config.Clock.Now()
@@ -118,12 +130,21 @@ func (c *Client) actOnce(
 	ctx context.Context, project, cloud string, action CloudAction, o ActOptions, after int64,
 ) (wire.LogicalCloudStatus, error) {
 	now, lost := doAs[wire.LogicalCloudStatus](ctx, c,
-		call{method: http.MethodPost, path: cloudPath(project, cloud) + "/" + string(action), query: o.query(), once: true})
+		call{
+			method: http.MethodPost,
+			path:   cloudPath(project, cloud) + "/" + string(action),
+			query:  o.query(),
+			once:   true,
+		})
 	// For compatibility with EMCO's scripts, servers accept some actions that have no effect. The
 	// client reports these as errors.
 	updatesTerminated := action == Update && now.State == wire.CloudStateTerminated
 	if lost == nil && (now.State == wire.CloudStateCreated || updatesTerminated) {
-		return now, &Problem{Status: http.StatusConflict, Type: TypeWrongState, Detail: fmt.Sprintf("it is %s: instantiate it first", now.State)}
+		return now, &Problem{
+			Status: http.StatusConflict,
+			Type:   TypeWrongState,
+			Detail: fmt.Sprintf("it is %s: instantiate it first", now.State),
+		}
 	}
 	if lost == nil || !errors.Is(lost, ErrOutcomeUnknown) || ctx.Err() != nil {
 		return now, lost
@@ -157,7 +178,10 @@ const (
 // AwaitCloud polls the status of a logical cloud until done returns true, and passes each status to
 // the callback look. The error is a CloudPendingError if ctx ends first.
 func (c *Client) AwaitCloud(
-	ctx context.Context, project, cloud string, done func(wire.LogicalCloudStatus) bool, onStatus func(wire.LogicalCloudStatus),
+	ctx context.Context,
+	project, cloud string,
+	done func(wire.LogicalCloudStatus) bool,
+	onStatus func(wire.LogicalCloudStatus),
 ) (wire.LogicalCloudStatus, error) {
 	ctx, cancel := c.limitWait(ctx)
 	defer cancel()
@@ -205,7 +229,8 @@ func describeWait(s wire.LogicalCloudStatus) string {
 		case c.Reason.Code == "":
 			return fmt.Sprintf(": cluster %s waits for %s", c.Reference, c.Step)
 		default:
-			return fmt.Sprintf(": cluster %s waits for %s: %s (%s)", c.Reference, c.Step, c.Reason.Message, c.Reason.Code)
+			return fmt.Sprintf(": cluster %s waits for %s: %s (%s)",
+				c.Reference, c.Step, c.Reason.Message, c.Reason.Code)
 		}
 	}
 	return ""

@@ -31,14 +31,23 @@ func describe(t *testing.T, c *Client) {
 	_, err = c.KubernetesClusters("acme").Register(ctx, named("eu"), []byte(registeredConfig))
 	require.NoError(t, err)
 	_, err = c.LogicalClouds("shop").Create(ctx,
-		wire.LogicalCloud{Metadata: named("web"), Spec: wire.LogicalCloudSpec{Namespace: "web", User: wire.CloudUser{UserName: "alice"}}})
+		wire.LogicalCloud{
+			Metadata: named("web"),
+			Spec:     wire.LogicalCloudSpec{Namespace: "web", User: wire.CloudUser{UserName: "alice"}},
+		})
 	require.NoError(t, err)
 	_, err = c.References("shop", "web").Create(ctx,
-		wire.ClusterReference{Metadata: named("eu"), Spec: wire.ClusterReferenceSpec{ClusterProvider: "acme", Cluster: "eu"}})
+		wire.ClusterReference{
+			Metadata: named("eu"),
+			Spec:     wire.ClusterReferenceSpec{ClusterProvider: "acme", Cluster: "eu"},
+		})
 	require.NoError(t, err)
-	_, err = c.Permissions("shop", "web").Create(ctx, wire.UserPermission{Metadata: named("pods"), Spec: wire.UserPermissionSpec{
-		Namespace: "web", APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"get"},
-	}})
+	_, err = c.Permissions("shop", "web").Create(ctx, wire.UserPermission{
+		Metadata: named("pods"),
+		Spec: wire.UserPermissionSpec{
+			Namespace: "web", APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"get"},
+		},
+	})
 	require.NoError(t, err)
 }
 
@@ -82,16 +91,19 @@ func TestCreateAndDeleteAfterLostAnswers(t *testing.T) {
 			return err
 		}},
 		"register": {is("POST", "/clusters"), func(ctx context.Context, c *Client) error {
-			_, err := c.KubernetesClusters("acme").Register(ctx, wire.ObjectMetadata{Name: "us"}, []byte(registeredConfig))
+			_, err := c.KubernetesClusters("acme").Register(ctx, wire.ObjectMetadata{Name: "us"},
+				[]byte(registeredConfig))
 			return err
 		}},
 		"replace": {is("PUT", "/clusters/eu"), func(ctx context.Context, c *Client) error {
-			_, err := c.KubernetesClusters("acme").Replace(ctx, wire.ObjectMetadata{Name: "eu"}, []byte(registeredConfig))
+			_, err := c.KubernetesClusters("acme").Replace(ctx, wire.ObjectMetadata{Name: "eu"},
+				[]byte(registeredConfig))
 			return err
 		}},
 		"change": {is("PUT", "/web"), func(ctx context.Context, c *Client) error {
 			_, err := c.LogicalClouds("shop").Put(ctx, wire.LogicalCloud{
-				Metadata: wire.ObjectMetadata{Name: "web"}, Spec: wire.LogicalCloudSpec{Namespace: "web", User: wire.CloudUser{UserName: "bob"}},
+				Metadata: wire.ObjectMetadata{Name: "web"},
+				Spec:     wire.LogicalCloudSpec{Namespace: "web", User: wire.CloudUser{UserName: "bob"}},
 			})
 			return err
 		}},
@@ -200,7 +212,8 @@ func TestNamesAreCheckedBeforeRequests(t *testing.T) {
 	for _, name := range []string{"", "..", "a/b", "a b", "-a", "a-", "ä", strings.Repeat("a", 129), "a%2fb", "a?b"} {
 		_, one := c.Projects().Get(ctx, name)
 		_, two := c.LogicalClouds(name).List(ctx)
-		_, three := c.References("shop", name).Create(ctx, wire.ClusterReference{Metadata: wire.ObjectMetadata{Name: "eu"}})
+		_, three := c.References("shop", name).Create(ctx,
+			wire.ClusterReference{Metadata: wire.ObjectMetadata{Name: "eu"}})
 		_, four := c.Act(ctx, name, "web", Terminate)
 		_, five := c.KubernetesClusters("acme").Register(ctx, wire.ObjectMetadata{Name: name}, nil)
 		six := c.Permissions("shop", "web").Delete(ctx, name)
@@ -239,10 +252,13 @@ func TestAwaitKubeconfig(t *testing.T) {
 	require.True(t, ok, err)
 	require.Equal(t, "sealed", pending.Pending.Reason)
 	require.EqualError(t, err,
-		"kubeconfig of logical cloud shop/web for cluster eu pending: cluster eu waits for certificate: no node is unsealed (sealed)")
+		"kubeconfig of logical cloud shop/web for cluster eu pending: "+
+			"cluster eu waits for certificate: no node is unsealed (sealed)")
 
 	var reasons []string
-	text, err := c.AwaitKubeconfig(t.Context(), o, func(p wire.PendingKubeconfig) { reasons = append(reasons, p.Reason) })
+	text, err := c.AwaitKubeconfig(t.Context(), o, func(p wire.PendingKubeconfig) {
+		reasons = append(reasons, p.Reason)
+	})
 	require.NoError(t, err)
 	require.Equal(t, []string{"sealed"}, reasons)
 	require.Len(t, clock.pauses(), 1)
@@ -255,7 +271,11 @@ func TestAwaitKubeconfig(t *testing.T) {
 // An empty answer, or one that is not YAML, is not a kubeconfig.
 func TestEmptyKubeconfig(t *testing.T) {
 	t.Parallel()
-	for media, body := range map[string]string{"application/yaml": "", "text/html": "<p>proxy</p>", "application/json": "{}"} {
+	for media, body := range map[string]string{
+		"application/yaml": "",
+		"text/html":        "<p>proxy</p>",
+		"application/json": "{}",
+	} {
 		cluster := clienttest.Start(t, 1)
 		cluster.Intercept = func(_ int, w http.ResponseWriter, _ *http.Request) bool {
 			w.Header().Set("Content-Type", media)

@@ -61,7 +61,9 @@ func (c *Client) ClusterOfLeader(ctx context.Context) (wire.Cluster, error) {
 
 // clusterFromOtherServers asks the other configured servers in turn, and returns the first answer
 // from a node that belongs to a cluster.
-func (c *Client) clusterFromOtherServers(ctx context.Context, empty wire.Cluster, asked *url.URL) (wire.Cluster, *url.URL) {
+func (c *Client) clusterFromOtherServers(
+	ctx context.Context, empty wire.Cluster, asked *url.URL,
+) (wire.Cluster, *url.URL) {
 	for _, server := range c.servers {
 		if origin(server) == origin(asked) {
 			continue

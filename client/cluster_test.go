@@ -102,7 +102,9 @@ func TestOnlyConfiguredServersNameMembers(t *testing.T) {
 			return false
 		}
 		clienttest.Answer(w, wire.Cluster{
-			ClusterID: clienttest.ClusterID, Leader: "x", Nodes: []wire.Node{{ID: "x", API: stranger.URLs()[0], Lag: -1}},
+			ClusterID: clienttest.ClusterID,
+			Leader:    "x",
+			Nodes:     []wire.Node{{ID: "x", API: stranger.URLs()[0], Lag: -1}},
 		})
 		return true
 	}

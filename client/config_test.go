@@ -42,7 +42,8 @@ func TestNewRejectsServers(t *testing.T) {
 func TestNewAcceptsServers(t *testing.T) {
 	t.Parallel()
 	for _, server := range []string{
-		"https://node-1", "https://10.0.0.1:8443/", "http://127.0.0.1:1", "http://localhost:1", "http://[::1]:1", " https://node-1 ",
+		"https://node-1", "https://10.0.0.1:8443/", "http://127.0.0.1:1", "http://localhost:1",
+		"http://[::1]:1", " https://node-1 ",
 	} {
 		c, err := New(Config{Servers: []string{server}})
 		require.NoError(t, err, server)
@@ -58,7 +59,8 @@ func TestTokenIsRedacted(t *testing.T) {
 	var log strings.Builder
 	slog.New(slog.NewTextHandler(&log, nil)).Info("x", "token", config.Token)
 	for _, text := range []string{
-		fmt.Sprintf("%v %+v %#v %s", config, config, config, config.Token), fmt.Sprintf("%x", config.Token), string(encoded), log.String(),
+		fmt.Sprintf("%v %+v %#v %s", config, config, config, config.Token),
+		fmt.Sprintf("%x", config.Token), string(encoded), log.String(),
 	} {
 		require.NotContains(t, text, "hunter2")
 		require.NotContains(t, text, fmt.Sprintf("%x", "hunter2"))

@@ -31,7 +31,8 @@ func ExampleNew() {
 	defer c.Close()
 
 	ctx := context.Background()
-	set, err := c.AllocateKeys(ctx, client.AllocateOptions{Namespace: "default", Pod: "validator-0", PodUID: "uid-0", Keys: 2}, nil)
+	set, err := c.AllocateKeys(ctx,
+		client.AllocateOptions{Namespace: "default", Pod: "validator-0", PodUID: "uid-0", Keys: 2}, nil)
 	check(err)
 	defer set.Zero()
 
@@ -100,7 +101,12 @@ func ExampleClient_AwaitKubeconfig() {
 	reference := wire.ClusterReferenceSpec{ClusterProvider: "acme", Cluster: "eu"}
 	_, err = c.References("shop", "web").Create(ctx, wire.ClusterReference{Metadata: named("eu"), Spec: reference})
 	check(err)
-	listPods := wire.UserPermissionSpec{Namespace: "web", APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"list"}}
+	listPods := wire.UserPermissionSpec{
+		Namespace: "web",
+		APIGroups: []string{""},
+		Resources: []string{"pods"},
+		Verbs:     []string{"list"},
+	}
 	_, err = c.Permissions("shop", "web").Create(ctx, wire.UserPermission{Metadata: named("pods"), Spec: listPods})
 	check(err)
 
@@ -134,7 +140,8 @@ func TestManualQuotesTheExamples(t *testing.T) {
 		require.NoError(t, err)
 		return strings.ReplaceAll(string(text), "\t", "")
 	}
-	quotes := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(unindented("../docs/reference/http-api.md"), -1)
+	quotes := regexp.MustCompile("(?s)```go\n(.*?)```").
+		FindAllStringSubmatch(unindented("../docs/reference/http-api.md"), -1)
 	require.NotEmpty(t, quotes)
 	for _, quote := range quotes {
 		require.Contains(t, unindented("example_test.go"), quote[1])
@@ -163,7 +170,11 @@ func startExampleCluster() (cluster *clienttest.Cluster, stop func()) {
 
 func connectToExampleCluster() (c *client.Client, stop func()) {
 	cluster, stopCluster := startExampleCluster()
-	c, err := client.New(client.Config{Servers: cluster.URLs(), TokenFile: cluster.TokenFile(), CAFile: cluster.CAFile()})
+	c, err := client.New(client.Config{
+		Servers:   cluster.URLs(),
+		TokenFile: cluster.TokenFile(),
+		CAFile:    cluster.CAFile(),
+	})
 	check(err)
 	return c, func() {
 		c.Close()

@@ -24,7 +24,11 @@ const TypeExitLimit = "exit-limit"
 
 // PreviewExit describes the effects that a voluntary exit of the key's validator would have.
 func (c *Client) PreviewExit(ctx context.Context, pubkey validator.PublicKey) (wire.ExitPreview, error) {
-	preview, err := doAs[wire.ExitPreview](ctx, c, call{method: http.MethodGet, path: exitPath(pubkey), wait: beaconWait})
+	preview, err := doAs[wire.ExitPreview](ctx, c, call{
+		method: http.MethodGet,
+		path:   exitPath(pubkey),
+		wait:   beaconWait,
+	})
 	if err != nil {
 		return preview, fmt.Errorf("exit of key %s: %w", pubkey, err)
 	}
@@ -33,8 +37,12 @@ func (c *Client) PreviewExit(ctx context.Context, pubkey validator.PublicKey) (w
 
 // ExitValidator signs a voluntary exit, and submits it if the request says so. A submitted exit
 // cannot be undone.
-func (c *Client) ExitValidator(ctx context.Context, pubkey validator.PublicKey, request wire.ExitRequest) (wire.SignedExit, error) {
-	exit, err := doAs[wire.SignedExit](ctx, c, call{method: http.MethodPost, path: exitPath(pubkey), json: request, wait: beaconWait})
+func (c *Client) ExitValidator(
+	ctx context.Context, pubkey validator.PublicKey, request wire.ExitRequest,
+) (wire.SignedExit, error) {
+	exit, err := doAs[wire.SignedExit](ctx, c, call{
+		method: http.MethodPost, path: exitPath(pubkey), json: request, wait: beaconWait,
+	})
 	if err != nil {
 		return exit, fmt.Errorf("exit of key %s: %w", pubkey, err)
 	}
@@ -60,7 +68,9 @@ const MaxExitBatch = 500
 // servers need only a few requests to their beacon node for the whole batch. Servers that lack this
 // operation answer with a [Problem] of [TypeNotFound].
 func (c *Client) PreviewExits(ctx context.Context, batch wire.ExitBatch) (wire.ExitPreviews, error) {
-	previews, err := doAs[wire.ExitPreviews](ctx, c, call{method: http.MethodPost, path: "/v1/exit-previews", json: batch, wait: beaconWait})
+	previews, err := doAs[wire.ExitPreviews](ctx, c, call{
+		method: http.MethodPost, path: "/v1/exit-previews", json: batch, wait: beaconWait,
+	})
 	if err != nil {
 		return previews, fmt.Errorf("look up validators: %w", err)
 	}
@@ -70,7 +80,9 @@ func (c *Client) PreviewExits(ctx context.Context, batch wire.ExitBatch) (wire.E
 // SignExits signs the voluntary exits of all keys or of none, and submits nothing. The exits are in
 // the order of the keys.
 func (c *Client) SignExits(ctx context.Context, batch wire.ExitBatch) ([]wire.SignedExit, error) {
-	signed, err := doAs[wire.SignedExits](ctx, c, call{method: http.MethodPost, path: "/v1/signed-exits", json: batch, wait: derivationTime})
+	signed, err := doAs[wire.SignedExits](ctx, c, call{
+		method: http.MethodPost, path: "/v1/signed-exits", json: batch, wait: derivationTime,
+	})
 	if err == nil && len(signed.Exits) != len(batch.Pubkeys) {
 		err = fmt.Errorf("%w: %d exits for %d keys", ErrAnswer, len(signed.Exits), len(batch.Pubkeys))
 	}

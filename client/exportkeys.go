@@ -41,7 +41,11 @@ func (c *Client) ExportKeys(ctx context.Context, keys []validator.PublicKey, opt
 	for _, key := range keys {
 		request.Pubkeys = append(request.Pubkeys, key.String())
 	}
-	answer, err := doAs[wire.ExportedKeys](ctx, c, call{method: http.MethodPost, path: pathKeys + "/export", json: request})
+	answer, err := doAs[wire.ExportedKeys](ctx, c, call{
+		method: http.MethodPost,
+		path:   pathKeys + "/export",
+		json:   request,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("export keys: %w", err)
 	}

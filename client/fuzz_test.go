@@ -24,7 +24,10 @@ type hostile struct {
 func (h *hostile) RoundTrip(r *http.Request) (*http.Response, error) {
 	h.asked = append(h.asked, r)
 	return &http.Response{
-		StatusCode: h.status, Header: http.Header{"Location": {h.location}}, Request: r, Body: io.NopCloser(bytes.NewReader(h.body)),
+		StatusCode: h.status,
+		Header:     http.Header{"Location": {h.location}},
+		Request:    r,
+		Body:       io.NopCloser(bytes.NewReader(h.body)),
 	}, nil
 }
 
@@ -48,7 +51,9 @@ func FuzzAnswers(f *testing.F) {
 	f.Fuzz(func(t *testing.T, status uint16, location string, body []byte) {
 		h := &hostile{status: int(status%500) + 100, location: location, body: body}
 		c, err := New(Config{
-			Servers: []string{"https://member.example"}, Token: "kst_fuzz", Clock: &fakeClock{now: time.Unix(1_700_000_000, 0)},
+			Servers:  []string{"https://member.example"},
+			Token:    "kst_fuzz",
+			Clock:    &fakeClock{now: time.Unix(1_700_000_000, 0)},
 			RetryFor: time.Second,
 		})
 		require.NoError(t, err)
@@ -71,7 +76,8 @@ func FuzzAnswers(f *testing.F) {
 		named := string(body)
 		for _, r := range h.asked {
 			require.Equal(t, "https", r.URL.Scheme)
-			require.True(t, r.URL.Host == "member.example" || strings.Contains(strings.ToLower(named), strings.ToLower(r.URL.Hostname())), r.URL)
+			require.True(t, r.URL.Host == "member.example" ||
+				strings.Contains(strings.ToLower(named), strings.ToLower(r.URL.Hostname())), r.URL)
 		}
 	})
 }

@@ -59,7 +59,8 @@ func checkHistories(keys []signinghistory.Key, results []wire.ImportedHistory) e
 	}
 	for i, r := range results {
 		if r.Pubkey != keys[i].PublicKey.String() || !r.Result.Valid() {
-			return fmt.Errorf("%w: result %.20q for key %.100q, expected one for %s", ErrAnswer, r.Result, r.Pubkey, keys[i].PublicKey)
+			return fmt.Errorf("%w: result %.20q for key %.100q, expected one for %s",
+				ErrAnswer, r.Result, r.Pubkey, keys[i].PublicKey)
 		}
 	}
 	return nil
@@ -68,14 +69,18 @@ func checkHistories(keys []signinghistory.Key, results []wire.ImportedHistory) e
 // ExportHistory returns slashing protection for another signer, in the order of the keys. A Problem
 // of type key-in-use means that the pod that holds a key may still sign. The export then requires
 // force.
-func (c *Client) ExportHistory(ctx context.Context, keys []validator.PublicKey, force bool) (*signinghistory.File, error) {
+func (c *Client) ExportHistory(
+	ctx context.Context, keys []validator.PublicKey, force bool,
+) (*signinghistory.File, error) {
 	return c.exportHistory(ctx, keys, wire.HistoryExport{Force: force})
 }
 
 // HistoryOfExport returns the slashing protection of keys that ExportKeys has just exported under
 // the given ID. Call it before the keys sign elsewhere. If a key has only ever signed through the
 // remote signer, the result is its exact history, so its validator misses no duties.
-func (c *Client) HistoryOfExport(ctx context.Context, keys []validator.PublicKey, id string) (*signinghistory.File, error) {
+func (c *Client) HistoryOfExport(
+	ctx context.Context, keys []validator.PublicKey, id string,
+) (*signinghistory.File, error) {
 	file, err := c.exportHistory(ctx, keys, wire.HistoryExport{ExportID: id})
 	if p := (*Problem)(nil); errors.As(err, &p) && p.Type != typeBlank && p.Status == http.StatusBadRequest {
 		// Retry without ExportID, because older servers reject that field.
@@ -84,7 +89,9 @@ func (c *Client) HistoryOfExport(ctx context.Context, keys []validator.PublicKey
 	return file, err
 }
 
-func (c *Client) exportHistory(ctx context.Context, keys []validator.PublicKey, request wire.HistoryExport) (*signinghistory.File, error) {
+func (c *Client) exportHistory(
+	ctx context.Context, keys []validator.PublicKey, request wire.HistoryExport,
+) (*signinghistory.File, error) {
 	all := &signinghistory.File{}
 	for len(all.Keys) < len(keys) {
 		batch := keys[len(all.Keys):min(len(all.Keys)+historyBatch, len(keys))]
@@ -101,11 +108,17 @@ func (c *Client) exportHistory(ctx context.Context, keys []validator.PublicKey, 
 	return all, nil
 }
 
-func (c *Client) exportBatch(ctx context.Context, keys []validator.PublicKey, request wire.HistoryExport) (*signinghistory.File, error) {
+func (c *Client) exportBatch(
+	ctx context.Context, keys []validator.PublicKey, request wire.HistoryExport,
+) (*signinghistory.File, error) {
 	for _, key := range keys {
 		request.Pubkeys = append(request.Pubkeys, key.String())
 	}
-	answer, err := doAs[json.RawMessage](ctx, c, call{method: http.MethodPost, path: pathKeys + "/export-history", json: request})
+	answer, err := doAs[json.RawMessage](ctx, c, call{
+		method: http.MethodPost,
+		path:   pathKeys + "/export-history",
+		json:   request,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +131,8 @@ func (c *Client) exportBatch(ctx context.Context, keys []validator.PublicKey, re
 	}
 	for i, key := range keys {
 		if file.Keys[i].PublicKey != key {
-			return nil, fmt.Errorf("%w: slashing protection for key %s, expected %s", ErrAnswer, file.Keys[i].PublicKey, key)
+			return nil, fmt.Errorf("%w: slashing protection for key %s, expected %s",
+				ErrAnswer, file.Keys[i].PublicKey, key)
 		}
 	}
 	return file, nil

@@ -23,19 +23,24 @@ const (
 // called. Keys that the cluster already has are left unchanged, so repeating the call is safe.
 // After an error, the results so far are returned too. The function progress may be nil. The caller
 // must zero the secrets.
-func (c *Client) ImportKeys(ctx context.Context, secrets []*validator.SecretKey, progress func(done int)) ([]wire.ImportedKey, error) {
+func (c *Client) ImportKeys(
+	ctx context.Context, secrets []*validator.SecretKey, progress func(done int),
+) ([]wire.ImportedKey, error) {
 	return c.Pool("").ImportKeys(ctx, secrets, progress)
 }
 
 // ImportKeys imports the keys of existing validators into this pool. Keys that the cluster already
 // knows stay in their pools. See [Client.ImportKeys].
-func (p Pool) ImportKeys(ctx context.Context, secrets []*validator.SecretKey, progress func(done int)) ([]wire.ImportedKey, error) {
+func (p Pool) ImportKeys(
+	ctx context.Context, secrets []*validator.SecretKey, progress func(done int),
+) ([]wire.ImportedKey, error) {
 	done := make([]wire.ImportedKey, 0, len(secrets))
 	for len(done) < len(secrets) {
 		batch := secrets[len(done):min(len(done)+importBatch, len(secrets))]
 		results, err := p.c.importBatch(ctx, p.name, batch)
 		if err != nil {
-			return done, fmt.Errorf("import keys %d to %d of %d: %w", len(done)+1, len(done)+len(batch), len(secrets), err)
+			return done, fmt.Errorf("import keys %d to %d of %d: %w",
+				len(done)+1, len(done)+len(batch), len(secrets), err)
 		}
 		done = append(done, results...)
 		if progress != nil {
@@ -46,7 +51,9 @@ func (p Pool) ImportKeys(ctx context.Context, secrets []*validator.SecretKey, pr
 }
 
 // importBatch imports some keys, and starts over if the leader changes.
-func (c *Client) importBatch(ctx context.Context, pool string, secrets []*validator.SecretKey) ([]wire.ImportedKey, error) {
+func (c *Client) importBatch(
+	ctx context.Context, pool string, secrets []*validator.SecretKey,
+) ([]wire.ImportedKey, error) {
 	for try := 1; ; try++ {
 		status, err := c.Seed(ctx)
 		if err != nil {
@@ -87,7 +94,11 @@ func (c *Client) submitKeys(
 		return nil, fmt.Errorf("encrypt keys for the leader: %w", err)
 	}
 	answer, err := doAs[wire.ImportedKeys](ctx, c,
-		call{method: http.MethodPost, path: pathImport, json: wire.SealedKeys{Recipient: status.Recipient, Sealed: encrypted, Pool: pool}})
+		call{
+			method: http.MethodPost,
+			path:   pathImport,
+			json:   wire.SealedKeys{Recipient: status.Recipient, Sealed: encrypted, Pool: pool},
+		})
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +112,8 @@ func checkImported(pubkeys []string, results []wire.ImportedKey) error {
 	}
 	for i, r := range results {
 		if r.Pubkey != pubkeys[i] || !r.Result.Valid() {
-			return fmt.Errorf("%w: result %.20q for key %.100q, expected one for %s", ErrAnswer, r.Result, r.Pubkey, pubkeys[i])
+			return fmt.Errorf("%w: result %.20q for key %.100q, expected one for %s",
+				ErrAnswer, r.Result, r.Pubkey, pubkeys[i])
 		}
 	}
 	return nil
@@ -133,7 +145,11 @@ func (c *Client) ConfirmStoppedWithoutDeposit(ctx context.Context, pubkey valida
 }
 
 func (c *Client) confirmStopped(ctx context.Context, pubkey validator.PublicKey, stopped wire.StoppedKey) error {
-	r, err := c.do(ctx, call{method: http.MethodPost, path: pathKeys + "/" + pubkey.String() + "/confirm-stopped", json: stopped})
+	r, err := c.do(ctx, call{
+		method: http.MethodPost,
+		path:   pathKeys + "/" + pubkey.String() + "/confirm-stopped",
+		json:   stopped,
+	})
 	if r.uncertain && IsType(err, TypeStaleFence) {
 		// An earlier attempt succeeded, but its answer was lost.
 		return nil

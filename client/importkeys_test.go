@@ -226,7 +226,8 @@ func TestAllKeys(t *testing.T) {
 	require.Len(t, all, 5)
 	require.True(t, all[keys[3].PublicKey()].Imported)
 	free := foreignKeys(t, 6)[5].PublicKey()
-	cluster.Import(wire.Key{Pubkey: free.String(), State: wire.KeyStateFree}) //nolint:staticcheck // released, so it stays
+	//nolint:staticcheck // released, so it stays
+	cluster.Import(wire.Key{Pubkey: free.String(), State: wire.KeyStateFree})
 	all, err = c.AllKeys(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, wire.KeyStateFree, all[free].State)

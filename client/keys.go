@@ -38,7 +38,9 @@ const MaxConfirmedKeys = 1000
 // ConfirmChain confirms that the former signers of keys followed the chain of the servers' beacon
 // nodes, so that the keys can attest while that chain justifies nothing. A key can be slashed if
 // that is untrue. With dryRun, nothing is changed.
-func (c *Client) ConfirmChain(ctx context.Context, keys wire.ChainConfirmation, dryRun bool) (wire.ConfirmedChain, error) {
+func (c *Client) ConfirmChain(
+	ctx context.Context, keys wire.ChainConfirmation, dryRun bool,
+) (wire.ConfirmedChain, error) {
 	request := call{method: http.MethodPost, path: pathKeys + "/confirm-chain", json: keys}
 	if dryRun {
 		request.query = url.Values{"dryRun": {"true"}}
@@ -60,9 +62,15 @@ const TypeOnlyCopy = "only-copy"
 
 // RetireKey retires a key permanently and returns it. A Problem of type key-in-use or only-copy
 // means that the key can be retired only with force.
-func (c *Client) RetireKey(ctx context.Context, pubkey validator.PublicKey, reason string, force bool) (wire.Key, error) {
+func (c *Client) RetireKey(
+	ctx context.Context, pubkey validator.PublicKey, reason string, force bool,
+) (wire.Key, error) {
 	key, err := doAs[wire.Key](ctx, c,
-		call{method: http.MethodPost, path: pathKeys + "/" + pubkey.String() + "/retire", json: wire.Retirement{Reason: reason, Force: force}})
+		call{
+			method: http.MethodPost,
+			path:   pathKeys + "/" + pubkey.String() + "/retire",
+			json:   wire.Retirement{Reason: reason, Force: force},
+		})
 	if err != nil {
 		return key, fmt.Errorf("retire key %s: %w", pubkey, err)
 	}

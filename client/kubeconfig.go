@@ -77,7 +77,12 @@ func (o KubeconfigOptions) call() (call, error) {
 	if err := checkNames(names...); err != nil {
 		return call{}, err
 	}
-	q := call{method: http.MethodGet, path: path + "/kubeconfig", query: url.Values{}, accept: mediaYAML + ", " + mediaJSON}
+	q := call{
+		method: http.MethodGet,
+		path:   path + "/kubeconfig",
+		query:  url.Values{},
+		accept: mediaYAML + ", " + mediaJSON,
+	}
 	if o.User != "" {
 		q.query.Set("user", o.User)
 	}
@@ -124,7 +129,8 @@ func (c *Client) kubeconfig(ctx context.Context, o KubeconfigOptions) (Kubeconfi
 		pending, err := decode[wire.PendingKubeconfig](r)
 		if r.cluster() == "" && pending.Step == "" {
 			// Servers up to 0.6.0 do not name their cluster.
-			return nil, 0, fmt.Errorf("%s: %w: something other than Keysteward answered with status 202", o.describe(), ErrAnswer)
+			return nil, 0, fmt.Errorf("%s: %w: something other than Keysteward answered with status 202",
+				o.describe(), ErrAnswer)
 		}
 		if err != nil {
 			return nil, 0, fmt.Errorf("%s: %w", o.describe(), err)
@@ -133,10 +139,12 @@ func (c *Client) kubeconfig(ctx context.Context, o KubeconfigOptions) (Kubeconfi
 	}
 	media, _, _ := mime.ParseMediaType(r.header.Get("Content-Type"))
 	if media != mediaYAML && r.cluster() == "" {
-		return nil, 0, fmt.Errorf("%s: %w: something other than Keysteward answered with %q", o.describe(), ErrAnswer, media)
+		return nil, 0, fmt.Errorf("%s: %w: something other than Keysteward answered with %q",
+			o.describe(), ErrAnswer, media)
 	}
 	if media != mediaYAML || len(r.body) == 0 {
-		return nil, 0, fmt.Errorf("%s: %w: status %d with %d bytes of %q", o.describe(), ErrAnswer, r.status, len(r.body), media)
+		return nil, 0, fmt.Errorf("%s: %w: status %d with %d bytes of %q",
+			o.describe(), ErrAnswer, r.status, len(r.body), media)
 	}
 	if o.Warnings != nil {
 		*o.Warnings = r.header.Values(wire.WarningHeader)
@@ -164,7 +172,9 @@ func (c *Client) CertificateSerial(ctx context.Context, o KubeconfigOptions) (st
 
 // AwaitKubeconfig requests a kubeconfig until the certificate is issued. The function progress may
 // be nil. The error is a KubeconfigPendingError if ctx ends first.
-func (c *Client) AwaitKubeconfig(ctx context.Context, o KubeconfigOptions, progress func(wire.PendingKubeconfig)) (Kubeconfig, error) {
+func (c *Client) AwaitKubeconfig(
+	ctx context.Context, o KubeconfigOptions, progress func(wire.PendingKubeconfig),
+) (Kubeconfig, error) {
 	ctx, cancel := c.limitWait(ctx)
 	defer cancel()
 	var last *KubeconfigPendingError
@@ -202,7 +212,8 @@ type KubeconfigPendingError struct {
 
 // Error describes what the certificate waits for.
 func (e *KubeconfigPendingError) Error() string {
-	text := fmt.Sprintf("%s pending: cluster %s waits for %s: %s", e.what, e.Pending.Reference, e.Pending.Step, e.Pending.Message)
+	text := fmt.Sprintf("%s pending: cluster %s waits for %s: %s",
+		e.what, e.Pending.Reference, e.Pending.Step, e.Pending.Message)
 	if e.Pending.Reason != "" && e.Pending.Reason != string(e.Pending.Step) {
 		text += " (" + e.Pending.Reason + ")"
 	}

@@ -47,13 +47,24 @@ func (k KubernetesClusters) Delete(ctx context.Context, name string) error {
 
 // Register registers a cluster with the kubeconfig that the servers will use to reach it. All
 // attempts carry the same idempotency key.
-func (k KubernetesClusters) Register(ctx context.Context, metadata wire.ObjectMetadata, kubeconfig []byte) (wire.KubernetesCluster, error) {
-	return k.upload(ctx, metadata, kubeconfig, "register ", call{method: http.MethodPost, path: k.objects.path, idempotencyKey: rand.Text()})
+func (k KubernetesClusters) Register(
+	ctx context.Context, metadata wire.ObjectMetadata, kubeconfig []byte,
+) (wire.KubernetesCluster, error) {
+	return k.upload(ctx, metadata, kubeconfig, "register ", call{
+		method:         http.MethodPost,
+		path:           k.objects.path,
+		idempotencyKey: rand.Text(),
+	})
 }
 
 // Replace replaces the kubeconfig and description of a cluster.
-func (k KubernetesClusters) Replace(ctx context.Context, metadata wire.ObjectMetadata, kubeconfig []byte) (wire.KubernetesCluster, error) {
-	return k.upload(ctx, metadata, kubeconfig, "change ", call{method: http.MethodPut, path: k.objects.path + "/" + metadata.Name})
+func (k KubernetesClusters) Replace(
+	ctx context.Context, metadata wire.ObjectMetadata, kubeconfig []byte,
+) (wire.KubernetesCluster, error) {
+	return k.upload(ctx, metadata, kubeconfig, "change ", call{
+		method: http.MethodPut,
+		path:   k.objects.path + "/" + metadata.Name,
+	})
 }
 
 // WithSpec returns a copy of k whose methods Register and Replace send this spec.
@@ -82,7 +93,11 @@ func (k KubernetesClusters) check(ctx context.Context, name, operation string) (
 	if err := checkNames(append(o.parent, objectName{o.what, name})...); err != nil {
 		return wire.ClusterCheck{}, err
 	}
-	result, err := doAs[wire.ClusterCheck](ctx, o.c, call{method: http.MethodPost, path: o.path + "/" + name + operation, wait: checkTime})
+	result, err := doAs[wire.ClusterCheck](ctx, o.c, call{
+		method: http.MethodPost,
+		path:   o.path + "/" + name + operation,
+		wait:   checkTime,
+	})
 	if err != nil {
 		return result, fmt.Errorf("check %s %s: %w", o.what, name, err)
 	}
@@ -119,7 +134,10 @@ func clusterForm(cluster wire.ClusterDescription, kubeconfig []byte) (body []byt
 		{`form-data; name="metadata"`, mediaJSON, description},
 		{`form-data; name="file"; filename="kubeconfig"`, "application/yaml", kubeconfig},
 	} {
-		w, err := form.CreatePart(textproto.MIMEHeader{"Content-Disposition": {part.disposition}, "Content-Type": {part.contentType}})
+		w, err := form.CreatePart(textproto.MIMEHeader{
+			"Content-Disposition": {part.disposition},
+			"Content-Type":        {part.contentType},
+		})
 		if err != nil {
 			return nil, "", fmt.Errorf("encode request: %w", err)
 		}
@@ -135,13 +153,17 @@ func clusterForm(cluster wire.ClusterDescription, kubeconfig []byte) (body []byt
 
 // Labels returns the labels of a cluster. Keysteward only stores them.
 func (k KubernetesClusters) Labels(cluster string) Objects[wire.ClusterLabel] {
-	return objectsOfCluster(k, cluster, "cluster label", "labels", func(l wire.ClusterLabel) string { return l.ClusterLabel })
+	return objectsOfCluster(k, cluster, "cluster label", "labels", func(l wire.ClusterLabel) string {
+		return l.ClusterLabel
+	})
 }
 
 // KeyValues returns the key-values of a cluster. Keysteward only stores them.
 func (k KubernetesClusters) KeyValues(cluster string) Editable[wire.KeyValues] {
 	return Editable[wire.KeyValues]{
-		objectsOfCluster(k, cluster, "key-values", "kv-pairs", func(kv wire.KeyValues) string { return kv.Metadata.Name }),
+		objectsOfCluster(k, cluster, "key-values", "kv-pairs", func(kv wire.KeyValues) string {
+			return kv.Metadata.Name
+		}),
 	}
 }
 

@@ -180,7 +180,8 @@ func TestNames(t *testing.T) {
 // FuzzOrigin: origin is normalized, and accepted URLs are https or loopback.
 func FuzzOrigin(f *testing.F) {
 	for _, seed := range []string{
-		"https://a", "HTTPS://A:443/", "http://localhost", "http://127.0.0.1.evil.example", "http://[::1]:80", "https://a@b",
+		"https://a", "HTTPS://A:443/", "http://localhost",
+		"http://127.0.0.1.evil.example", "http://[::1]:80", "https://a@b",
 		"http://localhost@evil.example", "//x", "https:a", "http://127.1", "https://[fe80::1%25eth0]", "https://%25",
 		"https://[::%25\xfd]", "https://[::%25é]",
 	} {
@@ -209,7 +210,8 @@ func FuzzOpenSecrets(f *testing.F) {
 	require.NoError(f, err)
 	f.Fuzz(func(t *testing.T, plaintext []byte, key string) {
 		request := ask("a", 1)
-		encrypted, err := recipient.Seal(wire.AllocationInfo("c", request.Namespace, request.Pod, request.PodUID), plaintext)
+		encrypted, err := recipient.Seal(wire.AllocationInfo("c", request.Namespace, request.Pod, request.PodUID),
+			plaintext)
 		require.NoError(t, err)
 		a := wire.Allocation{ClusterID: "c", Fence: 1, Keys: []string{key}, Secrets: encrypted}
 		set, err := openSecrets(private, "c", request, a)

@@ -35,7 +35,11 @@ const (
 // AddMember adds the node with this Raft address (host:port). The new member becomes a voter
 // automatically once it has caught up.
 func (c *Client) AddMember(ctx context.Context, raft string) (wire.Member, error) {
-	m, err := doAs[wire.Member](ctx, c, call{method: http.MethodPost, path: pathMembers, json: wire.MemberAddress{Raft: raft}})
+	m, err := doAs[wire.Member](ctx, c, call{
+		method: http.MethodPost,
+		path:   pathMembers,
+		json:   wire.MemberAddress{Raft: raft},
+	})
 	if err != nil {
 		return m, fmt.Errorf("add %s: %w", raft, err)
 	}
@@ -74,7 +78,9 @@ func (c *Client) PromoteMember(ctx context.Context, id string) error {
 // suitable member. In that case the request is not repeated after a lost answer, because that could
 // transfer the leadership a second time.
 func (c *Client) Transfer(ctx context.Context, to string) (leader string, err error) {
-	done, err := doAs[wire.Transferred](ctx, c, call{method: http.MethodPost, path: pathTransfer, json: wire.Transfer{To: to}, once: to == ""})
+	done, err := doAs[wire.Transferred](ctx, c, call{
+		method: http.MethodPost, path: pathTransfer, json: wire.Transfer{To: to}, once: to == "",
+	})
 	if err != nil {
 		return "", fmt.Errorf("transfer leadership: %w", err)
 	}

@@ -29,11 +29,13 @@ var (
 // and a pod's name is a subdomain of at most 253 bytes. Errors wrap ErrRequest.
 func CheckPod(namespace, pod string) error {
 	if len(namespace) > maxLabel || !labelPattern.MatchString(namespace) {
-		return fmt.Errorf("%w: namespace %.80q: expected 1 to %d lower-case letters, digits and dashes, without a dash at either end",
+		return fmt.Errorf(
+			"%w: namespace %.80q: expected 1 to %d lower-case letters, digits and dashes, without a dash at either end",
 			ErrRequest, namespace, maxLabel)
 	}
 	if len(pod) > maxSubdomain || !subdomainPattern.MatchString(pod) {
-		return fmt.Errorf("%w: pod name %.80q: expected 1 to %d lower-case letters, digits, dashes and dots, as in a DNS name",
+		return fmt.Errorf(
+			"%w: pod name %.80q: expected 1 to %d lower-case letters, digits, dashes and dots, as in a DNS name",
 			ErrRequest, pod, maxSubdomain)
 	}
 	return nil
@@ -43,7 +45,8 @@ func CheckPod(namespace, pod string) error {
 // wrap ErrRequest.
 func CheckPodUID(podUID string) error {
 	if len(podUID) > maxUID || !uidPattern.MatchString(podUID) {
-		return fmt.Errorf("%w: pod UID %.80q: expected 1 to %d letters, digits, dots, underscores and dashes", ErrRequest, podUID, maxUID)
+		return fmt.Errorf("%w: pod UID %.80q: expected 1 to %d letters, digits, dots, underscores and dashes",
+			ErrRequest, podUID, maxUID)
 	}
 	return nil
 }

@@ -42,7 +42,10 @@ func (c *Client) Projects() Editable[wire.Project] {
 // ClusterProviders returns all providers of Kubernetes clusters.
 func (c *Client) ClusterProviders() Objects[wire.ClusterProvider] {
 	return Objects[wire.ClusterProvider]{
-		c: c, what: "cluster provider", path: pathProviders, name: func(p wire.ClusterProvider) string { return p.Metadata.Name },
+		c:    c,
+		what: "cluster provider",
+		path: pathProviders,
+		name: func(p wire.ClusterProvider) string { return p.Metadata.Name },
 	}
 }
 
@@ -63,22 +66,30 @@ func (c *Client) References(project, cloud string) Editable[wire.ClusterReferenc
 
 // Permissions returns the user permissions of a logical cloud.
 func (c *Client) Permissions(project, cloud string) Editable[wire.UserPermission] {
-	return objectsOfCloud(c, project, cloud, "user permission", "user-permissions", func(p wire.UserPermission) string { return p.Metadata.Name })
+	return objectsOfCloud(c, project, cloud, "user permission",
+		"user-permissions", func(p wire.UserPermission) string { return p.Metadata.Name })
 }
 
 // Quotas returns the cluster quotas of a logical cloud.
 func (c *Client) Quotas(project, cloud string) Editable[wire.ClusterQuota] {
-	return objectsOfCloud(c, project, cloud, "cluster quota", "cluster-quotas", func(q wire.ClusterQuota) string { return q.Metadata.Name })
+	return objectsOfCloud(c, project, cloud, "cluster quota",
+		"cluster-quotas", func(q wire.ClusterQuota) string { return q.Metadata.Name })
 }
 
 // KeyValues returns the key-values of a logical cloud. Keysteward only stores them.
 func (c *Client) KeyValues(project, cloud string) Editable[wire.KeyValues] {
-	return objectsOfCloud(c, project, cloud, "key-values", "kv-pairs", func(k wire.KeyValues) string { return k.Metadata.Name })
+	return objectsOfCloud(c, project, cloud, "key-values", "kv-pairs", func(k wire.KeyValues) string {
+		return k.Metadata.Name
+	})
 }
 
 func objectsOfCloud[T any](c *Client, project, cloud, what, segment string, name func(T) string) Editable[T] {
 	return Editable[T]{Objects[T]{
-		c: c, what: what, path: cloudPath(project, cloud) + "/" + segment, name: name, parent: cloudNames(project, cloud),
+		c:      c,
+		what:   what,
+		path:   cloudPath(project, cloud) + "/" + segment,
+		name:   name,
+		parent: cloudNames(project, cloud),
 	}}
 }
 
@@ -120,7 +131,9 @@ func (o Objects[T]) Get(ctx context.Context, name string) (T, error) {
 
 // Create creates an object and returns it as stored. All attempts carry the same idempotency key.
 func (o Objects[T]) Create(ctx context.Context, object T) (T, error) {
-	return o.requestOne(ctx, o.name(object), "create ", call{method: http.MethodPost, path: o.path, json: object, idempotencyKey: rand.Text()})
+	return o.requestOne(ctx, o.name(object), "create ", call{
+		method: http.MethodPost, path: o.path, json: object, idempotencyKey: rand.Text(),
+	})
 }
 
 // Put replaces an existing object and returns it as stored.

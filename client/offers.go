@@ -40,11 +40,17 @@ func (p Pool) Offer(ctx context.Context, request wire.OfferRequest) iter.Seq2[wi
 // to pay for them (see [Pool.Offer]). It does not verify the data.
 func (p Pool) OfferedDepositData(ctx context.Context) iter.Seq2[wire.DepositDataPage, error] {
 	return p.depositData(ctx, "deposit data of", func(from int64) call {
-		return call{method: http.MethodGet, path: "/deposit-data", query: url.Values{"from": {strconv.FormatInt(from, 10)}}}
+		return call{
+			method: http.MethodGet,
+			path:   "/deposit-data",
+			query:  url.Values{"from": {strconv.FormatInt(from, 10)}},
+		}
 	})
 }
 
-func (p Pool) depositData(ctx context.Context, what string, page func(from int64) call) iter.Seq2[wire.DepositDataPage, error] {
+func (p Pool) depositData(
+	ctx context.Context, what string, page func(from int64) call,
+) iter.Seq2[wire.DepositDataPage, error] {
 	return func(yield func(wire.DepositDataPage, error) bool) {
 		for from := int64(0); ; {
 			q := page(from)
@@ -64,7 +70,9 @@ func (p Pool) depositData(ctx context.Context, what string, page func(from int64
 // Register takes deposit data that was generated earlier, and adds its keys to the pool. Keys that
 // the cluster already has are left unchanged. If a batch contains keys that are not derived from
 // the cluster's seed, Register stops and returns those keys. The function progress may be nil.
-func (p Pool) Register(ctx context.Context, deposits []wire.DepositData, progress func(done int)) (missing []string, err error) {
+func (p Pool) Register(
+	ctx context.Context, deposits []wire.DepositData, progress func(done int),
+) (missing []string, err error) {
 	done := 0
 	for batch := range slices.Chunk(deposits, registrationBatch) {
 		for request := (wire.Registration{Deposits: batch}); ; {

@@ -73,7 +73,8 @@ func checkTarget(u *url.URL) error {
 		// url.Parse refuses the escaped form.
 		return fmt.Errorf("%w: the IPv6 zone %q is not ASCII: use the number of the network interface", ErrServer, zone)
 	case u.Scheme == schemeHTTP && !outside.IsLoopback(u.Hostname()):
-		return fmt.Errorf("%w: %s: use https, because plain http would expose the token (only loopback accepts it)", ErrServer, origin(u))
+		return fmt.Errorf("%w: %s: use https, because plain http would expose the token (only loopback accepts it)",
+			ErrServer, origin(u))
 	}
 	return nil
 }

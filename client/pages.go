@@ -45,7 +45,8 @@ func (p Pool) KeyPage(ctx context.Context, state wire.KeyState, cursor string) (
 // KeysWithValidatorIndex returns the keys for which the beacon chain has shown this index, normally
 // one or none. Servers before 0.8.0 refuse the parameter validatorIndex.
 func (c *Client) KeysWithValidatorIndex(ctx context.Context, index uint64) ([]wire.Key, error) {
-	page, err := doAs[wire.KeyPage](ctx, c, c.Pool("").listCall(pathKeys, "validatorIndex", strconv.FormatUint(index, 10)))
+	page, err := doAs[wire.KeyPage](ctx, c,
+		c.Pool("").listCall(pathKeys, "validatorIndex", strconv.FormatUint(index, 10)))
 	if err != nil {
 		return nil, fmt.Errorf("keys: %w", err)
 	}

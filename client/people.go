@@ -27,7 +27,9 @@ func (c *Client) Suspensions(ctx context.Context) ([]wire.Suspension, error) {
 // Suspend bars a person from signing in, and deletes her service accounts. The result names the
 // Kubernetes clusters in which that is pending. Repeating the call checks them again.
 func (c *Client) Suspend(ctx context.Context, p wire.Person) (wire.SuspensionResult, error) {
-	result, err := doAs[wire.SuspensionResult](ctx, c, call{method: http.MethodPost, path: pathSuspensions, json: p, wait: suspensionWait})
+	result, err := doAs[wire.SuspensionResult](ctx, c, call{
+		method: http.MethodPost, path: pathSuspensions, json: p, wait: suspensionWait,
+	})
 	if err != nil {
 		return result, fmt.Errorf("suspend the person: %w", err)
 	}
@@ -37,7 +39,11 @@ func (c *Client) Suspend(ctx context.Context, p wire.Person) (wire.SuspensionRes
 // LiftSuspension ends a suspension, which must name the person in the same way. The error has
 // [TypeNotFound] if there is none.
 func (c *Client) LiftSuspension(ctx context.Context, p wire.Person) (wire.Suspension, error) {
-	lifted, err := doAs[wire.Suspension](ctx, c, call{method: http.MethodPost, path: pathSuspensions + "/lift", json: p})
+	lifted, err := doAs[wire.Suspension](ctx, c, call{
+		method: http.MethodPost,
+		path:   pathSuspensions + "/lift",
+		json:   p,
+	})
 	if err != nil {
 		return lifted, fmt.Errorf("lift the suspension: %w", err)
 	}

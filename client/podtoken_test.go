@@ -14,7 +14,8 @@ func jwt(claims string) Token {
 func TestPodOfToken(t *testing.T) {
 	t.Parallel()
 	const uid = "11111111-2222-4333-8444-555555555555"
-	pod, ok := PodOfToken(jwt(`{"aud":["keysteward"],"kubernetes.io":{"namespace":"ns","pod":{"name":"web-0","uid":"` + uid +
+	pod, ok := PodOfToken(jwt(`{"aud":["keysteward"],"kubernetes.io":{"namespace":"ns","pod":{"name":"web-0","uid":"` +
+		uid +
 		`"},"serviceaccount":{"name":"default"}}}`))
 	require.True(t, ok)
 	require.Equal(t, PodIdentity{Namespace: "ns", Pod: "web-0", UID: uid}, pod)

@@ -54,7 +54,11 @@ func (p Pool) Put(ctx context.Context, spec wire.PoolSpec) (wire.Pool, error) {
 
 // Check returns the pool as Put would return it, but stores nothing.
 func (p Pool) Check(ctx context.Context, spec wire.PoolSpec) (wire.Pool, error) {
-	return askPool[wire.Pool](ctx, p, "check", call{method: http.MethodPut, json: spec, query: url.Values{"dryRun": {"true"}}})
+	return askPool[wire.Pool](ctx, p, "check", call{
+		method: http.MethodPut,
+		json:   spec,
+		query:  url.Values{"dryRun": {"true"}},
+	})
 }
 
 // Delete deletes a pool that has only retired keys.
@@ -93,7 +97,9 @@ func (p Pool) CheckMove(ctx context.Context, pubkeys []string) (wire.MoveEffects
 // <name>", as in "delete pool lido".
 func (p Pool) do(ctx context.Context, what string, q call) (reply, error) {
 	if !objectNamePattern.MatchString(p.name) {
-		return reply{}, refusedError{fmt.Errorf("%w: pool %.80q: expected lower-case letters, digits and dashes", ErrRequest, p.name)}
+		return reply{}, refusedError{
+			fmt.Errorf("%w: pool %.80q: expected lower-case letters, digits and dashes", ErrRequest, p.name),
+		}
 	}
 	q.path = pathPools + "/" + p.name + q.path
 	r, err := p.c.do(ctx, q)

@@ -162,16 +162,23 @@ func (d proxyDialer) openSOCKS(ctx context.Context, via *url.URL, address string
 
 func requestTunnel(ctx context.Context, conn net.Conn, via *url.URL, address string) error {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: address}, Host: address, Header: http.Header{}}
+	request := &http.Request{
+		Method: http.MethodConnect,
+		URL:    &url.URL{Opaque: address},
+		Host:   address,
+		Header: http.Header{},
+	}
 	if via.User != nil {
 		password, _ := via.User.Password()
-		request.Header.Set("Proxy-Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(via.User.Username()+":"+password)))
+		request.Header.Set("Proxy-Authorization",
+			"Basic "+base64.StdEncoding.EncodeToString([]byte(via.User.Username()+":"+password)))
 	}
 	if err := request.Write(conn); err != nil {
 		return err
 	}
 	// The buffer cannot take bytes of the tunnel, because a TLS server waits for its client.
-	answer, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxProxyAnswer)), request) //nolint:bodyclose // it is the tunnel
+	//nolint:bodyclose // it is the tunnel
+	answer, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxProxyAnswer)), request)
 	if err != nil {
 		return err
 	}

@@ -29,7 +29,8 @@ const (
 
 func isRefusedOrReset(err error) bool {
 	number, _ := errors.AsType[syscall.Errno](err)
-	return slices.Contains([]syscall.Errno{syscall.ECONNREFUSED, syscall.ECONNRESET, errWindowsRefused, errWindowsReset}, number)
+	return slices.Contains(
+		[]syscall.Errno{syscall.ECONNREFUSED, syscall.ECONNRESET, errWindowsRefused, errWindowsReset}, number)
 }
 
 // sendAndFollow sends a request to one server and follows redirects to the leader.
@@ -122,7 +123,8 @@ func (c *Client) redirectTarget(ctx context.Context, from *url.URL, r reply) (*u
 	if member := c.trustedServer(origin(to)); member != nil {
 		return member, nil
 	}
-	return nil, fmt.Errorf("%w: %s redirects to %s, which is not a member of the cluster", ErrRedirect, origin(from), origin(to))
+	return nil, fmt.Errorf("%w: %s redirects to %s, which is not a member of the cluster",
+		ErrRedirect, origin(from), origin(to))
 }
 
 // trustedServer returns the base URL of the trusted server with this origin, or nil if there is

@@ -63,18 +63,26 @@ func TestHostileRedirects(t *testing.T) {
 		says     string
 	}{
 		{"another origin", func(s string) string { return s + "/v1/allocations" }, "not a member"},
-		{"without a scheme", func(s string) string { return strings.TrimPrefix(s, "http:") + "/v1/allocations" }, "not a member"},
-		{"plain http beyond loopback", func(s string) string { return beyondLoopback(s) + "/v1/allocations" }, "plain http"},
+		{"without a scheme", func(s string) string {
+			return strings.TrimPrefix(s, "http:") + "/v1/allocations"
+		}, "not a member"},
+		{"plain http beyond loopback", func(s string) string {
+			return beyondLoopback(s) + "/v1/allocations"
+		}, "plain http"},
 		{"another scheme", func(s string) string { return strings.Replace(s, "http:", "ftp:", 1) }, "expected https"},
 		{"none", func(string) string { return "" }, "no valid Location"},
 		{"garbage", func(string) string { return "http://[" }, "no valid Location"},
-		{"user name in it", func(s string) string { return strings.Replace(s, "http://", "http://member@", 1) }, "not a member"},
+		{"user name in it", func(s string) string {
+			return strings.Replace(s, "http://", "http://member@", 1)
+		}, "not a member"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			var reached atomic.Int32
-			stranger := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { reached.Add(1) }))
+			stranger := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+				reached.Add(1)
+			}))
 			t.Cleanup(stranger.Close)
 			cluster := clienttest.Start(t, 1)
 			cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
@@ -154,7 +162,8 @@ func TestRedirectLoopsAreRetried(t *testing.T) {
 	_, _, err := c.Allocate(t.Context(), ask("a", 1), 0)
 	require.NoError(t, err)
 	require.Len(t, clock.pauses(), 3)
-	require.Len(t, cluster.Requests(), 3*4+2, "two requests per server and round, one that asks to forward, then one that succeeds")
+	require.Len(t, cluster.Requests(), 3*4+2,
+		"two requests per server and round, one that asks to forward, then one that succeeds")
 }
 
 // While no server can list the members, the redirect is retried.
@@ -186,7 +195,9 @@ func throughTunnel(t *testing.T, leader string, forwards bool) (*Client, *atomic
 	follower := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Path == pathCluster:
-			assert.NoError(t, json.NewEncoder(w).Encode(wire.Cluster{Nodes: []wire.Node{{API: leader}, {API: "https://third.invalid"}}}))
+			assert.NoError(t, json.NewEncoder(w).Encode(wire.Cluster{
+				Nodes: []wire.Node{{API: leader}, {API: "https://third.invalid"}},
+			}))
 		case forwards && r.Header.Get(wire.ForwardHeader) == "true":
 			w.WriteHeader(http.StatusNoContent)
 		default:
@@ -210,7 +221,11 @@ func throughTunnel(t *testing.T, leader string, forwards bool) (*Client, *atomic
 
 func TestAsksToForwardIfRedirectFails(t *testing.T) {
 	t.Parallel()
-	for name, leader := range map[string]string{"unreachable": "https://leader.invalid", "unsafe": "http://leader.invalid", "loop": ""} {
+	for name, leader := range map[string]string{
+		"unreachable": "https://leader.invalid",
+		"unsafe":      "http://leader.invalid",
+		"loop":        "",
+	} {
 		c, redirects := throughTunnel(t, leader, true)
 		for range 3 {
 			_, err := c.do(t.Context(), call{method: http.MethodPut, path: "/v1/snapshot", once: true})

@@ -195,7 +195,8 @@ func checkFromKeysteward(r reply, q call) error {
 	if !expectsJSON || r.cluster() != "" || len(r.body) == 0 || json.Valid(r.body) {
 		return nil
 	}
-	return fmt.Errorf("%w: %s did not answer with JSON: something other than Keysteward answers there", ErrAnswer, origin(r.from))
+	return fmt.Errorf("%w: %s did not answer with JSON: something other than Keysteward answers there",
+		ErrAnswer, origin(r.from))
 }
 
 // ErrClustersDiffer is wrapped by the error of [Client.CompareServers].

@@ -129,7 +129,10 @@ func TestRefusalOfAnIngressEndsTheCall(t *testing.T) {
 	} {
 		t.Run(http.StatusText(status), func(t *testing.T) {
 			t.Parallel()
-			c := clientOfCanned(t, &canned{statuses: []int{status}, page: "<html><h1>No &amp; never</h1>\n" + token + "</html>"})
+			c := clientOfCanned(t, &canned{
+				statuses: []int{status},
+				page:     "<html><h1>No &amp; never</h1>\n" + token + "</html>",
+			})
 			c.config.Token = token
 			var pauses atomic.Int32
 			c.config.Trouble = func(error) { pauses.Add(1) }

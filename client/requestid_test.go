@@ -48,7 +48,13 @@ func TestAttemptsShareRequestID(t *testing.T) {
 	const parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 	ctx := propagation.TraceContext{}.Extract(t.Context(), propagation.MapCarrier{"traceparent": parent})
 	ask := func() []http.Header {
-		_, err := c.do(ctx, call{method: http.MethodGet, path: "/v1/cluster", query: url.Values{}, retryForever: true, onRetry: func(error) {}})
+		_, err := c.do(ctx, call{
+			method:       http.MethodGet,
+			path:         "/v1/cluster",
+			query:        url.Values{},
+			retryForever: true,
+			onRetry:      func(error) {},
+		})
 		require.NoError(t, err)
 		seen.mu.Lock()
 		defer seen.mu.Unlock()

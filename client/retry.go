@@ -164,7 +164,9 @@ func (c *Client) round(ctx context.Context, s *callState) (r reply, done bool, e
 		q.skipSilent = len(servers) > 1 && !q.once && q.stream == nil
 		q.silent = s.silent
 		var connected atomic.Bool
-		traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+		traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+			GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
+		})
 		began := c.config.Clock.Now()
 		r, err := c.attempt(traced, server, q)
 		if err == nil {
@@ -188,7 +190,8 @@ func (c *Client) round(ctx context.Context, s *callState) (r reply, done bool, e
 		if ctx.Err() != nil {
 			return r, true, s.timeoutError(ctx.Err())
 		}
-		c.config.Logger.DebugContext(ctx, "try again", "method", s.call.method, "path", s.call.path, "reason", err.Error())
+		c.config.Logger.DebugContext(ctx, "try again",
+			"method", s.call.method, "path", s.call.path, "reason", err.Error())
 	}
 	if f, isFinal := c.finalRefusal(s); isFinal {
 		return f.reply, true, f.problem

@@ -96,7 +96,13 @@ func TestFinalErrorsAreNotRetried(t *testing.T) {
 		_, err := c.Seed(t.Context())
 		p, ok := errors.AsType[*Problem](err)
 		require.True(t, ok, "%d: %v", status, err)
-		require.Equal(t, Problem{Type: "some-type", Title: http.StatusText(status), Status: status, Detail: "in words", RequestID: "request-1"},
+		require.Equal(t, Problem{
+			Type:      "some-type",
+			Title:     http.StatusText(status),
+			Status:    status,
+			Detail:    "in words",
+			RequestID: "request-1",
+		},
 			*p)
 		require.Empty(t, clock.pauses())
 		require.Len(t, cluster.Requests(), servers, status)
@@ -215,17 +221,24 @@ func TestLostAnswers(t *testing.T) {
 			a, _, err := c.Allocate(t.Context(), ask("a", 1), 0)
 			require.NoError(t, err)
 			cut(cluster, http.MethodDelete, 1)
-			require.NoError(t, c.Release(t.Context(), ReleaseOptions{Namespace: "default", Pod: "a", PodUID: a.PodUID, Fence: a.Fence}))
+			require.NoError(t, c.Release(t.Context(), ReleaseOptions{
+				Namespace: "default", Pod: "a", PodUID: a.PodUID, Fence: a.Fence,
+			}))
 		}
 	})
 	t.Run("a rejection without an earlier attempt is final", func(t *testing.T) {
 		t.Parallel()
 		cluster := clienttest.Start(t, 1)
 		c, _ := connect(t, cluster)
-		require.True(t, IsType(c.Release(t.Context(), ReleaseOptions{Namespace: "default", Pod: "a", Fence: 1}), TypeNotFound))
+		require.True(t,
+			IsType(c.Release(t.Context(), ReleaseOptions{Namespace: "default", Pod: "a", Fence: 1}), TypeNotFound))
 		a, _, err := c.Allocate(t.Context(), ask("a", 1), 0)
 		require.NoError(t, err)
-		require.True(t, IsType(c.Release(t.Context(), ReleaseOptions{Namespace: "default", Pod: "a", Fence: a.Fence + 1}), TypeStaleFence))
+		require.True(t, IsType(c.Release(t.Context(), ReleaseOptions{
+			Namespace: "default",
+			Pod:       "a",
+			Fence:     a.Fence + 1,
+		}), TypeStaleFence))
 	})
 	t.Run("never an answer", func(t *testing.T) {
 		t.Parallel()
@@ -372,7 +385,8 @@ func TestTimeoutWhileConnectingKeepsTheEarlierReason(t *testing.T) {
 			}
 			c.transport = &http.Transport{DialContext: dial}
 			_, err := c.do(ctx, q)
-			require.EqualError(t, err, "no server could answer in time: "+cluster.URLs()[0]+": connection refused: context deadline exceeded")
+			require.EqualError(t, err,
+				"no server could answer in time: "+cluster.URLs()[0]+": connection refused: context deadline exceeded")
 			require.ErrorIs(t, err, ErrUnavailable)
 			require.ErrorIs(t, err, context.DeadlineExceeded)
 		})
@@ -467,6 +481,7 @@ func TestWaitTimeoutLimitsWaitingOnly(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		defer cancel()
 		_, err = c.do(ctx, call{method: http.MethodGet, retryForever: true})
-		require.ErrorIs(t, asPendingError(ctx, &wire.PendingAllocation{}, err), syscall.ECONNREFUSED, "a wait ends with its real cause")
+		require.ErrorIs(t, asPendingError(ctx, &wire.PendingAllocation{}, err), syscall.ECONNREFUSED,
+			"a wait ends with its real cause")
 	})
 }

@@ -35,7 +35,11 @@ func (c *Client) RotateSeal(ctx context.Context) error {
 // calling this method, the caller confirms that it has checked the key's ID on the machine that has
 // the key. A Problem of type [TypeKeyRemoved] means that the key can be added only with force.
 func (c *Client) AddSealKey(ctx context.Context, id string, force bool) error {
-	return c.changeSeal(ctx, call{method: http.MethodPost, path: pathSeal + "/keys", json: wire.SealKeyID{ID: id, Force: force}})
+	return c.changeSeal(ctx, call{
+		method: http.MethodPost,
+		path:   pathSeal + "/keys",
+		json:   wire.SealKeyID{ID: id, Force: force},
+	})
 }
 
 // RemoveSealKey removes a key-encryption key. The removed key can still decrypt data from before
@@ -88,7 +92,8 @@ func (c *Client) Seal(ctx context.Context) ([]NodeSeal, error) {
 // after a restart.
 func (c *Client) VerifySeal(ctx context.Context) ([]NodeSeal, error) {
 	return eachMember(ctx, c, func(ctx context.Context, member *url.URL, of *NodeSeal) error {
-		v, err := askMember[wire.SealVerification](ctx, c, member, call{method: http.MethodPost, path: pathSeal + "/verify"})
+		v, err := askMember[wire.SealVerification](ctx, c, member,
+			call{method: http.MethodPost, path: pathSeal + "/verify"})
 		of.Verified = v.Keys
 		return err
 	})
@@ -96,7 +101,9 @@ func (c *Client) VerifySeal(ctx context.Context) ([]NodeSeal, error) {
 
 var errNoURL = errors.New("no API URL to which credentials may be sent")
 
-func eachMember(ctx context.Context, c *Client, do func(context.Context, *url.URL, *NodeSeal) error) ([]NodeSeal, error) {
+func eachMember(
+	ctx context.Context, c *Client, do func(context.Context, *url.URL, *NodeSeal) error,
+) ([]NodeSeal, error) {
 	cluster, err := c.Cluster(ctx)
 	if err != nil {
 		return nil, err

@@ -48,20 +48,24 @@ func checkAllocation(clusterID string, asked wire.AllocationRequest, minFence in
 		return fmt.Errorf("%w: for pod %s/%s with UID %q, expected %s/%s with UID %q",
 			ErrAnswer, a.Namespace, a.Pod, a.PodUID, asked.Namespace, asked.Pod, asked.PodUID)
 	case poolField(a.Pool) != asked.Pool:
-		return fmt.Errorf("%w: keys of pool %q, expected %q", ErrAnswer, cmp.Or(a.Pool, DefaultPool), cmp.Or(asked.Pool, DefaultPool))
+		return fmt.Errorf("%w: keys of pool %q, expected %q",
+			ErrAnswer, cmp.Or(a.Pool, DefaultPool), cmp.Or(asked.Pool, DefaultPool))
 	case a.State != wire.AllocationStateHeld:
 		return fmt.Errorf("%w: allocation in state %s, expected %s", ErrAnswer, a.State, wire.AllocationStateHeld)
 	case int64(len(a.Keys)) < asked.Keys:
 		return fmt.Errorf("%w: %d keys, expected %d", ErrAnswer, len(a.Keys), asked.Keys)
 	case a.Fence < minFence:
-		return fmt.Errorf("%w: fence %d, but %d was seen before: the server's state is outdated", ErrAnswer, a.Fence, minFence)
+		return fmt.Errorf("%w: fence %d, but %d was seen before: the server's state is outdated",
+			ErrAnswer, a.Fence, minFence)
 	}
 	return nil
 }
 
 // openSecrets decrypts the secrets and checks each against its public key. It builds the HPKE info
 // from the request, not from the answer, so the answer to another request cannot be decrypted.
-func openSecrets(private hpke.PrivateKey, clusterID string, asked wire.AllocationRequest, a wire.Allocation) (*KeySet, error) {
+func openSecrets(
+	private hpke.PrivateKey, clusterID string, asked wire.AllocationRequest, a wire.Allocation,
+) (*KeySet, error) {
 	info := wire.AllocationInfo(clusterID, asked.Namespace, asked.Pod, asked.PodUID)
 	set, err := openKeys(private, info, a.Secrets, a.Keys, a.Fence)
 	if err != nil {
@@ -74,7 +78,9 @@ func openSecrets(private hpke.PrivateKey, clusterID string, asked wire.Allocatio
 
 // openKeys decrypts the secret keys in a server's answer. It fails unless they match pubkeys one to
 // one, in the same order.
-func openKeys(private hpke.PrivateKey, info []byte, sealed wire.Sealed, pubkeys []string, fence int64) (*KeySet, error) {
+func openKeys(
+	private hpke.PrivateKey, info []byte, sealed wire.Sealed, pubkeys []string, fence int64,
+) (*KeySet, error) {
 	plaintext, err := sealed.Open(private, info)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrAnswer, err)
@@ -121,7 +127,8 @@ func openKey(named string, secret wire.KeySecret) (ValidatorKey, error) {
 		return ValidatorKey{}, fmt.Errorf("%w: %w", ErrAnswer, err)
 	}
 	if inner, err := validator.ParsePublicKey(secret.Pubkey); err != nil || inner != public {
-		return ValidatorKey{}, fmt.Errorf("%w: secret for key %.100q, expected one for %s", ErrAnswer, secret.Pubkey, public)
+		return ValidatorKey{}, fmt.Errorf("%w: secret for key %.100q, expected one for %s",
+			ErrAnswer, secret.Pubkey, public)
 	}
 	if !derivationPath.MatchString(secret.Path) {
 		return ValidatorKey{}, fmt.Errorf("%w: key %s has an invalid EIP-2334 path", ErrAnswer, public)

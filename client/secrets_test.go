@@ -52,7 +52,8 @@ func TestAllocateKeys(t *testing.T) {
 				require.Equal(t, want.PublicKey(), key.PublicKey)
 				require.Equal(t, fmt.Sprintf("m/12381/3600/%d/0/0", i), key.Path)
 			}
-			require.NotContains(t, fmt.Sprintf("%v %+v %#v", set, set.Keys, set.Keys[0]), hex.EncodeToString(set.Keys[0].Secret.Bytes()))
+			require.NotContains(t, fmt.Sprintf("%v %+v %#v", set, set.Keys, set.Keys[0]),
+				hex.EncodeToString(set.Keys[0].Secret.Bytes()))
 			set.Zero()
 			require.Equal(t, make([]byte, 32), set.Keys[3].Secret.Bytes())
 		})
@@ -94,7 +95,9 @@ func TestUntrustworthyAnswers(t *testing.T) {
 		{"another namespace", func(o *wire.Allocation, _ *wire.AllocationSecrets) { o.Namespace = "other" }, "for pod"},
 		{"another pod", func(o *wire.Allocation, _ *wire.AllocationSecrets) { o.Pod = "other" }, "for pod"},
 		{"another UID", func(o *wire.Allocation, _ *wire.AllocationSecrets) { o.PodUID = "other" }, "for pod"},
-		{"not held", func(o *wire.Allocation, _ *wire.AllocationSecrets) { o.State = wire.AllocationStateResting }, "resting"},
+		{"not held", func(o *wire.Allocation, _ *wire.AllocationSecrets) {
+			o.State = wire.AllocationStateResting
+		}, "resting"},
 		{"too few keys", func(o *wire.Allocation, i *wire.AllocationSecrets) {
 			o.Keys = o.Keys[:2]
 			i.Keys = i.Keys[:2]
@@ -105,8 +108,12 @@ func TestUntrustworthyAnswers(t *testing.T) {
 			i.Fence = 4
 		}, "5 was seen"},
 		{"fences differ", func(_ *wire.Allocation, i *wire.AllocationSecrets) { i.Fence++ }, "fence"},
-		{"other order outside", func(o *wire.Allocation, _ *wire.AllocationSecrets) { slices.Reverse(o.Keys) }, "expected one for"},
-		{"other order inside", func(_ *wire.Allocation, i *wire.AllocationSecrets) { slices.Reverse(i.Keys) }, "expected one for"},
+		{"other order outside", func(o *wire.Allocation, _ *wire.AllocationSecrets) {
+			slices.Reverse(o.Keys)
+		}, "expected one for"},
+		{"other order inside", func(_ *wire.Allocation, i *wire.AllocationSecrets) {
+			slices.Reverse(i.Keys)
+		}, "expected one for"},
 		{"swapped secrets", func(_ *wire.Allocation, i *wire.AllocationSecrets) {
 			i.Keys[0].Secret, i.Keys[1].Secret = i.Keys[1].Secret, i.Keys[0].Secret
 		}, "belongs to"},
@@ -115,8 +122,12 @@ func TestUntrustworthyAnswers(t *testing.T) {
 			i.Keys[1] = i.Keys[0]
 		}, "duplicate key"},
 		{"no public key", func(o *wire.Allocation, _ *wire.AllocationSecrets) { o.Keys[0] = "0x12" }, "public key"},
-		{"zero secret", func(_ *wire.Allocation, i *wire.AllocationSecrets) { i.Keys[0].Secret = make([]byte, 32) }, "secret key"},
-		{"path out of a folder", func(_ *wire.Allocation, i *wire.AllocationSecrets) { i.Keys[0].Path = "../../x" }, "path"},
+		{"zero secret", func(_ *wire.Allocation, i *wire.AllocationSecrets) {
+			i.Keys[0].Secret = make([]byte, 32)
+		}, "secret key"},
+		{"path out of a folder", func(_ *wire.Allocation, i *wire.AllocationSecrets) {
+			i.Keys[0].Path = "../../x"
+		}, "path"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

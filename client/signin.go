@@ -43,7 +43,9 @@ type SignIn struct {
 func (c *Client) BeginSignIn(ctx context.Context, port uint16) (*SignIn, error) {
 	page, err := doAs[wire.SignInPage](ctx, c, call{method: http.MethodGet, path: commandLinePath})
 	if IsType(err, TypeNotFound) {
-		return nil, fmt.Errorf("the server offers no sign-in with a company account, which needs version 0.6.0 and OIDC: %w", err)
+		return nil, fmt.Errorf(
+			"the server offers no sign-in with a company account, which needs version 0.6.0 and OIDC: %w",
+			err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("begin the sign-in: %w", err)
@@ -54,11 +56,16 @@ func (c *Client) BeginSignIn(ctx context.Context, port uint16) (*SignIn, error) 
 	}
 	s := &SignIn{client: c, state: rand.Text(), verifier: Token(oauth2.GenerateVerifier())}
 	attempt := url.Values{
-		"port": {strconv.Itoa(int(port))}, "state": {s.state}, "challenge": {oauth2.S256ChallengeFromVerifier(string(s.verifier))},
+		"port":      {strconv.Itoa(int(port))},
+		"state":     {s.state},
+		"challenge": {oauth2.S256ChallengeFromVerifier(string(s.verifier))},
 	}
 	// The way through the provider begins a new session, where the browser's present one may be
 	// about to end.
-	s.URL = requestURL(base, call{path: "/v1/session/oidc", query: url.Values{"next": {"/sign-in/command-line?" + attempt.Encode()}}}).String()
+	s.URL = requestURL(base, call{
+		path:  "/v1/session/oidc",
+		query: url.Values{"next": {"/sign-in/command-line?" + attempt.Encode()}},
+	}).String()
 	return s, nil
 }
 

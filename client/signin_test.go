@@ -39,7 +39,9 @@ func TestCodeGoesOnlyToTheClusterThatIssuedIt(t *testing.T) {
 		require.ErrorContains(t, err, reason)
 	}
 	hostile := "no role\x1b]0;title\a\r\n\u202e\u009b\xff" + strings.Repeat("é", 5000)
-	_, err = attempt.Finish(t.Context(), url.Values{"state": {attempt.state}, "error": {"e"}, "error_description": {hostile}, "code": {"c"}})
+	_, err = attempt.Finish(t.Context(), url.Values{
+		"state": {attempt.state}, "error": {"e"}, "error_description": {hostile}, "code": {"c"},
+	})
 	require.ErrorIs(t, err, ErrSignInRefused)
 	require.Regexp(t, `^[a-z -]+: no role \]0;title é{100,200}…$`, err.Error())
 	require.Zero(t, codes.Load())

@@ -15,19 +15,28 @@ const pathStakeChanges = "/v1/stake-changes"
 // the user can send from a wallet. A Problem of type wrong-state means that the operation is not
 // possible.
 func (c *Client) PreviewStakeChange(ctx context.Context, op wire.StakeOperation) (wire.StakePreview, error) {
-	return doAs[wire.StakePreview](ctx, c, call{method: http.MethodPost, path: "/v1/stake-preview", json: op, wait: beaconWait})
+	return doAs[wire.StakePreview](ctx, c, call{
+		method: http.MethodPost, path: "/v1/stake-preview", json: op, wait: beaconWait,
+	})
 }
 
 // ChangeStake makes the cluster send a top-up, withdrawal or consolidation from its funding
 // account. Each ID is executed at most once, so repeating the call is safe. The call returns before
 // the cluster sends the transaction.
 func (c *Client) ChangeStake(ctx context.Context, id string, op wire.StakeOperation) (wire.StakeChange, error) {
-	return doAs[wire.StakeChange](ctx, c, call{method: http.MethodPut, path: pathStakeChanges + "/" + url.PathEscape(id), json: op})
+	return doAs[wire.StakeChange](ctx, c, call{
+		method: http.MethodPut,
+		path:   pathStakeChanges + "/" + url.PathEscape(id),
+		json:   op,
+	})
 }
 
 // StakeChange returns one top-up, withdrawal or consolidation.
 func (c *Client) StakeChange(ctx context.Context, id string) (wire.StakeChange, error) {
-	return doAs[wire.StakeChange](ctx, c, call{method: http.MethodGet, path: pathStakeChanges + "/" + url.PathEscape(id)})
+	return doAs[wire.StakeChange](ctx, c, call{
+		method: http.MethodGet,
+		path:   pathStakeChanges + "/" + url.PathEscape(id),
+	})
 }
 
 // StakeChanges iterates over all top-ups, withdrawals and consolidations in the order of their IDs,

@@ -107,9 +107,14 @@ func (r Retired) includes(key validator.PublicKey) bool {
 
 // addIfRetired asks the cluster whether a key is retired. If it is, addIfRetired adds the key to r
 // and returns true.
-func (c *Client) addIfRetired(ctx context.Context, r *Retired, pubkey validator.PublicKey, retryOptions call) (bool, error) {
+func (c *Client) addIfRetired(
+	ctx context.Context, r *Retired, pubkey validator.PublicKey, retryOptions call,
+) (bool, error) {
 	key, err := doAs[wire.Key](ctx, c, call{
-		method: http.MethodGet, path: pathKeys + "/" + pubkey.String(), retryForever: retryOptions.retryForever, onRetry: retryOptions.onRetry,
+		method:       http.MethodGet,
+		path:         pathKeys + "/" + pubkey.String(),
+		retryForever: retryOptions.retryForever,
+		onRetry:      retryOptions.onRetry,
 	})
 	switch {
 	case IsType(err, TypeNotFound):

@@ -33,15 +33,27 @@ func TestKeysOfCallerAreCheckedFirst(t *testing.T) {
 		status wire.PodStatus
 		lost   bool
 	}{
-		"held":                            {wire.PodStatus{Allocation: allocation(mine, a.String(), b.String())}, false},
-		"one is not":                      {wire.PodStatus{Allocation: allocation(mine, a.String())}, true},
-		"held by an earlier UID":          {wire.PodStatus{Allocation: allocation(other, b.String(), a.String())}, false},
-		"that holds others":               {wire.PodStatus{Allocation: allocation(other), Pending: pending(mine, 9)}, true},
-		"nothing is held":                 {wire.PodStatus{}, true},
-		"going over to its request":       {wire.PodStatus{Pending: pending(mine, 2)}, false},
-		"more keys than its request has":  {wire.PodStatus{Pending: pending(mine, 1)}, true},
-		"a request of another UID":        {wire.PodStatus{Pending: pending(other, 9)}, true},
-		"a request beside its own others": {wire.PodStatus{Allocation: allocation(mine), Pending: pending(mine, 9)}, true},
+		"held": {
+			wire.PodStatus{Allocation: allocation(mine, a.String(), b.String())},
+			false,
+		},
+		"one is not": {wire.PodStatus{Allocation: allocation(mine, a.String())}, true},
+		"held by an earlier UID": {
+			wire.PodStatus{Allocation: allocation(other, b.String(), a.String())},
+			false,
+		},
+		"that holds others": {
+			wire.PodStatus{Allocation: allocation(other), Pending: pending(mine, 9)},
+			true,
+		},
+		"nothing is held":                {wire.PodStatus{}, true},
+		"going over to its request":      {wire.PodStatus{Pending: pending(mine, 2)}, false},
+		"more keys than its request has": {wire.PodStatus{Pending: pending(mine, 1)}, true},
+		"a request of another UID":       {wire.PodStatus{Pending: pending(other, 9)}, true},
+		"a request beside its own others": {
+			wire.PodStatus{Allocation: allocation(mine), Pending: pending(mine, 9)},
+			true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -55,7 +67,12 @@ func TestKeysOfCallerAreCheckedFirst(t *testing.T) {
 			}
 			c, _ := connect(t, cluster)
 			set, err := c.AllocateKeys(t.Context(), AllocateOptions{
-				Namespace: "default", Pod: "a", PodUID: mine, Keys: 2, KEM: wire.KEMX25519, Has: []validator.PublicKey{a, b},
+				Namespace: "default",
+				Pod:       "a",
+				PodUID:    mine,
+				Keys:      2,
+				KEM:       wire.KEMX25519,
+				Has:       []validator.PublicKey{a, b},
 			}, nil)
 			if !test.lost {
 				require.NoError(t, err)
@@ -95,7 +112,11 @@ func TestRetiredKeysOfCaller(t *testing.T) {
 				if r.URL.Path != "/v1/keys/"+retiredKey.String() {
 					return false
 				}
-				clienttest.Answer(w, wire.Key{Pubkey: retiredKey.String(), State: wire.KeyStateRetired, RetiredReason: reason})
+				clienttest.Answer(w, wire.Key{
+					Pubkey:        retiredKey.String(),
+					State:         wire.KeyStateRetired,
+					RetiredReason: reason,
+				})
 				return true
 			}
 			want := Retired{Revoked: []validator.PublicKey{retiredKey}}
@@ -109,7 +130,8 @@ func TestRetiredKeysOfCaller(t *testing.T) {
 			require.NotContains(t, set.Allocation.Keys, retiredKey.String())
 			_, err = ask(retiredKey, kept, cluster.Key(9).PublicKey())
 			require.ErrorIs(t, err, ErrKeysLost, "the cluster does not have this key")
-			other, err := c.AllocateKeys(t.Context(), AllocateOptions{Namespace: "default", Pod: "b", PodUID: "v", Keys: 1, KEM: wire.KEMX25519},
+			other, err := c.AllocateKeys(t.Context(),
+				AllocateOptions{Namespace: "default", Pod: "b", PodUID: "v", Keys: 1, KEM: wire.KEMX25519},
 				nil)
 			require.NoError(t, err)
 			_, err = ask(retiredKey, kept, other.Keys[0].PublicKey)
@@ -156,7 +178,8 @@ func TestErrRefused(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		clock.before = func(int) { cancel() } // instead of patience
-		_, err := c.AllocateKeys(ctx, AllocateOptions{Namespace: "default", Pod: "a", PodUID: "u", Keys: 1, KEM: wire.KEMX25519}, nil)
+		_, err := c.AllocateKeys(ctx,
+			AllocateOptions{Namespace: "default", Pod: "a", PodUID: "u", Keys: 1, KEM: wire.KEMX25519}, nil)
 		require.Error(t, err)
 		require.Equal(t, definite, errors.Is(err, ErrRefused), "%d: %v", status, err)
 		require.NotContains(t, err.Error(), ErrRefused.Error(), "the text does not change")
@@ -173,6 +196,7 @@ func TestConfirmationNeedsAUID(t *testing.T) {
 	c, _ := connect(t, cluster)
 	err := c.Release(t.Context(), ReleaseOptions{Namespace: "default", Pod: "a", Fence: 1, ConfirmStopped: true})
 	require.ErrorIs(t, err, ErrRequest)
-	require.ErrorIs(t, c.Release(t.Context(), ReleaseOptions{Namespace: "default", Pod: "a", PodUID: "a b"}), ErrRequest)
+	require.ErrorIs(t,
+		c.Release(t.Context(), ReleaseOptions{Namespace: "default", Pod: "a", PodUID: "a b"}), ErrRequest)
 	require.Empty(t, cluster.Requests())
 }

@@ -22,8 +22,12 @@ func streams(t *testing.T, answer http.HandlerFunc) *Client {
 	server := porttest.NewServer(t, answer)
 	t.Cleanup(server.Close)
 	c, err := New(Config{
-		Servers: []string{server.URL}, RequestTimeout: 300 * time.Millisecond, BackoffMin: time.Millisecond, BackoffMax: time.Millisecond,
-		RetryFor: 20 * time.Second, Dial: porttest.Dialer(t),
+		Servers:        []string{server.URL},
+		RequestTimeout: 300 * time.Millisecond,
+		BackoffMin:     time.Millisecond,
+		BackoffMax:     time.Millisecond,
+		RetryFor:       20 * time.Second,
+		Dial:           porttest.Dialer(t),
 	})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
@@ -55,7 +59,10 @@ func TestSlowStream(t *testing.T) {
 			}
 		})
 		var got bytes.Buffer
-		require.NoError(t, c.Backup(t.Context(), false, func(string) (io.Writer, error) { got.Reset(); return &got, nil }))
+		require.NoError(t, c.Backup(t.Context(), false, func(string) (io.Writer, error) {
+			got.Reset()
+			return &got, nil
+		}))
 		require.Equal(t, "xxxxxxxxxxxx", got.String())
 		require.Equal(t, int32(1), asked.Load())
 	})
@@ -76,7 +83,11 @@ func TestStalledStream(t *testing.T) {
 		})
 		var got bytes.Buffer
 		begun := 0
-		require.NoError(t, c.Backup(t.Context(), true, func(string) (io.Writer, error) { begun++; got.Reset(); return &got, nil }))
+		require.NoError(t, c.Backup(t.Context(), true, func(string) (io.Writer, error) {
+			begun++
+			got.Reset()
+			return &got, nil
+		}))
 		require.Equal(t, "x", got.String())
 		require.Equal(t, 2, begun)
 	})
@@ -107,10 +118,16 @@ func TestStreamToFullDisk(t *testing.T) {
 			w.Header().Set("Content-Type", backup.MediaType)
 			_, _ = w.Write([]byte("x"))
 		})
-		require.ErrorIs(t, c.Backup(t.Context(), false, func(string) (io.Writer, error) { return fullDisk{}, nil }), errDisk)
-		require.ErrorIs(t, c.Backup(t.Context(), false, func(string) (io.Writer, error) { return nil, errDisk }), errDisk)
+		require.ErrorIs(t, c.Backup(t.Context(), false, func(string) (io.Writer, error) {
+			return fullDisk{}, nil
+		}), errDisk)
+		require.ErrorIs(t, c.Backup(t.Context(), false, func(string) (io.Writer, error) {
+			return nil, errDisk
+		}), errDisk)
 		require.Equal(t, int32(2), asked.Load())
-		_, err := c.RestoreBackup(t.Context(), RestoreWish{}, func() (io.ReadCloser, int64, error) { return nil, 0, errDisk })
+		_, err := c.RestoreBackup(t.Context(), RestoreWish{}, func() (io.ReadCloser, int64, error) {
+			return nil, 0, errDisk
+		})
 		require.ErrorIs(t, err, errDisk)
 		require.Equal(t, int32(2), asked.Load())
 	})

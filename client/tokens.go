@@ -63,7 +63,8 @@ func (g TokenGrant) checkLimits() error {
 	hasValue := func(limit string) bool { return len(limits[limit]) > 0 }
 	for _, limit := range wire.UnsafeLimits(hasValue) {
 		if limits[limit] != nil && !hasValue(limit) {
-			return fmt.Errorf("%w: the list of %s is empty, so token %s would reach all: name some, or pass nil", ErrRequest, limit, g.Name)
+			return fmt.Errorf("%w: the list of %s is empty, so token %s would reach all: name some, or pass nil",
+				ErrRequest, limit, g.Name)
 		}
 	}
 	return nil

@@ -27,7 +27,12 @@ func (w *entryTxn) isAudited() bool { return w.cmd.GetVersion() >= auditedVersio
 // record adds an audit record about a change.
 func (w *entryTxn) record(action auditaction.Action, object, detail string) {
 	if !w.isAudited() {
-		w.appendAuditRecord(&fsmpb.Audit{Caller: plainCaller(w.cmd.GetCaller()), Action: action.Name(), Object: object, Detail: detail})
+		w.appendAuditRecord(&fsmpb.Audit{
+			Caller: plainCaller(w.cmd.GetCaller()),
+			Action: action.Name(),
+			Object: object,
+			Detail: detail,
+		})
 		return
 	}
 	w.appendAuditRecord(&fsmpb.Audit{
@@ -321,7 +326,9 @@ func (w *entryTxn) mutableAuditLog() *auditLog {
 
 // recordsFrom returns the records whose sequence number is at least seq.
 func (l auditLog) recordsFrom(seq uint64) []*fsmpb.Audit {
-	at, _ := slices.BinarySearchFunc(l.records, seq, func(a *fsmpb.Audit, seq uint64) int { return cmp.Compare(a.GetSeq(), seq) })
+	at, _ := slices.BinarySearchFunc(l.records, seq, func(a *fsmpb.Audit, seq uint64) int {
+		return cmp.Compare(a.GetSeq(), seq)
+	})
 	return l.records[at:]
 }
 

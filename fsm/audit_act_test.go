@@ -20,7 +20,10 @@ func TestActsAreOnRecord(t *testing.T) {
 	list := slices.Collect(r.View().Audit(before + 1))
 	require.Len(t, list, 3)
 	require.Equal(t, []string{"tester", "backup.make", "f", "index 9", audit.OutcomeDone},
-		[]string{list[0].GetCaller().GetName(), list[0].GetAction(), list[0].GetObject(), list[0].GetDetail(), list[0].GetOutcome()})
+		[]string{
+			list[0].GetCaller().GetName(), list[0].GetAction(), list[0].GetObject(),
+			list[0].GetDetail(), list[0].GetOutcome(),
+		})
 	require.Equal(t, audit.Refused("busy"), list[1].GetOutcome())
 	require.NoError(t, r.View().Check(), "the chain")
 }

@@ -152,9 +152,15 @@ func auditedState(v *View) [sha256.Size]byte {
 			continue
 		case *fsmpb.Record_Meta:
 			r.Meta = &fsmpb.Meta{
-				Restore: r.Meta.GetRestore(), Staging: &fsmpb.Staging{RestoreId: r.Meta.GetStaging().GetRestoreId()}, ClusterId: r.Meta.GetClusterId(),
-				Session: r.Meta.GetSession(), SessionNode: r.Meta.GetSessionNode(), FeatureLevel: r.Meta.GetFeatureLevel(), Fence: r.Meta.GetFence(),
-				Seal: &fsmpb.SealState{Revision: r.Meta.GetSeal().GetRevision()}, Network: r.Meta.GetNetwork(),
+				Restore:      r.Meta.GetRestore(),
+				Staging:      &fsmpb.Staging{RestoreId: r.Meta.GetStaging().GetRestoreId()},
+				ClusterId:    r.Meta.GetClusterId(),
+				Session:      r.Meta.GetSession(),
+				SessionNode:  r.Meta.GetSessionNode(),
+				FeatureLevel: r.Meta.GetFeatureLevel(),
+				Fence:        r.Meta.GetFence(),
+				Seal:         &fsmpb.SealState{Revision: r.Meta.GetSeal().GetRevision()},
+				Network:      r.Meta.GetNetwork(),
 			}
 		case *fsmpb.Record_DepositStatus:
 			r.DepositStatus = (&fsmpb.DepositStatus{SpareKeys: r.DepositStatus.GetSpareKeys()})
@@ -190,7 +196,8 @@ func requireOnRecord(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Result
 		return
 	}
 	for _, r := range left {
-		require.Equal(t, res.Refusal != nil || c.GetRecordAct().GetFailed() != "", r.Outcome != audit.OutcomeDone, "%v of %v", r, c)
+		require.Equal(t, res.Refusal != nil || c.GetRecordAct().GetFailed() != "",
+			r.Outcome != audit.OutcomeDone, "%v of %v", r, c)
 		require.Equal(t, v.Meta().GetAppliedIndex(), r.Index)
 		require.Equal(t, v.Meta().GetAppliedTerm(), r.Term)
 		require.Equal(t, c.GetCaller().GetName(), r.Caller[audit.CallerName])
@@ -205,7 +212,8 @@ func requireOnRecord(t rapid.TB, before *stateCopy, c *fsmpb.Command, res Result
 		require.LessOrEqual(t, len(left), 1)
 	case changed:
 		require.NotEmpty(t, left, "a change without a record: %v", c)
-	case c.GetBeginSession() != nil, c.GetAdoptKeys() != nil, c.GetDiscloseKubeconfig() != nil, c.GetAllocate().GetDisclose(),
+	case c.GetBeginSession() != nil, c.GetAdoptKeys() != nil, c.GetDiscloseKubeconfig() != nil,
+		c.GetAllocate().GetDisclose(),
 		c.GetGenerateKeys() != nil, c.GetReseal() != nil, c.GetRecordAct() != nil, c.GetImportHistory() != nil,
 		c.GetConfirmChain() != nil:
 		// their effect can be outside of the compared state
@@ -259,7 +267,8 @@ func TestNoSecretIsOnRecord(t *testing.T) {
 	text := fmt.Sprintf("%+v", records(r.View(), 0))
 	require.Contains(t, text, "seed.install")
 	for _, form := range []string{
-		string(mark[4:]), hex.EncodeToString(mark), strings.ToUpper(hex.EncodeToString(mark)), base64.StdEncoding.EncodeToString(mark)[:40],
+		string(mark[4:]), hex.EncodeToString(mark), strings.ToUpper(hex.EncodeToString(mark)),
+		base64.StdEncoding.EncodeToString(mark)[:40],
 	} {
 		require.NotContains(t, text, form)
 	}

@@ -167,7 +167,9 @@ func (s *keyHistorySearch) isCoveredBy(t *fsmpb.PauseTarget) bool {
 // it. So do the key's own pauses, which name the pods that had it.
 func (s *keyHistorySearch) dropBeforeArrival() {
 	isPause := func(a *fsmpb.Audit) bool { return strings.HasPrefix(a.GetAction(), "signing.") }
-	at := slices.IndexFunc(s.Records, func(a *fsmpb.Audit) bool { return !isPause(a) && !strings.HasPrefix(a.GetAction(), "restore.") })
+	at := slices.IndexFunc(s.Records, func(a *fsmpb.Audit) bool {
+		return !isPause(a) && !strings.HasPrefix(a.GetAction(), "restore.")
+	})
 	if at < 0 {
 		return
 	}

@@ -64,7 +64,8 @@ func requireHistoriesGrowByHolders(t *rapid.T, before, after *View, c *fsmpb.Com
 		}
 		present, got := podsOnRecord(after, k.GetPubkey())
 		require.Equal(t, want, got, "key %d after %v", k.GetOrdinal(), c)
-		require.True(t, slices.Equal(earlier, present[:min(len(earlier), len(present))]), "key %d after %v", k.GetOrdinal(), c)
+		require.True(t, slices.Equal(earlier, present[:min(len(earlier), len(present))]), "key %d after %v",
+			k.GetOrdinal(), c)
 	}
 }
 
@@ -108,7 +109,8 @@ func TestHistoryOfRetiredKeyHasTheEndOfItsPod(t *testing.T) {
 	r.ok(download)
 	r.free("a", proof(), 0)
 	require.Equal(t, []string{
-		"allocation.grant ns/a", "key.disclose ns/a", "key.retire K", "allocation.drop ns/a", "allocation.rest ns/a", "allocation.proof ns/a",
+		"allocation.grant ns/a", "key.disclose ns/a", "key.retire K", "allocation.drop ns/a",
+		"allocation.rest ns/a", "allocation.proof ns/a",
 	}, r.recordsOfKey(keys[1], start))
 }
 
@@ -124,17 +126,24 @@ func TestHistoryHasOnlyThePausesThatCoveredTheKey(t *testing.T) {
 	keys := r.addFreeKeys(2)
 	r.ask("a", "1", 1)
 	r.ask("b", "2", 1)
-	pause(PodTarget(testPod("a", "")), PodTarget(testPod("b", "")), PoolTarget("p"), PoolTarget(DefaultPool), KeyTarget(keys[1]))
+	pause(PodTarget(testPod("a", "")), PodTarget(testPod("b", "")), PoolTarget("p"),
+		PoolTarget(DefaultPool), KeyTarget(keys[1]))
 	r.free("a", proof(), 0)
 	r.ok(&fsmpb.MoveKeys{Pubkeys: keys[:1], Pool: "p"})
 	pause(PoolTarget("p"), PoolTarget(DefaultPool), KeyTarget(keys[0]), AllTarget())
 	r.retire(RetiredOperator, keys[0])
 	r.ok(&fsmpb.PutPool{Name: "q", Settings: poolSettings(1)})
-	imported := []*fsmpb.ImportedKey{{Pubkey: keys[0], Sealed: ciphertextUnder(1, "k")}, {Pubkey: pubkey(99), Sealed: ciphertextUnder(1, "k")}}
+	imported := []*fsmpb.ImportedKey{
+		{Pubkey: keys[0], Sealed: ciphertextUnder(1, "k")},
+		{Pubkey: pubkey(99), Sealed: ciphertextUnder(1, "k")},
+	}
 	r.ok(&fsmpb.ImportKeys{Keys: imported, Pool: "q"})
-	pauses := slices.DeleteFunc(r.recordsOfKey(keys[0], 0), func(line string) bool { return !strings.HasPrefix(line, "signing.pause") })
+	pauses := slices.DeleteFunc(r.recordsOfKey(keys[0], 0), func(line string) bool {
+		return !strings.HasPrefix(line, "signing.pause")
+	})
 	require.Equal(t, []string{
-		"signing.pause pod ns/a", "signing.pause pool default", "signing.pause pool p", "signing.pause key K", "signing.pause all",
+		"signing.pause pod ns/a", "signing.pause pool default", "signing.pause pool p",
+		"signing.pause key K", "signing.pause all",
 	}, pauses)
 	require.Equal(t, []string{"key.import K"}, r.recordsOfKey(pubkey(99), 0))
 }

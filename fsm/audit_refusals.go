@@ -89,7 +89,8 @@ func (w *entryTxn) mayRecordRefusal() bool {
 	since := w.meta.GetClusterTimeMs() - w.meta.GetAuditRefusalsAtMs()
 	refilled := since / refusalEveryMS
 	w.meta.AuditRefusalsAtMs += refilled * refusalEveryMS
-	w.meta.AuditRefusals -= uint32(min(refilled, uint64(w.meta.GetAuditRefusals()))) //nolint:gosec // at most what it was
+	//nolint:gosec // at most what it was
+	w.meta.AuditRefusals -= uint32(min(refilled, uint64(w.meta.GetAuditRefusals())))
 	if w.meta.GetAuditRefusals() >= refusalBurst {
 		return false
 	}

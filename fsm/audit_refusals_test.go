@@ -94,7 +94,10 @@ func TestRefusalsOfNamesakes(t *testing.T) {
 func TestRefusalsAreRecordedByFeatureLevel(t *testing.T) {
 	t.Parallel()
 	for level, want := range map[uint32][]string{
-		1: {"fence 8: the allocation of pod ns/a is at fence 2", "1 earlier refusal left out; pod ns/b c holds no keys and waits for none"},
+		1: {
+			"fence 8: the allocation of pod ns/a is at fence 2",
+			"1 earlier refusal left out; pod ns/b c holds no keys and waits for none",
+		},
 		2: {"fence-outdated fence=8 pod=ns/a current=2", `left-out=1 nothing-to-release pod="ns/b c"`},
 	} {
 		r := &replica{StateMachine: New(), t: t, term: 1}

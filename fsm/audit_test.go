@@ -47,7 +47,10 @@ func TestAuditSaysWhoDidWhatWhere(t *testing.T) {
 	for _, record := range got {
 		require.Equal(t, map[string]string{"name": "init", "role": "operator", "remote": "192.0.2.7"}, record.Caller)
 		require.Equal(t, []any{"ns/a", "req-1", audit.OutcomeDone, r.index, r.term, int64(7), uint32(audit.Version)},
-			[]any{record.Object, record.RequestID, record.Outcome, record.Index, record.Term, record.WallMs, record.Version})
+			[]any{
+				record.Object, record.RequestID, record.Outcome, record.Index, record.Term,
+				record.WallMs, record.Version,
+			})
 	}
 	fence := r.View().Allocation("ns", "a").GetFence()
 	disclosed := of(got, "key.disclose")

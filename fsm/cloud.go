@@ -28,18 +28,22 @@ func cloudAction(c *fsmpb.ActOnCloud) auditaction.Action {
 
 // statesForAction lists the states in which each action is possible.
 var statesForAction = map[fsmpb.ActOnCloud_Action][]fsmpb.CloudState{
-	fsmpb.ActOnCloud_ACTION_INSTANTIATE: {fsmpb.CloudState_CLOUD_STATE_CREATED, fsmpb.CloudState_CLOUD_STATE_TERMINATED},
-	fsmpb.ActOnCloud_ACTION_UPDATE:      upStates,
-	fsmpb.ActOnCloud_ACTION_ROTATE_KEY:  upStates,
+	fsmpb.ActOnCloud_ACTION_INSTANTIATE: {
+		fsmpb.CloudState_CLOUD_STATE_CREATED, fsmpb.CloudState_CLOUD_STATE_TERMINATED,
+	},
+	fsmpb.ActOnCloud_ACTION_UPDATE:     upStates,
+	fsmpb.ActOnCloud_ACTION_ROTATE_KEY: upStates,
 	fsmpb.ActOnCloud_ACTION_STOP: append(slices.Clone(upStates),
-		fsmpb.CloudState_CLOUD_STATE_TERMINATING, fsmpb.CloudState_CLOUD_STATE_TERMINATED, fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED),
+		fsmpb.CloudState_CLOUD_STATE_TERMINATING, fsmpb.CloudState_CLOUD_STATE_TERMINATED,
+		fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED),
 	fsmpb.ActOnCloud_ACTION_TERMINATE: append(slices.Clone(upStates), fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED),
 }
 
 // upStates are the states of a cloud that has been applied to its Kubernetes clusters, or is being
 // applied.
 var upStates = []fsmpb.CloudState{
-	fsmpb.CloudState_CLOUD_STATE_INSTANTIATING, fsmpb.CloudState_CLOUD_STATE_INSTANTIATED, fsmpb.CloudState_CLOUD_STATE_INSTANTIATE_FAILED,
+	fsmpb.CloudState_CLOUD_STATE_INSTANTIATING, fsmpb.CloudState_CLOUD_STATE_INSTANTIATED,
+	fsmpb.CloudState_CLOUD_STATE_INSTANTIATE_FAILED,
 }
 
 // IsUp reports whether a cloud has been applied to its Kubernetes clusters, or is being applied.
@@ -78,15 +82,35 @@ func stateText(c *fsmpb.LogicalCloud) string { return StateText(c.GetState()) }
 func copyCloud(o *fsmpb.Object) (*fsmpb.Object, *fsmpb.LogicalCloud) {
 	old := o.GetCloud()
 	c := &fsmpb.LogicalCloud{
-		Project: old.GetProject(), Metadata: old.GetMetadata(), Namespace: old.GetNamespace(), Labels: old.GetLabels(), User: old.GetUser(),
-		Algorithm: old.GetAlgorithm(), ExpirationSeconds: old.GetExpirationSeconds(), State: old.GetState(), Generation: old.GetGeneration(),
-		Plan: old.GetPlan(), Key: old.GetKey(), Actions: old.GetActions(), SinceMs: old.GetSinceMs(),
-		Users: old.GetUsers(), Groups: old.GetGroups(), ClusterRoles: old.GetClusterRoles(), Admin: old.GetAdmin(),
-		DefaultRequests: old.GetDefaultRequests(), DefaultLimits: old.GetDefaultLimits(),
-		Annotations: old.GetAnnotations(), KeepNamespace: old.GetKeepNamespace(), Identities: old.GetIdentities(),
-		Disputed: old.GetDisputed(),
+		Project:           old.GetProject(),
+		Metadata:          old.GetMetadata(),
+		Namespace:         old.GetNamespace(),
+		Labels:            old.GetLabels(),
+		User:              old.GetUser(),
+		Algorithm:         old.GetAlgorithm(),
+		ExpirationSeconds: old.GetExpirationSeconds(),
+		State:             old.GetState(),
+		Generation:        old.GetGeneration(),
+		Plan:              old.GetPlan(),
+		Key:               old.GetKey(),
+		Actions:           old.GetActions(),
+		SinceMs:           old.GetSinceMs(),
+		Users:             old.GetUsers(),
+		Groups:            old.GetGroups(),
+		ClusterRoles:      old.GetClusterRoles(),
+		Admin:             old.GetAdmin(),
+		DefaultRequests:   old.GetDefaultRequests(),
+		DefaultLimits:     old.GetDefaultLimits(),
+		Annotations:       old.GetAnnotations(),
+		KeepNamespace:     old.GetKeepNamespace(),
+		Identities:        old.GetIdentities(),
+		Disputed:          old.GetDisputed(),
 	}
-	return &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: c}, CreatedWith: o.GetCreatedWith(), CreatedWallMs: o.GetCreatedWallMs()}, c
+	return &fsmpb.Object{
+		Kind:          &fsmpb.Object_Cloud{Cloud: c},
+		CreatedWith:   o.GetCreatedWith(),
+		CreatedWallMs: o.GetCreatedWallMs(),
+	}, c
 }
 
 func (w cloudTxn) nextGeneration() uint64 {
@@ -166,7 +190,8 @@ func checkAction(a *fsmpb.ActOnCloud, o *fsmpb.Object) *Refusal {
 	}
 	if a.GetAction() == fsmpb.ActOnCloud_ACTION_TERMINATE && o.GetCloud().GetDisputed() != nil {
 		// An operator can agree with a termination that a restore has kept.
-		from = append(slices.Clone(from), fsmpb.CloudState_CLOUD_STATE_TERMINATING, fsmpb.CloudState_CLOUD_STATE_TERMINATED)
+		from = append(slices.Clone(from), fsmpb.CloudState_CLOUD_STATE_TERMINATING,
+			fsmpb.CloudState_CLOUD_STATE_TERMINATED)
 	}
 	switch {
 	case !known:
@@ -174,7 +199,8 @@ func checkAction(a *fsmpb.ActOnCloud, o *fsmpb.Object) *Refusal {
 	case o == nil:
 		return refuseCloudUnknown(a.GetProject(), a.GetCloud())
 	case !slices.Contains(from, o.GetCloud().GetState()):
-		return refuseCloudActionNotPossible(objectText(o), stateText(o.GetCloud()), actionTexts[a.GetAction()], statesText(from))
+		return refuseCloudActionNotPossible(objectText(o), stateText(o.GetCloud()),
+			actionTexts[a.GetAction()], statesText(from))
 	case o.GetCloud().GetAdmin() && a.GetAction() == fsmpb.ActOnCloud_ACTION_ROTATE_KEY:
 		return refuseCloudLevel0WrongState(a.GetProject(), a.GetCloud(), "key")
 	}
@@ -311,7 +337,8 @@ func (w cloudTxn) buildPlan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) 
 // rights.
 func (w cloudTxn) checkNamespace(c *fsmpb.LogicalCloud, r clusterLocation) *Refusal {
 	for _, k := range w.registrationsOfSameCluster(r.GetProvider(), r.GetCluster()) {
-		certificates := certificatesInCluster(w.txn, indexCertificatesByCluster, k.GetProvider(), k.GetMetadata().GetName())
+		certificates := certificatesInCluster(w.txn, indexCertificatesByCluster, k.GetProvider(),
+			k.GetMetadata().GetName())
 		for other := range certificates {
 			if other.GetProject() == c.GetProject() || other.GetRemoved() {
 				continue
@@ -327,7 +354,11 @@ func (w cloudTxn) checkNamespace(c *fsmpb.LogicalCloud, r clusterLocation) *Refu
 // planWithRevision returns a copy of the plan with another revision.
 func planWithRevision(p *fsmpb.CloudPlan, revision uint64) *fsmpb.CloudPlan {
 	return &fsmpb.CloudPlan{
-		Revision: revision, References: p.GetReferences(), Permissions: p.GetPermissions(), Quotas: p.GetQuotas(), Settings: p.GetSettings(),
+		Revision:    revision,
+		References:  p.GetReferences(),
+		Permissions: p.GetPermissions(),
+		Quotas:      p.GetQuotas(),
+		Settings:    p.GetSettings(),
 	}
 }
 
@@ -335,8 +366,13 @@ func planWithRevision(p *fsmpb.CloudPlan, revision uint64) *fsmpb.CloudPlan {
 // result have no generation numbers yet.
 func WantedSettings(c *fsmpb.LogicalCloud) *fsmpb.CloudSettings {
 	s := &fsmpb.CloudSettings{
-		Labels: c.GetLabels(), ExpirationSeconds: c.GetExpirationSeconds(), Groups: c.GetGroups(), ClusterRoles: c.GetClusterRoles(),
-		DefaultRequests: c.GetDefaultRequests(), DefaultLimits: c.GetDefaultLimits(), Annotations: c.GetAnnotations(),
+		Labels:            c.GetLabels(),
+		ExpirationSeconds: c.GetExpirationSeconds(),
+		Groups:            c.GetGroups(),
+		ClusterRoles:      c.GetClusterRoles(),
+		DefaultRequests:   c.GetDefaultRequests(),
+		DefaultLimits:     c.GetDefaultLimits(),
+		Annotations:       c.GetAnnotations(),
 	}
 	for _, name := range append([]string{c.GetUser()}, c.GetUsers()...) {
 		s.Users = append(s.Users, &fsmpb.CloudUser{Name: name, Identity: wantedIdentity(c, name)})

@@ -34,8 +34,11 @@ func (w cloudTxn) installCloudKey(c *fsmpb.InstallCloudKey) Result {
 	switch cloud := w.cloudForUser(c.GetProject(), c.GetCloud(), c.GetGeneration()); {
 	case o == nil:
 		return Result{Refusal: refuseCloudUnknown(c.GetProject(), c.GetCloud())}
-	case !IsUp(cloud), cloud.GetGeneration() != c.GetGeneration(), cloud.GetUser() == "", HasIdentity(cloud, c.GetGeneration()):
-		return Result{Refusal: refuseCloudKeyOutdated(c.GetGeneration(), objectText(o), stateText(cloud), cloud.GetGeneration())}
+	case !IsUp(cloud), cloud.GetGeneration() != c.GetGeneration(), cloud.GetUser() == "",
+		HasIdentity(cloud, c.GetGeneration()):
+		return Result{
+			Refusal: refuseCloudKeyOutdated(c.GetGeneration(), objectText(o), stateText(cloud), cloud.GetGeneration()),
+		}
 	case cloud.GetKey() != nil:
 		return Result{Refusal: refuseCloudKeyExists(objectText(o), c.GetGeneration())}
 	}
@@ -141,7 +144,8 @@ func (w cloudTxn) discloseKubeconfig(c *fsmpb.DiscloseKubeconfig) Result {
 	case o == nil:
 		return Result{Refusal: refuseCloudUnknown(c.GetProject(), c.GetCloud())}
 	case !IsUp(cloud), cloud.GetGeneration() != c.GetGeneration(), cloud.GetKey() == nil && !LiveChanges(w.meta):
-		return Result{Refusal: refuseGenerationOutdated(objectText(o), stateText(cloud), cloud.GetGeneration(), c.GetGeneration())}
+		return Result{Refusal: refuseGenerationOutdated(objectText(o), stateText(cloud),
+			cloud.GetGeneration(), c.GetGeneration())}
 	case len(c.GetReferences()) == 0:
 		return Result{Refusal: refuseKubeconfigWithoutReference()}
 	}
@@ -187,7 +191,8 @@ func (w cloudTxn) observeCertificates(c *fsmpb.ObserveCertificates) Result {
 func (w cloudTxn) observeCertificate(o *fsmpb.CertificateObservation) *Refusal {
 	old := w.certificateForUser(o.GetProject(), o.GetCloud(), o.GetReference(), o.GetGeneration())
 	if old == nil || old.GetGeneration() != o.GetGeneration() {
-		return refuseCertificateOutdated(o.GetProject(), o.GetCloud(), truncate(o.GetReference()), o.GetGeneration(), old.GetGeneration())
+		return refuseCertificateOutdated(o.GetProject(), o.GetCloud(), truncate(o.GetReference()),
+			o.GetGeneration(), old.GetGeneration())
 	}
 	row := proto.CloneOf(old)
 	var refusal *Refusal

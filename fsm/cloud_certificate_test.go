@@ -25,7 +25,8 @@ func TestAKeyIsInstalledOnce(t *testing.T) {
 	g = r.act(instantiate, "p", "c").GetGeneration()
 	r.refused(NotFound, &fsmpb.InstallCloudKey{Project: "p", Cloud: "d", Generation: g, Key: testCloudKey(g)})
 	for _, spoil := range []func(*fsmpb.CloudKey){
-		func(k *fsmpb.CloudKey) { k.Sealed = nil }, func(k *fsmpb.CloudKey) { k.Request = nil }, func(k *fsmpb.CloudKey) { k.CommonName = "" },
+		func(k *fsmpb.CloudKey) { k.Sealed = nil }, func(k *fsmpb.CloudKey) { k.Request = nil },
+		func(k *fsmpb.CloudKey) { k.CommonName = "" },
 		func(k *fsmpb.CloudKey) { k.PublicKey = make([]byte, maxCloudKey+1) },
 	} {
 		c := key()
@@ -84,8 +85,8 @@ func TestObservationsOfAnotherRequest(t *testing.T) {
 		"reference":  func(o *fsmpb.CertificateObservation) { o.Reference = "s" },
 	} {
 		for _, kind := range []fsmpb.CertificateObservation_Kind{
-			fsmpb.CertificateObservation_KIND_APPROVED, fsmpb.CertificateObservation_KIND_ISSUED, fsmpb.CertificateObservation_KIND_DENIED,
-			fsmpb.CertificateObservation_KIND_FAILED,
+			fsmpb.CertificateObservation_KIND_APPROVED, fsmpb.CertificateObservation_KIND_ISSUED,
+			fsmpb.CertificateObservation_KIND_DENIED, fsmpb.CertificateObservation_KIND_FAILED,
 		} {
 			o := r.seen(kind, "p", "c", "r")
 			change(o)
@@ -134,7 +135,9 @@ func TestDeniedAndFailed(t *testing.T) {
 		r.describe("p", "c", "r", "s")
 		g := r.act(instantiate, "p", "c").GetGeneration()
 		r.giveKey("p", "c", "r", "s")
-		r.refused(StaleGeneration, &fsmpb.DiscloseKubeconfig{Project: "p", Cloud: "c", Generation: g, References: []string{"r"}})
+		r.refused(StaleGeneration, &fsmpb.DiscloseKubeconfig{
+			Project: "p", Cloud: "c", Generation: g, References: []string{"r"},
+		})
 		o := r.seen(kind, "p", "c", "r")
 		o.Code = "denied"
 		o.Detail = "by policy"
@@ -143,11 +146,17 @@ func TestDeniedAndFailed(t *testing.T) {
 		require.Equal(t, "by policy", r.View().Certificate("p", "c", "r").GetDetail())
 		r.see(fsmpb.CertificateObservation_KIND_ISSUED, "p", "c", "s")
 		r.ok(&fsmpb.DiscloseKubeconfig{Project: "p", Cloud: "c", Generation: g, References: []string{"s"}})
-		r.refused(StaleGeneration, &fsmpb.DiscloseKubeconfig{Project: "p", Cloud: "c", Generation: g, References: []string{"s", "r"}})
+		r.refused(StaleGeneration, &fsmpb.DiscloseKubeconfig{
+			Project: "p", Cloud: "c", Generation: g, References: []string{"s", "r"},
+		})
 		r.refused(Invalid, &fsmpb.DiscloseKubeconfig{Project: "p", Cloud: "c", Generation: g})
 		r.act(terminate, "p", "c")
-		r.refused(StaleGeneration, &fsmpb.DiscloseKubeconfig{Project: "p", Cloud: "c", Generation: g, References: []string{"s"}})
-		r.refused(NotFound, &fsmpb.DiscloseKubeconfig{Project: "p", Cloud: "d", Generation: g, References: []string{"s"}})
+		r.refused(StaleGeneration, &fsmpb.DiscloseKubeconfig{
+			Project: "p", Cloud: "c", Generation: g, References: []string{"s"},
+		})
+		r.refused(NotFound, &fsmpb.DiscloseKubeconfig{
+			Project: "p", Cloud: "d", Generation: g, References: []string{"s"},
+		})
 	}
 }
 

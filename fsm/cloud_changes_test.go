@@ -36,7 +36,11 @@ func TestLostClusterIsTakenOut(t *testing.T) {
 	require.True(t, r.View().Certificate("p", "c", "s").GetRemoving())
 
 	r.refused(InUse, unregister) // it can still be cleaned up
-	r.ok(&fsmpb.ObserveCluster{Provider: "cp", Cluster: "lost", Health: &fsmpb.ClusterHealth{Code: "cluster-unreachable"}})
+	r.ok(&fsmpb.ObserveCluster{
+		Provider: "cp",
+		Cluster:  "lost",
+		Health:   &fsmpb.ClusterHealth{Code: "cluster-unreachable"},
+	})
 	r.ok(unregister)
 	require.Nil(t, r.View().Certificate("p", "c", "s"))
 }

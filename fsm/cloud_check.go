@@ -74,7 +74,8 @@ func (c *invariantChecker) checkUsers(o *fsmpb.Object, cloud *fsmpb.LogicalCloud
 			c.failf("%s has no cluster for reference %s of its plan", objectText(o), reference)
 		}
 		for _, u := range PlannedSettings(cloud).GetUsers() {
-			row := c.view.CertificateFor(cloud.GetProject(), cloud.GetMetadata().GetName(), reference, u.GetGeneration())
+			row := c.view.CertificateFor(cloud.GetProject(), cloud.GetMetadata().GetName(),
+				reference, u.GetGeneration())
 			if row.GetGeneration() != u.GetGeneration() || !sameLocation(row, main) {
 				c.failf("%s has no row of user %s for reference %s", objectText(o), u.GetName(), reference)
 			}
@@ -97,7 +98,8 @@ func (c *invariantChecker) checkCertificate(w *entryTxn, row *fsmpb.Certificate)
 		c.failf("certificate %s is there without its key", name)
 	case row.GetApplied() > row.GetWanted(),
 		!row.GetRemoving() && !row.GetUserOnly() && row.GetWanted() != cloud.GetPlan().GetRevision():
-		c.failf("certificate %s has revision %d of %d, the plan is %d", name, row.GetApplied(), row.GetWanted(), cloud.GetPlan().GetRevision())
+		c.failf("certificate %s has revision %d of %d, the plan is %d",
+			name, row.GetApplied(), row.GetWanted(), cloud.GetPlan().GetRevision())
 	}
 	c.checkCertificateState(row, cloud)
 }

@@ -55,7 +55,9 @@ func People(c *fsmpb.LogicalCloud) iter.Seq2[string, *fsmpb.Identity] {
 // HasIdentity reports whether the user with this generation number has an identity in the cloud's
 // plan.
 func HasIdentity(c *fsmpb.LogicalCloud, generation uint64) bool {
-	return planHasUser(c, func(u *fsmpb.CloudUser) bool { return u.GetGeneration() == generation && u.GetIdentity() != nil })
+	return planHasUser(c, func(u *fsmpb.CloudUser) bool {
+		return u.GetGeneration() == generation && u.GetIdentity() != nil
+	})
 }
 
 // IsTeam reports whether the user with this generation number has a group as its identity in the
@@ -74,7 +76,9 @@ func (v *View) AccountNamesUser(generation uint64) bool {
 
 // IdentitiesSuspended reports whether a cloud has a suspended identity.
 func IdentitiesSuspended(c *fsmpb.LogicalCloud) bool {
-	return slices.ContainsFunc(usersWithIdentity(c), func(user string) bool { return wantedIdentity(c, user).GetSuspended() })
+	return slices.ContainsFunc(usersWithIdentity(c), func(user string) bool {
+		return wantedIdentity(c, user).GetSuspended()
+	})
 }
 
 // hasIdentity reports whether a user has an identity, or has one that is being added or removed.
@@ -115,7 +119,8 @@ func keepIdentities(old, requested *fsmpb.LogicalCloud) {
 func checkIdentities(o *fsmpb.Object) *Refusal {
 	for _, user := range usersWithIdentity(o.GetCloud()) {
 		id := wantedIdentity(o.GetCloud(), user)
-		fields := slices.DeleteFunc([]string{id.GetEmail(), id.GetSubject(), id.GetGroup()}, func(s string) bool { return s == "" })
+		fields := slices.DeleteFunc([]string{id.GetEmail(), id.GetSubject(), id.GetGroup()},
+			func(s string) bool { return s == "" })
 		if len(fields) != 1 || !namesUser(o.GetCloud(), user) {
 			return refuseIdentityInvalid(truncate(user), objectText(o))
 		}

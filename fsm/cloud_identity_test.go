@@ -20,7 +20,14 @@ func withPeople(o *fsmpb.Object, emails map[string]string) *fsmpb.Object {
 
 func tokenOfUser(project, cloud, user string) *fsmpb.CreateToken {
 	hash := sha256.Sum256([]byte(project + cloud + user))
-	token := &fsmpb.Token{Name: "kubeconfig", Role: roleUser, Projects: []string{project}, Cloud: cloud, User: user, Sha256: hash[:]}
+	token := &fsmpb.Token{
+		Name:     "kubeconfig",
+		Role:     roleUser,
+		Projects: []string{project},
+		Cloud:    cloud,
+		User:     user,
+		Sha256:   hash[:],
+	}
 	return &fsmpb.CreateToken{Token: token}
 }
 
@@ -50,7 +57,9 @@ func TestIdentityEndsWhatTheUserHad(t *testing.T) {
 	require.Nil(t, cloud.GetKey())
 	generation := PlannedSettings(cloud).GetUsers()[0].GetGeneration()
 	require.NotZero(t, r.View().CertificateFor("p", "c", "r", generation).GetAccountRevision())
-	r.refused(StaleGeneration, &fsmpb.InstallCloudKey{Project: "p", Cloud: "c", Generation: generation, Key: testCloudKey(generation)})
+	r.refused(StaleGeneration, &fsmpb.InstallCloudKey{
+		Project: "p", Cloud: "c", Generation: generation, Key: testCloudKey(generation),
+	})
 	r.refused(WrongState, tokenOfUser("p", "c", ""))
 	r.ok(tokenOfUser("p", "c", "v"))
 

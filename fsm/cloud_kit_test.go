@@ -34,20 +34,34 @@ func testCluster(provider, name string) *fsmpb.Object {
 
 func testCloud(project, name string) *fsmpb.Object {
 	return &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: &fsmpb.LogicalCloud{
-		Project: project, Metadata: named(name), Namespace: "ns", User: "u", Labels: map[string]string{"a": "b", "c": "d"},
+		Project:   project,
+		Metadata:  named(name),
+		Namespace: "ns",
+		User:      "u",
+		Labels:    map[string]string{"a": "b", "c": "d"},
 	}}}
 }
 
 func testAdminCloud(project, name string) *fsmpb.Object {
-	return &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: &fsmpb.LogicalCloud{Project: project, Metadata: named(name), Admin: true}}}
+	return &fsmpb.Object{Kind: &fsmpb.Object_Cloud{
+		Cloud: &fsmpb.LogicalCloud{Project: project, Metadata: named(name), Admin: true},
+	}}
 }
 
 // storedOnly are objects without an effect.
 func storedOnly(name string) []*fsmpb.Object {
 	return []*fsmpb.Object{
-		{Kind: &fsmpb.Object_ClusterLabel{ClusterLabel: &fsmpb.ClusterLabel{Provider: "cp", Cluster: "l", Metadata: named(name)}}},
-		{Kind: &fsmpb.Object_ClusterKeyValues{ClusterKeyValues: &fsmpb.ClusterKeyValues{Provider: "cp", Cluster: "l", Metadata: named(name)}}},
-		{Kind: &fsmpb.Object_Controller{Controller: &fsmpb.Controller{Collection: "controllers", Metadata: named(name)}}},
+		{Kind: &fsmpb.Object_ClusterLabel{
+			ClusterLabel: &fsmpb.ClusterLabel{Provider: "cp", Cluster: "l", Metadata: named(name)},
+		}},
+		{Kind: &fsmpb.Object_ClusterKeyValues{ClusterKeyValues: &fsmpb.ClusterKeyValues{
+			Provider: "cp",
+			Cluster:  "l",
+			Metadata: named(name),
+		}}},
+		{Kind: &fsmpb.Object_Controller{
+			Controller: &fsmpb.Controller{Collection: "controllers", Metadata: named(name)},
+		}},
 	}
 }
 
@@ -65,7 +79,12 @@ func testReference(project, cloud, name string) *fsmpb.Object {
 
 func testPermission(project, cloud, name, namespace string) *fsmpb.Object {
 	return &fsmpb.Object{Kind: &fsmpb.Object_Permission{Permission: &fsmpb.UserPermission{
-		Project: project, Cloud: cloud, Metadata: named(name), Namespace: namespace, Resources: []string{"pods"}, Verbs: []string{"get"},
+		Project:   project,
+		Cloud:     cloud,
+		Metadata:  named(name),
+		Namespace: namespace,
+		Resources: []string{"pods"},
+		Verbs:     []string{"get"},
 	}}}
 }
 
@@ -77,7 +96,9 @@ func testQuota(project, cloud, name string) *fsmpb.Object {
 
 func testKeyValues(project, cloud, name string) *fsmpb.Object {
 	return &fsmpb.Object{
-		Kind: &fsmpb.Object_KeyValues{KeyValues: &fsmpb.KeyValues{Project: project, Cloud: cloud, Metadata: named(name), Pairs: []string{"{}"}}},
+		Kind: &fsmpb.Object_KeyValues{KeyValues: &fsmpb.KeyValues{
+			Project: project, Cloud: cloud, Metadata: named(name), Pairs: []string{"{}"},
+		}},
 	}
 }
 
@@ -110,7 +131,10 @@ func (r *replica) act(a fsmpb.ActOnCloud_Action, project, cloud string) *fsmpb.L
 
 func testCloudKey(generation uint64) *fsmpb.CloudKey {
 	return &fsmpb.CloudKey{
-		Sealed: ciphertextUnder(1, fmt.Sprint("key ", generation)), PublicKey: []byte("p"), Request: []byte("r"), CommonName: fmt.Sprint("u:", generation),
+		Sealed:     ciphertextUnder(1, fmt.Sprint("key ", generation)),
+		PublicKey:  []byte("p"),
+		Request:    []byte("r"),
+		CommonName: fmt.Sprint("u:", generation),
 	}
 }
 
@@ -125,7 +149,11 @@ func nextRequest(c *fsmpb.Certificate) *fsmpb.CertificateRequest {
 // giveKey installs the key of the present generation with requests for references.
 func (r *replica) giveKey(project, cloud string, references ...string) {
 	r.t.Helper()
-	c := &fsmpb.InstallCloudKey{Project: project, Cloud: cloud, Generation: r.View().Cloud(project, cloud).GetGeneration()}
+	c := &fsmpb.InstallCloudKey{
+		Project:    project,
+		Cloud:      cloud,
+		Generation: r.View().Cloud(project, cloud).GetGeneration(),
+	}
 	c.Key = testCloudKey(c.GetGeneration())
 	for _, reference := range references {
 		c.Requests = append(c.Requests, nextRequest(r.View().Certificate(project, cloud, reference)))
@@ -134,11 +162,19 @@ func (r *replica) giveKey(project, cloud string, references ...string) {
 }
 
 // seen returns an observation that matches the present state of a reference.
-func (r *replica) seen(kind fsmpb.CertificateObservation_Kind, project, cloud, reference string) *fsmpb.CertificateObservation {
+func (r *replica) seen(
+	kind fsmpb.CertificateObservation_Kind, project, cloud, reference string,
+) *fsmpb.CertificateObservation {
 	c := r.View().Certificate(project, cloud, reference)
 	o := &fsmpb.CertificateObservation{
-		Kind: kind, Project: project, Cloud: cloud, Reference: reference, Generation: c.GetGeneration(), Round: c.GetRound(),
-		RequestUid: fmt.Sprintf("uid %d %d", c.GetGeneration(), c.GetRound()), Revision: c.GetWanted(),
+		Kind:       kind,
+		Project:    project,
+		Cloud:      cloud,
+		Reference:  reference,
+		Generation: c.GetGeneration(),
+		Round:      c.GetRound(),
+		RequestUid: fmt.Sprintf("uid %d %d", c.GetGeneration(), c.GetRound()),
+		Revision:   c.GetWanted(),
 	}
 	switch kind {
 	case fsmpb.CertificateObservation_KIND_ISSUED:
@@ -155,7 +191,9 @@ func (r *replica) seen(kind fsmpb.CertificateObservation_Kind, project, cloud, r
 
 func (r *replica) see(kind fsmpb.CertificateObservation_Kind, project, cloud, reference string) {
 	r.t.Helper()
-	r.ok(&fsmpb.ObserveCertificates{Observations: []*fsmpb.CertificateObservation{r.seen(kind, project, cloud, reference)}})
+	r.ok(&fsmpb.ObserveCertificates{
+		Observations: []*fsmpb.CertificateObservation{r.seen(kind, project, cloud, reference)},
+	})
 }
 
 // issue applies all observations until a reference of an instantiated cloud has its certificate.
@@ -164,7 +202,9 @@ func (r *replica) issue(project, cloud, reference string) {
 	if r.View().Cloud(project, cloud).GetKey() == nil {
 		r.giveKey(project, cloud)
 	}
-	r.ok(&fsmpb.RequestCertificates{Requests: []*fsmpb.CertificateRequest{nextRequest(r.View().Certificate(project, cloud, reference))}})
+	r.ok(&fsmpb.RequestCertificates{
+		Requests: []*fsmpb.CertificateRequest{nextRequest(r.View().Certificate(project, cloud, reference))},
+	})
 	for _, kind := range []fsmpb.CertificateObservation_Kind{
 		fsmpb.CertificateObservation_KIND_REQUESTED, fsmpb.CertificateObservation_KIND_APPROVED,
 		fsmpb.CertificateObservation_KIND_ISSUED, fsmpb.CertificateObservation_KIND_APPLIED,

@@ -363,7 +363,8 @@ func (w cloudTxn) checkDelete(o *fsmpb.Object) *Refusal {
 		switch c := k.Cloud; c.GetState() {
 		case fsmpb.CloudState_CLOUD_STATE_TERMINATING:
 			return refuseCloudTerminating(objectText(o), stateText(c))
-		case fsmpb.CloudState_CLOUD_STATE_CREATED, fsmpb.CloudState_CLOUD_STATE_TERMINATED, fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED:
+		case fsmpb.CloudState_CLOUD_STATE_CREATED, fsmpb.CloudState_CLOUD_STATE_TERMINATED,
+			fsmpb.CloudState_CLOUD_STATE_TERMINATE_FAILED:
 		default:
 			return refuseCloudNotTerminated(objectText(o), stateText(c))
 		}

@@ -164,7 +164,8 @@ func TestWhatIsInUseStays(t *testing.T) {
 	require.NotNil(t, r.View().ClusterReference("p", "cc", "r"))
 	r.refused(InUse, remove(testCluster("cp", "k")))
 	for _, o := range []*fsmpb.Object{
-		testReference("p", "cc", "r"), testCluster("cp", "k"), testProvider("cp"), testCloud("p", "cc"), testProject("p"),
+		testReference("p", "cc", "r"), testCluster("cp", "k"), testProvider("cp"),
+		testCloud("p", "cc"), testProject("p"),
 	} {
 		r.ok(remove(o))
 	}
@@ -201,7 +202,13 @@ func TestObjectsAreSealedAgain(t *testing.T) {
 	r.act(instantiate, "p", "c")
 	r.giveKey("p", "c", "r")
 	s := r.View().Meta().GetSeal()
-	r.ok(&fsmpb.UpdateKeyring{Sealed: []byte("k2"), Revision: s.GetRevision(), CurrentVersion: 2, OldestVersion: 1, Change: rotate})
+	r.ok(&fsmpb.UpdateKeyring{
+		Sealed:         []byte("k2"),
+		Revision:       s.GetRevision(),
+		CurrentVersion: 2,
+		OldestVersion:  1,
+		Change:         rotate,
+	})
 	var sealed []*fsmpb.Resealed
 	for o := range r.View().ObjectsEncryptedBelow(2) {
 		again := &fsmpb.Resealed{OldSha256: sumOf(ciphertextOf(o)), Sealed: ciphertextUnder(2, "again")}
@@ -213,9 +220,19 @@ func TestObjectsAreSealedAgain(t *testing.T) {
 		sealed = append(sealed, again)
 	}
 	require.Len(t, sealed, 2)
-	seed := &fsmpb.Resealed{Secret: SecretSeed, OldSha256: sumOf(ciphertextUnder(1, "sealed")), Sealed: ciphertextUnder(2, "seed")}
+	seed := &fsmpb.Resealed{
+		Secret:    SecretSeed,
+		OldSha256: sumOf(ciphertextUnder(1, "sealed")),
+		Sealed:    ciphertextUnder(2, "seed"),
+	}
 	require.Equal(t, Resealed(1), r.ok(&fsmpb.Reseal{Records: []*fsmpb.Resealed{seed}}))
-	give := &fsmpb.UpdateKeyring{Sealed: []byte("k3"), Revision: s.GetRevision() + 1, CurrentVersion: 2, OldestVersion: 2, Change: prune}
+	give := &fsmpb.UpdateKeyring{
+		Sealed:         []byte("k3"),
+		Revision:       s.GetRevision() + 1,
+		CurrentVersion: 2,
+		OldestVersion:  2,
+		Change:         prune,
+	}
 	r.refused(StaleKeyring, give)
 	require.Equal(t, Resealed(2), r.ok(&fsmpb.Reseal{Records: sealed}))
 	require.Equal(t, Resealed(0), r.ok(&fsmpb.Reseal{Records: sealed}), "late")

@@ -144,10 +144,18 @@ func (w cloudTxn) planRows(c *fsmpb.LogicalCloud, reference string, at clusterLo
 // If the cluster reference now points to a different cluster, the cloud must be removed from the
 // old one. The old row is therefore marked for removal, and renamed to REFERENCE@PROVIDER+CLUSTER,
 // which cannot collide with a real reference.
-func (w cloudTxn) rowToUpdate(c *fsmpb.LogicalCloud, reference string, at clusterLocation, generation uint64) *fsmpb.Certificate {
+func (w cloudTxn) rowToUpdate(
+	c *fsmpb.LogicalCloud, reference string, at clusterLocation, generation uint64,
+) *fsmpb.Certificate {
 	row := &fsmpb.Certificate{
-		Project: c.GetProject(), Cloud: c.GetMetadata().GetName(), Reference: reference, Provider: at.GetProvider(), Cluster: at.GetCluster(),
-		Generation: generation, UserOnly: generation != c.GetGeneration(), State: certificateWanted,
+		Project:    c.GetProject(),
+		Cloud:      c.GetMetadata().GetName(),
+		Reference:  reference,
+		Provider:   at.GetProvider(),
+		Cluster:    at.GetCluster(),
+		Generation: generation,
+		UserOnly:   generation != c.GetGeneration(),
+		State:      certificateWanted,
 	}
 	old := rowByID[*fsmpb.Certificate](w.txn, tableCertificates, certificateKey(row))
 	if old != nil && !old.GetRemoving() && sameLocation(old, at) {
@@ -198,9 +206,17 @@ func (w cloudTxn) removeRow(old *fsmpb.Certificate) {
 		return
 	}
 	row := &fsmpb.Certificate{
-		Project: old.GetProject(), Cloud: old.GetCloud(), Reference: old.GetReference(), Provider: old.GetProvider(), Cluster: old.GetCluster(),
-		Generation: old.GetGeneration(), State: certificateWanted, Round: old.GetRound(),
-		Removing: true, Removed: old.GetRemoved(), SinceWallMs: w.cmd.GetWallMs(),
+		Project:     old.GetProject(),
+		Cloud:       old.GetCloud(),
+		Reference:   old.GetReference(),
+		Provider:    old.GetProvider(),
+		Cluster:     old.GetCluster(),
+		Generation:  old.GetGeneration(),
+		State:       certificateWanted,
+		Round:       old.GetRound(),
+		Removing:    true,
+		Removed:     old.GetRemoved(),
+		SinceWallMs: w.cmd.GetWallMs(),
 	}
 	if old.GetRemoved() {
 		row.Remarks = old.GetRemarks()
@@ -211,5 +227,6 @@ func (w cloudTxn) removeRow(old *fsmpb.Certificate) {
 // isLeaving reports whether the cloud is leaving the row's Kubernetes cluster, because the cloud's
 // plan no longer lists the row's cluster reference.
 func (w cloudTxn) isLeaving(row *fsmpb.Certificate) bool {
-	return !slices.Contains(w.cloud(row.GetProject(), row.GetCloud()).GetCloud().GetPlan().GetReferences(), row.GetReference())
+	return !slices.Contains(w.cloud(row.GetProject(), row.GetCloud()).GetCloud().GetPlan().GetReferences(),
+		row.GetReference())
 }

@@ -56,11 +56,15 @@ func objectTable() *memdb.TableSchema {
 	return newTable(
 		tableObjects,
 		objectKey,
-		partialIndex(indexClusterReferences, func(o *fsmpb.Object) bool { return o.GetReference() != nil }, func(o *fsmpb.Object) []byte {
+		partialIndex(indexClusterReferences, func(o *fsmpb.Object) bool {
+			return o.GetReference() != nil
+		}, func(o *fsmpb.Object) []byte {
 			r := o.GetReference()
 			return append(pathKey(r.GetProvider(), r.GetCluster()), objectKey(o)...)
 		}),
-		partialIndex(indexDataKeyVersion, func(o *fsmpb.Object) bool { return len(ciphertextOf(o)) > 0 }, func(o *fsmpb.Object) []byte {
+		partialIndex(indexDataKeyVersion, func(o *fsmpb.Object) bool {
+			return len(ciphertextOf(o)) > 0
+		}, func(o *fsmpb.Object) []byte {
 			return append(binary.BigEndian.AppendUint32(nil, DataKeyVersion(ciphertextOf(o))), objectKey(o)...)
 		}),
 	)
@@ -110,23 +114,34 @@ func objectNames(o *fsmpb.Object) (byte, []string) {
 	case *fsmpb.Object_Cloud:
 		return kindCloud, []string{k.Cloud.GetProject(), k.Cloud.GetMetadata().GetName()}
 	case *fsmpb.Object_Reference:
-		return kindReference, []string{k.Reference.GetProject(), k.Reference.GetCloud(), k.Reference.GetMetadata().GetName()}
+		return kindReference, []string{
+			k.Reference.GetProject(), k.Reference.GetCloud(), k.Reference.GetMetadata().GetName(),
+		}
 	case *fsmpb.Object_Permission:
-		return kindPermission, []string{k.Permission.GetProject(), k.Permission.GetCloud(), k.Permission.GetMetadata().GetName()}
+		return kindPermission, []string{
+			k.Permission.GetProject(), k.Permission.GetCloud(), k.Permission.GetMetadata().GetName(),
+		}
 	case *fsmpb.Object_Quota:
 		return kindQuota, []string{k.Quota.GetProject(), k.Quota.GetCloud(), k.Quota.GetMetadata().GetName()}
 	case *fsmpb.Object_KeyValues:
-		return kindKeyValues, []string{k.KeyValues.GetProject(), k.KeyValues.GetCloud(), k.KeyValues.GetMetadata().GetName()}
+		return kindKeyValues, []string{
+			k.KeyValues.GetProject(), k.KeyValues.GetCloud(), k.KeyValues.GetMetadata().GetName(),
+		}
 	case *fsmpb.Object_ClusterLabel:
-		return kindClusterLabel, []string{k.ClusterLabel.GetProvider(), k.ClusterLabel.GetCluster(), k.ClusterLabel.GetMetadata().GetName()}
+		return kindClusterLabel, []string{
+			k.ClusterLabel.GetProvider(), k.ClusterLabel.GetCluster(), k.ClusterLabel.GetMetadata().GetName(),
+		}
 	case *fsmpb.Object_ClusterKeyValues:
 		return kindClusterKeyValues, []string{
-			k.ClusterKeyValues.GetProvider(), k.ClusterKeyValues.GetCluster(), k.ClusterKeyValues.GetMetadata().GetName(),
+			k.ClusterKeyValues.GetProvider(), k.ClusterKeyValues.GetCluster(),
+			k.ClusterKeyValues.GetMetadata().GetName(),
 		}
 	case *fsmpb.Object_Controller:
 		return kindController, []string{k.Controller.GetCollection(), k.Controller.GetMetadata().GetName()}
 	case *fsmpb.Object_UserKey:
-		return kindUserKey, []string{k.UserKey.GetProject(), k.UserKey.GetCloud(), generationName(k.UserKey.GetGeneration())}
+		return kindUserKey, []string{
+			k.UserKey.GetProject(), k.UserKey.GetCloud(), generationName(k.UserKey.GetGeneration()),
+		}
 	}
 	return 0, nil
 }
@@ -168,7 +183,8 @@ func isOpenCertificate(c *fsmpb.Certificate) bool {
 		fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED:
 		return true
 	case fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED, fsmpb.CertificateState_CERTIFICATE_STATE_DENIED,
-		fsmpb.CertificateState_CERTIFICATE_STATE_FAILED, fsmpb.CertificateState_CERTIFICATE_STATE_UNSPECIFIED, certificateNotNeeded:
+		fsmpb.CertificateState_CERTIFICATE_STATE_FAILED,
+		fsmpb.CertificateState_CERTIFICATE_STATE_UNSPECIFIED, certificateNotNeeded:
 	}
 	return c.GetApplied() < c.GetWanted()
 }
@@ -212,9 +228,18 @@ func certificatesInCluster(txn *memdb.Txn, index, provider, cluster string) iter
 }
 
 var kindTexts = map[byte]string{
-	kindProject: "project", kindProvider: "cluster provider", kindCluster: "Kubernetes cluster", kindCloud: "logical cloud",
-	kindReference: "cluster reference", kindPermission: "user permission", kindQuota: "cluster quota", kindKeyValues: "key-values",
-	kindUserKey: "user key", kindClusterLabel: "cluster label", kindClusterKeyValues: "cluster key-values", kindController: "controller",
+	kindProject:          "project",
+	kindProvider:         "cluster provider",
+	kindCluster:          "Kubernetes cluster",
+	kindCloud:            "logical cloud",
+	kindReference:        "cluster reference",
+	kindPermission:       "user permission",
+	kindQuota:            "cluster quota",
+	kindKeyValues:        "key-values",
+	kindUserKey:          "user key",
+	kindClusterLabel:     "cluster label",
+	kindClusterKeyValues: "cluster key-values",
+	kindController:       "controller",
 }
 
 // objectAction returns the audit action that creates, changes or deletes an object of this kind.
@@ -257,7 +282,8 @@ func (w cloudTxn) recordObject(o *fsmpb.Object, done string) {
 			detail = "rsync " + r.GetAddress() + listText("etcd", r.GetEtcdEndpoints())
 		}
 	case *fsmpb.Object_Permission:
-		detail = permissionText(k.Permission) + listText("names", k.Permission.GetResourceNames()) + subjectsText(k.Permission)
+		detail = permissionText(k.Permission) + listText("names", k.Permission.GetResourceNames()) +
+			subjectsText(k.Permission)
 	}
 	w.record(objectAction(kind, done), objectPath(o), detail)
 }

@@ -138,8 +138,12 @@ func TestANewKeyIsANewGeneration(t *testing.T) {
 	require.Equal(t, "Instantiating", r.state("p", "c"))
 
 	r.refused(StaleGeneration, &fsmpb.ObserveCertificates{Observations: []*fsmpb.CertificateObservation{late}})
-	r.refused(StaleGeneration, &fsmpb.InstallCloudKey{Project: "p", Cloud: "c", Generation: old.GetGeneration(), Key: testCloudKey(1)})
-	r.refused(StaleGeneration, &fsmpb.DiscloseKubeconfig{Project: "p", Cloud: "c", Generation: old.GetGeneration(), References: []string{"r"}})
+	r.refused(StaleGeneration, &fsmpb.InstallCloudKey{
+		Project: "p", Cloud: "c", Generation: old.GetGeneration(), Key: testCloudKey(1),
+	})
+	r.refused(StaleGeneration, &fsmpb.DiscloseKubeconfig{
+		Project: "p", Cloud: "c", Generation: old.GetGeneration(), References: []string{"r"},
+	})
 	r.issue("p", "c", "r")
 	require.Equal(t, "Instantiated", r.state("p", "c"))
 }
@@ -218,16 +222,21 @@ func TestAKeyComesWithItsAction(t *testing.T) {
 			r.describe("p", "d", "r")
 			for _, action := range []fsmpb.ActOnCloud_Action{instantiate, rotateKey} {
 				generation := NextGeneration(r.View().Meta())
-				k := &fsmpb.InstallCloudKey{Project: "p", Cloud: "c", Generation: generation, Key: testCloudKey(generation)}
+				k := &fsmpb.InstallCloudKey{
+					Project: "p", Cloud: "c", Generation: generation, Key: testCloudKey(generation),
+				}
 				k.Requests = []*fsmpb.CertificateRequest{
 					nextRequest(&fsmpb.Certificate{Project: "p", Cloud: "c", Reference: "r", Generation: generation}),
 				}
 				of.change(k)
-				got, ok := r.ok(&fsmpb.ActOnCloud{Project: "p", Cloud: "c", Action: action, Key: k}).(*fsmpb.LogicalCloud)
+				got, ok := r.ok(&fsmpb.ActOnCloud{
+					Project: "p", Cloud: "c", Action: action, Key: k,
+				}).(*fsmpb.LogicalCloud)
 				require.True(t, ok)
 				require.Equal(t, generation, got.GetGeneration())
 				require.Equal(t, of.installed, got.GetKey() != nil)
-				require.Equal(t, of.installed, r.View().Certificate("p", "c", "r").GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED)
+				require.Equal(t, of.installed, r.View().Certificate("p", "c", "r").GetState() ==
+					fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED)
 				require.Nil(t, r.View().Cloud("p", "d").GetKey())
 			}
 		})

@@ -87,8 +87,10 @@ var commands = commandTable(
 		return auditSubject{auditaction.KeyImport, ""}
 	}),
 	newCommandRow(keyTxn.observeImports, ExportLevel, duringRestore, nil),
-	newCommandRow(keyTxn.waiveDeposit, ExportLevel, duringRestore, keySubject[*fsmpb.WaiveDeposit](auditaction.KeyWaiveDeposit)),
-	newCommandRow(keyTxn.confirmStopped, baseLevel, duringRestore, keySubject[*fsmpb.ConfirmStopped](auditaction.KeyProof)),
+	newCommandRow(keyTxn.waiveDeposit, ExportLevel, duringRestore,
+		keySubject[*fsmpb.WaiveDeposit](auditaction.KeyWaiveDeposit)),
+	newCommandRow(keyTxn.confirmStopped, baseLevel, duringRestore,
+		keySubject[*fsmpb.ConfirmStopped](auditaction.KeyProof)),
 	newCommandRow(keyTxn.observeValidators, baseLevel, duringRestore, nil),
 	newCommandRow(keyTxn.retireKeys, baseLevel, duringRestore, keysSubject[*fsmpb.RetireKeys](auditaction.KeyRetire)),
 	newCommandRow(keyTxn.exportKeys, ExportLevel, afterRestore, keysSubject[*fsmpb.ExportKeys](auditaction.KeyExport)),
@@ -108,7 +110,8 @@ var commands = commandTable(
 		return auditSubject{auditaction.KeyRegister, ""}
 	}),
 	newCommandRow(poolTxn.observeOffers, PoolLevel, duringRestore, nil),
-	newCommandRow(poolTxn.approveDeposit, PoolLevel, afterRestore, keySubject[*fsmpb.ApproveDeposit](auditaction.KeySignDeposit)),
+	newCommandRow(poolTxn.approveDeposit, PoolLevel, afterRestore,
+		keySubject[*fsmpb.ApproveDeposit](auditaction.KeySignDeposit)),
 	newCommandRow(poolTxn.setPoolPod, PoolLevel, afterRestore, func(c *fsmpb.SetPoolPod) auditSubject {
 		return auditSubject{auditaction.PoolPod, c.GetPod().GetPod().FullName()}
 	}),
@@ -149,15 +152,17 @@ var commands = commandTable(
 	newCommandRow(depositTxn.finishStakeChange, ExportLevel, duringRestore, nil),
 
 	// Logical clouds
-	newCommandRow(revokingFormerUsers(cloudTxn.createOrReplace), baseLevel, duringRestore, func(c *fsmpb.PutObject) auditSubject {
-		if c.GetReplace() {
-			return objectSubject(c.GetObject(), "change")
-		}
-		return objectSubject(c.GetObject(), "create")
-	}),
-	newCommandRow(revokingFormerUsers(cloudTxn.deleteObject), baseLevel, duringRestore, func(c *fsmpb.DeleteObject) auditSubject {
-		return objectSubject(c.GetObject(), "delete")
-	}),
+	newCommandRow(revokingFormerUsers(cloudTxn.createOrReplace), baseLevel, duringRestore,
+		func(c *fsmpb.PutObject) auditSubject {
+			if c.GetReplace() {
+				return objectSubject(c.GetObject(), "change")
+			}
+			return objectSubject(c.GetObject(), "create")
+		}),
+	newCommandRow(revokingFormerUsers(cloudTxn.deleteObject), baseLevel, duringRestore,
+		func(c *fsmpb.DeleteObject) auditSubject {
+			return objectSubject(c.GetObject(), "delete")
+		}),
 	newCommandRow(cloudTxn.actOnCloud, baseLevel, afterRestore, func(c *fsmpb.ActOnCloud) auditSubject {
 		return auditSubject{cloudAction(c), c.GetProject() + "/" + c.GetCloud()}
 	}),
@@ -189,7 +194,9 @@ type auditSubject struct {
 	object string
 }
 
-func newCommandRow[W subjectTxn, T proto.Message](handle func(W, T) Result, level uint32, duringRestore bool, subjectOf func(T) auditSubject) commandRow {
+func newCommandRow[W subjectTxn, T proto.Message](
+	handle func(W, T) Result, level uint32, duringRestore bool, subjectOf func(T) auditSubject,
+) commandRow {
 	r := commandRow{
 		body: reflect.TypeFor[T](), level: level, duringRestore: duringRestore,
 		handle: func(w *entryTxn, body proto.Message) Result { return handle(W{w}, body.(T)) },

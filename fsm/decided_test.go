@@ -69,7 +69,8 @@ func requireDecided(t *testing.T, file string) {
 		for i, e := range log {
 			_, err := m.Apply(uint64(i+1), e.Term, e.Entry)
 			require.NoError(t, err)
-			require.Equal(t, e.Hash, m.View().Hash(), "sequence %d, entry %d: it is decided otherwise than by older versions", sequence, i)
+			require.Equal(t, e.Hash, m.View().Hash(),
+				"sequence %d, entry %d: it is decided otherwise than by older versions", sequence, i)
 		}
 	}
 }

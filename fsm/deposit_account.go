@@ -102,7 +102,8 @@ func (w depositTxn) moveNonce(a *fsmpb.Account, next uint64) {
 // a later one. When nonce is the account's next nonce, no such deposit should exist.
 func (w depositTxn) depositWithNonce(a *fsmpb.Account, nonce uint64) *fsmpb.Deposit {
 	for _, state := range []fsmpb.DepositState{
-		fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT, fsmpb.DepositState_DEPOSIT_STATE_MINED,
+		fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT,
+		fsmpb.DepositState_DEPOSIT_STATE_MINED,
 	} {
 		for d := range rows[*fsmpb.Deposit](w.txn, tableDeposits, indexState, stateKey(state)...) {
 			payer := accountKey(d.GetChainId(), d.GetAccount())

@@ -16,7 +16,11 @@ func (r *replica) account() *fsmpb.Account {
 
 // resume confirms the present stop as an operator.
 func (r *replica) resume() *fsmpb.ResumeDeposits {
-	return &fsmpb.ResumeDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Nonce: r.account().GetStop().GetNonce()}
+	return &fsmpb.ResumeDeposits{
+		ChainId: 1,
+		Account: testAccount(1).GetAddress(),
+		Nonce:   r.account().GetStop().GetNonce(),
+	}
 }
 
 func stopAt(nonce uint64) *fsmpb.StopAccount {
@@ -41,7 +45,11 @@ func (r *replica) actions() []string {
 func TestStoppedAccountSignsNothingUntilResumed(t *testing.T) {
 	t.Parallel()
 	r, keys := planned(t, 1)
-	sign := &fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{signed(5, keys[0])}}
+	sign := &fsmpb.SignDeposits{
+		ChainId:  1,
+		Account:  testAccount(1).GetAddress(),
+		Deposits: []*fsmpb.SignedDeposit{signed(5, keys[0])},
+	}
 	r.ok(stopAt(8))
 	require.Equal(t, "somebody else", r.account().GetStop().GetReason())
 	since := r.account().GetStop().GetSinceWallMs()
@@ -81,7 +89,11 @@ func TestStopIsOfOneAccount(t *testing.T) {
 	other.Address = bytes.Repeat([]byte{8}, 20)
 	r.ok(&fsmpb.OpenAccount{Account: other})
 	r.ok(stopAt(8))
-	r.ok(&fsmpb.SignDeposits{ChainId: 1, Account: other.GetAddress(), Deposits: []*fsmpb.SignedDeposit{signed(5, keys[0])}})
+	r.ok(&fsmpb.SignDeposits{
+		ChainId:  1,
+		Account:  other.GetAddress(),
+		Deposits: []*fsmpb.SignedDeposit{signed(5, keys[0])},
+	})
 	require.NotNil(t, r.account().GetStop())
 }
 
@@ -100,7 +112,9 @@ func TestAdvanceNonceUsesUpTheResume(t *testing.T) {
 		"to nowhere":          {Invalid, advance(5, 5)},
 		"back":                {Invalid, advance(5, 4)},
 		"more than was known": {AccountStopped, advance(5, 9)},
-		"other chain":         {NotFound, &fsmpb.AdvanceNonce{ChainId: 2, Account: testAccount(2).GetAddress(), From: 5, To: 6}},
+		"other chain": {
+			NotFound, &fsmpb.AdvanceNonce{ChainId: 2, Account: testAccount(2).GetAddress(), From: 5, To: 6},
+		},
 	} {
 		t.Log(name)
 		r.refused(x.code, x.c)
@@ -125,7 +139,11 @@ func TestAdvanceNonceUsesUpTheResume(t *testing.T) {
 func TestAdvanceNonceAgainstASignatureOnItsWay(t *testing.T) {
 	t.Parallel()
 	late := func(key []byte) *fsmpb.SignDeposits {
-		return &fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{signed(5, key)}}
+		return &fsmpb.SignDeposits{
+			ChainId:  1,
+			Account:  testAccount(1).GetAddress(),
+			Deposits: []*fsmpb.SignedDeposit{signed(5, key)},
+		}
 	}
 	t.Run("the advance comes first", func(t *testing.T) {
 		t.Parallel()
@@ -150,7 +168,9 @@ func TestAdvanceNonceAgainstASignatureOnItsWay(t *testing.T) {
 		r.ok(r.resume())
 		r.term++
 		r.ok(&fsmpb.BeginSession{NodeId: "n2"})
-		for _, body := range []*fsmpb.Command{command(1, 1, advance(5, 7)), command(1, 1, stopAt(9)), command(1, 1, r.resume())} {
+		for _, body := range []*fsmpb.Command{
+			command(1, 1, advance(5, 7)), command(1, 1, stopAt(9)), command(1, 1, r.resume()),
+		} {
 			require.ErrorIs(t, r.apply(body)[0].Err(), Refused(StaleSession))
 		}
 	})
@@ -162,9 +182,17 @@ func TestStopAccountRefused(t *testing.T) {
 	r.refused(NotFound, &fsmpb.StopAccount{ChainId: 3, Account: testAccount(1).GetAddress(), Stop: stopAt(9).GetStop()})
 	r.refused(StaleNonce, stopAt(5))
 	r.refused(Invalid, stopAt(1<<63))
-	r.refused(Invalid, &fsmpb.StopAccount{ChainId: 1, Account: testAccount(1).GetAddress(), Stop: &fsmpb.Stop{Nonce: 9}})
+	r.refused(Invalid, &fsmpb.StopAccount{
+		ChainId: 1,
+		Account: testAccount(1).GetAddress(),
+		Stop:    &fsmpb.Stop{Nonce: 9},
+	})
 	r.ok(&fsmpb.OpenAccount{Account: &fsmpb.Account{
-		ChainId: 4, GenesisHash: hash32(1), Address: testAccount(1).GetAddress(), ResumedNonce: 99, Stop: stopAt(9).GetStop(),
+		ChainId:      4,
+		GenesisHash:  hash32(1),
+		Address:      testAccount(1).GetAddress(),
+		ResumedNonce: 99,
+		Stop:         stopAt(9).GetStop(),
 	}})
 	opened := r.View().Account(4, testAccount(1).GetAddress())
 	require.Zero(t, opened.GetResumedNonce(), "only an operator resumes")
@@ -194,7 +222,8 @@ func TestForeignDepositRetiresTheKey(t *testing.T) {
 	r, keys := planned(t, 3)
 	r.sign(keys[0])
 	r.observe(foreign, keys[0], keys[1], pubkey(99))
-	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SIGNED, r.View().Deposit(keys[0]).GetState(), "its bytes may be anywhere")
+	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SIGNED, r.View().Deposit(keys[0]).GetState(),
+		"its bytes may be anywhere")
 	k := r.View().Key(keys[1])
 	require.Equal(t, fsmpb.KeyState_KEY_STATE_RETIRED, k.GetState())
 	require.Equal(t, RetiredForeign, k.GetRetiredReason())

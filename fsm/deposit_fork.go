@@ -30,6 +30,7 @@ func (w depositTxn) stopAtFork(a *fsmpb.Account, fork string) {
 	a = proto.CloneOf(a)
 	a.UnknownForks = append(a.UnknownForks, truncate(fork))
 	a.UnknownForks = a.GetUnknownForks()[max(0, len(a.GetUnknownForks())-maxUnknownForks):]
-	reason := ForkStop + ", " + fork + ", which may change what a deposit does: upgrade Keysteward, then run keysteward deposits resume"
+	reason := ForkStop + ", " + fork +
+		", which may change what a deposit does: upgrade Keysteward, then run keysteward deposits resume"
 	w.addStop(a, reason, a.GetNextNonce())
 }

@@ -12,7 +12,11 @@ func TestUnknownForkStopsAnAccountOnce(t *testing.T) {
 	t.Parallel()
 	r, keys := planned(t, 1)
 	atFork := &fsmpb.StopAccount{ChainId: 1, Account: testAccount(1).GetAddress(), UnknownFork: "Heze"}
-	sign := &fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{signed(5, keys[0])}}
+	sign := &fsmpb.SignDeposits{
+		ChainId:  1,
+		Account:  testAccount(1).GetAddress(),
+		Deposits: []*fsmpb.SignedDeposit{signed(5, keys[0])},
+	}
 	r.ok(&fsmpb.RaiseFeatureLevel{Level: RevocationLevel})
 	r.ok(stopAt(8))
 	r.ok(atFork)

@@ -43,7 +43,8 @@ func (w depositTxn) observeDeposits(c *fsmpb.ObserveDeposits) Result {
 			w.stopAfterLoss(d, o)
 			anyLost = true
 			if k := w.key(d.GetPubkey()); k.GetRestored() {
-				w.keys().retire(retired, k, RetiredRestored, "its deposit was lost, and what was signed for it after the backup is not known")
+				w.keys().retire(retired, k, RetiredRestored,
+					"its deposit was lost, and what was signed for it after the backup is not known")
 			}
 		case fsmpb.Observation_KIND_UNMINED:
 			w.record(auditaction.DepositUnmined, hexName(d.GetPubkey()), truncate(o.GetReason()))
@@ -115,7 +116,12 @@ func applyObservation(d *fsmpb.Deposit, o *fsmpb.Observation) bool {
 // dropSignedBytes removes the raw transactions from attempts that will never be sent again.
 func dropSignedBytes(attempts []*fsmpb.Attempt) {
 	for i, a := range attempts {
-		attempts[i] = &fsmpb.Attempt{Nonce: a.GetNonce(), TxHash: a.GetTxHash(), FeeCapWei: a.GetFeeCapWei(), TipWei: a.GetTipWei()}
+		attempts[i] = &fsmpb.Attempt{
+			Nonce:     a.GetNonce(),
+			TxHash:    a.GetTxHash(),
+			FeeCapWei: a.GetFeeCapWei(),
+			TipWei:    a.GetTipWei(),
+		}
 	}
 }
 
@@ -241,7 +247,9 @@ func checkFunds(f *fsmpb.Funds) *Refusal {
 	if n := len(f.GetAccount()); n != 0 && n != 20 {
 		return refuseAddressInvalid(n)
 	}
-	for _, wei := range []string{f.GetBalanceWei(), f.GetGasPriceWei(), f.GetInFlightWei(), f.GetWaitingWei(), f.GetMissingWei()} {
+	for _, wei := range []string{
+		f.GetBalanceWei(), f.GetGasPriceWei(), f.GetInFlightWei(), f.GetWaitingWei(), f.GetMissingWei(),
+	} {
 		if len(wei) > maxWeiDigits {
 			return refuseAmountTooLong(len(wei))
 		}

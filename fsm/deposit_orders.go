@@ -36,7 +36,11 @@ func (v *View) UnpaidOrders() (orders []Order) {
 	}
 	for _, origin := range slices.Sorted(maps.Keys(byOrigin)) {
 		if keys := byOrigin[origin]; keys > 0 {
-			orders = append(orders, Order{Pool: v.PoolName(origin >> termsBits), Keys: keys, Terms: termsOf(v.txn, origin)})
+			orders = append(orders, Order{
+				Pool:  v.PoolName(origin >> termsBits),
+				Keys:  keys,
+				Terms: termsOf(v.txn, origin),
+			})
 		}
 	}
 	return orders

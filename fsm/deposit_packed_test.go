@@ -53,16 +53,28 @@ func anyDeposit(t *rapid.T) *fsmpb.Deposit {
 	}
 	number := func(name string) uint64 { return rapid.OneOf(rapid.Just(uint64(0)), rapid.Uint64()).Draw(t, name) }
 	d := &fsmpb.Deposit{
-		Pubkey: bytesOf("pubkey", 48, 48, 48, 48, 0, 47, 200), State: fsmpb.DepositState_DEPOSIT_STATE_FINAL, Seq: number("seq"),
+		Pubkey:      bytesOf("pubkey", 48, 48, 48, 48, 0, 47, 200),
+		State:       fsmpb.DepositState_DEPOSIT_STATE_FINAL,
+		Seq:         number("seq"),
 		AmountGwei:  number("amount"),
-		Credentials: bytesOf("credentials", 0, 32), Signature: bytesOf("signature", 0, 96), ChainId: number("chain"),
+		Credentials: bytesOf("credentials", 0, 32),
+		Signature:   bytesOf("signature", 0, 96),
+		ChainId:     number("chain"),
 		Account:     bytesOf("account", 0, 20),
-		BlockNumber: number("block"), BlockHash: bytesOf("hash", 0, 32), TxHash: bytesOf("tx", 0, 32, 300), SignedAtMs: number("at"),
+		BlockNumber: number("block"),
+		BlockHash:   bytesOf("hash", 0, 32),
+		TxHash:      bytesOf("tx", 0, 32, 300),
+		SignedAtMs:  number("at"),
 	}
 	for range rapid.IntRange(0, 3).Draw(t, "attempts") {
 		d.Attempts = append(d.Attempts, &fsmpb.Attempt{
-			Nonce: number("nonce"), TxHash: bytesOf("attempt", 0, 32), Raw: bytesOf("raw", 0, 650), FeeCapWei: number("cap"), TipWei: number("tip"),
-			HeadBlock: number("head"), FinalBlock: number("final"),
+			Nonce:      number("nonce"),
+			TxHash:     bytesOf("attempt", 0, 32),
+			Raw:        bytesOf("raw", 0, 650),
+			FeeCapWei:  number("cap"),
+			TipWei:     number("tip"),
+			HeadBlock:  number("head"),
+			FinalBlock: number("final"),
 		})
 	}
 	if rapid.IntRange(0, 9).Draw(t, "lost") == 0 {
@@ -110,7 +122,11 @@ func TestPackedWithoutDecoding(t *testing.T) {
 // Other encodings of the same deposit are decoded first.
 func TestPackedInOneWay(t *testing.T) {
 	t.Parallel()
-	encoded, err := marshal.Marshal(&fsmpb.Deposit{Pubkey: make([]byte, PubkeyLength), State: fsmpb.DepositState_DEPOSIT_STATE_FINAL, Seq: 7})
+	encoded, err := marshal.Marshal(&fsmpb.Deposit{
+		Pubkey: make([]byte, PubkeyLength),
+		State:  fsmpb.DepositState_DEPOSIT_STATE_FINAL,
+		Seq:    7,
+	})
 	require.NoError(t, err)
 	require.NotNil(t, packEncodedDeposit(encoded))
 	for name, other := range map[string][]byte{

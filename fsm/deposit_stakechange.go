@@ -49,13 +49,24 @@ func (w depositTxn) planStakeChange(c *fsmpb.PlanStakeChange) Result {
 		}
 	}
 	s := &fsmpb.StakeChange{
-		Id: c.GetId(), Operation: op, State: fsmpb.StakeChange_STATE_PLANNED, ChainId: c.GetChainId(), Account: c.GetAccount(),
-		Credentials: c.GetCredentials(), PlannedAtMs: w.meta.GetClusterTimeMs(), PlannedWallMs: w.cmd.GetWallMs(),
+		Id:            c.GetId(),
+		Operation:     op,
+		State:         fsmpb.StakeChange_STATE_PLANNED,
+		ChainId:       c.GetChainId(),
+		Account:       c.GetAccount(),
+		Credentials:   c.GetCredentials(),
+		PlannedAtMs:   w.meta.GetClusterTimeMs(),
+		PlannedWallMs: w.cmd.GetWallMs(),
 	}
 	if w.follows(stakeChangesHaveVerdicts) {
 		s.Earlier = c.GetEarlier()
 	}
-	detail := audit.StakePlan{ID: s.GetId(), Kind: op.GetKind().String(), AmountGwei: op.GetAmountGwei(), Target: op.GetTarget()}
+	detail := audit.StakePlan{
+		ID:         s.GetId(),
+		Kind:       op.GetKind().String(),
+		AmountGwei: op.GetAmountGwei(),
+		Target:     op.GetTarget(),
+	}
 	w.putStakeChange(s, auditaction.StakePlan, detail.String())
 	return Result{Value: s}
 }
@@ -147,7 +158,9 @@ func (w depositTxn) finishStakeChange(c *fsmpb.FinishStakeChange) Result {
 		s.Verdict = fsmpb.Verdict_VERDICT_AWAITED
 	}
 	dropSignedBytes(s.GetAttempts())
-	detail := audit.StakeResult{ID: s.GetId(), State: s.GetState().String(), TxHash: s.GetTxHash(), Reason: s.GetReason()}
+	detail := audit.StakeResult{
+		ID: s.GetId(), State: s.GetState().String(), TxHash: s.GetTxHash(), Reason: s.GetReason(),
+	}
 	w.putStakeChange(s, auditaction.StakeFinish, detail.String())
 	if s.GetState() == fsmpb.StakeChange_STATE_UNKNOWN {
 		w.recordStop(w.account(s.GetChainId(), s.GetAccount()), s.GetReason(), s.GetAttempts()[0].GetNonce()+1)

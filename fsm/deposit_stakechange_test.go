@@ -43,12 +43,16 @@ func anyStakeChanges(t *rapid.T) *replica {
 		case "sign":
 			if r.do(&fsmpb.SignStakeChange{Id: id, Attempt: replacement(attempt)}).Refusal == nil {
 				first, again := nonces[id]
-				require.True(t, !again || first == attempt.GetNonce(), "%s has the nonces %d and %d", id, first, attempt.GetNonce())
+				require.True(t, !again || first == attempt.GetNonce(), "%s has the nonces %d and %d",
+					id, first, attempt.GetNonce())
 				nonces[id] = attempt.GetNonce()
 			}
 		case "finish":
 			r.do(&fsmpb.FinishStakeChange{
-				Id: id, From: s.GetState(), To: fsmpb.StakeChange_State(rapid.Int32Range(1, 5).Draw(t, "to")), Reason: "r",
+				Id:     id,
+				From:   s.GetState(),
+				To:     fsmpb.StakeChange_State(rapid.Int32Range(1, 5).Draw(t, "to")),
+				Reason: "r",
 				TxHash: rapid.SampledFrom([][]byte{nil, attempt.GetTxHash()}).Draw(t, "hash"),
 			})
 			r.ok(&fsmpb.ResumeDeposits{ChainId: 1, Account: address, Nonce: next})
@@ -78,8 +82,16 @@ func TestStakeChangeRefused(t *testing.T) {
 	r.refused(InUse, topUp("b", key, 1))
 	r.refused(StaleNonce, &fsmpb.SignStakeChange{Id: "a", Attempt: signed(0, key).GetAttempt()})
 	r.ok(&fsmpb.SignStakeChange{Id: "a", Attempt: signed(6, key).GetAttempt()})
-	r.refused(WrongState, &fsmpb.FinishStakeChange{Id: "a", From: fsmpb.StakeChange_STATE_PLANNED, To: fsmpb.StakeChange_STATE_FAILED})
-	r.refused(Invalid, &fsmpb.FinishStakeChange{Id: "a", From: fsmpb.StakeChange_STATE_PENDING, To: fsmpb.StakeChange_STATE_FAILED})
+	r.refused(WrongState, &fsmpb.FinishStakeChange{
+		Id:   "a",
+		From: fsmpb.StakeChange_STATE_PLANNED,
+		To:   fsmpb.StakeChange_STATE_FAILED,
+	})
+	r.refused(Invalid, &fsmpb.FinishStakeChange{
+		Id:   "a",
+		From: fsmpb.StakeChange_STATE_PENDING,
+		To:   fsmpb.StakeChange_STATE_FAILED,
+	})
 }
 
 func TestVerdictsAndFrontRunsNeedFeatureLevel5(t *testing.T) {
@@ -98,10 +110,17 @@ func TestVerdictsAndFrontRunsNeedFeatureLevel5(t *testing.T) {
 		r.ok(plan)
 		r.ok(&fsmpb.SignStakeChange{Id: "a", Attempt: attempt})
 		r.ok(&fsmpb.FinishStakeChange{
-			Id: "a", From: fsmpb.StakeChange_STATE_PENDING, To: fsmpb.StakeChange_STATE_FINAL, TxHash: attempt.GetTxHash(),
+			Id:      "a",
+			From:    fsmpb.StakeChange_STATE_PENDING,
+			To:      fsmpb.StakeChange_STATE_FINAL,
+			TxHash:  attempt.GetTxHash(),
 			Verdict: fsmpb.Verdict_VERDICT_AWAITED,
 		})
-		verdict := &fsmpb.FinishStakeChange{Id: "a", From: fsmpb.StakeChange_STATE_FINAL, Verdict: fsmpb.Verdict_VERDICT_ACCEPTED}
+		verdict := &fsmpb.FinishStakeChange{
+			Id:      "a",
+			From:    fsmpb.StakeChange_STATE_FINAL,
+			Verdict: fsmpb.Verdict_VERDICT_ACCEPTED,
+		}
 		frontRun := &fsmpb.RetireKeys{Pubkeys: [][]byte{key}, Reason: RetiredForeign, Detail: FrontRun}
 		require.Equal(t, level == 5, r.View().StakeChange("a").GetEarlier() != nil)
 		if level == 5 {

@@ -26,7 +26,12 @@ var stoppers = map[string]func(r *replica, keys [][]byte){
 		r.ok(&fsmpb.ObserveDeposits{Observations: []*fsmpb.Observation{o}})
 	},
 	"no receipt": func(r *replica, _ [][]byte) {
-		r.ok(&fsmpb.FinishStakeChange{Id: "t", From: fsmpb.StakeChange_STATE_PENDING, To: fsmpb.StakeChange_STATE_UNKNOWN, Reason: "no receipt"})
+		r.ok(&fsmpb.FinishStakeChange{
+			Id:     "t",
+			From:   fsmpb.StakeChange_STATE_PENDING,
+			To:     fsmpb.StakeChange_STATE_UNKNOWN,
+			Reason: "no receipt",
+		})
 	},
 	UnexplainedStop: func(r *replica, _ [][]byte) { r.recoverWith(1, false) },
 	HeldStop:        func(r *replica, _ [][]byte) { r.recoverWith(0, true) },
@@ -35,7 +40,11 @@ var stoppers = map[string]func(r *replica, keys [][]byte){
 func (r *replica) recoverWith(skippedNonces uint64, hold bool) {
 	r.restoreBackup(hexName(orderKey(r.index)), snapshot(r.t, r.View()), MaxStagePart)
 	r.ok(&fsmpb.BeginSession{NodeId: "n1"})
-	r.ok(&fsmpb.SettleAccount{ChainId: 1, Account: testAccount(1).GetAddress(), NextNonce: r.account().GetNextNonce() + skippedNonces})
+	r.ok(&fsmpb.SettleAccount{
+		ChainId:   1,
+		Account:   testAccount(1).GetAddress(),
+		NextNonce: r.account().GetNextNonce() + skippedNonces,
+	})
 	r.ok(search(0, r.View().Meta().GetNextIndex()+100, true))
 	r.ok(&fsmpb.ConfirmRestore{Number: r.View().Meta().GetRestore().GetNumber(), Proof: proof(), HoldDeposits: hold})
 }
@@ -48,7 +57,10 @@ func readyToStop(t *testing.T) (*replica, [][]byte) {
 	r.observe(mined, keys[0])
 	r.observe(final, keys[0])
 	r.ok(topUp("t", keys[0], 1e9))
-	r.ok(&fsmpb.SignStakeChange{Id: "t", Attempt: &fsmpb.Attempt{Nonce: r.account().GetNextNonce(), TxHash: hash32(9), Raw: []byte{1}}})
+	r.ok(&fsmpb.SignStakeChange{
+		Id:      "t",
+		Attempt: &fsmpb.Attempt{Nonce: r.account().GetNextNonce(), TxHash: hash32(9), Raw: []byte{1}},
+	})
 	return r, keys
 }
 
@@ -75,7 +87,10 @@ func TestStopKeepsEveryPairOfReasons(t *testing.T) {
 
 func TestManyReasonsOfOneKindDisplaceNoOther(t *testing.T) {
 	t.Parallel()
-	for format, kept := range map[string]int{"another program: nonce %d": 1, "another transaction has nonce %d": maxReasonsOfKind} {
+	for format, kept := range map[string]int{
+		"another program: nonce %d":        1,
+		"another transaction has nonce %d": maxReasonsOfKind,
+	} {
 		r := newReplica(t)
 		stoppers[ForkStop](r, nil)
 		since := r.account().GetStop().GetSinceWallMs()

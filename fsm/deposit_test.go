@@ -91,25 +91,29 @@ func TestSignDepositsRefused(t *testing.T) {
 		code Code
 		c    *fsmpb.SignDeposits
 	}{
-		"other chain":         {NotFound, &fsmpb.SignDeposits{ChainId: 2, Account: testAccount(1).GetAddress()}},
-		"other account":       {NotFound, &fsmpb.SignDeposits{ChainId: 1, Account: other}},
-		"used nonce":          {StaleNonce, of(signed(5, keys[1]))},
-		"gap":                 {StaleNonce, of(signed(7, keys[1]))},
-		"one nonce twice":     {StaleNonce, of(signed(6, keys[1]), signed(6, keys[2]))},
-		"gap later":           {StaleNonce, of(signed(6, keys[1]), signed(8, keys[2]))},
-		"signed before":       {NotPlanned, of(signed(6, keys[0]))},
-		"all or none":         {NotPlanned, of(signed(6, keys[1]), signed(7, keys[0]))},
-		"one key twice":       {NotPlanned, of(signed(6, keys[1]), signed(7, keys[1]))},
-		"no such key":         {NotPlanned, of(signed(6, pubkey(99)))},
-		"no key":              {NotPlanned, of(signed(6, nil))},
-		"no attempt":          {StaleNonce, of(&fsmpb.SignedDeposit{Pubkey: keys[1]})},
-		"no bytes":            {Invalid, odd(func(a *fsmpb.Attempt) { a.Raw = nil })},
-		"too many bytes":      {Invalid, odd(func(a *fsmpb.Attempt) { a.Raw = make([]byte, maxTransactionBytes+1) })},
-		"no hash":             {Invalid, odd(func(a *fsmpb.Attempt) { a.TxHash = nil })},
-		"no credentials":      {Invalid, changed(func(s *fsmpb.SignedDeposit) { s.Credentials = nil })},
-		"short credentials":   {Invalid, changed(func(s *fsmpb.SignedDeposit) { s.Credentials = s.GetCredentials()[1:] })},
-		"no signature":        {Invalid, changed(func(s *fsmpb.SignedDeposit) { s.Signature = nil })},
-		"long signature":      {Invalid, changed(func(s *fsmpb.SignedDeposit) { s.Signature = append(s.GetSignature(), 1) })},
+		"other chain":     {NotFound, &fsmpb.SignDeposits{ChainId: 2, Account: testAccount(1).GetAddress()}},
+		"other account":   {NotFound, &fsmpb.SignDeposits{ChainId: 1, Account: other}},
+		"used nonce":      {StaleNonce, of(signed(5, keys[1]))},
+		"gap":             {StaleNonce, of(signed(7, keys[1]))},
+		"one nonce twice": {StaleNonce, of(signed(6, keys[1]), signed(6, keys[2]))},
+		"gap later":       {StaleNonce, of(signed(6, keys[1]), signed(8, keys[2]))},
+		"signed before":   {NotPlanned, of(signed(6, keys[0]))},
+		"all or none":     {NotPlanned, of(signed(6, keys[1]), signed(7, keys[0]))},
+		"one key twice":   {NotPlanned, of(signed(6, keys[1]), signed(7, keys[1]))},
+		"no such key":     {NotPlanned, of(signed(6, pubkey(99)))},
+		"no key":          {NotPlanned, of(signed(6, nil))},
+		"no attempt":      {StaleNonce, of(&fsmpb.SignedDeposit{Pubkey: keys[1]})},
+		"no bytes":        {Invalid, odd(func(a *fsmpb.Attempt) { a.Raw = nil })},
+		"too many bytes":  {Invalid, odd(func(a *fsmpb.Attempt) { a.Raw = make([]byte, maxTransactionBytes+1) })},
+		"no hash":         {Invalid, odd(func(a *fsmpb.Attempt) { a.TxHash = nil })},
+		"no credentials":  {Invalid, changed(func(s *fsmpb.SignedDeposit) { s.Credentials = nil })},
+		"short credentials": {
+			Invalid, changed(func(s *fsmpb.SignedDeposit) { s.Credentials = s.GetCredentials()[1:] }),
+		},
+		"no signature": {Invalid, changed(func(s *fsmpb.SignedDeposit) { s.Signature = nil })},
+		"long signature": {
+			Invalid, changed(func(s *fsmpb.SignedDeposit) { s.Signature = append(s.GetSignature(), 1) }),
+		},
 		"command far too big": {Invalid, odd(func(a *fsmpb.Attempt) { a.Raw = make([]byte, maxCommand) })},
 	} {
 		t.Log(name)
@@ -235,7 +239,11 @@ func TestLostIsSignedAgainWithAnotherNonce(t *testing.T) {
 	require.Len(t, d.GetLosses(), 1)
 	require.Equal(t, tx, d.GetLosses()[0].GetTxHash())
 	require.LessOrEqual(t, len(d.GetLosses()[0].GetReason()), 1024)
-	r.refused(StaleNonce, &fsmpb.SignDeposits{ChainId: 1, Account: d.GetAccount(), Deposits: []*fsmpb.SignedDeposit{signed(5, key)}})
+	r.refused(StaleNonce, &fsmpb.SignDeposits{
+		ChainId:  1,
+		Account:  d.GetAccount(),
+		Deposits: []*fsmpb.SignedDeposit{signed(5, key)},
+	})
 
 	r.addFreeKeys(0 + 1) // a free key does not replace one with a signed deposit
 	require.Equal(t, "1", r.holder(key))

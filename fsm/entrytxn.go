@@ -182,14 +182,31 @@ func mustDelete(txn *memdb.Txn, table string, row any) {
 
 func copyKey(k *fsmpb.Key) *fsmpb.Key {
 	return &fsmpb.Key{
-		Pubkey: k.GetPubkey(), State: k.GetState(), Ordinal: k.GetOrdinal(), Index: k.GetIndex(),
-		Holder: k.GetHolder(), Fence: k.GetFence(), ProofFence: k.GetProofFence(), ReservedBy: k.GetReservedBy(),
-		Imported: k.GetImported(), Sealed: k.GetSealed(), Proof: k.GetProof(), FreeAtMs: k.GetFreeAtMs(),
-		RetiredReason: k.GetRetiredReason(), RetiredDetail: k.GetRetiredDetail(),
-		ValidatorStatus: k.GetValidatorStatus(), ValidatorIndex: k.GetValidatorIndex(), EffectiveBalanceGwei: k.GetEffectiveBalanceGwei(),
-		Adopted: k.GetAdopted(), ProvenWallMs: k.GetProvenWallMs(), Restored: k.GetRestored(),
-		Returned: k.GetReturned(), DepositCheck: k.GetDepositCheck(), ProvenSecond: k.GetProvenSecond(), Origin: k.GetOrigin(),
-		Paused: k.GetPaused(),
+		Pubkey:               k.GetPubkey(),
+		State:                k.GetState(),
+		Ordinal:              k.GetOrdinal(),
+		Index:                k.GetIndex(),
+		Holder:               k.GetHolder(),
+		Fence:                k.GetFence(),
+		ProofFence:           k.GetProofFence(),
+		ReservedBy:           k.GetReservedBy(),
+		Imported:             k.GetImported(),
+		Sealed:               k.GetSealed(),
+		Proof:                k.GetProof(),
+		FreeAtMs:             k.GetFreeAtMs(),
+		RetiredReason:        k.GetRetiredReason(),
+		RetiredDetail:        k.GetRetiredDetail(),
+		ValidatorStatus:      k.GetValidatorStatus(),
+		ValidatorIndex:       k.GetValidatorIndex(),
+		EffectiveBalanceGwei: k.GetEffectiveBalanceGwei(),
+		Adopted:              k.GetAdopted(),
+		ProvenWallMs:         k.GetProvenWallMs(),
+		Restored:             k.GetRestored(),
+		Returned:             k.GetReturned(),
+		DepositCheck:         k.GetDepositCheck(),
+		ProvenSecond:         k.GetProvenSecond(),
+		Origin:               k.GetOrigin(),
+		Paused:               k.GetPaused(),
 	}
 }
 
@@ -203,30 +220,64 @@ func copyRequest(r *fsmpb.Request) *fsmpb.Request {
 
 func copyAllocation(a *fsmpb.Allocation) *fsmpb.Allocation {
 	return &fsmpb.Allocation{
-		Pod: a.GetPod(), State: a.GetState(), Fence: a.GetFence(), Keys: slices.Clone(a.GetKeys()),
-		SinceWallMs: a.GetSinceWallMs(), Proof: a.GetProof(), FreeAtMs: a.GetFreeAtMs(),
-		Node: a.GetNode(), NodeUid: a.GetNodeUid(), KubernetesUid: a.GetKubernetesUid(), Code: a.GetCode(), Detail: a.GetDetail(),
-		LeaseUntilMs: a.GetLeaseUntilMs(), LeaseWaitMs: a.GetLeaseWaitMs(), Remote: a.GetRemote(), Pool: a.GetPool(),
+		Pod:             a.GetPod(),
+		State:           a.GetState(),
+		Fence:           a.GetFence(),
+		Keys:            slices.Clone(a.GetKeys()),
+		SinceWallMs:     a.GetSinceWallMs(),
+		Proof:           a.GetProof(),
+		FreeAtMs:        a.GetFreeAtMs(),
+		Node:            a.GetNode(),
+		NodeUid:         a.GetNodeUid(),
+		KubernetesUid:   a.GetKubernetesUid(),
+		Code:            a.GetCode(),
+		Detail:          a.GetDetail(),
+		LeaseUntilMs:    a.GetLeaseUntilMs(),
+		LeaseWaitMs:     a.GetLeaseWaitMs(),
+		Remote:          a.GetRemote(),
+		Pool:            a.GetPool(),
 		WithheldUntilMs: a.GetWithheldUntilMs(),
 	}
 }
 
 func copyPool(p *fsmpb.Pool) *fsmpb.Pool {
 	return &fsmpb.Pool{
-		Id: p.GetId(), Name: p.GetName(), Settings: p.GetSettings(), Counted: p.GetCounted(), Deleted: p.GetDeleted(), Terms: p.GetTerms(),
-		AddedTerms: p.GetAddedTerms(), KeystoresAllowedBy: p.GetKeystoresAllowedBy(), KeystoresAllowedWallMs: p.GetKeystoresAllowedWallMs(),
-		Disputed: p.GetDisputed(),
+		Id:                     p.GetId(),
+		Name:                   p.GetName(),
+		Settings:               p.GetSettings(),
+		Counted:                p.GetCounted(),
+		Deleted:                p.GetDeleted(),
+		Terms:                  p.GetTerms(),
+		AddedTerms:             p.GetAddedTerms(),
+		KeystoresAllowedBy:     p.GetKeystoresAllowedBy(),
+		KeystoresAllowedWallMs: p.GetKeystoresAllowedWallMs(),
+		Disputed:               p.GetDisputed(),
 	}
 }
 
 func copyDeposit(d *fsmpb.Deposit) *fsmpb.Deposit {
 	return &fsmpb.Deposit{
-		Pubkey: d.GetPubkey(), State: d.GetState(), Seq: d.GetSeq(), AmountGwei: d.GetAmountGwei(),
-		Credentials: d.GetCredentials(), Signature: d.GetSignature(), ChainId: d.GetChainId(), Account: d.GetAccount(),
-		Attempts: slices.Clone(d.GetAttempts()), BlockNumber: d.GetBlockNumber(), BlockHash: d.GetBlockHash(),
-		TxHash: d.GetTxHash(), Losses: slices.Clone(d.GetLosses()), SignedAtMs: d.GetSignedAtMs(),
-		PlannedWallMs: d.GetPlannedWallMs(), SignedWallMs: d.GetSignedWallMs(), SentWallMs: d.GetSentWallMs(),
-		ReplacedWallMs: d.GetReplacedWallMs(), MinedWallMs: d.GetMinedWallMs(), FinalWallMs: d.GetFinalWallMs(), Pool: d.GetPool(),
+		Pubkey:         d.GetPubkey(),
+		State:          d.GetState(),
+		Seq:            d.GetSeq(),
+		AmountGwei:     d.GetAmountGwei(),
+		Credentials:    d.GetCredentials(),
+		Signature:      d.GetSignature(),
+		ChainId:        d.GetChainId(),
+		Account:        d.GetAccount(),
+		Attempts:       slices.Clone(d.GetAttempts()),
+		BlockNumber:    d.GetBlockNumber(),
+		BlockHash:      d.GetBlockHash(),
+		TxHash:         d.GetTxHash(),
+		Losses:         slices.Clone(d.GetLosses()),
+		SignedAtMs:     d.GetSignedAtMs(),
+		PlannedWallMs:  d.GetPlannedWallMs(),
+		SignedWallMs:   d.GetSignedWallMs(),
+		SentWallMs:     d.GetSentWallMs(),
+		ReplacedWallMs: d.GetReplacedWallMs(),
+		MinedWallMs:    d.GetMinedWallMs(),
+		FinalWallMs:    d.GetFinalWallMs(),
+		Pool:           d.GetPool(),
 	}
 }
 
@@ -235,17 +286,43 @@ func copyDeposit(d *fsmpb.Deposit) *fsmpb.Deposit {
 // because commands only replace them as a whole.
 func copyMeta(m *fsmpb.Meta) *fsmpb.Meta {
 	c := &fsmpb.Meta{
-		ClusterId: m.GetClusterId(), Session: m.GetSession(), SessionNode: m.GetSessionNode(), ClusterTimeMs: m.GetClusterTimeMs(),
-		Fence: m.GetFence(), NextIndex: m.GetNextIndex(), NextKey: m.GetNextKey(), NextRequest: m.GetNextRequest(),
-		NextDeposit: m.GetNextDeposit(), NextAudit: m.GetNextAudit(), FirstAudit: m.GetFirstAudit(), FeatureLevel: m.GetFeatureLevel(),
-		KeyCounts: slices.Clone(m.GetKeyCounts()), DepositCounts: slices.Clone(m.GetDepositCounts()),
-		AppliedIndex: m.GetAppliedIndex(), AppliedTerm: m.GetAppliedTerm(), SeedSearch: m.GetSeedSearch(), FinalBlock: m.GetFinalBlock(),
-		Seal: copySeal(m.GetSeal()), AuditAnchor: m.GetAuditAnchor(), AuditKept: m.GetAuditKept(), AuditRefusals: m.GetAuditRefusals(),
-		AuditRefusalsAtMs: m.GetAuditRefusalsAtMs(), AuditLeftOut: m.GetAuditLeftOut(), Generation: m.GetGeneration(),
-		RunningHash: m.GetRunningHash(), Mark: m.GetMark(), Restore: m.GetRestore(), NextSigningRefusal: m.GetNextSigningRefusal(),
-		Staging: m.GetStaging(), NextRemotePod: m.GetNextRemotePod(), Offers: m.GetOffers(), Network: m.GetNetwork(),
-		LastUnnamedGeneration: m.GetLastUnnamedGeneration(), LiftedSuspensions: m.GetLiftedSuspensions(),
-		HighestJustified: m.GetHighestJustified(), FormerJustified: m.GetFormerJustified(),
+		ClusterId:             m.GetClusterId(),
+		Session:               m.GetSession(),
+		SessionNode:           m.GetSessionNode(),
+		ClusterTimeMs:         m.GetClusterTimeMs(),
+		Fence:                 m.GetFence(),
+		NextIndex:             m.GetNextIndex(),
+		NextKey:               m.GetNextKey(),
+		NextRequest:           m.GetNextRequest(),
+		NextDeposit:           m.GetNextDeposit(),
+		NextAudit:             m.GetNextAudit(),
+		FirstAudit:            m.GetFirstAudit(),
+		FeatureLevel:          m.GetFeatureLevel(),
+		KeyCounts:             slices.Clone(m.GetKeyCounts()),
+		DepositCounts:         slices.Clone(m.GetDepositCounts()),
+		AppliedIndex:          m.GetAppliedIndex(),
+		AppliedTerm:           m.GetAppliedTerm(),
+		SeedSearch:            m.GetSeedSearch(),
+		FinalBlock:            m.GetFinalBlock(),
+		Seal:                  copySeal(m.GetSeal()),
+		AuditAnchor:           m.GetAuditAnchor(),
+		AuditKept:             m.GetAuditKept(),
+		AuditRefusals:         m.GetAuditRefusals(),
+		AuditRefusalsAtMs:     m.GetAuditRefusalsAtMs(),
+		AuditLeftOut:          m.GetAuditLeftOut(),
+		Generation:            m.GetGeneration(),
+		RunningHash:           m.GetRunningHash(),
+		Mark:                  m.GetMark(),
+		Restore:               m.GetRestore(),
+		NextSigningRefusal:    m.GetNextSigningRefusal(),
+		Staging:               m.GetStaging(),
+		NextRemotePod:         m.GetNextRemotePod(),
+		Offers:                m.GetOffers(),
+		Network:               m.GetNetwork(),
+		LastUnnamedGeneration: m.GetLastUnnamedGeneration(),
+		LiftedSuspensions:     m.GetLiftedSuspensions(),
+		HighestJustified:      m.GetHighestJustified(),
+		FormerJustified:       m.GetFormerJustified(),
 	}
 	if unknown := m.ProtoReflect().GetUnknown(); len(unknown) > 0 {
 		// Counters that a later version has added must be kept.
@@ -263,7 +340,11 @@ func copySeal(s *fsmpb.SealState) *fsmpb.SealState {
 		SinceMs: s.GetSinceMs(), SinceWallMs: s.GetSinceWallMs(), NewestRemoval: s.GetNewestRemoval(),
 	}
 	for _, t := range s.GetVersions() {
-		c.Versions = append(c.Versions, &fsmpb.DataKeyUse{Version: t.GetVersion(), Records: t.GetRecords(), Uses: t.GetUses()})
+		c.Versions = append(c.Versions, &fsmpb.DataKeyUse{
+			Version: t.GetVersion(),
+			Records: t.GetRecords(),
+			Uses:    t.GetUses(),
+		})
 	}
 	return c
 }

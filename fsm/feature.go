@@ -70,7 +70,8 @@ const FeatureRefused Code = "feature-level"
 // support a feature level.
 func checkFeatureLevel(level uint32) error {
 	if level > FeatureLevel {
-		return fmt.Errorf("feature level %d, this program knows %d: %w: upgrade this node", level, FeatureLevel, ErrUnknownCommand)
+		return fmt.Errorf("feature level %d, this program knows %d: %w: upgrade this node",
+			level, FeatureLevel, ErrUnknownCommand)
 	}
 	return nil
 }

@@ -78,8 +78,9 @@ func misdeclared(t *testing.T, file protoreflect.FileDescriptor) (wrong []string
 func TestEveryNewFieldDeclaresItsLevel(t *testing.T) {
 	t.Parallel()
 	if wrong := misdeclared(t, fsmpb.File_fsm_fsmpb_fsm_proto); len(wrong) > 0 {
-		t.Fatalf("declare [(level) = %d] or [(value_level) = %[1]d] in fsm.proto, or begin the next level if that one is released; "+
-			"add to %s only what a release has:\n%s", FeatureLevel, releasedFieldsFile, strings.Join(wrong, "\n"))
+		t.Fatalf("declare [(level) = %d] or [(value_level) = %[1]d] in fsm.proto, or "+
+			"begin the next level if that one is released; add to %s only what a release has:\n%s",
+			FeatureLevel, releasedFieldsFile, strings.Join(wrong, "\n"))
 	}
 }
 
@@ -91,7 +92,10 @@ func TestNestedFieldAndValueWithoutALevelAreFound(t *testing.T) {
 		Name: new("zone"), Number: new(int32(99)), Type: descriptorpb.FieldDescriptorProto_TYPE_STRING.Enum(),
 	})
 	scope := target.GetEnumType()[0]
-	scope.Value = append(scope.Value, &descriptorpb.EnumValueDescriptorProto{Name: new("SCOPE_ZONE"), Number: new(int32(99))})
+	scope.Value = append(scope.Value, &descriptorpb.EnumValueDescriptorProto{
+		Name:   new("SCOPE_ZONE"),
+		Number: new(int32(99)),
+	})
 	file, err := protodesc.NewFile(source, protoregistry.GlobalFiles)
 	require.NoError(t, err)
 	require.Equal(t, []string{"PauseTarget.SCOPE_ZONE=99 0", "PauseTarget.zone=99 0"}, misdeclared(t, file))

@@ -18,12 +18,21 @@ func FuzzApply(f *testing.F) {
 	f.Add([]byte{0xff})
 	pod := testPod("a", "1")
 	for _, body := range []proto.Message{
-		&fsmpb.BeginSession{NodeId: "n"}, &fsmpb.Tick{ElapsedMs: 1}, &fsmpb.SetMember{}, &fsmpb.RemoveMember{NodeId: "n1"},
-		&fsmpb.InstallKeyring{Sealed: []byte{1}}, &fsmpb.InstallSeed{}, &fsmpb.Allocate{Pod: pod, Keys: 2, Disclose: true},
-		&fsmpb.Release{Namespace: "ns", Pod: "b", Fence: 3, Proof: proof()}, &fsmpb.GenerateKeys{FirstIndex: 9, Pubkeys: pubkeys(9, 2)},
+		&fsmpb.BeginSession{NodeId: "n"}, &fsmpb.Tick{ElapsedMs: 1}, &fsmpb.SetMember{},
+		&fsmpb.RemoveMember{NodeId: "n1"},
+		&fsmpb.InstallKeyring{Sealed: []byte{1}}, &fsmpb.InstallSeed{},
+		&fsmpb.Allocate{Pod: pod, Keys: 2, Disclose: true},
+		&fsmpb.Release{Namespace: "ns", Pod: "b", Fence: 3, Proof: proof()},
+		&fsmpb.GenerateKeys{FirstIndex: 9, Pubkeys: pubkeys(9, 2)},
 		&fsmpb.OpenAccount{Account: testAccount(2)}, &fsmpb.SetDepositStatus{Code: "c"},
-		&fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{signed(11, pubkey(4))}},
-		&fsmpb.ObserveDeposits{Observations: []*fsmpb.Observation{{Pubkey: pubkey(6), Kind: lost, TxHash: hash32(10, 9)}}},
+		&fsmpb.SignDeposits{
+			ChainId:  1,
+			Account:  testAccount(1).GetAddress(),
+			Deposits: []*fsmpb.SignedDeposit{signed(11, pubkey(4))},
+		},
+		&fsmpb.ObserveDeposits{
+			Observations: []*fsmpb.Observation{{Pubkey: pubkey(6), Kind: lost, TxHash: hash32(10, 9)}},
+		},
 		&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(8), Sealed: []byte{1}}}},
 		&fsmpb.ConfirmStopped{Pubkey: pubkey(1<<20 + 1), Fence: 9, Proof: proof()},
 		&fsmpb.RetireKeys{Pubkeys: pubkeys(0, 8), Reason: RetiredExited},
@@ -98,7 +107,8 @@ func drawMessage(t *rapid.T, m protoreflect.Message, depth int) {
 			labels := m.Mutable(f).Map()
 			for range rapid.IntRange(0, 2).Draw(t, "len") {
 				key := rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "key")
-				labels.Set(protoreflect.ValueOfString(key).MapKey(), drawValue(t, f.MapValue(), labels.NewValue(), depth))
+				labels.Set(protoreflect.ValueOfString(key).MapKey(),
+					drawValue(t, f.MapValue(), labels.NewValue(), depth))
 			}
 		case f.IsList():
 			list := m.Mutable(f).List()
@@ -120,7 +130,8 @@ func drawValue(t *rapid.T, f protoreflect.FieldDescriptor, empty protoreflect.Va
 	case protoreflect.BoolKind:
 		return protoreflect.ValueOfBool(rapid.Bool().Draw(t, "bool"))
 	case protoreflect.EnumKind:
-		return protoreflect.ValueOfEnum(protoreflect.EnumNumber(rapid.SampledFrom([]int32{0, 1, 2, 3, 4, 5, 6, -1, 1 << 30}).Draw(t, "enum")))
+		return protoreflect.ValueOfEnum(protoreflect.EnumNumber(
+			rapid.SampledFrom([]int32{0, 1, 2, 3, 4, 5, 6, -1, 1 << 30}).Draw(t, "enum")))
 	case protoreflect.Uint32Kind:
 		return protoreflect.ValueOfUint32(uint32(number.Draw(t, "uint32")))
 	case protoreflect.Uint64Kind:

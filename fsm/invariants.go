@@ -81,7 +81,8 @@ func (c *invariantChecker) checkAllocations() {
 			k := c.view.Key(pubkey)
 			sameHolder := k.GetHolder().GetUid() == a.GetPod().GetUid() && k.GetHolder().FullName() == name
 			if k.GetState() != want || !sameHolder {
-				c.failf("key %x of allocation %s (%v) is %v of %v", pubkey, name, a.GetState(), k.GetState(), k.GetHolder())
+				c.failf("key %x of allocation %s (%v) is %v of %v",
+					pubkey, name, a.GetState(), k.GetState(), k.GetHolder())
 			}
 		}
 	}
@@ -149,7 +150,8 @@ func (c *invariantChecker) checkReserved(name string, r *fsmpb.Request) uint32 {
 func (c *invariantChecker) checkKeys() {
 	counts := make([]uint64, len(c.meta.GetKeyCounts()))
 	for k := range c.view.Keys(nil) {
-		counts = append(counts, make([]uint64, max(0, int(k.GetState())+1-len(counts)))...) //nolint:makezero // grows to the state
+		//nolint:makezero // grows to the state
+		counts = append(counts, make([]uint64, max(0, int(k.GetState())+1-len(counts)))...)
 		counts[k.GetState()]++
 		_, owned := c.owner[string(k.GetPubkey())]
 		held := k.GetState() == fsmpb.KeyState_KEY_STATE_HELD || k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING
@@ -158,7 +160,8 @@ func (c *invariantChecker) checkKeys() {
 			c.failf("key %x (%v) of %v is in an allocation: %t", k.GetPubkey(), k.GetState(), k.GetHolder(), owned)
 		}
 		if k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && k.GetProofFence() != k.GetFence() {
-			c.failf("key %x is free at fence %d, its last proof is of fence %d", k.GetPubkey(), k.GetFence(), k.GetProofFence())
+			c.failf("key %x is free at fence %d, its last proof is of fence %d",
+				k.GetPubkey(), k.GetFence(), k.GetProofFence())
 		}
 		if name := k.GetReservedBy(); name != c.reserver[string(k.GetPubkey())] {
 			c.failf("key %x says that %q reserves it, which does not", k.GetPubkey(), name)
@@ -224,7 +227,8 @@ func (c *invariantChecker) checkQuarantineSinceImport(k *fsmpb.Key) {
 func (c *invariantChecker) checkSearch() {
 	s := c.meta.GetSeedSearch()
 	if s.GetFound() > min(s.GetNextIndex(), c.meta.GetNextIndex()) {
-		c.failf("the search found index %d, it has come to %d, the next index is %d", s.GetFound()-1, s.GetNextIndex(), c.meta.GetNextIndex())
+		c.failf("the search found index %d, it has come to %d, the next index is %d",
+			s.GetFound()-1, s.GetNextIndex(), c.meta.GetNextIndex())
 	}
 }
 
@@ -243,13 +247,15 @@ func (c *invariantChecker) checkKeyDeposit(k *fsmpb.Key) {
 		if d == nil || final {
 			c.failf("depositing key %x has a deposit in state %v", k.GetPubkey(), d.GetState())
 		}
-	case fsmpb.KeyState_KEY_STATE_FREE, fsmpb.KeyState_KEY_STATE_HELD, fsmpb.KeyState_KEY_STATE_RESTING, fsmpb.KeyState_KEY_STATE_SHARED:
+	case fsmpb.KeyState_KEY_STATE_FREE, fsmpb.KeyState_KEY_STATE_HELD,
+		fsmpb.KeyState_KEY_STATE_RESTING, fsmpb.KeyState_KEY_STATE_SHARED:
 		if !final {
 			c.failf("key %x is %v with a deposit in state %v", k.GetPubkey(), k.GetState(), d.GetState())
 		}
 	case fsmpb.KeyState_KEY_STATE_RETIRED:
 		if k.GetReservedBy() != "" || isUnpaid(d) {
-			c.failf("retired key %x is reserved by %q, its deposit is in state %v", k.GetPubkey(), k.GetReservedBy(), d.GetState())
+			c.failf("retired key %x is reserved by %q, its deposit is in state %v",
+				k.GetPubkey(), k.GetReservedBy(), d.GetState())
 		}
 	case fsmpb.KeyState_KEY_STATE_UNSPECIFIED:
 	}
@@ -281,9 +287,11 @@ func (c *invariantChecker) checkNeedlessDeposits() {
 		d := w.deposits().firstUnpaidDeposit(pool)
 		k := w.keys().firstPaidKey(pool)
 		if d != nil && k != nil {
-			c.failf("a deposit for %x is planned while key %x needs none and is reserved by nobody", d.GetPubkey(), k.GetPubkey())
+			c.failf("a deposit for %x is planned while key %x needs none and is reserved by nobody",
+				d.GetPubkey(), k.GetPubkey())
 		} else if n := dueKeys(c.view.txn, c.meta, pool) - unreservedDemand(c.view.txn, pool); d != nil && n > 0 {
-			c.failf("a deposit for %x is planned while %d keys that no request needs will be free by time alone", d.GetPubkey(), n)
+			c.failf("a deposit for %x is planned while %d keys that no request needs will be free by time alone",
+				d.GetPubkey(), n)
 		}
 	}
 }

@@ -148,7 +148,10 @@ func TestCheckFinds(t *testing.T) {
 			mustInsert(txn, tableDeposits, d)
 		},
 		"deposit of no key": func(v *View, txn *memdb.Txn) {
-			mustInsert(txn, tableDeposits, &fsmpb.Deposit{Pubkey: pubkey(999), State: fsmpb.DepositState_DEPOSIT_STATE_PLANNED})
+			mustInsert(txn, tableDeposits, &fsmpb.Deposit{
+				Pubkey: pubkey(999),
+				State:  fsmpb.DepositState_DEPOSIT_STATE_PLANNED,
+			})
 		},
 		"retired key without a reason": func(v *View, txn *memdb.Txn) {
 			k := copyKey(retiredKey(v))

@@ -93,7 +93,8 @@ func (w keyTxn) observeActivity(c *fsmpb.ObserveActivity) Result {
 			w.setActivityCheck(k, fsmpb.Proof_CHECK_CONTRADICTED, c.GetEpoch())
 			w.record(auditaction.KeyActive, hexName(k.GetPubkey()), detail)
 		case w.view().SignedElsewhere(k, c.GetEpoch(), f.GetBlockSlot()):
-			w.signing().pause(KeyTarget(k.GetPubkey()), fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, detail+" without a signature of this cluster")
+			w.signing().pause(KeyTarget(k.GetPubkey()), fsmpb.Pause_CAUSE_RUNS_ELSEWHERE,
+				detail+" without a signature of this cluster")
 		}
 	}
 	for _, f := range c.GetQuiet() {
@@ -165,7 +166,10 @@ func (w keyTxn) quarantineAfterOtherSigner(k *fsmpb.Key, untilMS uint64, checkCh
 	k.ProofFence = 0
 	k.FreeAtMs = untilMS
 	k.Proof = &fsmpb.Proof{
-		Kind: fsmpb.Proof_KIND_OPERATOR, By: truncate(w.cmd.GetCaller().GetName()), WallMs: k.GetProvenWallMs(), RanElsewhere: true,
+		Kind:         fsmpb.Proof_KIND_OPERATOR,
+		By:           truncate(w.cmd.GetCaller().GetName()),
+		WallMs:       k.GetProvenWallMs(),
+		RanElsewhere: true,
 	}
 	if checkChain {
 		k.Proof.Check = fsmpb.Proof_CHECK_AWAITED

@@ -49,7 +49,8 @@ func (w keyTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 	if s.GetDone() {
 		w.record(auditaction.SeedSearch, SecretSeed,
 			fmt.Sprintf("the keys below index %d on chain %d, up to block %d; the last with a deposit has index %d",
-				s.GetNextIndex(), s.GetChainId(), s.GetBlockNumber(), int64(s.GetFound())-1)) //nolint:gosec // checkSearch bounds it
+				//nolint:gosec // checkSearch bounds it
+				s.GetNextIndex(), s.GetChainId(), s.GetBlockNumber(), int64(s.GetFound())-1))
 	}
 	if adopted > 0 {
 		w.assignKeys()

@@ -10,17 +10,29 @@ import (
 
 // testSearch is a search of testAccount's chain.
 func testSearch(chain uint64) *fsmpb.SeedSearch {
-	return &fsmpb.SeedSearch{ChainId: chain, GenesisHash: hash32(byte(chain)), Contract: make([]byte, addressLength), BlockNumber: 7}
+	return &fsmpb.SeedSearch{
+		ChainId:     chain,
+		GenesisHash: hash32(byte(chain)),
+		Contract:    make([]byte, addressLength),
+		BlockNumber: 7,
+	}
 }
 
 func foundKey(index uint64) *fsmpb.FoundKey {
 	return &fsmpb.FoundKey{
-		Pubkey: pubkey(index), Index: index, Stake: &fsmpb.Stake{TxHash: hash32(byte(index)), BlockNumber: 3, AmountGwei: 32e9},
+		Pubkey: pubkey(index),
+		Index:  index,
+		Stake:  &fsmpb.Stake{TxHash: hash32(byte(index)), BlockNumber: 3, AmountGwei: 32e9},
 	}
 }
 
 func testFinal(chain, number uint64) *fsmpb.FinalBlock {
-	return &fsmpb.FinalBlock{ChainId: chain, GenesisHash: hash32(byte(chain)), Number: number, Hash: hash32(byte(number), 3)}
+	return &fsmpb.FinalBlock{
+		ChainId:     chain,
+		GenesisHash: hash32(byte(chain)),
+		Number:      number,
+		Hash:        hash32(byte(number), 3),
+	}
 }
 
 // search reports what was found between two indexes.

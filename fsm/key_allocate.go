@@ -139,7 +139,12 @@ func (w keyTxn) grantFreeKeys(r *fsmpb.Request) {
 // extendedAllocation returns a copy of the pod's allocation, or a new allocation if the pod has
 // none. The result has a new fencing token.
 func (w keyTxn) extendedAllocation(r *fsmpb.Request) *fsmpb.Allocation {
-	a := &fsmpb.Allocation{Pod: r.GetPod(), State: fsmpb.AllocationState_ALLOCATION_STATE_HELD, Remote: r.GetRemote(), Pool: r.GetPool()}
+	a := &fsmpb.Allocation{
+		Pod:    r.GetPod(),
+		State:  fsmpb.AllocationState_ALLOCATION_STATE_HELD,
+		Remote: r.GetRemote(),
+		Pool:   r.GetPool(),
+	}
 	if old := w.allocation(r.GetPod()); old != nil {
 		a = copyAllocation(old)
 	}

@@ -49,7 +49,8 @@ func TestLooseKeysReplacePlannedDeposits(t *testing.T) {
 			second := r.ask("b", "1", 2).Request.GetReserved()
 			r.withdraw("a")
 			if state == "lost" {
-				require.Equal(t, second, r.View().Request("ns", "b").GetReserved(), "that one would have to be paid again")
+				require.Equal(t, second, r.View().Request("ns", "b").GetReserved(),
+					"that one would have to be paid again")
 				return
 			}
 			require.Equal(t, [][]byte{first[0], second[1]}, r.View().Request("ns", "b").GetReserved())

@@ -36,7 +36,8 @@ func dueKeysUpTo(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32, limit int) int {
 	}
 	due += pausedFreeKeys(txn, pool)
 	for _, id := range poolsAwaitedBy(pool) {
-		awaited, err := txn.Count(tableKeys, indexAwaitsOperator, poolKey(id), inPoolOrder(id, meta.GetRestore().GetConfirmedFence()))
+		awaited, err := txn.Count(tableKeys, indexAwaitsOperator, poolKey(id),
+			inPoolOrder(id, meta.GetRestore().GetConfirmedFence()))
 		must(err)
 		due += awaited
 	}

@@ -26,7 +26,8 @@ const tableCountedExits = "counted_exits"
 func countedExitTable() *memdb.TableSchema {
 	byEnd := func(e *fsmpb.CountedExit) []byte { return append(orderKey(e.GetUntilMs()), e.GetPubkey()...) }
 	byPool := func(e *fsmpb.CountedExit) []byte { return append(poolKey(e.GetPool()), byEnd(e)...) }
-	return newTable(tableCountedExits, (*fsmpb.CountedExit).GetPubkey, partialIndex(indexOrder, nil, byEnd), partialIndex(indexOfPool, nil, byPool))
+	return newTable(tableCountedExits, (*fsmpb.CountedExit).GetPubkey,
+		partialIndex(indexOrder, nil, byEnd), partialIndex(indexOfPool, nil, byPool))
 }
 
 // ExitsToday returns how many validators count toward the pool's daily limit of exits.

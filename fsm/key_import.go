@@ -60,8 +60,14 @@ func (w keyTxn) importKeys(c *fsmpb.ImportKeys) Result {
 		}
 		fresh[i] = true
 		w.putKey(&fsmpb.Key{
-			Pubkey: k.GetPubkey(), State: fsmpb.KeyState_KEY_STATE_RESTING, Ordinal: w.nextOrdinal(),
-			Fence: w.nextFence(), Imported: true, Sealed: k.GetSealed(), DepositCheck: check, Origin: pool.GetId() << termsBits,
+			Pubkey:       k.GetPubkey(),
+			State:        fsmpb.KeyState_KEY_STATE_RESTING,
+			Ordinal:      w.nextOrdinal(),
+			Fence:        w.nextFence(),
+			Imported:     true,
+			Sealed:       k.GetSealed(),
+			DepositCheck: check,
+			Origin:       pool.GetId() << termsBits,
 		})
 		w.restores().endCarriedPause(k.GetPubkey())
 		w.pools().addToPoolCount(pool.GetId(), 1)

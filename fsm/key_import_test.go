@@ -86,7 +86,8 @@ func TestConfirmedKeysWaitInClusterTime(t *testing.T) {
 		free int
 	}{{0, 0}, {39, 0}, {1, 1}, {49, 1}, {1, 2}, {MaxTickMS, 2}} {
 		r.ok(&fsmpb.Tick{ElapsedMs: step.ms})
-		require.Equal(t, step.free, r.keysIn(fsmpb.KeyState_KEY_STATE_FREE), "at %d ms", r.View().Meta().GetClusterTimeMs())
+		require.Equal(t, step.free, r.keysIn(fsmpb.KeyState_KEY_STATE_FREE), "at %d ms",
+			r.View().Meta().GetClusterTimeMs())
 	}
 	k := r.View().Key(keys[0])
 	require.Equal(t, k.GetFence(), k.GetProofFence())
@@ -122,16 +123,28 @@ func TestConfirmStoppedRefused(t *testing.T) {
 		code Code
 		c    *fsmpb.ConfirmStopped
 	}{
-		"empty":          {Invalid, &fsmpb.ConfirmStopped{}},
-		"no proof":       {Invalid, &fsmpb.ConfirmStopped{Pubkey: key, Fence: fence}},
-		"empty proof":    {Invalid, &fsmpb.ConfirmStopped{Pubkey: key, Fence: fence, Proof: &fsmpb.Proof{}}},
-		"caller's word":  {Invalid, &fsmpb.ConfirmStopped{Pubkey: key, Fence: fence, Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_CALLER}}},
-		"pod terminated": {Invalid, &fsmpb.ConfirmStopped{Pubkey: key, Fence: fence, Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_POD_TERMINATED}}},
-		"no fence":       {StaleFence, &fsmpb.ConfirmStopped{Pubkey: key, Proof: proof()}},
-		"future fence":   {StaleFence, &fsmpb.ConfirmStopped{Pubkey: key, Fence: fence + 1, Proof: proof()}},
-		"unknown key":    {NotFound, &fsmpb.ConfirmStopped{Pubkey: pubkey(101), Fence: fence, Proof: proof()}},
-		"no key":         {NotFound, &fsmpb.ConfirmStopped{Fence: fence, Proof: proof()}},
-		"derived key":    {NotFound, &fsmpb.ConfirmStopped{Pubkey: derived, Fence: r.View().Key(derived).GetFence(), Proof: proof()}},
+		"empty":       {Invalid, &fsmpb.ConfirmStopped{}},
+		"no proof":    {Invalid, &fsmpb.ConfirmStopped{Pubkey: key, Fence: fence}},
+		"empty proof": {Invalid, &fsmpb.ConfirmStopped{Pubkey: key, Fence: fence, Proof: &fsmpb.Proof{}}},
+		"caller's word": {
+			Invalid,
+			&fsmpb.ConfirmStopped{Pubkey: key, Fence: fence, Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_CALLER}},
+		},
+		"pod terminated": {
+			Invalid,
+			&fsmpb.ConfirmStopped{
+				Pubkey: key,
+				Fence:  fence,
+				Proof:  &fsmpb.Proof{Kind: fsmpb.Proof_KIND_POD_TERMINATED},
+			},
+		},
+		"no fence":     {StaleFence, &fsmpb.ConfirmStopped{Pubkey: key, Proof: proof()}},
+		"future fence": {StaleFence, &fsmpb.ConfirmStopped{Pubkey: key, Fence: fence + 1, Proof: proof()}},
+		"unknown key":  {NotFound, &fsmpb.ConfirmStopped{Pubkey: pubkey(101), Fence: fence, Proof: proof()}},
+		"no key":       {NotFound, &fsmpb.ConfirmStopped{Fence: fence, Proof: proof()}},
+		"derived key": {
+			NotFound, &fsmpb.ConfirmStopped{Pubkey: derived, Fence: r.View().Key(derived).GetFence(), Proof: proof()},
+		},
 	} {
 		t.Log(name)
 		r.refused(x.code, x.c)
@@ -171,7 +184,8 @@ func TestImportOfKnownKeysChangesNothing(t *testing.T) {
 
 	r.confirm(pubkey(100), 0)
 	r.importNew(pubkey(100))
-	require.Equal(t, fsmpb.KeyState_KEY_STATE_FREE, r.View().Key(pubkey(100)).GetState(), "a repeat brings no key to rest")
+	require.Equal(t, fsmpb.KeyState_KEY_STATE_FREE, r.View().Key(pubkey(100)).GetState(),
+		"a repeat brings no key to rest")
 }
 
 // An imported key may belong to a later index of the seed.

@@ -31,7 +31,11 @@ func TestNextUIDWithWatermarksNeedsNoWait(t *testing.T) {
 				r := newReplica(t)
 				keys := r.addFreeKeys(2)
 				r.ask("a", "1", 2)
-				next := proto.Message(&fsmpb.Allocate{Pod: testPod("a", "2"), Keys: tt.keys, SlashingProtection: tt.protects})
+				next := proto.Message(&fsmpb.Allocate{
+					Pod:                testPod("a", "2"),
+					Keys:               tt.keys,
+					SlashingProtection: tt.protects,
+				})
 				if tt.remote {
 					next = &fsmpb.AllocateToSigner{Pod: testPod("a", "2"), Keys: tt.keys}
 				}
@@ -72,9 +76,12 @@ func TestObservePods(t *testing.T) {
 		changed    ObservedPods
 		state      fsmpb.AllocationState // of the allocation, 0 if it was deleted
 	}{
-		{"it goes on", "k", "1", seen(fsmpb.PodObservation_KIND_SEEN, "m", nil), 0, fsmpb.AllocationState_ALLOCATION_STATE_HELD},
-		{"gone", "k", "1", seen(fsmpb.PodObservation_KIND_GONE, "m", nil), 1, fsmpb.AllocationState_ALLOCATION_STATE_RESTING},
-		{"another UID", "k", "2", seen(fsmpb.PodObservation_KIND_GONE, "m", nil), 0, fsmpb.AllocationState_ALLOCATION_STATE_HELD},
+		{"it goes on", "k", "1", seen(fsmpb.PodObservation_KIND_SEEN,
+			"m", nil), 0, fsmpb.AllocationState_ALLOCATION_STATE_HELD},
+		{"gone", "k", "1", seen(fsmpb.PodObservation_KIND_GONE,
+			"m", nil), 1, fsmpb.AllocationState_ALLOCATION_STATE_RESTING},
+		{"another UID", "k", "2", seen(fsmpb.PodObservation_KIND_GONE,
+			"m", nil), 0, fsmpb.AllocationState_ALLOCATION_STATE_HELD},
 		{"ended", "k", "1", seen(fsmpb.PodObservation_KIND_PROVEN, "m", terminated), 1, 0},
 		{"its machine is off", "k", "1", seen(fsmpb.PodObservation_KIND_PROVEN, "m", outOfService), 1, 0},
 		{
@@ -83,19 +90,23 @@ func TestObservePods(t *testing.T) {
 		},
 		{
 			"another machine that got the name is off",
-			"k", "1", onUID("mv", seen(fsmpb.PodObservation_KIND_PROVEN, "m", outOfService)), 0, fsmpb.AllocationState_ALLOCATION_STATE_HELD,
+			"k", "1", onUID("mv", seen(fsmpb.PodObservation_KIND_PROVEN, "m", outOfService)), 0,
+			fsmpb.AllocationState_ALLOCATION_STATE_HELD,
 		},
 		{
 			"nobody knows which machine of the name is off",
-			"k", "1", onUID("", seen(fsmpb.PodObservation_KIND_PROVEN, "m", outOfService)), 0, fsmpb.AllocationState_ALLOCATION_STATE_HELD,
+			"k", "1", onUID("", seen(fsmpb.PodObservation_KIND_PROVEN, "m", outOfService)), 0,
+			fsmpb.AllocationState_ALLOCATION_STATE_HELD,
 		},
 		{
-			"its machine is not ready", "k", "1", &fsmpb.PodObservation{Kind: fsmpb.PodObservation_KIND_SEEN, Code: "node-unreachable"},
+			"its machine is not ready", "k", "1",
+			&fsmpb.PodObservation{Kind: fsmpb.PodObservation_KIND_SEEN, Code: "node-unreachable"},
 			1, fsmpb.AllocationState_ALLOCATION_STATE_HELD,
 		},
 		{
 			"a machine of another Kubernetes is off",
-			"other", "1", seen(fsmpb.PodObservation_KIND_PROVEN, "m", outOfService), 0, fsmpb.AllocationState_ALLOCATION_STATE_HELD,
+			"other", "1", seen(fsmpb.PodObservation_KIND_PROVEN, "m", outOfService), 0,
+			fsmpb.AllocationState_ALLOCATION_STATE_HELD,
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -107,7 +118,8 @@ func TestObservePods(t *testing.T) {
 			first := seen(fsmpb.PodObservation_KIND_SEEN, "m", nil)
 			first.Pod = a.GetPod()
 			first.Fence = a.GetFence()
-			require.Equal(t, ObservedPods(1), r.ok(&fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{first}}))
+			require.Equal(t, ObservedPods(1),
+				r.ok(&fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{first}}))
 			tt.what.Pod = testPod("a", tt.uid)
 			tt.what.Fence = a.GetFence()
 			command := &fsmpb.ObservePods{KubernetesUid: tt.kubernetes, Pods: []*fsmpb.PodObservation{tt.what}}
@@ -141,10 +153,14 @@ func TestOutOfServiceNeedsARecord(t *testing.T) {
 					observe(recorded)
 				}
 				require.Equal(t, ObservedPods(0), observe(&fsmpb.PodObservation{
-					Kind: fsmpb.PodObservation_KIND_PROVEN, Node: "m", NodeUid: uid, Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OUT_OF_SERVICE, By: "n1"},
+					Kind:    fsmpb.PodObservation_KIND_PROVEN,
+					Node:    "m",
+					NodeUid: uid,
+					Proof:   &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OUT_OF_SERVICE, By: "n1"},
 				}))
 				observe(&fsmpb.PodObservation{Kind: fsmpb.PodObservation_KIND_SEEN, Node: "m", NodeUid: "late"})
-				require.Equal(t, recorded == nil, r.View().Allocation("ns", "a").GetNodeUid() == "late", "a UID is not made up afterwards")
+				require.Equal(t, recorded == nil, r.View().Allocation("ns", "a").GetNodeUid() == "late",
+					"a UID is not made up afterwards")
 			})
 		}
 	}
@@ -158,12 +174,17 @@ func TestHolderThatTakesItsTime(t *testing.T) {
 	r.ask("a", "1", 1)
 	see := func(kind fsmpb.PodObservation_Kind, code string) *fsmpb.Allocation {
 		o := &fsmpb.PodObservation{
-			Kind: kind, Pod: testPod("a", "1"), Fence: r.View().Allocation("ns", "a").GetFence(), Code: code, Detail: code + ".",
+			Kind:   kind,
+			Pod:    testPod("a", "1"),
+			Fence:  r.View().Allocation("ns", "a").GetFence(),
+			Code:   code,
+			Detail: code + ".",
 		}
 		if code == "" {
 			o.Detail = ""
 		}
-		require.Equal(t, ObservedPods(1), r.ok(&fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{o}}))
+		require.Equal(t, ObservedPods(1),
+			r.ok(&fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{o}}))
 		return r.View().Allocation("ns", "a")
 	}
 	a := see(fsmpb.PodObservation_KIND_SEEN, "node-unreachable")
@@ -191,7 +212,9 @@ func TestObservePodsRefusesWhatProvesNothing(t *testing.T) {
 		r.refused(Invalid, &fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{o}})
 	}
 	r.refused(Invalid, &fsmpb.ObservePods{KubernetesUid: "k"})
-	r.refused(Invalid, &fsmpb.ObservePods{Pods: []*fsmpb.PodObservation{{Pod: pod, Kind: fsmpb.PodObservation_KIND_SEEN}}})
+	r.refused(Invalid, &fsmpb.ObservePods{
+		Pods: []*fsmpb.PodObservation{{Pod: pod, Kind: fsmpb.PodObservation_KIND_SEEN}},
+	})
 }
 
 func TestEndOfAHolderWithdrawsWhatItWaitsFor(t *testing.T) {
@@ -200,7 +223,10 @@ func TestEndOfAHolderWithdrawsWhatItWaitsFor(t *testing.T) {
 		"lease": func(r *replica) { r.ok(&fsmpb.Tick{ElapsedMs: 1000}) },
 		"gone": func(r *replica) {
 			o := &fsmpb.PodObservation{
-				Pod: testPod("a", "1"), Fence: r.View().Allocation("ns", "a").GetFence(), Kind: fsmpb.PodObservation_KIND_GONE, Code: "pod-gone",
+				Pod:   testPod("a", "1"),
+				Fence: r.View().Allocation("ns", "a").GetFence(),
+				Kind:  fsmpb.PodObservation_KIND_GONE,
+				Code:  "pod-gone",
 			}
 			r.ok(&fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{o}})
 		},

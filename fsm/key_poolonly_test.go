@@ -39,7 +39,8 @@ func TestPoolOnly(t *testing.T) {
 	// A pod's own keys do not count, for the same UID and for the next one.
 	r.free("a", nil, 0)
 	r.refused(PoolShort, poolOnly("a", "1", 4))
-	require.Equal(t, fsmpb.AllocationState_ALLOCATION_STATE_RESTING, r.View().Allocation("ns", "a").GetState(), "woken by what was refused")
+	require.Equal(t, fsmpb.AllocationState_ALLOCATION_STATE_RESTING,
+		r.View().Allocation("ns", "a").GetState(), "woken by what was refused")
 	require.Nil(t, r.askPool("a", "1", 3).Request)
 	r.free("a", nil, 0)
 	r.refused(PoolShort, poolOnly("a", "2", 4))
@@ -90,7 +91,8 @@ func (l *ledger) short(t rapid.TB, c *fsmpb.Allocate, refused bool, before, afte
 			free[pubkey] = true
 		}
 	}
-	require.Equal(t, !joins && len(own)+len(free)+before.due(name) < int(c.GetKeys()), refused, "%d of its own, %d in the pool",
+	require.Equal(t, !joins && len(own)+len(free)+before.due(name) < int(c.GetKeys()), refused,
+		"%d of its own, %d in the pool",
 		len(own), len(free))
 	if refused || joins {
 		return
@@ -100,6 +102,7 @@ func (l *ledger) short(t rapid.TB, c *fsmpb.Allocate, refused bool, before, afte
 			require.False(t, isUnpaid(after.deposits[string(k)]))
 			continue
 		}
-		require.True(t, own[string(k)] || free[string(k)], "something was planned for a request that is for the pool only")
+		require.True(t, own[string(k)] || free[string(k)],
+			"something was planned for a request that is for the pool only")
 	}
 }

@@ -24,13 +24,16 @@ func TestOnlyAnOperatorConfirmsTheStopOfAFormerHolder(t *testing.T) {
 		key := r.addFreeKeys(1)[0]
 		r.ask("a", "1", 1)
 		r.retireByForce(key)
-		for _, p := range []*fsmpb.Proof{nil, {Kind: fsmpb.Proof_KIND_CALLER}, {Kind: fsmpb.Proof_KIND_POD_TERMINATED}} {
+		for _, p := range []*fsmpb.Proof{
+			nil, {Kind: fsmpb.Proof_KIND_CALLER}, {Kind: fsmpb.Proof_KIND_POD_TERMINATED},
+		} {
 			r.refused(NotFound, &fsmpb.Release{Namespace: "ns", Pod: "a", PodUid: "1", Proof: p})
 		}
 		r.ask("a", "1", 1)
 		r.ok(&fsmpb.Release{Namespace: "ns", Pod: "a", PodUid: "1"})
 		r.refused(NotFound, confirmStop("a", "2", 0))
-		require.Len(t, listedKeystores(r.View()), 1, "neither a withdrawal nor another pod with its name shows that the pod has stopped")
+		require.Len(t, listedKeystores(r.View()), 1,
+			"neither a withdrawal nor another pod with its name shows that the pod has stopped")
 		r.ok(confirmStop("a", "1", 0))
 		require.Nil(t, r.View().Pause(KeyTarget(key)))
 	}
@@ -50,7 +53,8 @@ func TestReleaseForgetsAPodThatStoppedBeforeTheUpgrade(t *testing.T) {
 	r.ok(&fsmpb.RaiseFeatureLevel{Level: GenesisLevel})
 	r.ok(confirmStop("a", "1", 0))
 	require.Empty(t, listedKeystores(r.View()))
-	require.Equal(t, "had its keystore in pod ns/a (UID 1) until it stopped; also: leaked", r.View().Pause(KeyTarget(key)).GetReason())
+	require.Equal(t, "had its keystore in pod ns/a (UID 1) until it stopped; also: leaked",
+		r.View().Pause(KeyTarget(key)).GetReason())
 	require.Equal(t, fsmpb.AllocationState_ALLOCATION_STATE_HELD, r.View().Allocation("ns", "a").GetState())
 }
 
@@ -107,7 +111,8 @@ func TestSecondRestoreKeepsTheOperatorsReason(t *testing.T) {
 	r.ok(&fsmpb.PauseSigning{Targets: targets(KeyTarget(key)), Reason: "leaked"})
 	r.restoreAndConfirm(second)
 	r.ok(confirmStop("a", "1", 0))
-	require.Equal(t, "had its keystore in pod ns/a (UID 1) until it stopped; also: leaked", r.View().Pause(KeyTarget(key)).GetReason())
+	require.Equal(t, "had its keystore in pod ns/a (UID 1) until it stopped; also: leaked",
+		r.View().Pause(KeyTarget(key)).GetReason())
 }
 
 func TestReleaseOfTheSignersKeysSaysNothingOfAKeystore(t *testing.T) {
@@ -118,7 +123,13 @@ func TestReleaseOfTheSignersKeysSaysNothingOfAKeystore(t *testing.T) {
 		r.ask("a", "1", 1)
 		r.retireByForce(key)
 		r.ok(&fsmpb.AllocateToSigner{Pod: testPod("a", "1"), Keys: 1})
-		r.ok(&fsmpb.Release{Namespace: "ns", Pod: "a", PodUid: "1", Fence: r.View().Allocation("ns", "a").GetFence(), Proof: p})
+		r.ok(&fsmpb.Release{
+			Namespace: "ns",
+			Pod:       "a",
+			PodUid:    "1",
+			Fence:     r.View().Allocation("ns", "a").GetFence(),
+			Proof:     p,
+		})
 		require.Equal(t, p == nil, r.View().Pause(KeyTarget(key)) != nil)
 	}
 }

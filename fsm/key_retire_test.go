@@ -32,7 +32,8 @@ func TestRetiredFreeKeyIsNeverAssigned(t *testing.T) {
 	require.Equal(t, retired, k.GetState())
 	require.Equal(t, RetiredExited, k.GetRetiredReason())
 	require.Equal(t, "seen", k.GetRetiredDetail())
-	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_FINAL, r.View().Deposit(keys[0]).GetState(), "the stake was paid all the same")
+	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_FINAL, r.View().Deposit(keys[0]).GetState(),
+		"the stake was paid all the same")
 	require.Equal(t, [][]byte{keys[1]}, r.ask("a", "1", 1).Allocation.GetKeys())
 	require.NotNil(t, r.ask("b", "1", 1).Request)
 	require.Equal(t, 1, r.View().Shortfall())
@@ -119,7 +120,8 @@ func TestRetiringAndDeposits(t *testing.T) {
 	r.retire(RetiredExited, keys[1:]...)
 	require.Empty(t, r.toSign(), "a retired key is not paid for again")
 	r.finish(keys[1])
-	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_FINAL, r.View().Deposit(keys[1]).GetState(), "what was signed goes on")
+	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_FINAL, r.View().Deposit(keys[1]).GetState(),
+		"what was signed goes on")
 	require.Equal(t, retired, r.View().Key(keys[1]).GetState(), "and frees nothing")
 	r.observe(lost, keys[2])
 	require.Empty(t, r.toSign())
@@ -153,7 +155,9 @@ func TestValidatorStatusIsKept(t *testing.T) {
 	r := newReplica(t)
 	key := r.addFreeKeys(1)[0]
 	see := func(v *fsmpb.Validator) *fsmpb.Key {
-		r.ok(&fsmpb.ObserveValidators{Validators: []*fsmpb.Validator{v, {Pubkey: pubkey(99), Status: "active_ongoing"}}})
+		r.ok(&fsmpb.ObserveValidators{
+			Validators: []*fsmpb.Validator{v, {Pubkey: pubkey(99), Status: "active_ongoing"}},
+		})
 		return r.View().Key(key)
 	}
 	k := see(&fsmpb.Validator{Pubkey: key, Status: "active_ongoing", Index: 7, EffectiveBalanceGwei: 32e9})
@@ -168,12 +172,17 @@ func TestValidatorStatusIsKept(t *testing.T) {
 	require.Equal(t, retired, k.GetState())
 	k = see(&fsmpb.Validator{Pubkey: key, Index: 7, EffectiveBalanceGwei: 1})
 	require.Zero(t, k.GetValidatorIndex()+k.GetEffectiveBalanceGwei(), "without a status nothing is known")
-	r.refused(Invalid, &fsmpb.ObserveValidators{Validators: []*fsmpb.Validator{{Pubkey: key, Status: strings.Repeat("s", 65)}}})
+	r.refused(Invalid, &fsmpb.ObserveValidators{
+		Validators: []*fsmpb.Validator{{Pubkey: key, Status: strings.Repeat("s", 65)}},
+	})
 }
 
 func TestImportedKeysAreRetiredInQuarantine(t *testing.T) {
 	t.Parallel()
-	for name, confirmed := range map[string]bool{"nobody vouched yet": false, "during the wait after an operator's confirmation": true} {
+	for name, confirmed := range map[string]bool{
+		"nobody vouched yet": false,
+		"during the wait after an operator's confirmation": true,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := newReplica(t)
@@ -204,12 +213,14 @@ func TestRetiredKeysComeBackByNoPath(t *testing.T) {
 	keys := r.addFreeKeys(4)
 	r.ask("a", "1", 2)
 	r.retire(RetiredExited, keys[0])
-	require.Equal(t, [][]byte{keys[1], keys[2]}, r.ask("a", "1", 2).Allocation.GetKeys(), "the holder itself asks again")
+	require.Equal(t, [][]byte{keys[1], keys[2]}, r.ask("a", "1", 2).Allocation.GetKeys(),
+		"the holder itself asks again")
 	r.free("a", nil, 0)
 	require.Equal(t, [][]byte{keys[1], keys[2]}, r.ask("a", "1", 2).Allocation.GetKeys(), "it comes back from a rest")
 	r.free("a", nil, 0)
 	r.retire(RetiredSlashed, keys[1])
-	require.Equal(t, [][]byte{keys[2]}, r.ask("a", "2", 2).Request.GetReserved(), "its successor waits for what is left")
+	require.Equal(t, [][]byte{keys[2]}, r.ask("a", "2", 2).Request.GetReserved(),
+		"its successor waits for what is left")
 	r.free("a", proof(), 0)
 	require.Equal(t, [][]byte{keys[2], keys[3]}, r.View().Allocation("ns", "a").GetKeys(), "released by proof")
 	r.generate(2)

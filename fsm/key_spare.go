@@ -119,7 +119,9 @@ func (v *View) SpareShortfall() int {
 func (c *invariantChecker) checkSpares() {
 	s := c.view.Spares()
 	if s.Planned > 0 && s.Free+s.OnTheirWay+s.Planned+unclaimedDueKeys(c.view.txn, c.meta, 0, s.Wanted) > s.Wanted {
-		c.failf("%d deposits are planned for nobody, beside %d free keys and %d on their way, while %d spare keys are wanted",
+		c.failf(
+			"%d deposits are planned for nobody, "+
+				"beside %d free keys and %d on their way, while %d spare keys are wanted",
 			s.Planned, s.Free, s.OnTheirWay, s.Wanted)
 	}
 	k := lowestRow[*fsmpb.Key](c.view.txn, tableKeys, indexGenerated)

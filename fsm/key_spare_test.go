@@ -19,7 +19,8 @@ func (r *replica) wantSpare(n uint32) {
 func (r *replica) spares(free, onTheirWay, planned int) {
 	r.t.Helper()
 	s := r.View().Spares()
-	require.Equal(r.t, []int{free, onTheirWay, planned}, []int{s.Free, s.OnTheirWay, s.Planned}, "free, on their way, planned")
+	require.Equal(r.t, []int{free, onTheirWay, planned}, []int{s.Free, s.OnTheirWay, s.Planned},
+		"free, on their way, planned")
 }
 
 func TestPoolIsStocked(t *testing.T) {
@@ -83,14 +84,16 @@ func TestRequestsComeBeforeSpares(t *testing.T) {
 	require.Equal(t, [][]byte{pubkey(0), pubkey(1)}, r.toSign())
 	r.ask("a", "1", 3)
 	r.spares(0, 0, 0)
-	require.Equal(t, []int{1, 2}, []int{r.View().Shortfall(), r.View().SpareShortfall()}, "planned spares are for whoever asks")
+	require.Equal(t, []int{1, 2}, []int{r.View().Shortfall(), r.View().SpareShortfall()},
+		"planned spares are for whoever asks")
 	r.generate(3)
 	require.Equal(t, [][]byte{pubkey(0), pubkey(1), pubkey(2), pubkey(3), pubkey(4)}, r.toSign())
 	r.spares(0, 0, 2)
 
 	r.sign(pubkey(4))
 	r.spares(0, 0, 2)
-	require.Equal(t, pubkey(4), r.View().Request("ns", "a").GetReserved()[0], "one that is signed out of order is the request's")
+	require.Equal(t, pubkey(4), r.View().Request("ns", "a").GetReserved()[0],
+		"one that is signed out of order is the request's")
 
 	r.withdraw("a")
 	r.spares(0, 1, 1)
@@ -110,7 +113,11 @@ func TestSpareIsLost(t *testing.T) {
 	r.observe(fsmpb.Observation_KIND_LOST, pubkey(0))
 	r.spares(0, 0, 1)
 	require.Equal(t, [][]byte{pubkey(1)}, r.toSign())
-	c := &fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{signed(6, pubkey(0))}}
+	c := &fsmpb.SignDeposits{
+		ChainId:  1,
+		Account:  testAccount(1).GetAddress(),
+		Deposits: []*fsmpb.SignedDeposit{signed(6, pubkey(0))},
+	}
 	r.refused(NotPlanned, c)
 }
 
@@ -173,7 +180,10 @@ func drawSpares(t *rapid.T, _ *stateCopy) proto.Message {
 
 func TestCheckFindsSpares(t *testing.T) {
 	t.Parallel()
-	for wanted, found := range map[uint32]string{1: "2 deposits are planned for nobody", 3: "1 spare keys are missing"} {
+	for wanted, found := range map[uint32]string{
+		1: "2 deposits are planned for nobody",
+		3: "1 spare keys are missing",
+	} {
 		r := newReplica(t)
 		r.wantSpare(2)
 		r.generate(3)

@@ -67,7 +67,9 @@ func (r *replica) ranElsewhere(key []byte, checkChain bool) {
 	r.t.Helper()
 	r.ok(&fsmpb.ObserveActivity{Epoch: 100, Active: r.finding(key)})
 	require.True(r.t, r.View().Key(key).GetPaused())
-	r.ok(&fsmpb.ResumeSigning{Targets: targets(KeyTarget(key)), ConfirmStopped: true, WaitMs: 100, CheckChain: checkChain})
+	r.ok(&fsmpb.ResumeSigning{
+		Targets: targets(KeyTarget(key)), ConfirmStopped: true, WaitMs: 100, CheckChain: checkChain,
+	})
 }
 
 func TestKeyThatRanElsewhereLeavesTheSignerOnlyAfterTheWait(t *testing.T) {

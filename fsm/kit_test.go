@@ -193,7 +193,12 @@ func hash32(parts ...byte) []byte {
 }
 
 func testAccount(chain uint64) *fsmpb.Account {
-	return &fsmpb.Account{ChainId: chain, GenesisHash: hash32(byte(chain)), Address: bytes.Repeat([]byte{7}, 20), NextNonce: 5}
+	return &fsmpb.Account{
+		ChainId:     chain,
+		GenesisHash: hash32(byte(chain)),
+		Address:     bytes.Repeat([]byte{7}, 20),
+		NextNonce:   5,
+	}
 }
 
 func testPod(name, uid string) *fsmpb.Pod { return &fsmpb.Pod{Namespace: "ns", Name: name, Uid: uid} }
@@ -235,7 +240,13 @@ func (r *replica) retire(reason string, keys ...[]byte) {
 func signed(nonce uint64, pubkey []byte) *fsmpb.SignedDeposit {
 	return &fsmpb.SignedDeposit{
 		Pubkey: pubkey, AmountGwei: 32e9, Credentials: hash32(1), Signature: bytes.Repeat([]byte{3}, 96),
-		Attempt: &fsmpb.Attempt{Nonce: nonce, TxHash: hash32(byte(nonce), 9), Raw: []byte{byte(nonce)}, FeeCapWei: 2, TipWei: 1},
+		Attempt: &fsmpb.Attempt{
+			Nonce:     nonce,
+			TxHash:    hash32(byte(nonce), 9),
+			Raw:       []byte{byte(nonce)},
+			FeeCapWei: 2,
+			TipWei:    1,
+		},
 	}
 }
 
@@ -294,7 +305,9 @@ func (r *replica) toSign() [][]byte {
 // finish makes signed deposits final.
 func (r *replica) finish(keys ...[]byte) {
 	r.t.Helper()
-	for _, kind := range []fsmpb.Observation_Kind{fsmpb.Observation_KIND_SENT, fsmpb.Observation_KIND_MINED, fsmpb.Observation_KIND_FINAL} {
+	for _, kind := range []fsmpb.Observation_Kind{
+		fsmpb.Observation_KIND_SENT, fsmpb.Observation_KIND_MINED, fsmpb.Observation_KIND_FINAL,
+	} {
 		r.observe(kind, keys...)
 	}
 }
@@ -350,7 +363,9 @@ func sameResult(t rapid.TB, want, got Result) {
 	}
 	if x, areTokens := want.Value.([]*fsmpb.Token); areTokens {
 		y, _ := got.Value.([]*fsmpb.Token)
-		require.True(t, slices.EqualFunc(x, y, func(a, b *fsmpb.Token) bool { return proto.Equal(a, b) }), "%v\n%v", want, got)
+		require.True(t, slices.EqualFunc(x, y, func(a, b *fsmpb.Token) bool {
+			return proto.Equal(a, b)
+		}), "%v\n%v", want, got)
 		return
 	}
 	a, ok := want.Value.(Allocated)
@@ -376,7 +391,12 @@ func (r *replica) restoreBackup(id string, data []byte, part int) Result {
 	m := New()
 	require.NoError(r.t, m.Restore(bytes.NewReader(data)))
 	return Result{Value: r.ok(&fsmpb.FinishRestore{
-		RestoreId: id, Sha256: sumOf(data), Index: m.View().Meta().GetAppliedIndex(), ClusterId: m.View().Meta().GetClusterId(),
-		MadeWallMs: 1, Force: true, Replaces: r.View().Meta().GetClusterId(),
+		RestoreId:  id,
+		Sha256:     sumOf(data),
+		Index:      m.View().Meta().GetAppliedIndex(),
+		ClusterId:  m.View().Meta().GetClusterId(),
+		MadeWallMs: 1,
+		Force:      true,
+		Replaces:   r.View().Meta().GetClusterId(),
 	})}
 }

@@ -41,7 +41,8 @@ func (l *ledger) adopt(t rapid.TB, c *fsmpb.AdoptKeys, before *stateCopy) {
 		s.found = f.GetIndex() + 1
 		pubkey := string(f.GetPubkey())
 		k := before.keys[pubkey]
-		unused := k == nil || k.GetState() == fsmpb.KeyState_KEY_STATE_GENERATED || k.GetState() == fsmpb.KeyState_KEY_STATE_DEPOSITING
+		unused := k == nil || k.GetState() == fsmpb.KeyState_KEY_STATE_GENERATED ||
+			k.GetState() == fsmpb.KeyState_KEY_STATE_DEPOSITING
 		if unused && l.deposits[pubkey] == nil {
 			l.imports[pubkey] = &imported{adopted: true}
 		}
@@ -76,7 +77,12 @@ func (l *ledger) checkIndexes(t rapid.TB, after *stateCopy) {
 	require.Equal(t, l.final.GetHash(), after.meta.GetFinalBlock().GetHash())
 	if now := after.meta.GetSeedSearch(); now != nil {
 		s := l.searches[searchName(now)]
-		require.Equal(t, searched{next: now.GetNextIndex(), found: now.GetFound(), start: now.GetStartBlock(), done: now.GetDone()}, *s)
+		require.Equal(t, searched{
+			next:  now.GetNextIndex(),
+			found: now.GetFound(),
+			start: now.GetStartBlock(),
+			done:  now.GetDone(),
+		}, *s)
 	}
 }
 

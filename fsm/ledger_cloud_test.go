@@ -28,7 +28,11 @@ func anyCloudSequence(t *rapid.T) *sequence {
 		s.run(command(1, 1, &fsmpb.RaiseFeatureLevel{Level: FeatureLevel}))
 	}
 	l := &cloudLedger{
-		keys: map[uint64]string{}, issued: map[string]uint64{}, born: map[uint64]string{}, used: map[uint64]bool{}, users: map[uint64]bool{},
+		keys:   map[uint64]string{},
+		issued: map[string]uint64{},
+		born:   map[uint64]string{},
+		used:   map[uint64]bool{},
+		users:  map[uint64]bool{},
 		people: map[uint64]string{},
 	}
 	for _, o := range []*fsmpb.Object{
@@ -150,10 +154,15 @@ func checkStop(t rapid.TB, before *View, a *fsmpb.ActOnCloud, after *View) {
 	require.True(t, LiveChanges(before.Meta()))
 	was := before.Cloud(a.GetProject(), a.GetCloud())
 	is := after.Cloud(a.GetProject(), a.GetCloud())
-	failed := map[string]string{"Instantiating": "InstantiateFailed", "Terminating": "TerminateFailed", "Created": "refused"}
+	failed := map[string]string{
+		"Instantiating": "InstantiateFailed",
+		"Terminating":   "TerminateFailed",
+		"Created":       "refused",
+	}
 	require.Equal(t, cmp.Or(failed[stateText(was)], stateText(was)), stateText(is))
 	require.Same(t, was.GetKey(), is.GetKey())
-	require.Equal(t, collectRows(before.Certificates(a.GetProject(), a.GetCloud())), collectRows(after.Certificates(a.GetProject(), a.GetCloud())))
+	require.Equal(t, collectRows(before.Certificates(a.GetProject(), a.GetCloud())),
+		collectRows(after.Certificates(a.GetProject(), a.GetCloud())))
 }
 
 // checkUsers checks that a generation never returns or passes to another user, and that users have
@@ -170,7 +179,8 @@ func (l *cloudLedger) checkUsers(t rapid.TB, was, cloud *fsmpb.LogicalCloud, aft
 		}
 		if l.users[g] {
 			require.Equal(t, u.GetName(), userName(was, g))
-			require.Equal(t, l.people[g], IdentityText(u.GetIdentity()), "a service account or certificate passes to another person")
+			require.Equal(t, l.people[g], IdentityText(u.GetIdentity()),
+				"a service account or certificate passes to another person")
 		}
 		l.users[g] = true
 		l.people[g] = IdentityText(u.GetIdentity())
@@ -193,7 +203,8 @@ func (l *cloudLedger) certificates(t rapid.TB, cloud *fsmpb.LogicalCloud, after 
 			require.True(t, IsUp(cloud))
 			require.NotNil(t, cloud.GetKey())
 		}
-		all = all && (row.GetPem() != "" || row.GetState() == certificateNotNeeded || row.GetRemoving()) && row.GetApplied() == row.GetWanted()
+		all = all && (row.GetPem() != "" || row.GetState() == certificateNotNeeded || row.GetRemoving()) &&
+			row.GetApplied() == row.GetWanted()
 		removed = removed && row.GetRemoved()
 	}
 	switch cloud.GetState() {
@@ -212,7 +223,8 @@ func (l *cloudLedger) accepted(t rapid.TB, before *View, c *fsmpb.Command) {
 	case c.GetInstallCloudKey() != nil:
 		k := c.GetInstallCloudKey()
 		require.Empty(t, l.keys[k.GetGeneration()], "a generation has two keys")
-		require.Equal(t, k.GetGeneration(), before.CloudFor(k.GetProject(), k.GetCloud(), k.GetGeneration()).GetGeneration())
+		require.Equal(t, k.GetGeneration(),
+			before.CloudFor(k.GetProject(), k.GetCloud(), k.GetGeneration()).GetGeneration())
 		l.keys[k.GetGeneration()] = string(k.GetKey().GetSealed())
 	case c.GetObserveCertificates() != nil:
 		for _, o := range c.GetObserveCertificates().GetObservations() {
@@ -231,7 +243,8 @@ func (l *cloudLedger) accepted(t rapid.TB, before *View, c *fsmpb.Command) {
 		for _, reference := range d.GetReferences() {
 			row := before.CertificateFor(d.GetProject(), d.GetCloud(), reference, d.GetGeneration())
 			require.Equal(t, d.GetGeneration(), row.GetGeneration())
-			require.NotEqual(t, row.GetAccountRevision() != 0, d.GetGeneration() == l.issued[row.GetPem()], "a token or the own certificate")
+			require.NotEqual(t, row.GetAccountRevision() != 0,
+				d.GetGeneration() == l.issued[row.GetPem()], "a token or the own certificate")
 		}
 	case c.GetDeleteObject() != nil:
 		kind, names := objectNames(c.GetDeleteObject().GetObject())
@@ -250,7 +263,8 @@ func drawCloudBody(t *rapid.T, v *View) proto.Message {
 	reference := rapid.SampledFrom([]string{"r", "r", "s"}).Draw(t, "reference")
 	generation := v.Cloud(project, cloud).GetGeneration()
 	if rapid.Bool().Draw(t, "of a user") {
-		generation = rapid.SampledFrom(PlannedSettings(v.Cloud(project, cloud)).GetUsers()).Draw(t, "user").GetGeneration()
+		generation = rapid.SampledFrom(PlannedSettings(v.Cloud(project, cloud)).GetUsers()).Draw(t, "user").
+			GetGeneration()
 	}
 	row := v.CertificateFor(project, cloud, reference, generation)
 	kinds := []string{
@@ -262,15 +276,18 @@ func drawCloudBody(t *rapid.T, v *View) proto.Message {
 		users := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"u", "v", "w"}), 1, 3, rapid.ID).Draw(t, "users")
 		o := withUsers(testCloud(project, cloud), users...)
 		if rapid.Bool().Draw(t, "with identities") {
-			withPeople(o, rapid.MapOf(rapid.SampledFrom(users), rapid.SampledFrom([]string{"a@x", "b@x"})).Draw(t, "people"))
+			withPeople(o,
+				rapid.MapOf(rapid.SampledFrom(users), rapid.SampledFrom([]string{"a@x", "b@x"})).Draw(t, "people"))
 		}
 		return &fsmpb.PutObject{Object: o, Replace: true}
 	case "token":
 		return tokenOfUser(project, cloud, rapid.SampledFrom([]string{"u", "v", "w"}).Draw(t, "user"))
 	case "cluster":
 		return &fsmpb.ObserveCluster{
-			Provider: "cp", Cluster: "k", UserCredential: fsmpb.UserCredential(rapid.Int32Range(0, 2).Draw(t, "credential")),
-			Health: &fsmpb.ClusterHealth{Code: rapid.SampledFrom([]string{"", "lost"}).Draw(t, "health")},
+			Provider:       "cp",
+			Cluster:        "k",
+			UserCredential: fsmpb.UserCredential(rapid.Int32Range(0, 2).Draw(t, "credential")),
+			Health:         &fsmpb.ClusterHealth{Code: rapid.SampledFrom([]string{"", "lost"}).Draw(t, "health")},
 		}
 	case "move":
 		return &fsmpb.IdentifyCluster{
@@ -284,7 +301,10 @@ func drawCloudBody(t *rapid.T, v *View) proto.Message {
 		return &fsmpb.DeleteObject{Object: drawCloudObject(t, project, cloud, reference)}
 	case "act":
 		return &fsmpb.ActOnCloud{
-			Project: project, Cloud: cloud, Action: fsmpb.ActOnCloud_Action(rapid.SampledFrom([]int32{1, 2, 1, 2, 3, 5, 4, 0}).Draw(t, "action")),
+			Project: project,
+			Cloud:   cloud,
+			Action: fsmpb.ActOnCloud_Action(
+				rapid.SampledFrom([]int32{1, 2, 1, 2, 3, 5, 4, 0}).Draw(t, "action")),
 			KeepNamespace: oneIn(t, 4, "keep"),
 		}
 	case "key":
@@ -303,17 +323,29 @@ func drawCloudBody(t *rapid.T, v *View) proto.Message {
 		x.Round -= uint64(rapid.SampledFrom([]int{0, 0, 0, 1}).Draw(t, "late"))
 		return &fsmpb.RequestCertificates{Requests: []*fsmpb.CertificateRequest{x}}
 	case "disclose":
-		return &fsmpb.DiscloseKubeconfig{Project: project, Cloud: cloud, Generation: generation, References: []string{reference}}
+		return &fsmpb.DiscloseKubeconfig{
+			Project: project, Cloud: cloud, Generation: generation, References: []string{reference},
+		}
 	}
 	return observations(drawSeen(t, row, project, cloud, reference))
 }
 
 func drawSeen(t *rapid.T, row *fsmpb.Certificate, project, cloud, reference string) *fsmpb.CertificateObservation {
 	o := &fsmpb.CertificateObservation{
-		Kind:    fsmpb.CertificateObservation_Kind(rapid.SampledFrom([]int32{1, 2, 3, 4, 4, 4, 5, 6, 7, 8, 8, 9, 9, 10, 11, 0}).Draw(t, "seen")),
-		Project: project, Cloud: cloud, Reference: reference, Generation: row.GetGeneration(), Round: row.GetRound(),
-		RequestUid: "uid", Revision: row.GetWanted(), Code: rapid.SampledFrom([]string{"", "w", CodeStuck}).Draw(t, "code"),
-		Pem: fmt.Sprintf("pem %d %d %s", row.GetGeneration(), row.GetRound(), reference), Serial: "1", NotBeforeWallMs: 1, NotAfterWallMs: 10,
+		Kind: fsmpb.CertificateObservation_Kind(
+			rapid.SampledFrom([]int32{1, 2, 3, 4, 4, 4, 5, 6, 7, 8, 8, 9, 9, 10, 11, 0}).Draw(t, "seen")),
+		Project:         project,
+		Cloud:           cloud,
+		Reference:       reference,
+		Generation:      row.GetGeneration(),
+		Round:           row.GetRound(),
+		RequestUid:      "uid",
+		Revision:        row.GetWanted(),
+		Code:            rapid.SampledFrom([]string{"", "w", CodeStuck}).Draw(t, "code"),
+		Pem:             fmt.Sprintf("pem %d %d %s", row.GetGeneration(), row.GetRound(), reference),
+		Serial:          "1",
+		NotBeforeWallMs: 1,
+		NotAfterWallMs:  10,
 	}
 	switch {
 	case oneIn(t, 8, "generation"):
@@ -330,12 +362,15 @@ func drawSeen(t *rapid.T, row *fsmpb.Certificate, project, cloud, reference stri
 
 func drawCloudObject(t *rapid.T, project, cloud, reference string) *fsmpb.Object {
 	o := rapid.SampledFrom([]*fsmpb.Object{
-		testProject(project), testProvider("cp"), testCluster("cp", "k"), testCloud(project, cloud), testCloud(project, cloud),
-		testReference(project, cloud, reference), testReference(project, cloud, reference), testPermission(project, cloud, "u", "ns"),
+		testProject(project), testProvider("cp"), testCluster("cp", "k"), testCloud(project, cloud),
+		testCloud(project, cloud),
+		testReference(project, cloud, reference), testReference(project, cloud, reference),
+		testPermission(project, cloud, "u", "ns"),
 		testQuota(project, cloud, "w"), testKeyValues(project, cloud, "w"),
 	}).Draw(t, "object")
 	if oneIn(t, 4, "of EMCO") {
-		o = rapid.SampledFrom(append(storedOnly("w"), testAdminCloud(project, cloud), testCluster("cp", "l"))).Draw(t, "object")
+		o = rapid.SampledFrom(append(storedOnly("w"), testAdminCloud(project, cloud), testCluster("cp", "l"))).
+			Draw(t, "object")
 	}
 	if r := o.GetReference(); r != nil && oneIn(t, 3, "cluster") {
 		r.Cluster = "l"

@@ -93,7 +93,8 @@ func (l *ledger) confirmStopped(t rapid.TB, c *fsmpb.ConfirmStopped, before *sta
 	k := l.imports[string(c.GetPubkey())]
 	require.NotNil(t, k, "confirmed what was never imported")
 	require.Equal(t, fsmpb.Proof_KIND_OPERATOR, c.GetProof().GetKind(), "only an operator can know")
-	require.Equal(t, before.keys[string(c.GetPubkey())].GetFence(), c.GetFence(), "confirmed for a key that has moved on")
+	require.Equal(t, before.keys[string(c.GetPubkey())].GetFence(), c.GetFence(),
+		"confirmed for a key that has moved on")
 	require.Empty(t, before.holders(t)[string(c.GetPubkey())], "confirmed while a pod has the key")
 	waivesCheck := k.unchecked && !c.GetCheckChain()
 	if !k.confirmed || k.active || waivesCheck {
@@ -128,7 +129,8 @@ func (l *ledger) checkImports(t rapid.TB, before, after *stateCopy) {
 		}
 		quarantined := k.GetState() == fsmpb.KeyState_KEY_STATE_RESTING && k.GetHolder() == nil
 		waits := !known.confirmed || known.unchecked || l.clock < known.deadline
-		require.Equal(t, waits && l.retired[pubkey] == "", quarantined, "key %x is %v of %v", pubkey, k.GetState(), k.GetHolder())
+		require.Equal(t, waits && l.retired[pubkey] == "", quarantined, "key %x is %v of %v",
+			pubkey, k.GetState(), k.GetHolder())
 	}
 }
 
@@ -137,7 +139,8 @@ func drawImport(t *rapid.T, w *stateCopy) proto.Message {
 	next := w.meta.GetNextIndex()
 	c := &fsmpb.ImportKeys{}
 	for range rapid.IntRange(0, 3).Draw(t, "n") {
-		index := rapid.SampledFrom([]uint64{0, next, next, next + 1, next + 2, 1 << 20, 1<<20 + 1, 1<<20 + 2}).Draw(t, "import")
+		index := rapid.SampledFrom([]uint64{0, next, next, next + 1, next + 2, 1 << 20, 1<<20 + 1, 1<<20 + 2}).
+			Draw(t, "import")
 		k := &fsmpb.ImportedKey{
 			Pubkey: pubkey(index), Sealed: ciphertextUnder(max(w.meta.GetSeal().GetCurrentVersion(), 1),
 				rapid.SampledFrom([]string{"x", "y"}).Draw(t, "sealed")),

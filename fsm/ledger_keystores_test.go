@@ -70,7 +70,10 @@ func TestAnySequenceOfFormerHolders(t *testing.T) {
 		h := &formerHolders{t: t, r: newReplicaAt(t, HistoryLevel), byOperator: map[string]bool{}}
 		h.keys = h.r.unused(3)
 		h.backup()
-		steps := []func(){h.ask, h.ask, h.retire, h.retire, h.giveBack, h.pause, h.release, h.release, h.tick, h.backup, h.restore, h.confirm}
+		steps := []func(){
+			h.ask, h.ask, h.retire, h.retire, h.giveBack, h.pause, h.release, h.release, h.tick,
+			h.backup, h.restore, h.confirm,
+		}
 		upgradeAt := rapid.IntRange(0, 15).Draw(t, "upgrade")
 		for i := range 40 {
 			if i == upgradeAt {
@@ -108,7 +111,8 @@ func (h *formerHolders) try(body proto.Message) bool {
 func (h *formerHolders) key() []byte { return rapid.SampledFrom(h.keys).Draw(h.t, "key") }
 
 func (h *formerHolders) pod() *fsmpb.Pod {
-	return testPod(rapid.SampledFrom([]string{"p", "q"}).Draw(h.t, "pod"), rapid.SampledFrom([]string{"1", "2"}).Draw(h.t, "uid"))
+	return testPod(rapid.SampledFrom([]string{"p", "q"}).Draw(h.t, "pod"),
+		rapid.SampledFrom([]string{"1", "2"}).Draw(h.t, "uid"))
 }
 
 func (h *formerHolders) ask() {
@@ -138,11 +142,17 @@ func (h *formerHolders) pause() {
 
 func (h *formerHolders) release() {
 	p := h.pod()
-	c := &fsmpb.Release{Namespace: "ns", Pod: p.GetName(), PodUid: p.GetUid(), WaitMs: 100 * rapid.Uint64Range(0, 1).Draw(h.t, "wait")}
+	c := &fsmpb.Release{
+		Namespace: "ns",
+		Pod:       p.GetName(),
+		PodUid:    p.GetUid(),
+		WaitMs:    100 * rapid.Uint64Range(0, 1).Draw(h.t, "wait"),
+	}
 	if a := h.r.View().Allocation("ns", p.GetName()); proto.Equal(a.GetPod(), p) {
 		c.Fence = a.GetFence()
 	}
-	c.Proof = rapid.SampledFrom([]*fsmpb.Proof{proof(), proof(), {Kind: fsmpb.Proof_KIND_CALLER}, nil}).Draw(h.t, "proof")
+	c.Proof = rapid.SampledFrom([]*fsmpb.Proof{proof(), proof(), {Kind: fsmpb.Proof_KIND_CALLER}, nil}).
+		Draw(h.t, "proof")
 	h.try(c)
 }
 

@@ -73,7 +73,11 @@ func (l *ledger) renewLease(t rapid.TB, c *fsmpb.RenewLease, res Result) {
 	require.NotNil(t, h, "a lease of nobody")
 	require.Equal(t, c.GetPod().GetUid(), h.uid)
 	if h.expired && c.GetFence() == 0 { // the holder does not change
-		*h = holding{uid: h.uid, state: fsmpb.AllocationState_ALLOCATION_STATE_HELD, watched: watched{node: h.node, kubernetes: h.kubernetes}}
+		*h = holding{
+			uid:     h.uid,
+			state:   fsmpb.AllocationState_ALLOCATION_STATE_HELD,
+			watched: watched{node: h.node, kubernetes: h.kubernetes},
+		}
 	}
 	require.Equal(t, fsmpb.AllocationState_ALLOCATION_STATE_HELD, h.state, "a lease was renewed while the keys rest")
 	h.lease = max(h.lease, l.clock+c.GetDurationMs())
@@ -105,7 +109,8 @@ func (l *ledger) trackPods(t rapid.TB, c *fsmpb.Command, before, after *stateCop
 			protects = c.GetAllocate().GetSlashingProtection() || c.GetAllocateToSigner() != nil
 		}
 		require.True(t, protects, "%s got keys early and imports no watermarks", name)
-		require.Len(t, is.GetKeys(), len(before.allocations[name].GetKeys()), "some of the keys of %s are free too early", name)
+		require.Len(t, is.GetKeys(), len(before.allocations[name].GetKeys()),
+			"some of the keys of %s are free too early", name)
 		for _, k := range before.allocations[name].GetKeys() {
 			require.True(t, slices.ContainsFunc(is.GetKeys(), func(other []byte) bool { return bytes.Equal(k, other) }))
 		}
@@ -116,7 +121,9 @@ func (l *ledger) trackPods(t rapid.TB, c *fsmpb.Command, before, after *stateCop
 
 // drawPods draws what a Kubernetes shows of pods that hold keys, and of others.
 func drawPods(t *rapid.T, w *stateCopy) proto.Message {
-	c := &fsmpb.ObservePods{KubernetesUid: rapid.SampledFrom([]string{"k", "k", "k", "other", ""}).Draw(t, "kubernetes")}
+	c := &fsmpb.ObservePods{
+		KubernetesUid: rapid.SampledFrom([]string{"k", "k", "k", "other", ""}).Draw(t, "kubernetes"),
+	}
 	for range rapid.IntRange(1, 3).Draw(t, "pods") {
 		pod := drawPod(t)
 		a := w.allocations[pod.FullName()]
@@ -124,13 +131,20 @@ func drawPods(t *rapid.T, w *stateCopy) proto.Message {
 			pod = a.GetPod()
 		}
 		o := &fsmpb.PodObservation{
-			Pod: pod, Fence: a.GetFence(), Code: "pod-gone", Detail: "d", Node: rapid.SampledFrom([]string{"", "n", "n", "m"}).Draw(t, "node"),
+			Pod:     pod,
+			Fence:   a.GetFence(),
+			Code:    "pod-gone",
+			Detail:  "d",
+			Node:    rapid.SampledFrom([]string{"", "n", "n", "m"}).Draw(t, "node"),
 			Kind:    fsmpb.PodObservation_Kind(rapid.SampledFrom([]int32{1, 1, 2, 3, 3, 0}).Draw(t, "what")),
 			WaitMs:  rapid.SampledFrom([]uint64{0, 100, 60_000, 1 << 63}).Draw(t, "wait"),
 			NodeUid: rapid.SampledFrom([]string{"nu", "nu", "nv", ""}).Draw(t, "node UID"),
 		}
 		if o.GetKind() == fsmpb.PodObservation_KIND_PROVEN {
-			o.Proof = &fsmpb.Proof{Kind: fsmpb.Proof_Kind(rapid.SampledFrom([]int32{3, 3, 4, 4, 2}).Draw(t, "proof")), By: "n1"}
+			o.Proof = &fsmpb.Proof{
+				Kind: fsmpb.Proof_Kind(rapid.SampledFrom([]int32{3, 3, 4, 4, 2}).Draw(t, "proof")),
+				By:   "n1",
+			}
 		}
 		if oneIn(t, 6, "otherFence") {
 			o.Fence += rapid.SampledFrom([]uint64{1, ^uint64(0)}).Draw(t, "fence")

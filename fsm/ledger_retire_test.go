@@ -21,10 +21,12 @@ func (l *ledger) retire(t rapid.TB, c *fsmpb.RetireKeys, before *stateCopy) {
 		if c.GetReason() == RetiredOperator && !c.GetForce() {
 			require.Nil(t, k.GetHolder(), "a key in use was retired without force")
 			if p := l.deposits[string(pubkey)]; p != nil && l.retired[string(pubkey)] == "" {
-				require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_FINAL, p.state, "a deposit was abandoned without force")
+				require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_FINAL, p.state,
+					"a deposit was abandoned without force")
 			}
 			if i := l.imports[string(pubkey)]; i != nil && l.retired[string(pubkey)] == "" {
-				require.True(t, i.confirmed && l.clock >= i.deadline, "a key that rests since its import was retired without force")
+				require.True(t, i.confirmed && l.clock >= i.deadline,
+					"a key that rests since its import was retired without force")
 			}
 		}
 		l.end(string(pubkey), c.GetReason())
@@ -60,7 +62,8 @@ func (l *ledger) checkRetired(t rapid.TB, before, after *stateCopy) {
 		}
 		require.Nil(t, k.GetHolder())
 		require.Empty(t, k.GetReservedBy())
-		require.Equal(t, l.deposits[pubkey] != nil, after.deposits[pubkey] != nil, "the account of what was signed is kept, and nothing else")
+		require.Equal(t, l.deposits[pubkey] != nil, after.deposits[pubkey] != nil,
+			"the account of what was signed is kept, and nothing else")
 		if was := before.deposits[pubkey]; was.GetState() == fsmpb.DepositState_DEPOSIT_STATE_PLANNED &&
 			before.keys[pubkey].GetRetiredReason() != "" {
 			require.Equal(t, was.GetState(), after.deposits[pubkey].GetState(), "a retired key was paid for")
@@ -71,7 +74,9 @@ func (l *ledger) checkRetired(t rapid.TB, before, after *stateCopy) {
 // drawRetire retires a few of the oldest keys, which are mostly in use.
 func drawRetire(t *rapid.T, w *stateCopy) proto.Message {
 	c := &fsmpb.RetireKeys{
-		Reason: rapid.SampledFrom([]string{RetiredExited, RetiredSlashed, RetiredWithdrawn, RetiredOperator, RetiredOperator}).Draw(t, "reason"),
+		Reason: rapid.SampledFrom([]string{
+			RetiredExited, RetiredSlashed, RetiredWithdrawn, RetiredOperator, RetiredOperator,
+		}).Draw(t, "reason"),
 		Detail: "d", Force: rapid.Bool().Draw(t, "force"),
 	}
 	all := slices.Sorted(maps.Keys(w.keys))

@@ -31,7 +31,8 @@ func (l *ledger) decideSignatures(t rapid.TB, c *fsmpb.DecideSignatures, res Res
 				refusal := decisions[0]
 				decisions = decisions[1:]
 				a := before.allocations[s.GetPod().FullName()]
-				holds := a.GetPod().GetUid() == s.GetPod().GetUid() && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD &&
+				holds := a.GetPod().GetUid() == s.GetPod().GetUid() &&
+					a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD &&
 					slices.ContainsFunc(a.GetKeys(), func(b []byte) bool { return string(b) == string(key) })
 				notHolder := refusal != nil && (refusal.Code == NotHolder || refusal.Code == NotFound)
 				require.Equal(t, !holds || !a.GetRemote(), notHolder, "%v: %v", s, refusal)
@@ -68,14 +69,21 @@ func requireSigningRecords(t rapid.TB, c *fsmpb.DecideSignatures, res Result, le
 }
 
 func drawAllocateToSigner(t *rapid.T, _ *stateCopy) proto.Message {
-	return &fsmpb.AllocateToSigner{Pod: drawPod(t), Keys: rapid.Uint32Range(0, 4).Draw(t, "keys"), PoolOnly: oneIn(t, 4, "poolOnly")}
+	return &fsmpb.AllocateToSigner{
+		Pod:      drawPod(t),
+		Keys:     rapid.Uint32Range(0, 4).Draw(t, "keys"),
+		PoolOnly: oneIn(t, 4, "poolOnly"),
+	}
 }
 
 const testSlotsPerEpoch = 4
 
 // drawDecide draws requests to sign, mostly by the holders of keys.
 func drawDecide(t *rapid.T, w *stateCopy) proto.Message {
-	c := &fsmpb.DecideSignatures{PresentSlot: rapid.Uint64Range(0, 40).Draw(t, "present"), SlotsPerEpoch: testSlotsPerEpoch}
+	c := &fsmpb.DecideSignatures{
+		PresentSlot:   rapid.Uint64Range(0, 40).Draw(t, "present"),
+		SlotsPerEpoch: testSlotsPerEpoch,
+	}
 	if w.meta.GetFeatureLevel() >= RevocationLevel {
 		c.GenesisValidatorsRoot = drawRoot(t)
 	}
@@ -116,7 +124,11 @@ func drawHistory(t *rapid.T, w *stateCopy) proto.Message {
 	for _, key := range slices.Sorted(maps.Keys(w.keys)) {
 		if oneIn(t, 3, "imported") {
 			r := drawSigningRequest(t, rapid.Uint64Range(0, 40).Draw(t, "slot"))
-			c.Histories = append(c.Histories, &fsmpb.SigningHistory{Pubkey: []byte(key), Block: r.GetBlock(), Attestation: r.GetAttestation()})
+			c.Histories = append(c.Histories, &fsmpb.SigningHistory{
+				Pubkey:      []byte(key),
+				Block:       r.GetBlock(),
+				Attestation: r.GetAttestation(),
+			})
 		}
 	}
 	return c

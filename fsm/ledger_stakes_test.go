@@ -49,13 +49,16 @@ func (l *ledger) account(t rapid.TB, c *fsmpb.Command, before *stateCopy) {
 		p := l.use(a.GetChainId(), a.GetAccount())
 		require.False(t, p.stopped, "advanced while stopped")
 		require.LessOrEqual(t, a.GetTo(), p.resumed, "advanced further than an operator knew")
-		require.Equal(t, a.GetFrom(), before.accounts[string(accountKey(a.GetChainId(), a.GetAccount()))].GetNextNonce())
+		require.Equal(t, a.GetFrom(),
+			before.accounts[string(accountKey(a.GetChainId(), a.GetAccount()))].GetNextNonce())
 		p.skipped += a.GetTo() - a.GetFrom()
 	case c.GetReplaceDeposit() != nil:
 		r := c.GetReplaceDeposit()
 		p := l.deposits[string(r.GetPubkey())]
 		require.Equal(t, p.nonce, r.GetAttempt().GetNonce(), "replaced at another nonce: two stakes for one key")
-		require.Contains(t, []fsmpb.DepositState{fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT}, p.state)
+		require.Contains(t, []fsmpb.DepositState{
+			fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT,
+		}, p.state)
 		p.hashes[string(r.GetAttempt().GetTxHash())] = true
 	}
 }

@@ -31,9 +31,14 @@ type stateCopy struct {
 
 func copyOfState(v *View) *stateCopy {
 	w := &stateCopy{
-		digest: digest(v), bare: digestWithoutAudit(v), substance: auditedState(v), keys: map[string]*fsmpb.Key{},
+		digest:      digest(v),
+		bare:        digestWithoutAudit(v),
+		substance:   auditedState(v),
+		keys:        map[string]*fsmpb.Key{},
 		requests:    map[string]*fsmpb.Request{},
-		allocations: map[string]*fsmpb.Allocation{}, deposits: map[string]*fsmpb.Deposit{}, accounts: map[string]*fsmpb.Account{},
+		allocations: map[string]*fsmpb.Allocation{},
+		deposits:    map[string]*fsmpb.Deposit{},
+		accounts:    map[string]*fsmpb.Account{},
 	}
 	w.poolOf = map[string]string{}
 	for k := range v.Keys(nil) {
@@ -399,15 +404,18 @@ func (l *ledger) checkHolders(t rapid.TB, before, after *stateCopy) {
 		}
 		if was[pubkey] != "" {
 			name := before.keys[pubkey].GetHolder().FullName()
-			require.True(t, l.ended[name] || l.retired[pubkey] != "", "key %x left %s without proof", pubkey, was[pubkey])
+			require.True(t, l.ended[name] || l.retired[pubkey] != "", "key %x left %s without proof",
+				pubkey, was[pubkey])
 			l.terminationProven[pubkey] = true
 		}
 		if is[pubkey] != "" {
 			require.Empty(t, l.retired[pubkey], "a retired key was handed out")
-			require.True(t, l.last[pubkey] == "" || l.terminationProven[pubkey], "key %x went from %s to %s", pubkey, l.last[pubkey], is[pubkey])
+			require.True(t, l.last[pubkey] == "" || l.terminationProven[pubkey], "key %x went from %s to %s",
+				pubkey, l.last[pubkey], is[pubkey])
 			require.Greater(t, k.GetFence(), before.keys[pubkey].GetFence(), "a new holder at an old fence")
 			if l.imports[pubkey] == nil {
-				require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_FINAL, after.deposits[pubkey].GetState(), "held without a stake")
+				require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_FINAL,
+					after.deposits[pubkey].GetState(), "held without a stake")
 			}
 			l.last[pubkey] = is[pubkey]
 			l.terminationProven[pubkey] = false
@@ -443,7 +451,8 @@ func (l *ledger) checkAllocations(t rapid.TB, c *fsmpb.Command, before, after *s
 			require.Equal(t, k, a.GetKeys()[i], "the order of %s changed", name)
 		}
 		changed := old == nil || old.GetState() != a.GetState() || len(old.GetKeys()) != len(a.GetKeys())
-		require.Equal(t, changed, a.GetFence() != old.GetFence(), "the fence of %s went from %d to %d", name, old.GetFence(), a.GetFence())
+		require.Equal(t, changed, a.GetFence() != old.GetFence(),
+			"the fence of %s went from %d to %d", name, old.GetFence(), a.GetFence())
 		require.GreaterOrEqual(t, a.GetFence(), old.GetFence())
 		if len(a.GetKeys()) > len(had) {
 			want := before.requests[name].GetKeys()

@@ -12,10 +12,13 @@ func describeInSentences(refusal *Refusal, n uint64) (leftOut, detail string) {
 func (m Missing) recordText() string {
 	switch {
 	case m.Code == MissingAccount:
-		return fmt.Sprintf("the next nonce of account %s on chain %d is not known yet: all of its transactions have to be final",
+		return fmt.Sprintf(
+			"the next nonce of account %s on chain %d is not known yet: all of its transactions have to be final",
 			hexName(m.Account.GetAddress()), m.Account.GetChainId())
 	case m.NextIndex > 0:
-		return fmt.Sprintf("deposits of the seed's keys have to be looked for on the chain again: it has come to index %d", m.NextIndex)
+		return fmt.Sprintf(
+			"deposits of the seed's keys have to be looked for on the chain again: it has come to index %d",
+			m.NextIndex)
 	}
 	return "deposits of the seed's keys have to be looked for on the chain again"
 }

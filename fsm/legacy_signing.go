@@ -10,7 +10,9 @@ import "github.com/keysteward/keysteward/fsm/fsmpb"
 //
 // The current slot is the request's slot or the leader's slot, whichever is later, plus a margin.
 // If those two slots differ by more than an epoch, one clock is wrong, and nothing is stored.
-func decideUnknown(h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, present, slotsPerEpoch uint64) (*fsmpb.SigningHistory, *Refusal) {
+func decideUnknown(
+	h *fsmpb.SigningHistory, r *fsmpb.SigningRequest, present, slotsPerEpoch uint64,
+) (*fsmpb.SigningHistory, *Refusal) {
 	slot := r.GetAttestationSlot()
 	switch {
 	case r.GetAttestation() == nil:

@@ -58,7 +58,8 @@ func TestSessionIsTheTermOfItsEntry(t *testing.T) {
 	r.ok(member)
 
 	r.term = 4
-	results := r.apply(command(3, 1, member), command(4, 1, member), command(0, 1, &fsmpb.BeginSession{NewClusterId: "second"}),
+	results := r.apply(command(3, 1, member), command(4, 1, member),
+		command(0, 1, &fsmpb.BeginSession{NewClusterId: "second"}),
 		command(3, 1, member), command(4, 1, member))
 	for i, want := range []bool{false, false, true, false, true} {
 		require.Equal(t, want, results[i].Refusal == nil, "command %d: %v", i, results[i].Refusal)
@@ -122,7 +123,11 @@ func TestHostileCommands(t *testing.T) {
 	r := newReplica(t)
 	r.refused(Invalid, &fsmpb.Allocate{})
 	r.ok(&fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress()})
-	r.refused(StaleNonce, &fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{{}}})
+	r.refused(StaleNonce, &fsmpb.SignDeposits{
+		ChainId:  1,
+		Account:  testAccount(1).GetAddress(),
+		Deposits: []*fsmpb.SignedDeposit{{}},
+	})
 	r.refused(NotFound, &fsmpb.SignDeposits{})
 	before := digest(r.View())
 	r.ok(&fsmpb.ObserveDeposits{Observations: []*fsmpb.Observation{{}, {Kind: -1}, {Kind: 1 << 30, Pubkey: []byte{0}}}})

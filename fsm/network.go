@@ -35,7 +35,11 @@ func (v *View) Network() *fsmpb.Network {
 }
 
 func copyNetwork(n *fsmpb.Network) *fsmpb.Network {
-	return &fsmpb.Network{ChainId: n.GetChainId(), GenesisValidatorsRoot: n.GetGenesisValidatorsRoot(), GenesisTime: n.GetGenesisTime()}
+	return &fsmpb.Network{
+		ChainId:               n.GetChainId(),
+		GenesisValidatorsRoot: n.GetGenesisValidatorsRoot(),
+		GenesisTime:           n.GetGenesisTime(),
+	}
 }
 
 // Contradicts reports whether the data belongs to another network than the given one. What either
@@ -161,12 +165,15 @@ func SuitsAnyNetwork(c *fsmpb.Command) bool {
 		*fsmpb.Command_Checkpoint, *fsmpb.Command_RecordAct, *fsmpb.Command_SetNetwork,
 
 		*fsmpb.Command_InstallKeyring, *fsmpb.Command_UpdateKeyring, *fsmpb.Command_Reseal,
-		*fsmpb.Command_CreateToken, *fsmpb.Command_RevokeToken, *fsmpb.Command_ExtendTokens, *fsmpb.Command_ConfirmToken,
-		*fsmpb.Command_SetSuspension, *fsmpb.Command_StageRestore, *fsmpb.Command_AbandonRestore, *fsmpb.Command_FinishRestore,
+		*fsmpb.Command_CreateToken, *fsmpb.Command_RevokeToken, *fsmpb.Command_ExtendTokens,
+		*fsmpb.Command_ConfirmToken,
+		*fsmpb.Command_SetSuspension, *fsmpb.Command_StageRestore, *fsmpb.Command_AbandonRestore,
+		*fsmpb.Command_FinishRestore,
 
 		*fsmpb.Command_PauseSigning, *fsmpb.Command_Release, *fsmpb.Command_ObservePods, *fsmpb.Command_RenewLease,
 
-		*fsmpb.Command_PutObject, *fsmpb.Command_DeleteObject, *fsmpb.Command_ActOnCloud, *fsmpb.Command_InstallCloudKey,
+		*fsmpb.Command_PutObject, *fsmpb.Command_DeleteObject, *fsmpb.Command_ActOnCloud,
+		*fsmpb.Command_InstallCloudKey,
 		*fsmpb.Command_RequestCertificates, *fsmpb.Command_ObserveCertificates, *fsmpb.Command_IdentifyCluster,
 		*fsmpb.Command_ObserveCluster, *fsmpb.Command_DiscloseKubeconfig:
 		return true

@@ -16,7 +16,10 @@ func drawRoot(t *rapid.T) []byte {
 }
 
 func drawNetwork(t *rapid.T, _ *stateCopy) proto.Message {
-	return &fsmpb.SetNetwork{Network: &fsmpb.Network{ChainId: rapid.Uint64Range(0, 2).Draw(t, "chain"), GenesisValidatorsRoot: drawRoot(t)}}
+	return &fsmpb.SetNetwork{Network: &fsmpb.Network{
+		ChainId:               rapid.Uint64Range(0, 2).Draw(t, "chain"),
+		GenesisValidatorsRoot: drawRoot(t),
+	}}
 }
 
 func drawGenesis(t *rapid.T, _ *stateCopy) proto.Message {
@@ -38,7 +41,11 @@ func requireNetworkStays(t rapid.TB, before *fsmpb.Network, c *fsmpb.Command, re
 		want = withGenesisTime(before, observed)
 	case slices.Contains(decisions, nil) && len(root) > 0:
 		require.False(t, rootsDiffer(before.GetGenesisValidatorsRoot(), root), "signed for another chain")
-		want = &fsmpb.Network{ChainId: before.GetChainId(), GenesisValidatorsRoot: root, GenesisTime: before.GetGenesisTime()}
+		want = &fsmpb.Network{
+			ChainId:               before.GetChainId(),
+			GenesisValidatorsRoot: root,
+			GenesisTime:           before.GetGenesisTime(),
+		}
 	}
 	require.True(t, proto.Equal(want, after), "the network is %v, not %v", after, want)
 }
@@ -57,7 +64,10 @@ func TestNetworkIsKnownFromResults(t *testing.T) {
 		request := proposal(320, 1)
 		request.Signers = []*fsmpb.KeysOfPod{{Pod: testPod("p", "1"), Pubkeys: keys}}
 		return &fsmpb.DecideSignatures{
-			PresentSlot: 320, SlotsPerEpoch: 32, Requests: []*fsmpb.SigningRequest{request}, GenesisValidatorsRoot: n.GetGenesisValidatorsRoot(),
+			PresentSlot:           320,
+			SlotsPerEpoch:         32,
+			Requests:              []*fsmpb.SigningRequest{request},
+			GenesisValidatorsRoot: n.GetGenesisValidatorsRoot(),
 		}
 	}
 	r.ok(sign(otherRoot))

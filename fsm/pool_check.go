@@ -19,15 +19,18 @@ func (c *invariantChecker) checkPools() {
 		}
 		inOfferedRange := IsOfferedIndex(k) && k.GetIndex() >= c.meta.GetNextIndex()
 		switch {
-		case !retired && id != 0 && !IsUnplaced(k) && (p == nil || p.GetDeleted()), k.GetOrigin()&maxTerms != 0 && t == nil,
+		case !retired && id != 0 && !IsUnplaced(k) && (p == nil || p.GetDeleted()),
+			k.GetOrigin()&maxTerms != 0 && t == nil,
 			k.GetState() == fsmpb.KeyState_KEY_STATE_GENERATED && k.GetOrigin() != 0:
 			c.failf("key %x is %v with the origin %x", k.GetPubkey(), k.GetState(), k.GetOrigin())
 		case d != nil && (t.GetExternal() || inOfferedRange):
 			c.failf("key %x was offered, and has a deposit of the cluster", k.GetPubkey())
 		case t != nil && len(d.GetAttempts()) > 0 && !hasTerms(t, d.GetCredentials(), d.GetAmountGwei()):
-			c.failf("key %x was paid for with %d gwei to %x, against its record", k.GetPubkey(), d.GetAmountGwei(), d.GetCredentials())
+			c.failf("key %x was paid for with %d gwei to %x, against its record",
+				k.GetPubkey(), d.GetAmountGwei(), d.GetCredentials())
 		case isUnpaid(d) && (d.GetPool() != id || remainingDeposits(txn, id) < 0):
-			c.failf("a deposit for %x is planned for pool %d, which has room for %d", k.GetPubkey(), d.GetPool(), remainingDeposits(txn, id))
+			c.failf("a deposit for %x is planned for pool %d, which has room for %d",
+				k.GetPubkey(), d.GetPool(), remainingDeposits(txn, id))
 		case c.isWithOtherPool(k),
 			k.GetReservedBy() != "" && (&entryTxn{txn: txn}).requestOf(k).GetPool() != id:
 			c.failf("key %x of pool %d is with a pod of another pool", k.GetPubkey(), id)

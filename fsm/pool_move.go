@@ -151,7 +151,11 @@ func holdersOf(keys []*fsmpb.Key) []*fsmpb.Pod {
 func (w poolTxn) enterPool(k *fsmpb.Key, pool uint32, counting []uint32) {
 	if PoolID(k) != pool && w.follows(movesAreOrdered) {
 		others := slices.DeleteFunc(slices.Clone(counting), func(id uint32) bool { return id == pool })
-		mustInsert(w.txn, tableLastMoves, &fsmpb.LastMove{Pubkey: k.GetPubkey(), Fence: w.nextFence(), FormerPools: others})
+		mustInsert(w.txn, tableLastMoves, &fsmpb.LastMove{
+			Pubkey:      k.GetPubkey(),
+			Fence:       w.nextFence(),
+			FormerPools: others,
+		})
 	}
 	setPool(k, pool)
 	added := 1

@@ -149,7 +149,13 @@ func (w poolTxn) offerKeys(c *fsmpb.OfferKeys) Result {
 		if refusal != nil {
 			return Result{Refusal: refusal}
 		}
-		o = &fsmpb.Offer{Pool: pool.GetId(), Id: c.GetId(), FirstIndex: c.GetFirstIndex(), Count: c.GetCount(), Terms: terms}
+		o = &fsmpb.Offer{
+			Pool:       pool.GetId(),
+			Id:         c.GetId(),
+			FirstIndex: c.GetFirstIndex(),
+			Count:      c.GetCount(),
+			Terms:      terms,
+		}
 		mustInsert(w.txn, tableOffers, o)
 		w.markOfferedIndexesUsed(o.GetFirstIndex() + uint64(o.GetCount()) - 1)
 	}
@@ -197,7 +203,11 @@ func arePubkeys(list [][]byte) bool {
 
 func (w poolTxn) addOffered(pubkey []byte, index uint64, pool, terms uint32) {
 	w.putKey(&fsmpb.Key{
-		Pubkey: pubkey, State: fsmpb.KeyState_KEY_STATE_OFFERED, Ordinal: w.nextOrdinal(), Index: index, Origin: pool<<termsBits | terms,
+		Pubkey:  pubkey,
+		State:   fsmpb.KeyState_KEY_STATE_OFFERED,
+		Ordinal: w.nextOrdinal(),
+		Index:   index,
+		Origin:  pool<<termsBits | terms,
 	})
 	w.addToPoolCount(pool, 1)
 	w.markOfferedIndexesUsed(index)
@@ -341,7 +351,8 @@ func (w poolTxn) retireOffered(k *fsmpb.Key, stake *fsmpb.Stake) {
 	// skip it.
 	k.State = fsmpb.KeyState_KEY_STATE_OFFERED
 	k.Adopted = nil
-	detail := fmt.Sprintf("%sthe first deposit for offered key 0x%x has the withdrawal credentials 0x%x, in transaction 0x%x",
+	detail := fmt.Sprintf(
+		"%sthe first deposit for offered key 0x%x has the withdrawal credentials 0x%x, in transaction 0x%x",
 		FrontRun, k.GetPubkey(), stake.GetCredentials(), stake.GetTxHash())
 	w.keys().retire(newRetirement(), k, RetiredForeign, detail)
 }
@@ -391,6 +402,7 @@ func (c *invariantChecker) checkOffered(k *fsmpb.Key) {
 		(!IsOfferedIndex(k) || !c.view.TermsOf(k).GetExternal() || adoptedOrReserved)
 	indexNeverOffered := IsOfferedIndex(k) && k.GetIndex() >= max(nextOffer(c.meta), c.meta.GetNextIndex())
 	if invalidOffer || indexNeverOffered {
-		c.failf("key %x is %v at index %d, the next offered one is %d", k.GetPubkey(), k.GetState(), k.GetIndex(), nextOffer(c.meta))
+		c.failf("key %x is %v at index %d, the next offered one is %d",
+			k.GetPubkey(), k.GetState(), k.GetIndex(), nextOffer(c.meta))
 	}
 }

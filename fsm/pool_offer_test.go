@@ -16,7 +16,11 @@ func offered(n uint64) []byte { return pubkey(FirstOfferedIndex + n) }
 
 func offerOf(id string, first uint64, n uint32) *fsmpb.OfferKeys {
 	return &fsmpb.OfferKeys{
-		Pool: "x", Id: id, Count: n, FirstIndex: FirstOfferedIndex + first, Pubkeys: pubkeys(FirstOfferedIndex+first, uint64(n)),
+		Pool:       "x",
+		Id:         id,
+		Count:      n,
+		FirstIndex: FirstOfferedIndex + first,
+		Pubkeys:    pubkeys(FirstOfferedIndex+first, uint64(n)),
 	}
 }
 
@@ -58,7 +62,8 @@ func TestBatchIsOfferedOnce(t *testing.T) {
 		r.ok(offerOf("second", 2, 3))
 	}
 	require.Len(t, slices.Collect(r.View().OfferedKeys(1, 0)), 6)
-	require.True(t, hasTerms(r.View().TermsOf(r.View().Key(offered(4))), ownersCredentials, 1e9), "a batch keeps its terms")
+	require.True(t, hasTerms(r.View().TermsOf(r.View().Key(offered(4))), ownersCredentials, 1e9),
+		"a batch keeps its terms")
 	r.refused(Exists, offerOf("second", 2, 4))
 	r.refused(Invalid, offerOf("", 6, 1))
 	r.generate(1)
@@ -79,7 +84,9 @@ func TestOfferedKeyIsNeitherPaidForNorDisclosed(t *testing.T) {
 	r.refused(NotPlanned, &fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: deposit})
 	for range 2 {
 		r.refused(WrongState, topUp("t", offered(0), 1e9))
-		require.NotNil(t, r.do(&fsmpb.ExportKeys{ExportId: "e", Pubkeys: [][]byte{offered(0)}, Force: true, Again: true}).Refusal)
+		require.NotNil(t, r.do(&fsmpb.ExportKeys{
+			ExportId: "e", Pubkeys: [][]byte{offered(0)}, Force: true, Again: true,
+		}).Refusal)
 		require.Equal(t, Imported{false}, r.importNew(offered(0)))
 		r.retire(RetiredOperator, offered(0))
 	}
@@ -129,7 +136,8 @@ func TestRestoreKeepsOffers(t *testing.T) {
 		r.putPool("y", external)
 		r.ok(&fsmpb.MoveKeys{Pool: "y", Pubkeys: [][]byte{offered(4)}})
 	})
-	require.Equal(t, RetiredForeign, r.View().Key(offered(0)).GetRetiredReason(), "its deposit data must not be written again")
+	require.Equal(t, RetiredForeign, r.View().Key(offered(0)).GetRetiredReason(),
+		"its deposit data must not be written again")
 	r.requireKeys("y", stateOffered, offered(4))
 	r.payOffers(5, ownersCredentials, 1)
 	r.requireKeys("x", stateQuarantined, offered(1))
@@ -196,7 +204,11 @@ func TestOfferedKeyPaysOnlyTheOwnerOfItsPool(t *testing.T) {
 	r.ok(&fsmpb.MoveKeys{Pool: "same", Pubkeys: offer.GetPubkeys()})
 
 	r.ok(&fsmpb.PutPool{Name: "same", Settings: poolSettings(3, external)})
-	r.refused(WrongState, &fsmpb.ApproveDeposit{Pubkey: offered(0), Credentials: CredentialsOf(poolSettings(1)), AmountGwei: 32e9})
+	r.refused(WrongState, &fsmpb.ApproveDeposit{
+		Pubkey:      offered(0),
+		Credentials: CredentialsOf(poolSettings(1)),
+		AmountGwei:  32e9,
+	})
 }
 
 func TestOnePoolCannotUseUpAllTerms(t *testing.T) {

@@ -54,10 +54,12 @@ func biddingDetail(b *fsmpb.Bidding) string {
 	if b == nil {
 		return "validator clients choose their builders"
 	}
-	summary := fmt.Sprintf("builders: %d; boost: %d; minimum bid: %d gwei", len(b.GetBuilders()), b.GetBoostFactor(), b.GetMinBidGwei())
+	summary := fmt.Sprintf("builders: %d; boost: %d; minimum bid: %d gwei",
+		len(b.GetBuilders()), b.GetBoostFactor(), b.GetMinBidGwei())
 	parts := []string{summary}
 	for _, builder := range b.GetBuilders() {
-		parts = append(parts, fmt.Sprintf("%s may promise %d gwei", builder.GetUrl(), builder.GetMaxExecutionPaymentGwei()))
+		parts = append(parts, fmt.Sprintf("%s may promise %d gwei",
+			builder.GetUrl(), builder.GetMaxExecutionPaymentGwei()))
 	}
 	return strings.Join(parts, "; ")
 }

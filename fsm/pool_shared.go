@@ -28,7 +28,9 @@ func poolPodTable() *memdb.TableSchema {
 		partialIndex(indexName, nil, func(m *fsmpb.PoolPod) []byte {
 			return []byte(m.GetPod().FullName() + "\x00" + m.GetPod().GetUid() + "\x00")
 		}),
-		partialIndex(indexOfPool, nil, func(m *fsmpb.PoolPod) []byte { return append(poolKey(m.GetPool()), poolPodKey(m.GetPod())...) }))
+		partialIndex(indexOfPool, nil, func(m *fsmpb.PoolPod) []byte {
+			return append(poolKey(m.GetPool()), poolPodKey(m.GetPod())...)
+		}))
 }
 
 func poolPodKey(p *fsmpb.Pod) []byte { return append(uidKey(p), 0) }
@@ -124,7 +126,11 @@ func (w poolTxn) setPoolPod(c *fsmpb.SetPoolPod) Result {
 		}
 	}
 	m := &fsmpb.PoolPod{
-		Pool: pool.GetId(), Pod: p, State: requested.GetState(), Node: truncate(requested.GetNode()), MaxKeys: requested.GetMaxKeys(),
+		Pool:        pool.GetId(),
+		Pod:         p,
+		State:       requested.GetState(),
+		Node:        truncate(requested.GetNode()),
+		MaxKeys:     requested.GetMaxKeys(),
 		SinceWallMs: w.cmd.GetWallMs(),
 	}
 	if old != nil {
@@ -188,7 +194,8 @@ func (w poolTxn) checkJoin(p *fsmpb.Pod, pool *fsmpb.Pool) *Refusal {
 	case countWithPrefix(w.txn, tablePoolPods, indexOfPool, poolKey(pool.GetId())) >= MaxPoolPods:
 		return refuseTooManyPoolPods(pool.GetName(), MaxPoolPods)
 	}
-	return cmp.Or(w.signing().checkCustody(keyRequest{Allocate: &fsmpb.Allocate{Pod: p}, remote: true}), w.checkOnePool(p, pool.GetId()))
+	return cmp.Or(w.signing().checkCustody(keyRequest{Allocate: &fsmpb.Allocate{Pod: p}, remote: true}),
+		w.checkOnePool(p, pool.GetId()))
 }
 
 // PoolPodState returns the state of a pod as "ready", "failed", "leaving" or "silent".

@@ -205,7 +205,10 @@ func TestRemovedPodCanBePaused(t *testing.T) {
 	r := newReplica(t)
 	key := r.sharedKey()
 	r.ok(poolPod("s", "p", left))
-	r.refused(NotFound, &fsmpb.PauseSigning{Targets: []*fsmpb.PauseTarget{PodTarget(testPod("typo", "p"))}, Reason: "test"})
+	r.refused(NotFound, &fsmpb.PauseSigning{
+		Targets: []*fsmpb.PauseTarget{PodTarget(testPod("typo", "p"))},
+		Reason:  "test",
+	})
 	r.ok(&fsmpb.PauseSigning{Targets: []*fsmpb.PauseTarget{PodTarget(testPod("p", "p"))}, Reason: "test"})
 	r.ok(poolPod("s", "p", ready))
 	require.Equal(t, Paused, r.propose("p", key, 100, 1))

@@ -10,7 +10,8 @@ import (
 )
 
 func termsTable() *memdb.TableSchema {
-	return newTable(tableTerms, func(t *fsmpb.DepositTerms) []byte { return poolKey(t.GetId()) }, partialIndex(indexName, nil, termsKey))
+	return newTable(tableTerms, func(t *fsmpb.DepositTerms) []byte { return poolKey(t.GetId()) },
+		partialIndex(indexName, nil, termsKey))
 }
 
 func termsKey(t *fsmpb.DepositTerms) []byte {

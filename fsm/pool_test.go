@@ -24,7 +24,11 @@ const (
 type poolOption = func(*fsmpb.PoolSettings)
 
 func poolSettings(address byte, options ...poolOption) *fsmpb.PoolSettings {
-	s := &fsmpb.PoolSettings{Namespaces: []string{"ns"}, WithdrawalAddress: bytes.Repeat([]byte{address}, addressLength), AmountGwei: 32e9}
+	s := &fsmpb.PoolSettings{
+		Namespaces:        []string{"ns"},
+		WithdrawalAddress: bytes.Repeat([]byte{address}, addressLength),
+		AmountGwei:        32e9,
+	}
 	for _, option := range options {
 		option(s)
 	}
@@ -61,7 +65,8 @@ func (r *replica) signPlanned(keys ...[]byte) {
 	r.t.Helper()
 	c := &fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress()}
 	for i, key := range keys {
-		c.Deposits = append(c.Deposits, signedFor(r.View(), r.View().Account(1, c.GetAccount()).GetNextNonce()+uint64(i), key))
+		c.Deposits = append(c.Deposits,
+			signedFor(r.View(), r.View().Account(1, c.GetAccount()).GetNextNonce()+uint64(i), key))
 	}
 	r.ok(c)
 }
@@ -130,7 +135,8 @@ func TestBadInputForPoolsStoresNothing(t *testing.T) {
 	}
 	for _, wrong := range []poolOption{
 		func(s *fsmpb.PoolSettings) { s.WithdrawalAddress = nil }, func(s *fsmpb.PoolSettings) { s.AmountGwei = 0 },
-		func(s *fsmpb.PoolSettings) { s.FeeRecipient = []byte{1} }, func(s *fsmpb.PoolSettings) { s.Copies = MaxCopies + 1 },
+		func(s *fsmpb.PoolSettings) { s.FeeRecipient = []byte{1} },
+		func(s *fsmpb.PoolSettings) { s.Copies = MaxCopies + 1 },
 		func(s *fsmpb.PoolSettings) { s.SharedKeys = 1 }, func(s *fsmpb.PoolSettings) {
 			s.Copies = 1
 			s.SharedKeys = 1
@@ -140,7 +146,8 @@ func TestBadInputForPoolsStoresNothing(t *testing.T) {
 		r.refused(Invalid, &fsmpb.PutPool{Name: "x", Settings: poolSettings(9, wrong)})
 	}
 	for _, c := range []proto.Message{
-		inPool("x", "q", 1), remoteIn("x", "q", 1), &fsmpb.ImportKeys{Pool: "x"}, &fsmpb.DeletePool{Name: "x"}, &fsmpb.MoveKeys{Pool: "x"},
+		inPool("x", "q", 1), remoteIn("x", "q", 1), &fsmpb.ImportKeys{Pool: "x"},
+		&fsmpb.DeletePool{Name: "x"}, &fsmpb.MoveKeys{Pool: "x"},
 		&fsmpb.OfferKeys{Pool: "x"}, &fsmpb.RegisterOffers{Pool: "x"}, poolPod("x", "q", ready),
 	} {
 		r.refused(NotFound, c)
@@ -165,7 +172,8 @@ func TestPoolsNeedTheirFeatureLevel(t *testing.T) {
 	r.ok(&fsmpb.RaiseFeatureLevel{Level: PoolLevel - 1})
 	r.refused(FeatureRefused, &fsmpb.PutPool{Name: "a", Settings: poolSettings(1)})
 	for _, c := range []proto.Message{
-		inPool("a", "p", 1), remoteIn("", "p", 1), &fsmpb.ImportKeys{Pool: "a"}, &fsmpb.CreateToken{Token: &fsmpb.Token{Pools: []string{"a"}}},
+		inPool("a", "p", 1), remoteIn("", "p", 1), &fsmpb.ImportKeys{Pool: "a"},
+		&fsmpb.CreateToken{Token: &fsmpb.Token{Pools: []string{"a"}}},
 	} {
 		require.ErrorIs(t, r.View().Accepts(command(1, 1, c)), Refused(FeatureRefused), "%v", c)
 	}
@@ -191,16 +199,21 @@ func TestDepositHasThePresentTermsOfItsPool(t *testing.T) {
 		r.ok(&fsmpb.PutPool{Name: "a", Settings: present})
 		r.ok(inPool("a", "p", 2))
 		keys := r.toSign()
-		require.True(t, hasTerms(r.View().TermsOf(r.View().Key(keys[0])), CredentialsOf(c.right), c.right.GetAmountGwei()))
-		require.True(t, hasTerms(r.View().TermsOf(r.View().Key(keys[1])), slices.Concat([]byte{2}, make([]byte, 11), bytes.Repeat([]byte{2}, 20)),
-			64e9))
+		require.True(t, hasTerms(r.View().TermsOf(r.View().Key(keys[0])), CredentialsOf(c.right),
+			c.right.GetAmountGwei()))
+		require.True(t, hasTerms(r.View().TermsOf(r.View().Key(keys[1])),
+			slices.Concat([]byte{2}, make([]byte, 11), bytes.Repeat([]byte{2}, 20)), 64e9))
 		for _, wrong := range []func(*fsmpb.SignedDeposit){
 			func(s *fsmpb.SignedDeposit) { s.Credentials = CredentialsOf(c.wrong) },
 			func(s *fsmpb.SignedDeposit) { s.AmountGwei = c.wrong.GetAmountGwei() },
 		} {
 			s := signedFor(r.View(), 5, keys[0])
 			wrong(s)
-			r.refused(Invalid, &fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{s}})
+			r.refused(Invalid, &fsmpb.SignDeposits{
+				ChainId:  1,
+				Account:  testAccount(1).GetAddress(),
+				Deposits: []*fsmpb.SignedDeposit{s},
+			})
 		}
 		require.Len(t, r.payPools(), 2)
 		require.Empty(t, slices.Collect(r.View().KeysWithFixedTerms(1)))
@@ -214,7 +227,11 @@ func TestSignedDepositKeepsItsTerms(t *testing.T) {
 	r.generate(2)
 	keys := r.toSign()
 	signed := signedFor(r.View(), 5, keys[0])
-	r.ok(&fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{signed}})
+	r.ok(&fsmpb.SignDeposits{
+		ChainId:  1,
+		Account:  testAccount(1).GetAddress(),
+		Deposits: []*fsmpb.SignedDeposit{signed},
+	})
 	r.ok(&fsmpb.PutPool{Name: "a", Settings: poolSettings(2, sharedAt(2))})
 	fixed := slices.Collect(r.View().KeysWithFixedTerms(1))
 	require.Len(t, fixed, 1)
@@ -262,7 +279,11 @@ func TestRetiredGenesisValidatorsWaitForNoPool(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	r.putPool("a")
-	paid := &fsmpb.FoundKey{Pubkey: pubkey(1), Index: 1, Stake: &fsmpb.Stake{TxHash: hash32(1), BlockNumber: 3, AmountGwei: 32e9}}
+	paid := &fsmpb.FoundKey{
+		Pubkey: pubkey(1),
+		Index:  1,
+		Stake:  &fsmpb.Stake{TxHash: hash32(1), BlockNumber: 3, AmountGwei: 32e9},
+	}
 	atGenesis := &fsmpb.FoundKey{Pubkey: pubkey(0), Stake: &fsmpb.Stake{TxHash: make([]byte, 32), AmountGwei: 32e9}}
 	r.ok(&fsmpb.AdoptMoreKeys{Found: []*fsmpb.FoundKey{atGenesis, paid}})
 	r.ok(&fsmpb.RetireKeys{Pubkeys: pubkeys(0, 2), Reason: RetiredOperator, Force: true})
@@ -395,7 +416,9 @@ func BenchmarkAllocateAmongPools(b *testing.B) {
 		for i, r := range replicas {
 			start := time.Now()
 			answer := r.do(inPool(pools[i], "a", 1)).Value.(Allocated)
-			require.NoError(b, r.do(&fsmpb.Release{Namespace: "ns", Pod: "a", Fence: answer.Allocation.GetFence(), Proof: proof()}).Err())
+			require.NoError(b, r.do(&fsmpb.Release{
+				Namespace: "ns", Pod: "a", Fence: answer.Allocation.GetFence(), Proof: proof(),
+			}).Err())
 			r.log = nil
 			took[i] = append(took[i], time.Since(start))
 		}

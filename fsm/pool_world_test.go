@@ -61,8 +61,16 @@ var poolNames = []string{"a", "a", "b", "b", "c", DefaultPool}
 
 func anyPools(t *rapid.T) *replica {
 	o := &owners{
-		t: t, r: newReplica(t), block: 10, nonce: 5, slot: 10, chain: map[string]*fsmpb.FoundKey{}, paidFor: map[string]string{},
-		files: map[string]depositFile{}, roots: map[string]byte{}, asked: map[string]string{},
+		t:       t,
+		r:       newReplica(t),
+		block:   10,
+		nonce:   5,
+		slot:    10,
+		chain:   map[string]*fsmpb.FoundKey{},
+		paidFor: map[string]string{},
+		files:   map[string]depositFile{},
+		roots:   map[string]byte{},
+		asked:   map[string]string{},
 	}
 	o.reload()
 	o.search()
@@ -70,9 +78,12 @@ func anyPools(t *rapid.T) *replica {
 	o.put("b", poolSettings(2, external))
 	o.backup()
 	steps := []func(){
-		o.change, o.change, o.remove, o.ask, o.ask, o.ask, o.release, o.tick, o.spares, o.pay, o.pay, o.pay, o.generate, o.sign, o.observe,
-		o.offer, o.offer, o.payOffered, o.payOffered, o.judge, o.judge, o.register, o.approve, o.topUp, o.bring, o.stopped, o.move, o.move,
-		o.place, o.retire, o.export, o.join, o.join, o.decide, o.decide, o.backup, o.restore, o.confirm, o.confirm, o.restart,
+		o.change, o.change, o.remove, o.ask, o.ask, o.ask, o.release, o.tick, o.spares, o.pay,
+		o.pay, o.pay, o.generate, o.sign, o.observe,
+		o.offer, o.offer, o.payOffered, o.payOffered, o.judge, o.judge, o.register, o.approve,
+		o.topUp, o.bring, o.stopped, o.move, o.move,
+		o.place, o.retire, o.export, o.join, o.join, o.decide, o.decide, o.backup, o.restore,
+		o.confirm, o.confirm, o.restart,
 		o.pause, o.pause, o.resume, o.runElsewhere, o.exit, o.settleExit, o.undoRetirement,
 	}
 	// rapid prefers small numbers, and the first steps with them.
@@ -122,8 +133,10 @@ func (o *owners) checkCounts(before *View, after proto.Message) {
 				o.everHad[name][string(k.GetPubkey())] = true
 			}
 		}
-		require.LessOrEqual(o.t, p.GetCounted(), before.PoolByID(p.GetId()).GetCounted()+mayBeNew, "%s counts a key twice by %v", name, after)
-		require.GreaterOrEqual(o.t, int(p.GetCounted()), len(o.everHad[name]), "%s does not count a stake after %v", name, after)
+		require.LessOrEqual(o.t, p.GetCounted(), before.PoolByID(p.GetId()).GetCounted()+mayBeNew,
+			"%s counts a key twice by %v", name, after)
+		require.GreaterOrEqual(o.t, int(p.GetCounted()), len(o.everHad[name]),
+			"%s does not count a stake after %v", name, after)
 	}
 }
 
@@ -134,7 +147,8 @@ func (o *owners) try(body proto.Message, accepted func(value any)) {
 	res := o.r.do(body)
 	require.NoError(o.t, o.view().Check(), "after %v", body)
 	if res.Refusal != nil {
-		require.Equal(o.t, digestWithoutAudit(before), digestWithoutAudit(o.view()), "refused, but changed the state: %v", body)
+		require.Equal(o.t, digestWithoutAudit(before), digestWithoutAudit(o.view()),
+			"refused, but changed the state: %v", body)
 		return
 	}
 	if accepted != nil {
@@ -166,13 +180,15 @@ func (o *owners) checkKey(before *View, k *fsmpb.Key, after proto.Message) {
 		require.Nil(o.t, d, "the cluster pays for offered key %x", id)
 		inUse := k.GetHolder() != nil || k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED
 		if inUse || k.GetRetiredReason() == RetiredExported {
-			require.True(o.t, o.isPaidRightly(f), "offered key %x is %v by %v, without its deposit", id, k.GetState(), after)
+			require.True(o.t, o.isPaidRightly(f), "offered key %x is %v by %v, without its deposit",
+				id, k.GetState(), after)
 		}
 	}
 }
 
 func (o *owners) isPaidRightly(f depositFile) bool {
-	return bytes.Equal(o.chain[string(f.key.GetPubkey())].GetStake().GetCredentials(), f.key.GetStake().GetCredentials())
+	return bytes.Equal(o.chain[string(f.key.GetPubkey())].GetStake().GetCredentials(),
+		f.key.GetStake().GetCredentials())
 }
 
 // keys returns the keys that fit, by public key.
@@ -241,7 +257,9 @@ func (o *owners) askAs(p *fsmpb.Pod, pool string) {
 	if last := o.asked[p.GetUid()]; last != "" && !oneIn(o.t, 4, "another pool") {
 		pool = last
 	}
-	var c proto.Message = &fsmpb.Allocate{Pod: p, Keys: n, Pool: pool, PoolOnly: only, Disclose: true, SlashingProtection: n%2 == 0}
+	var c proto.Message = &fsmpb.Allocate{
+		Pod: p, Keys: n, Pool: pool, PoolOnly: only, Disclose: true, SlashingProtection: n%2 == 0,
+	}
 	shrink := false
 	if (p.GetName() == "q") == oneIn(o.t, 6, "other custody") {
 		shrink = rapid.Bool().Draw(o.t, "shrink")
@@ -268,7 +286,8 @@ func (o *owners) checkDisclosure(a *fsmpb.Allocation) {
 		require.Equal(o.t, cmp.Or(o.keystores[string(key)], uid), uid, "two pods have the keystore of %x", key)
 		o.keystores[string(key)] = uid
 		require.False(o.t, o.settings[pool].GetNoKeystores(), "a keystore of pool %s", pool)
-		require.GreaterOrEqual(o.t, o.view().Meta().GetClusterTimeMs(), o.stoppedAt[string(key)], "key %x has just run elsewhere", key)
+		require.GreaterOrEqual(o.t, o.view().Meta().GetClusterTimeMs(), o.stoppedAt[string(key)],
+			"key %x has just run elsewhere", key)
 		covering := []string{"all", "pool " + pool, "pod " + a.GetPod().FullName(), "key " + hexName(key)}
 		covering = append(covering, "pod "+a.GetPod().FullName()+" in pool "+pool)
 		for p := range o.view().Pauses() {
@@ -278,8 +297,8 @@ func (o *owners) checkDisclosure(a *fsmpb.Allocation) {
 }
 
 func (o *owners) pause() {
-	choices := targets(KeyTarget(o.key()), KeyTarget(o.key()), KeyTarget(o.key()), PoolTarget(o.pool()), PodTarget(o.pod()),
-		PodInPoolTarget(o.pod(), o.pool()))
+	choices := targets(KeyTarget(o.key()), KeyTarget(o.key()), KeyTarget(o.key()),
+		PoolTarget(o.pool()), PodTarget(o.pod()), PodInPoolTarget(o.pod(), o.pool()))
 	o.try(&fsmpb.PauseSigning{Targets: targets(rapid.SampledFrom(choices).Draw(o.t, "target")), Reason: "why"}, nil)
 }
 
@@ -307,11 +326,15 @@ func (o *owners) resume() {
 
 func (o *owners) exit() {
 	const most = 2
-	c := &fsmpb.AllowExits{MaxPerDay: most, Exits: []*fsmpb.AllowExits_Exit{{Pubkey: o.key()}, {Pubkey: o.key(), Submit: true}}}
+	c := &fsmpb.AllowExits{
+		MaxPerDay: most,
+		Exits:     []*fsmpb.AllowExits_Exit{{Pubkey: o.key()}, {Pubkey: o.key(), Submit: true}},
+	}
 	before := o.view()
 	o.try(c, func(any) {
 		if signedOnly := c.GetExits()[0].GetPubkey(); !bytes.Equal(signedOnly, c.GetExits()[1].GetPubkey()) {
-			require.Same(o.t, before.SubmittedExit(signedOnly), o.view().SubmittedExit(signedOnly), "an exit that was only signed")
+			require.Same(o.t, before.SubmittedExit(signedOnly), o.view().SubmittedExit(signedOnly),
+				"an exit that was only signed")
 		}
 		for _, exit := range c.GetExits() {
 			pool := PoolID(before.Key(exit.GetPubkey()))
@@ -323,7 +346,8 @@ func (o *owners) exit() {
 // settleExit lets the beacon nodes reject an exit, or the chain show a status.
 func (o *owners) settleExit() {
 	key := o.key()
-	status := rapid.SampledFrom([]string{"", "active_ongoing", "active_exiting", "exited_unslashed"}).Draw(o.t, "status")
+	status := rapid.SampledFrom([]string{"", "active_ongoing", "active_exiting", "exited_unslashed"}).
+		Draw(o.t, "status")
 	if status == "" {
 		o.try(&fsmpb.DropRejectedExit{Pubkey: key}, func(any) {})
 		return
@@ -337,7 +361,10 @@ func (o *owners) settleExit() {
 func (o *owners) release() {
 	name := o.pod().GetName()
 	c := &fsmpb.Release{
-		Namespace: "ns", Pod: name, Fence: o.view().Allocation("ns", name).GetFence(), WaitMs: 100 * uint64(o.number(1, "wait")),
+		Namespace: "ns",
+		Pod:       name,
+		Fence:     o.view().Allocation("ns", name).GetFence(),
+		WaitMs:    100 * uint64(o.number(1, "wait")),
 	}
 	if !oneIn(o.t, 4, "no proof") {
 		c.Proof = proof()
@@ -379,15 +406,23 @@ func (o *owners) sign() {
 		s := signedFor(o.view(), o.nonce, key)
 		pool := o.view().PoolOf(k)
 		s.Attempt.TxHash = sumOf(orderKey(o.nonce))
-		o.try(&fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{s}}, func(any) {
+		o.try(&fsmpb.SignDeposits{
+			ChainId:  1,
+			Account:  testAccount(1).GetAddress(),
+			Deposits: []*fsmpb.SignedDeposit{s},
+		}, func(any) {
 			require.NotContains(o.t, o.files, string(key), "paid for an offered key")
 			require.NotContains(o.t, o.chain, string(key), "paid twice")
 			if settings := o.settings[pool]; first && pool != DefaultPool {
 				require.Equal(o.t, o.planned[string(key)], s.GetCredentials())
 				require.False(o.t, settings.GetExternal(), "paid for pool %s, which others pay for", pool)
-				paid := len(slices.DeleteFunc(slices.Collect(maps.Values(o.paidFor)), func(name string) bool { return name != pool }))
-				require.Less(o.t, paid, int(cmp.Or(settings.GetMaxKeys(), 1000)), "paid beyond maxKeys of pool %s", pool)
-				require.True(o.t, k.GetReservedBy() != "" || paid < int(settings.GetSharedKeys()), "paid beyond shared.keys of pool %s", pool)
+				paid := len(slices.DeleteFunc(slices.Collect(maps.Values(o.paidFor)), func(name string) bool {
+					return name != pool
+				}))
+				require.Less(o.t, paid, int(cmp.Or(settings.GetMaxKeys(), 1000)),
+					"paid beyond maxKeys of pool %s", pool)
+				require.True(o.t, k.GetReservedBy() != "" || paid < int(settings.GetSharedKeys()),
+					"paid beyond shared.keys of pool %s", pool)
 			}
 			o.nonce++
 			if !oneIn(o.t, 6, "lost") {
@@ -401,7 +436,9 @@ func (o *owners) sign() {
 func (o *owners) include(index uint64, txHash, credentials []byte) {
 	o.block++
 	o.chain[string(pubkey(index))] = &fsmpb.FoundKey{
-		Pubkey: pubkey(index), Index: index, Stake: &fsmpb.Stake{TxHash: txHash, BlockNumber: o.block, Credentials: credentials},
+		Pubkey: pubkey(index),
+		Index:  index,
+		Stake:  &fsmpb.Stake{TxHash: txHash, BlockNumber: o.block, Credentials: credentials},
 	}
 }
 
@@ -429,7 +466,14 @@ func (o *owners) offer() {
 	}
 	before := o.view()
 	start := before.OfferStart(before.Pool(pool).GetId(), id)
-	c := &fsmpb.OfferKeys{Pool: pool, Id: id, Count: 3, FirstIndex: start, From: from, Pubkeys: pubkeys(start+uint64(from), uint64(3-from))}
+	c := &fsmpb.OfferKeys{
+		Pool:       pool,
+		Id:         id,
+		Count:      3,
+		FirstIndex: start,
+		From:       from,
+		Pubkeys:    pubkeys(start+uint64(from), uint64(3-from)),
+	}
 	o.try(c, func(any) {
 		for _, key := range c.GetPubkeys() {
 			k := o.view().Key(key)
@@ -443,18 +487,23 @@ func (o *owners) offer() {
 				require.False(o.t, known, "index %d is offered twice", k.GetIndex())
 				require.Equal(o.t, CredentialsOf(o.settings[pool]), credentials)
 			case known && k.GetState() == fsmpb.KeyState_KEY_STATE_OFFERED:
-				require.Equal(o.t, f.key.GetStake().GetCredentials(), credentials, "two files for index %d", k.GetIndex())
+				require.Equal(o.t, f.key.GetStake().GetCredentials(), credentials, "two files for index %d",
+					k.GetIndex())
 			}
 			if !known {
 				stake := &fsmpb.Stake{Credentials: credentials, AmountGwei: 32e9}
-				o.files[string(key)] = depositFile{pool, &fsmpb.FoundKey{Pubkey: key, Index: k.GetIndex(), Stake: stake}}
+				o.files[string(key)] = depositFile{
+					pool, &fsmpb.FoundKey{Pubkey: key, Index: k.GetIndex(), Stake: stake},
+				}
 			}
 		}
 	})
 }
 
 func (o *owners) issuedFiles() []depositFile {
-	return slices.SortedFunc(maps.Values(o.files), func(a, b depositFile) int { return cmp.Compare(a.key.GetIndex(), b.key.GetIndex()) })
+	return slices.SortedFunc(maps.Values(o.files), func(a, b depositFile) int {
+		return cmp.Compare(a.key.GetIndex(), b.key.GetIndex())
+	})
 }
 
 func (o *owners) payOffered() {
@@ -470,8 +519,12 @@ func (o *owners) payOffered() {
 }
 
 func (o *owners) deposits(offered bool) []*fsmpb.FoundKey {
-	all := slices.SortedFunc(maps.Values(o.chain), func(a, b *fsmpb.FoundKey) int { return cmp.Compare(a.GetIndex(), b.GetIndex()) })
-	return slices.DeleteFunc(all, func(f *fsmpb.FoundKey) bool { return (f.GetIndex() >= FirstOfferedIndex) != offered })
+	all := slices.SortedFunc(maps.Values(o.chain), func(a, b *fsmpb.FoundKey) int {
+		return cmp.Compare(a.GetIndex(), b.GetIndex())
+	})
+	return slices.DeleteFunc(all, func(f *fsmpb.FoundKey) bool {
+		return (f.GetIndex() >= FirstOfferedIndex) != offered
+	})
 }
 
 func (o *owners) judge() { o.try(&fsmpb.ObserveOffers{Found: o.deposits(true)}, nil) }
@@ -486,7 +539,9 @@ func (o *owners) register() {
 	for _, f := range o.issuedFiles() {
 		if k := o.view().Key(f.key.GetPubkey()); k == nil || IsUnplaced(k) {
 			o.ensurePool(f.pool)
-			o.try(&fsmpb.RegisterOffers{Pool: f.pool, Keys: []*fsmpb.FoundKey{f.key}}, func(any) { o.owner[string(f.key.GetPubkey())] = f.pool })
+			o.try(&fsmpb.RegisterOffers{Pool: f.pool, Keys: []*fsmpb.FoundKey{f.key}}, func(any) {
+				o.owner[string(f.key.GetPubkey())] = f.pool
+			})
 		}
 	}
 	o.ensurePool("b")
@@ -498,7 +553,8 @@ func (o *owners) approve() {
 	credentials := CredentialsOf(poolSettings(byte(o.number(2, "address"))))
 	o.try(&fsmpb.ApproveDeposit{Pubkey: key, Credentials: credentials, AmountGwei: 1e9}, func(any) {
 		if !o.view().Key(key).GetImported() {
-			require.Equal(o.t, o.files[string(key)].key.GetStake().GetCredentials(), credentials, "a deposit was signed for key %x", key)
+			require.Equal(o.t, o.files[string(key)].key.GetStake().GetCredentials(), credentials,
+				"a deposit was signed for key %x", key)
 		}
 		if settings := o.settings[o.owner[string(key)]]; settings != nil {
 			require.Equal(o.t, CredentialsOf(settings), credentials, "a deposit of key %x pays another owner", key)
@@ -560,7 +616,12 @@ func (o *owners) undoRetirement() {
 
 func (o *owners) stopped() {
 	for _, k := range o.keys(IsQuarantinedSinceImport) {
-		o.try(&fsmpb.ConfirmStopped{Pubkey: k.GetPubkey(), Fence: k.GetFence(), Proof: proof(), WaitMs: 100 * (k.GetIndex() % 2)}, nil)
+		o.try(&fsmpb.ConfirmStopped{
+			Pubkey: k.GetPubkey(),
+			Fence:  k.GetFence(),
+			Proof:  proof(),
+			WaitMs: 100 * (k.GetIndex() % 2),
+		}, nil)
 	}
 }
 
@@ -572,7 +633,8 @@ func (o *owners) moveTo(pool string, keys ...[]byte) {
 				require.True(o.t, before.Allocation("ns", h.GetName()).GetRemote(), "a keystore was moved")
 			}
 			if k := before.Key(key); awaitsDeposit(k) && o.owner[string(key)] != pool {
-				require.Equal(o.t, CredentialsOf(o.settings[pool]), before.TermsOf(k).GetCredentials(), "the deposit data pays another owner")
+				require.Equal(o.t, CredentialsOf(o.settings[pool]), before.TermsOf(k).GetCredentials(),
+					"the deposit data pays another owner")
 			}
 			o.owner[string(key)] = pool
 		}
@@ -648,7 +710,11 @@ func (o *owners) decide() {
 		for _, k := range keys {
 			r.Signers[0].Pubkeys = append(r.Signers[0].Pubkeys, k.GetPubkey())
 		}
-		o.try(&fsmpb.DecideSignatures{PresentSlot: o.slot, SlotsPerEpoch: 2, Requests: []*fsmpb.SigningRequest{r}}, func(value any) {
+		o.try(&fsmpb.DecideSignatures{
+			PresentSlot:   o.slot,
+			SlotsPerEpoch: 2,
+			Requests:      []*fsmpb.SigningRequest{r},
+		}, func(value any) {
 			for i, refusal := range value.(SignatureDecisions) {
 				o.checkDecision(p, keys[i], root, refusal)
 			}
@@ -659,12 +725,15 @@ func (o *owners) decide() {
 func (o *owners) checkDecision(p *fsmpb.Pod, k *fsmpb.Key, root byte, refusal *Refusal) {
 	inPool := o.joined[p.GetUid()] == o.owner[string(k.GetPubkey())]
 	if refusal != nil {
-		require.False(o.t, refusal.Code == NotHolder && inPool && k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED, "a pod of the pool is refused")
+		require.False(o.t, refusal.Code == NotHolder && inPool && k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED,
+			"a pod of the pool is refused")
 		return
 	}
 	h := k.GetHolder()
-	require.True(o.t, inPool || h.GetUid() == p.GetUid(), "%v signed with key %x of pool %s", p, k.GetPubkey(), o.view().PoolOf(k))
-	require.True(o.t, h == nil || o.view().Allocation("ns", h.GetName()).GetRemote(), "signed with a key that a pod has as a keystore")
+	require.True(o.t, inPool || h.GetUid() == p.GetUid(), "%v signed with key %x of pool %s",
+		p, k.GetPubkey(), o.view().PoolOf(k))
+	require.True(o.t, h == nil || o.view().Allocation("ns", h.GetName()).GetRemote(),
+		"signed with a key that a pod has as a keystore")
 	require.Contains(o.t, []fsmpb.KeyState{stateFree, stateHeld, stateShared}, k.GetState())
 	require.Empty(o.t, o.keystores[string(k.GetPubkey())], "signed with a key whose keystore a former holder has")
 	duty := fmt.Sprintf("%x %d", k.GetPubkey(), o.slot)
@@ -696,12 +765,14 @@ func (o *owners) restore() {
 	o.r.ok(&fsmpb.BeginSession{NodeId: "n1"})
 	for was := range before.Keys(nil) {
 		if k := o.view().Key(was.GetPubkey()); k != nil && !IsUnplaced(k) && o.movedSince(before, was, o.backups[n]) {
-			require.Equal(o.t, before.PoolOf(was), o.view().PoolOf(k), "the restore undid the move of key %x", k.GetPubkey())
+			require.Equal(o.t, before.PoolOf(was), o.view().PoolOf(k),
+				"the restore undid the move of key %x", k.GetPubkey())
 		}
 	}
 	for p := range before.Pools() {
 		if p.GetSettings().GetNoKeystores() {
-			require.True(o.t, o.view().Pool(p.GetName()).GetSettings().GetNoKeystores(), "the restore allowed keystores in %s", p.GetName())
+			require.True(o.t, o.view().Pool(p.GetName()).GetSettings().GetNoKeystores(),
+				"the restore allowed keystores in %s", p.GetName())
 		}
 	}
 	o.reload()

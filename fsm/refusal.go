@@ -141,7 +141,8 @@ func (r refusalReason) refuse(values ...any) *Refusal {
 	detail.WriteString(r.name)
 	for i, argument := range strings.Fields(r.arguments) {
 		if argument != "_" {
-			detail.WriteString(audit.Argument(argument, values[i])) //nolint:gosec // TestReasonsHaveMessages counts them
+			//nolint:gosec // TestReasonsHaveMessages counts them
+			detail.WriteString(audit.Argument(argument, values[i]))
 		}
 	}
 	refusal := &Refusal{Code: r.code, Detail: detail.String()}

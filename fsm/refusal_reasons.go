@@ -18,25 +18,29 @@ var (
 		"what account %x on chain %d paid for after the backup that was restored is not known")
 	refuseAddressInvalid  = reason1(Invalid, "address-invalid", "bytes", "an account with an address of %d bytes")
 	refuseAdvanceInvalid  = reason2(Invalid, "advance-invalid", "from to", "advance from nonce %d to %d")
-	refuseAdvanceOutdated = reason2(StaleNonce, "advance-outdated", "from next", "advance from nonce %d: the next one is %d")
-	refuseAdvanceSigned   = reason2(StaleNonce, "advance-signed", "from key",
+	refuseAdvanceOutdated = reason2(StaleNonce, "advance-outdated", "from next",
+		"advance from nonce %d: the next one is %d")
+	refuseAdvanceSigned = reason2(StaleNonce, "advance-signed", "from key",
 		"advance from nonce %d: the deposit for %x was signed with it or a later one")
 	refuseAdvanceUnconfirmed = reason2(AccountStopped, "advance-unconfirmed", "to confirmed",
 		"advance to nonce %d: no operator resumed knowing of more than those below %d")
 	refuseAmountInvalid             = reason1(Invalid, "amount-invalid", "amount", "the amount %q is no number")
 	refuseAmountTooLong             = reason1(Invalid, "amount-too-long", "digits", "an amount of %d digits")
-	refuseAttestationBelowWatermark = reason5(LowWatermark, "attestation-below-watermark", "key source target low-source low-target", "")
-	refuseAttestationEpochsInvalid  = reason3(Slashable, "attestation-epochs-invalid", "key source target", "")
-	refuseAttestationSlotDiffers    = reason2(Invalid, "attestation-slot-differs", "slot target", "")
-	refuseAttestationSourceAssumed  = reason3(LowWatermark, "attestation-source-assumed", "key source assumed", "")
-	refuseAttestationSourceLow      = reason3(Slashable, "attestation-source-low", "key source last", "")
-	refuseAttestationTargetUsed     = reason3(Slashable, "attestation-target-used", "key target last", "")
-	refuseBackupChecksumDiffers     = reason0(DamagedBackup, "backup-checksum-differs", "", "what is staged has another SHA-256")
-	refuseBackupClusterMissing      = reason0(Invalid, "backup-cluster-missing", "", "a backup of no cluster")
-	refuseBackupDiffers             = reason0(DamagedBackup, "backup-differs", "",
+	refuseAttestationBelowWatermark = reason5(LowWatermark, "attestation-below-watermark",
+		"key source target low-source low-target", "")
+	refuseAttestationEpochsInvalid = reason3(Slashable, "attestation-epochs-invalid", "key source target", "")
+	refuseAttestationSlotDiffers   = reason2(Invalid, "attestation-slot-differs", "slot target", "")
+	refuseAttestationSourceAssumed = reason3(LowWatermark, "attestation-source-assumed", "key source assumed", "")
+	refuseAttestationSourceLow     = reason3(Slashable, "attestation-source-low", "key source last", "")
+	refuseAttestationTargetUsed    = reason3(Slashable, "attestation-target-used", "key target last", "")
+	refuseBackupChecksumDiffers    = reason0(DamagedBackup, "backup-checksum-differs", "",
+		"what is staged has another SHA-256")
+	refuseBackupClusterMissing = reason0(Invalid, "backup-cluster-missing", "", "a backup of no cluster")
+	refuseBackupDiffers        = reason0(DamagedBackup, "backup-differs", "",
 		"the backup is of another cluster, or of another Raft index, than was said")
 	refuseBackupLevelHigh = reason2(FeatureRefused, "backup-level-high", "backup level",
-		"the state in the backup is of feature level %d, and the cluster is at %d until the programs of all members know more")
+		"the state in the backup is of feature level %d, "+
+			"and the cluster is at %d until the programs of all members know more")
 	refuseBackupPartInvalid  = reason2(Invalid, "backup-part-invalid", "bytes most", "a part of %d bytes, want 1 to %d")
 	refuseBackupPartOutdated = reason2(Invalid, "backup-part-outdated", "part next", "part %d, the next one is %d")
 	refuseBackupTooLarge     = reason2(TooMany, "backup-too-large", "most-bytes most-parts",
@@ -47,12 +51,14 @@ var (
 	refuseBlockBelowWatermark    = reason3(LowWatermark, "block-below-watermark", "key slot low", "")
 	refuseBlockSlotUsed          = reason3(Slashable, "block-slot-used", "key slot last", "")
 	refuseCertificateCodeInvalid = reason1(Invalid, "certificate-code-invalid", "code", "what is stuck has the code %s")
-	refuseCertificateInRemoval   = reason1(StaleGeneration, "certificate-in-removal", "certificate", "%s is being removed")
-	refuseCertificateInvalid     = reason4(Invalid, "certificate-invalid", "bytes serial from to",
+	refuseCertificateInRemoval   = reason1(StaleGeneration, "certificate-in-removal", "certificate",
+		"%s is being removed")
+	refuseCertificateInvalid = reason4(Invalid, "certificate-invalid", "bytes serial from to",
 		"a certificate of %d bytes with serial number %q from %d to %d")
 	refuseCertificateMissing = reason3(StaleGeneration, "certificate-missing", "object reference generation",
 		"%s has no certificate for %q in generation %d")
-	refuseCertificateOutdated = reason5(StaleGeneration, "certificate-outdated", "project cloud reference generation current",
+	refuseCertificateOutdated = reason5(StaleGeneration, "certificate-outdated",
+		"project cloud reference generation current",
 		"%s/%s/%s was seen in generation %d, it is in %d")
 	refuseCertificateRequestCountInvalid = reason2(Invalid, "certificate-request-count-invalid", "requests most",
 		"%d requests, want 1 to %d")
@@ -63,7 +69,8 @@ var (
 		"none of the requests is for the present generation and the next round")
 	refuseChainDiffers = reason3(ForeignChain, "chain-differs", "chain genesis given",
 		"chain %d was recorded with genesis %x, not %x")
-	refuseCiphertextCountInvalid      = reason2(Invalid, "ciphertext-count-invalid", "ciphertexts most", "%d ciphertexts, want 1 to %d")
+	refuseCiphertextCountInvalid = reason2(Invalid, "ciphertext-count-invalid",
+		"ciphertexts most", "%d ciphertexts, want 1 to %d")
 	refuseCiphertextInvalid           = reason1(Invalid, "ciphertext-invalid", "bytes", "a sealed key of %d bytes")
 	refuseCiphertextVersionNotCurrent = reason2(StaleSeal, "ciphertext-version-not-current", "version current",
 		"a ciphertext of term %d, the keyring seals under %d")
@@ -77,24 +84,29 @@ var (
 	refuseCloudFieldFixed    = reason2(WrongState, "cloud-field-fixed", "object state", "")
 	refuseCloudFull          = reason3(TooMany, "cloud-full", "project cloud most",
 		"logical cloud %s/%s has %d of this kind, the most that it can have")
-	refuseCloudIncomplete    = reason1(Invalid, "cloud-incomplete", "object", "%s needs a namespace and a user")
-	refuseCloudKeyExists     = reason2(Exists, "cloud-key-exists", "object generation", "%s has its key of generation %d")
+	refuseCloudIncomplete = reason1(Invalid, "cloud-incomplete", "object", "%s needs a namespace and a user")
+	refuseCloudKeyExists  = reason2(Exists, "cloud-key-exists", "object generation",
+		"%s has its key of generation %d")
 	refuseCloudKeyIncomplete = reason1(Invalid, "cloud-key-incomplete", "most",
 		"a key needs its ciphertext, its public key and its request, of 1 to %d bytes each")
-	refuseCloudKeyNameInvalid = reason1(Invalid, "cloud-key-name-invalid", "most", "a key needs a common name of 1 to %d bytes")
-	refuseCloudKeyOutdated    = reason4(StaleGeneration, "cloud-key-outdated", "generation object state current",
+	refuseCloudKeyNameInvalid = reason1(Invalid, "cloud-key-name-invalid", "most",
+		"a key needs a common name of 1 to %d bytes")
+	refuseCloudKeyOutdated = reason4(StaleGeneration, "cloud-key-outdated", "generation object state current",
 		"a key of generation %d for %s, which is %s in generation %d")
 	refuseCloudLevel0           = reason3(Invalid, "cloud-level-0", "project cloud what", "")
 	refuseCloudLevel0WrongState = reason3(WrongState, "cloud-level-0", "project cloud what", "")
 	refuseCloudLevelFixed       = reason1(WrongState, "cloud-level-fixed", "object", "")
 	refuseCloudLive             = reason2(WrongState, "cloud-live", "object state",
 		"%s is %s: only its metadata can be changed before it is terminated")
-	refuseCloudNotTerminated       = reason2(WrongState, "cloud-not-terminated", "object state", "%s is %s: terminate it first")
-	refuseCloudRequestCountInvalid = reason2(Invalid, "cloud-request-count-invalid", "requests most", "%d requests, at most %d")
-	refuseCloudStopped             = reason2(WrongState, "cloud-stopped", "project cloud", "")
-	refuseCloudTerminating         = reason2(WrongState, "cloud-terminating", "object state",
+	refuseCloudNotTerminated = reason2(WrongState, "cloud-not-terminated", "object state",
+		"%s is %s: terminate it first")
+	refuseCloudRequestCountInvalid = reason2(Invalid, "cloud-request-count-invalid",
+		"requests most", "%d requests, at most %d")
+	refuseCloudStopped     = reason2(WrongState, "cloud-stopped", "project cloud", "")
+	refuseCloudTerminating = reason2(WrongState, "cloud-terminating", "object state",
 		"%s is %s: wait until it is Terminated or TerminateFailed")
-	refuseCloudUnknown           = reason2(NotFound, "cloud-unknown", "project cloud", "there is no logical cloud %s/%s")
+	refuseCloudUnknown = reason2(NotFound, "cloud-unknown", "project cloud",
+		"there is no logical cloud %s/%s")
 	refuseCloudWithoutPermission = reason3(Incomplete, "cloud-without-permission", "project cloud namespace",
 		"logical cloud %s/%s has no user permission on its primary namespace %s")
 	refuseCloudWithoutReference = reason2(Incomplete, "cloud-without-reference", "project cloud",
@@ -103,17 +115,21 @@ var (
 		"%s was the Kubernetes %s when clouds were brought into it, and this is %s")
 	refuseClusterHasWork = reason3(InUse, "cluster-has-work", "project cloud object",
 		"something of logical cloud %s/%s is to be done in %s")
-	refuseClusterUnknown     = reason2(NotFound, "cluster-unknown", "provider cluster", "there is no Kubernetes cluster %s/%s")
-	refuseCommandEmpty       = reason0(Invalid, "command-empty", "", "the command has no body")
-	refuseCommandTooLong     = reason2(Invalid, "command-too-long", "bytes most", "a command of %d bytes, the longest has %d")
-	refuseCustodyDiffers     = reason2(CustodyFixed, "custody-differs", "pod remote", "")
-	refuseCustodyWasRemote   = reason2(CustodyFixed, "custody-was-remote", "pod uid", "")
-	refuseDataKeyInUse       = reason1(StaleKeyring, "data-key-in-use", "version", "something is still sealed under term %d")
+	refuseClusterUnknown = reason2(NotFound, "cluster-unknown", "provider cluster",
+		"there is no Kubernetes cluster %s/%s")
+	refuseCommandEmpty   = reason0(Invalid, "command-empty", "", "the command has no body")
+	refuseCommandTooLong = reason2(Invalid, "command-too-long", "bytes most",
+		"a command of %d bytes, the longest has %d")
+	refuseCustodyDiffers   = reason2(CustodyFixed, "custody-differs", "pod remote", "")
+	refuseCustodyWasRemote = reason2(CustodyFixed, "custody-was-remote", "pod uid", "")
+	refuseDataKeyInUse     = reason1(StaleKeyring, "data-key-in-use", "version",
+		"something is still sealed under term %d")
 	refuseDepositDataInvalid = reason3(Invalid, "deposit-data-invalid", "key credentials-bytes signature-bytes",
 		"the deposit for %x has withdrawal credentials of %d bytes and a signature of %d")
 	refuseDepositNotPending = reason1(NotPending, "deposit-not-pending", "key",
 		"the deposit for %x is not on its way to a block")
-	refuseDepositNotPlanned         = reason1(NotPlanned, "deposit-not-planned", "key", "the deposit for %x is not planned")
+	refuseDepositNotPlanned = reason1(NotPlanned, "deposit-not-planned", "key",
+		"the deposit for %x is not planned")
 	refuseDepositTransactionInvalid = reason3(Invalid, "deposit-transaction-invalid", "key bytes hash-bytes",
 		"the transaction for %x has %d bytes, its hash %d")
 	refuseExportIDInvalid = reason1(Invalid, "export-id-invalid", "most", "")
@@ -123,8 +139,9 @@ var (
 		"fence %d: the allocation of pod %s is at fence %d")
 	refuseFinalBlockIncomplete = reason0(Invalid, "final-block-incomplete", "",
 		"a final block needs a chain ID, a genesis hash and its own")
-	refuseFoundKeyDuplicate = reason1(Invalid, "found-key-duplicate", "position", "key %d has the public key of another")
-	refuseFoundKeyInvalid   = reason4(Invalid, "found-key-invalid", "position pubkey-bytes index hash-bytes",
+	refuseFoundKeyDuplicate = reason1(Invalid, "found-key-duplicate", "position",
+		"key %d has the public key of another")
+	refuseFoundKeyInvalid = reason4(Invalid, "found-key-invalid", "position pubkey-bytes index hash-bytes",
 		"key %d has a public key of %d bytes, index %d, and a transaction of %d bytes")
 	refuseGenerationOutdated = reason4(StaleGeneration, "generation-outdated", "object state current generation",
 		"%s is %s in generation %d, not %d")
@@ -161,11 +178,12 @@ var (
 	refuseKeyRetired           = reason2(WrongState, "key-retired", "key reason", "")
 	refuseKeyUnknown           = reason1(NotFound, "key-unknown", "key", "the cluster has no key %s")
 	refuseKeyWithSigner        = reason2(KeyInUse, "key-with-signer", "key pod", "")
-	refuseKeyringChangeInvalid = reason2(Invalid, "keyring-change-invalid", "bytes change", "a keyring of %d bytes, change %d")
-	refuseKeyringExists        = reason0(KeyringExists, "keyring-exists", "", "the cluster has a keyring")
-	refuseKeyringInvalid       = reason1(Invalid, "keyring-invalid", "bytes", "a keyring of %d bytes")
-	refuseKeyringMissing       = reason0(NotFound, "keyring-missing", "", "there is no keyring yet")
-	refuseKeyringOutdated      = reason2(StaleKeyring, "keyring-outdated", "revision current",
+	refuseKeyringChangeInvalid = reason2(Invalid, "keyring-change-invalid", "bytes change",
+		"a keyring of %d bytes, change %d")
+	refuseKeyringExists   = reason0(KeyringExists, "keyring-exists", "", "the cluster has a keyring")
+	refuseKeyringInvalid  = reason1(Invalid, "keyring-invalid", "bytes", "a keyring of %d bytes")
+	refuseKeyringMissing  = reason0(NotFound, "keyring-missing", "", "there is no keyring yet")
+	refuseKeyringOutdated = reason2(StaleKeyring, "keyring-outdated", "revision current",
 		"made from revision %d, the keyring has %d")
 	refuseKeyringRestored = reason2(StaleKeyring, "keyring-restored", "restore current",
 		"made with the keyring of restore %d, the cluster is at restore %d")
@@ -175,13 +193,16 @@ var (
 		"terms %d to %d after %d to %d")
 	refuseKeysInQuarantine = reason1(StaleFence, "keys-in-quarantine", "pod",
 		"the keys of pod %s rest: its validator has to be stopped")
-	refuseKubeconfigMissing          = reason0(Invalid, "kubeconfig-missing", "", "a Kubernetes cluster needs its sealed kubeconfig")
-	refuseKubeconfigWithoutReference = reason0(Invalid, "kubeconfig-without-reference", "", "a kubeconfig of no cluster reference")
-	refuseKubernetesMissing          = reason0(Invalid, "kubernetes-missing", "", "which Kubernetes showed it?")
-	refuseKeystoresHeadEarly         = reason2(WrongState, "keystores-head-early", "epoch head", "")
-	refuseLeaseInvalid               = reason1(Invalid, "lease-invalid", "ms", "a lease of %d ms")
-	refuseMemberIncomplete           = reason0(Invalid, "member-incomplete", "", "a member needs a node ID and a Raft address")
-	refuseNamespaceInUse             = reason3(InUse, "namespace-in-use", "namespace provider cluster",
+	refuseKubeconfigMissing = reason0(Invalid, "kubeconfig-missing", "",
+		"a Kubernetes cluster needs its sealed kubeconfig")
+	refuseKubeconfigWithoutReference = reason0(Invalid, "kubeconfig-without-reference", "",
+		"a kubeconfig of no cluster reference")
+	refuseKubernetesMissing  = reason0(Invalid, "kubernetes-missing", "", "which Kubernetes showed it?")
+	refuseKeystoresHeadEarly = reason2(WrongState, "keystores-head-early", "epoch head", "")
+	refuseLeaseInvalid       = reason1(Invalid, "lease-invalid", "ms", "a lease of %d ms")
+	refuseMemberIncomplete   = reason0(Invalid, "member-incomplete", "",
+		"a member needs a node ID and a Raft address")
+	refuseNamespaceInUse = reason3(InUse, "namespace-in-use", "namespace provider cluster",
 		"namespace %s of Kubernetes cluster %s/%s is in use by another project")
 	refuseSuspensionInvalid  = reason1(Invalid, "suspension-invalid", "max", "")
 	refuseSuspensionsTooMany = reason1(TooMany, "suspensions-too-many", "max", "")
@@ -196,8 +217,9 @@ var (
 	refuseObjectListFull     = reason2(TooMany, "object-list-full", "object most", "")
 	refuseObjectNameInvalid  = reason2(Invalid, "object-name-invalid", "kind most",
 		"a %s needs names of 1 to %d bytes without slashes")
-	refuseObjectNotEmpty          = reason2(InUse, "object-not-empty", "object child", "%s has %s")
-	refuseObjectTooLong           = reason3(Invalid, "object-too-long", "object bytes most", "%s of %d bytes, the longest has %d")
+	refuseObjectNotEmpty = reason2(InUse, "object-not-empty", "object child", "%s has %s")
+	refuseObjectTooLong  = reason3(Invalid, "object-too-long", "object bytes most",
+		"%s of %d bytes, the longest has %d")
 	refuseObjectUnknown           = reason1(NotFound, "object-unknown", "object", "there is no %s")
 	refuseObservationCountInvalid = reason2(Invalid, "observation-count-invalid", "observations most",
 		"%d observations, want 1 to %d")
@@ -219,7 +241,8 @@ var (
 		"the keys of pod %s rest, and nobody says why")
 	refuseReferencesInUse = reason4(WrongState, "references-in-use", "project cloud state _",
 		"logical cloud %s/%s is %s: terminate it before its cluster references are %s")
-	refuseReplacedTooOften  = reason2(Invalid, "replaced-too-often", "key times", "the deposit for %x was replaced %d times")
+	refuseReplacedTooOften = reason2(Invalid, "replaced-too-often", "key times",
+		"the deposit for %x was replaced %d times")
 	refuseReplacementFeeLow = reason3(Invalid, "replacement-fee-low", "key cap tip",
 		"the deposit for %x offers a cap of %d and a tip of %d wei per gas already")
 	refuseReplacementInvalid = reason3(Invalid, "replacement-invalid", "key bytes hash",
@@ -228,8 +251,9 @@ var (
 		"nonce %d: the deposit for %x has nonce %d")
 	refuseRestoreDiscardsChanges = reason1(InUse, "restore-discards-changes", "cluster",
 		"cluster %s has keys, deposits or clouds, and what came after the backup would be lost")
-	refuseRestoreIncomplete   = reason2(RestoreIncomplete, "restore-incomplete", "_ missing", "%s%.0s")
-	refuseRestoreNameInvalid  = reason1(Invalid, "restore-name-invalid", "most", "a restore needs a name of 1 to %d bytes")
+	refuseRestoreIncomplete  = reason2(RestoreIncomplete, "restore-incomplete", "_ missing", "%s%.0s")
+	refuseRestoreNameInvalid = reason1(Invalid, "restore-name-invalid", "most",
+		"a restore needs a name of 1 to %d bytes")
 	refuseRestoreNotUploaded  = reason1(NotFound, "restore-not-uploaded", "restore", "nothing is staged as %q")
 	refuseRestoreOutdated     = reason2(NotFound, "restore-outdated", "restore last", "restore %d: the last one is %d")
 	refuseRestoreProofInvalid = reason1(Invalid, "restore-proof-invalid", "kind",
@@ -241,9 +265,10 @@ var (
 	refuseResumeOutdated = reason4(StaleNonce, "resume-outdated", "account stopped confirmed reason",
 		"the stop of account %x tells of nonces below %d, the word to resume of those below %d: %s")
 	refuseRetireReasonInvalid = reason1(Invalid, "retire-reason-invalid", "reason", "%q is no reason to retire a key")
-	refuseRevisionInvalid     = reason2(Invalid, "revision-invalid", "revision wanted", "revision %d was applied, wanted is %d")
-	refuseSearchFinished      = reason0(StaleIndex, "search-finished", "", "the search has come to its end")
-	refuseSearchIncomplete    = reason0(Invalid, "search-incomplete", "",
+	refuseRevisionInvalid     = reason2(Invalid, "revision-invalid", "revision wanted",
+		"revision %d was applied, wanted is %d")
+	refuseSearchFinished   = reason0(StaleIndex, "search-finished", "", "the search has come to its end")
+	refuseSearchIncomplete = reason0(Invalid, "search-incomplete", "",
 		"a search needs a chain ID, a genesis hash and a contract")
 	refuseSearchOutdated = reason2(StaleIndex, "search-outdated", "from next",
 		"searched from index %d: the search has come to %d")
@@ -281,8 +306,9 @@ var (
 	refuseTokenLimitsTooMany = reason2(Invalid, "token-limits-too-many", "limits most",
 		"a token for %d namespaces or projects: at most %d")
 	refuseTokenNameInvalid = reason1(Invalid, "token-name-invalid", "most", "a token needs a name of 1 to %d bytes")
-	refuseTokenRoleInvalid = reason2(Invalid, "token-role-invalid", "role roles", "%q is no role of a token: want one of %s")
-	refuseTokenSuspended   = reason1(TokenExists, "token-suspended", "token",
+	refuseTokenRoleInvalid = reason2(Invalid, "token-role-invalid", "role roles",
+		"%q is no role of a token: want one of %s")
+	refuseTokenSuspended = reason1(TokenExists, "token-suspended", "token",
 		"token %s is there already and suspended since a restore: confirm it, or revoke it")
 	refuseTokenUnknown  = reason1(NotFound, "token-unknown", "token", "the cluster has no token %q")
 	refuseTooManyTokens = reason1(TooManyTokens, "too-many-tokens", "most",
@@ -292,7 +318,8 @@ var (
 	refuseUIDTaken            = reason2(Exists, "uid-taken", "uid pod", "")
 	refuseUIDNothingToRelease = reason2(NotFound, "uid-nothing-to-release", "uid pod",
 		"UID %s of pod %s holds nothing and waits for nothing: nothing to do")
-	refuseValidatorStatusInvalid = reason1(Invalid, "validator-status-invalid", "bytes", "a validator's status of %d bytes")
+	refuseValidatorStatusInvalid = reason1(Invalid, "validator-status-invalid", "bytes",
+		"a validator's status of %d bytes")
 )
 
 // These are the reasons for refusals related to pauses.

@@ -172,7 +172,9 @@ func unseenChoices(v, other *View) []*fsmpb.Choice {
 	for _, c := range droppedChoices(other) {
 		noted[string(c.GetHash())] = true
 	}
-	return slices.DeleteFunc(choices, func(c *fsmpb.Choice) bool { return noted[string(c.GetHash())] || hasRecordOf(other, c) })
+	return slices.DeleteFunc(choices, func(c *fsmpb.Choice) bool {
+		return noted[string(c.GetHash())] || hasRecordOf(other, c)
+	})
 }
 
 func hasRecordOf(v *View, c *fsmpb.Choice) bool {

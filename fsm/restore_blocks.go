@@ -145,7 +145,8 @@ func joinReasons(reason, other string) string {
 
 func strictness(p *fsmpb.Pause) int {
 	ascending := []fsmpb.Pause_Block{
-		fsmpb.Pause_BLOCK_ADOPTED, fsmpb.Pause_BLOCK_USED_OUTSIDE, fsmpb.Pause_BLOCK_RETIRED, fsmpb.Pause_BLOCK_EXPORTED,
+		fsmpb.Pause_BLOCK_ADOPTED, fsmpb.Pause_BLOCK_USED_OUTSIDE, fsmpb.Pause_BLOCK_RETIRED,
+		fsmpb.Pause_BLOCK_EXPORTED,
 	}
 	return slices.Index(ascending, p.GetBlock())
 }

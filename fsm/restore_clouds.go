@@ -160,7 +160,9 @@ func (w restoreTxn) narrowGrants(c, was *fsmpb.LogicalCloud, old *entryTxn, late
 	}
 	for _, row := range left {
 		n.withhold("cluster " + row.GetProvider() + "/" + row.GetCluster())
-		n.plan.References = slices.DeleteFunc(n.plan.GetReferences(), func(name string) bool { return name == row.GetReference() })
+		n.plan.References = slices.DeleteFunc(n.plan.GetReferences(), func(name string) bool {
+			return name == row.GetReference()
+		})
 	}
 	switch {
 	case n.grantsNothing():

@@ -141,7 +141,8 @@ func (w restoreTxn) endRestoreQuarantine(c *fsmpb.ConfirmRestore, store func(*fs
 			k.Proof = proof
 			store(k)
 		} else if isPlanned(w.deposit(k.GetPubkey())) {
-			w.keys().retire(newRetirement(), k, RetiredRestored, "its deposit was lost, and what was signed for it after the backup is not known")
+			w.keys().retire(newRetirement(), k, RetiredRestored,
+				"its deposit was lost, and what was signed for it after the backup is not known")
 		}
 	}
 	w.keys().endQuarantinesWithoutPod()

@@ -117,10 +117,18 @@ func TestRewindOfKeys(t *testing.T) {
 	var free, held, proven, reserved, pending, retired []byte
 	r := restored(t, func(r *replica) {
 		r.ok(&fsmpb.ImportKeys{
-			Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(900), Sealed: ciphertextUnder(1, "x")}, {Pubkey: pubkey(901), Sealed: ciphertextUnder(1, "x")}},
+			Keys: []*fsmpb.ImportedKey{
+				{Pubkey: pubkey(900), Sealed: ciphertextUnder(1, "x")},
+				{Pubkey: pubkey(901), Sealed: ciphertextUnder(1, "x")},
+			},
 		})
 		keys := r.addFreeKeys(5)
-		r.ok(&fsmpb.ConfirmStopped{Pubkey: pubkey(901), Fence: r.View().Key(pubkey(901)).GetFence(), Proof: proof(), WaitMs: 1000})
+		r.ok(&fsmpb.ConfirmStopped{
+			Pubkey: pubkey(901),
+			Fence:  r.View().Key(pubkey(901)).GetFence(),
+			Proof:  proof(),
+			WaitMs: 1000,
+		})
 		held = r.ask("held", "1", 1).Allocation.GetKeys()[0]
 		proven = r.ask("proven", "1", 1).Allocation.GetKeys()[0]
 		r.free("proven", proof(), 50_000)
@@ -137,9 +145,18 @@ func TestRewindOfKeys(t *testing.T) {
 	v := r.View()
 	require.Nil(t, v.Request("ns", "waits"))
 	require.Nil(t, v.Request("ns", "proven"))
-	for name, k := range map[string]*fsmpb.Key{"free": v.Key(free), "reserved": v.Key(reserved), "imported and proven": v.Key(pubkey(901))} {
-		require.True(t, IsQuarantinedWithoutPod(k) && k.GetRestored() && k.GetProof() == nil && k.GetReservedBy() == "", "%s: %v", name, k)
-		r.refused(RestoreUnconfirmed, &fsmpb.ConfirmStopped{Pubkey: pubkey(901), Fence: v.Key(pubkey(901)).GetFence(), Proof: proof()})
+	for name, k := range map[string]*fsmpb.Key{
+		"free":                v.Key(free),
+		"reserved":            v.Key(reserved),
+		"imported and proven": v.Key(pubkey(901)),
+	} {
+		require.True(t, IsQuarantinedWithoutPod(k) && k.GetRestored() && k.GetProof() == nil && k.GetReservedBy() == "",
+			"%s: %v", name, k)
+		r.refused(RestoreUnconfirmed, &fsmpb.ConfirmStopped{
+			Pubkey: pubkey(901),
+			Fence:  v.Key(pubkey(901)).GetFence(),
+			Proof:  proof(),
+		})
 	}
 	require.False(t, v.Key(pubkey(900)).GetRestored(), "nobody ever vouched for it")
 	require.Equal(t, "held", v.Key(held).GetHolder().GetName())
@@ -225,7 +242,11 @@ func TestAccountsAfterARestore(t *testing.T) {
 	r.confirmRestored(0) // the account on a chain without a client stays unsettled
 	r.ask("a", "1", 1)
 	r.generate(1)
-	c := &fsmpb.SignDeposits{ChainId: 2, Account: testAccount(2).GetAddress(), Deposits: []*fsmpb.SignedDeposit{signed(5, r.toSign()[0])}}
+	c := &fsmpb.SignDeposits{
+		ChainId:  2,
+		Account:  testAccount(2).GetAddress(),
+		Deposits: []*fsmpb.SignedDeposit{signed(5, r.toSign()[0])},
+	}
 	r.refused(RestoreUnconfirmed, c)
 	settle := &fsmpb.SettleAccount{ChainId: 2, Account: testAccount(2).GetAddress(), NextNonce: 5}
 	r.ok(settle)
@@ -336,7 +357,8 @@ func TestRestoreNamesWhatItGivesUp(t *testing.T) {
 	from.refused(DamagedBackup, finish)
 	finish.Index--
 	from.ok(finish)
-	require.Equal(t, Restored(1), from.apply(command(from.term, 1, &fsmpb.BeginSession{}), command(from.term, 1, finish))[1].Value, "a repeat")
+	require.Equal(t, Restored(1),
+		from.apply(command(from.term, 1, &fsmpb.BeginSession{}), command(from.term, 1, finish))[1].Value, "a repeat")
 
 	other := &replica{StateMachine: New(), t: t, term: 1}
 	other.ok(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: "other"})
@@ -370,7 +392,9 @@ func TestRestoreEndsTheSessionWithinABatch(t *testing.T) {
 	r.ok(&fsmpb.StageRestore{RestoreId: "a", Data: data})
 	results := r.apply(
 		command(r.term, 1, &fsmpb.SetSpareKeys{Keys: 1}),
-		command(r.term, 1, &fsmpb.FinishRestore{RestoreId: "a", Sha256: sumOf(data), Index: r.index - 1, ClusterId: "c"}),
+		command(r.term, 1, &fsmpb.FinishRestore{
+			RestoreId: "a", Sha256: sumOf(data), Index: r.index - 1, ClusterId: "c",
+		}),
 		command(r.term, 1, &fsmpb.SetSpareKeys{Keys: 2}))
 	require.NoError(t, results[1].Err())
 	require.ErrorIs(t, results[2].Err(), Refused(StaleSession))
@@ -394,11 +418,13 @@ func TestCloudsAfterARestore(t *testing.T) {
 	require.Nil(t, up.GetKey())
 	require.Equal(t, "Instantiating", r.state("p", "up"))
 	require.Greater(t, up.GetGeneration(), uint64(generationLeap))
-	require.True(t, r.View().IsAfterBackup(m.GetFirstGeneration()), "the namespaces of the lost history must not be deleted")
+	require.True(t, r.View().IsAfterBackup(m.GetFirstGeneration()),
+		"the namespaces of the lost history must not be deleted")
 	require.True(t, r.View().MayHaveKept(nil, m.GetFirstGeneration()-1), "nor those that it may have kept")
 	require.False(t, r.View().IsAfterBackup(up.GetGeneration()))
 	require.False(t, r.View().MayHaveKept(nil, up.GetGeneration()))
-	require.GreaterOrEqual(t, up.GetGeneration(), m.GetNextGeneration(), "beyond all that the lost history may have given")
+	require.GreaterOrEqual(t, up.GetGeneration(), m.GetNextGeneration(),
+		"beyond all that the lost history may have given")
 	require.Empty(t, r.View().Certificate("p", "up", "r").GetPem())
 	require.Equal(t, "Created", r.state("p", "made"))
 	r.settled(5)

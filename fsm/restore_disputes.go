@@ -41,7 +41,10 @@ func commonBidding(a, b *fsmpb.Bidding) *fsmpb.Bidding {
 	if a == nil || b == nil {
 		return nil
 	}
-	both := &fsmpb.Bidding{MinBidGwei: max(a.GetMinBidGwei(), b.GetMinBidGwei()), BoostFactor: min(a.GetBoostFactor(), b.GetBoostFactor())}
+	both := &fsmpb.Bidding{
+		MinBidGwei:  max(a.GetMinBidGwei(), b.GetMinBidGwei()),
+		BoostFactor: min(a.GetBoostFactor(), b.GetBoostFactor()),
+	}
 	for _, builder := range a.GetBuilders() {
 		for _, other := range b.GetBuilders() {
 			if safe := commonBuilder(builder, other); safe != nil {

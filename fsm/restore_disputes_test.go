@@ -52,7 +52,11 @@ func TestDisputedAddressGetsNoDepositData(t *testing.T) {
 		r.restoreAndConfirm(backup)
 		r.ok(&fsmpb.RaiseFeatureLevel{Level: FeatureLevel})
 
-		approve := &fsmpb.ApproveDeposit{Pubkey: pubkey(77), Credentials: CredentialsOf(former.GetSettings()), AmountGwei: 32e9}
+		approve := &fsmpb.ApproveDeposit{
+			Pubkey:      pubkey(77),
+			Credentials: CredentialsOf(former.GetSettings()),
+			AmountGwei:  32e9,
+		}
 		r.refused(WrongState, approve)
 		r.ok(former)
 		r.ok(approve)

@@ -257,9 +257,13 @@ func (w restoreTxn) keepMembership(old *entryTxn) {
 // the backup and of the discarded state ended.
 func (w restoreTxn) recordRestore(c *fsmpb.FinishRestore, old *entryTxn) {
 	detail := audit.Restore{
-		Number:      w.meta.GetRestore().GetNumber(),
-		BackupIndex: c.GetIndex(), BackupTime: audit.Time(c.GetMadeWallMs()), BackupHead: auditHead(w.txn, w.meta),
-		ReplacedCluster: old.meta.GetClusterId(), ReplacedIndex: w.index - 1, ReplacedHead: auditHead(old.txn, old.meta),
+		Number:          w.meta.GetRestore().GetNumber(),
+		BackupIndex:     c.GetIndex(),
+		BackupTime:      audit.Time(c.GetMadeWallMs()),
+		BackupHead:      auditHead(w.txn, w.meta),
+		ReplacedCluster: old.meta.GetClusterId(),
+		ReplacedIndex:   w.index - 1,
+		ReplacedHead:    auditHead(old.txn, old.meta),
 	}
 	w.record(auditaction.RestoreFinish, w.meta.GetClusterId(), detail.String())
 }
@@ -318,8 +322,8 @@ func (c *invariantChecker) checkRestore() {
 // checkRestoredMark checks that the field Restored of a key fits the key's state.
 func (c *invariantChecker) checkRestoredMark(open bool, k *fsmpb.Key) {
 	switch s := k.GetState(); {
-	case s == fsmpb.KeyState_KEY_STATE_GENERATED, s == fsmpb.KeyState_KEY_STATE_FREE, s == fsmpb.KeyState_KEY_STATE_HELD,
-		s == fsmpb.KeyState_KEY_STATE_SHARED:
+	case s == fsmpb.KeyState_KEY_STATE_GENERATED, s == fsmpb.KeyState_KEY_STATE_FREE,
+		s == fsmpb.KeyState_KEY_STATE_HELD, s == fsmpb.KeyState_KEY_STATE_SHARED:
 		if open || k.GetRestored() {
 			c.failf("key %x is %v, restored: %t, while a restore is open: %t", k.GetPubkey(), s, k.GetRestored(), open)
 		}
@@ -328,7 +332,8 @@ func (c *invariantChecker) checkRestoredMark(open bool, k *fsmpb.Key) {
 		lacksMark := open && !k.GetRestored()
 		staleMark := !open && k.GetRestored() && planned
 		if lacksMark || staleMark {
-			c.failf("key %x with a deposit on its way, restored: %t, while a restore is open: %t", k.GetPubkey(), k.GetRestored(), open)
+			c.failf("key %x with a deposit on its way, restored: %t, while a restore is open: %t",
+				k.GetPubkey(), k.GetRestored(), open)
 		}
 	case IsQuarantinedWithoutPod(k):
 		c.checkQuarantinedMark(open, k)

@@ -24,7 +24,9 @@ func rewritten(t *testing.T, v *View, change func(*fsmpb.Meta)) []byte {
 		}
 		end := rec.GetTrailer() != nil
 		if end {
-			rec = &fsmpb.Record{Record: &fsmpb.Record_Trailer{Trailer: &fsmpb.Trailer{Records: n, Sha256: sumOf(b.Bytes())}}}
+			rec = &fsmpb.Record{Record: &fsmpb.Record_Trailer{
+				Trailer: &fsmpb.Trailer{Records: n, Sha256: sumOf(b.Bytes())},
+			}}
 		}
 		_, err := protodelim.MarshalTo(&b, rec)
 		require.NoError(t, err)
@@ -90,7 +92,8 @@ func TestABackupThatThisNodeCanNotRead(t *testing.T) {
 		r.ok(&fsmpb.StageRestore{RestoreId: "a", Data: data})
 		before := r.View().Hash()
 		finish := &fsmpb.FinishRestore{RestoreId: "a", Sha256: sumOf(data), ClusterId: "c", Force: true}
-		results, err := r.Apply(r.index+1, r.term, entry(t, command(r.term, 1, &fsmpb.SetSpareKeys{Keys: 1}), command(r.term, 1, finish)))
+		results, err := r.Apply(r.index+1, r.term,
+			entry(t, command(r.term, 1, &fsmpb.SetSpareKeys{Keys: 1}), command(r.term, 1, finish)))
 		require.Error(t, err, name)
 		require.Nil(t, results)
 		require.Equal(t, before, r.View().Hash(), "nothing was changed")

@@ -30,9 +30,10 @@ func (n *planIntersection) narrowTo(was *fsmpb.CloudPlan) {
 	s := n.plan.GetSettings()
 	other := was.GetSettings()
 	s.Users = narrowEach(n, "user ", s.GetUsers(), other.GetUsers(), (*fsmpb.CloudUser).GetName, commonUser)
-	s.ClusterRoles = narrowEach(n, "cluster-role ", s.GetClusterRoles(), other.GetClusterRoles(), (*fsmpb.ClusterRoleGrant).GetName,
-		commonRole)
-	n.plan.Permissions = narrowEach(n, "permission ", n.plan.GetPermissions(), was.GetPermissions(), permissionName, commonPermission)
+	s.ClusterRoles = narrowEach(n, "cluster-role ", s.GetClusterRoles(), other.GetClusterRoles(),
+		(*fsmpb.ClusterRoleGrant).GetName, commonRole)
+	n.plan.Permissions = narrowEach(n, "permission ", n.plan.GetPermissions(), was.GetPermissions(),
+		permissionName, commonPermission)
 	for _, group := range s.GetGroups() {
 		if !slices.Contains(other.GetGroups(), group) {
 			n.withhold("group " + group)

@@ -55,7 +55,9 @@ func stopOf(m *fsmpb.Meta, a *fsmpb.Account) *fsmpb.Stop {
 		reason = own.GetReason() + stopSeparator + reason
 	}
 	return &fsmpb.Stop{
-		Reason: reason, Nonce: max(own.GetNonce(), a.GetNextNonce()), SinceWallMs: cmp.Or(own.GetSinceWallMs(), r.GetConfirmedWallMs()),
+		Reason:      reason,
+		Nonce:       max(own.GetNonce(), a.GetNextNonce()),
+		SinceWallMs: cmp.Or(own.GetSinceWallMs(), r.GetConfirmedWallMs()),
 	}
 }
 

@@ -69,7 +69,10 @@ func (w restoreTxn) prepareSearch(backup *View, old *entryTxn) {
 	if earlier := backup.Meta().GetRestore(); earlier.GetOpen() {
 		// That restore dropped unpaid keys, so the backup's keys no longer show which indexes are
 		// unused.
-		r.Gaps = append(slices.Clone(earlier.GetGaps()), &fsmpb.IndexRange{From: earlier.GetFirstIndex(), To: earlier.GetNextIndex()})
+		r.Gaps = append(slices.Clone(earlier.GetGaps()), &fsmpb.IndexRange{
+			From: earlier.GetFirstIndex(),
+			To:   earlier.GetNextIndex(),
+		})
 		r.SkippedNonces = earlier.GetSkippedNonces()
 		r.ExplainedNonces = min(earlier.GetExplainedNonces(), earlier.GetSkippedNonces())
 	} else {
@@ -138,8 +141,9 @@ func (w restoreTxn) stopForUnexplainedNonces() {
 	}
 	for _, a := range collectRows(w.view().Accounts()) {
 		if !a.GetUnsettled() {
-			w.deposits().addStop(a, fmt.Sprintf(UnexplainedStop+" for %d of the transactions that were sent after the backup: "+
-				"check in a block explorer that none is the first deposit of a key that keysteward keys list lacks, "+
+			w.deposits().addStop(a, fmt.Sprintf(UnexplainedStop+" for %d of the transactions "+
+				"that were sent after the backup: check in a block explorer "+
+				"that none is the first deposit of a key that keysteward keys list lacks, "+
 				"then run keysteward deposits resume", n), a.GetNextNonce())
 		}
 	}

@@ -138,7 +138,11 @@ func (w restoreTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 		if movedLater {
 			// The counts of the pools come from the backup, so the pools that count the key do too.
 			countingPools := w.pools().lastMove(k).GetFormerPools()
-			mustInsert(w.txn, tableLastMoves, &fsmpb.LastMove{Pubkey: k.GetPubkey(), Fence: lastMove.GetFence(), FormerPools: countingPools})
+			mustInsert(w.txn, tableLastMoves, &fsmpb.LastMove{
+				Pubkey:      k.GetPubkey(),
+				Fence:       lastMove.GetFence(),
+				FormerPools: countingPools,
+			})
 		}
 		// Before the rule movesAreOrdered, moves recorded no fencing token, so they cannot be
 		// ordered that way. Take the pool from old only if old is certainly newer than the backup,
@@ -151,7 +155,9 @@ func (w restoreTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 	for _, pool := range slices.Sorted(maps.Keys(moved)) {
 		// A pod may have lost its keys before they were moved. It must not get them back from their
 		// new owner.
-		w.pools().move(moved[pool], w.view().PoolByID(pool), func(p *fsmpb.Pod) bool { return w.wasInPool(old, p, pool) })
+		w.pools().move(moved[pool], w.view().PoolByID(pool), func(p *fsmpb.Pod) bool {
+			return w.wasInPool(old, p, pool)
+		})
 	}
 }
 

@@ -75,7 +75,9 @@ func (w restoreTxn) deletePoolAgain(p *fsmpb.Pool, itsAge relativeAge) {
 		}
 	}
 	if !p.GetDeleted() {
-		p.Disputed = &fsmpb.DisputedPool{Backup: p.GetSettings(), Discarded: p.GetSettings(), Deleted: true, Unordered: true}
+		p.Disputed = &fsmpb.DisputedPool{
+			Backup: p.GetSettings(), Discarded: p.GetSettings(), Deleted: true, Unordered: true,
+		}
 		p.Settings = proto.CloneOf(p.GetSettings())
 		p.Settings.Namespaces = nil
 	}

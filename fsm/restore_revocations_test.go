@@ -28,8 +28,9 @@ func TestEveryFieldThatAnOperatorSetsHasASafeSide(t *testing.T) {
 		for i := range m.Fields().Len() {
 			f := m.Fields().Get(i)
 			if !m.IsMapEntry() {
-				require.NotZero(t, declaredSide(f), "declare the option (side) of %s in fsm.proto: it says what a restore must do "+
-					"if an operator has changed the field since the backup; the enum Side explains each value", f.FullName())
+				require.NotZero(t, declaredSide(f), "declare the option (side) of "+
+					"%s in fsm.proto: it says what a restore must do if an operator has changed "+
+					"the field since the backup; the enum Side explains each value", f.FullName())
 			}
 			// The side of a pool's setting holds for its whole value.
 			if f.Message() != nil && m.Name() != "PoolSettings" {
@@ -103,7 +104,9 @@ func TestReleasedSettingsKeepTheirEffectOnPayments(t *testing.T) {
 func TestEveryRaisedLimitPaysOtherwise(t *testing.T) {
 	t.Parallel()
 	examples := map[protoreflect.Name]struct{ was, raised *fsmpb.PoolSettings }{
-		"namespaces":  {&fsmpb.PoolSettings{Namespaces: []string{"a"}}, &fsmpb.PoolSettings{Namespaces: []string{"a", "b"}}},
+		"namespaces": {
+			&fsmpb.PoolSettings{Namespaces: []string{"a"}}, &fsmpb.PoolSettings{Namespaces: []string{"a", "b"}},
+		},
 		"max_keys":    {&fsmpb.PoolSettings{MaxKeys: 1}, &fsmpb.PoolSettings{MaxKeys: 2}},
 		"copies":      {&fsmpb.PoolSettings{Copies: 1}, &fsmpb.PoolSettings{}},
 		"shared_keys": {&fsmpb.PoolSettings{SharedKeys: 1}, &fsmpb.PoolSettings{SharedKeys: 2}},
@@ -165,7 +168,11 @@ func (r *replica) restoreAndConfirm(backup *View) {
 	r.t.Helper()
 	r.restoreBackup(hexName(orderKey(r.index)), snapshot(r.t, backup), MaxStagePart)
 	r.ok(&fsmpb.BeginSession{NodeId: "n1"})
-	r.ok(&fsmpb.SettleAccount{ChainId: 1, Account: testAccount(1).GetAddress(), NextNonce: 5 + r.View().Meta().GetNextDeposit()})
+	r.ok(&fsmpb.SettleAccount{
+		ChainId:   1,
+		Account:   testAccount(1).GetAddress(),
+		NextNonce: 5 + r.View().Meta().GetNextDeposit(),
+	})
 	r.ok(search(0, r.View().Meta().GetNextIndex()+100, true))
 	r.ok(&fsmpb.ConfirmRestore{Number: r.View().Meta().GetRestore().GetNumber(), Proof: proof()})
 }
@@ -261,7 +268,8 @@ func TestForeseeRestoreChangesNothing(t *testing.T) {
 	r.putPool("a", func(s *fsmpb.PoolSettings) { s.Namespaces = []string{"other"} })
 	before := digest(r.View())
 	command := func(*View) *fsmpb.FinishRestore { return &fsmpb.FinishRestore{RemovedKeks: []string{"k"}} }
-	backup, foreseen, err := r.View().ForeseeRestore(bytes.NewReader(snapshot(t, saved)), "c", saved.Meta().GetAppliedIndex(), command)
+	backup, foreseen, err := r.View().ForeseeRestore(bytes.NewReader(snapshot(t, saved)),
+		"c", saved.Meta().GetAppliedIndex(), command)
 	require.NoError(t, err)
 	require.Equal(t, before, digest(r.View()))
 	require.Equal(t, digest(saved), digest(backup))
@@ -300,7 +308,11 @@ func TestLostDepositOfTheDefaultPoolIsNotSignedWithOtherTerms(t *testing.T) {
 	r.observe(lost, key)
 	other := signed(testAccount(1).GetNextNonce()+1, key)
 	other.AmountGwei++
-	sign := &fsmpb.SignDeposits{ChainId: 1, Account: testAccount(1).GetAddress(), Deposits: []*fsmpb.SignedDeposit{other}}
+	sign := &fsmpb.SignDeposits{
+		ChainId:  1,
+		Account:  testAccount(1).GetAddress(),
+		Deposits: []*fsmpb.SignedDeposit{other},
+	}
 	require.Error(t, r.do(sign).Err())
 	r.ok(retire)
 	require.Len(t, r.toSign(), 1)

@@ -138,7 +138,10 @@ const pausedForCheck = "ran elsewhere, and a restore interrupted the check that 
 // cluster uses it.
 func (w restoreTxn) pauseUntilStoppedElsewhere(k *fsmpb.Key, reason string) {
 	mustInsert(w.txn, tablePauses, &fsmpb.Pause{
-		Target: KeyTarget(k.GetPubkey()), Cause: fsmpb.Pause_CAUSE_RUNS_ELSEWHERE, WallMs: w.cmd.GetWallMs(), Reason: reason,
+		Target: KeyTarget(k.GetPubkey()),
+		Cause:  fsmpb.Pause_CAUSE_RUNS_ELSEWHERE,
+		WallMs: w.cmd.GetWallMs(),
+		Reason: reason,
 	})
 }
 

@@ -31,11 +31,12 @@ type restoreRule struct {
 // an operator sets also declare their [fsmpb.Side].
 var restoreRules = map[string]restoreRule{
 	tableMeta: {madeSafe, map[restorePolicy]string{
-		fromBackup: "cluster_id cluster_time_ms next_request next_deposit final_block network seal next_signing_refusal " +
-			"audit_kept audit_refusals audit_refusals_at_ms audit_left_out last_unnamed_generation lifted_suspensions",
+		fromBackup: "cluster_id cluster_time_ms next_request next_deposit " +
+			"final_block network seal next_signing_refusal audit_kept audit_refusals " +
+			"audit_refusals_at_ms audit_left_out last_unnamed_generation lifted_suspensions",
 		fromDiscarded: "feature_level mark",
-		merged: "fence next_index next_key generation restore offers next_remote_pod running_hash applied_index applied_term " +
-			"highest_justified former_justified",
+		merged: "fence next_index next_key generation restore offers next_remote_pod " +
+			"running_hash applied_index applied_term highest_justified former_justified",
 		madeSafe: "key_counts deposit_counts next_audit first_audit audit_anchor",
 		dropped:  "session session_node seed_search staging",
 	}},
@@ -50,10 +51,11 @@ var restoreRules = map[string]restoreRule{
 
 	tableKeys: {madeSafe, map[restorePolicy]string{
 		// rewindKey, carryBlocks, keepOffered, keepMoves
-		fromBackup: "pubkey ordinal index imported sealed returned proven_second validator_status validator_index effective_balance_gwei",
-		merged:     "state retired_reason retired_detail paused origin adopted",
-		madeSafe:   "restored holder fence proof proof_fence proven_wall_ms free_at_ms deposit_check",
-		dropped:    "reserved_by",
+		fromBackup: "pubkey ordinal index imported " +
+			"sealed returned proven_second validator_status validator_index effective_balance_gwei",
+		merged:   "state retired_reason retired_detail paused origin adopted",
+		madeSafe: "restored holder fence proof proof_fence proven_wall_ms free_at_ms deposit_check",
+		dropped:  "reserved_by",
 	}},
 	tableAllocations: {rows: madeSafe}, // rewindAllocation
 	tableRequests:    {rows: dropped},

@@ -59,6 +59,7 @@ func requireFields(t require.TestingT, row, source proto.Message, names string) 
 	}
 	for name := range strings.FieldsSeq(names) {
 		field := row.ProtoReflect().Descriptor().Fields().ByName(protoreflect.Name(name))
-		require.True(t, row.ProtoReflect().Get(field).Equal(source.ProtoReflect().Get(field)), "field %s", field.FullName())
+		require.True(t, row.ProtoReflect().Get(field).Equal(source.ProtoReflect().Get(field)), "field %s",
+			field.FullName())
 	}
 }

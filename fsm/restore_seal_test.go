@@ -26,7 +26,10 @@ func TestCiphertextsOfALostHistory(t *testing.T) {
 		code Code
 		body proto.Message
 	}{
-		"a key":        {StaleSeal, &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(901), Sealed: ciphertextUnder(1, "y")}}}},
+		"a key": {
+			StaleSeal,
+			&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(901), Sealed: ciphertextUnder(1, "y")}}},
+		},
 		"a kubeconfig": {StaleSeal, &fsmpb.PutObject{Object: testCluster("cp", "another")}},
 		"a cloud's key": {StaleSeal, &fsmpb.InstallCloudKey{
 			Project: "p", Cloud: "up", Generation: generation, Key: testCloudKey(generation),
@@ -35,7 +38,11 @@ func TestCiphertextsOfALostHistory(t *testing.T) {
 			Pubkey: pubkey(900), OldSha256: sumOf(ciphertextUnder(1, "x")), Sealed: ciphertextUnder(1, "z"),
 		}}}},
 		"a keyring": {StaleKeyring, &fsmpb.UpdateKeyring{
-			Sealed: []byte("lost"), Revision: revision, Change: fsmpb.UpdateKeyring_CHANGE_ROTATE, CurrentVersion: 2, OldestVersion: 1,
+			Sealed:         []byte("lost"),
+			Revision:       revision,
+			Change:         fsmpb.UpdateKeyring_CHANGE_ROTATE,
+			CurrentVersion: 2,
+			OldestVersion:  1,
 		}},
 		"the first keyring": {StaleKeyring, &fsmpb.InstallKeyring{Sealed: []byte("lost")}},
 	} {

@@ -20,7 +20,8 @@ var ErrDiverged = errors.New("this node differs from the others")
 
 // resetRunningHash restarts the running hash with the entry that is being applied.
 func (w *entryTxn) resetRunningHash() {
-	w.meta.RunningHash = bytes.Repeat([]byte{byte(w.meta.GetFeatureLevel())}, sha256.Size) //nolint:gosec // levels are few
+	//nolint:gosec // levels are few
+	w.meta.RunningHash = bytes.Repeat([]byte{byte(w.meta.GetFeatureLevel())}, sha256.Size)
 	w.meta.Mark = nil
 }
 
@@ -48,7 +49,8 @@ func (w *entryTxn) updateRunningHash(entry []byte, results []Result) {
 			hashDecisions(h, decisions)
 		}
 	}
-	hashNumbers(h, m.GetSession(), m.GetClusterTimeMs(), m.GetFence(), m.GetNextIndex(), m.GetNextKey(), m.GetNextRequest(),
+	hashNumbers(h, m.GetSession(), m.GetClusterTimeMs(), m.GetFence(), m.GetNextIndex(),
+		m.GetNextKey(), m.GetNextRequest(),
 		m.GetNextDeposit(), m.GetNextAudit(), m.GetFirstAudit(), m.GetGeneration())
 	hashNumbers(h, m.GetKeyCounts()...)
 	hashNumbers(h, m.GetDepositCounts()...)

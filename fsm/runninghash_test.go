@@ -91,7 +91,9 @@ func TestCheckpointOfAnotherMark(t *testing.T) {
 	mark = r.mark()
 	r.index++
 	_, err := r.Apply(r.index, r.term,
-		entry(t, command(r.term-1, 1, &fsmpb.Checkpoint{Confirmed: &fsmpb.Mark{Index: mark.GetIndex(), Hash: hash32(1)}})))
+		entry(t, command(r.term-1, 1, &fsmpb.Checkpoint{
+			Confirmed: &fsmpb.Mark{Index: mark.GetIndex(), Hash: hash32(1)},
+		})))
 	require.NoError(t, err)
 }
 
@@ -122,7 +124,8 @@ func TestFeatureLevel(t *testing.T) {
 func TestUnknownFeatureLevel(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
-	_, err := r.Apply(r.index+1, r.term, entry(t, command(r.term, 1, &fsmpb.RaiseFeatureLevel{Level: FeatureLevel + 1})))
+	_, err := r.Apply(r.index+1, r.term,
+		entry(t, command(r.term, 1, &fsmpb.RaiseFeatureLevel{Level: FeatureLevel + 1})))
 	require.ErrorIs(t, err, ErrUnknownCommand)
 	txn := r.store.Load().db.Txn(true)
 	meta := proto.CloneOf(r.View().Meta())

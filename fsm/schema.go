@@ -84,8 +84,12 @@ func schema() *memdb.DBSchema {
 		tableObjects: objectTable(),
 
 		tableCertificates: certificateTable(),
-		tableSuspensions:  newTable(tableSuspensions, func(s *fsmpb.Suspension) []byte { return suspensionKey(s.GetEmail(), s.GetSubject()) }),
-		tablePersonMarks:  newTable(tablePersonMarks, func(m *fsmpb.PersonMark) []byte { return suspensionKey(m.GetEmail(), m.GetSubject()) }),
+		tableSuspensions: newTable(tableSuspensions, func(s *fsmpb.Suspension) []byte {
+			return suspensionKey(s.GetEmail(), s.GetSubject())
+		}),
+		tablePersonMarks: newTable(tablePersonMarks, func(m *fsmpb.PersonMark) []byte {
+			return suspensionKey(m.GetEmail(), m.GetSubject())
+		}),
 
 		tableSigningHistory: newTable(tableSigningHistory, (*fsmpb.SigningHistory).GetPubkey,
 			partialIndex(indexAssumed, hasAssumedSource, assumedSourceKey)),
@@ -115,8 +119,12 @@ func schema() *memdb.DBSchema {
 		tableRequests: rowsWatched(newTable(
 			tableRequests,
 			func(r *fsmpb.Request) []byte { return podKey(r.GetPod().GetNamespace(), r.GetPod().GetName()) },
-			partialIndex(indexUnfilled, isUnfilled, func(r *fsmpb.Request) []byte { return inPoolOrder(r.GetPool(), r.GetSeq()) }),
-			partialIndex(indexUID, (*fsmpb.Request).GetRemote, func(r *fsmpb.Request) []byte { return uidKey(r.GetPod()) }),
+			partialIndex(indexUnfilled, isUnfilled, func(r *fsmpb.Request) []byte {
+				return inPoolOrder(r.GetPool(), r.GetSeq())
+			}),
+			partialIndex(indexUID, (*fsmpb.Request).GetRemote, func(r *fsmpb.Request) []byte {
+				return uidKey(r.GetPod())
+			}),
 		)),
 		tableAllocations: rowsWatched(newTable(
 			tableAllocations,
@@ -147,7 +155,9 @@ func depositTable() *memdb.TableSchema {
 			return append(stateKey(d.GetState()), orderKey(d.GetSeq())...)
 		}),
 		partialIndex(indexSigned, isSigned, signedKey),
-		partialIndex(indexUnpaid, isUnpaid, func(d *fsmpb.Deposit) []byte { return inPoolOrder(d.GetPool(), d.GetSeq()) }),
+		partialIndex(indexUnpaid, isUnpaid, func(d *fsmpb.Deposit) []byte {
+			return inPoolOrder(d.GetPool(), d.GetSeq())
+		}),
 	)
 	for name, packed := range map[string]func(*packedDeposit) []byte{
 		indexID: (*packedDeposit).pubkey, indexSigned: (*packedDeposit).signedKey, indexState: nil, indexUnpaid: nil,
@@ -172,7 +182,9 @@ func keyTable() *memdb.TableSchema {
 			return append(inPoolOrder(PoolID(k), k.GetFence()), ordinalKey(k)...)
 		}),
 		partialIndex(indexSharedOrUnplaced, isSharedOrUnplaced, poolOrdinalKey),
-		partialIndex(indexOffered, awaitsDeposit, func(k *fsmpb.Key) []byte { return inPoolOrder(PoolID(k), k.GetIndex()) }),
+		partialIndex(indexOffered, awaitsDeposit, func(k *fsmpb.Key) []byte {
+			return inPoolOrder(PoolID(k), k.GetIndex())
+		}),
 		partialIndex(indexGenerated, isGenerated, ordinalKey),
 		partialIndex(indexRestored, (*fsmpb.Key).GetRestored, ordinalKey),
 		partialIndex(indexWithoutPod, IsQuarantinedWithoutPod, ordinalKey),

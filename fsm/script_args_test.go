@@ -136,7 +136,9 @@ func TestRulesRejectMistypedCommands(t *testing.T) {
 			require.NoError(t, err)
 			s := &script{t: panickingTest{t}}
 			s.run(&datadriven.TestData{Cmd: "new-cluster"})
-			require.PanicsWithValue(t, want, func() { s.run(&datadriven.TestData{Cmd: name, CmdArgs: args, Input: input}) })
+			require.PanicsWithValue(t, want, func() {
+				s.run(&datadriven.TestData{Cmd: name, CmdArgs: args, Input: input})
+			})
 		})
 	}
 }

@@ -31,7 +31,12 @@ func (s *script) generation() uint64 {
 
 func (s *script) installKey() string {
 	generation := s.generation()
-	return s.answer(&fsmpb.InstallCloudKey{Project: scriptProject, Cloud: scriptCloud, Generation: generation, Key: testCloudKey(generation)})
+	return s.answer(&fsmpb.InstallCloudKey{
+		Project:    scriptProject,
+		Cloud:      scriptCloud,
+		Generation: generation,
+		Key:        testCloudKey(generation),
+	})
 }
 
 func (s *script) recordCSR() string {

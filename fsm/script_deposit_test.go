@@ -33,7 +33,11 @@ func (s *script) signDeposit() string {
 	nonce := s.args.number("nonce")
 	d := signedFor(s.r.View(), nonce, key)
 	d.Attempt = scriptTransaction(nonce, 1)
-	return s.answer(&fsmpb.SignDeposits{ChainId: 1, Account: s.r.account().GetAddress(), Deposits: []*fsmpb.SignedDeposit{d}})
+	return s.answer(&fsmpb.SignDeposits{
+		ChainId:  1,
+		Account:  s.r.account().GetAddress(),
+		Deposits: []*fsmpb.SignedDeposit{d},
+	})
 }
 
 func (s *script) replaceDeposit() string {
@@ -73,7 +77,9 @@ func describeDeposit(v *View, d *fsmpb.Deposit) phrases {
 		state = "included"
 	}
 	text := phrases{"deposit " + state}
-	wanted := slices.ContainsFunc(collectRows(v.ToSign()), func(x *fsmpb.Deposit) bool { return bytes.Equal(x.GetPubkey(), d.GetPubkey()) })
+	wanted := slices.ContainsFunc(collectRows(v.ToSign()), func(x *fsmpb.Deposit) bool {
+		return bytes.Equal(x.GetPubkey(), d.GetPubkey())
+	})
 	text.addIf(wanted, "to be signed")
 	for _, a := range d.GetAttempts() {
 		text = append(text, describeTransaction(a.GetTxHash()))

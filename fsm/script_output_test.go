@@ -64,7 +64,9 @@ func (n keyNumbers) sortedKeys(v *View) []*fsmpb.Key {
 	for k := range v.Keys(nil) {
 		n.add(k.GetIndex() + 1)
 	}
-	return slices.SortedFunc(v.Keys(nil), func(a, b *fsmpb.Key) int { return cmp.Compare(n.of(a.GetPubkey()), n.of(b.GetPubkey())) })
+	return slices.SortedFunc(v.Keys(nil), func(a, b *fsmpb.Key) int {
+		return cmp.Compare(n.of(a.GetPubkey()), n.of(b.GetPubkey()))
+	})
 }
 
 // shorten writes keys, pods and the funding account as scripts name them.

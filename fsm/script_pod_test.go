@@ -96,11 +96,17 @@ func (s *script) lease() string {
 func (s *script) kubernetes() string {
 	pod := s.pod()
 	o := readChoice(&s.args, map[string]*fsmpb.PodObservation{
-		"running":        {Kind: fsmpb.PodObservation_KIND_SEEN},
-		"unreachable":    {Kind: fsmpb.PodObservation_KIND_SEEN, Code: "node-unreachable"},
-		"deleted":        {Kind: fsmpb.PodObservation_KIND_GONE, Code: "pod-gone"},
-		"terminated":     {Kind: fsmpb.PodObservation_KIND_PROVEN, Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_POD_TERMINATED}},
-		"out-of-service": {Kind: fsmpb.PodObservation_KIND_PROVEN, Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OUT_OF_SERVICE}},
+		"running":     {Kind: fsmpb.PodObservation_KIND_SEEN},
+		"unreachable": {Kind: fsmpb.PodObservation_KIND_SEEN, Code: "node-unreachable"},
+		"deleted":     {Kind: fsmpb.PodObservation_KIND_GONE, Code: "pod-gone"},
+		"terminated": {
+			Kind:  fsmpb.PodObservation_KIND_PROVEN,
+			Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_POD_TERMINATED},
+		},
+		"out-of-service": {
+			Kind:  fsmpb.PodObservation_KIND_PROVEN,
+			Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OUT_OF_SERVICE},
+		},
 	})
 	o.Pod = pod
 	o.Fence = s.allocationOf(pod).GetFence()

@@ -14,7 +14,11 @@ func (s *script) attest() string {
 	target := s.args.number("target")
 	return s.decide(&fsmpb.SigningRequest{
 		AttestationSlot: s.args.numberOr("slot", target*scriptEpochSlots),
-		Attestation:     &fsmpb.SignedAttestation{Source: source, Target: target, SigningRoot: s.signingRoot(source, target)},
+		Attestation: &fsmpb.SignedAttestation{
+			Source:      source,
+			Target:      target,
+			SigningRoot: s.signingRoot(source, target),
+		},
 	})
 }
 
@@ -40,7 +44,10 @@ func (s *script) decide(request *fsmpb.SigningRequest) string {
 	request.Signers = []*fsmpb.KeysOfPod{{Pod: pod, Pubkeys: keys}}
 	before := s.r.View()
 	result := s.submit(&fsmpb.DecideSignatures{
-		PresentSlot: s.presentSlot(), SlotsPerEpoch: scriptEpochSlots, SlotMs: slotMS, Requests: []*fsmpb.SigningRequest{request},
+		PresentSlot:   s.presentSlot(),
+		SlotsPerEpoch: scriptEpochSlots,
+		SlotMs:        slotMS,
+		Requests:      []*fsmpb.SigningRequest{request},
 	})
 	decisions, _ := result.Value.(SignatureDecisions)
 	var lines []string
@@ -78,8 +85,12 @@ func (s *script) history() string {
 // confirmChain also checks that a dry run gives the same answer.
 func (s *script) confirmChain() string {
 	c := &fsmpb.ConfirmChain{
-		Pubkeys: s.keys(), HeadSlot: s.args.numberOr("head", s.presentSlot()), JustifiedEpoch: s.args.number("justified"),
-		PresentSlot: s.presentSlot(), SlotsPerEpoch: scriptEpochSlots, SlotMs: slotMS,
+		Pubkeys:        s.keys(),
+		HeadSlot:       s.args.numberOr("head", s.presentSlot()),
+		JustifiedEpoch: s.args.number("justified"),
+		PresentSlot:    s.presentSlot(),
+		SlotsPerEpoch:  scriptEpochSlots,
+		SlotMs:         slotMS,
 	}
 	foreseen, refusal := s.r.View().ForeseeConfirmation(c, s.r.wall)
 	result := s.submit(c)
@@ -88,5 +99,6 @@ func (s *script) confirmChain() string {
 	if accepted {
 		require.Equal(s.t, foreseen, counts)
 	}
-	return refusalOr(result.Refusal, fmt.Sprintf("%d lowered, %d unaffected, %d left out", counts.Lowered, counts.Unaffected, counts.LeftOut))
+	return refusalOr(result.Refusal, fmt.Sprintf("%d lowered, %d unaffected, %d left out",
+		counts.Lowered, counts.Unaffected, counts.LeftOut))
 }

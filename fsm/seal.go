@@ -180,7 +180,8 @@ func (w sealTxn) updateKeyring(c *fsmpb.UpdateKeyring) Result {
 	case c.GetCurrentVersion() != s.GetCurrentVersion() && c.GetCurrentVersion() != s.GetCurrentVersion()+1,
 		c.GetOldestVersion() < s.GetOldestVersion(), c.GetOldestVersion() > c.GetCurrentVersion():
 		return Result{
-			Refusal: refuseKeyringVersionsInvalid(c.GetOldestVersion(), c.GetCurrentVersion(), s.GetOldestVersion(), s.GetCurrentVersion()),
+			Refusal: refuseKeyringVersionsInvalid(c.GetOldestVersion(), c.GetCurrentVersion(),
+				s.GetOldestVersion(), s.GetCurrentVersion()),
 		}
 	case c.GetOldestVersion() > oldest:
 		return Result{Refusal: refuseDataKeyInUse(oldest)}
@@ -195,7 +196,9 @@ func (w sealTxn) updateKeyring(c *fsmpb.UpdateKeyring) Result {
 	if c.GetChange() == fsmpb.UpdateKeyring_CHANGE_REMOVE {
 		s.NewestRemoval = c.GetCurrentVersion()
 	}
-	s.Versions = slices.DeleteFunc(s.GetVersions(), func(t *fsmpb.DataKeyUse) bool { return t.GetVersion() < s.GetOldestVersion() })
+	s.Versions = slices.DeleteFunc(s.GetVersions(), func(t *fsmpb.DataKeyUse) bool {
+		return t.GetVersion() < s.GetOldestVersion()
+	})
 	w.restores().settleRemovedKEK(c)
 	w.record(action, SecretKeyring, c.GetKey())
 	return Result{}
@@ -228,7 +231,8 @@ func (w sealTxn) storeReencrypted(c *fsmpb.Reseal) Result {
 	}
 	for _, r := range c.GetRecords() {
 		if DataKeyVersion(r.GetSealed()) != w.meta.GetSeal().GetCurrentVersion() || w.secret(SecretKeyring) == nil {
-			return Result{Refusal: refuseCiphertextVersionNotCurrent(DataKeyVersion(r.GetSealed()), w.meta.GetSeal().GetCurrentVersion())}
+			return Result{Refusal: refuseCiphertextVersionNotCurrent(DataKeyVersion(r.GetSealed()),
+				w.meta.GetSeal().GetCurrentVersion())}
 		}
 		if len(r.GetPubkey()) > 0 && len(r.GetSealed()) > maxEncryptedKeyBytes {
 			return Result{Refusal: refuseCiphertextInvalid(len(r.GetSealed()))}
@@ -325,12 +329,14 @@ func (c *invariantChecker) checkCiphertexts() {
 		version := DataKeyVersion(sealed)
 		count[version]++
 		if c.view.Secret(SecretKeyring) != nil && (version < s.GetOldestVersion() || version > s.GetCurrentVersion()) {
-			c.failf("a ciphertext is under version %d, the keyring has %d to %d", version, s.GetOldestVersion(), s.GetCurrentVersion())
+			c.failf("a ciphertext is under version %d, the keyring has %d to %d",
+				version, s.GetOldestVersion(), s.GetCurrentVersion())
 		}
 	}
 	for _, t := range s.GetVersions() {
 		if t.GetRecords() != count[t.GetVersion()] || t.GetUses() < t.GetRecords() {
-			c.failf("version %d counts %d ciphertexts of %d uses, there are %d", t.GetVersion(), t.GetRecords(), t.GetUses(), count[t.GetVersion()])
+			c.failf("version %d counts %d ciphertexts of %d uses, there are %d",
+				t.GetVersion(), t.GetRecords(), t.GetUses(), count[t.GetVersion()])
 		}
 		delete(count, t.GetVersion())
 	}

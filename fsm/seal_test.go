@@ -50,7 +50,8 @@ func TestRotation(t *testing.T) {
 	newKey.Pubkey = pubkey(1)
 	newSeed.Secret = SecretSeed
 	require.Equal(t, Resealed(2), r.ok(&fsmpb.Reseal{Records: []*fsmpb.Resealed{newSeed, newKey}}))
-	require.Equal(t, Resealed(0), r.ok(&fsmpb.Reseal{Records: []*fsmpb.Resealed{newSeed, newKey}}), "a repeat changes nothing")
+	require.Equal(t, Resealed(0), r.ok(&fsmpb.Reseal{Records: []*fsmpb.Resealed{newSeed, newKey}}),
+		"a repeat changes nothing")
 	require.Equal(t, newKey.GetSealed(), r.View().Key(pubkey(1)).GetSealed())
 	require.Equal(t, "f", r.View().Secret(SecretSeed).GetFingerprint())
 	require.Empty(t, collect(r.View().EncryptedBelow(2)))
@@ -63,7 +64,9 @@ func TestRotation(t *testing.T) {
 	late.Pubkey = pubkey(2)
 	r.ok(&fsmpb.Reseal{Records: []*fsmpb.Resealed{late}})
 	r.ok(r.keyring(2, 2, prune))
-	r.refused(StaleSeal, &fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(3), Sealed: ciphertextUnder(1, "too late")}}})
+	r.refused(StaleSeal, &fsmpb.ImportKeys{
+		Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey(3), Sealed: ciphertextUnder(1, "too late")}},
+	})
 	require.Len(t, r.View().Meta().GetSeal().GetVersions(), 1)
 }
 
@@ -106,18 +109,24 @@ func TestResealIsRefused(t *testing.T) {
 		records []*fsmpb.Resealed
 		want    Code
 	}{
-		"nothing":    {nil, Invalid},
-		"too many":   {make([]*fsmpb.Resealed, maxReencrypted+1), Invalid},
-		"next term":  {[]*fsmpb.Resealed{reencrypted(seed, 2)}, StaleSeal},
-		"no term":    {[]*fsmpb.Resealed{{Secret: SecretSeed, OldSha256: sumOf(seed)}}, StaleSeal},
-		"large key":  {[]*fsmpb.Resealed{{Pubkey: pubkey(1), Sealed: ciphertextUnder(1, string(make([]byte, maxEncryptedKeyBytes)))}}, Invalid},
+		"nothing":   {nil, Invalid},
+		"too many":  {make([]*fsmpb.Resealed, maxReencrypted+1), Invalid},
+		"next term": {[]*fsmpb.Resealed{reencrypted(seed, 2)}, StaleSeal},
+		"no term":   {[]*fsmpb.Resealed{{Secret: SecretSeed, OldSha256: sumOf(seed)}}, StaleSeal},
+		"large key": {[]*fsmpb.Resealed{
+			{Pubkey: pubkey(1), Sealed: ciphertextUnder(1, string(make([]byte, maxEncryptedKeyBytes)))},
+		}, Invalid},
 		"the second": {[]*fsmpb.Resealed{reencrypted(seed, 1), reencrypted(seed, 2)}, StaleSeal},
 	} {
 		t.Log(name)
 		r.refused(tc.want, &fsmpb.Reseal{Records: tc.records})
 	}
 	require.Equal(t, Resealed(0), r.ok(&fsmpb.Reseal{Records: []*fsmpb.Resealed{
-		{Secret: SecretKeyring, OldSha256: sumOf(r.View().Secret(SecretKeyring).GetSealed()), Sealed: ciphertextUnder(1, "x")},
+		{
+			Secret:    SecretKeyring,
+			OldSha256: sumOf(r.View().Secret(SecretKeyring).GetSealed()),
+			Sealed:    ciphertextUnder(1, "x"),
+		},
 		{Pubkey: pubkey(77), OldSha256: sumOf(nil), Sealed: ciphertextUnder(1, "x")},
 		{Secret: SecretSeed, OldSha256: sumOf([]byte("other")), Sealed: ciphertextUnder(1, "x")},
 		{Sealed: ciphertextUnder(1, "x")},
@@ -163,7 +172,10 @@ func collect(seq func(func(*fsmpb.Key) bool)) (keys []*fsmpb.Key) {
 func drawKeyring(t *rapid.T, w *stateCopy) proto.Message {
 	s := w.meta.GetSeal()
 	c := &fsmpb.UpdateKeyring{
-		Sealed: []byte("k"), Revision: s.GetRevision(), CurrentVersion: s.GetCurrentVersion(), OldestVersion: s.GetOldestVersion(),
+		Sealed:         []byte("k"),
+		Revision:       s.GetRevision(),
+		CurrentVersion: s.GetCurrentVersion(),
+		OldestVersion:  s.GetOldestVersion(),
 	}
 	switch rapid.IntRange(0, 4).Draw(t, "change") {
 	case 0, 1:

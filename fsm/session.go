@@ -22,7 +22,8 @@ func (w clusterTxn) beginSession(b *fsmpb.BeginSession) Result {
 	}
 	// Drop any unfinished upload of a backup, because it belonged to the previous session.
 	w.restores().dropStaged()
-	w.recordIfAudited(auditaction.SessionBegin, b.GetNodeId(), "session %d of cluster %s", w.term, w.meta.GetClusterId())
+	w.recordIfAudited(auditaction.SessionBegin, b.GetNodeId(), "session %d of cluster %s",
+		w.term, w.meta.GetClusterId())
 	return Result{Value: w.term}
 }
 

@@ -206,7 +206,11 @@ func (w signingTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason 
 		return
 	}
 	mustInsert(w.txn, tablePauses, &fsmpb.Pause{
-		Target: t, Cause: cause, Reason: truncate(reason), By: truncate(w.cmd.GetCaller().GetName()), WallMs: w.cmd.GetWallMs(),
+		Target: t,
+		Cause:  cause,
+		Reason: truncate(reason),
+		By:     truncate(w.cmd.GetCaller().GetName()),
+		WallMs: w.cmd.GetWallMs(),
 	})
 	w.record(auditaction.SigningPause, TargetName(t), reason)
 	w.markPausedKey(t)
@@ -385,7 +389,8 @@ func (c *invariantChecker) checkPauses() {
 		needsKey := cause == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE && scope != fsmpb.PauseTarget_SCOPE_KEY
 		needsPool := cause == fsmpb.Pause_CAUSE_SLASHING && scope != fsmpb.PauseTarget_SCOPE_POOL
 		if scope == fsmpb.PauseTarget_SCOPE_UNSPECIFIED || p.GetReason() == "" || needsKey || needsPool {
-			c.failf("the pause of %s has the cause %v and the reason %q", TargetName(p.GetTarget()), cause, p.GetReason())
+			c.failf("the pause of %s has the cause %v and the reason %q",
+				TargetName(p.GetTarget()), cause, p.GetReason())
 		}
 	}
 }

@@ -20,7 +20,13 @@ func (r *replica) finding(pubkey []byte) []*fsmpb.ObserveActivity_Finding {
 
 func (r *replica) confirmWithCheck(pubkey []byte, wait uint64) {
 	r.t.Helper()
-	r.ok(&fsmpb.ConfirmStopped{Pubkey: pubkey, Fence: r.View().Key(pubkey).GetFence(), Proof: proof(), WaitMs: wait, CheckChain: true})
+	r.ok(&fsmpb.ConfirmStopped{
+		Pubkey:     pubkey,
+		Fence:      r.View().Key(pubkey).GetFence(),
+		Proof:      proof(),
+		WaitMs:     wait,
+		CheckChain: true,
+	})
 }
 
 func TestPauseStopsSigningUntilResume(t *testing.T) {
@@ -33,7 +39,10 @@ func TestPauseStopsSigningUntilResume(t *testing.T) {
 			keys := r.unused(2)
 			r.ok(&fsmpb.AllocateToSigner{Pod: p, Keys: 1})
 			require.Empty(t, r.decide(320, vote(9, 320)))
-			r.refused(NotFound, &fsmpb.PauseSigning{Targets: targets(target, PodTarget(testPod("typo", ""))), Reason: "why"})
+			r.refused(NotFound, &fsmpb.PauseSigning{
+				Targets: targets(target, PodTarget(testPod("typo", ""))),
+				Reason:  "why",
+			})
 			r.ok(&fsmpb.PauseSigning{Targets: targets(KeyTarget(keys[1])), Reason: "another key"})
 			require.Empty(t, r.decide(321, proposal(321, 1)))
 
@@ -164,7 +173,10 @@ func drawPause(t *rapid.T, w *stateCopy) proto.Message {
 	if oneIn(t, 2, "resume") {
 		return &fsmpb.ResumeSigning{Targets: drawTargets(t, w), ConfirmStopped: rapid.Bool().Draw(t, "confirm")}
 	}
-	return &fsmpb.PauseSigning{Targets: drawTargets(t, w), Reason: rapid.SampledFrom([]string{"a", "b", ""}).Draw(t, "reason")}
+	return &fsmpb.PauseSigning{
+		Targets: drawTargets(t, w),
+		Reason:  rapid.SampledFrom([]string{"a", "b", ""}).Draw(t, "reason"),
+	}
 }
 
 func drawActivity(t *rapid.T, w *stateCopy) proto.Message {
@@ -199,7 +211,9 @@ func (l *ledger) observeActivity(c *fsmpb.ObserveActivity, before *stateCopy) {
 // requireUnpaused checks that no pause covers a signature that was allowed.
 func requireUnpaused(t rapid.TB, before *stateCopy, p *fsmpb.Pod, key []byte) {
 	t.Helper()
-	for _, name := range []string{"all", "pool " + before.poolOf[string(key)], "pod " + p.FullName(), "key " + hexName(key)} {
+	for _, name := range []string{
+		"all", "pool " + before.poolOf[string(key)], "pod " + p.FullName(), "key " + hexName(key),
+	} {
 		require.NotContains(t, before.pauses, name, "signed although paused")
 	}
 }

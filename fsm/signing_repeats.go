@@ -9,7 +9,9 @@ import "github.com/keysteward/keysteward/fsm/fsmpb"
 //
 // For a slashable message the result is nil, because [View.ForeseeSignature] handles those. An
 // outdated view can give an outdated refusal.
-func (v *View) RepeatedRefusal(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequest, present, slotsPerEpoch uint64) *Refusal {
+func (v *View) RepeatedRefusal(
+	p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequest, present, slotsPerEpoch uint64,
+) *Refusal {
 	refusal := v.refuseWithoutConflict(p, pubkey, r, present, slotsPerEpoch)
 	if refusal == nil {
 		return nil
@@ -24,7 +26,9 @@ func (v *View) RepeatedRefusal(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequ
 // refuseWithoutConflict refuses a signing request for reasons other than slashing protection: a
 // malformed request, the gate, or clocks that disagree. It checks them in the same order as
 // [signingTxn.decideForPod].
-func (v *View) refuseWithoutConflict(p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequest, present, slotsPerEpoch uint64) *Refusal {
+func (v *View) refuseWithoutConflict(
+	p *fsmpb.Pod, pubkey []byte, r *fsmpb.SigningRequest, present, slotsPerEpoch uint64,
+) *Refusal {
 	if refusal := checkSigningRequest(r, slotsPerEpoch); refusal != nil {
 		return refusal
 	}

@@ -113,7 +113,8 @@ func (w signingTxn) confirmChain(c *fsmpb.ConfirmChain) Result {
 		pubkeys[i] = h.GetPubkey()
 	}
 	if len(pubkeys) > 0 {
-		w.recordKeys(auditaction.KeyConfirmChain, "", pubkeys, audit.ConfirmedChain(c.GetJustifiedEpoch(), c.GetHeadSlot()))
+		w.recordKeys(auditaction.KeyConfirmChain, "", pubkeys,
+			audit.ConfirmedChain(c.GetJustifiedEpoch(), c.GetHeadSlot()))
 	}
 	return Result{Value: counts}
 }
@@ -135,7 +136,9 @@ func (v *View) ForeseeConfirmation(c *fsmpb.ConfirmChain, wallMS int64) (ChainCo
 }
 
 // planConfirmation returns the histories that the command changes.
-func (w signingTxn) planConfirmation(c *fsmpb.ConfirmChain) (bounded []*fsmpb.SigningHistory, counts ChainConfirmed, _ *Refusal) {
+func (w signingTxn) planConfirmation(
+	c *fsmpb.ConfirmChain,
+) (bounded []*fsmpb.SigningHistory, counts ChainConfirmed, _ *Refusal) {
 	if refusal := checkConfirmedClock(c); refusal != nil {
 		return nil, counts, refusal
 	}

@@ -15,9 +15,12 @@ func drawConfirmChain(t *rapid.T, w *stateCopy) proto.Message {
 		return drawHistory(t, w)
 	}
 	return &fsmpb.ConfirmChain{
-		All: true, HeadSlot: rapid.Uint64Range(0, 60).Draw(t, "head"), JustifiedEpoch: rapid.Uint64Range(0, 10).Draw(t, "justified"),
-		PresentSlot: rapid.Uint64Range(0, 40).Draw(t, "present"), SlotsPerEpoch: testSlotsPerEpoch,
-		Keystores: w.meta.GetHighestJustified() > 0 && rapid.Bool().Draw(t, "keystores"),
+		All:            true,
+		HeadSlot:       rapid.Uint64Range(0, 60).Draw(t, "head"),
+		JustifiedEpoch: rapid.Uint64Range(0, 10).Draw(t, "justified"),
+		PresentSlot:    rapid.Uint64Range(0, 40).Draw(t, "present"),
+		SlotsPerEpoch:  testSlotsPerEpoch,
+		Keystores:      w.meta.GetHighestJustified() > 0 && rapid.Bool().Draw(t, "keystores"),
 	}
 }
 
@@ -40,10 +43,16 @@ func movedIn(t rapid.TB, level uint32, slotsAgo uint64, history *fsmpb.SigningHi
 
 func attestAt(r *replica, key []byte, slot, source uint64) *Refusal {
 	request := &fsmpb.SigningRequest{
-		AttestationSlot: slot, Attestation: &fsmpb.SignedAttestation{Source: source, Target: slot / 32, SigningRoot: hash32(byte(slot))},
-		Signers: []*fsmpb.KeysOfPod{{Pod: testPod("p", "1"), Pubkeys: [][]byte{key}}},
+		AttestationSlot: slot,
+		Attestation:     &fsmpb.SignedAttestation{Source: source, Target: slot / 32, SigningRoot: hash32(byte(slot))},
+		Signers:         []*fsmpb.KeysOfPod{{Pod: testPod("p", "1"), Pubkeys: [][]byte{key}}},
 	}
-	c := &fsmpb.DecideSignatures{Requests: []*fsmpb.SigningRequest{request}, PresentSlot: slot, SlotsPerEpoch: 32, SlotMs: slotMS}
+	c := &fsmpb.DecideSignatures{
+		Requests:      []*fsmpb.SigningRequest{request},
+		PresentSlot:   slot,
+		SlotsPerEpoch: 32,
+		SlotMs:        slotMS,
+	}
 	return r.do(c).Value.(SignatureDecisions)[0]
 }
 
@@ -97,10 +106,13 @@ func TestSourceFromBeforeLevel11CountsAsSigned(t *testing.T) {
 
 func TestExportHasTheAssumedSourceUntilTheChainIsConfirmed(t *testing.T) {
 	t.Parallel()
-	r, key := movedIn(t, FeatureLevel, 0, &fsmpb.SigningHistory{Attestation: &fsmpb.SignedAttestation{Source: 4, Target: 5}})
+	r, key := movedIn(t, FeatureLevel, 0, &fsmpb.SigningHistory{
+		Attestation: &fsmpb.SignedAttestation{Source: 4, Target: 5},
+	})
 	require.NotNil(t, attestAt(r, key, 20*32, 5))
 	exported := func() *fsmpb.SignedAttestation {
-		return r.View().HistoryForOthers(r.View().Key(key), "", ChainTime{Slot: 22 * 32, SlotsPerEpoch: 32}).GetAttestation()
+		return r.View().HistoryForOthers(r.View().Key(key), "", ChainTime{Slot: 22 * 32, SlotsPerEpoch: 32}).
+			GetAttestation()
 	}
 	require.EqualValues(t, 19, exported().GetSource())
 	require.Len(t, r.View().AssumedAbove(18), 1)

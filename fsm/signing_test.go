@@ -53,7 +53,12 @@ func (r *replica) decide(present uint64, request *fsmpb.SigningRequest) Code {
 	r.t.Helper()
 	a := r.View().Allocation("ns", "p")
 	request.Signers = []*fsmpb.KeysOfPod{{Pod: a.GetPod(), Pubkeys: a.GetKeys()}}
-	c := &fsmpb.DecideSignatures{PresentSlot: present, SlotsPerEpoch: 32, SlotMs: slotMS, Requests: []*fsmpb.SigningRequest{request}}
+	c := &fsmpb.DecideSignatures{
+		PresentSlot:   present,
+		SlotsPerEpoch: 32,
+		SlotMs:        slotMS,
+		Requests:      []*fsmpb.SigningRequest{request},
+	}
 	if refusal := r.ok(c).(SignatureDecisions)[0]; refusal != nil {
 		return refusal.Code
 	}
@@ -101,7 +106,8 @@ func TestKeySignsAtOnceAfterItsQuarantine(t *testing.T) {
 			require.Empty(t, movedIn(0).decide(704, vote(19, 704)))
 			const day = 24 * 3600 * 1000
 			for _, clock := range []int64{0, -day, day} {
-				require.Equal(t, LowWatermark, movedIn(clock).decide(704, vote(18, 704)), "it could surround the vote 19 to 20")
+				require.Equal(t, LowWatermark, movedIn(clock).decide(704, vote(18, 704)),
+					"it could surround the vote 19 to 20")
 			}
 		})
 	}
@@ -116,7 +122,12 @@ func TestInvalidRequestIsRefusedAlone(t *testing.T) {
 	r.ok(&fsmpb.AllocateToSigner{Pod: p, Keys: 1})
 	request := func(slot, target uint64, pod *fsmpb.Pod) *fsmpb.SigningRequest {
 		return &fsmpb.SigningRequest{
-			AttestationSlot: slot, Attestation: &fsmpb.SignedAttestation{Source: target - 1, Target: target, SigningRoot: hash32(byte(slot))},
+			AttestationSlot: slot,
+			Attestation: &fsmpb.SignedAttestation{
+				Source:      target - 1,
+				Target:      target,
+				SigningRoot: hash32(byte(slot)),
+			},
 			Signers: []*fsmpb.KeysOfPod{{Pod: pod, Pubkeys: keys}},
 		}
 	}

@@ -83,7 +83,8 @@ func checkMeta(txn *memdb.Txn) error {
 	}
 	if n := len(meta.GetKeyCounts()); n < len(emptyMeta().GetKeyCounts()) || n > len(fsmpb.KeyState_name) ||
 		len(meta.GetDepositCounts()) != len(fsmpb.DepositState_name) {
-		return fmt.Errorf("counters of %d key and %d deposit states: %w", len(meta.GetKeyCounts()), len(meta.GetDepositCounts()), ErrDamaged)
+		return fmt.Errorf("counters of %d key and %d deposit states: %w",
+			len(meta.GetKeyCounts()), len(meta.GetDepositCounts()), ErrDamaged)
 	}
 	return checkFeatureLevel(meta.GetFeatureLevel())
 }
@@ -242,7 +243,8 @@ func readRows(in io.Reader, parts chan<- []tableRow, stop <-chan struct{}) error
 		return err
 	}
 	if head.GetHeader().GetFormat() != SnapshotFormat {
-		return fmt.Errorf("format %d, this version reads %d: %w", head.GetHeader().GetFormat(), SnapshotFormat, ErrDamaged)
+		return fmt.Errorf("format %d, this version reads %d: %w",
+			head.GetHeader().GetFormat(), SnapshotFormat, ErrDamaged)
 	}
 	for {
 		part, err := r.nextPart()

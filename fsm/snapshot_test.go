@@ -36,8 +36,11 @@ func populatedReplica(t rapid.TB) *replica {
 	r.confirm(pubkey(1<<20), 500)
 	r.retire(RetiredOperator, lowestRow[*fsmpb.Key](r.View().txn, tableKeys, indexGenerated).GetPubkey())
 	r.ok(&fsmpb.ObserveValidators{Validators: []*fsmpb.Validator{{
-		Pubkey: r.View().Allocation("ns", "b").GetKeys()[0], Status: "active_ongoing", Index: 7, EffectiveBalanceGwei: 32e9,
-		Credentials: hash32(1, 1),
+		Pubkey:               r.View().Allocation("ns", "b").GetKeys()[0],
+		Status:               "active_ongoing",
+		Index:                7,
+		EffectiveBalanceGwei: 32e9,
+		Credentials:          hash32(1, 1),
 	}}})
 	r.ok(submissionOf(r.View().Allocation("ns", "b").GetKeys()[0], 5))
 	r.describe("p", "c", "r")
@@ -119,9 +122,12 @@ func TestRestoreRefusesRowsThatMakeNoSense(t *testing.T) {
 	short := emptyMeta()
 	short.KeyCounts = short.GetKeyCounts()[1:]
 	for name, records := range map[string][]*fsmpb.Record{
-		"nothing":             {},
-		"no header":           {meta},
-		"newer format":        {{Record: &fsmpb.Record_Header{Header: &fsmpb.Header{Format: SnapshotFormat + 1}}}, meta},
+		"nothing":   {},
+		"no header": {meta},
+		"newer format": {
+			{Record: &fsmpb.Record_Header{Header: &fsmpb.Header{Format: SnapshotFormat + 1}}},
+			meta,
+		},
 		"no counters":         {head},
 		"short counters":      {head, {Record: &fsmpb.Record_Meta{Meta: short}}},
 		"two headers":         {head, head, meta},
@@ -132,7 +138,9 @@ func TestRestoreRefusesRowsThatMakeNoSense(t *testing.T) {
 		"negative state":      {head, meta, key(&fsmpb.Key{Pubkey: pubkey(1), State: -1})},
 		"deposit of nothing":  {head, meta, deposit(&fsmpb.Deposit{State: 1})},
 		"deposit in no state": {head, meta, deposit(&fsmpb.Deposit{Pubkey: pubkey(1), State: 300})},
-		"pod without name":    {head, meta, {Record: &fsmpb.Record_Allocation{Allocation: &fsmpb.Allocation{State: 1}}}},
+		"pod without name": {
+			head, meta, {Record: &fsmpb.Record_Allocation{Allocation: &fsmpb.Allocation{State: 1}}},
+		},
 		"request of nobody":   {head, meta, {Record: &fsmpb.Record_Request{Request: &fsmpb.Request{}}}},
 		"member without name": {head, meta, {Record: &fsmpb.Record_Member{Member: &fsmpb.Member{}}}},
 		"secret without name": {head, meta, {Record: &fsmpb.Record_Secret{Secret: &fsmpb.Secret{}}}},

@@ -36,7 +36,9 @@ func (v *View) WriteTo(out io.Writer) (int64, error) {
 		}
 	}
 	s.flush()
-	s.put(&fsmpb.Record{Record: &fsmpb.Record_Trailer{Trailer: &fsmpb.Trailer{Records: s.records, Sha256: s.sum.Sum(nil)}}})
+	s.put(&fsmpb.Record{Record: &fsmpb.Record_Trailer{
+		Trailer: &fsmpb.Trailer{Records: s.records, Sha256: s.sum.Sum(nil)},
+	}})
 	s.flush()
 	if s.err != nil {
 		return s.n, fmt.Errorf("write snapshot: %w", s.err)
@@ -183,7 +185,8 @@ func (s *recordWriter) put(r *fsmpb.Record) {
 func (s *recordWriter) putPacked(d *packedDeposit) bool {
 	if s.err == nil {
 		//nolint:gosec // a length
-		s.buffered = protowire.AppendVarint(s.buffered, uint64(protowire.SizeTag(depositRecord)+protowire.SizeBytes(d.size())))
+		s.buffered = protowire.AppendVarint(s.buffered,
+			uint64(protowire.SizeTag(depositRecord)+protowire.SizeBytes(d.size())))
 		s.buffered = protowire.AppendTag(s.buffered, depositRecord, protowire.BytesType)
 		s.buffered = d.appendTo(protowire.AppendVarint(s.buffered, uint64(d.size()))) //nolint:gosec // a length
 		s.written()

@@ -53,7 +53,11 @@ var readSource = sync.OnceValues(func() (source packageSource, err error) {
 		if object.Pkg() != own {
 			continue
 		}
-		r := reference{name: use.Name, usedIn: positions.File(use.Pos()).Name(), declaredIn: positions.File(object.Pos()).Name()}
+		r := reference{
+			name:       use.Name,
+			usedIn:     positions.File(use.Pos()).Name(),
+			declaredIn: positions.File(object.Pos()).Name(),
+		}
 		if f, ok := object.(*types.Func); ok && f.Signature().Recv() != nil {
 			r.receiver = strings.TrimPrefix(f.Signature().Recv().Type().String(), "fsm.")
 		}
@@ -80,11 +84,13 @@ func TestCloudsAndValidatorsShareNoReference(t *testing.T) {
 	require.NoError(t, err)
 	ofClouds := subjectFiles["cloudTxn"].MatchString
 	ofValidators := regexp.MustCompile(`^(legacy_)?(key|pool|deposit|signing)[_.]`).MatchString
-	require.Contains(t, source.references, reference{"cloud", "cloudTxn", "restore_clouds.go", "cloud_table.go"}, "calls must be resolved")
+	require.Contains(t, source.references,
+		reference{"cloud", "cloudTxn", "restore_clouds.go", "cloud_table.go"}, "calls must be resolved")
 	for _, r := range source.references {
 		fromClouds := ofClouds(r.usedIn) && ofValidators(r.declaredIn)
 		toClouds := ofValidators(r.usedIn) && ofClouds(r.declaredIn)
-		assert.False(t, fromClouds || toClouds, "%s uses %s of %s: move it to a file that belongs to neither", r.usedIn, r.name, r.declaredIn)
+		assert.False(t, fromClouds || toClouds, "%s uses %s of %s: move it to a file that belongs to neither",
+			r.usedIn, r.name, r.declaredIn)
 	}
 }
 
@@ -99,7 +105,8 @@ func TestSubjectsNameWhatTheyOffer(t *testing.T) {
 		}
 		assert.Regexp(t, files, r.declaredIn, "%s.%s is not in a file of its subject", r.receiver, r.name)
 		if !files.MatchString(r.usedIn) && r.usedIn != "commands.go" {
-			assert.Regexp(t, `\b`+r.name+`\b`, source.comments[r.receiver], "%s calls it: name it in the comment of %s", r.usedIn, r.receiver)
+			assert.Regexp(t, `\b`+r.name+`\b`, source.comments[r.receiver],
+				"%s calls it: name it in the comment of %s", r.usedIn, r.receiver)
 		}
 	}
 }

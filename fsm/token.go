@@ -140,11 +140,15 @@ func (w tokenTxn) enforceTokenLimits(t *fsmpb.Token) *Refusal {
 	}
 	switch {
 	case len(own) >= MaxUserTokens:
-		w.dropToken(slices.MinFunc(own, func(a, b *fsmpb.Token) int { return cmp.Compare(a.GetCreatedWallMs(), b.GetCreatedWallMs()) }))
+		w.dropToken(slices.MinFunc(own, func(a, b *fsmpb.Token) int {
+			return cmp.Compare(a.GetCreatedWallMs(), b.GetCreatedWallMs())
+		}))
 	case excess > len(expired):
 		return refuseTooManyTokens(n)
 	case excess > 0:
-		slices.SortStableFunc(expired, func(a, b *fsmpb.Token) int { return cmp.Compare(a.GetExpiresWallMs(), b.GetExpiresWallMs()) })
+		slices.SortStableFunc(expired, func(a, b *fsmpb.Token) int {
+			return cmp.Compare(a.GetExpiresWallMs(), b.GetExpiresWallMs())
+		})
 		for _, old := range expired[:excess] {
 			w.dropToken(old)
 		}
@@ -338,7 +342,9 @@ func (w tokenTxn) bindToken(requested *fsmpb.Token) Result {
 // users from a cloud or deletes the cloud, the wrapper revokes those users' tokens. Otherwise an
 // old token would be valid for a later user or cloud with the same name. It also revokes the tokens
 // of users who have got an identity.
-func revokingFormerUsers[T interface{ GetObject() *fsmpb.Object }](handle func(cloudTxn, T) Result) func(cloudTxn, T) Result {
+func revokingFormerUsers[T interface{ GetObject() *fsmpb.Object }](
+	handle func(cloudTxn, T) Result,
+) func(cloudTxn, T) Result {
 	return func(w cloudTxn, c T) Result {
 		result := handle(w, c)
 		if result.Refusal == nil && c.GetObject().GetCloud() != nil {

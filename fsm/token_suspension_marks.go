@@ -103,7 +103,9 @@ func (w tokenTxn) markResumed(lifted *fsmpb.Suspension) {
 }
 
 func (w tokenTxn) dropOldestMarks() {
-	idle := slices.DeleteFunc(collectRows(w.view().personMarks()), func(m *fsmpb.PersonMark) bool { return m.GetFound() > 0 })
+	idle := slices.DeleteFunc(collectRows(w.view().personMarks()), func(m *fsmpb.PersonMark) bool {
+		return m.GetFound() > 0
+	})
 	if len(idle) <= maxIdleMarks {
 		return
 	}
@@ -116,7 +118,9 @@ func (w tokenTxn) dropOldestMarks() {
 // keepResumptions keeps a restore from reviving the sessions that the discarded state had ended.
 func (w tokenTxn) keepResumptions(old *entryTxn) {
 	for was := range old.view().personMarks() {
-		w.changeMark(was.GetEmail(), was.GetSubject(), func(m *fsmpb.PersonMark) { m.Resumed = max(m.GetResumed(), was.GetResumed()) })
+		w.changeMark(was.GetEmail(), was.GetSubject(), func(m *fsmpb.PersonMark) {
+			m.Resumed = max(m.GetResumed(), was.GetResumed())
+		})
 	}
 }
 

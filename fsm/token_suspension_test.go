@@ -13,7 +13,11 @@ import (
 
 func drawSuspension(t *rapid.T, _ *stateCopy) proto.Message {
 	names := rapid.SampledFrom([]string{"", "a", "b"})
-	set := &fsmpb.SetSuspension{Email: names.Draw(t, "email"), Subject: names.Draw(t, "subject"), Lift: oneIn(t, 3, "lift")}
+	set := &fsmpb.SetSuspension{
+		Email:   names.Draw(t, "email"),
+		Subject: names.Draw(t, "subject"),
+		Lift:    oneIn(t, 3, "lift"),
+	}
 	if !set.GetLift() {
 		set.Subjects = rapid.SliceOfN(names, 0, 2).Draw(t, "subjects")
 	}
@@ -23,7 +27,11 @@ func drawSuspension(t *rapid.T, _ *stateCopy) proto.Message {
 // requireSuspensionsStay checks that a suspension ends only by the command that lifts it.
 func requireSuspensionsStay(t rapid.TB, before *View, c *fsmpb.Command, after *View) {
 	for s := range before.Suspensions() {
-		lifted := proto.Equal(c.GetSetSuspension(), &fsmpb.SetSuspension{Email: s.GetEmail(), Subject: s.GetSubject(), Lift: true})
+		lifted := proto.Equal(c.GetSetSuspension(), &fsmpb.SetSuspension{
+			Email:   s.GetEmail(),
+			Subject: s.GetSubject(),
+			Lift:    true,
+		})
 		require.True(t, lifted || after.SuspensionNames(s.GetEmail(), s.GetSubject()), "%v has ended", s)
 		for _, found := range s.GetSubjects() {
 			require.True(t, lifted || after.IsSuspended("", found), "%v has lost a subject", s)

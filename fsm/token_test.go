@@ -18,7 +18,13 @@ import (
 )
 
 func testToken(n byte) *fsmpb.Token {
-	return &fsmpb.Token{Name: "ci", Role: "operator", Namespaces: []string{"a", "b"}, Sha256: hash32(n), ExpiresWallMs: 9}
+	return &fsmpb.Token{
+		Name:          "ci",
+		Role:          "operator",
+		Namespaces:    []string{"a", "b"},
+		Sha256:        hash32(n),
+		ExpiresWallMs: 9,
+	}
 }
 
 func TestTokensComeAndGo(t *testing.T) {
@@ -39,7 +45,8 @@ func TestTokensComeAndGo(t *testing.T) {
 	require.Nil(t, r.View().TokenBySHA256([32]byte(hash32(2))))
 
 	audits := r.View().Meta().GetNextAudit()
-	require.True(t, proto.Equal(made, r.ok(&fsmpb.CreateToken{Token: testToken(1)}).(*fsmpb.Token)), "a repeat gives the same")
+	require.True(t, proto.Equal(made, r.ok(&fsmpb.CreateToken{Token: testToken(1)}).(*fsmpb.Token)),
+		"a repeat gives the same")
 	require.Equal(t, audits, r.View().Meta().GetNextAudit(), "and is no news")
 	for _, change := range []func(*fsmpb.Token){
 		func(x *fsmpb.Token) { x.Role = "admin" },

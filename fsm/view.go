@@ -124,7 +124,8 @@ func (v *View) ToSign() iter.Seq[*fsmpb.Deposit] {
 func (v *View) lastPaidPool() uint32 {
 	var last *fsmpb.Deposit
 	for _, state := range []fsmpb.DepositState{
-		fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT, fsmpb.DepositState_DEPOSIT_STATE_MINED,
+		fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT,
+		fsmpb.DepositState_DEPOSIT_STATE_MINED,
 	} {
 		for d := range v.DepositsIn(state) {
 			if last == nil || d.GetAttempts()[0].GetNonce() > last.GetAttempts()[0].GetNonce() {

@@ -76,7 +76,11 @@ func TestWatchesFireForWhatTheyAreAbout(t *testing.T) {
 		// In one table with the seed.
 		"waiting: the seed": {
 			waiting, &fsmpb.UpdateKeyring{
-				Sealed: []byte("k"), Revision: 1, CurrentVersion: 2, OldestVersion: 1, Change: fsmpb.UpdateKeyring_CHANGE_ROTATE,
+				Sealed:         []byte("k"),
+				Revision:       1,
+				CurrentVersion: 2,
+				OldestVersion:  1,
+				Change:         fsmpb.UpdateKeyring_CHANGE_ROTATE,
 			}, true,
 		},
 		"waiting: unrelated":  {waiting, &fsmpb.Tick{ElapsedMs: 1}, false},
@@ -84,14 +88,24 @@ func TestWatchesFireForWhatTheyAreAbout(t *testing.T) {
 		"work: nothing of it": {(*View).WatchWork, &fsmpb.Tick{ElapsedMs: 1}, false},
 		"secrets: the keyring": {
 			(*View).WatchSecrets, &fsmpb.UpdateKeyring{
-				Sealed: []byte("k"), Revision: 1, CurrentVersion: 2, OldestVersion: 1, Change: fsmpb.UpdateKeyring_CHANGE_ROTATE,
+				Sealed:         []byte("k"),
+				Revision:       1,
+				CurrentVersion: 2,
+				OldestVersion:  1,
+				Change:         fsmpb.UpdateKeyring_CHANGE_ROTATE,
 			}, true,
 		},
 		"secrets: unrelated": {(*View).WatchSecrets, &fsmpb.Tick{ElapsedMs: 1}, false},
-		"members: one more":  {(*View).WatchMembers, &fsmpb.SetMember{Member: &fsmpb.Member{NodeId: "n", RaftAddress: "r"}}, true},
+		"members: one more": {
+			(*View).WatchMembers, &fsmpb.SetMember{Member: &fsmpb.Member{NodeId: "n", RaftAddress: "r"}}, true,
+		},
 		"members: unrelated": {
 			(*View).WatchMembers, &fsmpb.UpdateKeyring{
-				Sealed: []byte("k"), Revision: 1, CurrentVersion: 2, OldestVersion: 1, Change: fsmpb.UpdateKeyring_CHANGE_ROTATE,
+				Sealed:         []byte("k"),
+				Revision:       1,
+				CurrentVersion: 2,
+				OldestVersion:  1,
+				Change:         fsmpb.UpdateKeyring_CHANGE_ROTATE,
 			}, false,
 		},
 		"a refusal is no event": {(*View).WatchWork, &fsmpb.Allocate{}, false},
@@ -111,7 +125,9 @@ func TestEveryWatchFiresOnRestore(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t)
 	v := r.View()
-	all := []Changes{v.WatchPod("ns", "a"), v.WatchWaiting("ns", "a"), v.WatchWork(), v.WatchSecrets(), v.WatchMembers()}
+	all := []Changes{
+		v.WatchPod("ns", "a"), v.WatchWaiting("ns", "a"), v.WatchWork(), v.WatchSecrets(), v.WatchMembers(),
+	}
 	require.Error(t, r.Restore(bytes.NewReader(nil)))
 	for _, changes := range all {
 		require.False(t, fired(changes), "a restore that failed is none")

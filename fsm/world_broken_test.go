@@ -37,13 +37,15 @@ var brokenRules = map[string]brokenRule{
 	"orders are corrected":    {"pool_terms.go", "k.Origin = originIn(p)", ""},
 	"keystores carry over":    {"restore_rewind.go", "w.carryKeystores(backup, old)", ""},
 
-	"clouds are narrowed":         {"restore_clouds.go", "n.narrowTo(planWithSettings(was))", ""},
-	"clusters stay left":          {"restore_clouds.go", "left = w.clustersLeft(c, old)", ""},
-	"clouds stay terminated":      {"restore_clouds.go", "n.plan.References = nil", ""},
-	"kept namespaces carry over":  {"restore_clouds.go", "w.keepKeptNamespaces(old)", ""},
-	"removals keep namespaces":    {"restore_clouds.go", "w.clouds().keepNamespace(c)", ""},
-	"groups are suspended":        {"restore_clouds.go", "c.Plan.Settings.Groups = nil", ""},
-	"pools are narrowed":          {"restore_revocations.go", "narrowSettings(saved, chosen)\n", "proto.CloneOf(saved)\n"},
+	"clouds are narrowed":        {"restore_clouds.go", "n.narrowTo(planWithSettings(was))", ""},
+	"clusters stay left":         {"restore_clouds.go", "left = w.clustersLeft(c, old)", ""},
+	"clouds stay terminated":     {"restore_clouds.go", "n.plan.References = nil", ""},
+	"kept namespaces carry over": {"restore_clouds.go", "w.keepKeptNamespaces(old)", ""},
+	"removals keep namespaces":   {"restore_clouds.go", "w.clouds().keepNamespace(c)", ""},
+	"groups are suspended":       {"restore_clouds.go", "c.Plan.Settings.Groups = nil", ""},
+	"pools are narrowed": {
+		"restore_revocations.go", "narrowSettings(saved, chosen)\n", "proto.CloneOf(saved)\n",
+	},
 	"pools stay closed":           {"restore_revocations.go", "if deleted {", "if false {"},
 	"barred pods lose their keys": {"restore_revocations.go", "w.takeKeysFromBarredPods(p, states)", "_ = states"},
 	"fee recipients are named":    {"restore_revocations.go", "redirected := ", "redirected := false && "},
@@ -63,10 +65,14 @@ var brokenRules = map[string]brokenRule{
 	"disputed builders are cut":   {"restore_disputes.go", "p.GetDisputed() == nil", "true"},
 	"the lower cap holds":         {"restore_disputes.go", "min(a.GetMaxExec", "max(a.GetMaxExec"},
 
-	"a source is assumed":         {"signing_slashing.go", "case a.GetSource() < h.GetAssumedSource():", "case false:"},
-	"exports keep the assumption": {"signing_source.go", "source > h.GetAttestation().GetSource() {\n\t\tnext", "false {\n\t\tnext"},
-	"a lagging head is refused":   {"signing_source.go", "bound.GetHeadEpoch() < epoch {", "false {"},
-	"a change ends the bound":     {"signing_slashing.go", "AssumedSource: h", "SourceBound: h.GetSourceBound(), AssumedSource: h"},
+	"a source is assumed": {"signing_slashing.go", "case a.GetSource() < h.GetAssumedSource():", "case false:"},
+	"exports keep the assumption": {
+		"signing_source.go", "source > h.GetAttestation().GetSource() {\n\t\tnext", "false {\n\t\tnext",
+	},
+	"a lagging head is refused": {"signing_source.go", "bound.GetHeadEpoch() < epoch {", "false {"},
+	"a change ends the bound": {
+		"signing_slashing.go", "AssumedSource: h", "SourceBound: h.GetSourceBound(), AssumedSource: h",
+	},
 
 	"files keep the highest source":   {"signing_justified.go", "max(justified, v.HighestJustified())", "justified"},
 	"the highest source carries over": {"restore_rewind.go", "old.meta.GetHighestJustified()", "0"},

@@ -98,7 +98,8 @@ func (w *world) rejoin() {
 		// An export and an import can have turned an assumed source into an imported one.
 		imported := w.view().SigningHistory(key).GetAttestation().GetSource() > c.GetJustifiedEpoch()
 		if !imported && w.view().IsWithSigner(k) && w.accepts(c) {
-			w.forbid(LowestSource(w.view().SigningHistory(key)) > c.GetJustifiedEpoch(), stuck, "%.4x cannot attest", key)
+			w.forbid(LowestSource(w.view().SigningHistory(key)) > c.GetJustifiedEpoch(), stuck,
+				"%.4x cannot attest", key)
 		}
 	}
 }
@@ -109,13 +110,15 @@ var (
 		"import-new lead duties", "import-new lead confirm-stopped chain-check wait remote duties",
 	}
 	stalledMoves = []string{
-		"backup duties restore-last confirm", "backup duties total-loss confirm", "release confirm-stopped chain-check wait remote",
+		"backup duties restore-last confirm", "backup duties total-loss confirm",
+		"release confirm-stopped chain-check wait remote",
 		"export duties import confirm-stopped chain-check wait remote", "elsewhere duties resume",
 	}
 	stalledLife = []string{
 		"duties", "wait duties", "slot duties", "stray duties", "stray duties follow", "follow", "backup", "election",
 		"confirm-chain", "confirm-chain duties", "wait confirm-chain", "wait duties confirm-chain duties",
-		"confirm-stopped chain-check", "confirm-stopped chain-check wait remote", "release wait remote", "release remote",
+		"confirm-stopped chain-check",
+		"confirm-stopped chain-check wait remote", "release wait remote", "release remote",
 		"confirm-chain release ask-a stray duties follow release wait remote duties",
 		"confirm-chain elsewhere stray duties follow resume wait duties",
 		"confirm-chain export stray duties follow import confirm-stopped chain-check wait remote duties",

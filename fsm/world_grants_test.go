@@ -53,20 +53,28 @@ const closingPool = "closing"
 
 // grantAll gives out one thing of every kind.
 func (w *world) grantAll() {
-	for _, o := range []*fsmpb.Object{testProject("p"), testProvider("cp"), testCluster("cp", "east"), testCluster("cp", "west")} {
+	for _, o := range []*fsmpb.Object{
+		testProject("p"), testProvider("cp"), testCluster("cp", "east"), testCluster("cp", "west"),
+	} {
 		w.try(&fsmpb.PutObject{Object: o})
 	}
 	w.cloud = &cloudFile{
-		cloud: withUsers(testCloud("p", "c"), "ann", "bob").GetCloud(), permission: testPermission("p", "c", "pods", "ns").GetPermission(),
-		quota: testQuota("p", "c", "small").GetQuota(), clusters: []string{"east", "west"},
+		cloud:      withUsers(testCloud("p", "c"), "ann", "bob").GetCloud(),
+		permission: testPermission("p", "c", "pods", "ns").GetPermission(),
+		quota:      testQuota("p", "c", "small").GetQuota(),
+		clusters:   []string{"east", "west"},
 	}
 	w.cloud.cloud.Groups = []string{"dev", "ops"}
 	w.cloud.cloud.ClusterRoles = []*fsmpb.ClusterRoleGrant{{Name: "edit"}, {Name: "view"}}
 	w.cloud.permission.Verbs = []string{"delete", "get"}
 	w.applyCloud()
-	w.manifests[customerPool] = poolSettings(2, func(s *fsmpb.PoolSettings) { s.FeeRecipient = s.GetWithdrawalAddress() })
+	w.manifests[customerPool] = poolSettings(2, func(s *fsmpb.PoolSettings) {
+		s.FeeRecipient = s.GetWithdrawalAddress()
+	})
 	if w.level >= RevocationLevel {
-		w.manifests[customerPool].Bidding = &fsmpb.Bidding{Builders: []*fsmpb.Builder{{Url: "a", MaxExecutionPaymentGwei: 9}, {Url: "b"}}}
+		w.manifests[customerPool].Bidding = &fsmpb.Bidding{
+			Builders: []*fsmpb.Builder{{Url: "a", MaxExecutionPaymentGwei: 9}, {Url: "b"}},
+		}
 	}
 	w.manifests[closingPool] = poolSettings(3)
 	w.applyManifests()
@@ -113,7 +121,9 @@ func (f *cloudFile) rights() []right {
 		return nil
 	}
 	return rightsOf(&fsmpb.CloudPlan{
-		Settings: WantedSettings(f.cloud), Permissions: []*fsmpb.UserPermission{f.permission}, Quotas: []*fsmpb.ClusterQuota{f.quota},
+		Settings:    WantedSettings(f.cloud),
+		Permissions: []*fsmpb.UserPermission{f.permission},
+		Quotas:      []*fsmpb.ClusterQuota{f.quota},
 	}, f.clusters)
 }
 
@@ -147,7 +157,10 @@ func (w *world) applyCloud() bool {
 		}
 	}
 	for _, o := range objects {
-		w.try(&fsmpb.PutObject{Object: o, Replace: rowByID[*fsmpb.Object](w.view().txn, tableObjects, objectKey(o)) != nil})
+		w.try(&fsmpb.PutObject{
+			Object:  o,
+			Replace: rowByID[*fsmpb.Object](w.view().txn, tableObjects, objectKey(o)) != nil,
+		})
 	}
 	if !w.act(update, true) && !w.act(instantiate, true) {
 		return false
@@ -228,7 +241,8 @@ func (w *world) reconcile() {
 
 func (w *world) deletesNamespace(row *fsmpb.Certificate) bool {
 	generation, exists := w.labeled[row.GetCluster()]
-	kept := IsKept(w.view().KubernetesCluster("cp", row.GetCluster()), "ns", generation) || w.view().IsAfterBackup(generation)
+	kept := IsKept(w.view().KubernetesCluster("cp", row.GetCluster()), "ns", generation) ||
+		w.view().IsAfterBackup(generation)
 	return row.GetRemoving() && !row.GetRemoved() && exists && !kept
 }
 
@@ -259,8 +273,12 @@ func removedKEKs(v *View) []string {
 func (w *world) removeKEK(id string) {
 	s := w.view().Meta().GetSeal()
 	w.r.ok(&fsmpb.UpdateKeyring{
-		Sealed: fmt.Appendf(nil, "%s %s", w.view().Secret(SecretKeyring).GetSealed(), id), Change: fsmpb.UpdateKeyring_CHANGE_REMOVE, Key: id,
-		Revision: s.GetRevision(), CurrentVersion: s.GetCurrentVersion(), OldestVersion: s.GetOldestVersion(),
+		Sealed:         fmt.Appendf(nil, "%s %s", w.view().Secret(SecretKeyring).GetSealed(), id),
+		Change:         fsmpb.UpdateKeyring_CHANGE_REMOVE,
+		Key:            id,
+		Revision:       s.GetRevision(),
+		CurrentVersion: s.GetCurrentVersion(),
+		OldestVersion:  s.GetOldestVersion(),
 	})
 	w.takenBack[right("kek "+id)] = true
 }
@@ -352,7 +370,8 @@ func (w *world) rightsInForce() (rights []right) {
 		}
 	}
 	for p := range w.view().Pools() {
-		holds := w.view().Allocation("ns", "c").GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD && p.GetName() == customerPool
+		holds := w.view().Allocation("ns", "c").GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD &&
+			p.GetName() == customerPool
 		if AllowsNamespace(p, "ns") || holds {
 			rights = append(rights, right("namespace "+p.GetName()))
 		}

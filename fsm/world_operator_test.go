@@ -47,7 +47,13 @@ func (w *world) release() {
 
 func (w *world) releaseStopped(a *fsmpb.Allocation) {
 	w.stop(func(c *secretCopy) bool { return c.party == a.GetPod().GetUid() })
-	w.try(&fsmpb.Release{Namespace: "ns", Pod: a.GetPod().GetName(), Fence: a.GetFence(), Proof: proof(), WaitMs: worldWaitMS})
+	w.try(&fsmpb.Release{
+		Namespace: "ns",
+		Pod:       a.GetPod().GetName(),
+		Fence:     a.GetFence(),
+		Proof:     proof(),
+		WaitMs:    worldWaitMS,
+	})
 	w.deletedPods[a.GetPod().GetUid()] = true
 }
 
@@ -70,7 +76,9 @@ func (w *world) export() {
 	}
 	w.reach("export")
 	w.forbid(!destroyed, twoUsers, "%.4x is exported while it runs outside", key)
-	w.giveSecretTo(&secretCopy{key: string(key), party: outsider, history: w.historyForOthers(key, id), watermarked: true})
+	w.giveSecretTo(&secretCopy{
+		key: string(key), party: outsider, history: w.historyForOthers(key, id), watermarked: true,
+	})
 	w.outside[string(key)] = gone
 	w.exportedAt[string(key)] = w.serial
 }
@@ -159,7 +167,13 @@ func (w *world) confirmStopped() {
 		if onlyAdopted {
 			w.stop(func(c *secretCopy) bool { return c.key == string(key) && c.party != outsider && !c.overlooked })
 		}
-		w.try(&fsmpb.ConfirmStopped{Pubkey: key, Fence: k.GetFence(), Proof: proof(), WaitMs: worldWaitMS, CheckChain: w.oneIn(3)})
+		w.try(&fsmpb.ConfirmStopped{
+			Pubkey:     key,
+			Fence:      k.GetFence(),
+			Proof:      proof(),
+			WaitMs:     worldWaitMS,
+			CheckChain: w.oneIn(3),
+		})
 	}
 }
 
@@ -194,7 +208,11 @@ func (w *world) pause() {
 // asks for that.
 func (w *world) resume() {
 	for _, k := range w.keys((*fsmpb.Key).GetPaused) {
-		c := &fsmpb.ResumeSigning{Targets: targets(KeyTarget(k.GetPubkey())), WaitMs: worldWaitMS, CheckChain: w.oneIn(3)}
+		c := &fsmpb.ResumeSigning{
+			Targets:    targets(KeyTarget(k.GetPubkey())),
+			WaitMs:     worldWaitMS,
+			CheckChain: w.oneIn(3),
+		}
 		if !w.accepts(c) {
 			w.stopOutside(k.GetPubkey())
 			w.stopNamedPods(k.GetPubkey())

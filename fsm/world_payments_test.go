@@ -40,7 +40,12 @@ type transaction struct {
 }
 
 func newPayments() payments {
-	return payments{paidFor: map[string]string{}, unfunded: map[string]bool{}, generated: map[uint64]bool{}, idle: map[string]bool{}}
+	return payments{
+		paidFor:   map[string]string{},
+		unfunded:  map[string]bool{},
+		generated: map[uint64]bool{},
+		idle:      map[string]bool{},
+	}
 }
 
 func (w *world) account() *fsmpb.Account { return w.view().Account(1, testAccount(1).GetAddress()) }
@@ -129,7 +134,11 @@ func (w *world) lead() {
 	case w.view().RestoreOpen():
 		w.settleAndSearch()
 	case a.GetNextNonce() < w.nextNonce():
-		w.try(&fsmpb.StopAccount{ChainId: 1, Account: a.GetAddress(), Stop: &fsmpb.Stop{Reason: "a stranger", Nonce: w.nextNonce()}})
+		w.try(&fsmpb.StopAccount{
+			ChainId: 1,
+			Account: a.GetAddress(),
+			Stop:    &fsmpb.Stop{Reason: "a stranger", Nonce: w.nextNonce()},
+		})
 	default:
 		w.lookUpImports()
 		w.generate()
@@ -163,7 +172,12 @@ func (w *world) observe() {
 	}
 	for s := range w.view().OpenStakeChanges() {
 		if tx := w.included(s.GetAttempts()); tx != nil {
-			w.try(&fsmpb.FinishStakeChange{Id: s.GetId(), From: s.GetState(), To: fsmpb.StakeChange_STATE_FINAL, TxHash: tx.hash})
+			w.try(&fsmpb.FinishStakeChange{
+				Id:     s.GetId(),
+				From:   s.GetState(),
+				To:     fsmpb.StakeChange_STATE_FINAL,
+				TxHash: tx.hash,
+			})
 		}
 	}
 }
@@ -226,11 +240,13 @@ func (w *world) signDeposits() {
 		k := before.Key(key)
 		w.reach("deposit")
 		w.forbid(w.stopped, stopForgotten, "a deposit")
-		w.forbid(isUnpaid(before.Deposit(key)) && !w.needsKey(before, before.PoolOf(k)), needlessDeposit, "pool %s", before.PoolOf(k))
+		w.forbid(isUnpaid(before.Deposit(key)) && !w.needsKey(before, before.PoolOf(k)),
+			needlessDeposit, "pool %s", before.PoolOf(k))
 		if isUnpaid(before.Deposit(key)) {
 			w.checkWanted(before, before.PoolOf(k), s)
 		} else if manifest := w.manifests[before.PoolOf(k)]; manifest != nil {
-			w.forbid(!bytes.Equal(s.GetCredentials(), CredentialsOf(manifest)), canceledPaid, "pool %s", before.PoolOf(k))
+			w.forbid(!bytes.Equal(s.GetCredentials(), CredentialsOf(manifest)), canceledPaid, "pool %s",
+				before.PoolOf(k))
 		}
 		w.paidFor[string(key)] = before.PoolOf(k)
 		w.send(s.GetAttempt(), k)

@@ -100,7 +100,8 @@ func (w *world) checkNothingOlderIsDisputed() {
 		w.forbid(t.GetRevoked(), olderDisputed, "token %s", t.GetId())
 	}
 	for _, what := range w.storedCloud().GetDisputed().GetWithheld() {
-		w.forbid(!strings.HasPrefix(what, "group ") && !strings.HasPrefix(what, WithheldDeletion), olderDisputed, "%s", what)
+		w.forbid(!strings.HasPrefix(what, "group ") && !strings.HasPrefix(what, WithheldDeletion),
+			olderDisputed, "%s", what)
 	}
 }
 
@@ -123,9 +124,17 @@ func (w *world) restore(b worldBackup) {
 	data := snapshot(w.t, b.view)
 	id := w.newID()
 	w.try(&fsmpb.StageRestore{RestoreId: id, Data: data})
-	finish := &fsmpb.FinishRestore{RestoreId: id, Sha256: sumOf(data), Index: b.view.Meta().GetAppliedIndex(), ClusterId: "c", Force: true}
+	finish := &fsmpb.FinishRestore{
+		RestoreId: id,
+		Sha256:    sumOf(data),
+		Index:     b.view.Meta().GetAppliedIndex(),
+		ClusterId: "c",
+		Force:     true,
+	}
 	if discarded.KeepsRevocations() {
-		finish.RemovedKeks = slices.DeleteFunc(removedKEKs(discarded), func(id string) bool { return slices.Contains(removedKEKs(b.view), id) })
+		finish.RemovedKeks = slices.DeleteFunc(removedKEKs(discarded), func(id string) bool {
+			return slices.Contains(removedKEKs(b.view), id)
+		})
 	}
 	w.r.ok(finish)
 	if w.thorough {
@@ -144,7 +153,9 @@ func (w *world) restore(b worldBackup) {
 func (w *world) checkRestoredKeys(b worldBackup, discarded *View) {
 	named := w.view().Meta().GetRestore().GetFirstDiscardedImports()
 	requireNamed := func(key []byte) {
-		w.forbid(!slices.ContainsFunc(named, func(other []byte) bool { return bytes.Equal(key, other) }), secretUnnamed, "%.4x", key)
+		w.forbid(!slices.ContainsFunc(named, func(other []byte) bool {
+			return bytes.Equal(key, other)
+		}), secretUnnamed, "%.4x", key)
 	}
 	for _, key := range discarded.Meta().GetRestore().GetFirstDiscardedImports() {
 		if w.view().Key(key) == nil {
@@ -160,7 +171,8 @@ func (w *world) checkRestoredKeys(b worldBackup, discarded *View) {
 		if (was.GetImported() && k == nil) || (importUndone && w.level >= GateLevel) {
 			requireNamed(key)
 		}
-		returned := b.view.Key(key).GetReturned() && b.view.Key(key).GetRetiredReason() == "" && w.exportedAt[string(key)] < b.serial
+		returned := b.view.Key(key).GetReturned() && b.view.Key(key).GetRetiredReason() == "" &&
+			w.exportedAt[string(key)] < b.serial
 		inOneHistory := b.view.Meta().GetRestore() == nil
 		w.forbid(returned && inOneHistory && k.GetRetiredReason() == RetiredExported, retiredByOldExport, "%.4x", key)
 	}
@@ -196,7 +208,12 @@ func (w *world) confirm() {
 	w.chooseUnorderedRecipients()
 	w.keptRecipients = w.oneIn(2) && w.view().KeepsRevocations()
 	w.r.ok(&fsmpb.ConfirmRestore{
-		Number: number, Proof: proof(), WaitMs: worldWaitMS, QuietEpoch: quiet, HoldDeposits: hold, KeepFeeRecipients: w.keptRecipients,
+		Number:            number,
+		Proof:             proof(),
+		WaitMs:            worldWaitMS,
+		QuietEpoch:        quiet,
+		HoldDeposits:      hold,
+		KeepFeeRecipients: w.keptRecipients,
 	})
 	w.stopped = w.stopped || hold
 	reason := w.account().GetStop().GetReason()

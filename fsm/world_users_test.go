@@ -41,13 +41,19 @@ type secretCopy struct {
 }
 
 func newUsers() users {
-	return users{signed: map[string][]*fsmpb.SigningRequest{}, restarts: map[string]int{}, exportedAt: map[string]uint64{}}
+	return users{
+		signed:     map[string][]*fsmpb.SigningRequest{},
+		restarts:   map[string]int{},
+		exportedAt: map[string]uint64{},
+	}
 }
 
 func (w *world) pod(name string) *fsmpb.Pod { return testPod(name, fmt.Sprint(name, w.restarts[name])) }
 
 func (w *world) runs(key []byte, party string) bool {
-	return slices.ContainsFunc(w.copies, func(c *secretCopy) bool { return c.running && c.key == string(key) && c.party == party })
+	return slices.ContainsFunc(w.copies, func(c *secretCopy) bool {
+		return c.running && c.key == string(key) && c.party == party
+	})
 }
 
 func (w *world) stop(fits func(*secretCopy) bool) {
@@ -91,14 +97,16 @@ func (w *world) checkUse(key []byte, party string) {
 func (w *world) giveSecretTo(to *secretCopy) {
 	key := []byte(to.key)
 	w.checkUse(key, to.party)
-	w.forbid(w.banned && w.view().PoolOf(w.view().Key(key)) == sharedPool, orderForgotten, "%s gets the secret of %.4x", to.party, key)
+	w.forbid(w.banned && w.view().PoolOf(w.view().Key(key)) == sharedPool, orderForgotten,
+		"%s gets the secret of %.4x", to.party, key)
 	if w.runs(key, to.party) {
 		return
 	}
 	for _, c := range w.copies {
 		succeeds := to.watermarked && c.pod == to.pod
 		if c.key == to.key && c.party != to.party && !succeeds {
-			w.forbid(w.slot < c.stoppedAt+waitSlots, tooSoon, "%s gets %.4x %d slots after %s", to.party, key, w.slot-c.stoppedAt, c.party)
+			w.forbid(w.slot < c.stoppedAt+waitSlots, tooSoon, "%s gets %.4x %d slots after %s",
+				to.party, key, w.slot-c.stoppedAt, c.party)
 		}
 	}
 	w.start(to)
@@ -124,7 +132,13 @@ func (w *world) askKeystores(name string) {
 	}
 	w.reach("keystore")
 	for _, key := range got.Allocation.GetKeys() {
-		to := &secretCopy{key: string(key), party: p.GetUid(), pod: name, watermarked: protected, overlooked: w.oneIn(2)}
+		to := &secretCopy{
+			key:         string(key),
+			party:       p.GetUid(),
+			pod:         name,
+			watermarked: protected,
+			overlooked:  w.oneIn(2),
+		}
 		if protected {
 			to.history = w.fileForKeystore(key)
 		}
@@ -162,7 +176,8 @@ func (w *world) duties() {
 	present := uint64(max(0, now))
 	furthest := uint64(now+2*testSlotsPerEpoch)/testSlotsPerEpoch*testSlotsPerEpoch - 1
 	w.signRemotely(w.pod("s"), present, w.clock(), "shared signature")
-	w.signRemotely(w.pod(pick(w, []string{"r", "r", "a"})), present, pick(w, []uint64{w.clock(), furthest}), "remote signature")
+	w.signRemotely(w.pod(pick(w, []string{"r", "r", "a"})), present,
+		pick(w, []uint64{w.clock(), furthest}), "remote signature")
 }
 
 func (w *world) signWithCopies(fits func(*secretCopy) bool) {
@@ -208,7 +223,10 @@ func (w *world) messages(slot uint64, anySource bool) []*fsmpb.SigningRequest {
 	}
 	return []*fsmpb.SigningRequest{
 		{Block: &fsmpb.SignedBlock{Slot: slot, SigningRoot: root}},
-		{AttestationSlot: slot, Attestation: &fsmpb.SignedAttestation{Source: source, Target: target, SigningRoot: root}},
+		{
+			AttestationSlot: slot,
+			Attestation:     &fsmpb.SignedAttestation{Source: source, Target: target, SigningRoot: root},
+		},
 	}
 }
 
@@ -222,7 +240,10 @@ func (w *world) signRemotely(p *fsmpb.Pod, present, slot uint64, event string) {
 		before := w.view()
 		r.Signers = []*fsmpb.KeysOfPod{signer}
 		decisions, _ := w.try(&fsmpb.DecideSignatures{
-			Requests: []*fsmpb.SigningRequest{r}, PresentSlot: present, SlotsPerEpoch: testSlotsPerEpoch, SlotMs: worldSlotMS,
+			Requests:      []*fsmpb.SigningRequest{r},
+			PresentSlot:   present,
+			SlotsPerEpoch: testSlotsPerEpoch,
+			SlotMs:        worldSlotMS,
 		}).Value.(SignatureDecisions)
 		for i, refusal := range decisions {
 			key := signer.GetPubkeys()[i]

@@ -29,7 +29,11 @@ type wishes struct {
 }
 
 func newWishes() wishes {
-	return wishes{manifests: map[string]*fsmpb.PoolSettings{}, deletedPods: map[string]bool{}, brought: map[string]bool{}}
+	return wishes{
+		manifests:   map[string]*fsmpb.PoolSettings{},
+		deletedPods: map[string]bool{},
+		brought:     map[string]bool{},
+	}
 }
 
 // applyManifests can leave a disputed withdrawal address undecided.

@@ -24,8 +24,11 @@ func TestClusterTimeGrows(t *testing.T) {
 		eventually(t, "cluster time stands still", grown)
 		_ = c.leader().raft.LeadershipTransfer().Error()
 		at := c.leader().View().Meta().GetClusterTimeMs()
-		eventually(t, "cluster time stands still", func() bool { return c.leader().View().Meta().GetClusterTimeMs() > at })
-		require.LessOrEqual(t, c.leader().View().Meta().GetClusterTimeMs(), uint64(time.Since(began).Milliseconds()), "counted twice")
+		eventually(t, "cluster time stands still", func() bool {
+			return c.leader().View().Meta().GetClusterTimeMs() > at
+		})
+		require.LessOrEqual(t, c.leader().View().Meta().GetClusterTimeMs(),
+			uint64(time.Since(began).Milliseconds()), "counted twice")
 	})
 }
 

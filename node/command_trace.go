@@ -122,7 +122,8 @@ func (s *Session) recordOutcome(ctx context.Context, span trace.Span, cmd *fsmpb
 // being applied.
 func (s *Session) trace(ctx context.Context, span trace.Span, cmd *fsmpb.Command, began time.Time, o outcome) {
 	span.SetAttributes(
-		attribute.String("keysteward.command", kindOf(cmd)), attribute.String("keysteward.request_id", cmd.GetRequestId()),
+		attribute.String("keysteward.command", kindOf(cmd)),
+		attribute.String("keysteward.request_id", cmd.GetRequestId()),
 		attribute.Int64("keysteward.session", int64(s.term)),            //nolint:gosec // terms fit
 		attribute.Int64("keysteward.raft_index", int64(o.timing.index)), //nolint:gosec // indexes fit
 	)

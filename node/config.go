@@ -153,9 +153,11 @@ func (c *Config) check() error {
 	case c.TickInterval < 0, c.CommitTimeout < 0:
 		return fmt.Errorf("tick interval %v, commit timeout %v: must not be negative", c.TickInterval, c.CommitTimeout)
 	case c.LeaseTimeout > c.HeartbeatTimeout:
-		return fmt.Errorf("lease timeout %v: must be at most the heartbeat timeout %v", c.LeaseTimeout, c.HeartbeatTimeout)
+		return fmt.Errorf("lease timeout %v: must be at most the heartbeat timeout %v",
+			c.LeaseTimeout, c.HeartbeatTimeout)
 	case c.ElectionTimeout < c.HeartbeatTimeout:
-		return fmt.Errorf("election timeout %v: must be at least the heartbeat timeout %v", c.ElectionTimeout, c.HeartbeatTimeout)
+		return fmt.Errorf("election timeout %v: must be at least the heartbeat timeout %v",
+			c.ElectionTimeout, c.HeartbeatTimeout)
 	}
 	return nil
 }

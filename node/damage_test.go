@@ -68,7 +68,9 @@ func TestDamageIsRefused(t *testing.T) {
 			_ = os.RemoveAll(in(path, snapshotsFolder))
 			_ = os.CopyFS(in(path, snapshotsFolder), os.DirFS(in(other, snapshotsFolder)))
 		}, "it belongs to node n1-"},
-		"entry flipped": {func(t *testing.T, path string) { t.Helper(); inFiles(t, path, probe, "P"+probe[1:]) }, "damaged"},
+		"entry flipped": {
+			func(t *testing.T, path string) { t.Helper(); inFiles(t, path, probe, "P"+probe[1:]) }, "damaged",
+		},
 		"entry gone": {func(t *testing.T, path string) {
 			t.Helper()
 			index := probeIndex(t, path)
@@ -100,7 +102,9 @@ func TestDamageIsRefused(t *testing.T) {
 		"entry that the snapshot has in it flipped": { // lagging members may need it
 			func(t *testing.T, path string) {
 				t.Helper()
-				inLog(t, path, func(db *pebble.DB) error { return db.Set(entryKey(5), []byte("garbage and no more than that"), nil) })
+				inLog(t, path, func(db *pebble.DB) error {
+					return db.Set(entryKey(5), []byte("garbage and no more than that"), nil)
+				})
 			}, "log entry 5 does not match",
 		},
 		"snapshot cut": {func(t *testing.T, path string) {
@@ -143,7 +147,10 @@ func TestDamageIsRefused(t *testing.T) {
 			newest, _ := newestOf(t, path)
 			require.NoError(t, os.Rename(newest, in(path, snapshotsFolder+"/snap")))
 		}, "invalid name"},
-		"node-id gone": {func(t *testing.T, path string) { t.Helper(); require.NoError(t, os.Remove(in(path, idFile))) }, "but no node-id"},
+		"node-id gone": {func(t *testing.T, path string) {
+			t.Helper()
+			require.NoError(t, os.Remove(in(path, idFile)))
+		}, "but no node-id"},
 		"node-id empty": {func(t *testing.T, path string) {
 			t.Helper()
 			change(t, in(path, idFile), func([]byte) []byte { return nil })
@@ -289,7 +296,8 @@ func TestRecoverWithDamagedEntriesBelowTheSnapshot(t *testing.T) {
 		m.cfg.DataDir = copyFolder(t, usedFolder(t))
 		snapshotIndex := m.inspect().SnapshotIndex
 		inLog(t, m.cfg.DataDir, func(db *pebble.DB) error {
-			return errors.Join(db.Set(entryKey(5), []byte("garbage"), nil), db.Set(entryKey(snapshotIndex), []byte("garbage"), nil))
+			return errors.Join(db.Set(entryKey(5), []byte("garbage"), nil),
+				db.Set(entryKey(snapshotIndex), []byte("garbage"), nil))
 		})
 		require.ErrorIs(t, verified(m.cfg.DataDir), ErrDamaged)
 		before := m.inspect()

@@ -104,7 +104,8 @@ func TestLeaderStopsWithoutItsDataFolder(t *testing.T) {
 				require.NotSame(t, old, c.leader(old))
 				c.agreeWithout(old)
 				require.ErrorIs(t, old.folder.RecordJoining("c0de"), ErrFolderLost)
-				_, err := old.folder.Snapshots.Create(1, 9, 9, old.raft.GetConfiguration().Configuration(), 1, &raft.InmemTransport{})
+				_, err := old.folder.Snapshots.Create(1, 9, 9,
+					old.raft.GetConfiguration().Configuration(), 1, &raft.InmemTransport{})
 				require.ErrorIs(t, err, ErrFolderLost)
 				old.down()
 				after, _ := os.ReadDir(folder)

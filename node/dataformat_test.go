@@ -31,7 +31,8 @@ func promised(t *testing.T, path string) (stable, copied stablestore.Values) {
 // asFormat1 converts a folder to the format of the previous version.
 func asFormat1(t *testing.T, path string) {
 	t.Helper()
-	require.NoError(t, errors.Join(os.Remove(filepath.Join(path, formatFile)), os.Remove(filepath.Join(path, stablestore.File))))
+	require.NoError(t, errors.Join(os.Remove(filepath.Join(path, formatFile)),
+		os.Remove(filepath.Join(path, stablestore.File))))
 }
 
 // After a crash at any step of raising the format, the next start has the term and the vote.
@@ -87,7 +88,8 @@ func TestVoteOfEarlierVersionIsKept(t *testing.T) {
 		m.cfg.DataDir = copyFolder(t, usedFolder(t))
 		const later = 70
 		inStore(t, m.cfg.DataDir, func(s *raftlog.Store) error {
-			return errors.Join(s.SetUint64([]byte(raftlog.KeyCurrentTerm), later), s.SetUint64([]byte(raftlog.KeyLastVoteTerm), later),
+			return errors.Join(s.SetUint64([]byte(raftlog.KeyCurrentTerm), later),
+				s.SetUint64([]byte(raftlog.KeyLastVoteTerm), later),
 				s.Set([]byte(raftlog.KeyLastVoteCand), []byte("n3.test:1")))
 		})
 		m.open()

@@ -92,7 +92,8 @@ func TestLeaderWhoseDiskHangsGivesWay(t *testing.T) {
 
 				_, err := c.leader(old).Propose(t.Context(), write("second"))
 				require.NoError(t, err)
-				require.Less(t, time.Since(began), rafttest.HeartbeatTimeout*3/2, "the followers have waited for a timeout of their own")
+				require.Less(t, time.Since(began), rafttest.HeartbeatTimeout*3/2,
+					"the followers have waited for a timeout of their own")
 				eventually(t, "requests to the old leader still wait", func() bool { return asking.Err() != nil })
 				require.False(t, old.Leads())
 				require.True(t, old.Status().Unfit)
@@ -112,9 +113,11 @@ func TestLeaderWhoseDiskHangsGivesWay(t *testing.T) {
 func TestLeadershipStaysIfNoMajorityCanWrite(t *testing.T) {
 	t.Parallel()
 	for name, frozen := range map[string]func(c *testCluster, leader *member) []*member{
-		"all":                     func(c *testCluster, _ *member) []*member { return c.members },
-		"both followers":          func(c *testCluster, leader *member) []*member { return c.others(leader) },
-		"leader and one follower": func(c *testCluster, leader *member) []*member { return c.others(c.others(leader)[0]) },
+		"all":            func(c *testCluster, _ *member) []*member { return c.members },
+		"both followers": func(c *testCluster, leader *member) []*member { return c.others(leader) },
+		"leader and one follower": func(c *testCluster, leader *member) []*member {
+			return c.others(c.others(leader)[0])
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -56,7 +56,8 @@ func TestLeaderWithoutSpaceTransfersLeadership(t *testing.T) {
 		disks[old.Name()].free.Store(10 * mib)
 		eventually(t, "it tries", func() bool { return old.journal.Has("leadership transfer failed") })
 		require.Same(t, old, c.leader(), "better than nobody")
-		require.Equal(t, "disk of "+old.cfg.DataDir+" is nearly full: 10 MiB of 1024 MiB free, 51 MiB required; enlarge the disk or free space",
+		require.Equal(t, "disk of "+old.cfg.DataDir+
+			" is nearly full: 10 MiB of 1024 MiB free, 51 MiB required; enlarge the disk or free space",
 			disk(t, old.Node).Detail)
 		require.True(t, old.Status().LowDisk)
 		require.NoError(t, testutil.CollectAndCompare(old.Disk(), strings.NewReader(`

@@ -121,7 +121,9 @@ func (f *Freshness) learnProgress(ctx context.Context) error {
 func (f *Freshness) ranSteadily() bool {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return slices.ContainsFunc(f.progress, func(p leaderProgress) bool { return time.Since(p.queriedAt) < 2*progressInterval })
+	return slices.ContainsFunc(f.progress, func(p leaderProgress) bool {
+		return time.Since(p.queriedAt) < 2*progressInterval
+	})
 }
 
 // FreshnessPath is the URL path on the Raft port where a [Freshness] answers the other members.
@@ -206,7 +208,8 @@ func (f *Freshness) post(ctx context.Context, address string, q freshnessQuestio
 	if err != nil {
 		return answer, err
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+FreshnessPath, bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost,
+		"http://"+address+FreshnessPath, bytes.NewReader(body))
 	if err != nil {
 		return answer, err
 	}

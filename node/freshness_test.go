@@ -51,7 +51,9 @@ func TestMajorityStaysCurrentThroughElection(t *testing.T) {
 		old := c.leader()
 		c.isolate(old, true)
 		others := c.others(old)
-		require.Never(t, func() bool { return !all[others[0]].Current() || !all[others[1]].Current() }, 2*maxStaleness, 20*time.Millisecond)
+		require.Never(t, func() bool {
+			return !all[others[0]].Current() || !all[others[1]].Current()
+		}, 2*maxStaleness, 20*time.Millisecond)
 		require.False(t, all[old].Current())
 		require.True(t, all[old].WasCurrent())
 	})
@@ -91,7 +93,9 @@ func TestLeadersTokenIsKnownAtOnce(t *testing.T) {
 		c := newCluster(t, 3)
 		all := c.current(FreshnessPath)
 		hash := sha256.Sum256([]byte("secret"))
-		create := &fsmpb.CreateToken{Token: &fsmpb.Token{Id: hex.EncodeToString(hash[:8]), Name: "new", Role: "viewer", Sha256: hash[:]}}
+		create := &fsmpb.CreateToken{Token: &fsmpb.Token{
+			Id: hex.EncodeToString(hash[:8]), Name: "new", Role: "viewer", Sha256: hash[:],
+		}}
 		_, err := c.leader().Propose(t.Context(), fsmpb.NewCommand(create))
 		require.NoError(t, err)
 		for _, f := range all {

@@ -62,10 +62,16 @@ func newMember(t *testing.T, w *rafttest.Wires, name string) *member {
 	t.Helper()
 	m := &member{t: t, wires: w, sealer: &fakeSealer{}, journal: &logtest.Log{}, address: rafttest.Address()}
 	m.cfg = Config{
-		Name: name, DataDir: t.TempDir(), APIAdvertise: "http://" + name + ".test",
-		HeartbeatTimeout: rafttest.HeartbeatTimeout, ElectionTimeout: rafttest.ElectionTimeout, LeaseTimeout: rafttest.LeaseTimeout,
-		TickInterval: time.Hour, CommitTimeout: 10 * time.Second,
-		Sealer: m.sealer, Logger: slog.New(slog.NewTextHandler(m.journal, nil)),
+		Name:             name,
+		DataDir:          t.TempDir(),
+		APIAdvertise:     "http://" + name + ".test",
+		HeartbeatTimeout: rafttest.HeartbeatTimeout,
+		ElectionTimeout:  rafttest.ElectionTimeout,
+		LeaseTimeout:     rafttest.LeaseTimeout,
+		TickInterval:     time.Hour,
+		CommitTimeout:    10 * time.Second,
+		Sealer:           m.sealer,
+		Logger:           slog.New(slog.NewTextHandler(m.journal, nil)),
 	}
 	t.Cleanup(func() {
 		if m.Node != nil {

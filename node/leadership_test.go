@@ -55,10 +55,12 @@ func TestCommit(t *testing.T) {
 		want error
 		took time.Duration
 	}{
-		"done":             {nil, time.Hour, nil, 0},
-		"stuck":            {transfer, time.Hour, raft.ErrLeadershipTransferInProgress, 20 * time.Second},
-		"shut down":        {raft.ErrRaftShutdown, time.Hour, raft.ErrRaftShutdown, 0},
-		"leadership lost":  {raft.ErrLeadershipLost, 100 * time.Millisecond, context.DeadlineExceeded, 100 * time.Millisecond},
+		"done":      {nil, time.Hour, nil, 0},
+		"stuck":     {transfer, time.Hour, raft.ErrLeadershipTransferInProgress, 20 * time.Second},
+		"shut down": {raft.ErrRaftShutdown, time.Hour, raft.ErrRaftShutdown, 0},
+		"leadership lost": {
+			raft.ErrLeadershipLost, 100 * time.Millisecond, context.DeadlineExceeded, 100 * time.Millisecond,
+		},
 		"stuck, then lost": {transfer, time.Second, context.DeadlineExceeded, time.Second},
 		"lost, told late":  {raft.ErrNotLeader, time.Minute, context.DeadlineExceeded, time.Minute},
 	} {
@@ -94,7 +96,8 @@ func TestCloseWhileProposalsWait(t *testing.T) {
 				if i > 5 {
 					<-isolated
 				}
-				_, err := s.Propose(context.WithoutCancel(t.Context()), write(strconv.Itoa(i))) //nolint:contextcheck // deaf on purpose
+				//nolint:contextcheck // deaf on purpose
+				_, err := s.Propose(context.WithoutCancel(t.Context()), write(strconv.Itoa(i)))
 				if err != nil {
 					answers.Store(s.Number(), err)
 					return err
@@ -169,7 +172,8 @@ func TestSealedNodeTransfersLeadership(t *testing.T) {
 		// The sealed members are elected, and transfer leadership back.
 		for _, m := range c.members[:2] {
 			eventually(t, "leadership transfer to "+m.Name(), func() bool {
-				return c.members[2].raft.LeadershipTransferToServer(raft.ServerID(m.ID()), raft.ServerAddress(m.address)).Error() == nil
+				return c.members[2].raft.LeadershipTransferToServer(raft.ServerID(m.ID()),
+					raft.ServerAddress(m.address)).Error() == nil
 			})
 			require.Equal(t, "n3", c.leader().Name())
 		}
@@ -222,7 +226,8 @@ func TestSealedNodesDoNotCauseEndlessElections(t *testing.T) {
 	timetest.Run(t, func(t *testing.T) {
 		n := &Node{cfg: Config{HeartbeatTimeout: 100 * time.Millisecond}}
 		attempts := 0
-		for began := time.Now(); time.Since(began) < 10*time.Second; time.Sleep(10 * time.Millisecond) { //nolint:forbidigo // fake time
+		//nolint:forbidigo // fake time
+		for began := time.Now(); time.Since(began) < 10*time.Second; time.Sleep(10 * time.Millisecond) {
 			if n.transferDue() {
 				attempts++
 			}
@@ -288,7 +293,8 @@ func TestHangingControllerDoesNotDelayTheNextSession(t *testing.T) {
 				case m.Node == n:
 					_ = m.raft.LeadershipTransfer().Error()
 				default:
-					_ = m.raft.LeadershipTransferToServer(raft.ServerID(n.ID()), raft.ServerAddress(n.link.Advertised())).Error()
+					_ = m.raft.LeadershipTransferToServer(raft.ServerID(n.ID()),
+						raft.ServerAddress(n.link.Advertised())).Error()
 				}
 			}
 			return false
@@ -314,8 +320,12 @@ func (c *testCluster) restore(leader *member, data []byte) {
 		fsmpb.NewCommand(&fsmpb.StageRestore{RestoreId: "r", Data: data}))
 	require.NoError(c.t, err)
 	_, err = leader.Propose(c.t.Context(), fsmpb.NewCommand(&fsmpb.FinishRestore{
-		RestoreId: "r", Sha256: sum[:], Index: m.View().Meta().GetAppliedIndex(), ClusterId: m.View().Meta().GetClusterId(), Force: true,
-		Replaces: leader.View().Meta().GetClusterId(),
+		RestoreId: "r",
+		Sha256:    sum[:],
+		Index:     m.View().Meta().GetAppliedIndex(),
+		ClusterId: m.View().Meta().GetClusterId(),
+		Force:     true,
+		Replaces:  leader.View().Meta().GetClusterId(),
 	}))
 	require.NoError(c.t, err)
 }
@@ -367,7 +377,9 @@ func TestNewSessionAfterARestore(t *testing.T) {
 
 		unreachable.up()
 		for _, m := range c.members {
-			eventually(t, "the backup's cluster on every node", func() bool { return m.ClusterID() == from.ClusterID() })
+			eventually(t, "the backup's cluster on every node", func() bool {
+				return m.ClusterID() == from.ClusterID()
+			})
 			eventually(t, "the same state", func() bool { return m.View().Hash() == leader.View().Hash() })
 		}
 		require.NotEqual(t, before, leader.ClusterID())

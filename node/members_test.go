@@ -151,7 +151,9 @@ func TestClusterOfAFolder(t *testing.T) {
 		require.False(t, m.Joining())
 		require.NoError(t, m.RecordJoining("beef"))
 		require.NoError(t, m.folder.Stable.SetUint64([]byte(raftlog.KeyCurrentTerm), 0))
-		require.NoError(t, m.Bootstrap([]raft.Server{{ID: raft.ServerID(m.ID()), Address: raft.ServerAddress(m.address)}}))
+		require.NoError(t, m.Bootstrap([]raft.Server{
+			{ID: raft.ServerID(m.ID()), Address: raft.ServerAddress(m.address)},
+		}))
 		require.Empty(t, m.ClusterID(), "who founds joins nothing")
 		m.Start()
 		eventually(t, "the cluster has an ID", func() bool { return m.ClusterID() != "" })
@@ -212,7 +214,10 @@ func TestMemberWithANewAddressIsFound(t *testing.T) {
 			m.cfg.rpcTimeout = 2 * rafttest.HeartbeatTimeout
 			open(m)
 			c.members = append(c.members, m)
-			servers = append(servers, raft.Server{ID: raft.ServerID(m.ID()), Address: raft.ServerAddress(name + ".test:8300")})
+			servers = append(servers, raft.Server{
+				ID:      raft.ServerID(m.ID()),
+				Address: raft.ServerAddress(name + ".test:8300"),
+			})
 		}
 		require.NoError(t, c.members[0].Bootstrap(servers))
 		for range 3 { // also the leader
@@ -246,7 +251,10 @@ func TestClusterUnderTLS(t *testing.T) {
 		ca := pkitest.NewAuthority(t, "Raft CA")
 		var asked atomic.Bool
 		c := newCluster(t, 3, func(m *member) {
-			m.security = &link.Security{Certificates: certified(t, ca, []string{"127.0.0.1"}), Founders: []string{"127.0.0.1:1"}}
+			m.security = &link.Security{
+				Certificates: certified(t, ca, []string{"127.0.0.1"}),
+				Founders:     []string{"127.0.0.1:1"},
+			}
 			m.cfg.Checks = func() []Check {
 				asked.Store(true)
 				return []Check{{Name: "tls-raft", Detail: "expired", OK: false}}
@@ -259,7 +267,9 @@ func TestClusterUnderTLS(t *testing.T) {
 		for _, m := range c.members {
 			eventually(t, "the cluster's members are let in", func() bool {
 				have := m.link.Admitted()
-				return len(have) == 4 && !slices.ContainsFunc(c.members, func(o *member) bool { return !slices.Contains(have, o.address) })
+				return len(have) == 4 && !slices.ContainsFunc(c.members, func(o *member) bool {
+					return !slices.Contains(have, o.address)
+				})
 			})
 		}
 		require.NoError(t, l.raft.Barrier(patience).Error())

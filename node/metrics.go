@@ -38,7 +38,9 @@ type metrics struct {
 func newMetrics() *metrics {
 	shortBuckets := prometheus.ExponentialBuckets(0.00025, 2, 16) // The last bucket ends at 8 s.
 	histogram := func(name, help string, buckets []float64) prometheus.Histogram {
-		return prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: "keysteward", Name: name, Help: help, Buckets: buckets})
+		return prometheus.NewHistogram(prometheus.HistogramOpts{
+			Namespace: "keysteward", Name: name, Help: help, Buckets: buckets,
+		})
 	}
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Namespace: "keysteward", Name: name, Help: help})
@@ -46,29 +48,40 @@ func newMetrics() *metrics {
 	return &metrics{
 		commands: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "keysteward", Name: "commands_total",
-			Help: "Commands that this node proposed as leader, by kind and outcome: done, refused, not-written, unknown.",
+			Help: "Commands that this node proposed as leader, by kind and outcome: " +
+				"done, refused, not-written, unknown.",
 		}, []string{"kind", "outcome"}),
-		commandDuration: histogram("command_duration_seconds", "Time from proposing a command to its outcome.", shortBuckets),
-		entryCommands:   histogram("log_entry_commands", "Commands that share a log entry.", prometheus.ExponentialBuckets(1, 2, 9)),
-		commitDuration:  histogram("commit_duration_seconds", "Time from writing a log entry to its commit, on the leader.", shortBuckets),
+		commandDuration: histogram("command_duration_seconds",
+			"Time from proposing a command to its outcome.", shortBuckets),
+		entryCommands: histogram("log_entry_commands",
+			"Commands that share a log entry.", prometheus.ExponentialBuckets(1, 2, 9)),
+		commitDuration: histogram("commit_duration_seconds",
+			"Time from writing a log entry to its commit, on the leader.", shortBuckets),
 		applyDuration: histogram("apply_duration_seconds", "Time to apply a log entry, on the leader.",
 			prometheus.ExponentialBuckets(0.00001, 4, 10)),
-		barrierDuration: histogram("read_barrier_duration_seconds", "Time that a linearizable read waits for its barrier.", shortBuckets),
+		barrierDuration: histogram("read_barrier_duration_seconds",
+			"Time that a linearizable read waits for its barrier.", shortBuckets),
 		snapshotDuration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Namespace: "keysteward", Name: "snapshot_duration_seconds",
-			Help: "Time to write a snapshot, by result: done, failed.", Buckets: prometheus.ExponentialBuckets(0.01, 3, 10),
+			Namespace: "keysteward",
+			Name:      "snapshot_duration_seconds",
+			Help:      "Time to write a snapshot, by result: done, failed.",
+			Buckets:   prometheus.ExponentialBuckets(0.01, 3, 10),
 		}, []string{"result"}),
 		candidacies:   counter("candidacies_total", "Elections in which this node was a candidate."),
 		leaderChanges: counter("leader_changes_total", "Leader changes that this node observed."),
-		gaveWay:       counter("leadership_given_up_total", "Times that this node gave up leadership because its disk was slow or hung."),
-		lateLeaders:   counter("late_leaders_total", "Elections that this node began because a majority found the leader silent or late."),
-		processorWait: counter("processor_wait_seconds_total", "Time that a periodic task of this node has waited for a processor."),
+		gaveWay: counter("leadership_given_up_total",
+			"Times that this node gave up leadership because its disk was slow or hung."),
+		lateLeaders: counter("late_leaders_total",
+			"Elections that this node began because a majority found the leader silent or late."),
+		processorWait: counter("processor_wait_seconds_total",
+			"Time that a periodic task of this node has waited for a processor."),
 	}
 }
 
 func (m *metrics) all() []prometheus.Collector {
 	return []prometheus.Collector{
-		m.commands, m.commandDuration, m.entryCommands, m.commitDuration, m.applyDuration, m.barrierDuration, m.snapshotDuration, m.candidacies, m.leaderChanges,
+		m.commands, m.commandDuration, m.entryCommands, m.commitDuration, m.applyDuration,
+		m.barrierDuration, m.snapshotDuration, m.candidacies, m.leaderChanges,
 		m.gaveWay, m.lateLeaders, m.processorWait,
 	}
 }
@@ -155,17 +168,24 @@ var (
 	descCommitted = gauge.Desc("commit_index", "Highest Raft index that this node knows to be committed.")
 	descContact   = gauge.Desc("leader_contact_age_seconds",
 		"Time since the last message from the leader; 0 on the leader, missing before the first message.")
-	descEntries   = gauge.Desc("log_entries", "Log entries on this node's disk; entries covered by a snapshot are deleted later.")
+	descEntries = gauge.Desc("log_entries",
+		"Log entries on this node's disk; entries covered by a snapshot are deleted later.")
 	descSnapIndex = gauge.Desc("snapshot_index", "Raft index of this node's newest snapshot.")
 	descSnapSize  = gauge.Desc("snapshot_size_bytes", "Size of this node's newest snapshot.")
-	descSnapTime  = gauge.Desc("snapshot_timestamp_seconds", "Unix time at which this node's newest snapshot was created.")
-	descFiles     = gauge.Desc("data_size_bytes", "Size of the data folder, by content: log, snapshots, deposit-events, other.", "file")
-	descHangs     = gauge.Desc("disk_hangs", "1 while the disk of the data folder does not answer.")
-	descSync      = gauge.Desc("disk_sync_seconds", "Time of a sync in the data folder: the median of the last five writes.")
-	descPatience  = gauge.Desc("timeout_factor", "Factor by which this node has lengthened its heartbeat timeout because of overload.")
-	descMembers   = gauge.Desc("members", "Members in this node's Raft configuration, by vote: yes, no.", "vote")
-	descLag       = gauge.Desc("member_lag_entries", "Log entries that a member has not applied yet, on the leader.", "member")
-	descSilent    = gauge.Desc("member_silent", "1 if a member did not answer the leader's last request, on the leader.", "member")
+	descSnapTime  = gauge.Desc("snapshot_timestamp_seconds",
+		"Unix time at which this node's newest snapshot was created.")
+	descFiles = gauge.Desc("data_size_bytes",
+		"Size of the data folder, by content: log, snapshots, deposit-events, other.", "file")
+	descHangs = gauge.Desc("disk_hangs", "1 while the disk of the data folder does not answer.")
+	descSync  = gauge.Desc("disk_sync_seconds",
+		"Time of a sync in the data folder: the median of the last five writes.")
+	descPatience = gauge.Desc("timeout_factor",
+		"Factor by which this node has lengthened its heartbeat timeout because of overload.")
+	descMembers = gauge.Desc("members", "Members in this node's Raft configuration, by vote: yes, no.", "vote")
+	descLag     = gauge.Desc("member_lag_entries",
+		"Log entries that a member has not applied yet, on the leader.", "member")
+	descSilent = gauge.Desc("member_silent",
+		"1 if a member did not answer the leader's last request, on the leader.", "member")
 )
 
 // Metrics returns the collector of the node's counters and gauges.
@@ -179,7 +199,8 @@ func (c collector) Describe(ch chan<- *prometheus.Desc) {
 		m.Describe(ch)
 	}
 	for _, d := range []*prometheus.Desc{
-		descTerm, descSession, descCommitted, descContact, descEntries, descSnapIndex, descSnapSize, descSnapTime, descFiles, descHangs,
+		descTerm, descSession, descCommitted, descContact, descEntries, descSnapIndex, descSnapSize,
+		descSnapTime, descFiles, descHangs,
 		descMembers, descLag, descSilent, descPatience, descSync,
 	} {
 		ch <- d
@@ -314,7 +335,9 @@ func (c *commitTimes) lastHour(now time.Time) (list []CommitMinute) {
 	for ago := len(c.minutes) - 1; ago >= 0; ago-- {
 		start := now.UTC().Truncate(time.Minute).Add(-time.Duration(ago) * time.Minute)
 		if h := &c.minutes[start.Minute()]; h.start.Equal(start) {
-			list = append(list, CommitMinute{Start: start, Entries: h.entries, Median: h.percentile(50), P99: h.percentile(99)})
+			list = append(list, CommitMinute{
+				Start: start, Entries: h.entries, Median: h.percentile(50), P99: h.percentile(99),
+			})
 		}
 	}
 	return list

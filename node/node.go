@@ -70,7 +70,13 @@ func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	failpoint.SetNode(cfg.Name)
 	n := &Node{link: link, failed: make(chan error, 1), metrics: newMetrics()}
 	n.leader.renew()
-	n.replica = &raftFSM{stateMachine: fsm.New(), fail: n.fail, metrics: n.metrics, dataDir: cfg.DataDir, advanced: make(chan struct{}, 1)}
+	n.replica = &raftFSM{
+		stateMachine: fsm.New(),
+		fail:         n.fail,
+		metrics:      n.metrics,
+		dataDir:      cfg.DataDir,
+		advanced:     make(chan struct{}, 1),
+	}
 	n.replica.sessionBegun = make(chan struct{}, 1)
 	n.replica.observe = cfg.Applied
 	n.replica.cost = newReplayCost()
@@ -98,7 +104,9 @@ func Open(cfg Config, link *link.Link) (opened *Node, err error) {
 	}
 	n.disk = datadir.NewDisk(cfg.DataDir, cfg.MinFreeDisk, cfg.free)
 	logger := consensus.NewLogger(n.log, n.leaving.Load)
-	stores := datadir.StoreConfig{Logger: n.log, RaftLogger: logger, SnapshotsKept: cfg.SnapshotsKept, Failed: n.diskFailed}
+	stores := datadir.StoreConfig{
+		Logger: n.log, RaftLogger: logger, SnapshotsKept: cfg.SnapshotsKept, Failed: n.diskFailed,
+	}
 	if err := n.folder.OpenStores(stores); err != nil {
 		return nil, err
 	}
@@ -127,10 +135,19 @@ func (n *Node) Start(controllers ...Controller) {
 
 func (n *Node) startRaft(logger hclog.Logger) (err error) {
 	n.raft, err = consensus.New(consensus.Config{
-		ID: n.ID(), Link: n.link, Host: raftHost{n}, Logger: n.log, RaftLogger: logger,
-		Machine: n.replica, Log: n.cfg.wrapLog(n.folder.Log), Stable: n.folder.Stable, Snapshots: n.folder.Snapshots,
-		HeartbeatTimeout: n.cfg.HeartbeatTimeout, ElectionTimeout: n.cfg.ElectionTimeout, LeaseTimeout: n.cfg.LeaseTimeout,
-		RPCTimeout: n.cfg.rpcTimeout,
+		ID:               n.ID(),
+		Link:             n.link,
+		Host:             raftHost{n},
+		Logger:           n.log,
+		RaftLogger:       logger,
+		Machine:          n.replica,
+		Log:              n.cfg.wrapLog(n.folder.Log),
+		Stable:           n.folder.Stable,
+		Snapshots:        n.folder.Snapshots,
+		HeartbeatTimeout: n.cfg.HeartbeatTimeout,
+		ElectionTimeout:  n.cfg.ElectionTimeout,
+		LeaseTimeout:     n.cfg.LeaseTimeout,
+		RPCTimeout:       n.cfg.rpcTimeout,
 	})
 	if err != nil {
 		return err
@@ -239,7 +256,8 @@ func (h raftHost) ReplacesLateLeader() { h.node.metrics.lateLeaders.Inc() }
 func (h raftHost) GaveWay(term uint64, waited time.Duration) {
 	n := h.node
 	n.metrics.gaveWay.Inc()
-	n.log.Error("disk hangs: giving up leadership", "folder", n.cfg.DataDir, "waited", waited.Round(time.Millisecond), "term", term)
+	n.log.Error("disk hangs: giving up leadership",
+		"folder", n.cfg.DataDir, "waited", waited.Round(time.Millisecond), "term", term)
 }
 
 // WaitedForProcessor implements consensus.Host.

@@ -23,7 +23,9 @@ func TestStartAndCloseAtOnce(t *testing.T) {
 	rafttest.Run(t, func(t *testing.T) {
 		m := newMember(t, rafttest.NewWires(), "n1")
 		m.open()
-		require.NoError(t, m.Bootstrap([]raft.Server{{ID: raft.ServerID(m.ID()), Address: raft.ServerAddress(m.address)}}))
+		require.NoError(t, m.Bootstrap([]raft.Server{
+			{ID: raft.ServerID(m.ID()), Address: raft.ServerAddress(m.address)},
+		}))
 		var all sync.WaitGroup
 		for range 3 {
 			all.Go(func() { m.Start() })
@@ -86,7 +88,9 @@ func TestBootstrapOfOldNode(t *testing.T) {
 	rafttest.Run(t, func(t *testing.T) {
 		c := newCluster(t, 1)
 		m := c.leader()
-		require.Error(t, m.Bootstrap([]raft.Server{{ID: raft.ServerID(m.ID()), Address: raft.ServerAddress(m.address)}}))
+		require.Error(t, m.Bootstrap([]raft.Server{
+			{ID: raft.ServerID(m.ID()), Address: raft.ServerAddress(m.address)},
+		}))
 	})
 }
 
@@ -205,7 +209,8 @@ func TestNodeThatDiffersStops(t *testing.T) {
 		other := c.others(lead)[1]
 		// An entry that no other node has, as after a defect of the disk or the program.
 		meta := victim.View().Meta()
-		_, err := victim.replica.stateMachine.Apply(meta.GetAppliedIndex(), meta.GetSession(), tickOf(t, meta.GetSession()))
+		_, err := victim.replica.stateMachine.Apply(meta.GetAppliedIndex(), meta.GetSession(),
+			tickOf(t, meta.GetSession()))
 		require.NoError(t, err)
 
 		checkpoint(nil)

@@ -36,7 +36,8 @@ func TestWaitingCommandsShareAnEntry(t *testing.T) {
 				switch i % 4 {
 				case 1: // the state machine refuses it
 					_, err := leader.Propose(t.Context(), write(""))
-					assertThat(t, isAny(err, fsm.Refused(fsm.Invalid)) && !isAny(err, ErrNotLeader, ErrUnknownOutcome), err)
+					assertThat(t,
+						isAny(err, fsm.Refused(fsm.Invalid)) && !isAny(err, ErrNotLeader, ErrUnknownOutcome), err)
 				case 2: // cannot be encoded
 					_, err := leader.Propose(t.Context(), write("\xff"))
 					assertThat(t, err != nil && !isAny(err, ErrNotLeader, ErrUnknownOutcome), err)
@@ -50,7 +51,8 @@ func TestWaitingCommandsShareAnEntry(t *testing.T) {
 			})
 		}
 		all.Wait()
-		require.Less(t, leader.raft.LastIndex()-before, uint64(writers/2), "fewer log entries than commands that reach the log")
+		require.Less(t, leader.raft.LastIndex()-before, uint64(writers/2),
+			"fewer log entries than commands that reach the log")
 		c.agree()
 	})
 }
@@ -69,8 +71,11 @@ func unprocessedSession(t *testing.T) (s *Session, end context.CancelFunc) {
 	ctx, end := context.WithCancel(t.Context())
 	n := &Node{
 		wallClock: wallclock.New(nil, nil, nil),
-		replica:   &raftFSM{stateMachine: fsm.New()}, cfg: Config{TickInterval: 5 * time.Second, CommitTimeout: 20 * time.Second},
-		log: slog.New(slog.DiscardHandler), metrics: newMetrics(), failed: make(chan error, 1),
+		replica:   &raftFSM{stateMachine: fsm.New()},
+		cfg:       Config{TickInterval: 5 * time.Second, CommitTimeout: 20 * time.Second},
+		log:       slog.New(slog.DiscardHandler),
+		metrics:   newMetrics(),
+		failed:    make(chan error, 1),
 	}
 	n.stop = func() {}
 	n.cfg.starved = func() bool { return false }
@@ -243,7 +248,8 @@ func TestBarrier(t *testing.T) {
 					assertThat(t, err == nil, err)
 					view := leader.View()
 					for i := range seen {
-						assertThat(t, view.Member(fmt.Sprint("b", i)) != nil, fmt.Errorf("write %d was acknowledged and is not there", i))
+						assertThat(t, view.Member(fmt.Sprint("b", i)) != nil,
+							fmt.Errorf("write %d was acknowledged and is not there", i))
 					}
 					readers.Add(1)
 				}

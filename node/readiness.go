@@ -119,7 +119,11 @@ const maxWaitShare = 0.25
 func (n *Node) ProcessorCheck() Check { return processorCheck(n.raft.ProcessorWaitShare()) }
 
 func processorCheck(share float64) Check {
-	return Check{Name: "processor", OK: share <= maxWaitShare, Detail: fmt.Sprintf("waits for a processor %.0f %% of the time", 100*share)}
+	return Check{
+		Name:   "processor",
+		OK:     share <= maxWaitShare,
+		Detail: fmt.Sprintf("waits for a processor %.0f %% of the time", 100*share),
+	}
 }
 
 // CommitsCheck names the readiness check that fails while this node sees no write committed.
@@ -135,10 +139,16 @@ const commitTimeouts = 10
 func (n *Node) WritesCommit() Check {
 	limit := commitTimeouts * n.cfg.HeartbeatTimeout
 	if waited := n.raft.CommitWait(); waited >= limit {
-		return Check{Name: CommitsCheck, Detail: fmt.Sprintf("the leader has committed no entry for %v", waited.Round(time.Second))}
+		return Check{
+			Name:   CommitsCheck,
+			Detail: fmt.Sprintf("the leader has committed no entry for %v", waited.Round(time.Second)),
+		}
 	}
 	if idle := time.Since(*n.replica.advancedAt.Load()); idle >= n.cfg.TickInterval+limit {
-		return Check{Name: CommitsCheck, Detail: fmt.Sprintf("this node has applied no entry for %v", idle.Round(time.Second))}
+		return Check{
+			Name:   CommitsCheck,
+			Detail: fmt.Sprintf("this node has applied no entry for %v", idle.Round(time.Second)),
+		}
 	}
 	return Check{Name: CommitsCheck, OK: true, Detail: "no write is overdue"}
 }

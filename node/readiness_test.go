@@ -32,7 +32,13 @@ func TestChecksOfALoneNode(t *testing.T) {
 		m.sealer.seal("no key")
 		m.up()
 		require.Equal(t, map[string]bool{
-			"serving": true, "member": false, "leader": false, "caught-up": false, "disk": true, "unsealed": false, "commits": true,
+			"serving":   true,
+			"member":    false,
+			"leader":    false,
+			"caught-up": false,
+			"disk":      true,
+			"unsealed":  false,
+			"commits":   true,
 		}, states(m))
 		s := m.Status()
 		require.False(t, s.IsLeader)
@@ -124,12 +130,16 @@ func TestLag(t *testing.T) {
 		// ahead of the leader's own index
 		leader.RecordReport(follower.ID(), MemberReport{Applied: 1 << 62})
 		require.EqualValues(t, 0, lag(follower))
-		eventually(t, "who answers is not asked first", func() bool { return leader.transferCandidates()[0].ID == raft.ServerID(follower.ID()) })
+		eventually(t, "who answers is not asked first", func() bool {
+			return leader.transferCandidates()[0].ID == raft.ServerID(follower.ID())
+		})
 		leader.RecordNoAnswer(follower.ID())
 		require.EqualValues(t, -1, lag(follower))
 		require.Zero(t, leader.Status().FailureTolerance())
 		leader.RecordReport(c.others(leader)[1].ID(), MemberReport{Applied: 1})
-		eventually(t, "who is silent is not asked last", func() bool { return leader.transferCandidates()[1].ID == raft.ServerID(follower.ID()) })
+		eventually(t, "who is silent is not asked last", func() bool {
+			return leader.transferCandidates()[1].ID == raft.ServerID(follower.ID())
+		})
 		follower.RecordNoAnswer(leader.ID())
 		for _, p := range follower.Status().Peers {
 			require.EqualValues(t, -1, p.Lag, "only the leader knows")
@@ -187,7 +197,9 @@ func TestASealedNodeAlone(t *testing.T) {
 		m := newMember(t, rafttest.NewWires(), "n1")
 		m.sealer.seal("no key file")
 		m.up()
-		require.NoError(t, m.Bootstrap([]raft.Server{{ID: raft.ServerID(m.ID()), Address: raft.ServerAddress(m.address)}}))
+		require.NoError(t, m.Bootstrap([]raft.Server{
+			{ID: raft.ServerID(m.ID()), Address: raft.ServerAddress(m.address)},
+		}))
 		eventually(t, "it is elected", func() bool { return m.Status().ElectedID == m.ID() })
 		s := m.Status()
 		require.False(t, s.IsLeader)
@@ -283,7 +295,9 @@ func TestNodeThatSeesNoCommitIsNotReady(t *testing.T) {
 		leader := c.leader()
 		followers := c.others(leader)
 		passing := func() [3]bool {
-			return [3]bool{leader.passes(CommitsCheck), followers[0].passes(CommitsCheck), followers[1].passes(CommitsCheck)}
+			return [3]bool{
+				leader.passes(CommitsCheck), followers[0].passes(CommitsCheck), followers[1].passes(CommitsCheck),
+			}
 		}
 		<-time.After(3 * commitTimeouts * rafttest.HeartbeatTimeout)
 		require.Equal(t, [3]bool{true, true, true}, passing())

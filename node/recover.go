@@ -98,10 +98,13 @@ func (s *stoppedNode) replaceData(done Recovered) error {
 	if err := s.folder.Stable.SetUint64([]byte(raftlog.KeyCurrentTerm), done.Term); err != nil {
 		return fmt.Errorf("current term: %w", err)
 	}
-	onlyThisNode := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(s.inspection.NodeID), Address: raft.ServerAddress(done.Address)}}}
+	onlyThisNode := raft.Configuration{Servers: []raft.Server{
+		{ID: raft.ServerID(s.inspection.NodeID), Address: raft.ServerAddress(done.Address)},
+	}}
 	_, trans := raft.NewInmemTransport(raft.ServerAddress(done.Address))
 	defer func() { _ = trans.Close() }()
-	sink, err := s.folder.Snapshots.Create(raft.SnapshotVersionMax, done.Index, done.Term, onlyThisNode, done.Index, trans)
+	sink, err := s.folder.Snapshots.Create(raft.SnapshotVersionMax, done.Index, done.Term,
+		onlyThisNode, done.Index, trans)
 	if err != nil {
 		return fmt.Errorf("write snapshot: %w", err)
 	}
@@ -137,7 +140,13 @@ func (s *stoppedNode) quarantineAll(term uint64, r Recovery) (index uint64, err 
 	sum := sha256.Sum256(state.Bytes())
 	was := view.Meta()
 	id := fmt.Sprintf("recovery-%d-%s", term, s.inspection.NodeID)
-	a := &offlineApplier{stateMachine: s.stateMachine, index: s.inspection.LastIndex, term: term, session: term, recovery: r}
+	a := &offlineApplier{
+		stateMachine: s.stateMachine,
+		index:        s.inspection.LastIndex,
+		term:         term,
+		session:      term,
+		recovery:     r,
+	}
 	a.apply(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: s.inspection.NodeID}))
 	// Raise the level only as far as a restore needs. The rest is for the server, which knows
 	// --max-feature-level.

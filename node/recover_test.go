@@ -24,7 +24,13 @@ func (m *member) inspect() Inspection {
 
 func (m *member) recover(address string) (Recovered, error) {
 	m.t.Helper()
-	return Recover(Recovery{DataDir: m.cfg.DataDir, Address: address, By: "alice", Logger: logTo(m.journal), Now: time.Unix(1_700_000_000, 0)})
+	return Recover(Recovery{
+		DataDir: m.cfg.DataDir,
+		Address: address,
+		By:      "alice",
+		Logger:  logTo(m.journal),
+		Now:     time.Unix(1_700_000_000, 0),
+	})
 }
 
 // Two of three members are lost permanently. The inspection shows which node has the newest entry.
@@ -69,9 +75,11 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 		kept.cfg.DataDir = done.Copy
 		require.Equal(t, found.LastIndex, kept.inspect().LastIndex, "the copy is what there was")
 		again := left.inspect()
-		require.Equal(t, max(found.View.Meta().GetFeatureLevel(), fsm.RestoreLevel), again.View.Meta().GetFeatureLevel())
+		require.Equal(t, max(found.View.Meta().GetFeatureLevel(), fsm.RestoreLevel),
+			again.View.Meta().GetFeatureLevel())
 		require.WithinDuration(t, time.Now(), found.LastAt, time.Hour)
-		require.Equal(t, found.LastAt.UnixMilli(), again.View.Meta().GetRestore().GetMadeWallMs(), "the state is as old as its last entry")
+		require.Equal(t, found.LastAt.UnixMilli(), again.View.Meta().GetRestore().GetMadeWallMs(),
+			"the state is as old as its last entry")
 		require.Equal(t, []Member{{ID: found.NodeID, Address: left.address, Voter: true}}, again.Members)
 
 		left.up()
@@ -82,7 +90,10 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 		require.Equal(t, "alice", left.View().Meta().GetRestore().GetBy())
 		require.NoError(t, left.View().Check())
 		require.Equal(t, found.ClusterID, left.View().Meta().GetClusterId())
-		eventually(t, "it writes", func() bool { _, err := left.Propose(t.Context(), write("after")); return err == nil })
+		eventually(t, "it writes", func() bool {
+			_, err := left.Propose(t.Context(), write("after"))
+			return err == nil
+		})
 
 		// a lost node with an empty disk, at its old address
 		fresh := newMember(t, c.wires, behind.cfg.Name)
@@ -115,8 +126,11 @@ func TestRecoverAgain(t *testing.T) {
 		first, err := m.recover("")
 		require.NoError(t, err)
 		log := filepath.Join(m.cfg.DataDir, raftlog.Folder) // as before the log was emptied
-		require.NoError(t, errors.Join(os.RemoveAll(log), os.CopyFS(log, os.DirFS(filepath.Join(kept, raftlog.Folder)))))
-		inStore(t, m.cfg.DataDir, func(s *raftlog.Store) error { return s.SetUint64([]byte(raftlog.KeyCurrentTerm), first.Term) })
+		require.NoError(t,
+			errors.Join(os.RemoveAll(log), os.CopyFS(log, os.DirFS(filepath.Join(kept, raftlog.Folder)))))
+		inStore(t, m.cfg.DataDir, func(s *raftlog.Store) error {
+			return s.SetUint64([]byte(raftlog.KeyCurrentTerm), first.Term)
+		})
 		m.up()
 		c.done("went on")
 		m.down()

@@ -21,7 +21,8 @@ const snapshotRetry = time.Minute
 // Snapshot writes a snapshot now and returns when it is on disk. It does nothing if nothing was
 // applied since the last snapshot.
 func (n *Node) Snapshot() error {
-	if err := n.raft.Snapshot().Error(); err != nil && err != raft.ErrNothingNewToSnapshot { //nolint:errorlint // the library's own, unwrapped
+	//nolint:errorlint // the library's own, unwrapped
+	if err := n.raft.Snapshot().Error(); err != nil && err != raft.ErrNothingNewToSnapshot {
 		return fmt.Errorf("snapshot: %w", err)
 	}
 	return nil

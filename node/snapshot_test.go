@@ -89,7 +89,8 @@ func TestSnapshotIsSyncedMeanwhile(t *testing.T) {
 		c := newCluster(t, 1)
 		c.done("a")
 		m := c.members[0]
-		sink, err := m.folder.Snapshots.Create(1, 1, 1, m.raft.GetConfiguration().Configuration(), 1, &raft.InmemTransport{})
+		sink, err := m.folder.Snapshots.Create(1, 1, 1, m.raft.GetConfiguration().Configuration(),
+			1, &raft.InmemTransport{})
 		require.NoError(t, err)
 		require.FileExists(t, snapshotFile(c.members[0].cfg.DataDir, sink.ID()))
 		require.NoError(t, sink.Cancel())

@@ -71,14 +71,19 @@ func TestAbsentMemberIsLastCandidateForTransfer(t *testing.T) {
 				m.down()
 			}
 		}
-		eventually(t, "the absent member is tried first", func() bool { return leader.transferCandidates()[1].ID == first })
+		eventually(t, "the absent member is tried first", func() bool {
+			return leader.transferCandidates()[1].ID == first
+		})
 	})
 }
 
 func TestStoppingLeaderTransfersToFitMember(t *testing.T) {
 	t.Parallel()
 	for name, report := range map[string]MemberReport{
-		"expired certificate": {Unfit: true}, "sealed": {Sealed: true}, "full disk": {LowDisk: true}, "slow disk": {SlowDisk: true},
+		"expired certificate": {Unfit: true},
+		"sealed":              {Sealed: true},
+		"full disk":           {LowDisk: true},
+		"slow disk":           {SlowDisk: true},
 	} {
 		for position := range 2 {
 			rafttest.Run(t, func(t *testing.T) {

@@ -47,9 +47,12 @@ func TestTrapHeartbeatRaisesTheTerm(t *testing.T) {
 			var l raft.Log
 			for i := before + 1; i <= m.raft.LastIndex(); i++ {
 				require.NoError(t, m.folder.Log.GetLog(i, &l))
-				require.NotEqual(t, term, l.Term, "trial %d: entry %d was written in a term that this node never led", trial, i)
+				require.NotEqual(t, term, l.Term,
+					"trial %d: entry %d was written in a term that this node never led", trial, i)
 			}
-			eventually(t, "it leads again", func() bool { return m.session.Load() != nil && m.raft.State() == raft.Leader })
+			eventually(t, "it leads again", func() bool {
+				return m.session.Load() != nil && m.raft.State() == raft.Leader
+			})
 		}
 	})
 }
@@ -150,7 +153,9 @@ func staleReadTrial(t *testing.T) {
 	go func() { answer <- old.ReadBarrier(t.Context()) }()
 	// A barrier is visible in the leader's log. Other kinds of reads are not, so they get some
 	// time.
-	eventually(t, "it was asked", func() bool { return old.raft.LastIndex() > before || time.Since(asked) > 100*time.Millisecond })
+	eventually(t, "it was asked", func() bool {
+		return old.raft.LastIndex() > before || time.Since(asked) > 100*time.Millisecond
+	})
 	for _, g := range gates {
 		g.Set(false, false)
 	}
@@ -181,7 +186,8 @@ func TestTrapWipedDiskUnderTheSameName(t *testing.T) {
 			RPCHeader: stranger(), Term: 99, LastLogIndex: 1 << 40, LastLogTerm: 98,
 		}
 		var answer raft.RequestVoteResponse
-		require.Error(t, from.RequestVote(raft.ServerID(old), at(old, wiped.address), vote, &answer), "it answered for who it was")
+		require.Error(t, from.RequestVote(raft.ServerID(old), at(old, wiped.address), vote, &answer),
+			"it answered for who it was")
 		require.False(t, answer.Granted)
 		require.False(t, wiped.HasState())
 		c.done("the others go on")
@@ -211,11 +217,13 @@ func TestTrapTransferThatHangs(t *testing.T) {
 		c.wires.Set(heir.address, old.address, true)
 		hangs := make(chan error, 1)
 		go func() {
-			hangs <- old.raft.LeadershipTransferToServer(raft.ServerID(heir.ID()), raft.ServerAddress(heir.address)).Error()
+			hangs <- old.raft.LeadershipTransferToServer(raft.ServerID(heir.ID()), raft.ServerAddress(heir.address)).
+				Error()
 		}()
 		eventually(t, "it refuses", func() bool {
 			// a change that is rejected anyway, so that nothing is logged
-			return errors.Is(old.raft.AddNonvoter("x-1", "127.0.0.1:1", 1<<40, time.Second).Error(), raft.ErrLeadershipTransferInProgress)
+			return errors.Is(old.raft.AddNonvoter("x-1", "127.0.0.1:1", 1<<40, time.Second).Error(),
+				raft.ErrLeadershipTransferInProgress)
 		})
 		// It loses leadership and is elected again.
 		lostIn := old.raft.CurrentTerm()
@@ -226,7 +234,8 @@ func TestTrapTransferThatHangs(t *testing.T) {
 		c.wires.Set(third.address, old.address, false)
 		eventually(t, "it has won, and begins a session", func() bool {
 			if third.raft.State() == raft.Leader {
-				_ = third.raft.LeadershipTransferToServer(raft.ServerID(old.ID()), raft.ServerAddress(old.address)).Error()
+				_ = third.raft.LeadershipTransferToServer(raft.ServerID(old.ID()), raft.ServerAddress(old.address)).
+					Error()
 			}
 			session := old.session.Load()
 			return session != nil && session.term > lostIn
@@ -258,7 +267,13 @@ func TestSuccessorAtAnAddressGetsNoSecondVote(t *testing.T) {
 		granted := func(candidate *member) bool {
 			header := stranger()
 			header.ID = []byte(candidate.ID())
-			q := &raft.RequestVoteRequest{RPCHeader: header, Term: 1000, LastLogTerm: 999, LastLogIndex: 1000, LeadershipTransfer: true}
+			q := &raft.RequestVoteRequest{
+				RPCHeader:          header,
+				Term:               1000,
+				LastLogTerm:        999,
+				LastLogIndex:       1000,
+				LeadershipTransfer: true,
+			}
 			var a raft.RequestVoteResponse
 			require.NoError(t, from.RequestVote(raft.ServerID(voter.ID()), at(voter.ID(), voter.address), q, &a))
 			return a.Granted

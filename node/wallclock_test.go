@@ -28,7 +28,13 @@ func TestOutvotedLeaderWithoutSuccessorUsesTheTimeOfTheOthers(t *testing.T) {
 	rafttest.Run(t, func(t *testing.T) {
 		log := slog.New(slog.DiscardHandler)
 		link := rafttest.Link(t, rafttest.Address(), "", nil)
-		cfg := Config{Name: "a", DataDir: t.TempDir(), APIAdvertise: "http://a.test", Sealer: &fakeSealer{}, MinFreeDisk: -1}
+		cfg := Config{
+			Name:         "a",
+			DataDir:      t.TempDir(),
+			APIAdvertise: "http://a.test",
+			Sealer:       &fakeSealer{},
+			MinFreeDisk:  -1,
+		}
 		n, err := Open(cfg, link)
 		require.NoError(t, err)
 		defer func() { require.NoError(t, n.Close()) }()
@@ -38,7 +44,9 @@ func TestOutvotedLeaderWithoutSuccessorUsesTheTimeOfTheOthers(t *testing.T) {
 		require.NoError(t, n.wallClock.Await(t.Context()))
 		require.True(t, n.Status().Unfit)
 
-		require.NoError(t, n.Bootstrap([]raft.Server{{ID: raft.ServerID(n.ID()), Address: raft.ServerAddress(link.Advertised())}}))
+		require.NoError(t, n.Bootstrap([]raft.Server{
+			{ID: raft.ServerID(n.ID()), Address: raft.ServerAddress(link.Advertised())},
+		}))
 		n.Start()
 		eventually(t, "a session", n.Leads)
 		cmd := write("x")

@@ -97,7 +97,9 @@ func TestNodeIsMeasured(t *testing.T) {
 		}
 		require.GreaterOrEqual(t, elections, 1.0)
 		require.NoError(t, leader.raft.LeadershipTransfer().Error())
-		eventually(t, "the change is counted", func() bool { return testutil.ToFloat64(others[0].metrics.leaderChanges) >= 2 })
+		eventually(t, "the change is counted", func() bool {
+			return testutil.ToFloat64(others[0].metrics.leaderChanges) >= 2
+		})
 	})
 }
 
@@ -162,7 +164,8 @@ func TestCommandIsLoggedAndTraced(t *testing.T) {
 			require.Equal(t, request.SpanContext().TraceID(), s.SpanContext().TraceID())
 			names[s.Name()] = s
 		}
-		require.ElementsMatch(t, []string{"request", "propose", "queue", "commit", "apply", "barrier"}, keysOfSpans(names))
+		require.ElementsMatch(t, []string{"request", "propose", "queue", "commit", "apply", "barrier"},
+			keysOfSpans(names))
 		for _, step := range []string{"queue", "commit", "apply"} {
 			require.Equal(t, names["propose"].SpanContext().SpanID(), names[step].Parent().SpanID())
 		}
@@ -173,8 +176,10 @@ func TestCommandIsLoggedAndTraced(t *testing.T) {
 		got := origins.Of(tracing.Pod("a/b"))
 		require.Equal(t, "r1", got.RequestID)
 		require.Equal(t, names["propose"].SpanContext().SpanID(), got.Span.SpanID())
-		require.Regexp(t, `level=INFO msg=command kind=allocate request_id=r1 outcome=done session=\d+ took=\S+ index=\d+ term=\d+ trace_id=`+
-			request.SpanContext().TraceID().String(), leader.journal.String())
+		require.Regexp(t,
+			`level=INFO msg=command kind=allocate `+
+				`request_id=r1 outcome=done session=\d+ took=\S+ index=\d+ term=\d+ trace_id=`+
+				request.SpanContext().TraceID().String(), leader.journal.String())
 		require.NotContains(t, leader.journal.String(), "kind=set_member", "nobody asked for that")
 	})
 }
@@ -213,14 +218,19 @@ func TestDataSizes(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for name, size := range map[string]int{
-		"raft/000002.log": 10, "snapshots/1-2-3/state.bin": 20, "snapshots/1-2-3/meta.json": 3, "deposit-events.db": 5, "node-id": 1,
+		"raft/000002.log":           10,
+		"snapshots/1-2-3/state.bin": 20,
+		"snapshots/1-2-3/meta.json": 3,
+		"deposit-events.db":         5,
+		"node-id":                   1,
 	} {
 		path := filepath.Join(dir, name)
 		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
 		require.NoError(t, os.WriteFile(path, make([]byte, size), 0o600))
 	}
 	require.Equal(t, map[string]int64{"log": 10, "snapshots": 23, "deposit-events": 5, "other": 1}, datadir.Sizes(dir))
-	require.Equal(t, map[string]int64{"log": 0, "snapshots": 0, "deposit-events": 0, "other": 0}, datadir.Sizes(filepath.Join(dir, "nowhere")))
+	require.Equal(t, map[string]int64{"log": 0, "snapshots": 0, "deposit-events": 0, "other": 0},
+		datadir.Sizes(filepath.Join(dir, "nowhere")))
 }
 
 func TestSnapshotTime(t *testing.T) {
@@ -252,7 +262,8 @@ func TestCommitTimesOfTheLastHour(t *testing.T) {
 // BenchmarkProposed measures the cost of a command's metrics without a tracer.
 func BenchmarkProposed(b *testing.B) {
 	n := &Node{
-		cfg: Config{Origins: tracing.NewOrigins(), RequestLevel: slog.LevelDebug}, log: slog.New(slog.NewTextHandler(&logtest.Log{}, nil)),
+		cfg:     Config{Origins: tracing.NewOrigins(), RequestLevel: slog.LevelDebug},
+		log:     slog.New(slog.NewTextHandler(&logtest.Log{}, nil)),
 		metrics: newMetrics(),
 	}
 	s := newSession(n, 7)

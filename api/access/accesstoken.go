@@ -20,12 +20,20 @@ type accessToken struct {
 
 func storedToken(t *fsmpb.Token) accessToken {
 	caller := Caller{
-		Name: t.GetName(), Role: Role(t.GetRole()), Namespaces: t.GetNamespaces(), Projects: t.GetProjects(), Pools: t.GetPools(),
-		Method: byToken, Credential: t.GetId(),
+		Name:       t.GetName(),
+		Role:       Role(t.GetRole()),
+		Namespaces: t.GetNamespaces(),
+		Projects:   t.GetProjects(),
+		Pools:      t.GetPools(),
+		Method:     byToken,
+		Credential: t.GetId(),
 	}
 	return accessToken{
-		caller: caller.forPod(t.GetPod(), int(t.GetMaxKeys())), suspended: t.GetSuspended(),
-		created: timeFromWallMs(t.GetCreatedWallMs()), extended: timeFromWallMs(t.GetExtendedWallMs()), expires: timeFromWallMs(t.GetExpiresWallMs()),
+		caller:    caller.forPod(t.GetPod(), int(t.GetMaxKeys())),
+		suspended: t.GetSuspended(),
+		created:   timeFromWallMs(t.GetCreatedWallMs()),
+		extended:  timeFromWallMs(t.GetExtendedWallMs()),
+		expires:   timeFromWallMs(t.GetExpiresWallMs()),
 	}
 }
 

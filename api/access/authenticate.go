@@ -37,8 +37,9 @@ func (g *Gate) authenticate(r *http.Request, remote string, rule Rule) (Caller, 
 
 func (g *Gate) noCredentials(remote string) error {
 	return g.Deny(remote, "no-credentials",
-		challengeProblem("", "send the header Authorization: Bearer <token>; most HTTP clients drop it after a redirect to the leader: "+
-			"avoid the redirect with the header X-Keysteward-Forward: true, or use curl --location-trusted"))
+		challengeProblem("", "send the header Authorization: "+
+			"Bearer <token>; most HTTP clients drop it after a redirect to the leader: avoid the "+
+			"redirect with the header X-Keysteward-Forward: true, or use curl --location-trusted"))
 }
 
 func (g *Gate) callerOfCertificate(certificate *x509.Certificate, remote string, rule Rule) (Caller, error) {
@@ -83,7 +84,8 @@ func (g *Gate) checkToken(t accessToken, remote string, rule Rule) error {
 	switch {
 	case t.suspended:
 		return g.Deny(remote, suspendedToken, challengeProblem(`, error="invalid_token"`, fmt.Sprintf(
-			"%s is suspended after a restore: an admin can reactivate it with keysteward tokens confirm %s, or create another",
+			"%s is suspended after a restore: "+
+				"an admin can reactivate it with keysteward tokens confirm %s, or create another",
 			t, t.caller.Credential)))
 	case t.hasExpired(now):
 		advice := "an admin can extend it with keysteward tokens extend " + t.caller.Credential

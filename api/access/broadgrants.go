@@ -38,7 +38,11 @@ func (g *Gate) BroadGrants(view *fsm.View, now time.Time) (grants []BroadGrant) 
 	tokens := g.tokensWithoutPool(view, now)
 	for _, namespace := range slices.Sorted(maps.Keys(tokens)) {
 		if pools := named.reachedFrom(namespace); len(pools) > 1 {
-			grants = append(grants, BroadGrant{Namespace: namespace, Tokens: slices.Sorted(slices.Values(tokens[namespace])), Pools: pools})
+			grants = append(grants, BroadGrant{
+				Namespace: namespace,
+				Tokens:    slices.Sorted(slices.Values(tokens[namespace])),
+				Pools:     pools,
+			})
 		}
 	}
 	return grants

@@ -95,7 +95,13 @@ func (c Caller) OfPod() string {
 
 // Proto returns the caller in the form that commands and audit records use.
 func (c Caller) Proto() *fsmpb.Caller {
-	return &fsmpb.Caller{Name: c.Name, Role: string(c.Role), Remote: c.Remote, Method: c.Method, Credential: c.Credential}
+	return &fsmpb.Caller{
+		Name:       c.Name,
+		Role:       string(c.Role),
+		Remote:     c.Remote,
+		Method:     c.Method,
+		Credential: c.Credential,
+	}
 }
 
 // Limited reports whether the caller has access to a part of the cluster only.

@@ -70,20 +70,27 @@ func parseCertificateRoles(data []byte) (none parsedFile[[]certificateEntry], _ 
 	}
 	empty := findEmptyFields(data, "certificates", "commonName", "organization", "dnsName", "email", "uri")
 	for i, e := range file.Certificates {
-		entry := func() string { return fmt.Sprintf("certificate %d%s", i+1, textfile.ItemLine(data, "certificates", i)) }
+		entry := func() string {
+			return fmt.Sprintf("certificate %d%s", i+1, textfile.ItemLine(data, "certificates", i))
+		}
 		limits := CheckLimits(e.Namespaces, e.Projects, e.Pools)
 		switch {
 		case e.CommonName+e.Organization+e.DNSName+e.Email+e.URI == "" && empty[i] == "":
-			return none, fmt.Errorf("%s: matches every certificate: set commonName, organization, dnsName, email or uri", entry())
+			return none, fmt.Errorf(
+				"%s: matches every certificate: set commonName, organization, dnsName, email or uri",
+				entry())
 		case e.Name != "" && !TokenName.MatchString(e.Name):
 			return none, fmt.Errorf("%s: invalid name %s", entry(), textfile.Quote(e.Name))
 		case !slices.Contains(assignableRoles, e.Role):
-			return none, fmt.Errorf("%s: role %s must be admin, operator or viewer", entry(), textfile.Quote(string(e.Role)))
+			return none, fmt.Errorf("%s: role %s must be admin, operator or viewer",
+				entry(), textfile.Quote(string(e.Role)))
 		case limits != nil:
 			return none, fmt.Errorf("%s: %w", entry(), limits)
 		}
 	}
-	return parsedFile[[]certificateEntry]{withoutIgnoredEntries(file.Certificates, empty), empty.describe(data, "certificates", "certificate")}, nil
+	return parsedFile[[]certificateEntry]{
+		withoutIgnoredEntries(file.Certificates, empty), empty.describe(data, "certificates", "certificate"),
+	}, nil
 }
 
 // Lookup returns the caller for a certificate that the TLS handshake has verified. It checks the
@@ -110,7 +117,8 @@ func (r *CertificateRoles) Lookup(c *x509.Certificate, now time.Time) (Caller, e
 		}
 		return checkCallerName(c, caller)
 	}
-	return Caller{}, fmt.Errorf("no entry of the certificate roles file matches the client certificate of %s", quotedSubject(c))
+	return Caller{}, fmt.Errorf("no entry of the certificate roles file matches the client certificate of %s",
+		quotedSubject(c))
 }
 
 func (e certificateEntry) matches(c *x509.Certificate) bool {
@@ -137,15 +145,16 @@ func callerByOrganization(c *x509.Certificate, caller Caller) (Caller, error) {
 		case caller.Role != "":
 			return Caller{}, fmt.Errorf("the client certificate of %s has several roles", quotedSubject(c))
 		case !slices.Contains(assignableRoles, Role(role)):
-			return Caller{}, fmt.Errorf("the client certificate of %s has the role %q, which must be admin, operator or viewer",
+			return Caller{}, fmt.Errorf(
+				"the client certificate of %s has the role %q, which must be admin, operator or viewer",
 				quotedSubject(c), problem.Shorten(role))
 		default:
 			caller.Role = Role(role)
 		}
 	}
 	if caller.Role == "" {
-		return Caller{}, fmt.Errorf("the client certificate of %s has no role: its organization must be keysteward:admin, "+
-			"keysteward:operator or keysteward:viewer", quotedSubject(c))
+		return Caller{}, fmt.Errorf("the client certificate of %s has no role: its organization "+
+			"must be keysteward:admin, keysteward:operator or keysteward:viewer", quotedSubject(c))
 	}
 	return checkCallerName(c, caller)
 }
@@ -154,7 +163,9 @@ func callerByOrganization(c *x509.Certificate, caller Caller) (Caller, error) {
 // in logs and audit records.
 func checkCallerName(c *x509.Certificate, caller Caller) (Caller, error) {
 	if !TokenName.MatchString(caller.Name) {
-		return Caller{}, fmt.Errorf("the client certificate of %s has an invalid common name: expected A-Z a-z 0-9 . _ : @ / -", quotedSubject(c))
+		return Caller{}, fmt.Errorf(
+			"the client certificate of %s has an invalid common name: expected A-Z a-z 0-9 . _ : @ / -",
+			quotedSubject(c))
 	}
 	return caller, nil
 }

@@ -83,11 +83,16 @@ func TestCertificatesByFile(t *testing.T) {
 	}{
 		"both": {certificateFor("jane", "ops"), Caller{Name: "jane", Role: RoleAdmin}},
 		"limited": {
-			certificateFor("joe", "dev", "ops"), Caller{Name: "joe", Role: RoleOperator, Namespaces: []string{"staging"}, Projects: []string{"p"}},
+			certificateFor("joe", "dev", "ops"),
+			Caller{Name: "joe", Role: RoleOperator, Namespaces: []string{"staging"}, Projects: []string{"p"}},
 		},
-		"DNS":   {with(func(c *x509.Certificate) { c.DNSNames = []string{"a", "ci.example.org"} }), Caller{Name: "ci", Role: RoleViewer}},
-		"URI":   {with(func(c *x509.Certificate) { c.URIs = []*url.URL{uri} }), Caller{Name: "x", Role: RoleViewer}},
-		"email": {with(func(c *x509.Certificate) { c.EmailAddresses = []string{"joe@example.org"} }), Caller{Name: "joe", Role: RoleOperator}},
+		"DNS": {with(func(c *x509.Certificate) {
+			c.DNSNames = []string{"a", "ci.example.org"}
+		}), Caller{Name: "ci", Role: RoleViewer}},
+		"URI": {with(func(c *x509.Certificate) { c.URIs = []*url.URL{uri} }), Caller{Name: "x", Role: RoleViewer}},
+		"email": {with(func(c *x509.Certificate) {
+			c.EmailAddresses = []string{"joe@example.org"}
+		}), Caller{Name: "joe", Role: RoleOperator}},
 	} {
 		caller, err := roles.Lookup(c.certificate, time.Now())
 		require.NoError(t, err, name)
@@ -95,7 +100,9 @@ func TestCertificatesByFile(t *testing.T) {
 		c.want.Credential = "fff"
 		require.Equal(t, c.want, caller, name)
 	}
-	for _, c := range []*x509.Certificate{certificateFor("jane"), certificateFor("jane", "keysteward:admin"), certificateFor("")} {
+	for _, c := range []*x509.Certificate{
+		certificateFor("jane"), certificateFor("jane", "keysteward:admin"), certificateFor(""),
+	} {
 		_, err := roles.Lookup(c, time.Now())
 		require.ErrorContains(t, err, "no entry", "with a file the organization alone gives no role")
 	}
@@ -128,7 +135,9 @@ func FuzzRoleFile(f *testing.F) {
 		if err != nil {
 			return
 		}
-		r := &CertificateRoles{file: &watchedFile[[]certificateEntry]{load: func() parsedFile[[]certificateEntry] { return entries }}}
+		r := &CertificateRoles{file: &watchedFile[[]certificateEntry]{
+			load: func() parsedFile[[]certificateEntry] { return entries },
+		}}
 		caller, err := r.Lookup(certificateFor(cn, organization), time.Now())
 		if err == nil {
 			require.Contains(t, assignableRoles, caller.Role)

@@ -27,8 +27,14 @@ type certificateNames struct {
 func certificateNamesOf(c *x509.Certificate) *certificateNames {
 	sum := sha256.Sum256(c.Raw)
 	n := &certificateNames{
-		SHA256: sum[:], Serial: c.SerialNumber, NotBefore: c.NotBefore, NotAfter: c.NotAfter, CommonName: c.Subject.CommonName,
-		Organizations: c.Subject.Organization, DNSNames: c.DNSNames, Emails: c.EmailAddresses,
+		SHA256:        sum[:],
+		Serial:        c.SerialNumber,
+		NotBefore:     c.NotBefore,
+		NotAfter:      c.NotAfter,
+		CommonName:    c.Subject.CommonName,
+		Organizations: c.Subject.Organization,
+		DNSNames:      c.DNSNames,
+		Emails:        c.EmailAddresses,
 	}
 	for _, u := range c.URIs {
 		n.URIs = append(n.URIs, u.String())
@@ -42,8 +48,12 @@ func (n *certificateNames) describes(c *x509.Certificate) bool {
 
 func (n *certificateNames) certificate() *x509.Certificate {
 	c := &x509.Certificate{
-		SerialNumber: n.Serial, NotBefore: n.NotBefore, NotAfter: n.NotAfter, DNSNames: n.DNSNames, EmailAddresses: n.Emails,
-		Subject: pkix.Name{CommonName: n.CommonName, Organization: n.Organizations},
+		SerialNumber:   n.Serial,
+		NotBefore:      n.NotBefore,
+		NotAfter:       n.NotAfter,
+		DNSNames:       n.DNSNames,
+		EmailAddresses: n.Emails,
+		Subject:        pkix.Name{CommonName: n.CommonName, Organization: n.Organizations},
 	}
 	for _, text := range n.URIs {
 		if u, err := url.Parse(text); err == nil {

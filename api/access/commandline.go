@@ -38,12 +38,17 @@ func (g *Gate) NewCode(r *http.Request, codeChallenge string) (string, error) {
 	s, valid := g.sessionOfCookie(r)
 	if !valid || s.User == nil || HasBearer(r) {
 		return "", g.Deny(remoteHost(r), "sign-in-code",
-			problem.New(problem.Forbidden, "only a browser that has signed in with a company account can confirm a sign-in"))
+			problem.New(problem.Forbidden,
+				"only a browser that has signed in with a company account can confirm a sign-in"))
 	}
 	if err := g.cookies.requireSharedKey(); err != nil {
 		return "", err
 	}
-	return g.cookies.encrypt(codePurpose, signInCode{Session: s, Challenge: codeChallenge, Expires: failpoint.Now().Add(codeLifetime)})
+	return g.cookies.encrypt(codePurpose, signInCode{
+		Session:   s,
+		Challenge: codeChallenge,
+		Expires:   failpoint.Now().Add(codeLifetime),
+	})
 }
 
 // RedeemCode returns the bearer token for a code, and whose it is. Repeating it within the code's
@@ -60,7 +65,8 @@ func (g *Gate) RedeemCode(r *http.Request, code, verifier string) (_ Caller, tok
 	case oauth2.S256ChallengeFromVerifier(verifier) != c.Challenge:
 		err = g.rejectInvalidToken(remote, "sign-in-code", "the code belongs to another attempt: sign in again")
 	case !failpoint.Now().Before(c.Expires):
-		err = g.rejectInvalidToken(remote, "sign-in-code", "the code of "+c.Session.User.name()+" is older than a minute: sign in again")
+		err = g.rejectInvalidToken(remote, "sign-in-code",
+			"the code of "+c.Session.User.name()+" is older than a minute: sign in again")
 	}
 	if err != nil {
 		return Caller{}, "", err
@@ -84,7 +90,8 @@ func (g *Gate) authenticateCommandLine(ctx context.Context, token, remote string
 	}
 	var s session
 	if !g.cookies.decrypt(commandLinePurpose, strings.TrimPrefix(token, commandLinePrefix), &s) {
-		return Caller{}, g.rejectInvalidToken(remote, "unknown-session", "unknown session: it is from another cluster, or from before a new root key")
+		return Caller{}, g.rejectInvalidToken(remote, "unknown-session",
+			"unknown session: it is from another cluster, or from before a new root key")
 	}
 	return g.callerOfCommandLine(ctx, s, remote)
 }
@@ -94,13 +101,20 @@ func (g *Gate) authenticateCommandLine(ctx context.Context, token, remote string
 func (g *Gate) callerOfCommandLine(ctx context.Context, s session, remote string) (Caller, error) {
 	if !failpoint.Now().Before(s.Expires) {
 		return Caller{}, g.Deny(remote, "ended-session",
-			challengeProblem(`, error="invalid_token"`, "the session of "+s.User.name()+" ended at "+s.Expires.UTC().Format(time.RFC3339)))
+			challengeProblem(`, error="invalid_token"`,
+				"the session of "+s.User.name()+" ended at "+s.Expires.UTC().Format(time.RFC3339)))
 	}
 	c, _, err := g.callerOfSession(ctx, s, remote, Rule{})
 	if err != nil {
 		return Caller{}, err
 	}
 	return Caller{
-		Name: c.Name, Role: RoleUser, Remote: remote, Method: c.Method, Credential: c.Credential, Person: c.Person, CommandLineEnd: s.Expires,
+		Name:           c.Name,
+		Role:           RoleUser,
+		Remote:         remote,
+		Method:         c.Method,
+		Credential:     c.Credential,
+		Person:         c.Person,
+		CommandLineEnd: s.Expires,
 	}, nil
 }

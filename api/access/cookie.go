@@ -118,7 +118,8 @@ func (c *Cookies) New(r *http.Request, name string, value any, life time.Duratio
 		return nil, err
 	}
 	if len(text) > maxCookie {
-		return nil, problem.New(problem.TooMany, "the caller's names need a cookie of %d bytes, browsers keep %d: sign in with a token",
+		return nil, problem.New(problem.TooMany,
+			"the caller's names need a cookie of %d bytes, browsers keep %d: sign in with a token",
 			len(text), maxCookie)
 	}
 	cookie := ExpiredCookie(r, name) //nolint:gosec // it has the attributes
@@ -143,5 +144,12 @@ func ExpiredCookie(r *http.Request, name string) *http.Cookie {
 		name = "__Host-" + name
 	}
 	//nolint:gosec // plain HTTP is for loopback only
-	return &http.Cookie{Name: name, Path: "/", MaxAge: -1, HttpOnly: true, Secure: secure, SameSite: http.SameSiteStrictMode}
+	return &http.Cookie{
+		Name:     name,
+		Path:     "/",
+		MaxAge:   -1,
+		HttpOnly: true,
+		Secure:   secure,
+		SameSite: http.SameSiteStrictMode,
+	}
 }

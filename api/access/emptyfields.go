@@ -87,7 +87,10 @@ func emptyField(entry map[string]any, narrowing []string) string {
 func (e emptyFields) describe(data []byte, list, noun string) (ignored []IgnoredEntry) {
 	const limit = 100 // Finding a line reads the file again.
 	for _, i := range slices.Sorted(maps.Keys(e))[:min(len(e), limit)] {
-		ignored = append(ignored, IgnoredEntry{Entry: fmt.Sprintf("%s %d%s", noun, i+1, textfile.ItemLine(data, list, i)), Field: e[i]})
+		ignored = append(ignored, IgnoredEntry{
+			Entry: fmt.Sprintf("%s %d%s", noun, i+1, textfile.ItemLine(data, list, i)),
+			Field: e[i],
+		})
 	}
 	return ignored
 }

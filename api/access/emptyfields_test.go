@@ -27,7 +27,8 @@ func TestEntryWithAnEmptyLimitIsIgnored(t *testing.T) {
 		require.NoError(t, err)
 		certificates, err := parseCertificateRoles([]byte(`{"certificates": [{"organization": "staff", ` + entry))
 		require.NoError(t, err)
-		tokens, err := parseTokens([]byte(`{"tokens": [{"name": "ci", "sha256": "` + strings.Repeat("ab", 32) + `", ` + entry))
+		tokens, err := parseTokens(
+			[]byte(`{"tokens": [{"name": "ci", "sha256": "` + strings.Repeat("ab", 32) + `", ` + entry))
 		require.NoError(t, err)
 		kept := []int{len(users.entries), len(certificates.entries), len(tokens.entries)}
 		if field == "" {
@@ -46,11 +47,13 @@ func TestEntryWithAnEmptyConditionIsIgnored(t *testing.T) {
 		{"group": "staff", "role": "user", "pools": []}]}`))
 	require.NoError(t, err)
 	require.Equal(t, []userEntry{{Group: "staff", Role: RoleUser, Pools: []string{}}}, users.entries)
-	certificates, err := parseCertificateRoles([]byte(`{"certificates": [{"organization": "staff", "commonName": "", "role": "admin"}]}`))
+	certificates, err := parseCertificateRoles(
+		[]byte(`{"certificates": [{"organization": "staff", "commonName": "", "role": "admin"}]}`))
 	require.NoError(t, err)
 	require.Empty(t, certificates.entries)
 	hash := strings.Repeat("ab", 32)
-	tokens, err := parseTokens([]byte(`{"tokens": [{"name": "a", "role": "admin", "expires": null, "sha256": "` + hash + `"}]}`))
+	tokens, err := parseTokens(
+		[]byte(`{"tokens": [{"name": "a", "role": "admin", "expires": null, "sha256": "` + hash + `"}]}`))
 	require.NoError(t, err)
 	require.Empty(t, tokens.entries)
 }

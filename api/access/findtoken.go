@@ -33,7 +33,9 @@ func (u unreplicatedFreshness) LeadersToken(_ context.Context, hash tokenHash) (
 
 // findToken looks an access token up in the token file, then in the replicated state. It compares
 // hashes, so its timing reveals nothing about tokens.
-func (g *Gate) findToken(ctx context.Context, hash tokenHash, remote string, rule Rule) (_ accessToken, known bool, err error) {
+func (g *Gate) findToken(
+	ctx context.Context, hash tokenHash, remote string, rule Rule,
+) (_ accessToken, known bool, err error) {
 	if t, inFile := g.cfg.Tokens.all()[hash]; inFile {
 		return t, true, nil
 	}

@@ -120,7 +120,8 @@ func NewGate(cfg Config, state func() *fsm.View, registry prometheus.Registerer)
 		cfg: cfg, state: state, cookies: newCookies(cfg.SessionKey), logins: newLoginLimiter(), uses: newUseTable(),
 		logLimit: rate.NewLimiter(rate.Every(time.Second), 10),
 		denied: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "keysteward_refused_callers_total", Help: "Requests denied because of their caller or rate, by reason.",
+			Name: "keysteward_refused_callers_total",
+			Help: "Requests denied because of their caller or rate, by reason.",
 		}, []string{"reason"}),
 	}
 	if cfg.Freshness == nil {
@@ -197,7 +198,8 @@ func (g *Gate) checkRateLimit(c Caller) error {
 	if wait == 0 {
 		return nil
 	}
-	return g.denyTemporarily(c.Remote, tooManyRequests, wait, "%s sends more than %d requests per second", c.Name, g.cfg.RateLimit)
+	return g.denyTemporarily(c.Remote, tooManyRequests, wait,
+		"%s sends more than %d requests per second", c.Name, g.cfg.RateLimit)
 }
 
 // deniedRequest is the error for a denied request. It wraps the problem that is sent to the caller,

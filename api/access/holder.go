@@ -257,7 +257,8 @@ func (h Holder) PodFor(pubkey []byte) (*fsmpb.Pod, error) {
 	switch {
 	case slices.ContainsFunc(pods, func(p *fsmpb.Pod) bool { return proto.Equal(p, holder) }):
 		return holder, nil
-	case k == nil, !h.caller.InPool(h.state().PoolOf(k)), holder != nil && !h.caller.Sees(holder.GetNamespace(), holder.GetName()):
+	case k == nil, !h.caller.InPool(h.state().PoolOf(k)),
+		holder != nil && !h.caller.Sees(holder.GetNamespace(), holder.GetName()):
 		return nil, fmt.Errorf("%w 0x%x", ErrNotVisible, pubkey)
 	case holder == nil:
 		return nil, fmt.Errorf("%s has %w", who, ErrNoHolder)

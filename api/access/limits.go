@@ -76,7 +76,8 @@ func (g *Gate) Reserve(c Caller, bytes int64) (release func(), err error) {
 	release, ok := g.limits.memory.Take(c.Key(), bytes)
 	if !ok {
 		return nil, g.denyTemporarily(c.Remote, tooMuchAtOnce, time.Second,
-			"the open requests of %s would need more than %d MiB: send fewer or smaller ones at a time", c.Name, CredentialMemory>>20)
+			"the open requests of %s would need more than %d MiB: send fewer or smaller ones at a time",
+			c.Name, CredentialMemory>>20)
 	}
 	return release, nil
 }
@@ -89,7 +90,8 @@ func (g *Gate) LimitChanges(c Caller, o Object) error {
 	}
 	if wait := g.limits.changes.Take(c.Key(), o.Namespace, o.Pod, time.Now()); wait > 0 {
 		return g.denyTemporarily(c.Remote, tooManyChanges, wait,
-			"%s allocates, releases or renews too often for pod %s/%s: repeat the request later", c.Name, o.Namespace, o.Pod)
+			"%s allocates, releases or renews too often for pod %s/%s: repeat the request later",
+			c.Name, o.Namespace, o.Pod)
 	}
 	return nil
 }

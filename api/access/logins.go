@@ -68,7 +68,12 @@ func (f failureLimiter) retryAfter(remote string) time.Duration {
 }
 
 func newLoginLimiter() *loginLimiter {
-	return &loginLimiter{localRejections: newFailureLimiter(), failedReviews: newFailureLimiter(), seed: maphash.MakeSeed(), verified: make(map[uint64]time.Time)}
+	return &loginLimiter{
+		localRejections: newFailureLimiter(),
+		failedReviews:   newFailureLimiter(),
+		seed:            maphash.MakeSeed(),
+		verified:        make(map[uint64]time.Time),
+	}
 }
 
 // reviewWait returns how long an address must wait before Kubernetes reviews another of its tokens,

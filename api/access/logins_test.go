@@ -25,8 +25,14 @@ func TestLoginsAreBounded(t *testing.T) {
 func TestNetwork(t *testing.T) {
 	t.Parallel()
 	for remote, want := range map[string]string{
-		"192.0.2.1": "192.0.2.1", "2001:db8::1": "2001:db8::/64", "2001:db8::ffff:1": "2001:db8::/64",
-		"2001:db8:0:1::1": "2001:db8:0:1::/64", "fe80::1%eth0": "fe80::/64", "::ffff:192.0.2.1": "::ffff:192.0.2.1", "": "", "pipe": "pipe",
+		"192.0.2.1":        "192.0.2.1",
+		"2001:db8::1":      "2001:db8::/64",
+		"2001:db8::ffff:1": "2001:db8::/64",
+		"2001:db8:0:1::1":  "2001:db8:0:1::/64",
+		"fe80::1%eth0":     "fe80::/64",
+		"::ffff:192.0.2.1": "::ffff:192.0.2.1",
+		"":                 "",
+		"pipe":             "pipe",
 	} {
 		require.Equal(t, want, addressPrefix(remote), remote)
 	}

@@ -80,9 +80,11 @@ func (g *Gate) Permit(c Caller, o Object) error {
 		return g.DenyAccess(c, "pod "+o.Namespace+"/"+o.Pod)
 	case own == nil:
 	case o.UID != "" && own.UID != "" && o.UID != own.UID:
-		return g.Deny(c.Remote, "limits", problem.New(problem.Forbidden, "pod %s has UID %s, not %s", c.Name, own.UID, o.UID))
+		return g.Deny(c.Remote, "limits", problem.New(problem.Forbidden, "pod %s has UID %s, not %s",
+			c.Name, own.UID, o.UID))
 	case o.ConfirmsStop:
-		return g.Deny(c.Remote, "limits", problem.New(problem.Forbidden, "only an operator can confirm that a pod is stopped"))
+		return g.Deny(c.Remote, "limits", problem.New(problem.Forbidden,
+			"only an operator can confirm that a pod is stopped"))
 	}
 	return nil
 }
@@ -90,5 +92,6 @@ func (g *Gate) Permit(c Caller, o Object) error {
 // DenyAccess returns the 403 error for a caller that asks for something outside the namespaces,
 // projects or pools to which it is limited. The argument what names that resource in the message.
 func (g *Gate) DenyAccess(c Caller, what string) error {
-	return g.Deny(c.Remote, "limits", problem.New(problem.Forbidden, "%s is limited %s: no access to %s", c.Name, c.Limits(), what))
+	return g.Deny(c.Remote, "limits", problem.New(problem.Forbidden,
+		"%s is limited %s: no access to %s", c.Name, c.Limits(), what))
 }

@@ -22,13 +22,16 @@ func TestAddressesMatchOnlyApartFromLetterCase(t *testing.T) {
 		{"\u00b5@example.org", "\u03bc@example.org", false},
 		{"", "", false},
 	} {
-		assert.Equal(t, c.matches, User{Email: c.verified}.Has(&fsmpb.Identity{Email: c.named}), "%q and %q", c.named, c.verified)
+		assert.Equal(t, c.matches, User{Email: c.verified}.Has(&fsmpb.Identity{Email: c.named}),
+			"%q and %q", c.named, c.verified)
 	}
 }
 
 func TestNameIsExactOrNoAddress(t *testing.T) {
 	t.Parallel()
-	for _, exact := range []string{"o'neill@example.org", "özlem@bücher.example", "a#EXT#=b&c@x", "a@" + strings.Repeat("b", 190)} {
+	for _, exact := range []string{
+		"o'neill@example.org", "özlem@bücher.example", "a#EXT#=b&c@x", "a@" + strings.Repeat("b", 190),
+	} {
 		assert.Equal(t, exact, User{Email: exact}.name())
 	}
 	assert.Equal(t, "CN=Kim Lee,O=x", User{Subject: "CN=Kim Lee,O=x"}.name())

@@ -77,7 +77,8 @@ func parsePodRule(entry string, maxKeys int) (podRule, error) {
 		case isPool && naming.IsLabel(pool):
 			r.pools = append(r.pools, pool)
 		default:
-			return r, fmt.Errorf("invalid option %q: expected %s, with one :pool=NAME for each pool", option, podRuleSyntax)
+			return r, fmt.Errorf("invalid option %q: expected %s, with one :pool=NAME for each pool",
+				option, podRuleSyntax)
 		}
 	}
 	return r, nil
@@ -101,11 +102,18 @@ func (r PodRules) ruleFor(p podtoken.Pod) (podRule, bool) {
 func (r PodRules) podCaller(p podtoken.Pod) (Caller, *problem.Problem) {
 	rule, allowed := r.ruleFor(p)
 	if !allowed {
-		return Caller{}, problem.New(problem.Forbidden, "pod %s/%s may not request keys: add %s/%s to the servers' --pods",
+		return Caller{}, problem.New(problem.Forbidden,
+			"pod %s/%s may not request keys: add %s/%s to the servers' --pods",
 			p.Namespace, p.Name, p.Namespace, p.ServiceAccount)
 	}
 	return Caller{
-		Name: p.Namespace + "/" + p.Name, Role: RolePod, Method: byPodToken, Pod: &p, MaxKeys: rule.keys, RemoteKeysOnly: rule.remoteOnly,
-		Pools: rule.pools, Credential: p.UID + " of system:serviceaccount:" + p.Namespace + ":" + p.ServiceAccount,
+		Name:           p.Namespace + "/" + p.Name,
+		Role:           RolePod,
+		Method:         byPodToken,
+		Pod:            &p,
+		MaxKeys:        rule.keys,
+		RemoteKeysOnly: rule.remoteOnly,
+		Pools:          rule.pools,
+		Credential:     p.UID + " of system:serviceaccount:" + p.Namespace + ":" + p.ServiceAccount,
 	}, nil
 }

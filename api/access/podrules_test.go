@@ -11,7 +11,8 @@ import (
 
 func TestParsePodRules(t *testing.T) {
 	t.Parallel()
-	rules, err := ParsePodRules([]string{"team-a/validator=3", "team-a/*", "*/sa.b", "team-c/v=1", "team-d/v=2:remote", "team-d/*:remote"}, 10)
+	rules, err := ParsePodRules(
+		[]string{"team-a/validator=3", "team-a/*", "*/sa.b", "team-c/v=1", "team-d/v=2:remote", "team-d/*:remote"}, 10)
 	require.NoError(t, err)
 	for pod, want := range map[string]int{
 		"team-a/validator": 3, "team-a/other": 10, "team-b/sa.b": 10, "team-c/v": 1, "team-d/v": 2, "team-d/w": 10,
@@ -30,7 +31,8 @@ func TestParsePodRules(t *testing.T) {
 func TestInvalidPodRulesAreRejected(t *testing.T) {
 	t.Parallel()
 	for _, entry := range []string{
-		"", "a", "/", "a/", "/b", "a/b/c", "*", "a*/b", "a/b*", "A/b", "a/B", "a/b=", "a/b=0", "a/b=-1", "a/b=11", "a/b=x",
+		"", "a", "/", "a/", "/b", "a/b/c", "*", "a*/b", "a/b*", "A/b", "a/B", "a/b=", "a/b=0",
+		"a/b=-1", "a/b=11", "a/b=x",
 		"a/b=1=2", "a,b", "a.b/c", "a/b:", "a/b:local", "a/b:remote=1", "a/b:remote:remote",
 		"a/b:pool", "a/b:pool=", "a/b:pool=A", "a/b:pool=x+y", "a/b:pools=x",
 	} {

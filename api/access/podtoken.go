@@ -100,7 +100,8 @@ func (g *Gate) callerOfPod(pod podtoken.Pod, remote string) (Caller, error) {
 	reason := "pod-not-listed"
 	if allowed := g.cfg.AllowedNamespaces; len(allowed) > 0 && !slices.Contains(allowed, pod.Namespace) {
 		reason = "namespace-not-allowed"
-		p = problem.New(problem.Forbidden, "pod %s/%s may not request keys: namespace %s is not in the servers' --allowed-namespaces",
+		p = problem.New(problem.Forbidden,
+			"pod %s/%s may not request keys: namespace %s is not in the servers' --allowed-namespaces",
 			pod.Namespace, pod.Name, pod.Namespace)
 	} else {
 		caller, p = g.cfg.Pods.podCaller(pod)

@@ -27,21 +27,22 @@ type RenewedCertificate struct {
 
 // OpenRenewedCertificate begins to watch the file, which need not exist.
 func OpenRenewedCertificate(path string, log *slog.Logger) (*RenewedCertificate, error) {
-	file, err := reload.Watch("renewed client certificate "+path, log, func(files *reload.Files) (*x509.Certificate, error) {
-		files.Add(path)
-		text, err := textfile.ReadPEM(path)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		block, _ := pem.Decode(text)
-		if block == nil || block.Type != "CERTIFICATE" {
-			return nil, fmt.Errorf("%s does not begin with a certificate in PEM", path)
-		}
-		return x509.ParseCertificate(block.Bytes)
-	})
+	file, err := reload.Watch("renewed client certificate "+path, log,
+		func(files *reload.Files) (*x509.Certificate, error) {
+			files.Add(path)
+			text, err := textfile.ReadPEM(path)
+			if errors.Is(err, fs.ErrNotExist) {
+				return nil, nil
+			}
+			if err != nil {
+				return nil, err
+			}
+			block, _ := pem.Decode(text)
+			if block == nil || block.Type != "CERTIFICATE" {
+				return nil, fmt.Errorf("%s does not begin with a certificate in PEM", path)
+			}
+			return x509.ParseCertificate(block.Bytes)
+		})
 	if err != nil {
 		return nil, err
 	}
@@ -67,5 +68,7 @@ func (g *Gate) withRenewed(inUse []CallerCertificate, now time.Time) []CallerCer
 		return replaced && c.Name == holder.Name && c.Role == holder.Role
 	})
 	use := CertificateUse{Name: holder.Name, Serial: holder.Credential, Expires: current.NotAfter, Last: now}
-	return append(inUse, CallerCertificate{CertificateUse: use, Role: holder.Role, Issued: current.NotBefore, FromFile: true})
+	return append(inUse, CallerCertificate{
+		CertificateUse: use, Role: holder.Role, Issued: current.NotBefore, FromFile: true,
+	})
 }

@@ -41,7 +41,8 @@ func (g *Gate) SignIn(r *http.Request, token string) (Caller, *http.Cookie, erro
 	}
 	s, given := sessionFor(r, token)
 	if !given {
-		return Caller{}, nil, g.Deny(remoteHost(r), "no-credentials", challengeProblem("", "signing in needs an access token or a client certificate"))
+		return Caller{}, nil, g.Deny(remoteHost(r), "no-credentials", challengeProblem("",
+			"signing in needs an access token or a client certificate"))
 	}
 	return g.beginSession(r, s)
 }
@@ -133,7 +134,9 @@ func (g *Gate) SessionEnd(r *http.Request) time.Time {
 
 // callerOfSession returns the caller for the credential that a session was started with. It also
 // returns when the credential expires, or the zero time if it never does.
-func (g *Gate) callerOfSession(ctx context.Context, s session, remote string, rule Rule) (caller Caller, expires time.Time, err error) {
+func (g *Gate) callerOfSession(
+	ctx context.Context, s session, remote string, rule Rule,
+) (caller Caller, expires time.Time, err error) {
 	switch {
 	case s.Certificate != nil:
 		caller, err = g.callerOfCertificate(s.Certificate.certificate(), remote, rule)
@@ -163,7 +166,8 @@ func (g *Gate) callerOfPerson(u User, remote string) (Caller, error) {
 			problem.New(problem.Forbidden, "%s is suspended: ask %s", u.name(), cmp.Or(g.cfg.Contact, "an admin")))
 	}
 	if u.ResumeStamp < state.ResumeStamp(u.Address(), u.Subject) {
-		return Caller{}, g.Deny(remote, "ended-session", challengeProblem(`, error="invalid_token"`, "a suspension ended the session of "+u.name()))
+		return Caller{}, g.Deny(remote, "ended-session", challengeProblem(`, error="invalid_token"`,
+			"a suspension ended the session of "+u.name()))
 	}
 	if caller, found := g.cfg.Users.lookup(u); found {
 		g.addresses.record(u, failpoint.Now())

@@ -74,7 +74,8 @@ func TestInvalidTokenFilesAreRejected(t *testing.T) {
 		"no hash":        `{"tokens":[{"name":"a","role":"admin"}]}`,
 		"token in clear": `{"tokens":[{"name":"a","role":"admin","sha256":"kst_` + hash[4:] + `"}]}`,
 		"same token":     `{"tokens":[` + entry + `,{"name":"b","role":"viewer","sha256":"` + hash + `"}]}`,
-		"same name":      `{"tokens":[` + entry + `,{"name":"a","role":"viewer","sha256":"` + strings.Repeat("cd", 32) + `"}]}`,
+		"same name": `{"tokens":[` + entry +
+			`,{"name":"a","role":"viewer","sha256":"` + strings.Repeat("cd", 32) + `"}]}`,
 	} {
 		path := filepath.Join(t.TempDir(), "tokens.json")
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))

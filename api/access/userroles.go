@@ -108,9 +108,11 @@ func parseUserRoles(data []byte) (none parsedFile[[]userEntry], _ error) {
 		case slices.ContainsFunc([]string{e.Subject, e.Email, e.Group}, hasOuterSpace):
 			return none, fmt.Errorf("%s: remove the spaces around subject, email or group", entry())
 		case e.Role != RoleUser && !slices.Contains(Readers.Roles, e.Role):
-			return none, fmt.Errorf("%s: role %s must be admin, operator, viewer or user", entry(), textfile.Quote(string(e.Role)))
+			return none, fmt.Errorf("%s: role %s must be admin, operator, viewer or user",
+				entry(), textfile.Quote(string(e.Role)))
 		case e.Role == RoleUser && len(e.Namespaces)+len(e.Projects)+len(e.Pools) > 0:
-			return none, fmt.Errorf("%s: remove namespaces, projects and pools: only the identities of clouds decide what the role user gets",
+			return none, fmt.Errorf("%s: remove namespaces, projects and pools: "+
+				"only the identities of clouds decide what the role user gets",
 				entry())
 		case e.Combine && e.onlyLimit() == "":
 			return none, fmt.Errorf("%s: combine needs exactly one of namespaces, projects and pools", entry())
@@ -139,8 +141,14 @@ func (r *UserRoles) lookup(u User) (_ Caller, found bool) {
 		e = e.combinedWith(entries[first+1:], u)
 	}
 	return Caller{
-		Name: u.name(), Role: e.Role, Namespaces: e.Namespaces, Projects: e.Projects, Pools: e.Pools, Method: byOIDC, Credential: u.Subject,
-		Person: &u,
+		Name:       u.name(),
+		Role:       e.Role,
+		Namespaces: e.Namespaces,
+		Projects:   e.Projects,
+		Pools:      e.Pools,
+		Method:     byOIDC,
+		Credential: u.Subject,
+		Person:     &u,
 	}, true
 }
 

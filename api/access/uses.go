@@ -71,7 +71,11 @@ func (u *useTable) add(use TokenUse) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	known := u.tokens[use.ID]
-	u.tokens[use.ID] = TokenUse{ID: use.ID, Last: laterOf(use.Last, known.Last), ByValidator: laterOf(use.ByValidator, known.ByValidator)}
+	u.tokens[use.ID] = TokenUse{
+		ID:          use.ID,
+		Last:        laterOf(use.Last, known.Last),
+		ByValidator: laterOf(use.ByValidator, known.ByValidator),
+	}
 }
 
 func laterOf(a, b time.Time) time.Time {
@@ -108,7 +112,9 @@ func (u *useTable) recordCertificate(c *x509.Certificate, caller Caller, rule Ru
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.certificates[caller.Credential] = CertificateUse{Name: caller.Name, Serial: caller.Credential, Expires: c.NotAfter, Last: now}
+	u.certificates[caller.Credential] = CertificateUse{
+		Name: caller.Name, Serial: caller.Credential, Expires: c.NotAfter, Last: now,
+	}
 }
 
 // Uses returns the recently used tokens and certificates that may need an expiry warning. This node
@@ -141,7 +147,9 @@ func (u *useTable) prune(obsolete map[string]TokenUse, now time.Time) []Certific
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	maps.DeleteFunc(u.tokens, func(id string, use TokenUse) bool { return use.Last.Equal(obsolete[id].Last) })
-	maps.DeleteFunc(u.certificates, func(_ string, use CertificateUse) bool { return now.Sub(use.Last) >= maxValidatorRequestGap })
+	maps.DeleteFunc(u.certificates, func(_ string, use CertificateUse) bool {
+		return now.Sub(use.Last) >= maxValidatorRequestGap
+	})
 	return slices.Collect(maps.Values(u.certificates))
 }
 

@@ -31,7 +31,9 @@ func (w *watchedFile[T]) current() T { return w.load().entries }
 
 func (w *watchedFile[T]) ignored() []IgnoredEntry { return w.load().ignored }
 
-func watchFile[T any](what, path string, log *slog.Logger, parse func([]byte) (parsedFile[T], error)) (*watchedFile[T], error) {
+func watchFile[T any](
+	what, path string, log *slog.Logger, parse func([]byte) (parsedFile[T], error),
+) (*watchedFile[T], error) {
 	started := false
 	file, err := reload.Watch(what+" "+path, log, func(files *reload.Files) (parsedFile[T], error) {
 		files.Add(path)

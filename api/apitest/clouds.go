@@ -72,8 +72,12 @@ func (s *State) RequestCertificate(project, cloud, reference string) {
 	row := s.View().Certificate(project, cloud, reference)
 	s.Must(fsmpb.NewCommand(&fsmpb.RequestCertificates{
 		Requests: []*fsmpb.CertificateRequest{{
-			Project: project, Cloud: cloud, Reference: reference, Generation: row.GetGeneration(), Round: row.GetRound() + 1,
-			Name: "keysteward-" + reference,
+			Project:    project,
+			Cloud:      cloud,
+			Reference:  reference,
+			Generation: row.GetGeneration(),
+			Round:      row.GetRound() + 1,
+			Name:       "keysteward-" + reference,
 		}},
 	}))
 }
@@ -81,11 +85,18 @@ func (s *State) RequestCertificate(project, cloud, reference string) {
 // ObserveCertificate simulates the leader's report about a cloud's certificate or objects.
 // reference selects the Kubernetes cluster that the report is about.
 func (s *State) ObserveCertificate(
-	project, cloud, reference string, kind fsmpb.CertificateObservation_Kind, change ...func(*fsmpb.CertificateObservation),
+	project, cloud, reference string,
+	kind fsmpb.CertificateObservation_Kind,
+	change ...func(*fsmpb.CertificateObservation),
 ) {
 	row := s.View().Certificate(project, cloud, reference)
 	o := &fsmpb.CertificateObservation{
-		Kind: kind, Project: project, Cloud: cloud, Reference: reference, Generation: row.GetGeneration(), Round: row.GetRound(),
+		Kind:       kind,
+		Project:    project,
+		Cloud:      cloud,
+		Reference:  reference,
+		Generation: row.GetGeneration(),
+		Round:      row.GetRound(),
 		RequestUid: "uid-" + reference,
 		Revision:   row.GetWanted(),
 	}
@@ -122,6 +133,8 @@ func (n NoClusters) MoveClouds(ctx context.Context, provider, cluster string, _ 
 }
 
 // NamespaceFate cannot rule out a deletion, unless keep is set.
-func (NoClusters) NamespaceFate(_ context.Context, _ *fsm.View, _ *fsmpb.Certificate, keep bool) controller.NamespaceFate {
+func (NoClusters) NamespaceFate(
+	_ context.Context, _ *fsm.View, _ *fsmpb.Certificate, keep bool,
+) controller.NamespaceFate {
 	return controller.NamespaceFate{Deleted: !keep, Reason: errUnreachable.Detail}
 }

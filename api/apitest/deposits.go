@@ -53,14 +53,18 @@ func (s *State) SignDeposits(seed *validator.Seed) {
 	c := &fsmpb.SignDeposits{ChainId: ChainID, Account: Account[:]}
 	for d := range view.ToSign() {
 		key := signingKey(seed, view.Key(d.GetPubkey()).GetIndex())
-		data, err := validator.NewDepositData(key, validator.AddressCredentials(Account), validator.ActivationGwei, ForkVersion)
+		data, err := validator.NewDepositData(key, validator.AddressCredentials(Account),
+			validator.ActivationGwei, ForkVersion)
 		if err != nil {
 			panic(err)
 		}
 		tx := sha256.Sum256(binary.BigEndian.AppendUint64([]byte("transaction"), nonce))
 		c.Deposits = append(c.Deposits, &fsmpb.SignedDeposit{
-			Pubkey: d.GetPubkey(), AmountGwei: data.AmountGwei, Credentials: data.Credentials[:], Signature: data.Signature[:],
-			Attempt: &fsmpb.Attempt{Nonce: nonce, TxHash: tx[:], Raw: []byte{2}, FeeCapWei: 2, TipWei: 1},
+			Pubkey:      d.GetPubkey(),
+			AmountGwei:  data.AmountGwei,
+			Credentials: data.Credentials[:],
+			Signature:   data.Signature[:],
+			Attempt:     &fsmpb.Attempt{Nonce: nonce, TxHash: tx[:], Raw: []byte{2}, FeeCapWei: 2, TipWei: 1},
 		})
 		nonce++
 	}
@@ -74,7 +78,11 @@ func (s *State) ObserveDeposits(kind fsmpb.Observation_Kind, deposits ...*fsmpb.
 	for _, d := range deposits {
 		block := 10 + d.GetAttempts()[0].GetNonce()
 		c.Observations = append(c.Observations, &fsmpb.Observation{
-			Pubkey: d.GetPubkey(), Kind: kind, TxHash: d.GetAttempts()[0].GetTxHash(), BlockNumber: block, BlockHash: BlockHash(block).Bytes(),
+			Pubkey:      d.GetPubkey(),
+			Kind:        kind,
+			TxHash:      d.GetAttempts()[0].GetTxHash(),
+			BlockNumber: block,
+			BlockHash:   BlockHash(block).Bytes(),
 		})
 	}
 	s.Must(fsmpb.NewCommand(c))
@@ -85,9 +93,18 @@ func (s *State) ObserveDeposits(kind fsmpb.Observation_Kind, deposits ...*fsmpb.
 func (s *State) AdoptKey(seed *validator.Seed, index uint64) {
 	public := signingKey(seed, index).PublicKey()
 	s.Must(fsmpb.NewCommand(&fsmpb.AdoptKeys{
-		Search: &fsmpb.SeedSearch{ChainId: ChainID, GenesisHash: BlockHash(0).Bytes(), Contract: Account[:], NextIndex: index + 20, Done: true},
+		Search: &fsmpb.SeedSearch{
+			ChainId:     ChainID,
+			GenesisHash: BlockHash(0).Bytes(),
+			Contract:    Account[:],
+			NextIndex:   index + 20,
+			Done:        true,
+		},
 		Found: []*fsmpb.FoundKey{{Pubkey: public[:], Index: index, Stake: &fsmpb.Stake{
-			TxHash: BlockHash(index).Bytes(), BlockNumber: 9, Credentials: make([]byte, 32), AmountGwei: validator.ActivationGwei,
+			TxHash:      BlockHash(index).Bytes(),
+			BlockNumber: 9,
+			Credentials: make([]byte, 32),
+			AmountGwei:  validator.ActivationGwei,
 		}}},
 	}))
 }

@@ -12,8 +12,11 @@ var (
 	BeaconNode = declare(Kind{
 		code: "beacon-node", severity: warning, area: wire.AreaKeys,
 		alert: "KeystewardBeaconNodeDown", runbook: remedyTable,
-		when:  "the leader has been unable to use one of its beacon nodes for 30 seconds; for 15 minutes if it is syncing",
-		notes: []string{"It also names a beacon node whose head is [behind](../validators/deposits.md#several-beacon-nodes)."},
+		when: "the leader has been unable to use one of its beacon nodes for 30 seconds; " +
+			"for 15 minutes if it is syncing",
+		notes: []string{
+			"It also names a beacon node whose head is [behind](../validators/deposits.md#several-beacon-nodes).",
+		},
 	})
 	PoolStopped = declare(Kind{
 		code: "pool-stopped", severity: critical, area: wire.AreaKeys,
@@ -23,13 +26,16 @@ var (
 	BlockPaidElsewhere = declare(Kind{
 		code: "block-paid-elsewhere", severity: critical, area: wire.AreaKeys,
 		alert: generalAlert, runbook: "fees-go-to-another-address",
-		when: "a block of the last hour [paid another address](../validators/duties.md#who-was-paid) than its pool's fee recipient",
+		when: "a block of the last hour [paid " +
+			"another address](../validators/duties.md#who-was-paid) than its pool's fee recipient",
 	})
 	BlockLost = declare(Kind{
 		code: "block-lost", severity: warning, area: wire.AreaKeys,
 		alert: generalAlert, runbook: "blocks-are-lost",
-		when:  "the last block that was signed for a pod of a shared pool [was lost](../validators/shared-pools.md#results-of-a-pod)",
-		notes: []string{"The item ends after an hour, with a good block of the pod or a new leader, or when the pod is paused or leaves."},
+		when: "the last block that was signed " +
+			"for a pod of a shared pool [was lost](../validators/shared-pools.md#results-of-a-pod)",
+		notes: []string{"The item ends after an hour, " +
+			"with a good block of the pod or a new leader, or when the pod is paused or leaves."},
 	})
 	// BlockMissed fires no alert, because one missed block can be bad luck. Repeated ones are
 	// [ProposalsFailing].
@@ -46,13 +52,16 @@ var (
 	ProposalsFailing = declare(Kind{
 		code: "proposals-failing", severity: critical, area: wire.AreaKeys,
 		alert: "KeystewardProposalsFailing", runbook: "blocks-are-lost",
-		when:  "a pool lost three blocks or payloads within an hour, or two in a row",
-		notes: []string{"Five good blocks in a row end the item. At the next loss, all losses of the hour count again."},
+		when: "a pool lost three blocks or payloads within an hour, or two in a row",
+		notes: []string{
+			"Five good blocks in a row end the item. At the next loss, all losses of the hour count again.",
+		},
 	})
 	ForkUnknown = declare(Kind{
 		code: "fork-unknown", severity: critical, area: wire.AreaKeys,
 		alert: "KeystewardForkUnsupported", runbook: "a-fork-is-not-supported",
-		when: "this version does not know the chain's fork, or [one of the next 14 days](../validators/forks.md#later-forks)",
+		when: "this version does not know the chain's fork, " +
+			"or [one of the next 14 days](../validators/forks.md#later-forks)",
 	})
 	ForkUnprepared = declare(Kind{
 		code: "fork-unprepared", severity: warning, area: wire.AreaKeys,
@@ -73,7 +82,8 @@ var (
 	ChainWithoutBlocks = declare(Kind{
 		code: "chain-without-blocks", severity: warning, area: wire.AreaKeys,
 		alert: generalAlert, runbook: "the-chain-has-no-blocks",
-		when: "a custom network has no recent blocks while keys wait for a check or because of a restore, or it has none an epoch after genesis",
+		when: "a custom network has no recent blocks while " +
+			"keys wait for a check or because of a restore, or it has none an epoch after genesis",
 	})
 	NetworkReset = declare(Kind{
 		code: "network-reset", severity: critical, area: wire.AreaCluster,
@@ -94,7 +104,8 @@ var (
 	VotesWrong = declare(Kind{
 		code: "votes-wrong", severity: warning, area: wire.AreaKeys,
 		alert: generalAlert, runbook: "duties-are-missed",
-		when: "for three epochs, most attestations of a pod or a shared pool had a [wrong head or target](../validators/duties.md#wrong-votes)",
+		when: "for three epochs, most attestations of a pod " +
+			"or a shared pool had a [wrong head or target](../validators/duties.md#wrong-votes)",
 	})
 	KeysIdle = declare(Kind{
 		code: "keys-idle", severity: critical, area: wire.AreaKeys,
@@ -104,7 +115,10 @@ var (
 	DutiesUnknown = declare(Kind{
 		code: "duties-unknown", severity: warning, area: wire.AreaKeys,
 		alert: generalAlert, runbook: remedyTable,
-		when:  "for an epoch, a usable beacon node has not answered about duties, or the chain has had too few votes to end a quarantine",
-		notes: []string{"It is also listed after two epochs without an answer about forks, finality or queued deposits."},
+		when: "for an epoch, a usable beacon node has not answered about duties, " +
+			"or the chain has had too few votes to end a quarantine",
+		notes: []string{
+			"It is also listed after two epochs without an answer about forks, finality or queued deposits.",
+		},
 	})
 )

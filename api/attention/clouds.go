@@ -22,7 +22,8 @@ var (
 	IdentitiesSuspended = declare(Kind{
 		code: "identities-suspended", severity: warning, area: wire.AreaClouds,
 		alert: generalAlert, runbook: remedyTable,
-		when: "people get no kubeconfigs of a live logical cloud, because a restore or an operator has suspended their identities",
+		when: "people get no kubeconfigs of a live logical cloud, " +
+			"because a restore or an operator has suspended their identities",
 	})
 	KubernetesCluster = declare(Kind{
 		code: "kubernetes-cluster", severity: warning, area: wire.AreaClouds,

@@ -27,8 +27,8 @@ var (
 	RestoreRedirects = declare(Kind{
 		code: "restore-redirects", severity: critical, area: wire.AreaCluster,
 		alert: generalAlert, runbook: "restore-a-backup",
-		when: "a pool's fee recipient or withdrawal address differs between a restored backup and the state that it replaced, " +
-			"and the pool was not applied since",
+		when: "a pool's fee recipient or withdrawal address differs between " +
+			"a restored backup and the state that it replaced, and the pool was not applied since",
 	})
 	RemovedKEKRestored = declare(Kind{
 		code: "removed-kek-restored", severity: critical, area: wire.AreaCluster,
@@ -53,7 +53,8 @@ var (
 	TokenReviewsFail = declare(Kind{
 		code: "token-reviews-fail", severity: critical, area: wire.AreaCluster,
 		alert: "KeystewardTokenReviewsFail", runbook: "kubernetes-does-not-review-tokens",
-		when: "most of a member's requests to Kubernetes to review [pod tokens](access.md#pods) have failed for 45 seconds",
+		when: "most of a member's requests " +
+			"to Kubernetes to review [pod tokens](access.md#pods) have failed for 45 seconds",
 	})
 	MemberUnreachable = declare(Kind{
 		code: "member-unreachable", severity: warning, area: wire.AreaCluster,
@@ -78,7 +79,8 @@ var (
 	MemberClock = declare(Kind{
 		code: "member-clock", severity: warning, area: wire.AreaCluster,
 		alert: generalAlert, runbook: "a-clock-is-wrong",
-		when: "a member's [clock](../validators/validators.md#clocks) has differed by more than 3 seconds for 30 seconds",
+		when: "a member's [clock](../validators/validators.md#clocks) " +
+			"has differed by more than 3 seconds for 30 seconds",
 	})
 	MemberLagging = declare(Kind{
 		code: "member-lagging", severity: warning, area: wire.AreaCluster,
@@ -93,7 +95,8 @@ var (
 	MemberKEK = declare(Kind{
 		code: "member-kek", severity: warning, area: wire.AreaCluster,
 		alert: "KeystewardSealed", runbook: "nodes-are-sealed",
-		when: "for 30 seconds, an unsealed member has had an unavailable key-encryption key, or none that would unseal it again",
+		when: "for 30 seconds, an unsealed member has had an unavailable key-encryption key, " +
+			"or none that would unseal it again",
 	})
 	MemberDisk = declare(Kind{
 		code: "member-disk", severity: warning, area: wire.AreaCluster,
@@ -120,13 +123,14 @@ var (
 	CallerCertificate = declare(Kind{
 		code: "caller-certificate", severity: warning, area: wire.AreaCluster,
 		alert: "KeystewardCertificateNotRenewed", runbook: "a-certificate-has-expired",
-		when: "a [client certificate in use](access.md#client-certificates) at the API, such as the administrator's, is in the " +
-			"last sixth of its life or has expired",
+		when: "a [client certificate in use](access.md#client-certificates) at the API, " +
+			"such as the administrator's, is in the last sixth of its life or has expired",
 	})
 	TokenExpiring = declare(Kind{
 		code: "token-expiring", severity: warning, area: wire.AreaCluster,
 		alert: "KeystewardTokenEnds", runbook: "a-token-expires",
-		when: "a pod's token, or another one in use, is in the [last sixth of its life](access.md#expiry) or has expired",
+		when: "a pod's token, or another one in use, " +
+			"is in the [last sixth of its life](access.md#expiry) or has expired",
 	})
 	BackupFailing = declare(Kind{
 		code: "backup-failing", severity: warning, area: wire.AreaCluster,

@@ -39,10 +39,12 @@ func TestEveryCriticalAlertHasAnItem(t *testing.T) {
 			causes[alert+" "+match[1]+match[2]] = true
 		}
 	}
-	require.Equal(t, slices.Sorted(maps.Keys(shownBy)), slices.Sorted(maps.Keys(causes)), "raise an item for each cause, and list it here")
+	require.Equal(t, slices.Sorted(maps.Keys(shownBy)), slices.Sorted(maps.Keys(causes)),
+		"raise an item for each cause, and list it here")
 	for cause, k := range shownBy {
 		if k != nil {
-			require.Contains(t, k.Alert()+" "+strings.Join(k.Notes(), " "), strings.Fields(cause)[0], "%s does not name the alert", k.Code())
+			require.Contains(t, k.Alert()+" "+strings.Join(k.Notes(), " "),
+				strings.Fields(cause)[0], "%s does not name the alert", k.Code())
 		}
 	}
 }

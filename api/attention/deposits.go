@@ -19,7 +19,8 @@ var (
 	SeedUnsearched = declare(Kind{
 		code: "seed-unsearched", severity: warning, area: wire.AreaDeposits,
 		alert: generalAlert, runbook: remedyTable,
-		when: "for 30 seconds, the cluster has had a network and a seed, but no key and no execution client to search for its deposits",
+		when: "for 30 seconds, the cluster has had a network and a seed, " +
+			"but no key and no execution client to search for its deposits",
 	})
 	FundsLow = declare(Kind{
 		code: "funds-low", severity: warning, area: wire.AreaDeposits,
@@ -29,13 +30,15 @@ var (
 	DepositsWaiting = declare(Kind{
 		code: "deposits-waiting", severity: warning, area: wire.AreaDeposits,
 		alert: "KeystewardDepositsWait", runbook: remedyTable,
-		when:  "deposits have [waited](../validators/deposits.md#why-deposits-wait) for 30 seconds",
-		notes: []string{"The item waits 15 to 60 minutes if the reason is syncing or indexing. Limits that you set count only while pods wait."},
+		when: "deposits have [waited](../validators/deposits.md#why-deposits-wait) for 30 seconds",
+		notes: []string{"The item waits 15 to 60 minutes if the reason is syncing or indexing. " +
+			"Limits that you set count only while pods wait."},
 	})
 	BLSDeposits = declare(Kind{
 		code: "bls-deposits", severity: warning, area: wire.AreaDeposits,
 		alert: generalAlert, runbook: remedyTable,
-		when: "the servers pay with [`--bls-withdrawal`](../validators/stakes.md#bls-credentials) on a public network, or before an unknown fork",
+		when: "the servers pay with [`--bls-withdrawal`](../validators/stakes.md#bls-credentials) " +
+			"on a public network, or before an unknown fork",
 	})
 	StakeChangeIgnored = declare(Kind{
 		code: "stake-change-ignored", severity: warning, area: wire.AreaDeposits,

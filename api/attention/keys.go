@@ -22,13 +22,15 @@ var (
 	ExitRefused = declare(Kind{
 		code: "exit-refused", severity: warning, area: wire.AreaKeys,
 		alert: generalAlert, runbook: "an-exit-was-refused",
-		when:  "the [ejector's webhook](../validators/pools.md#lido) refused a request, and the validator does not exit yet",
+		when: "the [ejector's webhook](../validators/pools.md#lido) refused a request, " +
+			"and the validator does not exit yet",
 		notes: []string{"The item lasts at most a day, or 20 minutes if the validator is unknown."},
 	})
 	ExitOverdue = declare(Kind{
 		code: "exit-overdue", severity: warning, area: wire.AreaKeys,
 		alert: generalAlert, runbook: "an-exit-is-overdue",
-		when: "the chain lacks a [submitted exit](../validators/validators.md#voluntary-exit) after four epochs; one item for each pool",
+		when: "the chain lacks a [submitted exit](../validators/validators.md#voluntary-exit) " +
+			"after four epochs; one item for each pool",
 	})
 	ExitLimit = declare(Kind{
 		code: "exit-limit", severity: warning, area: wire.AreaKeys,
@@ -38,12 +40,14 @@ var (
 	KeystoresAllowed = declare(Kind{
 		code: "keystores-allowed", severity: warning, area: wire.AreaKeys,
 		alert: generalAlert, runbook: remedyTable,
-		when: "a pool's [ban on keystores](../validators/pools.md#keep-secrets-in-the-cluster) was lifted within the last day",
+		when: "a pool's [ban on keystores](../validators/pools.md#keep-secrets-in-the-cluster) " +
+			"was lifted within the last day",
 	})
 	AccessSpansPools = declare(Kind{
 		code: "access-spans-pools", severity: warning, area: wire.AreaKeys,
 		alert: generalAlert, runbook: remedyTable,
-		when: "a rule of `--pods`, or a token for a namespace or pod, [names no pool](access.md#pods) and reaches several",
+		when: "a rule of `--pods`, or a token for a namespace or pod, " +
+			"[names no pool](access.md#pods) and reaches several",
 	})
 	PodWaiting = declare(Kind{
 		code: "pod-waiting", severity: warning, area: wire.AreaKeys,

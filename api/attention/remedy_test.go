@@ -51,7 +51,8 @@ func TestEveryKindLinksToItsRemedy(t *testing.T) {
 	for _, k := range All() {
 		remedy := remedyIn(sections[k.Runbook()], k.Code())
 		ownWords := word.FindAllString(namesOrLink.ReplaceAllString(remedy, ""), -1)
-		assert.GreaterOrEqual(t, len(ownWords), leastRemedyWords, "docs/runbook.md#%s must name %s and say what to do", k.Runbook(), k.Code())
+		assert.GreaterOrEqual(t, len(ownWords), leastRemedyWords,
+			"docs/runbook.md#%s must name %s and say what to do", k.Runbook(), k.Code())
 		assert.NotRegexp(t, linkToItems, remedy, "the remedy of %s leads back to the list of items", k.Code())
 	}
 }

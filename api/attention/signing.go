@@ -26,8 +26,8 @@ var (
 		when: "the signer [refuses](#refused-signing-requests) a pod's requests for one of the reasons below",
 		notes: []string{
 			"It is listed at once for `malformed` and `invalid`, and after 15 minutes for `not-in-share`.",
-			"It is listed after a minute for `clock-differs`, `late-request`, `unauthenticated`, `unknown-key`, `no-share`, and " +
-				"for limits other than `--rate-limit`.",
+			"It is listed after a minute for `clock-differs`, `late-request`, `unauthenticated`, " +
+				"`unknown-key`, `no-share`, and for limits other than `--rate-limit`.",
 			"It ends two epochs after the last refusal, or after a minute for `no-share`.",
 			"Refusals that an unconfirmed restore causes raise no item.",
 		},
@@ -35,29 +35,33 @@ var (
 	FeeRecipient = declare(Kind{
 		code: "fee-recipient", severity: critical, area: wire.AreaKeys,
 		alert: generalAlert, runbook: "fees-go-to-another-address",
-		when: "a pod has asked for a signature with another [fee recipient](../validators/pools.md#fee-recipient) than its pool's " +
-			"within 15 minutes, and has not named the right one since",
+		when: "a pod has asked for a " +
+			"signature with another [fee recipient](../validators/pools.md#fee-recipient) " +
+			"than its pool's within 15 minutes, and has not named the right one since",
 		notes: []string{
-			"A pod of a shared pool has one epoch to do so.", "In the two epochs after a change of the address, that is only `signing-failed`.",
+			"A pod of a shared pool has one epoch to do so.",
+			"In the two epochs after a change of the address, that is only `signing-failed`.",
 		},
 	})
 	KeysUnserved = declare(Kind{
 		code: "keys-unserved", severity: critical, area: wire.AreaKeys,
 		alert: "KeystewardKeysUnserved", runbook: "shared-keys-lack-clients",
-		when:  "for 30 seconds some keys of a [shared pool](../validators/shared-pools.md#when-pods-change) have been in no working pod",
+		when: "for 30 seconds some keys of a [shared " +
+			"pool](../validators/shared-pools.md#when-pods-change) have been in no working pod",
 		notes: []string{"The item waits two epochs longer while a pod has yet to attest and none is broken."},
 	})
 	AttestationRefused = declare(Kind{
 		code: "attestation-refused", severity: critical, area: wire.AreaKeys,
 		alert: "KeystewardAttestationsUnconfirmed", runbook: "attestations-are-not-confirmed",
-		when: "a pod asks for attestations that the [beacon nodes do not confirm](../validators/confirmation.md); until two " +
-			"epochs after the last refusal",
+		when: "a pod asks for attestations that the [beacon nodes do " +
+			"not confirm](../validators/confirmation.md); until two epochs after the last refusal",
 	})
 	AttestationUnconfirmed = declare(Kind{
 		code: "attestation-unconfirmed", severity: warning, area: wire.AreaKeys,
 		alert: "KeystewardAttestationsUnconfirmed", runbook: "attestations-are-not-confirmed",
-		when: "a member has signed attestations for 30 seconds while too few beacon nodes answered, or has signed disputed ones " +
-			"with `--confirm-mode warn`, or fails votes because its beacon nodes are silent or repeatedly lack the block",
+		when: "a member has signed attestations for 30 seconds while too " +
+			"few beacon nodes answered, or has signed disputed ones with `--confirm-mode warn`, " +
+			"or fails votes because its beacon nodes are silent or repeatedly lack the block",
 	})
 	BeaconNodeDiffers = declare(Kind{
 		code: "beacon-node-differs", severity: warning, area: wire.AreaKeys,
@@ -78,18 +82,21 @@ var (
 	PodSkipsDuties = declare(Kind{
 		code: "pod-skips-duties", severity: warning, area: wire.AreaKeys,
 		alert: "KeystewardKeysUnserved", runbook: "shared-keys-lack-clients",
-		when: "a pod of a shared pool [leaves blocks, keys or sync duties to others](../validators/shared-pools.md#results-of-a-pod)",
+		when: "a pod of a shared pool [leaves blocks, " +
+			"keys or sync duties to others](../validators/shared-pools.md#results-of-a-pod)",
 	})
 	ClientOutdated = declare(Kind{
 		code: "client-outdated", severity: warning, area: wire.AreaKeys,
 		alert: "KeystewardProposalsFailing", runbook: "blocks-are-lost",
-		when: "a pod asks with a [superseded fork version](../validators/forks.md#a-client-that-misses-a-fork), or attests but " +
-			"asks for none of [the messages of Gloas](../validators/forks.md#clients-that-sign-gloas-blocks-remotely)",
+		when: "a pod asks with a [superseded fork version](../validators/forks.md#a-client-that-misses-a-fork), " +
+			"or attests but asks for none of [the " +
+			"messages of Gloas](../validators/forks.md#clients-that-sign-gloas-blocks-remotely)",
 	})
 	BuildersNotSet = declare(Kind{
 		code: "builders-not-set", severity: warning, area: wire.AreaKeys,
 		alert: generalAlert, runbook: "prepare-for-a-fork",
-		when: "for a minute, a pod's validator client has not accepted its pool's [builders](../validators/pools.md#builders)",
+		when: "for a minute, a pod's validator " +
+			"client has not accepted its pool's [builders](../validators/pools.md#builders)",
 	})
 	SettingRefused = declare(Kind{
 		code: "setting-refused", severity: warning, area: wire.AreaKeys,
@@ -104,7 +111,8 @@ var (
 			"[source that moved or restored keys need](../validators/validators.md#when-the-chain-does-not-justify), " +
 			"or below the [source in new files for keystores](../validators/validators.md#in-the-file-for-keystores)",
 		notes: []string{
-			"There is one item for each pool. It [stands for](#items-and-their-causes) those about a pod or pool only if all its keys wait.",
+			"There is one item for each pool. It [stands for](#items-and-their-causes) " +
+				"those about a pod or pool only if all its keys wait.",
 			"One more is about all pods with keystores, and stands for no other.",
 		},
 	})

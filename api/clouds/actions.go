@@ -23,10 +23,16 @@ func (s *Service) actionHandler(action fsmpb.ActOnCloud_Action) handler {
 		if err != nil {
 			return httpserver.Answer{}, err
 		}
-		idle, err := findCloudIf(c, func(k *fsmpb.LogicalCloud) bool { return slices.Contains(noOpStates[action], cloudState(k)) })
+		idle, err := findCloudIf(c, func(k *fsmpb.LogicalCloud) bool {
+			return slices.Contains(noOpStates[action], cloudState(k))
+		})
 		if err == nil && idle == nil {
 			_, err = c.Propose(fsmpb.NewCommand(&fsmpb.ActOnCloud{
-				Project: names[0], Cloud: names[1], Action: action, KeepNamespace: keep, Key: s.secrets.NextKey(names[0], names[1], action),
+				Project:       names[0],
+				Cloud:         names[1],
+				Action:        action,
+				KeepNamespace: keep,
+				Key:           s.secrets.NextKey(names[0], names[1], action),
 			}))
 		}
 		if err != nil {

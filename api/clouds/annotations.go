@@ -62,6 +62,7 @@ func mayAnnotate(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
 	if !c.Caller.Limited() || maps.Equal(k.GetAnnotations(), old.GetAnnotations()) {
 		return nil
 	}
-	return c.Deny("limits", problem.New(problem.Forbidden, "%s is limited %s and cannot change annotations: ask an operator without limits",
+	return c.Deny("limits", problem.New(problem.Forbidden,
+		"%s is limited %s and cannot change annotations: ask an operator without limits",
 		c.Caller.Name, c.Caller.Limits()))
 }

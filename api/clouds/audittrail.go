@@ -94,7 +94,12 @@ func (t *auditTrail) tokens(v *fsm.View) (list []wire.PersonToken) {
 	for token := range v.Tokens("") {
 		expired := token.GetExpiresWallMs() != 0 && token.GetExpiresWallMs() <= now
 		if !expired && (t.isNamed(token.GetName()) || creators[strings.ToLower(token.GetCreatedBy())]) {
-			list = append(list, wire.PersonToken{ID: token.GetId(), Name: token.GetName(), Role: token.GetRole(), CreatedBy: token.GetCreatedBy()})
+			list = append(list, wire.PersonToken{
+				ID:        token.GetId(),
+				Name:      token.GetName(),
+				Role:      token.GetRole(),
+				CreatedBy: token.GetCreatedBy(),
+			})
 		}
 	}
 	return list

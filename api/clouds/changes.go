@@ -39,9 +39,10 @@ func pendingChanges(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudChange {
 	return slices.Concat(
 		restored,
 		diffEntries("reference", plannedAt, wantedAt, equalStrings),
-		diffEntries("permission", byName(slices.Values(plan.GetPermissions()), metadataName), byName(v.UserPermissions(project, name), metadataName),
-			equalMessages),
-		diffEntries("quota", byName(slices.Values(plan.GetQuotas()), metadataName), byName(v.ClusterQuotas(project, name), metadataName), equalMessages),
+		diffEntries("permission", byName(slices.Values(plan.GetPermissions()), metadataName),
+			byName(v.UserPermissions(project, name), metadataName), equalMessages),
+		diffEntries("quota", byName(slices.Values(plan.GetQuotas()), metadataName),
+			byName(v.ClusterQuotas(project, name), metadataName), equalMessages),
 		changedSettings(fsm.PlannedSettings(k), fsm.WantedSettings(k)),
 	)
 }

@@ -28,11 +28,15 @@ type Secrets interface {
 	// PutCluster encrypts the kubeconfig and adds it to the Kubernetes cluster in put. It then
 	// proposes put on behalf of the caller, and returns the stored object. It does not zero the
 	// kubeconfig.
-	PutCluster(ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error)
+	PutCluster(
+		ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string,
+	) (*fsmpb.Object, error)
 	// PutProvider encrypts config, the settings for connecting to EMCO's rsync service, and adds it
 	// to the cluster provider in put. It then proposes put on behalf of the caller, and returns the
 	// stored object.
-	PutProvider(ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string) (*fsmpb.Object, error)
+	PutProvider(
+		ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string,
+	) (*fsmpb.Object, error)
 	// NextKey generates the cloud's next private key if the action starts a new generation of the
 	// cloud. This lets one log entry contain both the action and the key. If NextKey returns nil,
 	// the leader's controller generates the key later.
@@ -82,9 +86,17 @@ const (
 )
 
 var clouds = objectHandlers[*fsmpb.LogicalCloud, wire.LogicalCloud]{
-	kindName: "logical cloud", parentParams: []string{projectParam}, nameParam: cloudParam, guarded: true, awaitsTermination: true,
-	all:        func(v *fsm.View, parents []string) iter.Seq[*fsmpb.LogicalCloud] { return v.Clouds(parents[0]) },
-	one:        func(v *fsm.View, parents []string, name string) *fsmpb.LogicalCloud { return v.Cloud(parents[0], name) },
+	kindName:          "logical cloud",
+	parentParams:      []string{projectParam},
+	nameParam:         cloudParam,
+	guarded:           true,
+	awaitsTermination: true,
+	all: func(v *fsm.View, parents []string) iter.Seq[*fsmpb.LogicalCloud] {
+		return v.Clouds(parents[0])
+	},
+	one: func(v *fsm.View, parents []string, name string) *fsmpb.LogicalCloud {
+		return v.Cloud(parents[0], name)
+	},
 	fromObject: (*fsmpb.Object).GetCloud,
 	newObject: func(parents []string, m *fsmpb.Metadata) *fsmpb.Object {
 		return &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: &fsmpb.LogicalCloud{Project: parents[0], Metadata: m}}}
@@ -183,7 +195,8 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 func checkCloudNamespace(o *jsonbody.Object, namespace string) {
 	switch {
 	case !naming.IsLabel(namespace):
-		o.Fail("namespace", "expected an RFC 1123 label: 1 to 63 of a-z 0-9 -, starting and ending with a letter or digit")
+		o.Fail("namespace",
+			"expected an RFC 1123 label: 1 to 63 of a-z 0-9 -, starting and ending with a letter or digit")
 	case namespace == controller.AccountNamespace:
 		o.Fail("namespace", "%s is reserved for the service accounts of users", namespace)
 	case strings.HasPrefix(namespace, "kube-"):
@@ -204,8 +217,9 @@ func mayHaveNamespace(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
 	}
 	old := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName())
 	if old != nil && old.GetNamespace() != k.GetNamespace() && c.Request().Method == http.MethodPut {
-		return c.Deny("limits", problem.New(problem.Forbidden, "%s is limited %s and cannot move a cloud out of namespace %s: "+
-			"delete and create it again", c.Caller.Name, c.Caller.Limits(), old.GetNamespace()))
+		return c.Deny("limits", problem.New(problem.Forbidden, "%s is limited %s and cannot "+
+			"move a cloud out of namespace %s: delete and create it again",
+			c.Caller.Name, c.Caller.Limits(), old.GetNamespace()))
 	}
 	return nil
 }

@@ -37,7 +37,8 @@ type clusterForm struct {
 // "file".
 func readClusterForm(w http.ResponseWriter, r *http.Request) (clusterForm, error) {
 	if r.ContentLength == 0 {
-		return clusterForm{}, problem.New(problem.MalformedBody, "empty body: expected multipart/form-data with the parts metadata and file")
+		return clusterForm{}, problem.New(problem.MalformedBody,
+			"empty body: expected multipart/form-data with the parts metadata and file")
 	}
 	media, params, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if err != nil || media != "multipart/form-data" {
@@ -91,7 +92,8 @@ func readParts(parts *multipart.Reader) (form clusterForm, err error) {
 	case metadata == nil:
 		return form, problem.BadField("metadata", "missing part: expected the metadata as JSON")
 	case form.file == nil:
-		return form, problem.BadField("file", "missing part: expected a kubeconfig; GitOps clusters without one are not supported")
+		return form, problem.BadField("file",
+			"missing part: expected a kubeconfig; GitOps clusters without one are not supported")
 	}
 	form.metadata, err = metadataPart(metadata)
 	return form, err

@@ -26,7 +26,9 @@ var clusterLabels = objectHandlers[*fsmpb.ClusterLabel, wire.ClusterLabel]{
 	fromObject: (*fsmpb.Object).GetClusterLabel,
 	newObject: func(parents []string, m *fsmpb.Metadata) *fsmpb.Object {
 		return &fsmpb.Object{
-			Kind: &fsmpb.Object_ClusterLabel{ClusterLabel: &fsmpb.ClusterLabel{Provider: parents[0], Cluster: parents[1], Metadata: m}},
+			Kind: &fsmpb.Object_ClusterLabel{
+				ClusterLabel: &fsmpb.ClusterLabel{Provider: parents[0], Cluster: parents[1], Metadata: m},
+			},
 		}
 	},
 	putCreates: true,
@@ -86,7 +88,11 @@ var clusterKeyValues = objectHandlers[*fsmpb.ClusterKeyValues, wire.KeyValues]{
 	fromObject: (*fsmpb.Object).GetClusterKeyValues,
 	newObject: func(parents []string, m *fsmpb.Metadata) *fsmpb.Object {
 		return &fsmpb.Object{
-			Kind: &fsmpb.Object_ClusterKeyValues{ClusterKeyValues: &fsmpb.ClusterKeyValues{Provider: parents[0], Cluster: parents[1], Metadata: m}},
+			Kind: &fsmpb.Object_ClusterKeyValues{ClusterKeyValues: &fsmpb.ClusterKeyValues{
+				Provider: parents[0],
+				Cluster:  parents[1],
+				Metadata: m,
+			}},
 		}
 	},
 	readSpec: func(_ *httpserver.Call, body *jsonbody.Object, kv *fsmpb.ClusterKeyValues) error {
@@ -113,5 +119,6 @@ func getClusterKeyValues(c *httpserver.Call) (httpserver.Answer, error) {
 			return httpserver.OK(wire.KeyValue{Value: values[key]}), nil
 		}
 	}
-	return httpserver.Answer{}, problem.New(problem.NotFound, "key-values %s have no key %s", all.Metadata.Name, problem.Quote(key))
+	return httpserver.Answer{}, problem.New(problem.NotFound, "key-values %s have no key %s",
+		all.Metadata.Name, problem.Quote(key))
 }

@@ -28,7 +28,9 @@ var kubernetesClusters = objectHandlers[*fsmpb.KubernetesCluster, wire.Kubernete
 	},
 	fromObject: (*fsmpb.Object).GetCluster,
 	newObject: func(parents []string, m *fsmpb.Metadata) *fsmpb.Object {
-		return &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{Provider: parents[0], Metadata: m}}}
+		return &fsmpb.Object{Kind: &fsmpb.Object_Cluster{
+			Cluster: &fsmpb.KubernetesCluster{Provider: parents[0], Metadata: m},
+		}}
 	},
 	show: func(c *httpserver.Call, k *fsmpb.KubernetesCluster) wire.KubernetesCluster {
 		// Callers with restricted access, for example to certain projects, see only the metadata.
@@ -86,7 +88,8 @@ func readClusterSpec(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.Kuberne
 		u, err := url.Parse(text)
 		isServerURL := err == nil && u.Scheme == "https" && u.Hostname() != "" && u.User == nil
 		if !isServerURL || len(text) > maxURL || strings.ContainsAny(text, "?# ") {
-			spec.Fail("userEndpoint", "expected a URL such as https://kubernetes.example.com:6443, without user or query")
+			spec.Fail("userEndpoint",
+				"expected a URL such as https://kubernetes.example.com:6443, without user or query")
 		}
 	}
 	checkGitOps(spec.Object("gitOps"))
@@ -98,7 +101,8 @@ func readClusterSpec(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.Kuberne
 func checkGitOps(o *jsonbody.Object) {
 	for _, field := range []string{"gitOpsType", "gitOpsReferenceObject", "gitOpsResourceObject"} {
 		if o.Text(field) != "" {
-			o.Fail(field, "GitOps clusters are not supported: register the cluster with a kubeconfig and without gitOps")
+			o.Fail(field,
+				"GitOps clusters are not supported: register the cluster with a kubeconfig and without gitOps")
 		}
 	}
 	_ = o.Finish(true)
@@ -119,7 +123,9 @@ func (s *Service) moveClouds(c *httpserver.Call) (httpserver.Answer, error) {
 }
 
 // answerCheck runs a check of the Kubernetes cluster in the path, and answers with its report.
-func answerCheck(c *httpserver.Call, check func(context.Context, string, string) controller.Report) (httpserver.Answer, error) {
+func answerCheck(
+	c *httpserver.Call, check func(context.Context, string, string) controller.Report,
+) (httpserver.Answer, error) {
 	parents, name, err := kubernetesClusters.namesInPath(c, true)
 	if err == nil {
 		err = c.Barrier()
@@ -182,7 +188,8 @@ func (s *Service) putCluster(c *httpserver.Call, replace bool) (httpserver.Answe
 	canonical := registered.Canonical()
 	defer clear(canonical)
 	kept, err := httpserver.Await(c, func(ctx context.Context) (*fsmpb.Object, error) {
-		return s.secrets.PutCluster(ctx, &fsmpb.PutObject{Object: o, Replace: replace}, canonical, c.Caller.Proto(), c.RequestID())
+		return s.secrets.PutCluster(ctx, &fsmpb.PutObject{Object: o, Replace: replace}, canonical,
+			c.Caller.Proto(), c.RequestID())
 	})
 	if err != nil {
 		return httpserver.Answer{}, err

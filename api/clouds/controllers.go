@@ -16,11 +16,15 @@ import (
 func controllerHandlers(collection string) objectHandlers[*fsmpb.Controller, wire.Controller] {
 	return objectHandlers[*fsmpb.Controller, wire.Controller]{
 		kindName: "controller", nameParam: "controller", putCreates: true,
-		all:        func(v *fsm.View, _ []string) iter.Seq[*fsmpb.Controller] { return v.Controllers(collection) },
-		one:        func(v *fsm.View, _ []string, name string) *fsmpb.Controller { return v.Controller(collection, name) },
+		all: func(v *fsm.View, _ []string) iter.Seq[*fsmpb.Controller] { return v.Controllers(collection) },
+		one: func(v *fsm.View, _ []string, name string) *fsmpb.Controller {
+			return v.Controller(collection, name)
+		},
 		fromObject: (*fsmpb.Object).GetController,
 		newObject: func(_ []string, m *fsmpb.Metadata) *fsmpb.Object {
-			return &fsmpb.Object{Kind: &fsmpb.Object_Controller{Controller: &fsmpb.Controller{Collection: collection, Metadata: m}}}
+			return &fsmpb.Object{Kind: &fsmpb.Object_Controller{
+				Controller: &fsmpb.Controller{Collection: collection, Metadata: m},
+			}}
 		},
 		readSpec:   readController,
 		show:       func(_ *httpserver.Call, k *fsmpb.Controller) wire.Controller { return controllerOf(k) },

@@ -40,7 +40,8 @@ func readDefaults(spec *jsonbody.Object, k *fsmpb.LogicalCloud) {
 		request := k.GetDefaultRequests()[name]
 		limit := k.GetDefaultLimits()[name]
 		if exceeds(request, limit) {
-			spec.Fail("defaultRequests", "%s %s exceeds its default limit %s", problem.QuoteName(name), problem.Quote(request), problem.Quote(limit))
+			spec.Fail("defaultRequests", "%s %s exceeds its default limit %s",
+				problem.QuoteName(name), problem.Quote(request), problem.Quote(limit))
 		}
 	}
 }
@@ -49,7 +50,8 @@ func readQuantity(o *jsonbody.Object, name, text string) resource.Quantity {
 	amount, err := resource.ParseQuantity(text)
 	switch {
 	case err != nil:
-		o.Fail(problem.QuoteName(name), "invalid Kubernetes quantity %s: expected a value such as %s", problem.Quote(text), exampleQuantities(name))
+		o.Fail(problem.QuoteName(name), "invalid Kubernetes quantity %s: expected a value such as %s",
+			problem.Quote(text), exampleQuantities(name))
 	case amount.Sign() < 0:
 		o.Fail(problem.QuoteName(name), "%s is negative", problem.Quote(text))
 	}
@@ -88,7 +90,9 @@ func defaultsRemarks(k *fsmpb.LogicalCloud) (list []string) {
 	s := fsm.PlannedSettings(k)
 	for _, q := range k.GetPlan().GetQuotas() {
 		var missing []string
-		for _, name := range []string{"cpu", "memory", "requests.cpu", "requests.memory", "limits.cpu", "limits.memory"} {
+		for _, name := range []string{
+			"cpu", "memory", "requests.cpu", "requests.memory", "limits.cpu", "limits.memory",
+		} {
 			resourceName := name[strings.Index(name, ".")+1:]
 			value := s.GetDefaultLimits()[resourceName]
 			if request, ok := s.GetDefaultRequests()[resourceName]; ok && !strings.HasPrefix(name, "limits.") {
@@ -98,12 +102,15 @@ func defaultsRemarks(k *fsmpb.LogicalCloud) (list []string) {
 			case limited && value == "":
 				missing = append(missing, name)
 			case exceeds(value, hard):
-				list = append(list, fmt.Sprintf("quota %s rejects pods with the default %s: it exceeds %s=%s", metadataName(q), value, name, hard))
+				list = append(list, fmt.Sprintf("quota %s rejects pods with the default %s: it exceeds %s=%s",
+					metadataName(q), value, name, hard))
 			}
 		}
 		if len(missing) > 0 {
-			list = append(list, fmt.Sprintf("quota %s rejects pods that do not state %s, unless the namespace has a LimitRange: "+
-				"give the cloud defaultLimits or defaultRequests (--default-limits, --default-requests)", metadataName(q), strings.Join(missing, ", ")))
+			list = append(list, fmt.Sprintf("quota %s rejects pods that do not state %s, "+
+				"unless the namespace has a LimitRange: "+
+				"give the cloud defaultLimits or defaultRequests (--default-limits, "+
+				"--default-requests)", metadataName(q), strings.Join(missing, ", ")))
 		}
 	}
 	return list

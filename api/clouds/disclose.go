@@ -33,7 +33,9 @@ const tokenTimeout = 10 * time.Second
 
 // answerKubeconfig answers with the kubeconfig. If held is true, the request has been waiting, so
 // the caller's access is checked again first.
-func (s *Service) answerKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState, held bool) (httpserver.Answer, error) {
+func (s *Service) answerKubeconfig(
+	c *httpserver.Call, want kubeconfigRequest, got kubeconfigState, held bool,
+) (httpserver.Answer, error) {
 	if held {
 		if err := c.AdmitAgain(); err != nil {
 			return httpserver.Answer{}, err
@@ -47,7 +49,9 @@ func (s *Service) answerKubeconfig(c *httpserver.Call, want kubeconfigRequest, g
 
 // discloseKubeconfig writes an audit record that the kubeconfig is being disclosed, and then
 // decrypts the cloud's key. If the cloud has changed in the meantime, it tries once more.
-func (s *Service) discloseKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState) (httpserver.Answer, error) {
+func (s *Service) discloseKubeconfig(
+	c *httpserver.Call, want kubeconfigRequest, got kubeconfigState,
+) (httpserver.Answer, error) {
 	// A sealed node must fail before the disclosure is recorded.
 	if err := c.RequireUnsealed(); err != nil {
 		return httpserver.Answer{}, err
@@ -178,7 +182,11 @@ func (got kubeconfigState) entries(key []byte) []kubeconfig.Entry {
 		k := got.clusters[i]
 		entries[i] = kubeconfig.Entry{
 			Reference: row.GetReference(),
-			Cluster:   kubeconfig.Public{Server: fsm.UserEndpoint(k), TLSServerName: k.GetTlsServerName(), CA: []byte(k.GetAuthority())},
+			Cluster: kubeconfig.Public{
+				Server:        fsm.UserEndpoint(k),
+				TLSServerName: k.GetTlsServerName(),
+				CA:            []byte(k.GetAuthority()),
+			},
 		}
 		if key != nil {
 			entries[i].Certificate = []byte(row.GetPem())
@@ -239,7 +247,8 @@ func yamlAnswer(text []byte) httpserver.Answer {
 
 // limitDisclosures denies a caller that requests the same kubeconfig too often.
 func (s *Service) limitDisclosures(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState) error {
-	name := fmt.Sprintf("%s %s/%s/%s %d", c.Caller.Key(), want.project, want.cloud, want.reference, got.cloud.GetGeneration())
+	name := fmt.Sprintf("%s %s/%s/%s %d",
+		c.Caller.Key(), want.project, want.cloud, want.reference, got.cloud.GetGeneration())
 	wait := s.disclosures.Take(name, failpoint.Now())
 	if wait == 0 {
 		return nil

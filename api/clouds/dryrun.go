@@ -34,7 +34,11 @@ type editor struct {
 }
 
 func (k objectHandlers[P, W]) editor() editor {
-	return editor{k.kindName, k.nameParam, map[string]handler{http.MethodPost: k.create, http.MethodPut: k.replace, http.MethodDelete: k.remove}}
+	return editor{k.kindName, k.nameParam, map[string]handler{
+		http.MethodPost:   k.create,
+		http.MethodPut:    k.replace,
+		http.MethodDelete: k.remove,
+	}}
 }
 
 // dryRun tries the changes of one request on a copy of the state, and collects the refusals.
@@ -67,7 +71,8 @@ func (s *Service) dryRun(c *httpserver.Call, body wire.DryRun) (httpserver.Answe
 			return httpserver.Answer{}, err
 		}
 		for _, refusal := range r.tryCloud(ctx, cloud) {
-			result.Refusals = append(result.Refusals, fmt.Sprintf("%.128s/%.128s: %s", cloud.Project, cloud.Name, refusal))
+			result.Refusals = append(result.Refusals, fmt.Sprintf("%.128s/%.128s: %s",
+				cloud.Project, cloud.Name, refusal))
 		}
 	}
 	return httpserver.OK(result), nil
@@ -107,7 +112,8 @@ func (r dryRun) tryCloud(ctx context.Context, cloud wire.DryRunCloud) (refusals 
 		if err == nil {
 			continue
 		}
-		refusals = append(refusals, fmt.Sprintf("%s %.128s: %s", r.editors[change.Kind].kindName, change.Name, r.call.ProblemOf(err).Detail))
+		refusals = append(refusals, fmt.Sprintf("%s %.128s: %s",
+			r.editors[change.Kind].kindName, change.Name, r.call.ProblemOf(err).Detail))
 		if change.Kind == wire.DryRunChangeKindCloud {
 			break
 		}

@@ -35,7 +35,9 @@ func readIdentities(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.LogicalC
 	entries := all.ObjectMap()
 	if entries == nil {
 		if given && stored == nil {
-			spec.Fail("identities", "empty, so users would get lasting credentials instead of signing in: give it a value, or omit the field")
+			spec.Fail("identities",
+				"empty, so users would get lasting credentials instead of signing in: "+
+					"give it a value, or omit the field")
 		}
 		return nil
 	}
@@ -52,7 +54,8 @@ func readIdentities(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.LogicalC
 				"begin it with a letter or digit, and use only those and . _ @ + -")
 		}
 		if old[user] == nil && !c.OffersOIDC() {
-			all.Fail(problem.QuoteName(user), "the user would lose its credentials, and nobody can sign in: first set --oidc-issuer on the servers")
+			all.Fail(problem.QuoteName(user),
+				"the user would lose its credentials, and nobody can sign in: first set --oidc-issuer on the servers")
 		}
 	}
 	if len(users) == 0 && c.Node().View().Meta().GetFeatureLevel() < fsm.HoldLevel {
@@ -65,7 +68,12 @@ const maxGroupBytes = 255
 
 func readIdentity(o *jsonbody.Object) *fsmpb.Identity {
 	o.RefuseEmpty("suspended", "the person would have access")
-	id := &fsmpb.Identity{Email: o.Text("email"), Subject: o.Text("subject"), Group: o.Text("group"), Suspended: o.Flag("suspended")}
+	id := &fsmpb.Identity{
+		Email:     o.Text("email"),
+		Subject:   o.Text("subject"),
+		Group:     o.Text("group"),
+		Suspended: o.Flag("suspended"),
+	}
 	_ = o.Finish(true)
 	group := id.GetGroup()
 	switch {
@@ -76,7 +84,8 @@ func readIdentity(o *jsonbody.Object) *fsmpb.Identity {
 			o.Fail(field, "%s", fault)
 		}
 	case len(group) > maxGroupBytes || !groupPattern.MatchString(group):
-		o.Fail("group", "%s: expected at most %d bytes of visible characters, without spaces around them", problem.Quote(group), maxGroupBytes)
+		o.Fail("group", "%s: expected at most %d bytes of visible characters, without spaces around them",
+			problem.Quote(group), maxGroupBytes)
 	}
 	return id
 }
@@ -112,7 +121,12 @@ func identitiesOf(k *fsmpb.LogicalCloud) map[string]wire.CloudIdentity {
 	}
 	all := make(map[string]wire.CloudIdentity)
 	for user, id := range k.GetIdentities().GetUsers() {
-		all[user] = wire.CloudIdentity{Email: id.GetEmail(), Subject: id.GetSubject(), Group: id.GetGroup(), Suspended: id.GetSuspended()}
+		all[user] = wire.CloudIdentity{
+			Email:     id.GetEmail(),
+			Subject:   id.GetSubject(),
+			Group:     id.GetGroup(),
+			Suspended: id.GetSuspended(),
+		}
 	}
 	return all
 }

@@ -15,7 +15,8 @@ func TestIsEmailAddress(t *testing.T) {
 	}
 	for _, text := range []string{
 		"a" + longest, longest + "a", "alice", "alice@", "@example.org", "*@example.org", "mailto:alice@example.org",
-		"Alice <alice@example.org>", "alice@example.org,bob@example.org", "\u200balice@example.org", "alice@example.org\n",
+		"Alice <alice@example.org>",
+		"alice@example.org,bob@example.org", "\u200balice@example.org", "alice@example.org\n",
 	} {
 		require.False(t, isEmailAddress(text), text)
 	}

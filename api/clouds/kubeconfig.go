@@ -140,18 +140,22 @@ func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubec
 			problem.Quote(cmp.Or(want.owner.Email, want.owner.Subject)))
 	case want.owner != nil && !slices.Contains(want.owner.UsersIn(k), want.user):
 		return kubeconfigState{}, problem.New(problem.Forbidden, "user %s of logical cloud %s/%s no longer names %s",
-			problem.Quote(want.user), want.project, want.cloud, problem.Quote(cmp.Or(want.owner.Email, want.owner.Subject)))
+			problem.Quote(want.user), want.project, want.cloud,
+			problem.Quote(cmp.Or(want.owner.Email, want.owner.Subject)))
 	case k == nil:
-		return kubeconfigState{}, problem.New(problem.NotFound, "logical cloud %s/%s does not exist", want.project, want.cloud)
+		return kubeconfigState{}, problem.New(problem.NotFound, "logical cloud %s/%s does not exist",
+			want.project, want.cloud)
 	case want.reference != "" && v.ClusterReference(want.project, want.cloud, want.reference) == nil:
 		return kubeconfigState{}, problem.New(problem.NotFound, "logical cloud %s/%s has no cluster reference %s",
 			want.project, want.cloud, want.reference)
 	case !fsm.IsUp(k):
 		return kubeconfigState{}, problem.New(problem.WrongState,
-			"logical cloud %s/%s is %s: kubeconfigs exist from its instantiation until its termination", want.project, want.cloud, cloudState(k))
+			"logical cloud %s/%s is %s: kubeconfigs exist from its instantiation until its termination",
+			want.project, want.cloud, cloudState(k))
 	case want.reference != "" && !slices.Contains(k.GetPlan().GetReferences(), want.reference):
-		return kubeconfigState{}, problem.New(problem.WrongState, "cluster reference %s is newer than the instantiation of logical cloud "+
-			"%s/%s: update the cloud first", want.reference, want.project, want.cloud)
+		return kubeconfigState{}, problem.New(problem.WrongState,
+			"cluster reference %s is newer than the instantiation of logical cloud "+
+				"%s/%s: update the cloud first", want.reference, want.project, want.cloud)
 	}
 	wanted := k.GetPlan().GetReferences()
 	if want.reference != "" {
@@ -160,12 +164,14 @@ func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubec
 	users := fsm.PlannedSettings(k).GetUsers()
 	i := slices.IndexFunc(users, func(u *fsmpb.CloudUser) bool { return want.user == "" || u.GetName() == want.user })
 	if i < 0 {
-		return kubeconfigState{}, problem.New(problem.NotFound, "logical cloud %s/%s has no user %s in its clusters: add the user, "+
-			"then update the cloud", want.project, want.cloud, problem.Quote(want.user))
+		return kubeconfigState{}, problem.New(problem.NotFound,
+			"logical cloud %s/%s has no user %s in its clusters: add the user, "+
+				"then update the cloud", want.project, want.cloud, problem.Quote(want.user))
 	}
 	if id := users[i].GetIdentity(); v.IsSuspended(id.GetEmail(), id.GetSubject()) {
-		return kubeconfigState{}, problem.New(problem.WrongState, "user %s of logical cloud %s/%s has no service account, "+
-			"because its person is suspended", problem.Quote(users[i].GetName()), want.project, want.cloud)
+		return kubeconfigState{}, problem.New(problem.WrongState,
+			"user %s of logical cloud %s/%s has no service account, "+
+				"because its person is suspended", problem.Quote(users[i].GetName()), want.project, want.cloud)
 	}
 	got := kubeconfigState{cloud: v.CloudFor(want.project, want.cloud, users[i].GetGeneration())}
 	for _, reference := range wanted {
@@ -182,14 +188,16 @@ func (got *kubeconfigState) addCluster(v *fsm.View, want kubeconfigRequest, refe
 	row := v.CertificateFor(want.project, want.cloud, reference, got.cloud.GetGeneration())
 	cluster := v.KubernetesCluster(row.GetProvider(), row.GetCluster())
 	if row == nil || cluster == nil {
-		return fmt.Errorf("reference %s of logical cloud %s/%s has no certificate or cluster", reference, want.project, want.cloud)
+		return fmt.Errorf("reference %s of logical cloud %s/%s has no certificate or cluster",
+			reference, want.project, want.cloud)
 	}
 	got.rows = append(got.rows, row)
 	got.clusters = append(got.clusters, cluster)
 	switch {
 	case controller.RefusesUsers(cluster):
 		reason := healthReason(cluster)
-		return problem.New(problem.WrongState, "no kubeconfig works for cluster reference %s: %s (%s)", reference, reason.Message, reason.Code)
+		return problem.New(problem.WrongState, "no kubeconfig works for cluster reference %s: %s (%s)",
+			reference, reason.Message, reason.Code)
 	case controller.IsUntried(cluster):
 		got.pending = cmp.Or(got.pending, &wire.PendingKubeconfig{
 			Reference: reference, Step: wire.CloudStepApply, Reason: string(wire.CloudStepApply),
@@ -202,7 +210,8 @@ func (got *kubeconfigState) addCluster(v *fsm.View, want kubeconfigRequest, refe
 		return nil
 	case row.IsRefused():
 		reason := reasonOf(row, now)
-		return problem.New(problem.CertificateRefused, "cluster reference %s: %s (%s): update the logical cloud to request a new certificate",
+		return problem.New(problem.CertificateRefused,
+			"cluster reference %s: %s (%s): update the logical cloud to request a new certificate",
 			reference, reason.Message, reason.Code)
 	case got.pending == nil:
 		got.pending = pendingKubeconfig(userStatus(v, row, now), row)
@@ -216,7 +225,11 @@ func pendingKubeconfig(user wire.CloudUserStatus, row *fsmpb.Certificate) *wire.
 	step := user.Step
 	reason := user.Reason
 	if reason.Code == "" {
-		reason = wire.WaitReason{Code: string(step), Message: stepTexts[step], Since: httpserver.Time(row.GetSinceWallMs())}
+		reason = wire.WaitReason{
+			Code:    string(step),
+			Message: stepTexts[step],
+			Since:   httpserver.Time(row.GetSinceWallMs()),
+		}
 	}
 	return &wire.PendingKubeconfig{
 		Reference: row.GetReference(), Step: step, Reason: reason.Code, Message: reason.Message, Since: reason.Since,

@@ -21,8 +21,9 @@ func readLabels(o *jsonbody.Object, stored *fsmpb.LogicalCloud) map[string]strin
 	level := stored.GetLabels()[podSecurity+"enforce"]
 	if level != "" && o.Has("labels") && !o.HasValue("labels") {
 		// Clients of EMCO send null for a cloud without labels.
-		o.Fail("labels", "empty, so the cloud's Pod Security level would be removed: send all labels that it should keep, such as %q: %q. "+
-			"A request without the field removes them all", podSecurity+"enforce", level)
+		o.Fail("labels", "empty, so the cloud's Pod Security level would be removed: "+
+			"send all labels that it should keep, such as %q: "+
+			"%q. A request without the field removes them all", podSecurity+"enforce", level)
 	}
 	inner := o.Object("labels")
 	all := inner.TextMap()
@@ -86,9 +87,13 @@ func maySetPodSecurity(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
 		return nil
 	}
 	old := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName())
-	for name, strictest := range map[string]string{podSecurity + "enforce": "restricted", podSecurity + "enforce-version": "latest"} {
+	for name, strictest := range map[string]string{
+		podSecurity + "enforce":         "restricted",
+		podSecurity + "enforce-version": "latest",
+	} {
 		if value := k.GetLabels()[name]; value != old.GetLabels()[name] && value != strictest {
-			return c.Deny("limits", problem.New(problem.Forbidden, "%s is limited %s and can change label %s only to %s",
+			return c.Deny("limits", problem.New(problem.Forbidden,
+				"%s is limited %s and can change label %s only to %s",
 				c.Caller.Name, c.Caller.Limits(), name, strictest))
 		}
 	}

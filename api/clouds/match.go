@@ -39,18 +39,22 @@ func (s *Service) quotas() objectHandlers[*fsmpb.ClusterQuota, wire.ClusterQuota
 }
 
 func (s *Service) matchPermission(c *httpserver.Call, p *fsmpb.UserPermission) error {
-	return s.rejectUnknownNames(c, p.GetProject(), p.GetCloud(), "spec.resources", func(in *apiresources.Catalog) []apiresources.Mismatch {
-		return in.Rule(p.GetApiGroups(), p.GetResources(), p.GetNamespace() != "")
-	})
+	return s.rejectUnknownNames(c, p.GetProject(), p.GetCloud(),
+		"spec.resources", func(in *apiresources.Catalog) []apiresources.Mismatch {
+			return in.Rule(p.GetApiGroups(), p.GetResources(), p.GetNamespace() != "")
+		})
 }
 
 // matchQuota checks that the Kubernetes clusters know the resources that a quota names. Names in
 // the removed API group "extensions", such as count/deployments.extensions, are accepted because
 // EMCO's examples use them. They only cause a remark in the cloud's status.
 func (s *Service) matchQuota(c *httpserver.Call, q *fsmpb.ClusterQuota) error {
-	return s.rejectUnknownNames(c, q.GetProject(), q.GetCloud(), "spec", func(in *apiresources.Catalog) []apiresources.Mismatch {
-		return slices.DeleteFunc(in.Quota(q.GetHard()), func(m apiresources.Mismatch) bool { return strings.HasSuffix(m.Name, ".extensions") })
-	})
+	return s.rejectUnknownNames(c, q.GetProject(), q.GetCloud(),
+		"spec", func(in *apiresources.Catalog) []apiresources.Mismatch {
+			return slices.DeleteFunc(in.Quota(q.GetHard()), func(m apiresources.Mismatch) bool {
+				return strings.HasSuffix(m.Name, ".extensions")
+			})
+		})
 }
 
 // matchClusterRoles checks that newly granted ClusterRoles exist. Earlier grants are not checked,
@@ -59,18 +63,20 @@ func (s *Service) matchQuota(c *httpserver.Call, q *fsmpb.ClusterQuota) error {
 func (s *Service) matchClusterRoles(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
 	project := k.GetProject()
 	name := k.GetMetadata().GetName()
-	old := byName(slices.Values(c.Node().View().Cloud(project, name).GetClusterRoles()), (*fsmpb.ClusterRoleGrant).GetName)
+	old := byName(slices.Values(c.Node().View().Cloud(project, name).GetClusterRoles()),
+		(*fsmpb.ClusterRoleGrant).GetName)
 	if len(k.GetClusterRoles()) == 0 || len(referencedClusters(c.Node().View(), project, name)) == 0 {
 		return nil
 	}
-	return s.rejectUnknownNames(c, project, name, "spec.clusterRoles", func(in *apiresources.Catalog) (list []apiresources.Mismatch) {
-		for _, r := range k.GetClusterRoles() {
-			if old[r.GetName()] == nil {
-				list = append(list, in.ClusterRole(r.GetName())...)
+	return s.rejectUnknownNames(c, project, name,
+		"spec.clusterRoles", func(in *apiresources.Catalog) (list []apiresources.Mismatch) {
+			for _, r := range k.GetClusterRoles() {
+				if old[r.GetName()] == nil {
+					list = append(list, in.ClusterRole(r.GetName())...)
+				}
 			}
-		}
-		return list
-	})
+			return list
+		})
 }
 
 // rejectUnknownNames rejects resource or role names that none of the cloud's reachable Kubernetes
@@ -108,7 +114,9 @@ func referencedClusters(v *fsm.View, project, cloud string) []*fsmpb.KubernetesC
 
 // mismatches returns the names that are invalid in every cluster that answers. It leaves out names
 // that could become valid when something is installed later.
-func (s *Service) mismatches(ctx context.Context, clusters []*fsmpb.KubernetesCluster, find matcher, fresh bool) []apiresources.Mismatch {
+func (s *Service) mismatches(
+	ctx context.Context, clusters []*fsmpb.KubernetesCluster, find matcher, fresh bool,
+) []apiresources.Mismatch {
 	var common []apiresources.Mismatch
 	for _, k := range clusters {
 		catalog := s.clusters.Catalog(ctx, k.GetProvider(), k.GetMetadata().GetName(), fresh)

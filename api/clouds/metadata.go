@@ -22,7 +22,10 @@ const objectNameHint = "expected 1 to 128 of A-Z a-z 0-9 - _ . starting and endi
 // readMetadata reads the metadata of an object; the name is required.
 func readMetadata(o *jsonbody.Object) *fsmpb.Metadata {
 	m := &fsmpb.Metadata{
-		Name: o.Text("name"), Description: o.Text("description"), UserData1: o.Text("userData1"), UserData2: o.Text("userData2"),
+		Name:        o.Text("name"),
+		Description: o.Text("description"),
+		UserData1:   o.Text("userData1"),
+		UserData2:   o.Text("userData2"),
 	}
 	_ = o.Finish(true)
 	checkName(o, "name", m.GetName())

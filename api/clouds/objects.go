@@ -132,7 +132,8 @@ func requireParent(v *fsm.View, params, names []string) error {
 		exists = isCloud || isCluster
 	}
 	if !exists {
-		return problem.New(problem.NotFound, "%s %s does not exist", parentKindNames[params[len(params)-1]], names[len(names)-1])
+		return problem.New(problem.NotFound, "%s %s does not exist",
+			parentKindNames[params[len(params)-1]], names[len(names)-1])
 	}
 	return nil
 }
@@ -212,7 +213,9 @@ func (k objectHandlers[P, W]) answerStored(o *fsmpb.Object, replace bool) httpse
 
 // objectFromRequest builds an object from the names in the path, the metadata in the body and the
 // idempotency key.
-func (k objectHandlers[P, W]) objectFromRequest(c *httpserver.Call, body *jsonbody.Object, replace bool) (*fsmpb.Object, error) {
+func (k objectHandlers[P, W]) objectFromRequest(
+	c *httpserver.Call, body *jsonbody.Object, replace bool,
+) (*fsmpb.Object, error) {
 	parents, name, err := k.namesInPath(c, replace)
 	if err != nil {
 		return nil, err
@@ -227,7 +230,8 @@ func (k objectHandlers[P, W]) objectFromRequest(c *httpserver.Call, body *jsonbo
 		return nil, err
 	}
 	if replace && m.GetName() != name {
-		return nil, problem.BadField("metadata.name", "%s differs from the name in the path, %s", problem.Quote(m.GetName()), name)
+		return nil, problem.BadField("metadata.name", "%s differs from the name in the path, %s",
+			problem.Quote(m.GetName()), name)
 	}
 	o := k.newObject(parents, m)
 	if !replace {

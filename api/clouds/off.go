@@ -13,7 +13,8 @@ func TurnedOff(routes []httpserver.Route) (off []httpserver.Route) {
 			"logical clouds are turned off: start the servers without --logical-clouds off")
 	}
 	for _, r := range routes {
-		off = append(off, httpserver.NewRoute(r.Method, r.Path, httpserver.Public, httpserver.WithoutState, refuse, r.Query...))
+		off = append(off, httpserver.NewRoute(r.Method, r.Path, httpserver.Public,
+			httpserver.WithoutState, refuse, r.Query...))
 	}
 	return off
 }

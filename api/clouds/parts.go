@@ -31,7 +31,9 @@ var references = objectHandlers[*fsmpb.ClusterReference, wire.ClusterReference]{
 	},
 	fromObject: (*fsmpb.Object).GetReference,
 	newObject: func(parents []string, m *fsmpb.Metadata) *fsmpb.Object {
-		return &fsmpb.Object{Kind: &fsmpb.Object_Reference{Reference: &fsmpb.ClusterReference{Project: parents[0], Cloud: parents[1], Metadata: m}}}
+		return &fsmpb.Object{Kind: &fsmpb.Object_Reference{
+			Reference: &fsmpb.ClusterReference{Project: parents[0], Cloud: parents[1], Metadata: m},
+		}}
 	},
 	readSpec:   readReference,
 	show:       func(_ *httpserver.Call, r *fsmpb.ClusterReference) wire.ClusterReference { return referenceOf(r) },
@@ -72,7 +74,9 @@ var quotas = objectHandlers[*fsmpb.ClusterQuota, wire.ClusterQuota]{
 	},
 	fromObject: (*fsmpb.Object).GetQuota,
 	newObject: func(parents []string, m *fsmpb.Metadata) *fsmpb.Object {
-		return &fsmpb.Object{Kind: &fsmpb.Object_Quota{Quota: &fsmpb.ClusterQuota{Project: parents[0], Cloud: parents[1], Metadata: m}}}
+		return &fsmpb.Object{Kind: &fsmpb.Object_Quota{
+			Quota: &fsmpb.ClusterQuota{Project: parents[0], Cloud: parents[1], Metadata: m},
+		}}
 	},
 	readSpec:   readQuota,
 	show:       func(_ *httpserver.Call, q *fsmpb.ClusterQuota) wire.ClusterQuota { return quotaOf(q) },
@@ -115,7 +119,9 @@ var keyValues = objectHandlers[*fsmpb.KeyValues, wire.KeyValues]{
 	},
 	fromObject: (*fsmpb.Object).GetKeyValues,
 	newObject: func(parents []string, m *fsmpb.Metadata) *fsmpb.Object {
-		return &fsmpb.Object{Kind: &fsmpb.Object_KeyValues{KeyValues: &fsmpb.KeyValues{Project: parents[0], Cloud: parents[1], Metadata: m}}}
+		return &fsmpb.Object{Kind: &fsmpb.Object_KeyValues{
+			KeyValues: &fsmpb.KeyValues{Project: parents[0], Cloud: parents[1], Metadata: m},
+		}}
 	},
 	readSpec: func(_ *httpserver.Call, body *jsonbody.Object, kv *fsmpb.KeyValues) error {
 		spec := body.Object("spec")

@@ -32,7 +32,9 @@ var _ peopleClusters = (*controller.Controller)(nil)
 
 // token returns a token of the row's user. owner is nil unless the caller has that user through an
 // identity.
-func (s *Service) token(ctx context.Context, cloud *fsmpb.LogicalCloud, row *fsmpb.Certificate, owner *access.User) (string, error) {
+func (s *Service) token(
+	ctx context.Context, cloud *fsmpb.LogicalCloud, row *fsmpb.Certificate, owner *access.User,
+) (string, error) {
 	people, knowsPeople := s.clusters.(peopleClusters)
 	switch {
 	case owner != nil && knowsPeople:
@@ -81,6 +83,7 @@ func teamHint(person *access.User, project, cloud string) string {
 	if person.OmittedGroups == 0 {
 		return "if you have just joined its team, sign in again with keysteward login"
 	}
-	return fmt.Sprintf("%d of your groups did not fit into your session: to get this cloud's, run keysteward login --prefer-cloud %s/%s",
+	return fmt.Sprintf("%d of your groups did not fit into your session: "+
+		"to get this cloud's, run keysteward login --prefer-cloud %s/%s",
 		person.OmittedGroups, project, cloud)
 }

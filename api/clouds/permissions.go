@@ -33,7 +33,9 @@ var permissions = objectHandlers[*fsmpb.UserPermission, wire.UserPermission]{
 	},
 	fromObject: (*fsmpb.Object).GetPermission,
 	newObject: func(parents []string, m *fsmpb.Metadata) *fsmpb.Object {
-		return &fsmpb.Object{Kind: &fsmpb.Object_Permission{Permission: &fsmpb.UserPermission{Project: parents[0], Cloud: parents[1], Metadata: m}}}
+		return &fsmpb.Object{Kind: &fsmpb.Object_Permission{
+			Permission: &fsmpb.UserPermission{Project: parents[0], Cloud: parents[1], Metadata: m},
+		}}
 	},
 	readSpec:   readPermission,
 	show:       func(_ *httpserver.Call, p *fsmpb.UserPermission) wire.UserPermission { return permissionOf(p) },
@@ -107,7 +109,8 @@ func checkEntries(o *jsonbody.Object, field string, entries []string, empty bool
 		isInvalid := func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }
 		wronglyEmpty := e == "" && !empty
 		if wronglyEmpty || len(e) > maxRuleEntry || strings.ContainsFunc(e, isInvalid) {
-			o.Fail(field, "invalid value %s: expected 1 to %d characters without spaces", problem.Quote(e), maxRuleEntry)
+			o.Fail(field, "invalid value %s: expected 1 to %d characters without spaces",
+				problem.Quote(e), maxRuleEntry)
 		}
 	}
 }

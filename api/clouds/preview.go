@@ -37,15 +37,23 @@ func (s *Service) previewTermination(c *httpserver.Call) (httpserver.Answer, err
 	view := c.Node().View()
 	k := view.Cloud(names[0], names[1])
 	if k == nil {
-		return httpserver.Answer{}, problem.New(problem.NotFound, "logical cloud %s/%s does not exist", names[0], names[1])
+		return httpserver.Answer{}, problem.New(problem.NotFound,
+			"logical cloud %s/%s does not exist", names[0], names[1])
 	}
 	return httpserver.OK(terminationPreview(c.Context(), live, view, k, keep)), nil
 }
 
-func terminationPreview(ctx context.Context, live liveClusters, v *fsm.View, k *fsmpb.LogicalCloud, keep bool) wire.TerminationPreview {
+func terminationPreview(
+	ctx context.Context, live liveClusters, v *fsm.View, k *fsmpb.LogicalCloud, keep bool,
+) wire.TerminationPreview {
 	ctx, cancel := context.WithTimeout(ctx, previewTimeout)
 	defer cancel()
-	w := wire.TerminationPreview{Project: k.GetProject(), Cloud: metadataName(k), Namespace: k.GetNamespace(), Users: []string{}}
+	w := wire.TerminationPreview{
+		Project:   k.GetProject(),
+		Cloud:     metadataName(k),
+		Namespace: k.GetNamespace(),
+		Users:     []string{},
+	}
 	if fsm.IsUp(k) && !k.GetAdmin() {
 		for _, u := range fsm.PlannedSettings(k).GetUsers() {
 			w.Users = append(w.Users, u.GetName())
@@ -64,8 +72,13 @@ func terminationPreview(ctx context.Context, live liveClusters, v *fsm.View, k *
 
 func clusterTermination(v *fsm.View, row *fsmpb.Certificate, fate controller.NamespaceFate) wire.ClusterTermination {
 	w := wire.ClusterTermination{
-		Reference: row.GetReference(), ClusterProvider: row.GetProvider(), Cluster: row.GetCluster(), Objects: []string{},
-		DeletesNamespace: fate.Deleted, Reason: fate.Reason, VolumeClaims: fate.VolumeClaims,
+		Reference:        row.GetReference(),
+		ClusterProvider:  row.GetProvider(),
+		Cluster:          row.GetCluster(),
+		Objects:          []string{},
+		DeletesNamespace: fate.Deleted,
+		Reason:           fate.Reason,
+		VolumeClaims:     fate.VolumeClaims,
 	}
 	for _, o := range controller.PlannedObjects(v, row) {
 		if o.Kind.Kind != "Namespace" {

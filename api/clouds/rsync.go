@@ -82,8 +82,12 @@ func (s *Service) storeProvider(c *httpserver.Call, put *fsmpb.PutObject, config
 
 func readRsync(o *jsonbody.Object) *rsync.Config {
 	config := &rsync.Config{
-		Address: o.Text("address"), TLS: readTLS(o, "tls"), EtcdEndpoints: o.Texts("etcdEndpoints"), EtcdTLS: readTLS(o, "etcdTls"),
-		EtcdUser: o.Text("etcdUser"), EtcdPassword: o.Text("etcdPassword"),
+		Address:       o.Text("address"),
+		TLS:           readTLS(o, "tls"),
+		EtcdEndpoints: o.Texts("etcdEndpoints"),
+		EtcdTLS:       readTLS(o, "etcdTls"),
+		EtcdUser:      o.Text("etcdUser"),
+		EtcdPassword:  o.Text("etcdPassword"),
 	}
 	_ = o.Finish(true)
 	if field, err := config.Check(); err != nil {

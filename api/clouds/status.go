@@ -61,12 +61,14 @@ func (s *Service) addTeamSizes(v *fsm.View, status wire.LogicalCloudStatus) {
 func cloudStatus(v *fsm.View, project, name string) (wire.LogicalCloudStatus, error) {
 	k := v.Cloud(project, name)
 	if k == nil {
-		return wire.LogicalCloudStatus{}, problem.New(problem.NotFound, "logical cloud %s/%s does not exist", project, name)
+		return wire.LogicalCloudStatus{}, problem.New(problem.NotFound,
+			"logical cloud %s/%s does not exist", project, name)
 	}
 	w := wire.LogicalCloudStatus{
 		Project: project, Cloud: name, State: cloudState(k),
 		Generation: httpserver.Int(k.GetGeneration()), Revision: httpserver.Int(k.GetPlan().GetRevision()),
-		CommonName:     v.CloudFor(project, name, fsm.PlannedSettings(k).GetUsers()[0].GetGeneration()).GetKey().GetCommonName(),
+		CommonName: v.CloudFor(project, name, fsm.PlannedSettings(k).GetUsers()[0].GetGeneration()).
+			GetKey().GetCommonName(),
 		PendingChanges: pendingChanges(v, k),
 		Actions:        make([]wire.CloudAction, 0, len(k.GetActions())), Clusters: clusterStatuses(v, k),
 	}
@@ -124,8 +126,9 @@ func clusterStatus(v *fsm.View, k *fsmpb.LogicalCloud, main *fsmpb.Certificate, 
 		row := v.CertificateFor(main.GetProject(), main.GetCloud(), main.GetReference(), u.GetGeneration())
 		users = append(users, userStatus(v, row, now))
 		if at := row.GetRejectedWallMs(); at != 0 {
-			remarks = append(remarks, fmt.Sprintf("kubeconfigs of %s from before %s no longer log in (certificate %s): get new ones",
-				u.GetName(), httpserver.Time(at).Format(time.RFC3339), row.GetRejectedSerial()))
+			remarks = append(remarks,
+				fmt.Sprintf("kubeconfigs of %s from before %s no longer log in (certificate %s): get new ones",
+					u.GetName(), httpserver.Time(at).Format(time.RFC3339), row.GetRejectedSerial()))
 		}
 	}
 	waiting := slices.IndexFunc(users, func(u wire.CloudUserStatus) bool { return !u.Ready })
@@ -182,7 +185,8 @@ func movedRemark(k *fsmpb.LogicalCloud, cluster *fsmpb.KubernetesCluster) []stri
 	for _, a := range k.GetActions() {
 		if at := cluster.GetMovedWallMs(); a.GetGeneration() == k.GetGeneration() && a.GetWallMs() < at {
 			return []string{
-				"kubeconfigs from before " + httpserver.Time(at).Format(time.RFC3339) + " have the cluster's former CA or address: get new ones",
+				"kubeconfigs from before " + httpserver.Time(at).Format(time.RFC3339) +
+					" have the cluster's former CA or address: get new ones",
 			}
 		}
 	}

@@ -31,14 +31,16 @@ func readStatusQuery(values url.Values) (statusQuery, error) {
 	}
 	oneOf := func(name string, allowed ...string) error {
 		if values.Has(name) && !slices.Contains(allowed, values.Get(name)) {
-			return problem.BadField(name, "%s must be %s", problem.Quote(values.Get(name)), strings.Join(allowed, " or "))
+			return problem.BadField(name, "%s must be %s",
+				problem.Quote(values.Get(name)), strings.Join(allowed, " or "))
 		}
 		return nil
 	}
 	for _, name := range q.clusters {
 		provider, cluster, _ := strings.Cut(name, "+")
 		if !naming.Object.MatchString(provider) || !naming.Object.MatchString(cluster) {
-			return q, problem.BadField("cluster", "invalid cluster %s: expected PROVIDER%%2BCLUSTER", problem.Quote(name))
+			return q, problem.BadField("cluster", "invalid cluster %s: expected PROVIDER%%2BCLUSTER",
+				problem.Quote(name))
 		}
 	}
 	return q, cmp.Or(oneOf("status", "ready", "deployed"), oneOf("output", "all", "summary", "detail"))
@@ -85,7 +87,12 @@ func (q statusQuery) addLists(w *wire.LogicalCloudStatus) {
 		all.Clusters = append(all.Clusters, wire.AppCluster{ClusterProvider: c.ClusterProvider, Cluster: c.Cluster})
 		if q.listResources && c.Resources != nil {
 			w.ResourcesByApp = append(w.ResourcesByApp,
-				wire.AppResources{App: emcoApp, ClusterProvider: c.ClusterProvider, Cluster: c.Cluster, Resources: *c.Resources})
+				wire.AppResources{
+					App:             emcoApp,
+					ClusterProvider: c.ClusterProvider,
+					Cluster:         c.Cluster,
+					Resources:       *c.Resources,
+				})
 		}
 	}
 	if q.listClusters {
@@ -110,7 +117,12 @@ func stateHistory(v *fsm.View, w *wire.LogicalCloudStatus) wire.CloudStates {
 		case a.Action == "stop":
 			state = "InstantiateStopped"
 		}
-		last = wire.CloudStateChange{State: state, Instance: strconv.FormatInt(a.Generation, 10), Time: a.Time, Revision: a.Revision}
+		last = wire.CloudStateChange{
+			State:    state,
+			Instance: strconv.FormatInt(a.Generation, 10),
+			Time:     a.Time,
+			Revision: a.Revision,
+		}
 		list = append(list, last)
 	}
 	return wire.CloudStates{Statusctxid: last.Instance, Actions: list}

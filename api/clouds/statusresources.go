@@ -55,7 +55,8 @@ func readyStatus(w *wire.LogicalCloudStatus) string {
 	switch {
 	case w.State == wire.CloudStateTerminated:
 		return objectDeleted.ready
-	case w.State == wire.CloudStateTerminating, w.State == wire.CloudStateTerminateFailed, slices.ContainsFunc(w.Clusters, waits):
+	case w.State == wire.CloudStateTerminating, w.State == wire.CloudStateTerminateFailed,
+		slices.ContainsFunc(w.Clusters, waits):
 		return objectPending.ready
 	}
 	return objectApplied.ready
@@ -67,7 +68,9 @@ func (q statusQuery) resourcesIn(v *fsm.View, row *fsmpb.Certificate, c wire.Clo
 	list := []wire.CloudResource{}
 	add := func(kind schema.GroupVersionKind, name string, p objectState) {
 		r := wire.CloudResource{
-			GVK: wire.GroupVersionKind{Group: kind.Group, Version: kind.Version, Kind: kind.Kind}, Name: name, ReadyStatus: p.ready,
+			GVK:         wire.GroupVersionKind{Group: kind.Group, Version: kind.Version, Kind: kind.Kind},
+			Name:        name,
+			ReadyStatus: p.ready,
 		}
 		if q.deployed {
 			r.ReadyStatus = ""
@@ -86,7 +89,8 @@ func (q statusQuery) resourcesIn(v *fsm.View, row *fsmpb.Certificate, c wire.Clo
 	}
 	for _, u := range *c.Users {
 		if u.Certificate.RequestName != "" {
-			add(certificates.SchemeGroupVersion.WithKind("CertificateSigningRequest"), u.Certificate.RequestName, csrState(u))
+			add(certificates.SchemeGroupVersion.WithKind("CertificateSigningRequest"),
+				u.Certificate.RequestName, csrState(u))
 		}
 	}
 	return list

@@ -80,7 +80,11 @@ func (s *suspender) deleteAccounts(people peopleClusters, result *wire.Suspensio
 	for _, deletion := range people.SweepSuspendedAfter(ctx, s.call.Node().View(), s.recordHolders) {
 		result.DeletedAccounts += deletion.Deleted
 		if deletion.Problem != nil {
-			pending := wire.PendingCluster{Provider: deletion.Provider, Cluster: deletion.Cluster, Reason: deletion.Problem.Detail}
+			pending := wire.PendingCluster{
+				Provider: deletion.Provider,
+				Cluster:  deletion.Cluster,
+				Reason:   deletion.Problem.Detail,
+			}
 			result.Pending = append(result.Pending, pending)
 		}
 	}
@@ -125,9 +129,12 @@ func (s *suspender) remainingAccess(v *fsm.View, t *auditTrail, renamed []string
 		switch {
 		case v.SuspensionNames("", subject):
 		case t.keepsRole[subject]:
-			gaps = append(gaps, fmt.Sprintf("the subject %q has used a role under another name: if it is hers, suspend that --subject", subject))
+			gaps = append(gaps, fmt.Sprintf(
+				"the subject %q has used a role under another name: if it is hers, suspend that --subject",
+				subject))
 		case keepsClouds && (slices.Contains(renamed, subject) || v.SuspensionsFollowThePerson()):
-			gaps = append(gaps, fmt.Sprintf("the subject %q could not be stored: if it is hers, suspend that --subject", subject))
+			gaps = append(gaps,
+				fmt.Sprintf("the subject %q could not be stored: if it is hers, suspend that --subject", subject))
 		}
 	}
 	return gaps

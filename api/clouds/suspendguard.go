@@ -35,9 +35,11 @@ func (s *Service) refuseLockout(c *httpserver.Call, p wire.Person) error {
 	if isSubject || !s.givesNoAddresses(c, view) {
 		return nil
 	}
-	return problem.New(problem.WrongState, "%s is not suspended, because the identity provider gives no addresses: "+
-		"that would bar everybody from signing in whenever its UserInfo fails. Suspend her subject instead, "+
-		"with keysteward people suspend --subject SUBJECT. The provider knows it, and keysteward audit list shows it as the caller",
+	return problem.New(problem.WrongState, "%s is not suspended, "+
+		"because the identity provider gives no addresses: "+
+		"that would bar everybody from signing in whenever its UserInfo fails. "+
+		"Suspend her subject instead, with keysteward people suspend --subject SUBJECT. "+
+		"The provider knows it, and keysteward audit list shows it as the caller",
 		problem.Quote(p.Email))
 }
 

@@ -31,7 +31,11 @@ func (s *Service) SuspensionRoutes() []httpserver.Route {
 
 func suspensionOf(s *fsmpb.Suspension) wire.Suspension {
 	return wire.Suspension{
-		Email: s.GetEmail(), Subject: s.GetSubject(), Reason: s.GetReason(), By: s.GetBy(), Since: httpserver.Time(s.GetSinceWallMs()),
+		Email:    s.GetEmail(),
+		Subject:  s.GetSubject(),
+		Reason:   s.GetReason(),
+		By:       s.GetBy(),
+		Since:    httpserver.Time(s.GetSinceWallMs()),
 		Subjects: s.GetSubjects(),
 	}
 }

@@ -52,7 +52,8 @@ func (got kubeconfigState) withWarnings(a httpserver.Answer) httpserver.Answer {
 		a.Header.Add(wire.WarningHeader, strings.ToValidUTF8(line, ""))
 	}
 	if len(got.warnings) > maxWarnings {
-		a.Header.Add(wire.WarningHeader, fmt.Sprintf("%d clusters are not ready: see keysteward clouds status", len(got.warnings)))
+		a.Header.Add(wire.WarningHeader,
+			fmt.Sprintf("%d clusters are not ready: see keysteward clouds status", len(got.warnings)))
 	}
 	return a
 }

@@ -15,19 +15,24 @@ func TestDetailsAreSentences(t *testing.T) {
 	owner := strings.Repeat("22", 20)
 	for _, tc := range []struct{ action, detail, want string }{
 		{
-			"pool.put", "keystores=false external=true credentials=010000000000000000000000" + owner + " gwei=32000000000 fee-recipient= " +
-				"gas-limit=0 max-keys=0 copies=2 keys=0 pause-on-slashing=true namespaces=a,b graffiti=x external=false",
-			"Another party pays 32 ETH for each key. Stakes return to 0x" + owner + ". Each key is shared by 2 pods. Namespaces: a, b. " +
+			"pool.put",
+			"keystores=false external=true credentials=010000000000000000000000" + owner + " gwei=32000000000 " +
+				"fee-recipient= gas-limit=0 max-keys=0 " +
+				"copies=2 keys=0 pause-on-slashing=true namespaces=a,b graffiti=x external=false",
+			"Another party pays 32 ETH for each key. Stakes return to 0x" + owner +
+				". Each key is shared by 2 pods. Namespaces: a, b. " +
 				`Keystores are forbidden. A slashing pauses the pool. The graffiti is "x external=false".`,
 		},
 		{"stake.plan", "c1: KIND_TOP_UP gwei=1500000000 target=", "Change c1: top-up of 1.5 ETH"},
 		{"stake.plan", "c2: KIND_CONSOLIDATION gwei=0 target=ab", "Change c2: consolidation into 0xab"},
-		{"stake.finish", "c1: STATE_FAILED transaction=cd it was reverted", "Change c1: failed in transaction 0xcd: it was reverted"},
+		{"stake.finish", "c1: STATE_FAILED transaction=cd it was reverted", "Change c1: " +
+			"failed in transaction 0xcd: it was reverted"},
 		{"stake.finish", "c1: STATE_FAILED transaction= have gwei=5", "Change c1: failed: have gwei=5"},
 		{"token.extend", "ci; was until 1798761600000 ms", "ci; was until 2027-01-01 00:00 UTC"},
 		{"key.retire", "operator: a=b", "operator: a=b"},
 	} {
-		require.Equal(t, tc.want, detailOf(&fsmpb.Audit{Action: tc.action, Detail: tc.detail, Outcome: audit.OutcomeDone}))
+		require.Equal(t, tc.want,
+			detailOf(&fsmpb.Audit{Action: tc.action, Detail: tc.detail, Outcome: audit.OutcomeDone}))
 	}
 }
 

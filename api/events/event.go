@@ -44,16 +44,21 @@ var topics = map[string]struct {
 	area wire.Area
 	audience
 }{
-	"allocation": {wire.AreaKeys, podViewers}, "lease": {wire.AreaKeys, podViewers}, "key": {wire.AreaKeys, keyViewers}, "keys": {wire.AreaKeys, unlimitedCallers},
-	"deposit": {wire.AreaDeposits, keyViewers}, "stake": {wire.AreaDeposits, keyViewers}, "deposits": {wire.AreaDeposits, unlimitedCallers},
-	"pool":    {wire.AreaKeys, poolViewers},
+	"allocation": {wire.AreaKeys, podViewers}, "lease": {wire.AreaKeys, podViewers},
+	"key": {wire.AreaKeys, keyViewers}, "keys": {wire.AreaKeys, unlimitedCallers},
+	"deposit": {wire.AreaDeposits, keyViewers}, "stake": {wire.AreaDeposits, keyViewers},
+	"deposits": {wire.AreaDeposits, unlimitedCallers}, "pool": {wire.AreaKeys, poolViewers},
 	"account": {wire.AreaDeposits, unlimitedCallers}, "spare-keys": {wire.AreaDeposits, unlimitedCallers},
-	"project": {wire.AreaClouds, projectViewers}, "cloud": {wire.AreaClouds, projectViewers}, "reference": {wire.AreaClouds, projectViewers},
-	"permission": {wire.AreaClouds, projectViewers}, "quota": {wire.AreaClouds, projectViewers}, "key-values": {wire.AreaClouds, projectViewers},
+	"project": {wire.AreaClouds, projectViewers}, "cloud": {wire.AreaClouds, projectViewers},
+	"reference":  {wire.AreaClouds, projectViewers},
+	"permission": {wire.AreaClouds, projectViewers}, "quota": {wire.AreaClouds, projectViewers},
+	"key-values":  {wire.AreaClouds, projectViewers},
 	"certificate": {wire.AreaClouds, projectViewers}, "kubeconfig": {wire.AreaClouds, projectViewers},
 	"provider": {wire.AreaClouds, unlimitedCallers}, "cluster": {wire.AreaClouds, unlimitedCallers},
-	"session": {wire.AreaCluster, allCallers}, "leadership": {wire.AreaCluster, unlimitedCallers}, "member": {wire.AreaCluster, unlimitedCallers},
-	"feature-level": {wire.AreaCluster, unlimitedCallers}, "backup": {wire.AreaCluster, unlimitedCallers}, "restore": {wire.AreaCluster, unlimitedCallers},
+	"session": {wire.AreaCluster, allCallers}, "leadership": {wire.AreaCluster, unlimitedCallers},
+	"member":        {wire.AreaCluster, unlimitedCallers},
+	"feature-level": {wire.AreaCluster, unlimitedCallers},
+	"backup":        {wire.AreaCluster, unlimitedCallers}, "restore": {wire.AreaCluster, unlimitedCallers},
 }
 
 func topicOf(a *fsmpb.Audit) (wire.Area, audience) {

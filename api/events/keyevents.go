@@ -32,7 +32,8 @@ func FindKey(view *fsm.View, field, text string) (*fsmpb.Key, error) {
 	}
 	k := view.Key(pubkey[:])
 	if k == nil {
-		return nil, problem.New(problem.NotFound, "key %s does not exist: if a restore has removed it, search the audit files", pubkey)
+		return nil, problem.New(problem.NotFound,
+			"key %s does not exist: if a restore has removed it, search the audit files", pubkey)
 	}
 	return k, nil
 }
@@ -54,7 +55,8 @@ func OfKey(view *fsm.View, k *fsmpb.Key) wire.KeyEvents {
 		if restore, ok := audit.ParseRestore(group[0].GetDetail()); ok && e.Action == audit.ActionRestore {
 			e.Title = "Gap: backup restored"
 			e.Summary = e.Title
-			e.Detail = "The records since the backup of " + readableTime(restore.BackupTime) + " are lost. Other pods may have had the key."
+			e.Detail = "The records since the backup of " + readableTime(restore.BackupTime) +
+				" are lost. Other pods may have had the key."
 		}
 		if n := len(group); n > 1 {
 			e.Detail += fmt.Sprintf(" (%d times until %s)", n, recordTime(group[n-1]))
@@ -70,7 +72,9 @@ func OfKey(view *fsm.View, k *fsmpb.Key) wire.KeyEvents {
 // keeps restarting.
 func groupRepeats(records []*fsmpb.Audit) (groups [][]*fsmpb.Audit) {
 	content := func(a *fsmpb.Audit) [5]string {
-		return [...]string{a.GetAction(), a.GetObject(), a.GetDetail(), a.GetCaller().GetName(), a.GetCaller().GetRemote()}
+		return [...]string{
+			a.GetAction(), a.GetObject(), a.GetDetail(), a.GetCaller().GetName(), a.GetCaller().GetRemote(),
+		}
 	}
 	start := 0
 	for i, a := range records {
@@ -85,13 +89,15 @@ func groupRepeats(records []*fsmpb.Audit) (groups [][]*fsmpb.Audit) {
 // historyGaps says what the records cannot show.
 func historyGaps(view *fsm.View, found fsm.KeyRecords) []string {
 	oldest := view.AuditBy(view.AuditAnchor().Seq + 1)
-	notes := []string{fmt.Sprintf("The audit records begin at %s, with record %d.", recordTime(oldest), oldest.GetSeq())}
+	notes := []string{fmt.Sprintf("The audit records begin at %s, with record %d.",
+		recordTime(oldest), oldest.GetSeq())}
 	if oldest.GetSeq() > 1 {
 		notes[0] += " Older ones are only in audit files."
 	}
 	if found.Unlisted != nil {
-		notes = append(notes, fmt.Sprintf("Pods and their events up to %s can be missing: records list keys only from feature level %d.",
-			recordTime(found.Unlisted), fsm.HistoryLevel))
+		notes = append(notes,
+			fmt.Sprintf("Pods and their events up to %s can be missing: records list keys only from feature level %d.",
+				recordTime(found.Unlisted), fsm.HistoryLevel))
 	}
 	return append(notes, "The shares of a shared pool are not recorded; its pods get no keystores.")
 }

@@ -31,7 +31,8 @@ var positionPattern = regexp.MustCompile(`^(?:([0-9a-f]{8})-)?([0-9]{1,18})$`)
 func parsePosition(field, text string) (position, error) {
 	parts := positionPattern.FindStringSubmatch(text)
 	if parts == nil {
-		return position{}, problem.BadField(field, "%s is not the ID of an event or a sequence number", problem.Quote(text))
+		return position{}, problem.BadField(field,
+			"%s is not the ID of an event or a sequence number", problem.Quote(text))
 	}
 	seq, err := strconv.ParseUint(parts[2], 10, 64)
 	return position{parts[1], seq}, err
@@ -42,7 +43,8 @@ func headOf(view *fsm.View) position {
 	if m.GetClusterId() == "" {
 		return position{}
 	}
-	sum := sha256.Sum256(strconv.AppendUint([]byte(m.GetClusterId()+m.GetRestore().GetId()), m.GetRestore().GetNumber(), 10))
+	sum := sha256.Sum256(strconv.AppendUint([]byte(m.GetClusterId()+m.GetRestore().GetId()),
+		m.GetRestore().GetNumber(), 10))
 	return position{hex.EncodeToString(sum[:4]), m.GetNextAudit()}
 }
 

@@ -38,7 +38,8 @@ func filterOf(c *httpserver.Call) (Filter, error) {
 	}
 	switch {
 	case f.Limit < 1 || f.Limit > maxLimit:
-		return f, problem.BadField("limit", "%s is not a number between 1 and %d", problem.Quote(c.Query.Get("limit")), maxLimit)
+		return f, problem.BadField("limit", "%s is not a number between 1 and %d",
+			problem.Quote(c.Query.Get("limit")), maxLimit)
 	case f.Pod != "" && f.Namespace == "":
 		return f, problem.BadField("pod", "a pod needs its namespace: add the parameter namespace")
 	case !c.Query.Has("key"):

@@ -49,10 +49,12 @@ func (s *Service) Routes() []httpserver.Route {
 	readers := httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
 	auditors := httpserver.Access{Rule: access.Admins}
 	return []httpserver.Route{
-		httpserver.NewRoute(http.MethodGet, "/v1/keys/{pubkey}/events", auditors.WithSessions(), httpserver.Reads, listKeyEvents),
+		httpserver.NewRoute(http.MethodGet, "/v1/keys/{pubkey}/events", auditors.WithSessions(),
+			httpserver.Reads, listKeyEvents),
 		httpserver.NewRoute(http.MethodGet, "/v1/activity", readers.WithSessions(), httpserver.LocalState, listRecent,
 			"namespace", "pod", "key", "limit"),
-		httpserver.NewRoute(http.MethodGet, "/v1/events", readers.WithSessions(), httpserver.LocalState, s.openStream, "after", "follow"),
+		httpserver.NewRoute(http.MethodGet, "/v1/events", readers.WithSessions(),
+			httpserver.LocalState, s.openStream, "after", "follow"),
 	}
 }
 
@@ -74,7 +76,8 @@ func (s *Service) openStream(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	if s.streams.Add(1) > maxStreams {
 		s.streams.Add(-1)
-		return httpserver.Answer{}, problem.New(problem.Overloaded, "this node serves %d event streams: use another node, or repeat later",
+		return httpserver.Answer{}, problem.New(problem.Overloaded,
+			"this node serves %d event streams: use another node, or repeat later",
 			maxStreams)
 	}
 	ctx, cancel := c.UntilShutdown()

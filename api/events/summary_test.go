@@ -17,12 +17,15 @@ func TestSummarySaysWhatHappened(t *testing.T) {
 		{"pool.pod", "a/b", "demo, UID u: ready and attesting", "a/b began to attest for pool demo", ""},
 		{"pool.pod", "a/b", "demo, UID u: ready: failed", "a/b does not attest for pool demo", ""},
 		{"pool.pod", "a/b", "demo, UID u: new state", "The state of a/b in pool demo changed", ""},
-		{"allocation.grant", "a/b", "2 keys, UID u, fence 3, remote signer; ordinals 5-6", "a/b got 2 keys", "remote signer"},
+		{"allocation.grant", "a/b", "2 keys, UID u, fence 3, remote signer; ordinals 5-6", "a/b got 2 keys", "remote " +
+			"signer"},
 		{"signing.pause", "all", "a, UID b", "Signing was paused for all keys", "a, UID b"},
 		{"project.create", "{keys}", "", "Project {keys} was created", ""},
 		{"future.action", "x", "y", "future.action: x", "y"},
 	} {
-		r := record{Audit: &fsmpb.Audit{Action: tc.action, Object: tc.object, Detail: tc.detail, Outcome: audit.OutcomeDone}}
+		r := record{Audit: &fsmpb.Audit{
+			Action: tc.action, Object: tc.object, Detail: tc.detail, Outcome: audit.OutcomeDone,
+		}}
 		require.Equal(t, tc.summary, r.summary(nil))
 		require.Equal(t, tc.note, r.extraDetail(detailOf(r.Audit)))
 	}

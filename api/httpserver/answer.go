@@ -43,7 +43,11 @@ func Stream(contentType string, write func(io.Writer) error) Answer {
 
 // Pending answers 202 with Retry-After.
 func Pending(body any, retry time.Duration) Answer {
-	return Answer{Status: http.StatusAccepted, Header: http.Header{"Retry-After": {problem.RetryAfter(retry)}}, Body: body}
+	return Answer{
+		Status: http.StatusAccepted,
+		Header: http.Header{"Retry-After": {problem.RetryAfter(retry)}},
+		Body:   body,
+	}
 }
 
 const streamBuffer = 32 << 10

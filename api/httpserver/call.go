@@ -88,7 +88,9 @@ func (c *Call) Shares() *shares.Shares { return c.server.cfg.Shares }
 // PodsOf returns the pods that a key is assigned to. It leaves out the pods that the caller may not
 // see.
 func (c *Call) PodsOf(k *fsmpb.Key) []*fsmpb.Pod {
-	return slices.DeleteFunc(c.Shares().PodsOf(k), func(p *fsmpb.Pod) bool { return !c.Caller.Sees(p.GetNamespace(), p.GetName()) })
+	return slices.DeleteFunc(c.Shares().PodsOf(k), func(p *fsmpb.Pod) bool {
+		return !c.Caller.Sees(p.GetNamespace(), p.GetName())
+	})
 }
 
 // Lists reports whether key k appears when the caller lists keys. The list has the keys that the

@@ -26,7 +26,8 @@ func (s *Server) problemOf(err error, r *http.Request) *problem.Problem {
 	case isForLeader(err):
 		return s.redirectToLeader(r)
 	case errors.Is(err, node.ErrUnknownOutcome):
-		return problem.New(problem.OutcomeUnknown, "outcome unknown: the change may have been applied; repeating it is safe")
+		return problem.New(problem.OutcomeUnknown,
+			"outcome unknown: the change may have been applied; repeating it is safe")
 	case errors.Is(err, node.ErrTooLarge):
 		return problem.New(problem.BodyTooLarge, "the change is too large for one log entry")
 	case errors.Is(err, node.ErrSealed):
@@ -58,11 +59,13 @@ const confirmRetry = 30 * time.Second
 
 func refusalProblem(r *fsm.Refusal) *problem.Problem {
 	known := map[fsm.Code]problem.Kind{
-		fsm.StaleFence: problem.StaleFence, fsm.StaleNonce: problem.StaleStop, fsm.NotFound: problem.NotFound, fsm.Invalid: problem.InvalidField,
+		fsm.StaleFence: problem.StaleFence, fsm.StaleNonce: problem.StaleStop,
+		fsm.NotFound: problem.NotFound, fsm.Invalid: problem.InvalidField,
 		fsm.KeyInUse: problem.KeyInUse, fsm.SeedExists: problem.SeedExists,
-		fsm.PoolShort: problem.PoolShort, fsm.TokenExists: problem.TokenExists, fsm.TooManyTokens: problem.TooManyTokens,
-		fsm.CustodyFixed: problem.CustodyFixed,
-		fsm.Exists:       problem.Exists, fsm.InUse: problem.InUse, fsm.WrongState: problem.WrongState, fsm.Incomplete: problem.Incomplete,
+		fsm.PoolShort: problem.PoolShort, fsm.TokenExists: problem.TokenExists,
+		fsm.TooManyTokens: problem.TooManyTokens, fsm.CustodyFixed: problem.CustodyFixed,
+		fsm.Exists: problem.Exists, fsm.InUse: problem.InUse,
+		fsm.WrongState: problem.WrongState, fsm.Incomplete: problem.Incomplete,
 		fsm.TooMany:            problem.TooMany,
 		fsm.StaleGeneration:    problem.StaleGeneration,
 		fsm.AccountStopped:     problem.WrongState,

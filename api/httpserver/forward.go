@@ -88,7 +88,9 @@ func (c *Call) forward() error {
 	defer leave()
 
 	status := c.Node().Status()
-	i := slices.IndexFunc(status.Peers, func(p node.Peer) bool { return p.ID == status.LeaderID && p.ID != status.NodeID })
+	i := slices.IndexFunc(status.Peers, func(p node.Peer) bool {
+		return p.ID == status.LeaderID && p.ID != status.NodeID
+	})
 	if i < 0 {
 		return problem.New(problem.NoLeader, "no leader is ready")
 	}
@@ -106,7 +108,9 @@ func (c *Call) forward() error {
 	switch {
 	case answer.Header.Get(echo.HeaderXRequestID) == "":
 		return c.redirectOr(problem.New(problem.NoLeader,
-			"leader %s rejected the forwarded request: upgrade it, check the nodes' clocks, or open the page on the leader", status.LeaderID))
+			"leader %s rejected the forwarded request: "+
+				"upgrade it, check the nodes' clocks, or open the page on the leader",
+			status.LeaderID))
 	case answer.StatusCode == http.StatusTemporaryRedirect:
 		return leaderChangedError()
 	}
@@ -184,7 +188,8 @@ func (c *Call) askLeader(request *http.Request, leader string, cancel func()) (*
 	case errors.Is(err, link.ErrVacant):
 		return nil, problem.New(problem.NoLeader, "this node cannot connect to leader %s: repeat the request", leader)
 	case err != nil:
-		return nil, problem.New(problem.OutcomeUnknown, "leader %s did not answer: a change may have been applied", leader)
+		return nil, problem.New(problem.OutcomeUnknown,
+			"leader %s did not answer: a change may have been applied", leader)
 	}
 	return answer, nil
 }

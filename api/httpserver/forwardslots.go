@@ -26,7 +26,11 @@ type forwardSlots struct {
 
 func newForwardSlots(maxConnections int) forwardSlots {
 	n := min(maxForwarded, max(4, maxConnections/4)) // A node with few open files forwards less.
-	return forwardSlots{all: make(chan struct{}, n), ordinary: make(chan struct{}, n*3/4), longPolls: make(chan struct{}, n/2)}
+	return forwardSlots{
+		all:       make(chan struct{}, n),
+		ordinary:  make(chan struct{}, n*3/4),
+		longPolls: make(chan struct{}, n/2),
+	}
 }
 
 // acquire takes a slot. A long poll that finds none is turned into a request that the leader
@@ -59,7 +63,8 @@ func (s forwardSlots) acquire(c *Call) (leave func(), err error) {
 			taken = append(taken, slots)
 		case <-ctx.Done():
 			leave()
-			return nil, problem.New(problem.Overloaded, "this node already forwards %d requests: repeat later, or ask the leader", cap(slots))
+			return nil, problem.New(problem.Overloaded,
+				"this node already forwards %d requests: repeat later, or ask the leader", cap(slots))
 		}
 	}
 	return leave, nil

@@ -30,7 +30,11 @@ func (c *Call) bodyToForward() (*forwardedBody, error) {
 	in := c.Request()
 	mayBeLarge := in.ContentLength < 0 || in.ContentLength > MaxBody
 	if mayBeLarge && c.operatesCluster() {
-		return &forwardedBody{content: in.Body, length: in.ContentLength, caller: http.NewResponseController(c.Response())}, nil
+		return &forwardedBody{
+			content: in.Body,
+			length:  in.ContentLength,
+			caller:  http.NewResponseController(c.Response()),
+		}, nil
 	}
 	data, err := readAll(c.Response(), in)
 	return &forwardedBody{content: bytes.NewReader(data), length: int64(len(data))}, err

@@ -70,7 +70,8 @@ func (s *HoldSlot) Hold(ctx context.Context, changes fsm.Changes, timeout time.D
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	defer context.AfterFunc(s.lost, cancel)() //nolint:contextcheck // lost belongs to the leadership, not to the request
+	//nolint:contextcheck // lost belongs to the leadership, not to the request
+	defer context.AfterFunc(s.lost, cancel)()
 	defer context.AfterFunc(s.holds.stopping, cancel)()
 	return changes.Wait(ctx.Done()), nil
 }

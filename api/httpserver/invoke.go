@@ -45,7 +45,8 @@ func (c *Call) InvokeContext(ctx context.Context, method, target string, body, i
 		}
 	}
 	outer := c.Request()
-	r, err := http.NewRequestWithContext(context.WithValue(ctx, outerCallerKey{}, c.Caller), method, target, bytes.NewReader(data))
+	r, err := http.NewRequestWithContext(context.WithValue(ctx, outerCallerKey{}, c.Caller), method,
+		target, bytes.NewReader(data))
 	if err != nil {
 		return problem.New(problem.NotFound, "no such path")
 	}

@@ -23,7 +23,8 @@ func newMetrics(s *Server) (*metrics, error) {
 			Name: "keysteward_http_requests_total", Help: "Requests by route, method and status.",
 		}, []string{"route", "method", "code"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "keysteward_http_request_duration_seconds", Help: "Time to the end of the response, including held requests.",
+			Name:    "keysteward_http_request_duration_seconds",
+			Help:    "Time to the end of the response, including held requests.",
 			Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 10, 60},
 		}, []string{"route", "method"}),
 	}
@@ -54,7 +55,10 @@ type series struct {
 func (m *metrics) observeRequest(r *Route, status int, took time.Duration) {
 	found, ok := m.series.Load(seriesKey{r, status})
 	if !ok {
-		found = series{m.requests.WithLabelValues(r.Path, r.Method, strconv.Itoa(status)), m.duration.WithLabelValues(r.Path, r.Method)}
+		found = series{
+			m.requests.WithLabelValues(r.Path, r.Method, strconv.Itoa(status)),
+			m.duration.WithLabelValues(r.Path, r.Method),
+		}
 		m.series.Store(seriesKey{r, status}, found)
 	}
 	s := found.(series)

@@ -58,7 +58,8 @@ func (s *Server) beginSpan(e echo.Context) trace.Span {
 	if s.cfg.Tracer == nil || !strings.HasPrefix(e.Path(), "/v") {
 		return nil
 	}
-	ctx, span := s.cfg.Tracer.Start(tracing.Accept(request.Context(), request.Header), "HTTP", trace.WithSpanKind(trace.SpanKindServer))
+	ctx, span := s.cfg.Tracer.Start(tracing.Accept(request.Context(), request.Header),
+		"HTTP", trace.WithSpanKind(trace.SpanKindServer))
 	e.SetRequest(request.WithContext(ctx))
 	return span
 }

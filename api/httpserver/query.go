@@ -57,7 +57,8 @@ func (c *Call) Limit() (int, error) {
 	}
 	n, err := strconv.Atoi(c.Query.Get("limit"))
 	if err != nil || n < 1 || n > maxLimit {
-		return 0, problem.BadField("limit", "%s is not a number between 1 and %d", problem.Quote(c.Query.Get("limit")), maxLimit)
+		return 0, problem.BadField("limit", "%s is not a number between 1 and %d",
+			problem.Quote(c.Query.Get("limit")), maxLimit)
 	}
 	return n, nil
 }

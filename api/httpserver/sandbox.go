@@ -12,7 +12,9 @@ import (
 
 // InSandbox returns a call by the same caller that reads and changes only a sandbox. It checks no
 // access, and may be given only to handlers that have no effect but through [Call.Propose].
-func (c *Call) InSandbox(ctx context.Context, sandbox *fsm.CloudSandbox, method string, params map[string]string, body []byte) *Call {
+func (c *Call) InSandbox(
+	ctx context.Context, sandbox *fsm.CloudSandbox, method string, params map[string]string, body []byte,
+) *Call {
 	r := c.Request().Clone(ctx)
 	r.Method = method
 	r.Header.Del("Idempotency-Key")

@@ -109,8 +109,13 @@ func New(cfg Config, gate *access.Gate, routes []Route) (*Server, error) {
 		cfg.MaxHeld = DefaultMaxHeld
 	}
 	s := &Server{
-		cfg: cfg, gate: gate, Routes: routes, holds: newHeldRequests(cfg.Node, cfg.MaxHeld), connections: newConnectionLimiter(cfg.MaxConnections),
-		guardLock: make(chan struct{}, 1), forwardSlots: newForwardSlots(cfg.MaxConnections),
+		cfg:          cfg,
+		gate:         gate,
+		Routes:       routes,
+		holds:        newHeldRequests(cfg.Node, cfg.MaxHeld),
+		connections:  newConnectionLimiter(cfg.MaxConnections),
+		guardLock:    make(chan struct{}, 1),
+		forwardSlots: newForwardSlots(cfg.MaxConnections),
 	}
 	var err error
 	s.metrics, err = newMetrics(s)

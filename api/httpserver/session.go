@@ -61,9 +61,13 @@ func (c *Call) SetCookie(cookie *http.Cookie) {
 // Session describes the caller.
 func (c *Call) Session() wire.Session {
 	return wire.Session{
-		Name: c.Caller.Name, Role: string(c.Caller.Role), Method: c.Caller.Method, Namespaces: c.Caller.Namespaces, Projects: c.Caller.Projects,
-		Pools:   c.Caller.Pools,
-		Expires: cmp.Or(c.Caller.CommandLineEnd, c.server.gate.SessionEnd(c.Request())).UTC(),
+		Name:       c.Caller.Name,
+		Role:       string(c.Caller.Role),
+		Method:     c.Caller.Method,
+		Namespaces: c.Caller.Namespaces,
+		Projects:   c.Caller.Projects,
+		Pools:      c.Caller.Pools,
+		Expires:    cmp.Or(c.Caller.CommandLineEnd, c.server.gate.SessionEnd(c.Request())).UTC(),
 	}
 }
 
@@ -109,7 +113,8 @@ func (a Access) NoSessions() Access {
 func CheckRoutes(routes []Route) error {
 	for _, r := range routes {
 		if r.access.sessions == sessionsUndeclared {
-			return fmt.Errorf("route %s %s does not say whether browser sessions may use it: add WithSessions or NoSessions to its access",
+			return fmt.Errorf("route %s %s does not say whether browser sessions may use it: "+
+				"add WithSessions or NoSessions to its access",
 				r.Method, r.Path)
 		}
 	}

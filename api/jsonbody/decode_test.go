@@ -33,7 +33,10 @@ func TestDecodeReadsAllKindsOfValues(t *testing.T) {
 	} {
 		requireStrict(t, []byte(text), true, name)
 	}
-	want := allocation{AllocationRequest: wire.AllocationRequest{Namespace: "bench", Pod: "web-0", Keys: 64}, Recipient: &recipient}
+	want := allocation{
+		AllocationRequest: wire.AllocationRequest{Namespace: "bench", Pod: "web-0", Keys: 64},
+		Recipient:         &recipient,
+	}
 	data, err := json.Marshal(want)
 	require.NoError(t, err)
 	requireStrict(t, data, true, "recipient")
@@ -93,9 +96,10 @@ func requireStrict(t require.TestingT, data []byte, valid bool, about string) {
 func TestDecodeIsStrict(t *testing.T) {
 	t.Parallel()
 	parts := []string{
-		`{`, `}`, `:`, `,`, ` `, `"keys"`, `"pod"`, `"podUid"`, `"namespace"`, `"recipient"`, `"kem"`, `"key"`, `"AAAA"`,
-		`"Keys"`, `1`, `0`, `true`, `[`, `]`,
-		`"keys":1`, `"pod":"a"`, `"recipient":{`, `"kem":32`, `"key":"AAAA"`, `"slashingProtection":true`, `"names":[`, `null`, `"\n"`, `.`, `-`,
+		`{`, `}`, `:`, `,`, ` `, `"keys"`, `"pod"`, `"podUid"`, `"namespace"`, `"recipient"`,
+		`"kem"`, `"key"`, `"AAAA"`, `"Keys"`, `1`, `0`, `true`, `[`, `]`,
+		`"keys":1`, `"pod":"a"`, `"recipient":{`, `"kem":32`, `"key":"AAAA"`,
+		`"slashingProtection":true`, `"names":[`, `null`, `"\n"`, `.`, `-`,
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		data := []byte("{")
@@ -111,7 +115,8 @@ func TestDecodeIsStrict(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	for _, seed := range []string{
-		`{"namespace":"default","pod":"web-0","podUid":"uid-1","keys":2}`, `{"recipient":{"kem":32,"key":"AAAA"},"keys":1}`, `{"keys": 1 }`,
+		`{"namespace":"default","pod":"web-0","podUid":"uid-1","keys":2}`,
+		`{"recipient":{"kem":32,"key":"AAAA"},"keys":1}`, `{"keys": 1 }`,
 		`{"pod":"a","slashingProtection":false}`, `{}`, `{"names":["\"]"]}`,
 	} {
 		f.Add([]byte(seed))

@@ -9,7 +9,9 @@ var emptyValue = regexp.MustCompile(`^(null|""|\[\s*\]|\{\s*\})$`)
 
 // HasValue reports whether there is an unread member of this name that is not null, "", [] or {}.
 func (o *Object) HasValue(name string) bool {
-	return slices.ContainsFunc(o.spellings(name), func(member string) bool { return !emptyValue.Match(o.members[member]) })
+	return slices.ContainsFunc(o.spellings(name), func(member string) bool {
+		return !emptyValue.Match(o.members[member])
+	})
 }
 
 // RefuseEmpty fails if a member is present but empty, as when a script's variable was not set. Call

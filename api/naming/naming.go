@@ -54,7 +54,8 @@ func IsPodUID(uid string) bool {
 // CheckPod rejects invalid namespaces and names of pods.
 func CheckPod(namespace, pod string) error {
 	if !IsLabel(namespace) {
-		return problem.BadField("namespace", "expected an RFC 1123 label: 1 to 63 of a-z 0-9 -, starting and ending with a letter or digit")
+		return problem.BadField("namespace",
+			"expected an RFC 1123 label: 1 to 63 of a-z 0-9 -, starting and ending with a letter or digit")
 	}
 	if !IsSubdomain(pod) {
 		return problem.BadField("pod", "expected an RFC 1123 subdomain: 1 to %d of a-z 0-9 - ., "+

@@ -36,7 +36,11 @@ func (s *Service) listAudit(c *httpserver.Call) (httpserver.Answer, error) {
 		return httpserver.Answer{}, err
 	}
 	view := c.View
-	page := wire.AuditPage{Records: []wire.AuditRecord{}, Anchor: auditHead(view.AuditAnchor()), Head: auditHead(view.AuditHead())}
+	page := wire.AuditPage{
+		Records: []wire.AuditRecord{},
+		Anchor:  auditHead(view.AuditAnchor()),
+		Head:    auditHead(view.AuditHead()),
+	}
 	for a := range records {
 		if !matches(a) {
 			continue
@@ -107,8 +111,17 @@ func auditHead(h audit.Head) wire.AuditHead {
 func auditRecord(a *fsmpb.Audit) wire.AuditRecord {
 	r := fsm.AuditRecord(a)
 	return wire.AuditRecord{
-		Seq: httpserver.Int(r.Seq), Index: httpserver.Int(r.Index), Term: httpserver.Int(r.Term), Version: int64(r.Version), WallMs: r.WallMs,
-		Caller: r.Caller, RequestID: r.RequestID, Action: r.Action, Object: r.Object, Outcome: r.Outcome,
-		Detail: r.Detail, Hash: r.Hash.String(),
+		Seq:       httpserver.Int(r.Seq),
+		Index:     httpserver.Int(r.Index),
+		Term:      httpserver.Int(r.Term),
+		Version:   int64(r.Version),
+		WallMs:    r.WallMs,
+		Caller:    r.Caller,
+		RequestID: r.RequestID,
+		Action:    r.Action,
+		Object:    r.Object,
+		Outcome:   r.Outcome,
+		Detail:    r.Detail,
+		Hash:      r.Hash.String(),
 	}
 }

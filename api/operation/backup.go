@@ -49,7 +49,8 @@ func (s *Service) downloadBackup(c *httpserver.Call) (httpserver.Answer, error) 
 		select {
 		case s.backupSlots <- struct{}{}:
 		default:
-			return httpserver.Answer{}, problem.New(problem.Overloaded, "%d backups are already in progress: retry later", maxConcurrentBackups)
+			return httpserver.Answer{}, problem.New(problem.Overloaded,
+				"%d backups are already in progress: retry later", maxConcurrentBackups)
 		}
 		if err := recordBackup(c, &b.Manifest); err != nil {
 			<-s.backupSlots
@@ -59,7 +60,8 @@ func (s *Service) downloadBackup(c *httpserver.Call) (httpserver.Answer, error) 
 	a := httpserver.Stream(backup.MediaType, func(w io.Writer) error {
 		defer func() { <-s.backupSlots }()
 		n, err := b.WriteTo(&deadlineWriter{out: w, deadlines: http.NewResponseController(c.Response())})
-		c.Log().Info("backup sent", "file", b.Manifest.FileID, "index", b.Manifest.Index, "bytes", n, "whole", err == nil)
+		c.Log().Info("backup sent",
+			"file", b.Manifest.FileID, "index", b.Manifest.Index, "bytes", n, "whole", err == nil)
 		return err
 	})
 	a.Header = http.Header{

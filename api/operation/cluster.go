@@ -32,8 +32,17 @@ func (s *Service) getCluster(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	for _, p := range status.Peers {
 		n := wire.Node{
-			ID: p.ID, API: p.API, Raft: p.Raft, Voter: p.Voter, Role: wire.NodeRoleNonvoter,
-			Waiting: p.Waiting(), Lag: max(p.Lag, -1), Terms: p.DepositSettings, Silent: p.Silent, Sealed: p.Sealed, LowDisk: p.LowDisk,
+			ID:      p.ID,
+			API:     p.API,
+			Raft:    p.Raft,
+			Voter:   p.Voter,
+			Role:    wire.NodeRoleNonvoter,
+			Waiting: p.Waiting(),
+			Lag:     max(p.Lag, -1),
+			Terms:   p.DepositSettings,
+			Silent:  p.Silent,
+			Sealed:  p.Sealed,
+			LowDisk: p.LowDisk,
 		}
 		if !p.Heard.IsZero() {
 			n.AgeMs = max(1, time.Since(p.Heard).Milliseconds())

@@ -100,7 +100,9 @@ func (s *Service) verifyKEKs(c *httpserver.Call) (httpserver.Answer, error) {
 }
 
 func (s *Service) rotateDataKey(c *httpserver.Call) (httpserver.Answer, error) {
-	return s.changeKeyring(c, func(ctx context.Context, by seal.Requester) error { return s.cfg.Seal.Rotate(ctx, c.Node(), by) })
+	return s.changeKeyring(c, func(ctx context.Context, by seal.Requester) error {
+		return s.cfg.Seal.Rotate(ctx, c.Node(), by)
+	})
 }
 
 func (s *Service) addKEK(c *httpserver.Call, body wire.SealKeyID) (httpserver.Answer, error) {
@@ -122,7 +124,9 @@ func (s *Service) removeKEK(c *httpserver.Call) (httpserver.Answer, error) {
 	})
 }
 
-func (s *Service) changeKeyring(c *httpserver.Call, change func(context.Context, seal.Requester) error) (httpserver.Answer, error) {
+func (s *Service) changeKeyring(
+	c *httpserver.Call, change func(context.Context, seal.Requester) error,
+) (httpserver.Answer, error) {
 	ctx, cancel := context.WithTimeout(c.Context(), keyringTimeout)
 	defer cancel()
 	if err := change(ctx, seal.Requester{Caller: c.Caller.Proto(), RequestID: c.RequestID()}); err != nil {
@@ -144,7 +148,8 @@ func keyringProblem(err error) error {
 	case errors.Is(err, seal.ErrLastKey):
 		return problem.New(problem.LastKey, "%v", err)
 	case errors.Is(err, seal.ErrLockedOut):
-		return problem.New(problem.MembersStranded, "%v: give them another key and add it first, or repeat with force", err)
+		return problem.New(problem.MembersStranded,
+			"%v: give them another key and add it first, or repeat with force", err)
 	case errors.Is(err, seal.ErrCannotWrap):
 		return problem.New(problem.KeyNotHere, "%v", err)
 	case errors.Is(err, node.ErrSealed), errors.Is(err, seal.ErrKEK):

@@ -77,9 +77,13 @@ func membershipProblem(err error) error {
 		return err
 	}
 	known := map[node.MembershipCode]problem.Kind{
-		node.NotMember: problem.NotFound, node.QuorumAtRisk: problem.QuorumAtRisk, node.LessTolerant: problem.LessTolerant,
-		node.CannotJoin: problem.CannotJoin, node.NotCaughtUp: problem.NotCaughtUp, node.CannotLead: problem.TransferFailed,
-		node.MembersBusy: problem.MembersBusy,
+		node.NotMember:    problem.NotFound,
+		node.QuorumAtRisk: problem.QuorumAtRisk,
+		node.LessTolerant: problem.LessTolerant,
+		node.CannotJoin:   problem.CannotJoin,
+		node.NotCaughtUp:  problem.NotCaughtUp,
+		node.CannotLead:   problem.TransferFailed,
+		node.MembersBusy:  problem.MembersBusy,
 	}
 	return problem.New(known[k.Code], "%s", k.Detail)
 }

@@ -26,8 +26,9 @@ var (
 	descReady     = gauge.Desc("ready", "1 while a readiness check succeeds.", "check")
 	descRestore   = gauge.Desc("restore_open",
 		"1 while a restored backup is not confirmed: keys stay with their holders and no deposits are made.")
-	descRestoreMissing = gauge.Desc("restore_missing", "Checks that must end before a restore can be confirmed, by kind.", "code")
-	descBuild          = gauge.Desc("build_info", "1, with the program version as a label.", "version")
+	descRestoreMissing = gauge.Desc("restore_missing",
+		"Checks that must end before a restore can be confirmed, by kind.", "code")
+	descBuild = gauge.Desc("build_info", "1, with the program version as a label.", "version")
 )
 
 // nodeCollector reads the node's status and state at each scrape.
@@ -40,7 +41,8 @@ type nodeCollector struct {
 // Describe implements prometheus.Collector.
 func (*nodeCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		descTime, descSealed, descDataKey, descOutdated, descLeader, descApplied, descTolerance, descAudit, descAuditKept,
+		descTime, descSealed, descDataKey, descOutdated, descLeader, descApplied, descTolerance,
+		descAudit, descAuditKept,
 		descTokens, descFeatures, descReady, descRestore, descRestoreMissing, descBuild,
 	} {
 		ch <- d

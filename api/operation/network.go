@@ -32,20 +32,23 @@ func (s *Service) setNetwork(c *httpserver.Call, body wire.Network) (httpserver.
 	case body.GenesisTime < 0:
 		return httpserver.Answer{}, problem.BadField("genesisTime", "must not be negative")
 	case body == wire.Network{}:
-		return httpserver.Answer{}, problem.BadField("chainId", "required without genesisValidatorsRoot and genesisTime")
+		return httpserver.Answer{}, problem.BadField("chainId",
+			"required without genesisValidatorsRoot and genesisTime")
 	}
 	set := &fsmpb.SetNetwork{Network: &fsmpb.Network{
 		ChainId: uint64(body.ChainID), GenesisValidatorsRoot: root, GenesisTime: uint64(body.GenesisTime),
 	}}
 	if seconds := set.GetNetwork().GetGenesisTime(); seconds != 0 && !s.knowsGenesisTime(seconds) {
 		return httpserver.Answer{}, problem.New(problem.WrongState,
-			"neither the flags of leader %s nor its beacon nodes have genesis time %d, and only a custom network records one: "+
-				"give the time that /eth/v1/beacon/genesis of a beacon node answers", c.Node().Status().NodeID, seconds)
+			"neither the flags of leader %s nor its beacon nodes have genesis time %d, and "+
+				"only a custom network records one: give the time that /eth/v1/beacon/genesis "+
+				"of a beacon node answers", c.Node().Status().NodeID, seconds)
 	}
 	if networksDiffer(s.cfg.Network, set.GetNetwork()) {
 		return httpserver.Answer{}, problem.New(problem.WrongState,
-			"the flags of leader %s have %s, so with %s it would sign, pay and hand out nothing: check that this is the right cluster; "+
-				"if its record is wrong, first restart all members with the flags of the right network",
+			"the flags of leader %s have %s, so with %s it would sign, pay and hand out nothing: "+
+				"check that this is the right cluster; if its record is wrong, "+
+				"first restart all members with the flags of the right network",
 			c.Node().Status().NodeID, fsm.DescribeNetwork(s.cfg.Network), fsm.DescribeNetwork(set.GetNetwork()))
 	}
 	if _, err := c.Propose(fsmpb.NewCommand(set)); err != nil {

@@ -89,7 +89,8 @@ func (s *Service) restoreFrom(c *httpserver.Call, in io.Reader) (httpserver.Answ
 	if dryRun {
 		return httpserver.OK(answer), nil
 	}
-	done, err := file.Restore(c.Context(), c.Node(), restore.Requester{Caller: c.Caller.Proto(), RequestID: c.RequestID()}, options)
+	done, err := file.Restore(c.Context(), c.Node(),
+		restore.Requester{Caller: c.Caller.Proto(), RequestID: c.RequestID()}, options)
 	if err != nil {
 		return httpserver.Answer{}, restoreProblem(err)
 	}
@@ -132,14 +133,16 @@ func restoreProblem(err error) error {
 		{restore.ErrNewerState, problem.NewerBackup, ": restore it with the version that created it, or a newer one"},
 		{backup.ErrTruncated, problem.DamagedBackup, ": use another backup"},
 		{backup.ErrDamaged, problem.DamagedBackup, ": use another backup"},
-		{backup.ErrForeign, problem.ForeignBackup, ": add the key-encryption key of the backup's cluster to the servers with --seal"},
+		{backup.ErrForeign, problem.ForeignBackup, ": add the key-encryption " +
+			"key of the backup's cluster to the servers with --seal"},
 		{restore.ErrInvalidState, problem.DamagedBackup, ": use another backup"},
 		{restore.ErrNoMemory, problem.NoMemory, ""},
 		{
 			restore.ErrOtherCluster, problem.OtherCluster,
 			": to discard the state of this cluster, repeat with --replace-cluster ID (?replaceCluster=ID)",
 		},
-		{restore.ErrOlder, problem.OlderBackup, ": to discard these changes, repeat with --force-older (?forceOlder=true)"},
+		{restore.ErrOlder, problem.OlderBackup, ": to discard these changes, " +
+			"repeat with --force-older (?forceOlder=true)"},
 		{restore.ErrNoSpace, problem.NoSpace, ""},
 		{restore.ErrTooLarge, problem.BodyTooLarge, ""},
 		{restore.ErrStaging, problem.NoLeader, ": the state is unchanged"},
@@ -151,7 +154,8 @@ func restoreProblem(err error) error {
 	}
 	switch {
 	case errors.Is(err, node.ErrUnknownOutcome):
-		return problem.New(problem.OutcomeUnknown, "outcome unknown: the backup may have been restored; check GET /v1/restore before repeating")
+		return problem.New(problem.OutcomeUnknown,
+			"outcome unknown: the backup may have been restored; check GET /v1/restore before repeating")
 	case errors.Is(err, node.ErrSealed):
 		return err
 	case errors.As(err, &timeout) && timeout.Timeout():

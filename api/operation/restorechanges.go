@@ -69,7 +69,8 @@ func diffObjects(kind string, before, after map[string]fieldTexts) (list []wire.
 			case !existed:
 				change.Details = append(change.Details, field+": "+newFields[field])
 			case exists:
-				change.Details = append(change.Details, field+": "+orNone(oldFields[field])+" -> "+orNone(newFields[field]))
+				change.Details = append(change.Details,
+					field+": "+orNone(oldFields[field])+" -> "+orNone(newFields[field]))
 			case field == "name":
 				change.Details = append(change.Details, field+": "+oldFields[field])
 			}

@@ -14,14 +14,18 @@ import (
 func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (httpserver.Answer, error) {
 	if !body.ValidatorsStopped {
 		return httpserver.Answer{}, problem.BadField("validatorsStopped",
-			"must be true: it confirms that validators with this cluster's keys run only in the pods that /v1/allocations lists for them")
+			"must be true: it confirms that validators "+
+				"with this cluster's keys run only in the pods that /v1/allocations lists for them")
 	}
 	if body.Number < 1 {
 		return httpserver.Answer{}, problem.BadField("number", "expected the number from /v1/restore")
 	}
 	confirmation := &fsmpb.ConfirmRestore{
-		Number: uint64(body.Number), NoDeposits: body.NoDeposits, HoldDeposits: body.HoldDeposits, KeepFeeRecipients: body.KeepFeeRecipients,
-		WaitMs: uint64(s.quarantineAfterProof.Milliseconds()), //nolint:gosec // not negative
+		Number:            uint64(body.Number),
+		NoDeposits:        body.NoDeposits,
+		HoldDeposits:      body.HoldDeposits,
+		KeepFeeRecipients: body.KeepFeeRecipients,
+		WaitMs:            uint64(s.quarantineAfterProof.Milliseconds()), //nolint:gosec // not negative
 	}
 	cmd := fsmpb.NewCommand(confirmation)
 	// A feature level that is too low must not show only after the wait for the chain.
@@ -51,8 +55,9 @@ func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (htt
 	if err == nil && body.HoldDeposits && !c.Node().View().PaymentsHeld() {
 		// Confirming again changes nothing, because a late repetition must not undo a "deposits
 		// resume".
-		return httpserver.Answer{}, problem.New(problem.WrongState, "restore %d was already confirmed by %s, and payments are not held: "+
-			"see keysteward deposits list", body.Number, c.Node().View().Meta().GetRestore().GetConfirmedBy())
+		return httpserver.Answer{}, problem.New(problem.WrongState,
+			"restore %d was already confirmed by %s, and payments are not held: "+
+				"see keysteward deposits list", body.Number, c.Node().View().Meta().GetRestore().GetConfirmedBy())
 	}
 	return answer, err
 }

@@ -19,7 +19,9 @@ import (
 // an operator has not decided.
 func listDisputes(view *fsm.View) (list []wire.RestoreChange) {
 	add := func(kind, name string, details ...string) {
-		list = append(list, wire.RestoreChange{Operation: wire.RestoreDispute, Kind: kind, Name: name, Details: details})
+		list = append(list, wire.RestoreChange{
+			Operation: wire.RestoreDispute, Kind: kind, Name: name, Details: details,
+		})
 	}
 	for _, id := range view.RemovedKEKs() {
 		add(wire.RestoredKEK, id, kekDispute(view, id))
@@ -66,7 +68,8 @@ func poolDispute(p *fsmpb.Pool) (details []string) {
 		details = append(details, "nothing new is paid to either withdrawal address until you choose one")
 	}
 	if d.GetUnordered() {
-		details = append(details, "it is unknown which version you chose last, so these changes may have come in the other order")
+		details = append(details,
+			"it is unknown which version you chose last, so these changes may have come in the other order")
 	}
 	return details
 }

@@ -33,7 +33,11 @@ func (s *Service) getRestore(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	if check := s.cfg.CheckRestored; check != nil && r.Open {
 		if _, err := check(c.View, time.Now()); err != nil {
-			r.Missing = append(r.Missing, wire.RestoreMissing{Code: "liveness", Detail: err.Error(), KeysActive: errors.Is(err, beacon.ErrActive)})
+			r.Missing = append(r.Missing, wire.RestoreMissing{
+				Code:       "liveness",
+				Detail:     err.Error(),
+				KeysActive: errors.Is(err, beacon.ErrActive),
+			})
 		}
 	}
 	return httpserver.OK(r), nil
@@ -89,7 +93,11 @@ func addKeysOfRestore(w *wire.Restore, view *fsm.View) {
 	for p := range view.Pauses() {
 		if pauseMatters(view, p) && len(w.PausedKeys) < fsm.MaxPauseTargets {
 			w.PausedKeys = append(w.PausedKeys, wire.Pause{
-				Scope: "key", Name: p.GetTarget().GetName(), Cause: "runs-elsewhere", Reason: p.GetReason(), Since: httpserver.Time(p.GetWallMs()),
+				Scope:  "key",
+				Name:   p.GetTarget().GetName(),
+				Cause:  "runs-elsewhere",
+				Reason: p.GetReason(),
+				Since:  httpserver.Time(p.GetWallMs()),
 			})
 		}
 	}
@@ -134,7 +142,10 @@ func podsWithPausedKeys(view *fsm.View) (pods []wire.PodWithPausedKeys) {
 func (s *Service) unpaidOrders(view *fsm.View) (orders []wire.UnpaidOrder) {
 	for _, o := range view.UnpaidOrders() {
 		order := wire.UnpaidOrder{
-			Pool: o.Pool, Keys: o.Keys, AmountGwei: s.cfg.DefaultPool.AmountGwei, WithdrawalAddress: s.cfg.DefaultPool.WithdrawalAddress,
+			Pool:              o.Pool,
+			Keys:              o.Keys,
+			AmountGwei:        s.cfg.DefaultPool.AmountGwei,
+			WithdrawalAddress: s.cfg.DefaultPool.WithdrawalAddress,
 		}
 		if o.Terms != nil {
 			order.AmountGwei = httpserver.Int(o.Terms.GetAmountGwei())
@@ -174,7 +185,8 @@ func addRemainingWork(w *wire.Restore, view *fsm.View) {
 
 func missingText(m fsm.Missing) string {
 	if m.Code == fsm.MissingAccount {
-		return fmt.Sprintf("the next nonce of account %s on chain %d is unknown until all its transactions are finalized",
+		return fmt.Sprintf(
+			"the next nonce of account %s on chain %d is unknown until all its transactions are finalized",
 			httpserver.Hex(m.Account.GetAddress()), m.Account.GetChainId())
 	}
 	return fmt.Sprintf("the chain is being searched for deposits of the seed's keys: the next index is %d", m.NextIndex)

@@ -34,13 +34,15 @@ func (s *Service) listTokens(c *httpserver.Call) (httpserver.Answer, error) {
 func (s *Service) createToken(c *httpserver.Call, body wire.NewToken) (httpserver.Answer, error) {
 	hash, err := hex.DecodeString(body.Sha256)
 	if err != nil || len(hash) != sha256.Size {
-		return httpserver.Answer{}, problem.BadField("sha256", "expected %d hex digits, the SHA-256 of the token", 2*sha256.Size)
+		return httpserver.Answer{}, problem.BadField("sha256",
+			"expected %d hex digits, the SHA-256 of the token", 2*sha256.Size)
 	}
 	if !access.TokenName.MatchString(body.Name) {
 		return httpserver.Answer{}, problem.BadField("name", "expected 1 to 128 of A-Z a-z 0-9 . _ : @ / -")
 	}
 	if !body.Role.Valid() {
-		return httpserver.Answer{}, problem.BadField("role", "%s must be admin, operator, viewer, user or pod", problem.Quote(string(body.Role)))
+		return httpserver.Answer{}, problem.BadField("role",
+			"%s must be admin, operator, viewer, user or pod", problem.Quote(string(body.Role)))
 	}
 	if err := access.CheckLimits(body.Namespaces, body.Projects, body.Pools); err != nil {
 		return httpserver.Answer{}, err
@@ -50,12 +52,21 @@ func (s *Service) createToken(c *httpserver.Call, body wire.NewToken) (httpserve
 	}
 	for _, pool := range body.Pools {
 		if pool != fsm.DefaultPool && c.Node().View().Pool(pool) == nil {
-			return httpserver.Answer{}, problem.BadField("pools", "pool %s does not exist: see keysteward pools list", pool)
+			return httpserver.Answer{}, problem.BadField("pools",
+				"pool %s does not exist: see keysteward pools list", pool)
 		}
 	}
 	token := &fsmpb.Token{
-		Name: body.Name, Role: string(body.Role), Namespaces: body.Namespaces, Projects: body.Projects, Pools: body.Pools, Sha256: hash,
-		Cloud: body.Cloud, User: body.User, Pod: body.Pod, MaxKeys: uint32(body.MaxKeys), //nolint:gosec // checked
+		Name:       body.Name,
+		Role:       string(body.Role),
+		Namespaces: body.Namespaces,
+		Projects:   body.Projects,
+		Pools:      body.Pools,
+		Sha256:     hash,
+		Cloud:      body.Cloud,
+		User:       body.User,
+		Pod:        body.Pod,
+		MaxKeys:    uint32(body.MaxKeys), //nolint:gosec // checked
 	}
 	token.ExpiresWallMs, err = expiryWallMs(body.Expires)
 	if err != nil {
@@ -71,7 +82,8 @@ func expiryWallMs(expires time.Time) (int64, error) {
 	case expires.IsZero():
 		return 0, nil
 	case !expires.After(failpoint.Now()):
-		return 0, problem.BadField("expires", "%s is in the past by the clock of this node", expires.UTC().Format(time.RFC3339))
+		return 0, problem.BadField("expires", "%s is in the past by the clock of this node",
+			expires.UTC().Format(time.RFC3339))
 	}
 	return expires.UnixMilli(), nil
 }
@@ -82,7 +94,8 @@ func expiryWallMs(expires time.Time) (int64, error) {
 func (s *Service) extendTokens(c *httpserver.Call, body wire.TokenExtension) (httpserver.Answer, error) {
 	switch {
 	case len(body.IDs) == 0 || len(body.IDs) > fsm.MaxTokens:
-		return httpserver.Answer{}, problem.BadField("ids", "%d entries: expected 1 to %d", len(body.IDs), fsm.MaxTokens)
+		return httpserver.Answer{}, problem.BadField("ids", "%d entries: expected 1 to %d",
+			len(body.IDs), fsm.MaxTokens)
 	case slices.ContainsFunc(body.IDs, func(id string) bool { return !tokenIDPattern.MatchString(id) }):
 		return httpserver.Answer{}, problem.BadField("ids", tokenIDForm)
 	case body.Expires.IsZero() != body.NeverExpires:
@@ -114,7 +127,8 @@ func checkPodToken(c *httpserver.Call, body wire.NewToken) error {
 	case body.MaxKeys < 1 || body.MaxKeys > fsm.MaxKeysPerPod:
 		return problem.BadField("maxKeys", "%d is not between 1 and %d", body.MaxKeys, fsm.MaxKeysPerPod)
 	case level < fsm.PoolLevel:
-		return problem.New(problem.FeatureLevel, "the role pod needs feature level %d, the cluster has %d: upgrade all members",
+		return problem.New(problem.FeatureLevel,
+			"the role pod needs feature level %d, the cluster has %d: upgrade all members",
 			fsm.PoolLevel, level)
 	}
 	return naming.CheckPod(body.Namespaces[0], body.Pod)
@@ -154,10 +168,22 @@ func pathTokenID(c *httpserver.Call) (string, error) {
 func tokenOf(t *fsmpb.Token) wire.Token {
 	expires := httpserver.Time(t.GetExpiresWallMs())
 	return wire.Token{
-		ID: t.GetId(), Name: t.GetName(), Role: wire.TokenRole(t.GetRole()),
-		Namespaces: t.GetNamespaces(), Projects: t.GetProjects(), Pools: t.GetPools(), Cloud: t.GetCloud(), User: t.GetUser(),
-		Created: httpserver.Time(t.GetCreatedWallMs()), CreatedBy: t.GetCreatedBy(), Extended: httpserver.Time(t.GetExtendedWallMs()),
-		Expires: expires, Expired: !expires.IsZero() && !failpoint.Now().Before(expires),
-		Suspended: t.GetSuspended(), Revoked: t.GetRevoked(), Pod: t.GetPod(), MaxKeys: int(t.GetMaxKeys()),
+		ID:         t.GetId(),
+		Name:       t.GetName(),
+		Role:       wire.TokenRole(t.GetRole()),
+		Namespaces: t.GetNamespaces(),
+		Projects:   t.GetProjects(),
+		Pools:      t.GetPools(),
+		Cloud:      t.GetCloud(),
+		User:       t.GetUser(),
+		Created:    httpserver.Time(t.GetCreatedWallMs()),
+		CreatedBy:  t.GetCreatedBy(),
+		Extended:   httpserver.Time(t.GetExtendedWallMs()),
+		Expires:    expires,
+		Expired:    !expires.IsZero() && !failpoint.Now().Before(expires),
+		Suspended:  t.GetSuspended(),
+		Revoked:    t.GetRevoked(),
+		Pod:        t.GetPod(),
+		MaxKeys:    int(t.GetMaxKeys()),
 	}
 }

@@ -24,8 +24,10 @@ func (s *Service) userTokenRoutes() []httpserver.Route {
 	}}
 	return []httpserver.Route{
 		httpserver.NewRoute(http.MethodGet, path, who.WithSessions(), httpserver.Reads, listUserTokens),
-		httpserver.NewRoute(http.MethodPost, path, who.NoSessions(), httpserver.OnLeader, httpserver.WithBody(s.createUserToken)),
-		httpserver.NewRoute(http.MethodDelete, path+"/{id}", who.WithSessions(), httpserver.OnLeader, s.revokeUserToken),
+		httpserver.NewRoute(http.MethodPost, path, who.NoSessions(), httpserver.OnLeader,
+			httpserver.WithBody(s.createUserToken)),
+		httpserver.NewRoute(http.MethodDelete, path+"/{id}", who.WithSessions(),
+			httpserver.OnLeader, s.revokeUserToken),
 	}
 }
 
@@ -69,7 +71,8 @@ func (s *Service) revokeUserToken(c *httpserver.Call) (httpserver.Answer, error)
 	project := c.Param("project")
 	cloud := c.Param("cloud")
 	if !fsm.IsTokenOf(c.Node().View().Token(id), project, cloud) {
-		return httpserver.Answer{}, problem.New(problem.NotFound, "logical cloud %s/%s has no token %s", project, cloud, id)
+		return httpserver.Answer{}, problem.New(problem.NotFound,
+			"logical cloud %s/%s has no token %s", project, cloud, id)
 	}
 	return s.revokeToken(c)
 }
@@ -85,7 +88,8 @@ func checkUserToken(c *httpserver.Call, body wire.NewToken) error {
 	case body.Cloud+body.User != "" && !naming.Object.MatchString(body.Cloud):
 		return problem.BadField("cloud", "invalid name %s", problem.Quote(body.Cloud))
 	case level < fsm.ExportLevel:
-		return problem.New(problem.FeatureLevel, "the role user needs feature level %d, the cluster has %d: upgrade all members",
+		return problem.New(problem.FeatureLevel,
+			"the role user needs feature level %d, the cluster has %d: upgrade all members",
 			fsm.ExportLevel, level)
 	}
 	return nil

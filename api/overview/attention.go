@@ -105,7 +105,14 @@ func (ov *fullOverview) attention(c *access.Caller) wire.Attention {
 
 func (it *item) toWire() wire.AttentionItem {
 	return wire.AttentionItem{
-		Code: it.kind.Code(), Severity: it.kind.Severity(), Area: it.kind.Area(), Object: it.object, Since: it.since.UTC(),
-		Title: it.title, Text: it.text, Action: it.action, Command: it.command,
+		Code:     it.kind.Code(),
+		Severity: it.kind.Severity(),
+		Area:     it.kind.Area(),
+		Object:   it.object,
+		Since:    it.since.UTC(),
+		Title:    it.title,
+		Text:     it.text,
+		Action:   it.action,
+		Command:  it.command,
 	}
 }

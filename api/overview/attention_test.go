@@ -40,7 +40,11 @@ func TestMembersThatConfirmDifferentlyAreNamed(t *testing.T) {
 	t.Parallel()
 	settings := beacon.ConfirmReport{Needed: 1, Mode: beacon.Strict, Views: make([]beacon.View, 1)}
 	confirms := receivedReport{Report: Report{Signer: true, Confirmation: settings}}
-	s := &fullOverview{reports: map[string]receivedReport{"1": confirms, "2": confirms, "3": {Report: Report{Signer: true}}}}
+	s := &fullOverview{reports: map[string]receivedReport{
+		"1": confirms,
+		"2": confirms,
+		"3": {Report: Report{Signer: true}},
+	}}
 	s.cluster.Members = []wire.MemberFigures{{ID: "1", Name: "a"}, {ID: "2", Name: "b"}}
 	require.Empty(t, s.confirmationItems())
 	s.cluster.Members = append(s.cluster.Members, wire.MemberFigures{ID: "3", Name: "c"})

@@ -64,16 +64,20 @@ func (ov *fullOverview) mispaidItems() (items []item) {
 func mispaidItem(b beacon.Proposal) item {
 	if b.PaidBy == "" {
 		it := holderItem(attention.BlockPaidElsewhere, b.Holder, b.At, "pays fees to another address")
-		it.text = fmt.Sprintf("Its block of slot %d paid %s instead of %s, the fee recipient of pool %s.", b.Slot, b.PaidTo, b.OwedTo, b.Pool)
-		it.action = "Check the fee recipient in the validator client, its beacon node and its builder, before the next block."
+		it.text = fmt.Sprintf("Its block of slot %d paid %s instead of %s, the fee recipient of pool %s.",
+			b.Slot, b.PaidTo, b.OwedTo, b.Pool)
+		it.action = "Check the fee recipient in the validator client, " +
+			"its beacon node and its builder, before the next block."
 		return it
 	}
 	return item{
 		kind: attention.BlockPaidElsewhere, object: b.Pool, since: b.At,
 		title:            "A builder paid the fees of pool " + b.Pool + " to another address",
 		visibleToLimited: func(c *access.Caller) bool { return seesHolder(c, b.Holder) },
-		text:             fmt.Sprintf("In the block of slot %d, builder %s paid %s instead of %s.", b.Slot, b.PaidBy, b.PaidTo, b.OwedTo),
-		action: "Look up the validator's registration at the relay. If it has the pool's address, report the block and drop that relay. " +
+		text: fmt.Sprintf("In the block of slot %d, builder %s paid %s instead of %s.",
+			b.Slot, b.PaidBy, b.PaidTo, b.OwedTo),
+		action: "Look up the validator's registration at the relay. " +
+			"If it has the pool's address, report the block and drop that relay. " +
 			"Otherwise it is an older one, or was signed with a keystore: register again.",
 		command: "keysteward keys show " + shell.Join(b.Pubkey),
 	}

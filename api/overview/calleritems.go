@@ -24,8 +24,9 @@ func (ov *fullOverview) certificateItems(callers []access.CallerCertificate) []i
 		}
 		it := item{
 			kind: attention.CallerCertificate, object: c.Serial, since: c.Notice(), visibleToLimited: c.IsOf,
-			title:  "Certificate of " + string(c.Role) + " " + c.Name + state,
-			text:   "Its holder has no access after " + timeText(c.Expires) + ". It was last used at " + timeText(c.Last) + ".",
+			title: "Certificate of " + string(c.Role) + " " + c.Name + state,
+			text: "Its holder has no access after " + timeText(c.Expires) +
+				". It was last used at " + timeText(c.Last) + ".",
 			action: "Issue a new one with " + access.RenewCertificate + ".",
 		}
 		if c.FromFile {
@@ -43,8 +44,9 @@ func ignoredEntryItems(entries []access.IgnoredEntry) (items []item) {
 		if n := len(items); n == 0 || items[n-1].object != e.File {
 			items = append(items, item{
 				kind: attention.EntryIgnored, object: e.File, title: "Entries of " + e.File + " match nobody",
-				text:   "An empty field would widen an entry.",
-				action: "Give each such field a value, or remove the entry. Remove only the field if the entry is meant to lack that limit.",
+				text: "An empty field would widen an entry.",
+				action: "Give each such field a value, or remove the entry. " +
+					"Remove only the field if the entry is meant to lack that limit.",
 			})
 		}
 		items[len(items)-1].text += " In " + e.Entry + ", " + e.Field + " is empty."

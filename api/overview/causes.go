@@ -60,7 +60,11 @@ var causes = []cause{
 		name: "before genesis", rulesOut: isBeforeGenesis,
 		explains: []*attention.Kind{attention.DutiesMissed, attention.KeysUnserved, attention.KeysLackCopies},
 	},
-	{name: "before the first block", rulesOut: awaitsFirstBlock, explains: []*attention.Kind{attention.DepositsWaiting}},
+	{
+		name:     "before the first block",
+		rulesOut: awaitsFirstBlock,
+		explains: []*attention.Kind{attention.DepositsWaiting},
+	},
 	{
 		name: "reset", find: findReset,
 		explains: notAttestingAnd(attention.DepositsWaiting, attention.DutiesUnknown, attention.ChainWithoutBlocks),
@@ -69,11 +73,19 @@ var causes = []cause{
 		name: "outage", find: findOutage,
 		explains: notAttestingAnd(attention.PodFailed, attention.PodSkipsDuties, attention.SigningFailed),
 	},
-	{name: "ended outage", find: findEndedOutage, explains: notAttestingAnd(attention.PodFailed, attention.PodSkipsDuties)},
+	{
+		name:     "ended outage",
+		find:     findEndedOutage,
+		explains: notAttestingAnd(attention.PodFailed, attention.PodSkipsDuties),
+	},
 	{name: "token reviews", find: findFailingReviews, explains: notAttestingAnd(attention.SigningFailed)},
 	{name: "unanswered requests", find: findUnanswered, explains: []*attention.Kind{attention.DutiesMissed}},
 	{name: "assumed source", find: findSourceWait, explains: notAttestingAnd(attention.PodFailed)},
-	{name: "standstill", find: findStandstill, explains: []*attention.Kind{attention.BeaconNode, attention.DutiesUnknown}},
+	{
+		name:     "standstill",
+		find:     findStandstill,
+		explains: []*attention.Kind{attention.BeaconNode, attention.DutiesUnknown},
+	},
 }
 
 func notAttestingAnd(more ...*attention.Kind) []*attention.Kind {

@@ -46,7 +46,9 @@ func importFreeKey(state *fsmtest.State, i byte) []byte {
 		Validators: []*fsmpb.Validator{{Pubkey: pubkey, Status: "active_ongoing", Index: uint64(i)}},
 	}))
 	state.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
-		Pubkey: pubkey, Fence: state.View().Key(pubkey).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
+		Pubkey: pubkey,
+		Fence:  state.View().Key(pubkey).GetFence(),
+		Proof:  &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
 	}))
 	return pubkey
 }
@@ -61,7 +63,9 @@ func newScene() *scene {
 		state.Must(fsmpb.NewCommand(&fsmpb.Allocate{Pod: pod, Keys: 1}))
 	}
 	leased := state.View().Allocation("ns", "leased")
-	state.Must(fsmpb.NewCommand(&fsmpb.RenewLease{Pod: leased.GetPod(), Fence: leased.GetFence(), DurationMs: 600_000, WaitMs: 600_000}))
+	state.Must(fsmpb.NewCommand(&fsmpb.RenewLease{
+		Pod: leased.GetPod(), Fence: leased.GetFence(), DurationMs: 600_000, WaitMs: 600_000,
+	}))
 	now := time.Now().Add(24 * time.Hour) // An overview from the future is never outdated.
 	s := &fullOverview{
 		stateScan: scanState(state.View(), nil, beacon.Finality{}, now), at: now, genesis: now.Add(-100 * sceneEpoch),
@@ -155,7 +159,10 @@ var (
 		{object: "ns/files"},
 	}
 	sourcePools = []probe{
-		{object: "all", want: stoodIn}, {object: "all", earlier: true}, {object: "some", want: explained}, {object: "default"},
+		{object: "all", want: stoodIn},
+		{object: "all", earlier: true},
+		{object: "some", want: explained},
+		{object: "default"},
 	}
 )
 
@@ -169,13 +176,19 @@ func signerPods(want effect) []probe {
 }
 
 func signerPools(want effect) []probe {
-	return []probe{{object: "shared", want: want}, {object: "shared", earlier: true}, {object: "default", want: explained}}
+	return []probe{
+		{object: "shared", want: want},
+		{object: "shared", earlier: true},
+		{object: "default", want: explained},
+	}
 }
 
 func signerCells(want effect, more cells) cells {
 	all := cells{
-		attention.DutiesMissed: slices.Concat(signerPods(want), signerPools(want)), attention.PoolStopped: signerPools(want),
-		attention.KeysUnserved: signerPools(want), attention.KeysLackCopies: signerPools(want),
+		attention.DutiesMissed:   slices.Concat(signerPods(want), signerPools(want)),
+		attention.PoolStopped:    signerPools(want),
+		attention.KeysUnserved:   signerPools(want),
+		attention.KeysLackCopies: signerPools(want),
 	}
 	maps.Copy(all, more)
 	return all
@@ -199,13 +212,21 @@ var causeCases = map[string]causeCase{
 	"clouds turned off": {
 		arrange: func(s *scene) { s.unused.Clouds = true },
 		cells: cells{
-			attention.CloudFailed: ruledOut, attention.CloudWaiting: ruledOut, attention.CloudFull: ruledOut,
-			attention.IdentitiesSuspended: ruledOut, attention.KubernetesCluster: ruledOut, attention.KubernetesCredential: ruledOut,
+			attention.CloudFailed:          ruledOut,
+			attention.CloudWaiting:         ruledOut,
+			attention.CloudFull:            ruledOut,
+			attention.IdentitiesSuspended:  ruledOut,
+			attention.KubernetesCluster:    ruledOut,
+			attention.KubernetesCredential: ruledOut,
 		},
 	},
 	"before genesis": {
 		arrange: func(s *scene) { s.genesis = s.at.Add(time.Second) },
-		cells:   cells{attention.DutiesMissed: ruledOut, attention.KeysUnserved: ruledOut, attention.KeysLackCopies: ruledOut},
+		cells: cells{
+			attention.DutiesMissed:   ruledOut,
+			attention.KeysUnserved:   ruledOut,
+			attention.KeysLackCopies: ruledOut,
+		},
 	},
 	"before the first block": {
 		arrange: func(s *scene) {
@@ -225,7 +246,9 @@ var causeCases = map[string]causeCase{
 		says:  "another genesis time",
 		delay: 30 * time.Second,
 		cells: signerCells(stoodIn, cells{
-			attention.DepositsWaiting: wholeCluster, attention.DutiesUnknown: wholeCluster, attention.ChainWithoutBlocks: wholeCluster,
+			attention.DepositsWaiting:    wholeCluster,
+			attention.DutiesUnknown:      wholeCluster,
+			attention.ChainWithoutBlocks: wholeCluster,
 		}),
 	},
 	"outage": {
@@ -250,12 +273,20 @@ var causeCases = map[string]causeCase{
 		},
 		says: "Repair Kubernetes first",
 		cells: signerCells(explained, cells{attention.SigningFailed: {
-			{object: "ns/remote", reason: "unauthenticated", want: explained}, {object: "ns/remote", reason: "malformed"},
+			{object: "ns/remote", reason: "unauthenticated", want: explained},
+			{object: "ns/remote", reason: "malformed"},
 		}}),
 	},
 	"unanswered requests": {
 		arrange: func(s *scene) {
-			refusal := wire.SigningRefusals{Namespace: "ns", Pod: "remote", Reason: "unavailable", Count: 1, First: s.began(), Last: s.at}
+			refusal := wire.SigningRefusals{
+				Namespace: "ns",
+				Pod:       "remote",
+				Reason:    "unavailable",
+				Count:     1,
+				First:     s.began(),
+				Last:      s.at,
+			}
 			s.report(Report{Refusals: []wire.SigningRefusals{refusal}})
 		},
 		says: "could not answer",
@@ -266,9 +297,12 @@ var causeCases = map[string]causeCase{
 	"assumed source": {
 		arrange: waitForSources, says: "for the chain to justify",
 		cells: cells{
-			attention.DutiesMissed: slices.Concat(sourcePods, sourcePools, []probe{{object: "ns/all", reason: reasonSync}}),
-			attention.PoolStopped:  sourcePools, attention.KeysUnserved: sourcePools, attention.KeysLackCopies: sourcePools,
-			attention.PodFailed: sourcePods,
+			attention.DutiesMissed: slices.Concat(sourcePods, sourcePools,
+				[]probe{{object: "ns/all", reason: reasonSync}}),
+			attention.PoolStopped:    sourcePools,
+			attention.KeysUnserved:   sourcePools,
+			attention.KeysLackCopies: sourcePools,
+			attention.PodFailed:      sourcePods,
 		},
 	},
 	"standstill": {
@@ -296,7 +330,8 @@ func TestNoCauseSilencesAnAlertAboutOtherKeys(t *testing.T) {
 				probes := tc.cells[kind]
 				stays := func(p probe) bool { return p.want == untouched }
 				acts := func(p probe) bool { return p.want != untouched }
-				require.True(t, slices.ContainsFunc(probes, stays), "the cell lacks an item that the cause does not cover")
+				require.True(t, slices.ContainsFunc(probes, stays),
+					"the cell lacks an item that the cause does not cover")
 				require.True(t, slices.ContainsFunc(probes, acts), "the cell lacks an item that the cause covers")
 				for _, p := range probes {
 					tc.check(t, kind, p)

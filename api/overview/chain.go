@@ -64,7 +64,8 @@ func (s *Service) addChainSummary(next *fullOverview, view *fsm.View) (items []i
 	if next.chain != nil && next.chain.Problem != "" {
 		items = append(items, item{
 			kind: attention.DutiesUnknown, title: "Duties cannot be read from the chain", grace: s.cfg.Epoch,
-			text: withReason("Missed duties and keys that run elsewhere can go unnoticed, and imported keys can stay in quarantine",
+			text: withReason(
+				"Missed duties and keys that run elsewhere can go unnoticed, and imported keys can stay in quarantine",
 				next.chain.Problem),
 			action: "Check that the beacon node serves blocks, committees and proposer duties.",
 		})
@@ -79,8 +80,14 @@ func (s *Service) addChainSummary(next *fullOverview, view *fsm.View) (items []i
 		// The details of the last epoch are outdated, but the totals of the day are still correct.
 		old := next.chain
 		next.chain = &beacon.Summary{
-			Epoch: old.Epoch, Began: old.Began, Ended: old.Ended, Hours: old.Hours, Missed: old.Missed, Mispaid: old.Mispaid,
-			WithoutPayload: old.WithoutPayload, Streaks: old.Streaks,
+			Epoch:          old.Epoch,
+			Began:          old.Began,
+			Ended:          old.Ended,
+			Hours:          old.Hours,
+			Missed:         old.Missed,
+			Mispaid:        old.Mispaid,
+			WithoutPayload: old.WithoutPayload,
+			Streaks:        old.Streaks,
 		}
 	}
 	epoch := uint64(max(0, next.at.Sub(s.cfg.Genesis)/s.cfg.Epoch))
@@ -91,7 +98,9 @@ func (s *Service) addChainSummary(next *fullOverview, view *fsm.View) (items []i
 		due := s.silentScan.dueEpochs
 		since := s.cfg.Genesis.Add(time.Duration(epoch-2) * s.cfg.Epoch) //nolint:gosec // the present
 		s.silentScan = findSilentKeys(view, next.lastPaused, epoch, since)
-		s.silentScan.addShared(&healthEvaluator{fullOverview: next, service: s, view: view, epoch: s.cfg.Epoch, hasPauses: true}, due)
+		s.silentScan.addShared(&healthEvaluator{
+			fullOverview: next, service: s, view: view, epoch: s.cfg.Epoch, hasPauses: true,
+		}, due)
 		s.silentScan.scannedAt = next.at
 	}
 	next.silentKeys = s.silentScan.keys
@@ -208,14 +217,21 @@ func (ov *fullOverview) chainDuties(view *fsm.View, c *access.Caller) (d wire.Ch
 		for _, g := range all {
 			if seesHolder(c, g.Holder) {
 				list = append(list, wire.DutyGroup{
-					Pool: g.Pool, Namespace: g.Namespace, Pod: g.Pod, Counts: wire.DutyCounts(g.Counts), Failing: g.Failing,
-					FailingSync: g.FailingSync, Why: ov.missReason(g, refusals),
+					Pool:        g.Pool,
+					Namespace:   g.Namespace,
+					Pod:         g.Pod,
+					Counts:      wire.DutyCounts(g.Counts),
+					Failing:     g.Failing,
+					FailingSync: g.FailingSync,
+					Why:         ov.missReason(g, refusals),
 				})
 			}
 		}
 		return list
 	}
-	proposals := func(all []beacon.Proposal, after time.Time, convert func(beacon.Proposal) wire.Proposal) (list []wire.Proposal) {
+	proposals := func(
+		all []beacon.Proposal, after time.Time, convert func(beacon.Proposal) wire.Proposal,
+	) (list []wire.Proposal) {
 		for _, p := range all {
 			if seesHolder(c, p.Holder) && p.At.After(after) {
 				list = append(list, convert(p))
@@ -227,8 +243,12 @@ func (ov *fullOverview) chainDuties(view *fsm.View, c *access.Caller) (d wire.Ch
 	d.Pools = groups(ov.chain.Pools)
 	d.Pods = groups(ov.chain.Pods)
 	d.Upcoming = proposals(ov.chain.Upcoming, ov.at, proposalOf)
-	d.MissedProposals = proposals(ov.chain.Missed, first, func(p beacon.Proposal) wire.Proposal { return ov.explainProposal(view, p, noBlock) })
-	d.LostPayloads = proposals(ov.chain.WithoutPayload, first, func(p beacon.Proposal) wire.Proposal { return ov.explainProposal(view, p, noPayload) })
+	d.MissedProposals = proposals(ov.chain.Missed, first, func(p beacon.Proposal) wire.Proposal {
+		return ov.explainProposal(view, p, noBlock)
+	})
+	d.LostPayloads = proposals(ov.chain.WithoutPayload, first, func(p beacon.Proposal) wire.Proposal {
+		return ov.explainProposal(view, p, noPayload)
+	})
 	d.PaidElsewhere = proposals(ov.mispaidBlocks(), first, proposalOf)
 	d.PoolDays = ov.poolDays(c, first)
 	if !c.Limited() {

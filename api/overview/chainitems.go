@@ -37,9 +37,13 @@ func missedDutiesItem(p *fsmpb.Pod, text string) item {
 
 func poolMissedDutiesItem(pool, text string) item {
 	return item{
-		kind: attention.DutiesMissed, object: pool, visibleToLimited: hasPool(pool), title: "Pool " + pool + " misses duties",
-		text: text, command: "keysteward assignments",
-		action: "Check that the validator clients of its pods run, and reach a synced beacon node.",
+		kind:             attention.DutiesMissed,
+		object:           pool,
+		visibleToLimited: hasPool(pool),
+		title:            "Pool " + pool + " misses duties",
+		text:             text,
+		command:          "keysteward assignments",
+		action:           "Check that the validator clients of its pods run, and reach a synced beacon node.",
 	}
 }
 
@@ -53,13 +57,18 @@ func silentText(silent, keys int) string {
 
 func (ov *fullOverview) missedText(g beacon.Group, why wire.MissReason) string {
 	return fmt.Sprintf("The chain lacks %d of its %s of epoch %d.%s",
-		g.MissedAttestations, format.Plural(int(g.Attested+g.MissedAttestations), "attestation"), ov.chain.Epoch, missTexts[why])
+		g.MissedAttestations, format.Plural(int(g.Attested+g.MissedAttestations), "attestation"),
+		ov.chain.Epoch, missTexts[why])
 }
 
 func (ov *fullOverview) stoppedItem(pool beacon.Group) item {
 	return item{
-		kind: attention.PoolStopped, object: pool.Pool, visibleToLimited: hasPool(pool.Pool), title: "Pool " + pool.Pool + " has stopped attesting",
-		text: fmt.Sprintf("The chain lacks all %d of its attestations of epoch %d. Its validators lose stake, and miss their blocks.",
+		kind:             attention.PoolStopped,
+		object:           pool.Pool,
+		visibleToLimited: hasPool(pool.Pool),
+		title:            "Pool " + pool.Pool + " has stopped attesting",
+		text: fmt.Sprintf(
+			"The chain lacks all %d of its attestations of epoch %d. Its validators lose stake, and miss their blocks.",
 			pool.MissedAttestations, ov.chain.Epoch),
 		action:  "Check that its pods run, and that their validator clients reach the signer and a synced beacon node.",
 		command: "keysteward assignments",
@@ -97,10 +106,14 @@ func (ov *fullOverview) dutyItems(view *fsm.View) (items []item) {
 			items = append(items, poolMissedDutiesItem(g.Pool, ov.missedText(g, why)))
 		case g.Pod == "":
 			items = append(items, item{
-				kind: attention.KeysIdle, object: g.Pool, visibleToLimited: hasPool(g.Pool), title: "Active validators have no pod",
+				kind:             attention.KeysIdle,
+				object:           g.Pool,
+				visibleToLimited: hasPool(g.Pool),
+				title:            "Active validators have no pod",
 				text: fmt.Sprintf("%s of pool %s missed two epochs, up to epoch %d, and lose stake.",
 					format.Plural(int(g.Failing), "validator"), g.Pool, ov.chain.Epoch),
-				action: "Allocate the keys to a pod, or exit the validators.", command: "keysteward keys list --state free",
+				action:  "Allocate the keys to a pod, or exit the validators.",
+				command: "keysteward keys list --state free",
 			})
 		default:
 			it := missedDutiesItem(&fsmpb.Pod{Namespace: g.Namespace, Name: g.Pod}, ov.missedText(g, why))
@@ -128,9 +141,11 @@ func (ov *fullOverview) dutyItems(view *fsm.View) (items []item) {
 func manyElsewhereItem(keys int, epoch uint64, target ...string) item {
 	return item{
 		kind: attention.KeyRunsElsewhere, title: "Many keys seem to run elsewhere",
-		text: fmt.Sprintf("%d keys signed in epoch %d, but not through this cluster. None was paused: the beacon node can be wrong.",
+		text: fmt.Sprintf(
+			"%d keys signed in epoch %d, but not through this cluster. None was paused: the beacon node can be wrong.",
 			keys, epoch),
-		action:  "Check them with another beacon node. If they do sign, pause signing and stop the other validator client.",
+		action: "Check them with another beacon node. " +
+			"If they do sign, pause signing and stop the other validator client.",
 		command: "keysteward pause " + shell.Join(target...) + " --reason 'keys run elsewhere'",
 	}
 }
@@ -152,9 +167,13 @@ func signedInQuarantineItem(pool string, keys []*fsmpb.Key) item {
 		more = fmt.Sprintf(" So did %d more.", n)
 	}
 	return item{
-		kind: attention.KeyRunsElsewhere, title: "Imported keys still run elsewhere", visibleToLimited: hasPool(pool), pool: pool,
-		command: "keysteward keys show " + key,
-		text: fmt.Sprintf("Key %s signed in epoch %d, after it was confirmed to be stopped.%s Such keys stay in quarantine.",
+		kind:             attention.KeyRunsElsewhere,
+		title:            "Imported keys still run elsewhere",
+		visibleToLimited: hasPool(pool),
+		pool:             pool,
+		command:          "keysteward keys show " + key,
+		text: fmt.Sprintf(
+			"Key %s signed in epoch %d, after it was confirmed to be stopped.%s Such keys stay in quarantine.",
 			key, k.GetProof().GetActiveEpoch(), more),
 		action: adviceStopOtherClient + "Then run keysteward keys confirm-stopped again.",
 	}

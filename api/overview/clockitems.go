@@ -24,7 +24,8 @@ func (ov *fullOverview) clockItems(m wire.MemberFigures) []item {
 		if offset < 0 {
 			direction = "behind"
 		}
-		differences = append(differences, fmt.Sprintf("it is %v %s %s", offset.Abs().Round(time.Second), direction, other.Name))
+		differences = append(differences, fmt.Sprintf("it is %v %s %s",
+			offset.Abs().Round(time.Second), direction, other.Name))
 	}
 	detail := cmp.Or(strings.Join(differences, "; "), ov.reports[m.ID].Failing[clockCheck])
 	if detail == "" {
@@ -32,7 +33,8 @@ func (ov *fullOverview) clockItems(m wire.MemberFigures) []item {
 	}
 	return []item{{
 		kind: attention.MemberClock, object: m.ID, title: "The clock of " + m.Name + " differs", grace: memberGrace,
-		text: withReason("It may be wrong", detail) + " A node with a wrong clock misjudges slots, and when tokens and certificates expire.",
+		text: withReason("It may be wrong", detail) +
+			" A node with a wrong clock misjudges slots, and when tokens and certificates expire.",
 		action: "Compare the clocks of all members' machines with a time server, and correct the wrong ones. " +
 			"Until then, release no keystores.",
 	}}

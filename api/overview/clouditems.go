@@ -42,8 +42,11 @@ func (sc *stateScan) checkClouds(rows iter.Seq[*fsmpb.Certificate]) {
 func fullCloudItem(row *fsmpb.Certificate) item {
 	name := row.GetProject() + "/" + row.GetCloud()
 	return item{
-		kind: attention.CloudFull, object: name, title: "Cloud " + name + " is full in " + row.GetCluster(),
-		text: "Its teams have reached the limit of members, so new ones get no access.", action: "Give a team a cloud of its own.",
+		kind:             attention.CloudFull,
+		object:           name,
+		title:            "Cloud " + name + " is full in " + row.GetCluster(),
+		text:             "Its teams have reached the limit of members, so new ones get no access.",
+		action:           "Give a team a cloud of its own.",
 		command:          "keysteward clouds status " + shell.Join(row.GetProject(), row.GetCloud()),
 		visibleToLimited: func(caller *access.Caller) bool { return caller.SeesProject(row.GetProject()) },
 	}
@@ -59,9 +62,12 @@ func (sc *stateScan) cloudItem(row *fsmpb.Certificate) (_ item, due bool) {
 	}
 	name := row.GetProject() + "/" + row.GetCloud()
 	it := item{
-		kind: attention.CloudWaiting, object: name, title: "Cloud " + name + " waits in " + row.GetCluster(),
-		since: cmp.Or(httpserver.Time(row.GetSinceWallMs()), sc.scannedAt),
-		text:  withReason("Reason "+row.GetCode(), row.GetDetail()), action: "Remove the cause. The leader retries automatically.",
+		kind:             attention.CloudWaiting,
+		object:           name,
+		title:            "Cloud " + name + " waits in " + row.GetCluster(),
+		since:            cmp.Or(httpserver.Time(row.GetSinceWallMs()), sc.scannedAt),
+		text:             withReason("Reason "+row.GetCode(), row.GetDetail()),
+		action:           "Remove the cause. The leader retries automatically.",
 		command:          "keysteward clouds status " + shell.Join(row.GetProject(), row.GetCloud()),
 		visibleToLimited: func(caller *access.Caller) bool { return caller.SeesProject(row.GetProject()) },
 	}
@@ -88,9 +94,12 @@ func (sc *stateScan) checkIdentities(view *fsm.View) {
 		listed[project] = true
 		lastAction := cloud.GetActions()[len(cloud.GetActions())-1] // A restore is one, too.
 		sc.scanItems = append(sc.scanItems, item{
-			kind: attention.IdentitiesSuspended, object: project, title: "Identities in project " + project + " are suspended",
-			since:            httpserver.Time(lastAction.GetWallMs()),
-			text:             "These people get no kubeconfigs. A restore suspends all, because the backup can name people who were removed since.",
+			kind:   attention.IdentitiesSuspended,
+			object: project,
+			title:  "Identities in project " + project + " are suspended",
+			since:  httpserver.Time(lastAction.GetWallMs()),
+			text: "These people get no kubeconfigs. A restore suspends all, " +
+				"because the backup can name people who were removed since.",
 			action:           "Apply the clouds' files again, without the people who should have no access.",
 			command:          "keysteward clouds users list " + shell.Join(project),
 			visibleToLimited: func(caller *access.Caller) bool { return caller.SeesProject(project) },
@@ -112,23 +121,35 @@ func (sc *stateScan) checkKubernetesClusters(view *fsm.View) {
 			sc.scanItems = append(sc.scanItems, refusesUsersItem(k))
 		case h.GetCode() == clouds.CodeLoginFailed && sc.hasLasted(h.GetSinceWallMs(), cloudGrace):
 			sc.scanItems = append(sc.scanItems, item{
-				kind: attention.KubernetesCluster, object: name, title: "Test logins to " + name + " fail",
-				since:  httpserver.Time(h.GetSinceWallMs()),
-				text:   withReason("Its kubeconfigs may not work", h.GetDetail()),
-				action: "Repair the address in users' kubeconfigs.", command: "keysteward clouds clusters check " + shell.Join(provider, cluster),
+				kind:    attention.KubernetesCluster,
+				object:  name,
+				title:   "Test logins to " + name + " fail",
+				since:   httpserver.Time(h.GetSinceWallMs()),
+				text:    withReason("Its kubeconfigs may not work", h.GetDetail()),
+				action:  "Repair the address in users' kubeconfigs.",
+				command: "keysteward clouds clusters check " + shell.Join(provider, cluster),
 			})
 		case h.GetCode() != "" && sc.hasLasted(h.GetSinceWallMs(), cloudGrace):
 			sc.scanItems = append(sc.scanItems, item{
-				kind: attention.KubernetesCluster, object: name, title: "Kubernetes cluster " + name + " is not usable",
+				kind:   attention.KubernetesCluster,
+				object: name,
+				title:  "Kubernetes cluster " + name + " is not usable",
 				since:  httpserver.Time(h.GetSinceWallMs()),
-				text:   withReason("Its clouds are not updated and their certificates not renewed", cmp.Or(h.GetDetail(), h.GetCode())),
-				action: "Repair the cluster, or replace its kubeconfig.", command: "keysteward clouds clusters check " + shell.Join(provider, cluster),
+				text: withReason("Its clouds are not updated and their certificates not renewed",
+					cmp.Or(h.GetDetail(), h.GetCode())),
+				action:  "Repair the cluster, or replace its kubeconfig.",
+				command: "keysteward clouds clusters check " + shell.Join(provider, cluster),
 			})
 		case !expires.IsZero() && expires.Sub(sc.scannedAt) < credentialNotice:
 			sc.scanItems = append(sc.scanItems, item{
-				kind: attention.KubernetesCredential, object: name, title: "Credential of " + name + " expires", since: expires.Add(-credentialNotice),
-				text:   "After " + expires.Format("2 January 15:04 MST") + " its clouds are not updated and their certificates not renewed.",
-				action: "Replace its kubeconfig.", command: "keysteward clouds clusters update " + shell.Join(provider, cluster) + " --kubeconfig FILE",
+				kind:   attention.KubernetesCredential,
+				object: name,
+				title:  "Credential of " + name + " expires",
+				since:  expires.Add(-credentialNotice),
+				text: "After " + expires.Format("2 January 15:04 MST") +
+					" its clouds are not updated and their certificates not renewed.",
+				action:  "Replace its kubeconfig.",
+				command: "keysteward clouds clusters update " + shell.Join(provider, cluster) + " --kubeconfig FILE",
 			})
 		}
 	}
@@ -140,12 +161,17 @@ func refusesUsersItem(k *fsmpb.KubernetesCluster) item {
 	name := k.GetProvider() + "/" + k.GetMetadata().GetName()
 	arguments := shell.Join(k.GetProvider(), k.GetMetadata().GetName())
 	it := item{
-		kind: attention.KubernetesCluster, object: name, title: "Users cannot log in to " + name, since: httpserver.Time(h.GetSinceWallMs()),
-		text:   withReason("No kubeconfigs are served for it", h.GetDetail()),
-		action: "Register the API server's own address.", command: "keysteward clouds clusters update " + arguments + " --kubeconfig FILE",
+		kind:    attention.KubernetesCluster,
+		object:  name,
+		title:   "Users cannot log in to " + name,
+		since:   httpserver.Time(h.GetSinceWallMs()),
+		text:    withReason("No kubeconfigs are served for it", h.GetDetail()),
+		action:  "Register the API server's own address.",
+		command: "keysteward clouds clusters update " + arguments + " --kubeconfig FILE",
 	}
 	if h.GetCode() == clouds.CodeOtherCluster {
-		it.text = "It is another Kubernetes cluster than its clouds were applied to, so no kubeconfigs are served for it."
+		it.text = "It is another Kubernetes cluster than its clouds were applied to, " +
+			"so no kubeconfigs are served for it."
 		it.action = "If it was rebuilt, move the clouds to it. Otherwise register the previous kubeconfig again."
 		it.command = "keysteward clouds clusters move-clouds " + arguments
 	}

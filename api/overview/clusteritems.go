@@ -31,8 +31,9 @@ func (ov *fullOverview) leaderItems(status node.Status, checks func() []node.Che
 	}
 	it := item{
 		kind: attention.NoLeader, title: "No leader", visibleToLimited: allCallers, command: clusterStatusCommand,
-		text:   ov.outageText() + ". A majority of the nodes must reach each other.",
-		action: "Start the stopped nodes, or repair the network between them. If addresses have changed, give all nodes the new --peers.",
+		text: ov.outageText() + ". A majority of the nodes must reach each other.",
+		action: "Start the stopped nodes, or repair the network between them. " +
+			"If addresses have changed, give all nodes the new --peers.",
 	}
 	if !ov.unused.Validators {
 		it.text += " Pods that have keystores can still sign."
@@ -50,7 +51,8 @@ func (ov *fullOverview) leaderItems(status node.Status, checks func() []node.Che
 	if len(unreachable) > 0 {
 		it.text += " Unreachable: " + strings.Join(unreachable, ", ") + "."
 		if slices.ContainsFunc(status.Peers, func(p node.Peer) bool { return p.Moved }) {
-			it.action = "Members have new addresses: start all nodes, each with all new addresses in --peers. /readyz names the old ones."
+			it.action = "Members have new addresses: start all nodes, " +
+				"each with all new addresses in --peers. /readyz names the old ones."
 		}
 	} else {
 		it.action = "Check that all nodes run and are unsealed: /readyz of each says what it waits for."
@@ -75,14 +77,19 @@ func (ov *fullOverview) memberItems() (items []item) {
 			continue
 		}
 		if m.Lag > maxLag {
-			items = append(items, laggingItem(m, fmt.Sprintf("It lacks %d log entries and cannot lead until it has caught up.", m.Lag)))
+			items = append(items, laggingItem(m,
+				fmt.Sprintf("It lacks %d log entries and cannot lead until it has caught up.", m.Lag)))
 		}
 		items = append(items, ov.clockItems(m)...)
 		r := ov.reports[m.ID]
 		if r.CertificateWarning != "" {
 			items = append(items, item{
-				kind: attention.CertificateExpiring, object: m.ID, title: m.Name + " needs a new certificate", grace: memberGrace,
-				text:   withReason("Clients cannot connect to a node whose certificate has expired", r.CertificateWarning),
+				kind:   attention.CertificateExpiring,
+				object: m.ID,
+				title:  m.Name + " needs a new certificate",
+				grace:  memberGrace,
+				text: withReason("Clients cannot connect to a node whose certificate has expired",
+					r.CertificateWarning),
 				action: "Replace the files. The node reloads them. " + renewalAdvice,
 			})
 		}
@@ -120,13 +127,20 @@ func (ov *fullOverview) unreachableItem(m wire.MemberFigures) item {
 		return lostDiskItem(m)
 	}
 	it := item{
-		kind: attention.MemberUnreachable, object: m.ID, title: m.Name + " is unreachable", since: m.Heard, grace: electionGrace,
-		text: "The cluster stops if another node fails.", command: clusterStatusCommand,
-		action: "Start the node, or repair its network. If it has a new address, run keysteward cluster join with that address.",
+		kind:    attention.MemberUnreachable,
+		object:  m.ID,
+		title:   m.Name + " is unreachable",
+		since:   m.Heard,
+		grace:   electionGrace,
+		text:    "The cluster stops if another node fails.",
+		command: clusterStatusCommand,
+		action: "Start the node, or repair its network. " +
+			"If it has a new address, run keysteward cluster join with that address.",
 	}
 	if n := ov.cluster.FailureTolerance; ov.cluster.Leader == "" {
 		it.text = "It cannot help to elect a leader."
-		it.action = "Start the node, or repair its network. If it has a new address, restart the others with that in --peers."
+		it.action = "Start the node, or repair its network. " +
+			"If it has a new address, restart the others with that in --peers."
 	} else if n > 0 {
 		it.text = "The cluster can lose " + format.Plural(n, "more node") + "."
 	}
@@ -151,21 +165,29 @@ func checkItem(m wire.MemberFigures, name, detail string) item {
 		}
 	case keysCheck:
 		return item{
-			kind: attention.MemberKEK, object: m.ID, title: m.Name + " cannot use a key-encryption key", grace: memberGrace,
-			text:   withReason("It works, but needs a usable key when it restarts", detail),
-			action: "Make the key available again. Until then, restart no node and change no key.", command: "keysteward seal verify",
+			kind:    attention.MemberKEK,
+			object:  m.ID,
+			title:   m.Name + " cannot use a key-encryption key",
+			grace:   memberGrace,
+			text:    withReason("It works, but needs a usable key when it restarts", detail),
+			action:  "Make the key available again. Until then, restart no node and change no key.",
+			command: "keysteward seal verify",
 		}
 	case AuthoritiesCheck:
 		return item{
-			kind: attention.CertificateAuthority, object: m.ID, title: m.Name + " has an unsuitable certificate authority",
+			kind:   attention.CertificateAuthority,
+			object: m.ID,
+			title:  m.Name + " has an unsuitable certificate authority",
 			text:   withReason("A new cluster would refuse its TLS files", detail),
-			action: "Replace the files as docs/runbook.md#a-certificate-authority-is-unsuitable describes. The node reloads them.",
+			action: "Replace the files as docs/runbook.md#a-certificate-authority-is-unsuitable " +
+				"describes. The node reloads them.",
 		}
 	case node.NetworkCheck:
 		return item{
 			kind: attention.MemberNetwork, object: m.ID, title: m.Name + " has the flags of another network",
 			text: withReason("It signs, pays and hands out nothing", detail),
-			action: "Restart it with the flags of the data's network. For another network, create a new cluster with empty volumes. " +
+			action: "Restart it with the flags of the data's network. " +
+				"For another network, create a new cluster with empty volumes. " +
 				"Only if the record is wrong, correct it with keysteward cluster set-network.",
 		}
 	case ChainCheck:
@@ -184,7 +206,10 @@ func checkItem(m wire.MemberFigures, name, detail string) item {
 		}
 	case diskCheck:
 		return item{
-			kind: attention.MemberDisk, object: m.ID, title: m.Name + " has a disk problem", text: withReason("It is not ready", detail),
+			kind:   attention.MemberDisk,
+			object: m.ID,
+			title:  m.Name + " has a disk problem",
+			text:   withReason("It is not ready", detail),
 			action: "Check the volume; if it is full, enlarge it or free space. Delete nothing in the data folder.",
 		}
 	}
@@ -207,16 +232,21 @@ func (ov *fullOverview) backupItems() (items []item) {
 	b := ov.cluster.Backups
 	if b.Failures > 0 {
 		items = append(items, item{
-			kind: attention.BackupFailing, title: "Backups fail", text: withReason("The last backup to "+b.To+" failed", b.Reason.Detail),
-			action: "Repair the destination. The leader retries automatically.", command: "keysteward backup status",
+			kind:    attention.BackupFailing,
+			title:   "Backups fail",
+			text:    withReason("The last backup to "+b.To+" failed", b.Reason.Detail),
+			action:  "Repair the destination. The leader retries automatically.",
+			command: "keysteward backup status",
 		})
 	}
 	if b.Ahead != "" {
 		items = append(items, item{
 			kind: attention.StateRolledBack, title: "The cluster runs with outdated data",
-			text: "Its own backup " + b.Ahead + " was ahead of its state, so the data folders were rolled back, as by volume snapshots. " +
+			text: "Its own backup " + b.Ahead + " was ahead of its state, " +
+				"so the data folders were rolled back, as by volume snapshots. " +
 				"It can sign twice and give one keystore to two pods.",
-			action:  "Restore that backup now. Only keysteward cluster recover is a safe way to start from a copy of a data folder.",
+			action: "Restore that backup now. Only " +
+				"keysteward cluster recover is a safe way to start from a copy of a data folder.",
 			command: "keysteward restore --stored " + b.Ahead + " --force-older",
 		})
 	}
@@ -228,11 +258,13 @@ func (ov *fullOverview) restoreItems(view *fsm.View) []item {
 		return nil
 	}
 	it := item{
-		kind: attention.RestoreUnconfirmed, title: "Restore is not confirmed", since: httpserver.Time(view.Meta().GetRestore().GetWallMs()),
+		kind:             attention.RestoreUnconfirmed,
+		title:            "Restore is not confirmed",
+		since:            httpserver.Time(view.Meta().GetRestore().GetWallMs()),
 		visibleToLimited: allCallers,
 		text:             "No keys are assigned, no deposits are made, and the remote signer signs nothing.",
-		action: "Stop the old cluster and every validator with a keystore that the assignments do not list for it, then confirm. " +
-			"A key that signs in two places is slashed.",
+		action: "Stop the old cluster and every validator with a keystore that the assignments " +
+			"do not list for it, then confirm. A key that signs in two places is slashed.",
 		command: "keysteward restore status",
 	}
 	if ov.unused.Validators {

@@ -39,16 +39,20 @@ func (ov *fullOverview) commitItems(status node.Status) (items []item) {
 	}
 	if detail := ov.commitStallReason(status); detail != "" {
 		return []item{{
-			kind: attention.WritesStalled, title: "Writes do not commit", visibleToLimited: allCallers, command: clusterStatusCommand,
-			text: withReason(ov.outageText(), detail),
-			action: "Repair any member that another item names. Otherwise check that large packets pass between the members (MTU), " +
-				"and that a majority of their disks write.",
+			kind:             attention.WritesStalled,
+			title:            "Writes do not commit",
+			visibleToLimited: allCallers,
+			command:          clusterStatusCommand,
+			text:             withReason(ov.outageText(), detail),
+			action: "Repair any member that another item names. Otherwise check that large " +
+				"packets pass between the members (MTU), and that a majority of their disks write.",
 		}}
 	}
 	for _, m := range ov.cluster.Members {
 		detail := ov.reports[m.ID].Failing[node.CommitsCheck]
 		if detail != "" && m.State == wire.MemberStateLagging && m.Lag <= maxLag {
-			items = append(items, laggingItem(m, withReason("The other members commit writes, but its /readyz reports", detail)))
+			items = append(items, laggingItem(m,
+				withReason("The other members commit writes, but its /readyz reports", detail)))
 		}
 	}
 	return items

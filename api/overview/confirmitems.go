@@ -70,7 +70,10 @@ func (ov *fullOverview) confirmationItems() (items []item) {
 	}
 	for host, v := range differing {
 		items = append(items, item{
-			kind: attention.BeaconNodeDiffers, object: host, title: "Beacon node " + host + " sees another chain", grace: beaconGrace,
+			kind:   attention.BeaconNodeDiffers,
+			object: host,
+			title:  "Beacon node " + host + " sees another chain",
+			grace:  beaconGrace,
 			text:   fmt.Sprintf("It has source %s and target %s, unlike another beacon node.", v.Source, v.Target),
 			action: "Find out which chain is right, and repair the beacon node or execution client that is wrong.",
 		})
@@ -81,7 +84,9 @@ func (ov *fullOverview) confirmationItems() (items []item) {
 			parts = append(parts, strings.Join(bySettings[settings], ", ")+": "+settings)
 		}
 		items = append(items, item{
-			kind: attention.ConfirmationDiffers, title: "Members confirm attestations differently", grace: settingsGrace,
+			kind:   attention.ConfirmationDiffers,
+			title:  "Members confirm attestations differently",
+			grace:  settingsGrace,
 			text:   withReason("A vote that one member refuses can be signed by another", strings.Join(parts, "; ")),
 			action: "Give all members the same --confirm-attestations and --confirm-mode, and as many beacon nodes.",
 		})
@@ -95,14 +100,17 @@ func (ov *fullOverview) adviceOnSyncing() string {
 	for _, r := range ov.signers() {
 		for _, v := range r.Views {
 			if v.Against {
-				return " Beacon node " + v.Host + " was against before it fell silent, and stays so until it agrees again. Start it and its " +
-					"execution client, and wait until they have caught up. If its logs show that it rejected no block, " +
-					"you can instead replace it in --beacon-api, and restart the members one by one."
+				return " Beacon node " + v.Host + " was against before it fell silent, " +
+					"and stays so until it agrees again. " +
+					"Start it and its execution client, and wait until they have caught up. " +
+					"If its logs show that it rejected no block, you " +
+					"can instead replace it in --beacon-api, and restart the members one by one."
 			}
 			if v.State == beacon.ViewSyncing {
-				return " Beacon node " + v.Host + " counts as against while it or its execution client catches up, because one that " +
-					"rejects an invalid chain looks the same. Wait until it has caught up. If its logs show that it rejects no block, " +
-					"you can instead replace it in --beacon-api, and restart the members one by one."
+				return " Beacon node " + v.Host + " counts as against while it or its execution " +
+					"client catches up, because one that rejects an invalid chain looks the same. " +
+					"Wait until it has caught up. If its logs show that it rejects no block, you " +
+					"can instead replace it in --beacon-api, and restart the members one by one."
 			}
 		}
 	}
@@ -112,16 +120,24 @@ func (ov *fullOverview) adviceOnSyncing() string {
 func unconfirmedVoteItems(member string, r beacon.ConfirmReport) (items []item) {
 	if d := r.Unconfirmed; d.Count > 0 {
 		items = append(items, item{
-			kind: attention.AttestationUnconfirmed, object: member, title: member + " signs attestations without confirmation",
-			since: d.First, grace: beaconGrace,
+			kind:   attention.AttestationUnconfirmed,
+			object: member,
+			title:  member + " signs attestations without confirmation",
+			since:  d.First,
+			grace:  beaconGrace,
 			text:   withReason("Too few beacon nodes answered for "+format.Plural(d.Count, "attestation"), d.Detail),
-			action: "Repair the beacon nodes. Until then, nothing keeps the validators from voting for an invalid chain.",
+			action: "Repair the beacon nodes. " +
+				"Until then, nothing keeps the validators from voting for an invalid chain.",
 		})
 	}
 	if d := r.Disputed; d.Count > 0 {
 		items = append(items, item{
-			kind: attention.AttestationUnconfirmed, object: member, title: member + " signs attestations that beacon nodes dispute", since: d.First,
-			text:   withReason("--confirm-mode enforce would have refused "+format.Plural(d.Count, "attestation"), d.Detail),
+			kind:   attention.AttestationUnconfirmed,
+			object: member,
+			title:  member + " signs attestations that beacon nodes dispute",
+			since:  d.First,
+			text: withReason("--confirm-mode enforce would have refused "+format.Plural(d.Count, "attestation"),
+				d.Detail),
 			action: "Find out which chain is right, and pause signing if the validators are on the wrong one.",
 		})
 	}
@@ -142,8 +158,12 @@ func (ov *fullOverview) unverifiedItems(view *fsm.View, epoch time.Duration) (it
 			continue
 		}
 		items = append(items, item{
-			kind: attention.AttestationUnconfirmed, object: m.Name, title: m.Name + " cannot confirm attestations", since: refusals[i].First,
-			text:   withReason("Its beacon nodes are silent, or lack the blocks that pods vote for", refusals[i].Detail),
+			kind:   attention.AttestationUnconfirmed,
+			object: m.Name,
+			title:  m.Name + " cannot confirm attestations",
+			since:  refusals[i].First,
+			text: withReason("Its beacon nodes are silent, or lack the blocks that pods vote for",
+				refusals[i].Detail),
 			action: "Repair its beacon nodes. If they lack blocks, first find out whether those blocks are valid.",
 		})
 	}

@@ -34,13 +34,17 @@ var depositAdvice = map[waiting.Code]struct {
 	waiting.ChainUnreachable: {action: "Check the execution client of --execution-rpc."},
 	waiting.ChainSyncing:     {grace: 15 * time.Minute, action: "Wait, or add a synced client to --execution-rpc."},
 	waiting.BeaconSyncing:    {grace: 30 * time.Minute, action: "Check the beacon node of --beacon-api."},
-	waiting.ForeignGenesis:   {action: "Point --execution-rpc at the original chain. If that no longer exists, create a new cluster."},
-	waiting.IndexingEvents:   {grace: time.Hour},
-	waiting.SearchingSeed:    {grace: time.Hour},
+	waiting.ForeignGenesis: {
+		action: "Point --execution-rpc at the original chain. If that no longer exists, create a new cluster.",
+	},
+	waiting.IndexingEvents: {grace: time.Hour},
+	waiting.SearchingSeed:  {grace: time.Hour},
 }
 
 func (sc *stateScan) podsWait(caller *access.Caller) bool {
-	return slices.ContainsFunc(sc.largestNamespaces, func(n *namespaceCounts) bool { return n.waitingPods > 0 && caller.Sees(n.name, "") })
+	return slices.ContainsFunc(sc.largestNamespaces, func(n *namespaceCounts) bool {
+		return n.waitingPods > 0 && caller.Sees(n.name, "")
+	})
 }
 
 // awaitsSetup reports whether a cluster is meant for validators, because it has a network or a
@@ -55,15 +59,20 @@ func awaitsSetup(view *fsm.View, network string) bool {
 func (sc *stateScan) seedItem(text string) item {
 	return item{
 		kind: attention.SeedMissing, title: "The cluster has no seed", text: text, visibleToLimited: sc.podsWait,
-		action:  "If this cluster replaces a lost one, restore a backup. Otherwise set the seed and keep its mnemonic, or import keys.",
+		action: "If this cluster replaces a lost one, restore a backup. " +
+			"Otherwise set the seed and keep its mnemonic, or import keys.",
 		command: "keysteward init",
 	}
 }
 
 func (sc *stateScan) stopItem(a *fsmpb.Account, stop *fsmpb.Stop) item {
 	it := item{
-		kind: attention.DepositsStopped, object: httpserver.Hex(a.GetAddress()), title: "Deposits are stopped",
-		since: httpserver.Time(stop.GetSinceWallMs()), visibleToLimited: sc.podsWait, command: "keysteward deposits resume",
+		kind:             attention.DepositsStopped,
+		object:           httpserver.Hex(a.GetAddress()),
+		title:            "Deposits are stopped",
+		since:            httpserver.Time(stop.GetSinceWallMs()),
+		visibleToLimited: sc.podsWait,
+		command:          "keysteward deposits resume",
 	}
 	kinds := fsm.StopKindsOf(stop.GetReason())
 	it.text = withReason(stopAdvice[kinds[0]].text, stop.GetReason())
@@ -86,16 +95,21 @@ var stopAdvice = map[fsm.StopKind]struct{ text, action string }{
 	fsm.StoppedByFrontRun: {"A deposit went to another owner", frontRunAction},
 	fsm.StoppedByUnexplainedNonces: {
 		"The cluster may lack keys that it paid for",
-		"Top-ups are harmless. For missing keys, restore a newer backup or restart the nodes with --seed-start-indexes.",
+		"Top-ups are harmless. For missing keys, " +
+			"restore a newer backup or restart the nodes with --seed-start-indexes.",
 	},
-	fsm.StoppedByFork: {"A deposit could be lost", "Upgrade Keysteward, or make sure that the fork leaves deposits as they are. Then resume."},
+	fsm.StoppedByFork: {
+		"A deposit could be lost",
+		"Upgrade Keysteward, or make sure that the fork leaves deposits as they are. Then resume.",
+	},
 	fsm.StoppedByHold: {
 		"Payments are held after a restore, because the backup can have orders that were withdrawn or corrected since.",
 		"Check what would be paid, correct it, and then resume deposits.",
 	},
 	fsm.StoppedByOtherSender: {
 		"Another program used the funding account",
-		"Find out who has the account's key and stop them, then resume. A second cluster with the same seed pays deposits twice.",
+		"Find out who has the account's key and stop them, then resume. " +
+			"A second cluster with the same seed pays deposits twice.",
 	},
 }
 
@@ -153,9 +167,14 @@ func (sc *stateScan) waitingItem(status *fsmpb.DepositStatus) item {
 	code := waiting.Code(status.GetCode())
 	f := status.GetFunds()
 	it := item{
-		kind: attention.DepositsWaiting, title: "Deposits wait", since: httpserver.Time(status.GetSinceWallMs()), visibleToLimited: sc.podsWait,
-		text: withReason("Reason "+string(code), status.GetDetail()), grace: cmp.Or(depositAdvice[code].grace, 30*time.Second),
-		action: cmp.Or(depositAdvice[code].action, "Remove the cause. Deposits then continue automatically."), command: depositsListCommand,
+		kind:             attention.DepositsWaiting,
+		title:            "Deposits wait",
+		since:            httpserver.Time(status.GetSinceWallMs()),
+		visibleToLimited: sc.podsWait,
+		text:             withReason("Reason "+string(code), status.GetDetail()),
+		grace:            cmp.Or(depositAdvice[code].grace, 30*time.Second),
+		action:           cmp.Or(depositAdvice[code].action, "Remove the cause. Deposits then continue automatically."),
+		command:          depositsListCommand,
 	}
 	if code != waiting.InsufficientFunds {
 		return it

@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-const adviceChooseVersion = "Apply your present file. If the restore is meant to undo the change, run keysteward restore accept."
+const adviceChooseVersion = "Apply your present file. " +
+	"If the restore is meant to undo the change, run keysteward restore accept."
 
 // disputeItems reports what restores would have brought back although it was taken back. A revoked
 // token raises none, because it stays without effect.
@@ -24,7 +25,8 @@ func disputeItems(view *fsm.View) (items []item) {
 	for _, id := range view.RemovedKEKs() {
 		items = append(items, item{
 			kind: attention.RemovedKEKRestored, object: id, title: "A removed key-encryption key is back",
-			text:   "A restore has undone the removal of " + id + ". Its holder can open new backups, so the members share no sessions.",
+			text: "A restore has undone the removal of " + id +
+				". Its holder can open new backups, so the members share no sessions.",
 			action: "Add a key that all members have with keysteward seal add. The leader then removes this one again.",
 		})
 	}
@@ -32,8 +34,12 @@ func disputeItems(view *fsm.View) (items []item) {
 	for p := range view.Pools() {
 		if text := changedAddresses(p); text != "" {
 			items = append(items, item{
-				kind: attention.RestoreRedirects, object: p.GetName(), visibleToLimited: hasPool(p.GetName()), text: text, action: adviceChooseVersion,
-				title: "A restore disputes where pool " + p.GetName() + " is paid",
+				kind:             attention.RestoreRedirects,
+				object:           p.GetName(),
+				visibleToLimited: hasPool(p.GetName()),
+				text:             text,
+				action:           adviceChooseVersion,
+				title:            "A restore disputes where pool " + p.GetName() + " is paid",
 			})
 		} else if p.GetDisputed() != nil {
 			pools++
@@ -47,8 +53,11 @@ func disputeItems(view *fsm.View) (items []item) {
 	}
 	if pools+clouds > 0 && !view.RestoreOpen() {
 		items = append(items, item{
-			kind: attention.RestoreDisputes, title: "A restore withholds what may have been taken back", action: adviceChooseVersion,
-			text: fmt.Sprintf("%s and %s are not as in the backup.", format.Plural(pools, "pool"), format.Plural(clouds, "logical cloud")),
+			kind:   attention.RestoreDisputes,
+			title:  "A restore withholds what may have been taken back",
+			action: adviceChooseVersion,
+			text: fmt.Sprintf("%s and %s are not as in the backup.",
+				format.Plural(pools, "pool"), format.Plural(clouds, "logical cloud")),
 		})
 	}
 	for i := range items {

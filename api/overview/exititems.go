@@ -39,12 +39,17 @@ func overdueExitItems(view *fsm.View, now time.Time, epoch time.Duration) (items
 	for pool, overdue := range byPool {
 		key := httpserver.Hex(overdue.key)
 		items = append(items, item{
-			kind: attention.ExitOverdue, object: pool, visibleToLimited: hasPool(pool), since: overdue.submitted.Add(overdueAfter),
-			title: "Exits of pool " + pool + " do not reach the chain",
-			text:  fmt.Sprintf("The beacon chain lacks %s. The oldest is that of key %s.", format.Plural(overdue.count, "submitted exit"), key),
-			action: "Sign each exit with keysteward keys exit PUBLICKEY --print, and submit it elsewhere, such as to another beacon node. " +
-				"The leader keeps sending the exits, but Lighthouse does not pass on a repeated one. " +
-				"Also check that the beacon nodes have peers, and read the leader's log.",
+			kind:             attention.ExitOverdue,
+			object:           pool,
+			visibleToLimited: hasPool(pool),
+			since:            overdue.submitted.Add(overdueAfter),
+			title:            "Exits of pool " + pool + " do not reach the chain",
+			text: fmt.Sprintf("The beacon chain lacks %s. The oldest is that of key %s.",
+				format.Plural(overdue.count, "submitted exit"), key),
+			action: "Sign each exit with keysteward keys exit PUBLICKEY --print, " +
+				"and submit it elsewhere, such as to another beacon node. " +
+				"The leader keeps sending the exits, but Lighthouse does not pass on a repeated " +
+				"one. Also check that the beacon nodes have peers, and read the leader's log.",
 			command: "keysteward keys show " + key,
 		})
 	}

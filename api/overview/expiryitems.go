@@ -31,7 +31,10 @@ func (ov *fullOverview) tokenItems() (items []item) {
 		key := groupKey{id: t.Caller.Credential}
 		if pod := t.Caller.Pod; pod != nil {
 			key = groupKey{
-				namespace: pod.Namespace, pools: strings.Join(t.Caller.Pools, ","), expired: !ov.at.Before(t.Expires), stopsDuties: t.StopsDuties,
+				namespace:   pod.Namespace,
+				pools:       strings.Join(t.Caller.Pools, ","),
+				expired:     !ov.at.Before(t.Expires),
+				stopsDuties: t.StopsDuties,
 			}
 		}
 		groups[key] = append(groups[key], t)
@@ -46,15 +49,21 @@ func (g tokenGroup) item(now time.Time) item {
 	first := g[0]
 	expired := !now.Before(first.Expires)
 	it := item{
-		kind: attention.TokenExpiring, object: first.Caller.Credential, since: first.Notice, visibleToLimited: g.visibleToLimited,
-		title:  g.subject() + g.singularOrPlural(" expires soon", " expire soon"),
-		text:   g.singularOrPlural("It expires", "The first of "+g.names()+" expires") + " at " + timeText(first.Expires) + ".",
-		action: g.action(), command: g.command(expired),
+		kind:             attention.TokenExpiring,
+		object:           first.Caller.Credential,
+		since:            first.Notice,
+		visibleToLimited: g.visibleToLimited,
+		title:            g.subject() + g.singularOrPlural(" expires soon", " expire soon"),
+		text: g.singularOrPlural("It expires", "The first of "+g.names()+" expires") +
+			" at " + timeText(first.Expires) + ".",
+		action:  g.action(),
+		command: g.command(expired),
 	}
 	if expired {
 		it.since = first.Expires
 		it.title = g.subject() + g.singularOrPlural(" has expired", " have expired")
-		it.text = g.singularOrPlural("It expired", "The first of "+g.names()+" expired") + " at " + timeText(first.Expires) + "."
+		it.text = g.singularOrPlural("It expired", "The first of "+g.names()+" expired") +
+			" at " + timeText(first.Expires) + "."
 	}
 	switch {
 	case first.StopsDuties:
@@ -98,7 +107,8 @@ func (g tokenGroup) names() string {
 
 func (g tokenGroup) action() string {
 	if g[0].InFile {
-		return "Change its expiry in the file of --token-hashes on every node, or remove it there if it is no longer needed."
+		return "Change its expiry in the file of --token-hashes on every node, " +
+			"or remove it there if it is no longer needed."
 	}
 	return g.singularOrPlural("Extend it: its holder needs no change. If it is no longer needed, revoke it.",
 		"Extend them: their holders need no change. Revoke those that are no longer needed.")
@@ -172,9 +182,13 @@ func (ov *fullOverview) clientCertificateItems() (items []item) {
 	}
 	for _, c := range bySerial {
 		items = append(items, item{
-			kind: attention.ClientCertificate, object: c.Serial, title: "Validator client " + c.Name + " needs a new certificate",
-			text:   "Its client certificate is valid until " + timeText(c.Expires) + ". It gets no signatures after that.",
-			action: "Issue a new one, for example with keysteward tls client, and replace the files. signer-proxy reloads them.",
+			kind:   attention.ClientCertificate,
+			object: c.Serial,
+			title:  "Validator client " + c.Name + " needs a new certificate",
+			text: "Its client certificate is valid until " + timeText(c.Expires) +
+				". It gets no signatures after that.",
+			action: "Issue a new one, for example with keysteward tls client, " +
+				"and replace the files. signer-proxy reloads them.",
 		})
 	}
 	return items

@@ -22,10 +22,12 @@ const maxNamespaces = 100
 // at index n-1.
 var (
 	keyStates = []wire.KeyState{
-		wire.KeyStateGenerated, wire.KeyStateDepositing, wire.KeyStateFree, wire.KeyStateHeld, wire.KeyStateResting, wire.KeyStateRetired,
-		wire.KeyStateOffered, wire.KeyStateShared,
+		wire.KeyStateGenerated, wire.KeyStateDepositing, wire.KeyStateFree, wire.KeyStateHeld,
+		wire.KeyStateResting, wire.KeyStateRetired, wire.KeyStateOffered, wire.KeyStateShared,
 	}
-	pendingStates = []wire.DepositState{wire.DepositStatePlanned, wire.DepositStateSigned, wire.DepositStateSent, wire.DepositStateMined}
+	pendingStates = []wire.DepositState{
+		wire.DepositStatePlanned, wire.DepositStateSigned, wire.DepositStateSent, wire.DepositStateMined,
+	}
 )
 
 func addCounts[S ~string](to map[string]int64, names []S, counts []uint64) {
@@ -163,8 +165,14 @@ func (s *Service) moneyFigures(f *fsmpb.Funds) wire.Money {
 		left.SetInt64(0)
 	}
 	m := wire.Money{
-		Account: httpserver.Hex(f.GetAccount()), BalanceWei: f.GetBalanceWei(), InFlightWei: f.GetInFlightWei(), WaitingWei: f.GetWaitingWei(),
-		MissingWei: f.GetMissingWei(), LeftWei: left.String(), GasPriceWei: f.GetGasPriceWei(), At: httpserver.Time(f.GetWallMs()),
+		Account:     httpserver.Hex(f.GetAccount()),
+		BalanceWei:  f.GetBalanceWei(),
+		InFlightWei: f.GetInFlightWei(),
+		WaitingWei:  f.GetWaitingWei(),
+		MissingWei:  f.GetMissingWei(),
+		LeftWei:     left.String(),
+		GasPriceWei: f.GetGasPriceWei(),
+		At:          httpserver.Time(f.GetWallMs()),
 	}
 	if s.cfg.KeyCost == nil {
 		return m

@@ -72,24 +72,29 @@ func (ov *fullOverview) standstillItems(view *fsm.View, epoch time.Duration) []i
 	if !neverStarted && ov.uncheckedKeys == 0 && !signerWaits {
 		return nil
 	}
-	const adviceCompareNodes = "Compare with another beacon node, because yours may be stuck. If the blocks must come from these keys, " +
-		"make sure that no other validator has them: a key that signs in two places is slashed. Then "
+	const adviceCompareNodes = "Compare with another beacon node, because yours may be stuck. " +
+		"If the blocks must come from these keys, make sure that no other validator has them: " +
+		"a key that signs in two places is slashed. Then "
 	it := item{
 		kind: attention.ChainWithoutBlocks, visibleToLimited: allCallers, title: "The chain has no blocks",
 		text: withReason("Genesis was at "+ov.genesis.UTC().Format(forkTimeLayout), ov.standstill.String()),
-		action: "Check that the validators of the genesis state run, and that the beacon node has peers and an execution client. " +
-			"A client that now imports the file of allocate --slashing-protection cannot attest: see the runbook.",
+		action: "Check that the validators of the genesis state run, " +
+			"and that the beacon node has peers and an execution client. A client that now " +
+			"imports the file of allocate --slashing-protection cannot attest: see the runbook.",
 	}
 	switch {
 	case view.RestoreOpen():
 		it.text = withReason("The restore cannot be checked for keys that sign elsewhere", ov.standstill.String())
 		it.action = adviceCompareNodes + "run keysteward restore confirm with --without-chain-check."
 	case ov.uncheckedKeys > 0:
-		it.text = withReason("The check for activity of "+format.Plural(ov.uncheckedKeys, "key")+" in quarantine cannot end", ov.standstill.String())
+		it.text = withReason(
+			"The check for activity of "+format.Plural(ov.uncheckedKeys, "key")+" in quarantine cannot end",
+			ov.standstill.String())
 		it.action = adviceCompareNodes + "repeat keysteward keys confirm-stopped with --without-chain-check."
 	case ov.standstill.Head > 0:
 		it.text = withReason("The restore was just confirmed", ov.standstill.String())
-		it.action = "If the blocks must come from this cluster's keys, wait: they sign within three epochs of the confirmation. " +
+		it.action = "If the blocks must come from this cluster's keys, wait: " +
+			"they sign within three epochs of the confirmation. " +
 			"Otherwise compare with another beacon node, because yours may be stuck."
 	}
 	return []item{it}
@@ -120,9 +125,12 @@ func (ov *fullOverview) resetItems() []item {
 	slices.Sort(answers)
 	it := item{
 		kind: attention.NetworkReset, title: "A beacon node has another genesis time",
-		text: fmt.Sprintf("The cluster has genesis time %d, but beacon node %s.", expected, strings.Join(slices.Compact(answers), ", and ")),
-		action: "If the network was reset, create a new cluster: signing histories and deposits belong to the former chain. " +
-			"Otherwise correct the beacon node. Only if the cluster's time is wrong, run keysteward cluster set-network --genesis-time.",
+		text: fmt.Sprintf("The cluster has genesis time %d, but beacon node %s.",
+			expected, strings.Join(slices.Compact(answers), ", and ")),
+		action: "If the network was reset, create a new cluster: " +
+			"signing histories and deposits belong to the former chain. " +
+			"Otherwise correct the beacon node. Only if the cluster's time is wrong, " +
+			"run keysteward cluster set-network --genesis-time.",
 	}
 	if allDiffer {
 		it.title = "The network was reset"

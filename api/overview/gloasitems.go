@@ -57,8 +57,9 @@ func (ov *fullOverview) gloasCauses(view *fsm.View) []forkCause {
 		remedy:  "Update these beacon nodes and their execution clients.",
 	}
 	pods := forkCause{
-		problem: "Pods whose validator client does not serve builder_config, and so seems to lack the fork and would miss every duty",
-		remedy:  "Update the image of these pods.",
+		problem: "Pods whose validator client does not serve builder_config, " +
+			"and so seems to lack the fork and would miss every duty",
+		remedy: "Update the image of these pods.",
 	}
 	dates := forkCause{
 		problem: "Pods whose validator client has no date for the fork, or another one, and would miss every duty",
@@ -66,7 +67,8 @@ func (ov *fullOverview) gloasCauses(view *fsm.View) []forkCause {
 	}
 	builders := forkCause{
 		problem: "Pools that register with relays but have no builders, and would get no bids from relays",
-		remedy:  "Add builders to these pools, and choose maxExecutionPaymentGwei for each: with 0, a relay that only promises never wins.",
+		remedy: "Add builders to these pools, and choose maxExecutionPaymentGwei for each: " +
+			"with 0, a relay that only promises never wins.",
 	}
 	gas := forkCause{
 		problem: fmt.Sprintf("Pools whose gasLimit overrides the network's %d", ov.scheduledGasLimit()),
@@ -93,7 +95,9 @@ func (ov *fullOverview) gloasCauses(view *fsm.View) []forkCause {
 	if scheduled := ov.scheduledGasLimit(); scheduled != 0 {
 		gas.names = poolsWithOtherGasLimit(view, scheduled)
 	}
-	return slices.DeleteFunc([]forkCause{nodes, dates, pods, builders, gas}, func(c forkCause) bool { return len(c.names) == 0 })
+	return slices.DeleteFunc([]forkCause{nodes, dates, pods, builders, gas}, func(c forkCause) bool {
+		return len(c.names) == 0
+	})
 }
 
 // scheduledGasLimit returns 0 if no beacon node with the fork knows one.
@@ -156,7 +160,8 @@ func (ov *fullOverview) gloasItems(view *fsm.View) []item {
 	if len(causes) == 0 {
 		return nil
 	}
-	texts := []string{fmt.Sprintf("The fork applies from epoch %d, on %s.", ov.gloas.Epoch, ov.gloas.At.Format(forkTimeLayout))}
+	texts := []string{fmt.Sprintf("The fork applies from epoch %d, on %s.",
+		ov.gloas.Epoch, ov.gloas.At.Format(forkTimeLayout))}
 	var remedies []string
 	for _, c := range causes {
 		texts = append(texts, c.problem+": "+firstNames(c.names)+".")

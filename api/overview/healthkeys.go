@@ -16,10 +16,13 @@ import (
 var unusedKeys = map[fsmpb.KeyState]wire.Health{
 	fsmpb.KeyState_KEY_STATE_GENERATED:  {State: wire.HealthStateWaiting, Reason: "It waits for its deposit."},
 	fsmpb.KeyState_KEY_STATE_DEPOSITING: {State: wire.HealthStateWaiting, Reason: "Its deposit is not finalized yet."},
-	fsmpb.KeyState_KEY_STATE_OFFERED:    {State: wire.HealthStateWaiting, Reason: "It waits for another party's deposit."},
-	fsmpb.KeyState_KEY_STATE_FREE:       {State: wire.HealthStateIdle, Reason: "It is free: no pod has it."},
-	fsmpb.KeyState_KEY_STATE_RESTING:    {State: wire.HealthStateIdle, Reason: "It is in quarantine."},
-	fsmpb.KeyState_KEY_STATE_RETIRED:    {State: wire.HealthStateIdle, Reason: "It is retired."},
+	fsmpb.KeyState_KEY_STATE_OFFERED: {
+		State:  wire.HealthStateWaiting,
+		Reason: "It waits for another party's deposit.",
+	},
+	fsmpb.KeyState_KEY_STATE_FREE:    {State: wire.HealthStateIdle, Reason: "It is free: no pod has it."},
+	fsmpb.KeyState_KEY_STATE_RESTING: {State: wire.HealthStateIdle, Reason: "It is in quarantine."},
+	fsmpb.KeyState_KEY_STATE_RETIRED: {State: wire.HealthStateIdle, Reason: "It is retired."},
 }
 
 func (e *healthEvaluator) keyHealth(k *fsmpb.Key) wire.Health {
@@ -49,7 +52,8 @@ func (e *healthEvaluator) keyHealth(k *fsmpb.Key) wire.Health {
 	if pause != nil {
 		items = append(items, new(widePauseItem(pause)))
 	}
-	return e.worsenByItems(e.healthFromResults(r), slices.Concat(items, e.itemsAffectingKey(k, u, r), e.signerOutageItems(r)))
+	return e.worsenByItems(e.healthFromResults(r),
+		slices.Concat(items, e.itemsAffectingKey(k, u, r), e.signerOutageItems(r)))
 }
 
 // narrowToKey replaces the results of a pod or pool that misses duties with those of one key, if
@@ -96,7 +100,9 @@ func (e *healthEvaluator) itemsAffectingKey(k *fsmpb.Key, u *keyUser, r keyResul
 		items = e.itemsByObject.aboutPool(pool, attention.DutiesMissed, attention.VotesWrong)
 	}
 	if r.count[outcomeNotActive]+r.count[outcomeExited] > 0 {
-		return slices.DeleteFunc(items, func(it *item) bool { return it.kind == attention.DutiesMissed && it.reason != reasonSync })
+		return slices.DeleteFunc(items, func(it *item) bool {
+			return it.kind == attention.DutiesMissed && it.reason != reasonSync
+		})
 	}
 	items = append(items, e.itemsByObject.aboutPool(pool, attention.PoolStopped)...)
 	if e.sourceWait.counts[pool].waiting > 0 && r.count[outcomeAttesting] == 0 {

@@ -53,7 +53,12 @@ func (e *healthEvaluator) podParts(f Filter) (parts []podPart) {
 
 func (e *healthEvaluator) newPart(p *fsmpb.Pod, poolID uint32) podPart {
 	pool := e.view.PoolName(poolID)
-	o := wire.ObjectHealth{Kind: wire.ObjectKindPod, Namespace: p.GetNamespace(), Name: p.GetName(), Pool: poolField(pool)}
+	o := wire.ObjectHealth{
+		Kind:      wire.ObjectKindPod,
+		Namespace: p.GetNamespace(),
+		Name:      p.GetName(),
+		Pool:      poolField(pool),
+	}
 	own := []*fsmpb.PauseTarget{fsm.PodInPoolTarget(p, pool), fsm.PodTarget(p)}
 	return podPart{ObjectHealth: o, pool: pool, items: slices.Concat(e.itemsByObject.aboutPod(p), e.pauseItemsOf(own))}
 }
@@ -77,7 +82,11 @@ func (e *healthEvaluator) holderPart(h shares.Holding) podPart {
 	part.Shared = h.PoolPod != nil
 	part.serves = h.Serves()
 	if !part.serves {
-		own := wire.Health{State: wire.HealthStateIdle, Since: httpserver.Time(h.SinceWallMs), Reason: "Its keys are in quarantine."}
+		own := wire.Health{
+			State:  wire.HealthStateIdle,
+			Since:  httpserver.Time(h.SinceWallMs),
+			Reason: "Its keys are in quarantine.",
+		}
 		part.Health = e.worsenByItems(own, part.items)
 		return part
 	}
@@ -101,7 +110,8 @@ func (e *healthEvaluator) holderPart(h shares.Holding) podPart {
 	if !part.Shared {
 		part.results = r
 	}
-	part.Health = e.worsenByItems(own, slices.Concat(part.items, e.itemsByObject.inPod[h.Pod.FullName()], e.itemsAffectingPod(h, r, own)))
+	part.Health = e.worsenByItems(own,
+		slices.Concat(part.items, e.itemsByObject.inPod[h.Pod.FullName()], e.itemsAffectingPod(h, r, own)))
 	return part
 }
 
@@ -169,15 +179,26 @@ func (e *healthEvaluator) sharingPodHealth(m *fsmpb.PoolPod, ofKeys wire.Health)
 	isNew := e.isRecent(laterOf(changed, e.lastPaused.lastPauseOf(fsm.TargetsOfPod(m.GetPod(), pool)...)))
 	switch {
 	case m.GetState() == fsmpb.PoolPod_STATE_SILENT:
-		return wire.Health{State: wire.HealthStateFailing, Since: changed, Reason: "Its proxy or its validator client does not answer."}
+		return wire.Health{
+			State:  wire.HealthStateFailing,
+			Since:  changed,
+			Reason: "Its proxy or its validator client does not answer.",
+		}
 	case m.GetState() == fsmpb.PoolPod_STATE_LEAVING:
-		return wire.Health{State: wire.HealthStateWaiting, Since: changed, Reason: "It is leaving, once other pods serve its keys."}
+		return wire.Health{
+			State:  wire.HealthStateWaiting,
+			Since:  changed,
+			Reason: "It is leaving, once other pods serve its keys.",
+		}
 	case record.Failed, m.GetWork() == fsmpb.PoolPod_WORK_FAILED && !isNew:
 		return wire.Health{State: wire.HealthStateFailing, Reason: "Its validator client answers, but does not attest."}
 	case ofKeys.State.Rank() < wire.HealthStatePaused.Rank():
 		return ofKeys
 	case len(record.Faults()) > 0:
-		return wire.Health{State: wire.HealthStateDegraded, Reason: "It has these faults: " + strings.Join(record.Faults(), ", ") + "."}
+		return wire.Health{
+			State:  wire.HealthStateDegraded,
+			Reason: "It has these faults: " + strings.Join(record.Faults(), ", ") + ".",
+		}
 	case ofKeys.State != wire.HealthStateWorking, works:
 		return ofKeys
 	case isNew:

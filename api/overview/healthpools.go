@@ -48,7 +48,8 @@ func (e *healthEvaluator) poolHealth(name string, parts []podPart) wire.ObjectHe
 		r = e.resultsOfKeys(resultsID{pool: pool.GetId()}, e.view.SharedKeys(pool.GetId()), u)
 		r = r.pausedBy(pause)
 	}
-	items := slices.Concat(e.itemsByObject.ofPool[name], e.itemsByObject.inPool[name], e.pauseItemsOf(poolTargets(name)))
+	items := slices.Concat(e.itemsByObject.ofPool[name], e.itemsByObject.inPool[name],
+		e.pauseItemsOf(poolTargets(name)))
 	for i := range parts {
 		r = r.plus(parts[i].results)
 		items = append(items, parts[i].items...)

@@ -212,7 +212,11 @@ func (e *healthEvaluator) healthFromResults(r keyResults) wire.Health {
 	case n[outcomeMissing] > 0:
 		return wire.Health{State: wire.HealthStateDegraded, Since: r.firstMiss, Reason: r.sentence(outcomeMissing)}
 	case n[outcomePaused] > 0:
-		return wire.Health{State: wire.HealthStateDegraded, Since: e.pausedHealth(r.pause).Since, Reason: r.sentence(outcomePaused)}
+		return wire.Health{
+			State:  wire.HealthStateDegraded,
+			Since:  e.pausedHealth(r.pause).Since,
+			Reason: r.sentence(outcomePaused),
+		}
 	case unknown > 0:
 		return wire.Health{State: wire.HealthStateUnknown, Reason: e.whyUnknown(r)}
 	case n[outcomeAttesting] > 0:
@@ -238,7 +242,8 @@ func (e *healthEvaluator) missingChainText() string {
 func (e *healthEvaluator) whyUnknown(r keyResults) string {
 	switch {
 	case r.count[outcomeUnseen] == 0:
-		return r.sentence(outcomeNeverSigned) + " The cluster sees no duties on the chain, so it cannot tell whether any are missed."
+		return r.sentence(outcomeNeverSigned) +
+			" The cluster sees no duties on the chain, so it cannot tell whether any are missed."
 	case e.stateLags:
 		return "This node has not caught up with the leader."
 	case e.readsChain():

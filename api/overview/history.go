@@ -40,7 +40,11 @@ func (h *auditHistory) read(view *fsm.View, now time.Time) {
 		}
 		switch auditaction.Named(a.GetAction()) {
 		case auditaction.SessionBegin:
-			l := wire.Leadership{Node: a.GetObject(), Term: httpserver.Int(a.GetTerm()), Since: httpserver.Time(a.GetWallMs())}
+			l := wire.Leadership{
+				Node:  a.GetObject(),
+				Term:  httpserver.Int(a.GetTerm()),
+				Since: httpserver.Time(a.GetWallMs()),
+			}
 			h.leaders = slices.Insert(h.leaders[:min(len(h.leaders), maxLeaders-1)], 0, l)
 		case auditaction.KeyRetire:
 			h.events = append(h.events, retirementItems(view, a)...)

@@ -29,7 +29,12 @@ const (
 )
 
 func podItem(kind *attention.Kind, p *fsmpb.Pod, since time.Time) item {
-	return item{kind: kind, object: p.FullName(), since: since, visibleToLimited: seesPod(p.GetNamespace(), p.GetName())}
+	return item{
+		kind:             kind,
+		object:           p.FullName(),
+		since:            since,
+		visibleToLimited: seesPod(p.GetNamespace(), p.GetName()),
+	}
 }
 
 func (sc *stateScan) checkQuarantine(a *fsmpb.Allocation) {
@@ -40,14 +45,17 @@ func (sc *stateScan) checkQuarantine(a *fsmpb.Allocation) {
 	p := a.GetPod()
 	it := podItem(attention.QuarantineUnproven, p, httpserver.Time(a.GetSinceWallMs()))
 	it.title = "Keys of " + it.object + " stay in quarantine"
-	it.text = withReason(format.Plural(len(a.GetKeys()), "key")+" cannot be reassigned without proof that the pod has terminated",
+	it.text = withReason(
+		format.Plural(len(a.GetKeys()), "key")+" cannot be reassigned without proof that the pod has terminated",
 		a.GetDetail())
 	if a.GetCode() == podproof.CodeRestored {
-		it.action = "Restart the pod: its next request ends the quarantine. If it no longer runs, see the runbook: Restore a backup."
+		it.action = "Restart the pod: its next request ends the quarantine. " +
+			"If it no longer runs, see the runbook: Restore a backup."
 	} else {
 		it.action = "Stop the validator permanently, then confirm it. If it still runs, its keys are slashed."
-		it.command = "keysteward release --confirm-stopped " + shell.Join("--namespace", p.GetNamespace(), "--pod", p.GetName(),
-			"--pod-uid", p.GetUid())
+		it.command = "keysteward release --confirm-stopped " +
+			shell.Join("--namespace", p.GetNamespace(), "--pod", p.GetName(),
+				"--pod-uid", p.GetUid())
 	}
 	sc.scanItems = append(sc.scanItems, it)
 }
@@ -75,13 +83,17 @@ func (ov *fullOverview) unconfirmedItems() []item {
 	}
 	it := item{
 		kind: attention.KeysUnconfirmed, title: "Keys wait for a confirmation",
-		text:    format.Plural(ov.unconfirmedKeys, "imported or adopted key") + " cannot be assigned: another validator may still sign.",
-		action:  "Stop that validator permanently, then run keysteward keys confirm-stopped. If it still runs, the keys are slashed.",
+		text: format.Plural(ov.unconfirmedKeys, "imported or adopted key") +
+			" cannot be assigned: another validator may still sign.",
+		action: "Stop that validator permanently, then run keysteward keys confirm-stopped. " +
+			"If it still runs, the keys are slashed.",
 		command: "keysteward keys list --state resting",
 	}
 	if ov.genesisKeys > 0 {
-		it.text += " They include " + format.Plural(ov.genesisKeys, "genesis validator") + ", in quarantine until you confirm."
-		it.action += " Name your own keys as seed:FIRST-LAST, and retire those of other teams with keysteward keys retire --force."
+		it.text += " They include " + format.Plural(ov.genesisKeys, "genesis validator") +
+			", in quarantine until you confirm."
+		it.action += " Name your own keys as seed:FIRST-LAST, " +
+			"and retire those of other teams with keysteward keys retire --force."
 	}
 	if ov.genesisKeys > 0 && ov.reports[ov.cluster.Leader].WithoutExecution {
 		it.text += " Validators that were deposited later cannot be found without an execution client."

@@ -62,8 +62,13 @@ func (ov *fullOverview) explainByLostDisks(it *item) {
 
 func lostDiskItem(m wire.MemberFigures) item {
 	return item{
-		kind: attention.MemberUnreachable, object: m.ID, title: m.Name + " has lost its disk", since: m.Heard, grace: electionGrace,
-		text:   "It runs with an empty data folder, and cannot vote until a leader has added it again.",
-		action: `If its volume is only unmounted, put it back. Otherwise see "A disk is lost" in docs/runbook.md.`, command: clusterStatusCommand,
+		kind:    attention.MemberUnreachable,
+		object:  m.ID,
+		title:   m.Name + " has lost its disk",
+		since:   m.Heard,
+		grace:   electionGrace,
+		text:    "It runs with an empty data folder, and cannot vote until a leader has added it again.",
+		action:  `If its volume is only unmounted, put it back. Otherwise see "A disk is lost" in docs/runbook.md.`,
+		command: clusterStatusCommand,
 	}
 }

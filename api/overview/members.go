@@ -29,7 +29,10 @@ func memberName(view *fsm.View, id string) string { return cmp.Or(view.Member(id
 
 func clusterFigures(view *fsm.View, status node.Status, reports map[string]receivedReport) wire.ClusterFigures {
 	f := wire.ClusterFigures{
-		Leader: status.LeaderID, Term: httpserver.Int(status.Term), Members: []wire.MemberFigures{}, Backups: reports[status.LeaderID].Backups,
+		Leader:  status.LeaderID,
+		Term:    httpserver.Int(status.Term),
+		Members: []wire.MemberFigures{},
+		Backups: reports[status.LeaderID].Backups,
 	}
 	if level := view.Meta().GetFeatureLevel(); reports[status.LeaderID].HoldsLevel && level < fsm.FeatureLevel {
 		f.HeldFeatureLevel = int(level)
@@ -55,8 +58,16 @@ func clusterFigures(view *fsm.View, status node.Status, reports map[string]recei
 			state = wire.MemberStateLagging
 		}
 		f.Members = append(f.Members, wire.MemberFigures{
-			ID: p.ID, Name: memberName(view, p.ID), Voter: p.Voter, State: state, Lag: p.Lag, Heard: r.at, Version: r.Version,
-			DiskFreeBytes: httpserver.Int(r.DiskFree), DiskTotalBytes: httpserver.Int(r.DiskTotal), SnapshotAt: r.Snapshot,
+			ID:                 p.ID,
+			Name:               memberName(view, p.ID),
+			Voter:              p.Voter,
+			State:              state,
+			Lag:                p.Lag,
+			Heard:              r.at,
+			Version:            r.Version,
+			DiskFreeBytes:      httpserver.Int(r.DiskFree),
+			DiskTotalBytes:     httpserver.Int(r.DiskTotal),
+			SnapshotAt:         r.Snapshot,
 			CertificateExpires: r.CertificateExpires,
 		})
 	}

@@ -31,6 +31,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		gauge.To(ch)(descAttention, counts[k], k.Code(), string(k.Severity()))
 	}
 	for _, t := range last.tokens {
-		gauge.To(ch)(descTokenExpiry, float64(t.Expires.Unix()), t.Caller.Credential, t.Caller.Name, string(t.Caller.Role))
+		gauge.To(ch)(descTokenExpiry, float64(t.Expires.Unix()), t.Caller.Credential, t.Caller.Name,
+			string(t.Caller.Role))
 	}
 }

@@ -28,10 +28,12 @@ func (ov *fullOverview) poolNotes(pools []wire.Pool) (notes []string) {
 	note(hasZeroCap, "Pools with builders whose maxExecutionPaymentGwei is 0",
 		"Their promised payments do not count, so a relay that promises its whole bid never wins.")
 	if ov.gloas.At.After(ov.at) {
-		note(hasEmptyBuilders, "Pools with an empty list of builders", "Prysm does not register their keys with MEV-Boost, even before Gloas.")
+		note(hasEmptyBuilders, "Pools with an empty list of builders",
+			"Prysm does not register their keys with MEV-Boost, even before Gloas.")
 	}
 	note(hasWarnings, "Pools with settings that can be mistakes", "Run keysteward pools get NAME to see them.")
-	note(hasLostBlock, "Pools with a pod whose last block was lost", "Run keysteward pools get NAME before you stop another pod.")
+	note(hasLostBlock, "Pools with a pod whose last block was lost",
+		"Run keysteward pools get NAME before you stop another pod.")
 	return notes
 }
 
@@ -62,12 +64,14 @@ func (ov *fullOverview) gloasNotes(view *fsm.View, c *access.Caller) (notes []st
 		}
 	}
 	if len(pods) > 0 {
-		notes = append(notes, "Pods whose validator client's schedule cannot be read, and is unchecked: "+firstNames(pods)+
-			". Make sure that the client's release notes name Gloas on "+ov.gloas.At.Format(forkTimeLayout)+".")
+		notes = append(notes,
+			"Pods whose validator client's schedule cannot be read, and is unchecked: "+firstNames(pods)+
+				". Make sure that the client's release notes name Gloas on "+ov.gloas.At.Format(forkTimeLayout)+".")
 	}
 	coveredByItem := slices.ContainsFunc(ov.items, func(it item) bool { return it.kind == attention.ForkUnprepared })
 	if !coveredByItem && !c.Limited() {
-		notes = append(notes, "Part of the checklist for Gloas in docs/validators/forks.md is unchecked. "+ov.uncheckedForGloas(view))
+		notes = append(notes,
+			"Part of the checklist for Gloas in docs/validators/forks.md is unchecked. "+ov.uncheckedForGloas(view))
 	}
 	return notes
 }

@@ -30,7 +30,9 @@ func forkOf(f beacon.Fork) wire.Fork {
 func (ov *fullOverview) chainFigures() wire.ChainFigures {
 	o := ov.outlook
 	figures := wire.ChainFigures{
-		Fork: forkOf(o.Fork), FinalizedEpoch: httpserver.Int(o.Finality.Finalized), NotFinalizing: o.Finality.IsStalled(),
+		Fork:           forkOf(o.Fork),
+		FinalizedEpoch: httpserver.Int(o.Finality.Finalized),
+		NotFinalizing:  o.Finality.IsStalled(),
 	}
 	if ov.at.Before(ov.genesis) {
 		figures.StartsAt = ov.genesis.UTC()

@@ -137,12 +137,15 @@ func New(cfg Config, server httpserver.Config) (*Service, error) {
 // Routes returns the API operations for the overview and the attention list.
 func (s *Service) Routes() []httpserver.Route {
 	readers := httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
-	attention := func(c *httpserver.Call) (httpserver.Answer, error) { return httpserver.OK(s.Attention(c.Caller)), nil }
+	attention := func(c *httpserver.Call) (httpserver.Answer, error) {
+		return httpserver.OK(s.Attention(c.Caller)), nil
+	}
 	overview := func(c *httpserver.Call) (httpserver.Answer, error) { return httpserver.OK(s.Overview(c.Caller)), nil }
 	return []httpserver.Route{
 		httpserver.NewRoute(http.MethodGet, "/v1/attention", readers.WithSessions(), httpserver.LocalState, attention),
 		httpserver.NewRoute(http.MethodGet, "/v1/overview", readers.WithSessions(), httpserver.LocalState, overview),
-		httpserver.NewRoute(http.MethodGet, "/v1/health", readers.WithSessions(), httpserver.LocalState, s.listHealth, filterParams...),
+		httpserver.NewRoute(http.MethodGet, "/v1/health", readers.WithSessions(),
+			httpserver.LocalState, s.listHealth, filterParams...),
 		s.gridRoute(readers.WithSessions()),
 	}
 }
@@ -156,7 +159,13 @@ func (s *Service) currentOverview(maxAge time.Duration) *fullOverview {
 	}
 	view := s.node.View()
 	status := s.node.Status()
-	next := &fullOverview{stateScan: s.last.stateScan, at: now, nodeID: status.NodeID, reports: s.cfg.Reports.all(), genesis: s.cfg.Genesis}
+	next := &fullOverview{
+		stateScan: s.last.stateScan,
+		at:        now,
+		nodeID:    status.NodeID,
+		reports:   s.cfg.Reports.all(),
+		genesis:   s.cfg.Genesis,
+	}
 	next.unused = s.Unused(view)
 	next.lastPaused = s.last.lastPaused.updated(view, now, s.cfg.Epoch)
 	chainItems := s.addChainSummary(next, view)
@@ -216,15 +225,25 @@ func (s *Service) Overview(c access.Caller) wire.Overview {
 	last := s.currentOverview(0)
 	view := s.node.View()
 	o := wire.Overview{
-		At: last.at.UTC(), Node: last.nodeID, AgeMs: httpserver.AgeMs(s.node), Network: s.cfg.Network, Seeded: view.Secret(fsm.SecretSeed) != nil,
-		Attention: last.attention(&c), Clouds: last.cloudFigures(&c), Cluster: last.cluster, Unused: last.unused, Outage: last.outageHeadline(),
+		At:        last.at.UTC(),
+		Node:      last.nodeID,
+		AgeMs:     httpserver.AgeMs(s.node),
+		Network:   s.cfg.Network,
+		Seeded:    view.Secret(fsm.SecretSeed) != nil,
+		Attention: last.attention(&c),
+		Clouds:    last.cloudFigures(&c),
+		Cluster:   last.cluster,
+		Unused:    last.unused,
+		Outage:    last.outageHeadline(),
 	}
 	o.Keys, o.Deposits = last.keyFigures(view, &c)
 	if s.cfg.Pools != nil && (view.PoolByID(1) != nil || len(c.Pools) > 0) {
 		addPools(&o.Keys, view, &c, s.cfg.Pools(view, c, s.shares, last.coverage()))
 		addShares(&o.Keys, view, &c, s.shares)
 	}
-	o.SigningRefusals = slices.DeleteFunc(last.refusals(), func(r wire.SigningRefusals) bool { return !c.Sees(r.Namespace, r.Pod) })
+	o.SigningRefusals = slices.DeleteFunc(last.refusals(), func(r wire.SigningRefusals) bool {
+		return !c.Sees(r.Namespace, r.Pod)
+	})
 	o.Keys.BrokenPods = min(o.Keys.Pods, failingPods(s.Health(c, Filter{})))
 	o.Deposits.Queue = last.queueFigures(&c)
 	o.Chain = last.chainFigures()

@@ -41,20 +41,29 @@ func (s *Service) ownerItems(view *fsm.View, now time.Time) (items []item) {
 
 func exitLimitItem(pool string, limit uint32) item {
 	return item{
-		kind: attention.ExitLimit, object: pool, visibleToLimited: hasPool(pool), title: "Pool " + pool + " has reached its daily limit of exits",
+		kind:             attention.ExitLimit,
+		object:           pool,
+		visibleToLimited: hasPool(pool),
+		title:            "Pool " + pool + " has reached its daily limit of exits",
 		text: fmt.Sprintf("Exits were signed or requested for %s within 24 hours. Further ones are refused.",
 			format.Plural(int(limit), "validator")),
-		action:  "If you did not expect them, revoke the token that the audit log names. Otherwise wait, or raise --max-exits-per-day.",
+		action: "If you did not expect them, revoke the token that the audit log names. " +
+			"Otherwise wait, or raise --max-exits-per-day.",
 		command: "keysteward audit list",
 	}
 }
 
 func keystoresAllowedItem(pool *fsmpb.Pool) item {
 	it := item{
-		kind: attention.KeystoresAllowed, object: pool.GetName(), visibleToLimited: hasPool(pool.GetName()),
-		since: httpserver.Time(pool.GetKeystoresAllowedWallMs()), title: "The ban on keystores of pool " + pool.GetName() + " was lifted",
-		text:    pool.GetKeystoresAllowedBy() + " changed spec.keystores from false, so secrets can leave the cluster.",
-		action:  "If that was not intended, apply the pool with keystores: false, and check the audit log. This item ends after a day.",
+		kind:             attention.KeystoresAllowed,
+		object:           pool.GetName(),
+		visibleToLimited: hasPool(pool.GetName()),
+		since:            httpserver.Time(pool.GetKeystoresAllowedWallMs()),
+		title:            "The ban on keystores of pool " + pool.GetName() + " was lifted",
+		text: pool.GetKeystoresAllowedBy() +
+			" changed spec.keystores from false, so secrets can leave the cluster.",
+		action: "If that was not intended, apply the pool with keystores: " +
+			"false, and check the audit log. This item ends after a day.",
 		command: "keysteward audit list",
 	}
 	if pool.GetSettings().GetNoKeystores() {
@@ -78,7 +87,8 @@ func broadGrantItem(g access.BroadGrant) item {
 	}
 	if g.Rule == "" {
 		it.title = "Tokens of namespace " + g.Namespace + " reach several pools"
-		it.text = fmt.Sprintf("%s, such as %s, can take keys of the pools %s, and have stakes paid where the cluster pays.",
+		it.text = fmt.Sprintf(
+			"%s, such as %s, can take keys of the pools %s, and have stakes paid where the cluster pays.",
 			format.Plural(len(g.Tokens), "token"), g.Tokens[0], pools)
 		it.action = "Replace them by tokens from keysteward tokens create --pool NAME, and revoke them."
 		it.command = "keysteward tokens list"
@@ -104,7 +114,10 @@ func (ov *fullOverview) refusedExitItems() (items []item) {
 	}
 	for _, r := range latest {
 		it := item{
-			kind: attention.ExitRefused, object: cmp.Or(r.Key, r.Pool), since: r.First, title: "An exit request was refused",
+			kind:   attention.ExitRefused,
+			object: cmp.Or(r.Key, r.Pool),
+			since:  r.First,
+			title:  "An exit request was refused",
 			text:   withReason("The ejector's webhook refused "+format.Plural(r.Count, "request"), r.Detail),
 			action: "Remove the cause: the ejector repeats its request. Lido fines an exit that is late.",
 		}

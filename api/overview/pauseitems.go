@@ -45,7 +45,10 @@ func pauseItems(view *fsm.View) (items []item) {
 func pauseItem(p *fsmpb.Pause) item {
 	name := fsm.TargetName(p.GetTarget())
 	return item{
-		kind: attention.SigningPaused, object: name, since: httpserver.Time(p.GetWallMs()), title: "Signing is paused: " + name,
+		kind:   attention.SigningPaused,
+		object: name,
+		since:  httpserver.Time(p.GetWallMs()),
+		title:  "Signing is paused: " + name,
 		text:   withReason("Paused by "+cmp.Or(p.GetBy(), "the cluster"), p.GetReason()),
 		action: "The validators miss their duties until you resume.",
 	}
@@ -94,8 +97,8 @@ func keyPauseItem(p *fsmpb.Pause, k *fsmpb.Key) item {
 	case fsmpb.Pause_BLOCK_UNSPECIFIED:
 	case fsmpb.Pause_BLOCK_RETIRED_IN_POD:
 		it.title = "A returned key may still run in its former pod"
-		it.action = "Stop that pod, and delete its keystore. If this item stays, resume, which ends every reason of the pause. " +
-			"If the pod still runs, the key is slashed."
+		it.action = "Stop that pod, and delete its keystore. If this item stays, resume, " +
+			"which ends every reason of the pause. If the pod still runs, the key is slashed."
 	default:
 		it.title = "A restored key may run elsewhere"
 		it.action = "If it is to stay elsewhere, retire it with keysteward keys retire --force. Otherwise: " + it.action

@@ -63,22 +63,26 @@ func (ov *fullOverview) faultItems(pool string, m *fsmpb.PoolPod, r *shares.Resu
 		items = append(items, it)
 	}
 	if r.Failed && m.GetState() == fsmpb.PoolPod_STATE_READY {
-		add(attention.PodFailed, "has stopped attesting", "Its validator client answers, but had no attestation signed in a whole epoch.",
+		add(attention.PodFailed, "has stopped attesting",
+			"Its validator client answers, but had no attestation signed in a whole epoch.",
 			"Check that it reaches a synced beacon node, read its proxy's log, and repair it.")
 	}
 	if r.SkipsBlocks() {
 		add(attention.PodSkipsDuties, "asks for no blocks",
-			fmt.Sprintf("Only other pods asked for the last %d blocks of its keys. Without them, these would be lost.", r.SkippedBlocks),
+			fmt.Sprintf("Only other pods asked for the last %d blocks of its keys. Without them, these would be lost.",
+				r.SkippedBlocks),
 			"Check that its beacon node builds blocks and that its validator client supports this fork, and repair it.")
 	}
 	if r.KeysUnused > 0 {
 		add(attention.PodSkipsDuties, "does not use all its keys",
-			"For several epochs, it has not attested with "+format.Plural(r.KeysUnused, "key")+" with which other pods did.",
+			"For several epochs, it has not attested with "+format.Plural(r.KeysUnused, "key")+
+				" with which other pods did.",
 			"Read the logs of its validator client and its proxy, and repair or restart it.")
 	}
 	if r.SkipsSync() {
 		add(attention.PodSkipsDuties, "skips sync committee duties",
-			fmt.Sprintf("For %d epochs, only other pods asked for the sync committee messages of some of its keys.", r.SkippedSync),
+			fmt.Sprintf("For %d epochs, only other pods asked for the sync committee messages of some of its keys.",
+				r.SkippedSync),
 			"Read the log of its validator client, and repair or restart it.")
 	}
 	if r.WrongVotes.IsFault() {
@@ -93,9 +97,11 @@ func (ov *fullOverview) faultItems(pool string, m *fsmpb.PoolPod, r *shares.Resu
 func wrongVotesItem(g beacon.Group) item {
 	v := g.WrongVotes
 	it := holderItem(attention.VotesWrong, g.Holder, time.Time{}, "votes for the wrong blocks")
-	it.text = fmt.Sprintf("Of %d attestations in %d epochs, %d had a wrong target and %d only a wrong head, while other validators "+
-		"were right. A wrong target is penalized, and a wrong head earns less.", v.All, v.Epochs, v.WrongTarget, v.WrongHead)
-	it.action = "Check that its beacon node and execution client are synced and have peers, and that their clocks are right."
+	it.text = fmt.Sprintf("Of %d attestations in %d epochs, %d had a wrong target and "+
+		"%d only a wrong head, while other validators were right. A wrong target is penalized, "+
+		"and a wrong head earns less.", v.All, v.Epochs, v.WrongTarget, v.WrongHead)
+	it.action = "Check that its beacon node and execution client are synced and have peers, " +
+		"and that their clocks are right."
 	return it
 }
 
@@ -105,7 +111,8 @@ func lostBlockItem(p *fsmpb.Pod, r *shares.Results) item {
 	it.text = fmt.Sprintf("The chain lacks the block or the payload of %s signed for this pod, the last in slot %d.",
 		format.Plural(r.Lost.Count, "proposal"), r.Lost.LastSlot)
 	if r.GoesLast {
-		it.text += " Another pod with the key now goes first, unless it asks more than 500 ms later or loses a block too."
+		it.text += " Another pod with the key now goes first, " +
+			"unless it asks more than 500 ms later or loses a block too."
 	}
 	if r.Lost.Count > 1 {
 		it.title = it.object + " loses blocks"

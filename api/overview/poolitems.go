@@ -59,19 +59,25 @@ func brokenPodsOf(view *fsm.View, pool string) (names []string) {
 func (ov *fullOverview) poolItems(view *fsm.View, epoch time.Duration) (items []item) {
 	for _, c := range ov.coverage() {
 		it := item{
-			kind: attention.KeysUnserved, object: c.Pool, visibleToLimited: hasPool(c.Pool), command: "keysteward pools get " + c.Pool,
-			action: "Check the clients and beacon nodes of the pods that do not work. If all work, add pods or raise the limit of keys in --pods.",
+			kind:             attention.KeysUnserved,
+			object:           c.Pool,
+			visibleToLimited: hasPool(c.Pool),
+			command:          "keysteward pools get " + c.Pool,
+			action: "Check the clients and beacon nodes of the pods that do not work. " +
+				"If all work, add pods or raise the limit of keys in --pods.",
 		}
 		switch {
 		case c.Unserved > 0:
 			it.grace = unservedGrace
 			it.title = "Keys of pool " + c.Pool + " have no working validator client"
-			it.text = "No working pod has " + format.Plural(c.Unserved, "key") + ". Active validators among them miss their duties."
+			it.text = "No working pod has " + format.Plural(c.Unserved, "key") +
+				". Active validators among them miss their duties."
 		case c.Lacking > 0:
 			it.kind = attention.KeysLackCopies
 			it.grace = copiesGrace
 			it.title = "Keys of pool " + c.Pool + " have too few copies"
-			it.text = "Fewer working pods than spec.shared.copies have " + format.Plural(c.Lacking, "key") + ". A lost pod would cost duties."
+			it.text = "Fewer working pods than spec.shared.copies have " +
+				format.Plural(c.Lacking, "key") + ". A lost pod would cost duties."
 		default:
 			continue
 		}
@@ -90,17 +96,26 @@ func (ov *fullOverview) poolItems(view *fsm.View, epoch time.Duration) (items []
 	items = append(items, ov.podItems(view)...)
 	if ov.keysWithoutPool > 0 {
 		items = append(items, item{
-			kind: attention.KeysWithoutPool, title: "Adopted keys have no pool", command: "keysteward keys list --pool " + shell.Join(fsm.NoPool),
-			text:   "The chain has deposits for " + format.Plural(ov.keysWithoutPool, "key") + " of this seed. No named pool gets new deposits meanwhile.",
-			action: "Name their pool with keysteward keys move, or register their deposit data with keysteward keys generate --earlier.",
+			kind:    attention.KeysWithoutPool,
+			title:   "Adopted keys have no pool",
+			command: "keysteward keys list --pool " + shell.Join(fsm.NoPool),
+			text: "The chain has deposits for " + format.Plural(ov.keysWithoutPool, "key") +
+				" of this seed. No named pool gets new deposits meanwhile.",
+			action: "Name their pool with keysteward keys move, " +
+				"or register their deposit data with keysteward keys generate --earlier.",
 		})
 	}
 	for _, k := range ov.paidAfterRetirement {
 		key := httpserver.Hex(k.GetPubkey())
 		items = append(items, item{
-			kind: attention.RetiredKeyDeposited, object: key, title: "A retired key got a deposit", visibleToLimited: hasPool(view.PoolOf(k)),
-			text:    "Key " + key + " is in quarantine. Its validator loses stake once it is active, unless a pod signs for it.",
-			action:  "Bring it back with keysteward keys confirm-stopped, or end the validator with keysteward keys exit.",
+			kind:             attention.RetiredKeyDeposited,
+			object:           key,
+			title:            "A retired key got a deposit",
+			visibleToLimited: hasPool(view.PoolOf(k)),
+			text: "Key " + key +
+				" is in quarantine. Its validator loses stake once it is active, unless a pod signs for it.",
+			action: "Bring it back with keysteward keys confirm-stopped, " +
+				"or end the validator with keysteward keys exit.",
 			command: "keysteward keys show " + key,
 		})
 	}

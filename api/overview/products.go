@@ -12,7 +12,10 @@ import (
 func (s *Service) Unused(view *fsm.View) wire.Unused {
 	// A node that has not received the cluster's state yet cannot know what is in use.
 	hasState := view.Meta().GetClusterId() != ""
-	return wire.Unused{Validators: hasState && s.cfg.Network == "" && !hasValidatorData(view), Clouds: s.cfg.WithoutClouds}
+	return wire.Unused{
+		Validators: hasState && s.cfg.Network == "" && !hasValidatorData(view),
+		Clouds:     s.cfg.WithoutClouds,
+	}
 }
 
 // cloudsAreOff rules out the items about clouds, whose state nothing updates and no command can

@@ -36,26 +36,33 @@ const (
 )
 
 const (
-	adviceCheckForkSupport = "Check that the validator client runs, and that its version can sign this fork's blocks remotely " +
-		"(docs/validators/forks.md)."
+	adviceCheckForkSupport = "Check that the validator client runs, " +
+		"and that its version can sign this fork's blocks remotely (docs/validators/forks.md)."
 	adviceCheckLogs       = "Read the logs of the validator client and its beacon node for that slot."
 	adviceCheckPublishing = "Check that the beacon node is synced and has peers, and that the builder delivers."
 )
 
 // reasonsWithoutItem has the reasons for which a failed proposal is only counted. A start needs no
 // action. Each of the others has an item of its own while it lasts, and needs no action afterwards.
-var reasonsWithoutItem = []wire.MissReason{wire.MissReasonStarting, wire.MissReasonUnassigned, wire.MissReasonPaused, wire.MissReasonRestore}
+var reasonsWithoutItem = []wire.MissReason{
+	wire.MissReasonStarting, wire.MissReasonUnassigned, wire.MissReasonPaused, wire.MissReasonRestore,
+}
 
 // proposalTexts has the explanation and the advice for each other reason of a failed proposal.
 var proposalTexts = map[wire.MissReason]struct{ why, action string }{
-	wire.MissReasonNotAsked:  {"No validator client asked for its signature", adviceCheckForkSupport},
-	wire.MissReasonNotSigned: {"The remote signer did not sign it; whether it was asked is unknown", adviceCheckForkSupport},
-	wire.MissReasonRefused: {
-		"The remote signer refused to sign it", "Look up that reason in docs/operate/monitoring.md, and remove its cause.",
+	wire.MissReasonNotAsked: {"No validator client asked for its signature", adviceCheckForkSupport},
+	wire.MissReasonNotSigned: {
+		"The remote signer did not sign it; whether it was asked is unknown", adviceCheckForkSupport,
 	},
-	wire.MissReasonLate:    {"It was signed, but published too late or not at all", adviceCheckPublishing},
-	wire.MissReasonOutage:  {"The cluster had no leader", "Find the cause in the nodes' logs."},
-	wire.MissReasonChain:   {"The chain lacks all votes of that slot too", "Compare your beacon node with a block explorer."},
+	wire.MissReasonRefused: {
+		"The remote signer refused to sign it",
+		"Look up that reason in docs/operate/monitoring.md, and remove its cause.",
+	},
+	wire.MissReasonLate:   {"It was signed, but published too late or not at all", adviceCheckPublishing},
+	wire.MissReasonOutage: {"The cluster had no leader", "Find the cause in the nodes' logs."},
+	wire.MissReasonChain: {
+		"The chain lacks all votes of that slot too", "Compare your beacon node with a block explorer.",
+	},
 	wire.MissReasonBuilder: {"Its builder did not deliver it", "Stop trusting that builder's promises of payment."},
 	wire.MissReasonUnknown: {"The reason is unknown", adviceCheckLogs},
 }
@@ -189,9 +196,13 @@ func (ov *fullOverview) failingPoolItems(inHour map[string]int, streaks map[stri
 	}
 	for pool, which := range failing {
 		items = append(items, item{
-			kind: attention.ProposalsFailing, object: pool, visibleToLimited: hasPool(pool), title: "Pool " + pool + " keeps losing its blocks",
-			text:   which + " earned no fees: the chain lacks the block or its payload.",
-			action: "Find the reason of each in the list of duties. " + adviceCheckForkSupport, command: "keysteward status --output wide",
+			kind:             attention.ProposalsFailing,
+			object:           pool,
+			visibleToLimited: hasPool(pool),
+			title:            "Pool " + pool + " keeps losing its blocks",
+			text:             which + " earned no fees: the chain lacks the block or its payload.",
+			action:           "Find the reason of each in the list of duties. " + adviceCheckForkSupport,
+			command:          "keysteward status --output wide",
 		})
 	}
 	return items
@@ -208,7 +219,12 @@ func (ov *fullOverview) withRefusedPayloads(view *fsm.View, lost []beacon.Propos
 				continue
 			}
 			key, _ := validator.ParsePublicKey(r.Key)
-			lost = append(lost, beacon.Proposal{Holder: beacon.HolderOf(view, view.Key(key[:])), Slot: r.Slot, At: r.At, Pubkey: r.Key})
+			lost = append(lost, beacon.Proposal{
+				Holder: beacon.HolderOf(view, view.Key(key[:])),
+				Slot:   r.Slot,
+				At:     r.At,
+				Pubkey: r.Key,
+			})
 		}
 	}
 	return lost
@@ -254,7 +270,8 @@ func (ov *fullOverview) proposalItem(c lossCause, failed []beacon.Proposal) item
 	texts := cmp.Or(proposalTexts[c.why], proposalTexts[wire.MissReasonUnknown])
 	it.text += withReason(texts.why, c.refusal)
 	if signed := ov.signaturesOf(last.Slot); len(signed) > 0 {
-		it.text += fmt.Sprintf(" The block of slot %d was signed for %s/%s.", last.Slot, signed[0].Namespace, signed[0].Pod)
+		it.text += fmt.Sprintf(" The block of slot %d was signed for %s/%s.",
+			last.Slot, signed[0].Namespace, signed[0].Pod)
 	}
 	it.action = texts.action
 	if c.refusal == string(signer.WrongRecipient) {

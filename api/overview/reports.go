@@ -156,7 +156,11 @@ type receivedReport struct {
 // NewReports creates an empty collection. It sends no requests until [Reports.Run] is called.
 func NewReports(own func() Report, members http.RoundTripper) *Reports {
 	return &Reports{
-		started: time.Now().UTC(), localReport: own, uses: func() access.Uses { return access.Uses{} }, members: members, onCollected: func() {},
+		started:     time.Now().UTC(),
+		localReport: own,
+		uses:        func() access.Uses { return access.Uses{} },
+		members:     members,
+		onCollected: func() {},
 	}
 }
 

@@ -73,16 +73,21 @@ func (ov *fullOverview) reviewItems() []item {
 	}
 	text := o.consequence(ov.at) + " New pods get no keys from " + strings.Join(o.failures, ", ") + "."
 	if len(o.withoutKeys) > 0 {
-		text += " Tokens that were not reviewed earlier already get no signatures from " + strings.Join(o.withoutKeys, ", ") +
+		text += " Tokens that were not reviewed earlier already get no signatures from " +
+			strings.Join(o.withoutKeys, ", ") +
 			", for lack of the public keys of Kubernetes."
 	}
 	if len(o.failures) < o.reachable {
 		text += " The other members report no failure."
 	}
 	return []item{{
-		kind: attention.TokenReviewsFail, title: "Kubernetes does not review the tokens of pods", visibleToLimited: allCallers, age: o.lasted, text: text,
-		action: "Repair the Kubernetes API server, or the members' connection, credential and permission to create tokenreviews. " +
-			"Until then, restart no member and no pod.",
+		kind:             attention.TokenReviewsFail,
+		title:            "Kubernetes does not review the tokens of pods",
+		visibleToLimited: allCallers,
+		age:              o.lasted,
+		text:             text,
+		action: "Repair the Kubernetes API server, or the members' connection, credential " +
+			"and permission to create tokenreviews. Until then, restart no member and no pod.",
 	}}
 }
 
@@ -95,7 +100,8 @@ func findFailingReviews(f *causeFacts) explainer {
 		return nil
 	}
 	explain := f.exceptKeystores(explanation{
-		sentence: "Repair Kubernetes first: it does not review the tokens of pods, so working validator clients are refused too.",
+		sentence: "Repair Kubernetes first: " +
+			"it does not review the tokens of pods, so working validator clients are refused too.",
 		// A member refuses pods before it reports the outage.
 		began: f.at.Add(-o.lasted - reviewGrace),
 	})

@@ -138,12 +138,15 @@ func (ov *fullOverview) refusalItems(view *fsm.View, epoch time.Duration) (items
 		it.reason = r.Reason
 		it.title = it.object + " gets no signatures: " + r.Reason
 		it.text = withReason("The remote signer refused "+format.Plural(int(r.Count), "request"), r.Detail)
-		it.action = "Check the validator client's network, clock and credentials. These duties are missed, unless another pod does them."
+		it.action = "Check the validator client's network, clock and credentials. " +
+			"These duties are missed, unless another pod does them."
 		if strings.Contains(r.Detail, podtoken.ErrRefused.Error()+": expired") {
-			it.action = "Check that the pod's kubelet reaches Kubernetes. The pod signs again without a restart once its token is renewed."
+			it.action = "Check that the pod's kubelet reaches Kubernetes. " +
+				"The pod signs again without a restart once its token is renewed."
 		}
 		if rule.overLimit {
-			it.action = "Its credential exceeds a limit. Check that the validator client works, and that nobody else has the credential."
+			it.action = "Its credential exceeds a limit. " +
+				"Check that the validator client works, and that nobody else has the credential."
 		}
 		pod := &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID}
 		if reason == signerreason.FeeRecipient && view.PoolPod(pod) != nil {
@@ -155,16 +158,19 @@ func (ov *fullOverview) refusalItems(view *fsm.View, epoch time.Duration) (items
 		} else if reason == signerreason.FeeRecipient {
 			it.kind = attention.FeeRecipient
 			it.title = it.object + " has another fee recipient than its pool"
-			it.action = "Correct the validator client's fee recipient. The fees of its blocks go to that address, or from Gloas on are lost."
+			it.action = "Correct the validator client's fee recipient. " +
+				"The fees of its blocks go to that address, or from Gloas on are lost."
 		}
 		pool, _ := shares.PoolOfPod(view, &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID})
 		if reason == signerreason.FeeRecipient && fsm.FeeRecipientReverted(view.Pool(pool)) {
-			it.action = "A restore gave the pool another fee recipient. Do not change the client before you have read keysteward restore status."
+			it.action = "A restore gave the pool another fee recipient. " +
+				"Do not change the client before you have read keysteward restore status."
 		}
 		if reason == signerreason.Unconfirmed {
 			it.kind = attention.AttestationRefused
 			it.title = it.object + " asks for attestations that the beacon nodes do not confirm"
-			it.action = "Find out which chain is right before you change anything: a vote for an invalid chain can cost most of the stake." +
+			it.action = "Find out which chain is right before you change anything: " +
+				"a vote for an invalid chain can cost most of the stake." +
 				ov.adviceOnSyncing()
 		}
 		items = append(items, it)
@@ -180,8 +186,9 @@ func findUnanswered(f *causeFacts) explainer {
 		unanswered := r.Reason == string(signerreason.Unavailable) && !allUnverified(r)
 		if unanswered && f.at.Sub(r.Last) < 2*f.epoch {
 			pods[pod] = explanation{
-				sentence: "The cluster could not answer its requests. Check the members first: their disks, and the network between them.",
-				command:  clusterStatusCommand, began: r.First,
+				sentence: "The cluster could not answer its requests. " +
+					"Check the members first: their disks, and the network between them.",
+				command: clusterStatusCommand, began: r.First,
 			}
 		}
 	}

@@ -48,7 +48,8 @@ var signInCauses = []signInCause{
 	},
 	{
 		cause: signinhealth.ClientRejected, title: "the identity provider rejects the client secret",
-		action: "The secret may have expired. Put a valid one into --oidc-client-secret-file, and check --oidc-client-id.",
+		action: "The secret may have expired. " +
+			"Put a valid one into --oidc-client-secret-file, and check --oidc-client-id.",
 	},
 	{
 		cause: signinhealth.ExchangeFails, title: "the identity provider's token endpoint fails",
@@ -60,12 +61,14 @@ var signInCauses = []signInCause{
 	},
 	{
 		cause: signinhealth.UserInfoFails, title: "the identity provider's UserInfo fails",
-		action: "Repair that endpoint or the members' route to it, or let the provider put addresses and groups into its ID tokens.",
+		action: "Repair that endpoint or the members' route to it, " +
+			"or let the provider put addresses and groups into its ID tokens.",
 	},
 	{
 		cause: signinhealth.AddressSuspended, title: "an address is suspended, and the identity provider gives none",
-		action: "Repair the provider's UserInfo, and sign in once. If it never works, replace each suspended address: " +
-			"run keysteward people suspend --subject SUBJECT, then keysteward people resume ADDRESS.",
+		action: "Repair the provider's UserInfo, and sign in once. If it never works, " +
+			"replace each suspended address: run keysteward people suspend --subject SUBJECT, " +
+			"then keysteward people resume ADDRESS.",
 		command: "keysteward people list",
 	},
 }

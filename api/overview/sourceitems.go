@@ -114,7 +114,8 @@ func findSourceWait(f *causeFacts) explainer {
 			own[it.object] = it
 		}
 	}
-	startOf := func(epoch uint64) time.Time { return f.genesis.Add(time.Duration(epoch) * f.epoch) } //nolint:gosec // a past epoch
+	//nolint:gosec // a past epoch
+	startOf := func(epoch uint64) time.Time { return f.genesis.Add(time.Duration(epoch) * f.epoch) }
 	return func(it *item) explanation {
 		n := f.sourceWait.counts[it.object]
 		if n.waiting == 0 || it.reason == reasonSync { // A waiting key signs all but attestations.

@@ -29,8 +29,13 @@ func slashedItems(view *fsm.View) (items []item) {
 	for k := range view.SlashedKeys() {
 		key := httpserver.Hex(k.GetPubkey())
 		it := item{
-			kind: attention.ValidatorSlashed, object: key, title: slashedTitle, action: slashedAction, command: "keysteward keys show " + key,
-			text: "Key " + key + " is " + k.GetValidatorStatus() + " on the beacon chain. It is retired when that is final.",
+			kind:    attention.ValidatorSlashed,
+			object:  key,
+			title:   slashedTitle,
+			action:  slashedAction,
+			command: "keysteward keys show " + key,
+			text: "Key " + key + " is " + k.GetValidatorStatus() +
+				" on the beacon chain. It is retired when that is final.",
 		}
 		it.visibleToLimited = func(c *access.Caller) bool { return c.SeesKey(k) }
 		items = append(items, it)
@@ -81,10 +86,13 @@ const frontRunAction = "Another party had the key's secret, and probably has the
 
 func ignoredStakeChangeItem(a *fsmpb.Audit) item {
 	return item{
-		kind: attention.StakeChangeIgnored, object: a.GetObject(), title: "The beacon chain ignored a request",
-		since:  httpserver.Time(a.GetWallMs()),
-		text:   withReason("A stake change of key "+a.GetObject()+" had no effect", a.GetDetail()),
-		action: "Keep the validator running. Repeat the command with a new --id.", command: "keysteward deposits changes",
+		kind:    attention.StakeChangeIgnored,
+		object:  a.GetObject(),
+		title:   "The beacon chain ignored a request",
+		since:   httpserver.Time(a.GetWallMs()),
+		text:    withReason("A stake change of key "+a.GetObject()+" had no effect", a.GetDetail()),
+		action:  "Keep the validator running. Repeat the command with a new --id.",
+		command: "keysteward deposits changes",
 	}
 }
 
@@ -101,8 +109,13 @@ func (ov *fullOverview) beaconItems() (items []item) {
 				continue
 			}
 			it := item{
-				kind: attention.BeaconNode, object: p.Host, title: "Beacon node " + p.Host + " cannot be used", grace: beaconGrace,
-				text:   withReason("Slashings are not noticed, exits and stake changes fail, and new deposits can wait", p.Detail),
+				kind:   attention.BeaconNode,
+				object: p.Host,
+				title:  "Beacon node " + p.Host + " cannot be used",
+				grace:  beaconGrace,
+				text: withReason(
+					"Slashings are not noticed, exits and stake changes fail, and new deposits can wait",
+					p.Detail),
 				action: "Check the beacon node, or add another to the servers' --beacon-api.",
 			}
 			if r.BeaconUsable > 0 {
@@ -112,7 +125,9 @@ func (ov *fullOverview) beaconItems() (items []item) {
 			if p.Behind {
 				it.reason = reasonBehind
 				it.title = "Beacon node " + p.Host + " is behind"
-				it.text = withReason("It does not say that it is syncing, and is used only if no other beacon node serves", p.Detail)
+				it.text = withReason(
+					"It does not say that it is syncing, and is used only if no other beacon node serves",
+					p.Detail)
 				it.action = "Check that the beacon node has peers, and that its execution client runs."
 			}
 			if p.Syncing {

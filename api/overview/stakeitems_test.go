@@ -14,7 +14,11 @@ import (
 func TestOperatorsTextDoesNotDecideWhoSeesARetirement(t *testing.T) {
 	t.Parallel()
 	const text = fsm.FrontRun + "x; held by other/p with UID 2"
-	held := audit.Retirement{Reason: fsm.RetiredOperator, Text: text, Holder: &audit.Pod{Namespace: "ns", Name: "p", UID: "1"}}
+	held := audit.Retirement{
+		Reason: fsm.RetiredOperator,
+		Text:   text,
+		Holder: &audit.Pod{Namespace: "ns", Name: "p", UID: "1"},
+	}
 	free := audit.Retirement{Reason: fsm.RetiredOperator, Text: text}
 	for detail, holderSees := range map[string]bool{held.String(): true, free.String(): false, "unreadable": false} {
 		r, _ := audit.ParseRetirement(detail)

@@ -12,7 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-const adviceCheckSyncClient = "Check the validator client's log, and that its beacon node has peers and gets blocks in time."
+const adviceCheckSyncClient = "Check the validator client's log, " +
+	"and that its beacon node has peers and gets blocks in time."
 
 // reasonSync marks the item about missed sync committee duties.
 const reasonSync = "sync"
@@ -40,8 +41,9 @@ func (ov *fullOverview) syncItem(view *fsm.View, g beacon.Group) item {
 	it.text += "."
 	if k := view.Key(pubkey[:]); fsm.HasExited(k) && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
 		it.text += " The named key's validator has exited, but still serves in the committee."
-		it.action = exitedSyncAdvice(view, k) + " Prysm 7.1.6 sends no messages for an exited validator: use another client, " +
-			"or accept the penalties until the duty ends. Retiring the key does not end them."
+		it.action = exitedSyncAdvice(view, k) + " Prysm 7.1.6 sends no messages for an " +
+			"exited validator: use another client, or accept the penalties until the duty ends. " +
+			"Retiring the key does not end them."
 	}
 	return it
 }

@@ -80,9 +80,13 @@ func (ov *fullOverview) cannotDial(id string) (names []string) {
 
 func undialableItem(m wire.MemberFigures, by []string) item {
 	return item{
-		kind: attention.MemberUndialable, object: m.ID, title: m.Name + " runs, but cannot be dialed", command: clusterStatusCommand,
-		text: "Connections to it fail from " + strings.Join(by, ", ") + ", although its own connections arrive there. " +
-			"Members must dial each other to replicate and to sign.",
-		action: "Check the firewalls and network policies for its Raft port, and the address and certificate of its name.",
+		kind:    attention.MemberUndialable,
+		object:  m.ID,
+		title:   m.Name + " runs, but cannot be dialed",
+		command: clusterStatusCommand,
+		text: "Connections to it fail from " + strings.Join(by, ", ") + ", although its own " +
+			"connections arrive there. Members must dial each other to replicate and to sign.",
+		action: "Check the firewalls and network policies for its Raft port, " +
+			"and the address and certificate of its name.",
 	}
 }

@@ -100,5 +100,11 @@ func (v *viewRequest) keyHistory(k *fsmpb.Key) activityList {
 	history := events.OfKey(v.state, k)
 	slices.Reverse(history.Events)
 	pubkey := httpserver.Hex(k.GetPubkey())
-	return activityList{Events: history.Events, Key: pubkey, Notes: history.Notes, Records: "/v1/audit?limit=10000&key=" + pubkey, visit: v}
+	return activityList{
+		Events:  history.Events,
+		Key:     pubkey,
+		Notes:   history.Notes,
+		Records: "/v1/audit?limit=10000&key=" + pubkey,
+		visit:   v,
+	}
 }

@@ -27,8 +27,8 @@ var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(templateFuncs).ParseFS(templateFiles, "templates/*.html"))
 })
 
-const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
-	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src " +
+	"'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
 func executeTemplate(name string, data any) ([]byte, error) {
 	var out bytes.Buffer
@@ -48,8 +48,11 @@ func sendPage(c *httpserver.Call, status int, name string, data any) (httpserver
 func sendFile(c *httpserver.Call, status int, f static.File) httpserver.Answer {
 	body := f.Plain
 	header := http.Header{
-		"Content-Type": {f.ContentType}, "Content-Security-Policy": {contentSecurityPolicy}, "Referrer-Policy": {"same-origin"},
-		"Cache-Control": {"no-store"}, "Vary": {"Accept", "Accept-Encoding"},
+		"Content-Type":            {f.ContentType},
+		"Content-Security-Policy": {contentSecurityPolicy},
+		"Referrer-Policy":         {"same-origin"},
+		"Cache-Control":           {"no-store"},
+		"Vary":                    {"Accept", "Accept-Encoding"},
 	}
 	for coding := range strings.SplitSeq(c.Request().Header.Get("Accept-Encoding"), ",") {
 		if strings.TrimSpace(coding) == "gzip" {
@@ -65,7 +68,10 @@ func sendFile(c *httpserver.Call, status int, f static.File) httpserver.Answer {
 }
 
 func seeOther(address string) httpserver.Answer {
-	return httpserver.Answer{Status: http.StatusSeeOther, Header: http.Header{"Location": {address}, "Cache-Control": {"no-store"}}}
+	return httpserver.Answer{
+		Status: http.StatusSeeOther,
+		Header: http.Header{"Location": {address}, "Cache-Control": {"no-store"}},
+	}
 }
 
 // showError answers a browser with an error page, or redirects it to the sign-in form. Other

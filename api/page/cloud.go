@@ -102,7 +102,8 @@ func (v *viewRequest) teamSizes(cloudPath string) map[string][]string {
 	for _, cluster := range s.Clusters {
 		for _, u := range requestRows(cluster) {
 			if u.Members != nil {
-				sizes[u.UserName] = append(sizes[u.UserName], format.Plural(*u.Members, "member")+" in "+cluster.Reference)
+				sizes[u.UserName] = append(sizes[u.UserName],
+					format.Plural(*u.Members, "member")+" in "+cluster.Reference)
 			}
 		}
 	}
@@ -133,7 +134,9 @@ func (g grants) memberWithRights(m cloudMember) cloudMember {
 	}
 	for _, permission := range g.permissions {
 		if m.isAmong(permission.GetUsers(), permission.GetGroups()) {
-			m.Permissions = append(m.Permissions, permissionLine{permission.GetMetadata().GetName(), permissionText(permission, g.namespace)})
+			m.Permissions = append(m.Permissions, permissionLine{
+				permission.GetMetadata().GetName(), permissionText(permission, g.namespace),
+			})
 		}
 	}
 	return m

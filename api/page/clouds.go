@@ -53,12 +53,18 @@ type clusterRow struct {
 
 // cloudSteps names the step that is next, as `keysteward clouds status` does.
 var cloudSteps = map[wire.CloudStep]statusLabel{
-	wire.CloudStepInstantiate: {"off", "Not instantiated"}, wire.CloudStepUpdate: {"warn", "Needs update"},
-	wire.CloudStepKey: {"wait", "Waits for key"}, wire.CloudStepRequest: {"wait", "Waits for request"},
-	wire.CloudStepApproval: {"wait", "Waits for approval"}, wire.CloudStepCertificate: {"wait", "Waits for certificate"},
-	wire.CloudStepApply: {"wait", "Applying"}, wire.CloudStepReady: {"", "Ready"},
-	wire.CloudStepDenied: {"bad", "Denied"}, wire.CloudStepFailed: {"bad", "Failed"},
-	wire.CloudStepRemove: {"wait", "Removing"}, wire.CloudStepRemoved: {"off", "Removed"},
+	wire.CloudStepInstantiate: {"off", "Not instantiated"},
+	wire.CloudStepUpdate:      {"warn", "Needs update"},
+	wire.CloudStepKey:         {"wait", "Waits for key"},
+	wire.CloudStepRequest:     {"wait", "Waits for request"},
+	wire.CloudStepApproval:    {"wait", "Waits for approval"},
+	wire.CloudStepCertificate: {"wait", "Waits for certificate"},
+	wire.CloudStepApply:       {"wait", "Applying"},
+	wire.CloudStepReady:       {"", "Ready"},
+	wire.CloudStepDenied:      {"bad", "Denied"},
+	wire.CloudStepFailed:      {"bad", "Failed"},
+	wire.CloudStepRemove:      {"wait", "Removing"},
+	wire.CloudStepRemoved:     {"off", "Removed"},
 }
 
 func (v *viewRequest) clouds() (any, error) {
@@ -98,8 +104,11 @@ func (v *viewRequest) cloudRow(k *fsmpb.LogicalCloud) (cloudRow, error) {
 	project := k.GetProject()
 	name := k.GetMetadata().GetName()
 	row := cloudRow{
-		Name: project + "/" + name, Path: "/v2/projects/" + project + "/logical-clouds/" + name, Namespace: k.GetNamespace(),
-		MainUser: fsm.PlannedSettings(k).GetUsers()[0].GetName(), Cells: make(map[string][]cloudCell),
+		Name:      project + "/" + name,
+		Path:      "/v2/projects/" + project + "/logical-clouds/" + name,
+		Namespace: k.GetNamespace(),
+		MainUser:  fsm.PlannedSettings(k).GetUsers()[0].GetName(),
+		Cells:     make(map[string][]cloudCell),
 	}
 	var s wire.LogicalCloudStatus
 	if err := v.call.Invoke(http.MethodGet, row.Path+"/status?consistency=stale", nil, &s); err != nil {
@@ -148,8 +157,12 @@ func (v *viewRequest) clusterRows() (rows []clusterRow) {
 	for c := range v.state.AllKubernetesClusters() {
 		h := c.GetHealth()
 		row := clusterRow{
-			Name: c.GetProvider() + "/" + c.GetMetadata().GetName(), Server: c.GetServer(), Status: statusLabel{"", "Reachable"},
-			Version: h.GetVersion(), Detail: h.GetDetail(), Expires: httpserver.Time(h.GetExpiresWallMs()),
+			Name:    c.GetProvider() + "/" + c.GetMetadata().GetName(),
+			Server:  c.GetServer(),
+			Status:  statusLabel{"", "Reachable"},
+			Version: h.GetVersion(),
+			Detail:  h.GetDetail(),
+			Expires: httpserver.Time(h.GetExpiresWallMs()),
 		}
 		if h == nil {
 			row.Status = statusLabel{"wait", "Not checked yet"}

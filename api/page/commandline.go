@@ -27,9 +27,14 @@ type commandLineAttempt struct{ loopback, state, challenge string }
 
 func readAttempt(query url.Values) (commandLineAttempt, error) {
 	port, err := strconv.ParseUint(query.Get("port"), 10, 16)
-	a := commandLineAttempt{loopback: "http://127.0.0.1:" + strconv.FormatUint(port, 10), state: query.Get("state"), challenge: query.Get("challenge")}
+	a := commandLineAttempt{
+		loopback:  "http://127.0.0.1:" + strconv.FormatUint(port, 10),
+		state:     query.Get("state"),
+		challenge: query.Get("challenge"),
+	}
 	if err != nil || port == 0 || !randomText.MatchString(a.state) || !randomText.MatchString(a.challenge) {
-		return a, problem.BadField("port", "this link is incomplete: open the whole address that keysteward login --sso prints")
+		return a, problem.BadField("port",
+			"this link is incomplete: open the whole address that keysteward login --sso prints")
 	}
 	return a, nil
 }
@@ -64,7 +69,8 @@ func showConfirmation(c *httpserver.Call) (httpserver.Answer, error) {
 	page := confirmationPage{Session: c.Session(), Cancel: a.callback(url.Values{}), Next: c.Request().URL.RequestURI()}
 	answer, err := sendPage(c, http.StatusOK, "command-line", page)
 	// Browsers apply form-action also to the redirect that follows a form.
-	answer.Header.Set("Content-Security-Policy", strings.Replace(contentSecurityPolicy, "form-action", "form-action "+a.loopback, 1))
+	answer.Header.Set("Content-Security-Policy",
+		strings.Replace(contentSecurityPolicy, "form-action", "form-action "+a.loopback, 1))
 	return answer, err
 }
 

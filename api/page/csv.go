@@ -45,8 +45,8 @@ func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 			found.stateFilter = ""
 		}
 		_ = w.Write([]string{ // A failure is reported later by w.Error.
-			"pubkey", "state", "namespace", "pod", "node", "validator_index", "validator_status", "effective_balance_gwei", "last_signed_epoch",
-			"pool", "pods",
+			"pubkey", "state", "namespace", "pod", "node", "validator_index", "validator_status",
+			"effective_balance_gwei", "last_signed_epoch", "pool", "pods",
 		})
 		for k := range found.keys(found.visiblePods(), found.matchingKeys(), nil) {
 			if waiting && k.GetReservedBy() == "" {
@@ -59,7 +59,10 @@ func (s *Service) downloadCSV(c *httpserver.Call) (httpserver.Answer, error) {
 		w.Flush()
 		return w.Error()
 	})
-	a.Header = http.Header{"Content-Disposition": {`attachment; filename="assignments.csv"`}, "Cache-Control": {"no-store"}}
+	a.Header = http.Header{
+		"Content-Disposition": {`attachment; filename="assignments.csv"`},
+		"Cache-Control":       {"no-store"},
+	}
 	return a, nil
 }
 

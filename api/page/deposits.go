@@ -94,8 +94,11 @@ func (v *viewRequest) depositRow(d *fsmpb.Deposit) depositRow {
 	k := v.state.Key(d.GetPubkey())
 	times := v.cfg.Events.DepositSteps(v.state, d.GetPubkey())
 	row := depositRow{
-		Pubkey: httpserver.Hex(d.GetPubkey()), Pod: holderName(k), Attempts: len(d.GetAttempts()) + len(d.GetLosses()), Replaced: times.Replaced,
-		Shared: k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED,
+		Pubkey:   httpserver.Hex(d.GetPubkey()),
+		Pod:      holderName(k),
+		Attempts: len(d.GetAttempts()) + len(d.GetLosses()),
+		Replaced: times.Replaced,
+		Shared:   k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED,
 		Steps: []depositStep{
 			{Name: "Planned", At: times.Planned},
 			{Name: "Signed", At: times.Signed},

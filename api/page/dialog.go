@@ -46,7 +46,9 @@ func (s *Service) submitDialog(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	err = d.Submit(form)
 	if p, failed := errors.AsType[*problem.Problem](err); failed {
-		return sendPage(c, p.Kind.Status, "dialog", dialogForm{Dialog: d, Address: c.Request().URL.RequestURI(), Error: p.Detail, Form: form})
+		return sendPage(c, p.Kind.Status, "dialog", dialogForm{
+			Dialog: d, Address: c.Request().URL.RequestURI(), Error: p.Detail, Form: form,
+		})
 	}
 	separator := "?"
 	if strings.Contains(d.Back, "?") {

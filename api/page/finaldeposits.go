@@ -27,7 +27,9 @@ type finalQuery struct {
 
 func (v *viewRequest) listFinal(list *depositList, before uint64) {
 	m := v.state.Meta()
-	query := finalQuery{before, m.GetDepositCounts()[fsmpb.DepositState_DEPOSIT_STATE_FINAL], m.GetRestore().GetWallMs()}
+	query := finalQuery{
+		before, m.GetDepositCounts()[fsmpb.DepositState_DEPOSIT_STATE_FINAL], m.GetRestore().GetWallMs(),
+	}
 	page := v.lastFinal.Load()
 	if page == nil || page.query != query || v.Limited() {
 		page = &finalPage{query, v.newestFinal(before)}
@@ -56,7 +58,9 @@ func (v *viewRequest) newestFinal(before uint64) (newest []*fsmpb.Key) {
 			v.state.Deposit(k.GetPubkey()).GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL {
 			continue
 		}
-		i, _ := slices.BinarySearchFunc(newest, k, func(a, b *fsmpb.Key) int { return cmp.Compare(b.GetOrdinal(), a.GetOrdinal()) })
+		i, _ := slices.BinarySearchFunc(newest, k, func(a, b *fsmpb.Key) int {
+			return cmp.Compare(b.GetOrdinal(), a.GetOrdinal())
+		})
 		newest = slices.Insert(newest, i, k)
 		if len(newest) > finalRows {
 			newest = newest[:finalRows+1]

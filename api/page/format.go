@@ -16,20 +16,33 @@ import (
 )
 
 var templateFuncs = template.FuncMap{
-	"static": func(name string) string { return "/static/" + name + "?" + static.Version() },
-	"number": groupDigits, "count": countWithNoun, "short": abbreviate, "capital": capitalize, "size": formatBytes,
-	"eth":     func(wei string) string { return formatDecimal(wei, format.ETHDigits, false) },
-	"owed":    func(wei string) string { return formatDecimal(wei, format.ETHDigits, true) },
-	"gwei":    func(wei string) string { return formatDecimal(wei, format.GweiDigits, false) },
-	"time":    func(t time.Time) template.HTML { return timeElement(t, "") },
-	"exact":   func(t time.Time) template.HTML { return timeElement(t, " data-seconds") },
-	"date":    func(t time.Time) string { return t.UTC().Format("Jan 2 15:04 MST") },
-	"seconds": func(n int64) time.Duration { return time.Duration(n) * time.Second },
-	"age":     func(ms int64) time.Duration { return (time.Duration(ms) * time.Millisecond).Round(time.Second) },
-	"join":    strings.Join, "list": func(s ...string) []string { return s },
-	"words": codeToWords, "keyLink": keyLink, "podLink": podLink, "podAddress": address.Pod, "poolAddress": address.Pool,
-	"add":    func(a, b int64) int64 { return a + b },
-	"member": memberStatus, "health": healthStatus, "results": resultsOf, "state": stateLabel, "parts": splitCopyable,
+	"static":      func(name string) string { return "/static/" + name + "?" + static.Version() },
+	"number":      groupDigits,
+	"count":       countWithNoun,
+	"short":       abbreviate,
+	"capital":     capitalize,
+	"size":        formatBytes,
+	"eth":         func(wei string) string { return formatDecimal(wei, format.ETHDigits, false) },
+	"owed":        func(wei string) string { return formatDecimal(wei, format.ETHDigits, true) },
+	"gwei":        func(wei string) string { return formatDecimal(wei, format.GweiDigits, false) },
+	"time":        func(t time.Time) template.HTML { return timeElement(t, "") },
+	"exact":       func(t time.Time) template.HTML { return timeElement(t, " data-seconds") },
+	"date":        func(t time.Time) string { return t.UTC().Format("Jan 2 15:04 MST") },
+	"seconds":     func(n int64) time.Duration { return time.Duration(n) * time.Second },
+	"age":         func(ms int64) time.Duration { return (time.Duration(ms) * time.Millisecond).Round(time.Second) },
+	"join":        strings.Join,
+	"list":        func(s ...string) []string { return s },
+	"words":       codeToWords,
+	"keyLink":     keyLink,
+	"podLink":     podLink,
+	"podAddress":  address.Pod,
+	"poolAddress": address.Pool,
+	"add":         func(a, b int64) int64 { return a + b },
+	"member":      memberStatus,
+	"health":      healthStatus,
+	"results":     resultsOf,
+	"state":       stateLabel,
+	"parts":       splitCopyable,
 }
 
 // statusLabel is a label with an icon. Shape is "" for healthy, off for what is not in use, or
@@ -113,7 +126,8 @@ func timeElement(t time.Time, attribute string) template.HTML {
 	}
 	t = t.UTC()
 	//nolint:gosec // no user text
-	return template.HTML(`<time datetime="` + t.Format(time.RFC3339) + `"` + attribute + `>` + t.Format("2006-01-02 15:04 MST") + `</time>`)
+	return template.HTML(`<time datetime="` + t.Format(time.RFC3339) + `"` + attribute +
+		`>` + t.Format("2006-01-02 15:04 MST") + `</time>`)
 }
 
 // textPart is a piece of text, optionally followed by a value that can be copied.

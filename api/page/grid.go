@@ -160,7 +160,11 @@ func newTimeline(g wire.EpochGrid, epochs int) timeline {
 		}
 		if to > from {
 			line.Terms = append(line.Terms, leaderSpan{
-				Name: l.Name, Title: leaderSpanText(l), X: percent(from), Width: percent(to - from), Change: len(line.Terms) > 0,
+				Name:   l.Name,
+				Title:  leaderSpanText(l),
+				X:      percent(from),
+				Width:  percent(to - from),
+				Change: len(line.Terms) > 0,
 			})
 		}
 	}

@@ -14,7 +14,12 @@ func exampleGrid(last ...wire.EpochCell) wire.EpochGrid {
 	start := time.Date(2027, time.January, 4, 10, 0, 0, 0, time.UTC)
 	cells := make([]wire.EpochCell, 64)
 	copy(cells[64-len(last):], last)
-	pod := wire.ObjectHealth{Kind: wire.ObjectKindPod, Namespace: "a", Name: `"><b>`, Health: wire.Health{State: "of-a-later-version"}}
+	pod := wire.ObjectHealth{
+		Kind:      wire.ObjectKindPod,
+		Namespace: "a",
+		Name:      `"><b>`,
+		Health:    wire.Health{State: "of-a-later-version"},
+	}
 	return wire.EpochGrid{
 		FirstEpoch: 1000, Start: start, EpochSeconds: 60, TotalRows: 3,
 		Rows: []wire.EpochRow{{Object: pod, Source: wire.EpochSourceChain, Summary: "A sentence.", Cells: cells}},
@@ -48,7 +53,8 @@ func TestGridSaysInWordsWhatItDraws(t *testing.T) {
 	var page strings.Builder
 	require.NoError(t, templates().ExecuteTemplate(&page, "grid", newGrid(exampleGrid(partly))))
 	for _, text := range []string{
-		`class="is-partly lost" title="Epoch 1,063, 11:03:00 UTC: partly done, 3 of 4 attestations on chain, 2 blocks, 1 lost block"`,
+		`class="is-partly lost" title="Epoch 1,063, 11:03:00 UTC: ` +
+			`partly done, 3 of 4 attestations on chain, 2 blocks, 1 lost block"`,
 		`title="Epoch 1,000, 10:00:00 UTC: not known"`, `aria-label="A sentence."`, `>Not known</span>`,
 		"“On chain” rows", `<a href="/ui/epochs">2 more rows</a>`,
 	} {

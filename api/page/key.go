@@ -55,7 +55,9 @@ func (v *viewRequest) key() (any, error) {
 	page.Grid = v.gridOf(filter)
 	page.Needs = v.attentionRowsOf(page.Health.Items)
 	own := fsm.KeyTarget(k.GetPubkey())
-	hasButton := slices.ContainsFunc(page.Needs.First, func(n attentionRow) bool { return n.Object == fsm.TargetName(own) })
+	hasButton := slices.ContainsFunc(page.Needs.First, func(n attentionRow) bool {
+		return n.Object == fsm.TargetName(own)
+	})
 	page.MayResume = v.state.Pause(own) != nil && !hasButton && v.mayResume(fsm.TargetName(own))
 	if d := v.state.Deposit(k.GetPubkey()); d != nil && v.call.Caller.SeesKey(k) {
 		row := v.depositRow(d)
@@ -89,8 +91,12 @@ func (v *viewRequest) timelineOf(k *fsmpb.Key) activityList {
 	if v.call.Caller.ReadsAudit() {
 		return v.keyHistory(k)
 	}
-	list := activityList{Notes: []string{"Only admins without limits see the whole timeline, with the pods that had this key."}, visit: v}
-	list.Events, list.Next = events.List(v.state, v.call.Caller, events.Filter{Search: httpserver.Hex(k.GetPubkey()), Limit: pageRows})
+	list := activityList{
+		Notes: []string{"Only admins without limits see the whole timeline, with the pods that had this key."},
+		visit: v,
+	}
+	list.Events, list.Next = events.List(v.state, v.call.Caller,
+		events.Filter{Search: httpserver.Hex(k.GetPubkey()), Limit: pageRows})
 	return list
 }
 

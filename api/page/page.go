@@ -78,8 +78,10 @@ func (s *Service) Routes() []httpserver.Route {
 	}
 	routes := []httpserver.Route{
 		op(get, "/", httpserver.Public, withoutState, redirectHome),
-		op(get, "/assignments", assignmentReaders.WithSessions(), httpserver.StaleReads, s.serveAssignments, viewParameters...),
-		op(get, "/allocations", assignmentReaders.WithSessions(), httpserver.StaleReads, s.serveAssignments, viewParameters...),
+		op(get, "/assignments", assignmentReaders.WithSessions(), httpserver.StaleReads,
+			s.serveAssignments, viewParameters...),
+		op(get, "/allocations", assignmentReaders.WithSessions(), httpserver.StaleReads,
+			s.serveAssignments, viewParameters...),
 		op(get, "/assignments.csv", readers.WithSessions(), localState, s.downloadCSV, searchParameters...),
 		op(get, "/ui/{view}", visitors.WithSessions(), localState, s.namedView, viewParameters...),
 		op(get, ownCloudsPath, people.WithSessions(), localState, s.showOwnClouds),

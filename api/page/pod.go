@@ -38,7 +38,8 @@ func (v *viewRequest) pod() (any, error) {
 	page := &podPage{FullName: v.Param("open")}
 	namespace, name, _ := strings.Cut(page.FullName, "/")
 	if namespace == "" || name == "" {
-		return nil, problem.BadField("open", "%s does not name a pod: expected NAMESPACE/NAME", problem.Quote(page.FullName))
+		return nil, problem.BadField("open", "%s does not name a pod: expected NAMESPACE/NAME",
+			problem.Quote(page.FullName))
 	}
 	v.View.Title = "Pod " + page.FullName
 	s := &search{state: v.state, call: v.call, namespace: namespace, index: -1}

@@ -110,8 +110,9 @@ func (v *viewRequest) describeHolding(row *podRow, p listedPod) {
 	a := p.holding.Allocation
 	switch {
 	case p.holding.PoolPod != nil:
-		row.Holding = "The pods of the pool divide its keys, and the cluster signs for them. A pod keeps its keys until others serve them. " +
-			"The keys of a failed pod, which is paused or does not attest, are given to others as well."
+		row.Holding = "The pods of the pool divide its keys, and the cluster signs for them. " +
+			"A pod keeps its keys until others serve them. The keys of a failed pod, " +
+			"which is paused or does not attest, are given to others as well."
 		return
 	case a == nil:
 	case p.hasState("quarantined"):
@@ -129,7 +130,8 @@ func (v *viewRequest) describeHolding(row *podRow, p listedPod) {
 	row.MayRelease = a != nil && a.GetProof() == nil && a.GetCode() != fsm.CodeRestored && v.May("release")
 	if p.request != nil {
 		w := validators.PendingOf(v.state, p.request)
-		row.Waiting = fmt.Sprintf("Requests %s, %d ready: %s", countWithNoun(w.Keys, "key", "keys"), w.Held+w.Ready, w.Reason.Detail)
+		row.Waiting = fmt.Sprintf("Requests %s, %d ready: %s",
+			countWithNoun(w.Keys, "key", "keys"), w.Held+w.Ready, w.Reason.Detail)
 		row.MayWithdraw = v.May("withdraw")
 	}
 }

@@ -57,7 +57,8 @@ func (v *viewRequest) pools() (any, error) {
 	if name := v.Param("open"); name != "" {
 		all = slices.DeleteFunc(slices.Clone(all), func(p wire.Pool) bool { return p.Name != name })
 		if len(all) == 0 {
-			return nil, problem.New(problem.NotFound, "pool %s does not exist, or you have no access to it", problem.Quote(name))
+			return nil, problem.New(problem.NotFound,
+				"pool %s does not exist, or you have no access to it", problem.Quote(name))
 		}
 		v.View.Title = "Pool " + name
 	}

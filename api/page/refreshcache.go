@@ -31,7 +31,9 @@ type refreshKey struct {
 
 func (s *Service) cacheKey(c *httpserver.Call) refreshKey {
 	key := refreshKey{
-		address: c.Request().URL.RequestURI(), rights: string(c.Caller.Role) + " " + c.Caller.Limits(), event: events.LastID(c.View),
+		address: c.Request().URL.RequestURI(),
+		rights:  string(c.Caller.Role) + " " + c.Caller.Limits(),
+		event:   events.LastID(c.View),
 	}
 	key.leader, key.attention = s.cfg.Overview.Summary(c.Caller)
 	return key

@@ -15,11 +15,15 @@ type resultColumn struct {
 
 var resultColumns = []resultColumn{
 	{"Keys in use", "", keysInUse},
-	{"Sole keys", "Keys that no other pod serves as well", func(r *wire.PodResults) string { return groupDigits(r.SoleKeys) }},
+	{"Sole keys", "Keys that no other pod serves as well", func(r *wire.PodResults) string {
+		return groupDigits(r.SoleKeys)
+	}},
 	{"Blocks asked", "", func(r *wire.PodResults) string { return formatPartOf(r.BlocksAsked, r.BlocksDue) }},
 	{"Landed", "", func(r *wire.PodResults) string { return formatPartOf(r.BlocksLanded, r.BlocksSigned) }},
 	{"Sync asked", "", func(r *wire.PodResults) string { return formatPartOf(r.SyncAsked, r.SyncDue) }},
-	{"Right votes", "", func(r *wire.PodResults) string { return formatPartOf(r.Votes-r.WrongHead-r.WrongTarget, r.Votes) }},
+	{"Right votes", "", func(r *wire.PodResults) string {
+		return formatPartOf(r.Votes-r.WrongHead-r.WrongTarget, r.Votes)
+	}},
 }
 
 func keysInUse(r *wire.PodResults) string {

@@ -53,8 +53,13 @@ func refuseEmptyFilters(c *httpserver.Call, names []string) error {
 
 func (s *Service) newSearch(c *httpserver.Call) *search {
 	wanted := &search{
-		state: c.View, call: c, pool: c.Query.Get("pool"), index: -1,
-		text: strings.ToLower(strings.TrimSpace(c.Query.Get("q"))), namespace: c.Query.Get("ns"), stateFilter: c.Query.Get("state"),
+		state:       c.View,
+		call:        c,
+		pool:        c.Query.Get("pool"),
+		index:       -1,
+		text:        strings.ToLower(strings.TrimSpace(c.Query.Get("q"))),
+		namespace:   c.Query.Get("ns"),
+		stateFilter: c.Query.Get("state"),
 	}
 	if m := pubkeyPrefixPattern.FindStringSubmatch(wanted.text); m != nil {
 		wanted.digits = []byte(m[1] + m[2])
@@ -217,7 +222,9 @@ func (s *search) holdings(all iter.Seq[shares.Holding]) iter.Seq[shares.Holding]
 		for h := range all {
 			matches := s.matchesPod(listedPod{Pod: h.Pod, holding: h})
 			if !matches {
-				h.Keys = slices.DeleteFunc(slices.Clone(h.Keys), func(pubkey []byte) bool { return !named[string(pubkey)] })
+				h.Keys = slices.DeleteFunc(slices.Clone(h.Keys), func(pubkey []byte) bool {
+					return !named[string(pubkey)]
+				})
 				matches = len(h.Keys) > 0
 			}
 			if matches && s.inNamespace(h.Pod.GetNamespace()) && !yield(h) {

@@ -48,14 +48,20 @@ func (s *Service) signInFailure(code, account string) string {
 	return map[string]string{
 		"ended":            "Your session has ended. Sign in to continue where you were.",
 		"oidc-unavailable": "This cluster cannot use its identity provider. The fault is not in your account. " + ask,
-		"oidc-failed":      "The identity provider did not confirm your identity. If that happens again, ask " + contact + ".",
-		"oidc-suspended":   accountText + " is suspended in this cluster. " + ask,
-		"oidc-no-role":     accountText + " has no role in this cluster. " + ask,
+		"oidc-failed": "The identity provider did not confirm your identity. If that happens again, ask " +
+			contact + ".",
+		"oidc-suspended": accountText + " is suspended in this cluster. " + ask,
+		"oidc-no-role":   accountText + " has no role in this cluster. " + ask,
 	}[code]
 }
 
 func (s *Service) newSignInForm(c *httpserver.Call, next string) signInForm {
-	return signInForm{Next: localAddress(next), TokenHint: s.cfg.TokenHint, OIDC: c.OffersOIDC(), Certificate: hasCertificate(c.Request())}
+	return signInForm{
+		Next:        localAddress(next),
+		TokenHint:   s.cfg.TokenHint,
+		OIDC:        c.OffersOIDC(),
+		Certificate: hasCertificate(c.Request()),
+	}
 }
 
 func (s *Service) refuseToken(c *httpserver.Call, status int, next, reason string) (httpserver.Answer, error) {
@@ -87,7 +93,8 @@ func signOut(c *httpserver.Call) (httpserver.Answer, error) {
 	return seeOther("/sign-in"), nil
 }
 
-var pageAddress = regexp.MustCompile(`^/(assignments|allocations|my-clouds|sign-in/command-line|(ui|actions)/[a-z]+)(\?[!-~]*)?$`)
+var pageAddress = regexp.MustCompile(
+	`^/(assignments|allocations|my-clouds|sign-in/command-line|(ui|actions)/[a-z]+)(\?[!-~]*)?$`)
 
 // localAddress returns its argument if that URL points into Keysteward's own web page, and the home
 // page otherwise. This keeps a link to the sign-in form from redirecting to another site.

@@ -23,7 +23,8 @@ func (v *viewRequest) showSigning(row *podRow, p listedPod) {
 	}
 	for _, next := range d.Upcoming {
 		if next.Namespace == p.GetNamespace() && next.Pod == p.GetName() {
-			row.Duties += fmt.Sprintf("It proposes a block at %s UTC: do not restart it before.", next.At.UTC().Format(time.TimeOnly))
+			row.Duties += fmt.Sprintf("It proposes a block at %s UTC: do not restart it before.",
+				next.At.UTC().Format(time.TimeOnly))
 			break
 		}
 	}

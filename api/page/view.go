@@ -133,9 +133,16 @@ func (s *Service) newViewRequest(c *httpserver.Call) *viewRequest {
 	v := &viewRequest{Overview: s.cfg.Overview.Overview(c.Caller), Service: s, call: c, state: c.View}
 	if !v.SignedIn() {
 		// --assignments-public makes only the assignments public, not the other figures.
-		held := wire.KeyFigures{Pods: v.Keys.Pods, Counts: map[string]int64{"held": v.Keys.Counts["held"], "shared": v.Keys.Counts["shared"]}}
+		held := wire.KeyFigures{
+			Pods:   v.Keys.Pods,
+			Counts: map[string]int64{"held": v.Keys.Counts["held"], "shared": v.Keys.Counts["shared"]},
+		}
 		v.Overview = wire.Overview{
-			At: v.At, Network: v.Network, Unused: v.Unused, Keys: held, Cluster: wire.ClusterFigures{Leader: v.Cluster.Leader},
+			At:      v.At,
+			Network: v.Network,
+			Unused:  v.Unused,
+			Keys:    held,
+			Cluster: wire.ClusterFigures{Leader: v.Cluster.Leader},
 		}
 	}
 	v.AgeMs = c.AgeMs

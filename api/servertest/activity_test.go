@@ -15,7 +15,11 @@ import (
 )
 
 func (h *harness) recordPoolPod(pod, state string) {
-	h.node.Must(fsmpb.NewCommand(&fsmpb.RecordAct{Action: "pool.pod", Object: "default/" + pod, Detail: "demo, UID u-1: " + state}))
+	h.node.Must(fsmpb.NewCommand(&fsmpb.RecordAct{
+		Action: "pool.pod",
+		Object: "default/" + pod,
+		Detail: "demo, UID u-1: " + state,
+	}))
 }
 
 func (h *harness) summaries(query string, options ...requestOption) (list []string) {
@@ -78,7 +82,8 @@ func TestEventListFiltersAndKeepsLimits(t *testing.T) {
 	require.Equal(t, []string{"default/unrelated asked for 1 key", "default/unrelated got 1 key"},
 		h.summaries("?namespace=default&pod=unrelated", viewer)[:2])
 	require.Empty(t, h.summaries("?namespace=default&pod=un", viewer))
-	require.Equal(t, []string{"The keystores of 1 key were downloaded for default/present"}, h.summaries("?limit=1", viewer))
+	require.Equal(t, []string{"The keystores of 1 key were downloaded for default/present"},
+		h.summaries("?limit=1", viewer))
 
 	require.Contains(t, h.summaries("?key="+key, withBearer(h.tokens[access.RoleAdmin])), "default/former got 1 key")
 	require.NotEmpty(t, h.summaries("?key="+key, viewer))
@@ -87,7 +92,9 @@ func TestEventListFiltersAndKeepsLimits(t *testing.T) {
 	stranger := h.limitedToken(access.RoleAdmin, []string{"other"}, nil)
 	require.Empty(t, h.summaries("?namespace=default", stranger))
 	require.Empty(t, h.summaries("?key="+key, stranger))
-	for _, query := range []string{"pod=a", "key=", "key=0x12", "namespace=a&key=" + key, "limit=0", "limit=1001", "limit=x"} {
+	for _, query := range []string{
+		"pod=a", "key=", "key=0x12", "namespace=a&key=" + key, "limit=0", "limit=1001", "limit=x",
+	} {
 		require.Equal(t, http.StatusBadRequest, h.get("/v1/activity?"+query, viewer).Code, query)
 	}
 }

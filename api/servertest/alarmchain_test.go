@@ -104,12 +104,21 @@ func (c *alarmChain) addVotes(slot uint64, members uint8, head, target uint64) {
 
 func (c *alarmChain) propose(slot uint64, b simBlock) {
 	block := beacontest.Block{
-		Slot: slot, Proposer: simProposer(slot), Root: simRoot(slot), Parent: simRoot(c.HeadSlot), Attestations: c.votes, SyncBits: 0xff,
-		Payload: beacontest.Payload{Hash: simRoot(slot), FeeRecipient: b.recipient},
+		Slot:         slot,
+		Proposer:     simProposer(slot),
+		Root:         simRoot(slot),
+		Parent:       simRoot(c.HeadSlot),
+		Attestations: c.votes,
+		SyncBits:     0xff,
+		Payload:      beacontest.Payload{Hash: simRoot(slot), FeeRecipient: b.recipient},
 	}
 	if b.builder != 0 {
 		block.Bid = &beacontest.Bid{
-			ParentHash: simRoot(c.lastPayload), Builder: b.builder, Gwei: b.gwei, PromisedGwei: b.promised, Withheld: b.withheld,
+			ParentHash:   simRoot(c.lastPayload),
+			Builder:      b.builder,
+			Gwei:         b.gwei,
+			PromisedGwei: b.promised,
+			Withheld:     b.withheld,
 		}
 	}
 	if !b.withheld {

@@ -68,7 +68,14 @@ var alarmScenarios = map[string]struct {
 		w.requireAttention("")
 	}},
 	"a restarted client registers before its proxy has set the address": {"", func(w *alarmWorld) {
-		refusal := wire.SigningRefusals{Namespace: "ns", Pod: "a", PodUID: "a", Reason: "fee-recipient", First: time.Now(), Last: time.Now()}
+		refusal := wire.SigningRefusals{
+			Namespace: "ns",
+			Pod:       "a",
+			PodUID:    "a",
+			Reason:    "fee-recipient",
+			First:     time.Now(),
+			Last:      time.Now(),
+		}
 		w.chain.change(func() { w.ofSigner.Refusals = []wire.SigningRefusals{refusal} })
 		w.advance(2 * simSlot)
 		w.requireAttention("")
@@ -212,18 +219,20 @@ var alarmScenarios = map[string]struct {
 		w.publishGloas(15)
 		w.noteClient(signer.ClientNote{NeedsBuilders: true, LacksBuilderConfig: true})
 	}},
-	"the only beacon node lacks Gloas, and then has a date that was withdrawn": {"fork-unprepared", func(w *alarmWorld) {
-		w.publishGloas(13)
-		w.run(1)
-		w.requireForkCause("Beacon nodes that lack the fork .*: 127.0.0.1")
-		require.Len(w, w.overview().Chain.ScheduledForks, 1)
-		w.configure("GLOAS_FORK_EPOCH", epochInDays(12))
-		w.run(1)
-		w.requireForkCause("an earlier date.*: 127.0.0.1")
-		w.configure("GLOAS_FORK_EPOCH", epochInDays(13))
-		w.run(1)
-		w.requireAttention("")
-	}},
+	"the only beacon node lacks Gloas, and then has a date that was withdrawn": {
+		"fork-unprepared", func(w *alarmWorld) {
+			w.publishGloas(13)
+			w.run(1)
+			w.requireForkCause("Beacon nodes that lack the fork .*: 127.0.0.1")
+			require.Len(w, w.overview().Chain.ScheduledForks, 1)
+			w.configure("GLOAS_FORK_EPOCH", epochInDays(12))
+			w.run(1)
+			w.requireForkCause("an earlier date.*: 127.0.0.1")
+			w.configure("GLOAS_FORK_EPOCH", epochInDays(13))
+			w.run(1)
+			w.requireAttention("")
+		},
+	},
 	"Gloas is postponed": {"", func(w *alarmWorld) {
 		w.configure("GLOAS_FORK_EPOCH", epochInDays(20))
 		w.run(1)
@@ -244,7 +253,8 @@ var alarmScenarios = map[string]struct {
 		w.configure("GLOAS_FORK_EPOCH", epochInDays(13))
 		w.changePool(func(s *fsmpb.PoolSettings) { s.Bidding = &fsmpb.Bidding{} })
 		w.run(1)
-		require.Regexp(w, "empty list of builders: main.*Not checked: .*fork schedule of validator clients", w.overviewPage())
+		require.Regexp(w,
+			"empty list of builders: main.*Not checked: .*fork schedule of validator clients", w.overviewPage())
 		w.changePool(func(s *fsmpb.PoolSettings) { s.Bidding.Builders = []*fsmpb.Builder{{Url: "https://a.example"}} })
 		w.run(1)
 		require.Contains(w, w.overviewPage(), "maxExecutionPaymentGwei is 0: main")
@@ -319,7 +329,14 @@ func (w *alarmWorld) overviewPage() string {
 
 // refuse reports that the signer has refused requests of pod a for some time, until now.
 func (w *alarmWorld) refuse(reason string, lasted time.Duration) {
-	refusal := wire.SigningRefusals{Namespace: "ns", Pod: "a", PodUID: "a", Reason: reason, First: time.Now().Add(-lasted), Last: time.Now()}
+	refusal := wire.SigningRefusals{
+		Namespace: "ns",
+		Pod:       "a",
+		PodUID:    "a",
+		Reason:    reason,
+		First:     time.Now().Add(-lasted),
+		Last:      time.Now(),
+	}
 	w.chain.change(func() { w.ofSigner.Refusals = []wire.SigningRefusals{refusal} })
 	w.run(1)
 }
@@ -388,7 +405,8 @@ func TestKeyShowsItsPlaceInTheDepositQueue(t *testing.T) {
 		// Eight deposits leave in each epoch.
 		expected := w.genesis.Add(time.Duration(w.slot/simSlots+11) * simEpoch).UTC()
 		w.run(1)
-		require.Equal(w, wire.QueuePlace{Place: 81, Length: 83, Expected: expected}, read[wire.Key](w.T, w.get("/v1/keys/"+key)).DepositQueue)
+		require.Equal(w, wire.QueuePlace{Place: 81, Length: 83, Expected: expected},
+			read[wire.Key](w.T, w.get("/v1/keys/"+key)).DepositQueue)
 		require.Equal(w, wire.QueueFigures{Keys: 1, Length: 83, LastExpected: expected}, w.overview().Deposits.Queue)
 		require.Contains(w, w.overviewPage(), "1 key waits in the chain")
 		require.Zero(w, w.overview(w.limitedToken(access.RoleViewer, []string{"other"}, nil)).Deposits.Queue)

@@ -94,7 +94,9 @@ func newImportingWorld(h *harness) *alarmWorld {
 			Validators: []*fsmpb.Validator{{Pubkey: simKey(i), Status: "active_ongoing", Index: i}},
 		}))
 		w.node.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
-			Pubkey: simKey(i), Fence: w.node.View().Key(simKey(i)).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
+			Pubkey:     simKey(i),
+			Fence:      w.node.View().Key(simKey(i)).GetFence(),
+			Proof:      &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
 			CheckChain: true,
 		}))
 	}
@@ -174,7 +176,12 @@ func (w *alarmWorld) noteClient(n signer.ClientNote) {
 
 func (w *alarmWorld) setAddress(recipient [20]byte) {
 	w.node.Must(fsmpb.NewCommand(&fsmpb.PutPool{Name: "main", Settings: &fsmpb.PoolSettings{
-		Namespaces: []string{"ns"}, External: true, WithdrawalAddress: make([]byte, 20), AmountGwei: 32e9, Copies: 1, FeeRecipient: recipient[:],
+		Namespaces:        []string{"ns"},
+		External:          true,
+		WithdrawalAddress: make([]byte, 20),
+		AmountGwei:        32e9,
+		Copies:            1,
+		FeeRecipient:      recipient[:],
 	}}))
 }
 
@@ -197,8 +204,12 @@ func (w *alarmWorld) configure(name string, value any) {
 // refuseNext reports that the signer refuses a request for the proposal in the next slot.
 func (w *alarmWorld) refuseNext(payload bool, reason string) {
 	key := validator.PublicKey(simKey(simProposer(w.slot + 1)))
-	request := signer.ProposalRequest{At: time.Now(), Slot: w.slot + 1, Key: key.String(), Payload: payload, Refusal: reason}
-	w.chain.change(func() { w.ofSigner.Proposals.Requests = append(slices.Clone(w.ofSigner.Proposals.Requests), request) })
+	request := signer.ProposalRequest{
+		At: time.Now(), Slot: w.slot + 1, Key: key.String(), Payload: payload, Refusal: reason,
+	}
+	w.chain.change(func() {
+		w.ofSigner.Proposals.Requests = append(slices.Clone(w.ofSigner.Proposals.Requests), request)
+	})
 }
 
 // run lets epochs pass. It ends in an epoch's first slot, before our proposal.
@@ -247,6 +258,9 @@ func (w *alarmWorld) doDuties() {
 func (w *alarmWorld) sign(index uint64, r *fsmpb.SigningRequest) {
 	r.Signers = []*fsmpb.KeysOfPod{{Pod: w.pod, Pubkeys: [][]byte{simKey(index)}}}
 	w.node.Must(fsmpb.NewCommand(&fsmpb.DecideSignatures{
-		PresentSlot: w.slot, SlotsPerEpoch: simSlots, SlotMs: uint64(simSlot.Milliseconds()), Requests: []*fsmpb.SigningRequest{r},
+		PresentSlot:   w.slot,
+		SlotsPerEpoch: simSlots,
+		SlotMs:        uint64(simSlot.Milliseconds()),
+		Requests:      []*fsmpb.SigningRequest{r},
 	}))
 }

@@ -67,7 +67,8 @@ func TestAllocationFromRequestToGrant(t *testing.T) {
 	for i, pubkey := range pubkeys(0, 3) {
 		require.Equal(t, fmt.Sprintf("0x%x", pubkey), a.Keys[i])
 	}
-	require.Equal(t, a, read[wire.Allocation](t, h.allocate("web-0", "uid-1", 3, "")), "the order of the answer never changes")
+	require.Equal(t, a, read[wire.Allocation](t, h.allocate("web-0", "uid-1", 3, "")),
+		"the order of the answer never changes")
 	require.Equal(t, a, read[wire.Allocation](t, h.allocate("web-0", "uid-1", 1, "")), "a lower number removes no keys")
 }
 
@@ -145,7 +146,8 @@ func TestNewUIDWaitsForOldUID(t *testing.T) {
 	require.Equal(t, "other-uid", p.Reason.Code)
 	require.Contains(t, p.Reason.Detail, "until there is proof")
 
-	require.Equal(t, http.StatusNoContent, h.release("default", "web-0", h.fence("web-0"), "&podUid=uid-1&confirmStopped=true").Code)
+	require.Equal(t, http.StatusNoContent,
+		h.release("default", "web-0", h.fence("web-0"), "&podUid=uid-1&confirmStopped=true").Code)
 	second := read[wire.Allocation](t, h.allocate("web-0", "uid-2", 2, ""))
 	require.Equal(t, first.Keys, second.Keys, "its own keys back")
 	require.Greater(t, second.Fence, first.Fence)
@@ -158,7 +160,9 @@ func TestHolderKeepsKeysWhileNewUIDWaits(t *testing.T) {
 	h.allocate("web-0", "uid-2", 2, "")
 	require.Equal(t, http.StatusOK, h.allocate("web-0", "uid-1", 2, "").Code, "it still holds them")
 	_, recipient := newRecipient(t, wire.KEMX25519)
-	w := h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 2, Recipient: recipient}, "")
+	w := h.post(wire.AllocationRequest{
+		Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 2, Recipient: recipient,
+	}, "")
 	require.Equal(t, http.StatusOK, w.Code)
 	require.Equal(t, "key.disclose", lastAudit(h.node.View()).GetAction())
 }
@@ -190,7 +194,8 @@ func TestSupersededRequest(t *testing.T) {
 func TestCommandCarriesCallerAndRequestID(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "u", Keys: 1}, "", header("X-Request-Id", "my-id-1"))
+	h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "u", Keys: 1},
+		"", header("X-Request-Id", "my-id-1"))
 	cmd := h.node.proposed[0]
 	require.Equal(t, "my-id-1", cmd.GetRequestId())
 	require.Equal(t, "the-operator", cmd.GetCaller().GetName())
@@ -206,11 +211,13 @@ func TestOutcomesOfProposing(t *testing.T) {
 		status int
 		kind   problem.Kind
 	}{
-		"unknown":        {fmt.Errorf("raft: %w", node.ErrUnknownOutcome), 503, problem.OutcomeUnknown},
-		"abandoned":      {context.DeadlineExceeded, 503, problem.OutcomeUnknown},
-		"canceled":       {fmt.Errorf("x: %w", context.Canceled), 503, problem.OutcomeUnknown},
-		"not leader":     {fmt.Errorf("x: %w", node.ErrNotLeader), 503, problem.NoLeader},
-		"stale session":  {fmt.Errorf("x: %w", &fsm.Refusal{Code: fsm.StaleSession, Detail: "7"}), 503, problem.NoLeader},
+		"unknown":    {fmt.Errorf("raft: %w", node.ErrUnknownOutcome), 503, problem.OutcomeUnknown},
+		"abandoned":  {context.DeadlineExceeded, 503, problem.OutcomeUnknown},
+		"canceled":   {fmt.Errorf("x: %w", context.Canceled), 503, problem.OutcomeUnknown},
+		"not leader": {fmt.Errorf("x: %w", node.ErrNotLeader), 503, problem.NoLeader},
+		"stale session": {
+			fmt.Errorf("x: %w", &fsm.Refusal{Code: fsm.StaleSession, Detail: "7"}), 503, problem.NoLeader,
+		},
 		"too large":      {fmt.Errorf("x: %w", node.ErrTooLarge), 413, problem.BodyTooLarge},
 		"refused":        {&fsm.Refusal{Code: fsm.Invalid, Detail: "no"}, 400, problem.InvalidField},
 		"odd refusal":    {&fsm.Refusal{Code: fsm.StaleIndex, Detail: "5"}, 500, problem.Internal},
@@ -267,7 +274,8 @@ func TestFailedBarrierIsNoLeader(t *testing.T) {
 
 func (h *harness) release(namespace, pod string, fence int64, more string) *responseRecorder {
 	h.Helper()
-	return h.do(access.RoleOperator, http.MethodDelete, fmt.Sprintf("/v1/allocations/%s/%s?fence=%d%s", namespace, pod, fence, more), "")
+	return h.do(access.RoleOperator, http.MethodDelete,
+		fmt.Sprintf("/v1/allocations/%s/%s?fence=%d%s", namespace, pod, fence, more), "")
 }
 
 func (h *harness) fence(pod string) int64 {

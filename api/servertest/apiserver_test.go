@@ -47,12 +47,15 @@ func TestPodsOfKubernetes(t *testing.T) {
 	require.Equal(t, http.StatusOK, h.postAs(token, string(named)).Code)
 
 	other := k.CreatePod("default", "other")
-	requireProblem(t, h.postAs(k.PodToken("default", "other", other, audience), string(named)), http.StatusForbidden, problem.Forbidden, "")
+	requireProblem(t, h.postAs(k.PodToken("default", "other", other, audience), string(named)),
+		http.StatusForbidden, problem.Forbidden, "")
 	refused := map[string]string{
 		"for the API server": k.PodToken("default", "web", uid),
-		"expired":            k.Sign(token, func(c map[string]any) { c["exp"] = time.Now().Add(-2 * time.Minute).Unix() }),
-		"altered":            token[:len(token)-8] + "AAAAAAAA",
-		"of no pod":          k.AccountToken("default", audience),
+		"expired": k.Sign(token, func(c map[string]any) {
+			c["exp"] = time.Now().Add(-2 * time.Minute).Unix()
+		}),
+		"altered":   token[:len(token)-8] + "AAAAAAAA",
+		"of no pod": k.AccountToken("default", audience),
 	}
 	k.DeletePod("default", "other")
 	k.CreatePod("default", "other")

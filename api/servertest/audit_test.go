@@ -61,9 +61,11 @@ func TestAuditFilters(t *testing.T) {
 	all := h.audit("").Records
 	for query, fits := range map[string]func(wire.AuditRecord) bool{
 		"?action=allocation.grant": func(r wire.AuditRecord) bool { return r.Action == "allocation.grant" },
-		"?action=allocation.":      func(r wire.AuditRecord) bool { return len(r.Action) > 11 && r.Action[:11] == "allocation." },
-		"?object=default/web-0":    func(r wire.AuditRecord) bool { return r.Object == "default/web-0" },
-		"?caller=the-operator":     func(r wire.AuditRecord) bool { return r.Caller["name"] == "the-operator" },
+		"?action=allocation.": func(r wire.AuditRecord) bool {
+			return len(r.Action) > 11 && r.Action[:11] == "allocation."
+		},
+		"?object=default/web-0": func(r wire.AuditRecord) bool { return r.Object == "default/web-0" },
+		"?caller=the-operator":  func(r wire.AuditRecord) bool { return r.Caller["name"] == "the-operator" },
 		"?caller=the-operator&object=default/web-1": func(r wire.AuditRecord) bool {
 			return r.Caller["name"] == "the-operator" && r.Object == "default/web-1"
 		},
@@ -83,7 +85,8 @@ func TestAuditFilters(t *testing.T) {
 		"?from=-1": "from", "?from=x": "from", "?from=9223372036854775808": "from", "?limit=0": "limit",
 		"?action=": "action", "?caller=": "caller", "?object=": "object", "?cursor=3": "cursor",
 	} {
-		requireProblem(t, h.do(access.RoleAdmin, http.MethodGet, "/v1/audit"+query, ""), http.StatusBadRequest, problem.InvalidField, field)
+		requireProblem(t, h.do(access.RoleAdmin, http.MethodGet, "/v1/audit"+query, ""),
+			http.StatusBadRequest, problem.InvalidField, field)
 	}
 }
 
@@ -102,18 +105,23 @@ func TestAuditRecordIsCommittedBeforeDisclosure(t *testing.T) {
 			asked = true
 			require.Equal(t, n, disclosed(), "secrets were asked for before the record was committed")
 		}
-		w := h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "u-0", Keys: 2, Recipient: recipient}, "",
+		w := h.post(wire.AllocationRequest{
+			Namespace: "default", Pod: "web-0", PodUID: "u-0", Keys: 2, Recipient: recipient,
+		}, "",
 			header("X-Request-Id", "req-"+strconv.Itoa(n)))
 		require.Equal(t, http.StatusOK, w.Code, w.Body)
 		require.True(t, asked)
 		last := h.audit("?action=key.disclose").Records[n-1]
-		require.Equal(t, "2 keys, UID u-0, fence "+strconv.FormatInt(read[wire.Allocation](t, w).Fence, 10), last.Detail)
+		require.Equal(t,
+			"2 keys, UID u-0, fence "+strconv.FormatInt(read[wire.Allocation](t, w).Fence, 10), last.Detail)
 		require.Equal(t, []string{"default/web-0", "req-" + strconv.Itoa(n), "the-operator", "192.0.2.1"},
 			[]string{last.Object, last.RequestID, last.Caller["name"], last.Caller["remote"]})
 	}
 	h.sealer.onSecrets = func() { t.Error("secrets were asked for although nothing could be recorded") }
 	h.node.onPropose = func(func() (any, error)) (any, error) { return nil, node.ErrUnknownOutcome }
-	w := h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "u-0", Keys: 2, Recipient: recipient}, "")
+	w := h.post(wire.AllocationRequest{
+		Namespace: "default", Pod: "web-0", PodUID: "u-0", Keys: 2, Recipient: recipient,
+	}, "")
 	requireProblem(t, w, http.StatusServiceUnavailable, problem.OutcomeUnknown, "")
 	require.Equal(t, 3, disclosed())
 }
@@ -124,7 +132,8 @@ func TestRejectedChangesAreRecorded(t *testing.T) {
 	h := seeded(t)
 	a := h.assignKeys("web-0", "u-0", 1)
 	for range 3 {
-		w := h.do(access.RoleOperator, http.MethodDelete, "/v1/allocations/default/web-0?fence="+strconv.FormatInt(a.Fence+7, 10), "")
+		w := h.do(access.RoleOperator, http.MethodDelete,
+			"/v1/allocations/default/web-0?fence="+strconv.FormatInt(a.Fence+7, 10), "")
 		require.Equal(t, http.StatusConflict, w.Code)
 	}
 	got := h.audit("?action=allocation.release").Records

@@ -146,10 +146,12 @@ var cloudRights = func() map[string]rights {
 	)
 	all := map[string]rights{
 		"POST /v2/projects": {roles: change, limited: own}, "GET /v2/projects": {roles: read, limited: shown},
-		"GET /v2/projects/{project}": {roles: read, limited: own}, "PUT /v2/projects/{project}": {roles: change, limited: own},
+		"GET /v2/projects/{project}":    {roles: read, limited: own},
+		"PUT /v2/projects/{project}":    {roles: change, limited: own},
 		"DELETE /v2/projects/{project}": {roles: change, limited: own},
 		"POST /v2/cluster-providers":    {roles: change}, "GET /v2/cluster-providers": {roles: read, limited: shown},
-		"GET /v2/cluster-providers/{provider}": {roles: read, limited: shown}, "DELETE /v2/cluster-providers/{provider}": {roles: change},
+		"GET /v2/cluster-providers/{provider}":                           {roles: read, limited: shown},
+		"DELETE /v2/cluster-providers/{provider}":                        {roles: change},
 		"POST /v2/cluster-providers/{provider}/clusters":                 {roles: change},
 		"GET /v2/cluster-providers/{provider}/clusters":                  {roles: read, limited: shown},
 		"GET /v2/cluster-providers/{provider}/clusters/{cluster}":        {roles: read, limited: shown},
@@ -159,8 +161,11 @@ var cloudRights = func() map[string]rights {
 	}
 	const cloud = "/v2/projects/{project}/logical-clouds/{cloud}"
 	for path, name := range map[string]string{
-		"/v2/projects/{project}/logical-clouds": "cloud", cloud + "/cluster-references": "reference", cloud + "/user-permissions": "permission",
-		cloud + "/cluster-quotas": "quota", cloud + "/kv-pairs": "keyValuesName",
+		"/v2/projects/{project}/logical-clouds": "cloud",
+		cloud + "/cluster-references":           "reference",
+		cloud + "/user-permissions":             "permission",
+		cloud + "/cluster-quotas":               "quota",
+		cloud + "/kv-pairs":                     "keyValuesName",
 	} {
 		all["POST "+path] = rights{roles: change, limited: own}
 		all["GET "+path] = rights{roles: read, limited: own}
@@ -175,14 +180,18 @@ var cloudRights = func() map[string]rights {
 	all["POST /v2/dry-run"] = rights{roles: read, limited: shown}
 	all["GET "+cloud+"/termination"] = rights{roles: change, limited: own}
 	all["POST /v2/cluster-providers/{provider}/clusters/{cluster}/move-clouds"] = rights{roles: change}
-	for _, route := range []string{"GET " + cloud + "/tokens", "POST " + cloud + "/tokens", "DELETE " + cloud + "/tokens/{id}"} {
+	for _, route := range []string{
+		"GET " + cloud + "/tokens", "POST " + cloud + "/tokens", "DELETE " + cloud + "/tokens/{id}",
+	} {
 		all[route] = rights{roles: change, limited: own}
 	}
 	const cluster = "/v2/cluster-providers/{provider}/clusters/{cluster}"
 	for one, readers := range map[string]rights{
-		"/v2/controllers/{controller}": {roles: read}, "/v2/dtc-controllers/{controller}": {roles: read},
+		"/v2/controllers/{controller}":        {roles: read},
+		"/v2/dtc-controllers/{controller}":    {roles: read},
 		"/v2/clm-controllers/{controller}":    {roles: read},
-		cluster + "/kv-pairs/{keyValuesName}": {roles: read}, cluster + "/labels/{label}": {roles: read, limited: shown},
+		cluster + "/kv-pairs/{keyValuesName}": {roles: read},
+		cluster + "/labels/{label}":           {roles: read, limited: shown},
 	} {
 		list := one[:strings.LastIndex(one, "/")]
 		all["GET "+list] = readers
@@ -236,8 +245,11 @@ func TestEveryRouteForEveryCaller(t *testing.T) {
 	revoked := h.state("revoked", access.RoleAdmin, time.Time{})
 	h.revoke(revoked)
 	strangers := map[string]requestOption{
-		"no credentials": func(*http.Request) {}, "wrong": withBearer("kst_wrong"), "expired": withBearer(expired), "revoked": withBearer(revoked),
-		"a forged pod": withBearer(podToken("forged")),
+		"no credentials": func(*http.Request) {},
+		"wrong":          withBearer("kst_wrong"),
+		"expired":        withBearer(expired),
+		"revoked":        withBearer(revoked),
+		"a forged pod":   withBearer(podToken("forged")),
 	}
 	for _, r := range routes() {
 		name := r.Method + " " + r.Path
@@ -259,25 +271,29 @@ func TestEveryRouteForEveryCaller(t *testing.T) {
 		for _, role := range tokenRoles {
 			permitted := may.roles == "anyone" || hasWord(may.roles, string(role))
 			for _, as := range []requestOption{
-				withBearer(h.tokens[role]), withBearer(h.state(string(role), role, time.Now().Add(time.Hour))), withRoleCertificate(role),
+				withBearer(h.tokens[role]), withBearer(h.state(string(role), role, time.Now().Add(time.Hour))),
+				withRoleCertificate(role),
 			} {
 				requireDecision(t, permitted, h.callRoute(r, "default", as), name+" as "+string(role))
 			}
 			limited := withBearer(h.state("limited", role, time.Time{}, "default"))
-			requireDecision(t, permitted && (may.roles == "anyone" || may.limited != nothing), h.callRoute(r, "default", limited),
-				name+" as limited "+string(role))
-			requireDecision(t, permitted && (may.roles == "anyone" || may.limited == shown), h.callRoute(r, "other", limited),
-				name+" elsewhere as limited "+string(role))
+			requireDecision(t, permitted && (may.roles == "anyone" || may.limited != nothing),
+				h.callRoute(r, "default", limited), name+" as limited "+string(role))
+			requireDecision(t, permitted && (may.roles == "anyone" || may.limited == shown),
+				h.callRoute(r, "other", limited), name+" elsewhere as limited "+string(role))
 		}
 		pod := withBearer(podToken("web"))
-		requireDecision(t, may.roles == "anyone" || may.pod != nothing, h.callRoute(r, "default", pod), name+" as a pod")
-		requireDecision(t, may.roles == "anyone" || may.pod == shown, h.callRoute(r, "other", pod), name+" as another pod")
+		requireDecision(t, may.roles == "anyone" || may.pod != nothing,
+			h.callRoute(r, "default", pod), name+" as a pod")
+		requireDecision(t, may.roles == "anyone" || may.pod == shown, h.callRoute(r, "other", pod),
+			name+" as another pod")
 	}
 }
 
 func requirePermitted(t *testing.T, w *httptest.ResponseRecorder, what string) {
 	t.Helper()
-	require.NotContains(t, []int{http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests}, w.Code, "%s: %s", what, w.Body)
+	require.NotContains(t, []int{http.StatusUnauthorized, http.StatusForbidden, http.StatusTooManyRequests},
+		w.Code, "%s: %s", what, w.Body)
 }
 
 func requireDecision(t *testing.T, permitted bool, w *httptest.ResponseRecorder, what string) {
@@ -306,7 +322,8 @@ func TestAuthorizationHeader(t *testing.T) {
 		good:                              http.StatusUnauthorized,
 		"":                                http.StatusUnauthorized,
 	} {
-		require.Equal(t, status, h.do("", http.MethodGet, "/v1/cluster", "", header("Authorization", value)).Code, value)
+		require.Equal(t, status,
+			h.do("", http.MethodGet, "/v1/cluster", "", header("Authorization", value)).Code, value)
 	}
 }
 
@@ -316,7 +333,9 @@ func FuzzAuthorization(f *testing.F) {
 	f.Add("bearer\t\x00")
 	f.Fuzz(func(t *testing.T, value string) {
 		h := newHarness(t, withPods(map[string]podtoken.Pod{"web": {Namespace: "default", Name: "web", UID: "u1"}}))
-		w := h.do("", http.MethodGet, "/v1/keys", "", func(r *http.Request) { r.Header["Authorization"] = []string{value} })
+		w := h.do("", http.MethodGet, "/v1/keys", "", func(r *http.Request) {
+			r.Header["Authorization"] = []string{value}
+		})
 		if w.Code != http.StatusUnauthorized { // a pod may not list keys
 			require.Equal(t, http.StatusForbidden, w.Code)
 			require.Contains(t, value, podToken("web"))
@@ -337,17 +356,24 @@ func TestMetricsWithoutTokenOnLoopbackOnly(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	for remote, status := range map[string]int{
-		"127.0.0.1:5": http.StatusOK, "[::1]:5": http.StatusOK,
-		"127.0.0.6:5": http.StatusUnauthorized, "127.9.9.9:5": http.StatusUnauthorized, "[::6]:5": http.StatusUnauthorized,
-		"10.0.0.1:5": http.StatusUnauthorized, "[2001:db8::1]:5": http.StatusUnauthorized, "": http.StatusUnauthorized,
+		"127.0.0.1:5":     http.StatusOK,
+		"[::1]:5":         http.StatusOK,
+		"127.0.0.6:5":     http.StatusUnauthorized,
+		"127.9.9.9:5":     http.StatusUnauthorized,
+		"[::6]:5":         http.StatusUnauthorized,
+		"10.0.0.1:5":      http.StatusUnauthorized,
+		"[2001:db8::1]:5": http.StatusUnauthorized,
+		"":                http.StatusUnauthorized,
 	} {
 		h.remote = remote
 		require.Equal(t, status, h.do("", http.MethodGet, "/metrics", "").Code, remote)
 	}
 	h.remote = "127.0.0.1:5"
 	require.Equal(t, http.StatusUnauthorized,
-		h.do("", http.MethodGet, "/metrics", "", header("X-Forwarded-For", "8.8.8.8")).Code, "a proxy on the same machine")
-	require.Equal(t, http.StatusUnauthorized, h.do("", http.MethodGet, "/v1/cluster", "").Code, "loopback gives no other access")
+		h.do("", http.MethodGet, "/metrics", "", header("X-Forwarded-For", "8.8.8.8")).Code,
+		"a proxy on the same machine")
+	require.Equal(t, http.StatusUnauthorized, h.do("", http.MethodGet, "/v1/cluster", "").Code,
+		"loopback gives no other access")
 }
 
 func TestDeniedRequestsAreLoggedWithoutToken(t *testing.T) {
@@ -375,7 +401,12 @@ func TestRouteWithoutRolesIsClosed(t *testing.T) {
 		_, err = gate.Admit(r, access.Rule{}, false)
 		require.ErrorContains(t, err, "forbidden")
 	}
-	for _, caller := range []access.Caller{{Namespaces: []string{"a"}}, {Projects: []string{"a"}}, {Pod: &podtoken.Pod{}}} {
-		require.ErrorContains(t, gate.Permit(caller, access.Object{}), "forbidden", "without an object it is about the whole cluster")
+	for _, caller := range []access.Caller{
+		{Namespaces: []string{"a"}},
+		{Projects: []string{"a"}},
+		{Pod: &podtoken.Pod{}},
+	} {
+		require.ErrorContains(t, gate.Permit(caller, access.Object{}), "forbidden",
+			"without an object it is about the whole cluster")
 	}
 }

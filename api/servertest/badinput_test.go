@@ -45,7 +45,8 @@ func TestInvalidAllocationRequestsAreRejected(t *testing.T) {
 		},
 		{
 			"pod", []string{
-				"", `""`, `"Web"`, `".a"`, `"a."`, `"a..b"`, `"a.-b"`, `"-a"`, `"../etc"`, `"a_b"`, `"<b>"`, `"web-0\n"`, long(254), `null`, `1`,
+				"", `""`, `"Web"`, `".a"`, `"a."`, `"a..b"`, `"a.-b"`, `"-a"`, `"../etc"`, `"a_b"`,
+				`"<b>"`, `"web-0\n"`, long(254), `null`, `1`,
 			},
 		},
 		{"podUid", []string{"", `""`, `"a b"`, `"a/b"`, `"ü"`, `"x\n"`, long(129), `null`, `12`}},
@@ -55,14 +56,16 @@ func TestInvalidAllocationRequestsAreRejected(t *testing.T) {
 		}},
 		{"recipient", []string{
 			`{"kem":32,"key":"` + key32 + `"}`, lowOrderHybrid(t), // valid but unusable
-			`{}`, `{"kem":32}`, `{"kem":33,"key":"` + key32 + `"}`, `{"kem":32,"key":"AAAA"}`, `{"kem":25722,"key":"` + key32 + `"}`,
+			`{}`, `{"kem":32}`, `{"kem":33,"key":"` + key32 + `"}`, `{"kem":32,"key":"AAAA"}`,
+			`{"kem":25722,"key":"` + key32 + `"}`,
 		}},
 	}
 	h := seeded(t)
 	for _, c := range cases {
 		for _, value := range c.value {
 			for _, query := range []string{"", "?wait=20s"} {
-				w := h.do(access.RoleOperator, http.MethodPost, "/v1/allocations"+query, body(map[string]string{c.field: value}))
+				w := h.do(access.RoleOperator, http.MethodPost, "/v1/allocations"+query,
+					body(map[string]string{c.field: value}))
 				require.Equal(t, http.StatusBadRequest, w.Code, "%s=%s: %s", c.field, value, w.Body)
 				requireProblem(t, w, http.StatusBadRequest, problem.InvalidField, c.field)
 			}
@@ -88,17 +91,21 @@ func TestUnexpectedBodiesAreRejected(t *testing.T) {
 		kind  problem.Kind
 		field string
 	}{
-		"cut off":           {good[:len(good)-3], problem.MalformedBody, ""},
-		"only a brace":      {"{", problem.MalformedBody, ""},
-		"trailing object":   {good + "{}", problem.MalformedBody, ""},
-		"trailing brace":    {good + "}", problem.MalformedBody, ""},
-		"array":             {"[" + good + "]", problem.MalformedBody, ""},
-		"null":              {"null", problem.MalformedBody, ""},
-		"text":              {`"hello"`, problem.MalformedBody, ""},
-		"blank":             {"  ", problem.MalformedBody, ""},
-		"form":              {"keys=1", problem.MalformedBody, ""},
-		"not base64":        {body(map[string]string{"recipient": `{"kem":32,"key":"%%"}`}), problem.InvalidField, "recipient.key"},
-		"base64 unpadded":   {body(map[string]string{"recipient": `{"kem":32,"key":"AAA"}`}), problem.InvalidField, "recipient.key"},
+		"cut off":         {good[:len(good)-3], problem.MalformedBody, ""},
+		"only a brace":    {"{", problem.MalformedBody, ""},
+		"trailing object": {good + "{}", problem.MalformedBody, ""},
+		"trailing brace":  {good + "}", problem.MalformedBody, ""},
+		"array":           {"[" + good + "]", problem.MalformedBody, ""},
+		"null":            {"null", problem.MalformedBody, ""},
+		"text":            {`"hello"`, problem.MalformedBody, ""},
+		"blank":           {"  ", problem.MalformedBody, ""},
+		"form":            {"keys=1", problem.MalformedBody, ""},
+		"not base64": {
+			body(map[string]string{"recipient": `{"kem":32,"key":"%%"}`}), problem.InvalidField, "recipient.key",
+		},
+		"base64 unpadded": {
+			body(map[string]string{"recipient": `{"kem":32,"key":"AAA"}`}), problem.InvalidField, "recipient.key",
+		},
 		"unknown field":     {body(map[string]string{"force": "true"}), problem.InvalidField, "force"},
 		"other case":        {body(map[string]string{"keys": "", "Keys": "2"}), problem.InvalidField, "Keys"},
 		"twice":             {`{"keys":1,` + good[1:], problem.InvalidField, "keys"},
@@ -151,7 +158,8 @@ func TestMessagesForInvalidBodies(t *testing.T) {
 	h := seeded(t)
 	good := body(map[string]string{"recipient": `{"kem":32,"key":"AAAA"}`})
 	detail := func(text string) string {
-		w := h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", text, header("Content-Type", "application/json"))
+		w := h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", text,
+			header("Content-Type", "application/json"))
 		return requireProblem(t, w, http.StatusBadRequest, problem.MalformedBody, "").Detail
 	}
 	require.Equal(t, "empty body: expected a JSON object", detail(""))
@@ -178,8 +186,14 @@ func TestContentTypeAndSize(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	for value, status := range map[string]int{
-		"application/json": 202, "application/json; charset=utf-8": 202, "Application/JSON": 202,
-		"": 415, "text/plain": 415, "application/x-www-form-urlencoded": 415, "application/json; charset=latin1": 415, "json;;": 415,
+		"application/json":                  202,
+		"application/json; charset=utf-8":   202,
+		"Application/JSON":                  202,
+		"":                                  415,
+		"text/plain":                        415,
+		"application/x-www-form-urlencoded": 415,
+		"application/json; charset=latin1":  415,
+		"json;;":                            415,
 	} {
 		w := h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", body(nil), header("Content-Type", value))
 		require.Equal(t, status, w.Code, value)
@@ -188,7 +202,8 @@ func TestContentTypeAndSize(t *testing.T) {
 		}
 	}
 	padding := strings.Repeat(" ", bodyLimit)
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", padding+body(nil)), 413, problem.BodyTooLarge, "")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", padding+body(nil)),
+		413, problem.BodyTooLarge, "")
 	fits := body(nil)
 	w := h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", padding[:bodyLimit-len(fits)]+fits)
 	require.Equal(t, http.StatusAccepted, w.Code, "exactly 1 MiB is allowed")
@@ -200,42 +215,59 @@ func TestInvalidParametersAreRejected(t *testing.T) {
 	pubkey := "0x" + strings.Repeat("ab", 48)
 	for field, cases := range map[string][]string{
 		"wait": {
-			"POST /v1/allocations?wait=", "POST /v1/allocations?wait=30", "POST /v1/allocations?wait=-1s", "POST /v1/allocations?wait=61s",
+			"POST /v1/allocations?wait=", "POST /v1/allocations?wait=30",
+			"POST /v1/allocations?wait=-1s", "POST /v1/allocations?wait=61s",
 			"POST /v1/allocations?wait=1h", "POST /v1/allocations?wait=soon", "POST /v1/allocations?wait=1s&wait=2s",
 		},
 		"consistency": {
 			"GET /v1/keys?consistency=", "GET /v1/keys?consistency=eventual", "GET /assignments?consistency=STALE",
-			"GET /v1/deposits?consistency=stale&consistency=stale", "GET /v1/cluster?consistency=stale", "POST /v1/allocations?consistency=stale",
+			"GET /v1/deposits?consistency=stale&consistency=stale",
+			"GET /v1/cluster?consistency=stale", "POST /v1/allocations?consistency=stale",
 		},
 		"limit": {
-			"GET /v1/keys?limit=0", "GET /v1/keys?limit=-1", "GET /v1/deposits?limit=10001", "GET /v1/keys?limit=x", "GET /v1/keys?limit=",
+			"GET /v1/keys?limit=0", "GET /v1/keys?limit=-1", "GET /v1/deposits?limit=10001",
+			"GET /v1/keys?limit=x", "GET /v1/keys?limit=",
 			"GET /v1/keys?limit=99999999999999999999",
 		},
-		"cursor": {"GET /v1/keys?cursor=", "GET /v1/keys?cursor=0x12", "GET /v1/deposits?cursor=zz", "GET /v1/keys?cursor=" + pubkey + "00"},
-		"state":  {"GET /v1/keys?state=", "GET /v1/keys?state=HELD", "GET /v1/deposits?state=held", "GET /v1/keys?state=unspecified"},
+		"cursor": {
+			"GET /v1/keys?cursor=", "GET /v1/keys?cursor=0x12", "GET /v1/deposits?cursor=zz",
+			"GET /v1/keys?cursor=" + pubkey + "00",
+		},
+		"state": {
+			"GET /v1/keys?state=", "GET /v1/keys?state=HELD", "GET /v1/deposits?state=held",
+			"GET /v1/keys?state=unspecified",
+		},
 		"fence": {
-			"DELETE /v1/allocations/default/web", "DELETE /v1/allocations/default/web?fence=", "DELETE /v1/allocations/default/web?fence=-1",
-			"DELETE /v1/allocations/default/web?fence=1.5", "DELETE /v1/allocations/default/web?fence=9223372036854775808",
+			"DELETE /v1/allocations/default/web", "DELETE /v1/allocations/default/web?fence=",
+			"DELETE /v1/allocations/default/web?fence=-1",
+			"DELETE /v1/allocations/default/web?fence=1.5",
+			"DELETE /v1/allocations/default/web?fence=9223372036854775808",
 			"DELETE /v1/allocations/default/web?fence=0x1", "DELETE /v1/allocations/default/web?fence=1&fence=2",
 		},
 		"podUid": {
 			"DELETE /v1/allocations/default/web?fence=1&confirmStopped=true",
 			"DELETE /v1/allocations/default/web?fence=0&confirmStopped=true&podUid=",
-			"DELETE /v1/allocations/default/web?fence=1&podUid=", "DELETE /v1/allocations/default/web?fence=1&podUid=a%20b",
+			"DELETE /v1/allocations/default/web?fence=1&podUid=",
+			"DELETE /v1/allocations/default/web?fence=1&podUid=a%20b",
 			"DELETE /v1/allocations/default/web?fence=1&podUid=a/b",
 			"DELETE /v1/allocations/default/web?fence=1&podUid=a&podUid=b",
 			"DELETE /v1/allocations/default/web?fence=1&podUid=" + strings.Repeat("a", 129),
 		},
 		"poduid": {"DELETE /v1/allocations/default/web?fence=1&poduid=uid-1"},
 		"confirmStopped": {
-			"DELETE /v1/allocations/default/web?fence=1&confirmStopped=", "DELETE /v1/allocations/default/web?fence=1&confirmStopped=yes",
+			"DELETE /v1/allocations/default/web?fence=1&confirmStopped=",
+			"DELETE /v1/allocations/default/web?fence=1&confirmStopped=yes",
 			"DELETE /v1/allocations/default/web?fence=1&confirmStopped=1",
 		},
 		"confirmstopped": {"DELETE /v1/allocations/default/web?fence=1&confirmstopped=true"},
 		"verbose":        {"GET /v1/keys?verbose=1", "GET /v1/seed?verbose"},
-		"namespace":      {"GET /v1/allocations/Default/web", "DELETE /v1/allocations/a_b/web?fence=1", "GET /v1/allocations/%2e%2e/web"},
+		"namespace": {
+			"GET /v1/allocations/Default/web", "DELETE /v1/allocations/a_b/web?fence=1",
+			"GET /v1/allocations/%2e%2e/web",
+		},
 		"pod": {
-			"GET /v1/allocations/default/Web", "DELETE /v1/allocations/default/a..b?fence=1", "GET /v1/allocations/default/%3Cb%3E",
+			"GET /v1/allocations/default/Web", "DELETE /v1/allocations/default/a..b?fence=1",
+			"GET /v1/allocations/default/%3Cb%3E",
 		},
 		"pubkey": {"GET /v1/keys/0x12", "GET /v1/deposits/zz", "GET /v1/keys/" + pubkey + "00"},
 		"":       {"GET /v1/keys?%zz", "GET /v1/keys?a;b"},

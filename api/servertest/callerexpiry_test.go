@@ -19,8 +19,10 @@ import (
 // adminCertificate returns a function that sends a request with a new certificate.
 func (h *harness) adminCertificate(life time.Duration) func() *httptest.ResponseRecorder {
 	as := withCertificate(&x509.Certificate{
-		SerialNumber: big.NewInt(time.Now().Unix()), Subject: pkix.Name{CommonName: "ada", Organization: []string{"keysteward:admin"}},
-		NotBefore: time.Now(), NotAfter: time.Now().Add(life),
+		SerialNumber: big.NewInt(time.Now().Unix()),
+		Subject:      pkix.Name{CommonName: "ada", Organization: []string{"keysteward:admin"}},
+		NotBefore:    time.Now(),
+		NotAfter:     time.Now().Add(life),
 	})
 	return func() *httptest.ResponseRecorder { return h.do("", http.MethodGet, "/v1/cluster", "", as) }
 }

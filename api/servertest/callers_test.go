@@ -34,7 +34,10 @@ func withRoleCertificate(role access.Role) requestOption {
 // withCertificate is a request after a TLS handshake with a client certificate.
 func withCertificate(c *x509.Certificate) requestOption {
 	return func(r *http.Request) {
-		r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{c}, VerifiedChains: [][]*x509.Certificate{{c}}}
+		r.TLS = &tls.ConnectionState{
+			PeerCertificates: []*x509.Certificate{c},
+			VerifiedChains:   [][]*x509.Certificate{{c}},
+		}
 	}
 }
 

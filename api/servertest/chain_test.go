@@ -42,14 +42,34 @@ func TestBlocksRaiseItemsAboutPoolsSyncDutiesAndFees(t *testing.T) {
 		const epoch = time.Minute
 		report := h.reportSetter()
 		now := time.Now()
-		stopped := beacon.Group{Holder: beacon.Holder{Pool: "a"}, Counts: beacon.Counts{MissedAttestations: 4}, Failing: 4, Stopped: true}
-		unsynced := beacon.Group{Holder: beacon.Holder{Pool: "b"}, Counts: beacon.Counts{MissedSyncMessages: 24, SyncMessages: 2}, FailingSync: 1}
+		stopped := beacon.Group{
+			Holder:  beacon.Holder{Pool: "a"},
+			Counts:  beacon.Counts{MissedAttestations: 4},
+			Failing: 4,
+			Stopped: true,
+		}
+		unsynced := beacon.Group{
+			Holder:      beacon.Holder{Pool: "b"},
+			Counts:      beacon.Counts{MissedSyncMessages: 24, SyncMessages: 2},
+			FailingSync: 1,
+		}
 		report(overview.Report{
 			Blocks: []shares.SignedBlock{{Slot: 77, Namespace: "ns", Pod: "greedy"}},
 			Chain: &beacon.Summary{
-				Epoch: 9, Began: now.Add(-epoch), Ended: now, Pools: []beacon.Group{stopped, unsynced}, Pods: []beacon.Group{stopped, unsynced},
-				Hours:   []beacon.Hour{{Start: now.Truncate(time.Hour), First: now.Add(-5 * epoch), Epochs: 3, Counts: unsynced.Plus(stopped.Counts)}},
-				Mispaid: []beacon.Proposal{{Holder: unsynced.Holder, Slot: 77, At: now, PaidTo: "0xBAD", OwedTo: "0x600D"}},
+				Epoch: 9,
+				Began: now.Add(-epoch),
+				Ended: now,
+				Pools: []beacon.Group{stopped, unsynced},
+				Pods:  []beacon.Group{stopped, unsynced},
+				Hours: []beacon.Hour{{
+					Start:  now.Truncate(time.Hour),
+					First:  now.Add(-5 * epoch),
+					Epochs: 3,
+					Counts: unsynced.Plus(stopped.Counts),
+				}},
+				Mispaid: []beacon.Proposal{
+					{Holder: unsynced.Holder, Slot: 77, At: now, PaidTo: "0xBAD", OwedTo: "0x600D"},
+				},
 			},
 		})
 		items := h.requireAttention("block-paid-elsewhere pool-stopped duties-missed")
@@ -59,7 +79,8 @@ func TestBlocksRaiseItemsAboutPoolsSyncDutiesAndFees(t *testing.T) {
 		d := h.overview().ChainDuties
 		require.Equal(h, 2, d.UnreadEpochs)
 		require.WithinDuration(h, now.Add(-5*epoch), d.Since, 0)
-		require.Regexp(h, `(?s)2 epochs not read.*2 sync messages, 24 missed`, h.pageText("/ui/overview", withBearer(h.tokens[access.RoleOperator])))
+		require.Regexp(h, `(?s)2 epochs not read.*2 sync messages, 24 missed`,
+			h.pageText("/ui/overview", withBearer(h.tokens[access.RoleOperator])))
 		h.requireAttention("", h.limitedToken(access.RoleViewer, []string{"other"}, nil))
 
 		h.advance(time.Hour)
@@ -73,7 +94,10 @@ func TestPodsThatStopTogetherRaiseOneItemOfEachKind(t *testing.T) {
 	withFakeTime(t, func(h *harness) {
 		h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 		report := h.reportSetter()
-		chain := &beacon.Summary{Epoch: 9, Pools: []beacon.Group{{Holder: beacon.Holder{Pool: "default"}, Stopped: true}}}
+		chain := &beacon.Summary{
+			Epoch: 9,
+			Pools: []beacon.Group{{Holder: beacon.Holder{Pool: "default"}, Stopped: true}},
+		}
 		for slot, name := range []string{"a", "b"} {
 			h.remoteKeys(name, name, 1)
 			pod := beacon.Holder{Pool: "default", Namespace: "default", Pod: name}
@@ -86,7 +110,8 @@ func TestPodsThatStopTogetherRaiseOneItemOfEachKind(t *testing.T) {
 		require.Equal(h, "Pool default missed 2 blocks for one reason, the last in slot 1", items[1].Title)
 		ofNamespace := h.overview(h.limitedToken(access.RoleViewer, []string{"default"}, nil)).Attention
 		require.Equal(h, 3, ofNamespace.Total, "a caller who cannot see the pool's item gets those of the pods")
-		require.Contains(h, h.pageWords("/ui/pod?open=default/a"), "Check that its validator client runs", "the pod's own page has its item")
+		require.Contains(h, h.pageWords("/ui/pod?open=default/a"),
+			"Check that its validator client runs", "the pod's own page has its item")
 		h.requireAttention("", h.limitedToken(access.RoleViewer, []string{"other"}, nil))
 	})
 }
@@ -97,28 +122,62 @@ func TestOverviewShowsHowAttestationsAreConfirmed(t *testing.T) {
 		report := h.reportSetter()
 		now := time.Now()
 		confirmation := beacon.ConfirmReport{Needed: 2, Mode: beacon.Enforce, Views: []beacon.View{
-			{Host: "a", State: beacon.ViewAgrees}, {Host: "b", State: beacon.ViewSilent}, {Host: "c", State: beacon.ViewDiffers, Source: "9/0xbad"},
+			{Host: "a", State: beacon.ViewAgrees},
+			{Host: "b", State: beacon.ViewSilent},
+			{Host: "c", State: beacon.ViewDiffers, Source: "9/0xbad"},
 		}}
 		doubtful := confirmation
 		doubtful.Unconfirmed = beacon.Doubt{First: now, Last: now, Count: 1}
 		report(overview.Report{Confirmation: doubtful, Refusals: []wire.SigningRefusals{
-			{Namespace: "ns", Pod: "web", Reason: "unconfirmed", Detail: "c has source 9/0xbad", Count: 1, First: now, Last: now},
+			{
+				Namespace: "ns",
+				Pod:       "web",
+				Reason:    "unconfirmed",
+				Detail:    "c has source 9/0xbad",
+				Count:     1,
+				First:     now,
+				Last:      now,
+			},
 		}})
 		require.Contains(h, h.requireAttention("attestation-refused")[0].Text, "c has source 9/0xbad")
 		h.advance(time.Minute)
 		h.requireAttention("attestation-refused attestation-unconfirmed beacon-node-differs")
 		require.Equal(h, "9/0xbad", h.overview().Confirmations[0].BeaconNodes[2].Source)
-		require.Regexp(h, `(?s)2 of 3, enforce.*Agrees.*Silent.*Differs`, h.pageText("/ui/overview", withBearer(h.tokens[access.RoleOperator])))
+		require.Regexp(h, `(?s)2 of 3, enforce.*Agrees.*Silent.*Differs`,
+			h.pageText("/ui/overview", withBearer(h.tokens[access.RoleOperator])))
 		require.Empty(h, h.overview(h.limitedToken(access.RoleViewer, []string{"ns"}, nil)).Confirmations)
 
-		confirmation.Views = []beacon.View{{Host: "a", State: beacon.ViewAgrees}, {Host: "b", State: beacon.ViewSyncing}}
+		confirmation.Views = []beacon.View{
+			{Host: "a", State: beacon.ViewAgrees},
+			{Host: "b", State: beacon.ViewSyncing},
+		}
 		report(overview.Report{Confirmation: confirmation, Refusals: []wire.SigningRefusals{
-			{Namespace: "ns", Pod: "web", Reason: "unconfirmed", Detail: "b is syncing", Count: 1, First: now, Last: now},
+			{
+				Namespace: "ns",
+				Pod:       "web",
+				Reason:    "unconfirmed",
+				Detail:    "b is syncing",
+				Count:     1,
+				First:     now,
+				Last:      now,
+			},
 		}})
-		require.Regexp(h, "Beacon node b counts as against .* Wait until it has caught up", h.requireAttention("attestation-refused")[0].Action)
-		confirmation.Views = []beacon.View{{Host: "a", State: beacon.ViewAgrees}, {Host: "b", State: beacon.ViewSilent, Against: true}}
+		require.Regexp(h, "Beacon node b counts as against .* Wait until it has caught up",
+			h.requireAttention("attestation-refused")[0].Action)
+		confirmation.Views = []beacon.View{
+			{Host: "a", State: beacon.ViewAgrees},
+			{Host: "b", State: beacon.ViewSilent, Against: true},
+		}
 		report(overview.Report{Confirmation: confirmation, Refusals: []wire.SigningRefusals{
-			{Namespace: "ns", Pod: "web", Reason: "unconfirmed", Detail: "b is silent", Count: 1, First: now, Last: now},
+			{
+				Namespace: "ns",
+				Pod:       "web",
+				Reason:    "unconfirmed",
+				Detail:    "b is silent",
+				Count:     1,
+				First:     now,
+				Last:      now,
+			},
 		}})
 		require.Contains(h, h.requireAttention("attestation-refused")[0].Action, "b was against before it fell silent")
 
@@ -150,9 +209,21 @@ func TestVotesThatNoBeaconNodeHasJudgedAreBlamedOnTheMember(t *testing.T) {
 				report := h.reportSetter()
 				now := time.Now()
 				report(overview.Report{
-					Confirmation: beacon.ConfirmReport{Needed: 1, Mode: beacon.Strict, Views: []beacon.View{{Host: "a", State: c.view}}},
+					Confirmation: beacon.ConfirmReport{
+						Needed: 1,
+						Mode:   beacon.Strict,
+						Views:  []beacon.View{{Host: "a", State: c.view}},
+					},
 					Refusals: []wire.SigningRefusals{
-						{Namespace: "ns", Pod: "web", Reason: c.reason, Count: 3, Unverified: c.unverified, First: now.Add(-c.lasting), Last: now},
+						{
+							Namespace:  "ns",
+							Pod:        "web",
+							Reason:     c.reason,
+							Count:      3,
+							Unverified: c.unverified,
+							First:      now.Add(-c.lasting),
+							Last:       now,
+						},
 					},
 				})
 				h.requireAttention(c.want)

@@ -37,7 +37,8 @@ func TestStatusListsPendingChanges(t *testing.T) {
 	require.Empty(t, h.liveStatus().PendingChanges)
 	require.Equal(t, http.StatusOK, h.changeCloud(`"users":["bob"],"labels":{"a":"b"},"expirationSeconds":600`))
 	for _, part := range []string{"/user-permissions/view", "/cluster-references/r2"} {
-		require.Equal(t, http.StatusNoContent, h.do(access.RoleOperator, http.MethodDelete, cloudUnderTest+part, "").Code)
+		require.Equal(t, http.StatusNoContent,
+			h.do(access.RoleOperator, http.MethodDelete, cloudUnderTest+part, "").Code)
 	}
 	require.Equal(t, []wire.CloudChange{
 		{Kind: "reference", Name: "r2", Change: "removed"},
@@ -62,9 +63,11 @@ func TestStatusListsPendingChanges(t *testing.T) {
 func TestStatusSaysThatANamespaceWasKept(t *testing.T) {
 	t.Parallel()
 	h := liveCloud(t)
-	require.Equal(t, http.StatusNoContent, h.do(access.RoleOperator, http.MethodDelete, cloudUnderTest+"/cluster-references/r2", "").Code)
+	require.Equal(t, http.StatusNoContent, h.do(access.RoleOperator, http.MethodDelete,
+		cloudUnderTest+"/cluster-references/r2", "").Code)
 	revision := uint64(h.act("update").Revision)
-	h.observeCertificate("r1", fsmpb.CertificateObservation_KIND_APPLIED, func(o *fsmpb.CertificateObservation) { o.Revision = revision })
+	h.observeCertificate("r1", fsmpb.CertificateObservation_KIND_APPLIED,
+		func(o *fsmpb.CertificateObservation) { o.Revision = revision })
 	h.observeCertificate("r2", fsmpb.CertificateObservation_KIND_REMOVED,
 		func(o *fsmpb.CertificateObservation) { o.Remarks = []string{"kept"} })
 	status := h.liveStatus()
@@ -85,7 +88,8 @@ func TestStatusIsNotReadyIfNobodyCanLogIn(t *testing.T) {
 		require.Equal(t, ready, got.Ready, code)
 		require.Equal(t, code, got.Reason.Code)
 	}
-	h.observeCertificate("r2", fsmpb.CertificateObservation_KIND_REJECTED, func(o *fsmpb.CertificateObservation) { o.Serial = "4d" })
+	h.observeCertificate("r2", fsmpb.CertificateObservation_KIND_REJECTED,
+		func(o *fsmpb.CertificateObservation) { o.Serial = "4d" })
 	got := h.liveStatus().Clusters[1]
 	require.False(t, got.Ready)
 	require.Contains(t, (*got.Remarks)[0], "no longer log in (certificate 4d)")
@@ -108,7 +112,8 @@ func TestInvalidMembersAreRejected(t *testing.T) {
 	h := liveCloud(t)
 	for _, fields := range []string{
 		`"users":["jane"]`, `"users":["bob","bob"]`, `"groups":["system:authenticated"]`,
-		`"clusterRoles":[{"name":"view","users":["bob"]}]`, `"clusterRoles":[{"name":"view"},{"name":"view"}]`, `"clusterRoles":[{}]`,
+		`"clusterRoles":[{"name":"view","users":["bob"]}]`,
+		`"clusterRoles":[{"name":"view"},{"name":"view"}]`, `"clusterRoles":[{}]`,
 	} {
 		require.Equal(t, http.StatusBadRequest, h.changeCloud(fields), fields)
 	}
@@ -120,7 +125,8 @@ func TestUserEndpointStaysWithANewKubeconfig(t *testing.T) {
 	with := goodForm("one")
 	with[0].content = `{"metadata":{"name":"one"},"spec":{"userEndpoint":"https://users.example"}}`
 	for _, form := range [][]formPart{with, goodForm("one")} {
-		require.Equal(t, http.StatusOK, h.form(access.RoleAdmin, http.MethodPut, "/v2/cluster-providers/cp/clusters/one", form).Code)
+		require.Equal(t, http.StatusOK, h.form(access.RoleAdmin, http.MethodPut,
+			"/v2/cluster-providers/cp/clusters/one", form).Code)
 		require.Contains(t, h.do(access.RoleOperator, http.MethodGet, cloudUnderTest+"/kubeconfig", "").Body.String(),
 			"server: https://users.example\n")
 	}

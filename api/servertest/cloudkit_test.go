@@ -77,7 +77,12 @@ var testCA = sync.OnceValue(func() []byte {
 })
 
 func certificatePEM(key *ecdsa.PrivateKey, name string, serial int64, from, to time.Time) []byte {
-	c := &x509.Certificate{SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: name}, NotBefore: from, NotAfter: to}
+	c := &x509.Certificate{
+		SerialNumber: big.NewInt(serial),
+		Subject:      pkix.Name{CommonName: name},
+		NotBefore:    from,
+		NotAfter:     to,
+	}
 	der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
 	if err != nil {
 		panic(err)
@@ -105,7 +110,9 @@ var testKubeconfig = sync.OnceValue(func() string {
 type formPart struct{ name, contentType, content string }
 
 // form sends a multipart body.
-func (h *harness) form(role access.Role, method, target string, parts []formPart, options ...requestOption) *httptest.ResponseRecorder {
+func (h *harness) form(
+	role access.Role, method, target string, parts []formPart, options ...requestOption,
+) *httptest.ResponseRecorder {
 	h.Helper()
 	var body bytes.Buffer
 	m := multipart.NewWriter(&body)
@@ -151,7 +158,8 @@ func (h *harness) withCloud() {
 		w := h.form(access.RoleAdmin, http.MethodPost, "/v2/cluster-providers/cp/clusters", goodForm(name))
 		require.Equal(h, http.StatusCreated, w.Code, w.Body)
 	}
-	h.createAsAdmin("/v2/projects/p/logical-clouds", `{"metadata":{"name":"c"},"spec":{"namespace":"ns","user":{"userName":"jane"}}}`)
+	h.createAsAdmin("/v2/projects/p/logical-clouds",
+		`{"metadata":{"name":"c"},"spec":{"namespace":"ns","user":{"userName":"jane"}}}`)
 	h.createAsAdmin(cloudUnderTest+"/cluster-references", reference("r1", "one"))
 	h.createAsAdmin(cloudUnderTest+"/cluster-references", reference("r2", "two"))
 	h.createAsAdmin(cloudUnderTest+"/user-permissions", permission("view", "ns"))

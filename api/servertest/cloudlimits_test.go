@@ -31,10 +31,12 @@ func TestProjectsOfLimitedCallers(t *testing.T) {
 				continue
 			}
 			permitted := hasWord(may.roles, string(role))
-			requireDecision(t, permitted && may.limited != nothing, h.callRoute(r, "mine", mine), name+" with a project as "+string(role))
+			requireDecision(t, permitted && may.limited != nothing, h.callRoute(r, "mine", mine),
+				name+" with a project as "+string(role))
 			requireDecision(t, permitted && may.limited != nothing, h.callRoute(r, "mine", both),
 				name+" with a project and a namespace as "+string(role))
-			requireDecision(t, permitted && may.limited == shown, h.callRoute(r, "default", mine), name+" in another project as "+string(role))
+			requireDecision(t, permitted && may.limited == shown, h.callRoute(r, "default", mine),
+				name+" in another project as "+string(role))
 			requireDecision(t, false, h.callRoute(r, "mine", elsewhere), name+" with namespaces only as "+string(role))
 		}
 	}
@@ -66,16 +68,19 @@ func TestCloudsOfLimitedCallers(t *testing.T) {
 	h.createAsAdmin("/v2/projects", `{"metadata":{"name":"q"}}`)
 	as := h.limitedToken(access.RoleOperator, nil, []string{"p", "new"})
 	get := func(path string) *responseRecorder { return h.do("", http.MethodGet, path, "", as) }
-	require.Equal(t, []wire.Project{{Metadata: wire.ObjectMetadata{Name: "p"}}}, read[[]wire.Project](t, get("/v2/projects")))
+	require.Equal(t, []wire.Project{{Metadata: wire.ObjectMetadata{Name: "p"}}},
+		read[[]wire.Project](t, get("/v2/projects")))
 	require.JSONEq(t, `{"metadata":{"name":"one","description":"a cluster"}}`,
 		get("/v2/cluster-providers/cp/clusters/one").Body.String(), "its name only")
 	require.NotContains(t, get("/v2/cluster-providers/cp/clusters").Body.String(), "kube.example")
 	for _, path := range []string{
-		"/v2/projects/q", "/v2/projects/q/logical-clouds", "/v2/projects/none", "/v2/projects/q/logical-clouds/c/kubeconfig",
+		"/v2/projects/q", "/v2/projects/q/logical-clouds", "/v2/projects/none",
+		"/v2/projects/q/logical-clouds/c/kubeconfig",
 	} {
 		requireProblem(t, get(path), http.StatusForbidden, problem.Forbidden, "")
 	}
-	require.Equal(t, http.StatusCreated, h.do("", http.MethodPost, "/v2/projects", `{"metadata":{"name":"new"}}`, as).Code)
+	require.Equal(t, http.StatusCreated,
+		h.do("", http.MethodPost, "/v2/projects", `{"metadata":{"name":"new"}}`, as).Code)
 	w := h.form("", http.MethodPost, "/v2/cluster-providers/cp/clusters", goodForm("three"), as)
 	requireProblem(t, w, http.StatusForbidden, problem.Forbidden, "")
 }
@@ -99,12 +104,14 @@ func TestPermissionsOfLimitedCallers(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, code(http.MethodPost, permissions, permission("x", "")), "cluster-wide")
 	require.Equal(t, http.StatusForbidden, code(http.MethodPut, permissions+"/mine", permission("mine", "other")))
 	require.Equal(t, http.StatusForbidden, code(http.MethodPut, permissions+"/view", permission("view", "")))
-	require.Equal(t, http.StatusNotFound, code(http.MethodPost, strings.Replace(permissions, "/c/", "/none/", 1), permission("x", "ns")))
+	require.Equal(t, http.StatusNotFound,
+		code(http.MethodPost, strings.Replace(permissions, "/c/", "/none/", 1), permission("x", "ns")))
 
 	cloud := func(namespace string) string {
 		return `{"metadata":{"name":"c"},"spec":{"namespace":"` + namespace + `","user":{"userName":"joe"}}}`
 	}
-	require.Equal(t, http.StatusForbidden, code(http.MethodPut, cloudUnderTest, cloud("other")), "its permission would keep the old namespace")
+	require.Equal(t, http.StatusForbidden, code(http.MethodPut, cloudUnderTest, cloud("other")),
+		"its permission would keep the old namespace")
 	require.Equal(t, http.StatusOK, code(http.MethodPut, cloudUnderTest, cloud("ns")))
 	require.Equal(t, http.StatusNoContent, code(http.MethodDelete, cloudUnderTest, ""))
 	require.Equal(t, http.StatusCreated, code(http.MethodPost, "/v2/projects/p/logical-clouds", cloud("other")))
@@ -112,7 +119,8 @@ func TestPermissionsOfLimitedCallers(t *testing.T) {
 	as = h.limitedToken(access.RoleOperator, []string{"a", "b"}, []string{"p"})
 	require.Equal(t, http.StatusForbidden,
 		code(http.MethodPost, "/v2/projects/p/logical-clouds", strings.Replace(cloud("ns"), `"c"`, `"d"`, 1)))
-	require.Equal(t, http.StatusCreated, code(http.MethodPost, "/v2/projects/p/logical-clouds", strings.Replace(cloud("b"), `"c"`, `"d"`, 1)))
+	require.Equal(t, http.StatusCreated, code(http.MethodPost,
+		"/v2/projects/p/logical-clouds", strings.Replace(cloud("b"), `"c"`, `"d"`, 1)))
 	require.Equal(t, http.StatusForbidden, code(http.MethodPut, "/v2/projects/p/logical-clouds/c", cloud("ns")))
 }
 

@@ -72,7 +72,8 @@ func TestKubeconfigWaitsUntilANewAddressWasTried(t *testing.T) {
 	h.node.Must(fsmpb.NewCommand(identify))
 	form := goodForm("one")
 	form[1].content = strings.ReplaceAll(form[1].content, testServer, "https://new.example")
-	require.Equal(t, http.StatusOK, h.form(access.RoleAdmin, http.MethodPut, "/v2/cluster-providers/cp/clusters/one", form).Code)
+	require.Equal(t, http.StatusOK, h.form(access.RoleAdmin, http.MethodPut,
+		"/v2/cluster-providers/cp/clusters/one", form).Code)
 	require.Equal(t, http.StatusAccepted, h.kubeconfigAt("/kubeconfig").Code)
 }
 
@@ -91,7 +92,8 @@ func TestAnnotationsOfACloud(t *testing.T) {
 	t.Parallel()
 	h := liveCloud(t)
 	for _, pair := range []string{
-		`"keysteward.io/created-by":"x"`, `"a.Keysteward.io/b":"x"`, `"no name":"x"`, `"long":"` + strings.Repeat("x", 64<<10) + `"`,
+		`"keysteward.io/created-by":"x"`, `"a.Keysteward.io/b":"x"`, `"no name":"x"`,
+		`"long":"` + strings.Repeat("x", 64<<10) + `"`,
 	} {
 		require.Equal(t, http.StatusBadRequest, h.changeCloud(`"annotations":{`+pair+`}`), "%.40s", pair)
 	}
@@ -122,7 +124,8 @@ func TestRequestWithoutKeepNamespaceLeavesIt(t *testing.T) {
 	h := liveCloud(t)
 	keepsAfter := func(fields string) bool {
 		require.Equal(t, http.StatusOK, h.changeCloud(fields))
-		return strings.Contains(h.do(access.RoleViewer, http.MethodGet, cloudUnderTest, "").Body.String(), "keepNamespace")
+		return strings.Contains(h.do(access.RoleViewer, http.MethodGet, cloudUnderTest, "").Body.String(),
+			"keepNamespace")
 	}
 	require.True(t, keepsAfter(`"keepNamespace":true`))
 	require.True(t, keepsAfter(`"labels":{}`))

@@ -27,9 +27,17 @@ var jsonKinds = map[string]struct{ path, spec string }{
 		`{"namespace":"other","level":"1","labels":{"team":"a"},"user":{"userName":"joe","type":"certificate"},` +
 			`"keyAlgorithm":"Ed25519","expirationSeconds":3600}`,
 	},
-	"reference":  {cloudUnderTest + "/cluster-references", `{"clusterProvider":"cp","cluster":"one","loadBalancerIP":"10.10.10.6"}`},
-	"permission": {cloudUnderTest + "/user-permissions", `{"namespace":"ns","apiGroups":["","apps"],"resources":["*"],"verbs":["get"]}`},
-	"quota":      {cloudUnderTest + "/cluster-quotas", `{"limits.cpu":"4","requests.memory":"16Gi","count/deployments.apps":"3"}`},
+	"reference": {
+		cloudUnderTest + "/cluster-references",
+		`{"clusterProvider":"cp","cluster":"one","loadBalancerIP":"10.10.10.6"}`,
+	},
+	"permission": {
+		cloudUnderTest + "/user-permissions",
+		`{"namespace":"ns","apiGroups":["","apps"],"resources":["*"],"verbs":["get"]}`,
+	},
+	"quota": {
+		cloudUnderTest + "/cluster-quotas", `{"limits.cpu":"4","requests.memory":"16Gi","count/deployments.apps":"3"}`,
+	},
 	"key-values": {cloudUnderTest + "/kv-pairs", `{"kv":[{"a":{"b":[1,2.50,12345678901234567890]}},{"c":"ü"}]}`},
 }
 
@@ -52,7 +60,8 @@ func TestEveryKindOfObject(t *testing.T) {
 			h.requireNone(one)
 			good := withSpec(`{"name":"x.Y_1","description":"d","userData1":"1","userData2":"2"}`, k.spec)
 			require.JSONEq(t, good, h.createAsAdmin(k.path, good).Body.String(), "the answer is the stored object")
-			requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, k.path, good), http.StatusConflict, problem.Exists, "")
+			requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, k.path, good),
+				http.StatusConflict, problem.Exists, "")
 
 			got := h.get(one)
 			require.Equal(t, http.StatusOK, got.Code)
@@ -68,13 +77,15 @@ func TestEveryKindOfObject(t *testing.T) {
 				w := h.do(access.RoleOperator, http.MethodPut, one, changed)
 				require.Equal(t, http.StatusOK, w.Code, w.Body)
 				require.JSONEq(t, changed, w.Body.String())
-				requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, k.path+"/none", strings.Replace(good, "x.Y_1", "none", 1)),
+				requireProblem(t,
+					h.do(access.RoleAdmin, http.MethodPut, k.path+"/none", strings.Replace(good, "x.Y_1", "none", 1)),
 					http.StatusNotFound, problem.NotFound, "")
-				requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, k.path+"/other", good), http.StatusBadRequest, problem.InvalidField,
-					"metadata.name")
+				requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, k.path+"/other", good),
+					http.StatusBadRequest, problem.InvalidField, "metadata.name")
 			}
 			require.Equal(t, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodDelete, one, "").Code)
-			requireProblem(t, h.do(access.RoleAdmin, http.MethodDelete, one, ""), http.StatusNotFound, problem.NotFound, "")
+			requireProblem(t, h.do(access.RoleAdmin, http.MethodDelete, one, ""),
+				http.StatusNotFound, problem.NotFound, "")
 			h.requireNone(one)
 		})
 	}
@@ -100,46 +111,84 @@ func TestBodiesUnderV2(t *testing.T) {
 			kind  problem.Kind
 			field string
 		}{
-			"nothing":           {"", http.StatusBadRequest, problem.MalformedBody, ""},
-			"blanks":            {"  \n", http.StatusBadRequest, problem.MalformedBody, ""},
-			"cut off":           {good[:len(good)-1], http.StatusUnprocessableEntity, problem.MalformedJSON, ""},
-			"no JSON":           {"metadata: {name: x}", http.StatusUnprocessableEntity, problem.MalformedJSON, ""},
-			"more":              {good + "{}", http.StatusUnprocessableEntity, problem.MalformedJSON, ""},
-			"not UTF-8":         {strings.Replace(good, `"x"`, "\"\xff\"", 1), http.StatusUnprocessableEntity, problem.MalformedJSON, ""},
-			"an array":          {"[" + good + "]", http.StatusBadRequest, problem.MalformedBody, ""},
-			"null":              {"null", http.StatusBadRequest, problem.MalformedBody, ""},
-			"no metadata":       {withSpec("null", k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-			"empty object":      {"{}", http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-			"no name":           {withSpec(`{"description":"d"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-			"empty name":        {withSpec(`{"name":""}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-			"a slash":           {withSpec(`{"name":"a/b"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-			"a dash in the end": {withSpec(`{"name":"a-"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-			"a line break":      {withSpec(`{"name":"a\n"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-			"a long name":       {withSpec(`{"name":"`+long(129)+`"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-			"a number as name":  {withSpec(`{"name":1}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-			"metadata of text":  {withSpec(`"x"`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata"},
+			"nothing": {"", http.StatusBadRequest, problem.MalformedBody, ""},
+			"blanks":  {"  \n", http.StatusBadRequest, problem.MalformedBody, ""},
+			"cut off": {good[:len(good)-1], http.StatusUnprocessableEntity, problem.MalformedJSON, ""},
+			"no JSON": {"metadata: {name: x}", http.StatusUnprocessableEntity, problem.MalformedJSON, ""},
+			"more":    {good + "{}", http.StatusUnprocessableEntity, problem.MalformedJSON, ""},
+			"not UTF-8": {
+				strings.Replace(good, `"x"`, "\"\xff\"", 1), http.StatusUnprocessableEntity, problem.MalformedJSON, "",
+			},
+			"an array": {"[" + good + "]", http.StatusBadRequest, problem.MalformedBody, ""},
+			"null":     {"null", http.StatusBadRequest, problem.MalformedBody, ""},
+			"no metadata": {
+				withSpec("null", k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name",
+			},
+			"empty object": {"{}", http.StatusBadRequest, problem.InvalidField, "metadata.name"},
+			"no name": {
+				withSpec(`{"description":"d"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name",
+			},
+			"empty name": {
+				withSpec(`{"name":""}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name",
+			},
+			"a slash": {
+				withSpec(`{"name":"a/b"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name",
+			},
+			"a dash in the end": {
+				withSpec(`{"name":"a-"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name",
+			},
+			"a line break": {
+				withSpec(`{"name":"a\n"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name",
+			},
+			"a long name": {
+				withSpec(`{"name":"`+long(129)+`"}`, k.spec), http.StatusBadRequest,
+				problem.InvalidField, "metadata.name",
+			},
+			"a number as name": {
+				withSpec(`{"name":1}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name",
+			},
+			"metadata of text": {withSpec(`"x"`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata"},
 			"long description": {
-				withSpec(`{"name":"x","description":"`+long(1025)+`"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.description",
+				withSpec(`{"name":"x","description":"`+long(1025)+`"}`, k.spec),
+				http.StatusBadRequest, problem.InvalidField, "metadata.description",
 			},
 			"long userData1": {
-				withSpec(`{"name":"x","userData1":"`+long(513)+`"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.userData1",
+				withSpec(`{"name":"x","userData1":"`+long(513)+`"}`, k.spec), http.StatusBadRequest,
+				problem.InvalidField, "metadata.userData1",
 			},
 			"long userData2": {
-				withSpec(`{"name":"x","userData2":"`+long(513)+`"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.userData2",
+				withSpec(`{"name":"x","userData2":"`+long(513)+`"}`, k.spec), http.StatusBadRequest,
+				problem.InvalidField, "metadata.userData2",
 			},
-			"unknown in metadata": {withSpec(`{"name":"x","color":1}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.color"},
-			"unknown":             {good[:len(good)-1] + `,"color":1}`, http.StatusBadRequest, problem.InvalidField, "color"},
-			"twice":               {good[:len(good)-1] + `,"metadata":{"name":"x"}}`, http.StatusBadRequest, problem.InvalidField, "metadata"},
-			"twice inside":        {withSpec(`{"name":"x","name":"x"}`, k.spec), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-			"too large":           {withSpec(`{"name":"x"}`, `"`+long(bodyLimit)+`"`), http.StatusRequestEntityTooLarge, problem.BodyTooLarge, ""},
+			"unknown in metadata": {
+				withSpec(`{"name":"x","color":1}`, k.spec), http.StatusBadRequest,
+				problem.InvalidField, "metadata.color",
+			},
+			"unknown": {
+				good[:len(good)-1] + `,"color":1}`, http.StatusBadRequest, problem.InvalidField, "color",
+			},
+			"twice": {
+				good[:len(good)-1] + `,"metadata":{"name":"x"}}`, http.StatusBadRequest,
+				problem.InvalidField, "metadata",
+			},
+			"twice inside": {
+				withSpec(`{"name":"x","name":"x"}`, k.spec), http.StatusBadRequest,
+				problem.InvalidField, "metadata.name",
+			},
+			"too large": {
+				withSpec(`{"name":"x"}`, `"`+long(bodyLimit)+`"`), http.StatusRequestEntityTooLarge,
+				problem.BodyTooLarge, "",
+			},
 		} {
 			requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, k.path, c.body), c.code, c.kind, c.field)
 			require.NotEmpty(t, what+name)
 		}
 		for _, media := range []string{
-			"text/plain", "application/x-www-form-urlencoded", "multipart/form-data; boundary=x", "", "application/json; charset=latin1",
+			"text/plain", "application/x-www-form-urlencoded",
+			"multipart/form-data; boundary=x", "", "application/json; charset=latin1",
 		} {
-			requireProblem(t, h.do("", http.MethodPost, k.path, good, withRoleCertificate(access.RoleAdmin), header("Content-Type", media)),
+			requireProblem(t, h.do("", http.MethodPost, k.path, good,
+				withRoleCertificate(access.RoleAdmin), header("Content-Type", media)),
 				http.StatusUnsupportedMediaType, problem.UnsupportedMedia, "Content-Type")
 		}
 	}
@@ -153,7 +202,8 @@ func TestNamesAtTheirLimits(t *testing.T) {
 	for name, k := range jsonKinds {
 		for _, n := range []string{"a", "9", strings.Repeat("n", 128), "a" + strings.Repeat("._-", 42) + "Z"} {
 			require.LessOrEqual(t, len(n), 128)
-			text := withSpec(fmt.Sprintf(`{"name":%q,"description":%q,"userData1":%q}`, n, strings.Repeat("ü", 1024), strings.Repeat("ü", 512)),
+			text := withSpec(fmt.Sprintf(`{"name":%q,"description":%q,"userData1":%q}`,
+				n, strings.Repeat("ü", 1024), strings.Repeat("ü", 512)),
 				k.spec)
 			h.createAsAdmin(k.path, text)
 			require.Equal(t, http.StatusOK, h.get(k.path+"/"+n).Code, name)
@@ -183,7 +233,8 @@ func TestInvalidSpecsAreRejected(t *testing.T) {
 	for kind, specs := range map[string]map[string][]string{
 		"cloud": {
 			"spec.namespace": {
-				cloud(`{"namespace":""}`), cloud(`{"namespace":null}`), cloud(`{"namespace":"Ns"}`), cloud(`{"namespace":"kube-system"}`),
+				cloud(`{"namespace":""}`), cloud(`{"namespace":null}`), cloud(`{"namespace":"Ns"}`),
+				cloud(`{"namespace":"kube-system"}`),
 				cloud(`{"namespace":"` + strings.Repeat("a", 64) + `"}`), cloud(`{"namespace":7}`),
 			},
 			"spec.level": {cloud(`{"level":"2"}`), cloud(`{"level":1}`)},
@@ -191,22 +242,26 @@ func TestInvalidSpecsAreRejected(t *testing.T) {
 			"spec.user.userName": {
 				cloud(`{"user":{}}`), cloud(`{"user":null}`), cloud(`{"user":{"userName":"system:admin"}}`),
 				cloud(`{"user":{"userName":"SYSTEM:masters"}}`), cloud(`{"user":{"user-name":"system"}}`),
-				cloud(`{"user":{"userName":"` + strings.Repeat("u", 129) + `"}}`), cloud(`{"user":{"userName":"a\nb"}}`),
+				cloud(`{"user":{"userName":"` + strings.Repeat("u", 129) + `"}}`),
+				cloud(`{"user":{"userName":"a\nb"}}`),
 			},
-			"spec.user.user-name":                            {cloud(`{"user":{"userName":"a","user-name":"a"}}`)},
-			"spec.user.type":                                 {cloud(`{"user":{"userName":"jane","type":"token"}}`)},
-			"spec.user.certificate":                          {cloud(`{"user":{"userName":"jane","certificate":"x"}}`)},
-			"spec.labels":                                    {cloud(`{"labels":["a"]}`)},
-			"spec.labels.keysteward.io/x":                    {cloud(`{"labels":{"keysteward.io/x":"y"}}`)},
-			"spec.labels.kubernetes.io/x":                    {cloud(`{"labels":{"kubernetes.io/x":"y"}}`)},
-			"spec.labels.pod-security.kubernetes.io/enforce": {cloud(`{"labels":{"pod-security.kubernetes.io/enforce":"strict"}}`)},
-			"spec.labels.-a":                                 {cloud(`{"labels":{"-a":"y"}}`)},
+			"spec.user.user-name":         {cloud(`{"user":{"userName":"a","user-name":"a"}}`)},
+			"spec.user.type":              {cloud(`{"user":{"userName":"jane","type":"token"}}`)},
+			"spec.user.certificate":       {cloud(`{"user":{"userName":"jane","certificate":"x"}}`)},
+			"spec.labels":                 {cloud(`{"labels":["a"]}`)},
+			"spec.labels.keysteward.io/x": {cloud(`{"labels":{"keysteward.io/x":"y"}}`)},
+			"spec.labels.kubernetes.io/x": {cloud(`{"labels":{"kubernetes.io/x":"y"}}`)},
+			"spec.labels.pod-security.kubernetes.io/enforce": {
+				cloud(`{"labels":{"pod-security.kubernetes.io/enforce":"strict"}}`),
+			},
+			"spec.labels.-a": {cloud(`{"labels":{"-a":"y"}}`)},
 			"spec.labels.a": {
 				cloud(`{"labels":{"a":"b c"}}`), cloud(`{"labels":{"a":1}}`), cloud(`{"labels":{"a":null}}`),
 			},
 			"spec.keyAlgorithm": {cloud(`{"keyAlgorithm":"RSA-1024"}`), cloud(`{"keyAlgorithm":1}`)},
 			"spec.expirationSeconds": {
-				cloud(`{"expirationSeconds":599}`), cloud(`{"expirationSeconds":-600}`), cloud(`{"expirationSeconds":315360001}`),
+				cloud(`{"expirationSeconds":599}`), cloud(`{"expirationSeconds":-600}`),
+				cloud(`{"expirationSeconds":315360001}`),
 				cloud(`{"expirationSeconds":"600"}`), cloud(`{"expirationSeconds":600.5}`),
 			},
 			"spec.color": {cloud(`{"color":1}`)},
@@ -217,25 +272,33 @@ func TestInvalidSpecsAreRejected(t *testing.T) {
 			"spec.cluster":          {`{"clusterProvider":"cp"}`, `{"clusterProvider":"cp","cluster":1}`},
 			"spec.cluster-name":     {`{"clusterProvider":"cp","cluster":"one","cluster-name":"one"}`},
 			"spec.loadBalancerIP":   {`{"clusterProvider":"cp","cluster":"one","loadBalancerIP":"lb.example"}`},
-			"spec.loadbalancer-ip":  {`{"clusterProvider":"cp","cluster":"one","loadBalancerIP":"::1","loadbalancer-ip":"::1"}`},
-			"spec.certificate":      {`{"clusterProvider":"cp","cluster":"one","certificate":"LS0t"}`},
+			"spec.loadbalancer-ip": {
+				`{"clusterProvider":"cp","cluster":"one","loadBalancerIP":"::1","loadbalancer-ip":"::1"}`,
+			},
+			"spec.certificate": {`{"clusterProvider":"cp","cluster":"one","certificate":"LS0t"}`},
 		},
 		"permission": {
 			"spec.namespace": {`{"namespace":"Ns","resources":["pods"],"verbs":["get"]}`},
 			"spec.resources": {
-				`{"namespace":"ns","verbs":["get"]}`, `{"resources":[],"verbs":["get"]}`, `{"resources":[""],"verbs":["get"]}`,
-				`{"resources":["po ds"],"verbs":["get"]}`, `{"resources":"pods","verbs":["get"]}`, `{"resources":[1],"verbs":["get"]}`,
+				`{"namespace":"ns","verbs":["get"]}`, `{"resources":[],"verbs":["get"]}`,
+				`{"resources":[""],"verbs":["get"]}`,
+				`{"resources":["po ds"],"verbs":["get"]}`, `{"resources":"pods","verbs":["get"]}`,
+				`{"resources":[1],"verbs":["get"]}`,
 				`{"resources":[null],"verbs":["get"]}`, `{"resources":[` + many + `],"verbs":["get"]}`,
 			},
 			"spec.verbs": {
-				`{"resources":["pods"]}`, `{"resources":["pods"],"verbs":[]}`, `{"resources":["pods"],"verbs":["` + strings.Repeat("g", 254) + `"]}`,
+				`{"resources":["pods"]}`, `{"resources":["pods"],"verbs":[]}`,
+				`{"resources":["pods"],"verbs":["` + strings.Repeat("g", 254) + `"]}`,
 			},
 			"spec.apiGroups": {`{"resources":["pods"],"verbs":["get"],"apiGroups":["a\tb"]}`},
 		},
 		"quota": {
-			"spec":            {"null", "{}", `["limits.cpu"]`},
-			"spec.limits.cpu": {`{"limits.cpu":4}`, `{"limits.cpu":"four"}`, `{"limits.cpu":""}`, `{"limits.cpu":"-1"}`, `{"limits.cpu":null}`},
-			"spec.a b":        {`{"a b":"1"}`},
+			"spec": {"null", "{}", `["limits.cpu"]`},
+			"spec.limits.cpu": {
+				`{"limits.cpu":4}`, `{"limits.cpu":"four"}`, `{"limits.cpu":""}`,
+				`{"limits.cpu":"-1"}`, `{"limits.cpu":null}`,
+			},
+			"spec.a b": {`{"a b":"1"}`},
 		},
 		"key-values": {
 			"spec.kv":      {`{"kv":{}}`, `{"kv":"a"}`},
@@ -259,7 +322,8 @@ func TestOlderSpellingsAreAccepted(t *testing.T) {
 	h := newHarness(t)
 	h.withCloud()
 	w := h.createAsAdmin("/v2/projects/p/logical-clouds",
-		`{"metadata":{"name":"old"},"spec":{"namespace":"ns1","level":"1","user":{"user-name":"user-1","type":"certificate"}}}`)
+		`{"metadata":{"name":"old"},"spec":{"namespace":"ns1",`+
+			`"level":"1","user":{"user-name":"user-1","type":"certificate"}}}`)
 	got := read[wire.LogicalCloud](t, w)
 	require.Equal(t, wire.CloudUser{UserName: "user-1", Type: "certificate"}, got.Spec.User)
 	require.Equal(t, wire.KeyAlgorithmECDSAP256, got.Spec.KeyAlgorithm, "the default")
@@ -269,11 +333,13 @@ func TestOlderSpellingsAreAccepted(t *testing.T) {
 		read[wire.ClusterReference](t, r).Spec)
 	wide := h.createAsAdmin("/v2/projects/p/logical-clouds/old/user-permissions",
 		`{"metadata":{"name":"x"},"spec":{"namespace":"","resources":["nodes"],"verbs":["*"]}}`)
-	require.Equal(t, wire.UserPermissionSpec{APIGroups: []string{""}, Resources: []string{"nodes"}, Verbs: []string{"*"}},
+	require.Equal(t,
+		wire.UserPermissionSpec{APIGroups: []string{""}, Resources: []string{"nodes"}, Verbs: []string{"*"}},
 		read[wire.UserPermission](t, wide).Spec)
 
 	read := h.get("/v2/projects/p/logical-clouds/old").Body.String()
-	require.Equal(t, http.StatusOK, h.do(access.RoleAdmin, http.MethodPut, "/v2/projects/p/logical-clouds/old", read).Code,
+	require.Equal(t, http.StatusOK,
+		h.do(access.RoleAdmin, http.MethodPut, "/v2/projects/p/logical-clouds/old", read).Code,
 		"what is read can be sent back")
 }
 
@@ -301,8 +367,8 @@ func TestMissingParents(t *testing.T) {
 	w := h.do(access.RoleAdmin, http.MethodPost, cloudUnderTest+"/cluster-references", reference("x", "three"))
 	requireProblem(t, w, http.StatusNotFound, problem.NotFound, "")
 	for _, action := range []string{"instantiate", "update", "terminate", "rotate-key"} {
-		requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v2/projects/p/logical-clouds/none/"+action, ""), http.StatusNotFound,
-			problem.NotFound, "")
+		requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v2/projects/p/logical-clouds/none/"+action, ""),
+			http.StatusNotFound, problem.NotFound, "")
 	}
 	h.requireNone("/v2/projects/p/logical-clouds/none/status")
 }
@@ -330,7 +396,8 @@ func TestRepeatedCreation(t *testing.T) {
 	require.Equal(t, http.StatusConflict, post(access.RoleOperator, body, key), "another caller's key")
 	require.Equal(t, "d", h.node.View().Project("p").GetMetadata().GetDescription())
 	for _, bad := range []string{"", strings.Repeat("k", 256), "ü", "a\tb"} {
-		w := h.do(access.RoleAdmin, http.MethodPost, "/v2/projects", `{"metadata":{"name":"q"}}`, header("Idempotency-Key", bad))
+		w := h.do(access.RoleAdmin, http.MethodPost, "/v2/projects", `{"metadata":{"name":"q"}}`,
+			header("Idempotency-Key", bad))
 		requireProblem(t, w, http.StatusBadRequest, problem.InvalidField, "Idempotency-Key")
 	}
 	form := func() int {
@@ -353,19 +420,24 @@ func TestRefusalsUnderV2(t *testing.T) {
 	refused(http.MethodDelete, "/v2/cluster-providers/cp", "", http.StatusConflict, problem.InUse)
 	refused(http.MethodDelete, "/v2/cluster-providers/cp/clusters/one", "", http.StatusConflict, problem.InUse)
 	refused(http.MethodPost, cloudUnderTest+"/rotate-key", "", http.StatusConflict, problem.WrongState)
-	h.createAsAdmin("/v2/projects/p/logical-clouds", `{"metadata":{"name":"bare"},"spec":{"namespace":"ns","user":{"userName":"jane"}}}`)
-	refused(http.MethodPost, "/v2/projects/p/logical-clouds/bare/instantiate", "", http.StatusBadRequest, problem.Incomplete)
+	h.createAsAdmin("/v2/projects/p/logical-clouds",
+		`{"metadata":{"name":"bare"},"spec":{"namespace":"ns","user":{"userName":"jane"}}}`)
+	refused(http.MethodPost, "/v2/projects/p/logical-clouds/bare/instantiate",
+		"", http.StatusBadRequest, problem.Incomplete)
 	h.createAsAdmin("/v2/projects/p/logical-clouds/bare/cluster-references", reference("r", "one"))
 	h.createAsAdmin("/v2/projects/p/logical-clouds/bare/user-permissions", permission("elsewhere", "other"))
-	refused(http.MethodPost, "/v2/projects/p/logical-clouds/bare/instantiate", "", http.StatusBadRequest, problem.Incomplete)
+	refused(http.MethodPost, "/v2/projects/p/logical-clouds/bare/instantiate",
+		"", http.StatusBadRequest, problem.Incomplete)
 
 	h.act("instantiate")
 	refused(http.MethodPost, cloudUnderTest+"/instantiate", "", http.StatusConflict, problem.WrongState)
 	refused(http.MethodDelete, cloudUnderTest, "", http.StatusConflict, problem.WrongState)
 	refused(http.MethodDelete, cloudUnderTest+"/cluster-references/r1", "", http.StatusConflict, problem.WrongState)
-	refused(http.MethodPut, cloudUnderTest+"/cluster-references/r1", reference("r1", "two"), http.StatusConflict, problem.WrongState)
+	refused(http.MethodPut, cloudUnderTest+"/cluster-references/r1", reference("r1", "two"),
+		http.StatusConflict, problem.WrongState)
 	refused(http.MethodPut, cloudUnderTest,
-		`{"metadata":{"name":"c"},"spec":{"namespace":"ns2","user":{"userName":"jane"}}}`, http.StatusConflict, problem.WrongState)
+		`{"metadata":{"name":"c"},"spec":{"namespace":"ns2","user":{"userName":"jane"}}}`,
+		http.StatusConflict, problem.WrongState)
 	h.createAsAdmin(cloudUnderTest+"/cluster-references", reference("r3", "two"))
 	w := h.do(access.RoleAdmin, http.MethodPut, cloudUnderTest,
 		`{"metadata":{"name":"c","description":"new"},"spec":{"namespace":"ns","user":{"userName":"jane"}}}`)
@@ -404,7 +476,8 @@ func TestLogicalCloudsCanBeTurnedOff(t *testing.T) {
 	require.Contains(t, page(), "/ui/clouds")
 	h.change(func(c *api.Config) { c.WithoutClouds = true })
 	refused := h.do(access.RoleAdmin, http.MethodPost, "/v2/projects", `{"metadata":{"name":"p"}}`)
-	require.Contains(t, requireProblem(t, refused, http.StatusNotFound, problem.TurnedOff, "").Detail, "--logical-clouds off")
+	require.Contains(t, requireProblem(t, refused, http.StatusNotFound, problem.TurnedOff, "").Detail,
+		"--logical-clouds off")
 	require.NotContains(t, page(), "/ui/clouds")
 	h.assignKeys("web", "u1", 1)
 }

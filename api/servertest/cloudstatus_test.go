@@ -51,7 +51,8 @@ func TestStatusOfACloud(t *testing.T) {
 	s = h.status()
 	require.Equal(t, "jane:0123456789abcdef", s.CommonName)
 	require.Equal(t, map[string]wire.CloudStep{"r1": "approval", "r2": "request"}, steps(s))
-	require.Equal(t, wire.CertificateStatus{State: "requested", RequestName: "keysteward-r1"}, s.Clusters[0].Certificate)
+	require.Equal(t, wire.CertificateStatus{State: "requested", RequestName: "keysteward-r1"},
+		s.Clusters[0].Certificate)
 	require.Equal(t, "cluster-unreachable", s.Clusters[1].Reason.Code)
 	require.Equal(t, "dial tcp: no route to host", s.Clusters[1].Reason.Message)
 	require.False(t, s.Clusters[1].Reason.Since.IsZero())
@@ -92,7 +93,8 @@ func TestStatusOfACloud(t *testing.T) {
 	require.Equal(t, map[string]wire.CloudStep{"r1": "removed", "r2": "remove", "r3": "removed"}, steps(s))
 	require.Equal(t, "a finalizer holds it", s.Clusters[1].Reason.Message)
 	for _, r := range []string{"r1", "r2"} {
-		require.Equal(t, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodDelete, cloudUnderTest+"/cluster-references/"+r, "").Code)
+		require.Equal(t, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodDelete,
+			cloudUnderTest+"/cluster-references/"+r, "").Code)
 	}
 	require.Equal(t, map[string]wire.CloudStep{"r2": "remove", "r3": "removed"}, steps(h.status()),
 		"clusters with remaining objects are shown")

@@ -27,7 +27,14 @@ func TestCluster(t *testing.T) {
 		ClusterID: "cluster-1", Leader: "node-a", Term: apitest.Term, FailureTolerance: 1,
 		Nodes: []wire.Node{
 			{ID: "node-a", API: "https://a.example:7400", Raft: "a:7500", Voter: true, Role: wire.NodeRoleVoter},
-			{ID: "node-b", API: "https://b.example:7400", Raft: "b:7500", Voter: true, Role: wire.NodeRoleVoter, Lag: 3},
+			{
+				ID:    "node-b",
+				API:   "https://b.example:7400",
+				Raft:  "b:7500",
+				Voter: true,
+				Role:  wire.NodeRoleVoter,
+				Lag:   3,
+			},
 			{ID: "node-c", Raft: "c:7500", Voter: true, Role: wire.NodeRoleVoter, Lag: -1},
 		},
 	}, c)
@@ -39,7 +46,9 @@ func TestClusterShowsNonVotingMembers(t *testing.T) {
 	h := newHarness(t)
 	h.node.status.Peers[1].Voter = false
 	for lag, want := range map[int64]string{
-		-1: "progress unknown on this node", 0: "ready to vote", node.MaxPromotionLag + 1: "catching up: 65 log entries behind",
+		-1:                       "progress unknown on this node",
+		0:                        "ready to vote",
+		node.MaxPromotionLag + 1: "catching up: 65 log entries behind",
 	} {
 		h.node.status.Peers[1].Lag = lag
 		n := read[wire.Cluster](t, h.get("/v1/cluster")).Nodes[1]
@@ -54,7 +63,12 @@ func TestClusterShowsNonVotingMembers(t *testing.T) {
 // A node reports the progress of its deposit index.
 func TestClusterShowsDepositIndex(t *testing.T) {
 	t.Parallel()
-	events := wire.DepositEvents{NextBlock: 7, Head: 9, Events: 3, Waiting: wire.Reason{Code: "event-index-failed", Detail: "no space"}}
+	events := wire.DepositEvents{
+		NextBlock: 7,
+		Head:      9,
+		Events:    3,
+		Waiting:   wire.Reason{Code: "event-index-failed", Detail: "no space"},
+	}
 	h := newHarness(t, func(c *api.Config) { c.Operation.DepositEvents = func() wire.DepositEvents { return events } })
 	h.node.becomeFollower("node-b", "https://b.example:7400")
 	nodes := read[wire.Cluster](t, h.get("/v1/cluster")).Nodes
@@ -125,9 +139,12 @@ func TestHeadAnswersLikeGet(t *testing.T) {
 		require.Equal(t, method == http.MethodHead, len(body) == 0 && resp.StatusCode != http.StatusFound, path)
 		return resp.StatusCode, resp.Header
 	}
-	fill := strings.NewReplacer("/v1/events", "/v1/events?follow=false", "{view}", "overview", "{action}", "release?object=default/web-0",
+	fill := strings.NewReplacer(
+		"/v1/events",
+		"/v1/events?follow=false", "{view}", "overview", "{action}", "release?object=default/web-0",
 		"{namespace}", "default", "{pod}", "web-0", "{pubkey}", a.Keys[0], "{profile}", "heap",
-		"{project}", "p", "{cloud}", "c", "{reference}", "r1", "{provider}", "cp", "{cluster}", "one", "{permission}", "view",
+		"{project}", "p", "{cloud}", "c", "{reference}", "r1", "{provider}", "cp", "{cluster}",
+		"one", "{permission}", "view",
 		"{quota}", "q", "{keyValuesName}", "kv", "{label}", "edge", "{controller}", "rsync", "{pool}", "default")
 	for _, r := range routes() {
 		// In tests of their own.

@@ -26,9 +26,11 @@ func TestRegisteringAKubernetesCluster(t *testing.T) {
 	wrapped := goodForm("x")
 	encoded := base64.StdEncoding.EncodeToString([]byte(testKubeconfig()))
 	for name, parts := range map[string][]formPart{
-		"as it is":               wrapped,
-		"in base64":              {wrapped[0], {"file", "", encoded}},
-		"in lines of base64":     {wrapped[0], {"file", "text/plain", strings.Join(slices.Collect(chunks(encoded, 76)), "\n")}},
+		"as it is":  wrapped,
+		"in base64": {wrapped[0], {"file", "", encoded}},
+		"in lines of base64": {
+			wrapped[0], {"file", "text/plain", strings.Join(slices.Collect(chunks(encoded, 76)), "\n")},
+		},
 		"file first":             {wrapped[1], wrapped[0]},
 		"metadata without shell": {{"metadata", "text/plain", `{"name":"x","description":"a cluster"}`}, wrapped[1]},
 	} {
@@ -50,17 +52,21 @@ func TestRegisteringAKubernetesCluster(t *testing.T) {
 			require.Equal(t, string(testCA()), h.node.View().KubernetesCluster("cp", "x").GetAuthority())
 			require.Equal(t, "the-operator", h.lastCaller().GetName())
 
-			requireProblem(t, h.form(access.RoleAdmin, http.MethodPost, clustersPath, parts), http.StatusConflict, problem.Exists, "")
+			requireProblem(t, h.form(access.RoleAdmin, http.MethodPost, clustersPath, parts),
+				http.StatusConflict, problem.Exists, "")
 			other := []formPart{
-				{"metadata", "", `{"metadata":{"name":"x"}}`}, {"file", "", strings.Replace(testKubeconfig(), testToken, "another", 1)},
+				{"metadata", "", `{"metadata":{"name":"x"}}`},
+				{"file", "", strings.Replace(testKubeconfig(), testToken, "another", 1)},
 			}
 			w = h.form(access.RoleAdmin, http.MethodPut, clustersPath+"/x", other)
 			require.Equal(t, http.StatusOK, w.Code, w.Body)
 			require.Contains(t, h.storedKubeconfig("cp", "x"), "another")
-			requireProblem(t, h.form(access.RoleAdmin, http.MethodPut, clustersPath+"/y", other), http.StatusBadRequest, problem.InvalidField,
-				"metadata.name")
-			require.Equal(t, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodDelete, clustersPath+"/x", "").Code)
-			requireProblem(t, h.form(access.RoleAdmin, http.MethodPut, clustersPath+"/x", other), http.StatusNotFound, problem.NotFound, "")
+			requireProblem(t, h.form(access.RoleAdmin, http.MethodPut, clustersPath+"/y", other),
+				http.StatusBadRequest, problem.InvalidField, "metadata.name")
+			require.Equal(t, http.StatusNoContent,
+				h.do(access.RoleAdmin, http.MethodDelete, clustersPath+"/x", "").Code)
+			requireProblem(t, h.form(access.RoleAdmin, http.MethodPut, clustersPath+"/x", other),
+				http.StatusNotFound, problem.NotFound, "")
 			require.NotContains(t, h.log.String(), testToken)
 		})
 	}
@@ -100,36 +106,63 @@ func TestInvalidClusterFormsAreRejected(t *testing.T) {
 		"two files":    {append(good[:2:2], good[1]), http.StatusBadRequest, problem.InvalidField, "file"},
 		"two metadata": {append(good[:2:2], good[0]), http.StatusBadRequest, problem.InvalidField, "metadata"},
 		"another part": {
-			append(good[:2:2], formPart{"certificate", "", "x"}), http.StatusBadRequest, problem.InvalidField, "certificate",
+			append(good[:2:2], formPart{"certificate", "", "x"}), http.StatusBadRequest,
+			problem.InvalidField, "certificate",
 		},
-		"a part without a name": {append(good[:2:2], formPart{"", "", "x"}), http.StatusBadRequest, problem.InvalidField, ""},
+		"a part without a name": {
+			append(good[:2:2], formPart{"", "", "x"}), http.StatusBadRequest, problem.InvalidField, "",
+		},
 		"empty metadata":        {metadata(""), http.StatusBadRequest, problem.MalformedBody, ""},
 		"metadata of YAML":      {metadata("name: x"), http.StatusUnprocessableEntity, problem.MalformedJSON, ""},
 		"metadata without name": {metadata("{}"), http.StatusBadRequest, problem.InvalidField, "metadata.name"},
-		"unknown in metadata":   {metadata(`{"metadata":{"name":"x"},"other":{}}`), http.StatusBadRequest, problem.InvalidField, "other"},
-		"unknown beside name":   {metadata(`{"name":"x","color":1}`), http.StatusBadRequest, problem.InvalidField, "metadata.color"},
-		"large metadata": {
-			metadata(`{"name":"x","description":"` + strings.Repeat("d", 32<<10) + `"}`), http.StatusRequestEntityTooLarge,
-			problem.BodyTooLarge, "metadata",
+		"unknown in metadata": {
+			metadata(`{"metadata":{"name":"x"},"other":{}}`), http.StatusBadRequest, problem.InvalidField, "other",
 		},
-		"empty file":    {[]formPart{good[0], {"file", "", ""}}, http.StatusBadRequest, problem.InvalidField, "file"},
-		"no kubeconfig": {[]formPart{good[0], {"file", "", "hello: there"}}, http.StatusBadRequest, problem.InvalidField, "file"},
-		"binary":        {[]formPart{good[0], {"file", "", "\x00\xff"}}, http.StatusBadRequest, problem.InvalidField, "file"},
+		"unknown beside name": {
+			metadata(`{"name":"x","color":1}`), http.StatusBadRequest, problem.InvalidField, "metadata.color",
+		},
+		"large metadata": {
+			metadata(`{"name":"x","description":"` + strings.Repeat("d", 32<<10) + `"}`),
+			http.StatusRequestEntityTooLarge, problem.BodyTooLarge, "metadata",
+		},
+		"empty file": {[]formPart{good[0], {"file", "", ""}}, http.StatusBadRequest, problem.InvalidField, "file"},
+		"no kubeconfig": {
+			[]formPart{good[0], {"file", "", "hello: there"}},
+			http.StatusBadRequest,
+			problem.InvalidField,
+			"file",
+		},
+		"binary": {
+			[]formPart{good[0], {"file", "", "\x00\xff"}},
+			http.StatusBadRequest,
+			problem.InvalidField,
+			"file",
+		},
 		"large file": {
 			[]formPart{good[0], {"file", "", strings.Repeat("#", kubeconfig.MaxSize*3/2+1)}},
 			http.StatusRequestEntityTooLarge,
 			problem.BodyTooLarge, "file",
 		},
 		"large in all": {
-			[]formPart{good[0], {"file", "", strings.Repeat("#", bodyLimit)}}, http.StatusRequestEntityTooLarge, problem.BodyTooLarge, "file",
+			[]formPart{good[0], {"file", "", strings.Repeat("#", bodyLimit)}},
+			http.StatusRequestEntityTooLarge,
+			problem.BodyTooLarge,
+			"file",
 		},
 		"exec plug-in": {
-			file("token: "+testToken, "exec:\n      apiVersion: client.authentication.k8s.io/v1\n      command: /bin/sh"), http.StatusBadRequest,
-			problem.InvalidField, "file",
+			file("token: "+testToken,
+				"exec:\n      apiVersion: client.authentication.k8s.io/v1\n      command: /bin/sh"),
+			http.StatusBadRequest, problem.InvalidField, "file",
 		},
-		"file of the server": {file("token: "+testToken, "tokenFile: /etc/passwd"), http.StatusBadRequest, problem.InvalidField, "file"},
-		"plain HTTP":         {file(testServer, "http://kube.example"), http.StatusBadRequest, problem.InvalidField, "file"},
-		"points nowhere":     {file("current-context: x", "current-context: y"), http.StatusBadRequest, problem.InvalidField, "file"},
+		"file of the server": {
+			file("token: "+testToken, "tokenFile: /etc/passwd"), http.StatusBadRequest, problem.InvalidField, "file",
+		},
+		"plain HTTP": {
+			file(testServer, "http://kube.example"), http.StatusBadRequest, problem.InvalidField, "file",
+		},
+		"points nowhere": {
+			file("current-context: x", "current-context: y"), http.StatusBadRequest, problem.InvalidField, "file",
+		},
 	} {
 		w := h.form(access.RoleAdmin, http.MethodPost, clustersPath, c.parts)
 		require.Equal(t, c.code, w.Code, "%s: %s", name, w.Body)
@@ -137,27 +170,35 @@ func TestInvalidClusterFormsAreRejected(t *testing.T) {
 		require.NotContains(t, w.Body.String(), testToken)
 	}
 	const json = `{"metadata":{"name":"x"}}`
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, clustersPath, json), http.StatusUnsupportedMediaType, problem.UnsupportedMedia,
-		"Content-Type")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, clustersPath, ""), http.StatusBadRequest, problem.MalformedBody, "")
-	for media, field := range map[string]string{"multipart/form-data": "Content-Type", "multipart/form-data; boundary=x": ""} {
-		require.Equal(t, http.StatusBadRequest, h.do(access.RoleAdmin, http.MethodPost, clustersPath, json, header("Content-Type", media)).Code,
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, clustersPath, json),
+		http.StatusUnsupportedMediaType, problem.UnsupportedMedia, "Content-Type")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, clustersPath, ""),
+		http.StatusBadRequest, problem.MalformedBody, "")
+	for media, field := range map[string]string{
+		"multipart/form-data":             "Content-Type",
+		"multipart/form-data; boundary=x": "",
+	} {
+		require.Equal(t, http.StatusBadRequest,
+			h.do(access.RoleAdmin, http.MethodPost, clustersPath, json, header("Content-Type", media)).Code,
 			field)
 	}
 	require.Equal(t, before, h.node.View().Hash())
 	require.NotContains(t, h.log.String(), testToken)
 
 	h.sealer.seal("no key")
-	requireProblem(t, h.form(access.RoleAdmin, http.MethodPost, clustersPath, good), http.StatusServiceUnavailable, problem.Sealed, "")
+	requireProblem(t, h.form(access.RoleAdmin, http.MethodPost, clustersPath, good),
+		http.StatusServiceUnavailable, problem.Sealed, "")
 	h.requireNone("/v2/cluster-providers/none/clusters")
 }
 
 // Answers to any form conform to openapi.yaml.
 func FuzzClusterForm(f *testing.F) {
 	for _, body := range []string{
-		"--x\r\nContent-Disposition: form-data; name=\"metadata\"\r\n\r\n{\"name\":\"x\"}\r\n--x\r\nContent-Disposition: form-data; " +
-			"name=\"file\"\r\n\r\n" + testKubeconfig() + "\r\n--x--\r\n",
-		"--x\r\nContent-Disposition: form-data; name=\"file\"\r\nContent-Transfer-Encoding: quoted-printable\r\n\r\n=\r\n--x--",
+		"--x\r\nContent-Disposition: form-data; name=\"metadata\"\r\n\r\n" +
+			"{\"name\":\"x\"}\r\n--x\r\nContent-Disposition: form-data; name=\"file\"\r\n\r\n" +
+			testKubeconfig() + "\r\n--x--\r\n",
+		"--x\r\nContent-Disposition: form-data; name=\"file\"\r\n" +
+			"Content-Transfer-Encoding: quoted-printable\r\n\r\n=\r\n--x--",
 		"--x--", "--x\r\n\r\n",
 	} {
 		f.Add([]byte(body), "x")
@@ -171,8 +212,8 @@ func FuzzClusterForm(f *testing.F) {
 		w := h.do(access.RoleAdmin, http.MethodPost, clustersPath, string(bytes.Clone(body)),
 			header("Content-Type", "multipart/form-data; boundary="+boundary))
 		require.Contains(t, []int{
-			http.StatusCreated, http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType,
-			http.StatusUnprocessableEntity,
+			http.StatusCreated, http.StatusBadRequest, http.StatusRequestEntityTooLarge,
+			http.StatusUnsupportedMediaType, http.StatusUnprocessableEntity,
 		}, w.Code, w.Body)
 		if w.Code == http.StatusCreated {
 			require.NotEmpty(t, read[wire.KubernetesCluster](t, w).Status.Server)

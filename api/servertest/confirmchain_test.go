@@ -30,20 +30,30 @@ const (
 // nodes answer as agreed says.
 func (w *alarmWorld) moveKeyIn(agreed func() (beacon.Justified, error)) {
 	w.change(func(c *api.Config) {
-		c.Validators.Chain = &validators.Chain{GenesisTime: w.genesis, SecondsPerSlot: int64(simSlot.Seconds()), SlotsPerEpoch: simSlots}
+		c.Validators.Chain = &validators.Chain{
+			GenesisTime:    w.genesis,
+			SecondsPerSlot: int64(simSlot.Seconds()),
+			SlotsPerEpoch:  simSlots,
+		}
 		c.Validators.ChainSummary = func() *beacon.Summary { return w.watcher.Load().Summary() }
 		c.Validators.AgreedChain = func(context.Context) (beacon.Justified, error) { return agreed() }
 	})
 	w.importKey(movedKey)
 	w.node.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
-		Pubkey: simKey(movedKey), Fence: w.node.View().Key(simKey(movedKey)).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
+		Pubkey: simKey(movedKey),
+		Fence:  w.node.View().Key(simKey(movedKey)).GetFence(),
+		Proof:  &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
 	}))
 	w.run(1)
 }
 
 // attestsFrom reports whether the moved key gets an attestation with this source signed.
 func (w *alarmWorld) attestsFrom(source uint64) bool {
-	vote := &fsmpb.SignedAttestation{Source: source, Target: w.slot / simSlots, SigningRoot: bytes.Repeat([]byte{2}, 32)}
+	vote := &fsmpb.SignedAttestation{
+		Source:      source,
+		Target:      w.slot / simSlots,
+		SigningRoot: bytes.Repeat([]byte{2}, 32),
+	}
 	w.sign(movedKey, &fsmpb.SigningRequest{AttestationSlot: w.slot, Attestation: vote})
 	return len(w.node.View().SigningHistory(simKey(movedKey)).GetAttestation().GetSigningRoot()) > 0
 }
@@ -59,21 +69,26 @@ func TestKeysThatWaitForTheChainGetOneItemWhoseCommandEndsTheWait(t *testing.T) 
 		var failure error
 		w.moveKeyIn(func() (beacon.Justified, error) { return chain, failure })
 		require.False(w, w.attestsFrom(justified))
-		require.NotContains(w, codesOf(w.overview()), "source-not-justified", "the chain has two epochs to justify the source")
+		require.NotContains(w, codesOf(w.overview()), "source-not-justified",
+			"the chain has two epochs to justify the source")
 
 		w.attests = false
 		w.run(4)
-		require.Equal(w, []string{"source-not-justified", "pool-stopped", "chain-not-finalizing"}, codesOf(w.overview()))
-		require.Regexp(w, `^1 of the pool's \d+ keys waits .* Check that its pods run`, w.itemOf("pool-stopped", "main").Action)
+		require.Equal(w, []string{"source-not-justified", "pool-stopped", "chain-not-finalizing"},
+			codesOf(w.overview()))
+		require.Regexp(w, `^1 of the pool's \d+ keys waits .* Check that its pods run`,
+			w.itemOf("pool-stopped", "main").Action)
 		item := w.itemOf("source-not-justified", "main")
 		assumed := w.node.View().SigningHistory(simKey(movedKey)).GetAssumedSource()
-		require.Contains(w, item.Text, fmt.Sprintf("source epoch %d, but the chain has justified only epoch %d", assumed, justified))
+		require.Contains(w, item.Text,
+			fmt.Sprintf("source epoch %d, but the chain has justified only epoch %d", assumed, justified))
 		require.Contains(w, item.Action, "slashed")
 		require.Equal(w, "keysteward keys history confirm-chain --pool main", item.Command)
 		shown := read[wire.Key](w.T, w.get(fmt.Sprintf("/v1/keys/0x%x", simKey(movedKey)))).AssumedSource
 		require.Equal(w, item.Text+" "+item.Action, shown.Problem)
 		require.Equal(w, item.Command, shown.Command)
-		require.NotContains(w, codesOf(w.overview(w.limitedToken(access.RoleViewer, []string{"other"}, nil))), "source-not-justified")
+		require.NotContains(w, codesOf(w.overview(w.limitedToken(access.RoleViewer, []string{"other"}, nil))),
+			"source-not-justified")
 
 		body := fmt.Sprintf(`{"pubkeys":["0x%x"]}`, simKey(movedKey))
 		confirm := func(body string) string {
@@ -86,11 +101,14 @@ func TestKeysThatWaitForTheChainGetOneItemWhoseCommandEndsTheWait(t *testing.T) 
 		failure = errors.New("it is syncing")
 		require.Contains(w, confirm(body), "needs a synced beacon node")
 		failure = nil
-		require.Contains(w, confirm(`{"pool":"main"}`), "its signer followed another chain", "the other keys have later sources")
+		require.Contains(w, confirm(`{"pool":"main"}`), "its signer followed another chain",
+			"the other keys have later sources")
 
-		require.Equal(w, 1, read[wire.ConfirmedChain](w.T, w.do(access.RoleAdmin, http.MethodPost, confirmChain+"?dryRun=true", body)).Lowered)
+		require.Equal(w, 1, read[wire.ConfirmedChain](w.T,
+			w.do(access.RoleAdmin, http.MethodPost, confirmChain+"?dryRun=true", body)).Lowered)
 		require.False(w, w.attestsFrom(justified))
-		require.Equal(w, 1, read[wire.ConfirmedChain](w.T, w.do(access.RoleAdmin, http.MethodPost, confirmChain, body)).Lowered)
+		require.Equal(w, 1, read[wire.ConfirmedChain](w.T,
+			w.do(access.RoleAdmin, http.MethodPost, confirmChain, body)).Lowered)
 		require.Equal(w, justified, fsm.LowestSource(w.node.View().SigningHistory(simKey(movedKey))))
 		require.True(w, w.attestsFrom(justified))
 		require.NotContains(w, codesOf(w.overview()), "source-not-justified")
@@ -140,13 +158,27 @@ func TestConfirmingTheChainNeedsKeysAndABeaconNode(t *testing.T) {
 
 func TestAllocationNeedsNoWatermarkOnlyBeforeGenesis(t *testing.T) {
 	t.Parallel()
-	for untilGenesis, want := range map[time.Duration]bool{time.Hour: true, 20 * time.Second: false, -time.Second: false} {
+	for untilGenesis, want := range map[time.Duration]bool{
+		time.Hour:        true,
+		20 * time.Second: false,
+		-time.Second:     false,
+	} {
 		h := seeded(t, func(c *api.Config) {
-			c.Validators.Chain = &validators.Chain{GenesisTime: time.Now().Add(untilGenesis), SecondsPerSlot: 12, SlotsPerEpoch: 32}
+			c.Validators.Chain = &validators.Chain{
+				GenesisTime:    time.Now().Add(untilGenesis),
+				SecondsPerSlot: 12,
+				SlotsPerEpoch:  32,
+			}
 		})
 		h.assignKeys("web-0", "uid-1", 1)
 		a := read[wire.Allocation](t,
-			h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 1, SlashingProtection: true}, ""))
+			h.post(wire.AllocationRequest{
+				Namespace:          "default",
+				Pod:                "web-0",
+				PodUID:             "uid-1",
+				Keys:               1,
+				SlashingProtection: true,
+			}, ""))
 		require.Equal(t, want, a.SlashingProtection.BeforeGenesis, untilGenesis)
 	}
 }
@@ -164,13 +196,23 @@ func TestEachPoolWithWaitingKeysHasItsOwnCommand(t *testing.T) {
 		const secondKey = movedKey + 1
 		pubkey := simKey(secondKey)
 		pod := &fsmpb.Pod{Namespace: "team", Name: "second", Uid: "second"}
-		w.node.Must(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey, Sealed: []byte{0, 0, 0, 1, 1}}}}))
+		w.node.Must(fsmpb.NewCommand(&fsmpb.ImportKeys{
+			Keys: []*fsmpb.ImportedKey{{Pubkey: pubkey, Sealed: []byte{0, 0, 0, 1, 1}}},
+		}))
 		fence := w.node.View().Key(pubkey).GetFence()
-		w.node.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{Pubkey: pubkey, Fence: fence, Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR}}))
+		w.node.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
+			Pubkey: pubkey,
+			Fence:  fence,
+			Proof:  &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
+		}))
 		w.node.Must(fsmpb.NewCommand(&fsmpb.WaiveDeposit{Pubkey: pubkey, Fence: fence}))
 		w.node.Must(fsmpb.NewCommand(&fsmpb.AllocateToSigner{Pod: pod, Keys: 1}))
 		w.pod, pod = pod, w.pod
-		vote := &fsmpb.SignedAttestation{Source: justified, Target: w.slot / simSlots, SigningRoot: bytes.Repeat([]byte{2}, 32)}
+		vote := &fsmpb.SignedAttestation{
+			Source:      justified,
+			Target:      w.slot / simSlots,
+			SigningRoot: bytes.Repeat([]byte{2}, 32),
+		}
 		w.sign(secondKey, &fsmpb.SigningRequest{AttestationSlot: w.slot, Attestation: vote})
 		w.pod = pod
 		w.run(4)
@@ -185,7 +227,9 @@ func TestEachPoolWithWaitingKeysHasItsOwnCommand(t *testing.T) {
 		evidence := fmt.Sprintf("epoch %d justified, which speaks against", w.node.View().HighestJustified())
 		require.Contains(w, w.itemOf("source-not-justified", "main").Text, evidence)
 		ofTeam := w.overview(w.limitedToken(access.RoleViewer, []string{"team"}, nil)).Attention.Items
-		ofTeam = slices.DeleteFunc(ofTeam, func(it wire.AttentionItem) bool { return it.Code != "source-not-justified" })
+		ofTeam = slices.DeleteFunc(ofTeam, func(it wire.AttentionItem) bool {
+			return it.Code != "source-not-justified"
+		})
 		require.Len(w, ofTeam, 1)
 		require.Equal(w, "default", ofTeam[0].Object)
 	})

@@ -91,7 +91,8 @@ func TestTenThousandIdleConnections(t *testing.T) {
 	for _, c := range idle {
 		_ = c.Close()
 	}
-	require.Eventually(t, func() bool { return h.connections() == 0 }, 20*time.Second, time.Millisecond, "finished ones are not counted")
+	require.Eventually(t, func() bool { return h.connections() == 0 }, 20*time.Second,
+		time.Millisecond, "finished ones are not counted")
 	require.NoError(t, end())
 }
 
@@ -151,11 +152,15 @@ func TestOpenStreamsKeepConnectionOpen(t *testing.T) {
 	address, end := startServer(t, h, &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{ca.Pair(t, []string{"127.0.0.1"})},
 	})
-	transport := &http.Transport{TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: ca.Pool()}, ForceAttemptHTTP2: true}
+	transport := &http.Transport{
+		TLSClientConfig:   &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: ca.Pool()},
+		ForceAttemptHTTP2: true,
+	}
 	t.Cleanup(transport.CloseIdleConnections)
 	client := &http.Client{Transport: transport}
 	proto := make(chan string, 1)
-	r := newRequest(t, http.MethodPost, "https://"+address+"/v1/allocations?wait=60s", h.tokens[access.RoleAdmin], body(nil))
+	r := newRequest(t, http.MethodPost,
+		"https://"+address+"/v1/allocations?wait=60s", h.tokens[access.RoleAdmin], body(nil))
 	go func() {
 		defer close(proto)
 		if w, err := client.Do(r); err == nil {
@@ -164,7 +169,8 @@ func TestOpenStreamsKeepConnectionOpen(t *testing.T) {
 		}
 	}()
 	require.Eventually(t, func() bool { return h.heldRequestCount() == 1 }, 20*time.Second, time.Millisecond)
-	require.Equal(t, http.StatusOK, status(t, client, "https://"+address+"/livez", ""), "another stream begins and ends")
+	require.Equal(t, http.StatusOK, status(t, client, "https://"+address+"/livez", ""),
+		"another stream begins and ends")
 	requireClosed(t, dial(t, address))
 	require.Equal(t, 1, h.heldRequestCount())
 	require.NoError(t, end())
@@ -199,8 +205,8 @@ func (p *pipes) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)
 // Slow connections are closed, also if they continue to send.
 func TestSlowSendersAreDisconnected(t *testing.T) {
 	t.Parallel()
-	post := "POST /v1/allocations HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 1000\r\nAuthorization: " +
-		"Bearer %s\r\n\r\n"
+	post := "POST /v1/allocations HTTP/1.1\r\nHost: x\r\n" +
+		"Content-Type: application/json\r\nContent-Length: 1000\r\nAuthorization: Bearer %s\r\n\r\n"
 	for name, c := range map[string]struct {
 		head   func(*harness) string
 		within time.Duration
@@ -210,13 +216,16 @@ func TestSlowSendersAreDisconnected(t *testing.T) {
 		"body": {
 			func(h *harness) string { return fmt.Sprintf(post, h.tokens[access.RoleOperator]) }, bodyTime, "HTTP/1.1 4",
 		},
-		"body of one who is refused": {func(*harness) string { return fmt.Sprintf(post, "wrong") }, bodyTime, "HTTP/1.1 401"},
+		"body of one who is refused": {
+			func(*harness) string { return fmt.Sprintf(post, "wrong") }, bodyTime, "HTTP/1.1 401",
+		},
 		"body that is not read": {func(h *harness) string {
-			return strings.Replace(fmt.Sprintf(post, h.tokens[access.RoleOperator]), "POST /v1/allocations", "GET /v1/cluster", 1)
+			return strings.Replace(fmt.Sprintf(post, h.tokens[access.RoleOperator]),
+				"POST /v1/allocations", "GET /v1/cluster", 1)
 		}, bodyTime, "HTTP/1.1 200"},
 		"chunks": {func(h *harness) string {
-			return strings.Replace(fmt.Sprintf(post, h.tokens[access.RoleOperator]), "Content-Length: 1000", "Transfer-Encoding: chunked",
-				1) + "3e8\r\n"
+			return strings.Replace(fmt.Sprintf(post, h.tokens[access.RoleOperator]),
+				"Content-Length: 1000", "Transfer-Encoding: chunked", 1) + "3e8\r\n"
 		}, bodyTime, "HTTP/1.1 4"},
 		"nothing at all": {nil, headerTime, ""},
 	} {

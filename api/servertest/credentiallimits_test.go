@@ -22,14 +22,16 @@ func TestChangesForOnePodAreLimitedWhateverItsUIDs(t *testing.T) {
 		h := seeded(t, withLeases)
 		token := withBearer(h.state("shared", access.RoleOperator, time.Time{}, "default"))
 		renew := func(pod string, uid int) *responseRecorder {
-			return h.do("", http.MethodPost, fmt.Sprintf("/v1/allocations/default/%s/lease?podUid=%d", pod, uid), "", token)
+			return h.do("", http.MethodPost,
+				fmt.Sprintf("/v1/allocations/default/%s/lease?podUid=%d", pod, uid), "", token)
 		}
 		for uid := range 100 {
 			requireProblem(t, renew("flood", uid), http.StatusConflict, problem.NotTheHolder, "")
 		}
 		before := h.node.View().Meta().GetAppliedIndex()
 		requireProblem(t, renew("flood", 100), http.StatusTooManyRequests, problem.TooManyRequests, "")
-		require.Equal(t, http.StatusTooManyRequests, h.do("", http.MethodDelete, "/v1/allocations/default/flood?fence=1", "", token).Code)
+		require.Equal(t, http.StatusTooManyRequests,
+			h.do("", http.MethodDelete, "/v1/allocations/default/flood?fence=1", "", token).Code)
 		require.Equal(t, before, h.node.View().Meta().GetAppliedIndex())
 		require.InDelta(t, 2, h.deniedCount("too-many-changes"), 0)
 		requireProblem(t, renew("other", 1), http.StatusConflict, problem.NotTheHolder, "")
@@ -67,7 +69,8 @@ func TestAnswerOfAReadIsChargedToItsCredential(t *testing.T) {
 			open.Go(func() { h.do("", http.MethodPost, "/v1/allocations?wait=10s", padded, token) })
 			synctest.Wait()
 		}
-		require.Equal(t, http.StatusTooManyRequests, h.do("", http.MethodGet, "/v1/allocations/default/p", "", token).Code)
+		require.Equal(t, http.StatusTooManyRequests,
+			h.do("", http.MethodGet, "/v1/allocations/default/p", "", token).Code)
 		open.Wait()
 		require.InDelta(t, 1, h.deniedCount("too-much-at-once"), 0)
 	})

@@ -30,7 +30,9 @@ func TestSecretsReachTheRecipient(t *testing.T) {
 			h := seeded(t)
 			h.assignKeys("web-0", "uid-1", 3)
 			private, recipient := newRecipient(t, kem)
-			w := h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 3, Recipient: recipient}, "")
+			w := h.post(wire.AllocationRequest{
+				Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 3, Recipient: recipient,
+			}, "")
 			require.Equal(t, http.StatusOK, w.Code)
 			require.Equal(t, "no-store", w.Header().Get("Cache-Control"))
 			a := read[wire.Allocation](t, w)
@@ -50,7 +52,8 @@ func TestSecretsReachTheRecipient(t *testing.T) {
 				require.NotContains(t, w.Body.String(), hex.EncodeToString(k.Secret))
 			}
 			for _, info := range [][]byte{
-				wire.AllocationInfo("cluster-2", "default", "web-0", "uid-1"), wire.AllocationInfo("cluster-1", "defaul", "tweb-0", "uid-1"),
+				wire.AllocationInfo("cluster-2", "default", "web-0", "uid-1"),
+				wire.AllocationInfo("cluster-1", "defaul", "tweb-0", "uid-1"),
 				wire.AllocationInfo("cluster-1", "default", "web-0", "uid-2"), wire.SeedInfo("cluster-1"), nil,
 			} {
 				_, err := a.Secrets.Open(private, info)
@@ -95,7 +98,8 @@ func TestSealedNodeAllocatesNothingForARecipient(t *testing.T) {
 	require.Zero(t, h.node.proposals())
 
 	ask.Recipient = wire.Recipient{}
-	require.Equal(t, http.StatusBadRequest, h.post(wire.AllocationRequest{Recipient: recipient}, "").Code, "errors of the caller first")
+	require.Equal(t, http.StatusBadRequest,
+		h.post(wire.AllocationRequest{Recipient: recipient}, "").Code, "errors of the caller first")
 	require.Equal(t, http.StatusAccepted, h.allocate("web-0", "uid-1", 1, "").Code, "public parts need no key")
 }
 
@@ -108,7 +112,9 @@ func TestSealedDuringAllocation(t *testing.T) {
 		return apply()
 	}
 	_, recipient := newRecipient(t, wire.KEMX25519)
-	w := h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 1, Recipient: recipient}, "")
+	w := h.post(wire.AllocationRequest{
+		Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 1, Recipient: recipient,
+	}, "")
 	requireProblem(t, w, 503, problem.Sealed, "")
 }
 
@@ -121,7 +127,9 @@ func TestKeysOfAnotherSeedAreNotDisclosed(t *testing.T) {
 	require.NoError(t, err)
 	h.sealer.Seed = other
 	_, recipient := newRecipient(t, wire.KEMX25519)
-	w := h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 1, Recipient: recipient}, "")
+	w := h.post(wire.AllocationRequest{
+		Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 1, Recipient: recipient,
+	}, "")
 	requireProblem(t, w, 500, problem.Internal, "")
 	require.Contains(t, h.log.String(), ", not key ")
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-const dryRunOfNodes = `{"clouds":[{"project":"p","name":"c","action":"update","changes":[{"method":"POST","kind":"permission",` +
+const dryRunOfNodes = `{"clouds":[{"project":"p",` +
+	`"name":"c","action":"update","changes":[{"method":"POST","kind":"permission",` +
 	`"name":"nodes","body":{"metadata":{"name":"nodes"},"spec":{"resources":["nodes"],"verbs":["get"]}}}]}]}`
 
 func TestDryRunChangesNothingAndKeepsLimits(t *testing.T) {
@@ -19,7 +20,8 @@ func TestDryRunChangesNothingAndKeepsLimits(t *testing.T) {
 	h := liveCloud(t)
 	limited := func(role, project string) requestOption {
 		token, hash := access.NewToken()
-		body := `{"name":"` + role + project + `","role":"` + role + `","projects":["` + project + `"],"sha256":"` + hash + `"}`
+		body := `{"name":"` + role + project + `","role":"` + role + `","projects":["` + project +
+			`"],"sha256":"` + hash + `"}`
 		h.admin(http.MethodPost, "/v1/tokens", body, http.StatusOK)
 		return withBearer(token)
 	}
@@ -34,11 +36,13 @@ func TestDryRunChangesNothingAndKeepsLimits(t *testing.T) {
 	}
 	require.Empty(t, refusals(dryRunOfNodes, viewer))
 	require.Contains(t, refusals(dryRunOfNodes, operator), "cluster-wide permissions")
-	require.Equal(t, http.StatusForbidden, h.do(access.RoleAdmin, http.MethodPost, "/v2/dry-run", dryRunOfNodes, stranger).Code)
+	require.Equal(t, http.StatusForbidden,
+		h.do(access.RoleAdmin, http.MethodPost, "/v2/dry-run", dryRunOfNodes, stranger).Code)
 	require.Equal(t, before, h.node.View().Meta().GetAppliedIndex())
 	require.Nil(t, h.node.View().UserPermission("p", "c", "nodes"))
 
 	h.act("terminate")
-	require.Empty(t, refusals(strings.ReplaceAll(dryRunOfNodes, "update", "instantiate")), "apply waits for a termination")
+	require.Empty(t, refusals(strings.ReplaceAll(dryRunOfNodes, "update", "instantiate")),
+		"apply waits for a termination")
 	require.NoError(t, h.node.View().Check())
 }

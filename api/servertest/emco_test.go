@@ -37,7 +37,8 @@ func (h *harness) withObjectsOfEMCO() {
 // script sends lines "CODE METHOD PATH [BODY] [=> PART OF THE ANSWER]" as curl -d does.
 func (h *harness) script(lines string) {
 	h.Helper()
-	paths := strings.NewReplacer("CLOUDS", "/v2/projects/p/logical-clouds", "CLUSTERS", "/v2/cluster-providers/cp/clusters")
+	paths := strings.NewReplacer("CLOUDS", "/v2/projects/p/logical-clouds", "CLUSTERS",
+		"/v2/cluster-providers/cp/clusters")
 	for line := range strings.Lines(strings.TrimSpace(paths.Replace(lines))) {
 		request, part, _ := strings.Cut(strings.TrimSpace(line), " => ")
 		f := append(strings.Fields(request), "")
@@ -50,7 +51,8 @@ func (h *harness) script(lines string) {
 func TestDefaultsOfContainers(t *testing.T) {
 	t.Parallel()
 	cloud := func(more string) string {
-		return `CLOUDS/d {"metadata":{"name":"d"},"spec":{"namespace":"d","user":{"userName":"u"},"clusterRoles":[{"name":"edit"}]` + more + `}}`
+		return `CLOUDS/d {"metadata":{"name":"d"},"spec":{"namespace":"d",` +
+			`"user":{"userName":"u"},"clusterRoles":[{"name":"edit"}]` + more + `}}`
 	}
 	h := withEMCOLevel(t)
 	h.script(`
@@ -63,13 +65,16 @@ func TestDefaultsOfContainers(t *testing.T) {
 		400 PUT ` + cloud(`,"defaultLimits":{"cpu":"-1"}`) + ` => negative
 		400 PUT ` + cloud(`,"defaultLimits":{"cpu":"1u"}`) + ` => more precise
 		400 PUT ` + cloud(`,"defaultLimits":{"cpu":"1"},"defaultRequests":{"cpu":"2"}`) + ` => exceeds its default limit
-		200 PUT ` + cloud(`,"defaultLimits":{"cpu":"2"},"defaultRequests":{"memory":"1Mi"}`) + ` => "defaultLimits":{"cpu":"2"}
+		200 PUT ` + cloud(`,"defaultLimits":{"cpu":"2"},"defaultRequests":{"memory":"1Mi"}`) +
+		` => "defaultLimits":{"cpu":"2"}
 		200 GET CLOUDS/d/status => "kind":"default-limit"
 		202 POST CLOUDS/d/update => do not state limits.memory,
 		200 GET CLOUDS/d/status => with the default 2: it exceeds cpu=1.5
 		200 PUT ` + cloud(`,"defaultLimits":{"cpu":"1","memory":"1Mi"}`) + `
 		202 POST CLOUDS/d/update`)
-	require.NotContains(t, h.do(access.RoleOperator, http.MethodGet, "/v2/projects/p/logical-clouds/d/status", "").Body.String(), "remarks")
+	require.NotContains(t,
+		h.do(access.RoleOperator, http.MethodGet, "/v2/projects/p/logical-clouds/d/status", "").Body.String(),
+		"remarks")
 }
 
 func TestObjectsOfEMCO(t *testing.T) {
@@ -134,11 +139,13 @@ func TestAnyContentTypeNeedsBearerToken(t *testing.T) {
 	cookies := h.do(access.RoleAdmin, http.MethodPost, "/v1/session", "").Result().Cookies()
 	require.Len(t, cookies, 1)
 	for name, as := range map[string]requestOption{
-		"certificate": withRoleCertificate(access.RoleAdmin), "cookie": func(r *http.Request) { r.AddCookie(cookies[0]) },
+		"certificate": withRoleCertificate(access.RoleAdmin),
+		"cookie":      func(r *http.Request) { r.AddCookie(cookies[0]) },
 	} {
 		post := func(media string) int {
 			return h.do("", http.MethodPost, "/v2/projects", `{"metadata":{"name":"`+name+`"}}`, as,
-				header("Content-Type", media), header("Authorization", "Basic eDp5"), header("Sec-Fetch-Site", "same-origin")).Code
+				header("Content-Type", media), header("Authorization", "Basic eDp5"),
+				header("Sec-Fetch-Site", "same-origin")).Code
 		}
 		for _, media := range []string{"", "text/plain", "application/x-www-form-urlencoded"} {
 			require.Equal(t, http.StatusUnsupportedMediaType, post(media), name)
@@ -168,7 +175,8 @@ func TestCloudOfLevel0(t *testing.T) {
 		202 POST CLOUDS/a/terminate => "state":"Terminated"
 		202 POST CLOUDS/a/update => "state":"Terminated"`)
 	token := `{"name":"u","role":"user","sha256":"` + strings.Repeat("ab", 32) + `"}`
-	require.Equal(t, http.StatusNotFound, h.do(access.RoleAdmin, http.MethodPost, "/v2/projects/p/logical-clouds/a/tokens", token).Code)
+	require.Equal(t, http.StatusNotFound, h.do(access.RoleAdmin, http.MethodPost,
+		"/v2/projects/p/logical-clouds/a/tokens", token).Code)
 }
 
 func TestStop(t *testing.T) {
@@ -216,11 +224,16 @@ func TestStatusParameters(t *testing.T) {
 func TestDeleteWaitsForTermination(t *testing.T) {
 	t.Parallel()
 	for kind, want := range map[fsmpb.CertificateObservation_Kind]int{
-		fsmpb.CertificateObservation_KIND_REMOVED: http.StatusNoContent, fsmpb.CertificateObservation_KIND_WAITING: http.StatusConflict,
+		fsmpb.CertificateObservation_KIND_REMOVED: http.StatusNoContent,
+		fsmpb.CertificateObservation_KIND_WAITING: http.StatusConflict,
 	} {
 		h := withEMCOLevel(t)
 		for _, name := range []string{"one", "two"} {
-			h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveCluster{Provider: "cp", Cluster: name, Health: &fsmpb.ClusterHealth{}}))
+			h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveCluster{
+				Provider: "cp",
+				Cluster:  name,
+				Health:   &fsmpb.ClusterHealth{},
+			}))
 		}
 		h.ready()
 		h.act("terminate")

@@ -73,25 +73,26 @@ var mayBeEmpty = map[string]string{
 	"KeyExport":             "again force",
 	"KubernetesClusterSpec": "csrStatus userEndpoint",
 	"LogicalCloud":          "status",
-	"LogicalCloudSpec":      "annotations clusterRoles defaultRequests groups identities keyAlgorithm labels level users",
-	"NewToken":              "maxKeys pod",
-	"ObjectMetadata":        "description userData1 userData2",
-	"OfferRequest":          "amountGwei from",
-	"PauseTargets":          "all pods pools pubkeys",
-	"Person":                "email reason subject",
-	"PoolSharing":           "groups keys",
-	"PoolSpec":              "builderBoostFactor builders compounding gasLimit graffiti minBidGwei withdrawalAddress",
-	"Registration":          "complete deposits from",
-	"RestoreWord":           "holdDeposits keepFeeRecipients noDeposits withoutChainCheck",
-	"ResumeRequest":         "confirmStopped",
-	"Retirement":            "force",
-	"RsyncConnection":       "etcdPassword etcdTls etcdUser tls",
-	"SealKeyID":             "force",
-	"SignedByKey":           "signing_root",
-	"StakeOperation":        "amountGwei target",
-	"StoppedKey":            "named withoutChainCheck withoutDeposit",
-	"TokenExtension":        "expires neverExpires",
-	"Transfer":              "to",
+	"LogicalCloudSpec": "annotations clusterRoles " +
+		"defaultRequests groups identities keyAlgorithm labels level users",
+	"NewToken":        "maxKeys pod",
+	"ObjectMetadata":  "description userData1 userData2",
+	"OfferRequest":    "amountGwei from",
+	"PauseTargets":    "all pods pools pubkeys",
+	"Person":          "email reason subject",
+	"PoolSharing":     "groups keys",
+	"PoolSpec":        "builderBoostFactor builders compounding gasLimit graffiti minBidGwei withdrawalAddress",
+	"Registration":    "complete deposits from",
+	"RestoreWord":     "holdDeposits keepFeeRecipients noDeposits withoutChainCheck",
+	"ResumeRequest":   "confirmStopped",
+	"Retirement":      "force",
+	"RsyncConnection": "etcdPassword etcdTls etcdUser tls",
+	"SealKeyID":       "force",
+	"SignedByKey":     "signing_root",
+	"StakeOperation":  "amountGwei target",
+	"StoppedKey":      "named withoutChainCheck withoutDeposit",
+	"TokenExtension":  "expires neverExpires",
+	"Transfer":        "to",
 }
 
 func TestEmptyValuesThatWouldGrantOrDeleteAreRefused(t *testing.T) {
@@ -110,7 +111,8 @@ func TestEmptyValuesThatWouldGrantOrDeleteAreRefused(t *testing.T) {
 			}
 			for _, value := range values {
 				body := fmt.Sprintf(c.body, fmt.Sprintf("%q: %s ", field, value))
-				assert.Contains(t, h.do(access.RoleAdmin, method, target, body).Body.String(), field+": empty, so ", body)
+				assert.Contains(t, h.do(access.RoleAdmin, method, target, body).Body.String(),
+					field+": empty, so ", body)
 			}
 		}
 	}
@@ -121,9 +123,11 @@ func TestEmptyListsThatMeanNoneAreAccepted(t *testing.T) {
 	h := seeded(t)
 	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 	h.withCloud()
-	h.createAsAdmin("/v2/projects/p/logical-clouds", cloudWith+`"labels":{},"clusterRoles":[{"name":"edit","users":["jane"],"groups":[]}]}}`)
+	h.createAsAdmin("/v2/projects/p/logical-clouds",
+		cloudWith+`"labels":{},"clusterRoles":[{"name":"edit","users":["jane"],"groups":[]}]}}`)
 	_, hash := access.NewToken()
-	h.admin(http.MethodPost, "/v1/tokens", `{"name":"a","role":"viewer","namespaces":["a"],"projects":[],"sha256":"`+hash+`"}`, http.StatusOK)
+	h.admin(http.MethodPost, "/v1/tokens",
+		`{"name":"a","role":"viewer","namespaces":["a"],"projects":[],"sha256":"`+hash+`"}`, http.StatusOK)
 }
 
 func TestEveryOptionalFieldHasADecisionAboutEmptyValues(t *testing.T) {
@@ -135,7 +139,8 @@ func TestEveryOptionalFieldHasADecisionAboutEmptyValues(t *testing.T) {
 			}
 			for _, content := range operation.RequestBody.Value.Content {
 				assert.Empty(t, undecidedFields(route, content.Schema),
-					"add each to mayBeEmpty, or if an empty value would grant or delete, call RefuseEmpty and add it to unsafeIfEmpty")
+					"add each to mayBeEmpty, or if an empty value would grant or delete, "+
+						"call RefuseEmpty and add it to unsafeIfEmpty")
 			}
 		}
 	}
@@ -155,7 +160,8 @@ func undecidedFields(name string, ref *openapi3.SchemaRef) (undecided []string) 
 			decided = append(decided, strings.Fields(c.fields)...)
 		}
 	}
-	nested := slices.Concat(schema.AllOf, schema.OneOf, schema.AnyOf, openapi3.SchemaRefs{schema.Items, schema.AdditionalProperties.Schema})
+	nested := slices.Concat(schema.AllOf, schema.OneOf, schema.AnyOf,
+		openapi3.SchemaRefs{schema.Items, schema.AdditionalProperties.Schema})
 	for field, inner := range schema.Properties {
 		if !slices.Contains(decided, field) {
 			undecided = append(undecided, name+"."+field)
@@ -207,7 +213,9 @@ func TestEmptyFiltersDoNotSelectAllKeys(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	h.assignKeys("web", "u", 1)
-	for _, query := range []string{"?q=", "?ns=", ".csv?pool=", ".csv?q=+", ".csv?ns=", ".csv?state=", ".csv?q=&ns=&state=&pool="} {
+	for _, query := range []string{
+		"?q=", "?ns=", ".csv?pool=", ".csv?q=+", ".csv?ns=", ".csv?state=", ".csv?q=&ns=&state=&pool=",
+	} {
 		assert.Equal(t, http.StatusBadRequest, h.get("/assignments"+query).Code, query)
 	}
 	assert.Equal(t, http.StatusOK, h.get("/assignments.csv?q=&ns=&state=").Code, "the link of 0.7.0")

@@ -103,7 +103,8 @@ func TestStreamOutlastsLeaderAndEndsWithItsToken(t *testing.T) {
 		h.advance(10 * time.Second)
 		beats := dataOf[wire.Heartbeat](h, "heartbeat", other)
 		require.Len(h, beats, 6)
-		require.Equal(h, []any{"node-a", 0, "", 1}, []any{beats[0].Leader, beats[0].Attention, beats[5].Leader, beats[5].Attention})
+		require.Equal(h, []any{"node-a", 0, "", 1},
+			[]any{beats[0].Leader, beats[0].Attention, beats[5].Leader, beats[5].Attention})
 
 		h.revoke(token)
 		h.recordAct("backup.make", "after the revocation")
@@ -127,7 +128,8 @@ func TestStreamResumesOnNodeThatLags(t *testing.T) {
 		ahead := seeded(h.T)
 		ahead.node.RaiseFeatureLevel()
 		ahead.recordAct("backup.make", "seen")
-		s := h.stream(withBearer(h.tokens[access.RoleViewer]), header("Last-Event-ID", events.LastID(ahead.node.View())))
+		s := h.stream(withBearer(h.tokens[access.RoleViewer]),
+			header("Last-Event-ID", events.LastID(ahead.node.View())))
 		h.recordAct("backup.make", "seen")
 		for i := range 1500 { // more than one write, and than the cache
 			h.recordAct("backup.make", strconv.Itoa(i))
@@ -148,7 +150,8 @@ func TestStreamResumesOnNodeThatLags(t *testing.T) {
 		require.Contains(h, s.String(), "event: reset")
 		require.Contains(h, h.get("/v1/events?follow=false&after="+changes[0].ID).Body.String(), "event: reset")
 		requireProblem(h.T, h.get("/v1/events?after=-1"), 400, problem.InvalidField, "after")
-		requireProblem(h.T, h.get("/v1/events", header("Last-Event-ID", "x")), 400, problem.InvalidField, "Last-Event-ID")
+		requireProblem(h.T, h.get("/v1/events", header("Last-Event-ID", "x")), 400,
+			problem.InvalidField, "Last-Event-ID")
 	})
 }
 
@@ -170,7 +173,8 @@ func TestEventsAreFilteredByRoleAndLimits(t *testing.T) {
 	require.Equal(t, "session", topics(h.limitedToken(access.RoleAdmin, []string{"p"}, []string{"default"})))
 	require.Regexp(t, "newer.* seed .*token", topics(withBearer(h.tokens[access.RoleAdmin])))
 	require.NotRegexp(t, "newer|seed|token", topics(withBearer(h.tokens[access.RoleOperator])))
-	require.Equal(t, "cloud permission project quota reference session", topics(h.limitedToken(access.RoleViewer, nil, []string{"p"})))
+	require.Equal(t, "cloud permission project quota reference session",
+		topics(h.limitedToken(access.RoleViewer, nil, []string{"p"})))
 	own := h.limitedToken(access.RoleViewer, []string{"default"}, nil)
 	require.Equal(t, "allocation deposit session", topics(own))
 	for _, e := range h.history(own) {
@@ -201,12 +205,14 @@ func TestDepositStepsHaveTimes(t *testing.T) {
 	}
 	replace := func() {
 		h.node.Must(fsmpb.NewCommand(&fsmpb.ReplaceDeposit{
-			Pubkey: key, Attempt: &fsmpb.Attempt{Nonce: 1, TxHash: make([]byte, 32), Raw: []byte{2}, FeeCapWei: 9, TipWei: 9},
+			Pubkey:  key,
+			Attempt: &fsmpb.Attempt{Nonce: 1, TxHash: make([]byte, 32), Raw: []byte{2}, FeeCapWei: 9, TipWei: 9},
 		}))
 	}
 	h.allocate("web", "u1", 1, "")
 	for i, step := range []func(){
-		h.node.generate, h.node.sign, observe(fsmpb.Observation_KIND_SENT), replace, observe(fsmpb.Observation_KIND_MINED),
+		h.node.generate, h.node.sign, observe(fsmpb.Observation_KIND_SENT), replace,
+		observe(fsmpb.Observation_KIND_MINED),
 		observe(fsmpb.Observation_KIND_UNMINED), func() { require.Zero(t, steps(key).Included) },
 		observe(fsmpb.Observation_KIND_MINED), observe(fsmpb.Observation_KIND_FINAL),
 	} {
@@ -214,5 +220,7 @@ func TestDepositStepsHaveTimes(t *testing.T) {
 		step()
 	}
 	at := httpserver.Time
-	require.Equal(t, events.Steps{Planned: at(1), Signed: at(2), Sent: at(3), Replaced: at(4), Included: at(8), Final: at(9)}, steps(key))
+	require.Equal(t, events.Steps{
+		Planned: at(1), Signed: at(2), Sent: at(3), Replaced: at(4), Included: at(8), Final: at(9),
+	}, steps(key))
 }

@@ -32,7 +32,9 @@ func (b *fakeBeacon) Validator(context.Context, validator.PublicKey) (*beacon.Va
 	return b.validator, b.err
 }
 
-func (b *fakeBeacon) Validators(_ context.Context, keys []validator.PublicKey) (map[validator.PublicKey]*beacon.Validator, error) {
+func (b *fakeBeacon) Validators(
+	_ context.Context, keys []validator.PublicKey,
+) (map[validator.PublicKey]*beacon.Validator, error) {
 	found := make(map[validator.PublicKey]*beacon.Validator)
 	for _, key := range keys {
 		found[key] = b.validator
@@ -41,7 +43,9 @@ func (b *fakeBeacon) Validators(_ context.Context, keys []validator.PublicKey) (
 }
 
 func (b *fakeBeacon) Rules(context.Context) (beacon.Rules, error) {
-	return beacon.Rules{CapellaForkVersion: [4]byte{4, 1}, MinActiveEpochs: 10, ExitDelay: 5, WithdrawalDelay: 20}, b.err
+	return beacon.Rules{
+		CapellaForkVersion: [4]byte{4, 1}, MinActiveEpochs: 10, ExitDelay: 5, WithdrawalDelay: 20,
+	}, b.err
 }
 
 func (b *fakeBeacon) Submit(_ context.Context, x beacon.Exit) error {
@@ -54,8 +58,13 @@ func (b *fakeBeacon) Submit(_ context.Context, x beacon.Exit) error {
 
 func activeValidator() *beacon.Validator {
 	return &beacon.Validator{
-		Index: 77, Status: "active_ongoing", BalanceGwei: 32_100_000_000, WithdrawalCredentials: validator.Credentials{1},
-		ActivationEpoch: 3, ExitEpoch: beacon.NotScheduled, WithdrawableEpoch: beacon.NotScheduled,
+		Index:                 77,
+		Status:                "active_ongoing",
+		BalanceGwei:           32_100_000_000,
+		WithdrawalCredentials: validator.Credentials{1},
+		ActivationEpoch:       3,
+		ExitEpoch:             beacon.NotScheduled,
+		WithdrawableEpoch:     beacon.NotScheduled,
 	}
 }
 
@@ -137,8 +146,8 @@ func TestExitIsRefused(t *testing.T) {
 		require.Contains(t, requireProblem(t, exit(), http.StatusConflict, problem.WrongState, "").Detail, want)
 	}
 	b.validator = activeValidator()
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"submit":true,"validatorIndex":78}`), http.StatusBadRequest,
-		problem.InvalidField, "validatorIndex")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"submit":true,"validatorIndex":78}`),
+		http.StatusBadRequest, problem.InvalidField, "validatorIndex")
 	b.err = errors.New("no connection")
 	requireProblem(t, exit(), http.StatusServiceUnavailable, problem.BeaconUnavailable, "")
 	require.Empty(t, b.submitted)
@@ -166,12 +175,17 @@ func TestExitIsFollowedUntilTheChainShowsIt(t *testing.T) {
 		const epoch = 32 * time.Second
 		h.change(func(c *api.Config) {
 			c.Validators.Beacon = &fakeBeacon{validator: activeValidator()}
-			c.Validators.Chain = &validators.Chain{GenesisTime: time.Now().Add(-presentEpoch * epoch), SecondsPerSlot: 1, SlotsPerEpoch: 32}
+			c.Validators.Chain = &validators.Chain{
+				GenesisTime:    time.Now().Add(-presentEpoch * epoch),
+				SecondsPerSlot: 1,
+				SlotsPerEpoch:  32,
+			}
 		})
 		h.node.RaiseFeatureLevel()
 		key := h.assignKeys("web-0", "uid-1", 1).Keys[0]
 		exit := func(body string) {
-			require.Equal(h, http.StatusOK, h.do(access.RoleOperator, http.MethodPost, "/v1/keys/"+key+"/exit", body).Code)
+			require.Equal(h, http.StatusOK,
+				h.do(access.RoleOperator, http.MethodPost, "/v1/keys/"+key+"/exit", body).Code)
 		}
 		state := func() string { return read[wire.Key](h.T, h.get("/v1/keys/"+key)).Exit.State }
 		exit(`{}`)
@@ -186,7 +200,9 @@ func TestExitIsFollowedUntilTheChainShowsIt(t *testing.T) {
 		require.Contains(h, h.requireAttention("exit-overdue")[0].Text, key)
 		require.Contains(h, h.requireAttention("exit-overdue")[0].Action, "--print, and submit it elsewhere")
 
-		exiting := &fsmpb.ObserveValidators{Validators: []*fsmpb.Validator{{Pubkey: unhex(h.T, key), Status: "active_exiting"}}}
+		exiting := &fsmpb.ObserveValidators{
+			Validators: []*fsmpb.Validator{{Pubkey: unhex(h.T, key), Status: "active_exiting"}},
+		}
 		h.node.Must(fsmpb.NewCommand(exiting))
 		require.Equal(h, "included", state())
 		h.requireAttention("")
@@ -196,19 +212,22 @@ func TestExitIsFollowedUntilTheChainShowsIt(t *testing.T) {
 func TestExitWithoutBeaconNode(t *testing.T) {
 	t.Parallel()
 	h, pubkey, path := withExits(t, nil)
-	requireProblem(t, h.do(access.RoleOperator, http.MethodGet, path, ""), http.StatusConflict, problem.NoBeaconNode, "")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodGet, path, ""), http.StatusConflict,
+		problem.NoBeaconNode, "")
 	for _, body := range []string{`{}`, `{"submit":true,"validatorIndex":5}`} {
-		requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, body), http.StatusConflict, problem.NoBeaconNode, "")
+		requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, body),
+			http.StatusConflict, problem.NoBeaconNode, "")
 	}
 	for _, body := range []string{`{"validatorIndex":5}`, `{"validatorIndex":5,"capellaForkVersion":"0x01"}`} {
-		requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, body), http.StatusBadRequest, problem.InvalidField,
-			"capellaForkVersion")
+		requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, body),
+			http.StatusBadRequest, problem.InvalidField, "capellaForkVersion")
 	}
 	w := h.do(access.RoleOperator, http.MethodPost, path, `{"validatorIndex":0,"capellaForkVersion":"0x03000001"}`)
 	require.Equal(t, http.StatusOK, w.Code, w.Body)
 	exit := read[wire.SignedExit](t, w)
 	signature := validator.Signature(unhex(t, exit.Signature))
-	require.True(t, signature.Verify(pubkey, validator.ExitSigningRoot(presentEpoch, 0, [4]byte{3, 0, 0, 1}, [32]byte{1})))
+	require.True(t, signature.Verify(pubkey,
+		validator.ExitSigningRoot(presentEpoch, 0, [4]byte{3, 0, 0, 1}, [32]byte{1})))
 	require.Equal(t, "validator 0 from epoch 100, signed only", h.exitRecords()[0].GetDetail())
 
 	h.change(func(c *api.Config) {
@@ -216,7 +235,8 @@ func TestExitWithoutBeaconNode(t *testing.T) {
 		chain.CapellaForkVersion = [4]byte{3}
 		c.Validators.Chain = &chain
 	})
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"validatorIndex":5,"capellaForkVersion":"0x03000001"}`),
+	requireProblem(t,
+		h.do(access.RoleOperator, http.MethodPost, path, `{"validatorIndex":5,"capellaForkVersion":"0x03000001"}`),
 		http.StatusBadRequest, problem.InvalidField, "capellaForkVersion")
 	require.Equal(t, http.StatusOK, h.do(access.RoleOperator, http.MethodPost, path, `{"validatorIndex":5}`).Code)
 }
@@ -257,7 +277,11 @@ func TestSlowRejectionDropsTheExit(t *testing.T) {
 		key := h.assignKeys("web", "u1", 1).Keys[0]
 		h.change(func(c *api.Config) {
 			c.Validators.Beacon = slowlyRejectingBeacon{&fakeBeacon{validator: activeValidator()}}
-			c.Validators.Chain = &validators.Chain{GenesisTime: time.Now().Add(-24 * time.Hour), SlotsPerEpoch: 32, SecondsPerSlot: 12}
+			c.Validators.Chain = &validators.Chain{
+				GenesisTime:    time.Now().Add(-24 * time.Hour),
+				SlotsPerEpoch:  32,
+				SecondsPerSlot: 12,
+			}
 		})
 		w := h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/"+key+"/exit", `{"submit":true}`)
 		require.Contains(h, w.Body.String(), problem.ExitRejected.Name)

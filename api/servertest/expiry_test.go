@@ -30,8 +30,14 @@ const oneDay = 24 * time.Hour
 func (h *harness) tokenOfPod(pod string, pools ...string) string {
 	token, body := newToken(h.T, func(b *wire.NewToken) {
 		*b = wire.NewToken{
-			Name: "of-" + pod, Role: wire.TokenRolePod, Namespaces: []string{"staking"}, Pod: pod, MaxKeys: 1, Pools: pools,
-			Sha256: b.Sha256, Expires: time.Now().Add(90 * oneDay),
+			Name:       "of-" + pod,
+			Role:       wire.TokenRolePod,
+			Namespaces: []string{"staking"},
+			Pod:        pod,
+			MaxKeys:    1,
+			Pools:      pools,
+			Sha256:     b.Sha256,
+			Expires:    time.Now().Add(90 * oneDay),
 		}
 	})
 	read[wire.Token](h.T, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", body))
@@ -198,7 +204,8 @@ func TestUnservedKeysNameTheExpiredToken(t *testing.T) {
 		_, exchange := h.withReports(overview.Report{Coverage: coverage}, http.NotFound)
 		exchange()
 		h.advance(time.Minute)
-		require.Contains(h, h.requireAttention("keys-unserved token-expiring")[0].Action, "add pods", "no pod sends the token")
+		require.Contains(h, h.requireAttention("keys-unserved token-expiring")[0].Action,
+			"add pods", "no pod sends the token")
 		require.Error(h, h.askSigner(withBearer(token)))
 		items := h.requireAttention("token-expired keys-unserved")
 		require.Equal(h, "Extend the expired token of-v1.", items[1].Action)
@@ -211,8 +218,10 @@ func TestCertificateOfAValidatorIsAnnounced(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		as := withCertificate(&x509.Certificate{
-			SerialNumber: big.NewInt(7), Subject: pkix.Name{CommonName: "uid-1", Organization: []string{"keysteward:operator"}},
-			NotBefore: time.Now(), NotAfter: time.Now().Add(90 * oneDay),
+			SerialNumber: big.NewInt(7),
+			Subject:      pkix.Name{CommonName: "uid-1", Organization: []string{"keysteward:operator"}},
+			NotBefore:    time.Now(),
+			NotAfter:     time.Now().Add(90 * oneDay),
 		})
 		_, exchange := h.withReports(overview.Report{}, http.NotFound)
 		for _, step := range []struct {

@@ -193,7 +193,9 @@ func (s *fakeSealer) Secrets(ctx context.Context, list []*fsmpb.Key) ([]*validat
 	return s.Sealer.Secrets(ctx, list)
 }
 
-func (s *fakeSealer) InstallSeed(ctx context.Context, seed *validator.Seed, caller *fsmpb.Caller, requestID string) error {
+func (s *fakeSealer) InstallSeed(
+	ctx context.Context, seed *validator.Seed, caller *fsmpb.Caller, requestID string,
+) error {
 	s.mu.Lock()
 	s.by = caller
 	s.mu.Unlock()

@@ -35,7 +35,9 @@ type forwarder struct {
 
 func newForwarder(t *testing.T) *forwarder {
 	t.Helper()
-	pods := withPods(map[string]podtoken.Pod{"a": {Namespace: "default", Name: "a", UID: "u", ServiceAccount: "validator"}})
+	pods := withPods(map[string]podtoken.Pod{
+		"a": {Namespace: "default", Name: "a", UID: "u", ServiceAccount: "validator"},
+	})
 	f := &forwarder{leader: seeded(t, sharedKey, pods)}
 	f.port = inProcess(func(w http.ResponseWriter, r *http.Request) { f.leader.server.ServeForwarded(w, r) }).RoundTrip
 	f.harness = newHarness(t, func(c *api.Config) {
@@ -55,7 +57,8 @@ func (f *forwarder) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // ask requests a key, which a session may not do.
 func (f *forwarder) ask(query string, as ...requestOption) *httptest.ResponseRecorder {
-	return f.do("", http.MethodPost, "/v1/allocations"+query, `{"namespace":"default","pod":"a","podUid":"u","keys":1}`, as...)
+	return f.do("", http.MethodPost, "/v1/allocations"+query,
+		`{"namespace":"default","pod":"a","podUid":"u","keys":1}`, as...)
 }
 
 func TestHeaderOverridesForwardToLeader(t *testing.T) {
@@ -73,7 +76,9 @@ func TestLeaderAuthenticatesForwardedCallers(t *testing.T) {
 	for _, method := range []string{"token-file", "certificate", "pod"} {
 		f := newForwarder(t)
 		as := map[string]requestOption{
-			"token-file": withBearer(f.tokens[access.RoleOperator]), "certificate": withRoleCertificate(access.RoleOperator), "pod": withBearer(podToken("a")),
+			"token-file":  withBearer(f.tokens[access.RoleOperator]),
+			"certificate": withRoleCertificate(access.RoleOperator),
+			"pod":         withBearer(podToken("a")),
 		}
 		w := f.ask("", as[method])
 		require.Equal(t, 202, w.Code, w.Body)
@@ -85,7 +90,8 @@ func TestLeaderAuthenticatesForwardedCallers(t *testing.T) {
 	require.Equal(t, 401, f.ask("", withBearer(podToken("a"))).Code)
 	require.Equal(t, 401, f.ask("", withBearer(f.state("revoked-on-the-leader", access.RoleAdmin, time.Time{}))).Code)
 	require.EqualValues(t, 2, f.sent.Load())
-	require.Equal(t, 403, f.ask("", f.signIn(withBearer(f.tokens[access.RoleAdmin])), header(wire.ForwardHeader, "true")).Code)
+	require.Equal(t, 403, f.ask("", f.signIn(withBearer(f.tokens[access.RoleAdmin])),
+		header(wire.ForwardHeader, "true")).Code)
 }
 
 func TestOnlyTheDelegationCountsOnTheLeader(t *testing.T) {
@@ -100,7 +106,8 @@ func TestOnlyTheDelegationCountsOnTheLeader(t *testing.T) {
 	}
 	operator := withBearer(f.tokens[access.RoleOperator])
 	for _, alter = range []requestOption{
-		header("Keysteward-Caller", ""), header("Keysteward-Method", http.MethodGet), header("Keysteward-Target", "/v2/projects"),
+		header("Keysteward-Caller", ""), header("Keysteward-Method", http.MethodGet),
+		header("Keysteward-Target", "/v2/projects"),
 	} {
 		require.Equal(t, 307, f.ask("", operator).Code, "a leader that rejects the delegation, as an older one does")
 	}
@@ -133,7 +140,8 @@ func TestWaitingPodsLeaveRoomToForward(t *testing.T) {
 		defer cancel()
 		crowd := func() {
 			for range 10 {
-				pods.Go(func() { f.ask("?wait=30s", withBearer(podToken("a")), withContext(ctx)) }) //nolint:contextcheck // within passes it
+				//nolint:contextcheck // within passes it
+				pods.Go(func() { f.ask("?wait=30s", withBearer(podToken("a")), withContext(ctx)) })
 				synctest.Wait()
 			}
 		}
@@ -157,7 +165,11 @@ func TestFollowerStreamsAndPassesOnBrokenAnswers(t *testing.T) {
 	f.port = func(r *http.Request) (*http.Response, error) {
 		received, _ = io.Copy(io.Discard, r.Body)
 		half := io.MultiReader(strings.NewReader("half"), iotest.ErrReader(io.ErrUnexpectedEOF))
-		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"X-Request-Id": {"a"}}, Body: io.NopCloser(half)}, nil
+		return &http.Response{
+			StatusCode: http.StatusOK,
+			Header:     http.Header{"X-Request-Id": {"a"}},
+			Body:       io.NopCloser(half),
+		}, nil
 	}
 	require.PanicsWithValue(t, http.ErrAbortHandler, func() {
 		f.do(access.RoleAdmin, http.MethodPut, "/v1/snapshot", strings.Repeat("a", 3*bodyLimit))
@@ -208,8 +220,10 @@ func TestFollowerPassesOnHeadersButNoCredentials(t *testing.T) {
 		received <- r.Header
 		f.leader.server.ServeForwarded(w, r)
 	})
-	w := f.ask("", withBearer(f.tokens[access.RoleOperator]), header("Cookie", "a=b"), header("User-Agent", "keysteward/1"),
-		header("Not-Invented-Yet", "1"), header("Origin", "https://other.example"), header("Keysteward-Target", "/v1/tokens"))
+	w := f.ask("", withBearer(f.tokens[access.RoleOperator]), header("Cookie", "a=b"),
+		header("User-Agent", "keysteward/1"),
+		header("Not-Invented-Yet", "1"), header("Origin", "https://other.example"),
+		header("Keysteward-Target", "/v1/tokens"))
 	require.Equal(t, 202, w.Code, w.Body)
 	got := <-received
 	require.Equal(t, "keysteward/1", got.Get("User-Agent"))

@@ -45,7 +45,10 @@ func TestNoRouteTrustsOutdatedState(t *testing.T) {
 	session := h.signIn(token)
 	require.Zero(t, freshness.asked, "a current node accepts a valid token alone")
 	freshness.current = false
-	for status, leader := range map[int]*harness{http.StatusUnauthorized: newHarness(t), http.StatusServiceUnavailable: nil} {
+	for status, leader := range map[int]*harness{
+		http.StatusUnauthorized:       newHarness(t),
+		http.StatusServiceUnavailable: nil,
+	} {
 		freshness.leader = leader
 		for _, r := range routes() {
 			if name := r.Method + " " + r.Path; routeRights[name].roles != "anyone" {

@@ -36,9 +36,16 @@ func TestFundsAreShown(t *testing.T) {
 	h.node.sign()
 	p = read[wire.DepositPage](t, h.get("/v1/deposits"))
 	require.Equal(t, wire.Funds{
-		ChainID: 1337, Account: strings.ToLower(apitest.Account.Hex()), BalanceWei: "0", GasPriceWei: "2000000000", InFlightWei: "0",
-		Waiting: 3, WaitingWei: "96000000000000000001", MissingWei: "96000000000000000001", Block: 7,
-		At: time.UnixMilli(1_700_000_000_000).UTC(),
+		ChainID:     1337,
+		Account:     strings.ToLower(apitest.Account.Hex()),
+		BalanceWei:  "0",
+		GasPriceWei: "2000000000",
+		InFlightWei: "0",
+		Waiting:     3,
+		WaitingWei:  "96000000000000000001",
+		MissingWei:  "96000000000000000001",
+		Block:       7,
+		At:          time.UnixMilli(1_700_000_000_000).UTC(),
 	}, p.Funds)
 	require.Equal(t, wire.Pace{MaxPerDay: 5, SignedToday: 3}, p.Pace)
 	require.Contains(t, h.get("/v1/deposits").Body.String(), `"waitingWei":"96000000000000000001"`, "wei in a string")

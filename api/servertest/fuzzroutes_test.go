@@ -165,9 +165,12 @@ const clusterFormStart = "--x\r\nContent-Disposition: form-data; " +
 
 // fillPath replaces the parameters of a route.
 func fillPath(path string) string {
-	return strings.NewReplacer("{namespace}", "default", "{pod}", "web-0", "{pubkey}", fmt.Sprintf("0x%x", pubkeys(0, 1)[0]),
+	return strings.NewReplacer(
+		"{namespace}",
+		"default", "{pod}", "web-0", "{pubkey}", fmt.Sprintf("0x%x", pubkeys(0, 1)[0]),
 		"{id}", "file:00",
-		"{project}", "p", "{cloud}", "c", "{reference}", "r1", "{provider}", "cp", "{cluster}", "one", "{permission}", "view",
+		"{project}", "p", "{cloud}", "c", "{reference}", "r1", "{provider}", "cp", "{cluster}",
+		"one", "{permission}", "view",
 		"{quota}", "q", "{keyValuesName}", "kv", "{label}", "edge", "{controller}", "rsync").Replace(path)
 }
 
@@ -177,7 +180,8 @@ func addCloudBodies(bodies map[string]string) {
 	bodies["POST "+"/v2/cluster-providers/{provider}/clusters"] = clusterFormStart + file
 	bodies["PUT "+
 		"/v2/cluster-providers/{provider}/clusters/{cluster}"] = clusterFormStart + file
-	bodies["POST /v2/projects/{project}/logical-clouds/{cloud}/tokens"] = `{"name":"u","role":"user","sha256":"` + strings.Repeat("ab", 32) +
+	bodies["POST /v2/projects/{project}/logical-clouds/{cloud}/tokens"] = `{"name":"u","role":"user","sha256":"` +
+		strings.Repeat("ab", 32) +
 		`"}`
 	const cluster = "/v2/cluster-providers/{provider}/clusters/{cluster}"
 	const controller = `{"metadata":{"name":"rsync"},"spec":{"host":"h","port":1}}`
@@ -191,8 +195,13 @@ func addCloudBodies(bodies map[string]string) {
 		bodies["POST "+one[:strings.LastIndex(one, "/")]] = body
 	}
 	for name, own := range map[string][2]string{
-		"project": {"p", "{project}"}, "provider": {"cp", "{provider}"}, "cloud": {"c", "{cloud}"}, "reference": {"r1", "{reference}"},
-		"permission": {"view", "{permission}"}, "quota": {"q", "{quota}"}, "key-values": {"kv", "{keyValuesName}"},
+		"project":    {"p", "{project}"},
+		"provider":   {"cp", "{provider}"},
+		"cloud":      {"c", "{cloud}"},
+		"reference":  {"r1", "{reference}"},
+		"permission": {"view", "{permission}"},
+		"quota":      {"q", "{quota}"},
+		"key-values": {"kv", "{keyValuesName}"},
 	} {
 		path := strings.NewReplacer("/p/", "/{project}/", "/c/", "/{cloud}/").Replace(jsonKinds[name].path)
 		bodies["POST "+path] = withSpec(`{"name":"new"}`, jsonKinds[name].spec)
@@ -203,27 +212,32 @@ func addCloudBodies(bodies map[string]string) {
 // routeSeeds are requests for all routes, with valid bodies.
 func routeSeeds(f *testing.F) (seeds []string) {
 	f.Helper()
-	sealedBody := `{"recipient":{"kem":32,"key":"` + strings.Repeat("A", 43) + `="},"sealed":{"kem":32,"ciphertext":"AAAA"}}`
+	sealedBody := `{"recipient":{"kem":32,"key":"` + strings.Repeat("A", 43) +
+		`="},"sealed":{"kem":32,"ciphertext":"AAAA"}}`
 	bodies := map[string]string{
 		"POST /v1/allocations": body(nil),
 		"POST /v1/keys/import": sealedBody,
 		"POST /v1/keys/import-history": `{"metadata":{"interchange_format_version":"5","genesis_validators_root":"0x` +
 			strings.Repeat("00", 32) + `"},"data":[]}`,
-		"PUT /v1/stake-changes/{id}": `{"kind":"top-up","amountGwei":1000000000,"pubkey":"0x` + strings.Repeat("ab", 48) + `"}`,
-		"POST /v1/stake-preview":     `{"kind":"exit","pubkey":"0x` + strings.Repeat("ab", 48) + `"}`,
+		"PUT /v1/stake-changes/{id}": `{"kind":"top-up","amountGwei":1000000000,"pubkey":"0x` +
+			strings.Repeat("ab", 48) + `"}`,
+		"POST /v1/stake-preview": `{"kind":"exit","pubkey":"0x` + strings.Repeat("ab", 48) + `"}`,
 		"POST /v1/keys/export": `{"pubkeys":["0x` + strings.Repeat("ab", 48) +
-			`"],"exportId":"0b2f6f0e-54c1-4c63-9d5e-3f1a7c9e2b44","recipient":{"kem":32,"key":"CQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="}}`,
+			`"],"exportId":"0b2f6f0e-54c1-4c63-9d5e-3f1a7c9e2b44",` +
+			`"recipient":{"kem":32,"key":"CQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="}}`,
 		"POST /v1/keys/missing-deposits":         `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
 		"POST /v1/keys/export-history":           `{"pubkeys":["0x` + strings.Repeat("ab", 48) + `"]}`,
 		"POST /v1/keys/confirm-chain":            `{"all":true}`,
 		"POST /v1/keys/{pubkey}/confirm-stopped": `{"fence":1}`,
 		"POST /v1/keys/{pubkey}/exit":            `{"validatorIndex":1}`,
 		"POST /v1/keys/{pubkey}/retire":          `{"reason":"exited"}`,
-		"POST /v1/deposits/resume":               `{"chainId":1337,"account":"0x6163636f756e742d6f662d32302d627974657321","nonce":1}`,
-		"PUT /v1/seed":                           sealedBody,
-		"POST /v1/tokens/extend":                 `{"ids":["0123456789abcdef"],"expires":"2999-01-01T00:00:00Z"}`,
-		"POST /v1/restore/confirm":               `{"number":1,"validatorsStopped":true}`,
-		"POST /v1/tokens": `{"name":"ci","role":"operator","namespaces":["other"],"sha256":"` + strings.Repeat("ab", 32) +
+		"POST /v1/deposits/resume": `{"chainId":1337,` +
+			`"account":"0x6163636f756e742d6f662d32302d627974657321","nonce":1}`,
+		"PUT /v1/seed":             sealedBody,
+		"POST /v1/tokens/extend":   `{"ids":["0123456789abcdef"],"expires":"2999-01-01T00:00:00Z"}`,
+		"POST /v1/restore/confirm": `{"number":1,"validatorsStopped":true}`,
+		"POST /v1/tokens": `{"name":"ci","role":"operator","namespaces":["other"],"sha256":"` +
+			strings.Repeat("ab", 32) +
 			`"}`,
 		"POST /v1/seal/keys": `{"id":"file:0123456789abcdef"}`,
 	}
@@ -236,25 +250,35 @@ func routeSeeds(f *testing.F) (seeds []string) {
 		}
 		for i, name := range r.Query {
 			value := map[string]string{
-				"fence": "1", "wait": "1s", "consistency": "stale", "limit": "2", "confirmStopped": "true", "exec": "false", "forceOlder": "true",
+				"fence":          "1",
+				"wait":           "1s",
+				"consistency":    "stale",
+				"limit":          "2",
+				"confirmStopped": "true",
+				"exec":           "false",
+				"forceOlder":     "true",
 			}[name]
 			target = append(target, map[bool]string{true: "?", false: "&"}[i == 0], name, "=", value)
 		}
-		seeds = append(seeds, fmt.Sprintf("%s %s HTTP/1.1\r\nHost: a.example\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s",
-			r.Method, strings.Join(target, ""), media, len(bodies[r.Method+" "+r.Path]), bodies[r.Method+" "+r.Path]))
+		seeds = append(seeds,
+			fmt.Sprintf("%s %s HTTP/1.1\r\nHost: a.example\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s",
+				r.Method, strings.Join(target, ""), media, len(bodies[r.Method+" "+r.Path]),
+				bodies[r.Method+" "+r.Path]))
 	}
 	require.NotEmpty(f, seeds)
 	return append(seeds,
 		"GET /assignments?q=0xa&by=key&after=00&ns=default HTTP/1.1\r\nHost: a\r\nAccept: text/html\r\n\r\n",
 		"GET /ui/clouds?q=c&after=0 HTTP/1.1\r\nHost: a\r\n\r\n",
-		"POST /actions/withdraw?object=default/web-0 HTTP/1.1\r\nHost: a\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: "+
-			"8\r\n\r\nseen=u-1",
+		"POST /actions/withdraw?object=default/web-0 HTTP/1.1\r\nHost: a\r\n"+
+			"Content-Type: application/x-www-form-urlencoded\r\nContent-Length: 8\r\n\r\nseen=u-1",
 		"DELETE /v1/allocations/default/web-0?fence=1&podUid=u-1&confirmStopped=true HTTP/1.1\r\nHost: a\r\n\r\n",
-		"GET http://b.example/../v1//keys?x=%zz HTTP/1.0\r\nX-Request-Id: \"<b>\"\r\nForwarded: for=\"[::1]\"\r\nX-Forwarded-For: "+
-			"127.0.0.1\r\n\r\n",
-		"POST /v1/allocations?wait=60s HTTP/1.1\r\nHost: a\r\nContent-Type: application/json;charset=\"utf-8\"\r\nTransfer-Encoding: "+
-			"chunked\r\n\r\n5\r\n{\"a\":\r\n0\r\n\r\n",
+		"GET http://b.example/../v1//keys?x=%zz HTTP/1.0\r\nX-Request-Id: \"<b>\"\r\n"+
+			"Forwarded: for=\"[::1]\"\r\nX-Forwarded-For: 127.0.0.1\r\n\r\n",
+		"POST /v1/allocations?wait=60s HTTP/1.1\r\n"+
+			"Host: a\r\nContent-Type: application/json;charset=\"utf-8\"\r\n"+
+			"Transfer-Encoding: chunked\r\n\r\n5\r\n{\"a\":\r\n0\r\n\r\n",
 		"PATCH /v1/keys HTTP/1.1\r\nHost: a\r\nAccept: text/html;q=x, */*\r\nAuthorization: Basic AAAA\r\n\r\n",
-		"HEAD //evil.example/v1/seal/keys/%2e%2e HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nAuthorization: Bearer \r\n\r\n",
+		"HEAD //evil.example/v1/seal/keys/%2e%2e HTTP/1.1\r\n"+
+			"Host: a\r\nExpect: 100-continue\r\nAuthorization: Bearer \r\n\r\n",
 	)
 }

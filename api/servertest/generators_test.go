@@ -20,12 +20,14 @@ func TestDocumentSuitsGenerators(t *testing.T) {
 	doc := theContract().doc
 	for path, item := range doc.Paths.Map() {
 		if strings.HasPrefix(path, "/v") {
-			require.NotNil(t, item.Parameters.GetByInAndName(openapi3.ParameterInHeader, wire.ForwardHeader), "%s lacks Forward", path)
+			require.NotNil(t, item.Parameters.GetByInAndName(openapi3.ParameterInHeader, wire.ForwardHeader),
+				"%s lacks Forward", path)
 		}
 	}
 	for name, schema := range doc.Components.Schemas {
 		for field, property := range schema.Value.Properties {
-			require.Nil(t, property.Value.Default, "a default makes %s.%s required in TypeScript: describe it in words", name, field)
+			require.Nil(t, property.Value.Default,
+				"a default makes %s.%s required in TypeScript: describe it in words", name, field)
 		}
 	}
 }

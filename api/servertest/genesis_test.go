@@ -93,7 +93,8 @@ func TestCheckOnAChainWithoutBlocksAlsoNamesTheBeaconNode(t *testing.T) {
 		standsStill(90)
 		h.requireAttention("beacon-node")
 		standsStill(0)
-		require.NotContains(h, h.requireAttention("beacon-node chain-without-blocks")[1].Action, "--without-chain-check", "no check waits")
+		require.NotContains(h, h.requireAttention("beacon-node chain-without-blocks")[1].Action,
+			"--without-chain-check", "no check waits")
 
 		h.imports(foreignKeys(h.T, 1)...)
 		h.confirmOnlyKey("")
@@ -122,7 +123,8 @@ func TestWaitAfterARestoreExplainsAChainWithoutBlocks(t *testing.T) {
 		h.node.Clock = func() int64 { return time.Now().UnixMilli() }
 		h.node.restored()
 		const confirmation = `{"number":1,"validatorsStopped":true,"noDeposits":true,"withoutChainCheck":true}`
-		require.Equal(h, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodPost, "/v1/restore/confirm", confirmation).Code)
+		require.Equal(h, http.StatusNoContent,
+			h.do(access.RoleAdmin, http.MethodPost, "/v1/restore/confirm", confirmation).Code)
 		standsStill()
 		require.Contains(h, h.requireAttention("beacon-node chain-without-blocks")[1].Action, "within three epochs")
 
@@ -139,7 +141,8 @@ func TestPodsAreNotBlamedBeforeGenesis(t *testing.T) {
 		genesis := time.Now().Add(time.Hour)
 		h.change(func(c *api.Config) { c.Overview.Genesis = genesis })
 		report(overview.Report{
-			Coverage: []shares.Coverage{{Pool: "default", Unserved: 4}}, Chain: &beacon.Summary{Standstill: &beacon.Standstill{}},
+			Coverage: []shares.Coverage{{Pool: "default", Unserved: 4}},
+			Chain:    &beacon.Summary{Standstill: &beacon.Standstill{}},
 		})
 		h.advance(59 * time.Minute)
 		h.requireAttention("")
@@ -160,11 +163,13 @@ func TestResetIsOneItem(t *testing.T) {
 			BeaconProblems: []overview.BeaconProblem{{Host: "a:5052", Detail: "another network"}},
 		})
 		h.advance(time.Minute)
-		require.Contains(h, h.requireAttention("network-reset")[0].Text, "a:5052 has 200. Such a beacon node is not used.")
+		require.Contains(h, h.requireAttention("network-reset")[0].Text,
+			"a:5052 has 200. Such a beacon node is not used.")
 
 		report(overview.Report{
 			OtherGenesis: &beacon.OtherGenesis{Expected: 100, Nodes: odd, All: true, Stops: true},
-			Failing:      map[string]string{node.NetworkCheck: "reset"}, Chain: &beacon.Summary{Problem: "the head is old"},
+			Failing:      map[string]string{node.NetworkCheck: "reset"},
+			Chain:        &beacon.Summary{Problem: "the head is old"},
 		})
 		it := h.requireAttention("network-reset")[0]
 		require.Equal(h, "The network was reset", it.Title)

@@ -111,7 +111,9 @@ func TestLimitedCallerSeesNoRowOfOthers(t *testing.T) {
 				require.Zero(t, w.grid(query, limited), query)
 			}
 		}
-		w.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{Pubkeys: [][]byte{simKey(0)}, Reason: "operator", Detail: "test", Force: true}))
+		w.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{
+			Pubkeys: [][]byte{simKey(0)}, Reason: "operator", Detail: "test", Force: true,
+		}))
 		query := fmt.Sprintf("?key=0x%x", simKey(0))
 		require.Contains(t, w.grid(query).Rows[0].Summary, "done")
 		stranger := w.limitedToken(access.RoleViewer, []string{"third"}, nil)
@@ -128,7 +130,10 @@ func TestPodsWithKeystoresHaveOnlyTheChainsResults(t *testing.T) {
 		genesis := time.Now().Add(-100 * mainnetEpoch)
 		group := func(pod string, attested int64) beacon.Group {
 			holder := beacon.Holder{Pool: fsm.DefaultPool, Namespace: "default", Pod: pod}
-			return beacon.Group{Holder: holder, Counts: beacon.Counts{Attested: attested, MissedAttestations: 2 - attested}}
+			return beacon.Group{
+				Holder: holder,
+				Counts: beacon.Counts{Attested: attested, MissedAttestations: 2 - attested},
+			}
 		}
 		reports := overview.NewReports(func() overview.Report {
 			epoch := uint64(time.Since(genesis)/mainnetEpoch) - 2

@@ -26,7 +26,9 @@ func BenchmarkGrid(b *testing.B) {
 	n.RaiseFeatureLevel()
 	for i := range uint64(keys) {
 		key := binary.BigEndian.AppendUint64(make([]byte, fsm.PubkeyLength-8), i)
-		n.Must(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: []byte{0, 0, 0, 1, 1}}}}))
+		n.Must(fsmpb.NewCommand(&fsmpb.ImportKeys{
+			Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: []byte{0, 0, 0, 1, 1}}},
+		}))
 		n.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
 			Pubkey: key, Fence: n.View().Key(key).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
 		}))

@@ -69,10 +69,19 @@ type harness struct {
 
 func newHarness(t *testing.T, change ...func(*api.Config)) *harness {
 	t.Helper()
-	h := &harness{T: t, node: newFakeNode(), tokens: make(map[access.Role]string), log: &logtest.Log{}, remote: "192.0.2.1:1234"}
+	h := &harness{
+		T:      t,
+		node:   newFakeNode(),
+		tokens: make(map[access.Role]string),
+		log:    &logtest.Log{},
+		remote: "192.0.2.1:1234",
+	}
 	h.sealer = &fakeSealer{Sealer: apitest.Sealer{Propose: h.node.Propose, Seed: testSeed()}}
 	h.cfg = api.Config{
-		HTTP:       httpserver.Config{Node: h.node, Logger: slog.New(slog.NewTextHandler(h.log, &slog.HandlerOptions{Level: slog.LevelDebug}))},
+		HTTP: httpserver.Config{
+			Node:   h.node,
+			Logger: slog.New(slog.NewTextHandler(h.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
+		},
 		Access:     access.Config{Tokens: h.tokenFile()},
 		Validators: validators.Config{Sealer: h.sealer, Witness: validators.WitnessNone, MaxKeysPerPod: 100},
 		Clouds:     &fakeClouds{CloudSecrets: apitest.CloudSecrets{Propose: h.node.Propose}, sealer: h.sealer},
@@ -150,7 +159,9 @@ func withContext(ctx context.Context) requestOption {
 }
 
 // do sends a request with a role ("" for none) and checks the answer against openapi.yaml.
-func (h *harness) do(role access.Role, method, target, body string, options ...requestOption) *httptest.ResponseRecorder {
+func (h *harness) do(
+	role access.Role, method, target, body string, options ...requestOption,
+) *httptest.ResponseRecorder {
 	h.Helper()
 	r := httptest.NewRequestWithContext(context.Background(), method, target, strings.NewReader(body))
 	r.RemoteAddr = h.remote
@@ -258,8 +269,11 @@ func kindNamed(name string) problem.Kind {
 var routes = sync.OnceValue(func() []httpserver.Route {
 	n := newFakeNode()
 	s, err := api.New(api.Config{
-		HTTP: httpserver.Config{Node: n}, Validators: validators.Config{Sealer: &fakeSealer{}, Witness: validators.WitnessNone},
-		Clouds: &fakeClouds{}, Clusters: apitest.NoClusters{}, Operation: operation.Config{Seal: seal.NewSealer(nil)},
+		HTTP:       httpserver.Config{Node: n},
+		Validators: validators.Config{Sealer: &fakeSealer{}, Witness: validators.WitnessNone},
+		Clouds:     &fakeClouds{},
+		Clusters:   apitest.NoClusters{},
+		Operation:  operation.Config{Seal: seal.NewSealer(nil)},
 	})
 	if err != nil {
 		panic(err)

@@ -67,7 +67,11 @@ func (h *harness) withChainClock(summary func() *beacon.Summary) {
 		return overview.Report{ID: "node-a", Signer: true, Chain: summary()}
 	}, inProcess(http.NotFound))
 	h.change(func(c *api.Config) {
-		c.Overview = overview.Config{Reports: reports, Genesis: time.Now().Add(-100 * mainnetEpoch), Epoch: mainnetEpoch}
+		c.Overview = overview.Config{
+			Reports: reports,
+			Genesis: time.Now().Add(-100 * mainnetEpoch),
+			Epoch:   mainnetEpoch,
+		}
 	})
 	h.collectReports()
 	h.advance(time.Second)
@@ -123,7 +127,8 @@ func TestKeyThatAttestsWorksInAPodThatMissesDuties(t *testing.T) {
 		first := a
 		first.Keys = a.Keys[:1]
 		h.signed(first, 103*32)
-		require.Equal(h, "1 of 2 validators misses duties.", h.requireHealth(webPod, wire.HealthStateDegraded, "duties-missed").Reason)
+		require.Equal(h, "1 of 2 validators misses duties.",
+			h.requireHealth(webPod, wire.HealthStateDegraded, "duties-missed").Reason)
 		h.requireHealth("key="+a.Keys[0], wire.HealthStateWorking)
 		h.requireHealth("key="+a.Keys[1], wire.HealthStateFailing, "duties-missed")
 	})
@@ -139,7 +144,9 @@ func TestWhatIsNotSeenIsNotWorking(t *testing.T) {
 		h.advance(3 * mainnetEpoch)
 		h.signed(a, 103*32)
 		h.requireHealth(webPod, wire.HealthStateWorking)
-		for _, query := range []string{"namespace=default&pod=files", "namespace=default&pod=unused", "key=" + files.Keys[0], defaultPool} {
+		for _, query := range []string{
+			"namespace=default&pod=files", "namespace=default&pod=unused", "key=" + files.Keys[0], defaultPool,
+		} {
 			h.requireHealth(query, wire.HealthStateUnknown)
 		}
 		h.pause(`{"all":true}`)
@@ -159,7 +166,10 @@ func TestChainDecidesOnKeystoresAndOverridesSignatures(t *testing.T) {
 			}))
 		}
 		groups := []beacon.Group{
-			{Holder: beacon.Holder{Pool: "default", Namespace: "default", Pod: "files"}, Counts: beacon.Counts{Attested: 1}},
+			{
+				Holder: beacon.Holder{Pool: "default", Namespace: "default", Pod: "files"},
+				Counts: beacon.Counts{Attested: 1},
+			},
 			{
 				Holder: beacon.Holder{Pool: "default", Namespace: "default", Pod: "web"},
 				Counts: beacon.Counts{MissedAttestations: 1}, Failing: 1, Why: beacon.WhyLate,
@@ -258,7 +268,12 @@ func TestCallersWithLimitsLearnNoHealthOfOthers(t *testing.T) {
 func TestHealthRejectsBadFilters(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	for query, field := range map[string]string{"pod=web": "namespace", "pool=": "pool", "key=0x12": "key", "pool=a&key=b": "key"} {
+	for query, field := range map[string]string{
+		"pod=web":      "namespace",
+		"pool=":        "pool",
+		"key=0x12":     "key",
+		"pool=a&key=b": "key",
+	} {
 		requireProblem(t, h.get("/v1/health?"+query), http.StatusBadRequest, problem.InvalidField, field)
 	}
 	require.Empty(t, h.health(""))

@@ -27,8 +27,10 @@ func withHistory(t *testing.T) *harness {
 	t.Helper()
 	h := seeded(t, func(c *api.Config) {
 		c.Validators.Chain = &validators.Chain{
-			GenesisTime: time.Now().Add(-(32*presentEpoch + 16) * time.Hour), GenesisValidatorsRoot: [32]byte{1}, SecondsPerSlot: 3600,
-			SlotsPerEpoch: 32,
+			GenesisTime:           time.Now().Add(-(32*presentEpoch + 16) * time.Hour),
+			GenesisValidatorsRoot: [32]byte{1},
+			SecondsPerSlot:        3600,
+			SlotsPerEpoch:         32,
 		}
 	})
 	h.node.RaiseFeatureLevel()
@@ -78,7 +80,8 @@ func TestImportHistory(t *testing.T) {
 	for range 2 { // repeating is safe
 		got := h.importHistory(historyFile(t, 40, a.Keys[0], stranger), "")
 		require.Equal(t, []wire.ImportedHistory{
-			{Pubkey: a.Keys[0], Result: wire.HistoryResultImported}, {Pubkey: stranger, Result: wire.HistoryResultUnknown},
+			{Pubkey: a.Keys[0], Result: wire.HistoryResultImported},
+			{Pubkey: stranger, Result: wire.HistoryResultUnknown},
 		}, got)
 	}
 	h.importHistory(historyFile(t, 30, a.Keys[0]), "")
@@ -115,7 +118,8 @@ func TestImportHistoryChecksBothClocks(t *testing.T) {
 		require.Contains(t, got.Reason, c.reason)
 		require.Equal(t, c.reason == "", got.Result == wire.HistoryResultImported, "%+v: %+v", c, got)
 	}
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/import-history?time=now", historyFile(t, 1, a.Keys[0])),
+	requireProblem(t,
+		h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/import-history?time=now", historyFile(t, 1, a.Keys[0])),
 		http.StatusBadRequest, problem.InvalidField, "time")
 }
 
@@ -142,7 +146,8 @@ func TestExportHistory(t *testing.T) {
 	h := withHistory(t)
 	a := h.assignKeys("web-0", "uid-1", 2)
 	refused := h.do(access.RoleOperator, http.MethodPost, "/v1/keys/export-history", `{"pubkeys":["`+a.Keys[0]+`"]}`)
-	require.Contains(t, requireProblem(t, refused, http.StatusConflict, problem.KeyInUse, "").Detail, "its holder may still sign")
+	require.Contains(t, requireProblem(t, refused, http.StatusConflict, problem.KeyInUse, "").Detail,
+		"its holder may still sign")
 	require.Len(t, h.exportHistory(true, a.Keys...).Keys, 2)
 
 	h.release("default", "web-0", a.Fence, "")
@@ -169,8 +174,9 @@ func TestExportedHistoryOfRemoteKeysIsExact(t *testing.T) {
 	h.node.Must(fsmpb.NewCommand(&fsmpb.DecideSignatures{
 		PresentSlot: 330, SlotsPerEpoch: 32,
 		Requests: []*fsmpb.SigningRequest{{
-			AttestationSlot: 329, Attestation: &fsmpb.SignedAttestation{Source: 8, Target: 10, SigningRoot: make([]byte, 32)},
-			Signers: []*fsmpb.KeysOfPod{{Pod: pod, Pubkeys: [][]byte{public[:]}}},
+			AttestationSlot: 329,
+			Attestation:     &fsmpb.SignedAttestation{Source: 8, Target: 10, SigningRoot: make([]byte, 32)},
+			Signers:         []*fsmpb.KeysOfPod{{Pod: pod, Pubkeys: [][]byte{public[:]}}},
 		}},
 	}))
 	got := h.exportHistory(true, keys[0].Pubkey).Keys[0]
@@ -185,20 +191,28 @@ func TestInvalidHistoriesAreRejected(t *testing.T) {
 	const path = "/v1/keys/import-history"
 	other := strings.Replace(historyFile(t, 1, a.Keys[0]), "0x01", "0x02", 1)
 	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, path, other), http.StatusConflict, problem.OtherChain, "")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, path, `{"crypto":{}}`), http.StatusBadRequest, problem.MalformedBody, "")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, path, strings.Repeat(" ", bodyLimit)+other), http.StatusRequestEntityTooLarge,
-		problem.BodyTooLarge, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, path, `{"crypto":{}}`),
+		http.StatusBadRequest, problem.MalformedBody, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, path, strings.Repeat(" ", bodyLimit)+other),
+		http.StatusRequestEntityTooLarge, problem.BodyTooLarge, "")
 
-	for body, field := range map[string]string{`{"pubkeys":[]}`: "pubkeys", `{"pubkeys":["0x12"]}`: "pubkeys", `{"keys":[]}`: "keys"} {
-		requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/export-history", body), http.StatusBadRequest,
-			problem.InvalidField, field)
+	for body, field := range map[string]string{
+		`{"pubkeys":[]}`:       "pubkeys",
+		`{"pubkeys":["0x12"]}`: "pubkeys",
+		`{"keys":[]}`:          "keys",
+	} {
+		requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/export-history", body),
+			http.StatusBadRequest, problem.InvalidField, field)
 	}
 	stranger := foreignKeys(t, 1)[0].PublicKey().String()
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/export-history", `{"pubkeys":["`+stranger+`"]}`),
+	requireProblem(t,
+		h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/export-history", `{"pubkeys":["`+stranger+`"]}`),
 		http.StatusNotFound, problem.NotFound, "")
 
 	h.change(func(c *api.Config) { c.Validators.Chain = nil })
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, path, other), http.StatusConflict, problem.NoWatermarks, "")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/export-history", `{"pubkeys":["`+stranger+`"]}`),
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, path, other), http.StatusConflict,
+		problem.NoWatermarks, "")
+	requireProblem(t,
+		h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/export-history", `{"pubkeys":["`+stranger+`"]}`),
 		http.StatusConflict, problem.NoWatermarks, "")
 }

@@ -28,7 +28,8 @@ var errRefused = &fsm.Refusal{Code: fsm.Invalid, Detail: "refused by the test"}
 // newPost sends an arbitrary body.
 func newPost(t *testing.T, h *harness, data []byte, wait string) *responseRecorder {
 	t.Helper()
-	return h.do(access.RoleOperator, http.MethodPost, "/v1/allocations?"+url.Values{"wait": {wait}}.Encode(), string(data),
+	return h.do(access.RoleOperator, http.MethodPost,
+		"/v1/allocations?"+url.Values{"wait": {wait}}.Encode(), string(data),
 		header("Content-Type", "application/json"))
 }
 
@@ -38,7 +39,8 @@ func whileHeld(t *testing.T, h *harness, do func(), options ...requestOption) (*
 	start := time.Now()
 	answered := make(chan *responseRecorder, 1)
 	go func() {
-		answered <- h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "u", Keys: 2}, "?wait=30s", options...)
+		answered <- h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "u", Keys: 2},
+			"?wait=30s", options...)
 	}()
 	synctest.Wait()
 	require.Empty(t, answered, "the request is held")
@@ -67,7 +69,8 @@ func TestHeldRequestEndsAfterItsWait(t *testing.T) {
 		h := seeded(t)
 		w, took := whileHeld(t, h, func() { h.node.generate() }) // a change, but no grant
 		require.Equal(t, http.StatusAccepted, w.Code)
-		require.Equal(t, "depositing", read[wire.PendingAllocation](t, w).Reason.Code, "as of the end, not the beginning")
+		require.Equal(t, "depositing", read[wire.PendingAllocation](t, w).Reason.Code,
+			"as of the end, not the beginning")
 		require.Equal(t, 30*time.Second, took)
 		require.Equal(t, 1, h.node.proposals())
 		require.Equal(t, 1, h.node.barriers)
@@ -121,7 +124,8 @@ func TestHeldRequestEndsOnShutdown(t *testing.T) {
 		w, took := whileHeld(t, h, h.server.Stop)
 		require.Equal(t, http.StatusAccepted, w.Code)
 		require.Zero(t, took)
-		require.Equal(t, http.StatusAccepted, h.allocate("web-1", "u", 1, "?wait=30s").Code, "no further request is held")
+		require.Equal(t, http.StatusAccepted, h.allocate("web-1", "u", 1, "?wait=30s").Code,
+			"no further request is held")
 		require.Zero(t, time.Since(time.Now()))
 	})
 }

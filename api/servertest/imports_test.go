@@ -142,12 +142,15 @@ func TestImportedKeyIsDisclosed(t *testing.T) {
 	h.assignKeys("web-0", "uid-1", 1)
 	keys := foreignKeys(t, 1)
 	h.imports(keys...)
-	require.Equal(t, http.StatusNoContent, h.confirm(access.RoleOperator, keys[0].PublicKey().String(), h.key(keys[0]).Fence).Code)
+	require.Equal(t, http.StatusNoContent,
+		h.confirm(access.RoleOperator, keys[0].PublicKey().String(), h.key(keys[0]).Fence).Code)
 	require.Equal(t, wire.KeyStateFree, h.key(keys[0]).State)
 	require.Empty(t, h.key(keys[0]).RestsUntil)
 
 	private, recipient := newRecipient(t, wire.KEMX25519)
-	w := h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 2, Recipient: recipient}, "")
+	w := h.post(wire.AllocationRequest{
+		Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 2, Recipient: recipient,
+	}, "")
 	require.Equal(t, http.StatusOK, w.Code, w.Body)
 	a := read[wire.Allocation](t, w)
 	plaintext, err := a.Secrets.Open(private, wire.AllocationInfo("cluster-1", "default", "web-0", "uid-1"))
@@ -169,7 +172,9 @@ func TestExchangedImportedKeyIsNotDisclosed(t *testing.T) {
 	}))
 	h.confirm(access.RoleOperator, public.String(), h.key(keys[0]).Fence)
 	_, recipient := newRecipient(t, wire.KEMX25519)
-	w := h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 1, Recipient: recipient}, "")
+	w := h.post(wire.AllocationRequest{
+		Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 1, Recipient: recipient,
+	}, "")
 	requireProblem(t, w, 500, problem.Internal, "")
 	require.Contains(t, h.log.String(), ", not key ")
 }
@@ -210,10 +215,13 @@ func TestInvalidImportsAreRejected(t *testing.T) {
 	sealed, err := to.Seal(info, good)
 	require.NoError(t, err)
 	_, other := newRecipient(t, wire.KEMMLKEM768X25519)
-	requireProblem(t, h.postSealedKeys(access.RoleAdmin, wire.SealedKeys{Recipient: other, Sealed: sealed}), 409, problem.StaleRecipient, "")
-	requireProblem(t, h.postSealedKeys(access.RoleOperator, wire.SealedKeys{Recipient: to, Sealed: sealed}), 403, problem.Forbidden, "")
+	requireProblem(t, h.postSealedKeys(access.RoleAdmin, wire.SealedKeys{Recipient: other, Sealed: sealed}),
+		409, problem.StaleRecipient, "")
+	requireProblem(t, h.postSealedKeys(access.RoleOperator, wire.SealedKeys{Recipient: to, Sealed: sealed}),
+		403, problem.Forbidden, "")
 	sealed.Ciphertext[len(sealed.Ciphertext)-1] ^= 1
-	requireProblem(t, h.postSealedKeys(access.RoleAdmin, wire.SealedKeys{Recipient: to, Sealed: sealed}), 400, problem.InvalidField, "sealed")
+	requireProblem(t, h.postSealedKeys(access.RoleAdmin, wire.SealedKeys{Recipient: to, Sealed: sealed}),
+		400, problem.InvalidField, "sealed")
 	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/import", "{}"), 409, problem.StaleRecipient, "")
 	require.Zero(t, h.node.proposals(), "none, not even the valid ones")
 	require.NotContains(t, h.log.String(), hex.EncodeToString(keys[0].Bytes()))
@@ -231,7 +239,8 @@ func TestSealedNodeRejectsKeys(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.sealer.seal("no key file")
-	requireProblem(t, h.postKeys(wire.ImportInfo("cluster-1"), plaintextOf(t, foreignKeys(t, 1)...)), 503, problem.Sealed, "")
+	requireProblem(t, h.postKeys(wire.ImportInfo("cluster-1"), plaintextOf(t, foreignKeys(t, 1)...)),
+		503, problem.Sealed, "")
 }
 
 func TestImportOfUnknownOutcome(t *testing.T) {
@@ -242,7 +251,8 @@ func TestImportOfUnknownOutcome(t *testing.T) {
 		return nil, node.ErrUnknownOutcome
 	}
 	keys := foreignKeys(t, 1)
-	requireProblem(t, h.postKeys(wire.ImportInfo("cluster-1"), plaintextOf(t, keys...)), 503, problem.OutcomeUnknown, "")
+	requireProblem(t, h.postKeys(wire.ImportInfo("cluster-1"), plaintextOf(t, keys...)), 503,
+		problem.OutcomeUnknown, "")
 	h.node.onPropose = nil
 	require.Equal(t, []wire.ImportResult{"known"}, h.imports(keys...), "repeating is safe")
 }
@@ -258,8 +268,8 @@ func TestConfirmStopped(t *testing.T) {
 	for _, f := range []int64{0, -1} {
 		requireProblem(t, h.confirm(access.RoleOperator, pubkey, f), 400, problem.InvalidField, "fence")
 	}
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/keys/"+pubkey+"/confirm-stopped", `{}`), 400, problem.InvalidField,
-		"fence")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/keys/"+pubkey+"/confirm-stopped", `{}`),
+		400, problem.InvalidField, "fence")
 	requireProblem(t, h.confirm(access.RoleOperator, pubkey, fence+5), 409, problem.StaleFence, "")
 	requireProblem(t, h.confirm(access.RoleOperator, "0x12", fence), 400, problem.InvalidField, "pubkey")
 	requireProblem(t, h.confirm(access.RoleOperator, "0x"+strings.Repeat("ab", 48), fence), 404, problem.NotFound, "")
@@ -298,11 +308,13 @@ func TestKeyIsFoundByItsValidatorIndex(t *testing.T) {
 	keys := h.assignKeys("web-0", "uid-1", 3).Keys
 	h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
 		Validators: []*fsmpb.Validator{
-			{Pubkey: unhex(t, keys[0]), Status: "active_ongoing"}, {Pubkey: unhex(t, keys[1]), Status: "active_ongoing", Index: 7},
+			{Pubkey: unhex(t, keys[0]), Status: "active_ongoing"},
+			{Pubkey: unhex(t, keys[1]), Status: "active_ongoing", Index: 7},
 		},
 	}))
 	found := read[wire.KeyPage](t, h.get("/v1/keys?validatorIndex=0")).Keys
 	require.Len(t, found, 1, "a key without a validator has no index")
 	require.Equal(t, keys[0], found[0].Pubkey)
-	requireProblem(t, h.get("/v1/keys?validatorIndex=-1"), http.StatusBadRequest, problem.InvalidField, "validatorIndex")
+	requireProblem(t, h.get("/v1/keys?validatorIndex=-1"), http.StatusBadRequest,
+		problem.InvalidField, "validatorIndex")
 }

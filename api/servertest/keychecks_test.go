@@ -53,7 +53,8 @@ func TestExitsNameIncomingStakeAfterOneRead(t *testing.T) {
 	found := h.findings(wire.KeyCheck{Operation: wire.KeyCheckOperationExit, Pubkeys: keys})
 	require.Contains(t, found["incoming-stake"], own.String()+": up to 1500 ETH")
 	require.Equal(t, 1, reads)
-	require.Contains(t, read[wire.ExitPreview](t, h.do(access.RoleOperator, http.MethodGet, path, "")).Warnings[0], "1500 ETH")
+	require.Contains(t,
+		read[wire.ExitPreview](t, h.do(access.RoleOperator, http.MethodGet, path, "")).Warnings[0], "1500 ETH")
 }
 
 func TestTopUpWarnsOfAnExitAPauseAndAHangingQueue(t *testing.T) {
@@ -67,7 +68,9 @@ func TestTopUpWarnsOfAnExitAPauseAndAHangingQueue(t *testing.T) {
 		b.validator.WithdrawalCredentials = validator.CompoundingCredentials(planner.Account)
 		h.change(func(c *api.Config) {
 			c.Validators.Beacon = b
-			c.Validators.IncomingOf = func(ctx context.Context, _ []*fsmpb.Key) (map[validator.PublicKey]beacon.Incoming, error) {
+			c.Validators.IncomingOf = func(
+				ctx context.Context, _ []*fsmpb.Key,
+			) (map[validator.PublicKey]beacon.Incoming, error) {
 				<-ctx.Done()
 				return nil, ctx.Err()
 			}
@@ -77,7 +80,8 @@ func TestTopUpWarnsOfAnExitAPauseAndAHangingQueue(t *testing.T) {
 		h.pause(`{"all":true}`)
 		topUp := fmt.Sprintf(`{"pubkey":%q,"kind":"top-up","amountGwei":1000000000}`, key)
 		preview := read[wire.StakePreview](h.T, h.admin(http.MethodPost, "/v1/stake-preview", topUp, http.StatusOK))
-		require.Regexp(h, "exit .*is submitted.*\n.*not checked.*\nsigning is paused", strings.Join(preview.Warnings, "\n"))
+		require.Regexp(h, "exit .*is submitted.*\n.*not checked.*\nsigning is paused",
+			strings.Join(preview.Warnings, "\n"))
 		h.admin(http.MethodPut, "/v1/stake-changes/x", topUp, http.StatusOK)
 	})
 }
@@ -89,7 +93,8 @@ func TestMoveNamesPodsAndTheirPauses(t *testing.T) {
 	h.admin(http.MethodPut, "/v1/pools/a", external+"}", http.StatusOK)
 	owner := h.ofPool("a")
 	move := wire.KeyCheck{Operation: wire.KeyCheckOperationMove, Pubkeys: keys, Pool: "a"}
-	require.Regexp(t, `^3 keys .*default/web \(1 key\), default/www \(2 keys\).*--pool a`, h.findings(move)["pod-changes-pool"])
+	require.Regexp(t, `^3 keys .*default/web \(1 key\), default/www \(2 keys\).*--pool a`,
+		h.findings(move)["pod-changes-pool"])
 	require.Empty(t, h.findings(move, owner), "the keys are another owner's")
 
 	h.admin(http.MethodPost, "/v1/keys/move", `{"pool":"a","pubkeys":["`+keys[0]+`"]}`, http.StatusNoContent)

@@ -21,7 +21,10 @@ func (h *harness) reusedKey() string {
 	former := h.assignKeys("former", "u-1", 1)
 	h.assignKeys("unrelated", "u-2", 1)
 	h.node.Must(fsmpb.NewCommand(&fsmpb.Release{
-		Namespace: "default", Pod: "former", Fence: uint64(former.Fence), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_CALLER, By: "ann"},
+		Namespace: "default",
+		Pod:       "former",
+		Fence:     uint64(former.Fence),
+		Proof:     &fsmpb.Proof{Kind: fsmpb.Proof_KIND_CALLER, By: "ann"},
 	}))
 	for range 3 {
 		h.node.Must(fsmpb.NewCommand(&fsmpb.Allocate{
@@ -41,7 +44,8 @@ func TestKeyLeadsToItsPodsAndGaps(t *testing.T) {
 		h.pageText("/ui/activity?q="+key, withBearer(h.tokens[access.RoleAdmin])),
 	} {
 		for _, want := range []string{
-			"The cluster generated", "default/former", "released without a check by ann, UID u-1", "default/present", "(3 times until ",
+			"The cluster generated", "default/former",
+			"released without a check by ann, UID u-1", "default/present", "(3 times until ",
 			"Gap: backup restored", "with record 1.", "shared pool",
 		} {
 			require.Contains(t, text, want)

@@ -82,7 +82,12 @@ func TestKubeconfigAnswers(t *testing.T) {
 				h.ready()
 			}, want{gone, "not-found"}, yes, want{gone, "not-found"},
 		},
-		"never instantiated": {func(*harness) {}, want{conflict, "wrong-state"}, want{conflict, "wrong-state"}, want{conflict, "wrong-state"}},
+		"never instantiated": {
+			func(*harness) {},
+			want{conflict, "wrong-state"},
+			want{conflict, "wrong-state"},
+			want{conflict, "wrong-state"},
+		},
 		"terminating": {
 			func(h *harness) { h.ready(); h.act("terminate") },
 			want{conflict, "wrong-state"},
@@ -104,9 +109,11 @@ func TestKubeconfigAnswers(t *testing.T) {
 				h.createAsAdmin(cloudUnderTest+"/cluster-references", reference("r1", "one"))
 			}, want{conflict, "wrong-state"}, yes, want{conflict, "wrong-state"},
 		},
-		"no key":       {func(h *harness) { h.act("instantiate") }, want{accepted, "key"}, want{accepted, "key"}, yes},
-		"no request":   {func(h *harness) { up(h) }, want{accepted, "request"}, want{accepted, "request"}, yes},
-		"not made yet": {func(h *harness) { up(h); h.request("r1") }, want{accepted, "request"}, want{accepted, "request"}, yes},
+		"no key":     {func(h *harness) { h.act("instantiate") }, want{accepted, "key"}, want{accepted, "key"}, yes},
+		"no request": {func(h *harness) { up(h) }, want{accepted, "request"}, want{accepted, "request"}, yes},
+		"not made yet": {
+			func(h *harness) { up(h); h.request("r1") }, want{accepted, "request"}, want{accepted, "request"}, yes,
+		},
 		"not approved": {
 			func(h *harness) { up(h); h.request("r1"); h.observeCertificate("r1", sawRequest) },
 			want{accepted, "approval"},
@@ -124,7 +131,11 @@ func TestKubeconfigAnswers(t *testing.T) {
 			want{accepted, "certificate"},
 			yes,
 		},
-		"issued":     {func(h *harness) { key := up(h); h.request("r1"); h.issue("r1", key, time.Hour) }, yes, want{accepted, "request"}, yes},
+		"issued": {func(h *harness) {
+			key := up(h)
+			h.request("r1")
+			h.issue("r1", key, time.Hour)
+		}, yes, want{accepted, "request"}, yes},
 		"all issued": {(*harness).ready, yes, yes, yes},
 		"issued, the cluster is down": {
 			func(h *harness) {
@@ -132,7 +143,9 @@ func TestKubeconfigAnswers(t *testing.T) {
 				h.observeCertificate("r1", sawNothing, withReason("cluster-unreachable", "no route"))
 			}, yes, yes, yes,
 		},
-		"being renewed": {func(h *harness) { h.ready(); h.request("r1"); h.observeCertificate("r1", sawRequest) }, yes, yes, yes},
+		"being renewed": {
+			func(h *harness) { h.ready(); h.request("r1"); h.observeCertificate("r1", sawRequest) }, yes, yes, yes,
+		},
 		"renewal denied": {
 			func(h *harness) {
 				h.ready()
@@ -195,8 +208,10 @@ func TestKubeconfigAnswers(t *testing.T) {
 			want{accepted, "request"},
 			yes,
 		},
-		"a new key": {func(h *harness) { h.ready(); h.act("rotate-key") }, want{accepted, "key"}, want{accepted, "key"}, yes},
-		"updated":   {func(h *harness) { h.ready(); h.act("update") }, yes, yes, yes},
+		"a new key": {
+			func(h *harness) { h.ready(); h.act("rotate-key") }, want{accepted, "key"}, want{accepted, "key"}, yes,
+		},
+		"updated": {func(h *harness) { h.ready(); h.act("update") }, yes, yes, yes},
 		"with a new one": {
 			func(h *harness) {
 				h.ready()
@@ -302,7 +317,8 @@ func TestKubeconfigIsDisclosed(t *testing.T) {
 	require.Empty(t, exec.AuthInfos["jane@r2"].ClientKeyData)
 	require.Equal(t, "keysteward", exec.AuthInfos["jane@r2"].Exec.Command)
 	require.Equal(t, []string{
-		"credential", "--project", "p", "--cloud", "c", "--ref", "r2", "--server", "https://a.example:7400,https://b.example:7400",
+		"credential", "--project", "p", "--cloud", "c", "--ref", "r2", "--server",
+		"https://a.example:7400,https://b.example:7400",
 	}, exec.AuthInfos["jane@r2"].Exec.Args)
 	requireProblem(t, h.kubeconfig(ofR1+"?exec=maybe"), http.StatusBadRequest, problem.InvalidField, "exec")
 	requireProblem(t, h.kubeconfig(ofR1+"?wait=2m"), http.StatusBadRequest, problem.InvalidField, "wait")
@@ -338,8 +354,12 @@ func TestKubeconfigOfChangedCloud(t *testing.T) {
 		code   int
 		kind   problem.Kind
 	}{
-		"terminated": {func(h *harness) { h.node.Must(actOn(fsmpb.ActOnCloud_ACTION_TERMINATE)) }, http.StatusConflict, problem.WrongState},
-		"a new key":  {func(h *harness) { h.node.Must(actOn(fsmpb.ActOnCloud_ACTION_ROTATE_KEY)) }, http.StatusAccepted, problem.Kind{}},
+		"terminated": {func(h *harness) {
+			h.node.Must(actOn(fsmpb.ActOnCloud_ACTION_TERMINATE))
+		}, http.StatusConflict, problem.WrongState},
+		"a new key": {func(h *harness) {
+			h.node.Must(actOn(fsmpb.ActOnCloud_ACTION_ROTATE_KEY))
+		}, http.StatusAccepted, problem.Kind{}},
 		"a new key that is there": {
 			func(h *harness) {
 				h.node.Must(actOn(fsmpb.ActOnCloud_ACTION_ROTATE_KEY))

@@ -46,17 +46,27 @@ func TestHeldKubeconfig(t *testing.T) {
 			require.Equal(h, 1, h.heldRequestCount(), "a step does not end the wait")
 			h.issue("r1", key, time.Hour)
 		}, http.StatusOK, 0},
-		"denied":           {func(h *harness) { h.install(); h.request("r1"); h.observeCertificate("r1", sawDenial) }, http.StatusConflict, 0},
-		"terminated":       {func(h *harness) { h.node.Must(actOn(fsmpb.ActOnCloud_ACTION_TERMINATE)) }, http.StatusConflict, 0},
+		"denied": {func(h *harness) {
+			h.install()
+			h.request("r1")
+			h.observeCertificate("r1", sawDenial)
+		}, http.StatusConflict, 0},
+		"terminated": {
+			func(h *harness) { h.node.Must(actOn(fsmpb.ActOnCloud_ACTION_TERMINATE)) }, http.StatusConflict, 0,
+		},
 		"nothing":          {func(*harness) {}, http.StatusAccepted, 30 * time.Second},
 		"the server stops": {func(h *harness) { h.server.Stop() }, http.StatusAccepted, 0},
 		"another cloud changes": {func(h *harness) {
-			h.createAsAdmin("/v2/projects/p/logical-clouds", `{"metadata":{"name":"d"},"spec":{"namespace":"ns","user":{"userName":"jane"}}}`)
+			h.createAsAdmin("/v2/projects/p/logical-clouds",
+				`{"metadata":{"name":"d"},"spec":{"namespace":"ns","user":{"userName":"jane"}}}`)
 		}, http.StatusAccepted, 30 * time.Second},
 		"another node leads": {
-			func(h *harness) { h.node.becomeFollower("node-b", "https://b.example:7400") }, http.StatusTemporaryRedirect, leadershipLooks,
+			func(h *harness) { h.node.becomeFollower("node-b", "https://b.example:7400") },
+			http.StatusTemporaryRedirect, leadershipLooks,
 		},
-		"no node leads": {func(h *harness) { h.node.becomeFollower("", "") }, http.StatusServiceUnavailable, leadershipLooks},
+		"no node leads": {
+			func(h *harness) { h.node.becomeFollower("", "") }, http.StatusServiceUnavailable, leadershipLooks,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -73,7 +83,8 @@ func TestHeldKubeconfig(t *testing.T) {
 				case http.StatusAccepted:
 					require.Equal(t, "key", read[wire.PendingKubeconfig](t, w).Reason)
 				case http.StatusTemporaryRedirect:
-					require.Equal(t, "https://b.example:7400"+cloudUnderTest+ofR1+"?wait=30s", w.Header().Get("Location"))
+					require.Equal(t, "https://b.example:7400"+cloudUnderTest+ofR1+"?wait=30s",
+						w.Header().Get("Location"))
 				}
 				h.server.Stop()
 			})
@@ -147,7 +158,8 @@ func TestDisclosuresOfSameKubeconfigAreLimited(t *testing.T) {
 		require.Equal(t, "1", w.Header().Get("Retry-After"))
 		require.Equal(t, before, h.node.proposals())
 		require.Equal(t, http.StatusOK, h.kubeconfig(ofAll).Code, "another one")
-		require.Equal(t, http.StatusOK, h.do(access.RoleAdmin, http.MethodGet, cloudUnderTest+ofR1, "").Code, "another caller")
+		require.Equal(t, http.StatusOK,
+			h.do(access.RoleAdmin, http.MethodGet, cloudUnderTest+ofR1, "").Code, "another caller")
 		<-time.After(time.Second)
 		require.Equal(t, http.StatusOK, h.kubeconfig(ofR1).Code)
 		h.server.Stop()

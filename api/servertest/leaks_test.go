@@ -38,7 +38,8 @@ func TestNoRouteRepeatsASecretOfABrokenBody(t *testing.T) {
 						body = clusterFormStart + body + "\r\n--x--\r\n"
 					}
 					w := h.do(access.RoleAdmin, method, fillPath(path), body, header("Content-Type", contentType))
-					require.False(t, texttest.Leaks(fmt.Sprint(w.Header(), w.Body)), "%s %s, %s: %s", method, path, name, w.Body)
+					require.False(t, texttest.Leaks(fmt.Sprint(w.Header(), w.Body)), "%s %s, %s: %s",
+						method, path, name, w.Body)
 					parsed = parsed || w.Code == http.StatusBadRequest || w.Code == http.StatusUnprocessableEntity
 				}
 			}

@@ -38,11 +38,13 @@ func TestLease(t *testing.T) {
 		return read[wire.PodStatus](t, h.get("/v1/allocations/default/web-0")).Allocation
 	}
 	require.Zero(t, status().LeaseEndsInMs)
-	for i, more := range []string{"podUid=uid-1", "podUid=uid-1&begin=true&fence=" + formatInt(a.Fence), "podUid=uid-1"} {
+	for i, more := range []string{
+		"podUid=uid-1", "podUid=uid-1&begin=true&fence=" + formatInt(a.Fence), "podUid=uid-1",
+	} {
 		w := h.lease("web-0", more)
 		require.Equal(t, http.StatusOK, w.Code, w.Body)
-		require.Equal(t, wire.Lease{ClusterID: a.ClusterID, DurationMs: 300_000, Fence: a.Fence, Begun: i > 0}, read[wire.Lease](t, w),
-			"without begin=true no lease begins")
+		require.Equal(t, wire.Lease{ClusterID: a.ClusterID, DurationMs: 300_000, Fence: a.Fence, Begun: i > 0},
+			read[wire.Lease](t, w), "without begin=true no lease begins")
 	}
 	h.node.Must(fsmpb.NewCommand(&fsmpb.Tick{ElapsedMs: 60_000}))
 	require.Equal(t, int64(240_000), status().LeaseEndsInMs)
@@ -83,8 +85,13 @@ func TestQuarantineOfDeletedPod(t *testing.T) {
 	a := h.assignKeys("web-0", "uid-1", 1)
 	h.node.Must(fsmpb.NewCommand(&fsmpb.ObservePods{
 		KubernetesUid: "k", Pods: []*fsmpb.PodObservation{{
-			Pod: &fsmpb.Pod{Namespace: "default", Name: "web-0", Uid: "uid-1"}, Fence: uint64(a.Fence), Node: "m1", NodeUid: "m1-uid",
-			Kind: fsmpb.PodObservation_KIND_GONE, Code: "pod-gone", Detail: "it vanished",
+			Pod:     &fsmpb.Pod{Namespace: "default", Name: "web-0", Uid: "uid-1"},
+			Fence:   uint64(a.Fence),
+			Node:    "m1",
+			NodeUid: "m1-uid",
+			Kind:    fsmpb.PodObservation_KIND_GONE,
+			Code:    "pod-gone",
+			Detail:  "it vanished",
 		}},
 	}))
 	got := read[wire.PodStatus](t, h.get("/v1/allocations/default/web-0")).Allocation
@@ -103,8 +110,13 @@ func TestHolderOnUnreachableNode(t *testing.T) {
 	see := func(code, detail string) wire.Allocation {
 		h.node.Must(fsmpb.NewCommand(&fsmpb.ObservePods{
 			KubernetesUid: "k", Pods: []*fsmpb.PodObservation{{
-				Pod: &fsmpb.Pod{Namespace: "default", Name: "web-0", Uid: "uid-1"}, Fence: uint64(a.Fence), Node: "m1", NodeUid: "m1-uid",
-				Kind: fsmpb.PodObservation_KIND_SEEN, Code: code, Detail: detail,
+				Pod:     &fsmpb.Pod{Namespace: "default", Name: "web-0", Uid: "uid-1"},
+				Fence:   uint64(a.Fence),
+				Node:    "m1",
+				NodeUid: "m1-uid",
+				Kind:    fsmpb.PodObservation_KIND_SEEN,
+				Code:    code,
+				Detail:  detail,
 			}},
 		}))
 		return read[wire.PodStatus](t, h.get("/v1/allocations/default/web-0")).Allocation
@@ -123,15 +135,24 @@ func TestHolderOnUnreachableNode(t *testing.T) {
 func TestWatermarks(t *testing.T) {
 	t.Parallel()
 	genesis := time.Unix(0, 0) // like the clock of the tests
-	chain := &validators.Chain{GenesisTime: genesis, GenesisValidatorsRoot: [32]byte{1}, SecondsPerSlot: 12, SlotsPerEpoch: 32}
+	chain := &validators.Chain{
+		GenesisTime:           genesis,
+		GenesisValidatorsRoot: [32]byte{1},
+		SecondsPerSlot:        12,
+		SlotsPerEpoch:         32,
+	}
 	h := seeded(t, withLeases, func(c *api.Config) { c.Validators.Chain = chain })
 	ask := func(uid string) *responseRecorder {
-		return h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: uid, Keys: 2, SlashingProtection: true}, "")
+		return h.post(wire.AllocationRequest{
+			Namespace: "default", Pod: "web-0", PodUID: uid, Keys: 2, SlashingProtection: true,
+		}, "")
 	}
 	h.assignKeys("web-0", "uid-1", 2)
 	first := read[wire.Allocation](t, ask("uid-1"))
 	require.Equal(t, wire.SlashingProtection{
-		GenesisValidatorsRoot: fmt.Sprintf("0x%x", chain.GenesisValidatorsRoot[:]), SecondsPerSlot: 12, SlotsPerEpoch: 32,
+		GenesisValidatorsRoot: fmt.Sprintf("0x%x", chain.GenesisValidatorsRoot[:]),
+		SecondsPerSlot:        12,
+		SlotsPerEpoch:         32,
 	},
 		first.SlashingProtection, "no earlier holder")
 	require.Equal(t, http.StatusAccepted, ask("uid-2").Code)
@@ -144,7 +165,9 @@ func TestWatermarks(t *testing.T) {
 	require.Equal(t, proven.Unix()/12+2, again.SlashingProtection.Slot)
 
 	requireProblem(t,
-		seeded(t).post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "u", Keys: 1, SlashingProtection: true}, ""),
+		seeded(t).post(wire.AllocationRequest{
+			Namespace: "default", Pod: "web-0", PodUID: "u", Keys: 1, SlashingProtection: true,
+		}, ""),
 		409, problem.NoWatermarks, "")
 }
 
@@ -171,6 +194,8 @@ func TestLeaseWhileKubernetesIsUnreachable(t *testing.T) {
 	require.Equal(t, http.StatusOK, as("web-away", http.MethodPost, lease).Code)
 	require.Equal(t, http.StatusOK, as("unreviewed-away", http.MethodPost, lease).Code)
 	requireProblem(t, as("stranger-away", http.MethodPost, lease), 503, problem.KubernetesUnavailable, "")
-	requireProblem(t, as("web-away", http.MethodGet, "/v1/allocations/default/web-0"), 503, problem.KubernetesUnavailable, "")
-	requireProblem(t, as("web-away", http.MethodDelete, "/v1/allocations/default/web-0?fence=1"), 503, problem.KubernetesUnavailable, "")
+	requireProblem(t, as("web-away", http.MethodGet, "/v1/allocations/default/web-0"), 503,
+		problem.KubernetesUnavailable, "")
+	requireProblem(t, as("web-away", http.MethodDelete, "/v1/allocations/default/web-0?fence=1"),
+		503, problem.KubernetesUnavailable, "")
 }

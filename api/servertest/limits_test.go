@@ -37,7 +37,8 @@ func TestRateLimitOfCallers(t *testing.T) {
 		}
 		require.Equal(t, http.StatusTooManyRequests, ask(wild))
 		for _, other := range []requestOption{
-			withBearer(h.tokens[access.RoleAdmin]), withBearer(h.state("x", access.RoleViewer, time.Time{})), withRoleCertificate(access.RoleViewer),
+			withBearer(h.tokens[access.RoleAdmin]), withBearer(h.state("x", access.RoleViewer, time.Time{})),
+			withRoleCertificate(access.RoleViewer),
 			withBearer(podToken("a")), withBearer(podToken("b")),
 		} {
 			require.Equal(t, http.StatusOK, ask(other), "others are not affected")
@@ -88,10 +89,13 @@ func TestManyWrongTokens(t *testing.T) {
 		for i := range 2000 {
 			codes[ask(withBearer([]string{"kst_" + strconv.Itoa(i), podToken("garbage" + strconv.Itoa(i))}[i%2]))]++
 		}
-		require.Equal(t, map[int]int{http.StatusUnauthorized: wrongTokens, http.StatusTooManyRequests: 2000 - wrongTokens}, codes)
+		require.Equal(t,
+			map[int]int{http.StatusUnauthorized: wrongTokens, http.StatusTooManyRequests: 2000 - wrongTokens}, codes)
 		for name, right := range map[string]requestOption{
-			"of the file": withBearer(h.tokens[access.RoleAdmin]), "of the state": withBearer(h.state("x", access.RoleViewer, time.Time{})),
-			"of a pod": withBearer(podToken("good")), "certificate": withRoleCertificate(access.RoleViewer),
+			"of the file":  withBearer(h.tokens[access.RoleAdmin]),
+			"of the state": withBearer(h.state("x", access.RoleViewer, time.Time{})),
+			"of a pod":     withBearer(podToken("good")),
+			"certificate":  withRoleCertificate(access.RoleViewer),
 		} {
 			require.Equal(t, http.StatusOK, ask(right), name)
 		}
@@ -122,7 +126,8 @@ func TestManyForgedPodTokens(t *testing.T) {
 		for i := range 1000 {
 			codes[ask(podToken(strconv.Itoa(i)))]++
 		}
-		require.Equal(t, map[int]int{http.StatusUnauthorized: wrongTokens, http.StatusTooManyRequests: 1000 - wrongTokens}, codes)
+		require.Equal(t,
+			map[int]int{http.StatusUnauthorized: wrongTokens, http.StatusTooManyRequests: 1000 - wrongTokens}, codes)
 		require.Equal(t, http.StatusOK, ask(podToken("known")))
 		require.Equal(t, http.StatusOK, ask(h.tokens[access.RoleViewer]))
 		require.Equal(t, http.StatusTooManyRequests, ask(podToken("new")), "the same address must wait")
@@ -150,7 +155,8 @@ func TestWrongTokensFromManyAddresses(t *testing.T) {
 			codes[h.do("", http.MethodGet, "/v1/cluster", "", withBearer("kst_wrong")).Code]++
 		}
 		require.Equal(t, wrongTokensAll, codes[http.StatusUnauthorized], "in all")
-		require.Equal(t, http.StatusOK, h.do(access.RoleAdmin, http.MethodGet, "/v1/cluster", "").Code, "a valid token is accepted")
+		require.Equal(t, http.StatusOK, h.do(access.RoleAdmin, http.MethodGet, "/v1/cluster", "").Code,
+			"a valid token is accepted")
 		h.server.Stop()
 	})
 }

@@ -50,9 +50,11 @@ func TestMembershipChanges(t *testing.T) {
 	require.Equal(t, http.StatusOK, w.Code, w.Body)
 	require.Equal(t, wire.Member{ID: "n4-00000000", Raft: "n4:8300"}, read[wire.Member](t, w))
 	for _, path := range []string{"n4-00000000", "n4-00000000?force=true"} {
-		require.Equal(t, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodDelete, "/v1/cluster/members/"+path, "").Code)
+		require.Equal(t, http.StatusNoContent,
+			h.do(access.RoleAdmin, http.MethodDelete, "/v1/cluster/members/"+path, "").Code)
 	}
-	require.Equal(t, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodPost, "/v1/cluster/members/n4-00000000/promote", "").Code)
+	require.Equal(t, http.StatusNoContent,
+		h.do(access.RoleAdmin, http.MethodPost, "/v1/cluster/members/n4-00000000/promote", "").Code)
 	w = h.do(access.RoleAdmin, http.MethodPost, "/v1/cluster/transfer", `{"to":"node-b"}`)
 	require.Equal(t, "node-b", read[wire.Transferred](t, w).Leader)
 	require.Equal(t, []string{
@@ -60,21 +62,24 @@ func TestMembershipChanges(t *testing.T) {
 		"the-admin: promote n4-00000000", `the-admin: transfer "node-b"`,
 	}, m.asked)
 	require.Contains(t, h.log.String(), "members changed")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/cluster/members", `{}`), http.StatusBadRequest, problem.InvalidField,
-		"raft")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodDelete, "/v1/cluster/members/x?force=maybe", ""), http.StatusBadRequest,
-		problem.InvalidField, "force")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/cluster/members", `{}`),
+		http.StatusBadRequest, problem.InvalidField, "raft")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodDelete, "/v1/cluster/members/x?force=maybe", ""),
+		http.StatusBadRequest, problem.InvalidField, "force")
 }
 
 // Every reason has its type, and so has an unknown outcome.
 func TestRejectedMembershipChanges(t *testing.T) {
 	t.Parallel()
 	for err, want := range map[error]problem.Kind{
-		node.MembershipErrorf(node.NotMember, "x"): problem.NotFound, node.MembershipErrorf(node.QuorumAtRisk, "x"): problem.QuorumAtRisk,
+		node.MembershipErrorf(node.NotMember, "x"):    problem.NotFound,
+		node.MembershipErrorf(node.QuorumAtRisk, "x"): problem.QuorumAtRisk,
 		node.MembershipErrorf(node.LessTolerant, "x"): problem.LessTolerant,
-		node.MembershipErrorf(node.CannotJoin, "x"):   problem.CannotJoin, node.MembershipErrorf(node.NotCaughtUp, "x"): problem.NotCaughtUp,
-		node.MembershipErrorf(node.CannotLead, "x"):  problem.TransferFailed,
-		node.MembershipErrorf(node.MembersBusy, "x"): problem.MembersBusy, fmt.Errorf("y: %w", node.ErrUnknownOutcome): problem.OutcomeUnknown,
+		node.MembershipErrorf(node.CannotJoin, "x"):   problem.CannotJoin,
+		node.MembershipErrorf(node.NotCaughtUp, "x"):  problem.NotCaughtUp,
+		node.MembershipErrorf(node.CannotLead, "x"):   problem.TransferFailed,
+		node.MembershipErrorf(node.MembersBusy, "x"):  problem.MembersBusy,
+		fmt.Errorf("y: %w", node.ErrUnknownOutcome):   problem.OutcomeUnknown,
 		node.ErrNotLeader: problem.NoLeader,
 	} {
 		h := newHarness(t, func(c *api.Config) { c.Operation.Members = &fakeMembers{err: err} })
@@ -83,7 +88,8 @@ func TestRejectedMembershipChanges(t *testing.T) {
 		require.Contains(t, h.log.String(), "membership change rejected")
 	}
 	h := newHarness(t)
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/cluster/transfer", `{}`), http.StatusConflict, problem.CannotJoin, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/cluster/transfer", `{}`),
+		http.StatusConflict, problem.CannotJoin, "")
 }
 
 // The leader shows unreachable members.

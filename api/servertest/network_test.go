@@ -43,5 +43,6 @@ func TestGenesisTimeMustBeOneThatTheLeaderKnows(t *testing.T) {
 	h.node.Must(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.FeatureLevel}))
 	h.admin(http.MethodPut, path, `{"genesisTime":300}`, http.StatusConflict)
 	h.admin(http.MethodPut, path, `{"genesisTime":100}`, http.StatusOK)
-	require.Contains(t, h.admin(http.MethodPut, path, `{"genesisTime":200}`, http.StatusOK).Body.String(), `"genesisTime":200`)
+	require.Contains(t, h.admin(http.MethodPut, path, `{"genesisTime":200}`, http.StatusOK).Body.String(),
+		`"genesisTime":200`)
 }

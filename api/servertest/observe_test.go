@@ -33,7 +33,9 @@ func TestAccessLog(t *testing.T) {
 	h := seeded(t)
 	h.post(bodyOfPod("web-0"), "", header("X-Request-Id", "r1"))
 	line := h.logLine("request", "r1")
-	for _, part := range []string{"level=INFO", "method=POST", "route=/v1/allocations", "code=202", "took=", "caller=the-operator"} {
+	for _, part := range []string{
+		"level=INFO", "method=POST", "route=/v1/allocations", "code=202", "took=", "caller=the-operator",
+	} {
 		require.Contains(t, line, part)
 	}
 	h.get("/v1/keys/0x12?token=geheim", header("X-Request-Id", "r2"))
@@ -95,14 +97,20 @@ func TestProfiles(t *testing.T) {
 	require.Equal(t, http.StatusUnauthorized, h.do("", http.MethodGet, "/debug/pprof/", "").Code, "also on loopback")
 	require.Equal(t, http.StatusForbidden, h.do(access.RoleOperator, http.MethodGet, "/debug/pprof/heap", "").Code)
 	require.Contains(t, h.do(access.RoleAdmin, http.MethodGet, "/debug/pprof/", "").Body.String(), "goroutine?debug=1")
-	require.Contains(t, h.do(access.RoleAdmin, http.MethodGet, "/debug/pprof/goroutine?debug=1", "").Body.String(), "goroutine profile:")
-	require.Equal(t, "/debug/pprof/", h.do(access.RoleAdmin, http.MethodGet, "/debug/pprof", "").Header().Get("Location"))
+	require.Contains(t, h.do(access.RoleAdmin, http.MethodGet, "/debug/pprof/goroutine?debug=1", "").Body.String(),
+		"goroutine profile:")
+	require.Equal(t, "/debug/pprof/",
+		h.do(access.RoleAdmin, http.MethodGet, "/debug/pprof", "").Header().Get("Location"))
 	w := h.do(access.RoleAdmin, http.MethodGet, "/debug/pprof/heap", "")
 	require.Equal(t, http.StatusOK, w.Code)
 	require.Equal(t, []byte{0x1f, 0x8b}, w.Body.Bytes()[:2], "compressed, as pprof takes it")
 	for path, status := range map[string]int{
-		"cmdline": http.StatusNotFound, "nonsense": http.StatusNotFound, "heap?seconds=1": http.StatusBadRequest,
-		"profile?seconds=0": http.StatusBadRequest, "profile?seconds=61": http.StatusBadRequest, "trace?seconds=x": http.StatusBadRequest,
+		"cmdline":            http.StatusNotFound,
+		"nonsense":           http.StatusNotFound,
+		"heap?seconds=1":     http.StatusBadRequest,
+		"profile?seconds=0":  http.StatusBadRequest,
+		"profile?seconds=61": http.StatusBadRequest,
+		"trace?seconds=x":    http.StatusBadRequest,
 	} {
 		require.Equal(t, status, h.do(access.RoleAdmin, http.MethodGet, "/debug/pprof/"+path, "").Code, path)
 	}

@@ -40,7 +40,11 @@ func newOIDCTest(t *testing.T) *oidcTest {
 	provider, err := mockoidc.Run()
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = provider.Shutdown() })
-	o := &oidcTest{provider: provider, transport: &http.Transport{DisableKeepAlives: true}, roles: filepath.Join(t.TempDir(), "roles.json")}
+	o := &oidcTest{
+		provider:  provider,
+		transport: &http.Transport{DisableKeepAlives: true},
+		roles:     filepath.Join(t.TempDir(), "roles.json"),
+	}
 	require.NoError(t, os.WriteFile(o.roles, []byte(`{"users":[{"email":"kim@example.org","role":"admin"},
 		{"group":"staking","role":"operator","namespaces":["team"]},{"subject":"s-3","role":"viewer"}]}`), 0o600))
 	users, err := access.OpenUserRoles(o.roles, nil)
@@ -48,9 +52,13 @@ func newOIDCTest(t *testing.T) *oidcTest {
 	o.harness = newHarness(t, sharedKey, func(c *api.Config) {
 		c.Access.Users = users
 		c.OIDC = signin.OIDC{
-			Issuer: provider.Issuer(), ClientID: provider.ClientID, Transport: o.transport,
+			Issuer:       provider.Issuer(),
+			ClientID:     provider.ClientID,
+			Transport:    o.transport,
 			ClientSecret: func() string { return provider.ClientSecret },
-			RedirectURL:  "http://127.0.0.1" + signin.CallbackPath, Scopes: []string{"email", "groups"}, GroupsClaim: "groups",
+			RedirectURL:  "http://127.0.0.1" + signin.CallbackPath,
+			Scopes:       []string{"email", "groups"},
+			GroupsClaim:  "groups",
 		}
 	})
 	return o
@@ -68,7 +76,8 @@ func (o *oidcTest) visitAs(user mockoidc.User, next string, replace ...string) *
 	o.provider.QueueUser(user)
 	start := o.do("", http.MethodGet, "/v1/session/oidc?next="+url.QueryEscape(next), "")
 	require.Contains(o, start.Header().Get("Set-Cookie"), "SameSite=Lax")
-	r, err := http.NewRequest(http.MethodGet, strings.NewReplacer(replace...).Replace(start.Header().Get("Location")), nil)
+	r, err := http.NewRequest(http.MethodGet,
+		strings.NewReplacer(replace...).Replace(start.Header().Get("Location")), nil)
 	require.NoError(o, err)
 	answer, err := o.transport.RoundTrip(r)
 	require.NoError(o, err)
@@ -90,7 +99,9 @@ func TestOIDCUsersGetRolesOfTheFile(t *testing.T) {
 	}
 	var session requestOption
 	for want, user := range map[string]mockoidc.MockUser{
-		"Kim@example.org admin []":         {Subject: "s-1", Email: "Kim@example.org", EmailVerified: true, Groups: groups},
+		"Kim@example.org admin []": {
+			Subject: "s-1", Email: "Kim@example.org", EmailVerified: true, Groups: groups,
+		},
 		"s-2 operator [team]":              {Subject: "s-2", Email: "kim@example.org", Groups: groups},
 		"<U+212A>im@example.org viewer []": {Subject: "s-3", Email: "\u212aim@example.org", EmailVerified: true},
 	} {
@@ -104,7 +115,8 @@ func TestOIDCUsersGetRolesOfTheFile(t *testing.T) {
 		require.Contains(t, o.visit(mockoidc.MockUser{Subject: "s-3"}, next).Body.String(), `url=/"`, next)
 	}
 	require.NoError(t, os.WriteFile(o.roles, []byte(`{"users":[]}`), 0o600))
-	require.Eventually(t, func() bool { return o.get("/v1/session", session).Code == 401 }, time.Minute, 100*time.Millisecond)
+	require.Eventually(t, func() bool { return o.get("/v1/session", session).Code == 401 },
+		time.Minute, 100*time.Millisecond)
 }
 
 func TestFailedOIDCSignInIsExplained(t *testing.T) {
@@ -170,7 +182,8 @@ func TestOIDCClaimsComeFromUserInfoOrAreNamedAsMissing(t *testing.T) {
 		kim      = `"email":"kim@example.org"`
 		verified = `"email_verified":true`
 	)
-	const overage = `"_claim_names":{"groups":"src1"},"_claim_sources":{"src1":{"endpoint":"http://127.0.0.1:1/groups"}}`
+	const overage = `"_claim_names":{"groups":"src1"},` +
+		`"_claim_sources":{"src1":{"endpoint":"http://127.0.0.1:1/groups"}}`
 	for user, role := range map[splitUser]string{
 		{``, sub + `,` + kim + `,` + verified}:              "admin",
 		{kim, sub + `,` + kim + `,` + verified}:             "admin",
@@ -180,7 +193,9 @@ func TestOIDCClaimsComeFromUserInfoOrAreNamedAsMissing(t *testing.T) {
 		require.Equal(t, role, read[wire.Session](t, o.get("/v1/session", cookiesOf(o.visitAs(user, "/")))).Role, user)
 	}
 	for user, want := range map[splitUser]string{
-		{``, sub}:                                    `the provider sent no claim "email"; the provider sent no claim "groups"`,
+		{
+			``, sub,
+		}: `the provider sent no claim "email"; the provider sent no claim "groups"`,
 		{overage, sub}:                               "more than 200 groups",
 		{kim, sub + `,` + verified}:                  "--oidc-email-domains",
 		{verified, sub + `,` + kim}:                  "--oidc-email-domains",
@@ -232,8 +247,12 @@ func TestOIDCErrorDescriptionIsShownAsText(t *testing.T) {
 	start := o.do("", http.MethodGet, "/v1/session/oidc", "")
 	to, err := url.Parse(start.Header().Get("Location"))
 	require.NoError(t, err)
-	answer := url.Values{"error": {"access_denied"}, "error_description": {"<b>Not assigned</b>\r\nTrace; " + strings.Repeat("é", 2000)}}
-	require.NotContains(t, o.form(o.do("", http.MethodGet, signin.CallbackPath+"?"+answer.Encode(), "", cookiesOf(start))), "Not assigned",
+	answer := url.Values{
+		"error":             {"access_denied"},
+		"error_description": {"<b>Not assigned</b>\r\nTrace; " + strings.Repeat("é", 2000)},
+	}
+	require.NotContains(t,
+		o.form(o.do("", http.MethodGet, signin.CallbackPath+"?"+answer.Encode(), "", cookiesOf(start))), "Not assigned",
 		"a link without the state must not choose the words")
 	answer.Set("state", to.Query().Get("state"))
 	w := o.do("", http.MethodGet, signin.CallbackPath+"?"+answer.Encode(), "", cookiesOf(start))
@@ -283,7 +302,8 @@ func TestScopeEmailIsAddedOnlyWhereItWorks(t *testing.T) {
 		return o.do("", http.MethodGet, "/v1/session/oidc?choose=true", "")
 	}
 	reject := func(w *httptest.ResponseRecorder) *httptest.ResponseRecorder {
-		return o.do("", http.MethodGet, signin.CallbackPath+"?error=invalid_scope&state="+asked(w).Get("state"), "", cookiesOf(w))
+		return o.do("", http.MethodGet,
+			signin.CallbackPath+"?error=invalid_scope&state="+asked(w).Get("state"), "", cookiesOf(w))
 	}
 	for scopes, want := range map[string]string{
 		"groups": "openid groups email", "email": "openid email", "openid groups": "openid groups", "": "openid",

@@ -18,9 +18,15 @@ func (h *harness) withAttestingPod() (sign func(epoch uint64)) {
 	keys := h.remoteKeys("web", "u1", 2)
 	sign = func(epoch uint64) { h.signed(keys, epoch*32) }
 	sign(100)
-	reports := overview.NewReports(func() overview.Report { return overview.Report{ID: "node-a", Signer: true} }, inProcess(http.NotFound))
+	reports := overview.NewReports(func() overview.Report {
+		return overview.Report{ID: "node-a", Signer: true}
+	}, inProcess(http.NotFound))
 	h.change(func(c *api.Config) {
-		c.Overview = overview.Config{Reports: reports, Genesis: time.Now().Add(-100 * mainnetEpoch), Epoch: mainnetEpoch}
+		c.Overview = overview.Config{
+			Reports: reports,
+			Genesis: time.Now().Add(-100 * mainnetEpoch),
+			Epoch:   mainnetEpoch,
+		}
 	})
 	h.collectReports()
 	return sign

@@ -33,7 +33,8 @@ func TestFailingTokenReviewsAreOneItem(t *testing.T) {
 		items := h.requireAttention("token-reviews-fail")
 		require.Len(h, items, 1)
 		for _, want := range []string{
-			"stops signing at " + expiry.Format(time.RFC3339), "node-b (Forbidden), node-c (timed out)", "no signatures from node-c,",
+			"stops signing at " + expiry.Format(time.RFC3339),
+			"node-b (Forbidden), node-c (timed out)", "no signatures from node-c,",
 			"other members report no failure",
 		} {
 			require.Contains(h, items[0].Text, want)

@@ -63,7 +63,8 @@ func TestOverviewOfKeysAndMoney(t *testing.T) {
 	all := h.overview()
 	require.Equal(t, read[wire.KeyPage](t, h.get("/v1/keys")).Counts, all.Keys.Counts)
 	require.Equal(t, []wire.NamespaceFigures{{Name: "default", Pods: 1, Keys: 3}}, all.Keys.Namespaces)
-	require.Equal(t, []any{"191", int64(3), int64(2)}, []any{all.Money.LeftWei, all.Money.KeysLeft, all.Deposits.Pending})
+	require.Equal(t, []any{"191", int64(3), int64(2)},
+		[]any{all.Money.LeftWei, all.Money.KeysLeft, all.Deposits.Pending})
 	for namespace, pending := range map[string]int64{"default": 0, "team": 2, "other": 0} {
 		as := h.limitedToken(access.RoleAdmin, []string{namespace}, nil)
 		own := h.overview(as)
@@ -88,17 +89,26 @@ func TestAttentionToDeposits(t *testing.T) {
 		h.node.deposit("chain-unreachable", "for a moment")
 		h.requireAttention("")
 		h.setFunds("insufficient-funds",
-			&fsmpb.Funds{BalanceWei: "0", InFlightWei: "0", WaitingWei: "1", Waiting: 25, MissingWei: "118820000000000000001"})
+			&fsmpb.Funds{
+				BalanceWei:  "0",
+				InFlightWei: "0",
+				WaitingWei:  "1",
+				Waiting:     25,
+				MissingWei:  "118820000000000000001",
+			})
 		require.Contains(h, h.requireAttention("funds-low")[0].Action, "118.83 ETH to 0xa3f44f")
 		h.advance(time.Hour)
-		require.Len(h, h.requireAttention("funds-low pod-waiting", h.limitedToken(access.RoleViewer, []string{"default"}, nil)), 21)
+		require.Len(h, h.requireAttention("funds-low pod-waiting",
+			h.limitedToken(access.RoleViewer, []string{"default"}, nil)), 21)
 		require.Equal(h, 26, h.overview().Attention.Total)
 		h.requireAttention("", h.limitedToken(access.RoleViewer, []string{"other"}, nil))
 		h.node.finish()
 		h.node.deposit("", "")
 		h.requireAttention("")
 		h.node.Must(fsmpb.NewCommand(&fsmpb.StopAccount{
-			ChainId: apitest.ChainID, Account: apitest.Account[:], Stop: &fsmpb.Stop{Reason: "foreign transaction", Nonce: 30},
+			ChainId: apitest.ChainID,
+			Account: apitest.Account[:],
+			Stop:    &fsmpb.Stop{Reason: "foreign transaction", Nonce: 30},
 		}))
 		h.requireAttention("deposits-stopped")
 
@@ -122,13 +132,16 @@ func TestAttentionToKeys(t *testing.T) {
 		own := h.limitedToken(access.RoleViewer, []string{"default"}, nil)
 		other := h.limitedToken(access.RoleViewer, []string{"other"}, nil)
 		a := h.assignKeys("web", "u1", 2)
-		require.Equal(h, 204, h.do(access.RoleOperator, http.MethodDelete, fmt.Sprint("/v1/allocations/default/web?fence=", a.Fence), "").Code)
+		require.Equal(h, 204, h.do(access.RoleOperator, http.MethodDelete,
+			fmt.Sprint("/v1/allocations/default/web?fence=", a.Fence), "").Code)
 		h.requireAttention("")
 		h.advance(2 * time.Minute)
 		require.Equal(h, "keysteward release --confirm-stopped --namespace default --pod web --pod-uid u1",
 			h.requireAttention("quarantine-unproven")[0].Command)
 		h.node.AdoptKey(testSeed(), 9)
-		h.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{Pubkeys: pubkeys(0, 1), Reason: fsm.RetiredSlashed, Detail: "seen", Force: true}))
+		h.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{
+			Pubkeys: pubkeys(0, 1), Reason: fsm.RetiredSlashed, Detail: "seen", Force: true,
+		}))
 		h.advance(2 * time.Minute) // the allocation has changed
 		h.requireAttention("validator-slashed quarantine-unproven keys-unconfirmed")
 		h.requireAttention("validator-slashed quarantine-unproven", own)
@@ -149,7 +162,8 @@ func TestAttentionToClouds(t *testing.T) {
 		h.issue("r1", key, time.Hour)
 		h.observeCertificate("r1", fsmpb.CertificateObservation_KIND_APPLIED)
 		h.request("r2")
-		require.Equal(h, wire.CloudFigures{Counts: map[string]int64{"Instantiating": 1}, Kubeconfigs: 2, Ready: 1}, h.overview().Clouds)
+		require.Equal(h, wire.CloudFigures{Counts: map[string]int64{"Instantiating": 1}, Kubeconfigs: 2, Ready: 1},
+			h.overview().Clouds)
 		h.observeCertificate("r2", fsmpb.CertificateObservation_KIND_WAITING, withReason("unreachable", "no route"))
 		h.requireAttention("")
 		h.advance(time.Minute)
@@ -163,7 +177,8 @@ func TestAttentionToClouds(t *testing.T) {
 		}
 		h.advance(time.Minute)
 		h.requireAttention("kubernetes-credential cloud-failed kubernetes-cluster")
-		require.Equal(h, failed, h.requireAttention("cloud-failed", h.limitedToken(access.RoleViewer, nil, []string{"p"})))
+		require.Equal(h, failed,
+			h.requireAttention("cloud-failed", h.limitedToken(access.RoleViewer, nil, []string{"p"})))
 		other := h.limitedToken(access.RoleViewer, nil, []string{"other"})
 		h.requireAttention("", other)
 		require.Empty(h, h.overview(other).Clouds.Counts)
@@ -181,7 +196,9 @@ func TestAttentionToMembers(t *testing.T) {
 		var second atomic.Pointer[overview.Report]
 		second.Store(&overview.Report{ID: "node-b", Version: "v2", Applied: 4990, Signer: true, Duties: own.Duties})
 		ofSecond := overview.NewReports(func() overview.Report { return *second.Load() }, nil)
-		reports := overview.NewReports(func() overview.Report { return own }, inProcess(func(w http.ResponseWriter, r *http.Request) {
+		reports := overview.NewReports(func() overview.Report {
+			return own
+		}, inProcess(func(w http.ResponseWriter, r *http.Request) {
 			if report := second.Load(); r.Host == "c:7500" {
 				http.NotFound(w, r) // an older version
 			} else if report != nil {
@@ -197,20 +214,29 @@ func TestAttentionToMembers(t *testing.T) {
 		require.Equal(h, wire.DutyHour{Start: began, Signed: 10, Missed: 2}, o.Duties.Hours[23])
 		require.Equal(h, []any{1, "v2", wire.MemberStateUnknown},
 			[]any{o.Cluster.FailureTolerance, o.Cluster.Members[1].Version, o.Cluster.Members[2].State})
-		require.Equal(h, wire.MemberFigures{ID: "node-b", Name: "node-b", Voter: true, State: wire.MemberStateInSync, Lag: 10},
+		require.Equal(h,
+			wire.MemberFigures{ID: "node-b", Name: "node-b", Voter: true, State: wire.MemberStateInSync, Lag: 10},
 			h.overview(limited).Cluster.Members[1])
 
 		h.node.becomeFollower("node-b", "https://b.example:7400")
 		second.Store(&overview.Report{
 			ID: "node-b", CertificateWarning: "tomorrow",
-			Failing:   map[string]string{"unsealed": "no key", "disk": "full", "audit-file": "read-only", "processor": "waits"},
-			Backups:   wire.Backups{Failures: 1},
-			Conflicts: []overview.Conflict{{Namespace: "team", Pod: "debug", UID: "u", First: time.Now(), Last: time.Now()}},
+			Failing: map[string]string{
+				"unsealed":   "no key",
+				"disk":       "full",
+				"audit-file": "read-only",
+				"processor":  "waits",
+			},
+			Backups: wire.Backups{Failures: 1},
+			Conflicts: []overview.Conflict{
+				{Namespace: "team", Pod: "debug", UID: "u", First: time.Now(), Last: time.Now()},
+			},
 		})
 		h.advance(3 * time.Second)
 		h.requireAttention("signature-refused backup-failing member-disk")
 		h.advance(time.Minute)
-		h.requireAttention("signature-refused backup-failing member-check member-disk member-sealed member-starved member-lagging certificate-expiring")
+		h.requireAttention("signature-refused backup-failing member-check " +
+			"member-disk member-sealed member-starved member-lagging certificate-expiring")
 		h.requireAttention("signature-refused", limited)
 
 		second.Store(nil)
@@ -249,7 +275,10 @@ func TestAttentionToBeaconNodes(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		own := overview.Report{
-			ID: "node-a", BeaconProblems: []overview.BeaconProblem{{Host: "a:5052", Detail: "refused"}, {Host: "b:5052", Syncing: true}},
+			ID: "node-a", BeaconProblems: []overview.BeaconProblem{
+				{Host: "a:5052", Detail: "refused"},
+				{Host: "b:5052", Syncing: true},
+			},
 		}
 		reports := overview.NewReports(func() overview.Report { return own }, inProcess(http.NotFound))
 		h.change(func(c *api.Config) { c.Overview.Reports = reports })
@@ -278,7 +307,11 @@ func TestValidatorsAreCountedByCredentials(t *testing.T) {
 	owner := [20]byte{0xab}
 	observed := &fsmpb.ObserveValidators{}
 	keys := h.assignKeys("web-0", "uid-1", 3).Keys
-	for i, c := range []validator.Credentials{{0, 1}, validator.AddressCredentials(owner), validator.CompoundingCredentials(owner)} {
+	for i, c := range []validator.Credentials{
+		{0, 1},
+		validator.AddressCredentials(owner),
+		validator.CompoundingCredentials(owner),
+	} {
 		v := &fsmpb.Validator{Pubkey: unhex(t, keys[i]), Status: "active_ongoing", Credentials: c[:]}
 		observed.Validators = append(observed.Validators, v)
 	}

@@ -24,7 +24,8 @@ import (
 func (h *harness) ofPool(pool string) requestOption {
 	h.Helper()
 	token, hash := access.NewToken()
-	h.admin(http.MethodPost, "/v1/tokens", fmt.Sprintf(`{"name":%q,"role":"admin","pools":[%q],"sha256":%q}`, pool, pool, hash), http.StatusOK)
+	h.admin(http.MethodPost, "/v1/tokens",
+		fmt.Sprintf(`{"name":%q,"role":"admin","pools":[%q],"sha256":%q}`, pool, pool, hash), http.StatusOK)
 	return withBearer(token)
 }
 
@@ -32,7 +33,9 @@ func TestRuleOfPodsNamesItsPools(t *testing.T) {
 	t.Parallel()
 	h := withPools(t)
 	h.change(func(c *api.Config) {
-		c.Access.PodTokens = fakePods{"good": {Namespace: "default", Name: "web", UID: "uid-1", ServiceAccount: "validator"}}
+		c.Access.PodTokens = fakePods{
+			"good": {Namespace: "default", Name: "web", UID: "uid-1", ServiceAccount: "validator"},
+		}
 		c.Access.Pods = podRules("default/validator=3:remote")
 	})
 	h.requireAttention("")
@@ -41,7 +44,8 @@ func TestRuleOfPodsNamesItsPools(t *testing.T) {
 
 	h.change(func(c *api.Config) { c.Access.Pods = podRules("default/validator=3:pool=a:remote") })
 	h.requireAttention("")
-	requireProblem(t, h.postAs(podToken("good"), `{"keys":1,"remoteSigner":true}`), http.StatusForbidden, problem.Forbidden, "")
+	requireProblem(t, h.postAs(podToken("good"), `{"keys":1,"remoteSigner":true}`),
+		http.StatusForbidden, problem.Forbidden, "")
 	require.Equal(t, http.StatusAccepted, h.postAs(podToken("good"), `{"keys":1,"remoteSigner":true,"pool":"a"}`).Code)
 	h.release("default", "web", 0, "")
 
@@ -58,9 +62,11 @@ func TestLiftedBanOnKeystoresIsShownForADay(t *testing.T) {
 	withFakeTime(t, func(h *harness) {
 		h.node.RaiseFeatureLevel()
 		h.admin(http.MethodPut, "/v1/pools/a", external+`,"keystores":false}`, http.StatusOK)
-		requireProblem(h.T, h.post(wire.AllocationRequest{Namespace: "default", Pod: "p", PodUID: "u", Keys: 1, Pool: "a"}, ""),
+		requireProblem(h.T,
+			h.post(wire.AllocationRequest{Namespace: "default", Pod: "p", PodUID: "u", Keys: 1, Pool: "a"}, ""),
 			http.StatusConflict, problem.NoKeystores, "")
-		require.Equal(h, http.StatusForbidden, h.do("", http.MethodPut, "/v1/pools/a", external+"}", h.ofPool("a")).Code)
+		require.Equal(h, http.StatusForbidden,
+			h.do("", http.MethodPut, "/v1/pools/a", external+"}", h.ofPool("a")).Code)
 		h.requireAttention("")
 
 		changed := read[wire.Pool](h.T, h.admin(http.MethodPut, "/v1/pools/a", external+"}", http.StatusOK))
@@ -113,7 +119,8 @@ func TestEveryWayToAnExitCountsOnce(t *testing.T) {
 	h.change() // The next leader has only the state.
 	submitted := len(b.submitted)
 	for _, way := range ways(keys[2]) {
-		requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, way[0], way[1]), http.StatusConflict, problem.ExitLimit, "")
+		requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, way[0], way[1]),
+			http.StatusConflict, problem.ExitLimit, "")
 	}
 	require.Len(t, b.submitted, submitted)
 	h.requireAttention("exit-overdue exit-limit") // The clock of the fake state is years behind.
@@ -136,19 +143,26 @@ func TestRefusedRequestOfTheEjectorNeedsAttention(t *testing.T) {
 		h.change(func(c *api.Config) {
 			c.Validators.Beacon = b
 			c.Validators.RefusedExits = refused
-			c.Validators.Chain = &validators.Chain{GenesisTime: time.Now().Add(-24 * time.Hour), SecondsPerSlot: 12, SlotsPerEpoch: 32}
+			c.Validators.Chain = &validators.Chain{
+				GenesisTime:    time.Now().Add(-24 * time.Hour),
+				SecondsPerSlot: 12,
+				SlotsPerEpoch:  32,
+			}
 			c.Overview.Reports = reports
 		})
 		h.collectReports()
 		keys := h.assignKeys("web", "u1", 2).Keys
 		request := func(role access.Role, key string, index int) int {
-			body := fmt.Sprintf(`{"validatorIndex":"%d","validatorPubkey":%q,"blockNumber":15,"acknowledged":false,"later":[{}]}`, index, key)
+			body := fmt.Sprintf(
+				`{"validatorIndex":"%d","validatorPubkey":%q,"blockNumber":15,"acknowledged":false,"later":[{}]}`,
+				index, key)
 			defer h.advance(5 * time.Second)
 			return h.do(role, http.MethodPost, "/v1/exit-requests", body).Code
 		}
 
 		require.Equal(h, http.StatusUnauthorized, request("", keys[0], 77))
-		require.NotContains(h, h.requireAttention("exit-refused")[0].Text, keys[0], "nobody may raise an alarm about a validator")
+		require.NotContains(h, h.requireAttention("exit-refused")[0].Text, keys[0],
+			"nobody may raise an alarm about a validator")
 		h.advance(21 * time.Minute)
 		h.requireAttention("")
 
@@ -181,6 +195,7 @@ func TestOwnerTakesOverNoRetiredKeyOfAnotherPool(t *testing.T) {
 	require.NoError(t, err)
 	body, err := json.Marshal(wire.SealedKeys{Pool: "a", Recipient: recipient, Sealed: sealed})
 	require.NoError(t, err)
-	require.Equal(t, http.StatusForbidden, h.do("", http.MethodPost, "/v1/keys/import", string(body), h.ofPool("a")).Code)
+	require.Equal(t, http.StatusForbidden,
+		h.do("", http.MethodPost, "/v1/keys/import", string(body), h.ofPool("a")).Code)
 	h.admin(http.MethodPost, "/v1/keys/import", string(body), http.StatusOK)
 }

@@ -21,9 +21,11 @@ var asForm = header("Content-Type", "application/x-www-form-urlencoded")
 // openDialog returns a function that submits the dialog with further fields.
 func (h *harness) openDialog(target string) func(fields string, options ...requestOption) int {
 	h.Helper()
-	seen := regexp.MustCompile(`name="seen" value="([^"]*)"`).FindStringSubmatch(h.pageText(target, withBearer(h.tokens[access.RoleOperator])))[1]
+	seen := regexp.MustCompile(`name="seen" value="([^"]*)"`).
+		FindStringSubmatch(h.pageText(target, withBearer(h.tokens[access.RoleOperator])))[1]
 	return func(fields string, options ...requestOption) int {
-		return h.do(access.RoleOperator, http.MethodPost, target, "seen="+url.QueryEscape(seen)+"&"+fields, append(options, asForm)...).Code
+		return h.do(access.RoleOperator, http.MethodPost, target,
+			"seen="+url.QueryEscape(seen)+"&"+fields, append(options, asForm)...).Code
 	}
 }
 
@@ -36,11 +38,13 @@ func TestPageFreesKeysOnlyWithTypedName(t *testing.T) {
 	before := h.node.proposals()
 	require.Equal(t, http.StatusBadRequest, submit("choice=confirmed&name=we"))
 	require.Equal(t, http.StatusForbidden, submit("choice=proof", withBearer(h.tokens[access.RoleViewer])))
-	require.Equal(t, http.StatusNotFound, submit("choice=proof", h.limitedToken(access.RoleOperator, []string{"other"}, nil)))
+	require.Equal(t, http.StatusNotFound,
+		submit("choice=proof", h.limitedToken(access.RoleOperator, []string{"other"}, nil)))
 	require.Equal(t, before, h.node.proposals())
 
 	require.Equal(t, http.StatusSeeOther, submit("choice=proof&name=web"))
-	require.Equal(t, fsmpb.AllocationState_ALLOCATION_STATE_RESTING, h.node.View().Allocation("default", "web").GetState())
+	require.Equal(t, fsmpb.AllocationState_ALLOCATION_STATE_RESTING,
+		h.node.View().Allocation("default", "web").GetState())
 	require.Equal(t, http.StatusConflict, submit("choice=confirmed&name=web"), "the dialog described another state")
 
 	submit = h.openDialog(target)
@@ -87,20 +91,27 @@ func TestPageSignIn(t *testing.T) {
 	h.allocate("web", "uid-1", 1, "")
 	var cookie string
 	for next, want := range map[string]string{
-		"/assignments?q=web": "/assignments?q=web", "//b.example": "/ui/overview", `/\b.example`: "/ui/overview", "/v1/snapshot": "/ui/overview",
+		"/assignments?q=web": "/assignments?q=web",
+		"//b.example":        "/ui/overview",
+		`/\b.example`:        "/ui/overview",
+		"/v1/snapshot":       "/ui/overview",
 	} {
-		w := h.do("", http.MethodPost, "/sign-in", url.Values{"token": {h.tokens[access.RoleOperator] + "\n"}, "next": {next}}.Encode(), asForm)
+		w := h.do("", http.MethodPost, "/sign-in",
+			url.Values{"token": {h.tokens[access.RoleOperator] + "\n"}, "next": {next}}.Encode(), asForm)
 		require.Equal(t, want, w.Header().Get("Location"))
 		cookie, _, _ = strings.Cut(w.Header().Get("Set-Cookie"), ";")
 	}
 	from := func(site string) int {
-		return h.do("", http.MethodPost, "/actions/withdraw?object=default/web", "seen=uid-1", asForm, header("Cookie", cookie),
+		return h.do("", http.MethodPost,
+			"/actions/withdraw?object=default/web", "seen=uid-1", asForm, header("Cookie", cookie),
 			header("Sec-Fetch-Site", site)).Code
 	}
 	require.Equal(t, http.StatusForbidden, from("same-site"))
 	require.Equal(t, http.StatusSeeOther, from("same-origin"))
 
-	for _, form := range []string{"token=kst_wrong", "token=kst_wrong%zz", "token=", "token=" + strings.Repeat("kst_wrong", 5000)} {
+	for _, form := range []string{
+		"token=kst_wrong", "token=kst_wrong%zz", "token=", "token=" + strings.Repeat("kst_wrong", 5000),
+	} {
 		w := h.do("", http.MethodPost, "/sign-in", form, asForm)
 		require.Contains(t, []int{http.StatusBadRequest, http.StatusUnauthorized}, w.Code)
 		require.Empty(t, w.Header().Get("Set-Cookie"))
@@ -108,7 +119,9 @@ func TestPageSignIn(t *testing.T) {
 	}
 	require.Contains(t, h.do("", http.MethodGet, "/sign-in", "", withRoleCertificate(access.RoleViewer)).Body.String(),
 		"Continue with client certificate")
-	require.NotEmpty(t, h.do("", http.MethodPost, "/sign-in", "next=", asForm, withRoleCertificate(access.RoleViewer)).Header().Get("Set-Cookie"))
+	require.NotEmpty(t,
+		h.do("", http.MethodPost, "/sign-in", "next=", asForm, withRoleCertificate(access.RoleViewer)).Header().Get(
+			"Set-Cookie"))
 }
 
 func TestPageResumesDeposits(t *testing.T) {
@@ -121,7 +134,8 @@ func TestPageResumesDeposits(t *testing.T) {
 	h.node.Must(fsmpb.NewCommand(&fsmpb.StopAccount{
 		ChainId: 9, Account: address, Stop: &fsmpb.Stop{Reason: "foreign transaction", Nonce: 7},
 	}))
-	button := regexp.MustCompile(`/actions/resume[^"]+`).FindString(h.pageText("/ui/deposits", withBearer(h.tokens[access.RoleOperator])))
+	button := regexp.MustCompile(`/actions/resume[^"]+`).
+		FindString(h.pageText("/ui/deposits", withBearer(h.tokens[access.RoleOperator])))
 	require.NotEmpty(t, button)
 	require.Equal(t, http.StatusSeeOther, h.openDialog(button)("name=0x070707"))
 	require.Nil(t, h.node.View().Account(9, address).GetStop())

@@ -69,6 +69,7 @@ func TestPagesOfAKeyAndAPodBeginWithADeadValidator(t *testing.T) {
 		h.collectReports()
 		h.advance(5 * 384 * time.Second)
 		require.Regexp(h, `(?s)All keys Key \S+ Failing .*Identifiers`, h.pageWords("/ui/key?open="+key))
-		require.Regexp(h, "(?s)Show its activity Failing .*Identifiers UID uid-1", h.pageWords("/ui/pod?open=default/web"))
+		require.Regexp(h, "(?s)Show its activity Failing .*Identifiers UID uid-1",
+			h.pageWords("/ui/pod?open=default/web"))
 	})
 }

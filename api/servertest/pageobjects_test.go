@@ -31,7 +31,9 @@ func (h *harness) pageWords(target string, options ...requestOption) string {
 func (h *harness) activate(key string, index uint64) {
 	h.Helper()
 	h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
-		Validators: []*fsmpb.Validator{{Pubkey: unhex(h.T, key), Status: "active_ongoing", Index: index, EffectiveBalanceGwei: 32e9}},
+		Validators: []*fsmpb.Validator{
+			{Pubkey: unhex(h.T, key), Status: "active_ongoing", Index: index, EffectiveBalanceGwei: 32e9},
+		},
 	}))
 }
 
@@ -42,7 +44,8 @@ func TestPageOfAKeyHasItsFactsAndThenItsTimeline(t *testing.T) {
 	h.activate(key, 4711)
 	admin := withBearer(h.tokens[access.RoleAdmin])
 	require.Regexp(t, "(?s)Retire… Not known .*Holder default/present .*Remote signing Refused.*"+
-		"Validator index 4711 active Effective balance 32.00 ETH Deposit Final.*Timeline.*default/present.*default/former.*from seed index 0"+
+		"Validator index 4711 active Effective balance "+
+		"32.00 ETH Deposit Final.*Timeline.*default/present.*default/former.*from seed index 0"+
 		".*Identifiers Public key "+key+" Seed index 0 m/12381/3600/0/0/0 Fencing token",
 		h.pageWords("/ui/key?open="+key, admin))
 	require.Contains(t, h.pageText("/ui/key?open="+key, admin), `href="/ui/pod?open=default/former"`)
@@ -80,14 +83,17 @@ func TestPagesOfForeignKeysAndPodsLookLikeThoseOfUnknownOnes(t *testing.T) {
 		require.Equal(t, "/sign-in?next="+url.QueryEscape(target), w.Header().Get("Location"))
 	}
 	for _, target := range []string{"/assignments", "/assignments?by=key"} {
-		require.NotRegexp(t, "/ui/key|/ui/pod", h.do("", http.MethodGet, target, "", header("Accept", browser)).Body.String())
+		require.NotRegexp(t, "/ui/key|/ui/pod",
+			h.do("", http.MethodGet, target, "", header("Accept", browser)).Body.String())
 	}
 }
 
 func TestPagesOfKeysAndPodsTreatTheirNameAsText(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
-	for _, target := range []string{"/ui/key", "/ui/key?open=0x12", "/ui/pod", "/ui/pod?open=web", "/ui/pod?open=a/b&after=x"} {
+	for _, target := range []string{
+		"/ui/key", "/ui/key?open=0x12", "/ui/pod", "/ui/pod?open=web", "/ui/pod?open=a/b&after=x",
+	} {
 		require.Equal(t, http.StatusBadRequest, h.get(target).Code, target)
 	}
 	require.NotContains(t, h.pageText("/ui/pod?open="+url.QueryEscape(`a/"><img src=x>`)), "<img")
@@ -98,7 +104,9 @@ func TestKeysAndPodsLeadToTheirPagesWhichHaveTheActions(t *testing.T) {
 	h := withSigner(t)
 	key := h.remoteKeys("web", "uid-1", 1).Keys[0]
 	operator := withBearer(h.tokens[access.RoleOperator])
-	for _, target := range []string{"/assignments", "/assignments?by=key", "/assignments?open=default/web", "/ui/deposits", "/ui/activity"} {
+	for _, target := range []string{
+		"/assignments", "/assignments?by=key", "/assignments?open=default/web", "/ui/deposits", "/ui/activity",
+	} {
 		page := h.pageText(target, operator)
 		require.Contains(t, page, `href="/ui/key?open=`+key, target)
 		require.Contains(t, page, `href="/ui/pod?open=default/web"`, target)
@@ -108,7 +116,10 @@ func TestKeysAndPodsLeadToTheirPagesWhichHaveTheActions(t *testing.T) {
 	require.Regexp(t, "Pause key… Retire…", h.pageWords("/ui/key?open="+key, operator))
 	require.NotContains(t, h.pageText("/ui/pod?open=default/web")+h.pageText("/ui/key?open="+key), "/actions/")
 
-	for object, page := range map[string]string{"key+" + key: "/ui/key?open=" + key, "pod+default/web": "/ui/pod?open=default/web"} {
+	for object, page := range map[string]string{
+		"key+" + key:      "/ui/key?open=" + key,
+		"pod+default/web": "/ui/pod?open=default/web",
+	} {
 		w := h.do(access.RoleOperator, http.MethodPost, "/actions/pause?object="+object, "seen=&reason=%3Cb%3E", asForm)
 		require.Equal(t, page+"&done=pause%3A"+strings.ReplaceAll(object, "/", "%2F"), w.Header().Get("Location"))
 		paused := h.pageText(page, operator)
@@ -143,7 +154,8 @@ func TestPageOfAPodHasItsItemAmongManySimilarOnes(t *testing.T) {
 		for _, r := range refusals {
 			page := h.pageWords("/ui/pod?open=default/" + r.Pod)
 			require.Regexp(h, r.Pod+" gets no signatures.*Refused requests to the signer.*Malformed 1", page)
-			require.Equal(h, 1, strings.Count(h.pageText("/ui/pod?open=default/"+r.Pod), `class="since"`), "only its own item")
+			require.Equal(h, 1, strings.Count(h.pageText("/ui/pod?open=default/"+r.Pod), `class="since"`),
+				"only its own item")
 		}
 	})
 }

@@ -21,7 +21,9 @@ func TestPageSaysOneLineOfUnusedValidators(t *testing.T) {
 	admin := withBearer(h.tokens[access.RoleAdmin])
 	const hint = "To manage Ethereum validator keys as well, begin with docs/start/run-validators.md"
 	require.Contains(t, h.pageText("/ui/overview", admin), hint)
-	for _, target := range []string{"/ui/overview", "/ui/clouds", "/ui/cluster", "/ui/activity", "/actions/restore", "/actions/transfer"} {
+	for _, target := range []string{
+		"/ui/overview", "/ui/clouds", "/ui/cluster", "/ui/activity", "/actions/restore", "/actions/transfer",
+	} {
 		page := strings.Replace(h.pageWords(target, admin), hint, "", 1)
 		// The item is not the page's text.
 		page = regexp.MustCompile(`(?s)Critical:.*Confirm restore…`).ReplaceAllString(page, "")
@@ -44,7 +46,9 @@ func TestPageOmitsWhatOnlyABeaconNodeKnows(t *testing.T) {
 	t.Parallel()
 	h := seeded(t, func(c *api.Config) { c.Overview.Network = "custom" })
 	key := h.assignKeys("web", "uid-1", 1).Keys[0]
-	for _, target := range []string{"/assignments", "/assignments?by=key", "/ui/pools", "/ui/key?open=" + key, "/ui/pod?open=default/web"} {
+	for _, target := range []string{
+		"/assignments", "/assignments?by=key", "/ui/pools", "/ui/key?open=" + key, "/ui/pod?open=default/web",
+	} {
 		page := h.pageWords(target)
 		require.NotRegexp(t, "Unknown|Effective|Last signature|Kubernetes node|Duties|custom", page, target)
 		require.Equal(t, 1, strings.Count(page, "A beacon node"), target)
@@ -62,7 +66,8 @@ func TestEveryViewHasTheHeadlineOfAnOutage(t *testing.T) {
 		h.advance(10 * time.Second)
 		for _, target := range append([]string{"/ui/key?open=" + key, "/ui/pod?open=default/web"}, pageViews...) {
 			page := h.pageText(target)
-			require.Equal(h, "<h1>No leader: nothing is signed or allocated", regexp.MustCompile(`<h1>[^<]*`).FindString(page), target)
+			require.Equal(h, "<h1>No leader: nothing is signed or allocated",
+				regexp.MustCompile(`<h1>[^<]*`).FindString(page), target)
 			require.NotRegexp(h, "things? needs? attention", page, target)
 		}
 	})

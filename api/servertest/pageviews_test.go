@@ -21,8 +21,8 @@ import (
 )
 
 var pageViews = []string{
-	"/ui/overview", "/assignments", "/assignments?by=key", "/ui/pools", "/ui/deposits", "/ui/clouds", "/ui/cluster", "/ui/activity",
-	"/ui/epochs",
+	"/ui/overview", "/assignments", "/assignments?by=key", "/ui/pools", "/ui/deposits",
+	"/ui/clouds", "/ui/cluster", "/ui/activity", "/ui/epochs",
 }
 
 func (h *harness) pageText(target string, options ...requestOption) string {
@@ -83,14 +83,18 @@ func TestPageListsEveryRowOnce(t *testing.T) {
 		h.allocateIn([]string{"a", "a-b"}[i%2], fmt.Sprint("web-", i), 1)
 	}
 	for target, kind := range map[string]string{
-		"/assignments": "pod", "/assignments?by=key": "key", "/assignments?by=key&q=web": "key", "/ui/deposits": "deposit",
+		"/assignments":              "pod",
+		"/assignments?by=key":       "key",
+		"/assignments?by=key&q=web": "key",
+		"/ui/deposits":              "deposit",
 	} {
 		rows := h.pageRows(kind, target)
 		require.Len(t, rows, n, target)
 		slices.Sort(rows)
 		require.Len(t, slices.Compact(rows), n, target)
 	}
-	require.Equal(t, hex.EncodeToString(pubkeys(n-1, 1)[0][:8]), h.pageRows("deposit", "/ui/deposits")[0], "newest first")
+	require.Equal(t, hex.EncodeToString(pubkeys(n-1, 1)[0][:8]),
+		h.pageRows("deposit", "/ui/deposits")[0], "newest first")
 }
 
 func TestPageSearch(t *testing.T) {
@@ -102,7 +106,12 @@ func TestPageSearch(t *testing.T) {
 	h.release("default", "gone", free.Fence, "")
 	held := h.node.View().Allocation("default", "teku")
 	h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
-		Validators: []*fsmpb.Validator{{Pubkey: held.GetKeys()[1], Status: "active_ongoing", Index: 4711, EffectiveBalanceGwei: 32e9}},
+		Validators: []*fsmpb.Validator{{
+			Pubkey:               held.GetKeys()[1],
+			Status:               "active_ongoing",
+			Index:                4711,
+			EffectiveBalanceGwei: 32e9,
+		}},
 	}))
 	h.node.Must(fsmpb.NewCommand(&fsmpb.ObservePods{
 		KubernetesUid: "k",
@@ -112,18 +121,24 @@ func TestPageSearch(t *testing.T) {
 	}))
 	key := a.Keys[1]
 	for _, q := range []string{
-		" TEKU ", "default/", "uid-1", "worker", "4711", "index:4711", key, key[:7], strings.ToUpper(key[2:]), key[:8] + "…" + key[92:],
+		" TEKU ", "default/", "uid-1", "worker", "4711", "index:4711", key, key[:7],
+		strings.ToUpper(key[2:]), key[:8] + "…" + key[92:],
 	} {
 		require.Equal(t, []string{"default/teku"}, h.pageRows("pod", "/assignments?q="+url.QueryEscape(q)), q)
 	}
-	for _, query := range []string{"q=471", "q=index:471", "q=0", "q=0x", "q=teku&ns=staging", "state=waiting", "q=" + key + "0"} {
+	for _, query := range []string{
+		"q=471", "q=index:471", "q=0", "q=0x", "q=teku&ns=staging", "state=waiting", "q=" + key + "0",
+	} {
 		require.Contains(t, h.pageText("/assignments?"+query), "Nothing matches", query)
 	}
-	require.Equal(t, []string{free.Keys[0][2:18]}, h.pageRows("key", "/assignments?q="+free.Keys[0]), "a key without a pod")
+	require.Equal(t, []string{free.Keys[0][2:18]},
+		h.pageRows("key", "/assignments?q="+free.Keys[0]), "a key without a pod")
 	_, lines, _ := strings.Cut(h.get("/assignments.csv?q=4711").Body.String(), "\n")
-	require.Equal(t, key+",assigned,default,teku,'=Worker(),4711,active_ongoing,32000000000,,default,default/teku\n", lines)
+	require.Equal(t,
+		key+",assigned,default,teku,'=Worker(),4711,active_ongoing,32000000000,,default,default/teku\n", lines)
 	for _, target := range []string{
-		"/assignments?by=key", "/ui/activity?after=-1", "/ui/assignments?by=key&after=x", "/ui/clouds?q=" + strings.Repeat("a", 9000),
+		"/assignments?by=key", "/ui/activity?after=-1", "/ui/assignments?by=key&after=x",
+		"/ui/clouds?q=" + strings.Repeat("a", 9000),
 	} {
 		require.Equal(t, http.StatusBadRequest, h.get(target).Code)
 	}
@@ -177,9 +192,11 @@ func TestScriptsCanSearchAssignments(t *testing.T) {
 	h.assignKeys("prysm", "uid-2", 1)
 	require.Equal(t, "teku="+keys[0]+"\nteku="+keys[1]+"\n", h.get("/assignments?q=TEKU&ns=default").Body.String())
 	require.Equal(t, "teku="+keys[1]+"\n", h.get("/assignments?q="+keys[1][:12]).Body.String())
-	found := read[wire.Assignments](t, h.get("/assignments?q="+keys[1], header("Accept", "application/json"))).Assignments
+	found := read[wire.Assignments](t,
+		h.get("/assignments?q="+keys[1], header("Accept", "application/json"))).Assignments
 	require.Len(t, found, 1)
 	require.Equal(t, keys[1:], found[0].Keys)
 	require.Empty(t, h.get("/assignments?q=teku&ns=other").Body.String())
-	require.Empty(t, h.get("/assignments?q="+keys[1], h.limitedToken(access.RoleViewer, []string{"other"}, nil)).Body.String())
+	require.Empty(t,
+		h.get("/assignments?q="+keys[1], h.limitedToken(access.RoleViewer, []string{"other"}, nil)).Body.String())
 }

@@ -23,13 +23,15 @@ import (
 
 func (h *harness) pause(targets string, options ...requestOption) *responseRecorder {
 	h.Helper()
-	return h.do(access.RoleOperator, http.MethodPost, "/v1/signing/pause", `{"reason":"migration","targets":`+targets+"}", options...)
+	return h.do(access.RoleOperator, http.MethodPost, "/v1/signing/pause",
+		`{"reason":"migration","targets":`+targets+"}", options...)
 }
 
 func (h *harness) signedElsewhere(pubkey string) {
 	key := unhex(h.T, pubkey)
 	h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveActivity{
-		Epoch: 7, Active: []*fsmpb.ObserveActivity_Finding{{Pubkey: key, ProvenWallMs: h.node.View().Key(key).GetProvenWallMs()}},
+		Epoch:  7,
+		Active: []*fsmpb.ObserveActivity_Finding{{Pubkey: key, ProvenWallMs: h.node.View().Key(key).GetProvenWallMs()}},
 	}))
 }
 
@@ -41,18 +43,25 @@ func TestPauseIsRecordedShownAndLimited(t *testing.T) {
 	own := h.limitedToken(access.RoleOperator, []string{"default"}, nil)
 	other := h.limitedToken(access.RoleOperator, []string{"other"}, nil)
 	for targets, status := range map[string]int{
-		`{}`: 400, `{"pods":["web"]}`: 400, `{"pubkeys":["0x12"]}`: 400, `{"all":true,"pods":["default/typo"]}`: 404, `{"pools":["typo"]}`: 404,
+		`{}`:                                   400,
+		`{"pods":["web"]}`:                     400,
+		`{"pubkeys":["0x12"]}`:                 400,
+		`{"all":true,"pods":["default/typo"]}`: 404,
+		`{"pools":["typo"]}`:                   404,
 	} {
 		require.Equal(t, status, h.pause(targets).Code, targets)
 	}
-	for _, targets := range []string{`{"all":true}`, `{"pools":["default"]}`, `{"pubkeys":["` + key + `"]}`, `{"pods":["other/web"]}`} {
+	for _, targets := range []string{
+		`{"all":true}`, `{"pools":["default"]}`, `{"pubkeys":["` + key + `"]}`, `{"pods":["other/web"]}`,
+	} {
 		require.Equal(t, http.StatusForbidden, h.pause(targets, own).Code, targets)
 	}
 	h.requireAttention("")
 
 	require.Zero(t, read[wire.Pauses](t, h.pause(`{"pods":["default/web"]}`, own)).KeystoreKeys)
 	last := lastAudit(h.node.View())
-	require.Equal(t, "signing.pause pod default/web migration", last.GetAction()+" "+last.GetObject()+" "+last.GetDetail())
+	require.Equal(t, "signing.pause pod default/web migration",
+		last.GetAction()+" "+last.GetObject()+" "+last.GetDetail())
 	require.Equal(t, "keysteward resume --pod default/web", h.requireAttention("signing-paused", own)[0].Command)
 	require.Equal(t, "migration", read[wire.Key](t, h.get("/v1/keys/"+key)).Pause.Reason)
 	require.Empty(t, read[wire.Pauses](t, h.get("/v1/signing/pauses", other)).Pauses)
@@ -108,7 +117,9 @@ func TestNoPodGetsKeystoresDuringAPause(t *testing.T) {
 		key := h.assignKeys("files", "u1", 1).Keys[0]
 		_, recipient := newRecipient(t, wire.KEMX25519)
 		ask := func(pod string) *responseRecorder {
-			return h.post(wire.AllocationRequest{Namespace: "default", Pod: pod, PodUID: "u1", Keys: 1, Recipient: recipient}, "")
+			return h.post(wire.AllocationRequest{
+				Namespace: "default", Pod: pod, PodUID: "u1", Keys: 1, Recipient: recipient,
+			}, "")
 		}
 		for targets, pods := range map[string][]string{
 			`{"all":true}`: {"files", "new"}, `{"pools":["default"]}`: {"files", "new"},
@@ -150,7 +161,8 @@ func TestPauseOfAPodByOneOwnerSparesTheNext(t *testing.T) {
 	require.NotZero(t, read[wire.Key](t, h.get("/v1/keys/"+a.Keys[0])).Pause)
 	h.pause(pod)
 	require.Equal(t, http.StatusOK, resume(owner))
-	require.Len(t, h.requireAttention("signing-paused"), 1, "the operator's pause applies to every pool, so the owner cannot end it")
+	require.Len(t, h.requireAttention("signing-paused"), 1,
+		"the operator's pause applies to every pool, so the owner cannot end it")
 	require.Equal(t, http.StatusForbidden, resume(owner))
 	h.pause(pod, owner)
 	require.Equal(t, http.StatusOK, resume(withBearer(h.tokens[access.RoleOperator])))
@@ -159,7 +171,8 @@ func TestPauseOfAPodByOneOwnerSparesTheNext(t *testing.T) {
 	h.pause(pod, owner)
 	h.release("default", "web", int64(h.node.View().Allocation("default", "web").GetFence()), "")
 	next := h.remoteKeys("web", "u2", 1)
-	require.Zero(t, read[wire.Key](t, h.get("/v1/keys/"+next.Keys[0])).Pause, "the pod's next UID is in the pool default")
+	require.Zero(t, read[wire.Key](t, h.get("/v1/keys/"+next.Keys[0])).Pause,
+		"the pod's next UID is in the pool default")
 	require.Equal(t, http.StatusOK, resume(owner))
 	h.requireAttention("")
 }
@@ -176,7 +189,9 @@ func TestCallerOfAPoolPausesOnlyThatPool(t *testing.T) {
 	h.node.Must(fsmpb.NewCommand(&fsmpb.CreateToken{
 		Token: &fsmpb.Token{Name: "lido", Role: "operator", Sha256: hash[:], Pools: []string{"lido"}},
 	}))
-	for _, targets := range []string{`{"all":true}`, `{"pools":["default"]}`, `{"pubkeys":["` + key + `"]}`, `{"pods":["default/web"]}`} {
+	for _, targets := range []string{
+		`{"all":true}`, `{"pools":["default"]}`, `{"pubkeys":["` + key + `"]}`, `{"pods":["default/web"]}`,
+	} {
 		require.Equal(t, http.StatusForbidden, h.pause(targets, withBearer(token)).Code, targets)
 	}
 	h.pause(`{"pools":["default"],"pods":["default/web"],"pubkeys":["` + key + `"]}`)
@@ -224,7 +239,8 @@ func TestOverviewShowsDutiesOfTheChainOrElseOfTheSigner(t *testing.T) {
 		require.Len(h, h.requireAttention("duties-missed"), 1, "the validator of the new key may not be active yet")
 		require.Equal(h, 3, h.overview().Duties.SilentKeys)
 		h.assignKeys("with-keystores", "u3", 1)
-		require.Contains(h, h.get("/ui/overview", header("Accept", "text/html")).Body.String(), `"/assignments?by=key&amp;state=silent"`)
+		require.Contains(h, h.get("/ui/overview", header("Accept", "text/html")).Body.String(),
+			`"/assignments?by=key&amp;state=silent"`)
 		require.Len(h, h.pageRows("key", "/assignments?by=key&state=silent"), 3)
 
 		now := time.Now()
@@ -244,16 +260,21 @@ func TestOverviewShowsDutiesOfTheChainOrElseOfTheSigner(t *testing.T) {
 		h.advance(5 * time.Second)
 		require.Contains(h, h.requireAttention("keys-idle duties-missed")[1].Text, "was not asked")
 		o := h.overview()
-		require.Equal(h, []any{int64(5), 1, 0}, []any{o.ChainDuties.Day.Attested, len(o.ChainDuties.Upcoming), o.Duties.SilentKeys})
+		require.Equal(h, []any{int64(5), 1, 0},
+			[]any{o.ChainDuties.Day.Attested, len(o.ChainDuties.Upcoming), o.Duties.SilentKeys})
 		require.Len(h, h.overview(h.limitedToken(access.RoleViewer, []string{"default"}, nil)).ChainDuties.Pods, 1)
 		require.Equal(h, wire.ChainDuties{Epoch: 101, Ended: o.ChainDuties.Ended},
 			h.overview(h.limitedToken(access.RoleViewer, []string{"other"}, nil)).ChainDuties)
 
 		operator := withBearer(h.tokens[access.RoleOperator])
-		require.Regexp(h, `(?s)100 %.*Pool default.*Not asked.*proposes at.*Pause all.*Pause pool lido`, h.pageText("/ui/overview", operator))
-		require.Regexp(h, `(?s)Pause signing.*Failing.*0 of 2 attestations`, h.pageText("/ui/pod?open=default/web", operator))
+		require.Regexp(h, `(?s)100 %.*Pool default.*Not asked.*proposes at.*Pause all.*Pause pool lido`,
+			h.pageText("/ui/overview", operator))
+		require.Regexp(h, `(?s)Pause signing.*Failing.*0 of 2 attestations`,
+			h.pageText("/ui/pod?open=default/web", operator))
 
-		refusing.Refusals = []wire.SigningRefusals{{Namespace: "default", Pod: "web", Reason: "unavailable", First: began, Last: now}}
+		refusing.Refusals = []wire.SigningRefusals{
+			{Namespace: "default", Pod: "web", Reason: "unavailable", First: began, Last: now},
+		}
 		own.Store(&refusing)
 		h.advance(5 * time.Second)
 		require.Equal(h, wire.MissReasonRefused, h.overview().ChainDuties.Pods[0].Why)
@@ -271,18 +292,26 @@ func TestLostBlockNamesThePodThatHadItSigned(t *testing.T) {
 		h.node.Must(fsmpb.NewCommand(&fsmpb.PutPool{Name: "lido", Settings: &fsmpb.PoolSettings{
 			Namespaces: []string{"ns"}, External: true, WithdrawalAddress: make([]byte, 20), AmountGwei: 1, Copies: 2,
 		}}))
-		report := overview.Report{ID: "node-a", Signer: true, Chain: &beacon.Summary{Missed: []beacon.Proposal{{Slot: 1, At: time.Now()}}}}
+		report := overview.Report{
+			ID:     "node-a",
+			Signer: true,
+			Chain:  &beacon.Summary{Missed: []beacon.Proposal{{Slot: 1, At: time.Now()}}},
+		}
 		for slot, name := range []string{"good", "isolated"} {
 			h.node.Must(fsmpb.NewCommand(&fsmpb.SetPoolPod{Pool: "lido", Pod: &fsmpb.PoolPod{
 				Pod: &fsmpb.Pod{Namespace: "ns", Name: name, Uid: name}, State: fsmpb.PoolPod_STATE_READY,
 			}}))
-			report.Blocks = append(report.Blocks, shares.SignedBlock{Slot: uint64(slot), Namespace: "ns", Pod: name, UID: name})
+			report.Blocks = append(report.Blocks, shares.SignedBlock{
+				Slot: uint64(slot), Namespace: "ns", Pod: name, UID: name,
+			})
 		}
 		results := &shares.Results{}
 		results.Lost.Count = 1
 		results.Lost.Last = time.Now()
 		results.Lost.LastSlot = 1
-		report.Coverage = []shares.Coverage{{Pool: "lido", Results: map[string]*shares.Results{"ns/isolated/isolated": results}}}
+		report.Coverage = []shares.Coverage{
+			{Pool: "lido", Results: map[string]*shares.Results{"ns/isolated/isolated": results}},
+		}
 		reports := overview.NewReports(func() overview.Report { return report }, inProcess(http.NotFound))
 		h.change(func(c *api.Config) { c.Overview = overview.Config{Reports: reports} })
 		h.collectReports()
@@ -292,7 +321,8 @@ func TestLostBlockNamesThePodThatHadItSigned(t *testing.T) {
 		require.Equal(h, "ns/isolated", items[0].Object)
 
 		const path = "/v1/allocations/ns/isolated?fence=0"
-		require.Equal(h, http.StatusNotFound, h.do(access.RoleOperator, http.MethodDelete, path+"&podUid=other", "").Code)
+		require.Equal(h, http.StatusNotFound,
+			h.do(access.RoleOperator, http.MethodDelete, path+"&podUid=other", "").Code)
 		require.Equal(h, http.StatusNoContent, h.do(access.RoleOperator, http.MethodDelete, path, "").Code)
 		require.Contains(h, h.requireAttention("block-missed")[0].Text, "It was signed", "the reason outlasts the pod")
 	})

@@ -27,7 +27,8 @@ import (
 
 const codeVerifier = "the-verifier-of-this-attempt"
 
-var confirmPage = "/sign-in/command-line?port=4711&state=0123456789abcdefghijkl&challenge=" + oauth2.S256ChallengeFromVerifier(codeVerifier)
+var confirmPage = "/sign-in/command-line?port=4711&state=0123456789abcdefghijkl&challenge=" +
+	oauth2.S256ChallengeFromVerifier(codeVerifier)
 
 type tokenClusters struct{ apitest.NoClusters }
 
@@ -39,14 +40,19 @@ func (tokenClusters) Token(_ context.Context, row *fsmpb.Certificate) (string, e
 // provider.
 func withPeople(t *testing.T) func(*api.Config) {
 	t.Helper()
-	users, err := access.OpenUserRoles(texttest.File(t, `{"users":[{"group":"admin","role":"admin"},{"group":"viewer","role":"viewer"},
+	users, err := access.OpenUserRoles(texttest.File(t,
+		`{"users":[{"group":"admin","role":"admin"},{"group":"viewer","role":"viewer"},
 		{"group":"operator","role":"operator","projects":["other"]},{"group":"user","role":"user"}]}`), nil)
 	require.NoError(t, err)
 	return func(c *api.Config) {
 		sharedKey(c)
 		c.Access.Users = users
 		c.Clusters = tokenClusters{}
-		c.OIDC = signin.OIDC{Issuer: "http://127.0.0.1:1", RedirectURL: "https://keys.example" + signin.CallbackPath, Contact: "<the desk>"}
+		c.OIDC = signin.OIDC{
+			Issuer:      "http://127.0.0.1:1",
+			RedirectURL: "https://keys.example" + signin.CallbackPath,
+			Contact:     "<the desk>",
+		}
 	}
 }
 
@@ -76,7 +82,8 @@ func (h *harness) codeOf(browser requestOption) string {
 }
 
 func (h *harness) redeem(code, verifier string) *httptest.ResponseRecorder {
-	return h.do("", http.MethodPost, "/v1/session/command-line", fmt.Sprintf(`{"code":%q,"verifier":%q}`, code, verifier))
+	return h.do("", http.MethodPost, "/v1/session/command-line",
+		fmt.Sprintf(`{"code":%q,"verifier":%q}`, code, verifier))
 }
 
 func (h *harness) commandLineOf(browser requestOption) string {
@@ -90,7 +97,8 @@ func cloudWithPeople(t *testing.T) *harness {
 	h := liveCloud(t)
 	h.change(withPeople(t))
 	require.Equal(t, http.StatusOK,
-		h.changeCloud(`"users":["alice","bob"],"identities":{"alice":{"email":"Alice@Example.org"},"bob":{"subject":"id-bob"}}`))
+		h.changeCloud(
+			`"users":["alice","bob"],"identities":{"alice":{"email":"Alice@Example.org"},"bob":{"subject":"id-bob"}}`))
 	h.act("update")
 	for _, reference := range h.cloud().GetPlan().GetReferences() {
 		h.observeCertificate(reference, fsmpb.CertificateObservation_KIND_APPLIED)
@@ -113,7 +121,13 @@ func TestPersonGetsOnlyTheUsersThatNameHer(t *testing.T) {
 		for _, other := range []string{ofR1 + "?user=jane", ofAll + "?user=bob&exec=true", "-missing" + ofAll} {
 			require.Equal(t, http.StatusForbidden, h.kubeconfig(other, alice).Code, other)
 		}
-		require.Equal(t, []wire.OwnCloud{{Project: "p", Cloud: "c", User: "alice", Namespace: "ns", References: []string{"r1", "r2"}}},
+		require.Equal(t, []wire.OwnCloud{{
+			Project:    "p",
+			Cloud:      "c",
+			User:       "alice",
+			Namespace:  "ns",
+			References: []string{"r1", "r2"},
+		}},
 			read[wire.OwnClouds](t, h.get("/v1/session/clouds", alice)).Clouds)
 	}
 	require.InDelta(t, 3*len(sessions), h.deniedCount("identity"), 0)
@@ -123,9 +137,14 @@ func TestPersonGetsOnlyTheUsersThatNameHer(t *testing.T) {
 	require.Contains(t, h.kubeconfig(ofR1, unverified).Body.String(), "no verified email address")
 
 	require.Equal(t, http.StatusOK, h.changeCloud(`"users":["alice"],"identities":{"alice":{"subject":"id-bob"}}`))
-	require.Contains(t, h.liveStatus().PendingChanges, wire.CloudChange{Kind: "identity", Name: "alice", Change: "changed"})
+	require.Contains(t, h.liveStatus().PendingChanges, wire.CloudChange{
+		Kind:   "identity",
+		Name:   "alice",
+		Change: "changed",
+	})
 	for _, name := range []string{"alice", "bob"} {
-		require.Equal(t, http.StatusForbidden, h.kubeconfig(ofR1, h.browserOf(person(name, "user"))).Code, "%s before the update", name)
+		require.Equal(t, http.StatusForbidden,
+			h.kubeconfig(ofR1, h.browserOf(person(name, "user"))).Code, "%s before the update", name)
 	}
 }
 
@@ -135,7 +154,8 @@ func TestPersonWhoIsRemovedDuringHerRequestIsRefused(t *testing.T) {
 	alice := h.browserOf(person("alice", "user"))
 	h.node.onBarrier = func(context.Context) error {
 		h.node.onBarrier = nil
-		require.Equal(t, http.StatusOK, h.changeCloud(`"users":["bob"]`)) //nolint:contextcheck // another caller's request
+		//nolint:contextcheck // another caller's request
+		require.Equal(t, http.StatusOK, h.changeCloud(`"users":["bob"]`))
 		return nil
 	}
 	require.Equal(t, http.StatusForbidden, h.kubeconfig(ofR1+"?exec=true", alice).Code)
@@ -178,7 +198,8 @@ func TestCodeNeedsItsVerifierWithinAMinute(t *testing.T) {
 
 		require.Equal(h, http.StatusOK, h.get("/v1/session", session).Code)
 		h.advance(59 * time.Minute)
-		require.Equal(h, http.StatusUnauthorized, h.get("/v1/session", session).Code, "it ends with the browser's session")
+		require.Equal(h, http.StatusUnauthorized, h.get("/v1/session", session).Code,
+			"it ends with the browser's session")
 	}, withPeople(t))
 }
 
@@ -194,7 +215,11 @@ func TestCookieCodeAndTokenCannotReplaceEachOther(t *testing.T) {
 	require.Equal(t, http.StatusUnauthorized, h.redeem(encrypted, codeVerifier).Code)
 
 	crossSite := func(r *http.Request) { r.Header.Set("Sec-Fetch-Site", "cross-site") }
-	for _, as := range [][]requestOption{{withBearer(token)}, {browser, crossSite}, {browser, crossSite, withBearer(token)}} {
+	for _, as := range [][]requestOption{
+		{withBearer(token)},
+		{browser, crossSite},
+		{browser, crossSite, withBearer(token)},
+	} {
 		require.Equal(t, http.StatusForbidden, h.do("", http.MethodPost, confirmPage, "", as...).Code)
 	}
 	require.NotContains(t, h.get(confirmPage, browser).Body.String(), "code=", "only the click creates a code")
@@ -209,7 +234,8 @@ func TestCommandLineSessionAtOtherNodes(t *testing.T) {
 	h.node.becomeFollower("node-b", "https://b.example:7400")
 	admin := withBearer(h.commandLineOf(h.browserOf(person("alice", "admin"))))
 	require.Equal(t, http.StatusOK, h.kubeconfig(ofR1, admin).Code)
-	require.Equal(t, http.StatusForbidden, h.kubeconfig(ofR1+"?user=jane", admin).Code, "forwarding gives her no admin's rights")
+	require.Equal(t, http.StatusForbidden, h.kubeconfig(ofR1+"?user=jane", admin).Code,
+		"forwarding gives her no admin's rights")
 
 	h.change(func(c *api.Config) { c.Access.SessionKey = func() ([]byte, error) { return nil, errors.New("sealed") } })
 	require.Equal(t, http.StatusServiceUnavailable, h.kubeconfig(ofR1, admin).Code, "401 would open a browser")
@@ -224,9 +250,12 @@ func TestIdentitiesOfACloud(t *testing.T) {
 	t.Parallel()
 	h := cloudWithPeople(t)
 	for _, wrong := range []string{
-		`[]`, `{"jane":"a@b"}`, `{"jane":null}`, `{"jane":{}}`, `{"Jane":{"email":"a@b"}}`, `{"jane":{"email":"a@b","subject":"s"}}`,
-		`{"jane":{"email":"Jane <a@b>"}}`, `{"jane":{"email":"a@b\u200b"}}`, `{"jane":{"email":"*@b"}}`, `{"jane":{"subject":"s "}}`,
-		`{"jane":{"email":"a@b","group":"g"}}`, `{"jane":{"group":" g"}}`, `{"jane":{"group":"g\u200bh"}}`, `{"jane":{"group":["g"]}}`,
+		`[]`, `{"jane":"a@b"}`, `{"jane":null}`, `{"jane":{}}`, `{"Jane":{"email":"a@b"}}`,
+		`{"jane":{"email":"a@b","subject":"s"}}`,
+		`{"jane":{"email":"Jane <a@b>"}}`,
+		`{"jane":{"email":"a@b\u200b"}}`, `{"jane":{"email":"*@b"}}`, `{"jane":{"subject":"s "}}`,
+		`{"jane":{"email":"a@b","group":"g"}}`, `{"jane":{"group":" g"}}`,
+		`{"jane":{"group":"g\u200bh"}}`, `{"jane":{"group":["g"]}}`,
 	} {
 		require.Equal(t, http.StatusBadRequest, h.changeCloud(`"identities":`+wrong), wrong)
 	}
@@ -238,13 +267,15 @@ func TestIdentitiesOfACloud(t *testing.T) {
 	require.Equal(t, map[string]wire.CloudIdentity{"bob": {Subject: "id-bob"}}, after(""))
 	require.Len(t, after(`,"identities":null`), 1)
 	require.Empty(t, after(`,"identities":{}`))
-	require.Equal(t, http.StatusBadRequest, liveCloud(t).changeCloud(`"identities":{"jane":{"email":"a@b"}}`), "without OIDC")
+	require.Equal(t, http.StatusBadRequest,
+		liveCloud(t).changeCloud(`"identities":{"jane":{"email":"a@b"}}`), "without OIDC")
 }
 
 func TestSuspendedIdentityGetsNothingAndNeedsAttention(t *testing.T) {
 	t.Parallel()
 	h := cloudWithPeople(t)
-	require.Equal(t, http.StatusOK, h.changeCloud(`"users":["bob"],"identities":{"bob":{"subject":"id-bob","suspended":true}}`))
+	require.Equal(t, http.StatusOK,
+		h.changeCloud(`"users":["bob"],"identities":{"bob":{"subject":"id-bob","suspended":true}}`))
 	h.act("update")
 	bob := h.browserOf(person("bob", "user"))
 	require.Equal(t, http.StatusForbidden, h.kubeconfig(ofR1, bob).Code)

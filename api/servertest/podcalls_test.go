@@ -53,9 +53,10 @@ func TestPodRequestsItsKeys(t *testing.T) {
 		requireProblem(t, h.postAs(web, body), http.StatusForbidden, problem.Forbidden, "")
 		require.Equal(t, proposals, h.node.proposals(), body)
 	}
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", `{"keys":2}`), http.StatusBadRequest,
-		problem.InvalidField, "namespace")
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", `{"keys":2,"namespace":"default","pod":"web"}`),
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", `{"keys":2}`),
+		http.StatusBadRequest, problem.InvalidField, "namespace")
+	requireProblem(t,
+		h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", `{"keys":2,"namespace":"default","pod":"web"}`),
 		http.StatusBadRequest, problem.InvalidField, "podUid")
 }
 
@@ -77,7 +78,8 @@ func TestPodSeesItsOwnOnly(t *testing.T) {
 	h.node.Must(fsmpb.NewCommand(&fsmpb.RetireKeys{
 		Pubkeys: [][]byte{pubkeys(0, 1)[0]}, Reason: "exited",
 	}))
-	require.Equal(t, http.StatusOK, get("/v1/keys/"+fmt.Sprintf("0x%x", pubkeys(0, 1)[0])), "the last holder must learn of the retirement")
+	require.Equal(t, http.StatusOK, get("/v1/keys/"+fmt.Sprintf("0x%x", pubkeys(0, 1)[0])),
+		"the last holder must learn of the retirement")
 }
 
 func TestPodReleasesItsKeys(t *testing.T) {
@@ -92,7 +94,8 @@ func TestPodReleasesItsKeys(t *testing.T) {
 	requireProblem(t, release("db", "web", ""), http.StatusForbidden, problem.Forbidden, "")
 	requireProblem(t, release("abroad", "web", ""), http.StatusForbidden, problem.Forbidden, "")
 	requireProblem(t, release("web-1", "web", "&podUid=uid-2"), http.StatusForbidden, problem.Forbidden, "")
-	requireProblem(t, release("web-1", "web", "&podUid=uid-1&confirmStopped=true"), http.StatusForbidden, problem.Forbidden, "")
+	requireProblem(t, release("web-1", "web", "&podUid=uid-1&confirmStopped=true"),
+		http.StatusForbidden, problem.Forbidden, "")
 	require.Equal(t, proposals, h.node.proposals())
 	requireProblem(t, release("web-2", "web", ""), http.StatusNotFound, problem.NotFound, "")
 	require.NotNil(t, h.node.View().Allocation("default", "web"), "the pod's next UID cannot release it")
@@ -111,5 +114,6 @@ func TestUnreachableKubernetesAffectsPodsOnly(t *testing.T) {
 	}
 	require.Equal(t, http.StatusAccepted, h.allocate("p", "u", 1, "").Code)
 	without := newHarness(t)
-	requireProblem(t, without.postAs(podToken("web-1"), `{"keys":1}`), http.StatusUnauthorized, problem.Unauthenticated, "")
+	requireProblem(t, without.postAs(podToken("web-1"), `{"keys":1}`), http.StatusUnauthorized,
+		problem.Unauthenticated, "")
 }

@@ -25,10 +25,12 @@ func TestPodsWithoutRuleAreDenied(t *testing.T) {
 	for token, needs := range map[string]string{"account": "default/default", "abroad": "other/validator"} {
 		p := requireProblem(t, h.postAs(podToken(token), `{"keys":1}`), http.StatusForbidden, problem.Forbidden, "")
 		require.Contains(t, p.Detail, needs)
-		requireProblem(t, h.do("", http.MethodGet, "/v1/cluster", "", withBearer(podToken(token))), http.StatusForbidden, problem.Forbidden, "")
+		requireProblem(t, h.do("", http.MethodGet, "/v1/cluster", "", withBearer(podToken(token))),
+			http.StatusForbidden, problem.Forbidden, "")
 	}
 	require.InDelta(t, 4, h.deniedCount("pod-not-listed"), 0)
-	p := requireProblem(t, h.postAs(podToken("good"), `{"keys":4}`), http.StatusBadRequest, problem.InvalidField, "keys")
+	p := requireProblem(t, h.postAs(podToken("good"), `{"keys":4}`), http.StatusBadRequest,
+		problem.InvalidField, "keys")
 	require.Contains(t, p.Detail, "between 1 and 3")
 	require.Zero(t, h.node.proposals(), "none of them proposes a command")
 	require.Equal(t, http.StatusAccepted, h.postAs(podToken("good"), `{"keys":3}`).Code)
@@ -39,7 +41,9 @@ func TestPodsWithoutRuleAreDenied(t *testing.T) {
 func TestPodWithRemoteKeysOnly(t *testing.T) {
 	t.Parallel()
 	h := withSigner(t, func(c *api.Config) {
-		c.Access.PodTokens = fakePods{"good": {Namespace: "default", Name: "web", UID: "uid-1", ServiceAccount: "validator"}}
+		c.Access.PodTokens = fakePods{
+			"good": {Namespace: "default", Name: "web", UID: "uid-1", ServiceAccount: "validator"},
+		}
 		c.Access.Pods = podRules("default/validator=3:remote")
 	})
 	p := requireProblem(t, h.postAs(podToken("good"), `{"keys":1}`), http.StatusForbidden, problem.Forbidden, "")

@@ -26,7 +26,14 @@ func TestKeysArePaged(t *testing.T) {
 	for {
 		p := read[wire.KeyPage](t, h.get("/v1/keys?limit=3"+cursor))
 		require.LessOrEqual(t, len(p.Keys), 3)
-		require.Equal(t, map[string]int64{"generated": 0, "depositing": 2, "free": 0, "held": 5, "resting": 0, "retired": 0}, p.Counts)
+		require.Equal(t, map[string]int64{
+			"generated":  0,
+			"depositing": 2,
+			"free":       0,
+			"held":       5,
+			"resting":    0,
+			"retired":    0,
+		}, p.Counts)
 		all = append(all, p.Keys...)
 		pages++
 		if p.NextCursor == "" {

@@ -97,6 +97,7 @@ func TestPoolWithAStoredListOfURLsCanBeChanged(t *testing.T) {
 	settings := proto.CloneOf(h.node.View().Pool("a").GetSettings())
 	settings.Bidding = &fsmpb.Bidding{Builders: []*fsmpb.Builder{{Url: list}}}
 	h.node.Must(fsmpb.NewCommand(&fsmpb.PutPool{Name: "a", Settings: settings}))
-	w := h.admin(http.MethodPut, "/v1/pools/a", external+`,"graffiti":"new","builders":[{"url":"`+list+`"}]}`, http.StatusOK)
+	w := h.admin(http.MethodPut, "/v1/pools/a",
+		external+`,"graffiti":"new","builders":[{"url":"`+list+`"}]}`, http.StatusOK)
 	require.Contains(t, w.Body.String(), "looks like a list of URLs")
 }

@@ -72,19 +72,23 @@ var auditedAs = map[protoreflect.Name]string{
 func TestFullPoolSetsEveryFieldAndIsStoredWhole(t *testing.T) {
 	t.Parallel()
 	spec := apitest.FullPool(poolOwner, "0x1111111111111111111111111111111111111111")
-	require.Empty(t, unsetFields(reflect.ValueOf(spec), "spec"), "set these in apitest.FullPool, so that real clients run with them")
+	require.Empty(t, unsetFields(reflect.ValueOf(spec), "spec"),
+		"set these in apitest.FullPool, so that real clients run with them")
 	h := withPools(t)
 	roundTrip := func(name string) protoreflect.Message {
 		body, err := json.Marshal(spec)
 		require.NoError(t, err)
 		h.admin(http.MethodPut, "/v1/pools/"+name, string(body), http.StatusOK)
-		require.Equal(t, spec, read[wire.Pool](t, h.get("/v1/pools/"+name)).Spec, "convert every field in settingsOf and specOf")
+		require.Equal(t, spec, read[wire.Pool](t, h.get("/v1/pools/"+name)).Spec,
+			"convert every field in settingsOf and specOf")
 		return h.node.View().Pool(name).GetSettings().ProtoReflect()
 	}
 	stored := roundTrip("full")
-	require.Equal(t, []string{"PoolSettings.external"}, unsetSettings(stored), "give every other setting a field in the API")
+	require.Equal(t, []string{"PoolSettings.external"}, unsetSettings(stored),
+		"give every other setting a field in the API")
 
-	require.Contains(t, h.pageText("/ui/pools", withBearer(h.tokens[access.RoleOperator])), "bids from http://127.0.0.1:1/a, http://localhost:1")
+	require.Contains(t, h.pageText("/ui/pools", withBearer(h.tokens[access.RoleOperator])),
+		"bids from http://127.0.0.1:1/a, http://localhost:1")
 	audit := h.admin(http.MethodGet, "/v1/audit", "", http.StatusOK).Body.String()
 	fields := stored.Descriptor().Fields()
 	for i := range fields.Len() {

@@ -53,11 +53,13 @@ func TestInvalidPoolIsRefused(t *testing.T) {
 	h := withPools(t)
 	before := h.node.proposals()
 	for more, field := range map[string]string{
-		`"namespaces":[]`: "namespaces", `"payer":"lido"`: "payer", `"amountGwei":33000000000`: "amountGwei", `"amountGwei":32`: "amountGwei",
+		`"namespaces":[]`: "namespaces", `"payer":"lido"`: "payer",
+		`"amountGwei":33000000000`: "amountGwei", `"amountGwei":32`: "amountGwei",
 		`"withdrawalAddress":"0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAeD"`:                   "withdrawalAddress",
 		`"withdrawalAddress":"0x0000000000000000000000000000000000000000"`:                   "withdrawalAddress",
 		`"payer":"cluster","withdrawalAddress":"0x0000000000000000000000000000000000000002"`: "withdrawalAddress",
-		`"feeRecipient":"0x12"`: "feeRecipient", `"gasLimit":60`: "gasLimit", `"maxKeys":-1`: "maxKeys", `"shared":{"copies":4}`: "shared.copies",
+		`"feeRecipient":"0x12"`: "feeRecipient", `"gasLimit":60`: "gasLimit",
+		`"maxKeys":-1`: "maxKeys", `"shared":{"copies":4}`: "shared.copies",
 		`"shared":{"copies":1,"keys":5}`:                                   "shared.keys",
 		`"withdrawalAddress":"0x00000000219ab540356cBB839Cbe05303d7705Fa"`: "withdrawalAddress",
 		`"feeRecipient":"0x00000000219ab540356cbb839cbe05303d7705fa"`:      "feeRecipient",
@@ -66,13 +68,15 @@ func TestInvalidPoolIsRefused(t *testing.T) {
 		require.NoError(t, json.Unmarshal([]byte(external+","+more+"}"), &spec))
 		body, err := json.Marshal(spec)
 		require.NoError(t, err)
-		requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, "/v1/pools/a", string(body)), http.StatusBadRequest, problem.InvalidField, field)
+		requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, "/v1/pools/a", string(body)),
+			http.StatusBadRequest, problem.InvalidField, field)
 	}
 	requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, "/v1/pools/default", external+"}"), http.StatusBadRequest,
 		problem.InvalidField, "name")
 	h.admin(http.MethodPut, "/v1/pools/a?dryRun=true", external+"}", http.StatusOK)
 	requireProblem(t, h.get("/v1/keys?pool=a"), http.StatusNotFound, problem.NotFound, "pool")
-	requireProblem(t, h.post(wire.AllocationRequest{Namespace: "default", Pod: "p", PodUID: "u", Keys: 1, Pool: "a"}, ""),
+	requireProblem(t,
+		h.post(wire.AllocationRequest{Namespace: "default", Pod: "p", PodUID: "u", Keys: 1, Pool: "a"}, ""),
 		http.StatusNotFound, problem.NotFound, "pool")
 	require.Equal(t, before, h.node.proposals())
 }
@@ -81,15 +85,19 @@ func TestChangeOfOwnerWarnsAboutSignedDeposits(t *testing.T) {
 	t.Parallel()
 	h := withPools(t)
 	h.node.Must(fsmpb.NewCommand(&fsmpb.PutPool{
-		Name: "a", Settings: &fsmpb.PoolSettings{WithdrawalAddress: apitest.Account[:], AmountGwei: 32e9, Copies: 1, SharedKeys: 2},
+		Name: "a", Settings: &fsmpb.PoolSettings{
+			WithdrawalAddress: apitest.Account[:], AmountGwei: 32e9, Copies: 1, SharedKeys: 2,
+		},
 	}))
 	warnings := func() []string {
-		return read[wire.Pool](t, h.admin(http.MethodPut, "/v1/pools/a?dryRun=true", external+"}", http.StatusOK)).Warnings
+		return read[wire.Pool](t,
+			h.admin(http.MethodPut, "/v1/pools/a?dryRun=true", external+"}", http.StatusOK)).Warnings
 	}
 	h.node.generate()
 	require.Empty(t, warnings())
 	h.node.sign()
-	require.Contains(t, strings.Join(warnings(), "\n"), "2 pending deposits stay "+validator.AddressCredentials(apitest.Account).String())
+	require.Contains(t, strings.Join(warnings(), "\n"),
+		"2 pending deposits stay "+validator.AddressCredentials(apitest.Account).String())
 }
 
 func TestOffersAreRepeatableAndCanBeRegistered(t *testing.T) {
@@ -102,11 +110,13 @@ func TestOffersAreRepeatableAndCanBeRegistered(t *testing.T) {
 	first := offer(h, `{"id":"x","count":2}`)
 	require.Equal(t, first, offer(h, `{"id":"x","count":2}`))
 	second := offer(h, `{"id":"y","count":1,"amountGwei":1000000000}`)
-	all := read[wire.DepositDataPage](t, h.admin(http.MethodGet, "/v1/pools/a/deposit-data", "", http.StatusOK)).Deposits
+	all := read[wire.DepositDataPage](t,
+		h.admin(http.MethodGet, "/v1/pools/a/deposit-data", "", http.StatusOK)).Deposits
 	require.Equal(t, slices.Concat(first.Deposits, second.Deposits), all)
 	waits := h.post(wire.AllocationRequest{Namespace: "default", Pod: "p", PodUID: "u", Keys: 1, Pool: "a"}, "")
 	require.Equal(t, "pool-empty", read[wire.PendingAllocation](t, waits).Reason.Code)
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodDelete, "/v1/pools/a", ""), http.StatusConflict, problem.InUse, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodDelete, "/v1/pools/a", ""),
+		http.StatusConflict, problem.InUse, "")
 	h.admin(http.MethodPost, "/v1/keys/"+all[0].Pubkey+"/retire", `{"reason":"r"}`, http.StatusOK)
 	h.admin(http.MethodPost, "/v1/pools/a/offers", `{"id":"x","count":2}`, http.StatusConflict)
 
@@ -140,7 +150,8 @@ func TestOfferOfALeaderThatDies(t *testing.T) {
 		requireProblem(t, w, http.StatusServiceUnavailable, problem.OutcomeUnknown, "")
 		h.node.onPropose = nil
 		h.change() // the next leader remembers nothing
-		page := read[wire.DepositDataPage](t, h.admin(http.MethodPost, "/v1/pools/a/offers", `{"id":"x","count":2}`, http.StatusOK))
+		page := read[wire.DepositDataPage](t,
+			h.admin(http.MethodPost, "/v1/pools/a/offers", `{"id":"x","count":2}`, http.StatusOK))
 		require.Len(t, page.Deposits, 2)
 		require.Len(t, slices.Collect(h.node.View().AwaitedKeys()), 2)
 	}
@@ -153,16 +164,22 @@ func TestCallerOfAPoolHasNothingOfOthers(t *testing.T) {
 	h.change(func(c *api.Config) { c.Validators.Beacon = beacon })
 	keys := map[string]string{}
 	for _, pool := range []string{"mine", "secret"} {
-		h.admin(http.MethodPut, "/v1/pools/"+pool, strings.Replace(external, "external", "cluster", 1)+"}", http.StatusOK)
+		h.admin(http.MethodPut, "/v1/pools/"+pool,
+			strings.Replace(external, "external", "cluster", 1)+"}", http.StatusOK)
 		a := h.assignKeys("pod-"+pool, "uid-"+pool, 1)
-		h.admin(http.MethodDelete, fmt.Sprintf("/v1/allocations/default/pod-%s?fence=%d", pool, a.Fence), "", http.StatusNoContent)
-		h.admin(http.MethodPost, "/v1/keys/move", fmt.Sprintf(`{"pool":%q,"pubkeys":[%q]}`, pool, a.Keys[0]), http.StatusNoContent)
+		h.admin(http.MethodDelete, fmt.Sprintf("/v1/allocations/default/pod-%s?fence=%d", pool, a.Fence),
+			"", http.StatusNoContent)
+		h.admin(http.MethodPost, "/v1/keys/move",
+			fmt.Sprintf(`{"pool":%q,"pubkeys":[%q]}`, pool, a.Keys[0]), http.StatusNoContent)
 		keys[pool] = a.Keys[0]
-		got := h.post(wire.AllocationRequest{Namespace: "default", Pod: "pod-" + pool, PodUID: "new-" + pool, Keys: 1, Pool: pool}, "")
+		got := h.post(wire.AllocationRequest{
+			Namespace: "default", Pod: "pod-" + pool, PodUID: "new-" + pool, Keys: 1, Pool: pool,
+		}, "")
 		require.Equal(t, pool, read[wire.Allocation](t, got).Pool)
 	}
 	token, hash := access.NewToken()
-	h.admin(http.MethodPost, "/v1/tokens", `{"name":"m","role":"admin","pools":["mine"],"sha256":"`+hash+`"}`, http.StatusOK)
+	h.admin(http.MethodPost, "/v1/tokens",
+		`{"name":"m","role":"admin","pools":["mine"],"sha256":"`+hash+`"}`, http.StatusOK)
 	do := func(method, path, body string) *httptest.ResponseRecorder {
 		return h.do("", method, path, body, withBearer(token))
 	}
@@ -174,7 +191,8 @@ func TestCallerOfAPoolHasNothingOfOthers(t *testing.T) {
 		require.Equal(t, http.StatusOK, w.Code, path)
 		require.NotContains(t, w.Body.String(), "secret", path)
 		require.NotContains(t, w.Body.String(), keys["secret"][:12], path)
-		require.True(t, strings.Contains(w.Body.String(), "mine") || strings.Contains(w.Body.String(), keys["mine"]), path)
+		require.True(t,
+			strings.Contains(w.Body.String(), "mine") || strings.Contains(w.Body.String(), keys["mine"]), path)
 	}
 	before := h.node.proposals()
 	exit := `{"validatorIndex":"77","validatorPubkey":"%s"}`

@@ -35,7 +35,10 @@ func TestOutageHeadlineSaysWhatHasStopped(t *testing.T) {
 	for headline, start := range map[string]func(*testing.T) *harness{
 		"nothing is signed or allocated":     func(t *testing.T) *harness { t.Helper(); return seeded(t) },
 		"no kubeconfig is issued or renewed": func(t *testing.T) *harness { t.Helper(); return newHarness(t) },
-		"nothing can be changed":             func(t *testing.T) *harness { t.Helper(); return newHarness(t, withoutClouds) },
+		"nothing can be changed": func(t *testing.T) *harness {
+			t.Helper()
+			return newHarness(t, withoutClouds)
+		},
 	} {
 		timetest.Run(t, func(t *testing.T) {
 			h := start(t)
@@ -47,7 +50,9 @@ func TestOutageHeadlineSaysWhatHasStopped(t *testing.T) {
 
 			silent := inProcess(func(http.ResponseWriter, *http.Request) {})
 			h.change(func(c *api.Config) {
-				c.Overview.Reports = overview.NewReports(func() overview.Report { return overview.Report{ID: "node-a"} }, silent)
+				c.Overview.Reports = overview.NewReports(func() overview.Report {
+					return overview.Report{ID: "node-a"}
+				}, silent)
 			})
 			h.collectReports()
 			h.advance(10 * time.Second)

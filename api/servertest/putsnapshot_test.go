@@ -42,7 +42,8 @@ func restorable(t *testing.T) (h *harness, v *seal.Sealer, folder string) {
 // restore sends a backup.
 func (h *harness) restore(file []byte, query string) *httptest.ResponseRecorder {
 	h.Helper()
-	return h.do(access.RoleAdmin, http.MethodPut, "/v1/snapshot"+query, string(file), header("Content-Type", backup.MediaType))
+	return h.do(access.RoleAdmin, http.MethodPut, "/v1/snapshot"+query, string(file),
+		header("Content-Type", backup.MediaType))
 }
 
 func TestRestore(t *testing.T) {
@@ -62,8 +63,13 @@ func TestRestore(t *testing.T) {
 	w = h.restore(file, "?forceOlder=true")
 	require.Equal(t, http.StatusOK, w.Code, w.Body)
 	require.Equal(t, wire.RestoredBackup{
-		Number: 1, ClusterID: "cluster-1", Index: int64(m.Index), MadeAt: m.MadeAt, ReplacedCluster: "cluster-1", ReplacedIndex: int64(before),
-		Changes: &[]wire.RestoreChange{},
+		Number:          1,
+		ClusterID:       "cluster-1",
+		Index:           int64(m.Index),
+		MadeAt:          m.MadeAt,
+		ReplacedCluster: "cluster-1",
+		ReplacedIndex:   int64(before),
+		Changes:         &[]wire.RestoreChange{},
 	}, read[wire.RestoredBackup](t, w))
 	view := h.node.View()
 	require.True(t, view.RestoreOpen())
@@ -81,12 +87,14 @@ func TestRestoreNamesTheKeysThatItDiscardsOrPauses(t *testing.T) {
 	h.propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.GateLevel}))
 	retired := h.assignKeys("web", "u1", 1).Keys[0]
 	_, file := h.verifiedBackup(v, "/v1/snapshot")
-	h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/"+retired+"/retire", `{"reason":"the owner runs it","force":true}`)
+	h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/"+retired+"/retire",
+		`{"reason":"the owner runs it","force":true}`)
 	imported := &fsmpb.ImportedKey{Pubkey: make([]byte, fsm.PubkeyLength), Sealed: []byte("\x00\x00\x00\x01secret")}
 	h.propose(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{imported}}))
 	discarded := []string{httpserver.Hex(imported.GetPubkey())}
 
-	require.Equal(t, &discarded, read[wire.RestoredBackup](t, h.restore(file, "?forceOlder=true&dryRun=true")).DiscardedImports)
+	require.Equal(t, &discarded,
+		read[wire.RestoredBackup](t, h.restore(file, "?forceOlder=true&dryRun=true")).DiscardedImports)
 	require.False(t, h.node.View().RestoreOpen())
 	require.Equal(t, &discarded, read[wire.RestoredBackup](t, h.restore(file, "?forceOlder=true")).DiscardedImports)
 	status := read[wire.Restore](t, h.get("/v1/restore"))
@@ -166,8 +174,8 @@ func TestInvalidRestoresAreRejected(t *testing.T) {
 		require.Empty(t, left, name)
 	}
 	h.change(func(c *api.Config) { c.Operation.Seal = v })
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, "/v1/snapshot", "{}"), http.StatusUnsupportedMediaType, problem.UnsupportedMedia,
-		"Content-Type")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, "/v1/snapshot", "{}"),
+		http.StatusUnsupportedMediaType, problem.UnsupportedMedia, "Content-Type")
 }
 
 // An unknown outcome is reported; staged data is removed if possible.
@@ -251,7 +259,8 @@ func TestRestoreOfWhatAnotherClusterStored(t *testing.T) {
 	restoreStored := func(name string) *httptest.ResponseRecorder {
 		return h.do(access.RoleAdmin, http.MethodPost, "/v1/backups/"+name+"/restore?forceOlder=true", "")
 	}
-	require.Contains(t, requireProblem(t, restoreStored(m.Name()), http.StatusNotFound, problem.NotFound, "").Detail, "--backup-to")
+	require.Contains(t, requireProblem(t, restoreStored(m.Name()), http.StatusNotFound, problem.NotFound, "").Detail,
+		"--backup-to")
 
 	folder := t.TempDir()
 	h.change(func(c *api.Config) {

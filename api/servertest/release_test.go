@@ -44,7 +44,8 @@ func TestProofByWitness(t *testing.T) {
 		"operator":     {validators.WitnessOperator, "", time.Minute, nil},
 		"operator, no": {validators.WitnessOperator, "&confirmStopped=false", 0, nil},
 		"operator confirmed": {
-			validators.WitnessOperator, "&podUid=uid-1&confirmStopped=true", 0, &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "the-operator"},
+			validators.WitnessOperator, "&podUid=uid-1&confirmStopped=true", 0,
+			&fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "the-operator"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -98,7 +99,8 @@ func TestReleaseAffectsOneUID(t *testing.T) {
 
 	for _, fence := range []int64{0, h.fence("web-0")} {
 		w := h.release("default", "web-0", fence, stopped)
-		require.Contains(t, requireProblem(t, w, 404, problem.NotFound, "").Detail, "UID uid-1 has no keys and no request")
+		require.Contains(t, requireProblem(t, w, 404, problem.NotFound, "").Detail,
+			"UID uid-1 has no keys and no request")
 		requireProblem(t, h.release("default", "web-0", fence, "&podUid=uid-1"), 404, problem.NotFound, "")
 	}
 	require.Equal(t, next, h.node.View().Allocation("default", "web-0"), "nothing changed")

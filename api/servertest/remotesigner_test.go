@@ -57,12 +57,15 @@ func TestKeysForTheRemoteSigner(t *testing.T) {
 	require.Len(t, list, 2)
 	require.True(t, list[0].RemoteSigner)
 	require.False(t, list[1].RemoteSigner)
-	require.Equal(t, 1, bytes.Count(h.get("/assignments", header("Accept", "text/html")).Body.Bytes(), []byte("Remote signer")))
+	require.Equal(t, 1,
+		bytes.Count(h.get("/assignments", header("Accept", "text/html")).Body.Bytes(), []byte("Remote signer")))
 	text := h.get("/assignments").Body.String()
-	require.Equal(t, "web-0="+a.Keys[0]+"\nweb-0="+a.Keys[1]+"\nweb-1="+list[1].Keys[0]+"\n", text, "programs read these lines")
+	require.Equal(t, "web-0="+a.Keys[0]+"\nweb-0="+a.Keys[1]+"\nweb-1="+list[1].Keys[0]+"\n", text,
+		"programs read these lines")
 
 	h.release("default", "web-0", a.Fence, "")
-	require.Equal(t, a.Keys, read[wire.Allocation](t, h.post(remoteRequest("web-2", "uid-3", 2), "")).Keys, "free without quarantine")
+	require.Equal(t, a.Keys, read[wire.Allocation](t, h.post(remoteRequest("web-2", "uid-3", 2), "")).Keys,
+		"free without quarantine")
 }
 
 func TestRemoteKeysHaveNoKeystores(t *testing.T) {
@@ -74,10 +77,10 @@ func TestRemoteKeysHaveNoKeystores(t *testing.T) {
 		return h.post(body, "")
 	}
 	_, recipient := newRecipient(t, wire.KEMX25519)
-	requireProblem(t, with(func(r *wire.AllocationRequest) { r.Recipient = recipient }), http.StatusBadRequest, problem.InvalidField,
-		"remoteSigner")
-	requireProblem(t, with(func(r *wire.AllocationRequest) { r.SlashingProtection = true }), http.StatusBadRequest, problem.InvalidField,
-		"remoteSigner")
+	requireProblem(t, with(func(r *wire.AllocationRequest) { r.Recipient = recipient }),
+		http.StatusBadRequest, problem.InvalidField, "remoteSigner")
+	requireProblem(t, with(func(r *wire.AllocationRequest) { r.SlashingProtection = true }),
+		http.StatusBadRequest, problem.InvalidField, "remoteSigner")
 }
 
 func TestPodKeepsItsKindOfKeys(t *testing.T) {
@@ -112,7 +115,11 @@ func (h *harness) signed(a wire.Allocation, slot uint64) {
 	got, err := h.node.Apply(fsmpb.NewCommand(&fsmpb.DecideSignatures{
 		PresentSlot: slot, SlotsPerEpoch: 32,
 		Requests: []*fsmpb.SigningRequest{{
-			Attestation:     &fsmpb.SignedAttestation{Source: slot/32 - 1, Target: slot / 32, SigningRoot: bytes.Repeat([]byte{1}, 32)},
+			Attestation: &fsmpb.SignedAttestation{
+				Source:      slot/32 - 1,
+				Target:      slot / 32,
+				SigningRoot: bytes.Repeat([]byte{1}, 32),
+			},
 			AttestationSlot: slot, Signers: []*fsmpb.KeysOfPod{signers},
 		}},
 	}))
@@ -136,16 +143,24 @@ func TestKeystoresAfterRemoteSigning(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			const slot = 32*1000 + 16
-			chain := &validators.Chain{GenesisTime: time.Now().Add(-slot * 12 * time.Second), SecondsPerSlot: 12, SlotsPerEpoch: 32}
+			chain := &validators.Chain{
+				GenesisTime:    time.Now().Add(-slot * 12 * time.Second),
+				SecondsPerSlot: 12,
+				SlotsPerEpoch:  32,
+			}
 			h := withSigner(t, func(c *api.Config) { c.Validators.Chain = chain })
 			a := h.remoteKeys("web-0", "uid-1", 2)
 			h.signed(a, slot-32*c.epochsAgo)
 			_, recipient := newRecipient(t, wire.KEMX25519)
-			own := wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 2, Recipient: recipient}
+			own := wire.AllocationRequest{
+				Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 2, Recipient: recipient,
+			}
 			requireProblem(t, h.post(own, ""), http.StatusConflict, problem.CustodyFixed, "")
 			h.release("default", "web-0", a.Fence, "")
 
-			request := wire.AllocationRequest{Namespace: "default", Pod: "web-1", PodUID: "uid-2", Keys: 2, Recipient: recipient}
+			request := wire.AllocationRequest{
+				Namespace: "default", Pod: "web-1", PodUID: "uid-2", Keys: 2, Recipient: recipient,
+			}
 			for range 2 { // when they are assigned, and afterwards
 				w := h.post(request, "")
 				if !c.waits {
@@ -170,8 +185,10 @@ func TestUIDOfAnotherVisiblePodIsRefused(t *testing.T) {
 	h.remoteKeys("web-0", "host-1", 1)
 	second := remoteRequest("web-0", "host-1", 1)
 	second.Namespace = "team"
-	require.Contains(t, requireProblem(t, h.post(second, ""), http.StatusConflict, problem.Exists, "").Detail, "default/web-0")
-	require.Equal(t, http.StatusAccepted, h.post(second, "", h.limitedToken(access.RoleOperator, []string{"team"}, nil)).Code)
+	require.Contains(t, requireProblem(t, h.post(second, ""), http.StatusConflict, problem.Exists, "").Detail,
+		"default/web-0")
+	require.Equal(t, http.StatusAccepted,
+		h.post(second, "", h.limitedToken(access.RoleOperator, []string{"team"}, nil)).Code)
 }
 
 func TestTokenOfOnePodManagesItsAllocationOnly(t *testing.T) {
@@ -180,10 +197,12 @@ func TestTokenOfOnePodManagesItsAllocationOnly(t *testing.T) {
 	other := h.remoteKeys("web-1", "uid-1", 1)
 	token, hash := access.NewToken()
 	create := func(fields string) *responseRecorder {
-		return h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", `{"name":"web-0","role":"pod","sha256":"`+hash+`",`+fields+`}`)
+		return h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens",
+			`{"name":"web-0","role":"pod","sha256":"`+hash+`",`+fields+`}`)
 	}
 	requireProblem(t, create(`"pod":"web-0","maxKeys":2`), http.StatusBadRequest, problem.InvalidField, "namespaces")
-	requireProblem(t, create(`"namespaces":["default"],"pod":"web-0"`), http.StatusBadRequest, problem.InvalidField, "maxKeys")
+	requireProblem(t, create(`"namespaces":["default"],"pod":"web-0"`), http.StatusBadRequest,
+		problem.InvalidField, "maxKeys")
 	require.Equal(t, http.StatusOK, create(`"namespaces":["default"],"pod":"web-0","maxKeys":2`).Code)
 
 	own := withBearer(token)
@@ -191,11 +210,14 @@ func TestTokenOfOnePodManagesItsAllocationOnly(t *testing.T) {
 	require.Equal(t, http.StatusBadRequest, h.post(remoteRequest("web-0", "uid-0", 3), "", own).Code)
 	for what, w := range map[string]*responseRecorder{
 		"another pod": h.post(remoteRequest("web-1", "uid-1", 1), "", own),
-		"keystores":   h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-2", Keys: 1}, "", own),
-		"release":     h.do("", http.MethodDelete, "/v1/allocations/default/web-1?fence="+formatInt(other.Fence), "", own),
-		"confirm":     h.do("", http.MethodDelete, "/v1/allocations/default/web-0?fence=1&podUid=uid-0&confirmStopped=true", "", own),
-		"exit":        h.do("", http.MethodPost, "/v1/keys/"+other.Keys[0]+"/exit", "{}", own),
-		"tokens":      h.do("", http.MethodGet, "/v1/tokens", "", own),
+		"keystores": h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-2", Keys: 1},
+			"", own),
+		"release": h.do("", http.MethodDelete,
+			"/v1/allocations/default/web-1?fence="+formatInt(other.Fence), "", own),
+		"confirm": h.do("", http.MethodDelete,
+			"/v1/allocations/default/web-0?fence=1&podUid=uid-0&confirmStopped=true", "", own),
+		"exit":   h.do("", http.MethodPost, "/v1/keys/"+other.Keys[0]+"/exit", "{}", own),
+		"tokens": h.do("", http.MethodGet, "/v1/tokens", "", own),
 	} {
 		require.Equal(t, http.StatusForbidden, w.Code, "%s: %s", what, w.Body)
 	}
@@ -205,7 +227,8 @@ func TestRequestSaysUntilWhenItWaitsForKeysInQuarantine(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		a := h.assignKeys("web-0", "uid-0", 2)
-		require.Equal(h, http.StatusNoContent, h.release("default", "web-0", a.Fence, "&podUid=uid-0&confirmStopped=true").Code)
+		require.Equal(h, http.StatusNoContent,
+			h.release("default", "web-0", a.Fence, "&podUid=uid-0&confirmStopped=true").Code)
 		reason := read[wire.PendingAllocation](h.T, h.allocate("web-1", "uid-1", 2, "")).Reason
 		require.Equal(h, "quarantine", reason.Code)
 		require.Contains(h, reason.Detail, "until about "+time.Now().Add(time.Hour).UTC().Format(time.DateTime))
@@ -237,7 +260,15 @@ func TestRefusedSigningRequestsAreShown(t *testing.T) {
 	withFakeTime(t, func(h *harness) {
 		now := time.Now().UTC()
 		own := overview.Report{ID: "node-a", Signer: true, Refusals: []wire.SigningRefusals{
-			{Namespace: "team", Pod: "a", Reason: "malformed", Detail: "type: missing", Count: 1, First: now, Last: now},
+			{
+				Namespace: "team",
+				Pod:       "a",
+				Reason:    "malformed",
+				Detail:    "type: missing",
+				Count:     1,
+				First:     now,
+				Last:      now,
+			},
 			{Namespace: "other", Pod: "b", Reason: "low-watermark", Count: 7, First: now.Add(-time.Hour), Last: now},
 		}}
 		reports := overview.NewReports(func() overview.Report { return own }, inProcess(http.NotFound))
@@ -246,7 +277,8 @@ func TestRefusedSigningRequestsAreShown(t *testing.T) {
 		h.advance(time.Minute)
 		require.Contains(h, h.requireAttention("signing-failed")[0].Text, "type: missing")
 		require.Len(h, h.overview().SigningRefusals, 2)
-		require.Equal(h, own.Refusals[:1], h.overview(h.limitedToken(access.RoleViewer, []string{"team"}, nil)).SigningRefusals)
+		require.Equal(h, own.Refusals[:1],
+			h.overview(h.limitedToken(access.RoleViewer, []string{"team"}, nil)).SigningRefusals)
 	})
 }
 

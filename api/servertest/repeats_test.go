@@ -40,7 +40,8 @@ func TestDisclosuresOfSameKeysAreLimited(t *testing.T) {
 		require.Equal(t, http.StatusOK, again())
 		require.Equal(t, http.StatusTooManyRequests, again())
 
-		require.Equal(t, http.StatusAccepted, h.allocate("web", "u", 3, "").Code, "a request for more keys is not a repeat")
+		require.Equal(t, http.StatusAccepted, h.allocate("web", "u", 3, "").Code,
+			"a request for more keys is not a repeat")
 		h.node.finish()
 		require.Equal(t, http.StatusOK, h.allocate("web", "u", 3, "").Code, "a new fence")
 		fence := read[wire.Allocation](t, h.allocate("web", "u", 3, "")).Fence

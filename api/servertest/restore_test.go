@@ -34,7 +34,12 @@ func (n *fakeNode) restored() {
 	n.Must(&fsmpb.Command{
 		Caller: &fsmpb.Caller{Name: "the-admin", Role: "admin"}, WallMs: time.Now().UnixMilli(),
 		Body: fsmpb.BodyOf(&fsmpb.FinishRestore{
-			RestoreId: "r", Sha256: sum[:], Index: view.Meta().GetAppliedIndex(), ClusterId: "cluster-1", Force: true, MadeWallMs: 1000,
+			RestoreId:  "r",
+			Sha256:     sum[:],
+			Index:      view.Meta().GetAppliedIndex(),
+			ClusterId:  "cluster-1",
+			Force:      true,
+			MadeWallMs: 1000,
 		}),
 	})
 	n.Must(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: "node-a"}))
@@ -57,7 +62,8 @@ func TestUnconfirmedRestoreBlocksChanges(t *testing.T) {
 	require.Equal(t, "30", w.Header().Get("Retry-After"))
 	requireProblem(t, ask(), http.StatusUnauthorized, problem.Unauthenticated, "")
 	require.Contains(t, ask().Body.String(), "tokens confirm")
-	require.True(t, read[wire.TokenList](t, h.do(access.RoleAdmin, http.MethodGet, "/v1/tokens", "")).Tokens[0].Suspended)
+	require.True(t, read[wire.TokenList](t, h.do(access.RoleAdmin, http.MethodGet, "/v1/tokens", "")).
+		Tokens[0].Suspended)
 
 	now := read[wire.Restore](t, h.get("/v1/restore"))
 	require.True(t, now.Open)
@@ -65,7 +71,8 @@ func TestUnconfirmedRestoreBlocksChanges(t *testing.T) {
 	require.Equal(t, "the-admin", now.By)
 	require.Equal(t, time.UnixMilli(1000).UTC(), now.BackupMade.UTC())
 	require.Equal(t, []wire.RestoreMissing{{
-		Code: fsm.MissingSeedSearch, Detail: "the chain is being searched for deposits of the seed's keys: the next index is 0",
+		Code:   fsm.MissingSeedSearch,
+		Detail: "the chain is being searched for deposits of the seed's keys: the next index is 0",
 	}}, now.Missing)
 	require.Equal(t, 1, now.SuspendedTokens)
 	require.Equal(t, now, read[wire.Cluster](t, h.get("/v1/cluster")).Restore)
@@ -73,16 +80,16 @@ func TestUnconfirmedRestoreBlocksChanges(t *testing.T) {
 	require.Contains(t, h.get("/metrics").Body.String(), `keysteward_restore_missing{code="seed-search"} 1`)
 
 	const confirm = "/v1/restore/confirm"
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, confirm, `{"number":1,"validatorsStopped":true}`), http.StatusForbidden,
-		problem.Forbidden, "")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, confirm, `{"number":1,"validatorsStopped":false}`), http.StatusBadRequest,
-		problem.InvalidField, "validatorsStopped")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, confirm, `{"number":0,"validatorsStopped":true}`), http.StatusBadRequest,
-		problem.InvalidField, "number")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, confirm, `{"number":2,"validatorsStopped":true}`), http.StatusNotFound,
-		problem.NotFound, "")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, confirm, `{"number":1,"validatorsStopped":true}`), http.StatusConflict,
-		problem.RestoreIncomplete, "")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, confirm, `{"number":1,"validatorsStopped":true}`),
+		http.StatusForbidden, problem.Forbidden, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, confirm, `{"number":1,"validatorsStopped":false}`),
+		http.StatusBadRequest, problem.InvalidField, "validatorsStopped")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, confirm, `{"number":0,"validatorsStopped":true}`),
+		http.StatusBadRequest, problem.InvalidField, "number")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, confirm, `{"number":2,"validatorsStopped":true}`),
+		http.StatusNotFound, problem.NotFound, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, confirm, `{"number":1,"validatorsStopped":true}`),
+		http.StatusConflict, problem.RestoreIncomplete, "")
 	const word = `{"number":1,"validatorsStopped":true,"noDeposits":true}`
 	require.Equal(t, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodPost, confirm, word).Code)
 	require.Equal(t, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodPost, confirm, word).Code, "a repeat")
@@ -93,9 +100,10 @@ func TestUnconfirmedRestoreBlocksChanges(t *testing.T) {
 	require.Equal(t, http.StatusAccepted, h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", body(nil)).Code)
 
 	require.Equal(t, http.StatusUnauthorized, ask().Code, "the confirmation of the restore does not reactivate tokens")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens/x/confirm", ""), http.StatusBadRequest, problem.InvalidField, "id")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens/0000000000000000/confirm", ""), http.StatusNotFound,
-		problem.NotFound, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens/x/confirm", ""),
+		http.StatusBadRequest, problem.InvalidField, "id")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens/0000000000000000/confirm", ""),
+		http.StatusNotFound, problem.NotFound, "")
 	back := h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens/"+id+"/confirm", "")
 	require.Equal(t, http.StatusOK, back.Code)
 	require.False(t, read[wire.Token](t, back).Suspended)
@@ -133,10 +141,12 @@ func TestRestoreStatusNamesWhatTheBeaconNodeLacks(t *testing.T) {
 	})
 	require.Empty(t, read[wire.Restore](t, h.get("/v1/restore")).Missing)
 	h.node.restored()
-	require.Contains(t, read[wire.Restore](t, h.get("/v1/restore")).Missing, wire.RestoreMissing{Code: "liveness", Detail: "no liveness"})
+	require.Contains(t, read[wire.Restore](t, h.get("/v1/restore")).Missing,
+		wire.RestoreMissing{Code: "liveness", Detail: "no liveness"})
 
 	confirm := func(withoutChainCheck bool) *httptest.ResponseRecorder {
-		body := fmt.Sprintf(`{"number":1,"validatorsStopped":true,"noDeposits":true,"withoutChainCheck":%t}`, withoutChainCheck)
+		body := fmt.Sprintf(`{"number":1,"validatorsStopped":true,"noDeposits":true,"withoutChainCheck":%t}`,
+			withoutChainCheck)
 		return h.do(access.RoleAdmin, http.MethodPost, "/v1/restore/confirm", body)
 	}
 	require.Contains(t, confirm(false).Body.String(), "no liveness")

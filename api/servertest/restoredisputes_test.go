@@ -22,7 +22,10 @@ func TestRestoreNamesWhatWasTakenBack(t *testing.T) {
 	put := func(name string, recipient byte, namespaces ...string) string {
 		address := bytes.Repeat([]byte{recipient}, common.AddressLength)
 		h.propose(fsmpb.NewCommand(&fsmpb.PutPool{Name: name, Settings: &fsmpb.PoolSettings{
-			WithdrawalAddress: common.HexToAddress(poolOwner).Bytes(), AmountGwei: 32e9, FeeRecipient: address, Namespaces: namespaces,
+			WithdrawalAddress: common.HexToAddress(poolOwner).Bytes(),
+			AmountGwei:        32e9,
+			FeeRecipient:      address,
+			Namespaces:        namespaces,
 		}}))
 		return common.BytesToAddress(address).Hex()
 	}
@@ -39,10 +42,18 @@ func TestRestoreNamesWhatWasTakenBack(t *testing.T) {
 			"feeRecipient: " + former + " in the backup, " + present + " before the restore; now " + former,
 			`namespaces: ["a", "b"] in the backup, ["a"] before the restore; now ["a"]`,
 		}},
-		{Operation: "dispute", Kind: "token", Name: token, Details: []string{"was revoked after the backup, and stays suspended"}},
+		{
+			Operation: "dispute",
+			Kind:      "token",
+			Name:      token,
+			Details:   []string{"was revoked after the backup, and stays suspended"},
+		},
 	}
 	change := wire.RestoreChange{
-		Operation: "change", Kind: "pool", Name: "acme", Details: []string{"feeRecipient: " + present + " -> " + former},
+		Operation: "change",
+		Kind:      "pool",
+		Name:      "acme",
+		Details:   []string{"feeRecipient: " + present + " -> " + former},
 	}
 	would := read[wire.RestoredBackup](t, h.restore(file, "?forceOlder=true&dryRun=true"))
 	require.Equal(t, append([]wire.RestoreChange{change}, disputes...), *would.Changes)
@@ -55,7 +66,8 @@ func TestRestoreNamesWhatWasTakenBack(t *testing.T) {
 	require.True(t, status.FeeRecipientsDiffer)
 	require.Zero(t, status.SuspendedTokens)
 
-	h.admin(http.MethodPost, "/v1/restore/confirm", `{"number":1,"validatorsStopped":true,"noDeposits":true,"keepFeeRecipients":true}`,
+	h.admin(http.MethodPost, "/v1/restore/confirm",
+		`{"number":1,"validatorsStopped":true,"noDeposits":true,"keepFeeRecipients":true}`,
 		http.StatusNoContent)
 	pool := read[wire.Pool](t, h.get("/v1/pools/acme"))
 	require.Equal(t, present, pool.Spec.FeeRecipient)
@@ -89,7 +101,9 @@ func TestRestoreAdvisesNoFeeRecipientOfUnknownAge(t *testing.T) {
 	var files [][]byte
 	for recipient := range byte(3) {
 		h.propose(fsmpb.NewCommand(&fsmpb.PutPool{Name: "acme", Settings: &fsmpb.PoolSettings{
-			WithdrawalAddress: common.HexToAddress(poolOwner).Bytes(), AmountGwei: 32e9, FeeRecipient: common.Address{recipient}.Bytes(),
+			WithdrawalAddress: common.HexToAddress(poolOwner).Bytes(),
+			AmountGwei:        32e9,
+			FeeRecipient:      common.Address{recipient}.Bytes(),
 		}}))
 		_, file := h.verifiedBackup(v, "/v1/snapshot")
 		files = append(files, file)

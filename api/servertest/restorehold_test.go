@@ -27,27 +27,36 @@ func TestHeldPaymentsAreShownBeforeTheyResume(t *testing.T) {
 	h.node.RaiseFeatureLevel()
 	owner := common.HexToAddress(poolOwner)
 	h.node.Must(fsmpb.NewCommand(&fsmpb.PutPool{
-		Name: "acme", Settings: &fsmpb.PoolSettings{WithdrawalAddress: owner[:], AmountGwei: 32e9, Copies: 1, SharedKeys: 3},
+		Name:     "acme",
+		Settings: &fsmpb.PoolSettings{WithdrawalAddress: owner[:], AmountGwei: 32e9, Copies: 1, SharedKeys: 3},
 	}))
 	h.node.restored()
 	restore := read[wire.Restore](t, h.get("/v1/restore"))
 	require.True(t, restore.CanHoldDeposits)
-	require.Equal(t, []wire.UnpaidOrder{{Pool: "acme", Keys: 3, AmountGwei: 32e9, WithdrawalAddress: owner.Hex()}}, restore.UnpaidOrders)
+	require.Equal(t, []wire.UnpaidOrder{{Pool: "acme", Keys: 3, AmountGwei: 32e9, WithdrawalAddress: owner.Hex()}},
+		restore.UnpaidOrders)
 
 	h.admin(http.MethodPost, "/v1/restore/confirm", confirmWithHold, http.StatusNoContent)
 	h.node.Must(fsmpb.NewCommand(&fsmpb.OpenAccount{
-		Account: &fsmpb.Account{ChainId: 9, Address: bytes.Repeat([]byte{7}, 20), GenesisHash: make([]byte, 32), NextNonce: 5},
+		Account: &fsmpb.Account{
+			ChainId:     9,
+			Address:     bytes.Repeat([]byte{7}, 20),
+			GenesisHash: make([]byte, 32),
+			NextNonce:   5,
+		},
 	}))
 	restore = read[wire.Restore](t, h.get("/v1/restore"))
 	require.True(t, restore.DepositsStopped)
-	require.Equal(t, []string{"the backup has unpaid orders of pool acme", "the confirmation asked for it"}, restore.HoldReasons)
+	require.Equal(t, []string{"the backup has unpaid orders of pool acme", "the confirmation asked for it"},
+		restore.HoldReasons)
 	reason := read[wire.DepositPage](t, h.get("/v1/deposits")).Accounts[0].Stop.Reason
 	require.Contains(t, reason, fsm.HeldStop)
 	require.NotContains(t, reason, "acme", "the pods of other pools read it")
 
 	asOperator := withBearer(h.tokens[access.RoleOperator])
 	button := regexp.MustCompile(`/actions/resume[^"]+`).FindString(h.pageText("/ui/deposits", asOperator))
-	require.Contains(t, h.pageText(button, asOperator), "pool acme, 3 deposits of 32 ETH (96 ETH in all), withdrawals to "+owner.Hex())
+	require.Contains(t, h.pageText(button, asOperator),
+		"pool acme, 3 deposits of 32 ETH (96 ETH in all), withdrawals to "+owner.Hex())
 	submit := h.openDialog(button)
 	h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", body(nil))
 	require.Equal(t, http.StatusConflict, submit("name=0x070707"), "the dialog did not show the pod's order")

@@ -29,12 +29,14 @@ func TestWritesThatDoNotCommitAreOneItem(t *testing.T) {
 		answers := map[string]overview.Report{
 			"b:7500": {ID: "node-b", Applied: newest - 1, Failing: overdue}, "c:7500": {ID: "node-c", Applied: newest},
 		}
-		_, exchange := h.withReports(overview.Report{Applied: newest, Failing: own}, func(w http.ResponseWriter, r *http.Request) {
-			_ = json.NewEncoder(w).Encode(answers[r.Host])
-		})
+		_, exchange := h.withReports(overview.Report{Applied: newest, Failing: own},
+			func(w http.ResponseWriter, r *http.Request) {
+				_ = json.NewEncoder(w).Encode(answers[r.Host])
+			})
 		exchange()
 		h.requireAttention("")
-		require.Equal(h, wire.MemberStateLagging, read[wire.Overview](h.T, h.get("/v1/overview")).Cluster.Members[1].State)
+		require.Equal(h, wire.MemberStateLagging,
+			read[wire.Overview](h.T, h.get("/v1/overview")).Cluster.Members[1].State)
 		h.advance(time.Minute)
 		require.Equal(h, "node-b lags behind", h.requireAttention("member-lagging")[0].Title)
 
@@ -79,7 +81,8 @@ func TestLeaderOfAnotherNetworkAllocatesNothingUntilAnAdminCorrectsIt(t *testing
 	for body, field := range map[string]string{
 		`{}`: "chainId", `{"chainId":-1}`: "chainId", `{"genesisValidatorsRoot":"0x12"}`: "genesisValidatorsRoot",
 	} {
-		requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, path, body), http.StatusBadRequest, problem.InvalidField, field)
+		requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, path, body), http.StatusBadRequest,
+			problem.InvalidField, field)
 	}
 	want := wire.Network{ChainID: 5, GenesisValidatorsRoot: "0x" + strings.Repeat("ab", 32)}
 	body := fmt.Sprintf(`{"chainId":5,"genesisValidatorsRoot":%q}`, want.GenesisValidatorsRoot)
@@ -88,5 +91,6 @@ func TestLeaderOfAnotherNetworkAllocatesNothingUntilAnAdminCorrectsIt(t *testing
 	cluster := read[wire.Cluster](t, w)
 	require.Equal(t, want, cluster.Network)
 	require.Equal(t, cluster.ClusterID, w.Header().Get(wire.ClusterHeader))
-	require.Contains(t, h.do(access.RoleAdmin, http.MethodGet, "/v1/audit?action=network.set", "").Body.String(), "chain ID 5")
+	require.Contains(t, h.do(access.RoleAdmin, http.MethodGet, "/v1/audit?action=network.set", "").Body.String(),
+		"chain ID 5")
 }

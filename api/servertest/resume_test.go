@@ -35,8 +35,10 @@ func TestResumeDeposits(t *testing.T) {
 	require.Equal(t, "foreign transaction", stop.Reason)
 	body := fmt.Sprintf(seen, stop.Nonce)
 	requireProblem(t, h.do(access.RoleViewer, http.MethodPost, path, body), 403, problem.Forbidden, "")
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, fmt.Sprintf(seen, 6)), 409, problem.StaleStop, "")
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, fmt.Sprintf(seen, -1)), 400, problem.InvalidField, "nonce")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, fmt.Sprintf(seen, 6)), 409,
+		problem.StaleStop, "")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, fmt.Sprintf(seen, -1)), 400,
+		problem.InvalidField, "nonce")
 	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"chainId":9,"account":"0x07","nonce":7}`), 400,
 		problem.InvalidField, "account")
 	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path,
@@ -44,7 +46,8 @@ func TestResumeDeposits(t *testing.T) {
 	require.True(t, stopped())
 	require.Equal(t, http.StatusNoContent, h.do(access.RoleOperator, http.MethodPost, path, body).Code)
 	require.False(t, stopped())
-	require.Equal(t, http.StatusNoContent, h.do(access.RoleOperator, http.MethodPost, path, body).Code, "a repeat changes nothing")
+	require.Equal(t, http.StatusNoContent,
+		h.do(access.RoleOperator, http.MethodPost, path, body).Code, "a repeat changes nothing")
 	require.Zero(t, read[wire.DepositPage](t, h.get("/v1/deposits")).Accounts[0].Stop)
 	last := h.node.proposed[len(h.node.proposed)-1]
 	require.NotNil(t, last.GetResumeDeposits())
@@ -71,10 +74,12 @@ func TestResumeEndsNoUnseenKindOfStop(t *testing.T) {
 			ChainId: 9, Account: address, Stop: &fsmpb.Stop{Reason: reason, Nonce: 7},
 		}))
 		stop := h.node.View().Account(9, address).GetStop()
-		seen = append(seen, fmt.Sprintf(`{"chainId":9,"account":"0x%x","nonce":7,"reason":%q}`, address, stop.GetReason()))
+		seen = append(seen, fmt.Sprintf(`{"chainId":9,"account":"0x%x","nonce":7,"reason":%q}`,
+			address, stop.GetReason()))
 	}
 	require.Contains(t, seen[1], "; also: ", "the command line splits the reasons here")
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/deposits/resume", seen[0]), 409, problem.StaleStop, "")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/deposits/resume", seen[0]),
+		409, problem.StaleStop, "")
 	for range 2 {
 		h.admin(http.MethodPost, "/v1/deposits/resume", seen[1], http.StatusNoContent)
 	}

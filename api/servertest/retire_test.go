@@ -53,13 +53,15 @@ func TestRetireKeyInUse(t *testing.T) {
 	h := seeded(t)
 	a := h.assignKeys("web-0", "uid-1", 2)
 	path := "/v1/keys/" + a.Keys[0] + "/retire"
-	p := requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"reason":"stolen"}`), http.StatusConflict, problem.KeyInUse, "")
+	p := requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"reason":"stolen"}`),
+		http.StatusConflict, problem.KeyInUse, "")
 	require.Contains(t, p.Detail, "held by pod default/web-0")
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"reason":"stolen","force":false}`), http.StatusConflict,
-		problem.KeyInUse, "")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"reason":"stolen","force":false}`),
+		http.StatusConflict, problem.KeyInUse, "")
 	require.Equal(t, a, read[wire.PodStatus](t, h.get("/v1/allocations/default/web-0")).Allocation, "nothing changed")
 
-	require.Equal(t, http.StatusOK, h.do(access.RoleOperator, http.MethodPost, path, `{"reason":"stolen","force":true}`).Code)
+	require.Equal(t, http.StatusOK,
+		h.do(access.RoleOperator, http.MethodPost, path, `{"reason":"stolen","force":true}`).Code)
 	left := read[wire.PodStatus](t, h.get("/v1/allocations/default/web-0")).Allocation
 	require.Equal(t, a.Keys[1:], left.Keys)
 	require.Greater(t, left.Fence, a.Fence)
@@ -73,19 +75,23 @@ func TestRetireImportedKeyNeedsForce(t *testing.T) {
 	h.imports(secret)
 	pubkey := secret.PublicKey().String()
 	path := "/v1/keys/" + pubkey + "/retire"
-	p := requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"reason":"moved"}`), http.StatusConflict, problem.OnlyCopy, "")
+	p := requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"reason":"moved"}`),
+		http.StatusConflict, problem.OnlyCopy, "")
 	require.Contains(t, p.Detail, "quarantined")
 
 	require.Equal(t, http.StatusNoContent, h.confirm(access.RoleAdmin, pubkey, h.key(secret).Fence).Code)
 	require.Equal(t, wire.KeyStateFree, h.key(secret).State)
 	for _, body := range []string{`{"reason":"moved"}`, `{"reason":"moved","force":false}`} {
-		p = requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, path, body), http.StatusConflict, problem.OnlyCopy, "")
+		p = requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, path, body),
+			http.StatusConflict, problem.OnlyCopy, "")
 		require.Contains(t, p.Detail, pubkey)
 		require.NotContains(t, p.Detail, "quarantined")
 		require.Equal(t, wire.KeyStateFree, h.key(secret).State)
 	}
-	require.Equal(t, http.StatusOK, h.do(access.RoleOperator, http.MethodPost, path, `{"reason":"moved","force":true}`).Code)
-	require.Equal(t, http.StatusOK, h.do(access.RoleOperator, http.MethodPost, path, `{"reason":"moved"}`).Code, "repeating is safe")
+	require.Equal(t, http.StatusOK,
+		h.do(access.RoleOperator, http.MethodPost, path, `{"reason":"moved","force":true}`).Code)
+	require.Equal(t, http.StatusOK,
+		h.do(access.RoleOperator, http.MethodPost, path, `{"reason":"moved"}`).Code, "repeating is safe")
 }
 
 func TestInvalidRetirementsAreRejected(t *testing.T) {
@@ -100,12 +106,14 @@ func TestInvalidRetirementsAreRejected(t *testing.T) {
 		`{"reason":"x","Force":true}`:                   "Force",
 		`{"reason":"x","force":"yes"}`:                  "force",
 	} {
-		requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, body), http.StatusBadRequest, problem.InvalidField, field)
+		requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, body),
+			http.StatusBadRequest, problem.InvalidField, field)
 	}
 	unknown := "/v1/keys/" + fmt.Sprintf("%096x", 1) + "/retire"
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, unknown, `{"reason":"x"}`), http.StatusNotFound, problem.NotFound, "")
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/keys/0x12/retire", `{"reason":"x"}`), http.StatusBadRequest,
-		problem.InvalidField, "pubkey")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, unknown, `{"reason":"x"}`),
+		http.StatusNotFound, problem.NotFound, "")
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, "/v1/keys/0x12/retire", `{"reason":"x"}`),
+		http.StatusBadRequest, problem.InvalidField, "pubkey")
 	require.Equal(t, wire.KeyStateHeld, read[wire.Key](t, h.get("/v1/keys/"+a.Keys[0])).State)
 }
 
@@ -117,7 +125,9 @@ func TestValidatorStatusIsShownWithTheKey(t *testing.T) {
 	pubkey, err := validator.ParsePublicKey(a.Keys[0])
 	require.NoError(t, err)
 	h.node.Must(fsmpb.NewCommand(&fsmpb.ObserveValidators{
-		Validators: []*fsmpb.Validator{{Pubkey: pubkey[:], Status: "active_ongoing", EffectiveBalanceGwei: 32_000_000_000}},
+		Validators: []*fsmpb.Validator{
+			{Pubkey: pubkey[:], Status: "active_ongoing", EffectiveBalanceGwei: 32_000_000_000},
+		},
 	}))
 	k := read[wire.KeyPage](t, h.get("/v1/keys")).Keys[0]
 	require.Equal(t, "active_ongoing", k.ValidatorStatus)

@@ -25,7 +25,8 @@ func (h *harness) importInto(pool string, secret *validator.SecretKey) *response
 
 func (h *harness) retireByForce(secret *validator.SecretKey) *responseRecorder {
 	h.Helper()
-	return h.admin(http.MethodPost, "/v1/keys/"+secret.PublicKey().String()+"/retire", `{"reason":"a mistake","force":true}`, http.StatusOK)
+	return h.admin(http.MethodPost, "/v1/keys/"+secret.PublicKey().String()+"/retire",
+		`{"reason":"a mistake","force":true}`, http.StatusOK)
 }
 
 // withKeystoreInPod returns a cluster whose pod web-0 has the only key of pool a.
@@ -88,7 +89,8 @@ func TestPauseNamesAFormerHolderOnlyUntilItHasStopped(t *testing.T) {
 	running := []wire.PodWithPausedKeys{{Namespace: "default", Pod: "web-0", PodUID: "u", Keys: 1}}
 	require.Equal(t, running, read[wire.Pauses](t, h.pause(`{"all":true}`)).PodsWithKeystores)
 
-	h.admin(http.MethodDelete, "/v1/allocations/default/web-0?fence=0&confirmStopped=true&podUid=u", "", http.StatusNoContent)
+	h.admin(http.MethodDelete, "/v1/allocations/default/web-0?fence=0&confirmStopped=true&podUid=u",
+		"", http.StatusNoContent)
 	require.Zero(t, read[wire.Pauses](t, h.pause(`{"all":true}`)).KeystoreKeys)
 	require.Contains(t, h.key(secret).Pause.Reason, "until it stopped; also: migration")
 	require.True(t, slices.ContainsFunc(h.overview().Attention.Items, func(it wire.AttentionItem) bool {
@@ -106,7 +108,8 @@ func TestKeyReturnsToItsFormerPool(t *testing.T) {
 
 	h.retireByForce(secret)
 	h.admin(http.MethodDelete, "/v1/pools/a", "", http.StatusNoContent)
-	require.Contains(t, requireProblem(t, h.importInto("", secret), http.StatusNotFound, problem.NotFound, "").Detail, "--pool")
+	require.Contains(t,
+		requireProblem(t, h.importInto("", secret), http.StatusNotFound, problem.NotFound, "").Detail, "--pool")
 	require.Equal(t, http.StatusOK, h.importInto("default", secret).Code)
 	require.Empty(t, h.key(secret).Pool)
 }
@@ -116,10 +119,12 @@ func TestChangeOfAPoolNamesThePodsThatItWouldRefuse(t *testing.T) {
 	h, _ := withKeystoreInPod(t)
 	h.post(wire.AllocationRequest{Namespace: "default", Pod: "waiting", PodUID: "w", Keys: 1, Pool: "a"}, "")
 	warnings := func(spec string) string {
-		return strings.Join(read[wire.Pool](t, h.admin(http.MethodPut, "/v1/pools/a?dryRun=true", spec+"}", http.StatusOK)).Warnings, "\n")
+		return strings.Join(read[wire.Pool](t,
+			h.admin(http.MethodPut, "/v1/pools/a?dryRun=true", spec+"}", http.StatusOK)).Warnings, "\n")
 	}
 	require.Empty(t, warnings(external))
-	require.Contains(t, warnings(strings.Replace(external, "default", "other", 1)), "2 pods, such as default/waiting, default/web-0")
+	require.Contains(t, warnings(strings.Replace(external, "default", "other", 1)),
+		"2 pods, such as default/waiting, default/web-0")
 	require.Regexp(t, "is shared.*default/web-0", warnings(external+`,"shared":{"copies":1}`))
 	require.Contains(t, warnings(external+`,"keystores":false`), "already with 1 pod, such as default/web-0")
 }

@@ -68,7 +68,9 @@ func TestSealStatus(t *testing.T) {
 	require.Zero(t, h.keyringStatus().Revision, "there is no keyring yet")
 	h, ids := newKeyringHarness(t)
 	h.propose(fsmpb.NewCommand(&fsmpb.SetMember{Member: &fsmpb.Member{
-		NodeId: "n2-b", RaftAddress: "r", Keys: []*fsmpb.KeyEncryptionKey{{Id: ids["a"]}, {Id: "tpm:0011", Public: []byte("p")}},
+		NodeId:      "n2-b",
+		RaftAddress: "r",
+		Keys:        []*fsmpb.KeyEncryptionKey{{Id: ids["a"]}, {Id: "tpm:0011", Public: []byte("p")}},
 	}}))
 	s := h.keyringStatus()
 	require.EqualValues(t, 1, s.CurrentTerm)
@@ -163,8 +165,8 @@ func TestVerifySeal(t *testing.T) {
 	found := read[wire.SealVerification](t, h.do(access.RoleOperator, http.MethodPost, "/v1/seal/verify", ""))
 	require.Equal(t, wire.SealVerified{ID: ids["a"], Ok: true}, found.Keys[0])
 	require.False(t, found.Keys[1].Ok, "it was not added yet")
-	requireProblem(t, newHarness(t).do(access.RoleOperator, http.MethodPost, "/v1/seal/verify", ""), http.StatusServiceUnavailable,
-		problem.Sealed, "")
+	requireProblem(t, newHarness(t).do(access.RoleOperator, http.MethodPost, "/v1/seal/verify", ""),
+		http.StatusServiceUnavailable, problem.Sealed, "")
 }
 
 // The number of secrets by data key, after imports and re-encryption.
@@ -177,6 +179,7 @@ func TestSecretsByDataKeyVersion(t *testing.T) {
 	h.propose(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{
 		{Pubkey: make([]byte, 48), Sealed: under(2)},
 	}}))
-	require.Equal(t, []wire.SealTerm{{Term: 1, Records: 1, Seed: true, Uses: 1}, {Term: 2, Records: 1, ImportedKeys: 1, Uses: 1}},
+	require.Equal(t,
+		[]wire.SealTerm{{Term: 1, Records: 1, Seed: true, Uses: 1}, {Term: 2, Records: 1, ImportedKeys: 1, Uses: 1}},
 		h.keyringStatus().Terms)
 }

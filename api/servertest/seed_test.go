@@ -49,7 +49,8 @@ func TestSeedCannotBeReplaced(t *testing.T) {
 	require.True(t, s.Installed)
 	require.Equal(t, testSeed().Fingerprint(), s.Fingerprint)
 
-	require.Equal(t, http.StatusNoContent, h.submit(s.Recipient, info, testSeed().Bytes()).Code, "the same again changes nothing")
+	require.Equal(t, http.StatusNoContent, h.submit(s.Recipient, info, testSeed().Bytes()).Code,
+		"the same again changes nothing")
 	requireProblem(t, h.submit(s.Recipient, info, make([]byte, 64)), 409, problem.SeedExists, "")
 	require.Equal(t, testSeed().Fingerprint(), h.seedStatus().Fingerprint)
 }
@@ -67,10 +68,12 @@ func TestInvalidSeedsAreRejected(t *testing.T) {
 	sealed, err := to.Seal(info, testSeed().Bytes())
 	require.NoError(t, err)
 	sealed.Ciphertext[len(sealed.Ciphertext)-1] ^= 1
-	requireProblem(t, h.submitSealed(wire.SealedSeed{Recipient: to, Sealed: sealed}), 400, problem.InvalidField, "sealed")
+	requireProblem(t, h.submitSealed(wire.SealedSeed{Recipient: to, Sealed: sealed}), 400,
+		problem.InvalidField, "sealed")
 	requireProblem(t, h.submitSealed(wire.SealedSeed{Recipient: to}), 400, problem.InvalidField, "sealed")
 	requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, "/v1/seed", "{}"), 409, problem.StaleRecipient, "")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, "/v1/seed", `{"mnemonic":"abandon"}`), 400, problem.InvalidField, "mnemonic")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodPut, "/v1/seed", `{"mnemonic":"abandon"}`),
+		400, problem.InvalidField, "mnemonic")
 	require.False(t, h.seedStatus().Installed)
 }
 

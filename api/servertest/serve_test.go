@@ -62,7 +62,8 @@ func TestServeDrains(t *testing.T) {
 	address, end := startServer(t, h, nil)
 	client := &http.Client{Transport: &http.Transport{}}
 	t.Cleanup(client.CloseIdleConnections)
-	r := newRequest(t, http.MethodPost, "http://"+address+"/v1/allocations?wait=60s", h.tokens[access.RoleAdmin], body(nil))
+	r := newRequest(t, http.MethodPost,
+		"http://"+address+"/v1/allocations?wait=60s", h.tokens[access.RoleAdmin], body(nil))
 	code := make(chan int, 1)
 	go func() {
 		defer close(code)
@@ -101,7 +102,9 @@ func TestServeTLS(t *testing.T) {
 		return conn.Close()
 	}
 	require.ErrorContains(t, connect(tls.VersionTLS11, tls.TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA), "protocol version")
-	require.Eventually(t, func() bool { return strings.Contains(h.log.String(), `TLS handshake failed`) }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool {
+		return strings.Contains(h.log.String(), `TLS handshake failed`)
+	}, time.Minute, time.Millisecond)
 	for _, suite := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
 		isAEAD := strings.Contains(suite.Name, "_GCM_") || strings.Contains(suite.Name, "_POLY1305")
 		// The certificate has an RSA key.
@@ -148,8 +151,11 @@ func TestInvalidConfigurationsAreRejected(t *testing.T) {
 	t.Parallel()
 	n := newFakeNode()
 	good := api.Config{
-		HTTP: httpserver.Config{Node: n}, Validators: validators.Config{Sealer: &fakeSealer{}, Witness: validators.WitnessNone},
-		Clouds: &fakeClouds{}, Clusters: apitest.NoClusters{}, Operation: operation.Config{Seal: seal.NewSealer(nil)},
+		HTTP:       httpserver.Config{Node: n},
+		Validators: validators.Config{Sealer: &fakeSealer{}, Witness: validators.WitnessNone},
+		Clouds:     &fakeClouds{},
+		Clusters:   apitest.NoClusters{},
+		Operation:  operation.Config{Seal: seal.NewSealer(nil)},
 	}
 	_, err := api.New(good)
 	require.NoError(t, err)

@@ -24,7 +24,8 @@ func sessionChanges() []string {
 		"POST /v1/session", "DELETE /v1/session", "POST /sign-in", "POST /sign-out", "POST /actions/{action}",
 		"POST /v1/session/command-line", "POST /sign-in/command-line",
 		"POST /v1/key-checks",
-		"POST /v1/exit-previews", "POST /v1/stake-preview", "POST /v1/keys/missing-deposits", "POST /v1/keys/export-history",
+		"POST /v1/exit-previews", "POST /v1/stake-preview",
+		"POST /v1/keys/missing-deposits", "POST /v1/keys/export-history",
 		"DELETE /v1/allocations/{namespace}/{pod}", "POST /v1/allocations/{namespace}/{pod}/lease",
 		"POST /v1/keys/{pubkey}/confirm-stopped", "POST /v1/keys/{pubkey}/retire",
 		"POST /v1/signing/pause", "POST /v1/signing/resume", "POST /v1/deposits/resume", "POST /v1/restore/confirm",
@@ -67,7 +68,8 @@ func TestRouteMustDeclareSessions(t *testing.T) {
 	h := newHarness(t, sharedKey)
 	answer := func(*httpserver.Call) (httpserver.Answer, error) { return httpserver.OK("done"), nil }
 	undeclared := []httpserver.Route{
-		httpserver.NewRoute(http.MethodGet, "/new", httpserver.Access{Rule: access.Admins}, httpserver.LocalState, answer),
+		httpserver.NewRoute(http.MethodGet, "/new", httpserver.Access{Rule: access.Admins},
+			httpserver.LocalState, answer),
 	}
 	require.ErrorContains(t, httpserver.CheckRoutes(undeclared), "GET /new")
 

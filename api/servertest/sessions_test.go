@@ -63,12 +63,19 @@ func TestSessionEndsWithTimeOrToken(t *testing.T) {
 		short := h.signIn(withBearer(h.state("short", access.RoleViewer, time.Now().Add(time.Hour))))
 		h.change() // another node
 		require.Equal(h, wire.Session{
-			Name: "ada", Role: "admin", Method: "token", Namespaces: []string{"team"}, Expires: time.Now().Add(4 * time.Hour).UTC(),
+			Name:       "ada",
+			Role:       "admin",
+			Method:     "token",
+			Namespaces: []string{"team"},
+			Expires:    time.Now().Add(4 * time.Hour).UTC(),
 		},
 			read[wire.Session](h.T, h.get("/v1/session", revoked)))
-		require.Equal(h, 401, h.do("", http.MethodPost, "/v1/session", "", lasting).Code, "a session cannot extend itself")
+		require.Equal(h, 401, h.do("", http.MethodPost, "/v1/session", "", lasting).Code,
+			"a session cannot extend itself")
 		statuses := func() []int {
-			return []int{h.get("/v1/keys", revoked).Code, h.get("/v1/keys", short).Code, h.get("/v1/keys", lasting).Code}
+			return []int{
+				h.get("/v1/keys", revoked).Code, h.get("/v1/keys", short).Code, h.get("/v1/keys", lasting).Code,
+			}
 		}
 		h.revoke(token)
 		require.Equal(h, []int{401, 200, 200}, statuses())
@@ -81,14 +88,20 @@ func TestSessionEndsWithTimeOrToken(t *testing.T) {
 
 func TestSessionCookie(t *testing.T) {
 	t.Parallel()
-	h := newHarness(t, func(c *api.Config) { c.Access.SessionKey = func() ([]byte, error) { return nil, node.ErrSealed } })
+	h := newHarness(t, func(c *api.Config) {
+		c.Access.SessionKey = func() ([]byte, error) { return nil, node.ErrSealed }
+	})
 	w := h.do("", http.MethodPost, "/v1/session", "", withRoleCertificate(access.RoleViewer))
 	require.Regexp(t, `^__Host-keysteward-session=[\w-]+; Path=/; Max-Age=3\d{3}; HttpOnly; Secure; SameSite=Strict$`,
 		w.Header().Get("Set-Cookie"))
-	require.NotZero(t, read[wire.Session](t, h.get("/v1/session", cookiesOf(w), withRoleCertificate(access.RoleViewer))).Expires)
-	require.Equal(t, 401, h.get("/v1/session", cookiesOf(w), func(r *http.Request) { r.TLS = &tls.ConnectionState{} }).Code,
+	require.NotZero(t, read[wire.Session](t,
+		h.get("/v1/session", cookiesOf(w), withRoleCertificate(access.RoleViewer))).Expires)
+	require.Equal(t, 401, h.get("/v1/session", cookiesOf(w), func(r *http.Request) {
+		r.TLS = &tls.ConnectionState{}
+	}).Code,
 		"without its certificate")
-	require.Contains(t, h.do("", http.MethodDelete, "/v1/session", "").Header().Get("Set-Cookie"), "keysteward-session=; Path=/; Max-Age=0")
+	require.Contains(t, h.do("", http.MethodDelete, "/v1/session", "").Header().Get("Set-Cookie"),
+		"keysteward-session=; Path=/; Max-Age=0")
 
 	session := h.signIn(withBearer(h.tokens[access.RoleViewer]))
 	require.Equal(t, 200, h.get("/v1/session", session).Code, "on a sealed node")
@@ -110,7 +123,8 @@ func TestChangesFromOtherOriginsAreRejected(t *testing.T) {
 	}
 	for _, as := range []requestOption{h.signIn(token), withRoleCertificate(access.RoleOperator)} {
 		for _, from := range []requestOption{
-			header("Sec-Fetch-Site", "cross-site"), header("Sec-Fetch-Site", "same-site"), header("Origin", "http://example.com:81"),
+			header("Sec-Fetch-Site", "cross-site"), header("Sec-Fetch-Site", "same-site"),
+			header("Origin", "http://example.com:81"),
 		} {
 			require.Equal(t, 403, remove(as, from))
 			require.Equal(t, 404, remove(token, from))
@@ -141,13 +155,15 @@ func TestFollowerForwardsSessions(t *testing.T) {
 	require.Equal(t, 201, create("b", h.signIn(certificate), certificate).Code)
 	require.Equal(t, "jane ff", leader.lastCaller().GetName()+" "+leader.lastCaller().GetCredential())
 	require.Equal(t, 200, h.get("/v2/projects/b", session).Code)
-	require.Equal(t, 401, create("c", h.signIn(withBearer(h.state("revoked-on-the-leader", access.RoleAdmin, time.Time{})))).Code)
+	require.Equal(t, 401,
+		create("c", h.signIn(withBearer(h.state("revoked-on-the-leader", access.RoleAdmin, time.Time{})))).Code)
 
 	leader.node.becomeFollower("node-c", "https://c.example:7400")
 	requireProblem(t, create("c", session), 503, problem.NoLeader, "")
 	for _, port = range []http.HandlerFunc{http.NotFound, newHarness(t).server.ServeForwarded} {
 		// an older version, another key
-		require.Contains(t, requireProblem(t, create("c", session), 503, problem.NoLeader, "").Detail, "rejected the forwarded request")
+		require.Contains(t, requireProblem(t, create("c", session), 503, problem.NoLeader, "").Detail,
+			"rejected the forwarded request")
 	}
 	port = func(http.ResponseWriter, *http.Request) {}
 	requireProblem(t, create("c", session), 503, problem.OutcomeUnknown, "")

@@ -62,7 +62,8 @@ func TestRefusalNamesTheAccountAndReachesTheTerminal(t *testing.T) {
 	for _, next := range []string{"/", strings.Replace(confirmPage, "4711", "80@example.org", 1)} {
 		require.NotContains(t, o.form(o.visit(mockoidc.MockUser{Subject: "s-8"}, next)), "terminal")
 	}
-	chosenByALink := o.do("", http.MethodGet, "/sign-in?error=Run+this&next="+url.QueryEscape(confirmPage), "").Body.String()
+	chosenByALink := o.do("", http.MethodGet, "/sign-in?error=Run+this&next="+url.QueryEscape(confirmPage), "").
+		Body.String()
 	require.False(t, linkOf(t, chosenByALink, "Return to the terminal").Query().Has("error"))
 }
 
@@ -74,7 +75,8 @@ func TestSignInPageOffersTheProviderFirst(t *testing.T) {
 	require.NotRegexp(t, "make run|company account|<details", form())
 	h.change(withPeople(t), func(c *api.Config) { c.TokenHint = "Ask <the desk>." })
 	require.Regexp(t, `(?s)company account.*<details>.*name="token".*Ask &lt;the desk&gt;\..*</details>`, form())
-	wrong := h.do("", http.MethodPost, "/sign-in", "token=wrong", header("Content-Type", "application/x-www-form-urlencoded"))
+	wrong := h.do("", http.MethodPost, "/sign-in",
+		"token=wrong", header("Content-Type", "application/x-www-form-urlencoded"))
 	require.Regexp(t, `(?s)<details open>.*role="alert"`, wrong.Body.String())
 }
 
@@ -119,7 +121,8 @@ func TestListOfCloudsStaysShortAndFindsAPerson(t *testing.T) {
 	} {
 		require.Contains(t, h.pageText("/ui/clouds?q="+url.QueryEscape(query)), want)
 	}
-	require.NotContains(t, h.pageText("/ui/clouds?q=zoe", h.browserOf(person("kim", "operator"))), "zoe@", "her project is another")
+	require.NotContains(t, h.pageText("/ui/clouds?q=zoe", h.browserOf(person("kim", "operator"))),
+		"zoe@", "her project is another")
 }
 
 func TestPagesKnowTeams(t *testing.T) {
@@ -128,9 +131,11 @@ func TestPagesKnowTeams(t *testing.T) {
 	require.Contains(t, h.pageText("/ui/clouds"), ">jane, web (group team-web), bob<")
 	require.Contains(t, h.pageText("/ui/clouds?q=TEAM-web"), ">web (group team-web), jane, bob<")
 	require.Contains(t, h.pageText("/ui/clouds?open=p/c"), "all members of the group team-web")
-	require.Regexp(t, `(?s)through the group</span> team-web.*>web@r1/p/c<`, h.pageText("/my-clouds", h.browserOf(member("nina", "team-web"))))
+	require.Regexp(t, `(?s)through the group</span> team-web.*>web@r1/p/c<`,
+		h.pageText("/my-clouds", h.browserOf(member("nina", "team-web"))))
 	beforeJoining := h.pageText("/my-clouds", h.browserOf(member("nina")))
-	require.Equal(t, "/v1/session/oidc", linkOf(t, beforeJoining, "sign in again").Path, "only the provider knows her groups")
+	require.Equal(t, "/v1/session/oidc", linkOf(t, beforeJoining, "sign in again").Path,
+		"only the provider knows her groups")
 	require.NotContains(t, beforeJoining, "did not fit")
 }
 
@@ -159,7 +164,8 @@ func TestSuspendedPersonLearnsWhyAndCanLeave(t *testing.T) {
 	session := cookiesOf(o.visit(kim, "/"))
 	o.suspend(`{"email":"kim@example.org"}`)
 	back := linkOf(t, o.form(o.visit(kim, confirmPage)), "Return to the terminal")
-	require.Equal(t, "Your account kim@example.org is suspended in this cluster. Ask an admin.", back.Query().Get("error_description"))
+	require.Equal(t, "Your account kim@example.org is suspended in this cluster. Ask an admin.",
+		back.Query().Get("error_description"))
 
 	open := func(path string) string {
 		return o.do("", http.MethodGet, path, "", session, header("Accept", browser)).Body.String()

@@ -41,7 +41,10 @@ func newEncryptingHarness(t *testing.T) (*harness, *seal.Sealer) {
 	h := newHarness(t)
 	kek, _ := kekOf(t, h, "a")
 	v := h.unsealed(kek)
-	h.propose(fsmpb.NewCommand(&fsmpb.InstallSeed{Sealed: []byte{0, 0, 0, 1, 9}, Fingerprint: testSeed().Fingerprint()}))
+	h.propose(fsmpb.NewCommand(&fsmpb.InstallSeed{
+		Sealed:      []byte{0, 0, 0, 1, 9},
+		Fingerprint: testSeed().Fingerprint(),
+	}))
 	return h, v
 }
 
@@ -114,7 +117,8 @@ func TestSnapshot(t *testing.T) {
 	h.node.onPropose = nil
 	h.node.mu.Unlock()
 	for range 2 * backupsAtATime {
-		require.Equal(t, http.StatusOK, h.do(access.RoleAdmin, http.MethodGet, "/v1/snapshot", "").Code, "and its slot is free")
+		require.Equal(t, http.StatusOK,
+			h.do(access.RoleAdmin, http.MethodGet, "/v1/snapshot", "").Code, "and its slot is free")
 	}
 }
 
@@ -136,9 +140,10 @@ func TestSnapshotOfASealedNode(t *testing.T) {
 	t.Parallel()
 	h := seeded(t)
 	h.sealer.seal("no key")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodGet, "/v1/snapshot", ""), http.StatusServiceUnavailable, problem.Sealed, "")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodGet, "/v1/snapshot?consistency=stale", ""), http.StatusServiceUnavailable,
-		problem.Sealed, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodGet, "/v1/snapshot", ""),
+		http.StatusServiceUnavailable, problem.Sealed, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodGet, "/v1/snapshot?consistency=stale", ""),
+		http.StatusServiceUnavailable, problem.Sealed, "")
 }
 
 func (h *harness) snapshotRequest(method string) *http.Request {
@@ -208,12 +213,14 @@ func TestConcurrentSnapshotsAreLimited(t *testing.T) {
 	done := make(chan struct{})
 	for range backupsAtATime {
 		go func() {
-			h.server.Handler().ServeHTTP(&stuckWriter{httptest.NewRecorder(), here, on}, h.snapshotRequest(http.MethodGet))
+			h.server.Handler().ServeHTTP(&stuckWriter{httptest.NewRecorder(), here, on},
+				h.snapshotRequest(http.MethodGet))
 			done <- struct{}{}
 		}()
 		<-here
 	}
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodGet, "/v1/snapshot", ""), http.StatusServiceUnavailable, problem.Overloaded, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodGet, "/v1/snapshot", ""),
+		http.StatusServiceUnavailable, problem.Overloaded, "")
 	close(on)
 	for range backupsAtATime {
 		<-done
@@ -229,14 +236,27 @@ func TestBackupStatus(t *testing.T) {
 	h.change(func(c *api.Config) {
 		c.Operation.Backups = func() schedule.Status {
 			return schedule.Status{
-				To: "s3://b/p", Every: time.Hour, Keep: 7, Next: at.Add(time.Hour), Last: schedule.Entry{Name: "x", MadeAt: at, Bytes: 9},
-				Failures: 2, Code: schedule.ReasonDenied, Detail: "no",
+				To:       "s3://b/p",
+				Every:    time.Hour,
+				Keep:     7,
+				Next:     at.Add(time.Hour),
+				Last:     schedule.Entry{Name: "x", MadeAt: at, Bytes: 9},
+				Failures: 2,
+				Code:     schedule.ReasonDenied,
+				Detail:   "no",
 			}
 		}
 	})
 	require.Equal(t, wire.Backups{
-		Scheduled: true, Node: "node-a", To: "s3://b/p", EverySeconds: 3600, Keep: 7, Next: at.Add(time.Hour),
-		Last: wire.ScheduledBackup{Name: "x", MadeAt: at, Bytes: 9}, Failures: 2, Reason: wire.Reason{Code: "denied", Detail: "no"},
+		Scheduled:    true,
+		Node:         "node-a",
+		To:           "s3://b/p",
+		EverySeconds: 3600,
+		Keep:         7,
+		Next:         at.Add(time.Hour),
+		Last:         wire.ScheduledBackup{Name: "x", MadeAt: at, Bytes: 9},
+		Failures:     2,
+		Reason:       wire.Reason{Code: "denied", Detail: "no"},
 	}, read[wire.Backups](t, h.get("/v1/backups")))
 	h.node.becomeFollower("node-b", "https://b.example:7400")
 	requireProblem(t, h.get("/v1/backups"), http.StatusTemporaryRedirect, problem.NotLeader, "")

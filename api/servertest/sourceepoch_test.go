@@ -21,7 +21,13 @@ func TestWatermarkHasTheJustifiedEpoch(t *testing.T) {
 		})
 		h.assignKeys("web-0", "uid-1", 1)
 		a := read[wire.Allocation](t,
-			h.post(wire.AllocationRequest{Namespace: "default", Pod: "web-0", PodUID: "uid-1", Keys: 1, SlashingProtection: true}, ""))
+			h.post(wire.AllocationRequest{
+				Namespace:          "default",
+				Pod:                "web-0",
+				PodUID:             "uid-1",
+				Keys:               1,
+				SlashingProtection: true,
+			}, ""))
 		require.Equal(t, want, a.SlashingProtection.SourceEpoch)
 	}
 }

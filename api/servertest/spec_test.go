@@ -59,7 +59,8 @@ func requireConforms(t *testing.T, r *http.Request, w *httptest.ResponseRecorder
 		Options: &openapi3filter.Options{IncludeResponseStatus: true, MultiError: true},
 	}
 	// OpenAPI cannot make a schema depend on a parameter.
-	input.Options.ExcludeResponseBody = route.Operation.OperationID == "listKubernetesClusters" && r.URL.Query().Has("label")
+	input.Options.ExcludeResponseBody = route.Operation.OperationID == "listKubernetesClusters" &&
+		r.URL.Query().Has("label")
 	err = openapi3filter.ValidateResponse(context.WithoutCancel(r.Context()), input)
 	require.NoError(t, err, "%s %s answered %d against openapi.yaml: %s", r.Method, r.URL, w.Code, w.Body)
 }
@@ -73,7 +74,8 @@ func TestRoutesMatchDocument(t *testing.T) {
 	}
 	// All parameters are in the path.
 	bodiless := []string{
-		"/v1/session", "/v1/seal/verify", "/v1/seal/rotate", "/v1/allocations/{namespace}/{pod}/lease", "/v1/tokens/{id}/confirm",
+		"/v1/session", "/v1/seal/verify", "/v1/seal/rotate",
+		"/v1/allocations/{namespace}/{pod}/lease", "/v1/tokens/{id}/confirm",
 		"/v1/cluster/members/{id}/promote", "/v1/backups/{name}/restore",
 	}
 	for _, action := range []string{"instantiate", "update", "terminate", "rotate-key", "apply", "stop"} {

@@ -26,7 +26,10 @@ import (
 // planStakes lets the funding account of a key's deposit change stakes.
 func (h *harness) planStakes(pubkey validator.PublicKey) *stake.Planner {
 	d := h.node.View().Deposit(pubkey[:])
-	planner := &stake.Planner{Network: validator.Network{ChainID: d.GetChainId()}, Account: common.Address(d.GetAccount())}
+	planner := &stake.Planner{
+		Network: validator.Network{ChainID: d.GetChainId()},
+		Account: common.Address(d.GetAccount()),
+	}
 	h.change(func(c *api.Config) { c.Validators.Stakes = planner })
 	return planner
 }
@@ -36,7 +39,10 @@ func (h *harness) refusesStake(op wire.StakeOperation, reason string) {
 	h.Helper()
 	body, err := json.Marshal(op)
 	require.NoError(h, err)
-	for method, path := range map[string]string{http.MethodPost: "/v1/stake-preview", http.MethodPut: "/v1/stake-changes/x"} {
+	for method, path := range map[string]string{
+		http.MethodPost: "/v1/stake-preview",
+		http.MethodPut:  "/v1/stake-changes/x",
+	} {
 		w := h.do(access.RoleAdmin, method, path, string(body))
 		require.Contains(h, requireProblem(h.T, w, http.StatusConflict, problem.WrongState, "").Detail, reason)
 	}
@@ -57,7 +63,11 @@ func TestMoneyGoesOnlyToKeysInUseAndTheirOwners(t *testing.T) {
 	leaked := h.assignKeys("web-1", "uid-2", 1).Keys[0]
 	require.Equal(t, http.StatusOK, h.do(access.RoleAdmin, http.MethodPost, "/v1/keys/"+leaked+"/retire",
 		`{"reason":"leaked","force":true}`).Code)
-	h.refusesStake(wire.StakeOperation{Pubkey: own.String(), Kind: wire.StakeOperationKindConsolidation, Target: leaked},
+	h.refusesStake(wire.StakeOperation{
+		Pubkey: own.String(),
+		Kind:   wire.StakeOperationKindConsolidation,
+		Target: leaked,
+	},
 		"retired (operator)")
 
 	require.Equal(t, http.StatusAccepted, h.allocate("web-2", "uid-3", 1, "").Code)
@@ -81,16 +91,22 @@ func TestRequestsThatTheBeaconChainIgnoresAreRefused(t *testing.T) {
 	v.LastPendingEpoch = 300
 	const pending = "a partial withdrawal of 5 gwei is pending"
 	h.refusesStake(wire.StakeOperation{Pubkey: own.String(), Kind: wire.StakeOperationKindExit}, pending)
-	require.Contains(t, read[wire.ExitPreview](t, h.do(access.RoleOperator, http.MethodGet, path, "")).Obstacle, pending)
-	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"submit":true}`), http.StatusConflict, problem.WrongState, "")
+	require.Contains(t,
+		read[wire.ExitPreview](t, h.do(access.RoleOperator, http.MethodGet, path, "")).Obstacle, pending)
+	requireProblem(t, h.do(access.RoleOperator, http.MethodPost, path, `{"submit":true}`),
+		http.StatusConflict, problem.WrongState, "")
 
 	obstacle := "the queue is full"
 	h.change(func(c *api.Config) {
-		c.Validators.QueueObstacle = func(context.Context, *fsmpb.StakeOperation) (string, error) { return obstacle, nil }
+		c.Validators.QueueObstacle = func(context.Context, *fsmpb.StakeOperation) (string, error) {
+			return obstacle, nil
+		}
 	})
-	h.refusesStake(wire.StakeOperation{Pubkey: own.String(), Kind: wire.StakeOperationKindWithdrawal, AmountGwei: 1}, obstacle)
+	h.refusesStake(wire.StakeOperation{Pubkey: own.String(), Kind: wire.StakeOperationKindWithdrawal, AmountGwei: 1},
+		obstacle)
 	obstacle = ""
-	w := h.do(access.RoleAdmin, http.MethodPut, "/v1/stake-changes/x", fmt.Sprintf(`{"pubkey":"%s","kind":"withdrawal","amountGwei":1}`, own))
+	w := h.do(access.RoleAdmin, http.MethodPut, "/v1/stake-changes/x",
+		fmt.Sprintf(`{"pubkey":"%s","kind":"withdrawal","amountGwei":1}`, own))
 	require.Equal(t, http.StatusOK, w.Code, w.Body)
 	require.EqualValues(t, 300, h.node.View().StakeChange("x").GetEarlier().GetLastEpoch())
 }
@@ -110,7 +126,9 @@ func ignoreRequest(h *harness) {
 	h.node.Must(fsmpb.NewCommand(change))
 	tx := make([]byte, 32)
 	attempt := &fsmpb.Attempt{
-		Nonce: h.node.View().Account(change.GetChainId(), change.GetAccount()).GetNextNonce(), TxHash: tx, Raw: []byte{1},
+		Nonce:  h.node.View().Account(change.GetChainId(), change.GetAccount()).GetNextNonce(),
+		TxHash: tx,
+		Raw:    []byte{1},
 	}
 	h.node.Must(fsmpb.NewCommand(&fsmpb.SignStakeChange{Id: "x", Attempt: attempt}))
 	for _, step := range []struct {
@@ -119,10 +137,15 @@ func ignoreRequest(h *harness) {
 	}{
 		{
 			&fsmpb.FinishStakeChange{
-				From: fsmpb.StakeChange_STATE_PENDING, To: fsmpb.StakeChange_STATE_FINAL, Verdict: fsmpb.Verdict_VERDICT_AWAITED,
+				From:    fsmpb.StakeChange_STATE_PENDING,
+				To:      fsmpb.StakeChange_STATE_FINAL,
+				Verdict: fsmpb.Verdict_VERDICT_AWAITED,
 			}, "final awaited",
 		},
-		{&fsmpb.FinishStakeChange{From: fsmpb.StakeChange_STATE_FINAL, Verdict: fsmpb.Verdict_VERDICT_IGNORED}, "failed ignored"},
+		{&fsmpb.FinishStakeChange{
+			From:    fsmpb.StakeChange_STATE_FINAL,
+			Verdict: fsmpb.Verdict_VERDICT_IGNORED,
+		}, "failed ignored"},
 	} {
 		step.outcome.Id = "x"
 		step.outcome.TxHash = tx
@@ -140,7 +163,8 @@ func TestStakeChangesAreCheckedOnTheBeaconChain(t *testing.T) {
 	planner := h.planStakes(pubkey)
 	put := func(id, fields string, status int, want string) {
 		t.Helper()
-		w := h.do(access.RoleAdmin, http.MethodPut, "/v1/stake-changes/"+id, fmt.Sprintf(`{"pubkey":"%s",%s}`, pubkey, fields))
+		w := h.do(access.RoleAdmin, http.MethodPut, "/v1/stake-changes/"+id,
+			fmt.Sprintf(`{"pubkey":"%s",%s}`, pubkey, fields))
 		require.Equal(t, status, w.Code, w.Body.String())
 		require.Contains(t, w.Body.String(), want)
 	}
@@ -180,7 +204,9 @@ func TestPendingStakeCountsTowardTheLimit(t *testing.T) {
 	queued := beacon.Incoming{DepositsGwei: 1000e9, Sources: map[validator.PublicKey]uint64{{1}: 900e9}}
 	var unreadable error
 	h.change(func(c *api.Config) {
-		c.Validators.Incoming = func(context.Context, validator.PublicKey) (beacon.Incoming, error) { return queued, unreadable }
+		c.Validators.Incoming = func(context.Context, validator.PublicKey) (beacon.Incoming, error) {
+			return queued, unreadable
+		}
 	})
 	topUp := func(eth int) string {
 		return fmt.Sprintf(`{"pubkey":"%s","kind":"top-up","amountGwei":%d000000000}`, own, eth)

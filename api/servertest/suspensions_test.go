@@ -46,7 +46,8 @@ func TestSuspensionPermanentlyEndsSessionsUnderAFormerAddress(t *testing.T) {
 	require.Equal(t, []string{"id-nina"}, result.Renamed)
 	requireAll(http.StatusForbidden)
 	require.True(t, read[wire.OwnClouds](t, h.get("/v1/session/clouds", laptop)).Clouds[0].Inactive)
-	require.Contains(t, h.do("", http.MethodGet, "/my-clouds", "", desk, header("Accept", browser)).Body.String(), "ask &lt;the desk&gt;")
+	require.Contains(t, h.do("", http.MethodGet, "/my-clouds", "", desk, header("Accept", browser)).Body.String(),
+		"ask &lt;the desk&gt;")
 	require.Contains(t, h.pageText("/ui/clouds?q=id-nina"), "(subject id-nina)")
 
 	require.True(t, h.liftSuspension(shown).SessionsEnded)
@@ -63,7 +64,10 @@ func TestSubjectOnAnAccountEndsNoRole(t *testing.T) {
 	t.Parallel()
 	h, clusters := cloudWithTeam(t)
 	kim := h.browserOf(person("kim", "admin"))
-	holders := []clouds.Person{{Subject: "id-kim", Email: "nina@example.org"}, {Subject: "in\nvalid", Email: "nina@example.org"}}
+	holders := []clouds.Person{
+		{Subject: "id-kim", Email: "nina@example.org"},
+		{Subject: "in\nvalid", Email: "nina@example.org"},
+	}
 	clusters.sweeps = []clouds.Sweep{{Holders: holders}}
 	const nina = `{"email":"nina@example.org"}`
 	require.Equal(t, []string{"id-kim"}, h.suspend(nina).Suspension.Subjects)
@@ -73,7 +77,8 @@ func TestSubjectOnAnAccountEndsNoRole(t *testing.T) {
 	require.Empty(t, h.suspend(nina).Gaps)
 
 	for i := range 100 {
-		clusters.sweeps[0].Holders = append(clusters.sweeps[0].Holders, clouds.Person{Subject: strconv.Itoa(i), Email: "nina@example.org"})
+		clusters.sweeps[0].Holders = append(clusters.sweeps[0].Holders,
+			clouds.Person{Subject: strconv.Itoa(i), Email: "nina@example.org"})
 	}
 	result := h.suspend(nina)
 	require.Len(t, result.Suspension.Subjects, fsm.MaxFoundSubjects)
@@ -82,7 +87,11 @@ func TestSubjectOnAnAccountEndsNoRole(t *testing.T) {
 
 func TestSuspensionSaysWhatItCannotDoBeforeTheUpgrade(t *testing.T) {
 	t.Parallel()
-	holders := []clouds.Person{{Subject: "1", Email: "new@x"}, {Subject: "1", Email: "old@x"}, {Subject: "2", Email: "same@x"}}
+	holders := []clouds.Person{
+		{Subject: "1", Email: "new@x"},
+		{Subject: "1", Email: "old@x"},
+		{Subject: "2", Email: "same@x"},
+	}
 	h := newHarness(t, func(c *api.Config) { c.Clusters = &teamClusters{sweeps: []clouds.Sweep{{Holders: holders}}} })
 	raise := &fsmpb.RaiseFeatureLevel{Level: fsm.RevocationLevel}
 	h.node.Must(fsmpb.NewCommand(raise))
@@ -122,7 +131,12 @@ func TestSuspensionNamesHerTokensAndDownloads(t *testing.T) {
 	h, _ := cloudWithTeam(t)
 	h.kubeconfig(ofR1, h.browserOf(person("Kim", "admin")))
 	h.kubeconfig(ofR1, h.browserOf(person("lee", "admin")))
-	for name, by := range map[string]string{"ci": "KIM@example.org", "ci2": "ci", "kim@example.org": "root", "other": "lee@example.org"} {
+	for name, by := range map[string]string{
+		"ci":              "KIM@example.org",
+		"ci2":             "ci",
+		"kim@example.org": "root",
+		"other":           "lee@example.org",
+	} {
 		hash := sha256.Sum256([]byte(name))
 		create := &fsmpb.CreateToken{Token: &fsmpb.Token{Name: name, Role: "admin", Sha256: hash[:]}}
 		h.node.Must(&fsmpb.Command{Caller: &fsmpb.Caller{Name: by}, Body: fsmpb.BodyOf(create)})
@@ -131,6 +145,7 @@ func TestSuspensionNamesHerTokensAndDownloads(t *testing.T) {
 		result := h.suspend(body)
 		require.Len(t, result.Tokens, 3)
 		require.NotContains(t, fmt.Sprint(result.Tokens), "other")
-		require.Equal(t, []wire.PersonDownloads{{Caller: "Kim@example.org", Action: "kubeconfig.disclose"}}, result.Downloads)
+		require.Equal(t, []wire.PersonDownloads{{Caller: "Kim@example.org", Action: "kubeconfig.disclose"}},
+			result.Downloads)
 	}
 }

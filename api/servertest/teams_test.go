@@ -93,7 +93,9 @@ func TestMemberGetsHerOwnTokenAndOneRecordForEachSession(t *testing.T) {
 		require.Contains(t, h.kubeconfig(ofR1, nina).Body.String(), "token-of-id-nina")
 		require.Equal(t, http.StatusForbidden, h.kubeconfig(ofR1+"?user=bob", nina).Code)
 	}
-	follower := newHarness(t, withPeople(t), func(c *api.Config) { c.HTTP.Members = inProcess(h.server.ServeForwarded) })
+	follower := newHarness(t, withPeople(t), func(c *api.Config) {
+		c.HTTP.Members = inProcess(h.server.ServeForwarded)
+	})
 	follower.node.becomeFollower("node-b", "https://b.example:7400")
 	require.Equal(t, http.StatusOK, follower.kubeconfig(ofR1, browser).Code)
 	require.Equal(t, before+1, h.disclosures())
@@ -102,7 +104,8 @@ func TestMemberGetsHerOwnTokenAndOneRecordForEachSession(t *testing.T) {
 	require.Equal(t, before+3, h.disclosures())
 
 	for _, group := range []string{"", "Team-web", "team-we", "team-web2"} {
-		require.Contains(t, h.kubeconfig(ofR1, h.browserOf(member("paul", group))).Body.String(), "sign in again", group)
+		require.Contains(t, h.kubeconfig(ofR1, h.browserOf(member("paul", group))).Body.String(),
+			"sign in again", group)
 	}
 	require.Equal(t, http.StatusOK, h.changeCloud(`"users":["web"],"identities":{"web":{"group":"other"}}`))
 	require.Equal(t, http.StatusForbidden, h.kubeconfig(ofR1, browser).Code)
@@ -149,7 +152,10 @@ func TestNoSessionOfASuspendedPersonIsServed(t *testing.T) {
 	code := h.codeOf(admin)
 	version := h.kubeconfigVersion(bob)
 
-	holders := []clouds.Person{{Subject: "id-kim", Email: "Kim@example.org"}, {Subject: "id-other", Email: "other@example.org"}}
+	holders := []clouds.Person{
+		{Subject: "id-kim", Email: "Kim@example.org"},
+		{Subject: "id-other", Email: "other@example.org"},
+	}
 	clusters.sweeps = []clouds.Sweep{
 		{Deleted: 2, Holders: holders},
 		{Provider: "cp", Cluster: "far", Deleted: 1, Holders: holders, Problem: &clouds.Problem{Detail: "timeout"}},
@@ -162,7 +168,8 @@ func TestNoSessionOfASuspendedPersonIsServed(t *testing.T) {
 	for _, session := range sessions {
 		for _, r := range routes() {
 			if name := r.Method + " " + r.Path; routeRights[name].roles != "anyone" {
-				require.Contains(t, []int{http.StatusForbidden, http.StatusUnauthorized}, h.callRoute(r, "default", session).Code, name)
+				require.Contains(t, []int{http.StatusForbidden, http.StatusUnauthorized},
+					h.callRoute(r, "default", session).Code, name)
 			}
 		}
 	}
@@ -176,7 +183,8 @@ func TestNoSessionOfASuspendedPersonIsServed(t *testing.T) {
 	require.Equal(t, http.StatusNotFound, lift(`{"email":"bob@example.org"}`))
 	require.Equal(t, http.StatusBadRequest, lift(`{"email":"Bob <bob@example.org>"}`))
 	require.Equal(t, http.StatusOK, lift(`{"subject":"id-bob"}`))
-	require.NotEqual(t, version, h.kubeconfigVersion(h.browserOf(person("bob", "user"))), "the token in his cache is dead")
+	require.NotEqual(t, version, h.kubeconfigVersion(h.browserOf(person("bob", "user"))),
+		"the token in his cache is dead")
 }
 
 func (h *harness) kubeconfigVersion(as requestOption) string {
@@ -214,8 +222,10 @@ func TestEntriesOfTheRolesFileCombineOnlyIfTheFirstAsks(t *testing.T) {
 	require.NoError(t, err)
 	h := newHarness(t, withPeople(t), func(c *api.Config) { c.Access.Users = users })
 	for want, groups := range map[string][]string{
-		"operator [a b c] []": {"c", "b", "a"}, "operator [a c] []": {"a", "c"}, "operator [plain] []": {"plain", "a", "b"},
-		"operator [a] []": {"a", "odd"},
+		"operator [a b c] []": {"c", "b", "a"},
+		"operator [a c] []":   {"a", "c"},
+		"operator [plain] []": {"plain", "a", "b"},
+		"operator [a] []":     {"a", "odd"},
 	} {
 		s := read[wire.Session](t, h.get("/v1/session", h.browserOf(access.User{Subject: "lead", Groups: groups})))
 		require.Equal(t, want, fmt.Sprint(s.Role, " ", s.Projects, " ", s.Namespaces))

@@ -30,7 +30,8 @@ func TestFullCloudRefusesAtOnceAndIsReported(t *testing.T) {
 	h.observeCertificate("r1", fsmpb.CertificateObservation_KIND_APPLIED, func(o *fsmpb.CertificateObservation) {
 		o.Remarks = []string{"new members are refused: no room"}
 	})
-	requireProblem(t, h.kubeconfig(ofR1, h.browserOf(member("nina", "team-web"))), http.StatusConflict, problem.TooMany, "")
+	requireProblem(t, h.kubeconfig(ofR1, h.browserOf(member("nina", "team-web"))),
+		http.StatusConflict, problem.TooMany, "")
 	require.Contains(t, h.get("/v1/attention").Body.String(), "cloud-full")
 	require.Contains(t, h.get(cloudUnderTest+"/status").Body.String(), `"members":2000`)
 	require.Regexp(t, "2,?000 members in r1", h.pageText("/ui/clouds?open=p/c"))

@@ -48,8 +48,10 @@ func TestRevokedTokenIsRejected(t *testing.T) {
 	require.Equal(t, "the-admin", created.CreatedBy)
 	require.NotContains(t, w.Body.String(), hex.EncodeToString(hash[:]), "not even the hash is shown")
 	require.Equal(t, http.StatusOK, ask())
-	require.Equal(t, http.StatusOK, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", body).Code, "it may be repeated")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", strings.Replace(body, "viewer", "admin", 1)),
+	require.Equal(t, http.StatusOK,
+		h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", body).Code, "it may be repeated")
+	requireProblem(t,
+		h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", strings.Replace(body, "viewer", "admin", 1)),
 		http.StatusConflict, problem.TokenExists, "")
 
 	list := read[wire.TokenList](t, h.do(access.RoleAdmin, http.MethodGet, "/v1/tokens", ""))
@@ -62,8 +64,10 @@ func TestRevokedTokenIsRejected(t *testing.T) {
 	h = leadAgain(h)
 	require.Equal(t, http.StatusNoContent, h.do(access.RoleAdmin, http.MethodDelete, "/v1/tokens/"+created.ID, "").Code)
 	require.Equal(t, http.StatusUnauthorized, ask())
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodDelete, "/v1/tokens/"+created.ID, ""), http.StatusNotFound, problem.NotFound, "")
-	requireProblem(t, h.do(access.RoleAdmin, http.MethodDelete, "/v1/tokens/KST", ""), http.StatusBadRequest, problem.InvalidField, "id")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodDelete, "/v1/tokens/"+created.ID, ""),
+		http.StatusNotFound, problem.NotFound, "")
+	requireProblem(t, h.do(access.RoleAdmin, http.MethodDelete, "/v1/tokens/KST", ""),
+		http.StatusBadRequest, problem.InvalidField, "id")
 }
 
 // leadAgain makes the node lead again.
@@ -87,10 +91,12 @@ func TestInvalidTokensAreRejected(t *testing.T) {
 		"expires":    func(b *wire.NewToken) { b.Expires = time.Now().Add(-time.Second) },
 	} {
 		_, body := newToken(t, change)
-		requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", body), http.StatusBadRequest, problem.InvalidField, field)
+		requireProblem(t, h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", body),
+			http.StatusBadRequest, problem.InvalidField, field)
 	}
 	for _, list := range []string{`[1]`, `["a",{"b":1}]`, `{"a":"b"}`, `"a"`, `["a"`, `[["a"]]`} {
-		w := h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens", `{"name":"a","role":"viewer","sha256":"x","namespaces":`+list+`}`)
+		w := h.do(access.RoleAdmin, http.MethodPost, "/v1/tokens",
+			`{"name":"a","role":"viewer","sha256":"x","namespaces":`+list+`}`)
 		require.Equal(t, http.StatusBadRequest, w.Code, "%s: %s", list, w.Body)
 	}
 	require.Zero(t, h.node.proposals())
@@ -116,7 +122,8 @@ func TestTokensExpireByTheClock(t *testing.T) {
 		}
 		<-time.After(time.Minute)
 		for _, token := range []string{inFile, h.state("c", access.RoleViewer, expires)} {
-			p := requireProblem(t, h.do("", http.MethodGet, "/v1/cluster", "", withBearer(token)), http.StatusUnauthorized, problem.Unauthenticated, "")
+			p := requireProblem(t, h.do("", http.MethodGet, "/v1/cluster", "", withBearer(token)),
+				http.StatusUnauthorized, problem.Unauthenticated, "")
 			require.Contains(t, p.Detail, "expired")
 		}
 		h.server.Stop()
@@ -133,7 +140,8 @@ func TestLimitedCallersSeeTheirOwn(t *testing.T) {
 	h.node.finish()
 	theirs := read[wire.Allocation](t, h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", body))
 	require.Equal(t, http.StatusAccepted,
-		h.do(access.RoleOperator, http.MethodPost, "/v1/allocations", `{"namespace":"third","pod":"x","podUid":"u3","keys":1}`).Code)
+		h.do(access.RoleOperator, http.MethodPost, "/v1/allocations",
+			`{"namespace":"third","pod":"x","podUid":"u3","keys":1}`).Code)
 	h.node.generate()
 
 	limited := withBearer(h.state("limited", access.RoleViewer, time.Time{}, "default", "third"))
@@ -166,7 +174,8 @@ func TestLimitedCallersSeeTheirOwn(t *testing.T) {
 		requireProblem(t, w, http.StatusNotFound, problem.NotFound, "")
 	}
 	require.Equal(t, http.StatusNoContent,
-		h.do(access.RoleOperator, http.MethodDelete, "/v1/allocations/default/web?fence="+strconv.FormatInt(ours.Fence, 10), "").Code)
+		h.do(access.RoleOperator, http.MethodDelete,
+			"/v1/allocations/default/web?fence="+strconv.FormatInt(ours.Fence, 10), "").Code)
 	require.NoError(t, json.Unmarshal([]byte(get("/v1/keys")), &keys))
 	require.Len(t, keys.Keys, 1, "one is free, the other went to the waiting pod")
 	require.Equal(t, "third", keys.Keys[0].Holder.Namespace)

@@ -75,12 +75,16 @@ func TestPodThatLostABlockLetsItsTwinGoFirst(t *testing.T) {
 		require.Equal(w, missed, w.day().MissedProposals)
 		require.EqualValues(w, 8, w.resultsOf(second).BlocksLanded)
 		w.requireAttention("block-lost")
-		require.Regexp(w, `(?s)Lost block.*Sole keys.*goes last.*8 of 8`, w.pageText("/ui/pools", withBearer(w.tokens[access.RoleOperator])))
+		require.Regexp(w, `(?s)Lost block.*Sole keys.*goes last.*8 of 8`,
+			w.pageText("/ui/pools", withBearer(w.tokens[access.RoleOperator])))
 		w.change(func(c *api.Config) { c.HTTP.Shares = w.shares })
-		require.Regexp(w, `(?s)loses blocks.*Results.*Sole keys.*Faults .*; it goes last`, w.pageWords("/ui/pod?open=ns/first"))
+		require.Regexp(w, `(?s)loses blocks.*Results.*Sole keys.*Faults .*; it goes last`,
+			w.pageWords("/ui/pod?open=ns/first"))
 		metrics := w.get("/metrics").Body.String()
-		require.Contains(w, metrics, `pool_pod_fault{fault="lost-block",pod_name="first",pod_namespace="ns",pool="main"} 1`)
-		require.Contains(w, metrics, `pool_pod_results_total{pod_name="second",pod_namespace="ns",pool="main",result="block-landed"} 8`)
+		require.Contains(w, metrics,
+			`pool_pod_fault{fault="lost-block",pod_name="first",pod_namespace="ns",pool="main"} 1`)
+		require.Contains(w, metrics,
+			`pool_pod_results_total{pod_name="second",pod_namespace="ns",pool="main",result="block-landed"} 8`)
 	})
 	afterLoss("until its own block lands", func(w *twinWorld, first, second *twin) {
 		first.losesBlocks = false
@@ -103,7 +107,10 @@ func TestPodThatLostABlockLetsItsTwinGoFirst(t *testing.T) {
 		require.False(w, w.resultsOf(next).GoesLast)
 		require.Empty(w, w.blamed())
 	})
-	for name, broken := range map[string]defects{"skips blocks": {skipsBlocks: true}, "has failed": {noBeaconNode: true}} {
+	for name, broken := range map[string]defects{
+		"skips blocks": {skipsBlocks: true},
+		"has failed":   {noBeaconNode: true},
+	} {
 		afterLoss("unless the twin "+name, func(w *twinWorld, _, second *twin) {
 			second.defects = broken
 			w.run(6)
@@ -137,7 +144,9 @@ func TestOneLostBlockEndsWithItsItem(t *testing.T) {
 	t.Parallel()
 	withFakeTime(t, func(h *harness) {
 		w, first, _ := newTwinWorld(h)
-		hasNote := func() bool { return strings.Contains(w.get("/v1/overview").Body.String(), "whose last block was lost") }
+		hasNote := func() bool {
+			return strings.Contains(w.get("/v1/overview").Body.String(), "whose last block was lost")
+		}
 		first.losesBlocks = true
 		w.beforeSlot = func() {
 			first.losesBlocks = first.losesBlocks && simProposer(w.slot) >= simSlots
@@ -219,7 +228,8 @@ func TestHealthyPodsAreNeverBlamed(t *testing.T) {
 			day := &ordinaryDay{twinWorld: w, random: rand.New(rand.NewPCG(seed, 0))}
 			w.beforeSlot = day.nextSlot
 			w.run(60)
-			require.Positive(w, min(day.judged.BlocksLanded, day.judged.Votes, day.judged.SyncDue), "the pods were judged")
+			require.Positive(w, min(day.judged.BlocksLanded, day.judged.Votes, day.judged.SyncDue),
+				"the pods were judged")
 		})
 	}
 }
@@ -259,7 +269,9 @@ func (d *ordinaryDay) nextSlot() {
 // updatePods scales and replaces pods, which hands keys over. Clients take one to three epochs to
 // use a key.
 func (d *ordinaryDay) updatePods() {
-	ready := slices.DeleteFunc(slices.Clone(d.pods), func(p *twin) bool { return !p.share.Ready || p.state != shares.Up })
+	ready := slices.DeleteFunc(slices.Clone(d.pods), func(p *twin) bool {
+		return !p.share.Ready || p.state != shares.Up
+	})
 	if len(ready) > 2 && d.oneIn(12) {
 		ready[0].state = shares.Leaving
 	}

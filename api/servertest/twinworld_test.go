@@ -61,7 +61,10 @@ func newTwinWorld(h *harness) (w *twinWorld, first, second *twin) {
 	w.changePool(func(s *fsmpb.PoolSettings) { s.Copies = 2 })
 	w.chain.change(func() { w.chain.syncSeats = []uint64{0, 9, 9, 9, 9, 9, 9, 9} })
 	w.shares = shares.New(shares.Config{
-		View: w.node.View, GenesisTime: w.genesis, SecondsPerSlot: int64(simSlot / time.Second), SlotsPerEpoch: simSlots,
+		View:           w.node.View,
+		GenesisTime:    w.genesis,
+		SecondsPerSlot: int64(simSlot / time.Second),
+		SlotsPerEpoch:  simSlots,
 	})
 	w.changeLeader()
 	first = w.start("first", 1)
@@ -71,7 +74,11 @@ func newTwinWorld(h *harness) (w *twinWorld, first, second *twin) {
 }
 
 func (w *twinWorld) start(name string, startEpochs uint64) *twin {
-	p := &twin{Pod: &fsmpb.Pod{Namespace: "ns", Name: name, Uid: fmt.Sprint(name, w.slot)}, state: shares.Up, startEpochs: startEpochs}
+	p := &twin{
+		Pod:         &fsmpb.Pod{Namespace: "ns", Name: name, Uid: fmt.Sprint(name, w.slot)},
+		state:       shares.Up,
+		startEpochs: startEpochs,
+	}
 	w.pods = append(w.pods, p)
 	return p
 }
@@ -192,7 +199,9 @@ func (w *twinWorld) propose() {
 		if p == nil {
 			return
 		}
-		w.sign(proposer, &fsmpb.SigningRequest{Block: &fsmpb.SignedBlock{Slot: w.slot, SigningRoot: bytes.Repeat([]byte{1}, 32)}})
+		w.sign(proposer, &fsmpb.SigningRequest{
+			Block: &fsmpb.SignedBlock{Slot: w.slot, SigningRoot: bytes.Repeat([]byte{1}, 32)},
+		})
 		if p.losesBlocks {
 			return
 		}

@@ -107,12 +107,16 @@ func TestPodsWithOneUIDAreToldApart(t *testing.T) {
 	}))
 	limited := h.token(&fsmpb.Token{Role: "operator", Namespaces: []string{"other"}})
 	unlimited := h.tokens[access.RoleOperator]
-	for _, caller := range []func(*http.Request){as("1", limited), as("other/p/1", limited), as("other/p/1", unlimited)} {
+	for _, caller := range []func(*http.Request){
+		as("1", limited), as("other/p/1", limited), as("other/p/1", unlimited),
+	} {
 		require.Equal(t, http.StatusOK, h.do(http.MethodGet, keysPath, "", caller).Code)
 		require.Equal(t, "other", h.signer.pod.GetNamespace())
 	}
-	require.Contains(t, h.do(http.MethodGet, keysPath, "", as("1", unlimited)).Body.String(), "several pods have the UID 1")
-	require.Equal(t, http.StatusOK, h.do(http.MethodPost, "/api/v1/eth2/sign/"+strings.Repeat("cc", 48), syncMessage, as("1", unlimited)).Code)
+	require.Contains(t, h.do(http.MethodGet, keysPath, "", as("1", unlimited)).Body.String(),
+		"several pods have the UID 1")
+	require.Equal(t, http.StatusOK, h.do(http.MethodPost,
+		"/api/v1/eth2/sign/"+strings.Repeat("cc", 48), syncMessage, as("1", unlimited)).Code)
 	require.Equal(t, "other", h.signer.pod.GetNamespace(), "no duty is lost")
 	require.Equal(t, http.StatusNotFound, h.do(http.MethodPost, signPath, syncMessage, as("ns/p/1", limited)).Code)
 }
@@ -139,7 +143,9 @@ func TestCookiesAndInvalidUserNamesGetNoSignature(t *testing.T) {
 	require.NoError(t, err)
 	browser := h.do(http.MethodPost, signPath, syncMessage, as("1", ""), func(r *http.Request) { r.AddCookie(cookie) })
 	require.Equal(t, http.StatusUnauthorized, browser.Code)
-	for _, user := range []string{"ns/\xff/1", "ns/" + strings.Repeat("x", 600_000) + "/1", "p/1", "a/b/c/1", strings.Repeat("1", 129)} {
+	for _, user := range []string{
+		"ns/\xff/1", "ns/" + strings.Repeat("x", 600_000) + "/1", "p/1", "a/b/c/1", strings.Repeat("1", 129),
+	} {
 		require.Equal(t, http.StatusUnauthorized, h.do(http.MethodPost, signPath, syncMessage, as(user, operator)).Code)
 	}
 	require.Nil(t, h.signer.pod)
@@ -176,7 +182,8 @@ func TestNodeThatIsBehindSignsNothingForRevokedToken(t *testing.T) {
 		id := h.state.View().TokenBySHA256(sha256.Sum256([]byte(token))).GetId()
 		h.state.Must(fsmpb.NewCommand(&fsmpb.RevokeToken{Id: id}))
 	}
-	require.Equal(t, http.StatusOK, h.do(http.MethodPost, signPath, syncMessage, as("1", token)).Code, "a current node does not wait")
+	require.Equal(t, http.StatusOK, h.do(http.MethodPost, signPath, syncMessage, as("1", token)).Code,
+		"a current node does not wait")
 	gate, err := access.NewGate(access.Config{Freshness: lagging{}}, h.state.View, prometheus.NewRegistry())
 	require.NoError(t, err)
 	h.server.cfg.Holders = gate.Holders()

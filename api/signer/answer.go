@@ -77,7 +77,9 @@ func (s *Server) healthcheck(w http.ResponseWriter, _ *http.Request) {
 		detail = err.Error()
 	}
 	answerJSON(w, status, health{
-		Status: outcome, Outcome: outcome, Checks: []healthCheck{{ID: "slashing-protection-db-health-check", Status: outcome, Detail: detail}},
+		Status:  outcome,
+		Outcome: outcome,
+		Checks:  []healthCheck{{ID: "slashing-protection-db-health-check", Status: outcome, Detail: detail}},
 	})
 }
 

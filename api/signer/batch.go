@@ -25,7 +25,10 @@ func (s *Server) signBatch(w http.ResponseWriter, r *http.Request, holder access
 	defer release()
 	var requests []wire.BatchedRequest
 	if json.Unmarshal(body, &requests) != nil || len(requests) > wire.MaxSignerBatch {
-		return &message.Error{Kind: message.Malformed, Detail: fmt.Sprintf("expected a list of at most %d requests", wire.MaxSignerBatch)}
+		return &message.Error{
+			Kind:   message.Malformed,
+			Detail: fmt.Sprintf("expected a list of at most %d requests", wire.MaxSignerBatch),
+		}
 	}
 	answers := make([]wire.BatchedAnswer, len(requests))
 	var all sync.WaitGroup
@@ -41,10 +44,16 @@ func (s *Server) signBatch(w http.ResponseWriter, r *http.Request, holder access
 	return nil
 }
 
-func (s *Server) signBatched(batch *http.Request, holder access.Holder, q wire.BatchedRequest) (answer wire.BatchedAnswer) {
+func (s *Server) signBatched(
+	batch *http.Request, holder access.Holder, q wire.BatchedRequest,
+) (answer wire.BatchedAnswer) {
 	// Only the headers that are still needed are copied, because a caller can send hundreds.
 	r := batch.WithContext(batch.Context())
-	r.Header = http.Header{"Accept": {q.Accept}, "Authorization": batch.Header["Authorization"], "X-Request-Id": batch.Header["X-Request-Id"]}
+	r.Header = http.Header{
+		"Accept":        {q.Accept},
+		"Authorization": batch.Header["Authorization"],
+		"X-Request-Id":  batch.Header["X-Request-Id"],
+	}
 	r.Header[wire.SignerRepeatHeader] = batch.Header[wire.SignerRepeatHeader]
 	w := &batchRecorder{BatchedAnswer: &answer, header: http.Header{}}
 	var f signer.Failure

@@ -44,7 +44,9 @@ func (s *concurrentSigner) Failed(f signer.Failure) {
 	s.fakeSigner.Failed(f)
 }
 
-func (h *harness) batch(requests []wire.BatchedRequest, change ...func(*http.Request)) (status int, answers []wire.BatchedAnswer) {
+func (h *harness) batch(
+	requests []wire.BatchedRequest, change ...func(*http.Request),
+) (status int, answers []wire.BatchedAnswer) {
 	h.Helper()
 	h.server.cfg.Signer = &concurrentSigner{fakeSigner: h.signer}
 	body, err := json.Marshal(requests)
@@ -73,17 +75,23 @@ func TestRequestsInABatchAreAnsweredAsIfAlone(t *testing.T) {
 	require.Len(t, h.signer.failed, 4)
 	for i, q := range requests {
 		w := h.do(http.MethodPost, "/api/v1/eth2/sign/"+q.Key, string(q.Body), accept(q.Accept))
-		require.Equal(t, wire.BatchedAnswer{Status: w.Code, ContentType: w.Header().Get("Content-Type"), Body: w.Body.Bytes()}, answers[i])
+		require.Equal(t, wire.BatchedAnswer{
+			Status:      w.Code,
+			ContentType: w.Header().Get("Content-Type"),
+			Body:        w.Body.Bytes(),
+		}, answers[i])
 	}
 	require.ElementsMatch(t, h.signer.failed[:4], h.signer.failed[4:])
 }
 
 func TestEachKeySignsItsOwnVote(t *testing.T) {
 	t.Parallel()
-	fork, _, _ := strings.Cut(strings.Replace(syncMessage, "SYNC_COMMITTEE_MESSAGE", "ATTESTATION", 1), `"sync_committee_message"`)
+	fork, _, _ := strings.Cut(strings.Replace(syncMessage, "SYNC_COMMITTEE_MESSAGE", "ATTESTATION", 1),
+		`"sync_committee_message"`)
 	vote := func(digits string) []byte {
 		return fmt.Appendf(nil, `%s"attestation":{"slot":"32","index":"0","beacon_block_root":"0x%[2]s",`+
-			`"source":{"epoch":"0","root":"0x%[2]s"},"target":{"epoch":"1","root":"0x%[2]s"}}}`, fork, strings.Repeat(digits, 32))
+			`"source":{"epoch":"0","root":"0x%[2]s"},"target":{"epoch":"1","root":"0x%[2]s"}}}`,
+			fork, strings.Repeat(digits, 32))
 	}
 	var requests []wire.BatchedRequest
 	for _, body := range [][]byte{nil, vote("11"), nil, nil, vote("22"), nil, vote("11"), vote("11")} {

@@ -25,7 +25,9 @@ var (
 
 // handle wraps a handler with authentication and error handling. The handler fills in the
 // [signer.Failure] as it learns about the request, so that a failure is counted with those details.
-func (s *Server) handle(answer func(http.ResponseWriter, *http.Request, access.Holder, *signer.Failure) error) http.HandlerFunc {
+func (s *Server) handle(
+	answer func(http.ResponseWriter, *http.Request, access.Holder, *signer.Failure) error,
+) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(wire.SignerBatchHeader, "1")
 		var f signer.Failure

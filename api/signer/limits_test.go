@@ -35,7 +35,9 @@ type slowSigner struct {
 	reports []*shares.Report
 }
 
-func (s *slowSigner) Sign(context.Context, signer.Requester, validator.PublicKey, *message.Message) (validator.Signature, error) {
+func (s *slowSigner) Sign(
+	context.Context, signer.Requester, validator.PublicKey, *message.Message,
+) (validator.Signature, error) {
 	<-s.done
 	return validator.Signature{}, nil
 }
@@ -83,12 +85,18 @@ func TestWaitingRequestsOfOneCredentialAreLimitedWhateverItsUIDs(t *testing.T) {
 	}{
 		"large bodies":                {signPath, syncMessage + strings.Repeat(" ", 17<<20), accept(""), 3, true},
 		"large bodies without length": {signPath, syncMessage + strings.Repeat(" ", 1<<20), chunked, 2, true},
-		"many values":                 {signPath, `{"x":[` + strings.Repeat("1,", 1<<20) + "1]," + syncMessage[1:], accept(""), 1, true},
-		"many requests":               {signPath, syncMessage, accept(""), 3100, true},
-		"one body for a whole batch":  {wire.SignerBatchPath, batchOf(t, 64, syncMessage+strings.Repeat(" ", 150<<10)), accept(""), 6, true},
-		"the largest block":           {signPath, syncMessage + strings.Repeat(" ", MaxBody-len(syncMessage)), accept(""), 1, false},
-		"a slot of 20,000 keys":       {signPath, syncMessage, chunked, 625 + 625 + 512, false},
-		"a batch from 100 pods":       {wire.SignerBatchPath, batchOf(t, 64, syncMessage), accept(""), 100, false},
+		"many values": {
+			signPath, `{"x":[` + strings.Repeat("1,", 1<<20) + "1]," + syncMessage[1:], accept(""), 1, true,
+		},
+		"many requests": {signPath, syncMessage, accept(""), 3100, true},
+		"one body for a whole batch": {
+			wire.SignerBatchPath, batchOf(t, 64, syncMessage+strings.Repeat(" ", 150<<10)), accept(""), 6, true,
+		},
+		"the largest block": {
+			signPath, syncMessage + strings.Repeat(" ", MaxBody-len(syncMessage)), accept(""), 1, false,
+		},
+		"a slot of 20,000 keys": {signPath, syncMessage, chunked, 625 + 625 + 512, false},
+		"a batch from 100 pods": {wire.SignerBatchPath, batchOf(t, 64, syncMessage), accept(""), 100, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -98,7 +106,9 @@ func TestWaitingRequestsOfOneCredentialAreLimitedWhateverItsUIDs(t *testing.T) {
 				token := h.podToken()
 				var open sync.WaitGroup
 				for i := range c.requests {
-					open.Go(func() { h.do(http.MethodPost, c.path, c.body, as(fmt.Sprint("ns/p/", i), token), c.change) })
+					open.Go(func() {
+						h.do(http.MethodPost, c.path, c.body, as(fmt.Sprint("ns/p/", i), token), c.change)
+					})
 				}
 				synctest.Wait()
 				other := h.do(http.MethodGet, keysPath, "")
@@ -133,7 +143,8 @@ func TestReportsAreLimitedForEachPodName(t *testing.T) {
 		h := newHarness(t)
 		s := h.slow()
 		report := func(user string) int {
-			return h.do(http.MethodPost, sharePath, `{"pool":"a","state":"up"}`, as(user, h.tokens[access.RoleOperator])).Code
+			return h.do(http.MethodPost, sharePath, `{"pool":"a","state":"up"}`,
+				as(user, h.tokens[access.RoleOperator])).Code
 		}
 		for i := range 100 {
 			report(fmt.Sprint("ns/flood/", i))
@@ -172,7 +183,8 @@ func TestOnlyAJoinWaitsForKubernetes(t *testing.T) {
 	require.Empty(t, s.reports)
 
 	h.state.Must(fsmpb.NewCommand(&fsmpb.SetPoolPod{
-		Pool: "a", Pod: &fsmpb.PoolPod{Pod: &fsmpb.Pod{Namespace: "ns", Name: "p", Uid: "1"}, State: fsmpb.PoolPod_STATE_READY},
+		Pool: "a",
+		Pod:  &fsmpb.PoolPod{Pod: &fsmpb.Pod{Namespace: "ns", Name: "p", Uid: "1"}, State: fsmpb.PoolPod_STATE_READY},
 	}))
 	require.Equal(t, http.StatusOK, report())
 	require.True(t, s.reports[0].MustNotJoin, "the leader may know that the pod has left")
@@ -186,7 +198,8 @@ func TestNodeWithWrongClockDoesNotCallATokenExpired(t *testing.T) {
 		<-time.After(time.Hour)
 		require.Equal(t, http.StatusUnauthorized, h.do(http.MethodPost, signPath, syncMessage, as("1", token)).Code)
 		h.signer.clock = errors.New("wrong clock")
-		require.Equal(t, http.StatusInternalServerError, h.do(http.MethodPost, signPath, syncMessage, as("1", token)).Code)
+		require.Equal(t, http.StatusInternalServerError,
+			h.do(http.MethodPost, signPath, syncMessage, as("1", token)).Code)
 		require.Equal(t, http.StatusOK, h.do(http.MethodPost, signPath, syncMessage).Code)
 	})
 }

@@ -28,7 +28,9 @@ const keyLength = 101
 // readBody reads a body of at most limit bytes. It charges the memory for reading and parsing to
 // the caller's credential before that memory is used. After a success, the caller must call release
 // when it has answered the request.
-func readBody(w http.ResponseWriter, r *http.Request, holder access.Holder, limit int64) (body []byte, release func(), err error) {
+func readBody(
+	w http.ResponseWriter, r *http.Request, holder access.Holder, limit int64,
+) (body []byte, release func(), err error) {
 	body, releaseText, err := readText(http.MaxBytesReader(w, r.Body, limit), r.ContentLength, holder, limit)
 	if err != nil {
 		return nil, nil, err
@@ -47,7 +49,9 @@ func readBody(w http.ResponseWriter, r *http.Request, holder access.Holder, limi
 // readText reads a request body, and charges its memory to the caller's credential. A negative
 // length means that the size is unknown. Such a body is charged as if it had limit bytes, unless it
 // is small enough for [access.RequestMemory] to cover it.
-func readText(from io.Reader, length int64, holder access.Holder, limit int64) (body []byte, release func(), err error) {
+func readText(
+	from io.Reader, length int64, holder access.Holder, limit int64,
+) (body []byte, release func(), err error) {
 	const probe = access.RequestMemory / 2
 	if length < 0 {
 		body, err = io.ReadAll(io.LimitReader(from, probe))

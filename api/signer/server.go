@@ -44,9 +44,13 @@ const (
 type Signer interface {
 	// Sign signs a message for a pod. Its errors wrap the errors that package node/ethereum/signer
 	// exports.
-	Sign(ctx context.Context, by signer.Requester, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error)
+	Sign(
+		ctx context.Context, by signer.Requester, pubkey validator.PublicKey, m *message.Message,
+	) (validator.Signature, error)
 	// SignOperation signs an exit or a deposit. It returns the same errors as Sign.
-	SignOperation(ctx context.Context, by *fsmpb.Caller, pubkey validator.PublicKey, op *message.Operation) (validator.Signature, error)
+	SignOperation(
+		ctx context.Context, by *fsmpb.Caller, pubkey validator.PublicKey, op *message.Operation,
+	) (validator.Signature, error)
 	// Share processes the status report from a pod of a shared pool, and returns the keys that are
 	// assigned to that pod. It returns the same errors as Sign.
 	Share(ctx context.Context, r *shares.Report) (shares.Share, error)
@@ -102,7 +106,9 @@ func New(cfg Config) *Server {
 	mux.HandleFunc("POST /keysteward/v1/share", s.handle(s.handleShareReport))
 	mux.HandleFunc("GET /upcheck", s.upcheck)
 	mux.HandleFunc("GET /healthcheck", s.healthcheck)
-	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { s.fail(w, r, access.Holder{}, signer.Failure{}, errPath) })
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		s.fail(w, r, access.Holder{}, signer.Failure{}, errPath)
+	})
 	s.handler = mux
 	return s
 }

@@ -47,7 +47,9 @@ func (f *fakeSigner) CheckClock() error { return f.clock }
 
 func (f *fakeSigner) Stale() bool { return f.stale }
 
-func (f *fakeSigner) Sign(_ context.Context, by signer.Requester, _ validator.PublicKey, m *message.Message) (validator.Signature, error) {
+func (f *fakeSigner) Sign(
+	_ context.Context, by signer.Requester, _ validator.PublicKey, m *message.Message,
+) (validator.Signature, error) {
 	f.pod = by.Pod
 	return validator.Signature(append(m.Root[:], make([]byte, 64)...)), f.err
 }
@@ -87,7 +89,9 @@ func newHarness(t *testing.T) *harness {
 	state.Must(fsmpb.NewCommand(&fsmpb.InstallKeyring{Sealed: []byte("keyring")}))
 	for _, b := range []byte{0xaa, 0xcc} {
 		key := bytes.Repeat([]byte{b}, 48)
-		state.Must(fsmpb.NewCommand(&fsmpb.ImportKeys{Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: []byte{0, 0, 0, 1, 1}}}}))
+		state.Must(fsmpb.NewCommand(&fsmpb.ImportKeys{
+			Keys: []*fsmpb.ImportedKey{{Pubkey: key, Sealed: []byte{0, 0, 0, 1, 1}}},
+		}))
 		state.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
 			Pubkey: key, Fence: state.View().Key(key).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
 		}))
@@ -119,7 +123,10 @@ func newHarness(t *testing.T) *harness {
 	h.state = state
 	h.gate = gate
 	h.server = New(Config{
-		Signer: h.signer, Holders: gate.Holders(), Network: message.Network{SlotsPerEpoch: 32}, Logger: slog.New(slog.DiscardHandler),
+		Signer:  h.signer,
+		Holders: gate.Holders(),
+		Network: message.Network{SlotsPerEpoch: 32},
+		Logger:  slog.New(slog.DiscardHandler),
 	})
 	return h
 }
@@ -153,7 +160,12 @@ func accept(value string) func(*http.Request) {
 func TestContentTypes(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	for value, wantJSON := range map[string]bool{"": false, "text/plain": false, "application/json": true, "text/html, */*;q=0.8": true} {
+	for value, wantJSON := range map[string]bool{
+		"":                     false,
+		"text/plain":           false,
+		"application/json":     true,
+		"text/html, */*;q=0.8": true,
+	} {
 		w := h.do(http.MethodPost, "/api/v1/eth2/sign/"+strings.ToUpper(heldKey[2:]), syncMessage, accept(value))
 		require.Equal(t, http.StatusOK, w.Code, w.Body)
 		if wantJSON {
@@ -179,9 +191,12 @@ func TestStatusCodes(t *testing.T) {
 		"unknown type": {heldKey, `{"type":"OTHER"}`, nil, 400, "OTHER"},
 		"exit":         {heldKey, `{"type":"VOLUNTARY_EXIT"}`, nil, 400, "keysteward keys exit"},
 		"no payload": {
-			heldKey, strings.Replace(syncMessage, `"sync_committee_message"`, `"other"`, 1), nil, 500, "sync_committee_message",
+			heldKey, strings.Replace(syncMessage, `"sync_committee_message"`, `"other"`, 1), nil,
+			500, "sync_committee_message",
 		},
-		"another root":      {heldKey, `{"signingRoot":"0x` + strings.Repeat("00", 32) + `",` + syncMessage[1:], nil, 500, "signingRoot"},
+		"another root": {
+			heldKey, `{"signingRoot":"0x` + strings.Repeat("00", 32) + `",` + syncMessage[1:], nil, 500, "signingRoot",
+		},
 		"too long":          {heldKey, strings.Repeat(" ", MaxBody+1), nil, 400, "too large"},
 		"no public key":     {"0x12", syncMessage, nil, 404, "96"},
 		"unknown key":       {heldKey, syncMessage, signer.ErrUnknownKey, 404, "unknown key"},
@@ -242,7 +257,8 @@ func TestNodeThatLagsBehindCatchesUpBeforeItRefuses(t *testing.T) {
 	t.Parallel()
 	for name, ask := range map[string]func(*harness) *httptest.ResponseRecorder{
 		"sign": func(h *harness) *httptest.ResponseRecorder {
-			return h.do(http.MethodPost, "/api/v1/eth2/sign/"+heldKey, syncMessage, as("2", h.tokens[access.RoleOperator]))
+			return h.do(http.MethodPost, "/api/v1/eth2/sign/"+heldKey, syncMessage,
+				as("2", h.tokens[access.RoleOperator]))
 		},
 		"public keys": func(h *harness) *httptest.ResponseRecorder {
 			return h.do(http.MethodGet, "/api/v1/eth2/publicKeys", "", as("2", h.tokens[access.RoleOperator]))
@@ -276,7 +292,8 @@ func TestCallers(t *testing.T) {
 	require.Equal(t, http.StatusUnauthorized, anonymous.Code)
 	require.Contains(t, anonymous.Header().Get("WWW-Authenticate"), "Basic realm=")
 	require.Equal(t, http.StatusUnauthorized, h.do(http.MethodPost, target, syncMessage, as("1", "wrong")).Code)
-	require.Equal(t, http.StatusUnauthorized, h.do(http.MethodPost, target, syncMessage, as("1", h.tokens[access.RoleViewer])).Code)
+	require.Equal(t, http.StatusUnauthorized,
+		h.do(http.MethodPost, target, syncMessage, as("1", h.tokens[access.RoleViewer])).Code)
 	require.Equal(t, http.StatusUnauthorized, h.do(http.MethodPost, target, syncMessage, as("", operator)).Code)
 
 	moved := h.do(http.MethodPost, target, syncMessage, as("2", operator))
@@ -290,15 +307,18 @@ func TestCallers(t *testing.T) {
 	for _, f := range h.signer.failed {
 		counted = append(counted, f.Reason+f.Pod.GetUid())
 	}
-	require.Equal(t, "no-credentials unauthenticated unauthenticated unauthenticated not-holder2 unknown-key2 unknown-path",
+	require.Equal(t,
+		"no-credentials unauthenticated unauthenticated unauthenticated not-holder2 unknown-key2 unknown-path",
 		strings.Join(counted, " "))
 }
 
 func TestKeysAndHealth(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
-	require.JSONEq(t, `["0xaa`+strings.Repeat("00", 47)+`"]`, h.do(http.MethodGet, "/api/v1/eth2/publicKeys", "").Body.String())
-	require.JSONEq(t, `[]`, h.do(http.MethodGet, "/api/v1/eth2/publicKeys", "", as("2", h.tokens[access.RoleOperator])).Body.String())
+	require.JSONEq(t, `["0xaa`+strings.Repeat("00", 47)+`"]`,
+		h.do(http.MethodGet, "/api/v1/eth2/publicKeys", "").Body.String())
+	require.JSONEq(t,
+		`[]`, h.do(http.MethodGet, "/api/v1/eth2/publicKeys", "", as("2", h.tokens[access.RoleOperator])).Body.String())
 	require.Equal(t, "OK", h.do(http.MethodGet, "/upcheck", "").Body.String())
 	require.Equal(t, http.StatusOK, h.do(http.MethodGet, "/healthcheck", "").Code)
 	h.signer.err = signer.ErrUnavailable

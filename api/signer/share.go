@@ -23,7 +23,9 @@ const shortReportBytes = 16 << 10
 
 // handleShareReport handles the status report of a signer-proxy, and answers with the keys that the
 // proxy's validator client should load.
-func (s *Server) handleShareReport(w http.ResponseWriter, r *http.Request, holder access.Holder, f *signer.Failure) error {
+func (s *Server) handleShareReport(
+	w http.ResponseWriter, r *http.Request, holder access.Holder, f *signer.Failure,
+) error {
 	f.Type = shareRequest
 	if err := holder.RequirePod(); err != nil {
 		return err
@@ -43,7 +45,9 @@ func (s *Server) handleShareReport(w http.ResponseWriter, r *http.Request, holde
 // forwardReport parses a report and gives it to the leader. Reports with a long list of keys pass
 // one at a time, so each waits until the leader has handled the last. All pods send their lists at
 // once after an election, and parsing them concurrently would leave no processor for Raft.
-func (s *Server) forwardReport(r *http.Request, holder access.Holder, f *signer.Failure, body []byte) (none shares.Share, err error) {
+func (s *Server) forwardReport(
+	r *http.Request, holder access.Holder, f *signer.Failure, body []byte,
+) (none shares.Share, err error) {
 	if len(body) > shortReportBytes {
 		leave, err := s.queueLongReport(r.Context(), holder)
 		if err != nil {
@@ -53,7 +57,10 @@ func (s *Server) forwardReport(r *http.Request, holder access.Holder, f *signer.
 	}
 	var report shares.Report
 	if json.Unmarshal(body, &report) != nil || !isValidReport(&report) {
-		return none, &message.Error{Kind: message.Malformed, Detail: "expected a report with a state, and a pool's name or none"}
+		return none, &message.Error{
+			Kind:   message.Malformed,
+			Detail: "expected a report with a state, and a pool's name or none",
+		}
 	}
 	f.Pod, err = holder.PodIn(report.Pool)
 	if err != nil {

@@ -27,7 +27,9 @@ func (s *Server) sign(w http.ResponseWriter, r *http.Request, holder access.Hold
 	return s.signWith(w, r, holder, f, r.PathValue("identifier"), body)
 }
 
-func (s *Server) signWith(w http.ResponseWriter, r *http.Request, holder access.Holder, f *signer.Failure, key string, body []byte) error {
+func (s *Server) signWith(
+	w http.ResponseWriter, r *http.Request, holder access.Holder, f *signer.Failure, key string, body []byte,
+) error {
 	pubkey, err := parseKey(key)
 	if err != nil {
 		return err
@@ -96,7 +98,9 @@ func (s *Server) parse(body []byte) (*message.Message, error) {
 // requests that name no pod. A request on behalf of a pod never gets such a signature, even with an
 // operator's token. Otherwise a validator client could sign exits if its proxy was configured with
 // that token.
-func (s *Server) signForOperator(w http.ResponseWriter, r *http.Request, tool access.Holder, pubkey validator.PublicKey, body []byte) error {
+func (s *Server) signForOperator(
+	w http.ResponseWriter, r *http.Request, tool access.Holder, pubkey validator.PublicKey, body []byte,
+) error {
 	if s.cfg.ExitDomain == nil {
 		var invalid *message.Error
 		if _, err := message.Parse(body, s.cfg.Network); errors.As(err, &invalid) && invalid.Kind == message.NotSigned {

@@ -112,7 +112,9 @@ func TestNewTokenIsAcceptedByItsSignatureWhileKubernetesHangs(t *testing.T) {
 	gone, disconnect := context.WithCancel(t.Context())
 	disconnect()
 	unreviewed := signedToken(t, key, "keysteward", time.Hour)
-	h.do(http.MethodPost, signPath, syncMessage, bearer(unreviewed), func(r *http.Request) { *r = *r.WithContext(gone) })
+	h.do(http.MethodPost, signPath, syncMessage, bearer(unreviewed), func(r *http.Request) {
+		*r = *r.WithContext(gone)
+	})
 	_, known = cache.Recall(unreviewed)
 	require.False(t, known, "a caller cannot skip the review by disconnecting")
 }

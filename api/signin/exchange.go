@@ -102,7 +102,9 @@ func (p *provider) tryInventedCode(ctx context.Context, client *oauth2.Config) *
 // requestTokens sends the secret in the header, and then in the form. Package oauth2 can do that
 // too, but it drops the first answer. Once the provider has accepted one way, its rejection of the
 // other says nothing, and is left out.
-func (p *provider) requestTokens(ctx context.Context, client *oauth2.Config, code, verifier string) (*oauth2.Token, rejections) {
+func (p *provider) requestTokens(
+	ctx context.Context, client *oauth2.Config, code, verifier string,
+) (*oauth2.Token, rejections) {
 	basic := url.QueryEscape(client.ClientID) + ":" + url.QueryEscape(client.ClientSecret)
 	secrets := outside.Secrets{client.ClientSecret, base64.StdEncoding.EncodeToString([]byte(basic)), code}
 	var rejected rejections

@@ -127,15 +127,18 @@ func (id *identity) missingClaimsHint() string {
 	case id.claims["email"] == nil:
 		list = append(list, `the provider sent no claim "email"`)
 	case id.hasUnverifiedEmail() && !stated:
-		list = append(list, `the claim "email" does not count, because the provider sent neither "email_verified" nor "xms_edov": `+
-			"an operator can name its domain in --oidc-email-domains")
+		list = append(list,
+			`the claim "email" does not count, because the provider sent neither "email_verified" nor "xms_edov": `+
+				"an operator can name its domain in --oidc-email-domains")
 	case id.hasUnverifiedEmail():
-		list = append(list, `the claim "email" does not count, because "email_verified" is not true, or "xms_edov" is false`)
+		list = append(list,
+			`the claim "email" does not count, because "email_verified" is not true, or "xms_edov" is false`)
 	}
 	switch {
 	case id.hasGroups():
 	case id.omitsGroups():
-		list = append(list, fmt.Sprintf("the provider left out the claim %q, as Entra ID does for a user in more than 200 groups: "+
+		list = append(list, fmt.Sprintf("the provider left out the claim %q, "+
+			"as Entra ID does for a user in more than 200 groups: "+
 			"let it send only the groups that are assigned to the application", id.groupsClaim))
 	default:
 		list = append(list, fmt.Sprintf("the provider sent no claim %q", id.groupsClaim))

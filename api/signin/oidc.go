@@ -139,7 +139,8 @@ func (s *Service) finishOIDC(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	c.SetCookie(access.ExpiredCookie(c.Request(), attemptCookie))
 	if query.Has("error") {
-		answer := "the provider answered " + providerText(providerError(query.Get("error"), query.Get("error_description")), "")
+		answer := "the provider answered " +
+			providerText(providerError(query.Get("error"), query.Get("error_description")), "")
 		setFormMessage(c, explanationCookie, answer)
 		return s.redirectFailed(c, a, "oidc-failed", errors.New(answer)), nil
 	}
@@ -198,11 +199,16 @@ func (s *Service) redirectRefused(c *httpserver.Call, a attempt, id *identity, e
 // count as coming from the provider's site, so the browser would omit the session cookie.
 func continueAt(path string) httpserver.Answer {
 	answer := httpserver.Stream(httpserver.HTMLType, func(w io.Writer) error {
-		_, err := fmt.Fprintf(w, `<!doctype html><html lang="en"><meta name="color-scheme" content="light dark"><title>Signed in</title>`+
-			`<meta http-equiv="refresh" content="0;url=%[1]s"><a href="%[1]s">Continue</a></html>`, html.EscapeString(path))
+		_, err := fmt.Fprintf(w,
+			`<!doctype html><html lang="en"><meta name="color-scheme" content="light dark"><title>Signed in</title>`+
+				`<meta http-equiv="refresh" content="0;url=%[1]s"><a href="%[1]s">Continue</a></html>`,
+			html.EscapeString(path))
 		return err
 	})
-	answer.Header = http.Header{"Content-Security-Policy": {"default-src 'none'; frame-ancestors 'none'"}, "Referrer-Policy": {"no-referrer"}}
+	answer.Header = http.Header{
+		"Content-Security-Policy": {"default-src 'none'; frame-ancestors 'none'"},
+		"Referrer-Policy":         {"no-referrer"},
+	}
 	return answer
 }
 

@@ -18,7 +18,12 @@ func (o OIDC) WhomToAsk() string {
 
 // OwnClouds lists the users of live logical clouds that name a person, or one of her groups.
 func (o OIDC) OwnClouds(v *fsm.View, person access.User) wire.OwnClouds {
-	own := wire.OwnClouds{Clouds: []wire.OwnCloud{}, Email: person.Email, Subject: person.Subject, Contact: o.WhomToAsk()}
+	own := wire.OwnClouds{
+		Clouds:  []wire.OwnCloud{},
+		Email:   person.Email,
+		Subject: person.Subject,
+		Contact: o.WhomToAsk(),
+	}
 	own.OmittedGroups = person.OmittedGroups
 	own.Incomplete = person.Incomplete
 	if own.Incomplete {
@@ -33,9 +38,14 @@ func (o OIDC) OwnClouds(v *fsm.View, person access.User) wire.OwnClouds {
 				continue
 			}
 			own.Clouds = append(own.Clouds, wire.OwnCloud{
-				Project: cloud.GetProject(), Cloud: cloud.GetMetadata().GetName(), User: user, Namespace: cloud.GetNamespace(),
-				References: cloud.GetPlan().GetReferences(), Inactive: suspended || !slices.Contains(person.UsersIn(cloud), user),
-				Group: identities[user].GetGroup(), Unavailable: unavailableReferences(v, cloud),
+				Project:     cloud.GetProject(),
+				Cloud:       cloud.GetMetadata().GetName(),
+				User:        user,
+				Namespace:   cloud.GetNamespace(),
+				References:  cloud.GetPlan().GetReferences(),
+				Inactive:    suspended || !slices.Contains(person.UsersIn(cloud), user),
+				Group:       identities[user].GetGroup(),
+				Unavailable: unavailableReferences(v, cloud),
 			})
 		}
 	}

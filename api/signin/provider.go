@@ -158,7 +158,8 @@ func (p *provider) identify(ctx context.Context, code string, a attempt) (*ident
 		id.userInfoFailure = providerText(err.Error(), tokens.AccessToken)
 	case info.Subject != token.Subject || info.Claims(&more) != nil:
 		// See OpenID Connect Core, section 5.3.2.
-		return nil, p.recordFault(signinhealth.UserInfoFails, "the provider's UserInfo is about another subject than its ID token")
+		return nil, p.recordFault(signinhealth.UserInfoFails,
+			"the provider's UserInfo is about another subject than its ID token")
 	default:
 		p.health.Pass(signinhealth.UserInfoFails, signinhealth.AddressSuspended)
 	}

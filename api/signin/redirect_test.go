@@ -28,14 +28,16 @@ func redirectingProvider(t *testing.T, path string) *provider {
 	t.Cleanup(issuer.Close)
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.RS256, Key: key}, nil)
 	require.NoError(t, err)
-	signed, err := signer.Sign(fmt.Appendf(nil, `{"iss":%q,"aud":"ks","sub":"jane","exp":%d}`, issuer.URL, time.Now().Add(time.Hour).Unix()))
+	signed, err := signer.Sign(fmt.Appendf(nil, `{"iss":%q,"aud":"ks","sub":"jane","exp":%d}`,
+		issuer.URL, time.Now().Add(time.Hour).Unix()))
 	require.NoError(t, err)
 	idToken, err := signed.CompactSerialize()
 	require.NoError(t, err)
 	keys, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: key.Public()}}})
 	require.NoError(t, err)
 	public := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, `{"issuer":%q,"token_endpoint":"%[1]s/token","userinfo_endpoint":"%[1]s/user","jwks_uri":"%[1]s/keys",%s`,
+		fmt.Fprintf(w,
+			`{"issuer":%q,"token_endpoint":"%[1]s/token","userinfo_endpoint":"%[1]s/user","jwks_uri":"%[1]s/keys",%s`,
 			issuer.URL, keys[1:])
 	}))
 	t.Cleanup(public.Close)

@@ -41,7 +41,8 @@ func (s *Service) Routes() []httpserver.Route {
 	op := httpserver.NewRoute
 	readers := httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
 	all := httpserver.Access{
-		Rule: access.Rule{Roles: append([]access.Role{access.RolePod, access.RoleUser}, access.Readers.Roles...)}, Object: httpserver.OwnOnly,
+		Rule:   access.Rule{Roles: append([]access.Role{access.RolePod, access.RoleUser}, access.Readers.Roles...)},
+		Object: httpserver.OwnOnly,
 	}
 	people := httpserver.Access{Rule: access.Rule{People: true}, Object: httpserver.OwnOnly}
 	return []httpserver.Route{
@@ -50,7 +51,8 @@ func (s *Service) Routes() []httpserver.Route {
 		op(http.MethodDelete, "/v1/session", httpserver.Public, httpserver.LocalState, endSession),
 		op(http.MethodGet, "/v1/session/clouds", people.WithSessions(), httpserver.Reads, s.listOwnClouds),
 		op(http.MethodGet, "/v1/session/command-line", httpserver.Public, httpserver.LocalState, s.describeSignIn),
-		op(http.MethodPost, "/v1/session/command-line", httpserver.Public, httpserver.LocalState, httpserver.WithBody(s.redeemCode)),
+		op(http.MethodPost, "/v1/session/command-line", httpserver.Public, httpserver.LocalState,
+			httpserver.WithBody(s.redeemCode)),
 		op(http.MethodGet, startPath, httpserver.Public, httpserver.LocalState, s.startOIDC, "next", "cloud", "choose"),
 		// OIDC providers add their own query parameters to the callback. It is therefore a
 		// WithoutState route, because such routes accept unknown parameters.

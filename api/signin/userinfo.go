@@ -25,7 +25,8 @@ func (p *provider) checkUserInfo(v *fsm.View, seen access.Addresses, id *identit
 		return nil
 	}
 	if !subjectsAreAddresses(v, seen, id) {
-		return p.recordFault(signinhealth.AddressSuspended, id.userInfoText()+", so the address cannot be compared with the suspended ones")
+		return p.recordFault(signinhealth.AddressSuspended,
+			id.userInfoText()+", so the address cannot be compared with the suspended ones")
 	}
 	p.health.Pass(signinhealth.AddressSuspended)
 	return nil

@@ -13,8 +13,13 @@ import (
 // */*, which curl sends.
 func negotiate(accept string) string {
 	offers := map[string]string{
-		"application/json": httpserver.JSONType, "text/html": httpserver.HTMLType, "application/xhtml+xml": httpserver.HTMLType,
-		"text/plain": httpserver.TextType, "text/*": httpserver.TextType, "application/*": httpserver.JSONType, "*/*": httpserver.TextType,
+		"application/json":      httpserver.JSONType,
+		"text/html":             httpserver.HTMLType,
+		"application/xhtml+xml": httpserver.HTMLType,
+		"text/plain":            httpserver.TextType,
+		"text/*":                httpserver.TextType,
+		"application/*":         httpserver.JSONType,
+		"*/*":                   httpserver.TextType,
 	}
 	best := httpserver.TextType
 	bestQuality := 0.0

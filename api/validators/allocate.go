@@ -25,7 +25,8 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 	}
 	body.Pool = wirePoolName(body.Pool)
 	if !c.Caller.InPool(body.Pool) {
-		return httpserver.Answer{}, c.DenyAccess("pool " + problem.Quote(cmp.Or(body.Pool, fsm.DefaultPool)) + "; name a pool with --pool")
+		return httpserver.Answer{}, c.DenyAccess("pool " +
+			problem.Quote(cmp.Or(body.Pool, fsm.DefaultPool)) + "; name a pool with --pool")
 	}
 	if err := checkPool(c.Node().View(), body.Pool); err != nil {
 		return httpserver.Answer{}, err

@@ -38,7 +38,13 @@ type allocationPoll struct {
 }
 
 func beginPoll(c *httpserver.Call, body allocationBody, wait time.Duration) *allocationPoll {
-	return &allocationPoll{call: c, body: body, deadline: time.Now().Add(wait), slot: c.HoldSlot(), view: c.Node().View()}
+	return &allocationPoll{
+		call:     c,
+		body:     body,
+		deadline: time.Now().Add(wait),
+		slot:     c.HoldSlot(),
+		view:     c.Node().View(),
+	}
 }
 
 // waitUntilCommandIsDue returns true once the state has no such pending request, because it is new,

@@ -30,7 +30,8 @@ func getAllocation(c *httpserver.Call) (httpserver.Answer, error) {
 				"pod %s/%s has no allocation: it serves a share of the pool %s; see keysteward assignments",
 				namespace, pod, view.PoolName(m.GetPool()))
 		}
-		return httpserver.Answer{}, problem.New(problem.NotFound, "pod %s/%s has no keys and no pending request", namespace, pod)
+		return httpserver.Answer{}, problem.New(problem.NotFound,
+			"pod %s/%s has no keys and no pending request", namespace, pod)
 	}
 	status := new(wire.PodStatus)
 	if a != nil {
@@ -54,7 +55,8 @@ func (r visibleState) writeJSON(w io.Writer, holdings iter.Seq[shares.Holding]) 
 	if err != nil {
 		return fmt.Errorf("encode the cluster ID: %w", err)
 	}
-	_, err = fmt.Fprintf(w, `{"clusterId":%s,"appliedIndex":%d,"ageMs":%d,"assignments":[`, id, m.GetAppliedIndex(), r.AgeMs)
+	_, err = fmt.Fprintf(w, `{"clusterId":%s,"appliedIndex":%d,"ageMs":%d,"assignments":[`,
+		id, m.GetAppliedIndex(), r.AgeMs)
 	if err != nil {
 		return fmt.Errorf("write: %w", err)
 	}

@@ -73,7 +73,8 @@ func keysToConfirm(view *fsm.View, body wire.ChainConfirmation) (_ *fsmpb.Confir
 // it now.
 func (s *Service) addAgreedChain(ctx context.Context, command *fsmpb.ConfirmChain) error {
 	if s.cfg.AgreedChain == nil {
-		return problem.New(problem.NoBeaconNode, "the servers cannot know which epoch the chain has justified: start them with --beacon-api")
+		return problem.New(problem.NoBeaconNode,
+			"the servers cannot know which epoch the chain has justified: start them with --beacon-api")
 	}
 	chain, err := s.requireChain()
 	if err != nil {
@@ -83,10 +84,12 @@ func (s *Service) addAgreedChain(ctx context.Context, command *fsmpb.ConfirmChai
 	defer cancel()
 	agreed, err := s.cfg.AgreedChain(ctx)
 	if errors.Is(err, beacon.ErrNodesDisagree) {
-		return problem.New(problem.WrongState, "nothing was confirmed, because %v: find out which chain is right, and repair the other node", err)
+		return problem.New(problem.WrongState,
+			"nothing was confirmed, because %v: find out which chain is right, and repair the other node", err)
 	}
 	if err != nil {
-		return problem.New(problem.WrongState, "nothing was confirmed: that needs a synced beacon node, and answers of all: %v", err)
+		return problem.New(problem.WrongState,
+			"nothing was confirmed: that needs a synced beacon node, and answers of all: %v", err)
 	}
 	now := chain.timeAt(time.Now())
 	command.HeadSlot = agreed.HeadSlot

@@ -13,7 +13,9 @@ import (
 
 // disclose encrypts the secrets of an allocation for the recipient. Call it only after the state
 // machine has recorded the disclosure.
-func (s *Service) disclose(ctx context.Context, view *fsm.View, to wire.Recipient, a *fsmpb.Allocation) (wire.Sealed, error) {
+func (s *Service) disclose(
+	ctx context.Context, view *fsm.View, to wire.Recipient, a *fsmpb.Allocation,
+) (wire.Sealed, error) {
 	p := a.GetPod()
 	info := wire.AllocationInfo(view.Meta().GetClusterId(), p.GetNamespace(), p.GetName(), p.GetUid())
 	return s.encryptKeys(ctx, view, to, info, a.GetKeys(), a.GetFence())
@@ -51,7 +53,11 @@ func (s *Service) encryptKeys(
 			return wire.Sealed{}, fmt.Errorf("index %d (imported: %t) gives %s, not key %x",
 				named[i].GetIndex(), named[i].GetImported(), public, pubkeys[i])
 		}
-		secrets.Keys = append(secrets.Keys, wire.KeySecret{Pubkey: public.String(), Path: derivationPath(named[i]), Secret: key.Bytes()})
+		secrets.Keys = append(secrets.Keys, wire.KeySecret{
+			Pubkey: public.String(),
+			Path:   derivationPath(named[i]),
+			Secret: key.Bytes(),
+		})
 	}
 	return encryptFor(to, info, secrets)
 }

@@ -33,7 +33,8 @@ func (b *ejectorBody) UnmarshalJSON(data []byte) error {
 func (s *Service) requestExit(c *httpserver.Call, body ejectorBody) (httpserver.Answer, error) {
 	index, err := strconv.ParseInt(body.ValidatorIndex, 10, 64)
 	if err != nil {
-		return httpserver.Answer{}, problem.BadField("validatorIndex", "%s is not a number", problem.Quote(body.ValidatorIndex))
+		return httpserver.Answer{}, problem.BadField("validatorIndex", "%s is not a number",
+			problem.Quote(body.ValidatorIndex))
 	}
 	_, err = s.signExit(c, body.ValidatorPubkey, wire.ExitRequest{Submit: true, ValidatorIndex: &index})
 	if errors.Is(err, errExiting) {
@@ -52,7 +53,8 @@ func (s *Service) recordRefusedExit(c *httpserver.Call, p *problem.Problem) (htt
 	refused := subjectOfExit(c)
 	refused.Detail = p.Detail
 	if s.cfg.RefusedExits.add(refused, time.Now()) {
-		c.Log().Warn("exit request refused", "pubkey", refused.Key, "pool", refused.Pool, "type", p.Kind.Name, "reason", p.Detail)
+		c.Log().Warn("exit request refused",
+			"pubkey", refused.Key, "pool", refused.Pool, "type", p.Kind.Name, "reason", p.Detail)
 	}
 	return httpserver.Answer{}, p
 }

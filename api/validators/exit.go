@@ -40,12 +40,14 @@ func (s *Service) previewExit(c *httpserver.Call) (httpserver.Answer, error) {
 }
 
 func errRestoreOpen() error {
-	return problem.New(problem.RestoreUnconfirmed, "nothing is signed until the restore is confirmed: run keysteward restore status")
+	return problem.New(problem.RestoreUnconfirmed,
+		"nothing is signed until the restore is confirmed: run keysteward restore status")
 }
 
 func errNoBeaconNode() error {
 	return problem.New(problem.NoBeaconNode,
-		"the servers have no beacon node: start them with --beacon-api, or sign the exit only, with its validator index, and submit it elsewhere")
+		"the servers have no beacon node: start them with --beacon-api, "+
+			"or sign the exit only, with its validator index, and submit it elsewhere")
 }
 
 // exitingKey parses a public key and looks it up, after confirming that this node is the leader.
@@ -114,7 +116,10 @@ func (c Chain) predictExit(
 	view *fsm.View, pubkey validator.PublicKey, v *beacon.Validator, rules beacon.Rules,
 ) (wire.ExitPreview, exitParams) {
 	p := wire.ExitPreview{
-		Pubkey: pubkey.String(), ValidatorIndex: httpserver.Int(v.Index), Status: v.Status, BalanceGwei: httpserver.Int(v.BalanceGwei),
+		Pubkey:                pubkey.String(),
+		ValidatorIndex:        httpserver.Int(v.Index),
+		Status:                v.Status,
+		BalanceGwei:           httpserver.Int(v.BalanceGwei),
 		WithdrawalCredentials: httpserver.Hex(v.WithdrawalCredentials[:]),
 	}
 	now := time.Now()
@@ -243,8 +248,12 @@ func (x plannedExit) detail() string {
 
 func (x plannedExit) signed() wire.SignedExit {
 	return wire.SignedExit{
-		Pubkey: x.pubkey().String(), ValidatorIndex: httpserver.Int(x.index), Epoch: httpserver.Int(x.epoch), Signature: x.signature.String(),
-		Submitted: x.submit, Obstacle: x.obstacle,
+		Pubkey:         x.pubkey().String(),
+		ValidatorIndex: httpserver.Int(x.index),
+		Epoch:          httpserver.Int(x.epoch),
+		Signature:      x.signature.String(),
+		Submitted:      x.submit,
+		Obstacle:       x.obstacle,
 	}
 }
 
@@ -292,7 +301,11 @@ func (s *Service) submitExit(c *httpserver.Call, exit plannedExit, timeout time.
 	isTracked := func() bool { return c.Node().View().SubmittedExit(exit.key.GetPubkey()) != nil }
 	ctx, cancel := context.WithTimeout(c.Context(), timeout)
 	defer cancel()
-	reason := s.cfg.Beacon.Submit(ctx, beacon.Exit{Epoch: exit.epoch, ValidatorIndex: exit.index, Signature: exit.signature})
+	reason := s.cfg.Beacon.Submit(ctx, beacon.Exit{
+		Epoch:          exit.epoch,
+		ValidatorIndex: exit.index,
+		Signature:      exit.signature,
+	})
 	if reason == nil {
 		return "", nil
 	}
@@ -331,7 +344,10 @@ func (s *Service) exitOf(view *fsm.View, k *fsmpb.Key) wire.KeyExit {
 
 func recordFailedExit(c *httpserver.Call, exit plannedExit, reason error) {
 	failed := &fsmpb.RecordAct{
-		Action: fsm.ExitAction, Object: exit.pubkey().String(), Detail: exit.detail() + ": " + reason.Error(), Failed: "outcome-unknown",
+		Action: fsm.ExitAction,
+		Object: exit.pubkey().String(),
+		Detail: exit.detail() + ": " + reason.Error(),
+		Failed: "outcome-unknown",
 	}
 	if errors.Is(reason, beacon.ErrExitRejected) {
 		failed.Failed = problem.ExitRejected.Name

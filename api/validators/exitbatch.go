@@ -46,7 +46,9 @@ func (s *Service) signExits(c *httpserver.Call, body wire.ExitBatch) (httpserver
 }
 
 // planExits asks the beacon node about all validators of a batch at once.
-func (s *Service) planExits(c *httpserver.Call, body wire.ExitBatch, use beacon.QueueUse) (wire.ExitPreviews, []plannedExit, error) {
+func (s *Service) planExits(
+	c *httpserver.Call, body wire.ExitBatch, use beacon.QueueUse,
+) (wire.ExitPreviews, []plannedExit, error) {
 	previews := wire.ExitPreviews{Validators: []wire.ExitPreview{}}
 	chain, err := s.requireChain()
 	if err != nil {

@@ -31,7 +31,8 @@ func (s *Service) exportKeys(c *httpserver.Call, body wire.KeyExport) (httpserve
 		return httpserver.Answer{}, err
 	}
 	view := c.Node().View()
-	secrets, err := s.encryptKeys(c.Context(), view, body.Recipient, wire.ExportInfo(view.Meta().GetClusterId(), body.ExportID), pubkeys, 0)
+	secrets, err := s.encryptKeys(c.Context(), view, body.Recipient,
+		wire.ExportInfo(view.Meta().GetClusterId(), body.ExportID), pubkeys, 0)
 	return uncachedAnswer(wire.ExportedKeys{Secrets: secrets, Pauses: pausesOf(view, pubkeys)}), err
 }
 

@@ -27,7 +27,8 @@ const (
 
 func (s *Service) requireChain() (*Chain, error) {
 	if s.cfg.Chain == nil {
-		return nil, problem.New(problem.NoWatermarks, "the servers do not know the beacon chain: start them with --network, "+
+		return nil, problem.New(problem.NoWatermarks, "the servers do not know the beacon chain: "+
+			"start them with --network, "+
 			"or for a custom network with --genesis-time and --genesis-validators-root")
 	}
 	return s.cfg.Chain, nil
@@ -44,7 +45,8 @@ func (s *Service) importHistory(c *httpserver.Call) (httpserver.Answer, error) {
 	if c.Query.Has("time") {
 		seconds, err := strconv.ParseInt(c.Query.Get("time"), 10, 64)
 		if err != nil || seconds < 1 || seconds > math.MaxInt32*100 {
-			return httpserver.Answer{}, problem.BadField("time", "%s is not a time in Unix seconds", problem.Quote(c.Query.Get("time")))
+			return httpserver.Answer{}, problem.BadField("time", "%s is not a time in Unix seconds",
+				problem.Quote(c.Query.Get("time")))
 		}
 		clocks = append(clocks, epochClock{"the caller's clock", chain.epochAt(time.Unix(seconds, 0))})
 	}
@@ -58,7 +60,8 @@ func (s *Service) importHistory(c *httpserver.Call) (httpserver.Answer, error) {
 	}
 	if file.GenesisValidatorsRoot != chain.GenesisValidatorsRoot {
 		return httpserver.Answer{}, problem.New(problem.OtherChain,
-			"genesis_validators_root is %s in the file, but %s is the chain of this cluster: use the file of a validator on this chain",
+			"genesis_validators_root is %s in the file, but %s is the chain of this cluster: "+
+				"use the file of a validator on this chain",
 			httpserver.Hex(file.GenesisValidatorsRoot[:]), httpserver.Hex(chain.GenesisValidatorsRoot[:]))
 	}
 	for attempt := 1; ; attempt++ {
@@ -89,7 +92,9 @@ func (c Chain) epochAt(t time.Time) uint64 {
 
 // planImport decides for each key in the file whether its history can be imported. It returns these
 // results, and the command that imports the accepted histories.
-func (c Chain) planImport(view *fsm.View, file *signinghistory.File, clocks []epochClock) (wire.ImportedHistories, *fsmpb.ImportHistory) {
+func (c Chain) planImport(
+	view *fsm.View, file *signinghistory.File, clocks []epochClock,
+) (wire.ImportedHistories, *fsmpb.ImportHistory) {
 	results := wire.ImportedHistories{Keys: make([]wire.ImportedHistory, len(file.Keys))}
 	command := &fsmpb.ImportHistory{}
 	for i, k := range file.Keys {
@@ -122,7 +127,8 @@ func (c Chain) rejectHistory(view *fsm.View, known *fsmpb.Key, k signinghistory.
 	last := k.LastEpoch(uint64(c.SlotsPerEpoch)) //nolint:gosec // positive
 	for _, clock := range clocks {
 		if last > clock.epoch+1 {
-			return fmt.Sprintf("the file has epoch %d, but it is epoch %d by %s: correct the clock, or use another file",
+			return fmt.Sprintf(
+				"the file has epoch %d, but it is epoch %d by %s: correct the clock, or use another file",
 				last, clock.epoch, clock.name)
 		}
 	}
@@ -191,7 +197,11 @@ func exportedHistory(h *fsmpb.SigningHistory) signinghistory.Key {
 		k.Block = &signinghistory.Block{Slot: b.GetSlot(), Root: b.GetSigningRoot()}
 	}
 	if a := h.GetAttestation(); a != nil {
-		k.Attestation = &signinghistory.Attestation{Source: a.GetSource(), Target: a.GetTarget(), Root: a.GetSigningRoot()}
+		k.Attestation = &signinghistory.Attestation{
+			Source: a.GetSource(),
+			Target: a.GetTarget(),
+			Root:   a.GetSigningRoot(),
+		}
 	}
 	return k
 }

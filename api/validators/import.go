@@ -26,7 +26,8 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 	}
 	plaintext, err := body.Sealed.Open(s.seedKey, wire.ImportInfo(c.Node().View().Meta().GetClusterId()))
 	if err != nil {
-		return httpserver.Answer{}, problem.BadField("sealed", "cannot be decrypted: it was encrypted for another cluster or altered")
+		return httpserver.Answer{}, problem.BadField("sealed",
+			"cannot be decrypted: it was encrypted for another cluster or altered")
 	}
 	defer clear(plaintext)
 	secrets, pubkeys, err := readImport(plaintext)
@@ -55,7 +56,11 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 	view := awaitDepositCheck(c, pubkeys)
 	list := wire.ImportedKeys{Keys: make([]wire.ImportedKey, len(pubkeys))}
 	for i, public := range pubkeys {
-		list.Keys[i] = wire.ImportedKey{Pubkey: public.String(), Result: wire.ImportResultKnown, NoDeposit: hasNoDeposit(view.Key(public[:]))}
+		list.Keys[i] = wire.ImportedKey{
+			Pubkey:    public.String(),
+			Result:    wire.ImportResultKnown,
+			NoDeposit: hasNoDeposit(view.Key(public[:])),
+		}
 		if fresh[i] {
 			list.Keys[i].Result = wire.ImportResultImported
 		}
@@ -111,7 +116,8 @@ func (s *Service) confirmStopped(c *httpserver.Call, body wire.StoppedKey) (http
 		return httpserver.Answer{}, err
 	}
 	if body.Fence < 1 {
-		return httpserver.Answer{}, problem.BadField("fence", "%d is not the fencing token of a key: expected a number from 1", body.Fence)
+		return httpserver.Answer{}, problem.BadField("fence",
+			"%d is not the fencing token of a key: expected a number from 1", body.Fence)
 	}
 	fence := uint64(body.Fence)
 	confirm := &fsmpb.ConfirmStopped{
@@ -173,7 +179,8 @@ func showImported(w *wire.Key, k *fsmpb.Key) {
 		w.RestsUntil += "; and until an admin names its pool with keysteward keys move"
 	}
 	if fsm.WaitsForDeposit(k) {
-		w.RestsUntil += "; and until a final deposit for it is found on the chain, or you run keysteward keys confirm-stopped --without-deposit"
+		w.RestsUntil += "; and until a final deposit for it is found on the chain, " +
+			"or you run keysteward keys confirm-stopped --without-deposit"
 	}
 }
 
@@ -188,10 +195,12 @@ func quarantineEnd(k *fsmpb.Key) string {
 	case k.GetProof() == nil:
 		return "until an operator confirms that no other validator uses it: run keysteward keys confirm-stopped"
 	case fsm.IsContradicted(k):
-		return fmt.Sprintf("until it is confirmed again, because it signed in epoch %d: stop the other validator client permanently, "+
-			"then run keysteward keys confirm-stopped", k.GetProof().GetActiveEpoch())
+		return fmt.Sprintf("until it is confirmed again, because it signed in epoch %d: "+
+			"stop the other validator client permanently, then run keysteward keys confirm-stopped",
+			k.GetProof().GetActiveEpoch())
 	case fsm.WaitsForChain(k):
-		return fmt.Sprintf("until the wait after the confirmation by %s ends, and the chain has shown two epochs without activity",
+		return fmt.Sprintf(
+			"until the wait after the confirmation by %s ends, and the chain has shown two epochs without activity",
 			k.GetProof().GetBy())
 	}
 	return fmt.Sprintf("until the wait after the confirmation by %s ends", k.GetProof().GetBy())

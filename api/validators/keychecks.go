@@ -32,7 +32,8 @@ func (s *Service) checkKeys(c *httpserver.Call, body wire.KeyCheck) (httpserver.
 	case !known:
 		return httpserver.Answer{}, problem.BadField("operation", "must be exit, export, import, move or retire")
 	case op != conditions.Import && (op == conditions.Move) != (body.Pool != ""):
-		return httpserver.Answer{}, problem.BadField("pool", "a move needs it, an import can have it, other operations have none")
+		return httpserver.Answer{}, problem.BadField("pool",
+			"a move needs it, an import can have it, other operations have none")
 	case body.Pool != "" && !c.Caller.HasPool(body.Pool):
 		return httpserver.Answer{}, c.DenyAccess("pool " + problem.Quote(body.Pool))
 	}
@@ -113,7 +114,10 @@ func findingsOf(op conditions.Operation, facts []conditions.Facts) []wire.KeyFin
 			pubkeys[i] = httpserver.Hex(k.GetPubkey())
 		}
 		list = append(list, wire.KeyFinding{
-			Condition: found.Code, Decision: wire.KeyFindingDecision(found.Decision), Pubkeys: pubkeys, Text: nameKeys(pubkeys) + ": " + found.Text,
+			Condition: found.Code,
+			Decision:  wire.KeyFindingDecision(found.Decision),
+			Pubkeys:   pubkeys,
+			Text:      nameKeys(pubkeys) + ": " + found.Text,
 		})
 	}
 	return list

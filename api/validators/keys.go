@@ -86,9 +86,10 @@ func (s *Service) listDeposits(c *httpserver.Call) (httpserver.Answer, error) {
 		return httpserver.Answer{}, err
 	}
 	view := c.View
-	deposits, next := paginate(visibleState{c}.deposits(from), limit, (*fsmpb.Deposit).GetPubkey, func(d *fsmpb.Deposit) bool {
-		return state == "" || string(state) == depositState(d.GetState())
-	}, func(d *fsmpb.Deposit) wire.Deposit { return depositOf(view, d) })
+	deposits, next := paginate(visibleState{c}.deposits(from), limit, (*fsmpb.Deposit).GetPubkey,
+		func(d *fsmpb.Deposit) bool {
+			return state == "" || string(state) == depositState(d.GetState())
+		}, func(d *fsmpb.Deposit) wire.Deposit { return depositOf(view, d) })
 	answered := wire.DepositPage{
 		Deposits: deposits, Counts: visibleState{c}.depositCounts(), NextCursor: next,
 		Waiting: waitingOf(view.DepositStatus()),
@@ -120,7 +121,9 @@ func getDeposit(c *httpserver.Call) (httpserver.Answer, error) {
 
 // paginate returns up to limit matching rows. If more rows match, it also returns the cursor for
 // the next page.
-func paginate[R, W any](rows iter.Seq[R], limit int, pubkey func(R) []byte, matches func(R) bool, show func(R) W) (items []W, next string) {
+func paginate[R, W any](
+	rows iter.Seq[R], limit int, pubkey func(R) []byte, matches func(R) bool, show func(R) W,
+) (items []W, next string) {
 	items = []W{}
 	var last []byte
 	for row := range rows {

@@ -14,7 +14,8 @@ import (
 
 func (s *Service) renewLease(c *httpserver.Call) (httpserver.Answer, error) {
 	if s.cfg.LeaseDuration == 0 {
-		return httpserver.Answer{}, problem.New(problem.LeasesOff, "leases are off: start the servers with --lease-duration")
+		return httpserver.Answer{}, problem.New(problem.LeasesOff,
+			"leases are off: start the servers with --lease-duration")
 	}
 	if c.Object.UID == "" {
 		return httpserver.Answer{}, problem.BadField("podUid", "required: the UID of the pod")
@@ -54,8 +55,10 @@ func (s *Service) leaseOf(c *httpserver.Call, pod *fsmpb.Pod) *wire.Lease {
 	view := c.Node().View()
 	a := view.Allocation(pod.GetNamespace(), pod.GetName())
 	return &wire.Lease{
-		ClusterID: view.Meta().GetClusterId(), DurationMs: s.cfg.LeaseDuration.Milliseconds(), Fence: httpserver.Int(a.GetFence()),
-		Begun: a.GetLeaseUntilMs() > 0,
+		ClusterID:  view.Meta().GetClusterId(),
+		DurationMs: s.cfg.LeaseDuration.Milliseconds(),
+		Fence:      httpserver.Int(a.GetFence()),
+		Begun:      a.GetLeaseUntilMs() > 0,
 	}
 }
 

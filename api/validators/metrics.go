@@ -16,19 +16,25 @@ var (
 	descKeys     = gauge.Desc("keys", "Keys by state.", "state")
 	descDeposits = gauge.Desc("deposits", "Deposits by state.", "state")
 	descWaiting  = gauge.Desc("deposits_waiting", "1 while deposits wait, by reason.", "reason")
-	descSpares   = gauge.Desc("spare_keys", "Spare keys: free, with a pending deposit (on-their-way), planned, and the wanted total.",
+	descSpares   = gauge.Desc("spare_keys",
+		"Spare keys: free, with a pending deposit (on-their-way), planned, and the wanted total.",
 		"state")
 	descToday     = gauge.Desc("deposits_signed_today", "Deposits signed within the last 24 hours of cluster time.")
 	descAllocated = gauge.Desc("allocations", "Allocations by state: held, or quarantined (resting).", "state")
 	descPoolKeys  = gauge.Desc("pool_keys", "Keys by pool and state, if there are named pools.", "pool", "state")
 	descPoolPods  = gauge.Desc("pool_pods", "Pods of a shared pool: ready, failed, leaving or silent.", "pool", "state")
-	descUnserved  = gauge.Desc("pool_unserved_keys", "Keys of a shared pool that are in no working pod; on the leader.", "pool")
-	descLacking   = gauge.Desc("pool_keys_lacking_copies", "Keys of a shared pool that are in too few working pods; on the leader.", "pool")
-	descOneGroup  = gauge.Desc("pool_keys_in_one_group", "Keys of a shared pool that depend on one of its groups; on the leader.", "pool")
-	descExits     = gauge.Desc("pool_exits_today", "Validators whose exit was signed or requested within 24 hours of cluster time.", "pool")
-	descAwaited   = gauge.Desc("exits_awaited", "Submitted exits that the beacon chain does not show yet.")
-	descRequests  = gauge.Desc("requests_waiting", "Pods waiting for keys.")
-	descOldest    = gauge.Desc("oldest_request_age_seconds", "Age of the oldest pending request by this machine's clock; 0 if there is none.")
+	descUnserved  = gauge.Desc("pool_unserved_keys",
+		"Keys of a shared pool that are in no working pod; on the leader.", "pool")
+	descLacking = gauge.Desc("pool_keys_lacking_copies",
+		"Keys of a shared pool that are in too few working pods; on the leader.", "pool")
+	descOneGroup = gauge.Desc("pool_keys_in_one_group",
+		"Keys of a shared pool that depend on one of its groups; on the leader.", "pool")
+	descExits = gauge.Desc("pool_exits_today",
+		"Validators whose exit was signed or requested within 24 hours of cluster time.", "pool")
+	descAwaited  = gauge.Desc("exits_awaited", "Submitted exits that the beacon chain does not show yet.")
+	descRequests = gauge.Desc("requests_waiting", "Pods waiting for keys.")
+	descOldest   = gauge.Desc("oldest_request_age_seconds",
+		"Age of the oldest pending request by this machine's clock; 0 if there is none.")
 )
 
 // keyCollector reads the state at each scrape.
@@ -45,7 +51,8 @@ type keyCollector struct {
 func (*keyCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		descKeys, descDeposits, descWaiting, descSpares, descToday, descAllocated, descRequests, descOldest,
-		descPoolKeys, descPoolPods, descUnserved, descLacking, descOneGroup, descExits, descAwaited, descPodResults, descPodFault,
+		descPoolKeys, descPoolPods, descUnserved, descLacking, descOneGroup, descExits, descAwaited,
+		descPodResults, descPodFault,
 	} {
 		ch <- d
 	}

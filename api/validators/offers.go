@@ -60,10 +60,12 @@ func (s *Service) beginOffer(c *httpserver.Call) (*fsm.View, *fsmpb.Pool, error)
 	switch {
 	case pool == nil:
 		return nil, nil, cmp.Or(checkPool(view, c.Param("pool")),
-			error(problem.BadField("pool", "the cluster pays for the keys of the pool default: name a pool with spec.payer external")))
+			error(problem.BadField("pool",
+				"the cluster pays for the keys of the pool default: name a pool with spec.payer external")))
 	case s.cfg.Stakes == nil:
 		return nil, nil, problem.New(problem.WrongState,
-			"the servers would not see the deposits: start them with --execution-rpc; with --deposits off they need no funding account")
+			"the servers would not see the deposits: "+
+				"start them with --execution-rpc; with --deposits off they need no funding account")
 	case view.Secret(fsm.SecretSeed) == nil:
 		return nil, nil, problem.New(problem.WrongState, "the cluster has no seed: run keysteward init")
 	case fsm.WithdrawalAddressReverted(pool) && !view.RestoreOpen():
@@ -90,10 +92,15 @@ func (s *Service) offerKeys(c *httpserver.Call, body wire.OfferRequest) (httpser
 	}
 	//nolint:gosec // checked by checkOffer
 	offer := &fsmpb.OfferKeys{
-		Pool: pool.GetName(), Id: body.ID, Count: uint32(body.Count), AmountGwei: uint64(body.AmountGwei), From: uint32(body.From),
+		Pool:       pool.GetName(),
+		Id:         body.ID,
+		Count:      uint32(body.Count),
+		AmountGwei: uint64(body.AmountGwei),
+		From:       uint32(body.From),
 		FirstIndex: view.OfferStart(pool.GetId(), body.ID),
 	}
-	secrets, pubkeys, err := s.deriveKeys(c.Context(), offer.GetFirstIndex()+uint64(offer.GetFrom()), int(min(offerPage, body.Count-body.From)))
+	secrets, pubkeys, err := s.deriveKeys(c.Context(),
+		offer.GetFirstIndex()+uint64(offer.GetFrom()), int(min(offerPage, body.Count-body.From)))
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -142,15 +149,18 @@ func checkUnpaidOffers(c access.Caller, view *fsm.View, pool *fsmpb.Pool, body w
 		return nil
 	}
 	if unpaid := view.UnpaidOffers(pool.GetId()); int64(unpaid)+body.Count > maxUnpaidOffers {
-		return problem.New(problem.TooMany, "pool %s has offered %d keys that got no deposit, and %d more would exceed the limit of %d: "+
-			"use those first, or ask an admin of the whole cluster", pool.GetName(), unpaid, body.Count, maxUnpaidOffers)
+		return problem.New(problem.TooMany, "pool %s has offered %d keys that got no deposit, "+
+			"and %d more would exceed the limit of %d: use those first, or ask "+
+			"an admin of the whole cluster", pool.GetName(), unpaid, body.Count, maxUnpaidOffers)
 	}
 	return nil
 }
 
 // deriveKeys derives n keys from the seed, starting at the index first. The caller must zero the
 // secrets after use.
-func (s *Service) deriveKeys(ctx context.Context, first uint64, n int) (secrets []*validator.SecretKey, pubkeys [][]byte, err error) {
+func (s *Service) deriveKeys(
+	ctx context.Context, first uint64, n int,
+) (secrets []*validator.SecretKey, pubkeys [][]byte, err error) {
 	list := make([]*fsmpb.Key, n)
 	for i := range list {
 		list[i] = &fsmpb.Key{Index: first + uint64(i)}
@@ -175,25 +185,33 @@ func (s *Service) signDepositData(
 ) (wire.DepositDataPage, error) {
 	network := s.cfg.Stakes.Network
 	page := wire.DepositDataPage{
-		Network: network.Name, ForkVersion: httpserver.Hex(network.ForkVersion[:]), Deposits: make([]wire.DepositData, len(pubkeys)),
+		Network:     network.Name,
+		ForkVersion: httpserver.Hex(network.ForkVersion[:]),
+		Deposits:    make([]wire.DepositData, len(pubkeys)),
 	}
 	err := keys.OnAllCores(c.Context(), len(pubkeys), func(i int) error {
 		k := view.Key(pubkeys[i])
 		if k.GetState() != fsmpb.KeyState_KEY_STATE_OFFERED || view.PoolOf(k) != c.Param("pool") {
-			return problem.New(problem.WrongState, "key 0x%x of this batch has a deposit, or was retired or moved, and must not be paid for again: "+
-				"keysteward deposits export --pool writes the deposit data of the others", pubkeys[i])
+			return problem.New(problem.WrongState, "key 0x%x of this batch has a deposit, "+
+				"or was retired or moved, and must not be paid for again: keysteward deposits "+
+				"export --pool writes the deposit data of the others", pubkeys[i])
 		}
 		t := view.TermsOf(k)
 		if view.OfferDiffers(k, view.Pool(c.Param("pool"))) {
-			return problem.New(problem.WrongState, "key 0x%x of this batch has the withdrawal credentials 0x%x, but the pool was changed since: "+
+			return problem.New(problem.WrongState, "key 0x%x of this batch "+
+				"has the withdrawal credentials 0x%x, but the pool was changed since: "+
 				"change it back, or begin a new batch", pubkeys[i], t.GetCredentials())
 		}
 		d := validator.DepositData{
-			PublicKey: validator.PublicKey(pubkeys[i]), Credentials: validator.Credentials(t.GetCredentials()), AmountGwei: t.GetAmountGwei(),
+			PublicKey:   validator.PublicKey(pubkeys[i]),
+			Credentials: validator.Credentials(t.GetCredentials()),
+			AmountGwei:  t.GetAmountGwei(),
 		}
 		page.Deposits[i] = wire.DepositData{
-			Pubkey: d.PublicKey.String(), WithdrawalCredentials: d.Credentials.String(), AmountGwei: httpserver.Int(d.AmountGwei),
-			Signature: secrets[i].Sign(d.SigningRoot(network.ForkVersion)).String(),
+			Pubkey:                d.PublicKey.String(),
+			WithdrawalCredentials: d.Credentials.String(),
+			AmountGwei:            httpserver.Int(d.AmountGwei),
+			Signature:             secrets[i].Sign(d.SigningRoot(network.ForkVersion)).String(),
 		}
 		return nil
 	})
@@ -224,7 +242,8 @@ func (s *Service) offeredData(c *httpserver.Call) (httpserver.Answer, error) {
 		}
 		if view.OfferDiffers(k, pool) {
 			leftOut = append(leftOut, wire.LeftOutOffer{
-				Pubkey: httpserver.Hex(k.GetPubkey()), WithdrawalCredentials: httpserver.Hex(view.TermsOf(k).GetCredentials()),
+				Pubkey:                httpserver.Hex(k.GetPubkey()),
+				WithdrawalCredentials: httpserver.Hex(view.TermsOf(k).GetCredentials()),
 			})
 			continue
 		}
@@ -279,13 +298,15 @@ func (s *Service) registerOffers(c *httpserver.Call, body wire.Registration) (ht
 func (s *Service) readRegistration(view *fsm.View, body wire.Registration) (wanted []*fsmpb.FoundKey, err error) {
 	switch n := len(body.Deposits); {
 	case n > maxRegistration || body.Complete == (n > 0):
-		return nil, problem.BadField("deposits", "%d entries: expected 1 to %d, or none with complete", n, maxRegistration)
+		return nil, problem.BadField("deposits",
+			"%d entries: expected 1 to %d, or none with complete", n, maxRegistration)
 	case body.Complete && !view.Meta().GetOffers().GetSearchDone():
 		return nil, problem.New(problem.NotReady, "the leader is searching the chain for earlier deposits of this seed")
 	}
 	for i, given := range body.Deposits {
 		d := validator.DepositData{AmountGwei: uint64(max(0, given.AmountGwei))}
-		err := cmp.Or(decodeHexInto(d.PublicKey[:], given.Pubkey), decodeHexInto(d.Credentials[:], given.WithdrawalCredentials),
+		err := cmp.Or(decodeHexInto(d.PublicKey[:], given.Pubkey),
+			decodeHexInto(d.Credentials[:], given.WithdrawalCredentials),
 			decodeHexInto(d.Signature[:], given.Signature))
 		err = cmp.Or(err, d.Verify(s.cfg.Stakes.Network.ForkVersion))
 		if err != nil {
@@ -295,7 +316,9 @@ func (s *Service) readRegistration(view *fsm.View, body wire.Registration) (want
 		offeredWithoutPool := fsm.IsUnplaced(k) && fsm.IsOfferedIndex(k)
 		if k == nil || offeredWithoutPool {
 			wanted = append(wanted, &fsmpb.FoundKey{
-				Pubkey: d.PublicKey[:], Index: k.GetIndex(), Stake: &fsmpb.Stake{Credentials: d.Credentials[:], AmountGwei: d.AmountGwei},
+				Pubkey: d.PublicKey[:],
+				Index:  k.GetIndex(),
+				Stake:  &fsmpb.Stake{Credentials: d.Credentials[:], AmountGwei: d.AmountGwei},
 			})
 		}
 	}

@@ -22,8 +22,13 @@ func pauseOf(p *fsmpb.Pause) wire.Pause {
 		return strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(name, prefix)), "_", "-")
 	}
 	return wire.Pause{
-		Scope: enumLabel(p.GetTarget().GetScope().String(), "SCOPE_"), Name: p.GetTarget().GetName(), Cause: enumLabel(p.GetCause().String(), "CAUSE_"),
-		Pool: p.GetTarget().GetPool(), Reason: p.GetReason(), By: p.GetBy(), Since: httpserver.Time(p.GetWallMs()),
+		Scope:  enumLabel(p.GetTarget().GetScope().String(), "SCOPE_"),
+		Name:   p.GetTarget().GetName(),
+		Cause:  enumLabel(p.GetCause().String(), "CAUSE_"),
+		Pool:   p.GetTarget().GetPool(),
+		Reason: p.GetReason(),
+		By:     p.GetBy(),
+		Since:  httpserver.Time(p.GetWallMs()),
 	}
 }
 
@@ -227,7 +232,9 @@ func PodsWithKeystores(view *fsm.View, targets ...*fsmpb.PauseTarget) (keys int,
 		if at >= 0 {
 			pods[at].Keys++
 		} else if len(pods) < maxNamed {
-			pods = append(pods, wire.PodWithPausedKeys{Namespace: pod.GetNamespace(), Pod: pod.GetName(), PodUID: pod.GetUid(), Keys: 1})
+			pods = append(pods, wire.PodWithPausedKeys{
+				Namespace: pod.GetNamespace(), Pod: pod.GetName(), PodUID: pod.GetUid(), Keys: 1,
+			})
 		}
 	}
 	return keys, pods
@@ -304,7 +311,10 @@ func (s *Service) showSigning(w *wire.Key, view *fsm.View, k *fsmpb.Key) {
 	}
 	if d, known := s.cfg.KeyDuties(k.GetValidatorIndex()); known {
 		w.Duties = wire.KeyDuties{
-			Epoch: httpserver.Int(d.Epoch), Counts: wire.DutyCounts(d.Counts), MissedInRow: d.MissedInRow, Why: wire.MissReason(d.Why),
+			Epoch:        httpserver.Int(d.Epoch),
+			Counts:       wire.DutyCounts(d.Counts),
+			MissedInRow:  d.MissedInRow,
+			Why:          wire.MissReason(d.Why),
 			NextProposal: d.NextProposal,
 		}
 	}

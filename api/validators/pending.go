@@ -35,7 +35,8 @@ func pendingStatus(view *fsm.View, body allocationBody) wire.PendingAllocation {
 	}
 	p := PendingOf(view, r)
 	if (p.Depositing > 0 || p.Reason.Code == reasonGenerating) && awaitsConfirmation(view) {
-		p.Reason.Detail += "; warning: new keys are paid for while imported or adopted keys await keysteward keys confirm-stopped"
+		p.Reason.Detail += "; warning: new keys are " +
+			"paid for while imported or adopted keys await keysteward keys confirm-stopped"
 	}
 	return p
 }
@@ -90,8 +91,9 @@ func supersededStatus(view *fsm.View, body allocationBody, r *fsmpb.Request) wir
 	p.Reason = wire.Reason{Code: reasonGenerating, Detail: "the request was withdrawn: repeat it"}
 	if r != nil {
 		p.Reason = wire.Reason{
-			Code:   reasonOtherUID,
-			Detail: fmt.Sprintf("UID %s of this pod has requested keys: repeat the request if your pod is newer", r.GetPod().GetUid()),
+			Code: reasonOtherUID,
+			Detail: fmt.Sprintf("UID %s of this pod has requested keys: repeat the request if your pod is newer",
+				r.GetPod().GetUid()),
 		}
 	}
 	return p
@@ -124,7 +126,11 @@ func reasonCode(view *fsm.View, r *fsmpb.Request) string {
 }
 
 func reasonFor(
-	view *fsm.View, r *fsmpb.Request, a *fsmpb.Allocation, p wire.PendingAllocation, deposits map[fsmpb.DepositState]int,
+	view *fsm.View,
+	r *fsmpb.Request,
+	a *fsmpb.Allocation,
+	p wire.PendingAllocation,
+	deposits map[fsmpb.DepositState]int,
 ) wire.Reason {
 	reason := wire.Reason{Code: reasonCode(view, r)}
 	switch reason.Code {
@@ -137,9 +143,11 @@ func reasonFor(
 	case reasonPaused:
 		pause := view.AwaitedPause(r.GetPool())
 		reason.Since = httpserver.Time(pause.GetWallMs())
-		reason.Detail = "waiting for a paused key instead of paying for a new one: " + refusaltext.Of(fsm.RefusePausedKeystores(pause).Detail)
+		reason.Detail = "waiting for a paused key instead of paying for a new one: " +
+			refusaltext.Of(fsm.RefusePausedKeystores(pause).Detail)
 	case reasonPoolEmpty:
-		reason.Detail = fmt.Sprintf("pool %s lacks %s: %s", view.PoolName(r.GetPool()), format.Plural(p.Missing, "free key"),
+		reason.Detail = fmt.Sprintf("pool %s lacks %s: %s",
+			view.PoolName(r.GetPool()), format.Plural(p.Missing, "free key"),
 			whyUnpaid(view.PoolByID(r.GetPool())))
 	case reasonSeedMissing:
 		reason.Detail = "the cluster has no seed: run keysteward init"
@@ -192,7 +200,8 @@ func whyUnpaid(pool *fsmpb.Pool) string {
 
 func otherUIDText(m *fsmpb.Meta, a *fsmpb.Allocation) string {
 	if a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
-		return fmt.Sprintf("the keys of this pod's earlier UID %s are quarantined until %s", a.GetPod().GetUid(), RestsUntil(m, a))
+		return fmt.Sprintf("the keys of this pod's earlier UID %s are quarantined until %s",
+			a.GetPod().GetUid(), RestsUntil(m, a))
 	}
 	return fmt.Sprintf("this pod's earlier UID %s still holds %s: release them first",
 		a.GetPod().GetUid(), format.Plural(len(a.GetKeys()), "key"))

@@ -10,7 +10,8 @@ import (
 )
 
 var (
-	descPodResults = gauge.Desc("pool_pod_results_total", "Blocks, sync duties and votes of a pod of a shared pool; on the leader.",
+	descPodResults = gauge.Desc("pool_pod_results_total",
+		"Blocks, sync duties and votes of a pod of a shared pool; on the leader.",
 		"pool", "pod_namespace", "pod_name", "result")
 	descPodFault = gauge.Desc("pool_pod_fault", "1 for each fault of a pod of a shared pool; on the leader.",
 		"pool", "pod_namespace", "pod_name", "fault")
@@ -21,10 +22,21 @@ func podResultsOf(r *shares.Results) *wire.PodResults {
 		return nil
 	}
 	return &wire.PodResults{
-		Since: r.Since.UTC(), Faults: r.Faults(), GoesLast: r.GoesLast,
-		BlocksDue: r.BlocksDue, BlocksAsked: r.BlocksAsked, BlocksSigned: r.BlocksSigned, BlocksLanded: r.BlocksLanded,
-		SyncDue: r.SyncDue, SyncAsked: r.SyncAsked, KeysInUse: r.KeysInUse, KeysUnused: r.KeysUnused, SoleKeys: r.SoleKeys,
-		Votes: r.Votes.All, WrongHead: r.Votes.WrongHead, WrongTarget: r.Votes.WrongTarget,
+		Since:        r.Since.UTC(),
+		Faults:       r.Faults(),
+		GoesLast:     r.GoesLast,
+		BlocksDue:    r.BlocksDue,
+		BlocksAsked:  r.BlocksAsked,
+		BlocksSigned: r.BlocksSigned,
+		BlocksLanded: r.BlocksLanded,
+		SyncDue:      r.SyncDue,
+		SyncAsked:    r.SyncAsked,
+		KeysInUse:    r.KeysInUse,
+		KeysUnused:   r.KeysUnused,
+		SoleKeys:     r.SoleKeys,
+		Votes:        r.Votes.All,
+		WrongHead:    r.Votes.WrongHead,
+		WrongTarget:  r.Votes.WrongTarget,
 	}
 }
 
@@ -39,11 +51,18 @@ func collectPodResults(ch chan<- prometheus.Metric, view *fsm.View, c shares.Cov
 	}
 	for name, r := range byName {
 		for result, n := range map[string]int64{
-			"block-due": r.BlocksDue, "block-asked": r.BlocksAsked, "block-signed": r.BlocksSigned, "block-landed": r.BlocksLanded,
-			"sync-due": r.SyncDue, "sync-asked": r.SyncAsked,
-			"vote": r.Votes.All, "wrong-head": r.Votes.WrongHead, "wrong-target": r.Votes.WrongTarget,
+			"block-due":    r.BlocksDue,
+			"block-asked":  r.BlocksAsked,
+			"block-signed": r.BlocksSigned,
+			"block-landed": r.BlocksLanded,
+			"sync-due":     r.SyncDue,
+			"sync-asked":   r.SyncAsked,
+			"vote":         r.Votes.All,
+			"wrong-head":   r.Votes.WrongHead,
+			"wrong-target": r.Votes.WrongTarget,
 		} {
-			ch <- prometheus.MustNewConstMetric(descPodResults, prometheus.CounterValue, float64(n), c.Pool, name[0], name[1], result)
+			ch <- prometheus.MustNewConstMetric(descPodResults, prometheus.CounterValue, float64(n),
+				c.Pool, name[0], name[1], result)
 		}
 		for _, fault := range r.Faults() {
 			gauge.To(ch)(descPodFault, 1, c.Pool, name[0], name[1], fault)

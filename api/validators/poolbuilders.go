@@ -69,11 +69,13 @@ func biddingOf(spec wire.PoolSpec) (*fsmpb.Bidding, error) {
 	}
 	switch {
 	case spec.Builders == nil && (spec.BuilderBoostFactor != nil || spec.MinBidGwei != 0):
-		return nil, problem.BadField("builders", "missing, but builderBoostFactor and minBidGwei need it: list the builders, or write []")
+		return nil, problem.BadField("builders",
+			"missing, but builderBoostFactor and minBidGwei need it: list the builders, or write []")
 	case spec.Builders == nil:
 		return nil, nil
 	case len(*spec.Builders) > fsm.MaxBuilders:
-		return nil, problem.BadField("builders", "%d entries: expected at most %d", len(*spec.Builders), fsm.MaxBuilders)
+		return nil, problem.BadField("builders", "%d entries: expected at most %d",
+			len(*spec.Builders), fsm.MaxBuilders)
 	case boost < 0:
 		return nil, problem.BadField("builderBoostFactor", "%d is negative", boost)
 	case spec.MinBidGwei < 0:
@@ -91,7 +93,8 @@ func biddingOf(spec wire.PoolSpec) (*fsmpb.Bidding, error) {
 			return sameURL && bytes.Equal(shares.AuthDataOf(other), shares.AuthDataOf(builder))
 		}
 		if slices.ContainsFunc(b.GetBuilders(), same) {
-			return nil, problem.BadField(field, "%s is listed twice with the same authData: remove one", problem.Quote(entry.URL))
+			return nil, problem.BadField(field,
+				"%s is listed twice with the same authData: remove one", problem.Quote(entry.URL))
 		}
 		b.Builders = append(b.Builders, builder)
 	}
@@ -108,7 +111,11 @@ func builderOf(entry wire.Builder, field string) (*fsmpb.Builder, error) {
 	if entry.MaxExecutionPaymentGwei < 0 {
 		return nil, problem.BadField(field+".maxExecutionPaymentGwei", "%d is negative", entry.MaxExecutionPaymentGwei)
 	}
-	builder := &fsmpb.Builder{Url: entry.URL, AuthData: []byte(entry.AuthData), MaxExecutionPaymentGwei: uint64(entry.MaxExecutionPaymentGwei)}
+	builder := &fsmpb.Builder{
+		Url:                     entry.URL,
+		AuthData:                []byte(entry.AuthData),
+		MaxExecutionPaymentGwei: uint64(entry.MaxExecutionPaymentGwei),
+	}
 	if digits, isHex := strings.CutPrefix(entry.AuthData, "0x"); isHex {
 		data, err := hex.DecodeString(digits)
 		if err != nil || len(data) == 0 {
@@ -120,7 +127,8 @@ func builderOf(entry wire.Builder, field string) (*fsmpb.Builder, error) {
 		return nil, problem.BadField(field+".authData", "%d bytes: expected at most %d", n, maxBuilderAuthData)
 	}
 	if len(entry.Pubkeys) > maxBuilderKeys {
-		return nil, problem.BadField(field+".pubkeys", "%d entries: expected at most %d", len(entry.Pubkeys), maxBuilderKeys)
+		return nil, problem.BadField(field+".pubkeys", "%d entries: expected at most %d",
+			len(entry.Pubkeys), maxBuilderKeys)
 	}
 	for _, text := range entry.Pubkeys {
 		key, err := validator.ParsePublicKey(text)
@@ -145,11 +153,13 @@ func checkSingleURLs(spec wire.PoolSpec, pool *fsmpb.Pool) error {
 	if spec.Builders == nil {
 		return nil
 	}
-	stored := slices.Concat(pool.GetSettings().GetBidding().GetBuilders(), pool.GetDisputed().GetBackup().GetBidding().GetBuilders())
+	stored := slices.Concat(pool.GetSettings().GetBidding().GetBuilders(),
+		pool.GetDisputed().GetBackup().GetBidding().GetBuilders())
 	for i, entry := range *spec.Builders {
 		isStored := slices.ContainsFunc(stored, func(b *fsmpb.Builder) bool { return b.GetUrl() == entry.URL })
 		if !isStored && urlList.MatchString(entry.URL) {
-			return problem.BadField(fmt.Sprintf("builders[%d].url", i), "%s; if it is one URL, percent-encode those characters", urlListAdvice)
+			return problem.BadField(fmt.Sprintf("builders[%d].url", i),
+				"%s; if it is one URL, percent-encode those characters", urlListAdvice)
 		}
 	}
 	return nil
@@ -160,10 +170,12 @@ func checkBuilderURL(text, field string) error {
 	u, err := url.Parse(text)
 	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != ""
 	if !isHTTP || !isPlainASCII(text) || len(text) > maxBuilderURL {
-		return problem.BadField(field, "expected https://HOST or http://HOST, in at most %d ASCII characters without spaces", maxBuilderURL)
+		return problem.BadField(field,
+			"expected https://HOST or http://HOST, in at most %d ASCII characters without spaces", maxBuilderURL)
 	}
 	if _, hasPassword := u.User.Password(); hasPassword {
-		return problem.BadField(field, "it has a password, but every reader of the pool sees its builders: remove the password")
+		return problem.BadField(field,
+			"it has a password, but every reader of the pool sees its builders: remove the password")
 	}
 	return nil
 }

@@ -36,7 +36,8 @@ func checkPool(view *fsm.View, name string) error {
 	if wirePoolName(name) == "" || view.Pool(name) != nil {
 		return nil
 	}
-	p := problem.New(problem.NotFound, "pool %s does not exist: create it with keysteward apply, or see keysteward pools list",
+	p := problem.New(problem.NotFound,
+		"pool %s does not exist: create it with keysteward apply, or see keysteward pools list",
 		problem.Quote(name))
 	p.Field = "pool"
 	return p
@@ -55,7 +56,9 @@ func (s *Service) listPools(c *httpserver.Call) (httpserver.Answer, error) {
 
 // Pools returns the pools that the caller has access to: first the default pool, then the others by
 // name. coverage is the leader's report on how well pods serve the shared pools.
-func (s *Service) Pools(view *fsm.View, caller access.Caller, all *shares.Shares, coverage []shares.Coverage) []wire.Pool {
+func (s *Service) Pools(
+	view *fsm.View, caller access.Caller, all *shares.Shares, coverage []shares.Coverage,
+) []wire.Pool {
 	list := []wire.Pool{}
 	counts := s.poolCounts.current(view)
 	for _, pool := range slices.AppendSeq([]*fsmpb.Pool{nil}, view.Pools()) {
@@ -81,7 +84,9 @@ func (s *Service) answerPool(c *httpserver.Call, view *fsm.View, warnings []stri
 }
 
 // poolOf converts a pool to its form in the API. A nil pool means the default pool.
-func (s *Service) poolOf(view *fsm.View, pool *fsmpb.Pool, counts keysByPool, all *shares.Shares, coverage []shares.Coverage) wire.Pool {
+func (s *Service) poolOf(
+	view *fsm.View, pool *fsmpb.Pool, counts keysByPool, all *shares.Shares, coverage []shares.Coverage,
+) wire.Pool {
 	w := wire.Pool{Name: pool.GetName(), Keys: map[string]int64{}, CountedKeys: httpserver.Int(pool.GetCounted())}
 	w.ExitsToday = view.ExitsToday(pool.GetId())
 	if counts == nil {
@@ -116,9 +121,16 @@ func (s *Service) poolOf(view *fsm.View, pool *fsmpb.Pool, counts keysByPool, al
 	for m := range view.PoolPods(pool.GetId()) {
 		p := m.GetPod()
 		w.Pods = append(w.Pods, wire.PoolPod{
-			Namespace: p.GetNamespace(), Pod: p.GetName(), PodUID: p.GetUid(), Node: m.GetNode(), State: fsm.PoolPodState(m),
-			Share: int64(len(all.Of(m))), Loaded: int64(known.Loaded[p.GetUid()]), Group: m.GetGroup(), Working: known.Working[p.GetUid()],
-			Results: podResultsOf(known.ResultsOf(p)),
+			Namespace: p.GetNamespace(),
+			Pod:       p.GetName(),
+			PodUID:    p.GetUid(),
+			Node:      m.GetNode(),
+			State:     fsm.PoolPodState(m),
+			Share:     int64(len(all.Of(m))),
+			Loaded:    int64(known.Loaded[p.GetUid()]),
+			Group:     m.GetGroup(),
+			Working:   known.Working[p.GetUid()],
+			Results:   podResultsOf(known.ResultsOf(p)),
 		})
 	}
 	slices.SortFunc(w.Pods, func(a, b wire.PoolPod) int {
@@ -194,7 +206,9 @@ func (s *Service) putPool(c *httpserver.Call, body wire.PoolSpec) (httpserver.An
 	cmd := fsmpb.NewCommand(&fsmpb.PutPool{Name: name, Settings: settings})
 	if dryRun {
 		warnings = append(settingWarnings(settings), warnings...)
-		return httpserver.OK(wire.Pool{Name: name, Spec: specOf(settings), Keys: map[string]int64{}, Warnings: warnings}), view.Accepts(cmd)
+		return httpserver.OK(wire.Pool{
+			Name: name, Spec: specOf(settings), Keys: map[string]int64{}, Warnings: warnings,
+		}), view.Accepts(cmd)
 	}
 	if _, err := c.Propose(cmd); err != nil {
 		return httpserver.Answer{}, err
@@ -205,9 +219,11 @@ func (s *Service) putPool(c *httpserver.Call, body wire.PoolSpec) (httpserver.An
 func checkPoolName(name string) error {
 	switch {
 	case name == fsm.DefaultPool:
-		return problem.BadField("name", "the settings of the pool default are the servers' flags: change those, or choose another name")
+		return problem.BadField("name",
+			"the settings of the pool default are the servers' flags: change those, or choose another name")
 	case !naming.IsLabel(name):
-		return problem.BadField("name", "%s: expected at most 63 lower-case letters, digits and hyphens", problem.Quote(name))
+		return problem.BadField("name",
+			"%s: expected at most 63 lower-case letters, digits and hyphens", problem.Quote(name))
 	}
 	return nil
 }
@@ -219,7 +235,8 @@ func (s *Service) checkPayer(settings, old *fsmpb.PoolSettings) error {
 	switch address := settings.GetWithdrawalAddress(); {
 	case settings.GetExternal(), !old.GetExternal() && bytes.Equal(old.GetWithdrawalAddress(), address):
 	case s.cfg.Stakes == nil:
-		return problem.BadField("payer", "the servers have no execution client and pay for nothing: use external, or set --execution-rpc")
+		return problem.BadField("payer",
+			"the servers have no execution client and pay for nothing: use external, or set --execution-rpc")
 	case !s.cfg.Stakes.Allows(validator.Credentials(fsm.CredentialsOf(settings))):
 		return problem.BadField("withdrawalAddress", "the cluster pays only to the addresses in the servers' flags: "+
 			"add %s to --allowed-withdrawal-addresses, or use the payer external", addressText(address))
@@ -271,7 +288,8 @@ func previewMove(c *httpserver.Call, move *fsmpb.MoveKeys) (httpserver.Answer, e
 	if refusal != nil {
 		return httpserver.Answer{}, refusal
 	}
-	moving := withDestination(recordedFacts(c, view, move.GetPubkeys()), cmp.Or(move.GetPool(), fsm.DefaultPool), effects)
+	moving := withDestination(recordedFacts(c, view, move.GetPubkeys()),
+		cmp.Or(move.GetPool(), fsm.DefaultPool), effects)
 	return httpserver.OK(wire.MoveEffects{
 		PodsLosingKeys: effects.Losses, SharedPoolsLosingKeys: effects.Shared, PausedPoolsLosingKeys: effects.Unpaused,
 		Findings: findingsOf(conditions.Move, moving),

@@ -26,10 +26,17 @@ const (
 
 func specOf(s *fsmpb.PoolSettings) wire.PoolSpec {
 	spec := wire.PoolSpec{
-		Namespaces: s.GetNamespaces(), Payer: wire.PoolSpecPayerPayerCluster, WithdrawalAddress: addressText(s.GetWithdrawalAddress()),
-		Compounding: s.GetCompounding(), AmountGwei: httpserver.Int(s.GetAmountGwei()), FeeRecipient: addressText(s.GetFeeRecipient()),
-		GasLimit: httpserver.Int(s.GetGasLimit()), MaxKeys: int64(s.GetMaxKeys()), PauseOnSlashing: s.GetPauseOnSlashing(),
-		Shared: wire.PoolSharing{Copies: int64(s.GetCopies()), Keys: int64(s.GetSharedKeys())}, Graffiti: s.GetGraffiti(),
+		Namespaces:        s.GetNamespaces(),
+		Payer:             wire.PoolSpecPayerPayerCluster,
+		WithdrawalAddress: addressText(s.GetWithdrawalAddress()),
+		Compounding:       s.GetCompounding(),
+		AmountGwei:        httpserver.Int(s.GetAmountGwei()),
+		FeeRecipient:      addressText(s.GetFeeRecipient()),
+		GasLimit:          httpserver.Int(s.GetGasLimit()),
+		MaxKeys:           int64(s.GetMaxKeys()),
+		PauseOnSlashing:   s.GetPauseOnSlashing(),
+		Shared:            wire.PoolSharing{Copies: int64(s.GetCopies()), Keys: int64(s.GetSharedKeys())},
+		Graffiti:          s.GetGraffiti(),
 	}
 	if s.GetExternal() {
 		spec.Payer = wire.PoolSpecPayerPayerExternal
@@ -51,10 +58,17 @@ func settingsOf(spec wire.PoolSpec) (*fsmpb.PoolSettings, error) {
 	}
 	//nolint:gosec // checked by checkNumbers
 	s := &fsmpb.PoolSettings{
-		Namespaces: spec.Namespaces, External: spec.Payer == wire.PoolSpecPayerPayerExternal, Compounding: spec.Compounding,
-		AmountGwei: cmp.Or(uint64(spec.AmountGwei), validator.ActivationGwei), GasLimit: uint64(spec.GasLimit), MaxKeys: uint32(spec.MaxKeys),
-		Copies: uint32(spec.Shared.Copies), SharedKeys: uint32(spec.Shared.Keys), PauseOnSlashing: spec.PauseOnSlashing,
-		NoKeystores: spec.Keystores != nil && !*spec.Keystores, Graffiti: spec.Graffiti,
+		Namespaces:      spec.Namespaces,
+		External:        spec.Payer == wire.PoolSpecPayerPayerExternal,
+		Compounding:     spec.Compounding,
+		AmountGwei:      cmp.Or(uint64(spec.AmountGwei), validator.ActivationGwei),
+		GasLimit:        uint64(spec.GasLimit),
+		MaxKeys:         uint32(spec.MaxKeys),
+		Copies:          uint32(spec.Shared.Copies),
+		SharedKeys:      uint32(spec.Shared.Keys),
+		PauseOnSlashing: spec.PauseOnSlashing,
+		NoKeystores:     spec.Keystores != nil && !*spec.Keystores,
+		Graffiti:        spec.Graffiti,
 	}
 	if spec.Shared.Groups != nil {
 		s.Groups = *spec.Shared.Groups
@@ -123,7 +137,8 @@ func checkAmount(gwei int64, s *fsmpb.PoolSettings) error {
 
 func checkNamespaces(list []string) error {
 	if len(list) < 1 || len(list) > fsm.MaxTokenLimits {
-		return problem.BadField("namespaces", `%d entries: expected 1 to %d namespaces whose pods may use the pool, or "*"`,
+		return problem.BadField("namespaces",
+			`%d entries: expected 1 to %d namespaces whose pods may use the pool, or "*"`,
 			len(list), fsm.MaxTokenLimits)
 	}
 	for i, name := range list {
@@ -141,7 +156,8 @@ func checkGroups(list []string) error {
 	}
 	for i, name := range list {
 		if !naming.IsLabel(name) || slices.Contains(list[:i], name) {
-			return problem.BadField("shared.groups", "invalid or duplicate name %s: use lowercase letters, digits and hyphens", problem.Quote(name))
+			return problem.BadField("shared.groups",
+				"invalid or duplicate name %s: use lowercase letters, digits and hyphens", problem.Quote(name))
 		}
 	}
 	return nil
@@ -149,10 +165,12 @@ func checkGroups(list []string) error {
 
 func checkGraffiti(text string) error {
 	if len(text) > fsm.MaxGraffiti {
-		return problem.BadField("graffiti", "%s has %d bytes: a block has room for %d", problem.Quote(text), len(text), fsm.MaxGraffiti)
+		return problem.BadField("graffiti", "%s has %d bytes: a block has room for %d",
+			problem.Quote(text), len(text), fsm.MaxGraffiti)
 	}
 	if strings.ContainsFunc(text, unicode.IsControl) {
-		return problem.BadField("graffiti", "%s has a line break or another control character: remove it", problem.Quote(text))
+		return problem.BadField("graffiti",
+			"%s has a line break or another control character: remove it", problem.Quote(text))
 	}
 	return nil
 }
@@ -168,13 +186,17 @@ func checkNumbers(spec wire.PoolSpec) error {
 	case spec.GasLimit != 0 && (spec.GasLimit < minGasLimit || spec.GasLimit > maxGasLimit):
 		return problem.BadField("gasLimit", "%d is not between %d and %d", spec.GasLimit, minGasLimit, maxGasLimit)
 	case spec.MaxKeys < 0 || spec.MaxKeys > maxPoolKeys:
-		return problem.BadField("maxKeys", "%d is not between 1 and %d: omit it for no limit", spec.MaxKeys, maxPoolKeys)
+		return problem.BadField("maxKeys", "%d is not between 1 and %d: omit it for no limit",
+			spec.MaxKeys, maxPoolKeys)
 	case shared != wire.PoolSharing{} && (shared.Copies < 1 || shared.Copies > fsm.MaxCopies):
-		return problem.BadField("shared.copies", "%d is not between 1 and %d: say how many pods serve each key", shared.Copies, fsm.MaxCopies)
+		return problem.BadField("shared.copies", "%d is not between 1 and %d: say how many pods serve each key",
+			shared.Copies, fsm.MaxCopies)
 	case shared.Keys < 0 || shared.Keys > cmp.Or(spec.MaxKeys, maxPoolKeys):
-		return problem.BadField("shared.keys", "%d is not between 0 and maxKeys, %d", shared.Keys, cmp.Or(spec.MaxKeys, maxPoolKeys))
+		return problem.BadField("shared.keys", "%d is not between 0 and maxKeys, %d",
+			shared.Keys, cmp.Or(spec.MaxKeys, maxPoolKeys))
 	case external && shared.Keys > 0:
-		return problem.BadField("shared.keys", "the cluster pays for no keys of this pool: omit it, and run keysteward keys generate")
+		return problem.BadField("shared.keys",
+			"the cluster pays for no keys of this pool: omit it, and run keysteward keys generate")
 	}
 	return nil
 }

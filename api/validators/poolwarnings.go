@@ -52,8 +52,8 @@ func biddingWarnings(b *fsmpb.Bidding) (warnings []string) {
 		case gwei < lowestUsualCap:
 			wrongUnit(field+".maxExecutionPaymentGwei", gwei, "promises count as almost nothing")
 		case gwei < b.GetMinBidGwei():
-			warnings = append(warnings, field+".maxExecutionPaymentGwei is below minBidGwei, so no bid counts that is only promised: "+
-				"raise the cap, or lower the minimum")
+			warnings = append(warnings, field+".maxExecutionPaymentGwei is below minBidGwei, "+
+				"so no bid counts that is only promised: raise the cap, or lower the minimum")
 		}
 	}
 	return warnings
@@ -72,22 +72,26 @@ func amountWarnings(s *fsmpb.PoolSettings) []string {
 		return nil
 	}
 	eth := float64(s.GetAmountGwei()) / float64(validator.GweiPerETH)
-	return []string{fmt.Sprintf("each deposit is %g ETH, so its validator is not activated until a top-up brings it to 32 ETH", eth)}
+	return []string{fmt.Sprintf(
+		"each deposit is %g ETH, so its validator is not activated until a top-up brings it to 32 ETH",
+		eth)}
 }
 
 // changeWarnings describes how new settings affect the existing keys and pods of a pool. The pool
 // is nil if it is new.
 func changeWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warnings []string) {
 	if hasEmptyBuilders(s) && !hasEmptyBuilders(pool.GetSettings()) {
-		warnings = append(warnings, "with an empty list of builders, Prysm stops registering with MEV-Boost at once, even before Gloas: "+
-			"to keep its relays until the fork, remove builders or list the relays, and apply the empty list afterwards")
+		warnings = append(warnings, "with an empty list of builders, Prysm stops registering "+
+			"with MEV-Boost at once, even before Gloas: to keep its relays until the fork, "+
+			"remove builders or list the relays, and apply the empty list afterwards")
 	}
 	if pool == nil {
 		return warnings
 	}
 	warnings = append(warnings, formerCredentialsWarnings(view, pool, s)...)
 	if pool.GetSettings().GetNoKeystores() && !s.GetNoKeystores() {
-		warnings = append(warnings, "this allows keystores and exports again: to keep the secrets in the cluster, set keystores to false")
+		warnings = append(warnings,
+			"this allows keystores and exports again: to keep the secrets in the cluster, set keystores to false")
 	}
 	return append(warnings, podWarnings(view, pool, s)...)
 }
@@ -125,8 +129,9 @@ func podWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warni
 			warnings = append(warnings, fmt.Sprintf(text, format.Plural(len(pods), "pod"), examples))
 		}
 	}
-	warn(inForbiddenNamespace, "the pool does not allow the namespace of %s, such as %s: such a pod keeps the keys that it has or has requested, "+
-		"and signs with them, but gets none when it restarts; to end that now, stop it and run keysteward release")
+	warn(inForbiddenNamespace, "the pool does not allow the namespace of %s, such as %s: "+
+		"such a pod keeps the keys that it has or has requested, and signs with them, "+
+		"but gets none when it restarts; to end that now, stop it and run keysteward release")
 	warn(withOwnAllocation, "the pool is shared, but keys stay allocated to %s, such as %s: such a pod signs on, "+
 		"but its replacement gets no keys until it joins the pool with keysteward signer-proxy --pool")
 	warn(withKeystores, "keystores are already with %s, such as %s: they cannot be taken back, "+
@@ -138,12 +143,14 @@ func podWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warni
 // than those of s.
 func formerCredentialsWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warnings []string) {
 	if keys, former := otherCredentials(view, view.OfferedKeys(pool.GetId(), 0), s); keys > 0 {
-		warnings = append(warnings, fmt.Sprintf("the withdrawal credentials of %s stay %s: files that were handed out still pay to "+
-			"them, so ask for those back, and generate new keys", format.Plural(keys, "offered key"), former))
+		warnings = append(warnings, fmt.Sprintf("the withdrawal credentials of %s stay %s: "+
+			"files that were handed out still pay to them, so ask for those back, "+
+			"and generate new keys", format.Plural(keys, "offered key"), former))
 	}
 	if keys, former := otherCredentials(view, view.KeysWithFixedTerms(pool.GetId()), s); keys > 0 {
-		warnings = append(warnings, fmt.Sprintf("the withdrawal credentials of %s stay %s: see keysteward deposits list",
-			format.Plural(keys, "pending deposit"), former))
+		warnings = append(warnings,
+			fmt.Sprintf("the withdrawal credentials of %s stay %s: see keysteward deposits list",
+				format.Plural(keys, "pending deposit"), former))
 	}
 	return warnings
 }

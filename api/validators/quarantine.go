@@ -59,7 +59,13 @@ func quarantineEndings(m *fsmpb.Meta, a *fsmpb.Allocation) []string {
 		return []string{"the confirmation of the restore"}
 	}
 	p := a.GetPod()
-	h := podproof.Holder{Namespace: p.GetNamespace(), Name: p.GetName(), UID: p.GetUid(), Node: a.GetNode(), NodeUID: a.GetNodeUid()}
+	h := podproof.Holder{
+		Namespace: p.GetNamespace(),
+		Name:      p.GetName(),
+		UID:       p.GetUid(),
+		Node:      a.GetNode(),
+		NodeUID:   a.GetNodeUid(),
+	}
 	if at := a.GetLeaseUntilMs(); at > 0 {
 		h.Lease = fmt.Sprintf("in %s of cluster time", left(at))
 	}
@@ -73,5 +79,10 @@ func proofOf(p *fsmpb.Proof) wire.Proof {
 		return wire.Proof{}
 	}
 	kind := strings.ToLower(strings.TrimPrefix(p.GetKind().String(), "KIND_"))
-	return wire.Proof{Kind: wire.ProofKind(kind), By: p.GetBy(), Detail: p.GetDetail(), At: httpserver.Time(p.GetWallMs())}
+	return wire.Proof{
+		Kind:   wire.ProofKind(kind),
+		By:     p.GetBy(),
+		Detail: p.GetDetail(),
+		At:     httpserver.Time(p.GetWallMs()),
+	}
 }

@@ -57,11 +57,16 @@ func holdingOf(view *fsm.View, h shares.Holding) wire.Allocation {
 func keyOf(c *httpserver.Call, view *fsm.View, k *fsmpb.Key) wire.Key {
 	terms := view.TermsOf(k)
 	w := wire.Key{
-		Pubkey: httpserver.Hex(k.GetPubkey()), State: wire.KeyState(keyState(k.GetState())),
-		Index: httpserver.Int(k.GetIndex()), Path: derivationPath(k),
-		Fence: httpserver.Int(k.GetFence()), ReservedBy: k.GetReservedBy(),
-		Pool: wirePoolName(view.PoolOf(k)), External: terms.GetExternal() || fsm.IsOfferedIndex(k),
-		WithdrawalCredentials: httpserver.Hex(terms.GetCredentials()), CurrentCredentials: httpserver.Hex(view.CurrentCredentials(k)),
+		Pubkey:                httpserver.Hex(k.GetPubkey()),
+		State:                 wire.KeyState(keyState(k.GetState())),
+		Index:                 httpserver.Int(k.GetIndex()),
+		Path:                  derivationPath(k),
+		Fence:                 httpserver.Int(k.GetFence()),
+		ReservedBy:            k.GetReservedBy(),
+		Pool:                  wirePoolName(view.PoolOf(k)),
+		External:              terms.GetExternal() || fsm.IsOfferedIndex(k),
+		WithdrawalCredentials: httpserver.Hex(terms.GetCredentials()),
+		CurrentCredentials:    httpserver.Hex(view.CurrentCredentials(k)),
 	}
 	w.Reimportable = view.CanReturn(k)
 	if k.GetPaused() {
@@ -126,13 +131,18 @@ func depositCounts(m *fsmpb.Meta) map[string]int64 {
 
 func depositOf(view *fsm.View, d *fsmpb.Deposit) wire.Deposit {
 	w := wire.Deposit{
-		Pool:   wirePoolName(view.PoolOf(view.Key(d.GetPubkey()))),
-		Pubkey: httpserver.Hex(d.GetPubkey()), State: wire.DepositState(depositState(d.GetState())),
-		AmountGwei: httpserver.Int(d.GetAmountGwei()), WithdrawalCredentials: httpserver.Hex(d.GetCredentials()),
-		Signature: httpserver.Hex(d.GetSignature()),
-		ChainID:   httpserver.Int(d.GetChainId()), Account: httpserver.Hex(d.GetAccount()),
-		TxHash: httpserver.Hex(d.GetTxHash()), BlockNumber: httpserver.Int(d.GetBlockNumber()), BlockHash: httpserver.Hex(d.GetBlockHash()),
-		Attempts: attemptsOf(d.GetAttempts()),
+		Pool:                  wirePoolName(view.PoolOf(view.Key(d.GetPubkey()))),
+		Pubkey:                httpserver.Hex(d.GetPubkey()),
+		State:                 wire.DepositState(depositState(d.GetState())),
+		AmountGwei:            httpserver.Int(d.GetAmountGwei()),
+		WithdrawalCredentials: httpserver.Hex(d.GetCredentials()),
+		Signature:             httpserver.Hex(d.GetSignature()),
+		ChainID:               httpserver.Int(d.GetChainId()),
+		Account:               httpserver.Hex(d.GetAccount()),
+		TxHash:                httpserver.Hex(d.GetTxHash()),
+		BlockNumber:           httpserver.Int(d.GetBlockNumber()),
+		BlockHash:             httpserver.Hex(d.GetBlockHash()),
+		Attempts:              attemptsOf(d.GetAttempts()),
 	}
 	if n := len(w.Attempts); n > 0 {
 		w.Nonce = w.Attempts[n-1].Nonce
@@ -162,14 +172,24 @@ func accountsOf(view *fsm.View) []wire.FundingAccount {
 	var all []wire.FundingAccount
 	for a := range view.Accounts() {
 		w := wire.FundingAccount{
-			ChainID: httpserver.Int(a.GetChainId()), GenesisHash: httpserver.Hex(a.GetGenesisHash()), Address: httpserver.Hex(a.GetAddress()),
-			FirstNonce: httpserver.Int(a.GetFirstNonce()), NextNonce: httpserver.Int(a.GetNextNonce()),
+			ChainID:     httpserver.Int(a.GetChainId()),
+			GenesisHash: httpserver.Hex(a.GetGenesisHash()),
+			Address:     httpserver.Hex(a.GetAddress()),
+			FirstNonce:  httpserver.Int(a.GetFirstNonce()),
+			NextNonce:   httpserver.Int(a.GetNextNonce()),
 		}
 		if stop := view.StopOf(a); stop != nil {
-			w.Stop = wire.Stop{Reason: stop.GetReason(), Nonce: httpserver.Int(stop.GetNonce()), Since: httpserver.Time(stop.GetSinceWallMs())}
+			w.Stop = wire.Stop{
+				Reason: stop.GetReason(),
+				Nonce:  httpserver.Int(stop.GetNonce()),
+				Since:  httpserver.Time(stop.GetSinceWallMs()),
+			}
 		}
 		for _, r := range a.GetGivenUp() {
-			w.GivenUp = append(w.GivenUp, wire.NonceRange{First: httpserver.Int(r.GetFirst()), Last: httpserver.Int(r.GetLast())})
+			w.GivenUp = append(w.GivenUp, wire.NonceRange{
+				First: httpserver.Int(r.GetFirst()),
+				Last:  httpserver.Int(r.GetLast()),
+			})
 		}
 		all = append(all, w)
 	}

@@ -75,11 +75,13 @@ func (s *Service) checkRequest(by access.Caller, r allocationBody) error {
 			"request keys with the remote signer (keysteward allocate --remote-signer)", by.Name)
 	}
 	if r.RemoteSigner && (r.Recipient != nil || r.SlashingProtection) {
-		return problem.BadField("remoteSigner", "keys with the remote signer have no keystores: omit recipient and slashingProtection")
+		return problem.BadField("remoteSigner",
+			"keys with the remote signer have no keystores: omit recipient and slashingProtection")
 	}
 	if r.SlashingProtection && s.cfg.Chain == nil {
 		return problem.New(problem.NoWatermarks,
-			"slashingProtection: start the servers with --network, or for a custom network with --genesis-time and --genesis-validators-root")
+			"slashingProtection: start the servers with --network, "+
+				"or for a custom network with --genesis-time and --genesis-validators-root")
 	}
 	if r.Recipient == nil {
 		return nil
@@ -115,5 +117,6 @@ func (s *Service) limitRepeats(c *httpserver.Call, view *fsm.View, body allocati
 	if wait == 0 {
 		return nil
 	}
-	return c.DenyRepeat(wait, "pod %s/%s requested the same keys (fence %d) too often", body.Namespace, body.Pod, a.GetFence())
+	return c.DenyRepeat(wait, "pod %s/%s requested the same keys (fence %d) too often",
+		body.Namespace, body.Pod, a.GetFence())
 }

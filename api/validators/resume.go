@@ -19,7 +19,8 @@ func resumeDeposits(c *httpserver.Call, body wire.SeenStop) (httpserver.Answer, 
 		return httpserver.Answer{}, problem.BadField("account", "%v", err)
 	}
 	if body.ChainID < 1 || body.Nonce < 0 {
-		return httpserver.Answer{}, problem.BadField("nonce", "expected a chain ID from 1 and a nonce from 0, got %d and %d",
+		return httpserver.Answer{}, problem.BadField("nonce",
+			"expected a chain ID from 1 and a nonce from 0, got %d and %d",
 			body.ChainID, body.Nonce)
 	}
 	if err := c.Barrier(); err != nil {
@@ -30,7 +31,8 @@ func resumeDeposits(c *httpserver.Call, body wire.SeenStop) (httpserver.Answer, 
 	unseen := func(kind fsm.StopKind) bool { return !slices.Contains(fsm.StopKindsOf(body.Reason), kind) }
 	if stop != nil && body.Reason != "" && slices.ContainsFunc(fsm.StopKindsOf(stop.GetReason()), unseen) {
 		return httpserver.Answer{}, problem.New(problem.StaleStop,
-			"nothing was resumed, because the stop has a new reason; deal with each, then resume again: %s", stop.GetReason())
+			"nothing was resumed, because the stop has a new reason; deal with each, then resume again: %s",
+			stop.GetReason())
 	}
 	return c.Change(fsmpb.NewCommand(&fsmpb.ResumeDeposits{
 		ChainId: uint64(body.ChainID), Account: address[:], Nonce: uint64(body.Nonce),

@@ -60,6 +60,7 @@ func checkCopies(c *httpserver.Call, pubkey []byte) error {
 	if !slices.ContainsFunc(conditions.Check(conditions.Retire, facts), isOnlyCopy) {
 		return nil
 	}
-	return problem.New(problem.OnlyCopy, "key 0x%x: %s. Use force only if you have its keystore elsewhere; keysteward keys export writes one",
+	return problem.New(problem.OnlyCopy,
+		"key 0x%x: %s. Use force only if you have its keystore elsewhere; keysteward keys export writes one",
 		pubkey, strings.Join(conditions.Warnings(conditions.Retire, facts), "; "))
 }

@@ -13,12 +13,16 @@ import (
 // the objects that the caller may access.
 var (
 	allocators = httpserver.Access{
-		Rule: access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RolePod}}, Object: podOfBody,
+		Rule:   access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RolePod}},
+		Object: podOfBody,
 	}
 	releasers  = httpserver.Access{Rule: allocators.Rule, Object: podOfPath}
 	renewers   = httpserver.Access{Rule: access.Rule{Roles: allocators.Roles, RecallPods: true}, Object: podOfPath}
 	podReaders = httpserver.Access{
-		Rule: access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleViewer, access.RolePod}}, Object: podOfPath,
+		Rule: access.Rule{
+			Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleViewer, access.RolePod},
+		},
+		Object: podOfPath,
 	}
 	ownReaders = httpserver.Access{Rule: access.Readers, Object: httpserver.OwnOnly}
 	pausers    = httpserver.Access{Rule: access.Changers, Object: httpserver.OwnOnly}
@@ -63,34 +67,44 @@ func (s *Service) Routes() []httpserver.Route {
 		op(del, "/v1/pools/{pool}", admins.NoSessions(), onLeader, deletePool),
 		op(post, "/v1/pools/{pool}/offers", poolAdmins.NoSessions(), onLeader, httpserver.WithBody(s.offerKeys)),
 		op(get, "/v1/pools/{pool}/deposit-data", poolAdmins.NoSessions(), onLeader, s.offeredData, "from"),
-		op(post, "/v1/pools/{pool}/registrations", admins.NoSessions(), onLeader, httpserver.WithBody(s.registerOffers)),
+		op(post, "/v1/pools/{pool}/registrations", admins.NoSessions(), onLeader,
+			httpserver.WithBody(s.registerOffers)),
 		op(post, "/v1/keys/move", admins.NoSessions(), onLeader, httpserver.WithBody(moveKeys), "dryRun"),
-		op(post, "/v1/exit-requests", ejectors.NoSessions(), onLeader, httpserver.WithBody(s.requestExit)).Forwarded().OnError(s.recordRefusedExit),
+		op(post, "/v1/exit-requests", ejectors.NoSessions(), onLeader, httpserver.WithBody(s.requestExit)).
+			Forwarded().OnError(s.recordRefusedExit),
 		op(post, "/v1/key-checks", anyPoolChangers.WithSessions(), onLeader, httpserver.WithBody(s.checkKeys)),
 		op(post, "/v1/exit-previews", anyPoolChangers.WithSessions(), onLeader, httpserver.WithBody(s.previewExits)),
 		op(post, "/v1/signed-exits", anyPoolChangers.NoSessions(), onLeader, httpserver.WithBody(s.signExits)),
 		op(post, "/v1/allocations", allocators.NoSessions(), onLeader, httpserver.WithBody(s.allocate), "wait"),
 		op(get, "/v1/allocations", ownReaders.WithSessions(), reads, requireKnownPool(listAllocations), "pool"),
 		op(get, "/v1/allocations/{namespace}/{pod}", podReaders.WithSessions(), reads, getAllocation),
-		op(del, "/v1/allocations/{namespace}/{pod}", releasers.WithSessions(), onLeader, s.release, "fence", "podUid", "confirmStopped").
+		op(del, "/v1/allocations/{namespace}/{pod}", releasers.WithSessions(), onLeader, s.release,
+			"fence", "podUid", "confirmStopped").
 			OnAnyNetwork(),
-		op(post, "/v1/allocations/{namespace}/{pod}/lease", renewers.WithSessions(), onLeader, s.renewLease, "podUid", "fence", "begin").
+		op(post, "/v1/allocations/{namespace}/{pod}/lease", renewers.WithSessions(), onLeader,
+			s.renewLease, "podUid", "fence", "begin").
 			OnAnyNetwork(),
-		op(get, "/v1/keys", ownReaders.WithSessions(), reads, requireKnownPool(s.listKeys), "pool", "state", "validatorIndex", "cursor", "limit"),
+		op(get, "/v1/keys", ownReaders.WithSessions(), reads, requireKnownPool(s.listKeys), "pool",
+			"state", "validatorIndex", "cursor", "limit"),
 		op(get, "/v1/keys/{pubkey}", allReaders.WithSessions(), reads, s.getKey),
 		op(post, "/v1/keys/import", importers.NoSessions(), onLeader, httpserver.WithBody(s.importKeys)),
-		op(post, "/v1/keys/missing-deposits", anyPoolAdmins.WithSessions(), onLeader, httpserver.WithBody(s.missingDeposits)),
+		op(post, "/v1/keys/missing-deposits", anyPoolAdmins.WithSessions(), onLeader,
+			httpserver.WithBody(s.missingDeposits)),
 		op(post, "/v1/keys/export", admins.NoSessions(), onLeader, httpserver.WithBody(s.exportKeys)),
 		op(post, "/v1/keys/import-history", changers.NoSessions(), onLeader, s.importHistory, "time"),
 		op(post, "/v1/keys/export-history", changers.WithSessions(), onLeader, httpserver.WithBody(s.exportHistory)),
-		op(post, "/v1/keys/confirm-chain", admins.NoSessions(), onLeader, httpserver.WithBody(s.confirmChain), "dryRun"),
-		op(post, "/v1/keys/{pubkey}/confirm-stopped", keyChangers.WithSessions(), onLeader, httpserver.WithBody(s.confirmStopped)),
+		op(post, "/v1/keys/confirm-chain", admins.NoSessions(), onLeader,
+			httpserver.WithBody(s.confirmChain), "dryRun"),
+		op(post, "/v1/keys/{pubkey}/confirm-stopped", keyChangers.WithSessions(), onLeader,
+			httpserver.WithBody(s.confirmStopped)),
 		op(get, "/v1/keys/{pubkey}/exit", keyChangers.WithSessions(), onLeader, s.previewExit),
 		op(post, "/v1/keys/{pubkey}/exit", keyChangers.NoSessions(), onLeader, httpserver.WithBody(s.exitValidator)),
 		op(post, "/v1/keys/{pubkey}/retire", keyChangers.WithSessions(), onLeader, httpserver.WithBody(retireKey)),
-		op(get, "/v1/deposits", ownReaders.WithSessions(), reads, requireKnownPool(s.listDeposits), "pool", "state", "cursor", "limit"),
+		op(get, "/v1/deposits", ownReaders.WithSessions(), reads, requireKnownPool(s.listDeposits),
+			"pool", "state", "cursor", "limit"),
 		op(get, "/v1/signing/pauses", ownReaders.WithSessions(), reads, listPauses),
-		op(post, "/v1/signing/pause", pausers.WithSessions(), onLeader, httpserver.WithBody(pauseSigning)).OnAnyNetwork(),
+		op(post, "/v1/signing/pause", pausers.WithSessions(), onLeader, httpserver.WithBody(pauseSigning)).
+			OnAnyNetwork(),
 		op(post, "/v1/signing/resume", pausers.WithSessions(), onLeader, httpserver.WithBody(s.resumeSigning)),
 		op(get, "/v1/deposits/{pubkey}", ownReaders.WithSessions(), reads, getDeposit),
 		op(post, "/v1/deposits/resume", changers.WithSessions(), onLeader, httpserver.WithBody(resumeDeposits)),

@@ -37,7 +37,8 @@ func (s *Service) putSeed(c *httpserver.Call, body wire.SealedSeed) (httpserver.
 	}
 	plaintext, err := body.Sealed.Open(s.seedKey, wire.SeedInfo(c.Node().View().Meta().GetClusterId()))
 	if err != nil {
-		return httpserver.Answer{}, problem.BadField("sealed", "cannot be decrypted: it was encrypted for another cluster or altered")
+		return httpserver.Answer{}, problem.BadField("sealed",
+			"cannot be decrypted: it was encrypted for another cluster or altered")
 	}
 	defer clear(plaintext)
 	seed, err := validator.SeedFromBytes(plaintext)

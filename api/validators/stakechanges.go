@@ -41,10 +41,15 @@ func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (htt
 	planner := s.cfg.Stakes
 	if !planner.CanSend(op, v) {
 		return httpserver.Answer{}, problem.New(problem.WrongState, "only the withdrawal address %s can ask for this, "+
-			"not the funding account %s: get the transaction for its wallet from /v1/stake-preview", v.Owner(), planner.Account)
+			"not the funding account %s: get the transaction for its wallet from /v1/stake-preview",
+			v.Owner(), planner.Account)
 	}
 	plan := &fsmpb.PlanStakeChange{
-		Id: id, Operation: op, ChainId: planner.Network.ChainID, Account: planner.Account[:], Credentials: v.Credentials[:],
+		Id:          id,
+		Operation:   op,
+		ChainId:     planner.Network.ChainID,
+		Account:     planner.Account[:],
+		Credentials: v.Credentials[:],
 	}
 	if fsm.EndsValidator(op) {
 		plan.MaxExitsPerDay = s.cfg.MaxExitsPerDay
@@ -61,7 +66,8 @@ func (s *Service) changeStake(c *httpserver.Call, body wire.StakeOperation) (htt
 func getStakeChange(c *httpserver.Call) (httpserver.Answer, error) {
 	change := c.View.StakeChange(c.Param("id"))
 	if change == nil || !(visibleState{c}).seesChange(change) {
-		return httpserver.Answer{}, problem.New(problem.NotFound, "stake change %s does not exist", problem.Quote(c.Param("id")))
+		return httpserver.Answer{}, problem.New(problem.NotFound, "stake change %s does not exist",
+			problem.Quote(c.Param("id")))
 	}
 	return httpserver.OK(stakeChangeOf(change)), nil
 }
@@ -88,10 +94,16 @@ func (r visibleState) seesChange(s *fsmpb.StakeChange) bool {
 
 func stakeChangeOf(s *fsmpb.StakeChange) wire.StakeChange {
 	w := wire.StakeChange{
-		ID: s.GetId(), Operation: operationOf(s.GetOperation()), Reason: s.GetReason(),
-		State:   wire.StakeChangeState(strings.ToLower(strings.TrimPrefix(s.GetState().String(), "STATE_"))),
-		ChainID: httpserver.Int(s.GetChainId()), Account: httpserver.Hex(s.GetAccount()), PlannedAt: httpserver.Time(s.GetPlannedWallMs()),
-		Attempts: attemptsOf(s.GetAttempts()), TxHash: httpserver.Hex(s.GetTxHash()), BlockNumber: httpserver.Int(s.GetBlockNumber()),
+		ID:          s.GetId(),
+		Operation:   operationOf(s.GetOperation()),
+		Reason:      s.GetReason(),
+		State:       wire.StakeChangeState(strings.ToLower(strings.TrimPrefix(s.GetState().String(), "STATE_"))),
+		ChainID:     httpserver.Int(s.GetChainId()),
+		Account:     httpserver.Hex(s.GetAccount()),
+		PlannedAt:   httpserver.Time(s.GetPlannedWallMs()),
+		Attempts:    attemptsOf(s.GetAttempts()),
+		TxHash:      httpserver.Hex(s.GetTxHash()),
+		BlockNumber: httpserver.Int(s.GetBlockNumber()),
 	}
 	if s.GetVerdict() != fsmpb.Verdict_VERDICT_UNSPECIFIED {
 		w.BeaconChain = strings.ToLower(strings.TrimPrefix(s.GetVerdict().String(), "VERDICT_"))
@@ -104,7 +116,9 @@ func stakeChangeOf(s *fsmpb.StakeChange) wire.StakeChange {
 
 func operationOf(op *fsmpb.StakeOperation) wire.StakeOperation {
 	w := wire.StakeOperation{
-		Pubkey: httpserver.Hex(op.GetPubkey()), Target: httpserver.Hex(op.GetTarget()), AmountGwei: httpserver.Int(op.GetAmountGwei()),
+		Pubkey:     httpserver.Hex(op.GetPubkey()),
+		Target:     httpserver.Hex(op.GetTarget()),
+		AmountGwei: httpserver.Int(op.GetAmountGwei()),
 	}
 	for name, kind := range stakeKinds {
 		if kind == op.GetKind() {

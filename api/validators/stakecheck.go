@@ -53,8 +53,11 @@ func (s *Service) previewStake(c *httpserver.Call, body wire.StakeOperation) (ht
 		RequestFeeWei:         call.FeeWei,
 		WithdrawalCredentials: v.Credentials.String(), Warnings: warnings, ByCluster: s.cfg.Stakes.CanSend(op, v),
 		Transaction: wire.WalletTransaction{
-			ChainID: fmt.Sprintf("%#x", s.cfg.Stakes.Network.ChainID), To: call.To.Hex(), Value: fmt.Sprintf("%#x", call.Wei),
-			Data: httpserver.Hex(call.Input), Gas: fmt.Sprintf("%#x", stake.GasLimit),
+			ChainID: fmt.Sprintf("%#x", s.cfg.Stakes.Network.ChainID),
+			To:      call.To.Hex(),
+			Value:   fmt.Sprintf("%#x", call.Wei),
+			Data:    httpserver.Hex(call.Input),
+			Gas:     fmt.Sprintf("%#x", stake.GasLimit),
 		},
 	}
 	if v.Status != "" {
@@ -73,7 +76,8 @@ func (s *Service) keepRunningWarning(c *httpserver.Call) string {
 	if s.cfg.Beacon != nil && s.cfg.Chain != nil {
 		if rules, err := s.cfg.Beacon.Rules(c.Context()); err == nil {
 			end := rules.SyncDutyEnd(s.cfg.Chain.epochAt(time.Now()) + rules.ExitDelay)
-			return warning + "after its exit, until " + s.cfg.Chain.startOf(end).Format(time.RFC3339) + ", or later if the exit has to wait"
+			return warning + "after its exit, until " +
+				s.cfg.Chain.startOf(end).Format(time.RFC3339) + ", or later if the exit has to wait"
 		}
 	}
 	return warning + "for up to 512 epochs after its exit (55 hours on public networks)"
@@ -85,7 +89,8 @@ func parseOperation(body wire.StakeOperation) (op *fsmpb.StakeOperation, err err
 	case !body.Kind.Valid():
 		return nil, problem.BadField("kind", "must be top-up, withdrawal, exit or consolidation")
 	case body.AmountGwei < 0 || needsAmount != (body.AmountGwei > 0):
-		return nil, problem.BadField("amountGwei", "%d: a top-up or withdrawal needs a positive amount, other kinds have none", body.AmountGwei)
+		return nil, problem.BadField("amountGwei",
+			"%d: a top-up or withdrawal needs a positive amount, other kinds have none", body.AmountGwei)
 	case (body.Kind == wire.StakeOperationKindConsolidation) != (body.Target != ""):
 		return nil, problem.BadField("target", "a consolidation needs it, other kinds have none")
 	}
@@ -105,9 +110,12 @@ const (
 )
 
 // checkStake checks that an operation is possible, and returns its validator and any warnings.
-func (s *Service) checkStake(c *httpserver.Call, op *fsmpb.StakeOperation, warns bool) (v stake.Validator, warnings []string, err error) {
+func (s *Service) checkStake(
+	c *httpserver.Call, op *fsmpb.StakeOperation, warns bool,
+) (v stake.Validator, warnings []string, err error) {
 	if s.cfg.Stakes == nil {
-		return v, nil, problem.New(problem.WrongState, "the servers have no execution client: start them with --execution-rpc")
+		return v, nil, problem.New(problem.WrongState,
+			"the servers have no execution client: start them with --execution-rpc")
 	}
 	view := c.Node().View()
 	roles := stake.Roles(op)
@@ -168,7 +176,9 @@ func (s *Service) checkQueues(c *httpserver.Call, op *fsmpb.StakeOperation) erro
 
 // stakeOf returns the validator of a key with its current data from the beacon chain. If there is
 // no beacon node, or the chain does not know the key yet, it uses the cluster's records.
-func (s *Service) stakeOf(c *httpserver.Call, view *fsm.View, key []byte, role conditions.Operation) (stake.Validator, error) {
+func (s *Service) stakeOf(
+	c *httpserver.Call, view *fsm.View, key []byte, role conditions.Operation,
+) (stake.Validator, error) {
 	pubkey := validator.PublicKey(key)
 	if view.Key(key) == nil {
 		return stake.Validator{}, problem.New(problem.NotFound, "key %s does not exist", pubkey)

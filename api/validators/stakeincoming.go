@@ -39,14 +39,17 @@ func (s *Service) addIncoming(c *httpserver.Call, facts []conditions.Facts) {
 	own := changesByReceiver(c.Node().View())
 	for i, f := range facts {
 		pubkey := f.Key.GetPubkey()
-		facts[i].IncomingGwei = incomingGwei(f.View, own[string(pubkey)], queued[validator.PublicKey(pubkey)], queuedFirstDeposit(f))
+		facts[i].IncomingGwei = incomingGwei(f.View, own[string(pubkey)],
+			queued[validator.PublicKey(pubkey)], queuedFirstDeposit(f))
 		if err != nil {
 			facts[i].IncomingUnknown = err.Error()
 		}
 	}
 }
 
-func (s *Service) readIncoming(ctx context.Context, keys []*fsmpb.Key) (all map[validator.PublicKey]beacon.Incoming, err error) {
+func (s *Service) readIncoming(
+	ctx context.Context, keys []*fsmpb.Key,
+) (all map[validator.PublicKey]beacon.Incoming, err error) {
 	if s.cfg.IncomingOf != nil {
 		return s.cfg.IncomingOf(ctx, keys)
 	}

@@ -48,7 +48,9 @@ type Sealer interface {
 	// ImportKeys encrypts the secret keys and proposes their import on behalf of the caller. The
 	// result says for each key, in the same order, whether it is new. ImportKeys does not zero the
 	// secrets.
-	ImportKeys(ctx context.Context, pool string, secrets []*validator.SecretKey, caller *fsmpb.Caller, requestID string) (fsm.Imported, error)
+	ImportKeys(
+		ctx context.Context, pool string, secrets []*validator.SecretKey, caller *fsmpb.Caller, requestID string,
+	) (fsm.Imported, error)
 	// InstallSeed encrypts the seed and proposes to store it on behalf of the caller.
 	InstallSeed(ctx context.Context, seed *validator.Seed, caller *fsmpb.Caller, requestID string) error
 	// Sealed reports whether the node is sealed, and why.
@@ -111,7 +113,9 @@ type Config struct {
 	QueueObstacle func(context.Context, *fsmpb.StakeOperation) (string, error)
 	// Lookup, if set, replaces the lookups of Beacon, which wait for the queue of partial
 	// withdrawals.
-	Lookup func(context.Context, []validator.PublicKey, beacon.QueueUse) (map[validator.PublicKey]*beacon.Validator, error)
+	Lookup func(
+		context.Context, []validator.PublicKey, beacon.QueueUse,
+	) (map[validator.PublicKey]*beacon.Validator, error)
 	// IncomingOf returns the stake that waits for validators in the beacon chain's queues. It is
 	// nil without a beacon node.
 	IncomingOf func(context.Context, []*fsmpb.Key) (map[validator.PublicKey]beacon.Incoming, error)
@@ -148,7 +152,8 @@ type Config struct {
 func (c Config) check() error {
 	switch {
 	case c.Witness != WitnessNone && c.Witness != WitnessOperator && c.Witness != WitnessKubernetes:
-		return fmt.Errorf("witness %q: must be %q, %q or %q", c.Witness, WitnessNone, WitnessOperator, WitnessKubernetes)
+		return fmt.Errorf("witness %q: must be %q, %q or %q",
+			c.Witness, WitnessNone, WitnessOperator, WitnessKubernetes)
 	case c.RestAfterProof < 0:
 		return fmt.Errorf("negative quarantine of %s after proof of termination", c.RestAfterProof)
 	case c.MaxKeysPerPod < 0 || c.MaxKeysPerPod > fsm.MaxKeysPerPod:
@@ -190,6 +195,15 @@ func New(cfg Config, server httpserver.Config) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create HPKE key: %w", err)
 	}
-	s := &Service{cfg: cfg, repeatLimit: ratelimit.New(repeatsPerSecond, repeatsBurst), seedKey: key, seedRecipient: recipient}
-	return s, server.Registry.Register(&keyCollector{state: server.Node.View, pools: &s.poolCounts, shares: server.Shares})
+	s := &Service{
+		cfg:           cfg,
+		repeatLimit:   ratelimit.New(repeatsPerSecond, repeatsBurst),
+		seedKey:       key,
+		seedRecipient: recipient,
+	}
+	return s, server.Registry.Register(&keyCollector{
+		state:  server.Node.View,
+		pools:  &s.poolCounts,
+		shares: server.Shares,
+	})
 }

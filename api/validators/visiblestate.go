@@ -28,7 +28,9 @@ func filter[T any](all iter.Seq[T], matches func(T) bool) iter.Seq[T] {
 // requireKnownPool wraps a handler and validates the query parameter "pool". The request fails if
 // that pool does not exist or the caller may not use it, because an empty answer would be
 // misleading.
-func requireKnownPool(handle func(*httpserver.Call) (httpserver.Answer, error)) func(*httpserver.Call) (httpserver.Answer, error) {
+func requireKnownPool(
+	handle func(*httpserver.Call) (httpserver.Answer, error),
+) func(*httpserver.Call) (httpserver.Answer, error) {
 	return func(c *httpserver.Call) (httpserver.Answer, error) {
 		if pool := c.Query.Get("pool"); pool != "" && !c.Caller.InPool(pool) {
 			return httpserver.Answer{}, c.DenyAccess("pool " + problem.Quote(pool))

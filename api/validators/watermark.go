@@ -35,7 +35,10 @@ func (c Chain) slotAt(t time.Time) int64 {
 //nolint:gosec // none of these is negative
 func (c Chain) timeAt(t time.Time) fsm.ChainTime {
 	return fsm.ChainTime{
-		Slot: uint64(c.slotAt(t)), SlotsPerEpoch: uint64(c.SlotsPerEpoch), SlotMS: uint64(c.SecondsPerSlot) * 1000, WallMS: t.UnixMilli(),
+		Slot:          uint64(c.slotAt(t)),
+		SlotsPerEpoch: uint64(c.SlotsPerEpoch),
+		SlotMS:        uint64(c.SecondsPerSlot) * 1000,
+		WallMS:        t.UnixMilli(),
 	}
 }
 

@@ -43,7 +43,8 @@ func answerWithheld(view *fsm.View, body allocationBody, refusal *fsm.Refusal) (
 	case fsm.RanElsewhere:
 		reason.Code = reasonQuarantine
 	case fsm.StaleFence, fsm.KeyInUse:
-		return httpserver.Answer{}, problem.New(problem.OutcomeUnknown, "the pod has just lost a key: repeat the request")
+		return httpserver.Answer{}, problem.New(problem.OutcomeUnknown,
+			"the pod has just lost a key: repeat the request")
 	default:
 		return httpserver.Answer{}, refusal
 	}
@@ -53,8 +54,12 @@ func answerWithheld(view *fsm.View, body allocationBody, refusal *fsm.Refusal) (
 // waitForKeystores answers 202 to a pod that gets no secrets yet, whether it holds its keys or not.
 func waitForKeystores(view *fsm.View, body allocationBody, reason wire.Reason) httpserver.Answer {
 	p := wire.PendingAllocation{
-		ClusterID: view.Meta().GetClusterId(), Namespace: body.Namespace, Pod: body.Pod, PodUID: body.PodUID, Reason: reason,
-		Since: time.Now().UTC(),
+		ClusterID: view.Meta().GetClusterId(),
+		Namespace: body.Namespace,
+		Pod:       body.Pod,
+		PodUID:    body.PodUID,
+		Reason:    reason,
+		Since:     time.Now().UTC(),
 	}
 	if a := view.Allocation(body.Namespace, body.Pod); a.GetPod().GetUid() == body.PodUID {
 		p.Held = len(a.GetKeys())

@@ -14,7 +14,8 @@ const leastBytes = 1 << 20
 
 var (
 	quantity        = regexp.MustCompile(`^\+?([0-9.]{1,30})([a-zA-Z]{0,2})$`)
-	resourceInBytes = regexp.MustCompile(`(^|^limits\.|(^|/)requests\.)(memory|storage|ephemeral-storage|hugepages-\w+)$`)
+	resourceInBytes = regexp.MustCompile(
+		`(^|^limits\.|(^|/)requests\.)(memory|storage|ephemeral-storage|hugepages-\w+)$`)
 	resourceInCores = regexp.MustCompile(`^((requests|limits)\.)?cpu$`)
 	fractions       = map[string]float64{"": 1, "m": 1e3, "u": 1e6, "n": 1e9}
 )
@@ -43,9 +44,11 @@ func amountWarning(resource, amount string) string {
 	case number == 0:
 	case resourceInBytes.MatchString(resource) && isSmallUnit && number/divisor < leastBytes:
 		bytes := strconv.FormatFloat(number/divisor, 'f', -1, 64)
-		return fmt.Sprintf("%s: %s means %s bytes: write %sMi for mebibytes, or %[4]sGi for gibibytes", resource, amount, bytes, digits)
+		return fmt.Sprintf("%s: %s means %s bytes: write %sMi for mebibytes, or %[4]sGi for gibibytes",
+			resource, amount, bytes, digits)
 	case resourceInCores.MatchString(resource) && strings.ContainsAny(parts[2], "iMGTPE"):
-		return fmt.Sprintf("%s: %s has a unit of memory: write %sm for thousandths of a core, or %[3]s for cores", resource, amount, digits)
+		return fmt.Sprintf("%s: %s has a unit of memory: write %sm for thousandths of a core, or %[3]s for cores",
+			resource, amount, digits)
 	}
 	return ""
 }

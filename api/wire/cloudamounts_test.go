@@ -20,10 +20,14 @@ func TestAmountsThatCannotBeMeant(t *testing.T) {
 		require.Len(t, warns(text), 1, text)
 	}
 	for _, text := range []string{
-		"cpu=500m", "limits.cpu=2k", "cpu=4", "memory=1.5Gi", "memory=512M", "memory=536870912", "memory=1181116006400m", "memory=129e6",
-		"requests.storage=0", "pods=20", "requests.nvidia.com/gpu=1", "requests.example.com/memory=2", "memory=", "memory=.",
+		"cpu=500m", "limits.cpu=2k", "cpu=4", "memory=1.5Gi", "memory=512M", "memory=536870912",
+		"memory=1181116006400m", "memory=129e6",
+		"requests.storage=0", "pods=20", "requests.nvidia.com/gpu=1",
+		"requests.example.com/memory=2", "memory=", "memory=.",
 	} {
 		require.Empty(t, warns(text), text)
 	}
-	require.Equal(t, []string{"here: memory: 512m means 0.512 bytes: write 512Mi for mebibytes, or 512Gi for gibibytes"}, warns("memory=512m"))
+	require.Equal(t, []string{
+		"here: memory: 512m means 0.512 bytes: write 512Mi for mebibytes, or 512Gi for gibibytes",
+	}, warns("memory=512m"))
 }

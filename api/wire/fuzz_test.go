@@ -11,7 +11,9 @@ import (
 func FuzzRecipient(f *testing.F) {
 	mine, recipient, err := NewRecipient(KEMX25519)
 	require.NoError(f, err)
-	for _, r := range []Recipient{recipient, {Kem: KEMMLKEM768X25519, Key: make([]byte, 1216)}, {Kem: 32, Key: make([]byte, 32)}, {}} {
+	for _, r := range []Recipient{
+		recipient, {Kem: KEMMLKEM768X25519, Key: make([]byte, 1216)}, {Kem: 32, Key: make([]byte, 32)}, {},
+	} {
 		text, err := json.Marshal(r)
 		require.NoError(f, err)
 		f.Add(text, []byte("ciphertext"))

@@ -26,9 +26,11 @@ func TestSealedOpensOnlyWithSameInfo(t *testing.T) {
 			require.Equal(t, "secret", string(plain))
 
 			for name, other := range map[string][]byte{
-				"cluster": AllocationInfo("other", "ns", "pod", "uid"), "namespace": AllocationInfo("cluster", "other", "pod", "uid"),
-				"pod": AllocationInfo("cluster", "ns", "other", "uid"), "uid": AllocationInfo("cluster", "ns", "pod", "other"),
-				"purpose": SeedInfo("cluster"),
+				"cluster":   AllocationInfo("other", "ns", "pod", "uid"),
+				"namespace": AllocationInfo("cluster", "other", "pod", "uid"),
+				"pod":       AllocationInfo("cluster", "ns", "other", "uid"),
+				"uid":       AllocationInfo("cluster", "ns", "pod", "other"),
+				"purpose":   SeedInfo("cluster"),
 			} {
 				_, err := sealed.Open(private, other)
 				require.ErrorIs(t, err, ErrSealed, name)
@@ -101,7 +103,8 @@ func TestInfoIsUnambiguous(t *testing.T) {
 		}
 	}
 	for _, separator := range []string{"\x00", "/", "\x00\x00\x00\x01"} {
-		require.NotEqual(t, AllocationInfo("a"+separator+"b", "c", "d", "e"), AllocationInfo("a", "b"+separator+"c", "d", "e"))
+		require.NotEqual(t, AllocationInfo("a"+separator+"b", "c", "d", "e"),
+			AllocationInfo("a", "b"+separator+"c", "d", "e"))
 	}
 }
 

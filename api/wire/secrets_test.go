@@ -43,7 +43,8 @@ func TestSecretsPrintAsRedacted(t *testing.T) {
 	}
 	encoded, err := all.Encode()
 	require.NoError(t, err)
-	require.JSONEq(t, `{"fence":3,"keys":[{"pubkey":"0xaa","path":"","secret":"`+base64.StdEncoding.EncodeToString(secret)+`"}]}`,
+	require.JSONEq(t,
+		`{"fence":3,"keys":[{"pubkey":"0xaa","path":"","secret":"`+base64.StdEncoding.EncodeToString(secret)+`"}]}`,
 		string(encoded))
 	decoded, err := DecodeSecrets(encoded)
 	require.NoError(t, err)

@@ -57,7 +57,9 @@ func TestDocumentedVectorsDecrypt(t *testing.T) {
 	require.NoError(t, err)
 	v := vectors[0]
 	inBase64 := base64.StdEncoding.EncodeToString
-	for _, value := range []string{v.PrivateKey, inBase64(v.Recipient.Key), v.Info, inBase64(v.Secrets.Ciphertext), v.Plaintext} {
+	for _, value := range []string{
+		v.PrivateKey, inBase64(v.Recipient.Key), v.Info, inBase64(v.Secrets.Ciphertext), v.Plaintext,
+	} {
 		require.Contains(t, strings.Join(strings.Fields(string(page)), ""), value)
 	}
 }

@@ -106,15 +106,23 @@ func TestManipulationIsDetected(t *testing.T) {
 		change    func(l *clienttest.AuditLog)
 		wantError string
 	}{
-		"a field":         {func(l *clienttest.AuditLog) { l.Records[3].Detail = "" }, "broken at record 4: its hash"},
-		"a hash":          {func(l *clienttest.AuditLog) { l.Records[3].Hash = l.Records[2].Hash }, "broken at record 4: its hash"},
-		"dropped":         {func(l *clienttest.AuditLog) { l.Records = slices.Delete(l.Records, 3, 4) }, "broken at record 4: found record 5"},
-		"anchor":          {func(l *clienttest.AuditLog) { l.Anchor.Hash = l.Records[0].Hash }, "broken at record 1"},
-		"rewritten":       {func(l *clienttest.AuditLog) { l.Records[3].Detail = ""; l.Chain(3) }, "history was rewritten"},
-		"cut back":        {func(l *clienttest.AuditLog) { l.Records = l.Records[:5] }, "the log was truncated"},
-		"newer version":   {func(l *clienttest.AuditLog) { l.Records[3].Version = 9 }, "upgrade the program"},
-		"no longer there": {func(l *clienttest.AuditLog) { l.Add(5); l.Drop(12) }, "no longer keeps the saved record 10"},
-		"wrong numbers":   {func(l *clienttest.AuditLog) { l.Records[0].Seq = 0 }, "invalid number"},
+		"a field": {func(l *clienttest.AuditLog) { l.Records[3].Detail = "" }, "broken at record 4: its hash"},
+		"a hash": {
+			func(l *clienttest.AuditLog) { l.Records[3].Hash = l.Records[2].Hash }, "broken at record 4: its hash",
+		},
+		"dropped": {func(l *clienttest.AuditLog) {
+			l.Records = slices.Delete(l.Records, 3, 4)
+		}, "broken at record 4: found record 5"},
+		"anchor": {func(l *clienttest.AuditLog) { l.Anchor.Hash = l.Records[0].Hash }, "broken at record 1"},
+		"rewritten": {
+			func(l *clienttest.AuditLog) { l.Records[3].Detail = ""; l.Chain(3) }, "history was rewritten",
+		},
+		"cut back":      {func(l *clienttest.AuditLog) { l.Records = l.Records[:5] }, "the log was truncated"},
+		"newer version": {func(l *clienttest.AuditLog) { l.Records[3].Version = 9 }, "upgrade the program"},
+		"no longer there": {
+			func(l *clienttest.AuditLog) { l.Add(5); l.Drop(12) }, "no longer keeps the saved record 10",
+		},
+		"wrong numbers": {func(l *clienttest.AuditLog) { l.Records[0].Seq = 0 }, "invalid number"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -144,10 +152,14 @@ func TestFilesMatchCluster(t *testing.T) {
 		"whole":   {[][]byte{text}, 20, []audit.Gap{}, 0},
 		"rotated": {[][]byte{lines(text, 1, 7), lines(text, 8, 20)}, 20, []audit.Gap{}, 0},
 		"between files": {
-			[][]byte{lines(text, 1, 7), lines(text, 10, 20)}, 18, []audit.Gap{{First: 8, Last: 9, Reason: "no file has these records"}}, 0,
+			[][]byte{lines(text, 1, 7), lines(text, 10, 20)},
+			18,
+			[]audit.Gap{{First: 8, Last: 9, Reason: "no file has these records"}},
+			0,
 		},
 		"said": {
-			[][]byte{slices.Concat(lines(text, 1, 7), gapLine(t, audit.Gap{First: 8, Last: 9, Reason: "x"}), lines(text, 10, 20))},
+			[][]byte{slices.Concat(lines(text, 1, 7),
+				gapLine(t, audit.Gap{First: 8, Last: 9, Reason: "x"}), lines(text, 10, 20))},
 			18,
 			[]audit.Gap{{First: 8, Last: 9, Reason: "x"}},
 			0,
@@ -156,7 +168,10 @@ func TestFilesMatchCluster(t *testing.T) {
 		"older than all":   {[][]byte{lines(text, 1, 3)}, 3, []audit.Gap{}, 1},
 		"up to the anchor": {[][]byte{lines(text, 1, 5)}, 5, []audit.Gap{}, 0},
 		"begins in the middle": {
-			[][]byte{lines(text, 8, 20)}, 13, []audit.Gap{{First: 6, Last: 7, Reason: "the first file begins after them"}}, 0,
+			[][]byte{lines(text, 8, 20)},
+			13,
+			[]audit.Gap{{First: 6, Last: 7, Reason: "the first file begins after them"}},
+			0,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -189,17 +204,27 @@ func TestManipulatedFiles(t *testing.T) {
 		file      []byte
 		wantError string
 	}{
-		"a byte":      {bytes.Replace(text, []byte(`"r-7"`), []byte(`"r-8"`), 1), "broken at record 7"},
-		"a line":      {slices.Concat(lines(text, 1, 4), lines(text, 6, 12)), "broken at record 5"},
-		"swapped":     {slices.Concat(lines(text, 1, 4), lines(text, 6, 6), lines(text, 5, 5), lines(text, 7, 12)), "broken at record 5"},
-		"twice":       {slices.Concat(lines(text, 1, 4), lines(text, 4, 12)), "broken at record 5"},
-		"no record":   {slices.Concat(lines(text, 1, 4), []byte("{}\n")), "line 5"},
-		"another gap": {slices.Concat(lines(text, 1, 4), gapLine(t, audit.Gap{First: 6, Last: 7}), lines(text, 8, 12)), "a gap from record 6"},
-		"history":     {slices.Concat(lines(text, 1, 4), gapLine(t, audit.Gap{First: 1, Last: 0, Reason: "another one"}), text), "another one"},
-		"rewritten":   {other.Lines(), "history was rewritten"},
-		"its first":   {lines(first.Lines(), 5, 12), "record 5 differs between cluster and file"},
+		"a byte": {bytes.Replace(text, []byte(`"r-7"`), []byte(`"r-8"`), 1), "broken at record 7"},
+		"a line": {slices.Concat(lines(text, 1, 4), lines(text, 6, 12)), "broken at record 5"},
+		"swapped": {
+			slices.Concat(lines(text, 1, 4), lines(text, 6, 6), lines(text, 5, 5), lines(text, 7, 12)),
+			"broken at record 5",
+		},
+		"twice":     {slices.Concat(lines(text, 1, 4), lines(text, 4, 12)), "broken at record 5"},
+		"no record": {slices.Concat(lines(text, 1, 4), []byte("{}\n")), "line 5"},
+		"another gap": {
+			slices.Concat(lines(text, 1, 4), gapLine(t, audit.Gap{First: 6, Last: 7}), lines(text, 8, 12)),
+			"a gap from record 6",
+		},
+		"history": {
+			slices.Concat(lines(text, 1, 4), gapLine(t, audit.Gap{First: 1, Last: 0, Reason: "another one"}), text),
+			"another one",
+		},
+		"rewritten": {other.Lines(), "history was rewritten"},
+		"its first": {lines(first.Lines(), 5, 12), "record 5 differs between cluster and file"},
 		"more than is": {
-			slices.Concat(text, func() []byte { l := clienttest.NewAuditLog(13); return lines(l.Lines(), 13, 13) }()), "the log was truncated",
+			slices.Concat(text, func() []byte { l := clienttest.NewAuditLog(13); return lines(l.Lines(), 13, 13) }()),
+			"the log was truncated",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

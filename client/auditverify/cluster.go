@@ -94,12 +94,14 @@ func (v *clusterVerifier) verifyPage(page wire.AuditPage, noted []audit.Head) er
 		v.chain.Expect(noted...)
 		v.chain.Expect(v.runEnds...)
 		if anchor.Seq > 0 && len(anchor.Hash) == 0 {
-			v.Notes = append(v.Notes, fmt.Sprintf("record %d cannot be verified: the hash before it is unknown", anchor.Seq+1))
+			v.Notes = append(v.Notes,
+				fmt.Sprintf("record %d cannot be verified: the hash before it is unknown", anchor.Seq+1))
 		}
 	}
 	if anchor.Seq > v.chain.Head().Seq || v.Records == 0 {
 		if v.Records > 0 {
-			v.Notes = append(v.Notes, fmt.Sprintf("the cluster deleted records %d to %d during the verification", v.chain.Head().Seq+1, anchor.Seq))
+			v.Notes = append(v.Notes, fmt.Sprintf("the cluster deleted records %d to %d during the verification",
+				v.chain.Head().Seq+1, anchor.Seq))
 		}
 		if err := v.chain.Skip(anchor); err != nil {
 			return err
@@ -160,10 +162,12 @@ func (v *clusterVerifier) checkMissingRecords(s *Shipped) error {
 			errs = append(errs, fmt.Errorf("%w: record %d existed, but the newest one is %d: the log was truncated",
 				ErrDifferent, h.Seq, v.Head.Seq))
 		case containsHead(s.unseen, h):
-			errs = append(errs, fmt.Errorf("%w: the cluster no longer keeps the saved record %d: give the files that contain it",
-				ErrDifferent, h.Seq))
+			errs = append(errs,
+				fmt.Errorf("%w: the cluster no longer keeps the saved record %d: give the files that contain it",
+					ErrDifferent, h.Seq))
 		default:
-			v.Notes = append(v.Notes, fmt.Sprintf("the cluster no longer keeps the files' records up to %d: only their own chain was verified",
+			v.Notes = append(v.Notes, fmt.Sprintf(
+				"the cluster no longer keeps the files' records up to %d: only their own chain was verified",
 				h.Seq))
 		}
 	}

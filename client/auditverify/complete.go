@@ -50,7 +50,8 @@ func (s *Shipped) hasFiles() bool { return s.files > 0 }
 // contain.
 func (h *history) reportMissingStart(r *Report, oldest uint64) {
 	if h.start > oldest {
-		r.Gaps = append([]audit.Gap{{First: oldest, Last: h.start - 1, Reason: "the first file begins after them"}}, r.Gaps...)
+		r.Gaps = append([]audit.Gap{{First: oldest, Last: h.start - 1, Reason: "the first file begins after them"}},
+			r.Gaps...)
 	}
 }
 
@@ -76,11 +77,14 @@ func (s *Shipped) checkLag(r *Report, next audit.Record, b Bounds) error {
 	}
 	switch behind := b.Newest.Seq - end; {
 	case behind <= b.MaxLag:
-		r.Notes = append(r.Notes, fmt.Sprintf("the newest %d records, up to %d, are missing in the files, as allowed", behind, b.Newest.Seq))
+		r.Notes = append(r.Notes, fmt.Sprintf("the newest %d records, up to %d, are missing in the files, as allowed",
+			behind, b.Newest.Seq))
 	case next.Seq == end+1 && b.Asked.Sub(time.UnixMilli(next.WallMs)).Abs() <= shippingGracePeriod:
-		r.Notes = append(r.Notes, fmt.Sprintf("records %d to %d are not in the files yet: they are newer than %s", end+1, b.Newest.Seq, shippingGracePeriod))
+		r.Notes = append(r.Notes, fmt.Sprintf("records %d to %d are not in the files yet: they are newer than %s",
+			end+1, b.Newest.Seq, shippingGracePeriod))
 	default:
-		return fmt.Errorf("%w: the file ends at record %d, the cluster's newest is %d: the file was truncated, or its node is stopped",
+		return fmt.Errorf("%w: the file ends at record %d, the cluster's newest is %d: "+
+			"the file was truncated, or its node is stopped",
 			ErrIncomplete, end, b.Newest.Seq)
 	}
 	return nil

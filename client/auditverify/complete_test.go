@@ -18,7 +18,8 @@ func TestTruncatedFiles(t *testing.T) {
 	text := l.Lines()
 	l.Drop(3)
 	declaredGap := gapLine(t, audit.Gap{First: 1, Last: 9, Anchor: l.Records[5].Hash, Reason: "x"})
-	const late = "the file ends at record 15, the cluster's newest is 23: the file was truncated, or its node is stopped"
+	const late = "the file ends at record 15, the cluster's newest is 23: " +
+		"the file was truncated, or its node is stopped"
 	for name, test := range map[string]struct {
 		files     [][]byte
 		bounds    Bounds
@@ -35,19 +36,48 @@ func TestTruncatedFiles(t *testing.T) {
 		"end, more than the lag": {[][]byte{lines(text, 1, 15)}, Bounds{MaxLag: 7}, late, 0, 0},
 		"end, in a line":         {[][]byte{text[:len(text)-1]}, Bounds{}, "the file ends at record 22", 0, 1},
 		"end, all that is kept":  {[][]byte{lines(text, 1, 2)}, Bounds{}, "the file ends at record 2", 0, 1},
-		"a clock that never ran": {[][]byte{lines(text, 1, 2)}, Bounds{Asked: time.UnixMilli(0)}, "the file ends at record 2", 0, 1},
-		"beginning":              {[][]byte{lines(text, 10, 23)}, Bounds{}, "records 4 to 9 are missing", 9, 0},
-		"beginning is allowed":   {[][]byte{lines(text, 10, 23)}, Bounds{AllowGaps: true}, "", 9, 0},
-		"beginning, lag":         {[][]byte{lines(text, 10, 23)}, Bounds{MaxLag: 23}, "records 4 to 9 are missing", 9, 0},
-		"beginning is said":      {[][]byte{slices.Concat(declaredGap, lines(text, 10, 23))}, Bounds{}, "records 1 to 9 are missing: x", 9, 0},
-		"said and allowed":       {[][]byte{slices.Concat(declaredGap, lines(text, 10, 23))}, Bounds{AllowGaps: true}, "", 9, 0},
+		"a clock that never ran": {
+			[][]byte{lines(text, 1, 2)},
+			Bounds{Asked: time.UnixMilli(0)},
+			"the file ends at record 2",
+			0,
+			1,
+		},
+		"beginning":            {[][]byte{lines(text, 10, 23)}, Bounds{}, "records 4 to 9 are missing", 9, 0},
+		"beginning is allowed": {[][]byte{lines(text, 10, 23)}, Bounds{AllowGaps: true}, "", 9, 0},
+		"beginning, lag": {
+			[][]byte{lines(text, 10, 23)},
+			Bounds{MaxLag: 23},
+			"records 4 to 9 are missing",
+			9,
+			0,
+		},
+		"beginning is said": {
+			[][]byte{slices.Concat(declaredGap, lines(text, 10, 23))},
+			Bounds{},
+			"records 1 to 9 are missing: x",
+			9,
+			0,
+		},
+		"said and allowed": {
+			[][]byte{slices.Concat(declaredGap, lines(text, 10, 23))},
+			Bounds{AllowGaps: true},
+			"",
+			9,
+			0,
+		},
 		"said wrongly": {
-			[][]byte{slices.Concat(gapLine(t, audit.Gap{First: 1, Last: 9, Anchor: l.Head().Hash}), lines(text, 10, 23))},
+			[][]byte{slices.Concat(gapLine(t, audit.Gap{First: 1, Last: 9, Anchor: l.Head().Hash}),
+				lines(text, 10, 23))},
 			Bounds{AllowGaps: true},
 			"broken at record 10", 0, 0,
 		},
 		"midst": {
-			[][]byte{lines(text, 1, 9), lines(text, 12, 23)}, Bounds{}, "records 10 to 11 are missing: no file has these records", 11, 0,
+			[][]byte{lines(text, 1, 9), lines(text, 12, 23)},
+			Bounds{},
+			"records 10 to 11 are missing: no file has these records",
+			11,
+			0,
 		},
 		"beginning and midst": {[][]byte{lines(text, 5, 9), lines(text, 12, 23)}, Bounds{}, "(and 1 more gaps)", 4, 0},
 		"both ends":           {[][]byte{lines(text, 10, 15)}, Bounds{}, late, 9, 0},
@@ -55,10 +85,15 @@ func TestTruncatedFiles(t *testing.T) {
 		"one of two is empty": {[][]byte{text, nil}, Bounds{}, "the file is empty", 0, 0},
 		"no whole line":       {[][]byte{text[:9]}, Bounds{MaxLag: 23}, "no complete line", 0, 0},
 		"nothing but a gap": {
-			[][]byte{gapLine(t, audit.Gap{First: 1, Last: 23, Anchor: l.Head().Hash})}, Bounds{AllowGaps: true}, "no records", 0, 0,
+			[][]byte{gapLine(t, audit.Gap{First: 1, Last: 23, Anchor: l.Head().Hash})},
+			Bounds{AllowGaps: true},
+			"no records",
+			0,
+			0,
 		},
 		"a gap hides the end": {
-			[][]byte{slices.Concat(lines(text, 1, 15), gapLine(t, audit.Gap{First: 16, Last: 23, Anchor: l.Head().Hash}))},
+			[][]byte{slices.Concat(lines(text, 1, 15),
+				gapLine(t, audit.Gap{First: 16, Last: 23, Anchor: l.Head().Hash}))},
 			Bounds{AllowGaps: true},
 			late, 23, 0,
 		},
@@ -157,19 +192,33 @@ func TestTruncatedFilesWithoutCluster(t *testing.T) {
 		"whole": {[][]byte{text}, noted, false, ""},
 		"end":   {[][]byte{lines(text, 1, 15)}, nil, false, ""}, // and a note
 		"end that was noted": {
-			[][]byte{lines(text, 1, 15)}, noted, true, "the file ends at record 15, but record 18 was saved: the file was truncated",
+			[][]byte{lines(text, 1, 15)},
+			noted,
+			true,
+			"the file ends at record 15, but record 18 was saved: the file was truncated",
 		},
 		"another one was noted": {[][]byte{text}, []audit.Head{{Seq: 18, Hash: l.Head().Hash}}, true, "record 18:"},
 		"beginning":             {[][]byte{lines(text, 10, 23)}, noted, false, "records 1 to 9 are missing"},
 		"beginning is allowed":  {[][]byte{lines(text, 10, 23)}, noted, true, ""},
 		"noted and not there":   {[][]byte{lines(text, 20, 23)}, noted, true, "no file contains the saved record 18"},
-		"midst":                 {[][]byte{lines(text, 1, 9), lines(text, 12, 23)}, noted, false, "records 10 to 11 are missing"},
-		"empty":                 {[][]byte{nil}, nil, true, "the file is empty"},
+		"midst": {
+			[][]byte{lines(text, 1, 9), lines(text, 12, 23)},
+			noted,
+			false,
+			"records 10 to 11 are missing",
+		},
+		"empty": {[][]byte{nil}, nil, true, "the file is empty"},
 		"behind another history": {
-			[][]byte{slices.Concat(gapLine(t, audit.Gap{First: 10, Last: 9, Anchor: l.Records[8].Hash}), lines(text, 10, 23))},
+			[][]byte{slices.Concat(gapLine(t, audit.Gap{First: 10, Last: 9, Anchor: l.Records[8].Hash}),
+				lines(text, 10, 23))},
 			noted, false, "records 1 to 9 are missing",
 		},
-		"a record was taken away": {[][]byte{slices.Concat(lines(text, 1, 9), lines(text, 11, 23))}, nil, true, "broken at record 10"},
+		"a record was taken away": {
+			[][]byte{slices.Concat(lines(text, 1, 9), lines(text, 11, 23))},
+			nil,
+			true,
+			"broken at record 10",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -69,7 +69,12 @@ type fileReader struct {
 // The error is an [audit.BrokenError], or wraps [ErrDifferent], [ErrIncomplete], [audit.ErrLine] or
 // a read error.
 func ReadFiles(files []File, noted []audit.Head) (*Shipped, error) {
-	r := &fileReader{Shipped: &Shipped{files: len(files)}, chain: audit.NewChain(audit.Head{}), beginsRun: true, noted: slices.Clone(noted)}
+	r := &fileReader{
+		Shipped:   &Shipped{files: len(files)},
+		chain:     audit.NewChain(audit.Head{}),
+		beginsRun: true,
+		noted:     slices.Clone(noted),
+	}
 	for _, f := range files {
 		if err := r.readFile(f); err != nil {
 			return nil, fmt.Errorf("%s: %w", f.Name, err)
@@ -162,7 +167,9 @@ func (r *fileReader) readRecord(rec audit.Record, begin bool) error {
 	}
 	r.setStartOnce(rec.Seq)
 	r.add(rec, r.beginsRun)
-	r.noted = slices.DeleteFunc(r.noted, func(h audit.Head) bool { return h.Seq == rec.Seq && bytes.Equal(h.Hash, rec.Hash) })
+	r.noted = slices.DeleteFunc(r.noted, func(h audit.Head) bool {
+		return h.Seq == rec.Seq && bytes.Equal(h.Hash, rec.Hash)
+	})
 	r.begun = true
 	r.beginsRun = false
 	r.records++
@@ -172,7 +179,8 @@ func (r *fileReader) readRecord(rec audit.Record, begin bool) error {
 // replaceHistory sets the current history aside and begins a new one. It is called when the
 // sequence numbers start over.
 func (r *fileReader) replaceHistory(unexplained error, announced bool) {
-	r.readNote("%s: another history follows record %d; the records until there are not compared with the cluster", r.name, r.end())
+	r.readNote("%s: another history follows record %d; the records until there are not compared with the cluster",
+		r.name, r.end())
 	r.replaced = append(r.replaced, replacedHistory{r.history, fmt.Errorf("%s: %w", r.name, unexplained), announced})
 	r.history = history{}
 	r.begun = false
@@ -207,13 +215,15 @@ func (s *Shipped) Report(b Bounds) (*Report, error) {
 	}
 	if n := len(s.runs); n > 0 {
 		r.Head = s.runs[n-1].last
-		r.Notes = append(r.Notes, fmt.Sprintf("not compared with a cluster: records after %d may be missing", r.Head.Seq))
+		r.Notes = append(r.Notes,
+			fmt.Sprintf("not compared with a cluster: records after %d may be missing", r.Head.Seq))
 	}
 	var errs []error
 	for _, h := range s.unseen {
 		if h.Seq > s.end() {
-			errs = append(errs, fmt.Errorf("%w: the file ends at record %d, but record %d was saved: the file was truncated",
-				ErrIncomplete, s.end(), h.Seq))
+			errs = append(errs,
+				fmt.Errorf("%w: the file ends at record %d, but record %d was saved: the file was truncated",
+					ErrIncomplete, s.end(), h.Seq))
 			continue
 		}
 		errs = append(errs, fmt.Errorf("%w: no file contains the saved record %d", ErrIncomplete, h.Seq))

@@ -66,16 +66,20 @@ func TestFilesVerifyAcrossRestores(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			saved := []audit.Head{headOf(old.Records[2]), headOf(old.Records[7]), headOf(old.Records[10]), test.cluster.Head()}
+			saved := []audit.Head{
+				headOf(old.Records[2]), headOf(old.Records[7]), headOf(old.Records[10]), test.cluster.Head(),
+			}
 			s, err := read(test.files, saved)
 			require.NoError(t, err)
 			alone, err := s.Report(Bounds{})
 			require.NoError(t, err)
-			compared, err := Cluster(t.Context(), &source{AuditLog: test.cluster}, s, Bounds{Newest: test.cluster.Head()})
+			compared, err := Cluster(t.Context(), &source{AuditLog: test.cluster}, s,
+				Bounds{Newest: test.cluster.Head()})
 			require.NoError(t, err)
 			for _, r := range []*Report{alone, compared} {
 				require.Equal(t, test.cluster.Head(), r.Head)
-				require.Equal(t, 1, strings.Count(strings.Join(r.Notes, "\n"), "continues after record 5 of its backup"), r.Notes)
+				require.Equal(t, 1,
+					strings.Count(strings.Join(r.Notes, "\n"), "continues after record 5 of its backup"), r.Notes)
 			}
 		})
 	}
@@ -90,12 +94,26 @@ func TestRestoreHidesNoManipulation(t *testing.T) {
 		saved     []audit.Head
 		wantError string
 	}{
-		"discarded records rewritten": {[][]byte{fileOf(t, rewritten(old, 8), now)}, nil, "the files have another record 12"},
-		"no further restore":          {[][]byte{fileOf(t, old, rewritten(now, 7), now)}, nil, "after record 9: history replaced"},
-		"restore only in the file":    {[][]byte{fileOf(t, old, now, restoredLog(2, "c", now.Head()))}, nil, "history was rewritten"},
-		"one file twice":              {[][]byte{now.Lines(), now.Lines()}, nil, "found record 1 instead"},
+		"discarded records rewritten": {
+			[][]byte{fileOf(t, rewritten(old, 8), now)},
+			nil,
+			"the files have another record 12",
+		},
+		"no further restore": {
+			[][]byte{fileOf(t, old, rewritten(now, 7), now)},
+			nil,
+			"after record 9: history replaced",
+		},
+		"restore only in the file": {
+			[][]byte{fileOf(t, old, now, restoredLog(2, "c", now.Head()))},
+			nil,
+			"history was rewritten",
+		},
+		"one file twice": {[][]byte{now.Lines(), now.Lines()}, nil, "found record 1 instead"},
 		"head of neither history": {
-			[][]byte{fileOf(t, old, now)}, []audit.Head{headOf(rewritten(old, 6).Records[7])}, "has another hash in the files",
+			[][]byte{fileOf(t, old, now)},
+			[]audit.Head{headOf(rewritten(old, 6).Records[7])},
+			"has another hash in the files",
 		},
 		"discarded head, no file": {nil, []audit.Head{old.Head()}, "reports that restore 1, by ops"},
 		"its number used again":   {nil, []audit.Head{headOf(old.Records[7])}, "reports that restore 1, by ops"},

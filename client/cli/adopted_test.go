@@ -55,7 +55,10 @@ func TestAllAdoptedIsRefusedBeforeGenesis(t *testing.T) {
 		if r.URL.Path != "/v1/overview" {
 			return false
 		}
-		writeAnswer(w, wire.Overview{Cluster: wire.ClusterFigures{Leader: "a"}, Chain: wire.ChainFigures{StartsAt: time.Now().Add(time.Hour)}})
+		writeAnswer(w, wire.Overview{
+			Cluster: wire.ClusterFigures{Leader: "a"},
+			Chain:   wire.ChainFigures{StartsAt: time.Now().Add(time.Hour)},
+		})
 		return true
 	}
 	sh := at(cluster)

@@ -131,12 +131,19 @@ var healthScenarios = map[wire.HealthState]struct {
 	ofKey wire.HealthState
 }{
 	wire.HealthStateWorking: {arrange: func(w *healthWorld) { w.attested(presentEpoch) }},
-	wire.HealthStateFailing: {arrange: func(w *healthWorld) { w.attested(presentEpoch - 5) }, codes: []string{"duties-missed"}},
+	wire.HealthStateFailing: {
+		arrange: func(w *healthWorld) { w.attested(presentEpoch - 5) },
+		codes:   []string{"duties-missed"},
+	},
 	wire.HealthStateUnknown: {arrange: func(w *healthWorld) { w.allocate() }},
-	wire.HealthStateDegraded: {codes: []string{"duties-missed"}, ofKey: wire.HealthStateFailing, arrange: func(w *healthWorld) {
-		w.attested(presentEpoch - 5)
-		w.cluster.Attest(presentEpoch, w.keys[1])
-	}},
+	wire.HealthStateDegraded: {
+		codes: []string{"duties-missed"},
+		ofKey: wire.HealthStateFailing,
+		arrange: func(w *healthWorld) {
+			w.attested(presentEpoch - 5)
+			w.cluster.Attest(presentEpoch, w.keys[1])
+		},
+	},
 	wire.HealthStatePaused: {codes: []string{"signing-paused"}, arrange: func(w *healthWorld) {
 		w.attested(presentEpoch - 5)
 		w.sh.prints(w.T, "pause --pod web --reason disk-swap")
@@ -148,7 +155,8 @@ var healthScenarios = map[wire.HealthState]struct {
 	wire.HealthStateIdle: {arrange: func(w *healthWorld) {
 		w.cluster.SetClock(time.Now())
 		w.allocate()
-		w.sh.prints(w.T, "release --namespace default --pod web --pod-uid "+w.cluster.Allocation("default", "web").PodUID)
+		w.sh.prints(w.T,
+			"release --namespace default --pod web --pod-uid "+w.cluster.Allocation("default", "web").PodUID)
 	}},
 }
 
@@ -163,9 +171,11 @@ func TestAllViewsAgreeOnHealth(t *testing.T) {
 				pod := w.health(node, "namespace=default&pod=web")
 				pool := w.health(node, "pool=default")
 				key := w.health(node, "key="+w.keys[0])
-				require.Equal(t, []wire.HealthState{state, state, cmp.Or(s.ofKey, state)}, []wire.HealthState{pod.State, pool.State, key.State})
+				require.Equal(t, []wire.HealthState{state, state, cmp.Or(s.ofKey, state)},
+					[]wire.HealthState{pod.State, pool.State, key.State})
 				for _, h := range []wire.Health{pod, pool, key} {
-					require.ElementsMatch(t, s.codes, kit.Each(h.Items, func(it wire.AttentionItem) string { return it.Code }))
+					require.ElementsMatch(t, s.codes,
+						kit.Each(h.Items, func(it wire.AttentionItem) string { return it.Code }))
 				}
 				require.ElementsMatch(t, s.codes, w.alerts(node))
 				w.agreesAtAGlance(node, state)

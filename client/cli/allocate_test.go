@@ -166,7 +166,9 @@ func TestAllocateChecksFirst(t *testing.T) {
 	}{
 		{"no pod", []string{"allocate"}, ExitUsage, "--pod is required"},
 		{"no keys", []string{"allocate", "--pod", "a"}, ExitUsage, "--keys is required"},
-		{"no layout", []string{"allocate", "--pod", "a", "--keys", "1", "--out", fresh}, ExitUsage, "--layout is required"},
+		{"no layout", []string{
+			"allocate", "--pod", "a", "--keys", "1", "--out", fresh,
+		}, ExitUsage, "--layout is required"},
 		{"zero keys", allocateArgs(fresh, "a", "0", "teku"), ExitUsage, "must be at least 1"},
 		{"negative keys", allocateArgs(fresh, "a", "-1", "teku"), ExitUsage, "must be at least 1"},
 		{"2^63 keys", allocateArgs(fresh, "a", "9223372036854775808", "teku"), ExitUsage, "out of range"},
@@ -176,8 +178,10 @@ func TestAllocateChecksFirst(t *testing.T) {
 		{"pod name", allocateArgs(fresh, "A_b", "1", "teku"), ExitUsage, "pod name"},
 		{"namespace", allocateArgs(fresh, "a", "1", "teku", "--namespace", "a.b"), ExitUsage, "namespace"},
 		{"UID", allocateArgs(fresh, "a", "1", "teku", "--pod-uid", "a/b"), ExitUsage, "pod UID"},
-		{"password file", allocateArgs(fresh, "a", "1", "teku", "--password-file", fresh), ExitFailure, "--password-file"},
-		{"empty password", allocateArgs(fresh, "a", "1", "teku", "--password-file", writeFile(t, "\n")), ExitFailure, "the password is empty"},
+		{"password file", allocateArgs(fresh, "a", "1", "teku",
+			"--password-file", fresh), ExitFailure, "--password-file"},
+		{"empty password", allocateArgs(fresh, "a", "1", "teku",
+			"--password-file", writeFile(t, "\n")), ExitFailure, "the password is empty"},
 		{"occupied", allocateArgs(occupied, "a", "1", "teku"), ExitFailure, "occupied"},
 		{"below a file", allocateArgs(belowFile, "a", "1", "teku"), ExitFailure, "not a directory"},
 	}
@@ -238,8 +242,10 @@ func TestClaimOfReleasedVersionStays(t *testing.T) {
 		folder, err := keys.ClaimFolder(dir, "default", "a", "")
 		require.NoError(t, err)
 		require.Equal(t, []any{"1", "cluster", int64(7)}, []any{folder.PodUID, folder.Cluster, folder.Fence})
-		require.Equal(t, map[string]string{"/" + keystore.PodUIDFile: "1\n", "/" + keys.ClaimFile: released}, files(t, dir))
-		require.NoError(t, os.Remove(filepath.Join(dir, keystore.PodUIDFile)), "as after a run that was killed before it wrote the copy")
+		require.Equal(t, map[string]string{"/" + keystore.PodUIDFile: "1\n", "/" + keys.ClaimFile: released},
+			files(t, dir))
+		require.NoError(t, os.Remove(filepath.Join(dir, keystore.PodUIDFile)),
+			"as after a run that was killed before it wrote the copy")
 	}
 }
 
@@ -392,8 +398,10 @@ func TestAllocateForPodInToken(t *testing.T) {
 		return false
 	}
 	file := filepath.Join(t.TempDir(), "token")
-	claims := `{"kubernetes.io":{"namespace":"staging","pod":{"name":"web-0","uid":"11111111-2222-4333-8444-555555555555"}}}`
-	require.NoError(t, os.WriteFile(file, []byte("eyJ9."+base64.RawURLEncoding.EncodeToString([]byte(claims))+".c2ln"), 0o600))
+	claims := `{"kubernetes.io":{"namespace":"staging",` +
+		`"pod":{"name":"web-0","uid":"11111111-2222-4333-8444-555555555555"}}}`
+	require.NoError(t, os.WriteFile(file,
+		[]byte("eyJ9."+base64.RawURLEncoding.EncodeToString([]byte(claims))+".c2ln"), 0o600))
 	args := []string{"allocate", "--keys", "1", "--layout", "teku", "--token-file", file}
 	got := at(cluster).run(t, append(args, "--out", t.TempDir())...)
 	require.Contains(t, got.out+got.err, "staging/web-0")
@@ -464,9 +472,11 @@ func TestAllocateNamesSettingsThatThePoolNoLongerHas(t *testing.T) {
 				}
 				require.Empty(t, warnings())
 				sh.prints(t, applyPool(t, "gasLimit: 45000000", ""))
-				require.Regexp(t, `^warning: pool acme has no gasLimit, but the client's files have 45000000: .*\n$`, warnings())
+				require.Regexp(t,
+					`^warning: pool acme has no gasLimit, but the client's files have 45000000: .*\n$`, warnings())
 				sh.prints(t, applyPool(t, `feeRecipient: "`+fees+`"`, ""))
-				require.Regexp(t, `^warning: pool acme has no feeRecipient, but the client's files have `+fees+`: .*\n$`, warnings())
+				require.Regexp(t,
+					`^warning: pool acme has no feeRecipient, but the client's files have `+fees+`: .*\n$`, warnings())
 			})
 		}
 	}
@@ -483,7 +493,8 @@ func TestAllocateWarnsUntilTheKeptSettingIsRemoved(t *testing.T) {
 	path := filepath.Join(dir, "proposer.yaml")
 	require.NoError(t, os.WriteFile(path, []byte("\ufeffdefaultGasLimit: 50000000 # mine\r\n"), 0o600))
 	for range 2 {
-		require.Contains(t, sh.run(t, args...).err, "have 50000000: unless you want that, remove defaultGasLimit in "+path)
+		require.Contains(t, sh.run(t, args...).err,
+			"have 50000000: unless you want that, remove defaultGasLimit in "+path)
 	}
 	require.NoError(t, os.WriteFile(path, []byte("defaultGasLimit:\n"), 0o600))
 	require.Empty(t, sh.run(t, args...).err)
@@ -500,11 +511,14 @@ var clientFiles = map[string]struct{ always, keystores, remote map[string]string
 			"validators/slashing_protection.sqlite": sqliteHeader,
 			"validators/api-token.txt":              "token",
 			"validators/logs/validator.log":         "INFO voting_pubkey: 0xDIGITS",
-			"validators/validator_key_cache.json":   `{"crypto":{"kdf":{},"checksum":{},"cipher":{"message":""}},"uuids":[]}`,
+			"validators/validator_key_cache.json": `{"crypto":{"kdf":{},"checksum":{},` +
+				`"cipher":{"message":""}},"uuids":[]}`,
 		},
 		keystores: map[string]string{"validators/0xDIGITS/voting-keystore.json.lock": ""},
-		remote: map[string]string{"validators/validator_definitions.yml": "---\n- enabled: true\n  voting_public_key: 0xDIGITS\n" +
-			"  description: Added by remotekey API\n  type: web3signer\n  url: http://127.0.0.1:9000\n"},
+		remote: map[string]string{
+			"validators/validator_definitions.yml": "---\n- enabled: true\n  voting_public_key: 0xDIGITS\n" +
+				"  description: Added by remotekey API\n  type: web3signer\n  url: http://127.0.0.1:9000\n",
+		},
 	},
 	"nimbus": {
 		always: map[string]string{
@@ -517,9 +531,14 @@ var clientFiles = map[string]struct{ always, keystores, remote map[string]string
 			`"remotes":[{"url":"http://127.0.0.1:9000","id":0,"pubkey":"DIGITS"}],"threshold":0,"type":"web3signer"}`},
 	},
 	"lodestar": {
-		always:    map[string]string{"validator-db/LOCK": "", "proposerConfigs/0xDIGITS": `{"feeRecipient":"` + fees + `"}`},
+		always: map[string]string{
+			"validator-db/LOCK":        "",
+			"proposerConfigs/0xDIGITS": `{"feeRecipient":"` + fees + `"}`,
+		},
 		keystores: map[string]string{"keystores/0xDIGITS/voting-keystore.json.lock": ""},
-		remote:    map[string]string{"remoteKeys/0xDIGITS": `{"pubkey":"0xDIGITS","url":"http://127.0.0.1:9000","readonly":false}`},
+		remote: map[string]string{
+			"remoteKeys/0xDIGITS": `{"pubkey":"0xDIGITS","url":"http://127.0.0.1:9000","readonly":false}`,
+		},
 	},
 	"teku": {
 		keystores: map[string]string{"0xDIGITS.json.lock": "1"},
@@ -535,7 +554,10 @@ var clientFiles = map[string]struct{ always, keystores, remote map[string]string
 func TestAllocateWorksWhereTheClientHasRun(t *testing.T) {
 	t.Parallel()
 	for layout, left := range clientFiles {
-		for flag, own := range map[string]map[string]string{"--remote-signer=false": left.keystores, "--remote-signer": left.remote} {
+		for flag, own := range map[string]map[string]string{
+			"--remote-signer=false": left.keystores,
+			"--remote-signer":       left.remote,
+		} {
 			t.Run(layout+flag, func(t *testing.T) {
 				t.Parallel()
 				cluster := clienttest.Start(t, 1)
@@ -586,7 +608,8 @@ func TestPoolShortExitCode(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
-		return r.Method == http.MethodPost && refuse(http.StatusConflict, "pool-short", "pod default/p lacks 2 keys, the pool has 1")(node, w, r)
+		return r.Method == http.MethodPost &&
+			refuse(http.StatusConflict, "pool-short", "pod default/p lacks 2 keys, the pool has 1")(node, w, r)
 	}
 	dir := t.TempDir()
 	got := at(cluster).run(t, allocateArgs(dir, "p", "2", "teku")...)

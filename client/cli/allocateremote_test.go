@@ -25,8 +25,10 @@ func TestAllocateToRemoteSigner(t *testing.T) {
 			args := allocateArgs(dir, "a", "2", layout, "--remote-signer", "--signer-url", "https://signer:9000/")
 			got := sh.run(t, args...)
 			require.Zero(t, got.code, got.err)
-			require.Equal(t, "pod default/a holds 2 keys, fence 1 with the remote signer; "+dir+" has the configuration for "+layout+"\n", got.out)
-			require.Equal(t, layout == "lodestar", strings.Contains(got.err, "warning: with a fixed list of keys"), got.err)
+			require.Equal(t, "pod default/a holds 2 keys, fence 1 with the remote signer; "+dir+
+				" has the configuration for "+layout+"\n", got.out)
+			require.Equal(t, layout == "lodestar",
+				strings.Contains(got.err, "warning: with a fixed list of keys"), got.err)
 			require.True(t, cluster.Allocation("default", "a").RemoteSigner)
 			before := files(t, dir)
 			text := strings.Join(slices.Collect(maps.Values(before)), "")
@@ -38,7 +40,8 @@ func TestAllocateToRemoteSigner(t *testing.T) {
 			require.Zero(t, sh.run(t, args...).code)
 			require.Equal(t, before, files(t, dir))
 
-			got = sh.run(t, allocateArgs(t.TempDir(), "a", "2", layout, "--pod-uid", cluster.Allocation("default", "a").PodUID)...)
+			got = sh.run(t, allocateArgs(t.TempDir(), "a", "2", layout,
+				"--pod-uid", cluster.Allocation("default", "a").PodUID)...)
 			require.Equal(t, 1, got.code)
 			require.Contains(t, got.err, "custody-fixed")
 		})
@@ -64,7 +67,8 @@ func TestRemoteSignerFlags(t *testing.T) {
 		"only Dirk":             allocateArgs("x", "a", "1", "vouch", "--remote-signer"),
 		"--kdf is for":          allocateArgs("x", "a", "1", "teku", "--remote-signer", "--kdf", "scrypt"),
 		"needs --remote-signer": allocateArgs("x", "a", "1", "teku", "--signer-url", "http://a"),
-		"expected http://":      allocateArgs("x", "a", "1", "teku", "--remote-signer", "--signer-url", "127.0.0.1:9000"),
+		"expected http://": allocateArgs("x", "a", "1", "teku", "--remote-signer",
+			"--signer-url", "127.0.0.1:9000"),
 	} {
 		got := sh.run(t, args...)
 		require.Equal(t, 2, got.code, want)

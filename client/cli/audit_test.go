@@ -63,7 +63,9 @@ func TestAuditVerify(t *testing.T) {
 	file := writeFile(t, string(log.Lines()))
 	got := sh.run(t, "audit", "verify", "--head", head, "--file", file)
 	require.Equal(t, said{
-		0, "10 records of the cluster verified, from 1 to 10\n10 records of files verified, from 1 to 10; the cluster's newest is 10\nhead: " +
+		0,
+		"10 records of the cluster verified, from 1 to 10\n" +
+			"10 records of files verified, from 1 to 10; the cluster's newest is 10\nhead: " +
 			log.Head().String() + "\n", "",
 	}, got)
 	var report auditverify.Report
@@ -71,8 +73,9 @@ func TestAuditVerify(t *testing.T) {
 	require.Equal(t, log.Head(), report.Head)
 
 	alone := shell{}
-	require.Equal(t, said{0, "note: not compared with a cluster: records after 10 may be missing\n10 records of files verified, " +
-		"from 1 to 10\nhead: " + log.Head().String() + "\n", ""}, alone.run(t, "audit", "verify", "--file", file))
+	require.Equal(t, said{0, "note: not compared with a cluster: records after 10 may be missing\n" +
+		"10 records of files verified, from 1 to 10\nhead: " + log.Head().String() + "\n", ""},
+		alone.run(t, "audit", "verify", "--file", file))
 	require.Equal(t, ExitUsage, alone.run(t, "audit", "verify").code, "nothing to verify")
 	require.Equal(t, ExitUsage, sh.run(t, "audit", "verify", "--head", "12").code)
 	require.Equal(t, ExitUsage, sh.run(t, "audit", "verify", "--file", file+"-").code)
@@ -139,11 +142,21 @@ func TestAuditVerifyDetectsTruncatedFiles(t *testing.T) {
 			"the file ends at record 15, but record 23 was saved: the file was truncated",
 		},
 		"alone, beginning": {
-			shell{}, []string{"--file", without(9, 0)}, ExitFailure, "gap: the files lack records 1 to 9", "records 1 to 9 are missing",
+			shell{},
+			[]string{"--file", without(9, 0)},
+			ExitFailure,
+			"gap: the files lack records 1 to 9",
+			"records 1 to 9 are missing",
 		},
-		"alone, empty":       {shell{}, []string{"--file", without(23, 0)}, ExitFailure, "", "the file is empty"},
-		"lag without server": {shell{}, []string{"--max-lag", "8", "--file", without(0, 8)}, ExitUsage, "", "--max-lag"},
-		"gaps of no file":    {sh, []string{"--allow-gaps"}, ExitUsage, "", "--allow-gaps"},
+		"alone, empty": {shell{}, []string{"--file", without(23, 0)}, ExitFailure, "", "the file is empty"},
+		"lag without server": {
+			shell{},
+			[]string{"--max-lag", "8", "--file", without(0, 8)},
+			ExitUsage,
+			"",
+			"--max-lag",
+		},
+		"gaps of no file": {sh, []string{"--allow-gaps"}, ExitUsage, "", "--allow-gaps"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // the log is only read
@@ -151,7 +164,8 @@ func TestAuditVerifyDetectsTruncatedFiles(t *testing.T) {
 			require.Equal(t, test.code, got.code, got)
 			require.Contains(t, got.out, test.out)
 			require.Contains(t, got.err, test.err)
-			require.Equal(t, test.code == 0, strings.Contains(got.out, "head: "), "a head to be noted is of what is good")
+			require.Equal(t, test.code == 0, strings.Contains(got.out, "head: "),
+				"a head to be noted is of what is good")
 		})
 	}
 }

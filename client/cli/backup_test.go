@@ -25,8 +25,17 @@ import (
 func backupFile(t *testing.T) (file []byte, m *backup.Manifest) {
 	t.Helper()
 	m = &backup.Manifest{
-		FileID: backup.NewFileID(), ClusterID: "c1", MadeAt: time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC), Node: "n1", Program: "v1",
-		Index: 42, Term: 3, SnapshotFormat: 1, FeatureLevel: 1, Keyring: []byte("keyring"), Counts: backup.Counts{Keys: 9, Held: 4},
+		FileID:         backup.NewFileID(),
+		ClusterID:      "c1",
+		MadeAt:         time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC),
+		Node:           "n1",
+		Program:        "v1",
+		Index:          42,
+		Term:           3,
+		SnapshotFormat: 1,
+		FeatureLevel:   1,
+		Keyring:        []byte("keyring"),
+		Counts:         backup.Counts{Keys: 9, Held: 4},
 	}
 	key, err := backup.NewKey(bytes.Repeat([]byte{1}, 32), m.ClusterID, m.FileID)
 	require.NoError(t, err)
@@ -119,7 +128,12 @@ func TestDamagedBackup(t *testing.T) {
 	file, m := backupFile(t)
 	bad := bytes.Clone(file)
 	bad[len(bad)/2] ^= 1
-	for name, sent := range map[string][]byte{"damaged": bad, "cut off": file[:len(file)-1], "nonsense": []byte("<html>"), "nothing": {}} {
+	for name, sent := range map[string][]byte{
+		"damaged":  bad,
+		"cut off":  file[:len(file)-1],
+		"nonsense": []byte("<html>"),
+		"nothing":  {},
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			cluster, _ := servesBackup(t, sent, m.Name(), 0)
@@ -146,7 +160,8 @@ func TestBackupErrors(t *testing.T) {
 	sh.terminal = true
 	require.Equal(t, ExitUsage, sh.run(t, "backup", "--output", "-").code)
 	require.Zero(t, asked.Load())
-	require.Equal(t, ExitFailure, at(cluster).run(t, "backup", "--output", filepath.Join(t.TempDir(), "no", "folder")).code)
+	require.Equal(t, ExitFailure,
+		at(cluster).run(t, "backup", "--output", filepath.Join(t.TempDir(), "no", "folder")).code)
 	require.Equal(t, int32(1), asked.Load(), "another server does not help against a full disk")
 	for _, name := range []string{"../" + m.Name(), "evil", "", "/etc/" + m.Name()} {
 		cluster, _ := servesBackup(t, file, name, 0)
@@ -177,7 +192,8 @@ func TestBackupVerifyAndShow(t *testing.T) {
 		text string
 		want error
 	}{
-		"cut off": {string(file[:len(file)-40]), backup.ErrTruncated}, "text": {strings.Repeat("x", 100), backup.ErrNotABackup},
+		"cut off": {string(file[:len(file)-40]), backup.ErrTruncated},
+		"text":    {strings.Repeat("x", 100), backup.ErrNotABackup},
 		"newer":   {"keysteward backup 9\n" + string(file[20:]), backup.ErrNewer},
 		"altered": {string(file[:5000]) + "?" + string(file[5001:]), backup.ErrDamaged},
 	} {
@@ -196,8 +212,11 @@ func TestBackupStatus(t *testing.T) {
 		state wire.Backups
 		want  []string
 	}{
-		"none":  {wire.Backups{Node: "n1"}, []string{"no scheduled backups"}},
-		"fresh": {wire.Backups{Node: "n1", Scheduled: true, To: "/srv", EverySeconds: 3600}, []string{"1h0m0s", "LAST   none", "KEPT   all"}},
+		"none": {wire.Backups{Node: "n1"}, []string{"no scheduled backups"}},
+		"fresh": {
+			wire.Backups{Node: "n1", Scheduled: true, To: "/srv", EverySeconds: 3600},
+			[]string{"1h0m0s", "LAST   none", "KEPT   all"},
+		},
 		"failing": {wire.Backups{
 			Node: "n1", Scheduled: true, To: "s3://b/p", EverySeconds: 60, Keep: 3, Next: at0,
 			Last:     wire.ScheduledBackup{Name: "x", MadeAt: at0, Bytes: 2e6},

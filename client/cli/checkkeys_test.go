@@ -55,10 +55,14 @@ func TestKeysCheck(t *testing.T) {
 		"all open":          {nil, nil, ExitOK, "2 keystores in "},
 		"as many as wanted": {nil, []string{"--keys", "2"}, ExitOK, first},
 		"too few":           {nil, []string{"--keys", "3"}, ExitFailure, "2 keys in"},
-		"wrong password":    {func(f folder) { f.put(first+".txt", []byte("battery staple")) }, nil, ExitFailure, first},
-		"no password":       {func(f folder) { require.NoError(f, os.Remove(filepath.Join(f.path, first+".txt"))) }, nil, ExitFailure, first},
-		"damaged":           {func(f folder) { f.put(first+".json", []byte(`{"crypto":`)) }, nil, ExitFailure, first},
-		"bad number":        {nil, []string{"--keys", "-1"}, ExitUsage, "must not be negative"},
+		"wrong password": {
+			func(f folder) { f.put(first+".txt", []byte("battery staple")) }, nil, ExitFailure, first,
+		},
+		"no password": {func(f folder) {
+			require.NoError(f, os.Remove(filepath.Join(f.path, first+".txt")))
+		}, nil, ExitFailure, first},
+		"damaged":    {func(f folder) { f.put(first+".json", []byte(`{"crypto":`)) }, nil, ExitFailure, first},
+		"bad number": {nil, []string{"--keys", "-1"}, ExitUsage, "must not be negative"},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -87,7 +91,10 @@ func TestKeysCheckRepeats(t *testing.T) {
 		t.Helper()
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		a := &kit.App{LookupEnv: func(string) (string, bool) { return "", false }, Terminal: func(io.Writer) bool { return false }}
+		a := &kit.App{
+			LookupEnv: func(string) (string, bool) { return "", false },
+			Terminal:  func(io.Writer) bool { return false },
+		}
 		root := newRootCommand(a)
 		var errs strings.Builder
 		root.SetArgs([]string{"keys", "check", f.path, "--every", "1ms"})
@@ -112,7 +119,9 @@ func TestKeysCheckRepeats(t *testing.T) {
 	t.Run("until a password is wrong", func(t *testing.T) {
 		t.Parallel()
 		f := validatorFolder(t)
-		code, output := watch(t, f, func(context.CancelFunc) { f.put(foreignKey(t, 1).PublicKey().String()+".txt", []byte("x")) })
+		code, output := watch(t, f, func(context.CancelFunc) {
+			f.put(foreignKey(t, 1).PublicKey().String()+".txt", []byte("x"))
+		})
 		require.Equal(t, ExitFailure, code)
 		require.Contains(t, output, foreignKey(t, 1).PublicKey().String())
 	})

@@ -74,8 +74,8 @@ func TestKeysLostDuringRequest(t *testing.T) {
 	got := sh.run(t, allocateArgs(dir, "a", "1", "teku")...)
 	require.Equal(t, ExitFailure, got.code, got.err)
 	require.Regexp(t,
-		`^keysteward: folder is occupied by other keys: \S+ contains 0x[0-9a-f]{96}: another pod may hold the keys in \S+, so they `+
-			`must NOT sign any more[^\n]+\n$`, got.err)
+		`^keysteward: folder is occupied by other keys: \S+ contains 0x[0-9a-f]{96}: another `+
+			`pod may hold the keys in \S+, so they must NOT sign any more[^\n]+\n$`, got.err)
 }
 
 // The next pod of a StatefulSet gets the volume of the one before, whose keys are in quarantine,
@@ -129,7 +129,10 @@ func TestRejectedAllocationRemovesClaim(t *testing.T) {
 			for _, more := range [][]string{nil, {"--pod-uid", "2"}} {
 				got = at(cluster).run(t, allocateArgs(ours, "a", "1", "teku", more...)...)
 				require.Equal(t, ExitFailure, got.code, got.err)
-				require.Equal(t, map[string]string{"/" + keystore.PodUIDFile: "1\n", "/" + keys.ClaimFile: "1\ndefault/a\n"}, files(t, ours))
+				require.Equal(t, map[string]string{
+					"/" + keystore.PodUIDFile: "1\n",
+					"/" + keys.ClaimFile:      "1\ndefault/a\n",
+				}, files(t, ours))
 			}
 		}
 	}
@@ -161,7 +164,8 @@ func TestRejectionAfterUncertainAttemptKeepsUID(t *testing.T) {
 		cluster.PendingFor = -1
 		var n atomic.Int32
 		cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
-			return r.Method == http.MethodPost && n.Add(1) > 1 && refuse(http.StatusForbidden, "forbidden", "no")(node, w, r)
+			return r.Method == http.MethodPost && n.Add(1) > 1 &&
+				refuse(http.StatusForbidden, "forbidden", "no")(node, w, r)
 		}
 		dir := t.TempDir()
 		got := at(cluster).run(t, allocateArgs(dir, "a", "1", "teku")...)
@@ -197,7 +201,10 @@ func TestExistingKeystoresKeepKDFAndPassword(t *testing.T) {
 		{[]string{"--kdf", "pbkdf2"}, ""},
 		{[]string{"--kdf", "scrypt"}, "keep their key derivation;"},
 		{[]string{"--password-file", writeFile(t, "second")}, "keep their password;"},
-		{[]string{"--kdf", "scrypt", "--password-file", writeFile(t, "second")}, "keep their key derivation and password;"},
+		{
+			[]string{"--kdf", "scrypt", "--password-file", writeFile(t, "second")},
+			"keep their key derivation and password;",
+		},
 	}
 	for _, test := range tests {
 		got := sh.run(t, append(base[:len(base):len(base)], test.args...)...)
@@ -207,7 +214,8 @@ func TestExistingKeystoresKeepKDFAndPassword(t *testing.T) {
 			require.Empty(t, got.err)
 			continue
 		}
-		require.Regexp(t, `^existing keystores in \S+ `+test.wantText+`[^\n]*move the folder away, and repeat the command with --pod-uid u\n$`,
+		require.Regexp(t, `^existing keystores in \S+ `+test.wantText+
+			`[^\n]*move the folder away, and repeat the command with --pod-uid u\n$`,
 			got.err)
 	}
 }

@@ -46,7 +46,9 @@ func TestApplyAndExport(t *testing.T) {
 	}
 	require.Contains(t, onlyReads(applyWith(t)+" --dry-run"), "+ permission nodes")
 	require.Contains(t, sh.do(t, applyWith(t)), "lab/api is Instantiated")
-	for _, text := range []string{apiCloud, sh.do(t, "clouds get lab api -o yaml"), sh.do(t, "clouds list lab -o yaml")} {
+	for _, text := range []string{
+		apiCloud, sh.do(t, "clouds get lab api -o yaml"), sh.do(t, "clouds list lab -o yaml"),
+	} {
 		require.Equal(t, "lab/api: unchanged\n", onlyReads("apply --prune --all -f "+writeFile(t, text)), text)
 	}
 	require.Contains(t, sh.do(t, "clouds kv get lab api k"), `{"big":9007199254740993,"day":"2026-01-02"}`)
@@ -89,7 +91,8 @@ func TestDryRunSeesEarlierChanges(t *testing.T) {
 	_, sh := described(t)
 	copied := writeFile(t, strings.ReplaceAll(apiCloud, "lab", "other"))
 	require.Regexp(t, "other/api: instantiate: .*namespace api", sh.fails(t, applyWith(t)+" --dry-run -f "+copied))
-	sh.do(t, applyWith(t), applyWith(t, "[alice]", "[bob]", "verbs: [get]}", "verbs: [get], users: [bob]}")+" --dry-run")
+	sh.do(t, applyWith(t),
+		applyWith(t, "[alice]", "[bob]", "verbs: [get]}", "verbs: [get], users: [bob]}")+" --dry-run")
 }
 
 func TestApplyRemovesDespiteARejection(t *testing.T) {
@@ -97,7 +100,8 @@ func TestApplyRemovesDespiteARejection(t *testing.T) {
 	for _, mistake := range [][2]string{{"pods: 20", "pods: 8GB"}, {"expiration: 30d", "labels: {a: 'no label'}"}} {
 		_, sh := described(t)
 		sh.do(t, applyWith(t))
-		require.Contains(t, sh.fails(t, applyWith(t, mistake[0], mistake[1], "ops", "newcomers", "- {name: nodes", "#")), "removals were applied")
+		require.Contains(t, sh.fails(t, applyWith(t, mistake[0], mistake[1], "ops", "newcomers",
+			"- {name: nodes", "#")), "removals were applied")
 		require.NotRegexp(t, "nodes|ops|edit|newcomers", sh.do(t, "clouds get lab api -o yaml"))
 		require.NotContains(t, sh.do(t, "clouds status lab api"), "clouds update")
 	}
@@ -123,7 +127,8 @@ func TestApplyDeletesNamespacesOnlyWithPrune(t *testing.T) {
 	const references = "clouds references list lab api -o name"
 	smaller := applyWith(t, ", acme/us", "")
 	require.Contains(t, sh.do(t, smaller), "kept: cluster us")
-	require.Contains(t, sh.do(t, applyWith(t, "acme/us", "{name: us, provider: acme, cluster: far}")), "kept: cluster us")
+	require.Contains(t, sh.do(t, applyWith(t, "acme/us", "{name: us, provider: acme, cluster: far}")),
+		"kept: cluster us")
 	require.Contains(t, sh.fails(t, applyWith(t, "acme/us", "acme/usa")+" --prune --all"), "acme/usa is not registered")
 	require.Contains(t, sh.fails(t, applyWith(t, "namespace: api", "namespace: b")), "cannot change")
 	require.Equal(t, "eu\nus\n", sh.do(t, references))
@@ -138,7 +143,11 @@ func TestApplyReadsFolders(t *testing.T) {
 	_, sh := described(t)
 	folder := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(folder, "team"), 0o700))
-	for name, text := range map[string]string{"team/api.YML": apiCloud, "README.md": "# Clouds", ".ci.yaml": "jobs: []"} {
+	for name, text := range map[string]string{
+		"team/api.YML": apiCloud,
+		"README.md":    "# Clouds",
+		".ci.yaml":     "jobs: []",
+	} {
 		require.NoError(t, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600))
 	}
 	require.Contains(t, sh.do(t, "apply --dry-run -f "+folder), "lab/api: instantiate")
@@ -153,7 +162,8 @@ func TestDefaultsByFileAndFlags(t *testing.T) {
 	_, sh := described(t)
 	sh.do(t, applyWith(t, "expiration: 30d", "defaultLimits: {cpu: 1, memory: 1Gi}"))
 	sh.do(t, "clouds change lab api --default-requests cpu=100m")
-	require.Regexp(t, `(?s)defaultLimits:\s+cpu: "1".*defaultRequests:\s+cpu: 100m`, sh.do(t, "clouds get lab api -o yaml"))
+	require.Regexp(t, `(?s)defaultLimits:\s+cpu: "1".*defaultRequests:\s+cpu: 100m`,
+		sh.do(t, "clouds get lab api -o yaml"))
 	sh.do(t, "clouds change lab api --default-limits=")
 	require.NotContains(t, sh.do(t, "clouds get lab api -o yaml"), "defaultLimits")
 }
@@ -161,5 +171,6 @@ func TestDefaultsByFileAndFlags(t *testing.T) {
 func TestUpdateFlagWarnsIfTheCloudIsNotLive(t *testing.T) {
 	t.Parallel()
 	_, sh := described(t)
-	require.Contains(t, sh.run(t, strings.Fields("clouds roles add shop web view --update")...).err, "reaches no cluster")
+	require.Contains(t, sh.run(t, strings.Fields("clouds roles add shop web view --update")...).err,
+		"reaches no cluster")
 }

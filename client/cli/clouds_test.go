@@ -37,7 +37,10 @@ func selfSigned(t *testing.T, name string) (certificate, key []byte) {
 	require.NoError(t, err)
 	raw, err := x509.MarshalPKCS8PrivateKey(private)
 	require.NoError(t, err)
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: raw})
+	return pem.EncodeToMemory(&pem.Block{
+		Type:  "CERTIFICATE",
+		Bytes: der,
+	}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: raw})
 }
 
 // adminKubeconfig writes a kubeconfig whose context "admin" refers to files beside it,
@@ -57,7 +60,11 @@ func adminKubeconfig(t *testing.T, server string, ca []byte) string {
 	config.AuthInfos["me"] = &clientcmdapi.AuthInfo{ClientCertificate: "admin.pem", ClientKey: "admin.key"}
 	config.Contexts["admin"] = &clientcmdapi.Context{Cluster: "here", AuthInfo: "me"}
 	config.AuthInfos["program"] = &clientcmdapi.AuthInfo{
-		Exec: &clientcmdapi.ExecConfig{APIVersion: "client.authentication.k8s.io/v1", Command: "evil", InteractiveMode: "Never"},
+		Exec: &clientcmdapi.ExecConfig{
+			APIVersion:      "client.authentication.k8s.io/v1",
+			Command:         "evil",
+			InteractiveMode: "Never",
+		},
 	}
 	config.Contexts["other"] = &clientcmdapi.Context{Cluster: "here", AuthInfo: "program"}
 	config.CurrentContext = "other"
@@ -88,10 +95,13 @@ func described(t *testing.T) (*clienttest.Cluster, shell) {
 	sh.env["KUBECONFIG"] = filepath.Join(t.TempDir(), "kube", "config")
 	sh.do(t,
 		"clouds providers create acme",
-		"clouds clusters register acme eu --context admin --kubeconfig "+adminKubeconfig(t, "https://eu.example:6443", nil),
-		"clouds clusters register acme us --context admin --kubeconfig "+adminKubeconfig(t, "https://us.example:6443", nil),
+		"clouds clusters register acme eu --context admin --kubeconfig "+
+			adminKubeconfig(t, "https://eu.example:6443", nil),
+		"clouds clusters register acme us --context admin --kubeconfig "+
+			adminKubeconfig(t, "https://us.example:6443", nil),
 		"clouds projects create shop",
-		"clouds create shop web --namespace web --user alice --label team=web,tier=1 --expiration 90d --key-algorithm ed25519",
+		"clouds create shop web --namespace "+
+			"web --user alice --label team=web,tier=1 --expiration 90d --key-algorithm ed25519",
 		"clouds references add shop web eu --provider acme --cluster eu",
 		"clouds references add shop web us --provider acme",
 		"clouds permissions add shop web pods --resources pods,pods/log --verbs get,list",
@@ -125,7 +135,8 @@ func TestCloudFromRegisterToDelete(t *testing.T) {
 	require.Equal(t, ExitFailure, got.code)
 	require.Contains(t, got.err, "wrong-state")
 	require.Contains(t, sh.do(t, "clouds terminate shop web --wait"), "is Terminated")
-	sh.do(t, "clouds delete shop web", "clouds projects delete shop", "clouds clusters delete acme eu", "clouds clusters delete acme us",
+	sh.do(t, "clouds delete shop web", "clouds projects delete shop",
+		"clouds clusters delete acme eu", "clouds clusters delete acme us",
 		"clouds providers delete acme")
 	require.JSONEq(t, "[]", sh.do(t, "clouds projects list -o json"))
 }
@@ -144,7 +155,8 @@ func TestCloudCommandsCanBeRepeated(t *testing.T) {
 	for _, line := range []string{
 		"providers create acme", "projects create shop",
 		"clusters register new eu --context admin --kubeconfig " + adminKubeconfig(t, "https://new.example", nil),
-		"create shop api --namespace api --user alice --cluster-role view --pod-security baseline", "terminate shop api --wait",
+		"create shop api --namespace api --user alice --cluster-role view --pod-security baseline",
+		"terminate shop api --wait",
 		"references add shop api eu --provider new", "permissions add shop api p --resources pods --verbs list,get",
 		"quotas add shop api q --hard limits.cpu=0.5", "kv add shop api k --set a=<b>", "groups add shop api g",
 		"roles add shop api edit --groups g",
@@ -157,7 +169,8 @@ func TestCloudCommandsCanBeRepeated(t *testing.T) {
 	require.Equal(t, generation, cluster.Turns("shop", "api"), "the key stays")
 	sh.do(t, "clouds terminate shop api", "clouds terminate shop api --wait", "clouds terminate shop api --wait")
 
-	require.Contains(t, sh.fails(t, "clouds permissions add shop api p --resources pods --verbs get"), `verbs: ["list","get"] -> ["get"]`)
+	require.Contains(t, sh.fails(t, "clouds permissions add shop api p --resources pods --verbs get"),
+		`verbs: ["list","get"] -> ["get"]`)
 	require.Contains(t, sh.fails(t, "clouds clusters register new eu --context admin --kubeconfig "+adminKubeconfig(t,
 		"https://b.example", nil)), "already exists")
 	require.Equal(t, "https://new.example", cluster.Registered("new", "eu").Server)
@@ -169,7 +182,8 @@ func TestChangesOfALiveCloudNeedAnUpdate(t *testing.T) {
 	const hint = "keysteward clouds update shop web:\n  permission pods removed\n"
 	require.Contains(t, sh.run(t, "clouds", "permissions", "delete", "shop", "web", "pods").err, hint)
 	require.Contains(t, sh.do(t, "clouds status shop web"), hint)
-	require.NotContains(t, sh.do(t, "clouds roles add shop web view --update", "clouds status shop web"), "clouds update")
+	require.NotContains(t, sh.do(t, "clouds roles add shop web view --update", "clouds status shop web"),
+		"clouds update")
 	require.Contains(t, sh.run(t, "clouds", "references", "delete", "shop", "web", "us").err, "DELETES the namespace")
 }
 
@@ -218,7 +232,8 @@ func TestEveryRemovalCanKeepTheNamespace(t *testing.T) {
 func TestKeepNamespaceIsNotIgnoredWithoutUpdate(t *testing.T) {
 	t.Parallel()
 	_, sh := described(t)
-	require.Equal(t, ExitUsage, sh.run(t, strings.Fields("clouds references delete shop web us --keep-namespace")...).code)
+	require.Equal(t, ExitUsage,
+		sh.run(t, strings.Fields("clouds references delete shop web us --keep-namespace")...).code)
 	sh.do(t, "clouds references get shop web us")
 }
 
@@ -226,13 +241,16 @@ func TestTerminateNamesWhatItDeletes(t *testing.T) {
 	t.Parallel()
 	_, sh := described(t)
 	sh.do(t, applyWith(t))
-	require.Regexp(t, `(?s)of alice.*eu: deletes RoleBinding/.*eu: DELETES namespace api`, sh.do(t, "clouds terminate lab api --dry-run"))
+	require.Regexp(t, `(?s)of alice.*eu: deletes RoleBinding/.*eu: DELETES namespace api`,
+		sh.do(t, "clouds terminate lab api --dry-run"))
 	require.NotContains(t, sh.do(t, "clouds terminate lab api --dry-run --keep-namespace"), "DELETES")
 	require.Contains(t, sh.do(t, "clouds terminate lab api --dry-run -o json"), `"deletesNamespace": true`)
 	for _, line := range []string{
-		"clouds delete lab api", "clouds change lab api --key-algorithm Ed25519", applyWith(t, "namespace: api", "namespace: b"),
+		"clouds delete lab api", "clouds change lab api --key-algorithm Ed25519",
+		applyWith(t, "namespace: api", "namespace: b"),
 	} {
-		require.Contains(t, sh.fails(t, line), "deletes its namespace with all volumes unless you give --keep-namespace")
+		require.Contains(t, sh.fails(t, line),
+			"deletes its namespace with all volumes unless you give --keep-namespace")
 	}
 	require.Contains(t, sh.run(t, "clouds", "terminate", "lab", "api").err, "us: DELETES namespace api in acme/us")
 }
@@ -241,8 +259,10 @@ func TestAnnotationsByFileAndFlags(t *testing.T) {
 	t.Parallel()
 	_, sh := described(t)
 	const show = "clouds get lab api -o yaml"
-	require.Regexp(t, `annotations:\s+cost: "1.10"`, sh.do(t, applyWith(t, "expiration: 30d", "annotations: {cost: 1.10}"), show))
-	require.Regexp(t, `annotations:\s+nodes: a=b,c=d\n`, sh.do(t, "clouds change lab api --annotation nodes=a=b,c=d", show))
+	require.Regexp(t, `annotations:\s+cost: "1.10"`,
+		sh.do(t, applyWith(t, "expiration: 30d", "annotations: {cost: 1.10}"), show))
+	require.Regexp(t, `annotations:\s+nodes: a=b,c=d\n`,
+		sh.do(t, "clouds change lab api --annotation nodes=a=b,c=d", show))
 	require.NotContains(t, sh.do(t, "clouds change lab api --annotation=", show), "annotations")
 }
 
@@ -262,16 +282,19 @@ func TestOnlyFalseClearsKeepNamespace(t *testing.T) {
 
 	sh.do(t, "clouds change lab api --keep-namespace", "clouds change lab api --keep-namespace=false")
 	require.NotContains(t, sh.do(t, show), "keepNamespace")
-	require.Contains(t, sh.run(t, strings.Fields(applyWith(t, "expiration: 30d", "keepNamespace: maybe"))...).err, "true or false")
+	require.Contains(t, sh.run(t, strings.Fields(applyWith(t, "expiration: 30d", "keepNamespace: maybe"))...).err,
+		"true or false")
 }
 
 func TestApplyKeepsTheNamespaceOfAnUnfinishedRemoval(t *testing.T) {
 	t.Parallel()
 	smaller := applyWith(t, ", acme/us", "") + " --prune --wait=false"
 	for name, lines := range map[string][2]string{
-		"pruned":             {smaller, smaller + " --keep-namespace"},
-		"terminated":         {"clouds terminate lab api", applyWith(t) + " --wait=false --keep-namespace"},
-		"terminated, a file": {"clouds terminate lab api", applyWith(t, "expiration: 30d", "keepNamespace: true") + " --wait=false"},
+		"pruned":     {smaller, smaller + " --keep-namespace"},
+		"terminated": {"clouds terminate lab api", applyWith(t) + " --wait=false --keep-namespace"},
+		"terminated, a file": {
+			"clouds terminate lab api", applyWith(t, "expiration: 30d", "keepNamespace: true") + " --wait=false",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -291,7 +314,8 @@ func TestProviderViaRsync(t *testing.T) {
 	certificate, key := selfSigned(t, "client")
 	const via = " --via-rsync rsync.example:9031 --etcd-endpoints a.example:2379,b.example:2379"
 	withCertificate := via + " --etcd-cert-file " + texttest.File(t, string(certificate))
-	all := withCertificate + " --etcd-key-file " + texttest.File(t, string(key)) + " --etcd-user root --etcd-password-file " + texttest.File(t,
+	all := withCertificate + " --etcd-key-file " + texttest.File(t, string(key)) +
+		" --etcd-user root --etcd-password-file " + texttest.File(t,
 		"hunter2\r\n")
 	require.Contains(t, sh.fails(t, "clouds providers create edge"+withCertificate), "spec.rsync.etcdTls")
 	require.Equal(t, ExitUsage, sh.run(t, "clouds", "providers", "create", "edge", "--etcd-tls").code)
@@ -306,8 +330,9 @@ func TestProviderViaRsync(t *testing.T) {
 	again := sh.fails(t, "clouds providers create edge"+all)
 	require.Contains(t, again, "providers update")
 	require.NotContains(t, again, "hunter2")
-	require.Contains(t, sh.do(t, "clouds providers update edge --via-rsync moved.example:1 --etcd-endpoints a.example:1",
-		"clouds providers list"), "moved.example:1")
+	require.Contains(t,
+		sh.do(t, "clouds providers update edge --via-rsync moved.example:1 --etcd-endpoints a.example:1",
+			"clouds providers list"), "moved.example:1")
 	require.Contains(t, sh.fails(t, "clouds providers update acme"+via), "reached directly")
 
 	// The current context has an exec plugin, which is not sent.
@@ -319,7 +344,8 @@ func TestProviderViaRsync(t *testing.T) {
 func TestCSRStatusStaysUntilChanged(t *testing.T) {
 	t.Parallel()
 	_, sh := described(t)
-	update := "clouds clusters update acme eu -o json --context admin --kubeconfig " + adminKubeconfig(t, "https://eu.example:6443", nil)
+	update := "clouds clusters update acme eu -o json --context admin --kubeconfig " +
+		adminKubeconfig(t, "https://eu.example:6443", nil)
 	require.Contains(t, sh.do(t, update+" --csr-status monitor", update), `"monitor"`)
 	require.NotContains(t, sh.do(t, update+" --csr-status watch"), `"monitor"`)
 	require.Equal(t, ExitUsage, sh.run(t, strings.Fields(update+" --csr-status other")...).code)

@@ -14,8 +14,9 @@ import (
 func TestClusterStatusShowsHealth(t *testing.T) {
 	t.Parallel()
 	const (
-		ready    = `"ready":true,"checks":[{"name":"disk","ok":true,"detail":"9 MiB of 10 MiB free"}]`
-		full     = `"checks":[{"name":"disk","detail":"disk of /d is nearly full"},{"name":"unsealed","detail":"no key"}]`
+		ready = `"ready":true,"checks":[{"name":"disk","ok":true,"detail":"9 MiB of 10 MiB free"}]`
+		full  = `"checks":[{"name":"disk",` +
+			`"detail":"disk of /d is nearly full"},{"name":"unsealed","detail":"no key"}]`
 		noLeader = `"checks":[{"name":"leader","detail":"no leader known"}]`
 	)
 	unknown := wire.Node{Lag: -1}
@@ -65,7 +66,10 @@ func TestClusterStatusShowsHealth(t *testing.T) {
 			[3]wire.Node{unknown, unknown, unknown},
 			[3]string{noLeader, full},
 			ExitFailure,
-			[]string{"NO LEADER", `n0 +voter +not-ready `, "n0: leader: no leader known", `n1 +voter +sealed,disk-full `, `n2 +voter +no-answer `},
+			[]string{
+				"NO LEADER", `n0 +voter +not-ready `, "n0: leader: no leader known",
+				`n1 +voter +sealed,disk-full `, `n2 +voter +no-answer `,
+			},
 		},
 		"only a follower is reachable": {
 			"n1", [3]wire.Node{unknown, unknown, unknown}, [3]string{ready}, ExitOK, []string{"as known to a follower"},
@@ -82,7 +86,11 @@ func TestClusterStatusShowsHealth(t *testing.T) {
 			cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
 				switch own := test.readyz[node]; {
 				case r.URL.Path != "/readyz":
-					clienttest.Answer(w, wire.Cluster{ClusterID: clienttest.ClusterID, Leader: test.leader, Nodes: test.nodes[:]})
+					clienttest.Answer(w, wire.Cluster{
+						ClusterID: clienttest.ClusterID,
+						Leader:    test.leader,
+						Nodes:     test.nodes[:],
+					})
 				case own == "":
 					w.WriteHeader(http.StatusBadGateway)
 				default:
@@ -111,12 +119,17 @@ func TestClusterStatusShowsDepositIndex(t *testing.T) {
 	cluster.DepositEvents = map[int]wire.DepositEvents{
 		0: {NextBlock: 813, Head: 812, Events: 20, Complete: true},
 		1: {NextBlock: 500, Head: 999, Events: 7},
-		2: {NextBlock: 500, Head: 999, Waiting: wire.Reason{Code: "event-index-failed", Detail: "no space left on device"}},
+		2: {
+			NextBlock: 500,
+			Head:      999,
+			Waiting:   wire.Reason{Code: "event-index-failed", Detail: "no space left on device"},
+		},
 	}
 	got := at(cluster).run(t, "cluster", "status")
 	require.Zero(t, got.code, got.err)
 	require.NotContains(t, got.out, "node-1: deposit index")
-	require.Contains(t, at(cluster).prints(t, "cluster status -o wide"), "node-1: deposit index up to date at block 812, 20 events\n")
+	require.Contains(t, at(cluster).prints(t, "cluster status -o wide"),
+		"node-1: deposit index up to date at block 812, 20 events\n")
 	require.Contains(t, got.out, "node-2: deposit index at block 500 of 999 (50 %), 7 events\n")
 	require.Contains(t, got.out, "; waiting: no space left on device (event-index-failed)\n")
 	require.Contains(t, at(cluster).run(t, "cluster", "status", "-o", "json").out, `"nextBlock": 500`)

@@ -21,8 +21,11 @@ import (
 )
 
 var completers = map[string]kit.Completer{
-	"PUBLICKEY": keys.KeyCandidates, "TOKEN": admin.TokenCandidates, "NODE": admin.MemberCandidates, "KEK": admin.KEKCandidates,
-	"NAMESPACE": keys.PodCandidates(func(a wire.Allocation, _ kit.CommandLine) (string, bool) { return a.Namespace, true }),
+	"PUBLICKEY": keys.KeyCandidates, "TOKEN": admin.TokenCandidates, "NODE": admin.MemberCandidates,
+	"KEK": admin.KEKCandidates,
+	"NAMESPACE": keys.PodCandidates(func(a wire.Allocation, _ kit.CommandLine) (string, bool) {
+		return a.Namespace, true
+	}),
 	"POD": keys.PodCandidates(func(a wire.Allocation, l kit.CommandLine) (string, bool) {
 		return a.Pod, l.Allows("NAMESPACE", a.Namespace)
 	}),
@@ -56,13 +59,23 @@ var (
 	// groupSubjects maps a command group, such as "tokens", to the kind of object that the
 	// placeholders NAME and ID stand for in the usage lines of that group.
 	groupSubjects = map[string]string{
-		"tokens": "TOKEN", "seal": "KEK", "projects": "PROJECT", "providers": "PROVIDER", "clusters": "CLUSTER", "clouds": "CLOUD",
+		"tokens": "TOKEN", "seal": "KEK", "projects": "PROJECT", "providers": "PROVIDER",
+		"clusters": "CLUSTER", "clouds": "CLOUD",
 		"references": "REFERENCE", "permissions": "PERMISSION", "quotas": "QUOTA", "kv": "KV", "pools": "POOL",
 		"users": "USER", "groups": "GROUP", "roles": "ROLE",
 	}
 	flagSubjects = map[string]string{
-		kit.FlagContext: "CONTEXT", "pod": "POD", "namespace": "NAMESPACE", "pod-uid": "UID", "into": "PUBLICKEY", "pool": "POOL",
-		"project": "PROJECT", "cloud": "CLOUD", "ref": "REFERENCE", "provider": "PROVIDER", "cluster": "CLUSTER",
+		kit.FlagContext: "CONTEXT",
+		"pod":           "POD",
+		"namespace":     "NAMESPACE",
+		"pod-uid":       "UID",
+		"into":          "PUBLICKEY",
+		"pool":          "POOL",
+		"project":       "PROJECT",
+		"cloud":         "CLOUD",
+		"ref":           "REFERENCE",
+		"provider":      "PROVIDER",
+		"cluster":       "CLUSTER",
 	}
 )
 
@@ -76,7 +89,8 @@ func addCompletion(a *kit.App, parent *cobra.Command) {
 	for _, cmd := range parent.Commands() {
 		cmd.Flags().VisitAll(func(flag *pflag.Flag) {
 			if values := flag.Annotations[kit.FixedValues]; values != nil {
-				_ = cmd.RegisterFlagCompletionFunc(flag.Name, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
+				_ = cmd.RegisterFlagCompletionFunc(flag.Name,
+					cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
 			} else if subject := flagSubjects[flag.Name]; subject != "" && cmd.Flags().Lookup("server") != nil {
 				_ = cmd.RegisterFlagCompletionFunc(flag.Name, completionFor(a, subject))
 			}
@@ -168,7 +182,9 @@ func plainText(text string) string {
 	return strings.NewReplacer("$", "", "`", "", `\`, "", "%", "").Replace(kit.OneLine(text))
 }
 
-func candidatesFor(a *kit.App, cmd *cobra.Command, subject string, args []string, typed string) (kit.Candidates, error) {
+func candidatesFor(
+	a *kit.App, cmd *cobra.Command, subject string, args []string, typed string,
+) (kit.Candidates, error) {
 	if subject == "CONTEXT" {
 		return admin.ContextCandidates(a)
 	}

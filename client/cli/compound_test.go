@@ -51,7 +51,11 @@ func (q *requestQueue) intercept(_ int, w http.ResponseWriter, r *http.Request) 
 		clienttest.Problem(w, http.StatusConflict, "wrong-state", "the validator is pending_queued")
 	case r.Method == http.MethodPost:
 		call := wire.WalletTransaction{From: "0xowner", Data: op.Pubkey, Value: "0x3b9aca00"}
-		clienttest.Answer(w, wire.StakePreview{ByCluster: op.Pubkey != q.foreign, RequestFeeWei: q.feeWei, Transaction: call})
+		clienttest.Answer(w, wire.StakePreview{
+			ByCluster:     op.Pubkey != q.foreign,
+			RequestFeeWei: q.feeWei,
+			Transaction:   call,
+		})
 	case r.Method == http.MethodPut:
 		q.sent = append(q.sent, op.Pubkey)
 		q.feeWei += 100e9

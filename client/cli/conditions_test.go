@@ -34,7 +34,10 @@ func TestCommandsWarnOfAnExportAndOfASubmittedExit(t *testing.T) {
 
 func TestFailedCheckBlocksNothing(t *testing.T) {
 	t.Parallel()
-	for status, kind := range map[int]string{http.StatusNotFound: "not-found", http.StatusInternalServerError: "internal"} {
+	for status, kind := range map[int]string{
+		http.StatusNotFound:            "not-found",
+		http.StatusInternalServerError: "internal",
+	} {
 		cluster, sh := withPool(t)
 		keys := paidKeys(t, cluster, 2)
 		sh.prints(t, "allocate --remote-signer --layout teku --pod p --pool acme --keys 2 --out "+t.TempDir())
@@ -45,7 +48,8 @@ func TestFailedCheckBlocksNothing(t *testing.T) {
 			clienttest.Problem(w, status, kind, "no such route")
 			return true
 		}
-		require.Regexp(t, "not checked.*\nwarning: pod default/p loses 1 key", sh.warns(t, "keys move --pool default "+keys[0]))
+		require.Regexp(t, "not checked.*\nwarning: pod default/p loses 1 key",
+			sh.warns(t, "keys move --pool default "+keys[0]))
 		require.Contains(t, sh.warns(t, "keys exit --yes "+keys[0]), "not checked")
 	}
 }
@@ -160,7 +164,9 @@ func TestReturningKeyWithoutAPoolNeedsOne(t *testing.T) {
 		if r.URL.Path != "/v1/keys" {
 			return false
 		}
-		clienttest.Answer(w, wire.KeyPage{Keys: []wire.Key{{Pubkey: key, State: wire.KeyStateRetired, Reimportable: true, Pool: "(none)"}}})
+		clienttest.Answer(w, wire.KeyPage{Keys: []wire.Key{
+			{Pubkey: key, State: wire.KeyStateRetired, Reimportable: true, Pool: "(none)"},
+		}})
 		return true
 	}
 	got := sh.run(t, "keys", "import", out)

@@ -40,8 +40,12 @@ func runUntilStderr(t *testing.T, text string, args ...string) string {
 	defer cancel()
 	errs := &heard{text: text, end: cancel}
 	a := &kit.App{
-		Version: "v1", Now: time.Now, Command: func() string { return kit.CommandName }, Terminal: func(io.Writer) bool { return false },
-		LookupEnv: func(string) (string, bool) { return "", false }, Dial: porttest.Dialer(t),
+		Version:   "v1",
+		Now:       time.Now,
+		Command:   func() string { return kit.CommandName },
+		Terminal:  func(io.Writer) bool { return false },
+		LookupEnv: func(string) (string, bool) { return "", false },
+		Dial:      porttest.Dialer(t),
 	}
 	root := newRootCommand(a)
 	root.SetArgs(args)
@@ -59,8 +63,10 @@ func TestCommandsReportThatNoServerAnswers(t *testing.T) {
 	server := closedPort(t)
 	token := writeFile(t, clienttest.Token)
 	for name, args := range map[string][]string{
-		"keys list":    {"keys", "list"},
-		"allocate":     {"allocate", "--pod", "a", "--keys", "1", "--layout", "teku", "--out", filepath.Join(t.TempDir(), "keys")},
+		"keys list": {"keys", "list"},
+		"allocate": {
+			"allocate", "--pod", "a", "--keys", "1", "--layout", "teku", "--out", filepath.Join(t.TempDir(), "keys"),
+		},
 		"backup":       {"backup", "--output", filepath.Join(t.TempDir(), "x")},
 		"backup -":     {"backup", "--output", "-"},
 		"restore":      {"restore", path, "--yes"},
@@ -94,8 +100,10 @@ func TestCommandsReportASilentServer(t *testing.T) {
 			<-r.Context().Done()
 			return true
 		}
-		got := runUntilStderr(t, "trying again", "keys", "list", "--server", cluster.URLs()[0], "--token-file", cluster.TokenFile())
-		require.Contains(t, got, "still waiting: "+cluster.URLs()[0]+": no answer yet; ", "before the request times out")
+		got := runUntilStderr(t, "trying again", "keys", "list", "--server", cluster.URLs()[0],
+			"--token-file", cluster.TokenFile())
+		require.Contains(t, got,
+			"still waiting: "+cluster.URLs()[0]+": no answer yet; ", "before the request times out")
 	})
 }
 
@@ -104,11 +112,13 @@ func TestCommandsReportThatThereIsNoLeader(t *testing.T) {
 	porttest.InVirtualTime(t, func(t *testing.T) {
 		cluster := clienttest.Start(t, 2)
 		cluster.Lead(-1)
-		got := runUntilStderr(t, "trying again", "keys", "list", "--server", strings.Join(cluster.URLs(), ","), "--token-file", cluster.TokenFile())
+		got := runUntilStderr(t, "trying again", "keys", "list",
+			"--server", strings.Join(cluster.URLs(), ","), "--token-file", cluster.TokenFile())
 		require.Contains(t, got, "no leader: "+cluster.URLs()[0]+": ")
 		require.Contains(t, got, cluster.URLs()[1])
 
-		quick := at(cluster).run(t, "keys", "list", "--timeout", "3s", "--quiet", "--server", cluster.URLs()[0]+","+closedPort(t))
+		quick := at(cluster).run(t, "keys", "list", "--timeout", "3s", "--quiet", "--server",
+			cluster.URLs()[0]+","+closedPort(t))
 		require.Equal(t, ExitUnknown, quick.code)
 		require.Regexp(t, `^keysteward: keys: no leader in time: `+cluster.URLs()[0]+
 			`: [^\n]+\nkeysteward: see keysteward cluster status for unreachable members\n$`, quick.err)

@@ -51,7 +51,8 @@ func kubeconfigRequests(cluster *clienttest.Cluster) int {
 func TestCredential(t *testing.T) {
 	t.Parallel()
 	cluster, sh := instantiated(t)
-	sh.env["KUBERNETES_EXEC_INFO"] = `{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","spec":{"interactive":false}}`
+	sh.env["KUBERNETES_EXEC_INFO"] = `{"apiVersion":"client.authentication.k8s.io/v1",` +
+		`"kind":"ExecCredential","spec":{"interactive":false}}`
 	got := execCredential(t, sh.do(t, credentialEU))
 	_, err := tls.X509KeyPair([]byte(got.Status.ClientCertificateData), []byte(got.Status.ClientKeyData))
 	require.NoError(t, err)
@@ -60,7 +61,8 @@ func TestCredential(t *testing.T) {
 	require.Equal(t, got, execCredential(t, sh.do(t, credentialEU)))
 	require.Equal(t, 1, kubeconfigRequests(cluster), "the second one is from the cache")
 	require.NotEqual(t, got, execCredential(t, sh.do(t, "credential --project shop --cloud web --ref us")))
-	require.NotEqual(t, got, execCredential(t, sh.do(t, "clouds rotate-key shop web --wait", credentialEU+" --cache-for 0")))
+	require.NotEqual(t, got,
+		execCredential(t, sh.do(t, "clouds rotate-key shop web --wait", credentialEU+" --cache-for 0")))
 	files, err := filepath.Glob(filepath.Join(sh.env["XDG_CACHE_HOME"], "keysteward", "credentials", "*.json"))
 	require.NoError(t, err)
 	require.Len(t, files, 2)
@@ -87,7 +89,8 @@ func TestCredentialWithUnreachableCluster(t *testing.T) {
 		got := sh.run(t, strings.Fields(now)...)
 		require.Zero(t, got.code, got.err)
 		require.Empty(t, got.err)
-		require.Equal(t, execCredential(t, first).Status.ClientKeyData, execCredential(t, got.out).Status.ClientKeyData, "the server is away")
+		require.Equal(t, execCredential(t, first).Status.ClientKeyData,
+			execCredential(t, got.out).Status.ClientKeyData, "the server is away")
 
 		got = sh.run(t, strings.Fields("credential --project shop --cloud web --ref us --timeout 1s")...)
 		require.Equal(t, ExitUnknown, got.code)
@@ -151,7 +154,8 @@ func fakeKubernetes(t *testing.T, authority *x509.Certificate) (url string, ca [
 func TestPluginInClientGo(t *testing.T) {
 	cluster, sh := described(t)
 	url, ca := fakeKubernetes(t, cluster.ClientAuthority())
-	sh.do(t, "clouds clusters update acme eu --context admin --kubeconfig "+adminKubeconfig(t, url, ca), "clouds instantiate shop web --wait")
+	sh.do(t, "clouds clusters update acme eu --context admin --kubeconfig "+adminKubeconfig(t, url, ca),
+		"clouds instantiate shop web --wait")
 	t.Setenv(asPlugin, "yes")
 	t.Setenv("XDG_CACHE_HOME", sh.env["XDG_CACHE_HOME"])
 	own, err := os.Executable()

@@ -17,7 +17,9 @@ const address = "0x00000000219ab540356cBB839Cbe05303d7705Fa"
 
 func depositArgs(t *testing.T, more ...string) []string {
 	t.Helper()
-	return append([]string{"deposit-data", "--mnemonic-file", writeFile(t, words), "--network", "hoodi", "--count", "1"}, more...)
+	return append([]string{
+		"deposit-data", "--mnemonic-file", writeFile(t, words), "--network", "hoodi", "--count", "1",
+	}, more...)
 }
 
 // Package validator checks the golden file with a second implementation. It contains the output of
@@ -34,7 +36,8 @@ func TestDepositDataMatchesGoldenFile(t *testing.T) {
 		got := shell{}.run(t, depositArgs(t, args...)...)
 		require.Zero(t, got.code, got.err)
 		// The reference file has the deposit contract as its withdrawal address.
-		require.Equal(t, slices.Contains(args, address), strings.Contains(got.err, "warning: do not pay this file"), got.err)
+		require.Equal(t, slices.Contains(args, address),
+			strings.Contains(got.err, "warning: do not pay this file"), got.err)
 		require.Equal(t, slices.Contains(args, "--bls-withdrawal"), strings.Contains(got.err, "is burned"), got.err)
 		entries = append(entries, strings.TrimSuffix(strings.TrimPrefix(got.out, "["), "]"))
 	}
@@ -87,7 +90,9 @@ func TestDepositDataErrors(t *testing.T) {
 		wantText string
 	}{
 		{"no credentials", nil, "who can withdraw the stake"},
-		{"two credentials", []string{"--bls-withdrawal", "--withdrawal-address", address}, "give --withdrawal-address or"},
+		{"two credentials", []string{
+			"--bls-withdrawal", "--withdrawal-address", address,
+		}, "give --withdrawal-address or"},
 		{"compounding to a BLS key", []string{"--bls-withdrawal", "--compounding"}, "needs --withdrawal-address"},
 		{"mistyped address", []string{"--withdrawal-address", strings.Replace(address, "BB", "Bb", 1)}, "EIP-55"},
 		{"zero address", []string{"--withdrawal-address", "0x" + strings.Repeat("0", 40)}, "zero address"},
@@ -119,7 +124,8 @@ func TestDepositDataForCustomNetwork(t *testing.T) {
 	got := run("--network", "custom", "--fork-version", "0x10000910")
 	require.Zero(t, got.code, got.err)
 	require.Equal(t, strings.Replace(run().out, "hoodi", "custom", 1), got.out, "that is the fork version of hoodi")
-	require.Empty(t, run("--network", "custom", "--fork-version", "0x10000038").err, "a private chain need not get the Heze fork")
+	require.Empty(t, run("--network", "custom", "--fork-version", "0x10000038").err,
+		"a private chain need not get the Heze fork")
 	require.Contains(t, run("--network", "custom").err, "also give --fork-version")
 	require.Contains(t, run("--fork-version", "0x10000038").err, "hoodi has 0x10000910")
 }

@@ -25,7 +25,8 @@ func withEvents(t *testing.T, count *atomic.Int64) shell {
 		for seq := range count.Load() {
 			list.Events = append(list.Events, wire.Event{
 				ID: fmt.Sprint("abcdef01-", seq+1), Seq: seq + 1, Note: "short", Detail: "whole",
-				Summary: fmt.Sprintf("step %d of %s/%s", seq+1, r.URL.Query().Get("namespace"), r.URL.Query().Get("pod")),
+				Summary: fmt.Sprintf("step %d of %s/%s",
+					seq+1, r.URL.Query().Get("namespace"), r.URL.Query().Get("pod")),
 			})
 		}
 		clienttest.Answer(w, list)

@@ -86,7 +86,8 @@ func Main(root *cobra.Command) int {
 	}
 	// The command continues the caller's trace, which OpenTelemetry passes in the variable
 	// TRACEPARENT.
-	return Run(propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{"traceparent": os.Getenv("TRACEPARENT")}), root)
+	return Run(propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{"traceparent": os.Getenv("TRACEPARENT")}),
+		root)
 }
 
 // tuneForProxy configures the Go runtime for the signer proxy, which has little data and does

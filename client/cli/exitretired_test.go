@@ -29,7 +29,9 @@ func TestExitOfAPoolWarnsOfEachAdoptedAndRetiredValidator(t *testing.T) {
 		if r.URL.Path != "/v1/keys" {
 			return false
 		}
-		clienttest.Answer(w, wire.KeyPage{Keys: []wire.Key{active, unseen, {Pubkey: paid[2], State: wire.KeyStateFree}, exiting}})
+		clienttest.Answer(w, wire.KeyPage{
+			Keys: []wire.Key{active, unseen, {Pubkey: paid[2], State: wire.KeyStateFree}, exiting},
+		})
 		return true
 	}
 	// The submission comes last, because the beacon node then reports that every validator exits.

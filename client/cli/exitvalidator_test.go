@@ -30,7 +30,11 @@ func TestKeysExit(t *testing.T) {
 	t.Parallel()
 	cluster, key := staking(t)
 	sh := at(cluster)
-	for answer, want := range map[string]string{"": "repeat with --yes", "yes\n": "not confirmed: nothing was signed", "\n": "not confirmed"} {
+	for answer, want := range map[string]string{
+		"":      "repeat with --yes",
+		"yes\n": "not confirmed: nothing was signed",
+		"\n":    "not confirmed",
+	} {
 		sh.stdin = strings.NewReader(answer)
 		got := sh.run(t, "keys", "exit", key)
 		require.Equal(t, ExitFailure, got.code, answer)
@@ -71,7 +75,8 @@ func TestKeysExitPrintsTheSignedMessage(t *testing.T) {
 	got = at(cluster).run(t, "keys", "exit", key, "--yes")
 	require.Equal(t, ExitFailure, got.code)
 	require.Contains(t, got.err, "409 no-beacon-node")
-	got = at(cluster).run(t, "keys", "exit", key, "--yes", "--print", "--validator-index", "0", "--capella-fork-version", "0x03000001")
+	got = at(cluster).run(t, "keys", "exit", key, "--yes", "--print", "--validator-index", "0",
+		"--capella-fork-version", "0x03000001")
 	require.Zero(t, got.code, got.err)
 	require.Contains(t, got.err, "its status is unknown")
 	require.Contains(t, got.out, `"validator_index":"0"`)
@@ -141,7 +146,8 @@ func TestExitsAreWrittenToAFolder(t *testing.T) {
 	password := writeFile(t, "correct horse")
 	line := "keys exit --yes --pool acme --out " + dir
 	sh.rejects(t, line+" --password-file "+writeFile(t, "correct horse\n"), ExitUsage, "has a line end")
-	require.Equal(t, "1 signed exit written to "+dir+", 0 kept\n", sh.prints(t, line+" --count 1 --password-file "+password))
+	require.Equal(t, "1 signed exit written to "+dir+", 0 kept\n",
+		sh.prints(t, line+" --count 1 --password-file "+password))
 	oldest := contentOf(t, filepath.Join(dir, list[1]+".json"))
 	sh.rejects(t, line, ExitFailure, "it is encrypted")
 	sh.rejects(t, line+" --password-file "+writeFile(t, "another"), ExitFailure, "password")
@@ -156,5 +162,6 @@ func TestExitsAreWrittenToAFolder(t *testing.T) {
 	require.NoError(t, err)
 	message, err := keystore.DecryptMessage(store, secret)
 	require.NoError(t, err)
-	require.Regexp(t, `^{"message":{"epoch":"\d+","validator_index":"1"},"signature":"0x[0-9a-f]{192}"}$`, string(message))
+	require.Regexp(t,
+		`^{"message":{"epoch":"\d+","validator_index":"1"},"signature":"0x[0-9a-f]{192}"}$`, string(message))
 }

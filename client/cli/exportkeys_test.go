@@ -90,7 +90,8 @@ func TestExportWithLostAnswerContinuesInItsFolderOnly(t *testing.T) {
 	first := t.TempDir()
 	second := t.TempDir()
 	export := func(args ...string) said {
-		return at(cluster).run(t, append([]string{"keys", "export", key, "--layout", "teku", "--yes", "--out"}, args...)...)
+		return at(cluster).run(t,
+			append([]string{"keys", "export", key, "--layout", "teku", "--yes", "--out"}, args...)...)
 	}
 	require.Contains(t, export(first).err, "keep "+first)
 	require.Contains(t, export(second).err, "already exported")

@@ -75,11 +75,15 @@ func TestGenerateContinuesAfterALostAnswer(t *testing.T) {
 func TestGenerateWritesNothingThatItCannotVerify(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*wire.DepositDataPage){
-		"invalid deposit signature": func(p *wire.DepositDataPage) { p.Deposits[0].Signature = p.Deposits[1].Signature },
-		"has credentials 0x01":      func(p *wire.DepositDataPage) { p.Deposits[1].WithdrawalCredentials = "0x01" + zeros(22) + fees[2:] },
-		"and 1000000000 gwei":       func(p *wire.DepositDataPage) { p.Deposits[1].AmountGwei = 1e9 },
-		"more than one deposit":     func(p *wire.DepositDataPage) { p.Deposits[1] = p.Deposits[0] },
-		"for 1 key, expected 2":     func(p *wire.DepositDataPage) { p.Deposits = p.Deposits[:1] },
+		"invalid deposit signature": func(p *wire.DepositDataPage) {
+			p.Deposits[0].Signature = p.Deposits[1].Signature
+		},
+		"has credentials 0x01": func(p *wire.DepositDataPage) {
+			p.Deposits[1].WithdrawalCredentials = "0x01" + zeros(22) + fees[2:]
+		},
+		"and 1000000000 gwei":   func(p *wire.DepositDataPage) { p.Deposits[1].AmountGwei = 1e9 },
+		"more than one deposit": func(p *wire.DepositDataPage) { p.Deposits[1] = p.Deposits[0] },
+		"for 1 key, expected 2": func(p *wire.DepositDataPage) { p.Deposits = p.Deposits[:1] },
 	} {
 		cluster, sh := withPool(t)
 		onOffers(t, cluster, change)

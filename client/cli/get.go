@@ -20,7 +20,8 @@ func getCommand(a *kit.App) *cobra.Command {
 	get := kit.Group("get", "List or show objects, as with kubectl get")
 	get.Aliases = []string{"ls", "list"}
 	get.Long = "List the objects of a kind, or show one as KIND NAME or KIND/NAME. Singular and plural\nmean the same."
-	get.Example = "  keysteward get keys\n  keysteward get pod staking/validator-0\n  keysteward get cloud shop/web -o yaml"
+	get.Example = "  keysteward get keys\n" +
+		"  keysteward get pod staking/validator-0\n  keysteward get cloud shop/web -o yaml"
 	return withKinds(a, get, keys.PodsCommand(a))
 }
 

@@ -33,7 +33,8 @@ func handleHangups(ctx context.Context, service bool, interrupt func()) {
 	} else if !signal.Ignored(syscall.SIGHUP) {
 		// Watch the terminals only if SIGHUP is not ignored. A command started by nohup must
 		// outlive its terminal.
-		terminals = slices.DeleteFunc([]*os.File{os.Stdin, os.Stdout, os.Stderr}, func(f *os.File) bool { return !kit.IsTerminal(f) })
+		terminals = slices.DeleteFunc([]*os.File{os.Stdin, os.Stdout, os.Stderr},
+			func(f *os.File) bool { return !kit.IsTerminal(f) })
 	}
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)

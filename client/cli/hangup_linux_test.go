@@ -61,7 +61,8 @@ func TestWatchOutlivesSIGHUPButNotItsTerminal(t *testing.T) { //nolint:parallelt
 		n += requests.Load()
 		require.Eventually(t, func() bool { return requests.Load() >= n }, time.Minute, 10*time.Millisecond)
 	}
-	process, terminal, ended := startOnTerminal(t, "keys", "list", "--watch", "--server", server.URL, "--token-file", texttest.File(t, "t"))
+	process, terminal, ended := startOnTerminal(t, "keys", "list", "--watch",
+		"--server", server.URL, "--token-file", texttest.File(t, "t"))
 	awaitRequests(1)
 	require.NoError(t, process.Signal(syscall.SIGHUP))
 	awaitRequests(4)
@@ -82,7 +83,8 @@ func TestServiceOutlivesItsTerminal(t *testing.T) { //nolint:paralleltest // see
 	_, terminal, ended := startOnTerminal(t, "signer-proxy", "--signer", signer.URL, "--listen", address,
 		"--pod-uid", "u", "--token-file", texttest.File(t, "t"))
 	answers := func() bool {
-		answer, err := transport.RoundTrip(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address, nil))
+		answer, err := transport.RoundTrip(httptest.NewRequestWithContext(t.Context(),
+			http.MethodGet, "http://"+address, nil))
 		return err == nil && answer.Body.Close() == nil
 	}
 	require.Eventually(t, answers, time.Minute, 10*time.Millisecond)

@@ -18,7 +18,11 @@ import (
 
 func podHealth(name string, state wire.HealthState) wire.ObjectHealth {
 	return wire.ObjectHealth{
-		Kind: wire.ObjectKindPod, Namespace: "default", Name: name, Keys: 2, Health: wire.Health{State: state, Reason: "The server says so."},
+		Kind:      wire.ObjectKindPod,
+		Namespace: "default",
+		Name:      name,
+		Keys:      2,
+		Health:    wire.Health{State: state, Reason: "The server says so."},
 	}
 }
 
@@ -27,9 +31,14 @@ func podHealth(name string, state wire.HealthState) wire.ObjectHealth {
 func cellsOf(marks string) (cells []wire.EpochCell) {
 	for _, mark := range marks {
 		cells = append(cells, map[rune]wire.EpochCell{
-			'#': {State: wire.EpochStateDone}, '+': {State: wire.EpochStatePartly}, '_': {State: wire.EpochStateMissed},
-			'=': {State: wire.EpochStatePaused}, '>': {State: wire.EpochStateRunning}, '?': {State: "of-a-later-release"},
-			'B': {State: wire.EpochStateDone, Blocks: 1}, '!': {State: wire.EpochStateDone, Blocks: 1, LostBlocks: 1},
+			'#': {State: wire.EpochStateDone},
+			'+': {State: wire.EpochStatePartly},
+			'_': {State: wire.EpochStateMissed},
+			'=': {State: wire.EpochStatePaused},
+			'>': {State: wire.EpochStateRunning},
+			'?': {State: "of-a-later-release"},
+			'B': {State: wire.EpochStateDone, Blocks: 1},
+			'!': {State: wire.EpochStateDone, Blocks: 1, LostBlocks: 1},
 			'b': {State: wire.EpochStatePartly, Blocks: 1},
 		}[mark])
 	}
@@ -38,14 +47,21 @@ func cellsOf(marks string) (cells []wire.EpochCell) {
 
 func sampleGrid() wire.EpochGrid {
 	start := time.Date(2027, 1, 15, 0, 0, 0, 0, time.UTC)
-	pool := wire.ObjectHealth{Kind: wire.ObjectKindPool, Name: "main", Keys: 500, Health: wire.Health{State: wire.HealthStateWorking}}
+	pool := wire.ObjectHealth{
+		Kind:   wire.ObjectKindPool,
+		Name:   "main",
+		Keys:   500,
+		Health: wire.Health{State: wire.HealthStateWorking},
+	}
 	row := func(o wire.ObjectHealth, source wire.EpochSource, latest string) wire.EpochRow {
 		return wire.EpochRow{Object: o, Source: source, Cells: cellsOf(strings.Repeat("#", 64-len(latest)) + latest)}
 	}
 	return wire.EpochGrid{
 		Start: start, EpochSeconds: 384, FirstEpoch: 100, TotalRows: 14,
 		Leaders: []wire.LeaderSpan{
-			{Name: "n1", Since: start}, {Since: start.Add(50 * 384 * time.Second)}, {Name: "n3", Since: start.Add(50*384*time.Second + time.Second)},
+			{Name: "n1", Since: start},
+			{Since: start.Add(50 * 384 * time.Second)},
+			{Name: "n3", Since: start.Add(50*384*time.Second + time.Second)},
 		},
 		Rows: []wire.EpochRow{
 			row(podHealth("val-0", wire.HealthStateFailing), wire.EpochSourceChain, "!##b+______>"),
@@ -96,7 +112,9 @@ func TestGridFitsEveryTerminal(t *testing.T) {
 func withHealth(cluster *clienttest.Cluster, objects ...wire.ObjectHealth) shell {
 	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
 		name := r.URL.Query().Get("pod") + r.URL.Query().Get("key") + r.URL.Query().Get("pool")
-		selected := slices.DeleteFunc(slices.Clone(objects), func(o wire.ObjectHealth) bool { return name != "" && o.Name != name })
+		selected := slices.DeleteFunc(slices.Clone(objects), func(o wire.ObjectHealth) bool {
+			return name != "" && o.Name != name
+		})
 		switch r.URL.Path {
 		case "/v1/health":
 			clienttest.Answer(w, wire.HealthList{Objects: selected})
@@ -134,7 +152,9 @@ func TestGetPodsHasARowForEachPodInATerminal(t *testing.T) {
 		require.NotContains(t, sh.prints(t, "get pods "+filter), "late", filter)
 	}
 	for form, line := range map[string]string{
-		"get assignments": "assignments", "get pods -o json": "assignments -o json", "get pods -o name": "assignments -o name",
+		"get assignments":  "assignments",
+		"get pods -o json": "assignments -o json",
+		"get pods -o name": "assignments -o name",
 	} {
 		require.Equal(t, sh.prints(t, line), sh.prints(t, form), form)
 	}
@@ -145,17 +165,31 @@ func TestDescriptionsShowTheServersHealth(t *testing.T) {
 	t.Parallel()
 	cluster := clusterWithKeys(t)
 	key := cluster.Key(1).PublicKey().String()
-	failing := wire.Health{State: wire.HealthStateFailing, Reason: "It is silent.", Since: time.Unix(0, 0), Items: []wire.AttentionItem{
-		{Severity: wire.SeverityCritical, Title: "No votes", Text: "None came.", Action: "Look.", Command: "kubectl logs x"},
-	}}
+	failing := wire.Health{
+		State:  wire.HealthStateFailing,
+		Reason: "It is silent.",
+		Since:  time.Unix(0, 0),
+		Items: []wire.AttentionItem{
+			{
+				Severity: wire.SeverityCritical,
+				Title:    "No votes",
+				Text:     "None came.",
+				Action:   "Look.",
+				Command:  "kubectl logs x",
+			},
+		},
+	}
 	sh := withHealth(cluster,
 		wire.ObjectHealth{Kind: wire.ObjectKindPod, Namespace: "default", Name: "validator-0", Health: failing},
 		wire.ObjectHealth{Kind: wire.ObjectKindPod, Namespace: "default", Name: "late", Health: failing},
 		wire.ObjectHealth{Kind: wire.ObjectKindKey, Name: key, Health: failing},
 		wire.ObjectHealth{Kind: wire.ObjectKindPool, Name: "default", Health: failing})
 	for _, object := range []string{"pod validator-0", "pod/default/late", "key " + key, "pool default"} {
-		require.Regexp(t, `(?s)health +Failing since 1970-01-01T00:00:00Z\nreason +It is silent\.\ncritical +No votes\. None came\. Look\.\n`+
-			`command +kubectl logs x\n.*##__>.*# done  _ missed  > running\n`, sh.prints(t, "describe "+object), object)
+		require.Regexp(t,
+			`(?s)health +Failing since 1970-01-01T00:00:00Z\nreason `+
+				`+It is silent\.\ncritical +No votes\. None came\. Look\.\n`+
+				`command +kubectl logs x\n.*##__>.*# done  _ missed  > running\n`,
+			sh.prints(t, "describe "+object), object)
 	}
 	described := sh.prints(t, "describe pod validator-0")
 	require.True(t, strings.HasPrefix(described, sh.prints(t, "assignments validator-0")), described)
@@ -207,12 +241,16 @@ func TestDescriptionsSurviveTheirAdvice(t *testing.T) {
 			porttest.InVirtualTime(t, func(t *testing.T) {
 				cluster := withPausedPod(t)
 				cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
-					return slices.Contains([]string{"/v1/health", "/v1/epochs", "/v1/activity"}, r.URL.Path) && answer(node, w, r)
+					return slices.Contains([]string{"/v1/health", "/v1/epochs", "/v1/activity"}, r.URL.Path) &&
+						answer(node, w, r)
 				}
 				sh := at(cluster)
 				sh.columns = 200
 				for line, want := range map[string]string{
-					"describe pod a": "disk-swap", "describe key seed:0": "disk-swap", "describe pool default": "payer", "get pods": "keystores",
+					"describe pod a":        "disk-swap",
+					"describe key seed:0":   "disk-swap",
+					"describe pool default": "payer",
+					"get pods":              "keystores",
 				} {
 					began := time.Now()
 					require.Regexp(t, `(?s)`+want+`.*Not known.*`+wantText, sh.prints(t, line), line)

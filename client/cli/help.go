@@ -14,7 +14,9 @@ import (
 
 // connectionFlags say how to reach the servers. The help lists them last, because they are the same
 // in all commands.
-var connectionFlags = []string{"server", kit.FlagContext, "token-file", "ca-file", "client-cert", "client-key", "timeout", "verbose"}
+var connectionFlags = []string{
+	"server", kit.FlagContext, "token-file", "ca-file", "client-cert", "client-key", "timeout", "verbose",
+}
 
 // registerHelpFunctions runs once, because cobra keeps the functions of templates in a global map.
 var registerHelpFunctions = sync.OnceFunc(func() { cobra.AddTemplateFunc("flagSections", flagSections) })
@@ -42,9 +44,12 @@ func flagSections(cmd *cobra.Command) string {
 
 // sampleNames has a name for each kind of argument. They are those of the manual.
 var sampleNames = map[string]string{
-	"PROJECT": "shop", "CLOUD": "web", "PROVIDER": "acme", "CLUSTER": "eu", "REFERENCE": "eu", "PERMISSION": "pods", "QUOTA": "small",
-	"KV": "settings", "USER": "bob", "GROUP": "developers", "ROLE": "view", "POOL": "lido", "POD": "staking/validator-0",
-	"PUBLICKEY": "index:1234", "TOKEN": "ci", "PERSON": "alice@example.org", "NODE": "n2", "CONTEXT": "prod", "BACKUP": `"$name"`,
+	"PROJECT": "shop", "CLOUD": "web", "PROVIDER": "acme", "CLUSTER": "eu", "REFERENCE": "eu",
+	"PERMISSION": "pods", "QUOTA": "small",
+	"KV": "settings", "USER": "bob", "GROUP": "developers", "ROLE": "view", "POOL": "lido",
+	"POD":       "staking/validator-0",
+	"PUBLICKEY": "index:1234", "TOKEN": "ci", "PERSON": "alice@example.org", "NODE": "n2",
+	"CONTEXT": "prod", "BACKUP": `"$name"`,
 }
 
 // groupExamples is the number of subcommands whose example a group shows.

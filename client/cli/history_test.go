@@ -57,7 +57,8 @@ func TestHistoryExportAndImport(t *testing.T) {
 	require.Len(t, file.Keys, 2)
 	now := uint64(time.Since(time.Unix(1_606_824_023, 0)) / (12 * 32 * time.Second))
 	require.InDelta(t, now, file.Keys[0].Attestation.Target, 1, "the pod can have signed until now")
-	require.Equal(t, ExitFailure, sh.run(t, "keys", "history", "export", "--out", out, "--force").code, "never overwrites a file")
+	require.Equal(t, ExitFailure, sh.run(t, "keys", "history", "export", "--out", out, "--force").code,
+		"never overwrites a file")
 
 	got = sh.run(t, "keys", "history", "export", second.String(), second.String(), "--out", out+"2", "--force", "-q")
 	require.Zero(t, got.code, got.err)
@@ -168,6 +169,7 @@ func TestHistoryWithoutSignaturesIsNoProtection(t *testing.T) {
 		}
 	}
 	require.Contains(t, sh.prints(t, "keys import "+dir.path), "slashing protection of 1 key imported")
-	require.Contains(t, sh.prints(t, "keys history import "+filepath.Join(dir.path, "deleted.json")), "imported 1, empty 1")
+	require.Contains(t, sh.prints(t, "keys history import "+filepath.Join(dir.path, "deleted.json")),
+		"imported 1, empty 1")
 	sh.rejects(t, "keys history import "+writeFile(t, with(protection(t, 2))), ExitFailure, "protects nothing")
 }

@@ -49,7 +49,8 @@ func TestHoldRejectsHostProcesses(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			cancel()
 			sh.ctx = ctx
-			got := sh.run(t, "hold", "--pod", "p", "--pod-uid", "u", "--memory", filepath.Join(t.TempDir(), "m"), "--health", "127.0.0.1:0")
+			got := sh.run(t, "hold", "--pod", "p", "--pod-uid", "u",
+				"--memory", filepath.Join(t.TempDir(), "m"), "--health", "127.0.0.1:0")
 			require.Equal(t, want.code, got.code, got.err)
 			require.Contains(t, got.err, want.wantText)
 		})
@@ -61,7 +62,8 @@ func TestAllocateWritesSlashingProtection(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	dir := t.TempDir()
 	name := filepath.Join(dir, "protection.json")
-	got := at(cluster).run(t, allocateArgs(filepath.Join(dir, "keys"), "a", "1", "teku", "--slashing-protection", name)...)
+	got := at(cluster).run(t,
+		allocateArgs(filepath.Join(dir, "keys"), "a", "1", "teku", "--slashing-protection", name)...)
 	require.Zero(t, got.code, got.err)
 	var f struct {
 		Data []struct {

@@ -33,7 +33,8 @@ func playEMCO(t *testing.T, apiServer string, replacements ...string) string {
 		case r.Header.Get("Authorization") != "Bearer "+emcoToken:
 			w.WriteHeader(http.StatusUnauthorized)
 		case r.Header.Get("Accept") == "application/octet-stream":
-			fmt.Fprintf(w, `{apiVersion: v1, kind: Config, current-context: c, contexts: [{name: c, context: {cluster: k, user: u}}],
+			fmt.Fprintf(w,
+				`{apiVersion: v1, kind: Config, current-context: c, contexts: [{name: c, context: {cluster: k, user: u}}],
   clusters: [{name: k, cluster: {server: %q}}], users: [{name: u, user: {token: admin-secret}}]}`, apiServer)
 		case answers[r.URL.Path] != nil:
 			_, _ = w.Write(answers[r.URL.Path])
@@ -74,7 +75,9 @@ func TestImportEMCO(t *testing.T) {
 
 	out := sh.prints(t, line)
 	require.Equal(t, objects, strings.Count(out, "created  "))
-	for _, text := range []string{"clouds instantiate shop web", "web-roleBindingN", "here its user is draft", clouds.EMCOWarning} {
+	for _, text := range []string{
+		"clouds instantiate shop web", "web-roleBindingN", "here its user is draft", clouds.EMCOWarning,
+	} {
 		require.Contains(t, out, text)
 	}
 	require.NotContains(t, out, "admin-secret")
@@ -82,7 +85,8 @@ func TestImportEMCO(t *testing.T) {
 	require.Equal(t, objects, strings.Count(onlyReads(line), "unchanged"))
 
 	sh.rejects(t, "clouds update shop web", ExitFailure, "instantiate it first")
-	sh.do(t, "clouds instantiate shop web --wait", "clouds instantiate shop admin --wait", "clouds permissions delete shop web nodes")
+	sh.do(t, "clouds instantiate shop web --wait", "clouds instantiate shop admin --wait",
+		"clouds permissions delete shop web nodes")
 	out = onlyReads(playEMCO(t, apiServer, `"20"`, `"30"`, "r7", "a-password"))
 	require.Equal(t, objects-3, strings.Count(out, "unchanged"), out)
 	require.Contains(t, out, `pods: "30" -> "20"`)
@@ -101,10 +105,13 @@ func TestImportEMCOContinuesAfterRefusedObjects(t *testing.T) {
 	got := sh.run(t, strings.Fields(line)...)
 	require.Equal(t, ExitFailure, got.code)
 	require.Contains(t, got.err, "5 of 14 objects")
-	for _, text := range []string{"through GitOps", "cluster acme/eu was not imported", `invalid verb "read"`, "created    cloud shop/draft"} {
+	for _, text := range []string{
+		"through GitOps", "cluster acme/eu was not imported", `invalid verb "read"`, "created    cloud shop/draft",
+	} {
 		require.Contains(t, got.out, text)
 	}
-	sh.do(t, "clouds clusters register acme eu --context admin --kubeconfig "+adminKubeconfig(t, "https://eu.example:6443", nil))
+	sh.do(t, "clouds clusters register acme eu --context admin --kubeconfig "+
+		adminKubeconfig(t, "https://eu.example:6443", nil))
 	require.Contains(t, sh.run(t, strings.Fields(line)...).out, "created    reference shop/web/eu")
 }
 

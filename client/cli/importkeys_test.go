@@ -102,7 +102,8 @@ func TestKeysImport(t *testing.T) {
 	dir.put("cut.json", []byte(`{"crypto`))
 	dir.put("deposit_data.json", []byte(`[]`))
 	want := []string{
-		"a.json: would be imported", "cut.json: refused", "deeper/a-again.json: duplicate", "deposit_data.json: skipped",
+		"a.json: would be imported", "cut.json: refused",
+		"deeper/a-again.json: duplicate", "deposit_data.json: skipped",
 		"known.json: known", "liar.json: refused", "own.json: own key",
 	}
 	before := len(cluster.Imported())
@@ -117,7 +118,14 @@ func TestKeysImport(t *testing.T) {
 	require.Equal(t, ExitFailure, got.code, "rejected keys are reported, the others imported")
 	want[0] = "a.json: imported"
 	require.Equal(t, want, results(report, dir.path))
-	require.Equal(t, map[string]int{"imported": 1, "known": 1, "own key": 1, "duplicate": 1, "refused": 2, "skipped": 1}, report.Counts)
+	require.Equal(t, map[string]int{
+		"imported":  1,
+		"known":     1,
+		"own key":   1,
+		"duplicate": 1,
+		"refused":   2,
+		"skipped":   1,
+	}, report.Counts)
 	require.Len(t, cluster.Imported(), before+1)
 	require.Equal(t, a.PublicKey().String(), cluster.Imported()[before].Pubkey)
 	require.Contains(t, got.err, "keystores decrypted: 5 of 5")
@@ -174,8 +182,12 @@ func TestKeysImportChecksPermissionBeforeDecrypting(t *testing.T) {
 		"empty folder":   {at(denied), []string{empty.path}, ExitFailure, "no keystore"},
 		"no server":      {shell{}, []string{dir.path}, ExitUsage, "--server"},
 		"wrong output":   {at(denied), []string{dir.path, "-o", "xml"}, ExitUsage, "--output"},
-		"no password":    {at(denied), []string{dir.path, "--password-file", "/does/not/exist"}, ExitFailure, "--password-file"},
-		"wrong role":     {at(denied), []string{dir.path, "--password-file", passwordFile(t)}, ExitFailure, "forbidden"},
+		"no password": {
+			at(denied), []string{dir.path, "--password-file", "/does/not/exist"}, ExitFailure, "--password-file",
+		},
+		"wrong role": {
+			at(denied), []string{dir.path, "--password-file", passwordFile(t)}, ExitFailure, "forbidden",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -38,9 +38,10 @@ func cheapKeystore(t *testing.T, key *validator.SecretKey, password string) []by
 	block, err := aes.NewCipher(derived[:16])
 	require.NoError(t, err)
 	cipher.NewCTR(block, iv).XORKeyStream(message, message)
-	return fmt.Appendf(nil, `{"crypto":{"kdf":{"function":"pbkdf2","params":{"dklen":32,"c":1,"prf":"hmac-sha256","salt":"%x"}},
+	return fmt.Appendf(nil,
+		`{"crypto":{"kdf":{"function":"pbkdf2","params":{"dklen":32,"c":1,"prf":"hmac-sha256","salt":"%x"}},
 "checksum":{"function":"sha256","message":"%x"},"cipher":{"function":"aes-128-ctr","params":{"iv":"%x"},"message":"%x"}},`+
-		`"pubkey":"%s","version":4}`,
+			`"pubkey":"%s","version":4}`,
 		iv, sha256.Sum256(slices.Concat(derived[16:], message)), iv, message, key.PublicKey())
 }
 
@@ -82,7 +83,8 @@ func TestImportWithTwoPasswords(t *testing.T) {
 		results(report, dir.path))
 	report, got = at(cluster).report(t, dir.path, "--password-file", writeFile(t, ""))
 	require.Zero(t, got.code, got.err)
-	require.Equal(t, []string{"000.json: known", "copy.json: duplicate", "old.json: imported", "password: skipped"}, results(report, dir.path))
+	require.Equal(t, []string{"000.json: known", "copy.json: duplicate", "old.json: imported", "password: skipped"},
+		results(report, dir.path))
 
 	got = shell{}.run(t, "keys", "check", filepath.Join(dir.path, "copy.json"), "--password-file", writeFile(t, "lost"))
 	require.Zero(t, got.code, got.err)
@@ -91,13 +93,15 @@ func TestImportWithTwoPasswords(t *testing.T) {
 func TestImportOfKeysThatMayRunElsewhere(t *testing.T) {
 	t.Parallel()
 	cluster, dir, keys := importSetup(t, 2)
-	dir.put("d.yml", fmt.Appendf(nil, "- {enabled: false, voting_public_key: %s}\n- {type: web3signer, voting_public_key: %s}",
+	dir.put("d.yml", fmt.Appendf(nil,
+		"- {enabled: false, voting_public_key: %s}\n- {type: web3signer, voting_public_key: %s}",
 		keys[0], foreignKey(t, 9).PublicKey()))
 	dir.put("lock", fmt.Appendf(nil, `{"distributed_validators":[{"public_shares":["%s"]}]}`, keys[1]))
 	got := at(cluster).run(t, "keys", "import", dir.path)
 	require.Equal(t, ExitFailure, got.code)
 	for _, want := range []string{
-		"imported 1, refused 2", "1 key disabled", "1 key without slashing protection", keycommands.ReasonShare, "remote signer",
+		"imported 1, refused 2", "1 key disabled",
+		"1 key without slashing protection", keycommands.ReasonShare, "remote signer",
 	} {
 		require.Contains(t, got.out, want)
 	}
@@ -151,7 +155,9 @@ func TestImportShowsMissingDeposits(t *testing.T) {
 			return false
 		}
 		w.Header().Set("Content-Type", "application/json")
-		fmt.Fprintf(w, `{"keys":[{"pubkey":"%s","result":"imported"},{"pubkey":"%s","result":"imported","noDeposit":true}]}`, keys[0], keys[1])
+		fmt.Fprintf(w,
+			`{"keys":[{"pubkey":"%s","result":"imported"},{"pubkey":"%s","result":"imported","noDeposit":true}]}`,
+			keys[0], keys[1])
 		return true
 	}
 	got := at(cluster).run(t, "keys", "import", dir.path)
@@ -165,9 +171,13 @@ func TestUnusableHistoryStopsTheImport(t *testing.T) {
 	cluster, dir, keys := importSetup(t, 1)
 	good := protection(t, 100, keys...)
 	dir.put("good", []byte(good))
-	for want, text := range map[string]string{"other-chain": strings.Replace(good, "0x00", "0x11", 1), "unexpected end": good[:len(good)/2]} {
+	for want, text := range map[string]string{
+		"other-chain":    strings.Replace(good, "0x00", "0x11", 1),
+		"unexpected end": good[:len(good)/2],
+	} {
 		for _, content := range []string{
-			text, `{"comment":"",` + text[1:], fmt.Sprintf(`{"data":[{"status":"deleted"}],"slashing_protection":%q}`, text),
+			text, `{"comment":"",` + text[1:],
+			fmt.Sprintf(`{"data":[{"status":"deleted"}],"slashing_protection":%q}`, text),
 		} {
 			dir.put("history", []byte(content))
 			for _, flag := range []string{"--dry-run", "--quiet", "--slashing-protection=" + writeFile(t, text)} {
@@ -202,7 +212,8 @@ func TestImportIntoServersWithoutSlashingProtection(t *testing.T) {
 	cluster, dir, keys := importSetup(t, 1)
 	dir.put("history", []byte(protection(t, 100, keys...)))
 	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
-		return r.URL.Path == "/v1/keys/import-history" && refuse(http.StatusConflict, "no-watermarks", "no chain")(node, w, r)
+		return r.URL.Path == "/v1/keys/import-history" &&
+			refuse(http.StatusConflict, "no-watermarks", "no chain")(node, w, r)
 	}
 	require.Equal(t, ExitFailure, at(cluster).run(t, "keys", "import", dir.path,
 		"--slashing-protection", filepath.Join(dir.path, "history")).code)
@@ -218,14 +229,16 @@ func TestRepeatedImportAddsLostHistory(t *testing.T) {
 	dir.put("history", []byte(protection(t, 100, keys...)))
 	var afterKeys atomic.Bool
 	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
-		return afterKeys.Swap(r.URL.Path == "/v1/keys/import") && refuse(http.StatusForbidden, "forbidden", "revoked")(node, w, r)
+		return afterKeys.Swap(r.URL.Path == "/v1/keys/import") &&
+			refuse(http.StatusForbidden, "forbidden", "revoked")(node, w, r)
 	}
 	report, got := at(cluster).report(t, dir.path)
 	require.Contains(t, got.err, "do not run keys confirm-stopped")
 	require.True(t, report.Keys[0].HistoryFailed)
 	report, got = at(cluster).report(t, dir.path)
 	require.Zero(t, got.code, got.err)
-	require.Equal(t, []wire.ImportedHistory{{Pubkey: keys[0].String(), Result: wire.HistoryResultImported}}, report.SlashingProtection[0].Keys)
+	require.Equal(t, []wire.ImportedHistory{{Pubkey: keys[0].String(), Result: wire.HistoryResultImported}},
+		report.SlashingProtection[0].Keys)
 }
 
 func TestSignalEndsImportAfterAWholeBatch(t *testing.T) {
@@ -254,7 +267,8 @@ func TestSignalEndsImportAfterAWholeBatch(t *testing.T) {
 	require.NotZero(t, Run(ctx, root))
 	var report keycommands.ImportReport
 	require.NoError(t, json.Unmarshal([]byte(out.String()), &report))
-	require.Equal(t, map[string]int{"imported": keycommands.KeystoresPerBatch, "not known": 5, "skipped": 2}, report.Counts)
+	require.Equal(t, map[string]int{"imported": keycommands.KeystoresPerBatch, "not known": 5, "skipped": 2},
+		report.Counts)
 	require.Len(t, report.SlashingProtection[0].Keys, keycommands.KeystoresPerBatch)
 
 	// Decrypting this keystore again would fail.
@@ -269,7 +283,8 @@ func TestExportedKeysReturnWithTheirHistory(t *testing.T) {
 	for _, layout := range keystore.Layouts() {
 		cluster, key := withFreeKey(t)
 		out := t.TempDir()
-		require.Zero(t, at(cluster).run(t, "keys", "export", key, "--out", out, "--layout", string(layout), "--yes").code)
+		require.Zero(t, at(cluster).run(t, "keys", "export", key, "--out", out,
+			"--layout", string(layout), "--yes").code)
 		got := at(cluster).run(t, "keys", "import", out)
 		require.Zero(t, got.code, got.out)
 		require.Contains(t, got.out, "total: imported 1")

@@ -68,7 +68,8 @@ func TestInitFromAFile(t *testing.T) {
 func TestInitWithPassphrase(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
-	got := at(cluster).run(t, "init", "--mnemonic-file", writeFile(t, words), "--mnemonic-passphrase-file", writeFile(t, "TREZOR \r\n"))
+	got := at(cluster).run(t, "init", "--mnemonic-file", writeFile(t, words),
+		"--mnemonic-passphrase-file", writeFile(t, "TREZOR \r\n"))
 	require.Zero(t, got.code, got.err)
 	require.Equal(t, fingerprint(t, words, "TREZOR "), cluster.SeedFingerprint())
 }
@@ -109,9 +110,15 @@ func TestInitErrors(t *testing.T) {
 		{"no terminal", []string{"--yes"}, ExitUsage, "use --mnemonic-out"},
 		{"both files", []string{"--mnemonic-file", "a", "--mnemonic-out", "b"}, ExitUsage, "omit it"},
 		{"no such file", []string{"--mnemonic-file", "/nowhere"}, ExitFailure, "/nowhere"},
-		{"wrong checksum", []string{"--mnemonic-file", writeFile(t, strings.Replace(words, "about", "zoo", 1))}, ExitFailure, "checksum"},
-		{"large file", []string{"--mnemonic-file", writeFile(t, strings.Repeat("zoo ", 10_000))}, ExitFailure, "more than"},
-		{"unknown word", []string{"--mnemonic-file", writeFile(t, strings.Replace(words, "about", "hunter2", 1))}, ExitFailure, "word 12"},
+		{"wrong checksum", []string{
+			"--mnemonic-file", writeFile(t, strings.Replace(words, "about", "zoo", 1)),
+		}, ExitFailure, "checksum"},
+		{"large file", []string{
+			"--mnemonic-file", writeFile(t, strings.Repeat("zoo ", 10_000)),
+		}, ExitFailure, "more than"},
+		{"unknown word", []string{
+			"--mnemonic-file", writeFile(t, strings.Replace(words, "about", "hunter2", 1)),
+		}, ExitFailure, "word 12"},
 	}
 	for _, test := range tests {
 		got := sh.run(t, append([]string{"init"}, test.args...)...)
@@ -189,10 +196,14 @@ func dialogue(t *testing.T, sh shell, answer func(word string) string) (said, []
 			}
 		}
 	}()
-	a := &kit.App{Terminal: func(io.Writer) bool { return true }, Random: fixed{}, LookupEnv: func(name string) (string, bool) {
-		value, found := sh.env[name]
-		return value, found
-	}}
+	a := &kit.App{
+		Terminal: func(io.Writer) bool { return true },
+		Random:   fixed{},
+		LookupEnv: func(name string) (string, bool) {
+			value, found := sh.env[name]
+			return value, found
+		},
+	}
 	root := newRootCommand(a)
 	var out strings.Builder
 	root.SetArgs([]string{"init"})
@@ -366,7 +377,9 @@ func TestMnemonicFileEncodings(t *testing.T) {
 func TestInitDetectsSeedOfEarlierVersion(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
-	args := []string{"init", "--mnemonic-file", writeFile(t, words), "--mnemonic-passphrase-file", writeFile(t, "\ufeffTREZOR\n")}
+	args := []string{
+		"init", "--mnemonic-file", writeFile(t, words), "--mnemonic-passphrase-file", writeFile(t, "\ufeffTREZOR\n"),
+	}
 	got := at(cluster).run(t, append(args, "--mnemonic-passphrase-exact")...)
 	require.Zero(t, got.code, got.err)
 	require.Equal(t, fingerprint(t, words, "\ufeffTREZOR"), cluster.SeedFingerprint())

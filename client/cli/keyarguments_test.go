@@ -79,7 +79,8 @@ func TestListsOfKeys(t *testing.T) {
 		require.Equal(t, []string{a, b}, retired, "%q %q", args, stdin)
 	}
 	for _, list := range []string{
-		a + "\r\n" + b + "\r\n", "\ufeff" + a + "\n" + b, a + "," + b + ",", a + "; " + b + " " + a, `["` + a + `", "` + b + `"]`,
+		a + "\r\n" + b + "\r\n", "\ufeff" + a + "\n" + b, a + "," + b + ",", a + "; " + b + " " + a,
+		`["` + a + `", "` + b + `"]`,
 		strings.ToUpper(a) + "\t" + b[2:], "250850\n7\n", "250850,7", "[250850,7]", "index:250850\n" + b,
 	} {
 		// as $(cat FILE)

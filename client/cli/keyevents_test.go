@@ -26,14 +26,16 @@ func TestCommandsNameTheFormerPodOfAKey(t *testing.T) {
 		require.Regexp(t, `default/former.* 1 key, UID uid`, got.out)
 		require.NotContains(t, got.out, "unrelated")
 	}
-	require.NotZero(t, sh.run(t, "audit", "list", "--key", "").code, "an empty variable must not list the pods of all keys")
+	require.NotZero(t, sh.run(t, "audit", "list", "--key", "").code,
+		"an empty variable must not list the pods of all keys")
 }
 
 func TestKeyIsShownWhenItsEventsFail(t *testing.T) {
 	t.Parallel()
 	cluster := clusterWithKeys(t)
 	cluster.Intercept = func(node int, w http.ResponseWriter, r *http.Request) bool {
-		return strings.HasSuffix(r.URL.Path, "/events") && refuse(http.StatusNotFound, "not-found", "no such path")(node, w, r)
+		return strings.HasSuffix(r.URL.Path, "/events") &&
+			refuse(http.StatusNotFound, "not-found", "no such path")(node, w, r)
 	}
 	got := at(cluster).run(t, "keys", "show", cluster.Key(1).PublicKey().String())
 	require.Zero(t, got.code, got.err)

@@ -52,7 +52,8 @@ func TestKubeconfigWaits(t *testing.T) {
 		cluster.Await(1, wire.WaitReason{Code: "signer-silent", Message: "it is approved, and the signer is silent"})
 		got := sh.run(t, "kubeconfig", "get", "shop", "web", "eu")
 		require.Zero(t, got.code, got.err)
-		require.Equal(t, "waiting for cluster eu: certificate: it is approved, and the signer is silent (signer-silent)\n", got.err)
+		require.Equal(t,
+			"waiting for cluster eu: certificate: it is approved, and the signer is silent (signer-silent)\n", got.err)
 		require.Contains(t, got.out, "client-key-data")
 
 		sh.do(t, "clouds rotate-key shop web")
@@ -76,7 +77,9 @@ func TestKubeconfigErrors(t *testing.T) {
 		sh.do(t, "clouds instantiate shop web")
 		// The timeouts must outlast the first answer. Without one, the exit code is rightly
 		// ExitUnknown.
-		for _, args := range []string{"kubeconfig get shop web eu --no-wait", "kubeconfig get shop web eu --timeout 3s"} {
+		for _, args := range []string{
+			"kubeconfig get shop web eu --no-wait", "kubeconfig get shop web eu --timeout 3s",
+		} {
 			got = sh.run(t, strings.Fields(args)...)
 			require.Empty(t, got.out)
 			require.Equal(t, ExitPending, got.code, got.err)
@@ -84,7 +87,8 @@ func TestKubeconfigErrors(t *testing.T) {
 		}
 		got = sh.run(t, "clouds", "update", "shop", "web", "--wait", "--timeout", "3s")
 		require.Equal(t, ExitPending, got.code, got.err)
-		require.Contains(t, got.err, "still Instantiating: cluster eu waits for certificate: no route (cluster-unreachable)")
+		require.Contains(t, got.err,
+			"still Instantiating: cluster eu waits for certificate: no route (cluster-unreachable)")
 
 		cluster.Await(0, wire.WaitReason{Code: "denied", Message: "an approver said no"})
 		got = sh.run(t, "clouds", "update", "shop", "web", "--wait")
@@ -128,7 +132,8 @@ func TestKubeconfigMerge(t *testing.T) {
 	require.Equal(t, "web", config.Contexts["alice@us"].Namespace)
 
 	// Another cloud with the same user and reference.
-	sh.do(t, "clouds create shop other --namespace other --user alice", "clouds references add shop other eu --provider acme",
+	sh.do(t, "clouds create shop other --namespace other --user alice",
+		"clouds references add shop other eu --provider acme",
 		"clouds permissions add shop other pods --resources pods --verbs get", "clouds instantiate shop other --wait")
 	got := sh.run(t, "kubeconfig", "get", "shop", "other", "eu", "--merge")
 	require.Equal(t, "alice@eu/shop/other\n", got.out, got.err)
@@ -198,8 +203,11 @@ func TestCloudsStatus(t *testing.T) {
 	sh.do(t, "clouds instantiate shop web --wait")
 	golden(t, "cloud-status.golden", sh.do(t, "clouds status shop web"))
 	for name, args := range map[string]string{
-		"clouds.golden": "clouds list shop", "cloud.golden": "clouds get shop web", "references.golden": "clouds references list shop web",
-		"permissions.golden": "clouds permissions list shop web", "kubernetes-clusters.golden": "clouds clusters list acme",
+		"clouds.golden":              "clouds list shop",
+		"cloud.golden":               "clouds get shop web",
+		"references.golden":          "clouds references list shop web",
+		"permissions.golden":         "clouds permissions list shop web",
+		"kubernetes-clusters.golden": "clouds clusters list acme",
 	} {
 		golden(t, name, sh.do(t, args))
 	}

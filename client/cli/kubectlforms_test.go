@@ -17,11 +17,14 @@ func TestFormsOfKubectl(t *testing.T) {
 	t.Parallel()
 	sh := at(clusterWithKeys(t))
 	for form, line := range map[string]string{
-		"get pods -A": "assignments", "get -A pods": "assignments", "get keys --all-namespaces": "keys list", "get nodes -A": "cluster status",
-		"get pools -A": "pools list", "get pod validator-0": "assignments validator-0", "get key 8c04": "keys show 8c04",
+		"get pods -A": "assignments", "get -A pods": "assignments",
+		"get keys --all-namespaces": "keys list", "get nodes -A": "cluster status",
+		"get pools -A": "pools list", "get pod validator-0": "assignments validator-0",
+		"get key 8c04":        "keys show 8c04",
 		"get pod/validator-0": "assignments validator-0", "describe po/default/validator-0": "describe pod validator-0",
 		"get -o json key/8c04": "keys show 8c04 -o json", "get node/node-2 -o name": "cluster status node-2 -o name",
-		"get --help": "help get", "describe pods": "assignments", "describe pod validator-0 -o json": "assignments validator-0 -o json",
+		"get --help": "help get", "describe pods": "assignments",
+		"describe pod validator-0 -o json":       "assignments validator-0 -o json",
 		"describe pod --pod default/validator-0": "describe pod validator-0",
 	} {
 		require.Equal(t, sh.prints(t, line), sh.prints(t, form), form)
@@ -38,9 +41,12 @@ func TestFormsOfKubectl(t *testing.T) {
 func TestHabitsLeadToTheRightCommand(t *testing.T) {
 	t.Parallel()
 	for line, command := range map[string]string{
-		"pods": "get pods", "pod a": "get pods", "po -A": "get pods", "Pods": "get pods", "nodes": "get nodes", "node": "get node",
-		"members": "get members", "events": "get events", "event": "get events", "logs -f a": "get events", "top pods": "status",
-		"get logs": "events", "describe log": "events", "cordon a": "pause", "key list": "keys", "pool get a": "pools", "logn": "login",
+		"pods": "get pods", "pod a": "get pods", "po -A": "get pods", "Pods": "get pods",
+		"nodes": "get nodes", "node": "get node",
+		"members": "get members", "events": "get events", "event": "get events",
+		"logs -f a": "get events", "top pods": "status",
+		"get logs": "events", "describe log": "events", "cordon a": "pause", "key list": "keys",
+		"pool get a": "pools", "logn": "login",
 	} {
 		shell{}.rejects(t, line, ExitUsage, "did you mean "+command+"?")
 	}
@@ -60,7 +66,8 @@ func TestDescribePodSaysWhyItsKeysAreQuarantined(t *testing.T) {
 	cluster.RestOnRelease = true
 	sh := at(cluster)
 	sh.prints(t, "release validator-0")
-	require.Contains(t, sh.prints(t, "describe pod validator-0"), "default/validator-0: keys are quarantined until there is proof")
+	require.Contains(t, sh.prints(t, "describe pod validator-0"),
+		"default/validator-0: keys are quarantined until there is proof")
 	require.NotContains(t, sh.prints(t, "get pods"), "quarantined until")
 }
 
@@ -110,11 +117,18 @@ func TestAllocateMentionsItsDeposits(t *testing.T) {
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(http.StatusAccepted)
 			writeAnswer(w, wire.PendingAllocation{
-				ClusterID: clienttest.ClusterID, Namespace: "default", Pod: "a", PodUID: "u", Keys: 2, Missing: 2, Reason: wire.Reason{Code: reason},
+				ClusterID: clienttest.ClusterID,
+				Namespace: "default",
+				Pod:       "a",
+				PodUID:    "u",
+				Keys:      2,
+				Missing:   2,
+				Reason:    wire.Reason{Code: reason},
 			})
 			return true
 		}
-		got := at(cluster).run(t, allocateArgs(filepath.Join(t.TempDir(), "keys"), "a", "2", "teku", "--kdf", "fast", "--pod-uid", "u")...)
+		got := at(cluster).run(t, allocateArgs(filepath.Join(t.TempDir(), "keys"), "a", "2", "teku",
+			"--kdf", "fast", "--pod-uid", "u")...)
 		require.Zero(t, got.code, got.err)
 		const sentence = "lacked 2 free keys, so it paid deposits: see keysteward deposits list --pod default/a"
 		require.Equal(t, pays, strings.Contains(got.err, sentence), got.err)

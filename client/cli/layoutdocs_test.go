@@ -22,7 +22,8 @@ func TestDocumentedClientFlagsNameWhatAllocateWrites(t *testing.T) {
 		paths := regexp.MustCompile(`[=:]keys([/\w-]*)`).FindAllSubmatch(row, -1)
 		require.NotEmpty(t, paths, "no flags for %s", layout)
 		out := filepath.Join(t.TempDir(), "keys")
-		got := at(cluster).run(t, allocateArgs(out, string(layout), "1", string(layout), "--slashing-protection", out+".json")...)
+		got := at(cluster).run(t, allocateArgs(out, string(layout), "1", string(layout),
+			"--slashing-protection", out+".json")...)
 		require.Zero(t, got.code, got.err)
 		for _, path := range paths {
 			_, err := os.Stat(out + string(path[1]))
@@ -61,7 +62,8 @@ func TestPrysmReadsWhatItImports(t *testing.T) {
 
 func TestSlashingProtectionMustBeAFile(t *testing.T) {
 	t.Parallel()
-	got := at(clienttest.Start(t, 1)).run(t, allocateArgs(t.TempDir(), "a", "1", "teku", "--slashing-protection", t.TempDir())...)
+	got := at(clienttest.Start(t, 1)).run(t,
+		allocateArgs(t.TempDir(), "a", "1", "teku", "--slashing-protection", t.TempDir())...)
 	require.Equal(t, ExitUsage, got.code, got.err)
 	require.Contains(t, got.err, "not a regular file")
 }

@@ -25,15 +25,25 @@ func TestFilters(t *testing.T) {
 	t.Parallel()
 	sh := at(clusterWithKeys(t))
 	for line, rows := range map[string]int{
-		"keys list": 4, "keys list --pod validator-0": 2, "keys list --pod default/validator-0 -n default": 2, "keys list -n other": 0,
-		"keys list --state Held": 4, "keys list --state quarantined": 0, "deposits list --pod validator-1": 2, "deposits list -n other": 0,
-		"assignments --pod validator-1": 2, "assignments --state resting": 0, "assignments -n default --state held": 4, "cluster status": 3,
+		"keys list":                   4,
+		"keys list --pod validator-0": 2,
+		"keys list --pod default/validator-0 -n default": 2,
+		"keys list -n other":                             0,
+		"keys list --state Held":                         4,
+		"keys list --state quarantined":                  0,
+		"deposits list --pod validator-1":                2,
+		"deposits list -n other":                         0,
+		"assignments --pod validator-1":                  2,
+		"assignments --state resting":                    0,
+		"assignments -n default --state held":            4,
+		"cluster status":                                 3,
 	} {
 		require.Equal(t, rows, strings.Count(sh.prints(t, line+" --no-headers"), "\n"), line)
 	}
 	require.Contains(t, sh.prints(t, "assignments -n other -o json"), `"assignments": []`)
 	require.Equal(t, "default/validator-0\ndefault/validator-1\n",
-		sh.export("POD=x", "NAMESPACE=x", "STATE=free", "WATCH=true").prints(t, "assignments -o name"), "variables of other commands")
+		sh.export("POD=x", "NAMESPACE=x", "STATE=free", "WATCH=true").prints(t, "assignments -o name"),
+		"variables of other commands")
 	require.Empty(t, sh.export("STATE=free").prints(t, "keys list -o name"))
 	sh.rejects(t, "keys list --pod a/b -n c", ExitUsage, "is not in --namespace c")
 	sh.rejects(t, "keys list --pod a/", ExitUsage, "expected NAME or NAMESPACE/NAME")
@@ -49,8 +59,15 @@ func TestTablesFitATerminal(t *testing.T) {
 	clouds.prints(t, "tokens create continuous-integration --role operator --namespace staking,testing")
 	clouds.prints(t, "clouds instantiate shop web --wait")
 	for line, pipe := range map[string]shell{
-		"assignments": at(cluster), "keys list": at(cluster), "deposits list": at(cluster), "cluster status": at(cluster), "audit list": audit,
-		"tokens list": clouds, "clouds list shop": clouds, "clouds clusters list acme": clouds, "clouds status shop web": clouds,
+		"assignments":               at(cluster),
+		"keys list":                 at(cluster),
+		"deposits list":             at(cluster),
+		"cluster status":            at(cluster),
+		"audit list":                audit,
+		"tokens list":               clouds,
+		"clouds list shop":          clouds,
+		"clouds clusters list acme": clouds,
+		"clouds status shop web":    clouds,
 	} {
 		terminal := pipe
 		terminal.columns = 80
@@ -70,7 +87,8 @@ func TestFittingLosesNoCharacter(t *testing.T) {
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		titles := []string{"A", "B", "C", "REASON"}[:rapid.IntRange(1, 4).Draw(t, "columns")]
-		rows := rapid.SliceOfN(rapid.SliceOfN(rapid.StringMatching(`[a-c/é鍵 ]{1,90}`), len(titles), len(titles)), 1, 3).Draw(t, "rows")
+		rows := rapid.SliceOfN(rapid.SliceOfN(rapid.StringMatching(`[a-c/é鍵 ]{1,90}`), len(titles), len(titles)), 1, 3).
+			Draw(t, "rows")
 		width := rapid.IntRange(20, 120).Draw(t, "width")
 		want := letters(strings.Join(slices.Concat(rows...), ""))
 		var out strings.Builder
@@ -86,7 +104,9 @@ func TestShowAcceptsAbbreviatedKeys(t *testing.T) {
 	sh := at(cluster)
 	key := cluster.Key(1).PublicKey().String()
 	sh.columns = 80
-	for _, short := range []string{kit.Abbreviated(key), key[:6], key[:60], strings.ToUpper(key[2:9]), key[:8] + "…" + key[92:]} {
+	for _, short := range []string{
+		kit.Abbreviated(key), key[:6], key[:60], strings.ToUpper(key[2:9]), key[:8] + "…" + key[92:],
+	} {
 		require.Contains(t, sh.prints(t, "keys show "+short), key)
 	}
 	require.Contains(t, sh.prints(t, "deposits show "+key[:8]), key)
@@ -98,8 +118,15 @@ func TestAliases(t *testing.T) {
 	t.Parallel()
 	sh := at(clusterWithKeys(t))
 	for alias, line := range map[string]string{
-		"keys ls": "keys list", "get keys": "keys list", "ls pods": "assignments", "get nodes": "cluster status", "cluster ls": "cluster status",
-		"keys get 8c04": "keys show 8c04", "get deposit 8c04": "deposits show 8c04", "get projects": "clouds projects ls", "--version": "version",
+		"keys ls":          "keys list",
+		"get keys":         "keys list",
+		"ls pods":          "assignments",
+		"get nodes":        "cluster status",
+		"cluster ls":       "cluster status",
+		"keys get 8c04":    "keys show 8c04",
+		"get deposit 8c04": "deposits show 8c04",
+		"get projects":     "clouds projects ls",
+		"--version":        "version",
 	} {
 		require.Equal(t, sh.prints(t, line), sh.prints(t, alias), alias)
 	}
@@ -138,7 +165,8 @@ func TestOutOverridesTheVariableOfItsOldName(t *testing.T) {
 	cluster := clusterWithKeys(t)
 	folder := t.TempDir()
 	sh := at(cluster).export("OUT="+filepath.Join(folder, "allocate"), "OUTPUT_FILE="+filepath.Join(folder, "old"))
-	line := "deposit-data --network hoodi --count 1 --bls-withdrawal --mnemonic-file " + writeFile(t, strings.Repeat("abandon ", 11)+"about")
+	line := "deposit-data --network hoodi --count 1 --bls-withdrawal --mnemonic-file " +
+		writeFile(t, strings.Repeat("abandon ", 11)+"about")
 	sh.prints(t, line+" --out "+filepath.Join(folder, "new"))
 	sh.prints(t, line)
 	require.FileExists(t, filepath.Join(folder, "new"))
@@ -156,10 +184,14 @@ func TestCompletionFromTheCluster(t *testing.T) {
 	second := cluster.Key(1).PublicKey().String()
 	for line, want := range map[string]string{
 		"keys show 0xb": second, "keys exit " + second + " ": first, "keys show " + first + " ": "", "keys show zz": "",
-		"release --pod ": "validator-0", "release -n other --pod ": "", "get pods -n ": "default", "release --pod validator-0 --pod-uid ": "uid",
-		"tokens revoke ": strings.TrimSpace(sh.prints(t, "tokens list -o name")), "tokens create ": "", "cluster transfer node-1": "node-1",
-		"clouds status ": "shop", "clouds get shop ": "web", "clouds create shop ": "", "kubeconfig get shop web e": "eu",
-		"clouds clusters get acme e": "eu", "credential --project shop --cloud ": "web", "context use ": "prod", "status --context ": "prod",
+		"release --pod ": "validator-0", "release -n other --pod ": "", "get pods -n ": "default",
+		"release --pod validator-0 --pod-uid ": "uid",
+		"tokens revoke ":                       strings.TrimSpace(sh.prints(t, "tokens list -o name")),
+		"tokens create ":                       "", "cluster transfer node-1": "node-1",
+		"clouds status ": "shop", "clouds get shop ": "web", "clouds create shop ": "",
+		"kubeconfig get shop web e":  "eu",
+		"clouds clusters get acme e": "eu", "credential --project shop --cloud ": "web",
+		"context use ": "prod", "status --context ": "prod",
 	} {
 		got := sh.run(t, strings.Split("__completeNoDesc "+line, " ")...)
 		require.Equal(t, strings.TrimSpace(want+"\n:4"), strings.TrimSpace(got.out), line)

@@ -42,7 +42,8 @@ func giveKeys(t *testing.T, cluster *clienttest.Cluster, pod string, keys int64)
 	c, err := client.New(client.Config{Servers: cluster.URLs(), Token: clienttest.Token, Dial: porttest.Dialer(t)})
 	require.NoError(t, err)
 	defer c.Close()
-	a, _, err := c.Allocate(t.Context(), wire.AllocationRequest{Namespace: "default", Pod: pod, PodUID: "uid", Keys: keys}, 0)
+	a, _, err := c.Allocate(t.Context(),
+		wire.AllocationRequest{Namespace: "default", Pod: pod, PodUID: "uid", Keys: keys}, 0)
 	require.NoError(t, err)
 	require.NotNil(t, a)
 }
@@ -63,7 +64,8 @@ func TestTables(t *testing.T) {
 		"assignments-j.golden": {"assignments", "-o", "json"},
 		"cluster-y.golden":     {"cluster", "status", "-o", "yaml"},
 	}
-	ports := strings.NewReplacer(cluster.Members[0], "http://127.0.0.1:10001", cluster.Members[1], "http://127.0.0.1:10002")
+	ports := strings.NewReplacer(cluster.Members[0], "http://127.0.0.1:10001", cluster.Members[1],
+		"http://127.0.0.1:10002")
 	for name, args := range tests {
 		got := sh.run(t, args...)
 		require.Zero(t, got.code, got.err)
@@ -90,7 +92,9 @@ func TestYAMLQuotesHexadecimals(t *testing.T) {
 	cluster := clusterWithKeys(t)
 	sh := at(cluster)
 	unquoted := regexp.MustCompile(`(?m)(^|[\s:-])0x[0-9a-f]`)
-	for _, args := range []string{"keys list", "assignments", "deposits list", "keys show " + cluster.Key(1).PublicKey().String()} {
+	for _, args := range []string{
+		"keys list", "assignments", "deposits list", "keys show " + cluster.Key(1).PublicKey().String(),
+	} {
 		got := sh.run(t, append(strings.Fields(args), "-o", "yaml")...)
 		require.Zero(t, got.code, got.err)
 		require.Contains(t, got.out, `"0x`, args)
@@ -117,7 +121,8 @@ func TestEmptyLists(t *testing.T) {
 	t.Parallel()
 	sh := at(clienttest.Start(t, 1))
 	got := sh.run(t, "keys", "list", "-o", "json")
-	require.JSONEq(t, `{"keys":[],"counts":{"generated":0,"depositing":0,"free":0,"held":0,"resting":0,"retired":0}}`, got.out)
+	require.JSONEq(t,
+		`{"keys":[],"counts":{"generated":0,"depositing":0,"free":0,"held":0,"resting":0,"retired":0}}`, got.out)
 	require.Contains(t, sh.run(t, "assignments").out, "0 keys of 0 pods")
 	got = sh.run(t, "keys", "show", "0x"+zeros(96))
 	require.Equal(t, ExitFailure, got.code)

@@ -17,8 +17,12 @@ import (
 // cluster.
 func loggedIn(t *testing.T, cluster *clienttest.Cluster) shell {
 	t.Helper()
-	sh := shell{env: map[string]string{"HOME": t.TempDir()}, stdin: strings.NewReader("\ufeff" + clienttest.Token + "\r\n")}
-	require.Equal(t, "logged in as root (admin); current context: prod\n", sh.prints(t, "login prod --server "+cluster.URLs()[0]))
+	sh := shell{
+		env:   map[string]string{"HOME": t.TempDir()},
+		stdin: strings.NewReader("\ufeff" + clienttest.Token + "\r\n"),
+	}
+	require.Equal(t, "logged in as root (admin); current context: prod\n",
+		sh.prints(t, "login prod --server "+cluster.URLs()[0]))
 	sh.stdin = nil
 	return sh
 }
@@ -128,8 +132,9 @@ func TestContextOfAKubeconfig(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	sh := loggedIn(t, cluster)
 	sh.prints(t, "clouds providers create acme")
-	register := "clouds clusters register --kubeconfig " + adminKubeconfig(t, strings.Replace(closedPort(t), "http", "https", 1),
-		nil) + " acme "
+	register := "clouds clusters register --kubeconfig " +
+		adminKubeconfig(t, strings.Replace(closedPort(t), "http", "https", 1),
+			nil) + " acme "
 	at(cluster).prints(t, register+"a --context admin")
 	at(cluster).export("CONTEXT=admin").prints(t, register+"b")
 	sh.prints(t, register+"c --context prod --kube-context admin")
@@ -155,7 +160,8 @@ func TestLogoutKeepsTheServersAndTheUsersOwnFiles(t *testing.T) {
 
 func TestLogoutLeavesNoWayToTheAdministratorsCertificate(t *testing.T) {
 	t.Parallel()
-	config := writeFile(t, `contexts: [{name: a, servers: ["https://127.0.0.1:1"], token-file: viewer, kubernetes: {release: keysteward}}]`)
+	config := writeFile(t, `contexts: [{name: a, servers: `+
+		`["https://127.0.0.1:1"], token-file: viewer, kubernetes: {release: keysteward}}]`)
 	sh := shell{env: map[string]string{"KEYSTEWARD_CONFIG": config}}
 	sh.rejects(t, "logout", ExitFailure, "no current context")
 	require.Empty(t, sh.do(t, "logout a", "context list -o name"))

@@ -109,11 +109,15 @@ type said struct {
 func (s shell) run(t *testing.T, args ...string) said {
 	t.Helper()
 	a := &kit.App{
-		Version: "v1.2.3", Random: rand.Reader, Now: time.Now, Command: func() string { return cmp.Or(s.command, kit.CommandName) },
-		Terminal:  func(io.Writer) bool { return s.terminal },
-		LookupEnv: func(name string) (string, bool) { value, found := s.env[name]; return value, found },
-		Proc:      cmp.Or(s.proc, filepath.Join("testdata", "no-processes")), CompletionTimeout: time.Minute,
-		Dial: porttest.Dialer(t),
+		Version:           "v1.2.3",
+		Random:            rand.Reader,
+		Now:               time.Now,
+		Command:           func() string { return cmp.Or(s.command, kit.CommandName) },
+		Terminal:          func(io.Writer) bool { return s.terminal },
+		LookupEnv:         func(name string) (string, bool) { value, found := s.env[name]; return value, found },
+		Proc:              cmp.Or(s.proc, filepath.Join("testdata", "no-processes")),
+		CompletionTimeout: time.Minute,
+		Dial:              porttest.Dialer(t),
 	}
 	root := newRootCommand(a)
 	var errs bytes.Buffer

@@ -58,7 +58,12 @@ func membership(t *testing.T) (sh shell, changes func() []string) {
 			return answer(http.StatusOK, wire.Transferred{Leader: "n2-00000002"})
 		case r.Method == http.MethodDelete && r.URL.RawQuery == "":
 			return answer(http.StatusConflict,
-				wire.Problem{RequestID: "1", Type: "less-tolerant", Status: http.StatusConflict, Detail: "the loss of 0 voters instead of 1"})
+				wire.Problem{
+					RequestID: "1",
+					Type:      "less-tolerant",
+					Status:    http.StatusConflict,
+					Detail:    "the loss of 0 voters instead of 1",
+				})
 		}
 		return answer(http.StatusNoContent, nil)
 	}
@@ -93,8 +98,8 @@ func TestMemberCommands(t *testing.T) {
 	require.ElementsMatch(t, []string{
 		`POST /v1/cluster/members? {"raft":"n4:8300"}`, "DELETE /v1/cluster/members/n1-00000001?force=true",
 		"POST /v1/cluster/members/n2-00000002/promote?",
-		"POST /v1/cluster/transfer? {}", `POST /v1/cluster/transfer? {"to":"n1-00000001"}`, "DELETE /v1/cluster/members/n9?force=true",
-		"DELETE /v1/cluster/members/n3-00000004?",
+		"POST /v1/cluster/transfer? {}", `POST /v1/cluster/transfer? {"to":"n1-00000001"}`,
+		"DELETE /v1/cluster/members/n9?force=true", "DELETE /v1/cluster/members/n3-00000004?",
 	}, changes())
 	for _, args := range []string{"join", "join n4", "remove", "promote", "transfer a b", "remove n3"} {
 		require.Equal(t, ExitUsage, sh.run(t, append([]string{"cluster"}, strings.Fields(args)...)...).code, args)
@@ -107,7 +112,8 @@ func TestClusterStatusShowsProblems(t *testing.T) {
 	got := sh.run(t, "cluster", "status")
 	require.Zero(t, got.code, got.err)
 	for _, want := range []string{
-		"unreachable", "sealed", "WARNING: the cluster stops if one more of its 4 voters is lost", "n4-0000000a does not vote yet: catches up",
+		"unreachable", "sealed", "WARNING: the cluster stops if one more of its 4 voters is lost",
+		"n4-0000000a does not vote yet: catches up",
 	} {
 		require.Contains(t, got.out, want)
 	}

@@ -25,9 +25,11 @@ func withEveryKind(t *testing.T) shell {
 	sh.env["KUBECONFIG"] = filepath.Join(t.TempDir(), "config")
 	sh.do(t,
 		"allocate -n staking --pod a --pod-uid uid --keys 2 --remote-signer --layout teku --out "+t.TempDir(),
-		"tokens create team/ci --role viewer", applyPool(t), "people suspend a@example.org", "people suspend --subject auth0|1",
+		"tokens create team/ci --role viewer", applyPool(t), "people suspend a@example.org",
+		"people suspend --subject auth0|1",
 		"clouds quotas add shop web small --hard pods=2", "clouds kv add shop web settings --set a=b",
-		"clouds groups add shop web org/developers", "clouds roles add shop web view", "clouds instantiate shop web --wait",
+		"clouds groups add shop web org/developers", "clouds roles add shop web view",
+		"clouds instantiate shop web --wait",
 	)
 	return sh
 }
@@ -36,28 +38,40 @@ func withEveryKind(t *testing.T) shell {
 // a new folder. After " ! " stands the cluster's refusal of a command that has found its object.
 var nameUses = map[string][]string{
 	"assignments": {
-		"get pod NAME", "describe pod NAME", "assignments NAME", "assignments --pod NAME", "keys list --pod NAME", "deposits list --pod NAME",
-		"allocate --pod NAME --pod-uid uid --keys 2 --remote-signer --layout teku --out FOLDER", "tokens create p --pod NAME --max-keys 1",
+		"get pod NAME", "describe pod NAME", "assignments NAME", "assignments --pod NAME",
+		"keys list --pod NAME", "deposits list --pod NAME",
+		"allocate --pod NAME --pod-uid uid --keys 2 --remote-signer --layout teku --out FOLDER",
+		"tokens create p --pod NAME --max-keys 1",
 		"pause --pod NAME --reason x", "resume --pod NAME", "release --pod NAME",
 	},
 	"keys list": {
-		"get key NAME", "get keys NAME", "keys show NAME", "pause NAME --reason x", "resume NAME", "keys move NAME --pool default",
-		"keys retire NAME --reason x --force",
+		"get key NAME", "get keys NAME", "keys show NAME", "pause NAME --reason x", "resume NAME",
+		"keys move NAME --pool default", "keys retire NAME --reason x --force",
 	},
 	"deposits list": {"get deposits NAME", "deposits show NAME"},
-	"pools list":    {"get pools NAME", "pools get NAME", "keys list --pool NAME", "pause --pool NAME --reason x", "resume --pool NAME"},
-	"tokens list":   {"get token NAME", "tokens extend NAME", "tokens confirm NAME", "tokens revoke NAME"},
-	"people list":   {"get suspension NAME", "people suspend NAME", "people resume NAME"},
-	"context list":  {"get context NAME", "context use NAME", "whoami --context NAME", "logout NAME", "context delete NAME"},
+	"pools list": {
+		"get pools NAME", "pools get NAME", "keys list --pool NAME", "pause --pool NAME --reason x",
+		"resume --pool NAME",
+	},
+	"tokens list": {"get token NAME", "tokens extend NAME", "tokens confirm NAME", "tokens revoke NAME"},
+	"people list": {"get suspension NAME", "people suspend NAME", "people resume NAME"},
+	"context list": {
+		"get context NAME", "context use NAME", "whoami --context NAME", "logout NAME", "context delete NAME",
+	},
 	"clouds list": {
-		"get cloud NAME", "clouds get NAME", "clouds status NAME", "clouds change NAME --description x", "clouds update NAME --wait",
-		"clouds instantiate NAME", "clouds rotate-key NAME --wait", "clouds references list NAME", "clouds quotas get NAME small",
-		"kubeconfig get NAME", "kubeconfig get NAME eu --merge", "kubeconfig remove NAME", "credential --cloud NAME --ref eu",
+		"get cloud NAME", "clouds get NAME", "clouds status NAME",
+		"clouds change NAME --description x", "clouds update NAME --wait",
+		"clouds instantiate NAME", "clouds rotate-key NAME --wait", "clouds references list NAME",
+		"clouds quotas get NAME small",
+		"kubeconfig get NAME", "kubeconfig get NAME eu --merge", "kubeconfig remove NAME",
+		"credential --cloud NAME --ref eu",
 		"tokens create u --cloud NAME", "tokens list --cloud NAME", "tokens revoke u --cloud NAME",
-		"clouds users add NAME a/b", "clouds users delete NAME/a/b", "clouds terminate NAME --wait", "clouds delete NAME",
+		"clouds users add NAME a/b", "clouds users delete NAME/a/b", "clouds terminate NAME --wait",
+		"clouds delete NAME",
 	},
 	"clouds projects list": {
-		"get project NAME", "clouds list NAME", "clouds users list NAME", "clouds projects update NAME", "clouds projects delete NAME ! 409",
+		"get project NAME", "clouds list NAME", "clouds users list NAME", "clouds projects update NAME",
+		"clouds projects delete NAME ! 409",
 	},
 	"clouds providers list": {"get provider NAME", "clouds clusters list NAME", "clouds providers delete NAME ! 409"},
 	"clouds clusters list": {
@@ -65,22 +79,31 @@ var nameUses = map[string][]string{
 		"clouds references update shop/web eu --cluster NAME",
 	},
 	"clouds references list": {
-		"get reference NAME", "clouds references update NAME", "kubeconfig get NAME --out FOLDER/file", "credential --ref NAME",
+		"get reference NAME", "clouds references update NAME",
+		"kubeconfig get NAME --out FOLDER/file", "credential --ref NAME",
 		"clouds references delete NAME",
 	},
-	"clouds permissions list": {"get permission NAME", "clouds permissions update NAME --verbs get", "clouds permissions delete NAME"},
-	"clouds quotas list":      {"get quota NAME", "clouds quotas update NAME --hard pods=3", "clouds quotas delete NAME"},
-	"clouds kv list":          {"get kv NAME", "clouds kv update NAME --set c=d", "clouds kv delete NAME"},
-	"clouds users list":       {"get user NAME", "clouds users add NAME", "clouds users delete NAME ! a cloud needs a user"},
-	"clouds groups list":      {"get group NAME", "clouds groups delete NAME", "clouds groups add NAME"},
-	"clouds roles list":       {"get role NAME", "clouds roles delete NAME", "clouds roles add NAME"},
-	"clouds status shop/web":  {"kubeconfig get shop/web NAME", "clouds references get shop/web NAME"},
-	"cluster status":          {"get member NAME", "cluster promote NAME", "cluster transfer NAME", "cluster remove NAME --force"},
-	"seal list":               {"seal add NAME", "seal remove NAME --force"},
-	"audit list":              {"audit list --from NAME"},
-	"backup list":             {"get backup NAME", "restore --stored NAME --yes"},
-	"deposits changes":        {"deposits changes NAME"},
-	"tls show CERTIFICATES":   {"tls show NAME"},
+	"clouds permissions list": {
+		"get permission NAME", "clouds permissions update NAME --verbs get", "clouds permissions delete NAME",
+	},
+	"clouds quotas list": {
+		"get quota NAME", "clouds quotas update NAME --hard pods=3", "clouds quotas delete NAME",
+	},
+	"clouds kv list": {"get kv NAME", "clouds kv update NAME --set c=d", "clouds kv delete NAME"},
+	"clouds users list": {
+		"get user NAME", "clouds users add NAME", "clouds users delete NAME ! a cloud needs a user",
+	},
+	"clouds groups list":     {"get group NAME", "clouds groups delete NAME", "clouds groups add NAME"},
+	"clouds roles list":      {"get role NAME", "clouds roles delete NAME", "clouds roles add NAME"},
+	"clouds status shop/web": {"kubeconfig get shop/web NAME", "clouds references get shop/web NAME"},
+	"cluster status": {
+		"get member NAME", "cluster promote NAME", "cluster transfer NAME", "cluster remove NAME --force",
+	},
+	"seal list":             {"seal add NAME", "seal remove NAME --force"},
+	"audit list":            {"audit list --from NAME"},
+	"backup list":           {"get backup NAME", "restore --stored NAME --yes"},
+	"deposits changes":      {"deposits changes NAME"},
+	"tls show CERTIFICATES": {"tls show NAME"},
 }
 
 // shellForList returns a shell in which the list is not empty. The fake cluster needs help with
@@ -100,7 +123,9 @@ func shellForList(t *testing.T, list string) (sh shell) {
 			"/v1/backups/monday/restore": wire.RestoredBackup{},
 		})
 	case "deposits changes":
-		sh = answering(t, map[string]any{"/v1/stake-changes": wire.StakeChangePage{Changes: []wire.StakeChange{{ID: "top-up-1"}}}})
+		sh = answering(t, map[string]any{
+			"/v1/stake-changes": wire.StakeChangePage{Changes: []wire.StakeChange{{ID: "top-up-1"}}},
+		})
 	default:
 		sh = withEveryKind(t)
 	}
@@ -128,11 +153,13 @@ func TestCommandsAcceptTheNamesOfEveryList(t *testing.T) {
 		t.Run(list, func(t *testing.T) {
 			t.Parallel()
 			sh := shellForList(t, list)
-			names := strings.Fields(sh.run(t, strings.Fields(strings.Replace(list, "CERTIFICATES", certificates, 1)+" -o name")...).out)
+			names := strings.Fields(sh.run(t,
+				strings.Fields(strings.Replace(list, "CERTIFICATES", certificates, 1)+" -o name")...).out)
 			require.NotEmpty(t, names)
 			for _, use := range uses {
 				for _, name := range names {
-					line, refusal, refused := strings.Cut(strings.NewReplacer("NAME", name, "FOLDER", t.TempDir()).Replace(use), " ! ")
+					line, refusal, refused := strings.Cut(
+						strings.NewReplacer("NAME", name, "FOLDER", t.TempDir()).Replace(use), " ! ")
 					if refused {
 						sh.rejects(t, line, ExitFailure, refusal)
 						continue
@@ -167,9 +194,15 @@ func TestListsNameTheParentsThatWereNotGiven(t *testing.T) {
 	sh := withEveryKind(t)
 	sh.do(t, "clouds projects create blog", "clouds create blog/web --namespace blog --user bob")
 	for line, want := range map[string]string{
-		"clouds list": "blog/web shop/web", "get cloud": "blog/web shop/web", "clouds list shop": "web", "clouds list -n blog": "blog/web",
-		"clouds references list shop": "shop/web/eu shop/web/us", "get references shop/web": "eu us", "get quotas blog": "",
-		"clouds users list": "blog/web/bob shop/web/alice", "get groups shop web": "org/developers",
+		"clouds list":                 "blog/web shop/web",
+		"get cloud":                   "blog/web shop/web",
+		"clouds list shop":            "web",
+		"clouds list -n blog":         "blog/web",
+		"clouds references list shop": "shop/web/eu shop/web/us",
+		"get references shop/web":     "eu us",
+		"get quotas blog":             "",
+		"clouds users list":           "blog/web/bob shop/web/alice",
+		"get groups shop web":         "org/developers",
 	} {
 		require.Equal(t, strings.Fields(want), strings.Fields(sh.prints(t, line+" -o name")), line)
 	}

@@ -31,6 +31,7 @@ func TestSetNetworkNeedsConfirmation(t *testing.T) {
 		{"--chain-id", "560048", "--genesis-validators-root", ""},
 		{"--chain-id", "0", "--genesis-validators-root", "0x01"},
 	} {
-		require.Equal(t, ExitUsage, sh.run(t, append([]string{"cluster", "set-network", "--yes"}, args...)...).code, args)
+		require.Equal(t, ExitUsage,
+			sh.run(t, append([]string{"cluster", "set-network", "--yes"}, args...)...).code, args)
 	}
 }

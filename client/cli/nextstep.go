@@ -59,7 +59,8 @@ func nextStep(cmd *cobra.Command, err error) string {
 	if errors.Is(err, client.ErrUnavailable) && !answered && kit.ProxyStep(cmd) != "" {
 		return cmp.Or(serverCertificateStep(value, err), kit.ProxyStep(cmd))
 	}
-	return cmp.Or(contextStep(cmd, err), credentialStep(value, err), serverCertificateStep(value, err), serverStep(value, err))
+	return cmp.Or(contextStep(cmd, err), credentialStep(value, err),
+		serverCertificateStep(value, err), serverStep(value, err))
 }
 
 // isUserCommand reports whether the session of "login --sso" is enough for a command.
@@ -84,11 +85,14 @@ func contextStep(cmd *cobra.Command, err error) string {
 	case rejected && cmd.Annotations[kit.LoggedOut] != "":
 		return fmt.Sprintf("context %s has no credentials: run keysteward login %s", name, name)
 	case dir != "" && (unreachable || contextRejected):
-		return fmt.Sprintf("context %s is the development cluster in %s: start it with keysteward-local or make run", name, dir)
+		return fmt.Sprintf("context %s is the development cluster in %s: start it with keysteward-local or make run",
+			name, dir)
 	case unreachable && name != "":
 		return fmt.Sprintf("check that the servers of context %s are running: see keysteward context list", name)
 	case rejected && from == kit.FlagContext:
-		return fmt.Sprintf("the credentials of context %s may be expired or revoked: replace them with keysteward login %s", name, name)
+		return fmt.Sprintf(
+			"the credentials of context %s may be expired or revoked: replace them with keysteward login %s",
+			name, name)
 	case rejected && from != "":
 		return fmt.Sprintf("check %s: the token may be wrong, expired or revoked", from)
 	}
@@ -109,7 +113,8 @@ func credentialStep(value func(flag string) string, err error) string {
 	case rejected && token != "":
 		return fmt.Sprintf("check --token-file %s: the token may be wrong, expired or revoked", token)
 	case rejected && cert == "":
-		return "run keysteward login, or give an access token with --token-file, or a certificate with --client-cert and --client-key"
+		return "run keysteward login, or give an access token with --token-file, " +
+			"or a certificate with --client-cert and --client-key"
 	case rejected, op != nil && op.Op == "remote error" && cert != "":
 		// A "remote error" is a TLS alert from the server.
 		return clientCertificateStep(cert, value("client-key"))
@@ -146,7 +151,8 @@ func serverStep(value func(flag string) string, err error) string {
 	case client.IsType(err, client.TypeNoLeader):
 		return "see keysteward cluster status for unreachable members"
 	case errors.Is(err, client.ErrUnavailable):
-		return fmt.Sprintf("check that the servers are running and that --server %s is right", strings.Trim(value("server"), "[]"))
+		return fmt.Sprintf("check that the servers are running and that --server %s is right",
+			strings.Trim(value("server"), "[]"))
 	case errors.Is(err, fs.ErrPermission):
 		return "change the file's owner or mode, or run the command as its owner"
 	}
@@ -160,7 +166,9 @@ const renewCertificate = "create a new one, for example with keysteward tls clie
 func clientCertificateStep(certificate, key string) string {
 	pair, err := textfile.ReadKeyPair(certificate, key)
 	if err == nil && time.Now().After(pair.Leaf.NotAfter) {
-		return fmt.Sprintf("--client-cert %s expired at %s: %s", certificate, kit.TimeText(pair.Leaf.NotAfter), renewCertificate)
+		return fmt.Sprintf("--client-cert %s expired at %s: %s",
+			certificate, kit.TimeText(pair.Leaf.NotAfter), renewCertificate)
 	}
-	return fmt.Sprintf("check --client-cert %s: it must be issued by the CA that the servers accept (--tls-client-ca)", certificate)
+	return fmt.Sprintf("check --client-cert %s: it must be issued by the CA that the servers accept (--tls-client-ca)",
+		certificate)
 }

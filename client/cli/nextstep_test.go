@@ -31,8 +31,10 @@ func TestNextStep(t *testing.T) {
 		flags    []string
 		wantText string
 	}{
-		"usage":          {kit.Usagef("x"), nil, "see keysteward keys list --help"},
-		"no credentials": {&client.Problem{Type: client.TypeUnauthenticated}, nil, "give an access token with --token-file"},
+		"usage": {kit.Usagef("x"), nil, "see keysteward keys list --help"},
+		"no credentials": {
+			&client.Problem{Type: client.TypeUnauthenticated}, nil, "give an access token with --token-file",
+		},
 		"no token":       {client.ErrToken, nil, "give a file with only an access token"},
 		"no certificate": {client.ErrCertificate, nil, "give a PEM certificate as --client-cert"},
 		"wrong token": {
@@ -41,20 +43,33 @@ func TestNextStep(t *testing.T) {
 			"check --token-file t: the token may be wrong, expired or revoked",
 		},
 		"expired certificate": {alert, expired, "alice.crt expired at "},
-		"other certificate":   {alert, []string{"--client-cert", "x", "--client-key", "y"}, "check --client-cert x: it must be issued by the CA"},
-		"forbidden":           {&client.Problem{Type: client.TypeForbidden}, nil, "use credentials with another role"},
+		"other certificate": {
+			alert,
+			[]string{"--client-cert", "x", "--client-key", "y"},
+			"check --client-cert x: it must be issued by the CA",
+		},
+		"forbidden": {&client.Problem{Type: client.TypeForbidden}, nil, "use credentials with another role"},
 		"no leader": {
-			fmt.Errorf("%w: %w", client.ErrUnavailable, &client.Problem{Type: client.TypeNoLeader}), nil, "see keysteward cluster status",
+			fmt.Errorf("%w: %w", client.ErrUnavailable, &client.Problem{Type: client.TypeNoLeader}),
+			nil, "see keysteward cluster status",
 		},
 		"server's expired": {
-			x509.CertificateInvalidError{Cert: &x509.Certificate{}, Reason: x509.Expired}, nil, "renew the server's certificate",
+			x509.CertificateInvalidError{Cert: &x509.Certificate{}, Reason: x509.Expired},
+			nil,
+			"renew the server's certificate",
 		},
-		"no CA":          {x509.UnknownAuthorityError{}, nil, "give the CA of the server's certificate with --ca-file"},
-		"wrong CA":       {x509.UnknownAuthorityError{}, []string{"--ca-file", "c"}, "check --ca-file c"},
-		"wrong host":     {x509.HostnameError{}, nil, "use a name from the server's certificate"},
-		"no TLS":         {tls.RecordHeaderError{}, nil, "this port does not use TLS"},
-		"no server":      {client.ErrUnavailable, []string{"--server", "https://a,https://b"}, "that --server https://a,https://b is right"},
-		"no access":      {&fs.PathError{Op: "open", Path: "t", Err: os.ErrPermission}, nil, "change the file's owner or mode"},
+		"no CA":      {x509.UnknownAuthorityError{}, nil, "give the CA of the server's certificate with --ca-file"},
+		"wrong CA":   {x509.UnknownAuthorityError{}, []string{"--ca-file", "c"}, "check --ca-file c"},
+		"wrong host": {x509.HostnameError{}, nil, "use a name from the server's certificate"},
+		"no TLS":     {tls.RecordHeaderError{}, nil, "this port does not use TLS"},
+		"no server": {
+			client.ErrUnavailable,
+			[]string{"--server", "https://a,https://b"},
+			"that --server https://a,https://b is right",
+		},
+		"no access": {
+			&fs.PathError{Op: "open", Path: "t", Err: os.ErrPermission}, nil, "change the file's owner or mode",
+		},
 		"says it itself": {errors.New("x"), nil, ""},
 	}
 	for name, test := range tests {

@@ -37,7 +37,10 @@ func TestJSONIsAloneOnStandardOutput(t *testing.T) {
 func TestDocumentsStayOffStandardError(t *testing.T) {
 	t.Parallel()
 	sh := withEveryKind(t)
-	for line, secret := range map[string]string{"kubeconfig get shop/web": "client-key-data", "credential --ref shop/web/eu": "PRIVATE KEY"} {
+	for line, secret := range map[string]string{
+		"kubeconfig get shop/web":      "client-key-data",
+		"credential --ref shop/web/eu": "PRIVATE KEY",
+	} {
 		got := sh.run(t, strings.Fields(line+" -o json")...)
 		require.Contains(t, got.out, secret)
 		require.NotContains(t, got.err, secret)
@@ -64,7 +67,11 @@ func TestDashIsStandardOutputOrRefused(t *testing.T) {
 		})
 	}
 	assert.ElementsMatch(t,
-		[]string{"backup --out", "deposit-data --out", "deposits export --out", "kubeconfig get --out", "tokens create --out"}, accepted)
+		[]string{
+			"backup --out", "deposit-data --out", "deposits export --out", "kubeconfig get --out",
+			"tokens create --out",
+		},
+		accepted)
 
 	sh := at(clienttest.Start(t, 1))
 	sh.rejects(t, "init --mnemonic-out -", ExitUsage, "give a path")
@@ -76,7 +83,9 @@ func TestLostOutputIsAnError(t *testing.T) {
 	sh := at(clienttest.Start(t, 1))
 	full := sh
 	full.stdout = &display{failure: syscall.ENOSPC}
-	for _, line := range []string{"version", "status", "tokens create lost --role viewer", "tokens create lost --role viewer -o json"} {
+	for _, line := range []string{
+		"version", "status", "tokens create lost --role viewer", "tokens create lost --role viewer -o json",
+	} {
 		full.rejects(t, line, ExitFailure, "no space left")
 	}
 	require.NotContains(t, sh.prints(t, "tokens list"), "lost")

@@ -27,7 +27,8 @@ func TestApplyWarnsEvenIfItIsQuiet(t *testing.T) {
 		require.Contains(t, warnings, "warning: pool acme: each deposit is 3.2 ETH")
 		require.Contains(t, warnings, "warning: pool acme: line 10: maxKeys is empty")
 	}
-	require.Empty(t, sh.warns(t, applyPool(t, "gasLimit: 45000000", "amountEth: 1\n  compounding: true")), "the deposits of an stVault")
+	require.Empty(t, sh.warns(t, applyPool(t, "gasLimit: 45000000", "amountEth: 1\n  compounding: true")),
+		"the deposits of an stVault")
 }
 
 func TestDepositDataPaysOnlyThePresentOwner(t *testing.T) {
@@ -64,7 +65,8 @@ func TestDepositDataInFilesOfLimitedSize(t *testing.T) {
 	for _, name := range files {
 		text := contentOf(t, name)
 		require.LessOrEqual(t, strings.Count(text, "pubkey"), 2)
-		require.Equal(t, text, contentOf(t, filepath.Join(dir, strings.Replace(filepath.Base(name), "lido", "again", 1))))
+		require.Equal(t, text,
+			contentOf(t, filepath.Join(dir, strings.Replace(filepath.Base(name), "lido", "again", 1))))
 		all.WriteString(text)
 	}
 	require.Equal(t, strings.ReplaceAll(all.String(), "][", ", "), sh.prints(t, "deposits export --pool acme"))
@@ -82,7 +84,8 @@ func TestMoveNamesThePodThatLosesAKey(t *testing.T) {
 	keys := paidKeys(t, cluster, 3)
 	sh.prints(t, "allocate --remote-signer --layout teku --pod p --pool acme --keys 3 --out "+t.TempDir())
 	sh.prints(t, "pause --pool acme --reason why")
-	require.Regexp(t, "^warning: .*pod default/p loses .*--keys.*\nwarning: .*the pause of pool acme no longer covers.*\n$",
+	require.Regexp(t,
+		"^warning: .*pod default/p loses .*--keys.*\nwarning: .*the pause of pool acme no longer covers.*\n$",
 		sh.warns(t, "keys move --pool default "+keys[0]))
 
 	person := sh

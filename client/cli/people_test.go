@@ -26,7 +26,9 @@ func TestSuspensionWithAGapFailsAndStillPointsToDownloads(t *testing.T) {
 	cluster, sh := instantiated(t)
 	cluster.Intercept = func(_ int, w http.ResponseWriter, _ *http.Request) bool {
 		w.Header().Set("Content-Type", "application/json")
-		fmt.Fprint(w, `{"suspension":{"email":"o'n@x"},"gaps":["the gap"],"downloads":[{"caller":"O'N@x","action":"key.export"}]}`)
+		fmt.Fprint(w,
+			`{"suspension":{"email":"o'n@x"},`+
+				`"gaps":["the gap"],"downloads":[{"caller":"O'N@x","action":"key.export"}]}`)
 		return true
 	}
 	got := sh.run(t, "people", "suspend", "o'n@x")
@@ -40,7 +42,8 @@ func TestSuspensionNamesASharedAddressAndARemainingRole(t *testing.T) {
 	cluster, sh := instantiated(t)
 	cluster.Intercept = func(_ int, w http.ResponseWriter, _ *http.Request) bool {
 		w.Header().Set("Content-Type", "application/json")
-		fmt.Fprint(w, `{"suspension":{"email":"oncall@x","subjects":["bob","dan"]},"subjects":["bob","dan"],"renamed":["bob"]}`)
+		fmt.Fprint(w,
+			`{"suspension":{"email":"oncall@x","subjects":["bob","dan"]},"subjects":["bob","dan"],"renamed":["bob"]}`)
 		return true
 	}
 	got := sh.run(t, "people", "suspend", "oncall@x")

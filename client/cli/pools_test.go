@@ -19,7 +19,8 @@ const (
 	owner = "0x2222222222222222222222222222222222222222"
 	fees  = "0x1111111111111111111111111111111111111111"
 	// The address has no quotes, so YAML would read a number.
-	poolFile = "apiVersion: keysteward.io/v1\nkind: KeyPool\nmetadata: {name: acme}\nspec:\n  namespaces: [default]\n  payer: external\n" +
+	poolFile = "apiVersion: keysteward.io/v1\nkind: KeyPool\n" +
+		"metadata: {name: acme}\nspec:\n  namespaces: [default]\n  payer: external\n" +
 		"  withdrawalAddress: " + owner + "\n  feeRecipient: \"" + fees + "\"\n  gasLimit: 45000000\n"
 )
 
@@ -57,7 +58,8 @@ func TestApplyPools(t *testing.T) {
 	_, sh := withPool(t)
 	require.Equal(t, "pool acme: unchanged\n", sh.prints(t, applyPool(t)))
 	for _, export := range []string{"pools get acme -o yaml", "pools list -o yaml", "get pools -o json"} {
-		require.Regexp(t, `^(pool \w+: unchanged\n)+$`, sh.prints(t, "apply -f "+writeFile(t, sh.prints(t, export))), export)
+		require.Regexp(t, `^(pool \w+: unchanged\n)+$`,
+			sh.prints(t, "apply -f "+writeFile(t, sh.prints(t, export))), export)
 	}
 	change := applyPool(t, "45000000", "60000000")
 	require.Contains(t, sh.prints(t, change+" --dry-run"), "gasLimit: 45000000 -> 60000000")
@@ -96,7 +98,8 @@ func TestListsShowAndFilterPools(t *testing.T) {
 	require.Contains(t, sh.prints(t, allocate+" --keys 3"), "holds 3 keys")
 	require.Contains(t, sh.prints(t, allocate+" --keys 1 --shrink"), "holds 1 key,")
 	for _, list := range []string{"keys list", "assignments"} {
-		require.Regexp(t, `POOL\n(?s).* default\n`, sh.export("pool=acme").prints(t, list), "the variable is for allocate")
+		require.Regexp(t, `POOL\n(?s).* default\n`, sh.export("pool=acme").prints(t, list),
+			"the variable is for allocate")
 		require.NotContains(t, sh.prints(t, list+" --pool default"), "POOL")
 		require.NotContains(t, sh.prints(t, list+" --pool acme"), "web-0")
 	}
@@ -155,10 +158,16 @@ func TestReturningKeyKeepsItsPoolUnlessAnotherIsNamed(t *testing.T) {
 func TestAllocateWritesFeeRecipientAndGasLimit(t *testing.T) {
 	t.Parallel()
 	for layout, want := range map[string]map[string]string{
-		"lighthouse": {"validators/validator_definitions.yml": "suggested_fee_recipient: \"FEES\"\n  gas_limit: 45000000\n"},
-		"nimbus":     {"validators/KEY/suggested_fee_recipient.hex": "FEES\n", "validators/KEY/suggested_gas_limit.json": "45000000\n"},
+		"lighthouse": {
+			"validators/validator_definitions.yml": "suggested_fee_recipient: \"FEES\"\n  gas_limit: 45000000\n",
+		},
+		"nimbus": {
+			"validators/KEY/suggested_fee_recipient.hex": "FEES\n",
+			"validators/KEY/suggested_gas_limit.json":    "45000000\n",
+		},
 		"teku": {
-			"OPTIONS": "validators-proposer-default-fee-recipient: \"FEES\"\nvalidators-builder-registration-default-gas-limit: 45000000\n",
+			"OPTIONS": "validators-proposer-default-fee-recipient: \"FEES\"\n" +
+				"validators-builder-registration-default-gas-limit: 45000000\n",
 		},
 		"prysm":    {"OPTIONS": "suggested-fee-recipient: \"FEES\"\nsuggested-gas-limit: \"45000000\"\n"},
 		"lodestar": {"OPTIONS": "suggestedFeeRecipient: \"FEES\"\ndefaultGasLimit: 45000000\n"},
@@ -172,7 +181,8 @@ func TestAllocateWritesFeeRecipientAndGasLimit(t *testing.T) {
 				for _, recipient := range []string{fees, owner} {
 					// the second run follows a change of the pool
 					sh.prints(t, applyPool(t, fees, recipient))
-					sh.export("pool=acme").prints(t, fmt.Sprintf("allocate --pod p --keys 1 --out %s --layout %s %s", dir, layout, flag))
+					sh.export("pool=acme").prints(t,
+						fmt.Sprintf("allocate --pod p --keys 1 --out %s --layout %s %s", dir, layout, flag))
 					fill := strings.NewReplacer("FEES", recipient, "KEY", key, "OPTIONS", options).Replace
 					for name, settings := range want {
 						text, err := os.ReadFile(filepath.Join(dir, fill(name)))
@@ -196,7 +206,14 @@ func TestPoolShowsTheResultsOfItsPods(t *testing.T) {
 		`ns/a +none known `:    {BlocksDue: 1, BlocksSigned: 1, BlocksLanded: 1},
 		`SOLE KEYS\nns/a +not known yet +0\nNo results from the chain yet.*--beacon-api`: {},
 		`(?s)ns/a +lost-block; goes last +2 +unknown +3 of 4 +0 of 1 +unknown +7 of 9.*Before you stop it`: {
-			Faults: []string{"lost-block"}, GoesLast: true, SoleKeys: 2, BlocksDue: 4, BlocksAsked: 3, BlocksSigned: 1, Votes: 9, WrongHead: 2,
+			Faults:       []string{"lost-block"},
+			GoesLast:     true,
+			SoleKeys:     2,
+			BlocksDue:    4,
+			BlocksAsked:  3,
+			BlocksSigned: 1,
+			Votes:        9,
+			WrongHead:    2,
 		},
 	} {
 		pool := wire.Pool{Name: "lido", Pods: []wire.PoolPod{{Namespace: "ns", Pod: "a", Results: results}}}

@@ -31,7 +31,8 @@ func askOnce(t *testing.T, cluster *clienttest.Cluster, uid string) {
 	c, err := client.New(client.Config{Servers: cluster.URLs(), Token: clienttest.Token})
 	require.NoError(t, err)
 	defer c.Close()
-	_, pending, err := c.Allocate(t.Context(), wire.AllocationRequest{Namespace: "default", Pod: "a", PodUID: uid, Keys: 1}, 0)
+	_, pending, err := c.Allocate(t.Context(),
+		wire.AllocationRequest{Namespace: "default", Pod: "a", PodUID: uid, Keys: 1}, 0)
 	require.NoError(t, err)
 	require.NotNil(t, pending)
 }
@@ -56,7 +57,8 @@ func TestRelease(t *testing.T) {
 		cluster.RestOnRelease = true
 		got := at(cluster).run(t, "release", "--pod", "validator-0", "--namespace", "default")
 		require.Zero(t, got.code, got.err)
-		require.Contains(t, got.out, "2 keys of pod default/validator-0 (UID uid): quarantined until there is proof of termination, such as ")
+		require.Contains(t, got.out,
+			"2 keys of pod default/validator-0 (UID uid): quarantined until there is proof of termination, such as ")
 		got = at(cluster).run(t, "release", "--pod", "validator-0", "--pod-uid", "uid", "--confirm-stopped", "-q")
 		require.Zero(t, got.code, got.err)
 		require.Empty(t, got.out)

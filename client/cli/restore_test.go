@@ -36,7 +36,13 @@ func TestRestoreCommands(t *testing.T) {
 			if len(now.Missing) > 0 {
 				w.Header().Set("Content-Type", "application/problem+json")
 				w.WriteHeader(http.StatusConflict)
-				writeAnswer(w, wire.Problem{RequestID: "1", Type: "restore-incomplete", Title: "not yet", Status: 409, Detail: now.Missing[0].Detail})
+				writeAnswer(w, wire.Problem{
+					RequestID: "1",
+					Type:      "restore-incomplete",
+					Title:     "not yet",
+					Status:    409,
+					Detail:    now.Missing[0].Detail,
+				})
 				return true
 			}
 			w.WriteHeader(http.StatusNoContent)
@@ -54,13 +60,21 @@ func TestRestoreCommands(t *testing.T) {
 	require.Contains(t, got.err, "no such restore to confirm")
 
 	now = wire.Restore{
-		Number: 2, Open: true, By: "root", BackupIndex: 77, BackupMade: time.Unix(0, 0), At: time.Unix(60, 0),
-		Missing: []wire.RestoreMissing{{Code: "account", Detail: "the next nonce is not known"}}, RestingKeys: 3, AdoptedKeys: 1,
+		Number:          2,
+		Open:            true,
+		By:              "root",
+		BackupIndex:     77,
+		BackupMade:      time.Unix(0, 0),
+		At:              time.Unix(60, 0),
+		Missing:         []wire.RestoreMissing{{Code: "account", Detail: "the next nonce is not known"}},
+		RestingKeys:     3,
+		AdoptedKeys:     1,
 		SuspendedTokens: 2,
 	}
 	out := sh.run(t, "restore", "status").out
 	for _, want := range []string{
-		"RESTORED, NOT CONFIRMED", "index 77", "1970-01-01T00:00:00Z", "missing: the next nonce is not known", "3 keys in quarantine",
+		"RESTORED, NOT CONFIRMED", "index 77", "1970-01-01T00:00:00Z",
+		"missing: the next nonce is not known", "3 keys in quarantine",
 		"--all-adopted", "2 tokens suspended",
 	} {
 		require.Contains(t, out, want)
@@ -110,11 +124,13 @@ func TestRestoreStatusShowsPaymentsBeforeItOffersToResume(t *testing.T) {
 	require.True(t, word.HoldDeposits)
 
 	now.Open = false
-	require.Equal(t, ExitFailure, sh.run(t, "restore", "confirm", "--validators-stopped", "--hold-deposits").code, "nothing is held")
+	require.Equal(t, ExitFailure,
+		sh.run(t, "restore", "confirm", "--validators-stopped", "--hold-deposits").code, "nothing is held")
 	now.DepositsStopped = true
 	now.HoldReasons = []string{"a reason"}
 	require.Contains(t, sh.prints(t, "restore confirm --validators-stopped --hold-deposits"), "already confirmed")
-	require.Regexp(t, `(?s)a reason.*pool acme, 3 deposits of 32 ETH.*0x11.*keysteward deposits resume`, sh.prints(t, "restore status"))
+	require.Regexp(t, `(?s)a reason.*pool acme, 3 deposits of 32 ETH.*0x11.*keysteward deposits resume`,
+		sh.prints(t, "restore status"))
 }
 
 func TestConfirmingAllTokensLeavesOutExpiredOnes(t *testing.T) {
@@ -123,7 +139,11 @@ func TestConfirmingAllTokensLeavesOutExpiredOnes(t *testing.T) {
 	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
 		switch r.Method + " " + r.URL.Path {
 		case "GET /v1/tokens":
-			writeAnswer(w, wire.TokenList{Tokens: []wire.Token{{ID: "aa", Suspended: true}, {ID: "bb"}, {ID: "cc", Suspended: true, Expired: true}}})
+			writeAnswer(w, wire.TokenList{Tokens: []wire.Token{
+				{ID: "aa", Suspended: true},
+				{ID: "bb"},
+				{ID: "cc", Suspended: true, Expired: true},
+			}})
 		case "POST /v1/tokens/aa/confirm":
 			writeAnswer(w, wire.Token{ID: "aa"})
 		default:
@@ -143,8 +163,14 @@ func TestConfirmationWaitsUnlessKeysSignElsewhere(t *testing.T) {
 		code      int
 		confirmed bool
 	}{
-		"the chain is not checked yet": {missing: wire.RestoreMissing{Code: "liveness", Detail: "no epoch was read"}, confirmed: true},
-		"a validator still runs":       {missing: wire.RestoreMissing{Code: "liveness", Detail: "signs", KeysActive: true}, code: ExitFailure},
+		"the chain is not checked yet": {
+			missing:   wire.RestoreMissing{Code: "liveness", Detail: "no epoch was read"},
+			confirmed: true,
+		},
+		"a validator still runs": {
+			missing: wire.RestoreMissing{Code: "liveness", Detail: "signs", KeysActive: true},
+			code:    ExitFailure,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -155,7 +181,12 @@ func TestConfirmationWaitsUnlessKeysSignElsewhere(t *testing.T) {
 				if r.Method == http.MethodPost && asked <= 2 {
 					w.Header().Set("Content-Type", "application/problem+json")
 					w.WriteHeader(http.StatusConflict)
-					writeAnswer(w, wire.Problem{RequestID: "1", Type: "restore-incomplete", Title: "not yet", Status: http.StatusConflict})
+					writeAnswer(w, wire.Problem{
+						RequestID: "1",
+						Type:      "restore-incomplete",
+						Title:     "not yet",
+						Status:    http.StatusConflict,
+					})
 					return true
 				}
 				if r.Method == http.MethodPost {
@@ -216,10 +247,13 @@ func TestRestoreDryRunOnlyShowsTheChanges(t *testing.T) {
 	t.Parallel()
 	file, _ := backupFile(t)
 	cluster, sent, query := restores(t, func(w http.ResponseWriter) {
-		_ = json.NewEncoder(w).Encode(wire.RestoredBackup{SubmittedExits: &[]string{"0xab"}, Changes: &[]wire.RestoreChange{
-			{Operation: "change", Kind: "pool", Name: "acme", Details: []string{"maxKeys: 2 -> 1"}},
-			{Operation: wire.RestoreDispute, Kind: "cloud", Name: "shop/web"},
-		}})
+		_ = json.NewEncoder(w).Encode(wire.RestoredBackup{
+			SubmittedExits: &[]string{"0xab"},
+			Changes: &[]wire.RestoreChange{
+				{Operation: "change", Kind: "pool", Name: "acme", Details: []string{"maxKeys: 2 -> 1"}},
+				{Operation: wire.RestoreDispute, Kind: "cloud", Name: "shop/web"},
+			},
+		})
 	})
 	got := at(cluster).run(t, "restore", writeFile(t, string(file)), "--dry-run")
 	require.Zero(t, got.code, got.err)
@@ -242,7 +276,10 @@ func TestRestoreStatusHasAStepForEveryDispute(t *testing.T) {
 	} {
 		cluster := clienttest.Start(t, 1)
 		cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
-			status := wire.Restore{Number: 1, Disputes: []wire.RestoreChange{{Operation: wire.RestoreDispute, Kind: kind, Name: "x"}}}
+			status := wire.Restore{
+				Number:   1,
+				Disputes: []wire.RestoreChange{{Operation: wire.RestoreDispute, Kind: kind, Name: "x"}},
+			}
 			return r.URL.Path == "/v1/restore" && json.NewEncoder(w).Encode(status) == nil
 		}
 		got := at(cluster).run(t, "restore", "status")

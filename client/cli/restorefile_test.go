@@ -18,7 +18,9 @@ import (
 )
 
 // restores returns a cluster of two nodes. The second one leads and accepts a backup.
-func restores(t *testing.T, answer func(w http.ResponseWriter)) (cluster *clienttest.Cluster, got *[]byte, query *string) {
+func restores(
+	t *testing.T, answer func(w http.ResponseWriter),
+) (cluster *clienttest.Cluster, got *[]byte, query *string) {
 	t.Helper()
 	cluster = clienttest.Start(t, 2)
 	got = new([]byte)
@@ -44,8 +46,12 @@ func restores(t *testing.T, answer func(w http.ResponseWriter)) (cluster *client
 
 func restoredAnswer(w http.ResponseWriter) {
 	_ = json.NewEncoder(w).Encode(wire.RestoredBackup{ //nolint:errchkjson // a time that encodes
-		Number: 1, ClusterID: "c1", Index: 42, MadeAt: time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC), ReplacedCluster: clienttest.ClusterID,
-		ReplacedIndex: 99,
+		Number:          1,
+		ClusterID:       "c1",
+		Index:           42,
+		MadeAt:          time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC),
+		ReplacedCluster: clienttest.ClusterID,
+		ReplacedIndex:   99,
 	})
 }
 
@@ -58,8 +64,9 @@ func TestRestore(t *testing.T) {
 	require.Zero(t, got.code, got.err)
 	require.Equal(t, file, *sent)
 	require.Equal(t, "forceOlder=true&replaceCluster="+clienttest.ClusterID, *query)
-	require.Contains(t, got.out, "cluster c1 has its state of 2026-11-22 12:00:00Z (index 42); it replaced cluster "+clienttest.ClusterID+
-		" at index 99")
+	require.Contains(t, got.out,
+		"cluster c1 has its state of 2026-11-22 12:00:00Z (index 42); it replaced cluster "+clienttest.ClusterID+
+			" at index 99")
 	require.Contains(t, got.out, "next: keysteward restore status")
 	require.Contains(t, got.err, "Lost: the whole state of cluster "+clienttest.ClusterID)
 
@@ -73,7 +80,13 @@ func TestRestoreAsksForConfirmation(t *testing.T) {
 	t.Parallel()
 	file, _ := backupFile(t)
 	path := writeFile(t, string(file))
-	for answer, proceeds := range map[string]bool{"restore\n": true, "yes\n": false, "\n": false, "": false, "RESTORE\n": false} {
+	for answer, proceeds := range map[string]bool{
+		"restore\n": true,
+		"yes\n":     false,
+		"\n":        false,
+		"":          false,
+		"RESTORE\n": false,
+	} {
 		cluster, sent, _ := restores(t, restoredAnswer)
 		sh := at(cluster)
 		sh.terminal = true
@@ -91,11 +104,14 @@ func TestRestoreNamesDiscardedSecretsBeforeItAsks(t *testing.T) {
 	t.Parallel()
 	file, _ := backupFile(t)
 	path := writeFile(t, string(file))
-	cluster, _, _ := restores(t, func(w http.ResponseWriter) { writeAnswer(w, wire.RestoredBackup{DiscardedImports: &[]string{"0xab"}}) })
+	cluster, _, _ := restores(t, func(w http.ResponseWriter) {
+		writeAnswer(w, wire.RestoredBackup{DiscardedImports: &[]string{"0xab"}})
+	})
 	sh := at(cluster)
 	sh.terminal = true
 	sh.stdin = strings.NewReader("restore\n")
-	require.Regexp(t, "(?s)imported key 0xab.*save them: keysteward backup.*Type restore.*imported key 0xab", sh.run(t, "restore", path).err)
+	require.Regexp(t, "(?s)imported key 0xab.*save them: keysteward backup.*Type restore.*imported key 0xab",
+		sh.run(t, "restore", path).err)
 }
 
 func TestRestoreErrors(t *testing.T) {
@@ -105,7 +121,13 @@ func TestRestoreErrors(t *testing.T) {
 	refusing, _, _ := restores(t, func(w http.ResponseWriter) {
 		w.Header().Set("Content-Type", "application/problem+json")
 		w.WriteHeader(http.StatusConflict)
-		_ = json.NewEncoder(w).Encode(wire.Problem{RequestID: "1", Type: "older-backup", Title: "x", Status: 409, Detail: "3 keys would be lost"})
+		_ = json.NewEncoder(w).Encode(wire.Problem{
+			RequestID: "1",
+			Type:      "older-backup",
+			Title:     "x",
+			Status:    409,
+			Detail:    "3 keys would be lost",
+		})
 	})
 	got := at(refusing).run(t, "restore", path, "--yes")
 	require.Equal(t, ExitFailure, got.code)

@@ -36,14 +36,21 @@ func TestDepositsResume(t *testing.T) {
 			t.Parallel()
 			cluster := clienttest.Start(t, 1)
 			resumed := 0
-			accounts := []wire.FundingAccount{{ChainID: 1, Address: "0x1"}, {ChainID: 1, Address: "0x2", Stop: test.stop}}
+			accounts := []wire.FundingAccount{
+				{ChainID: 1, Address: "0x1"},
+				{ChainID: 1, Address: "0x2", Stop: test.stop},
+			}
 			cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
 				switch r.Method + " " + r.URL.Path {
 				case "POST /v1/deposits/resume":
 					resumed++
 					w.WriteHeader(http.StatusNoContent)
 				case "GET /v1/deposits":
-					_ = json.NewEncoder(w).Encode(wire.DepositPage{Deposits: []wire.Deposit{}, Waiting: test.waiting, Accounts: accounts})
+					_ = json.NewEncoder(w).Encode(wire.DepositPage{
+						Deposits: []wire.Deposit{},
+						Waiting:  test.waiting,
+						Accounts: accounts,
+					})
 				default:
 					return false
 				}
@@ -65,7 +72,8 @@ func TestDepositsResume(t *testing.T) {
 			require.NotZero(t, sh.run(t, "deposits", "resume", "all").code)
 			require.Equal(t, 2*stops, resumed)
 
-			require.Zero(t, sh.run(t, "deposits", "resume", "--account", "0x00000000219ab540356cBB839Cbe05303d7705Fa").code)
+			require.Zero(t, sh.run(t, "deposits", "resume", "--account",
+				"0x00000000219ab540356cBB839Cbe05303d7705Fa").code)
 			require.Equal(t, 2*stops, resumed, "another account")
 			require.Equal(t, ExitUsage, sh.run(t, "deposits", "resume", "--account", "0x1").code)
 		})
@@ -88,7 +96,12 @@ func TestResumeOfSeveralStopsAsksAndWorksWithOlderServers(t *testing.T) {
 		case seen.Reason != "":
 			w.Header().Set("Content-Type", "application/problem+json")
 			w.WriteHeader(http.StatusBadRequest)
-			writeAnswer(w, wire.Problem{RequestID: "1", Status: http.StatusBadRequest, Type: "invalid-field", Field: "reason"})
+			writeAnswer(w, wire.Problem{
+				RequestID: "1",
+				Status:    http.StatusBadRequest,
+				Type:      "invalid-field",
+				Field:     "reason",
+			})
 		default:
 			resumed.Add(1)
 			w.WriteHeader(http.StatusNoContent)

@@ -76,8 +76,13 @@ func TestValidatorsAreShownWithTheirKeys(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	index := int64(0)
 	key := wire.Key{
-		Pubkey: "0x" + zeros(96), State: wire.KeyStateRetired, RetiredReason: "exited", RetiredDetail: "exited_unslashed",
-		ValidatorStatus: "withdrawal_done", ValidatorIndex: &index, EffectiveBalanceGwei: 31_000_000_000,
+		Pubkey:               "0x" + zeros(96),
+		State:                wire.KeyStateRetired,
+		RetiredReason:        "exited",
+		RetiredDetail:        "exited_unslashed",
+		ValidatorStatus:      "withdrawal_done",
+		ValidatorIndex:       &index,
+		EffectiveBalanceGwei: 31_000_000_000,
 	}
 	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
 		var shown any = key
@@ -114,7 +119,8 @@ func TestAllocateIntoAFolderWithRetiredKeys(t *testing.T) {
 			require.Contains(t, got.out, want.wantText)
 			require.Contains(t, got.out, "holds 2 keys")
 			for i, exists := range []bool{want.file == "there", true, true} {
-				name := filepath.Join(dir, "validators", cluster.Key(uint64(i)).PublicKey().String(), "voting-keystore.json")
+				name := filepath.Join(dir, "validators", cluster.Key(uint64(i)).PublicKey().String(),
+					"voting-keystore.json")
 				if exists {
 					require.FileExists(t, name)
 				} else {

@@ -31,7 +31,9 @@ func BindEnv(cmd *cobra.Command) error { return kit.BindEnv(cmd, os.LookupEnv) }
 // similar one of cmd. It logs no values. The variables in known are accepted, and so are those that
 // Kubernetes sets for Services.
 func WarnOfUnknownVariables(cmd *cobra.Command, log *slog.Logger, known ...string) {
-	readDirectly := []string{kit.TokenVariable, EnvName(kit.FlagContext), contexts.Variable, clouds.UserTokenVariable, clouds.UserCAVariable}
+	readDirectly := []string{
+		kit.TokenVariable, EnvName(kit.FlagContext), contexts.Variable, clouds.UserTokenVariable, clouds.UserCAVariable,
+	}
 	kit.WarnOfUnknownVariables(cmd, log, os.Environ(), append(readDirectly, known...))
 }
 
@@ -67,7 +69,8 @@ KEYSTEWARD_TOKEN_FILE. A flag overrides its variable. Lists take --namespace,
 --pod and --watch only as flags.
 
 ` + kit.ExitHelp,
-		Example:       "  keysteward login prod --server https://node-1:8200 --ca-file ca.pem\n  keysteward status\n  keysteward get keys",
+		Example: "  keysteward login prod --server https://node-1:8200 --ca-file ca.pem\n" +
+			"  keysteward status\n  keysteward get keys",
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Args:          kit.SubcommandOnly,
@@ -89,14 +92,17 @@ KEYSTEWARD_TOKEN_FILE. A flag overrides its variable. Lists take --namespace,
 	root.SetFlagErrorFunc(kit.FlagError)
 	separateConnectionFlags(root)
 	addGroup(root, "start", "Start here",
-		admin.LoginCommand(a), admin.StatusCommand(a), keys.InitCommand(a), clouds.ApplyCommand(a), getCommand(a), describeCommand(a))
+		admin.LoginCommand(a), admin.StatusCommand(a), keys.InitCommand(a), clouds.ApplyCommand(a),
+		getCommand(a), describeCommand(a))
 	addGroup(root, "keys", "Validator keys",
-		keys.PoolsCommand(a), keys.KeysCommand(a), keys.AssignmentsCommand(a), keys.PauseCommand(a), keys.ResumeCommand(a),
-		keys.DepositsCommand(a), keys.DepositDataCommand(a))
+		keys.PoolsCommand(a), keys.KeysCommand(a), keys.AssignmentsCommand(a), keys.PauseCommand(a),
+		keys.ResumeCommand(a), keys.DepositsCommand(a), keys.DepositDataCommand(a))
 	addGroup(root, "pods", "For validators' pods",
 		keys.SignerProxyCommand(a), keys.AllocateCommand(a), keys.HoldCommand(a), keys.ReleaseCommand(a))
-	addGroup(root, "clouds", "Logical clouds", clouds.CloudsCommand(a), clouds.KubeconfigCommand(a), clouds.CredentialCommand(a))
-	addGroup(root, ClusterGroup, "The cluster", admin.ClusterCommand(a), admin.BackupCommand(a), admin.RestoreCommand(a), admin.SealCommand(a))
+	addGroup(root, "clouds", "Logical clouds", clouds.CloudsCommand(a), clouds.KubeconfigCommand(a),
+		clouds.CredentialCommand(a))
+	addGroup(root, ClusterGroup, "The cluster", admin.ClusterCommand(a), admin.BackupCommand(a),
+		admin.RestoreCommand(a), admin.SealCommand(a))
 	addGroup(root, "access", "Access", admin.WhoamiCommand(a), admin.LogoutCommand(a), admin.TokensCommand(a),
 		admin.PeopleCommand(a), admin.TLSCommand(), admin.ContextCommand(a), admin.AuditCommand(a, keys.KeyOfFlag))
 	root.AddCommand(admin.VersionCommand(a))

@@ -32,14 +32,16 @@ func TestUsageErrors(t *testing.T) {
 		{"backup verfy file", `unknown command "verfy" for "keysteward backup": did you mean verify?`},
 		{"restore staus --output json", `unknown command "staus" for "keysteward restore": did you mean status?`},
 		{"restore file --output xml", "choose one of table, json"},
-		{"status --server 127.0.0.1:8200", "write https://127.0.0.1:8200, or http://127.0.0.1:8200 for a server without TLS"},
+		{"status --server 127.0.0.1:8200", "write https://127.0.0.1:8200, " +
+			"or http://127.0.0.1:8200 for a server without TLS"},
 		{"status --server node-1:8200", "node-1:8200 has no scheme: write https://node-1:8200\n"},
 		{"keys list --sever x", "unknown flag: --sever: did you mean --server?"},
 		{"keys list --timeout 30", `--timeout "30": expected a duration, such as 30s or 10m`},
 		{"keys list --quiet=perhaps", `--quiet "perhaps": expected true or false`},
 		{"allocate --keys many", `--keys "many": expected a whole number`},
 		{"allocate --keys many", "keysteward: see keysteward allocate --help"},
-		{"keys", "needs a subcommand: check, confirm-stopped, exit, export, generate, history, import, list, move, register, retire, show"},
+		{"keys", "needs a subcommand: check, confirm-stopped, " +
+			"exit, export, generate, history, import, list, move, register, retire, show"},
 		{"keys frob", `unknown command "frob" for "keysteward keys"`},
 		{"keys list --state lost --server SERVER", "choose one of generated"},
 		{"keys list --frob", "unknown flag: --frob"},
@@ -109,7 +111,13 @@ func TestWrongArgumentsOfAddedCommands(t *testing.T) {
 func TestHelpAndVersion(t *testing.T) {
 	t.Parallel()
 	for _, args := range [][]string{
-		nil, {"--help"}, {"allocate", "--help"}, {"completion"}, {"completion", "bash"}, {"help"}, {"help", "keys", "list"},
+		nil,
+		{"--help"},
+		{"allocate", "--help"},
+		{"completion"},
+		{"completion", "bash"},
+		{"help"},
+		{"help", "keys", "list"},
 	} {
 		got := shell{}.run(t, args...)
 		require.Zero(t, got.code)
@@ -140,7 +148,8 @@ func TestCompletion(t *testing.T) {
 		got := shell{}.run(t, append([]string{"__complete"}, strings.Split(args, " ")...)...)
 		require.Contains(t, got.out, want, args)
 	}
-	require.Contains(t, shell{}.run(t, "__complete", "deposit-data", "--network", "").out, "mainnet\nsepolia\nholesky\nhoodi\n")
+	require.Contains(t, shell{}.run(t, "__complete", "deposit-data", "--network", "").out,
+		"mainnet\nsepolia\nholesky\nhoodi\n")
 }
 
 func TestEnvironment(t *testing.T) {
@@ -161,7 +170,12 @@ func TestEnvironment(t *testing.T) {
 		{name: "defaults", want: values{name: "default", count: 1}},
 		{
 			name: "variables",
-			env:  map[string]string{"KEYSTEWARD_A_NAME": "env", "KEYSTEWARD_COUNT": "7", "KEYSTEWARD_LIST": "a,b", "KEYSTEWARD_YES": "true"},
+			env: map[string]string{
+				"KEYSTEWARD_A_NAME": "env",
+				"KEYSTEWARD_COUNT":  "7",
+				"KEYSTEWARD_LIST":   "a,b",
+				"KEYSTEWARD_YES":    "true",
+			},
 			want: values{"env", 7, []string{"a", "b"}, true},
 		},
 		{
@@ -170,19 +184,28 @@ func TestEnvironment(t *testing.T) {
 			want: values{"flag", 1, []string{"c"}, false},
 		},
 		{
-			name: "empty is unset", env: map[string]string{"KEYSTEWARD_COUNT": "", "KEYSTEWARD_A_NAME": ""}, want: values{name: "default", count: 1},
+			name: "empty is unset",
+			env:  map[string]string{"KEYSTEWARD_COUNT": "", "KEYSTEWARD_A_NAME": ""},
+			want: values{name: "default", count: 1},
 		},
 		{
 			name: "malformed", env: map[string]string{"KEYSTEWARD_COUNT": "many"},
 			wantText: `environment variable KEYSTEWARD_COUNT "many": expected a whole number`,
 		},
-		{name: "help is no variable", env: map[string]string{"KEYSTEWARD_HELP": "true"}, want: values{name: "default", count: 1}},
+		{
+			name: "help is no variable",
+			env:  map[string]string{"KEYSTEWARD_HELP": "true"},
+			want: values{name: "default", count: 1},
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			var got values
-			a := &kit.App{LookupEnv: func(name string) (string, bool) { value, found := test.env[name]; return value, found }}
+			a := &kit.App{LookupEnv: func(name string) (string, bool) {
+				value, found := test.env[name]
+				return value, found
+			}}
 			root := newRootCommand(a)
 			cmd := &cobra.Command{Use: "server", RunE: func(*cobra.Command, []string) error { return nil }}
 			cmd.Flags().StringVar(&got.name, "a-name", "default", "")
@@ -217,8 +240,11 @@ func TestBindEnvReadsTheProcess(t *testing.T) {
 func TestExitCodes(t *testing.T) {
 	t.Parallel()
 	tests := map[int][]error{
-		ExitOK:        {nil},
-		ExitFailure:   {errors.New("x"), &client.Problem{Status: 403}, context.Canceled, client.ErrAnswer, client.ErrToken, client.ErrRedirect},
+		ExitOK: {nil},
+		ExitFailure: {
+			errors.New("x"), &client.Problem{Status: 403}, context.Canceled, client.ErrAnswer,
+			client.ErrToken, client.ErrRedirect,
+		},
 		ExitUsage:     {kit.Usagef("x"), fmt.Errorf("a: %w", client.ErrRequest), client.ErrServer},
 		ExitPending:   {&client.PendingError{Cause: context.DeadlineExceeded}},
 		ExitPoolShort: {&client.Problem{Status: 409, Type: client.TypePoolShort}},

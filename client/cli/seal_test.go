@@ -32,18 +32,25 @@ func clusterWithSealedNode(t *testing.T) (sh shell, changes func() []string) {
 		switch path := r.Method + " " + r.URL.Path; {
 		case path == "GET /v1/seal":
 			return answer(http.StatusOK, wire.Seal{
-				Node: "node", Sealed: node == 2, Reason: strings.Repeat("no such file", node/2), Revision: 7, CurrentTerm: 3,
-				Since: time.Unix(0, 0).UTC(),
+				Node:        "node",
+				Sealed:      node == 2,
+				Reason:      strings.Repeat("no such file", node/2),
+				Revision:    7,
+				CurrentTerm: 3,
+				Since:       time.Unix(0, 0).UTC(),
 				Keys: []wire.SealKey{
-					{ID: "file:00", Kind: "file", Wraps: true, Nodes: []string{"n0", "n1"}}, {ID: "tpm:11", Kind: "tpm", Nodes: []string{"n2"}},
+					{ID: "file:00", Kind: "file", Wraps: true, Nodes: []string{"n0", "n1"}},
+					{ID: "tpm:11", Kind: "tpm", Nodes: []string{"n2"}},
 				},
 				Terms: []wire.SealTerm{
-					{Term: 2, Records: 40, Seed: true, ImportedKeys: 39, Uses: 1000}, {Term: 3, Records: 960, ImportedKeys: 960, Uses: 960},
+					{Term: 2, Records: 40, Seed: true, ImportedKeys: 39, Uses: 1000},
+					{Term: 3, Records: 960, ImportedKeys: 960, Uses: 960},
 				},
 			})
 		case path == "POST /v1/seal/verify":
 			return answer(http.StatusOK, wire.SealVerification{Node: "n", Keys: []wire.SealVerified{
-				{ID: "file:00", Ok: node != 2, Detail: strings.Repeat("no such file", node/2)}, {ID: "tpm:11", Detail: "is not one of them"},
+				{ID: "file:00", Ok: node != 2, Detail: strings.Repeat("no such file", node/2)},
+				{ID: "tpm:11", Detail: "is not one of them"},
 			}})
 		case strings.HasPrefix(r.URL.Path, "/v1/seal"):
 			body, _ := io.ReadAll(r.Body)
@@ -72,7 +79,8 @@ func TestSealStatus(t *testing.T) {
 	got := sh.run(t, "seal", "status")
 	require.Zero(t, got.code, got.err)
 	for _, want := range []string{
-		"file:00", "n0, n1", "no: run keysteward seal add tpm:11", "current since 1970-01-01T00:00:00Z", "the seed, 39 imported keys",
+		"file:00", "n0, n1", "no: run keysteward seal add tpm:11",
+		"current since 1970-01-01T00:00:00Z", "the seed, 39 imported keys",
 		"960 imported keys", "unsealed", "no such file",
 	} {
 		require.Contains(t, got.out, want)
@@ -133,7 +141,12 @@ func TestSealWithUnreachableNodes(t *testing.T) {
 				}
 				w.WriteHeader(http.StatusForbidden)
 				require.NoError(t,
-					json.NewEncoder(w).Encode(wire.Problem{RequestID: "1", Type: "forbidden", Status: http.StatusForbidden, Detail: "not you"}))
+					json.NewEncoder(w).Encode(wire.Problem{
+						RequestID: "1",
+						Type:      "forbidden",
+						Status:    http.StatusForbidden,
+						Detail:    "not you",
+					}))
 				return true
 			}
 			got := at(cluster).run(t, "seal", "status")
@@ -166,7 +179,10 @@ func TestSealRemoveNamesBackupsThatNeedTheKey(t *testing.T) {
 			&wire.Backups{Scheduled: true, To: "/b", Files: &files},
 			"in /b that still need file:old: 3 of 5\n  only-old\n  two-removed\n  cut (unknown: backup is truncated)\n",
 		},
-		"not listed":    {&wire.Backups{Scheduled: true, FilesError: "access denied"}, "cannot check the scheduled backups: access denied"},
+		"not listed": {
+			&wire.Backups{Scheduled: true, FilesError: "access denied"},
+			"cannot check the scheduled backups: access denied",
+		},
 		"not scheduled": {&wire.Backups{}, "on disks\nKeep file:old as long as"},
 		"older server":  {nil, "cannot check the scheduled backups"},
 	} {
@@ -178,7 +194,10 @@ func TestSealRemoveNamesBackupsThatNeedTheKey(t *testing.T) {
 				case r.Method == http.MethodDelete:
 					w.WriteHeader(http.StatusNoContent)
 				case r.URL.Path == "/v1/seal":
-					clienttest.Answer(w, wire.Seal{Node: "n", Keys: []wire.SealKey{{ID: "file:new", Wraps: true}, {ID: "file:older", Removed: true}}})
+					clienttest.Answer(w, wire.Seal{
+						Node: "n",
+						Keys: []wire.SealKey{{ID: "file:new", Wraps: true}, {ID: "file:older", Removed: true}},
+					})
 				case r.URL.Path != "/v1/backups":
 					return false
 				case test.backups == nil:

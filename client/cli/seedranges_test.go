@@ -74,10 +74,12 @@ func TestWhatNearlyMakesARangeIsRefused(t *testing.T) {
 	t.Parallel()
 	sh, retire := indexed(t, keyOfSeed(64), keyOfSeed(65), keyOfSeed(66))
 	for _, list := range []string{
-		"seed:64 - 1066", "seed:64 - seed:66", "seed:64 -1066", "seed:64- 1066", "seed:64 1066", "seed:64\n1066", "seed:64\n- 1066",
-		"seed:64 – 1066", "seed:64 to seed:66", "seed:64 .. 1066", "seed:64..66", "seed:64–66", "seed:64-seed:66", "seed 64-66",
-		"seed=64-66", "seed64-66", "64-66", "64..66", "64—66", "64:66", "[64-66]", "{64..66}", "1064 - 1066", "1064- 1066",
-		"index:1064-1066", "index:1064 - index:1066",
+		"seed:64 - 1066", "seed:64 - seed:66", "seed:64 -1066", "seed:64- 1066", "seed:64 1066",
+		"seed:64\n1066", "seed:64\n- 1066",
+		"seed:64 – 1066", "seed:64 to seed:66", "seed:64 .. 1066", "seed:64..66", "seed:64–66",
+		"seed:64-seed:66", "seed 64-66",
+		"seed=64-66", "seed64-66", "64-66", "64..66", "64—66", "64:66", "[64-66]", "{64..66}",
+		"1064 - 1066", "1064- 1066", "index:1064-1066", "index:1064 - index:1066",
 	} {
 		for form, args := range map[string][]string{
 			"arguments": strings.Fields(list), "one argument": {list}, "file": {"--keys-file", writeFile(t, list)},
@@ -89,7 +91,11 @@ func TestWhatNearlyMakesARangeIsRefused(t *testing.T) {
 		}
 	}
 	sh.rejects(t, "keys show 64-66", ExitUsage, "seed:64-127")
-	for _, args := range [][]string{{"seed:64", "seed:65", "-"}, {"-", "seed:64", "seed:65"}, {keyOfSeed(64).Pubkey, "-", "seed:65"}} {
+	for _, args := range [][]string{
+		{"seed:64", "seed:65", "-"},
+		{"-", "seed:64", "seed:65"},
+		{keyOfSeed(64).Pubkey, "-", "seed:65"},
+	} {
 		retired, got := retire("seed:66", args...)
 		require.Len(t, retired, 3, "this dash is standard input: %s", got.err)
 	}
@@ -100,7 +106,8 @@ func TestTableWithoutTheColumnPubkeyIsExplained(t *testing.T) {
 	key := keyWith("a1", 7)
 	_, retire := indexed(t, key)
 	for _, table := range []string{
-		"public_key,state\n" + key.Pubkey + ",free", "Our keys\npubkey,state\n" + key.Pubkey + ",free", key.Pubkey + ";free",
+		"public_key,state\n" + key.Pubkey + ",free",
+		"Our keys\npubkey,state\n" + key.Pubkey + ",free", key.Pubkey + ";free",
 		"\n# saved today\naddress\n" + key.Pubkey,
 	} {
 		retired, got := retire(table, "-")
@@ -130,7 +137,8 @@ func TestReadingAListOfKeysEndsWithTheCommand(t *testing.T) {
 	for _, list := range []io.Reader{strings.NewReader(strings.Repeat("7\n", 1000) + "0xnothing"), silent} {
 		ctx, interrupt := context.WithCancel(t.Context())
 		var stderr bytes.Buffer
-		code := Execute(ctx, []string{"keys", "retire", "--reason", "x", "-"}, interruptingReader{list, interrupt}, io.Discard, &stderr)
+		code := Execute(ctx, []string{"keys", "retire", "--reason", "x", "-"},
+			interruptingReader{list, interrupt}, io.Discard, &stderr)
 		interrupt()
 		require.Equal(t, ExitFailure, code)
 		require.Contains(t, stderr.String(), "read the list of keys: interrupted")
@@ -141,7 +149,12 @@ func TestInitWarnsIfGenesisValidatorsCannotBeSeen(t *testing.T) {
 	t.Parallel()
 	for _, unseen := range []bool{true, false} {
 		cluster := clienttest.Start(t, 1)
-		status := wire.SeedStatus{ClusterID: "c", Installed: true, Fingerprint: fingerprint(t, words, ""), GenesisUnseen: unseen}
+		status := wire.SeedStatus{
+			ClusterID:     "c",
+			Installed:     true,
+			Fingerprint:   fingerprint(t, words, ""),
+			GenesisUnseen: unseen,
+		}
 		cluster.Intercept = func(_ int, w http.ResponseWriter, _ *http.Request) bool {
 			w.Header().Set("Content-Type", "application/json")
 			return json.NewEncoder(w).Encode(status) == nil

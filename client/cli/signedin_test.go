@@ -23,7 +23,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/porttest"
 )
 
-const fromTerminal = `{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","spec":{"interactive":true}}`
+const fromTerminal = `{"apiVersion":"client.authentication.k8s.io/v1",` +
+	`"kind":"ExecCredential","spec":{"interactive":true}}`
 
 // person is the shell of someone who has signed in. The fake cluster has no identity provider, so
 // her session is an admin's token, and the test chooses the list of her clouds.
@@ -62,8 +63,9 @@ func signedIn(t *testing.T) *person {
 	const config = `{current-context: work, contexts: [{name: work, servers: [%[1]s], token-file: %[2]s, sso: true},
 		{name: second, servers: [%[1]s], token-file: %[2]s, sso: true}]}`
 	p.env = map[string]string{
-		"KUBECONFIG":        p.admin.env["KUBECONFIG"],
-		"KEYSTEWARD_CONFIG": writeFile(t, fmt.Sprintf(config, strings.Join(p.cluster.URLs(), ","), p.cluster.TokenFile())),
+		"KUBECONFIG": p.admin.env["KUBECONFIG"],
+		"KEYSTEWARD_CONFIG": writeFile(t,
+			fmt.Sprintf(config, strings.Join(p.cluster.URLs(), ","), p.cluster.TokenFile())),
 	}
 	return p
 }
@@ -129,7 +131,8 @@ func TestShortNameOfAnEarlierMergeKeepsItsCloud(t *testing.T) {
 func TestNoProjectBecomesCurrentInPlaceOfAnother(t *testing.T) {
 	t.Parallel()
 	p := signedIn(t)
-	p.admin.do(t, "clouds projects create aaa", "clouds create aaa trap --namespace trap --user alice --cluster-role view",
+	p.admin.do(t, "clouds projects create aaa",
+		"clouds create aaa trap --namespace trap --user alice --cluster-role view",
 		"clouds references add aaa trap eu --provider acme", "clouds instantiate aaa trap --wait")
 	trap := ownCloud("trap", "eu")
 	trap.Project = "aaa"
@@ -145,7 +148,8 @@ func TestMergeRemovesOnlyHerEndedContexts(t *testing.T) {
 	t.Parallel()
 	p := signedIn(t)
 	p.do(t, "kubeconfig get --merge", "kubeconfig get shop/wiki/eu --merge --kube-context second --context second")
-	p.admin.do(t, "kubeconfig get shop/wiki/eu --merge --kube-context key", "kubeconfig get shop/wiki/eu --merge --kube-context token --exec")
+	p.admin.do(t, "kubeconfig get shop/wiki/eu --merge --kube-context key",
+		"kubeconfig get shop/wiki/eu --merge --kube-context token --exec")
 	config := p.kubeconfig(t)
 	config.Contexts["by-hand"] = &clientcmdapi.Context{Cluster: "alice@us/shop/web", AuthInfo: "alice@us/shop/web"}
 	require.NoError(t, clientcmd.WriteToFile(*config, p.env["KUBECONFIG"]))
@@ -181,7 +185,8 @@ func TestMergeRemovesOnlyHerEndedContexts(t *testing.T) {
 	ofAnotherCluster.env["KUBECONFIG"] = writeFile(t, strings.ReplaceAll(string(text), clienttest.ClusterID, "another"))
 	p.has()
 	require.NotContains(t, ofAnotherCluster.fails(t, "kubeconfig get --merge"), "removed")
-	require.Contains(t, p.fails(t, "kubeconfig get --merge"), "add your address alice@example.org to one; if you have just joined a team")
+	require.Contains(t, p.fails(t, "kubeconfig get --merge"),
+		"add your address alice@example.org to one; if you have just joined a team")
 	require.Equal(t, "by-hand key second token", p.contexts(t))
 }
 
@@ -280,7 +285,13 @@ func TestSignInOutlastsItsCAFile(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.StartTLS(t, 1)
 	sh := shell{env: map[string]string{"KEYSTEWARD_CONFIG": filepath.Join(t.TempDir(), "config")}}
-	c := contexts.Context{Name: "work", Servers: cluster.URLs(), CAFile: cluster.CAFile(), TokenFile: cluster.TokenFile(), SSO: true}
+	c := contexts.Context{
+		Name:      "work",
+		Servers:   cluster.URLs(),
+		CAFile:    cluster.CAFile(),
+		TokenFile: cluster.TokenFile(),
+		SSO:       true,
+	}
 	kit.CopyCA(&c)
 	require.NoError(t, contexts.Update(t.Context(), sh.env["KEYSTEWARD_CONFIG"], func(f *contexts.File) error {
 		f.Set(c)

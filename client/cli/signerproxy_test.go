@@ -25,12 +25,15 @@ func TestSignerProxyFlags(t *testing.T) {
 		"expected HOST:PORT":       append(signer, "--token-file", token, "--pod-uid", "u", "--listen", "9000"),
 		"--pod is required":        append(signer, "--token-file", token, "--pool", "lido"),
 		"is for tools":             append(signer, "--token-file", token, "--pod-uid", "u", "--operations"),
-		"--keymanager-url and":     append(signer, "--token-file", token, "--pod-uid", "u", "--keymanager-url", cluster.URLs()[0]),
+		"--keymanager-url and": append(signer, "--token-file", token, "--pod-uid", "u",
+			"--keymanager-url", cluster.URLs()[0]),
 		"keymanager URL": append(signer, "--token-file", token,
 			"--pod-uid", "u", "--keymanager-url", "5062", "--keymanager-token-file", token),
-		"needs --keymanager-url": append(signer, "--token-file", token, "--pod-uid", "u", "--keymanager-ca-file", token),
+		"needs --keymanager-url": append(signer, "--token-file", token, "--pod-uid", "u",
+			"--keymanager-ca-file", token),
 		"expected https://": append(signer, "--token-file", token,
-			"--pod-uid", "u", "--keymanager-url", cluster.URLs()[0], "--keymanager-token-file", token, "--keymanager-ca-file", token),
+			"--pod-uid", "u", "--keymanager-url", cluster.URLs()[0],
+			"--keymanager-token-file", token, "--keymanager-ca-file", token),
 		"given together": append(signer, "--client-cert", "a.crt"),
 	} {
 		got := sh.run(t, args...)
@@ -40,7 +43,8 @@ func TestSignerProxyFlags(t *testing.T) {
 
 	lines := filepath.Join(t.TempDir(), "auth-token")
 	require.NoError(t, os.WriteFile(lines, []byte("a\nb\nc\n"), 0o600))
-	got := sh.run(t, append(signer, "--token-file", token, "--keymanager-url", cluster.URLs()[0], "--keymanager-token-file", lines)...)
+	got := sh.run(t, append(signer, "--token-file", token, "--keymanager-url", cluster.URLs()[0],
+		"--keymanager-token-file", lines)...)
 	require.Regexp(t, "--keymanager-token-file: .* has 3 lines", got.err)
 	require.NotContains(t, got.err, " --token-file")
 }

@@ -20,7 +20,8 @@ func TestUnavailableBeaconNodeIsNamed(t *testing.T) {
 		cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
 			exit := strings.HasSuffix(r.URL.Path, "/exit")
 			if exit {
-				clienttest.Problem(w, http.StatusServiceUnavailable, "beacon-unavailable", "beacon node http://beacon:5052 failed")
+				clienttest.Problem(w, http.StatusServiceUnavailable, "beacon-unavailable",
+					"beacon node http://beacon:5052 failed")
 			}
 			return exit
 		}

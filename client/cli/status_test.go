@@ -37,9 +37,14 @@ func troubledOverview() wire.Overview {
 	return wire.Overview{
 		At: now, Network: "hoodi", Node: "b", AgeMs: 9000,
 		Attention: wire.Attention{Total: 30, Items: []wire.AttentionItem{{
-			Code: "deposits-stopped", Severity: wire.SeverityCritical, Title: "Deposits are stopped", Since: now.Add(-time.Hour),
-			Text:   "Another party used the account before the deposit for 0x" + strings.Repeat("ab", 48) + " was included.",
-			Action: "Check it, then resume.", Command: "keysteward deposits resume",
+			Code:     "deposits-stopped",
+			Severity: wire.SeverityCritical,
+			Title:    "Deposits are stopped",
+			Since:    now.Add(-time.Hour),
+			Text: "Another party used the account before the deposit for 0x" +
+				strings.Repeat("ab", 48) + " was included.",
+			Action:  "Check it, then resume.",
+			Command: "keysteward deposits resume",
 		}, waits, waits, waits, waits}},
 		Cluster: wire.ClusterFigures{
 			Leader: "a", Term: 4, Leaders: []wire.Leadership{{Node: "a", Since: now.Add(-72 * time.Hour)}},
@@ -54,7 +59,9 @@ func troubledOverview() wire.Overview {
 			Namespaces: []wire.NamespaceFigures{{Name: "core", Keys: 100}, {Name: "test", Keys: 48}},
 		},
 		Deposits: wire.DepositFigures{
-			Pending: 6, Counts: map[string]int64{"planned": 4, "mined": 2}, Waiting: wire.Reason{Code: "fee", Detail: "the fee is too high"},
+			Pending: 6,
+			Counts:  map[string]int64{"planned": 4, "mined": 2},
+			Waiting: wire.Reason{Code: "fee", Detail: "the fee is too high"},
 		},
 		Money:  wire.Money{Account: "0x1", LeftWei: "9199000000000000000"},
 		Duties: wire.Duties{Signed: 33288, Missed: 12, Hours: make([]wire.DutyHour, 24)},
@@ -113,12 +120,14 @@ func TestStatusNamesTheNodeThatAnswered(t *testing.T) {
 	require.Contains(t, got.out, "(answered by ks-1, hoodi, leader ks-0)")
 }
 
-var validatorTerms = regexp.MustCompile(`(?i)validator|\bkeys?\b|keystore|deposit|\bpods?\b|pool|quarantine|assignments`)
+var validatorTerms = regexp.MustCompile(
+	`(?i)validator|\bkeys?\b|keystore|deposit|\bpods?\b|pool|quarantine|assignments`)
 
 func TestStatusShowsOnlyWhatIsInUse(t *testing.T) {
 	t.Parallel()
 	o := wire.Overview{Cluster: wire.ClusterFigures{Leader: "a"}, Clouds: troubledOverview().Clouds}
-	require.Regexp(t, `(?s)Keys.*Deposits.*Clouds`, at(withOverviews(t, o)).prints(t, "status"), "as with an older server")
+	require.Regexp(t, `(?s)Keys.*Deposits.*Clouds`, at(withOverviews(t, o)).prints(t, "status"),
+		"as with an older server")
 
 	o.Unused = wire.Unused{Validators: true}
 	out := at(withOverviews(t, o)).prints(t, "status")
@@ -160,7 +169,13 @@ func TestRestoreWithoutValidatorsSaysNothingOfThem(t *testing.T) {
 	cluster.Intercept = func(_ int, w http.ResponseWriter, r *http.Request) bool {
 		switch r.Method + " " + r.URL.Path {
 		case "GET /v1/restore":
-			writeAnswer(w, wire.Restore{Number: 1, Open: true, CanHoldDeposits: true, WaitEndsAt: time.Now(), Unused: wire.Unused{Validators: true}})
+			writeAnswer(w, wire.Restore{
+				Number:          1,
+				Open:            true,
+				CanHoldDeposits: true,
+				WaitEndsAt:      time.Now(),
+				Unused:          wire.Unused{Validators: true},
+			})
 		case "PUT /v1/snapshot":
 			writeAnswer(w, wire.RestoredBackup{Number: 1, Changes: &[]wire.RestoreChange{}})
 		case "POST /v1/restore/confirm":
@@ -180,5 +195,6 @@ func TestRestoreWithoutValidatorsSaysNothingOfThem(t *testing.T) {
 	require.Equal(t, wire.RestoreWord{Number: 1, ValidatorsStopped: true}, word)
 
 	withKeys, _ := backupFile(t)
-	require.Regexp(t, `(?s)9 keys.*keys are in quarantine`, sh.run(t, "restore", writeFile(t, string(withKeys)), "--yes").err)
+	require.Regexp(t, `(?s)9 keys.*keys are in quarantine`,
+		sh.run(t, "restore", writeFile(t, string(withKeys)), "--yes").err)
 }

@@ -74,12 +74,14 @@ func TestTLSErrors(t *testing.T) {
 		"tls client a":                                         "--out is required",
 		"tls client a --out " + made + " --lifetime -1h":       "--lifetime -1h",
 		"tls show": "tls show needs a folder or file",
-		"keys list --server SERVER --client-cert x":                "--client-cert and --client-key must be given together",
+		"keys list --server SERVER --client-cert x": "--client-cert " +
+			"and --client-key must be given together",
 		"keys list --server SERVER --client-cert x --client-key y": "client certificates need https",
 	} {
 		t.Run(args, func(t *testing.T) {
 			t.Parallel()
-			got := shell{}.run(t, strings.Fields(strings.NewReplacer("DIR", filepath.Join(t.TempDir(), "d"), "SERVER", server).Replace(args))...)
+			got := shell{}.run(t, strings.Fields(
+				strings.NewReplacer("DIR", filepath.Join(t.TempDir(), "d"), "SERVER", server).Replace(args))...)
 			require.Equal(t, ExitUsage, got.code, got.err)
 			require.Contains(t, got.err, wantText)
 		})

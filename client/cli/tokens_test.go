@@ -31,7 +31,8 @@ func TestTokensCreateListRevoke(t *testing.T) {
 	t.Parallel()
 	cluster := clienttest.Start(t, 1)
 	sh := at(cluster)
-	got := sh.run(t, "tokens", "create", "ci", "--role", "operator", "--namespace", "a,b", "--project", "p", "--expires-in", "30d")
+	got := sh.run(t, "tokens", "create", "ci", "--role", "operator", "--namespace", "a,b",
+		"--project", "p", "--expires-in", "30d")
 	require.Zero(t, got.code, got.err)
 	require.Regexp(t, `^kst_[0-9a-f]{64}\n$`, got.out, "the token and nothing else")
 	token := strings.TrimSpace(got.out)
@@ -104,9 +105,11 @@ func TestTokenAsJSONAndYAML(t *testing.T) {
 		require.NoError(t, yaml.UnmarshalStrict([]byte(got.out), &made))
 		hash := sha256.Sum256([]byte(made.Secret))
 		require.Equal(t, hex.EncodeToString(hash[:8]), made.ID)
-		require.WithinDuration(t, time.Now().Add(90*24*time.Hour), made.Expires, time.Minute, "without --expires-in it ends")
+		require.WithinDuration(t, time.Now().Add(90*24*time.Hour), made.Expires, time.Minute,
+			"without --expires-in it ends")
 	}
-	got := sh.run(t, "tokens", "create", "ci", "--role", "viewer", "-o", "json", "--out", filepath.Join(t.TempDir(), "token"))
+	got := sh.run(t, "tokens", "create", "ci", "--role", "viewer", "-o", "json",
+		"--out", filepath.Join(t.TempDir(), "token"))
 	require.Zero(t, got.code, got.err)
 	require.NotContains(t, got.out, "kst_", "it is in the file")
 }
@@ -145,7 +148,9 @@ func TestTokensAreExtended(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	cluster.RaiseFeatureLevel()
 	sh := at(cluster)
-	for _, args := range []string{"a --pod a --max-keys 1 -n one", "b --pod b --max-keys 1 -n two", "ci --role viewer"} {
+	for _, args := range []string{
+		"a --pod a --max-keys 1 -n one", "b --pod b --max-keys 1 -n two", "ci --role viewer",
+	} {
 		got := sh.run(t, strings.Fields("tokens create --expires-in 10d "+args)...)
 		require.Zero(t, got.code, got.err)
 	}
@@ -169,7 +174,9 @@ func TestTokensAreExtended(t *testing.T) {
 	require.Equal(t, map[string]int{"a": 90, "b": 30, "ci": 10}, daysLeft())
 	require.Equal(t, 2, strings.Count(extend(ids["ci"]+" "+ids["b"]+" --expires-in 0"), "never"))
 
-	for _, args := range []string{"", ids["a"] + " --all-pods", ids["a"] + " -n one", "kst_00", "--all-pods --namespace="} {
+	for _, args := range []string{
+		"", ids["a"] + " --all-pods", ids["a"] + " -n one", "kst_00", "--all-pods --namespace=",
+	} {
 		require.Equal(t, ExitUsage, sh.run(t, strings.Fields("tokens extend "+args)...).code, args)
 	}
 	require.Contains(t, sh.run(t, "tokens", "extend", "--all-pods", "-n", "three").err, "no token of a pod matches")

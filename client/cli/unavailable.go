@@ -20,7 +20,8 @@ func refuseUnavailable(root *cobra.Command, system string, canSign bool) {
 		refuseCommands(root, validator.ErrNeedsCgo.Error()+": "+useFullProgram, "init", "deposit-data")
 	}
 	if system == "windows" {
-		refuseCommands(root, "a validator's folder needs locks and file modes that Windows lacks: run it on Linux or macOS",
+		refuseCommands(root,
+			"a validator's folder needs locks and file modes that Windows lacks: run it on Linux or macOS",
 			"allocate", "keys export")
 	}
 	if system != "linux" {
@@ -33,8 +34,12 @@ func refuseUnavailable(root *cobra.Command, system string, canSign bool) {
 // unknown.
 func RefuseServerCommands(root *cobra.Command) {
 	root.AddCommand(&cobra.Command{Use: "server", Short: "Run a cluster member", GroupID: ClusterGroup})
-	mustFindCommand(root, "cluster").AddCommand(&cobra.Command{Use: "recover", Short: "Recover from permanent quorum loss"})
-	refuseCommands(root, "a member needs Linux or macOS, and cgo for the C library blst, with which it signs: "+useFullProgram,
+	mustFindCommand(root, "cluster").AddCommand(&cobra.Command{
+		Use:   "recover",
+		Short: "Recover from permanent quorum loss",
+	})
+	refuseCommands(root,
+		"a member needs Linux or macOS, and cgo for the C library blst, with which it signs: "+useFullProgram,
 		"server", "cluster recover")
 }
 

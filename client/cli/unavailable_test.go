@@ -13,7 +13,8 @@ import (
 func TestUnavailableCommandsSayWhy(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ system, line, wantText string }{
-		{"linux", "init --yes", "init is not available in this build: deriving keys and signing need the C library blst"},
+		{"linux", "init --yes", "init is not available in this build: " +
+			"deriving keys and signing need the C library blst"},
 		{"linux", "deposit-data", "CGO_ENABLED=1"},
 		{"linux", "server --data-dir data", "server is not available"},
 		{"linux", "server seal-id", "blst"},

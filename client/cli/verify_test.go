@@ -15,7 +15,10 @@ func TestVerify(t *testing.T) {
 	cluster := clusterWithKeys(t)
 	chain := clienttest.StartChain(t)
 	chain.Pay(cluster)
-	args := []string{"deposits", "verify", "--execution-rpc", chain.URL(), "--deposit-contract", clienttest.Contract, "--settle", "0s"}
+	args := []string{
+		"deposits", "verify", "--execution-rpc", chain.URL(),
+		"--deposit-contract", clienttest.Contract, "--settle", "0s",
+	}
 	got := at(cluster).run(t, append(args, "--fork-version", clienttest.ForkVersion)...)
 	require.Zero(t, got.code, got.err)
 	golden(t, "verify.golden", got.out)
@@ -30,13 +33,15 @@ func TestVerify(t *testing.T) {
 	require.Contains(t, got.out, "other-deposit")
 	require.Contains(t, got.out, "note: signatures were not verified")
 	require.Contains(t, got.err, "1 difference")
-	require.Contains(t, at(cluster).run(t, append(args, "--settle", "1s")...).err, "1 difference found: rechecking for up to 1s")
+	require.Contains(t, at(cluster).run(t, append(args, "--settle", "1s")...).err,
+		"1 difference found: rechecking for up to 1s")
 
 	for name, args := range map[string][]string{
 		"execution-rpc": {"deposits", "verify"},
 		"contract":      {"deposits", "verify", "--execution-rpc", chain.URL()},
 		"checksum": {
-			"deposits", "verify", "--execution-rpc", chain.URL(), "--deposit-contract", "0x00000000219ab540356cBB839Cbe05303d7705Fb",
+			"deposits", "verify", "--execution-rpc", chain.URL(), "--deposit-contract",
+			"0x00000000219ab540356cBB839Cbe05303d7705Fb",
 		},
 		"fork-version": {"deposits", "verify", "--execution-rpc", chain.URL(), "--fork-version", "0x1"},
 		"settle":       {"deposits", "verify", "--execution-rpc", chain.URL(), "--settle", "-1s"},

@@ -14,20 +14,28 @@ func TestProgramVersion(t *testing.T) {
 	const revision = "0123456789abcdef0123456789abcdef01234567"
 	commit := func(modified string) []debug.BuildSetting {
 		return []debug.BuildSetting{
-			{Key: "-trimpath", Value: "true"}, {Key: "vcs.revision", Value: revision}, {Key: "vcs.modified", Value: modified},
+			{Key: "-trimpath", Value: "true"},
+			{Key: "vcs.revision", Value: revision},
+			{Key: "vcs.modified", Value: modified},
 		}
 	}
 	for name, c := range map[string]struct {
 		info *debug.BuildInfo
 		want string
 	}{
-		"installed by version":     {&debug.BuildInfo{Main: debug.Module{Version: "v1.2.3"}}, "v1.2.3"},
-		"version before commit":    {&debug.BuildInfo{Main: debug.Module{Version: "v1.2.3"}, Settings: commit("true")}, "v1.2.3"},
-		"commit":                   {&debug.BuildInfo{Main: debug.Module{Version: "(devel)"}, Settings: commit("false")}, "0123456789ab"},
+		"installed by version": {&debug.BuildInfo{Main: debug.Module{Version: "v1.2.3"}}, "v1.2.3"},
+		"version before commit": {
+			&debug.BuildInfo{Main: debug.Module{Version: "v1.2.3"}, Settings: commit("true")}, "v1.2.3",
+		},
+		"commit": {
+			&debug.BuildInfo{Main: debug.Module{Version: "(devel)"}, Settings: commit("false")}, "0123456789ab",
+		},
 		"commit and changed files": {&debug.BuildInfo{Settings: commit("true")}, "0123456789ab-dirty"},
-		"short revision":           {&debug.BuildInfo{Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: "77"}}}, "77"},
-		"nothing recorded":         {&debug.BuildInfo{Main: debug.Module{Version: "(devel)"}}, "dev"},
-		"no build information":     {nil, "dev"},
+		"short revision": {
+			&debug.BuildInfo{Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: "77"}}}, "77",
+		},
+		"nothing recorded":     {&debug.BuildInfo{Main: debug.Module{Version: "(devel)"}}, "dev"},
+		"no build information": {nil, "dev"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -38,7 +38,8 @@ func (s shell) watch(t *testing.T, line, first string) watched {
 
 func (w watched) await(text string) {
 	w.t.Helper()
-	require.Eventually(w.t, func() bool { return strings.Contains(w.out.String(), text) }, time.Minute, 10*time.Millisecond, "no %q in %s",
+	require.Eventually(w.t, func() bool { return strings.Contains(w.out.String(), text) },
+		time.Minute, 10*time.Millisecond, "no %q in %s",
 		text, w.out)
 }
 

@@ -30,8 +30,13 @@ func (l *AuditLog) Add(n int) {
 	for range n {
 		seq := l.Head().Seq + 1
 		r := audit.Record{
-			Seq: seq, Index: 10 + seq, Term: 2, Version: audit.Version, WallMs: 1_893_553_445_000 + int64(seq)*1000, //nolint:gosec // small
-			Caller:    map[string]string{audit.CallerName: "ops", audit.CallerRole: "admin", audit.CallerRemote: "192.0.2.1"},
+			//nolint:gosec // small
+			Seq: seq, Index: 10 + seq, Term: 2, Version: audit.Version, WallMs: 1_893_553_445_000 + int64(seq)*1000,
+			Caller: map[string]string{
+				audit.CallerName:   "ops",
+				audit.CallerRole:   "admin",
+				audit.CallerRemote: "192.0.2.1",
+			},
 			RequestID: fmt.Sprintf("r-%d", seq), Action: "key.disclose", Object: fmt.Sprintf("default/web-%d", seq%3),
 			Outcome: audit.OutcomeDone, Detail: "2 keys",
 		}
@@ -91,9 +96,19 @@ func (l *AuditLog) Page(action, caller, object string, from int64) wire.AuditPag
 			break
 		}
 		page.Records = append(page.Records, wire.AuditRecord{
-			Seq: int64(r.Seq), Index: int64(r.Index), Term: int64(r.Term), Version: int64(r.Version), WallMs: r.WallMs, //nolint:gosec // small
-			Caller: r.Caller, RequestID: r.RequestID, Action: r.Action, Object: r.Object, Outcome: r.Outcome, Detail: r.Detail,
-			Hash: r.Hash.String(),
+			//nolint:gosec // small
+			Seq:       int64(r.Seq),
+			Index:     int64(r.Index),
+			Term:      int64(r.Term),
+			Version:   int64(r.Version),
+			WallMs:    r.WallMs,
+			Caller:    r.Caller,
+			RequestID: r.RequestID,
+			Action:    r.Action,
+			Object:    r.Object,
+			Outcome:   r.Outcome,
+			Detail:    r.Detail,
+			Hash:      r.Hash.String(),
 		})
 	}
 	return page

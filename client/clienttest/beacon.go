@@ -41,7 +41,11 @@ func (b *BeaconNode) Validator(_ context.Context, key validator.PublicKey) (*bea
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	v := &beacon.Validator{
-		Index: 7, Status: "active_ongoing", BalanceGwei: 32_012_345_678, ExitEpoch: beacon.NotScheduled, WithdrawableEpoch: beacon.NotScheduled,
+		Index:             7,
+		Status:            "active_ongoing",
+		BalanceGwei:       32_012_345_678,
+		ExitEpoch:         beacon.NotScheduled,
+		WithdrawableEpoch: beacon.NotScheduled,
 	}
 	if len(b.exits) > 0 {
 		v.Status = "active_exiting"
@@ -55,7 +59,9 @@ func (b *BeaconNode) Validator(_ context.Context, key validator.PublicKey) (*bea
 }
 
 // Validators implements [validators.BeaconNode].
-func (b *BeaconNode) Validators(ctx context.Context, keys []validator.PublicKey) (map[validator.PublicKey]*beacon.Validator, error) {
+func (b *BeaconNode) Validators(
+	ctx context.Context, keys []validator.PublicKey,
+) (map[validator.PublicKey]*beacon.Validator, error) {
 	found := make(map[validator.PublicKey]*beacon.Validator)
 	for _, key := range keys {
 		v, err := b.Validator(ctx, key)

@@ -86,7 +86,10 @@ func (c *Chain) Pay(cluster *Cluster) {
 				PublicKey: validator.PublicKey(d.GetPubkey()), Credentials: validator.Credentials(d.GetCredentials()),
 				AmountGwei: d.GetAmountGwei(), Signature: validator.Signature(d.GetSignature()),
 			},
-			Block: d.GetBlockNumber(), Tx: common.Hash(d.GetTxHash()), From: common.Address(d.GetAccount()), Nonce: d.GetAttempts()[0].GetNonce(),
+			Block: d.GetBlockNumber(),
+			Tx:    common.Hash(d.GetTxHash()),
+			From:  common.Address(d.GetAccount()),
+			Nonce: d.GetAttempts()[0].GetNonce(),
 		})
 		c.Nonces[common.Address(d.GetAccount())]++
 	}
@@ -190,10 +193,16 @@ func (c *Chain) logs(raw json.RawMessage) (any, error) {
 		number := binary.LittleEndian.AppendUint64(nil, uint64(i))
 		amount := binary.LittleEndian.AppendUint64(nil, p.AmountGwei)
 		logs = append(logs, map[string]any{
-			"address": Contract, "topics": []string{"0x649bbc62d0e31342afea4e5cd82d4049e7e1ee912fc0889aa790803be39038c5"},
-			"data":        hexutil.Bytes(packBytes(p.PublicKey[:], p.Credentials[:], amount, p.Signature[:], number)),
-			"blockNumber": hexutil.Uint64(p.Block), "blockHash": BlockHash(p.Block), "transactionHash": p.Tx,
-			"transactionIndex": "0x0", "logIndex": hexutil.Uint64(i), "removed": false,
+			"address": Contract,
+			"topics":  []string{"0x649bbc62d0e31342afea4e5cd82d4049e7e1ee912fc0889aa790803be39038c5"},
+			"data": hexutil.Bytes(packBytes(p.PublicKey[:], p.Credentials[:], amount,
+				p.Signature[:], number)),
+			"blockNumber":      hexutil.Uint64(p.Block),
+			"blockHash":        BlockHash(p.Block),
+			"transactionHash":  p.Tx,
+			"transactionIndex": "0x0",
+			"logIndex":         hexutil.Uint64(i),
+			"removed":          false,
 		})
 	}
 	return logs, nil
@@ -203,7 +212,12 @@ func (c *Chain) transaction(raw json.RawMessage) any {
 	for _, p := range c.Payments {
 		if strings.Trim(string(raw), `"`) == p.Tx.Hex() {
 			wei := new(big.Int).Mul(new(big.Int).SetUint64(p.AmountGwei), big.NewInt(1e9))
-			return map[string]any{"from": p.From, "to": Contract, "nonce": hexutil.Uint64(p.Nonce), "value": (*hexutil.Big)(wei)}
+			return map[string]any{
+				"from":  p.From,
+				"to":    Contract,
+				"nonce": hexutil.Uint64(p.Nonce),
+				"value": (*hexutil.Big)(wei),
+			}
 		}
 	}
 	return nil

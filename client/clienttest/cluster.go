@@ -118,8 +118,16 @@ func start(tb testing.TB, n int, serve func(*httptest.Server)) *Cluster {
 	if err != nil {
 		tb.Fatalf("make the seed of the fake cluster: %v", err)
 	}
-	c := &Cluster{tb: tb, apis: make([]server, n), polls: map[string]int{}, state: apitest.NewState(nodeName(0), ClusterID, wallMs)}
-	c.sealer = apitest.Sealer{Seed: seed, Propose: func(_ context.Context, cmd *fsmpb.Command) (any, error) { return c.state.Apply(cmd) }}
+	c := &Cluster{
+		tb:    tb,
+		apis:  make([]server, n),
+		polls: map[string]int{},
+		state: apitest.NewState(nodeName(0), ClusterID, wallMs),
+	}
+	c.sealer = apitest.Sealer{
+		Seed:    seed,
+		Propose: func(_ context.Context, cmd *fsmpb.Command) (any, error) { return c.state.Apply(cmd) },
+	}
 	hashes := fmt.Sprintf(`{"tokens":[{"name":"root","role":"admin","sha256":"%x"}]}`, sha256.Sum256([]byte(Token)))
 	c.tokens, err = access.OpenTokens(c.file("tokens.json", []byte(hashes)), nil)
 	if err != nil {

@@ -23,14 +23,23 @@ func (c *Cluster) Attest(epoch uint64, pubkeys ...string) {
 	c.tb.Helper()
 	request := &fsmpb.SigningRequest{
 		AttestationSlot: epoch * slotsPerEpoch,
-		Attestation:     &fsmpb.SignedAttestation{Source: epoch - 1, Target: epoch, SigningRoot: bytes.Repeat([]byte{1}, 32)},
+		Attestation: &fsmpb.SignedAttestation{
+			Source:      epoch - 1,
+			Target:      epoch,
+			SigningRoot: bytes.Repeat([]byte{1}, 32),
+		},
 	}
 	for _, pubkey := range pubkeys {
 		k := c.state.View().Key(hexutil.MustDecode(pubkey))
-		request.Signers = append(request.Signers, &fsmpb.KeysOfPod{Pod: k.GetHolder(), Pubkeys: [][]byte{k.GetPubkey()}})
+		request.Signers = append(request.Signers, &fsmpb.KeysOfPod{
+			Pod:     k.GetHolder(),
+			Pubkeys: [][]byte{k.GetPubkey()},
+		})
 	}
 	got, err := c.state.Apply(fsmpb.NewCommand(&fsmpb.DecideSignatures{
-		PresentSlot: request.GetAttestationSlot(), SlotsPerEpoch: slotsPerEpoch, Requests: []*fsmpb.SigningRequest{request},
+		PresentSlot:   request.GetAttestationSlot(),
+		SlotsPerEpoch: slotsPerEpoch,
+		Requests:      []*fsmpb.SigningRequest{request},
 	}))
 	if err != nil {
 		c.tb.Fatalf("attest in epoch %d: %v", epoch, err)

@@ -19,7 +19,11 @@ func (c *Cluster) node(i int) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c.mu.Lock()
 		c.requests = append(c.requests, Request{
-			Node: i, Method: r.Method, Path: r.URL.Path, Query: r.URL.RawQuery, Authorization: r.Header.Get("Authorization"),
+			Node:          i,
+			Method:        r.Method,
+			Path:          r.URL.Path,
+			Query:         r.URL.RawQuery,
+			Authorization: r.Header.Get("Authorization"),
 		})
 		c.mu.Unlock()
 		if c.Intercept == nil || !c.Intercept(i, w, r) {

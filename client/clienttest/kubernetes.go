@@ -40,8 +40,13 @@ func newKubernetes() (*kubernetes, error) {
 		return nil, err
 	}
 	k := &kubernetes{key: key, reads: map[uint64]int{}, authority: &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "fake-kubernetes"}, IsCA: true, BasicConstraintsValid: true,
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0), KeyUsage: x509.KeyUsageCertSign,
+		SerialNumber:          big.NewInt(1),
+		Subject:               pkix.Name{CommonName: "fake-kubernetes"},
+		IsCA:                  true,
+		BasicConstraintsValid: true,
+		NotBefore:             time.Now().Add(-time.Hour),
+		NotAfter:              time.Now().AddDate(1, 0, 0),
+		KeyUsage:              x509.KeyUsageCertSign,
 	}}
 	der, err := x509.CreateCertificate(rand.Reader, k.authority, k.authority, key.Public(), key)
 	if err != nil {
@@ -110,7 +115,8 @@ func (c *Cluster) makeKey(cloud *fsmpb.LogicalCloud) {
 	if err != nil {
 		panic(err)
 	}
-	name := certificate.CommonName(ClusterID, cloud.GetProject(), cloud.GetMetadata().GetName(), cloud.GetUser(), cloud.GetGeneration())
+	name := certificate.CommonName(ClusterID, cloud.GetProject(), cloud.GetMetadata().GetName(),
+		cloud.GetUser(), cloud.GetGeneration())
 	c.state.InstallCloudKey(cloud, key.PKCS8(), name)
 }
 
@@ -131,7 +137,8 @@ func (c *Cluster) advance(row *fsmpb.Certificate, waits bool) {
 	}
 	issued := state == fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED
 	switch {
-	case row.GetRemoved(), issued && row.GetApplied() >= row.GetWanted(), state == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED:
+	case row.GetRemoved(), issued && row.GetApplied() >= row.GetWanted(),
+		state == fsmpb.CertificateState_CERTIFICATE_STATE_DENIED:
 	case waits:
 		observe(fsmpb.CertificateObservation_KIND_WAITING, why)
 	case row.GetRemoving():
@@ -161,8 +168,12 @@ func (c *Cluster) issue(o *fsmpb.CertificateObservation) {
 	}
 	k.serial++
 	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
-		SerialNumber: big.NewInt(k.serial), Subject: pkix.Name{CommonName: of.GetCommonName()}, NotBefore: from, NotAfter: from.Add(life),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		SerialNumber: big.NewInt(k.serial),
+		Subject:      pkix.Name{CommonName: of.GetCommonName()},
+		NotBefore:    from,
+		NotAfter:     from.Add(life),
+		KeyUsage:     x509.KeyUsageDigitalSignature,
+		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}, k.authority, key.Public(), k.key)
 	if err != nil {
 		panic(err)

@@ -82,7 +82,11 @@ func (m member) newServer(s settings) (*httpserver.Server, error) {
 	}
 	if s.offers {
 		cfg.Validators.Stakes = &stake.Planner{}
-		cfg.Validators.Stakes.Network = validator.Network{Name: "custom", ChainID: ChainID, ForkVersion: [4]byte(hexutil.MustDecode(ForkVersion))}
+		cfg.Validators.Stakes.Network = validator.Network{
+			Name:        "custom",
+			ChainID:     ChainID,
+			ForkVersion: [4]byte(hexutil.MustDecode(ForkVersion)),
+		}
 	}
 	if !m.c.Genesis.IsZero() {
 		cfg.Validators.Chain.GenesisTime = m.c.Genesis
@@ -105,7 +109,12 @@ func (m member) Status() node.Status {
 	m.c.mu.Lock()
 	leader := m.c.leader
 	m.c.mu.Unlock()
-	s := node.Status{NodeID: nodeName(m.self), IsLeader: leader == m.self, Term: apitest.Term, AppliedIndex: m.c.state.Applied()}
+	s := node.Status{
+		NodeID:       nodeName(m.self),
+		IsLeader:     leader == m.self,
+		Term:         apitest.Term,
+		AppliedIndex: m.c.state.Applied(),
+	}
 	if leader >= 0 {
 		s.LeaderID = nodeName(leader)
 	}
@@ -119,7 +128,13 @@ func (m member) Status() node.Status {
 		urls = m.c.URLs()
 	}
 	for i, url := range urls {
-		p := node.Peer{ID: nodeName(i), API: url, Raft: "127.0.0.1:" + strconv.Itoa(7000+i), Voter: true, DepositSettings: m.c.Terms[i]}
+		p := node.Peer{
+			ID:              nodeName(i),
+			API:             url,
+			Raft:            "127.0.0.1:" + strconv.Itoa(7000+i),
+			Voter:           true,
+			DepositSettings: m.c.Terms[i],
+		}
 		if !s.IsLeader && i != m.self {
 			// Only the leader knows the lag of other members.
 			p.Lag = -1

@@ -54,7 +54,8 @@ func (c *Cluster) deposit() {
 	c.state.GenerateKeys(c.sealer.Seed)
 	c.state.SignDeposits(c.sealer.Seed)
 	view := c.state.View()
-	c.state.ObserveDeposits(fsmpb.Observation_KIND_MINED, slices.Collect(view.DepositsIn(fsmpb.DepositState_DEPOSIT_STATE_SIGNED))...)
+	c.state.ObserveDeposits(fsmpb.Observation_KIND_MINED,
+		slices.Collect(view.DepositsIn(fsmpb.DepositState_DEPOSIT_STATE_SIGNED))...)
 	var paid []*fsmpb.Deposit
 	for _, r := range requests {
 		pod := r.GetPod()
@@ -82,7 +83,10 @@ func (c *Cluster) PayOffers() {
 	for k := range view.AwaitedKeys() {
 		settings := view.TermsOf(k)
 		paid.Found = append(paid.Found, &fsmpb.FoundKey{Pubkey: k.GetPubkey(), Index: k.GetIndex(), Stake: &fsmpb.Stake{
-			Credentials: settings.GetCredentials(), AmountGwei: settings.GetAmountGwei(), BlockNumber: 1 << 20, TxHash: k.GetPubkey()[:32],
+			Credentials: settings.GetCredentials(),
+			AmountGwei:  settings.GetAmountGwei(),
+			BlockNumber: 1 << 20,
+			TxHash:      k.GetPubkey()[:32],
 		}})
 	}
 	c.state.Must(fsmpb.NewCommand(paid))
@@ -95,7 +99,11 @@ func (c *Cluster) AllowOffers() {
 	c.ensureSeed()
 	if !c.state.View().Meta().GetSeedSearch().GetDone() {
 		c.state.Must(fsmpb.NewCommand(&fsmpb.AdoptKeys{Search: &fsmpb.SeedSearch{
-			ChainId: ChainID, GenesisHash: BlockHash(0).Bytes(), Contract: hexutil.MustDecode(Contract), NextIndex: 20, Done: true,
+			ChainId:     ChainID,
+			GenesisHash: BlockHash(0).Bytes(),
+			Contract:    hexutil.MustDecode(Contract),
+			NextIndex:   20,
+			Done:        true,
 		}}))
 	}
 	c.state.Must(fsmpb.NewCommand(&fsmpb.ObserveOffers{SearchedTo: fsm.FirstOfferedIndex, SearchDone: true}))
@@ -183,8 +191,16 @@ func (c *Cluster) LackMoney() {
 	c.state.Must(fsmpb.NewCommand(&fsmpb.SetDepositStatus{
 		Code: "too-little-money", Detail: "the account lacks 32 ETH",
 		Funds: &fsmpb.Funds{
-			ChainId: apitest.ChainID, Account: apitest.Account[:], BalanceWei: "1500000000000000000", GasPriceWei: "2000000000",
-			InFlightWei: "0", Waiting: 1, WaitingWei: "32000800000000000000", MissingWei: "30500800000000000000", Block: 12, MaxPerDay: 10,
+			ChainId:     apitest.ChainID,
+			Account:     apitest.Account[:],
+			BalanceWei:  "1500000000000000000",
+			GasPriceWei: "2000000000",
+			InFlightWei: "0",
+			Waiting:     1,
+			WaitingWei:  "32000800000000000000",
+			MissingWei:  "30500800000000000000",
+			Block:       12,
+			MaxPerDay:   10,
 		},
 	}))
 	c.state.Must(fsmpb.NewCommand(&fsmpb.SetSpareKeys{Keys: 3}))

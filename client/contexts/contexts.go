@@ -94,7 +94,8 @@ var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,99}$`)
 // CheckName returns an error if the name is not valid for a context.
 func CheckName(name string) error {
 	if !validName.MatchString(name) {
-		return fmt.Errorf("context name %s: expected at most 100 letters, digits and ._@-, beginning with a letter or digit",
+		return fmt.Errorf(
+			"context name %s: expected at most 100 letters, digits and ._@-, beginning with a letter or digit",
 			textfile.Quote(name))
 	}
 	return nil

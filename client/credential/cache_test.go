@@ -18,8 +18,11 @@ func TestDamagedCaches(t *testing.T) {
 		"empty":        func(t *testing.T, c *Cache) { t.Helper(); put(t, c.path, "", 0o600) },
 		"other format": func(t *testing.T, c *Cache) { t.Helper(); change(t, c.path, "format", 2) },
 		"other user":   func(t *testing.T, c *Cache) { t.Helper(); change(t, c.path, "subject", "bob") },
-		"other key":    func(t *testing.T, c *Cache) { t.Helper(); change(t, c.path, "key", issue(t, start, time.Hour).Key) },
-		"readable":     func(t *testing.T, c *Cache) { t.Helper(); require.NoError(t, os.Chmod(c.path, 0o640)) },
+		"other key": func(t *testing.T, c *Cache) {
+			t.Helper()
+			change(t, c.path, "key", issue(t, start, time.Hour).Key)
+		},
+		"readable": func(t *testing.T, c *Cache) { t.Helper(); require.NoError(t, os.Chmod(c.path, 0o640)) },
 		"a link": func(t *testing.T, c *Cache) {
 			t.Helper()
 			require.NoError(t, os.Rename(c.path, c.path+"2"))
@@ -97,7 +100,13 @@ func TestFolders(t *testing.T) {
 // FuzzCache: any file content is a credential of this subject, or nothing.
 func FuzzCache(f *testing.F) {
 	c := issue(f, start, time.Hour)
-	good, err := json.Marshal(record{Format: recordFormat, Subject: "alice", Fetched: start, Certificate: c.Certificate, Key: c.Key})
+	good, err := json.Marshal(record{
+		Format:      recordFormat,
+		Subject:     "alice",
+		Fetched:     start,
+		Certificate: c.Certificate,
+		Key:         c.Key,
+	})
 	require.NoError(f, err)
 	f.Add(good)
 	f.Add([]byte(`{"format":1,"subject":"alice","certificate":"","key":null}`))

@@ -74,7 +74,11 @@ func newCredential(certificate, key []byte, token string) (Credential, error) {
 		return Credential{}, fmt.Errorf("%w: invalid certificate", ErrKubeconfig)
 	}
 	return Credential{
-		Certificate: certificate, Key: key, NotBefore: leaf.NotBefore, NotAfter: leaf.NotAfter, Serial: leaf.SerialNumber.Text(16),
+		Certificate: certificate,
+		Key:         key,
+		NotBefore:   leaf.NotBefore,
+		NotAfter:    leaf.NotAfter,
+		Serial:      leaf.SerialNumber.Text(16),
 	}, nil
 }
 

@@ -304,7 +304,8 @@ func TestExecInfo(t *testing.T) {
 
 func TestKubeconfigsWithoutACertificate(t *testing.T) {
 	t.Parallel()
-	const rest = `,"contexts":[{"name":"a","context":{"cluster":"a","user":"a"}}],"users":[{"name":"a","user":{"token":"t"}}]}`
+	const rest = `,"contexts":[{"name":"a",` +
+		`"context":{"cluster":"a","user":"a"}}],"users":[{"name":"a","user":{"token":"t"}}]}`
 	for _, text := range []string{"", "{", "a", `{"current-context":"b"` + rest, `{"current-context":"a"` + rest} {
 		_, err := FromKubeconfig([]byte(text))
 		require.ErrorIs(t, err, ErrKubeconfig, text)
@@ -318,7 +319,9 @@ func TestCredentialIsRedacted(t *testing.T) {
 	slog.New(slog.NewTextHandler(&log, nil)).Info("x", "c", c)
 	text, err := json.Marshal(map[string]any{"c": c})
 	require.NoError(t, err)
-	for _, shown := range []string{fmt.Sprintf("%v %+v %#v %s %x", c, c, c, c, c), fmt.Sprint([]Credential{c}), log.String(), string(text)} {
+	for _, shown := range []string{
+		fmt.Sprintf("%v %+v %#v %s %x", c, c, c, c, c), fmt.Sprint([]Credential{c}), log.String(), string(text),
+	} {
 		require.Contains(t, shown, "[redacted]")
 		require.NotContains(t, shown, "PRIVATE")
 	}

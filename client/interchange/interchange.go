@@ -66,8 +66,8 @@ func Encode(chain wire.SlashingProtection, keys []string, now time.Time) ([]byte
 	}
 	own := max(0, (now.Unix()-chain.GenesisTime)/chain.SecondsPerSlot)
 	if chain.Slot > own+maxAhead {
-		return nil, fmt.Errorf("%w: the keys were in use until slot %d by the leader's clock, but it is slot %d by this machine's clock: "+
-			"correct the clocks", ErrClock, chain.Slot, own)
+		return nil, fmt.Errorf("%w: the keys were in use until slot %d by the leader's clock, "+
+			"but it is slot %d by this machine's clock: correct the clocks", ErrClock, chain.Slot, own)
 	}
 	slot := max(own, chain.Slot)
 	epoch := slot / chain.SlotsPerEpoch

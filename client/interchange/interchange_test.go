@@ -16,7 +16,11 @@ import (
 
 func mainnet(slot int64) wire.SlashingProtection {
 	return wire.SlashingProtection{
-		GenesisValidatorsRoot: "0x" + strings.Repeat("4b", 32), GenesisTime: 1_606_824_023, SecondsPerSlot: 12, SlotsPerEpoch: 32, Slot: slot,
+		GenesisValidatorsRoot: "0x" + strings.Repeat("4b", 32),
+		GenesisTime:           1_606_824_023,
+		SecondsPerSlot:        12,
+		SlotsPerEpoch:         32,
+		Slot:                  slot,
 	}
 }
 
@@ -58,14 +62,18 @@ func TestFile(t *testing.T) {
 				}
 			}
 			require.NoError(t, json.Unmarshal(data, &f))
-			require.Equal(t, map[string]string{"interchange_format_version": "5", "genesis_validators_root": mainnet(0).GenesisValidatorsRoot},
+			require.Equal(t, map[string]string{
+				"interchange_format_version": "5",
+				"genesis_validators_root":    mainnet(0).GenesisValidatorsRoot,
+			},
 				f.Metadata)
 			require.Len(t, f.Data, 2)
 			want := strings.Fields(c.want)
 			for i, key := range []string{"0xaa", "0xbb"} {
 				require.Equal(t, key, f.Data[i].Pubkey)
 				require.Equal(t, []map[string]string{{"slot": want[0]}}, f.Data[i].SignedBlocks)
-				require.Equal(t, []map[string]string{{"source_epoch": want[1], "target_epoch": want[2]}}, f.Data[i].Attestations)
+				require.Equal(t, []map[string]string{{"source_epoch": want[1], "target_epoch": want[2]}},
+					f.Data[i].Attestations)
 			}
 		})
 	}
@@ -138,7 +146,8 @@ func TestFileIsEmptyOnlyIfBothClocksAreBeforeGenesis(t *testing.T) {
 		}
 		data, err := Encode(chain, []string{"0xaa"}, now)
 		require.NoError(t, err)
-		isEmpty := strings.Contains(string(data), `"signed_blocks": []`) && strings.Contains(string(data), `"signed_attestations": []`)
+		isEmpty := strings.Contains(string(data), `"signed_blocks": []`) &&
+			strings.Contains(string(data), `"signed_attestations": []`)
 		require.Equal(t, test.cluster && test.own, isEmpty, "%+v", test)
 	}
 }

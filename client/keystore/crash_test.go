@@ -100,7 +100,9 @@ func explore(t *testing.T, layout Layout, s scenario, killed bool) {
 
 // requireNothingHalf: a folder is complete, or has no manifest; its earlier content is still there;
 // and only a killed process leaves other files.
-func requireNothingHalf(t *testing.T, dir string, before map[string]string, keys []Key, failed error, killed bool, name, where string) {
+func requireNothingHalf(
+	t *testing.T, dir string, before map[string]string, keys []Key, failed error, killed bool, name, where string,
+) {
 	t.Helper()
 	after := contents(t, dir)
 	if failed == nil {

@@ -75,8 +75,11 @@ func (k encryptionKey) encrypt(plaintext []byte, drawn randomness) (Keystore, er
 		return Keystore{}, err
 	}
 	crypto := Crypto{
-		KDF:      k.kdf,
-		Checksum: checksumModule{Function: checksumFunction, Message: hex.EncodeToString(checksum(k.derived, ciphertext))},
+		KDF: k.kdf,
+		Checksum: checksumModule{
+			Function: checksumFunction,
+			Message:  hex.EncodeToString(checksum(k.derived, ciphertext)),
+		},
 		Cipher: cipherModule{
 			Function: cipherFunction,
 			Params:   cipherParams{IV: hex.EncodeToString(drawn.iv[:])},
@@ -100,7 +103,8 @@ func encryptBytes(plaintext []byte, password Password, kdf kdfModule, random io.
 // expensive key derivation. The error is ErrPassword if the checksum does not match.
 func (c Crypto) decryptBytes(password Password, derive deriveFunc) ([]byte, error) {
 	if c.Checksum.Function != checksumFunction || c.Cipher.Function != cipherFunction {
-		return nil, fmt.Errorf("%w: unknown functions: expected %s and %s", ErrKeystore, checksumFunction, cipherFunction)
+		return nil, fmt.Errorf("%w: unknown functions: expected %s and %s",
+			ErrKeystore, checksumFunction, cipherFunction)
 	}
 	want, err := hex.DecodeString(c.Checksum.Message)
 	if err != nil || len(want) != checksumLength {
@@ -108,7 +112,8 @@ func (c Crypto) decryptBytes(password Password, derive deriveFunc) ([]byte, erro
 	}
 	iv, err := hex.DecodeString(c.Cipher.Params.IV)
 	if err != nil || len(iv) != aes.BlockSize {
-		return nil, fmt.Errorf("%w: initialization vector: expected %d bytes in hexadecimal", ErrKeystore, aes.BlockSize)
+		return nil, fmt.Errorf("%w: initialization vector: expected %d bytes in hexadecimal",
+			ErrKeystore, aes.BlockSize)
 	}
 	ciphertext, err := hex.DecodeString(c.Cipher.Message)
 	if err != nil {

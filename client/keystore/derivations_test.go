@@ -53,7 +53,10 @@ func TestDerivationsDistinguishEveryInput(t *testing.T) {
 		"salt":     func(m *kdfModule) { m.Params.Salt = "01" },
 		"cost":     func(m *kdfModule) { m.Params.N = 4 },
 	} {
-		kdf := kdfModule{Function: Scrypt, Params: kdfParams{DKLen: derivedLength, C: 1, PRF: pseudorandom, N: 2, R: 1, P: 1, Salt: "00"}}
+		kdf := kdfModule{
+			Function: Scrypt,
+			Params:   kdfParams{DKLen: derivedLength, C: 1, PRF: pseudorandom, N: 2, R: 1, P: 1, Salt: "00"},
+		}
 		change(&kdf)
 		for _, password := range []string{"one", "another", "one"} {
 			want, err := kdf.derive([]byte(password))

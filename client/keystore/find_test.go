@@ -98,7 +98,9 @@ func newSample(t *testing.T, n int) sample {
 	require.NoError(t, err)
 	wallet, err := encryptPrysm([]Key{key}, options)
 	require.NoError(t, err)
-	return sample{key.name().String(), all[0].PublicKey, hex.EncodeToString(key.Secret.Bytes()), string(text), string(wallet)}
+	return sample{
+		key.name().String(), all[0].PublicKey, hex.EncodeToString(key.Secret.Bytes()), string(text), string(wallet),
+	}
 }
 
 // with adds fields to a JSON object.
@@ -154,57 +156,83 @@ func toolLayouts(s sample) map[string]files {
 			".lighthouse/validators/" + pk + "/voting-keystore.json.lock": "",
 			".lighthouse/validators/" + pk + "/withdrawal-keystore.json":  with(k, `"path":"m/12381/3600/0/0"`),
 			".lighthouse/validators/validator_key_cache.json":             with(s.wallet, `"uuids":[]`),
-			".lighthouse/validators/logs/validator.log":                   `{"msg":"Enabled","voting_pubkey":"0x"}` + "\n{\"ms",
+			".lighthouse/validators/logs/validator.log": `{"msg":"Enabled","voting_pubkey":"0x"}` +
+				"\n{\"ms",
 		},
-		"Lighthouse inline": {"v/k/k.json": k, "v/validator_definitions.yml": definition(s, "voting_keystore_password: "+p)},
+		"Lighthouse inline": {
+			"v/k/k.json":                  k,
+			"v/validator_definitions.yml": definition(s, "voting_keystore_password: "+p),
+		},
 		"Lighthouse moved": {
 			"v/k/k.json": k, "etc/x": p, "other/x": "wrong",
-			"v/validator_definitions.yml": definition(s, "voting_keystore_path: /gone/v/k/k.json\n  voting_keystore_password_path: /gone/etc/x"),
+			"v/validator_definitions.yml": definition(s,
+				"voting_keystore_path: /gone/v/k/k.json\n  voting_keystore_password_path: /gone/etc/x"),
 		},
 		"Lighthouse manager": {
-			"validators.json": `[{"voting_keystore":` + quoted + `,"voting_keystore_password":"0070","slashing_protection":null}]`,
+			"validators.json": `[{"voting_keystore":` + quoted +
+				`,"voting_keystore_password":"0070","slashing_protection":null}]`,
 		},
 		"keymanager API":         {"body": `{"keystores":[` + quoted + `],"passwords":["0070"]}`},
 		"Teku apart, subfolders": {"keys/a/b/k.json": k, "passwords/a/b/k.txt": p, "passwords/a/c/k.txt": "other"},
 		"Teku apart, any names":  {"x/k.json": k, "y/z/k.txt": p},
 		"Teku key manager":       {"local/" + s.bare + ".json": k, "local-passwords/" + s.bare + ".txt": p},
 		"eth2-val-tools":         {"teku-keys/" + pk + ".json": k, "teku-secrets/" + pk + ".txt": p},
-		"Prysm":                  {"prysm-wallet-v2/direct/accounts/all-accounts.keystore.json": s.wallet, "password.txt": p},
-		"Prysm renamed":          {"copy": s.wallet, "walletPassword.txt": p},
-		"Nimbus": {
-			"validators/" + pk + "/keystore.json": k, "secrets/" + pk: p, "validators/" + pk + "/suggested_gas_limit.json": "30000000",
-			"network_keystore.json": with(k, `"version":1,"pubkey":"0802122102"`),
+		"Prysm": {
+			"prysm-wallet-v2/direct/accounts/all-accounts.keystore.json": s.wallet,
+			"password.txt": p,
 		},
-		"Lodestar": {"keystores/" + pk + "/voting-keystore.json": k, "secrets/" + s.bare: p, "cache/local_keystores.cache": k},
+		"Prysm renamed": {"copy": s.wallet, "walletPassword.txt": p},
+		"Nimbus": {
+			"validators/" + pk + "/keystore.json":            k,
+			"secrets/" + pk:                                  p,
+			"validators/" + pk + "/suggested_gas_limit.json": "30000000",
+			"network_keystore.json":                          with(k, `"version":1,"pubkey":"0802122102"`),
+		},
+		"Lodestar": {
+			"keystores/" + pk + "/voting-keystore.json": k,
+			"secrets/" + s.bare:                         p,
+			"cache/local_keystores.cache":               k,
+		},
 		"Web3Signer apart, from Windows": {
-			"keys/a.yaml": "type: file-keystore\nkeystoreFile: C:\\signer\\store\\k\nkeystorePasswordFile: C:\\signer\\x", "store/k": k,
+			"keys/a.yaml": "type: file-keystore\nkeystoreFile: C:\\signer\\store\\k\n" +
+				"keystorePasswordFile: C:\\signer\\x",
+			"store/k": k,
 			"moved/x": p,
 		},
 		"Web3Signer documents": {
-			"all.yml": "type: file-raw\nkeyType: SECP256K1\nprivateKey: 0x01\n---\ntype: file-raw\nprivateKey: 0x" + s.secret + "\n---\n",
+			"all.yml": "type: file-raw\nkeyType: SECP256K1\nprivateKey: 0x01\n---\ntype: file-raw\nprivateKey: 0x" +
+				s.secret + "\n---\n",
 		},
 		"Web3Signer key manager": {s.bare + ".json": k, s.bare + ".password": p},
 		"ethdo": {
-			"w/" + uuid: with(k, `"name":"1"`), "w/0" + uuid[1:]: with(s.wallet, `"version":1,"nextaccount":1`), "passphrase.txt": p,
-			"w/index": `[{"uuid":"` + uuid + `","name":"1"}]`, "w/batch": with(s.wallet, `"entries":[]`),
+			"w/" + uuid:      with(k, `"name":"1"`),
+			"w/0" + uuid[1:]: with(s.wallet, `"version":1,"nextaccount":1`),
+			"passphrase.txt": p,
+			"w/index":        `[{"uuid":"` + uuid + `","name":"1"}]`,
+			"w/batch":        with(s.wallet, `"entries":[]`),
 		},
 		"StakeWise": {
 			"keystores/keystore-m_1.json": k, "keystores/password.txt": p, "wallet/password.txt": "other",
 			"wallet/wallet.json": `{"address":"00","Crypto":{"kdf":"scrypt","cipher":"aes-128-ctr"},"version":3}`,
 		},
 		"Rocket Pool": {
-			"wallet": with(s.wallet, `"next_account":1`), "password": "other",
-			"validators/prysm-non-hd/direct/accounts/all-accounts.keystore.json": s.wallet, "validators/prysm-non-hd/direct/accounts/secret": p,
+			"wallet":   with(s.wallet, `"next_account":1`),
+			"password": "other",
+			"validators/prysm-non-hd/direct/accounts/all-accounts.keystore.json": s.wallet,
+			"validators/prysm-non-hd/direct/accounts/secret":                     p,
 		},
 		"Rocket Pool custom": {"custom-keys/k.json": k, "custom-key-passwords": strings.ToUpper(s.bare) + ": " + p},
 		"Sedge": {
-			"keystore/validator_keys/k.json": k, "keystore/keystore_password.txt": p, "docker-compose.yml": "volumes:\n- type: bind",
+			"keystore/validator_keys/k.json": k,
+			"keystore/keystore_password.txt": p,
+			"docker-compose.yml":             "volumes:\n- type: bind",
 		},
 		"mailed":            {"KEYSTORE.JSON.txt": k, "Password.TXT": p},
 		"appended ending":   {"keystore.json": k, "keystore.json.txt": p},
 		"list of passwords": {".k": k, "passwords.txt": "first\n" + p + " \nthird"},
 		"Secret manifest": {
-			"s.yaml": "kind: Secret\ndata:\n  k.json: " + base64.StdEncoding.EncodeToString([]byte(k)) + "\nstringData:\n  k.txt: " + p,
+			"s.yaml": "kind: Secret\ndata:\n  k.json: " +
+				base64.StdEncoding.EncodeToString([]byte(k)) + "\nstringData:\n  k.txt: " + p,
 		},
 	}
 }
@@ -246,12 +274,23 @@ func TestLinksAndPathsOutsideTheFolder(t *testing.T) {
 	b := newSample(t, 1)
 	c := newSample(t, 2)
 	dir := files{
-		"in/more": "-> ../far/away/keys", "in/twice": "-> more", "in/self": "-> .", "in/up": "-> ..", "far/away/keys/back": "-> ../../../in",
-		"far/away/keys/a.json": a.keystore, "far/away/passwords/a.txt": samplePassword,
-		"in/b.yaml": "type: file-keystore\nkeystoreFile: $ROOT/store/b\nkeystorePasswordFile: ../store/x", "store/b": b.keystore,
-		"store/x":        samplePassword,
-		"unrelated.json": c.keystore, "in/.Trash-1000/c.json": c.keystore,
-		"in/pipe": "|", "in/secrets": "|", "in/._keystore.json": "\x00\x05\x16\x07\x00\x02", "in/beacon.log.1.gz": "\x1f\x8b\x08",
+		"in/more":                  "-> ../far/away/keys",
+		"in/twice":                 "-> more",
+		"in/self":                  "-> .",
+		"in/up":                    "-> ..",
+		"far/away/keys/back":       "-> ../../../in",
+		"far/away/keys/a.json":     a.keystore,
+		"far/away/passwords/a.txt": samplePassword,
+		"in/b.yaml": "type: file-keystore\nkeystoreFile: $ROOT/store/b\n" +
+			"keystorePasswordFile: ../store/x",
+		"store/b":               b.keystore,
+		"store/x":               samplePassword,
+		"unrelated.json":        c.keystore,
+		"in/.Trash-1000/c.json": c.keystore,
+		"in/pipe":               "|",
+		"in/secrets":            "|",
+		"in/._keystore.json":    "\x00\x05\x16\x07\x00\x02",
+		"in/beacon.log.1.gz":    "\x1f\x8b\x08",
 	}.write(t)
 	requireOnly(t, filepath.Join(dir, "in"), a.public, b.public)
 }
@@ -273,12 +312,17 @@ func TestKeysThatAreLeftOutHaveAReason(t *testing.T) {
 	k := s.keystore
 	inZip := zipped(t, files{"k": k})
 	for want, in := range map[string]files{
-		"v.yaml: the key is in a vault":   {"v.yaml": "type: hashicorp\ntoken: x"},
-		"v.yaml: unknown type":            {"v.yaml": "type: new\nkeyType: BLS"},
-		"v.yaml: invalid YAML":            {"v.yaml": "type: file-raw\nprivateKey: \"0x12"},
-		"privateKey: expected 32 bytes":   {"v.yaml": "type: file-raw\nprivateKey: 0x12"},
-		"d.yml#1: the key is in a remote": {"d.yml": strings.Replace(definition(s, ""), "local_keystore", "web3signer", 1)},
-		"d.yml#1: the keystore that it":   {"d.yml": definition(s, "voting_keystore_path: /gone/k"), "k": newSample(t, 1).keystore},
+		"v.yaml: the key is in a vault": {"v.yaml": "type: hashicorp\ntoken: x"},
+		"v.yaml: unknown type":          {"v.yaml": "type: new\nkeyType: BLS"},
+		"v.yaml: invalid YAML":          {"v.yaml": "type: file-raw\nprivateKey: \"0x12"},
+		"privateKey: expected 32 bytes": {"v.yaml": "type: file-raw\nprivateKey: 0x12"},
+		"d.yml#1: the key is in a remote": {
+			"d.yml": strings.Replace(definition(s, ""), "local_keystore", "web3signer", 1),
+		},
+		"d.yml#1: the keystore that it": {
+			"d.yml": definition(s, "voting_keystore_path: /gone/k"),
+			"k":     newSample(t, 1).keystore,
+		},
 		"v.yaml#2: the keystore that it": {
 			"v.yaml": "type: file-keystore\nkeystoreFile: /a/k\n---\ntype: file-keystore\nkeystoreFile: /b/k", "k": k,
 		},
@@ -328,9 +372,16 @@ func TestReasonsContainNoSecret(t *testing.T) {
 		quoted, err := json.Marshal(broken)
 		require.NoError(t, err)
 		in := files{
-			"a.json": broken, "validator_definitions.yml": broken, "b.yaml": "type: file-raw\n" + broken, "c.json": k, "c.txt": broken,
-			"d.yaml": "type: file-raw\nprivateKey: " + string(quoted), "e.yaml": "type: file-keystore\nkeystoreFile: " + string(quoted),
-			"password": samplePassword, "pubkey": with(k, `"pubkey":`+string(quoted)), "version": with(k, `"version":`+string(quoted)),
+			"a.json":                    broken,
+			"validator_definitions.yml": broken,
+			"b.yaml":                    "type: file-raw\n" + broken,
+			"c.json":                    k,
+			"c.txt":                     broken,
+			"d.yaml":                    "type: file-raw\nprivateKey: " + string(quoted),
+			"e.yaml":                    "type: file-keystore\nkeystoreFile: " + string(quoted),
+			"password":                  samplePassword,
+			"pubkey":                    with(k, `"pubkey":`+string(quoted)),
+			"version":                   with(k, `"version":`+string(quoted)),
 		}
 		for _, value := range []string{"pbkdf2", "hmac-sha256", "aes-128-ctr"} {
 			in[value] = strings.Replace(k, strconv.Quote(value), string(quoted), 1)

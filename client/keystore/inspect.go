@@ -39,11 +39,17 @@ func (f *folder) inspect(layout Layout) (folderState, error) {
 		return folderState{}, f.requireEmpty(layout)
 	}
 	if m.Layout != layout {
-		return folderState{}, fmt.Errorf("%w: %s contains keys in the layout of %s, not %s. Keys in two folders can be slashed: "+
-			"use the existing layout, or stop the validator that uses this folder and move the folder away",
+		return folderState{}, fmt.Errorf("%w: %s contains keys in the layout of %s, not %s. "+
+			"Keys in two folders can be slashed: use the existing layout, "+
+			"or stop the validator that uses this folder and move the folder away",
 			ErrOccupied, f.path, m.Layout, layout)
 	}
-	found := folderState{manifest: m, damaged: map[string]bool{}, modes: map[string]os.FileMode{}, keys: map[validator.PublicKey]bool{}}
+	found := folderState{
+		manifest: m,
+		damaged:  map[string]bool{},
+		modes:    map[string]os.FileMode{},
+		keys:     map[validator.PublicKey]bool{},
+	}
 	for _, key := range m.PublicKeys {
 		found.keys[key] = true
 	}
@@ -73,7 +79,8 @@ func (f *folder) requireEmpty(layout Layout) error {
 		})
 	}
 	if len(names) > 0 {
-		return fmt.Errorf("%w: %s contains %s, but no manifest of keysteward: %s", ErrOccupied, f.path, shortList(names), occupiedAdvice)
+		return fmt.Errorf("%w: %s contains %s, but no manifest of keysteward: %s",
+			ErrOccupied, f.path, shortList(names), occupiedAdvice)
 	}
 	return nil
 }

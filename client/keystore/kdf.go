@@ -29,7 +29,8 @@ const (
 // the validator clients load.
 const fastRounds = 2
 
-var errFastWithPassword = errors.New("the key derivation fast needs a generated password: give none, or choose pbkdf2 or scrypt")
+var errFastWithPassword = errors.New(
+	"the key derivation fast needs a generated password: give none, or choose pbkdf2 or scrypt")
 
 // ParseKDF returns the key derivation function with this name, of those that suit any password. So
 // it refuses Fast. The error lists the valid names.
@@ -38,7 +39,8 @@ func ParseKDF(name string) (KDF, error) {
 	case PBKDF2, Scrypt:
 		return kdf, nil
 	case Fast:
-		return "", fmt.Errorf("the key derivation %q is only for the keystores of pods: choose one of %s, %s", name, PBKDF2, Scrypt)
+		return "", fmt.Errorf("the key derivation %q is only for the keystores of pods: choose one of %s, %s",
+			name, PBKDF2, Scrypt)
 	default:
 		return "", fmt.Errorf("unknown key derivation function %q: choose one of %s, %s", name, PBKDF2, Scrypt)
 	}

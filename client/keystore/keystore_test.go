@@ -56,7 +56,8 @@ func TestVectors(t *testing.T) {
 			require.Equal(t, vectorSecret, hex.EncodeToString(secret.Bytes()))
 
 			// The same salt and IV give the vector's checksum and ciphertext again.
-			random, err := hex.DecodeString(keystore.Crypto.KDF.Params.Salt + keystore.Crypto.Cipher.Params.IV + strings.Repeat("00", 16))
+			random, err := hex.DecodeString(keystore.Crypto.KDF.Params.Salt +
+				keystore.Crypto.Cipher.Params.IV + strings.Repeat("00", 16))
 			require.NoError(t, err)
 			again, err := Encrypt(secret, testPassword(t, vectorPassword), kdf, keystore.Path, bytes.NewReader(random))
 			require.NoError(t, err)
@@ -111,7 +112,8 @@ func TestKeystoreHasExactlyTheFieldsOfTheFormat(t *testing.T) {
 	require.NoError(t, err)
 	//nolint:testifylint // the order is meant
 	require.Equal(t, `{"crypto":{"kdf":{"function":"","params":{"dklen":0,"salt":""},"message":""},`+
-		`"checksum":{"function":"","params":{},"message":""},"cipher":{"function":"","params":{"iv":""},"message":""}},`+
+		`"checksum":{"function":"",`+
+		`"params":{},"message":""},"cipher":{"function":"","params":{"iv":""},"message":""}},`+
 		`"description":"","pubkey":"","path":"","uuid":"","version":4}`, string(encoded))
 }
 

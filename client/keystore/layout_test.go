@@ -77,7 +77,8 @@ func requireGolden(t *testing.T, dir string, layout Layout, keys []Key) {
 	t.Helper()
 	names := publicKeys(keys)
 	require.Len(t, names, 2)
-	text := strings.NewReplacer("/A", "/"+names[0], " A", " "+names[0], "/B", "/"+names[1], " B", " "+names[1]).Replace(golden[layout])
+	text := strings.NewReplacer("/A", "/"+names[0], " A", " "+names[0], "/B", "/"+names[1], " B", " "+names[1]).
+		Replace(golden[layout])
 	require.Equal(t, strings.Split(strings.TrimSpace(text), "\n"), tree(t, dir))
 }
 
@@ -164,9 +165,12 @@ func TestPrysmWalletWithExchangedKeys(t *testing.T) {
 		keys prysmKeys
 		want error
 	}{
-		"another's public key": {prysmKeys{[][]byte{keys[0].Secret.Bytes()}, [][]byte{public[:]}}, ErrPublicKeyMismatch},
-		"one list is longer":   {prysmKeys{[][]byte{keys[0].Secret.Bytes()}, nil}, ErrKeystore},
-		"no secret":            {prysmKeys{[][]byte{{1, 2, 3}}, [][]byte{public[:]}}, ErrKeystore},
+		"another's public key": {
+			prysmKeys{[][]byte{keys[0].Secret.Bytes()}, [][]byte{public[:]}},
+			ErrPublicKeyMismatch,
+		},
+		"one list is longer": {prysmKeys{[][]byte{keys[0].Secret.Bytes()}, nil}, ErrKeystore},
+		"no secret":          {prysmKeys{[][]byte{{1, 2, 3}}, [][]byte{public[:]}}, ErrKeystore},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -46,7 +46,8 @@ func readManifest(folder string) (*manifest, error) {
 	}
 	var m manifest
 	if err := json.Unmarshal(raw, &m); err != nil {
-		return nil, fmt.Errorf("%w: invalid manifest %s: %w", ErrOccupied, filepath.Join(folder, ManifestFile), textfile.JSONError(err, raw))
+		return nil, fmt.Errorf("%w: invalid manifest %s: %w",
+			ErrOccupied, filepath.Join(folder, ManifestFile), textfile.JSONError(err, raw))
 	}
 	if m.Version != manifestVersion {
 		return nil, fmt.Errorf("%w: manifest version %d, expected %d", ErrOccupied, m.Version, manifestVersion)

@@ -16,11 +16,13 @@ func TestSlashingProtectionBesideKeys(t *testing.T) {
 		content  string
 		occupied bool
 	}{
-		"keys are in folders below":       {Lighthouse, protection, false},
-		"keys are beside it":              {Teku, protection, true}, // Teku would read it as one
-		"not one":                         {Lighthouse, `{"metadata":{}}`, true},
-		"no JSON":                         {Lighthouse, `slashing`, true},
-		"a keystore that calls itself so": {Lighthouse, `{"metadata":{"interchange_format_version":"5"},"crypto":{}}`, true},
+		"keys are in folders below": {Lighthouse, protection, false},
+		"keys are beside it":        {Teku, protection, true}, // Teku would read it as one
+		"not one":                   {Lighthouse, `{"metadata":{}}`, true},
+		"no JSON":                   {Lighthouse, `slashing`, true},
+		"a keystore that calls itself so": {
+			Lighthouse, `{"metadata":{"interchange_format_version":"5"},"crypto":{}}`, true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

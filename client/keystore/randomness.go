@@ -11,7 +11,8 @@ import (
 	"github.com/google/uuid"
 )
 
-var errCounterOverlap = errors.New("the initialization vectors of two keystores overlap: check the source of random numbers")
+var errCounterOverlap = errors.New(
+	"the initialization vectors of two keystores overlap: check the source of random numbers")
 
 // randomness holds the random values of one keystore. They are read in advance, because encryption
 // runs in parallel and the random source may not be safe for concurrent use.

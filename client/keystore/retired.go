@@ -46,7 +46,9 @@ func (f *folder) removeRevoked(
 		next.Files[name] = sum
 	}
 	for _, key := range revoked {
-		for _, name := range []string{pathsByLayout[layout].keystorePath(key), pathsByLayout[layout].passwordPath(key)} {
+		for _, name := range []string{
+			pathsByLayout[layout].keystorePath(key), pathsByLayout[layout].passwordPath(key),
+		} {
 			if err := f.removeFile(name); err != nil {
 				return fmt.Errorf("remove key %s: %w", key, err)
 			}
@@ -54,7 +56,8 @@ func (f *folder) removeRevoked(
 		}
 	}
 	next.Revoked = append(slices.Clone(next.Revoked), revoked...)
-	next.PublicKeys = slices.DeleteFunc(slices.Clone(next.PublicKeys), func(k validator.PublicKey) bool { return slices.Contains(revoked, k) })
+	next.PublicKeys = slices.DeleteFunc(slices.Clone(next.PublicKeys),
+		func(k validator.PublicKey) bool { return slices.Contains(revoked, k) })
 	encoded, err := next.encode()
 	if err != nil {
 		return err
@@ -66,7 +69,9 @@ func (f *folder) removeRevoked(
 // keys that no longer have a keystore. Lighthouse never removes such entries itself, and does not
 // start while they exist. Every run calls this, because an earlier run may have been killed before
 // this step.
-func (f *folder) pruneDefinitions(found folderState, wanted []Key, ended []validator.PublicKey) (pruned bool, err error) {
+func (f *folder) pruneDefinitions(
+	found folderState, wanted []Key, ended []validator.PublicKey,
+) (pruned bool, err error) {
 	if found.manifest == nil {
 		return false, nil
 	}

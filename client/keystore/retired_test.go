@@ -111,7 +111,8 @@ func TestRevokedFolderOfAKeyIsRemovedIfEmpty(t *testing.T) {
 	mustWrite(t, dir, Lighthouse, keys)
 	_, err := Write(t.Context(), dir, Lighthouse, keys[1:], revoked(keys[0]))
 	require.NoError(t, err)
-	require.NoDirExists(t, filepath.Join(dir, filepath.Dir(pathsByLayout[Lighthouse].keystorePath(keys[0].Secret.PublicKey()))))
+	require.NoDirExists(t, filepath.Join(dir,
+		filepath.Dir(pathsByLayout[Lighthouse].keystorePath(keys[0].Secret.PublicKey()))))
 }
 
 // Removal fails, or the process is killed, at every step: other keys do not change, and the next

@@ -80,7 +80,13 @@ func Find(ctx context.Context, path string, progress func(done, total int)) (Inv
 	}
 	all := Inventory{Found: make([]Found, len(result.Keys)), Skipped: make([]Skipped, len(result.Others))}
 	for i, key := range result.Keys {
-		all.Found[i] = Found{File: key.Name, PublicKey: key.PublicKey, Share: key.Share, Disabled: key.Disabled, key: key}
+		all.Found[i] = Found{
+			File:      key.Name,
+			PublicKey: key.PublicKey,
+			Share:     key.Share,
+			Disabled:  key.Disabled,
+			key:       key,
+		}
 		if passwords := slices.Concat(key.Configured, key.Nearby); len(passwords) > 0 {
 			all.Found[i].PasswordFile = passwords[0].Name
 		}

@@ -116,7 +116,8 @@ func TestDamagedKeystoresAreReported(t *testing.T) {
 		"short ciphertext": {func(k *Keystore) { k.Crypto.Cipher.Message = "00" }, ErrKeystore},
 		"unknown function": {func(k *Keystore) { k.Crypto.KDF.Function = "argon2" }, ErrKeystore},
 		"costs all memory": {
-			func(k *Keystore) { k.Crypto.KDF = kdfModule{Scrypt, kdfParams{DKLen: 32, N: 1 << 40, R: 8, P: 1}, ""} }, ErrKeystore,
+			func(k *Keystore) { k.Crypto.KDF = kdfModule{Scrypt, kdfParams{DKLen: 32, N: 1 << 40, R: 8, P: 1}, ""} },
+			ErrKeystore,
 		},
 		"takes all day":      {func(k *Keystore) { k.Crypto.KDF.Params.C = 1 << 40 }, ErrKeystore},
 		"out of the group":   {func(k *Keystore) { zeroSecret(t, k) }, ErrKeystore},
@@ -170,8 +171,15 @@ func TestOtherFilesAreSkipped(t *testing.T) {
 		got[filepath.Base(s.File)] = s.Damaged
 	}
 	require.Equal(t, map[string]bool{
-		"deposit_data-1.json": false, "empty.json": true, "cut.json": true, "large.json": false, "protection.json": false,
-		"strange.json": true, "wallet.json": false, "gone.json": true, "readme.txt": true,
+		"deposit_data-1.json": false,
+		"empty.json":          true,
+		"cut.json":            true,
+		"large.json":          false,
+		"protection.json":     false,
+		"strange.json":        true,
+		"wallet.json":         false,
+		"gone.json":           true,
+		"readme.txt":          true,
 	}, got)
 }
 
@@ -228,7 +236,9 @@ func TestOpenAllReportsProgressAndStops(t *testing.T) {
 	}
 	found, _ := search(t, dir)
 	var reported []int
-	_, err := OpenAll(t.Context(), found, testPassword(t, "p"), Options{Progress: func(done int) { reported = append(reported, done) }})
+	_, err := OpenAll(t.Context(), found, testPassword(t, "p"), Options{Progress: func(done int) {
+		reported = append(reported, done)
+	}})
 	require.NoError(t, err)
 	require.Len(t, reported, 20)
 	require.True(t, slices.IsSorted(reported))

@@ -35,7 +35,9 @@ func (f *folder) stage(stage string, files []file, next []byte) error {
 			return err
 		}
 	}
-	err := diskwork.Each(files, func(one file) error { return f.disk.writeFile(f.pathOf(path.Join(stage, one.name)), one.data) })
+	err := diskwork.Each(files, func(one file) error {
+		return f.disk.writeFile(f.pathOf(path.Join(stage, one.name)), one.data)
+	})
 	if err != nil {
 		return err
 	}

@@ -34,8 +34,9 @@ func TestKeyInAnyWrappingIsReadOrRefused(t *testing.T) {
 	wrapped := regexp.MustCompile(`.{1,76}`).ReplaceAllString(k, "    $0\n")
 	rawKey := "type: file-raw\nprivateKey: 0x" + s.secret
 	wrappings := files{
-		"tab.yaml":        "kind: Secret\ndata:\n\tk: " + k,
-		"template":        "kind: Secret\nmetadata:\n  name: {{ .Release.Name }}-keys\ndata:\n  k: {{ .Values.key | b64enc }}",
+		"tab.yaml": "kind: Secret\ndata:\n\tk: " + k,
+		"template": "kind: Secret\nmetadata:\n" +
+			"  name: {{ .Release.Name }}-keys\ndata:\n  k: {{ .Values.key | b64enc }}",
 		"no-space.yaml":   "kind: Secret\ndata:\n  k:" + k,
 		"unindented.yaml": readable + "k: " + k,
 		"comment.yaml":    readable + "  # k: " + k,
@@ -73,7 +74,8 @@ func TestNoTypingErrorInSecretHidesItsKey(t *testing.T) {
 
 func TestInvalidSecretIsRefusedWithItsLine(t *testing.T) {
 	t.Parallel()
-	_, problems := outcome(t, files{"s.yaml": "kind: Secret\ndata:\n\tk: " + encoded(newSample(t, 0).keystore)}.write(t))
+	_, problems := outcome(t,
+		files{"s.yaml": "kind: Secret\ndata:\n\tk: " + encoded(newSample(t, 0).keystore)}.write(t))
 	require.Len(t, problems, 1)
 	require.Contains(t, problems[0], "s.yaml: invalid YAML at line 3")
 }
@@ -82,7 +84,10 @@ func TestFilesWithoutFurtherKeysAreNotRefused(t *testing.T) {
 	t.Parallel()
 	s := newSample(t, 0)
 	requireOnly(t, files{
-		"k.json": s.keystore, "k.txt": samplePassword, "copy.b64": encoded(s.keystore), "jwt.hex": strings.Repeat("ab", 32),
+		"k.json":       s.keystore,
+		"k.txt":        samplePassword,
+		"copy.b64":     encoded(s.keystore),
+		"jwt.hex":      strings.Repeat("ab", 32),
 		"service.yaml": "kind: Service\nmetadata:\n  name: {{ .Release.Name }}-a",
 		"tls.yaml":     "kind: Secret\ndata:\n  tls.crt: " + encoded(strings.Repeat("certificate", 99)),
 		"README.md":    "Keep each keystore in a Secret.\n\ttype: any",

@@ -139,7 +139,13 @@ func (f *folder) fill(ctx context.Context, layout Layout, keys []Key, options Op
 	}
 	ended := found.exitedKeysToKeep(layout, options.Ended, len(need) > 0)
 	repaired := pruned || len(found.modes) > 0
-	return Result{Written: len(need), Kept: len(keys) - len(need), Ended: len(ended), Revoked: len(revoked), Repaired: repaired}, nil
+	return Result{
+		Written:  len(need),
+		Kept:     len(keys) - len(need),
+		Ended:    len(ended),
+		Revoked:  len(revoked),
+		Repaired: repaired,
+	}, nil
 }
 
 // add encrypts and writes the missing keys (need), together with a manifest that lists all keys. If
@@ -198,7 +204,9 @@ func nextManifest(layout Layout, keys []Key, files []file, found folderState, op
 	return next.encode()
 }
 
-func (f *folder) render(ctx context.Context, layout Layout, need []Key, found folderState, options Options) ([]file, error) {
+func (f *folder) render(
+	ctx context.Context, layout Layout, need []Key, found folderState, options Options,
+) ([]file, error) {
 	if layout == Prysm {
 		return f.renderPrysm(ctx, need, found, options)
 	}

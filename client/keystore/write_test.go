@@ -113,15 +113,22 @@ func TestOccupiedFolders(t *testing.T) {
 		by   func(t *testing.T, dir string)
 		says string
 	}{
-		"a file":     {func(t *testing.T, dir string) { t.Helper(); put(t, filepath.Join(dir, "notes.txt"), "x") }, "notes.txt"},
-		"a keystore": {func(t *testing.T, dir string) { t.Helper(); put(t, filepath.Join(dir, foreign+".json"), "x") }, foreign},
+		"a file": {
+			func(t *testing.T, dir string) { t.Helper(); put(t, filepath.Join(dir, "notes.txt"), "x") }, "notes.txt",
+		},
+		"a keystore": {
+			func(t *testing.T, dir string) { t.Helper(); put(t, filepath.Join(dir, foreign+".json"), "x") }, foreign,
+		},
 		"an empty folder": {func(t *testing.T, dir string) {
 			t.Helper()
 			require.NoError(t, os.Mkdir(filepath.Join(dir, "validators"), 0o700))
 		}, "validators"},
-		"other keys":     {func(t *testing.T, dir string) { t.Helper(); mustWrite(t, dir, Teku, keys[2:]) }, foreign},
-		"more keys":      {func(t *testing.T, dir string) { t.Helper(); mustWrite(t, dir, Teku, keys) }, foreign},
-		"another layout": {func(t *testing.T, dir string) { t.Helper(); mustWrite(t, dir, Nimbus, keys[:2]) }, "layout of nimbus, not teku"},
+		"other keys": {func(t *testing.T, dir string) { t.Helper(); mustWrite(t, dir, Teku, keys[2:]) }, foreign},
+		"more keys":  {func(t *testing.T, dir string) { t.Helper(); mustWrite(t, dir, Teku, keys) }, foreign},
+		"another layout": {func(t *testing.T, dir string) {
+			t.Helper()
+			mustWrite(t, dir, Nimbus, keys[:2])
+		}, "layout of nimbus, not teku"},
 		"a foreign key": {func(t *testing.T, dir string) {
 			t.Helper()
 			mustWrite(t, dir, Teku, keys[:2])
@@ -132,8 +139,14 @@ func TestOccupiedFolders(t *testing.T) {
 			mustWrite(t, dir, Teku, keys[:2])
 			put(t, filepath.Join(dir, "keystore-m_1.json"), "x")
 		}, "keystore-m_1.json"},
-		"a broken list": {func(t *testing.T, dir string) { t.Helper(); put(t, filepath.Join(dir, ManifestFile), "{") }, "invalid manifest"},
-		"a later list":  {func(t *testing.T, dir string) { t.Helper(); put(t, filepath.Join(dir, ManifestFile), `{"version":2}`) }, "version 2"},
+		"a broken list": {func(t *testing.T, dir string) {
+			t.Helper()
+			put(t, filepath.Join(dir, ManifestFile), "{")
+		}, "invalid manifest"},
+		"a later list": {func(t *testing.T, dir string) {
+			t.Helper()
+			put(t, filepath.Join(dir, ManifestFile), `{"version":2}`)
+		}, "version 2"},
 		"a list that roams": {func(t *testing.T, dir string) {
 			t.Helper()
 			put(t, filepath.Join(dir, ManifestFile), `{"version":1,"layout":"teku","files":{"../x":"00"}}`)

@@ -120,7 +120,10 @@ func TestCheck(t *testing.T) {
 	text, err := Check(good, nil)
 	require.NoError(t, err)
 	require.Equal(t, good, text)
-	plugin := &Plugin{Command: "keysteward", Args: func(reference string) []string { return []string{"credential", reference} }}
+	plugin := &Plugin{
+		Command: "keysteward",
+		Args:    func(reference string) []string { return []string{"credential", reference} },
+	}
 	text, err = Check(good, plugin)
 	require.NoError(t, err)
 	require.NotContains(t, string(text), "client-key-data")
@@ -154,6 +157,7 @@ func TestCheck(t *testing.T) {
 type unsafe struct{ user, cluster string }
 
 func (u unsafe) text() []byte {
-	return []byte("current-context: a\ncontexts: [{name: a, context: {cluster: a, user: a}}]\nclusters: [{name: a, cluster: " + u.cluster +
+	return []byte("current-context: a\ncontexts: [{name: a, context: {cluster: a, user: a}}]\n" +
+		"clusters: [{name: a, cluster: " + u.cluster +
 		"}]\nusers: [{name: a, user: " + u.user + "}]\n")
 }

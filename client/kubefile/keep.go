@@ -132,7 +132,9 @@ func keepPluginSettings(merged, old *clientcmdapi.ExecConfig, before receivedVal
 	merged.InteractiveMode = keepUserChange(old.InteractiveMode, before.InteractiveMode, merged.InteractiveMode)
 	merged.ProvideClusterInfo = old.ProvideClusterInfo
 	for _, variable := range old.Env {
-		isSet := slices.ContainsFunc(merged.Env, func(v clientcmdapi.ExecEnvVar) bool { return v.Name == variable.Name })
+		isSet := slices.ContainsFunc(merged.Env, func(v clientcmdapi.ExecEnvVar) bool {
+			return v.Name == variable.Name
+		})
 		if !isSet && !slices.Contains(pluginVariables, variable.Name) {
 			merged.Env = append(merged.Env, variable)
 		}

@@ -27,7 +27,8 @@ func Locate(paths []string, context string) (list, name string, err error) {
 		if name != "" {
 			missing = fmt.Sprintf("no context %q", name)
 		}
-		return "", "", fmt.Errorf("%s in %s: choose one with --kubeconfig and --kube-context", missing, strings.Join(paths, ", "))
+		return "", "", fmt.Errorf("%s in %s: choose one with --kubeconfig and --kube-context",
+			missing, strings.Join(paths, ", "))
 	}
 	origins := []string{found.LocationOfOrigin}
 	if cluster := config.Clusters[found.Cluster]; cluster != nil {

@@ -14,14 +14,18 @@ import (
 // The reference is the loader that kubectl uses.
 func TestFilesAreCombinedAsByKubectl(t *testing.T) {
 	t.Parallel()
-	paths := []string{filepath.Join(t.TempDir(), "missing"), write(t, "empty", ""), write(t, "comment", "# nothing yet\n")}
+	paths := []string{
+		filepath.Join(t.TempDir(), "missing"), write(t, "empty", ""), write(t, "comment", "# nothing yet\n"),
+	}
 	for i := range 2 {
 		for _, text := range []string{
 			"current-context: c%d",
 			"contexts: [{name: c0, context: {cluster: k%d, user: u}}, {name: c1, context: {cluster: k0, user: u}}]",
-			"clusters: [{name: k0, cluster: {server: 'https://a%d.test'}}, {name: k1, cluster: {server: 'https://b%[1]d.test'}}]",
+			"clusters: [{name: k0, cluster: {server: " +
+				"'https://a%d.test'}}, {name: k1, cluster: {server: 'https://b%[1]d.test'}}]",
 			"users: [{name: u, user: {tokenFile: token, as: person%d}}]",
-			"{users: [{name: u, user: {token: inline%d}}], clusters: [{name: k0, cluster: {server: 'https://c%[1]d.test'}}]}",
+			"{users: [{name: u, user: {token: " +
+				"inline%d}}], clusters: [{name: k0, cluster: {server: 'https://c%[1]d.test'}}]}",
 		} {
 			path := write(t, "config", fmt.Sprintf("---\n"+text, i))
 			require.NoError(t, os.WriteFile(filepath.Join(filepath.Dir(path), "token"), []byte("beside-"+path), 0o600))

@@ -73,5 +73,7 @@ func lockOne(ctx context.Context, name string) error {
 }
 
 func errLocked(name string, cause error) error {
-	return fmt.Errorf("%s exists, because kubectl or keysteward is writing the kubeconfig; delete it if neither is running: %w", name, cause)
+	return fmt.Errorf(
+		"%s exists, because kubectl or keysteward is writing the kubeconfig; delete it if neither is running: %w",
+		name, cause)
 }

@@ -122,7 +122,8 @@ func Merge(ctx context.Context, paths []string, text []byte, o Options) (Merged,
 		}
 	}
 	if len(taken) > 0 {
-		return Merged{}, fmt.Errorf("%w: %s, not of logical cloud %s/%s", ErrTaken, strings.Join(taken, ", "), o.Origin.Project, o.Origin.Cloud)
+		return Merged{}, fmt.Errorf("%w: %s, not of logical cloud %s/%s",
+			ErrTaken, strings.Join(taken, ", "), o.Origin.Project, o.Origin.Cloud)
 	}
 	becomesFirst := o.SetCurrentIfNone && files.current() == ""
 	if o.SetCurrent || becomesFirst {
@@ -165,7 +166,13 @@ func entries(text []byte, o Options) ([]entry, error) {
 	var list []entry
 	for _, name := range slices.Sorted(maps.Keys(config.Contexts)) {
 		c := config.Contexts[name]
-		e := entry{name: name, origin: o.Origin, context: c, cluster: config.Clusters[c.Cluster], user: config.AuthInfos[c.AuthInfo].DeepCopy()}
+		e := entry{
+			name:    name,
+			origin:  o.Origin,
+			context: c,
+			cluster: config.Clusters[c.Cluster],
+			user:    config.AuthInfos[c.AuthInfo].DeepCopy(),
+		}
 		e.origin.Reference = c.Cluster
 		if o.Context != "" {
 			e.name = o.Context
@@ -269,7 +276,9 @@ func (s fileSet) put(e entry, force bool) (taken []string) {
 	}, func(c *clientcmdapi.Config, ours bool) { update(c.Clusters, e.name, e.cluster, ours, mergedCluster) })
 	try("user", func(c *clientcmdapi.Config) (map[string]runtime.Object, bool) {
 		old, found := c.AuthInfos[e.name]
-		return extensionsOf(old, func(o *clientcmdapi.AuthInfo) map[string]runtime.Object { return o.Extensions }), found
+		return extensionsOf(old, func(o *clientcmdapi.AuthInfo) map[string]runtime.Object {
+			return o.Extensions
+		}), found
 	}, func(c *clientcmdapi.Config, ours bool) { update(c.AuthInfos, e.name, e.user, ours, mergedUser) })
 	if len(taken) > 0 {
 		return taken

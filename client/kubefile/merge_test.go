@@ -29,7 +29,10 @@ func fresh(t require.TestingT, what string, references ...string) []byte {
 		if len(references) > 1 {
 			user += "@" + r
 		}
-		config.AuthInfos[user] = &clientcmdapi.AuthInfo{ClientCertificateData: []byte(what + r), ClientKeyData: []byte("key" + what)}
+		config.AuthInfos[user] = &clientcmdapi.AuthInfo{
+			ClientCertificateData: []byte(what + r),
+			ClientKeyData:         []byte("key" + what),
+		}
 		config.Contexts["alice@"+r] = &clientcmdapi.Context{Cluster: r, AuthInfo: user, Namespace: "web"}
 	}
 	config.CurrentContext = "alice@" + references[0]
@@ -122,8 +125,8 @@ func TestMergeKeepsOtherEntries(t *testing.T) {
 func TestMergeRejectsTakenNames(t *testing.T) {
 	t.Parallel()
 	own := string(fresh(t, "theirs", "eu"))
-	theirs := strings.NewReplacer("name: eu", "name: alice@eu", "cluster: eu", "cluster: alice@eu", "name: alice\n", "name: alice@eu\n",
-		"user: alice\n", "user: alice@eu\n").Replace(own)
+	theirs := strings.NewReplacer("name: eu", "name: alice@eu", "cluster: eu", "cluster: alice@eu",
+		"name: alice\n", "name: alice@eu\n", "user: alice\n", "user: alice@eu\n").Replace(own)
 	otherCloud := web
 	otherCluster := web
 	otherCloud.Origin.Cloud = "other"
@@ -223,11 +226,13 @@ func TestMergeErrors(t *testing.T) {
 		o    Options
 		says string
 	}{
-		"no kubeconfig there": {write(t, "config", "a: ["), fresh(t, "1", "eu"), web, "cannot parse it as a kubeconfig"},
-		"a folder":            {dir, fresh(t, "1", "eu"), web, "not a regular file"},
-		"a link to nothing":   {dangling, fresh(t, "1", "eu"), web, "broken symbolic link"},
-		"nothing new":         {filepath.Join(dir, "a"), []byte("{}"), web, "received kubeconfig"},
-		"one name for two":    {filepath.Join(dir, "b"), fresh(t, "1", "eu", "us"), both, "one name for 2 contexts"},
+		"no kubeconfig there": {
+			write(t, "config", "a: ["), fresh(t, "1", "eu"), web, "cannot parse it as a kubeconfig",
+		},
+		"a folder":          {dir, fresh(t, "1", "eu"), web, "not a regular file"},
+		"a link to nothing": {dangling, fresh(t, "1", "eu"), web, "broken symbolic link"},
+		"nothing new":       {filepath.Join(dir, "a"), []byte("{}"), web, "received kubeconfig"},
+		"one name for two":  {filepath.Join(dir, "b"), fresh(t, "1", "eu", "us"), both, "one name for 2 contexts"},
 	} {
 		_, err := Merge(t.Context(), []string{test.path}, test.text, test.o)
 		require.ErrorContains(t, err, test.says, name)

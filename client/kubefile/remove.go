@@ -31,7 +31,9 @@ func Remove(ctx context.Context, paths []string, selects func(context string, or
 
 // RemoveByPlugin is like [Remove], but selects each context by the arguments of its [Plugin]. A
 // context stays unless its user is an entry with the same [Origin] that runs a plugin.
-func RemoveByPlugin(ctx context.Context, paths []string, selects func(args []string, origin Origin) bool) (Removed, error) {
+func RemoveByPlugin(
+	ctx context.Context, paths []string, selects func(args []string, origin Origin) bool,
+) (Removed, error) {
 	return remove(ctx, paths, func(files fileSet) selector {
 		return func(_ string, c *clientcmdapi.Context, origin Origin) bool {
 			user := files.user(c.AuthInfo)

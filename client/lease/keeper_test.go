@@ -328,7 +328,12 @@ func TestFailingMemoryPreventsSigning(t *testing.T) {
 			timetest.Run(t, func(t *testing.T) {
 				p := newPod(t)
 				k, err := New(Config{
-					Renew: p.renew, Clock: p.clock, Wall: time.Now, Others: p.others, Memory: fullDisk{}, Logger: slog.New(slog.DiscardHandler),
+					Renew:  p.renew,
+					Clock:  p.clock,
+					Wall:   time.Now,
+					Others: p.others,
+					Memory: fullDisk{},
+					Logger: slog.New(slog.DiscardHandler),
 				})
 				require.NoError(t, err)
 				want := Starting

@@ -53,15 +53,20 @@ type Request struct {
 // restrict the CA to these domains, localhost and loopback addresses.
 func NewAuthority(name string, domains []string, now time.Time, lifetime time.Duration) (*Authority, Pair, error) {
 	template := &x509.Certificate{
-		Subject:   pkix.Name{Organization: []string{"Keysteward"}, CommonName: name},
-		NotBefore: now.Add(-Backdated), NotAfter: now.Add(lifetime),
-		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
+		Subject:               pkix.Name{Organization: []string{"Keysteward"}, CommonName: name},
+		NotBefore:             now.Add(-Backdated),
+		NotAfter:              now.Add(lifetime),
+		IsCA:                  true,
+		BasicConstraintsValid: true,
+		MaxPathLenZero:        true,
+		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
 	if len(domains) > 0 {
 		template.PermittedDNSDomainsCritical = true
 		template.PermittedDNSDomains = append([]string{"localhost"}, domains...)
 		template.PermittedIPRanges = []*net.IPNet{
-			{IP: net.IPv4(127, 0, 0, 0).To4(), Mask: net.CIDRMask(8, 32)}, {IP: net.IPv6loopback, Mask: net.CIDRMask(128, 128)},
+			{IP: net.IPv4(127, 0, 0, 0).To4(), Mask: net.CIDRMask(8, 32)},
+			{IP: net.IPv6loopback, Mask: net.CIDRMask(128, 128)},
 		}
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -146,7 +151,11 @@ func (a *Authority) verify(p Pair, now time.Time) error {
 	}
 	roots := x509.NewCertPool()
 	roots.AddCert(a.Certificate)
-	_, err = pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
+	_, err = pair.Leaf.Verify(x509.VerifyOptions{
+		Roots:       roots,
+		CurrentTime: now,
+		KeyUsages:   []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+	})
 	if err != nil {
 		return fmt.Errorf("%w: %s cannot issue a valid certificate for %s: %w",
 			ErrAuthority, a.Certificate.Subject.CommonName, pair.Leaf.Subject.CommonName, err)

@@ -69,7 +69,8 @@ func InitFolder(path string, domains []string, lifetime time.Duration, now time.
 	for _, name := range []string{"api", "raft"} {
 		for _, file := range []string{f.authorityFile(name, "crt"), f.authorityFile(name, "key")} {
 			if _, err := os.Lstat(file); err == nil {
-				return nil, fmt.Errorf("%w: %s exists, but other files are missing in %s: nothing was changed", ErrFolder, file, f.pathOf("ca"))
+				return nil, fmt.Errorf("%w: %s exists, but other files are missing in %s: nothing was changed",
+					ErrFolder, file, f.pathOf("ca"))
 			}
 		}
 	}
@@ -128,7 +129,12 @@ func (f *Folder) IssueNode(n Node, apiNames []string, lifetime time.Duration) (s
 		}
 	}
 	dir := f.pathOf("nodes", n.Name)
-	api := Request{Name: n.Name, Hosts: append(append([]string(nil), n.Hosts...), apiNames...), Server: true, Lifetime: lifetime}
+	api := Request{
+		Name:     n.Name,
+		Hosts:    append(append([]string(nil), n.Hosts...), apiNames...),
+		Server:   true,
+		Lifetime: lifetime,
+	}
 	raft := Request{Name: n.Name, Hosts: n.Hosts, Server: true, Client: true, Lifetime: lifetime}
 	for _, made := range []struct {
 		by      *Authority

@@ -23,7 +23,8 @@ type Node struct {
 var (
 	nodeName   = regexp.MustCompile(`^[A-Za-z0-9][-._A-Za-z0-9]{0,99}$`)
 	clientName = regexp.MustCompile(`^[A-Za-z0-9][-._@A-Za-z0-9]{0,62}$`)
-	hostName   = regexp.MustCompile(`^([A-Za-z0-9]([-A-Za-z0-9]{0,61}[A-Za-z0-9])?\.)*[A-Za-z0-9]([-A-Za-z0-9]{0,61}[A-Za-z0-9])?$`)
+	hostName   = regexp.MustCompile(
+		`^([A-Za-z0-9]([-A-Za-z0-9]{0,61}[A-Za-z0-9])?\.)*[A-Za-z0-9]([-A-Za-z0-9]{0,61}[A-Za-z0-9])?$`)
 )
 
 // Roles returns the roles of client certificates.

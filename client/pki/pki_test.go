@@ -41,7 +41,8 @@ func verify(f *Authority, leaf *x509.Certificate, host string, use x509.ExtKeyUs
 func TestNodeCertificates(t *testing.T) {
 	t.Parallel()
 	f := initFolder(t, t.TempDir())
-	dir, err := f.IssueNode(Node{Name: "n1", Hosts: []string{"n1.example", "10.0.0.1"}}, []string{"localhost", "127.0.0.1"}, time.Hour)
+	dir, err := f.IssueNode(Node{Name: "n1", Hosts: []string{"n1.example", "10.0.0.1"}},
+		[]string{"localhost", "127.0.0.1"}, time.Hour)
 	require.NoError(t, err)
 	api := leafOf(t, filepath.Join(dir, "api"))
 	raft := leafOf(t, filepath.Join(dir, "raft"))
@@ -164,7 +165,8 @@ func TestLifetimes(t *testing.T) {
 func TestDomains(t *testing.T) {
 	t.Parallel()
 	f := initFolder(t, t.TempDir(), "cluster.local")
-	_, err := f.IssueNode(Node{Name: "n1", Hosts: []string{"n1.keysteward.cluster.local", "127.0.0.1"}}, []string{"localhost"}, time.Hour)
+	_, err := f.IssueNode(Node{Name: "n1", Hosts: []string{"n1.keysteward.cluster.local", "127.0.0.1"}},
+		[]string{"localhost"}, time.Hour)
 	require.NoError(t, err)
 	for _, host := range []string{"n1.example", "10.0.0.1"} {
 		_, err = f.IssueNode(Node{Name: "n1", Hosts: []string{host}}, nil, time.Hour)
@@ -206,7 +208,9 @@ func TestAcceptedNamesWork(t *testing.T) {
 		text := rapid.StringMatching(`[a-zA-Z0-9._@/=*: -]{0,12}`).Draw(t, "text")
 		if nodes, err := ParseNodes([]string{text}); err == nil {
 			require.Equal(t, filepath.Base(nodes[0].Name), nodes[0].Name)
-			_, err := f.Raft.Issue(Request{Name: nodes[0].Name, Hosts: nodes[0].Hosts, Server: true, Lifetime: time.Hour}, f.Now)
+			_, err := f.Raft.Issue(Request{
+				Name: nodes[0].Name, Hosts: nodes[0].Hosts, Server: true, Lifetime: time.Hour,
+			}, f.Now)
 			require.NoError(t, err)
 		}
 		if c, err := ParseCaller(text); err == nil {
@@ -256,7 +260,9 @@ func TestKeysAreRedacted(t *testing.T) {
 	require.NoError(t, err)
 	var log strings.Builder
 	slog.New(slog.NewTextHandler(&log, nil)).Info("x", "key", k)
-	for _, text := range []string{fmt.Sprintf("%v %s %x %#v %v", k, k, k, k, Pair{Key: k}), string(encoded), log.String(), k.String()} {
+	for _, text := range []string{
+		fmt.Sprintf("%v %s %x %#v %v", k, k, k, k, Pair{Key: k}), string(encoded), log.String(), k.String(),
+	} {
 		require.NotContains(t, text, "hunter2")
 		require.NotContains(t, text, fmt.Sprintf("%x", "hunter2"))
 		require.Contains(t, text, redaction)

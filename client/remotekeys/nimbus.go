@@ -66,7 +66,9 @@ func nimbusRuns(dir string) bool {
 		return true
 	}
 	entries, _ := os.ReadDir(folder) // Write reports a folder that cannot be read.
-	return slices.ContainsFunc(entries, func(entry fs.DirEntry) bool { return isLocked(filepath.Join(folder, entry.Name(), nimbusFile)) })
+	return slices.ContainsFunc(entries, func(entry fs.DirEntry) bool {
+		return isLocked(filepath.Join(folder, entry.Name(), nimbusFile))
+	})
 }
 
 func nimbusPath(key validator.PublicKey) string {
@@ -111,7 +113,8 @@ func remoteKeystore(text []byte, key validator.PublicKey, url string) ([]byte, e
 	var stated struct{ Pubkey string }
 	err := json.Unmarshal(old.Remotes[0], &stated)
 	if err != nil || !strings.EqualFold("0x"+strings.TrimPrefix(stated.Pubkey, "0x"), key.String()) {
-		return nil, fmt.Errorf(`the entry of "remotes" signs with the key %.100q, and not with that of the folder`, stated.Pubkey)
+		return nil, fmt.Errorf(`the entry of "remotes" signs with the key %.100q, and not with that of the folder`,
+			stated.Pubkey)
 	}
 	remote, err := replaceMembers(old.Remotes[0], map[string]json.RawMessage{"url": quote(url)})
 	if err != nil {

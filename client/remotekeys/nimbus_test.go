@@ -22,7 +22,8 @@ func put(t *testing.T, dir, name, text string) {
 
 // importedByNimbus returns the file that Nimbus 26.3.1 wrote for a key from its keymanager API.
 func importedByNimbus(key validator.PublicKey, url string) string {
-	return fmt.Sprintf(`{"version":2,"pubkey":"%s","remotes":[{"url":%q,"id":0,"pubkey":"%x"}],"threshold":0,"type":"web3signer"}`,
+	return fmt.Sprintf(
+		`{"version":2,"pubkey":"%s","remotes":[{"url":%q,"id":0,"pubkey":"%x"}],"threshold":0,"type":"web3signer"}`,
 		key, url, key[:])
 }
 

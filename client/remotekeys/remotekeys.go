@@ -72,7 +72,8 @@ func Check(dir string) error {
 		return nil
 	}
 	return fmt.Errorf("%w: %s (%d in all): another pod may use these keys, so they must NOT sign any more: "+
-		"stop the validator that uses them, move the folder away, then repeat the command", ErrKeystores, files[0], len(files))
+		"stop the validator that uses them, move the folder away, then repeat the command",
+		ErrKeystores, files[0], len(files))
 }
 
 // Write writes the files of the layout into dir, so that they list exactly these keys with the

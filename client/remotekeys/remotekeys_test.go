@@ -28,7 +28,8 @@ func TestFormats(t *testing.T) {
 	t.Parallel()
 	one := key(1).String()
 	two := key(2).String()
-	external := "validators-external-signer-url: " + signer + "\nvalidators-external-signer-public-keys:\n  - \"" + one + "\"\n  - \"" + two +
+	external := "validators-external-signer-url: " + signer +
+		"\nvalidators-external-signer-public-keys:\n  - \"" + one + "\"\n  - \"" + two +
 		"\"\n"
 	for layout, want := range map[keystore.Layout]map[string]string{
 		keystore.Lighthouse: {"validators/validator_definitions.yml": `- enabled: true
@@ -42,7 +43,8 @@ func TestFormats(t *testing.T) {
 		keystore.Teku:  {configFile: external},
 		keystore.Prysm: {configFile: external},
 		keystore.Lodestar: {
-			configFile: "externalSigner.url: " + signer + "\nexternalSigner.pubkeys:\n  - \"" + one + "\"\n  - \"" + two + "\"\n",
+			configFile: "externalSigner.url: " + signer +
+				"\nexternalSigner.pubkeys:\n  - \"" + one + "\"\n  - \"" + two + "\"\n",
 		},
 		keystore.Nimbus: {"validators/" + two + "/remote_keystore.json": `{
   "version": 3,
@@ -82,7 +84,8 @@ func TestSettingsOfLighthouseStay(t *testing.T) {
 	require.NoError(t, Write(dir, keystore.Lighthouse, signer, []validator.PublicKey{key(1)}))
 	path := filepath.Join(dir, lighthouseFile)
 	address := "0x0000000000000000000000000000000000000001"
-	require.NoError(t, os.WriteFile(path, []byte("---\n"+read(t, dir, lighthouseFile)+"  suggested_fee_recipient: "+address+"\n"), 0o600))
+	require.NoError(t, os.WriteFile(path,
+		[]byte("---\n"+read(t, dir, lighthouseFile)+"  suggested_fee_recipient: "+address+"\n"), 0o600))
 	require.NoError(t, Write(dir, keystore.Lighthouse, "https://signer", []validator.PublicKey{key(1), key(2)}))
 	text := read(t, dir, lighthouseFile)
 	require.Equal(t, 1, strings.Count(text, "suggested_fee_recipient: "+address+"\n"))
@@ -122,9 +125,14 @@ func TestWhatTheOperatorSetStays(t *testing.T) {
 	for layout, c := range map[keystore.Layout]struct{ file, old, set string }{
 		keystore.Lighthouse: {lighthouseFile, "enabled: true", "enabled: false # runs elsewhere"},
 		keystore.Teku:       {configFile, "validators-", "# ours\nvalidators-graffiti: \"007\"\nvalidators-"},
-		keystore.Prysm:      {configFile, "validators-", "suggested-fee-recipient: 0x0000000000000000000000000000000000000001\nvalidators-"},
-		keystore.Lodestar:   {configFile, "externalSigner", "beaconNodes: ['http://beacon']\nexternalSigner"},
-		keystore.Nimbus:     {nimbusKey, `"type": "web3signer"`, "\"type\": \"verifying-web3signer\",\n  \"proven_block_properties\": []"},
+		keystore.Prysm: {
+			configFile, "validators-",
+			"suggested-fee-recipient: 0x0000000000000000000000000000000000000001\nvalidators-",
+		},
+		keystore.Lodestar: {configFile, "externalSigner", "beaconNodes: ['http://beacon']\nexternalSigner"},
+		keystore.Nimbus: {
+			nimbusKey, `"type": "web3signer"`, "\"type\": \"verifying-web3signer\",\n  \"proven_block_properties\": []",
+		},
 	} {
 		dir := t.TempDir()
 		require.NoError(t, Write(dir, layout, signer, []validator.PublicKey{key(1), key(2)}))

@@ -83,7 +83,9 @@ func (p *Proxy) switchTo(n int64, failures error) {
 	}
 }
 
-func (p *Proxy) attempt(ctx context.Context, n int64, r *http.Request, body []byte, m requestSummary) (a *answer, err error) {
+func (p *Proxy) attempt(
+	ctx context.Context, n int64, r *http.Request, body []byte, m requestSummary,
+) (a *answer, err error) {
 	if p.mayBatch.Load() && fitsBatch(r, body, m) {
 		a, err = p.batchers[n].ask(ctx, r, body, m)
 	} else {

@@ -90,16 +90,31 @@ func TestWaitingRequestsGoTogether(t *testing.T) {
 		held     []int // sizes of the requests that are sent while the node answers none
 		total    int
 	}{
-		"one batch":           {message: "ATTESTATION", count: 10, held: []int{1}, total: 2},
-		"a full one at once":  {message: "ATTESTATION", count: wire.MaxSignerBatch + 3, held: []int{1, wire.MaxSignerBatch}, total: 3},
+		"one batch": {message: "ATTESTATION", count: 10, held: []int{1}, total: 2},
+		"a full one at once": {
+			message: "ATTESTATION",
+			count:   wire.MaxSignerBatch + 3,
+			held:    []int{1, wire.MaxSignerBatch},
+			total:   3,
+		},
 		"selection proofs":    {message: "aggregation_slot", count: bulkAtOnce, held: []int{1}, total: 2},
 		"registrations":       {message: "VALIDATOR_REGISTRATION", count: bulkAtOnce, held: []int{1}, total: 2},
 		"no blocks":           {message: "BLOCK_V2", count: 3, held: []int{1, 1, 1}, total: 3},
 		"not for older nodes": {message: "ATTESTATION", count: 3, oldNodes: true, held: []int{1, 1, 1}, total: 3},
-		"the node is older":   {message: "ATTESTATION", count: 10, held: []int{1}, first: status(http.StatusNotFound, "no such path")},
-		"the node fails":      {message: "ATTESTATION", count: 10, held: []int{1}, first: status(http.StatusInternalServerError, "sealed")},
-		"the node dies":       {message: "ATTESTATION", count: 10, held: []int{1}, dies: true},
-		"too few answers":     {message: "ATTESTATION", count: 10, held: []int{1}, first: status(http.StatusOK, "[]")},
+		"the node is older": {
+			message: "ATTESTATION",
+			count:   10,
+			held:    []int{1},
+			first:   status(http.StatusNotFound, "no such path"),
+		},
+		"the node fails": {
+			message: "ATTESTATION",
+			count:   10,
+			held:    []int{1},
+			first:   status(http.StatusInternalServerError, "sealed"),
+		},
+		"the node dies":   {message: "ATTESTATION", count: 10, held: []int{1}, dies: true},
+		"too few answers": {message: "ATTESTATION", count: 10, held: []int{1}, first: status(http.StatusOK, "[]")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -170,7 +185,8 @@ func TestSimultaneousRequestsGetTheirOwnAnswers(t *testing.T) {
 			key := strconv.Itoa(i)
 			body := fmt.Sprintf(`{"type":"ATTESTATION","attestation":{"slot":"%d"},"vote":%d}`, i%3, i%2)
 			all.Go(func() {
-				assert.Equal(t, string(answerTo(key, body)), send(p, http.MethodPost, "/api/v1/eth2/sign/"+key, body).Body.String())
+				assert.Equal(t, string(answerTo(key, body)),
+					send(p, http.MethodPost, "/api/v1/eth2/sign/"+key, body).Body.String())
 			})
 		}
 		all.Wait()

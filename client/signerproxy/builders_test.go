@@ -17,11 +17,18 @@ const poolBuilders = `{"min_bid":"0","builder_boost_factor":"100","builders":[` 
 func TestBuildersAsClientsReturnThem(t *testing.T) {
 	t.Parallel()
 	filledIn := `{"min_bid":"0","builder_boost_factor":"100","builders":[` +
-		`{"url":"https://a.example/","auth_data":"0xCD","max_execution_payment":"5","builder_pubkeys":[],"min_bid":"0"},` +
+		`{"url":"https://a.example/",` +
+		`"auth_data":"0xCD","max_execution_payment":"5","builder_pubkeys":[],"min_bid":"0"},` +
 		`{"url":"https://b.example","auth_data":"0xab","max_execution_payment":"0","builder_boost_factor":"100"}]}`
 	require.True(t, builders.equal(filledIn, poolBuilders))
 	for from, to := range map[string]string{
-		`"5"`: `"6"`, `"0xab"`: `"0xac"`, `"100"}`: `"90"}`, `"100",`: `"90",`, `[],`: `["0x01"],`, "a.example": "c.example", `{"min`: "",
+		`"5"`:       `"6"`,
+		`"0xab"`:    `"0xac"`,
+		`"100"}`:    `"90"}`,
+		`"100",`:    `"90",`,
+		`[],`:       `["0x01"],`,
+		"a.example": "c.example",
+		`{"min`:     "",
 	} {
 		require.False(t, builders.equal(strings.Replace(filledIn, from, to, 1), poolBuilders), to)
 	}
@@ -45,7 +52,10 @@ func TestBuildersAreWrittenAndDeleted(t *testing.T) {
 func TestRefusedBuildersAreReportedAndTakeNoPodOutOfService(t *testing.T) {
 	t.Parallel()
 	for status, lacksFork := range map[int]bool{
-		http.StatusBadRequest: false, http.StatusInternalServerError: false, http.StatusNotFound: true, http.StatusNotImplemented: true,
+		http.StatusBadRequest:          false,
+		http.StatusInternalServerError: false,
+		http.StatusNotFound:            true,
+		http.StatusNotImplemented:      true,
 	} {
 		l := newConfiguredLoader(t, "0xa")
 		l.share.BuilderConfig = poolBuilders

@@ -22,7 +22,10 @@ const (
 type bulkLimits map[string]*semaphore.Weighted
 
 func newBulkLimits() bulkLimits {
-	return bulkLimits{selectionType: semaphore.NewWeighted(bulkAtOnce), registrationType: semaphore.NewWeighted(bulkAtOnce)}
+	return bulkLimits{
+		selectionType:    semaphore.NewWeighted(bulkAtOnce),
+		registrationType: semaphore.NewWeighted(bulkAtOnce),
+	}
 }
 
 // admit waits until a request of this type may go to a node. Requests pass in the order of their

@@ -42,6 +42,7 @@ func TestBulkRequestsWaitOnlyForTheirOwnKind(t *testing.T) {
 			leaves[i]()
 			synctest.Wait()
 		}
-		require.Equal(t, []string{"block", "registration", "first", "second"}, []string{<-passed, <-passed, <-passed, <-passed})
+		require.Equal(t, []string{"block", "registration", "first", "second"},
+			[]string{<-passed, <-passed, <-passed, <-passed})
 	})
 }

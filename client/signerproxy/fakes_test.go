@@ -68,7 +68,10 @@ func (c *prysm) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		c.largestAdd = max(c.largestAdd, len(request.RemoteKeys))
 		for _, key := range request.RemoteKeys {
 			if c.refuse {
-				data = append(data, map[string]string{"status": "error", "message": "Keymanager kind cannot import public keys"})
+				data = append(data, map[string]string{
+					"status":  "error",
+					"message": "Keymanager kind cannot import public keys",
+				})
 				continue
 			}
 			c.keys[key.Pubkey] = ""
@@ -140,8 +143,13 @@ func (l *leader) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	l.last = report
 	l.states = slices.Compact(append(l.states, string(report.State)))
 	share := wire.PoolShare{
-		LoadedVersion: report.LoadedVersion, FeeRecipient: l.recipient, GasLimit: 60_000_000, Ready: true, Covered: l.covered,
-		SecondsPerSlot: 12, SlotsPerEpoch: 32,
+		LoadedVersion:  report.LoadedVersion,
+		FeeRecipient:   l.recipient,
+		GasLimit:       60_000_000,
+		Ready:          true,
+		Covered:        l.covered,
+		SecondsPerSlot: 12,
+		SlotsPerEpoch:  32,
 	}
 	if report.State != "down" {
 		share.Keys = l.keys
@@ -217,7 +225,8 @@ func (p *pod) change(f func()) {
 
 func (p *pod) await(what string, done func() bool) {
 	p.Helper()
-	require.Eventually(p, func() (is bool) { p.change(func() { is = done() }); return is }, time.Minute, time.Millisecond, what)
+	require.Eventually(p, func() (is bool) { p.change(func() { is = done() }); return is },
+		time.Minute, time.Millisecond, what)
 }
 
 // awaitKeys waits until the client has exactly these keys with the pool's recipient, and the leader
@@ -225,7 +234,8 @@ func (p *pod) await(what string, done func() bool) {
 func (p *pod) awaitKeys(keys ...string) {
 	p.Helper()
 	p.await("the client's keys", func() bool {
-		return len(p.client.keys) == len(keys) && slices.Equal(p.leader.last.Loaded, keys) && p.leader.last.State != "down" &&
+		return len(p.client.keys) == len(keys) && slices.Equal(p.leader.last.Loaded, keys) &&
+			p.leader.last.State != "down" &&
 			!slices.ContainsFunc(keys, func(key string) bool { return p.client.keys[key] != p.leader.recipient })
 	})
 }

@@ -82,12 +82,18 @@ func newKeymanager(cfg ShareConfig) (*httpKeymanager, error) {
 	if err != nil {
 		return nil, err
 	}
-	k := &httpKeymanager{url: api, signer: cfg.SignerURL, tokenFile: cfg.KeymanagerTokenFile, transport: &http.Transport{}}
+	k := &httpKeymanager{
+		url:       api,
+		signer:    cfg.SignerURL,
+		tokenFile: cfg.KeymanagerTokenFile,
+		transport: &http.Transport{},
+	}
 	if cfg.KeymanagerCAFile == "" {
 		return k, nil
 	}
 	if api.Scheme != "https" {
-		return nil, fmt.Errorf("%w: keymanager URL %q: expected https://HOST:PORT, because a CA file is given", client.ErrRequest, api)
+		return nil, fmt.Errorf("%w: keymanager URL %q: expected https://HOST:PORT, because a CA file is given",
+			client.ErrRequest, api)
 	}
 	k.transport.TLSClientConfig, err = trustOnly(cfg.KeymanagerCAFile, api.Hostname())
 	return k, err
@@ -97,7 +103,8 @@ func httpURL(what, text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
 	if !isHTTP || u.Host == "" {
-		return nil, fmt.Errorf("%w: %s URL %q: expected http://HOST:PORT or https://HOST:PORT", client.ErrRequest, what, text)
+		return nil, fmt.Errorf("%w: %s URL %q: expected http://HOST:PORT or https://HOST:PORT",
+			client.ErrRequest, what, text)
 	}
 	return u, nil
 }
@@ -135,7 +142,9 @@ func (k *httpKeymanager) remove(ctx context.Context, keys []string) error {
 const duplicateAdvice = "if it has a keystore of this key, stop it, because the key can be slashed; " +
 	"if it is Nimbus with a remote_keystore.json that was written after its start, delete that file or restart Nimbus"
 
-func (k *httpKeymanager) change(ctx context.Context, method string, body any, keys []string, successes ...string) error {
+func (k *httpKeymanager) change(
+	ctx context.Context, method string, body any, keys []string, successes ...string,
+) error {
 	var answer struct {
 		Data []struct{ Status, Message string }
 	}
@@ -143,7 +152,8 @@ func (k *httpKeymanager) change(ctx context.Context, method string, body any, ke
 		return err
 	}
 	if len(answer.Data) != len(keys) {
-		return fmt.Errorf("%s %s: the client answered for %d of %d keys", method, remoteKeysPath, len(answer.Data), len(keys))
+		return fmt.Errorf("%s %s: the client answered for %d of %d keys",
+			method, remoteKeysPath, len(answer.Data), len(keys))
 	}
 	for i, result := range answer.Data {
 		status := strings.ToLower(result.Status)
@@ -153,7 +163,8 @@ func (k *httpKeymanager) change(ctx context.Context, method string, body any, ke
 		if status == "duplicate" {
 			result.Message = duplicateAdvice
 		}
-		return fmt.Errorf("key %s was not %s: the client answered %.20q: %.300s", keys[i], successes[0], result.Status, result.Message)
+		return fmt.Errorf("key %s was not %s: the client answered %.20q: %.300s",
+			keys[i], successes[0], result.Status, result.Message)
 	}
 	return nil
 }
@@ -244,7 +255,8 @@ func (k *httpKeymanager) call(ctx context.Context, method, path string, body, an
 		// recipient, 401 and 403 can also mean that the client's own configuration file sets the
 		// value.
 		if path == remoteKeysPath && (status == http.StatusUnauthorized || status == http.StatusForbidden) {
-			err = fmt.Errorf("%w (if the client refuses the keymanager token in %s, give its own file as --keymanager-token-file)",
+			err = fmt.Errorf(
+				"%w (if the client refuses the keymanager token in %s, give its own file as --keymanager-token-file)",
 				err, k.tokenFile)
 		}
 	case answer != nil:

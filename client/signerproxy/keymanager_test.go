@@ -25,7 +25,11 @@ import (
 
 func openKeymanager(t *testing.T, url, caFile string) *httpKeymanager {
 	t.Helper()
-	k, err := newKeymanager(ShareConfig{KeymanagerURL: url, KeymanagerTokenFile: tokenFile(t, "secret"), KeymanagerCAFile: caFile})
+	k, err := newKeymanager(ShareConfig{
+		KeymanagerURL:       url,
+		KeymanagerTokenFile: tokenFile(t, "secret"),
+		KeymanagerCAFile:    caFile,
+	})
 	require.NoError(t, err)
 	t.Cleanup(k.transport.CloseIdleConnections)
 	return k
@@ -40,7 +44,11 @@ func TestKeymanagerTokenFiles(t *testing.T) {
 			require.Equal(t, "secret", string(token), form)
 		}
 	}
-	for text, want := range map[string]string{" \n": "is empty", "a\nb\nsecret": "has 3 lines", "Bearer secret": "character 7 of the token"} {
+	for text, want := range map[string]string{
+		" \n":           "is empty",
+		"a\nb\nsecret":  "has 3 lines",
+		"Bearer secret": "character 7 of the token",
+	} {
 		_, err := ReadKeymanagerToken(texttest.File(t, text))
 		require.ErrorContains(t, err, want)
 		require.NotErrorIs(t, err, client.ErrToken, "the CLI would add advice about --token-file")
@@ -50,9 +58,10 @@ func TestKeymanagerTokenFiles(t *testing.T) {
 func TestClientsReasonIsShown(t *testing.T) {
 	t.Parallel()
 	for want, answer := range map[string]http.HandlerFunc{
-		`403: host not allowed .*--keymanager-token-file`: status(http.StatusForbidden, `{"message":"host not allowed"}`),
-		`401: wrong: Bearer \[redacted\] `:                status(http.StatusUnauthorized, "wrong:\nBearer secret\n"),
-		`401: Unauthorized `:                              status(http.StatusUnauthorized, ""),
+		`403: host not allowed .*--keymanager-token-file`: status(http.StatusForbidden,
+			`{"message":"host not allowed"}`),
+		`401: wrong: Bearer \[redacted\] `: status(http.StatusUnauthorized, "wrong:\nBearer secret\n"),
+		`401: Unauthorized `:               status(http.StatusUnauthorized, ""),
 	} {
 		_, err := openKeymanager(t, start(t, answer).URL, "").list(t.Context())
 		require.Regexp(t, want, err)
@@ -65,10 +74,13 @@ func TestSettingRoutes(t *testing.T) {
 	k := openKeymanager(t, start(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		requests <- r.Method + " " + r.URL.Path + " " + string(body)
-		_, _ = io.WriteString(w, `{"data":{"pubkey":"0xa","ethaddress":"ethaddress","gas_limit":"gas_limit","graffiti":"graffiti"}}`)
+		_, _ = io.WriteString(w,
+			`{"data":{"pubkey":"0xa","ethaddress":"ethaddress","gas_limit":"gas_limit","graffiti":"graffiti"}}`)
 	}).URL, "")
 	for s, names := range map[setting][2]string{
-		feeRecipient: {"feerecipient", "ethaddress"}, gasLimit: {"gas_limit", "gas_limit"}, graffiti: {"graffiti", "graffiti"},
+		feeRecipient: {"feerecipient", "ethaddress"},
+		gasLimit:     {"gas_limit", "gas_limit"},
+		graffiti:     {"graffiti", "graffiti"},
 	} {
 		value, err := k.getSetting(t.Context(), "0xa", s)
 		require.NoError(t, err)
@@ -121,15 +133,18 @@ func TestKeymanagerCertificates(t *testing.T) {
 	}
 	root := authority("root", nil)
 	loopback := []net.IP{net.IPv4(127, 0, 0, 1)}
-	issued := serve(issueCertificate(t, x509.Certificate{NotAfter: tomorrow, IPAddresses: loopback}, authority("intermediate", root)))
+	issued := serve(issueCertificate(t, x509.Certificate{NotAfter: tomorrow, IPAddresses: loopback},
+		authority("intermediate", root)))
 	require.NoError(t, list(issued, inPEM(root)))
 	require.Regexp(t, "unknown authority.*--keymanager-ca-file", list(issued, inPEM(authority("other", nil))))
-	otherHost := issueCertificate(t, x509.Certificate{NotAfter: tomorrow, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 2)}}, root)
+	otherHost := issueCertificate(t,
+		x509.Certificate{NotAfter: tomorrow, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 2)}}, root)
 	require.ErrorContains(t, list(serve(otherHost), inPEM(root)), "not 127.0.0.1")
 	expired := issueCertificate(t, x509.Certificate{NotAfter: time.Now().Add(-time.Hour), IPAddresses: loopback}, root)
 	require.ErrorContains(t, list(serve(expired), inPEM(root)), "expired")
 
-	own := issueCertificate(t, x509.Certificate{Subject: pkix.Name{CommonName: "teku"}, NotAfter: time.Now().Add(-time.Hour)}, nil)
+	own := issueCertificate(t,
+		x509.Certificate{Subject: pkix.Name{CommonName: "teku"}, NotAfter: time.Now().Add(-time.Hour)}, nil)
 	teku := serve(own)
 	require.NoError(t, list(teku, string(own.Leaf.Raw)), "DER")
 	for form, saved := range texttest.Forms(t, "Bag Attributes\n"+inPEM(root)+inPEM(own)) {

@@ -38,7 +38,8 @@ func ReadKeymanagerToken(file string) (client.Token, error) {
 	case lines == 0:
 		return "", fmt.Errorf("%s is empty", file)
 	case lines > 2:
-		return "", fmt.Errorf("%s has %d lines: expected only the token, or Prysm's secret and then the token", file, lines)
+		return "", fmt.Errorf("%s has %d lines: expected only the token, or Prysm's secret and then the token",
+			file, lines)
 	}
 	if i := strings.IndexFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }); i >= 0 {
 		return "", fmt.Errorf("%s: character %d of the token is a space or not printable ASCII", file, i+1)
@@ -70,7 +71,11 @@ func verifyChain(chain []*x509.Certificate, file, host string) error {
 	if slices.ContainsFunc(trusted, chain[0].Equal) {
 		return nil
 	}
-	_, err = chain[0].Verify(x509.VerifyOptions{DNSName: host, Roots: certPoolOf(trusted), Intermediates: certPoolOf(chain[1:])})
+	_, err = chain[0].Verify(x509.VerifyOptions{
+		DNSName:       host,
+		Roots:         certPoolOf(trusted),
+		Intermediates: certPoolOf(chain[1:]),
+	})
 	if err != nil {
 		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
 	}

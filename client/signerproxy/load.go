@@ -43,7 +43,12 @@ type keyLoader struct {
 }
 
 func newKeyLoader(s *shareReporter) *keyLoader {
-	return &keyLoader{shareReporter: s, settings: newSettingsSyncer(s), removeFault: faultTracker{what: "key removal"}, reimportFault: faultTracker{what: "second import"}}
+	return &keyLoader{
+		shareReporter: s,
+		settings:      newSettingsSyncer(s),
+		removeFault:   faultTracker{what: "key removal"},
+		reimportFault: faultTracker{what: "second import"},
+	}
 }
 
 func (l *keyLoader) run(ctx context.Context) {
@@ -182,7 +187,8 @@ func (l *keyLoader) add(ctx context.Context, keys []string) error {
 	}
 	for _, key := range keys {
 		if signer := l.foreign[key]; signer != "" {
-			return fmt.Errorf("the client uses the signer %.100s for key %s: remove the key there, or set its signer to %s",
+			return fmt.Errorf(
+				"the client uses the signer %.100s for key %s: remove the key there, or set its signer to %s",
 				signer, key, l.SignerURL)
 		}
 	}

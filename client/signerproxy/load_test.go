@@ -68,7 +68,9 @@ func (c *memoryClient) remove(_ context.Context, keys []string) error {
 	if err := c.call("remove", keys); err != nil {
 		return err
 	}
-	c.keys = slices.DeleteFunc(slices.Clone(c.keys), func(key remoteKey) bool { return slices.Contains(keys, key.Pubkey) })
+	c.keys = slices.DeleteFunc(slices.Clone(c.keys), func(key remoteKey) bool {
+		return slices.Contains(keys, key.Pubkey)
+	})
 	return nil
 }
 
@@ -177,7 +179,9 @@ func TestKeysAreRemovedInSmallBatches(t *testing.T) {
 	l := newSteppedLoader(t, keys...)
 	l.steps(1)
 	l.share.Keys = keys[25:]
-	require.Equal(t, []string{fmt.Sprint("remove ", keys[:10]), fmt.Sprint("remove ", keys[10:20]), fmt.Sprint("remove ", keys[20:25])},
+	require.Equal(t, []string{
+		fmt.Sprint("remove ", keys[:10]), fmt.Sprint("remove ", keys[10:20]), fmt.Sprint("remove ", keys[20:25]),
+	},
 		l.steps(1))
 }
 

@@ -28,10 +28,12 @@ type metrics struct {
 func newMetrics(isReady func() bool, clusterCount func() int) *metrics {
 	m := &metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "keysteward_proxy_requests_total", Help: "Signing requests by result: signed, lost-race, unanswered, or the status of a refusal.",
+			Name: "keysteward_proxy_requests_total",
+			Help: "Signing requests by result: signed, lost-race, unanswered, or the status of a refusal.",
 		}, []string{"result"}),
 		took: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "keysteward_proxy_request_duration_seconds", Help: "Time to answer a signing request, with all attempts.",
+			Name:    "keysteward_proxy_request_duration_seconds",
+			Help:    "Time to answer a signing request, with all attempts.",
 			Buckets: []float64{.005, .01, .02, .05, .1, .25, .5, 1, 2.5},
 		}),
 	}
@@ -40,14 +42,18 @@ func newMetrics(isReady func() bool, clusterCount func() int) *metrics {
 	for _, result := range []string{resultSigned, resultLostRace, resultUnanswered, "400", "404", "412", "500"} {
 		m.requests.WithLabelValues(result)
 	}
-	ready := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "keysteward_proxy_ready", Help: "1 if /readyz answers 200."}, func() float64 {
+	ready := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "keysteward_proxy_ready",
+		Help: "1 if /readyz answers 200.",
+	}, func() float64 {
 		if isReady() {
 			return 1
 		}
 		return 0
 	})
 	named := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "keysteward_proxy_clusters", Help: "Different clusters that the addresses in --signer lead to. More than 1 is a mistake.",
+		Name: "keysteward_proxy_clusters",
+		Help: "Different clusters that the addresses in --signer lead to. More than 1 is a mistake.",
 	}, func() float64 { return float64(clusterCount()) })
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(m.requests, m.took, ready, named)

@@ -78,7 +78,8 @@ func (n *busyNodes) attest(t *testing.T, proxyCount, perSecond, seconds int) int
 		all.Go(func() {
 			body := strings.NewReader(`{"type":"ATTESTATION"}`)
 			w := httptest.NewRecorder()
-			proxies[i%proxyCount].ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/api/v1/eth2/sign/1", body))
+			proxies[i%proxyCount].ServeHTTP(w,
+				httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/api/v1/eth2/sign/1", body))
 			if w.Code == http.StatusOK {
 				signed.Add(1)
 			}

@@ -118,7 +118,14 @@ func open(cfg Config) (*Proxy, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Proxy{cfg: cfg, nodes: nodes, transport: transport, mux: http.NewServeMux(), totalTime: totalTime, tryTime: tryTime}
+	p := &Proxy{
+		cfg:       cfg,
+		nodes:     nodes,
+		transport: transport,
+		mux:       http.NewServeMux(),
+		totalTime: totalTime,
+		tryTime:   tryTime,
+	}
 	p.metrics = newMetrics(func() bool { return p.reporter.notReady() == "" }, p.clusters.count)
 	p.clusters.byNode = make([]string, len(nodes))
 	p.bulk = newBulkLimits()
@@ -218,8 +225,12 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	lostRace := refused && isLostRace(parseFailure(a.body))
 	if p.reporter != nil && r.Method == http.MethodPost {
 		p.reporter.recordRequest(clientRequest{
-			key: "0x" + strings.TrimPrefix(strings.ToLower(r.PathValue("identifier")), "0x"), kind: m.kind, slot: m.slot,
-			served: signed || lostRace, refused: refused, teku: strings.HasPrefix(r.UserAgent(), tekuAgent),
+			key:     "0x" + strings.TrimPrefix(strings.ToLower(r.PathValue("identifier")), "0x"),
+			kind:    m.kind,
+			slot:    m.slot,
+			served:  signed || lostRace,
+			refused: refused,
+			teku:    strings.HasPrefix(r.UserAgent(), tekuAgent),
 		})
 	}
 	if err != nil {

@@ -125,7 +125,9 @@ func newPatient(cfg Config) (*Proxy, error) {
 func newProxy(t *testing.T, podUID, token string, nodes ...string) *Proxy {
 	t.Helper()
 	p, err := newPatient(Config{
-		Client: client.Config{Servers: nodes, TokenFile: tokenFile(t, token)}, PodUID: podUID, Logger: slog.New(slog.DiscardHandler),
+		Client: client.Config{Servers: nodes, TokenFile: tokenFile(t, token)},
+		PodUID: podUID,
+		Logger: slog.New(slog.DiscardHandler),
 	})
 	require.NoError(t, err)
 	t.Cleanup(p.transport.CloseIdleConnections)
@@ -149,11 +151,13 @@ func TestRequestAndAnswerPassUnchanged(t *testing.T) {
 		body, _ := io.ReadAll(r.Body)
 		w.Header().Set("Content-Type", "application/json; charset=utf-8")
 		w.WriteHeader(http.StatusPreconditionFailed)
-		_, _ = io.WriteString(w, strings.Join([]string{r.Method, r.URL.Path, r.Header.Get("Accept"), r.Header.Get("Authorization"), string(body)},
+		_, _ = io.WriteString(w, strings.Join(
+			[]string{r.Method, r.URL.Path, r.Header.Get("Accept"), r.Header.Get("Authorization"), string(body)},
 			" "))
 	})
 	p := newProxy(t, "", "token-1", n.URL)
-	w := send(p, http.MethodPost, signPath, `{"type":"BLOCK_V2"}`, "Accept: application/json", "Authorization: Basic of-the-client")
+	w := send(p, http.MethodPost, signPath, `{"type":"BLOCK_V2"}`, "Accept: application/json",
+		"Authorization: Basic of-the-client")
 	require.Equal(t, http.StatusPreconditionFailed, w.Code)
 	require.Equal(t, "application/json; charset=utf-8", w.Header().Get("Content-Type"))
 	require.Equal(t, `POST `+signPath+` application/json Bearer token-1 {"type":"BLOCK_V2"}`, w.Body.String())
@@ -172,14 +176,17 @@ func TestAccessTokenNeedsPodUID(t *testing.T) {
 		user, password, _ := r.BasicAuth()
 		_, _ = io.WriteString(w, user+" "+password)
 	})
-	require.Equal(t, "uid-1 access", send(newProxy(t, "uid-1", "access", n.URL), http.MethodGet, "/upcheck", "").Body.String())
+	require.Equal(t, "uid-1 access",
+		send(newProxy(t, "uid-1", "access", n.URL), http.MethodGet, "/upcheck", "").Body.String())
 }
 
 func TestAnotherNodeIsAsked(t *testing.T) {
 	t.Parallel()
 	broken := start(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 	for name, first := range map[string]*node{
-		"disconnects": broken, "silent": start(t, silent), "fails": start(t, status(http.StatusInternalServerError, "sealed")),
+		"disconnects": broken,
+		"silent":      start(t, silent),
+		"fails":       start(t, status(http.StatusInternalServerError, "sealed")),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -262,7 +269,8 @@ func TestServe(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	served := make(chan error, 1)
 	go func() { served <- p.Serve(ctx, listener) }()
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+listener.Addr().String()+"/upcheck", nil)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet,
+		"http://"+listener.Addr().String()+"/upcheck", nil)
 	require.NoError(t, err)
 	transport := &http.Transport{}
 	defer transport.CloseIdleConnections()

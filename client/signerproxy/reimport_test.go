@@ -40,7 +40,13 @@ func (l *attestingLoader) runTo(end int64) (changes []string) {
 	for ; l.next < end; l.next++ {
 		for second := range 12 {
 			if second == 4 {
-				l.recordRequest(clientRequest{key: l.attesters[l.next%8], kind: attestationType, slot: l.next, served: true, teku: l.teku})
+				l.recordRequest(clientRequest{
+					key:    l.attesters[l.next%8],
+					kind:   attestationType,
+					slot:   l.next,
+					served: true,
+					teku:   l.teku,
+				})
 				l.recordRequest(clientRequest{key: l.syncing, kind: syncMessageType, served: true, teku: l.teku})
 			}
 			for _, call := range l.steps(1) {
@@ -83,8 +89,10 @@ func TestSecondImport(t *testing.T) {
 		prepare func(*attestingLoader)
 		want    []string
 	}{
-		"spares other clients":      {func(l *attestingLoader) { l.teku = false }, nil},
-		"spares the sync committee": {func(l *attestingLoader) { l.syncing = "0xb" }, []string{"13 remove [0xc]", "13 add [0xc]"}},
+		"spares other clients": {func(l *attestingLoader) { l.teku = false }, nil},
+		"spares the sync committee": {
+			func(l *attestingLoader) { l.syncing = "0xb" }, []string{"13 remove [0xc]", "13 add [0xc]"},
+		},
 		"waits an epoch for a key that attests early": {
 			func(l *attestingLoader) { l.attesters = [8]string{0: "0xa"} }, []string{"16 remove [0xa]", "16 add [0xa]"},
 		},
@@ -143,7 +151,8 @@ func TestTekuIsRecognizedByItsRequests(t *testing.T) {
 		p.reporter.mu.Lock()
 		p.reporter.reimport.imported = time.Now().Add(-10*12*time.Second - time.Second)
 		p.reporter.mu.Unlock()
-		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/api/v1/eth2/sign/"+key, strings.NewReader(body))
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/api/v1/eth2/sign/"+key,
+			strings.NewReader(body))
 		r.Header.Set("User-Agent", agent)
 		p.ServeHTTP(httptest.NewRecorder(), r)
 		p.reporter.mu.Lock()

@@ -18,7 +18,9 @@ func TestOnlyAStablePodReportsLessOften(t *testing.T) {
 	require.Equal(t, 3*time.Second, pause(true, stable))
 	require.Equal(t, time.Second, pause(false, stable), "after a failed report or an election")
 	require.Equal(t, time.Second, pause(true, wire.PoolShare{SecondsPerSlot: 12, Ready: true}), "during a handover")
-	require.Equal(t, time.Second, pause(true, wire.PoolShare{SecondsPerSlot: 2, Ready: true, Covered: true}), "short slots")
+	require.Equal(t, time.Second,
+		pause(true, wire.PoolShare{SecondsPerSlot: 2, Ready: true, Covered: true}), "short slots")
 	withFormerKey := &shareReporter{every: time.Second, current: true, share: stable, loaded: []string{"0x01"}}
-	require.Less(t, withFormerKey.reportPause(), totalTime, "after an election, a request with that key waits for the next report")
+	require.Less(t, withFormerKey.reportPause(), totalTime,
+		"after an election, a request with that key waits for the next report")
 }

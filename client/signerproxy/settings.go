@@ -211,7 +211,11 @@ func (c *settingsSyncer) checkAll() {
 // older clients have no endpoint for graffiti or builders.
 func (c *settingsSyncer) configure(ctx context.Context, share wire.PoolShare) (progress bool, err error) {
 	c.rounds++
-	wanted := [settingCount]string{feeRecipient: share.FeeRecipient, graffiti: share.Graffiti, builders: share.BuilderConfig}
+	wanted := [settingCount]string{
+		feeRecipient: share.FeeRecipient,
+		graffiti:     share.Graffiti,
+		builders:     share.BuilderConfig,
+	}
 	if share.GasLimit != 0 {
 		wanted[gasLimit] = strconv.FormatInt(share.GasLimit, 10)
 	}
@@ -386,7 +390,8 @@ func (c *settingsSyncer) apply(ctx context.Context, s *settingState, key string)
 		return fmt.Errorf("the client has accepted the builders, but does not return them: %w", readErr)
 	}
 	if readErr == nil && !matches(s.want) {
-		return fmt.Errorf("set the %s to %.100q: the client still uses %.100q for key %s: %w", s.setting, s.want, value, key, errOtherValue)
+		return fmt.Errorf("set the %s to %.100q: the client still uses %.100q for key %s: %w",
+			s.setting, s.want, value, key, errOtherValue)
 	}
 	return nil
 }

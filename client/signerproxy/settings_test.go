@@ -45,7 +45,8 @@ func TestSettingsOfAnAddedKeyAreWrittenOnceWhateverTheClientReturns(t *testing.T
 	t.Parallel()
 	l := newConfiguredLoader(t, "0xa")
 	l.client.defaults = [settingCount]string{"0xfee", "60", "hello"}
-	require.Equal(t, []string{"add [0xa]", "set 0xa fee recipient", "set 0xa gas limit", "set 0xa graffiti"}, l.steps(100))
+	require.Equal(t, []string{"add [0xa]", "set 0xa fee recipient", "set 0xa gas limit", "set 0xa graffiti"},
+		l.steps(100))
 	l.restartProxy("lido")
 	l.client.failCalls(errClientSilent, "set ")
 	l.steps(1)
@@ -93,13 +94,17 @@ func TestSettingsAreRestoredWithoutNeedlessWrites(t *testing.T) {
 		event         func(*steppedLoader)
 		steps, writes int
 	}{
-		"proxy restart":                     {func(l *steppedLoader) { l.restartProxy("lido") }, 100, 6},
-		"one failed request":                {outage, 100, 0},
-		"restart that loses keys":           {func(l *steppedLoader) { l.client.keys = nil }, 1, 10},
-		"restart that loses settings":       {func(l *steppedLoader) { outage(l); clear(l.client.values) }, 1, 9},
-		"quick restart that loses all":      {func(l *steppedLoader) { l.client.keys = nil; clear(l.client.values) }, 1, 10},
+		"proxy restart":               {func(l *steppedLoader) { l.restartProxy("lido") }, 100, 6},
+		"one failed request":          {outage, 100, 0},
+		"restart that loses keys":     {func(l *steppedLoader) { l.client.keys = nil }, 1, 10},
+		"restart that loses settings": {func(l *steppedLoader) { outage(l); clear(l.client.values) }, 1, 9},
+		"quick restart that loses all": {
+			func(l *steppedLoader) { l.client.keys = nil; clear(l.client.values) }, 1, 10,
+		},
 		"quick restart that loses settings": {func(l *steppedLoader) { clear(l.client.values) }, sampleEvery, 9},
-		"another program":                   {func(l *steppedLoader) { l.client.values[keySetting{"0xc", gasLimit}] = "1" }, 3 * sampleEvery, 1},
+		"another program": {
+			func(l *steppedLoader) { l.client.values[keySetting{"0xc", gasLimit}] = "1" }, 3 * sampleEvery, 1,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -234,7 +239,8 @@ func TestClientThatReturnsNoSettingsIsWrittenOnce(t *testing.T) {
 	t.Parallel()
 	l := newConfiguredLoader(t, "0xa")
 	l.client.failCalls(errClientRefuses, "get ")
-	require.Equal(t, []string{"add [0xa]", "set 0xa fee recipient", "set 0xa gas limit", "set 0xa graffiti"}, l.steps(100))
+	require.Equal(t, []string{"add [0xa]", "set 0xa fee recipient", "set 0xa gas limit", "set 0xa graffiti"},
+		l.steps(100))
 	l.requireSettings("0xfee", "60", "hello")
 }
 

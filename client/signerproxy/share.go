@@ -45,7 +45,8 @@ type ShareConfig struct {
 }
 
 var (
-	errNoPoll   = errors.New("the client has not asked for its public keys or a signature lately: let it poll, or give a keymanager URL")
+	errNoPoll = errors.New(
+		"the client has not asked for its public keys or a signature lately: let it poll, or give a keymanager URL")
 	errNoAnswer = errors.New("the cluster has not answered yet")
 )
 
@@ -121,10 +122,18 @@ type shareReporter struct {
 
 func newShareReporter(p *Proxy, cfg ShareConfig) (s *shareReporter, err error) {
 	s = &shareReporter{
-		ShareConfig: cfg, proxy: p, log: p.cfg.Logger, every: time.Second,
-		reportNow: make(chan struct{}, 1), loadNow: make(chan struct{}, 1), joined: newLatch(), leaving: newLatch(), done: newLatch(),
+		ShareConfig: cfg,
+		proxy:       p,
+		log:         p.cfg.Logger,
+		every:       time.Second,
+		reportNow:   make(chan struct{}, 1),
+		loadNow:     make(chan struct{}, 1),
+		joined:      newLatch(),
+		leaving:     newLatch(),
+		done:        newLatch(),
 		share:       wire.PoolShare{SecondsPerSlot: 12, SlotsPerEpoch: 32},
-		clientFault: faultTracker{what: "key loading", err: errNoPoll}, answerFault: faultTracker{what: "share request", err: errNoAnswer},
+		clientFault: faultTracker{what: "key loading", err: errNoPoll},
+		answerFault: faultTracker{what: "share request", err: errNoAnswer},
 	}
 	s.refusedKeys = map[string]bool{}
 	s.findings.Checked = true
@@ -284,8 +293,11 @@ func (s *shareReporter) nextReport() wire.PoolPodReport {
 		s.clientFault.set(s.log, errNoPoll)
 	}
 	r := wire.PoolPodReport{
-		State: wire.PoolPodReportStateClientUp, ShareVersion: s.share.ShareVersion, LoadedVersion: s.loadedVersion, Attested: s.attested,
-		Client: s.findings,
+		State:         wire.PoolPodReportStateClientUp,
+		ShareVersion:  s.share.ShareVersion,
+		LoadedVersion: s.loadedVersion,
+		Attested:      s.attested,
+		Client:        s.findings,
 	}
 	switch {
 	case s.clientFault.err != nil:

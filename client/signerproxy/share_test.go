@@ -64,9 +64,13 @@ func TestBadDays(t *testing.T) {
 	t.Parallel()
 	for reason, spoil := range map[string]func(*pod){
 		"403: .*value is invalid .*--keymanager-token-file": func(p *pod) { p.client.token = "other" },
-		"read the keymanager token":                         func(p *pod) { p.config.Share.KeymanagerTokenFile += "-missing" },
-		"key 0xa was not imported.*cannot":                  func(p *pod) { p.client.refuse = true },
-		"uses the signer http://web3signer:9000":            func(p *pod) { p.client.signer = "http://web3signer:9000" },
+		"read the keymanager token": func(p *pod) {
+			p.config.Share.KeymanagerTokenFile += "-missing"
+		},
+		"key 0xa was not imported.*cannot": func(p *pod) { p.client.refuse = true },
+		"uses the signer http://web3signer:9000": func(p *pod) {
+			p.client.signer = "http://web3signer:9000"
+		},
 	} {
 		t.Run(reason, func(t *testing.T) {
 			t.Parallel()
@@ -82,7 +86,8 @@ func TestBadDays(t *testing.T) {
 func TestRefusedPodSaysWhyAndStopsAtOnce(t *testing.T) {
 	t.Parallel()
 	p := newPod(t)
-	p.leader.failure = status(http.StatusNotFound, `{"code":404,"message":"unknown pool lido","error":"unknown pool lido"}`)
+	p.leader.failure = status(http.StatusNotFound,
+		`{"code":404,"message":"unknown pool lido","error":"unknown pool lido"}`)
 	p.client.keys["0xa"] = ""
 	p.start().awaitReadiness("503 .*status 404: unknown pool lido")
 	p.settle()
@@ -132,7 +137,8 @@ func TestHooksWaitUntilThePodIsCovered(t *testing.T) {
 	t.Parallel()
 	p := newPod(t, "0xa").start()
 	p.awaitKeys("0xa")
-	require.Contains(t, p.request(p.Health(), http.MethodPost, LeavePath, ""), "404", "other pods can reach this handler")
+	require.Contains(t, p.request(p.Health(), http.MethodPost, LeavePath, ""), "404",
+		"other pods can reach this handler")
 	answers := make(chan string, 2)
 	go func() { answers <- p.request(p.Health(), http.MethodGet, "/covered", "") }()
 	p.settle()
@@ -142,7 +148,8 @@ func TestHooksWaitUntilThePodIsCovered(t *testing.T) {
 	p.settle()
 	require.Empty(t, answers)
 	p.change(func() { p.leader.covered = true })
-	require.Equal(t, []string{"200 the validator client may stop", "200 the validator client may stop"}, []string{<-answers, <-answers})
+	require.Equal(t, []string{"200 the validator client may stop", "200 the validator client may stop"},
+		[]string{<-answers, <-answers})
 }
 
 func TestClientThatPolls(t *testing.T) {

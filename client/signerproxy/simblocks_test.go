@@ -27,7 +27,9 @@ func (s *simulation) setSettings(choice int) {
 	if choice != noSettings {
 		address := [20]byte{19: byte(choice)}
 		pool.FeeRecipient = address[:]
-		s.settings = [settingCount]string{validator.FormatAddress(address), strconv.Itoa(choice), "pool " + strconv.Itoa(choice)}
+		s.settings = [settingCount]string{
+			validator.FormatAddress(address), strconv.Itoa(choice), "pool " + strconv.Itoa(choice),
+		}
 	}
 	pool.GasLimit = uint64(choice)
 	pool.Graffiti = s.settings[graffiti]
@@ -67,7 +69,8 @@ func (s *simulation) checkBlock(p *simPod, key string) {
 		want := cmp.Or(s.settings[name], simDefaults[name])
 		got := p.client.uses(key, name)
 		if name == graffiti && p.client.name == simPrysm && got != "" && len(got) != graffitiBytes {
-			s.failf("the beacon node of %s builds no block, because the graffiti %q is not 32 bytes", p.id.GetName(), got)
+			s.failf("the beacon node of %s builds no block, because the graffiti %q is not 32 bytes",
+				p.id.GetName(), got)
 		}
 		if strings.TrimRight(got, "\x00") != want {
 			s.failf("%s proposes for key %.8s with the %s %q, and not %q", p.id.GetName(), key, name, got, want)

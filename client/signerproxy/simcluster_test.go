@@ -134,7 +134,9 @@ func (s *simulation) createPool() {
 			Pool: simPool, Keys: []*fsmpb.ImportedKey{{Pubkey: key[:], Sealed: []byte{0, 0, 0, 1, 1}}},
 		}))
 		s.state.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
-			Pubkey: key[:], Fence: s.state.View().Key(key[:]).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
+			Pubkey: key[:],
+			Fence:  s.state.View().Key(key[:]).GetFence(),
+			Proof:  &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
 		}))
 		status := "pending_queued"
 		if i < len(s.active) {
@@ -146,7 +148,8 @@ func (s *simulation) createPool() {
 }
 
 func (s *simulation) logf(format string, args ...any) {
-	s.history = append(s.history, fmt.Sprintf("epoch %d slot %d: ", s.slot/simSlots, s.slot%simSlots)+fmt.Sprintf(format, args...))
+	s.history = append(s.history,
+		fmt.Sprintf("epoch %d slot %d: ", s.slot/simSlots, s.slot%simSlots)+fmt.Sprintf(format, args...))
 }
 
 // failf can be called from any goroutine. Only the first failure of a history is reported.
@@ -157,12 +160,16 @@ func (s *simulation) failf(format string, args ...any) {
 	for _, line := range s.history {
 		s.t.Log(line)
 	}
-	s.t.Errorf("epoch %d slot %d, %d copies: %s", s.slot/simSlots, s.slot%simSlots, s.copies, fmt.Sprintf(format, args...))
+	s.t.Errorf("epoch %d slot %d, %d copies: %s",
+		s.slot/simSlots, s.slot%simSlots, s.copies, fmt.Sprintf(format, args...))
 }
 
 func (s *simulation) restartNode(i int) {
 	s.nodes[i] = shares.New(shares.Config{
-		View: s.state.View, GenesisTime: s.genesis, SecondsPerSlot: int64(simSlotTime / time.Second), SlotsPerEpoch: simSlots,
+		View:           s.state.View,
+		GenesisTime:    s.genesis,
+		SecondsPerSlot: int64(simSlotTime / time.Second),
+		SlotsPerEpoch:  simSlots,
 	})
 }
 
@@ -188,14 +195,22 @@ func (s *simulation) lead(i int) {
 func (s *simulation) startPod(clientName string, bad bool) *simPod {
 	name := fmt.Sprintf("%s-%d", clientName, len(s.pods))
 	p := &simPod{
-		id: &fsmpb.Pod{Namespace: "ns", Name: name, Uid: name}, node: s.random.IntN(len(s.nodes)), bad: bad, disturbed: s.slot,
-		imports: map[string]int{},
+		id:        &fsmpb.Pod{Namespace: "ns", Name: name, Uid: name},
+		node:      s.random.IntN(len(s.nodes)),
+		bad:       bad,
+		disturbed: s.slot,
+		imports:   map[string]int{},
 	}
 	p.client = &simClient{
 		sim: s, pod: p, name: clientName, keys: map[string]*simKey{}, indexKnown: map[string]uint64{},
 		used: map[keySetting]string{}, reported: map[keySetting]string{},
 	}
-	cfg := ShareConfig{Pool: simPool, Node: strconv.Itoa(s.random.IntN(3)), KeymanagerURL: "http://127.0.0.1:1", SignerURL: simSignerURL}
+	cfg := ShareConfig{
+		Pool:          simPool,
+		Node:          strconv.Itoa(s.random.IntN(3)),
+		KeymanagerURL: "http://127.0.0.1:1",
+		SignerURL:     simSignerURL,
+	}
 	if s.groups != nil {
 		cfg.Group = s.groups[s.random.IntN(len(s.groups))]
 	}
@@ -204,7 +219,9 @@ func (s *simulation) startPod(clientName string, bad bool) *simPod {
 	require.NoError(s.t, err)
 	p.reporter.keymanager = p.client
 	p.reporter.every = simSlotTime
-	p.reporter.post = func(ctx context.Context, r wire.PoolPodReport) (wire.PoolShare, error) { return s.report(ctx, p, r) }
+	p.reporter.post = func(ctx context.Context, r wire.PoolPodReport) (wire.PoolShare, error) {
+		return s.report(ctx, p, r)
+	}
 	ctx, stop := context.WithCancel(s.t.Context())
 	p.stop = stop
 	s.pods = append(s.pods, p)
@@ -247,17 +264,32 @@ func (s *simulation) report(ctx context.Context, p *simPod, r wire.PoolPodReport
 		return wire.PoolShare{}, errUnreachable
 	}
 	report := &shares.Report{
-		Pool: r.Pool, Node: r.Node, Group: r.Group, State: string(r.State), ShareVersion: r.ShareVersion, LoadedVersion: r.LoadedVersion,
-		Pod: p.id, MaxKeys: uint32(len(s.keys)), SendsAnswers: true, SendsBlocks: true,
+		Pool:          r.Pool,
+		Node:          r.Node,
+		Group:         r.Group,
+		State:         string(r.State),
+		ShareVersion:  r.ShareVersion,
+		LoadedVersion: r.LoadedVersion,
+		Pod:           p.id,
+		MaxKeys:       uint32(len(s.keys)),
+		SendsAnswers:  true,
+		SendsBlocks:   true,
 	}
 	for _, key := range r.Loaded {
 		report.Loaded = append(report.Loaded, s.parsed[key])
 	}
 	got, err := s.leader.Report(ctx, report)
 	share := wire.PoolShare{
-		ShareVersion: got.ShareVersion, LoadedVersion: got.LoadedVersion, Ready: got.Ready, Reason: got.Reason, Covered: got.Covered,
-		SecondsPerSlot: got.SecondsPerSlot, SlotsPerEpoch: got.SlotsPerEpoch,
-		FeeRecipient: got.FeeRecipient, GasLimit: int64(got.GasLimit), Graffiti: got.Graffiti,
+		ShareVersion:   got.ShareVersion,
+		LoadedVersion:  got.LoadedVersion,
+		Ready:          got.Ready,
+		Reason:         got.Reason,
+		Covered:        got.Covered,
+		SecondsPerSlot: got.SecondsPerSlot,
+		SlotsPerEpoch:  got.SlotsPerEpoch,
+		FeeRecipient:   got.FeeRecipient,
+		GasLimit:       int64(got.GasLimit),
+		Graffiti:       got.Graffiti,
 	}
 	for _, key := range got.Keys {
 		share.Keys = append(share.Keys, key.String())
@@ -371,11 +403,16 @@ func (s *simulation) decide(votes []simRequest) {
 		return
 	}
 	epoch := s.slot / simSlots
-	c := &fsmpb.DecideSignatures{PresentSlot: s.slot, SlotsPerEpoch: simSlots, SlotMs: uint64(simSlotTime.Milliseconds())}
+	c := &fsmpb.DecideSignatures{
+		PresentSlot:   s.slot,
+		SlotsPerEpoch: simSlots,
+		SlotMs:        uint64(simSlotTime.Milliseconds()),
+	}
 	for _, r := range votes {
 		c.Requests = append(c.Requests, &fsmpb.SigningRequest{
-			AttestationSlot: s.slot, Attestation: &fsmpb.SignedAttestation{Source: epoch - 1, Target: epoch, SigningRoot: r.Root[:]},
-			Signers: []*fsmpb.KeysOfPod{{Pod: r.Pod, Pubkeys: [][]byte{r.Key[:]}}},
+			AttestationSlot: s.slot,
+			Attestation:     &fsmpb.SignedAttestation{Source: epoch - 1, Target: epoch, SigningRoot: r.Root[:]},
+			Signers:         []*fsmpb.KeysOfPod{{Pod: r.Pod, Pubkeys: [][]byte{r.Key[:]}}},
 		})
 	}
 	decisions, _ := s.state.Must(fsmpb.NewCommand(c)).(fsm.SignatureDecisions)
@@ -398,7 +435,13 @@ func (s *simulation) answer(r simRequest, signed bool) {
 		s.fork.lastWorthless = s.slot
 	}
 	s.nodes[p.node].Answered(&r.Request, signed)
-	seen := clientRequest{key: r.key, kind: syncMessageType, slot: int64(r.Slot), served: true, teku: p.client.name == simTeku}
+	seen := clientRequest{
+		key:    r.key,
+		kind:   syncMessageType,
+		slot:   int64(r.Slot),
+		served: true,
+		teku:   p.client.name == simTeku,
+	}
 	if r.Kind == shares.Attestation {
 		seen.kind = attestationType
 		p.attested = s.slot

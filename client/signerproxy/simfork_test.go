@@ -38,8 +38,10 @@ func (s *simulation) newBeaconNode() *beacontest.Node {
 	n := beacontest.New(s.t, validator.Network{ChainID: 1})
 	n.SlotsPerEpoch = simSlots
 	n.Spec = map[string]any{
-		"FULU_FORK_EPOCH": "0", "FULU_FORK_VERSION": fmt.Sprintf("%#x", formerVersion),
-		"GLOAS_FORK_EPOCH": strconv.FormatUint(s.fork.begins/simSlots, 10), "GLOAS_FORK_VERSION": fmt.Sprintf("%#x", newVersion),
+		"FULU_FORK_EPOCH":    "0",
+		"FULU_FORK_VERSION":  fmt.Sprintf("%#x", formerVersion),
+		"GLOAS_FORK_EPOCH":   strconv.FormatUint(s.fork.begins/simSlots, 10),
+		"GLOAS_FORK_VERSION": fmt.Sprintf("%#x", newVersion),
 	}
 	n.Before = func() {
 		n.HeadSlot = uint64((time.Since(s.genesis) - simSlotTime/3) / simSlotTime)
@@ -56,7 +58,11 @@ func (s *simulation) scheduleFork(ctx context.Context) {
 	s.fork.begins = nextEpochStart(s.slot) + simSlots
 	s.fork.firstBlock = s.fork.begins + s.random.Uint64N(2)*s.random.Uint64N(simSlots+2)
 	s.logf("the fork begins in slot %d, and has a block in slot %d", s.fork.begins, s.fork.firstBlock)
-	cfg := beacon.Config{URL: "http://127.0.0.1:1", Network: validator.Network{ChainID: 1}, HTTP: &http.Client{Transport: s.newBeaconNode()}}
+	cfg := beacon.Config{
+		URL:     "http://127.0.0.1:1",
+		Network: validator.Network{ChainID: 1},
+		HTTP:    &http.Client{Transport: s.newBeaconNode()},
+	}
 	versions, err := beacon.NewForkVersions(cfg, s.genesis, simSlotTime, simSlots)
 	require.NoError(s.t, err)
 	s.fork.versions = versions
@@ -127,7 +133,8 @@ func (h *history) checkFork(outdated, healthy *simPod) {
 		h.failf("an attestation was lost %d slots after the fork's first block", h.lastLostVote-h.fork.firstBlock)
 	}
 	if h.fork.lastWorthless >= h.fork.firstBlock {
-		h.failf("the former version was signed %d slots after the fork's first block", h.fork.lastWorthless-h.fork.firstBlock)
+		h.failf("the former version was signed %d slots after the fork's first block",
+			h.fork.lastWorthless-h.fork.firstBlock)
 	}
 	hasDuties := slices.ContainsFunc(h.active, outdated.isGiven)
 	for p, mustFail := range map[*simPod]bool{outdated: hasDuties, healthy: false} {

@@ -32,10 +32,12 @@ func simulate(t *testing.T, firstSeed, endSeed int) {
 	t.Helper()
 	var seen sightings
 	t.Cleanup(func() {
-		t.Logf("%d histories: %d slots with unserved keys, %d recoveries of failed pods", seen.histories.Load(), seen.unserved.Load(),
-			seen.recoveries.Load())
-		require.GreaterOrEqual(t, seen.unserved.Load(), seen.histories.Load()/100, "the histories must reach the checks")
-		require.GreaterOrEqual(t, seen.recoveries.Load(), seen.histories.Load()/100, "the histories must reach the checks")
+		t.Logf("%d histories: %d slots with unserved keys, %d recoveries of failed pods",
+			seen.histories.Load(), seen.unserved.Load(), seen.recoveries.Load())
+		require.GreaterOrEqual(t, seen.unserved.Load(), seen.histories.Load()/100,
+			"the histories must reach the checks")
+		require.GreaterOrEqual(t, seen.recoveries.Load(), seen.histories.Load()/100,
+			"the histories must reach the checks")
 	})
 	for seed := firstSeed; seed < endSeed; seed++ {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
@@ -332,7 +334,8 @@ func (h *history) settle(after string) {
 				stableSince = h.slot
 			}
 			if stableSince >= end {
-				h.failf("the pool is not at rest %d epochs after %s: %d duties were missed just now; %s", settleEpochs, after, h.missed-missed, instability)
+				h.failf("the pool is not at rest %d epochs after %s: %d duties were missed just now; %s",
+					settleEpochs, after, h.missed-missed, instability)
 			}
 		})
 		if h.t.Failed() {

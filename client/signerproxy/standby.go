@@ -53,7 +53,9 @@ func (g keepAlive) isFresh() bool {
 func (p *Proxy) sendKeepAlive(ctx context.Context, n int64) (g keepAlive) {
 	ctx, cancel := context.WithTimeout(ctx, p.tryTime)
 	defer cancel()
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { g.conn = got.Conn }})
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(got httptrace.GotConnInfo) { g.conn = got.Conn },
+	})
 	if r, err := http.NewRequestWithContext(ctx, http.MethodGet, "/upcheck?"+wire.SignerGreeting, nil); err == nil {
 		if _, err := p.askNode(ctx, p.nodes[n], r, nil); err == nil {
 			g.at = time.Now()

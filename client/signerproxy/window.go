@@ -28,7 +28,8 @@ const (
 	growth = 0.25
 )
 
-var errOverloaded = errors.New("the cluster signs fewer attestations than its clients ask for: give its nodes more processor time")
+var errOverloaded = errors.New(
+	"the cluster signs fewer attestations than its clients ask for: give its nodes more processor time")
 
 // congestionWindow limits the attestations in flight while the cluster is overloaded. Without it,
 // the nodes would begin all of them and finish none in time. It is in one of these states:

@@ -86,8 +86,9 @@ func (c *Chain) notes(books *Books) (notes []string) {
 		}
 	}
 	if genesis > 0 {
-		notes = append(notes, fmt.Sprintf("keys without a DepositEvent whose validators the servers' beacon node knows: %d; "+
-			"they are genesis validators, or older than the start block", genesis))
+		notes = append(notes, fmt.Sprintf("keys without a DepositEvent "+
+			"whose validators the servers' beacon node knows: "+
+			"%d; they are genesis validators, or older than the start block", genesis))
 	}
 	keys := 0
 	gwei := uint64(0)
@@ -100,7 +101,8 @@ func (c *Chain) notes(books *Books) (notes []string) {
 		}
 	}
 	if keys > 0 {
-		notes = append(notes, fmt.Sprintf("keys retired because of third-party deposits: %d, %d gwei in total", keys, gwei))
+		notes = append(notes,
+			fmt.Sprintf("keys retired because of third-party deposits: %d, %d gwei in total", keys, gwei))
 	}
 	return notes
 }
@@ -124,7 +126,8 @@ type endpoint struct {
 }
 
 func newEndpoint(cfg Config) (*endpoint, error) {
-	headers, err := outside.OpenHeaders("--execution-rpc-headers-file", cfg.HeadersFile, []string{cfg.ExecutionRPC}, nil)
+	headers, err := outside.OpenHeaders("--execution-rpc-headers-file", cfg.HeadersFile,
+		[]string{cfg.ExecutionRPC}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +137,14 @@ func newEndpoint(cfg Config) (*endpoint, error) {
 		return nil, fmt.Errorf("%w needs an http or https URL: %w", ErrChain, err)
 	}
 	c := &jsonrpc.Client{Service: s, Timeout: requestTimeout, MaxResponse: maxResponse}
-	return &endpoint{rpc: c, host: s.Host, contract: cfg.Contract, start: cfg.StartBlock, pause: cfg.Pause, retrying: cfg.Retrying}, nil
+	return &endpoint{
+		rpc:      c,
+		host:     s.Host,
+		contract: cfg.Contract,
+		start:    cfg.StartBlock,
+		pause:    cfg.Pause,
+		retrying: cfg.Retrying,
+	}, nil
 }
 
 // callOnce sends a batch, in which each call must succeed.

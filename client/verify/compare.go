@@ -96,7 +96,9 @@ func compare(books *Books, chain *Chain, known map[validator.PublicKey]bool, for
 }
 
 // onChain reports whether a deposit was signed for this chain, or is not signed for any chain yet.
-func onChain(d wire.Deposit, c *Chain) bool { return d.ChainID == 0 || uint64(d.ChainID) == c.ID } //nolint:gosec // not negative
+//
+//nolint:gosec // not negative
+func onChain(d wire.Deposit, c *Chain) bool { return d.ChainID == 0 || uint64(d.ChainID) == c.ID }
 
 func (c *comparison) addDifference(kind Kind, key validator.PublicKey, format string, args ...any) {
 	c.found = append(c.found, Difference{Kind: kind, Pubkey: key.String(), Detail: fmt.Sprintf(format, args...)})
@@ -116,14 +118,16 @@ func (c *comparison) compareDeposit(key validator.PublicKey, d wire.Deposit) {
 		case c.retired[key] == retiredForeign:
 			// The cluster knows about this deposit and has retired the key.
 		default:
-			c.addDifference(ForeignPayment, key, "%s paid %d gwei in transaction %s, block %d", tx.From, e.AmountGwei, e.TxHash, e.BlockNumber)
+			c.addDifference(ForeignPayment, key, "%s paid %d gwei in transaction %s, block %d",
+				tx.From, e.AmountGwei, e.TxHash, e.BlockNumber)
 		}
 	}
 	if len(ours) > 1 {
 		c.addDifference(PaidTwice, key, "%d recorded attempts are on the chain", len(ours))
 	}
 	if len(ours) == 0 && (d.State == wire.DepositStateMined || d.State == wire.DepositStateFinal) {
-		c.addDifference(NotOnChain, key, "the deposit is %s in transaction %s, block %d, but has no DepositEvent", d.State, d.TxHash, d.BlockNumber)
+		c.addDifference(NotOnChain, key, "the deposit is %s in transaction %s, block %d, but has no DepositEvent",
+			d.State, d.TxHash, d.BlockNumber)
 	}
 }
 
@@ -134,7 +138,8 @@ func (c *comparison) compareEvent(key validator.PublicKey, d wire.Deposit, e Eve
 		c.addDifference(OtherDeposit, key, "recorded %d gwei, on chain %d", d.AmountGwei, e.AmountGwei)
 	}
 	if !strings.EqualFold(d.WithdrawalCredentials, e.Credentials.String()) {
-		c.addDifference(OtherDeposit, key, "recorded withdrawal credentials %s, on chain %s", d.WithdrawalCredentials, e.Credentials)
+		c.addDifference(OtherDeposit, key, "recorded withdrawal credentials %s, on chain %s",
+			d.WithdrawalCredentials, e.Credentials)
 	}
 	if signature := fmt.Sprintf("0x%x", e.Signature[:]); !strings.EqualFold(d.Signature, signature) {
 		c.addDifference(OtherDeposit, key, "recorded signature %s, on chain %s", d.Signature, signature)
@@ -161,7 +166,8 @@ func (c *comparison) compareEvent(key validator.PublicKey, d wire.Deposit, e Eve
 // isFundingAccount reports whether the address is one of the cluster's funding accounts.
 func (c *comparison) isFundingAccount(account common.Address) bool {
 	return slices.ContainsFunc(c.records.Accounts, func(a wire.FundingAccount) bool {
-		return a.ChainID == int64(c.chain.ID) && strings.EqualFold(a.Address, account.Hex()) //nolint:gosec // chain IDs are below 2^63
+		//nolint:gosec // chain IDs are below 2^63
+		return a.ChainID == int64(c.chain.ID) && strings.EqualFold(a.Address, account.Hex())
 	})
 }
 
@@ -189,14 +195,16 @@ func (c *comparison) compareTopUp(key validator.PublicKey, s wire.StakeChange) {
 	})
 	if at < 0 {
 		if s.State == wire.StakeChangeStateFinal {
-			c.addDifference(NotOnChain, key, "top-up %s is final in transaction %s, block %d, but has no DepositEvent", s.ID, s.TxHash, s.BlockNumber)
+			c.addDifference(NotOnChain, key, "top-up %s is final in transaction %s, block %d, but has no DepositEvent",
+				s.ID, s.TxHash, s.BlockNumber)
 		}
 		return
 	}
 	e := c.chain.Events[key][at]
 	c.topUps[e.TxHash] = true
 	if uint64(s.Operation.AmountGwei) != e.AmountGwei { //nolint:gosec // not negative
-		c.addDifference(OtherDeposit, key, "top-up %s: recorded %d gwei, on chain %d", s.ID, s.Operation.AmountGwei, e.AmountGwei)
+		c.addDifference(OtherDeposit, key, "top-up %s: recorded %d gwei, on chain %d",
+			s.ID, s.Operation.AmountGwei, e.AmountGwei)
 	}
 }
 

@@ -66,11 +66,13 @@ func (c *comparison) compareExternalKey(key validator.PublicKey, k wire.Key, eve
 		// The genesis state has set the credentials, so every event is a top-up.
 	case first >= 0 && !strings.EqualFold(credentials, events[first].Credentials.String()):
 		e := events[first]
-		c.addDifference(OtherDeposit, key, "recorded withdrawal credentials %s, but the first deposit has %s, in transaction %s, block %d",
+		c.addDifference(OtherDeposit, key,
+			"recorded withdrawal credentials %s, but the first deposit has %s, in transaction %s, block %d",
 			credentials, e.Credentials, e.TxHash, e.BlockNumber)
 	case first >= 0 || c.chain.mayPrecedeEvents(k):
 	case len(events) > 0:
-		c.addDifference(InvalidSignature, key, "none of the %d deposits for the key is valid, so their ETH is lost", len(events))
+		c.addDifference(InvalidSignature, key,
+			"none of the %d deposits for the key is valid, so their ETH is lost", len(events))
 	case usedAsPaid || quarantinedAsPaid:
 		c.addDifference(NotPaid, key, "the key is %s, but its payer has made no deposit", k.State)
 	}
@@ -88,9 +90,11 @@ func (c *comparison) compareUnrecordedEvents(key validator.PublicKey, events []E
 	for _, e := range events {
 		switch tx := c.chain.Transactions[e.TxHash]; {
 		case c.isFundingAccount(tx.From):
-			c.addDifference(PaidTwice, key, "unrecorded deposit of funding account %s in transaction %s, block %d", tx.From, e.TxHash, e.BlockNumber)
+			c.addDifference(PaidTwice, key, "unrecorded deposit of funding account %s in transaction %s, block %d",
+				tx.From, e.TxHash, e.BlockNumber)
 		case !known:
-			c.addDifference(ForeignPayment, key, "%s paid %d gwei in transaction %s, block %d; the cluster has no deposit for the key",
+			c.addDifference(ForeignPayment, key,
+				"%s paid %d gwei in transaction %s, block %d; the cluster has no deposit for the key",
 				tx.From, e.AmountGwei, e.TxHash, e.BlockNumber)
 		}
 	}
@@ -104,26 +108,32 @@ func (c *comparison) compareAdoptedKey(key validator.PublicKey, k wire.Key, even
 	for _, e := range events {
 		tx := c.chain.Transactions[e.TxHash]
 		switch {
-		case !found && sameHash(stake.TxHash, [32]byte{}) && e.BlockNumber <= uint64(stake.BlockNumber): //nolint:gosec // not negative
+		//nolint:gosec // not negative
+		case !found && sameHash(stake.TxHash, [32]byte{}) && e.BlockNumber <= uint64(stake.BlockNumber):
 			found = true // The key was found in the beacon state, which does not name transactions.
 		case sameHash(stake.TxHash, e.TxHash):
 			found = true
 			//nolint:gosec // not negative
 			if uint64(stake.AmountGwei) != e.AmountGwei || uint64(stake.BlockNumber) != e.BlockNumber ||
 				!strings.EqualFold(stake.WithdrawalCredentials, e.Credentials.String()) {
-				c.addDifference(OtherDeposit, key, "found with %d gwei and credentials %s in block %d, on chain %d gwei, %s, block %d",
-					stake.AmountGwei, stake.WithdrawalCredentials, stake.BlockNumber, e.AmountGwei, e.Credentials, e.BlockNumber)
+				c.addDifference(OtherDeposit, key,
+					"found with %d gwei and credentials %s in block %d, on chain %d gwei, %s, block %d",
+					stake.AmountGwei, stake.WithdrawalCredentials, stake.BlockNumber, e.AmountGwei,
+					e.Credentials, e.BlockNumber)
 			}
 		case c.isFundingAccount(tx.From):
-			c.addDifference(PaidTwice, key, "the adopted key already had a deposit, but funding account %s paid again in transaction %s, block %d",
+			c.addDifference(PaidTwice, key,
+				"the adopted key already had a deposit, but funding account %s paid again in transaction %s, block %d",
 				tx.From, e.TxHash, e.BlockNumber)
 		default:
-			c.addDifference(ForeignPayment, key, "%s paid %d gwei in transaction %s, block %d, in addition to the deposit with which the key was found",
+			c.addDifference(ForeignPayment, key,
+				"%s paid %d gwei in transaction %s, block %d, in addition to the deposit with which the key was found",
 				tx.From, e.AmountGwei, e.TxHash, e.BlockNumber)
 		}
 	}
 	if !found && !c.chain.mayPrecedeEvents(k) {
-		c.addDifference(NotOnChain, key, "the key was found with a deposit in transaction %s, block %d, which has no DepositEvent",
+		c.addDifference(NotOnChain, key,
+			"the key was found with a deposit in transaction %s, block %d, which has no DepositEvent",
 			stake.TxHash, stake.BlockNumber)
 	}
 }

@@ -35,7 +35,8 @@ func (c *comparison) compareAccount(a wire.FundingAccount) {
 		}
 	}
 	if used > a.NextNonce {
-		c.nonce(ForeignTransaction, a, a.NextNonce, "the account has %d transactions on chain, the cluster made those up to nonce %d",
+		c.nonce(ForeignTransaction, a, a.NextNonce,
+			"the account has %d transactions on chain, the cluster made those up to nonce %d",
 			used, a.NextNonce-1)
 	}
 }
@@ -48,7 +49,8 @@ func (c *comparison) compareNonceUse(a wire.FundingAccount, nonce int64, u nonce
 	case !onChain && (included || u.lost || !u.own):
 		c.nonce(Unexplained, a, nonce, "recorded as used by %s, but not used on chain", describeNonceUse(u))
 	case onChain && u.own && !included && !c.isIncluded(u.deposit):
-		c.nonce(ForeignTransaction, a, nonce, "used on chain by another transaction than those of the deposit for %s", u.pubkey)
+		c.nonce(ForeignTransaction, a, nonce,
+			"used on chain by another transaction than those of the deposit for %s", u.pubkey)
 	}
 }
 
@@ -64,7 +66,9 @@ func (c *comparison) isIncluded(d wire.Deposit) bool {
 }
 
 func (c *comparison) nonce(kind Kind, a wire.FundingAccount, nonce int64, format string, args ...any) {
-	c.found = append(c.found, Difference{Kind: kind, Account: a.Address, Nonce: nonce, Detail: fmt.Sprintf(format, args...)})
+	c.found = append(c.found, Difference{
+		Kind: kind, Account: a.Address, Nonce: nonce, Detail: fmt.Sprintf(format, args...),
+	})
 }
 
 // nonceUses returns the recorded uses of each nonce of an account.

@@ -44,7 +44,12 @@ func TestKeysThatOthersPayFor(t *testing.T) {
 		"paid by the cluster itself": {wire.KeyStateFree, []Event{ours}, []Kind{PaidTwice}},
 	} {
 		books := &Books{
-			Keys:     []wire.Key{{Pubkey: key.String(), State: test.state, External: true, WithdrawalCredentials: owner.String()}},
+			Keys: []wire.Key{{
+				Pubkey:                key.String(),
+				State:                 test.state,
+				External:              true,
+				WithdrawalCredentials: owner.String(),
+			}},
 			Accounts: []wire.FundingAccount{{ChainID: 5, Address: funding.Hex()}},
 		}
 		chain := &Chain{

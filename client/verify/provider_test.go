@@ -51,7 +51,8 @@ func (s *scene) behind(provider func(request) reply) Config {
 		case answer.status != 0:
 			w.WriteHeader(answer.status)
 		case answer.code != 0:
-			fmt.Fprintf(w, `[{"jsonrpc":"2.0","id":%s,"error":{"code":%d,"message":%q}}]`, calls[0].ID, answer.code, answer.message)
+			fmt.Fprintf(w, `[{"jsonrpc":"2.0","id":%s,"error":{"code":%d,"message":%q}}]`,
+				calls[0].ID, answer.code, answer.message)
 		default:
 			r.Body = io.NopCloser(bytes.NewReader(body))
 			httputil.NewSingleHostReverseProxy(target).ServeHTTP(w, r)
@@ -82,7 +83,12 @@ func TestRangeShrinksAndGrowsAgain(t *testing.T) {
 	t.Parallel()
 	s := prepare(t)
 	s.chain.Head = 200_000
-	for _, refusal := range []reply{{code: -32005, message: "too many results"}, {status: 400}, {status: 413}, {status: 504}} {
+	for _, refusal := range []reply{
+		{code: -32005, message: "too many results"},
+		{status: 400},
+		{status: 413},
+		{status: 504},
+	} {
 		requests := 0
 		s.requireMatch(s.behind(func(r request) reply {
 			requests++
@@ -101,7 +107,8 @@ func TestTemporaryErrorsAreRepeated(t *testing.T) {
 		cfg := s.behind(func(request) reply { requests++; return when(requests%3 != 0, failure) })
 		cfg.Retrying = func(error) { reported++ }
 		s.requireMatch(cfg)
-		require.GreaterOrEqual(t, reported, requests/3, "only the first rate limit of a request may pass without a report")
+		require.GreaterOrEqual(t, reported, requests/3,
+			"only the first rate limit of a request may pass without a report")
 	}
 	_, err := Run(t.Context(), s.behind(func(r request) reply { return when(r.method == getLogs, reply{status: 503}) }))
 	require.ErrorContains(t, err, "503 Service Unavailable (8 attempts)")

@@ -65,7 +65,10 @@ func (r *chainReader) read(ctx context.Context) (*Chain, error) {
 		return nil, err
 	}
 	tip := &span{
-		from: r.final.from, skipped: r.final.skipped, next: r.final.next, events: make(map[validator.PublicKey][]Event, len(r.final.events)),
+		from:    r.final.from,
+		skipped: r.final.skipped,
+		next:    r.final.next,
+		events:  make(map[validator.PublicKey][]Event, len(r.final.events)),
 	}
 	for key, events := range r.final.events {
 		tip.events[key] = slices.Clone(events)
@@ -78,7 +81,8 @@ func (r *chainReader) read(ctx context.Context) (*Chain, error) {
 		return nil, err
 	}
 	if counted != tip.next {
-		return nil, r.missingEventsError(tip, fmt.Sprintf("the contract has %d deposits in block %d, but there are %d events", counted, c.Head, tip.next))
+		return nil, r.missingEventsError(tip,
+			fmt.Sprintf("the contract has %d deposits in block %d, but there are %d events", counted, c.Head, tip.next))
 	}
 	c.Events = tip.events
 	c.Unproven = r.unproven
@@ -90,7 +94,8 @@ func (r *chainReader) read(ctx context.Context) (*Chain, error) {
 func (r *chainReader) identify(ctx context.Context) (c *Chain, final uint64, err error) {
 	var id hexutil.Uint64
 	var genesis, head, finalized *header
-	err = r.call(ctx, rpc.BatchElem{Method: "eth_chainId", Result: &id}, getBlock(uint64(0), &genesis), getBlock("latest", &head))
+	err = r.call(ctx, rpc.BatchElem{Method: "eth_chainId", Result: &id},
+		getBlock(uint64(0), &genesis), getBlock("latest", &head))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -116,7 +121,8 @@ func (r *chainReader) begin(ctx context.Context) (*span, error) {
 	}
 	n, err := r.depositCount(ctx, r.start-1)
 	if refused := rpc.Error(nil); errors.As(err, &refused) {
-		r.unproven = fmt.Sprintf("unknown number of deposits before block %d, so earlier events may be missing: %v", r.start, refused)
+		r.unproven = fmt.Sprintf("unknown number of deposits before block %d, so earlier events may be missing: %v",
+			r.start, refused)
 		return s, nil
 	}
 	if errors.Is(err, errNoContract) {
@@ -165,7 +171,8 @@ func (r *chainReader) add(s *span, logs []*types.Log) error {
 			next = event.Index
 		}
 		if event.Index != next {
-			return r.missingEventsError(s, fmt.Sprintf("expected event index %d, but block %d has %d", next, log.BlockNumber, event.Index))
+			return r.missingEventsError(s, fmt.Sprintf("expected event index %d, but block %d has %d",
+				next, log.BlockNumber, event.Index))
 		}
 		next++
 		if r.keys[event.PublicKey] {
@@ -200,10 +207,13 @@ func (r *chainReader) readDetails(ctx context.Context, c *Chain) error {
 		}
 		for i, tx := range found {
 			if tx == nil {
-				return fmt.Errorf("%w at %s lacks transaction %s, but has its DepositEvent: it must index all transactions (geth: "+
+				return fmt.Errorf("%w at %s lacks transaction %s, but has its DepositEvent: "+
+					"it must index all transactions (geth: "+
 					"--history.transactions 0)", ErrChain, r.host, some[i])
 			}
-			c.Transactions[some[i]] = Transaction{From: tx.From, To: tx.To, Nonce: uint64(tx.Nonce), Value: tx.Value.ToInt()}
+			c.Transactions[some[i]] = Transaction{
+				From: tx.From, To: tx.To, Nonce: uint64(tx.Nonce), Value: tx.Value.ToInt(),
+			}
 		}
 	}
 	for _, account := range r.accounts {

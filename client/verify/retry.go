@@ -51,7 +51,8 @@ func failureOf(err error) failureKind {
 		return broken
 	case refusal.Pause > 0:
 		return limited
-	case refusal.Status == http.StatusOK, refusal.Status == http.StatusRequestTimeout, refusal.Status >= http.StatusInternalServerError:
+	case refusal.Status == http.StatusOK, refusal.Status == http.StatusRequestTimeout,
+		refusal.Status >= http.StatusInternalServerError:
 		return broken
 	}
 	return refused

@@ -108,7 +108,9 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		default:
 			found := compare(books, chain, r.keys, fork)
 			if compared {
-				found = slices.DeleteFunc(found, func(d Difference) bool { return !slices.ContainsFunc(persistent, d.same) })
+				found = slices.DeleteFunc(found, func(d Difference) bool {
+					return !slices.ContainsFunc(persistent, d.same)
+				})
 			}
 			persistent = found
 			compared = true
@@ -131,7 +133,9 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 
 // open connects to the execution client and checks that it is on the chain of the cluster's
 // deposits.
-func open(ctx context.Context, cfg Config, e *endpoint, books *Books) (r *chainReader, fork *[4]byte, notes []string, err error) {
+func open(
+	ctx context.Context, cfg Config, e *endpoint, books *Books,
+) (r *chainReader, fork *[4]byte, notes []string, err error) {
 	r = &chainReader{endpoint: e, progress: cfg.Progress, step: blockRange{blocks: maxBlocks}}
 	chain, _, err := r.identify(ctx)
 	if err != nil {
@@ -148,10 +152,12 @@ func open(ctx context.Context, cfg Config, e *endpoint, books *Books) (r *chainR
 		fork = cmp.Or(fork, &network.ForkVersion)
 	}
 	if e.contract == (common.Address{}) {
-		return nil, nil, nil, fmt.Errorf("%w: chain %d is not a public network, so its deposit contract is required", ErrOtherChain, chain.ID)
+		return nil, nil, nil, fmt.Errorf("%w: chain %d is not a public network, so its deposit contract is required",
+			ErrOtherChain, chain.ID)
 	}
 	if fork == nil {
-		notes = append(notes, fmt.Sprintf("signatures were not verified: the fork version of chain %d was not given", chain.ID))
+		notes = append(notes,
+			fmt.Sprintf("signatures were not verified: the fork version of chain %d was not given", chain.ID))
 	}
 	r.keys, err = books.keys()
 	if err != nil {
@@ -171,11 +177,13 @@ func sameChain(c *Chain, books *Books) error {
 		}
 		known = true
 		if !sameHash(a.GenesisHash, c.Genesis) {
-			return fmt.Errorf("%w: its genesis block is %s, that of the cluster's deposits is %s", ErrOtherChain, c.Genesis, a.GenesisHash)
+			return fmt.Errorf("%w: its genesis block is %s, that of the cluster's deposits is %s",
+				ErrOtherChain, c.Genesis, a.GenesisHash)
 		}
 	}
 	if !known {
-		return fmt.Errorf("%w: its ID is %d, that of the cluster's deposits is %d", ErrOtherChain, c.ID, books.Accounts[0].ChainID)
+		return fmt.Errorf("%w: its ID is %d, that of the cluster's deposits is %d",
+			ErrOtherChain, c.ID, books.Accounts[0].ChainID)
 	}
 	return nil
 }

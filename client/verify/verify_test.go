@@ -36,7 +36,8 @@ func prepare(t *testing.T) *scene {
 	s.client, err = client.New(client.Config{Servers: s.cluster.URLs(), Token: clienttest.Token})
 	require.NoError(t, err)
 	t.Cleanup(s.client.Close)
-	_, _, err = s.client.Allocate(t.Context(), wire.AllocationRequest{Namespace: "default", Pod: "p", PodUID: "uid", Keys: 3}, 0)
+	_, _, err = s.client.Allocate(t.Context(),
+		wire.AllocationRequest{Namespace: "default", Pod: "p", PodUID: "uid", Keys: 3}, 0)
 	require.NoError(t, err)
 	s.chain.Pay(s.cluster)
 	return s
@@ -118,18 +119,24 @@ func TestDifferences(t *testing.T) {
 			s.chain.Nonces[payer]++
 		}, []Kind{ForeignTransaction, PaidTwice}},
 		"topped up by another party": {again(stranger, 0), []Kind{ForeignPayment}},
-		"other amount":               {onFirstPayment(func(p *clienttest.Payment) { p.AmountGwei-- }), []Kind{InvalidSignature, OtherDeposit}},
+		"other amount": {
+			onFirstPayment(func(p *clienttest.Payment) { p.AmountGwei-- }), []Kind{InvalidSignature, OtherDeposit},
+		},
 		"other credentials": {
 			onFirstPayment(func(p *clienttest.Payment) { p.Credentials[31]++ }), []Kind{InvalidSignature, OtherDeposit},
 		},
-		"other signature": {onFirstPayment(func(p *clienttest.Payment) { p.Signature[5]++ }), []Kind{InvalidSignature, OtherDeposit}},
-		"other nonce":     {onFirstPayment(func(p *clienttest.Payment) { p.Nonce = 7 }), []Kind{OtherPlace}},
-		"other payer":     {onFirstPayment(func(p *clienttest.Payment) { p.From = stranger }), []Kind{OtherPlace}},
-		"other block":     {onFirst(func(d *wire.Deposit) { d.BlockNumber = 99 }), []Kind{OtherPlace}},
+		"other signature": {
+			onFirstPayment(func(p *clienttest.Payment) { p.Signature[5]++ }), []Kind{InvalidSignature, OtherDeposit},
+		},
+		"other nonce": {onFirstPayment(func(p *clienttest.Payment) { p.Nonce = 7 }), []Kind{OtherPlace}},
+		"other payer": {onFirstPayment(func(p *clienttest.Payment) { p.From = stranger }), []Kind{OtherPlace}},
+		"other block": {onFirst(func(d *wire.Deposit) { d.BlockNumber = 99 }), []Kind{OtherPlace}},
 		"unknown transaction": {onFirst(func(d *wire.Deposit) {
 			d.Attempts[0].TxHash = common.HexToHash("0x99").Hex()
 		}), []Kind{NotOnChain, PaidTwice}},
-		"held before it is final": {onFirst(func(d *wire.Deposit) { d.State = wire.DepositStateMined }), []Kind{NotPaid}},
+		"held before it is final": {
+			onFirst(func(d *wire.Deposit) { d.State = wire.DepositStateMined }), []Kind{NotPaid},
+		},
 		"nonce without deposit": {onFirst(func(d *wire.Deposit) { d.Nonce = 1 }), []Kind{
 			OtherPlace, Unexplained,
 		}},
@@ -210,7 +217,9 @@ func TestBriefDifferencesAreRechecked(t *testing.T) {
 // hangingUp returns the URL of a server that closes every connection without an answer.
 func hangingUp(t *testing.T) string {
 	t.Helper()
-	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		panic(http.ErrAbortHandler)
+	}))
 	t.Cleanup(server.Close)
 	return server.URL
 }
@@ -222,12 +231,16 @@ func TestUnreliableExecutionClient(t *testing.T) {
 		want   error
 		text   string
 	}{
-		"other chain ID":    {func(s *scene, _ *Config) { s.chain.ID = 5 }, ErrOtherChain, "its ID is 5"},
-		"hidden event":      {func(s *scene, _ *Config) { s.chain.Hidden = 1 }, ErrChain, "hides"},
-		"no events at all":  {func(s *scene, _ *Config) { s.chain.Hidden = 3 }, ErrChain, "has 3 deposits"},
-		"contract unknown":  {func(_ *scene, c *Config) { c.Contract = common.Address{} }, ErrOtherChain, "is required"},
+		"other chain ID":   {func(s *scene, _ *Config) { s.chain.ID = 5 }, ErrOtherChain, "its ID is 5"},
+		"hidden event":     {func(s *scene, _ *Config) { s.chain.Hidden = 1 }, ErrChain, "hides"},
+		"no events at all": {func(s *scene, _ *Config) { s.chain.Hidden = 3 }, ErrChain, "has 3 deposits"},
+		"contract unknown": {
+			func(_ *scene, c *Config) { c.Contract = common.Address{} }, ErrOtherChain, "is required",
+		},
 		"malformed address": {func(_ *scene, c *Config) { c.ExecutionRPC = "nonsense" }, ErrChain, "http"},
-		"no answer":         {func(s *scene, c *Config) { c.ExecutionRPC = hangingUp(s.t) + "/secret" }, ErrChain, "127.0.0.1:"},
+		"no answer": {
+			func(s *scene, c *Config) { c.ExecutionRPC = hangingUp(s.t) + "/secret" }, ErrChain, "127.0.0.1:",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -330,7 +343,12 @@ func TestKeysWithThirdPartyDeposits(t *testing.T) {
 	})
 	require.Empty(t, s.run().Differences)
 
-	adopted := wire.Stake{TxHash: p.Tx.Hex(), BlockNumber: 50, AmountGwei: 32e9, WithdrawalCredentials: p.Credentials.String()}
+	adopted := wire.Stake{
+		TxHash:                p.Tx.Hex(),
+		BlockNumber:           50,
+		AmountGwei:            32e9,
+		WithdrawalCredentials: p.Credentials.String(),
+	}
 	adopt := func(k *wire.Key) {
 		k.Adopted = adopted
 		k.State = wire.KeyStateFree

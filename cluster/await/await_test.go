@@ -38,7 +38,10 @@ func TestUntil(t *testing.T) {
 			timetest.Run(t, func(t *testing.T) {
 				began := time.Now()
 				looks := 0
-				err := Until(t.Context(), time.Second, errLate, func() (bool, error) { looks++; return tc.check(looks) })
+				err := Until(t.Context(), time.Second, errLate, func() (bool, error) {
+					looks++
+					return tc.check(looks)
+				})
 				require.ErrorIs(t, err, tc.want)
 				require.Equal(t, tc.takes, time.Since(began))
 			})

@@ -77,7 +77,9 @@ func TestSingleAlertsCanBeTurnedOff(t *testing.T) {
 	t.Parallel()
 	all, _ := alertRules(t)
 	rest, _ := alertRules(t, "--set", "metrics.alerts.disabled={KeystewardSigningPaused}")
-	require.Equal(t, slices.DeleteFunc(all, func(r alertRule) bool { return r.Alert == "KeystewardSigningPaused" }), rest)
+	require.Equal(t, slices.DeleteFunc(all, func(r alertRule) bool {
+		return r.Alert == "KeystewardSigningPaused"
+	}), rest)
 	out, err := template(t, "-f", everything, "--set", "metrics.alerts.disabled={Paused}")
 	require.Error(t, err)
 	require.Contains(t, out, "there is no alert Paused")
@@ -181,7 +183,11 @@ func TestEveryAttentionItemFiresItsAlert(t *testing.T) {
 		s.with("keysteward_leader", "a", "", throughout)
 		s.withItem("a", code, string(k.Severity()), throughout)
 		if cause, own := causeOf[code]; own {
-			values := map[string]string{"member-check": "0x240", "pod-waiting": "7200x240", "member-starved": "0+15x240"}[code]
+			values := map[string]string{
+				"member-check":   "0x240",
+				"pod-waiting":    "7200x240",
+				"member-starved": "0+15x240",
+			}[code]
 			s.with(cause.metric, "a", cause.labels, cmp.Or(values, throughout))
 		}
 		if k.Severity() == wire.SeverityCritical {
@@ -204,25 +210,32 @@ func TestAlertsFireInPrometheus(t *testing.T) {
 		newAlertCase("healthy").fires("65m", "alertname", ""),
 		(&alertCase{Name: "no scrape", Interval: "30s"}).with("keysteward_leader", "a", "", "1x4 stale").
 			fires("5m", "alertname", "KeystewardScrapeFails"),
-		newAlertCase("one node is cut off").withItem("a", "no-leader", "critical", "0x240").withItem("b", "no-leader", "critical", throughout).
+		newAlertCase("one node is cut off").withItem("a", "no-leader", "critical", "0x240").
+			withItem("b", "no-leader", "critical", throughout).
 			withItem("b", "member-lagging", "warning", throughout).fires("10m", "alertname", ""),
 		newAlertCase("the leader changes").withItem("a", "beacon-node", "warning", "1x9 0x20").
 			withItem("b", "beacon-node", "warning", "0x11 1x8 0x10").
-			fires("5m30s", "alertname", "KeystewardBeaconNodeDown").fires("7m", "alertname", "KeystewardBeaconNodeDown").
+			fires("5m30s", "alertname", "KeystewardBeaconNodeDown").fires("7m", "alertname",
+			"KeystewardBeaconNodeDown").
 			fires("14m", "alertname", ""),
-		newAlertCase("a certificate ends").with("keysteward_tls_certificate_expiry_timestamp_seconds", "a", "", throughout).
+		newAlertCase("a certificate ends").with("keysteward_tls_certificate_expiry_timestamp_seconds",
+			"a", "", throughout).
 			fires("15m", "alertname", "KeystewardCertificateEnds"),
-		newAlertCase("a proxy reaches no node").with("keysteward_proxy_requests_total", "p", `result="unanswered"`, "0+1x240").
+		newAlertCase("a proxy reaches no node").with("keysteward_proxy_requests_total", "p",
+			`result="unanswered"`, "0+1x240").
 			fires("15m", "alertname", "KeystewardProxyUnanswered"),
-		newAlertCase("a proxy loses one request").with("keysteward_proxy_requests_total", "p", `result="unanswered"`, "0x4 1x236").
+		newAlertCase("a proxy loses one request").with("keysteward_proxy_requests_total", "p",
+			`result="unanswered"`, "0x4 1x236").
 			fires("12m", "alertname", "").fires("13m", "alertname", ""),
 		newAlertCase("a proxy never becomes ready").with("keysteward_proxy_ready", "p", "", "0x240").
 			fires("30m", "alertname", "").fires("36m", "alertname", "KeystewardProxyNotReady"),
 		newAlertCase("a proxy reaches another cluster").with("keysteward_proxy_clusters", "p", "", "1x40 2x200").
 			fires("9m", "alertname", "").fires("55m", "alertname", "KeystewardProxyClustersDiffer"),
-		newAlertCase("bulk work waits").withSignatures("ATTESTATION", 1000, 0).withSignatures("AGGREGATION_SLOT", 500, 500).
+		newAlertCase("bulk work waits").withSignatures("ATTESTATION", 1000, 0).
+			withSignatures("AGGREGATION_SLOT", 500, 500).
 			withSignatures("VALIDATOR_REGISTRATION", 500, 500).fires("15m", "alertname", ""),
-		newAlertCase("bulk work hides no slow duty").withSignatures("ATTESTATION", 95, 5).withSignatures("AGGREGATION_SLOT", 1000, 0).
+		newAlertCase("bulk work hides no slow duty").withSignatures("ATTESTATION", 95, 5).
+			withSignatures("AGGREGATION_SLOT", 1000, 0).
 			fires("15m", "alertname", "KeystewardSignaturesSlow"),
 	}
 	requireAlertCases(t, scenes)
@@ -242,7 +255,11 @@ func alertCaseRules(t *testing.T) []byte {
 
 func requireAlertCasesWith(t *testing.T, rules []byte, scenes []*alertCase) {
 	t.Helper()
-	tests, err := json.Marshal(map[string]any{"rule_files": []string{"rules.json"}, "evaluation_interval": "30s", "tests": scenes})
+	tests, err := json.Marshal(map[string]any{
+		"rule_files":          []string{"rules.json"},
+		"evaluation_interval": "30s",
+		"tests":               scenes,
+	})
 	require.NoError(t, err)
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "rules.json"), rules, 0o600))

@@ -76,7 +76,8 @@ type scrapedCluster struct {
 func startScrapedCluster(t *testing.T) *scrapedCluster {
 	t.Helper()
 	c := &scrapedCluster{t: t, dir: t.TempDir(), out: new(logtest.Log), exported: map[string]string{}}
-	c.launcher = exec.Command(programs.Path(t, "keysteward-local"), "--keysteward", programs.Path(t, "keysteward"), "--dir", c.dir,
+	c.launcher = exec.Command(programs.Path(t, "keysteward-local"),
+		"--keysteward", programs.Path(t, "keysteward"), "--dir", c.dir,
 		"--api-port", "0", "--raft-port", "0", "--chain-port", "0", "--shared", "3")
 	c.launcher.Stdout = c.out
 	c.launcher.Stderr = c.out
@@ -85,7 +86,9 @@ func startScrapedCluster(t *testing.T) *scrapedCluster {
 		_ = c.launcher.Process.Signal(syscall.SIGTERM)
 		_ = c.launcher.Wait()
 	})
-	require.EventuallyWithT(t, func(ct *assert.CollectT) { require.Contains(ct, c.out.String(), "Ctrl-C stops") }, 4*patience, tick)
+	require.EventuallyWithT(t, func(ct *assert.CollectT) {
+		require.Contains(ct, c.out.String(), "Ctrl-C stops")
+	}, 4*patience, tick)
 
 	config := client.Config{TokenFile: c.file().AdminTokenFile}
 	for _, n := range c.file().Nodes {
@@ -121,7 +124,9 @@ func (c *scrapedCluster) leader() local.ClusterNode {
 // then goes on attesting, so that it misses no duties.
 func (c *scrapedCluster) voteTwice() {
 	c.t.Helper()
-	request := wire.AllocationRequest{Namespace: "default", Pod: "twice", PodUID: uuid.NewString(), Keys: 1, RemoteSigner: true}
+	request := wire.AllocationRequest{
+		Namespace: "default", Pod: "twice", PodUID: uuid.NewString(), Keys: 1, RemoteSigner: true,
+	}
 	allocation, _, err := c.api.Allocate(c.t.Context(), request, patience)
 	require.NoError(c.t, err)
 	chain := c.file().Beacon

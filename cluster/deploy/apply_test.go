@@ -177,7 +177,9 @@ func (a *api) testUpgrades(t *testing.T) {
 	t.Helper()
 	const vanishing = "--set=initJob.ttlSecondsAfterFinished=600"
 	helm := func(verb string, args ...string) []string {
-		args = append([]string{verb, "upgrades", chart, "--namespace", "more", "--kubeconfig", a.cluster.AdminKubeconfig}, args...)
+		args = append([]string{
+			verb, "upgrades", chart, "--namespace", "more", "--kubeconfig", a.cluster.AdminKubeconfig,
+		}, args...)
 		out, err := run(t, nil, programs.Path(t, "helm"), args...)
 		require.NoError(t, err, out)
 		jobs, err := a.admin.BatchV1().Jobs("more").List(t.Context(),
@@ -246,12 +248,14 @@ func (a *api) testPermissions(t *testing.T) {
 
 func (a *api) allowed(t *testing.T, account string, what authorization.ResourceAttributes) bool {
 	t.Helper()
-	review, err := a.admin.AuthorizationV1().SubjectAccessReviews().Create(t.Context(), &authorization.SubjectAccessReview{
-		Spec: authorization.SubjectAccessReviewSpec{
-			User: "system:serviceaccount:" + namespace + ":" + account, Groups: []string{"system:serviceaccounts", "system:authenticated"},
-			ResourceAttributes: &what,
-		},
-	}, metav1.CreateOptions{})
+	review, err := a.admin.AuthorizationV1().SubjectAccessReviews().Create(t.Context(),
+		&authorization.SubjectAccessReview{
+			Spec: authorization.SubjectAccessReviewSpec{
+				User:               "system:serviceaccount:" + namespace + ":" + account,
+				Groups:             []string{"system:serviceaccounts", "system:authenticated"},
+				ResourceAttributes: &what,
+			},
+		}, metav1.CreateOptions{})
 	require.NoError(t, err)
 	return review.Status.Allowed
 }
@@ -265,7 +269,11 @@ func (a *api) testInitSecrets(t *testing.T) {
 	args := slices.Clone(templates(t, objects)[job(t, objects)].Spec.Containers[0].Args)
 	args[slices.Index(args, "--kubernetes=in-cluster")] = "--kubernetes=" + kubeconfig
 	require.Eventually(t, func() bool {
-		return a.allowed(t, "keysteward-init", authorization.ResourceAttributes{Verb: "create", Resource: "secrets", Namespace: namespace})
+		return a.allowed(t, "keysteward-init", authorization.ResourceAttributes{
+			Verb:      "create",
+			Resource:  "secrets",
+			Namespace: namespace,
+		})
 	}, patience, tick)
 
 	out, err := run(t, nil, programs.Path(t, "keysteward"), args...)
@@ -298,7 +306,8 @@ func (a *api) testInitSecrets(t *testing.T) {
 	} {
 		require.False(t, a.allowed(t, "keysteward-init", what), "%+v", what)
 	}
-	require.NoError(t, a.admin.CoreV1().Secrets(namespace).Delete(t.Context(), "keysteward-kek", metav1.DeleteOptions{}))
+	require.NoError(t,
+		a.admin.CoreV1().Secrets(namespace).Delete(t.Context(), "keysteward-kek", metav1.DeleteOptions{}))
 	out, err = run(t, nil, programs.Path(t, "keysteward"), args...)
 	require.Error(t, err)
 	require.Contains(t, out, "key-encryption key lost")

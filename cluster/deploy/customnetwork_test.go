@@ -18,8 +18,11 @@ func TestServersReadACustomNetworkFromTheBeaconNode(t *testing.T) {
 	objects, _ := rendered(t, "--set", values)
 	settings := only[corev1.ConfigMap](t, objects, "ConfigMap").Data
 	require.Equal(t, "custom", settings["KEYSTEWARD_NETWORK"])
-	for _, name := range []string{"CHAIN_ID", "DEPOSIT_CONTRACT", "FORK_VERSION", "GENESIS_TIME", "GENESIS_VALIDATORS_ROOT"} {
-		require.NotContains(t, settings, "KEYSTEWARD_"+name, "a server does not start with a value that its beacon node contradicts")
+	for _, name := range []string{
+		"CHAIN_ID", "DEPOSIT_CONTRACT", "FORK_VERSION", "GENESIS_TIME", "GENESIS_VALIDATORS_ROOT",
+	} {
+		require.NotContains(t, settings, "KEYSTEWARD_"+name,
+			"a server does not start with a value that its beacon node contradicts")
 	}
 
 	objects, _ = rendered(t, "--set", values+",network.custom.chainId=3151908")
@@ -29,8 +32,10 @@ func TestServersReadACustomNetworkFromTheBeaconNode(t *testing.T) {
 func TestStartIndexesReachServersThatOnlyHaveABeaconNode(t *testing.T) {
 	t.Parallel()
 	for network, want := range map[string]string{"custom": "4711", "mainnet": ""} {
-		objects, _ := rendered(t, "--set", "beaconApi=http://beacon:5052,deposits.seedStartIndexes={4711},network.name="+network)
-		require.Equal(t, want, only[corev1.ConfigMap](t, objects, "ConfigMap").Data["KEYSTEWARD_SEED_START_INDEXES"], network)
+		objects, _ := rendered(t, "--set",
+			"beaconApi=http://beacon:5052,deposits.seedStartIndexes={4711},network.name="+network)
+		require.Equal(t, want,
+			only[corev1.ConfigMap](t, objects, "ConfigMap").Data["KEYSTEWARD_SEED_START_INDEXES"], network)
 	}
 }
 
@@ -47,7 +52,10 @@ func TestClientsGetTheFilesOfACustomNetwork(t *testing.T) {
 		"prysm":      {[]string{"--hoodi"}, []string{"--chain-config-file=/network/config.yaml"}},
 		"nimbus":     {},
 		"lodestar":   {[]string{"--network=hoodi"}, []string{"--paramsFile=/network/config.yaml"}},
-		"vero":       {[]string{"--network=hoodi"}, []string{"--network=custom", "--network-custom-config-path=/network/config.yaml"}},
+		"vero": {
+			[]string{"--network=hoodi"},
+			[]string{"--network=custom", "--network-custom-config-path=/network/config.yaml"},
+		},
 	} {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
@@ -56,9 +64,16 @@ func TestClientsGetTheFilesOfACustomNetwork(t *testing.T) {
 			custom := pod.Containers[0]
 			require.ElementsMatch(t, want.public, lackingIn(custom.Args, public.Args))
 			require.ElementsMatch(t, want.custom, lackingIn(public.Args, custom.Args))
-			require.Contains(t, custom.VolumeMounts, corev1.VolumeMount{Name: "network", MountPath: "/network", ReadOnly: true})
+			require.Contains(t, custom.VolumeMounts, corev1.VolumeMount{
+				Name:      "network",
+				MountPath: "/network",
+				ReadOnly:  true,
+			})
 			files := &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "devnet"}}
-			require.Contains(t, pod.Volumes, corev1.Volume{Name: "network", VolumeSource: corev1.VolumeSource{ConfigMap: files}})
+			require.Contains(t, pod.Volumes, corev1.Volume{
+				Name:         "network",
+				VolumeSource: corev1.VolumeSource{ConfigMap: files},
+			})
 		})
 	}
 }

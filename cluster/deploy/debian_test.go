@@ -14,6 +14,8 @@ func TestDebianServiceCanOpenATPM(t *testing.T) {
 	require.Regexp(t, "(?m)^m keysteward tss$", string(users))
 	service, err := os.ReadFile("debian/keysteward.service")
 	require.NoError(t, err)
-	require.NotRegexp(t, "(?m)^(ProtectClock|PrivateDevices|PrivateUsers|DevicePolicy|DeviceAllow)=", string(service), "it can close the TPM")
-	require.Regexp(t, "(?m)^CapabilityBoundingSet=$", string(service), "only this keeps the service from setting the clock")
+	require.NotRegexp(t, "(?m)^(ProtectClock|PrivateDevices|PrivateUsers|DevicePolicy|DeviceAllow)=",
+		string(service), "it can close the TPM")
+	require.Regexp(t, "(?m)^CapabilityBoundingSet=$", string(service),
+		"only this keeps the service from setting the clock")
 }

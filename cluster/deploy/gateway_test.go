@@ -68,7 +68,8 @@ func TestTraefikIsConfiguredOnlyWhereItServesTheIngress(t *testing.T) {
 		"ingress.className=public,ingress.traefik=true":   true,
 		"ingress.className=nginx":                         false,
 		"ingress.className=traefik,ingress.traefik=false": false,
-		`ingress.className=traefik,service.annotations.traefik\.ingress\.kubernetes\.io/service\.serverstransport=mine@file`: false,
+		`ingress.className=traefik,service.annotations.traefik\.ingress\.kubernetes\.io/` +
+			`service\.serverstransport=mine@file`: false,
 	} {
 		objects, _ := rendered(t, "--api-versions", traefikKind, "--set", ingress+values)
 		require.Equal(t, want, hasKind(objects, "ServersTransport"), values)

@@ -97,7 +97,8 @@ func TestRenderedJobVanishesAndIsRenamedWithItsPod(t *testing.T) {
 	} {
 		objects, _ := rendered(t, "--set", values)
 		job := only[batchv1.Job](t, objects, "Job")
-		require.Equal(t, new(int32(600)), job.Spec.TTLSecondsAfterFinished, "kustomize changes the image, but not the name")
+		require.Equal(t, new(int32(600)), job.Spec.TTLSecondsAfterFinished,
+			"kustomize changes the image, but not the name")
 		require.Equal(t, memory, job.Spec.Template.Spec.Containers[0].Resources.Requests.Memory().String(), values)
 		require.False(t, names[job.Name], "a Job's pod cannot change: %s", values)
 		names[job.Name] = true

@@ -45,7 +45,8 @@ func run(t *testing.T, stdin []byte, program string, args ...string) (string, er
 
 func template(t *testing.T, args ...string) (string, error) {
 	t.Helper()
-	return run(t, nil, programs.Path(t, "helm"), append([]string{"template", "keysteward", chart, "--namespace", namespace}, args...)...)
+	return run(t, nil, programs.Path(t, "helm"),
+		append([]string{"template", "keysteward", chart, "--namespace", namespace}, args...)...)
 }
 
 func rendered(t *testing.T, args ...string) (objects []unstructured.Unstructured, text string) {
@@ -88,7 +89,8 @@ func of[T any](t *testing.T, objects []unstructured.Unstructured, kind string) [
 			continue
 		}
 		typed := new(T)
-		require.NoError(t, runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(o.Object, typed, true), o.GetName())
+		require.NoError(t, runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(o.Object, typed, true),
+			o.GetName())
 		found = append(found, typed)
 	}
 	return found

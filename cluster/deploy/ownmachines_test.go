@@ -51,7 +51,9 @@ func TestOwnMachinesFromNothingToAlerts(t *testing.T) {
 	killThird()
 	alone := m.awaitMetrics(`keysteward_attention\{code="no-leader".*\} 1`, nil, "n1")
 	alone.Checks = []alertCaseCheck{{
-		Expr: `count(ALERTS{alertstate="firing",alertname="KeystewardNoLeader"})`, At: "1m", Samples: []alertCaseSample{{"{}", 1}},
+		Expr:    `count(ALERTS{alertstate="firing",alertname="KeystewardNoLeader"})`,
+		At:      "1m",
+		Samples: []alertCaseSample{{"{}", 1}},
 	}}
 	nobody := &alertCase{Name: "no node", Interval: "5m"}
 	requireAlertCasesWith(t, plainRules(t), []*alertCase{
@@ -140,7 +142,8 @@ func (m *machines) startChain() {
 		devchain.DefaultChainID, contract[1], devchain.ForkVersion)
 	genesis := "--genesis-time 1700000000 --genesis-validators-root 0x" + strings.Repeat("5a", 32)
 	m.replacements = append(m.replacements,
-		"hoodi", network, "geth.example:8545", address, "--beacon-api http://beacon.example:5052", genesis, "ADDRESS", local.WithdrawalAddress)
+		"hoodi", network, "geth.example:8545", address,
+		"--beacon-api http://beacon.example:5052", genesis, "ADDRESS", local.WithdrawalAddress)
 }
 
 // startNode adapts the manual's command for n1 to a node.
@@ -150,7 +153,8 @@ func (m *machines) startNode(name, command string) (kill func()) {
 		"--peers n1=n1", "--peers n1=n1", "n1", name, "-addr :", "-addr "+name+".example:",
 		"/etc/keysteward", `"$PWD"`, "/var/lib/keysteward", "data", "/var/log/keysteward", ".",
 	).Replace(command)
-	return m.start(fmt.Sprintf("cp kek chain/funding/* %[1]s; cd %[1]s; exec %[2]s", "certificates/nodes/"+name, command))
+	return m.start(fmt.Sprintf("cp kek chain/funding/* %[1]s; cd %[1]s; exec %[2]s",
+		"certificates/nodes/"+name, command))
 }
 
 // awaitMetrics scrapes nodes with the files of Prometheus until their metrics match wanted, but not

@@ -26,7 +26,10 @@ func requireUsualValues(t *testing.T, objects []unstructured.Unstructured, pod c
 	t.Helper()
 	spec := pod.Spec
 	require.Equal(t, []string{"login", "a", "b", "high", "plugin"},
-		[]string{spec.ImagePullSecrets[0].Name, pod.Labels["team"], pod.Annotations["note"], spec.PriorityClassName, spec.Containers[1].Name})
+		[]string{
+			spec.ImagePullSecrets[0].Name, pod.Labels["team"], pod.Annotations["note"],
+			spec.PriorityClassName, spec.Containers[1].Name,
+		})
 	require.Equal(t, "zone", spec.Affinity.PodAffinity.RequiredDuringSchedulingIgnoredDuringExecution[0].TopologyKey)
 	require.Contains(t, spec.Containers[0].Env, corev1.EnvVar{Name: "E"})
 	require.Contains(t, spec.Containers[0].VolumeMounts, corev1.VolumeMount{Name: "socket", MountPath: "/socket"})
@@ -42,7 +45,9 @@ func TestServersTakeTheUsualValues(t *testing.T) {
 	t.Parallel()
 	digest := "sha256:" + strings.Repeat("ab", 32)
 	objects, _ := rendered(t, "--set", usualValues,
-		"--set", "extraInitContainers[0].name=first,initJob.ttlSecondsAfterFinished=0,initJob.annotations.wave=one,image.digest="+digest)
+		"--set",
+		"extraInitContainers[0].name=first,initJob.ttlSecondsAfterFinished=0,initJob.annotations.wave=one,image.digest="+
+			digest)
 	set := only[appsv1.StatefulSet](t, objects, "StatefulSet")
 	pod := set.Spec.Template
 	requireUsualValues(t, objects, pod, "keysteward")
@@ -58,7 +63,9 @@ func TestServersTakeTheUsualValues(t *testing.T) {
 func TestValidatorsTakeTheUsualValues(t *testing.T) {
 	t.Parallel()
 	out, err := run(t, nil, programs.Path(t, "helm"), "template", "lido", "validators/chart", "--set", usualValues,
-		"--set", "pool=p,beaconNode=http://b,podMonitor.enabled=true,networkPolicy.enabled=true,networkPolicy.ingress[0].ports[0].port=8008",
+		"--set",
+		"pool=p,beaconNode=http://"+
+			"b,podMonitor.enabled=true,networkPolicy.enabled=true,networkPolicy.ingress[0].ports[0].port=8008",
 		"--set-string", "feeRecipient=0x"+strings.Repeat("1", 40))
 	require.NoError(t, err, out)
 	objects := parse(t, out)
@@ -67,25 +74,42 @@ func TestValidatorsTakeTheUsualValues(t *testing.T) {
 	require.Regexp(t, `(?s)kind: PodMonitor.*port: `+deployment.Spec.Template.Spec.InitContainers[0].Ports[0].Name, out)
 	policy := only[networkingv1.NetworkPolicy](t, objects, "NetworkPolicy").Spec
 	require.Equal(t, *deployment.Spec.Selector, policy.PodSelector)
-	require.Equal(t, []int32{8210, 8008}, []int32{policy.Ingress[0].Ports[0].Port.IntVal, policy.Ingress[1].Ports[0].Port.IntVal})
+	require.Equal(t, []int32{8210, 8008},
+		[]int32{policy.Ingress[0].Ports[0].Port.IntVal, policy.Ingress[1].Ports[0].Port.IntVal})
 }
 
 func TestCredentialsOfOutsideServicesComeFromSecrets(t *testing.T) {
 	t.Parallel()
-	objects, text := rendered(t, "-f", everything, "--set", "beaconApiSecret.headersKey=,deposits.executionRpcSecret.urlsKey=")
+	objects, text := rendered(t, "-f", everything, "--set",
+		"beaconApiSecret.headersKey=,deposits.executionRpcSecret.urlsKey=")
 	pod := only[appsv1.StatefulSet](t, objects, "StatefulSet").Spec.Template.Spec
 	server := pod.Containers[0]
 	urls := &corev1.SecretKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: "beacon"}, Key: "urls"}
-	require.Contains(t, server.Env, corev1.EnvVar{Name: "KEYSTEWARD_BEACON_API", ValueFrom: &corev1.EnvVarSource{SecretKeyRef: urls}})
+	require.Contains(t, server.Env, corev1.EnvVar{
+		Name:      "KEYSTEWARD_BEACON_API",
+		ValueFrom: &corev1.EnvVarSource{SecretKeyRef: urls},
+	})
 	require.NotContains(t, text, "KEYSTEWARD_BEACON_API_HEADERS_FILE")
 
 	const folder = "/var/run/keysteward/execution-rpc"
 	headers := &corev1.SecretVolumeSource{
-		SecretName: "execution", Items: []corev1.KeyToPath{{Key: "lines", Path: "headers"}}, DefaultMode: new(int32(0o440)),
+		SecretName:  "execution",
+		Items:       []corev1.KeyToPath{{Key: "lines", Path: "headers"}},
+		DefaultMode: new(int32(0o440)),
 	}
-	require.Contains(t, server.Env, corev1.EnvVar{Name: "KEYSTEWARD_EXECUTION_RPC_HEADERS_FILE", Value: folder + "/headers"})
-	require.Contains(t, server.VolumeMounts, corev1.VolumeMount{Name: "execution-rpc", MountPath: folder, ReadOnly: true})
-	require.Contains(t, pod.Volumes, corev1.Volume{Name: "execution-rpc", VolumeSource: corev1.VolumeSource{Secret: headers}})
+	require.Contains(t, server.Env, corev1.EnvVar{
+		Name:  "KEYSTEWARD_EXECUTION_RPC_HEADERS_FILE",
+		Value: folder + "/headers",
+	})
+	require.Contains(t, server.VolumeMounts, corev1.VolumeMount{
+		Name:      "execution-rpc",
+		MountPath: folder,
+		ReadOnly:  true,
+	})
+	require.Contains(t, pod.Volumes, corev1.Volume{
+		Name:         "execution-rpc",
+		VolumeSource: corev1.VolumeSource{Secret: headers},
+	})
 
 	_, text = rendered(t, "--set", "beaconApiSecret=null,deposits.executionRpcSecret=null")
 	require.NotContains(t, text, "secretKeyRef", "the values of earlier charts lack both")
@@ -99,7 +123,8 @@ func TestBothChartsTakeExtraObjects(t *testing.T) {
 		chart:              "podLabels.a=b",
 		"validators/chart": "pool=p,beaconNode=http://b,feeRecipient=0x" + strings.Repeat("1", 40),
 	} {
-		out, err := run(t, nil, programs.Path(t, "helm"), "template", "r", path, "--set-json", extra, "--set-string", values)
+		out, err := run(t, nil, programs.Path(t, "helm"), "template", "r", path,
+			"--set-json", extra, "--set-string", values)
 		require.NoError(t, err, out)
 		require.Subset(t, uniqueNames(t, out), []string{"Secret/r-map", "Secret/r-text"}, path)
 	}

@@ -58,11 +58,14 @@ func TestChartsWorkTwiceAsDependenciesWithoutUserIDs(t *testing.T) {
 	require.NoError(t, err, text)
 	objects := parse(t, text)
 	names := uniqueNames(t, text)
-	require.Subset(t, names, []string{"Deployment/staking", "Deployment/west", "StatefulSet/staking-red", "CronJob/staking-blue-renew"})
+	require.Subset(t, names, []string{
+		"Deployment/staking", "Deployment/west", "StatefulSet/staking-red", "CronJob/staking-blue-renew",
+	})
 	for name, pod := range templates(t, objects) {
 		security := pod.Spec.SecurityContext
 		require.True(t, *security.RunAsNonRoot, name)
-		require.Equal(t, []*int64{nil, nil, nil}, []*int64{security.RunAsUser, security.RunAsGroup, security.FSGroup}, name)
+		require.Equal(t, []*int64{nil, nil, nil},
+			[]*int64{security.RunAsUser, security.RunAsGroup, security.FSGroup}, name)
 		for _, d := range of[appsv1.Deployment](t, objects, "Deployment") {
 			selected := labels.SelectorFromSet(d.Spec.Selector.MatchLabels).Matches(labels.Set(pod.Labels))
 			require.Equal(t, name == "Deployment/"+d.Name, selected, "%s selects %s", d.Name, name)
@@ -74,7 +77,8 @@ func TestCopiesOfTheValidatorsChartNeverCollide(t *testing.T) {
 	t.Parallel()
 	text, err := renderParent(t, "--set", "west.fullnameOverride=,west.serviceAccount.create=true")
 	require.NoError(t, err, text)
-	require.Subset(t, uniqueNames(t, text), []string{"Deployment/staking", "Deployment/staking-east", "ServiceAccount/validator"})
+	require.Subset(t, uniqueNames(t, text),
+		[]string{"Deployment/staking", "Deployment/staking-east", "ServiceAccount/validator"})
 }
 
 func uniqueNames(t *testing.T, manifests string) (names []string) {
@@ -99,7 +103,8 @@ func TestPodsKeepTheirUserWithoutTheValue(t *testing.T) {
 func TestStarterValuesRenderWithoutACluster(t *testing.T) {
 	t.Parallel()
 	rendered(t, "-f", "start/keysteward.yaml")
-	text, err := run(t, nil, programs.Path(t, "helm"), "template", "main", "validators/chart", "-f", "start/validators.yaml",
+	text, err := run(t, nil, programs.Path(t, "helm"), "template", "main", "validators/chart",
+		"-f", "start/validators.yaml",
 		"--set-string", "feeRecipient=0x000000000000000000000000000000000000dEaD,keysteward.caFrom=")
 	require.NoError(t, err, text)
 	require.Contains(t, text, `configMap: {name: "keysteward-ca"}`)

@@ -64,7 +64,8 @@ func TestCertificateHasThePublicNames(t *testing.T) {
 			// helm upgrade --reuse-values
 			"publicNames=null,ingress=null,oidc=null,service.publicPort=null": nil,
 		} {
-			require.ElementsMatch(t, slices.Concat(internal, want), apiNames(t, issuer+","+values), "%s,%s", issuer, values)
+			require.ElementsMatch(t, slices.Concat(internal, want), apiNames(t, issuer+","+values), "%s,%s",
+				issuer, values)
 		}
 	}
 }
@@ -100,10 +101,14 @@ func TestIngressServesThePublicNamesAndForwards(t *testing.T) {
 	require.Equal(t, "HTTPS", ingress.Annotations["nginx.ingress.kubernetes.io/backend-protocol"])
 	require.Equal(t, "0", ingress.Annotations["nginx.ingress.kubernetes.io/proxy-body-size"], "a backup has any size")
 	require.Equal(t, "32k", ingress.Annotations["nginx.ingress.kubernetes.io/proxy-buffer-size"])
-	require.Equal(t, []networkingv1.IngressTLS{{Hosts: []string{"keys.example.org"}, SecretName: "public-tls"}}, ingress.Spec.TLS)
+	require.Equal(t, []networkingv1.IngressTLS{{Hosts: []string{"keys.example.org"}, SecretName: "public-tls"}},
+		ingress.Spec.TLS)
 	require.Len(t, ingress.Spec.Rules, 1)
 	require.Equal(t, "keys.example.org", ingress.Spec.Rules[0].Host)
-	require.Equal(t, &networkingv1.IngressServiceBackend{Name: "keysteward", Port: networkingv1.ServiceBackendPort{Name: "api"}},
+	require.Equal(t, &networkingv1.IngressServiceBackend{
+		Name: "keysteward",
+		Port: networkingv1.ServiceBackendPort{Name: "api"},
+	},
 		ingress.Spec.Rules[0].HTTP.Paths[0].Backend.Service)
 
 	objects, text = rendered(t, "--set", "publicNames={a.test},service.publicPort=443")
@@ -133,7 +138,8 @@ func notes(t *testing.T, args ...string) string {
 	kubernetes := httptest.NewServer(http.NotFoundHandler())
 	defer kubernetes.Close()
 	text, err := run(t, nil, programs.Path(t, "helm"), append([]string{
-		"install", "keysteward", chart, "--dry-run=client", "--kubeconfig", os.DevNull, "--kube-apiserver", kubernetes.URL,
+		"install", "keysteward", chart, "--dry-run=client", "--kubeconfig", os.DevNull,
+		"--kube-apiserver", kubernetes.URL,
 	}, args...)...)
 	require.NoError(t, err, text)
 	_, printed, found := strings.Cut(text, "\nNOTES:\n")
@@ -169,13 +175,15 @@ func (a *api) testNewPublicName(t *testing.T) {
 	const in = "public"
 	helm := func(args ...string) string {
 		out, err := run(t, nil, programs.Path(t, "helm"), append([]string{
-			"upgrade", "--install", "keysteward", chart, "-n", in, "--create-namespace", "--kubeconfig", a.cluster.AdminKubeconfig,
+			"upgrade", "--install", "keysteward", chart, "-n", in, "--create-namespace",
+			"--kubeconfig", a.cluster.AdminKubeconfig,
 		}, args...)...)
 		require.NoError(t, err, out)
 		return out
 	}
 	runJob := func(component string) {
-		jobs, err := a.admin.BatchV1().Jobs(in).List(t.Context(), metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=" + component})
+		jobs, err := a.admin.BatchV1().Jobs(in).List(t.Context(),
+			metav1.ListOptions{LabelSelector: "app.kubernetes.io/component=" + component})
 		require.NoError(t, err)
 		require.Len(t, jobs.Items, 1)
 		args := jobs.Items[0].Spec.Template.Spec.Containers[0].Args
@@ -198,5 +206,6 @@ func (a *api) testNewPublicName(t *testing.T) {
 	require.NoError(t, err)
 	assert.Subset(t, pair.Leaf.DNSNames, []string{"old.test", "new.test"})
 	assert.NotContains(t, helm("--set", signInAt("new.test")), "create job")
-	assert.Contains(t, helm("--set", "publicNames={third.test},renewal.enabled=false"), "may not be valid for third.test")
+	assert.Contains(t, helm("--set", "publicNames={third.test},renewal.enabled=false"),
+		"may not be valid for third.test")
 }

@@ -73,14 +73,16 @@ func TestNodesGetNoKeyOfACAOrOfTheAdmin(t *testing.T) {
 		}
 		mounted = append(mounted, strings.Join(parts, " "))
 	}
-	require.ElementsMatch(t, []string{"keysteward-api-tls", "keysteward-raft-tls", "keysteward-kek", "keysteward-admin tls.crt"}, mounted)
+	require.ElementsMatch(t,
+		[]string{"keysteward-api-tls", "keysteward-raft-tls", "keysteward-kek", "keysteward-admin tls.crt"}, mounted)
 }
 
 // testRenewal runs the program with the arguments and permissions of the CronJob.
 func (a *api) testRenewal(t *testing.T, objects []unstructured.Unstructured, initArgs []string) {
 	t.Helper()
 	program := programs.Path(t, "keysteward")
-	require.NoError(t, a.admin.CoreV1().Secrets(namespace).Delete(t.Context(), "keysteward-admin", metav1.DeleteOptions{}))
+	require.NoError(t, a.admin.CoreV1().Secrets(namespace).Delete(t.Context(),
+		"keysteward-admin", metav1.DeleteOptions{}))
 	out, err := run(t, nil, program, slices.Concat(initArgs, []string{"--admin-lifetime=1s"})...)
 	require.NoError(t, err, out)
 	before := a.secrets(t)

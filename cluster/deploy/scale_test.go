@@ -23,7 +23,9 @@ func (a *api) testScaling(t *testing.T) {
 		name    = "scales-keysteward"
 	)
 	helm := func(verb, set string, more ...string) (string, error) {
-		args := append([]string{verb, release, chart, "--namespace", "more", "--kubeconfig", a.cluster.AdminKubeconfig, "--set", set}, more...)
+		args := append([]string{
+			verb, release, chart, "--namespace", "more", "--kubeconfig", a.cluster.AdminKubeconfig, "--set", set,
+		}, more...)
 		return run(t, nil, programs.Path(t, "helm"), args...)
 	}
 	replicas := func() int {
@@ -48,7 +50,8 @@ func (a *api) testScaling(t *testing.T) {
 		{"replicas=7,founders=3,extraArgs={--heartbeat-timeout=2s}", "", 7},
 		{"replicas=5,founders=3", "", 5},
 		{"replicas=3,founders=3", "", 3},
-		{"replicas=1,founders=3", "but 3 pods run: the remaining members would not be a majority, and the cluster would stop", 3},
+		{"replicas=1,founders=3", "but 3 pods run: " +
+			"the remaining members would not be a majority, and the cluster would stop", 3},
 	} {
 		out, err := helm("upgrade", step.set)
 		if step.says == "" {

@@ -56,7 +56,8 @@ func TestValidators(t *testing.T) {
 			require.Less(t, int64(ask.PeriodSeconds*ask.FailureThreshold)+*ask.TerminationGracePeriodSeconds, int64(90),
 				"half of the shortest lease")
 			for _, c := range containers(spec) {
-				require.Nil(t, c.SecurityContext.RunAsUser, "%s: all are of one user, so that the sidecar may end them", c.Name)
+				require.Nil(t, c.SecurityContext.RunAsUser,
+					"%s: all are of one user, so that the sidecar may end them", c.Name)
 			}
 			for _, v := range spec.Volumes {
 				if v.EmptyDir != nil {
@@ -64,10 +65,12 @@ func TestValidators(t *testing.T) {
 				}
 			}
 			for _, m := range validator.VolumeMounts {
-				require.Equal(t, "keys", m.Name, "neither the token nor the lease's deadline is the validator's business")
+				require.Equal(t, "keys", m.Name,
+					"neither the token nor the lease's deadline is the validator's business")
 			}
 			// A slashing protection file must be imported, because the nodes rely on it.
-			written := slices.Contains(spec.InitContainers[0].Args, "--slashing-protection=/keys/slashing-protection.json")
+			written := slices.Contains(spec.InitContainers[0].Args,
+				"--slashing-protection=/keys/slashing-protection.json")
 			require.Equal(t, written, slices.Contains(names, "slashing-protection"))
 			require.Equal(t, variant != ".", written)
 			requireFlags(t, objects)
@@ -79,7 +82,10 @@ func TestValidators(t *testing.T) {
 func TestExamplesDoNotStartWithoutFeeRecipient(t *testing.T) {
 	t.Parallel()
 	fromUser := corev1.EnvVar{Name: "FEE_RECIPIENT", ValueFrom: &corev1.EnvVarSource{
-		ConfigMapKeyRef: &corev1.ConfigMapKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: "fee-recipient"}, Key: "address"},
+		ConfigMapKeyRef: &corev1.ConfigMapKeySelector{
+			LocalObjectReference: corev1.LocalObjectReference{Name: "fee-recipient"},
+			Key:                  "address",
+		},
 	}}
 	for _, client := range []string{"lighthouse", "prysm"} {
 		objects, text := kustomized(t, "validators", client)
@@ -106,11 +112,15 @@ func TestChartAcceptsPodsOfTheExample(t *testing.T) {
 	require.Contains(t, spec.InitContainers[0].Args, "--keys=4")
 	for _, v := range spec.Volumes {
 		if v.Projected != nil {
-			require.Equal(t, settings["KEYSTEWARD_POD_TOKEN_AUDIENCE"], v.Projected.Sources[0].ServiceAccountToken.Audience)
+			require.Equal(t, settings["KEYSTEWARD_POD_TOKEN_AUDIENCE"],
+				v.Projected.Sources[0].ServiceAccountToken.Audience)
 		}
 	}
 	certificate := templates(t, chart)[job(t, chart)].Spec.Containers[0].Args
-	require.Contains(t, spec.InitContainers[0].Env, corev1.EnvVar{Name: "KEYSTEWARD_SERVER", Value: "https://keysteward.keysteward.svc:8200"})
+	require.Contains(t, spec.InitContainers[0].Env, corev1.EnvVar{
+		Name:  "KEYSTEWARD_SERVER",
+		Value: "https://keysteward.keysteward.svc:8200",
+	})
 	require.True(t, slices.ContainsFunc(certificate, func(arg string) bool {
 		return slices.Contains(splitNames(arg), "keysteward.keysteward.svc")
 	}), "the certificate is for the name under which pods call")

@@ -89,7 +89,8 @@ func validatorsNotes(t *testing.T, values ...string) string {
 	// Only helm install prints notes. The stand-in keeps it away from the developer's cluster.
 	kubernetes := httptest.NewServer(http.NotFoundHandler())
 	defer kubernetes.Close()
-	text, err := validatorsHelm(t, values, "install", "--dry-run=client", "--kubeconfig", os.DevNull, "--kube-apiserver", kubernetes.URL)
+	text, err := validatorsHelm(t, values, "install", "--dry-run=client",
+		"--kubeconfig", os.DevNull, "--kube-apiserver", kubernetes.URL)
 	require.NoError(t, err, text)
 	_, notes, found := strings.Cut(text, "\nNOTES:\n")
 	require.True(t, found, text)
@@ -103,11 +104,13 @@ func TestValidatorsChart(t *testing.T) {
 	for client := range validatorClients {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
-			text, err := validatorsChart(t, "client="+client, "image=client", "group=site-a", "extraArgs={--graffiti=a: b}")
+			text, err := validatorsChart(t, "client="+client, "image=client", "group=site-a",
+				"extraArgs={--graffiti=a: b}")
 			require.NoError(t, err, text)
 			objects := parse(t, text)
 			deployment := only[appsv1.Deployment](t, objects, "Deployment").Spec
-			require.Equal(t, deployment.Selector, only[policyv1.PodDisruptionBudget](t, objects, "PodDisruptionBudget").Spec.Selector)
+			require.Equal(t, deployment.Selector,
+				only[policyv1.PodDisruptionBudget](t, objects, "PodDisruptionBudget").Spec.Selector)
 			require.Zero(t, deployment.Strategy.RollingUpdate.MaxUnavailable.IntValue())
 			spec := deployment.Template.Spec
 			require.Equal(t, only[corev1.ServiceAccount](t, objects, "ServiceAccount").Name, spec.ServiceAccountName)
@@ -146,7 +149,8 @@ func TestValidatorsChartDefaults(t *testing.T) {
 			pod := validatorPod(t, "client="+client)
 			require.Regexp(t, "^"+want.repository+`:\S*\d+\.\d+\.\d+$`, pod.Containers[0].Image)
 			require.NotContains(t, pod.Containers[0].Args, want.builder)
-			require.NotContains(t, strings.Join(pod.InitContainers[0].Args, " "), "--group", "released proxies lack this flag")
+			require.NotContains(t, strings.Join(pod.InitContainers[0].Args, " "), "--group",
+				"released proxies lack this flag")
 		})
 	}
 }
@@ -198,7 +202,8 @@ func TestValidatorsChartTurnsBuildersOn(t *testing.T) {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
 			without := validatorPod(t, "client="+client).Containers[0].Args
-			require.Equal(t, append(without, want.builder), validatorPod(t, "client="+client, "builder=true").Containers[0].Args)
+			require.Equal(t, append(without, want.builder),
+				validatorPod(t, "client="+client, "builder=true").Containers[0].Args)
 		})
 	}
 }
@@ -222,20 +227,24 @@ func TestValidatorsChartTakesSeveralBeaconNodes(t *testing.T) {
 func TestOwnClientGetsAllBeaconNodes(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, []string{"--nodes=http://beacon:5052"}, validatorPod(t, ownClient).Containers[0].Args)
-	require.Equal(t, []string{"--nodes=http://a,http://b"}, validatorPod(t, ownClient, twoBeaconNodes).Containers[0].Args)
+	require.Equal(t, []string{"--nodes=http://a,http://b"},
+		validatorPod(t, ownClient, twoBeaconNodes).Containers[0].Args)
 }
 
 // After helm upgrade --reuse-values, the values that the earlier chart did not have are missing.
 func TestValidatorsChartNeedsNoNewValues(t *testing.T) {
 	t.Parallel()
-	const missing = "group=null,beaconNodes=null,builder=null,clients.nimbus.builderArgs=null,clients.nimbus.flagPerBeaconNode=null"
+	const missing = "group=null,beaconNodes=null,builder=null,clients.nimbus.builderA" +
+		"rgs=null,clients.nimbus.flagPerBeaconNode=null"
 	require.Equal(t, validatorPod(t, "client=nimbus"), validatorPod(t, "client=nimbus", missing))
 }
 
 func TestLifetimeOfThePodTokenIsAValue(t *testing.T) {
 	t.Parallel()
 	for value, want := range map[string]int64{
-		"client=prysm": 86400, "keysteward.tokenExpirationSeconds=null": 86400, "keysteward.tokenExpirationSeconds=600": 600,
+		"client=prysm":                           86400,
+		"keysteward.tokenExpirationSeconds=null": 86400,
+		"keysteward.tokenExpirationSeconds=600":  600,
 	} {
 		var lifetimes []int64
 		for _, volume := range validatorPod(t, value).Volumes {

@@ -38,19 +38,23 @@ func (c Chain) AttestationSince(source, slot int64, variant byte) []byte {
 	target := slot / c.SlotsPerEpoch
 	return fmt.Appendf(nil, `{"type":"ATTESTATION",%s,"attestation":{"slot":"%d","index":"0","beacon_block_root":"%s",`+
 		`"source":{"epoch":"%d","root":"%s"},"target":{"epoch":"%d","root":"%s"}}}`,
-		c.forkInfoJSON(), slot, fakeRoot("block", slot, variant), source, fakeRoot("epoch", source, 0), target, fakeRoot("epoch", target, 0))
+		c.forkInfoJSON(), slot, fakeRoot("block", slot, variant), source,
+		fakeRoot("epoch", source, 0), target, fakeRoot("epoch", target, 0))
 }
 
 // Block is the request to sign a block.
 func (c Chain) Block(slot int64, variant byte) []byte {
-	return fmt.Appendf(nil, `{"type":"BLOCK_V2",%s,"beacon_block":{"version":"ELECTRA","block_header":{"slot":"%d","proposer_index":"1",`+
-		`"parent_root":"%s","state_root":"%s","body_root":"%s"}}}`,
-		c.forkInfoJSON(), slot, fakeRoot("block", slot-1, 0), fakeRoot("state", slot, variant), fakeRoot("body", slot, variant))
+	return fmt.Appendf(nil,
+		`{"type":"BLOCK_V2",%s,"beacon_block":{"version":"ELECTRA","block_header":{"slot":"%d","proposer_index":"1",`+
+			`"parent_root":"%s","state_root":"%s","body_root":"%s"}}}`,
+		c.forkInfoJSON(), slot, fakeRoot("block", slot-1, 0), fakeRoot("state", slot, variant),
+		fakeRoot("body", slot, variant))
 }
 
 // SyncMessage is the request to sign a sync committee message, which cannot be slashed.
 func (c Chain) SyncMessage(slot int64) []byte {
-	return fmt.Appendf(nil, `{"type":"SYNC_COMMITTEE_MESSAGE",%s,"sync_committee_message":{"beacon_block_root":"%s","slot":"%d"}}`,
+	return fmt.Appendf(nil,
+		`{"type":"SYNC_COMMITTEE_MESSAGE",%s,"sync_committee_message":{"beacon_block_root":"%s","slot":"%d"}}`,
 		c.forkInfoJSON(), fakeRoot("block", slot, 0), slot)
 }
 
@@ -67,7 +71,8 @@ func Registration(pubkey, feeRecipient string) []byte {
 }
 
 func (c Chain) forkInfoJSON() string {
-	return `"fork_info":{"fork":{"previous_version":"0x05000000","current_version":"0x05000000","epoch":"0"},"genesis_validators_root":"` +
+	return `"fork_info":{"fork":{"previous_version":"0x05000000",` +
+		`"current_version":"0x05000000","epoch":"0"},"genesis_validators_root":"` +
 		c.GenesisValidatorsRoot + `"}`
 }
 

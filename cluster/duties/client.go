@@ -56,7 +56,9 @@ func (c *Client) Sign(ctx context.Context, pubkey string, message []byte) (signa
 
 // SignAt returns the signature of a message. It asks the nodes in turn, starting at the index
 // first, until one signs or refuses. It also returns the index of the node that it asked last.
-func (c *Client) SignAt(ctx context.Context, first int, pubkey string, message []byte) (signature string, node int, err error) {
+func (c *Client) SignAt(
+	ctx context.Context, first int, pubkey string, message []byte,
+) (signature string, node int, err error) {
 	for i := range c.urls {
 		node = (first + i) % len(c.urls)
 		var final bool
@@ -68,7 +70,9 @@ func (c *Client) SignAt(ctx context.Context, first int, pubkey string, message [
 	return signature, node, err
 }
 
-func (c *Client) try(ctx context.Context, url, pubkey string, message []byte) (signature string, final bool, err error) {
+func (c *Client) try(
+	ctx context.Context, url, pubkey string, message []byte,
+) (signature string, final bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
 	defer cancel()
 	status, body, err := c.do(ctx, http.MethodPost, url+"/api/v1/eth2/sign/"+pubkey, message)

@@ -27,7 +27,8 @@ func (l *launcher) awaitAttestations(ctx context.Context) error {
 		err = l.awaitNoMissedDuties(limited, i)
 	}
 	if err != nil && ctx.Err() == nil {
-		l.console.printf("  The example validators may still miss duties: see keysteward status, and the logs in %s\n", l.folder.pathTo("validators"))
+		l.console.printf("  The example validators may still miss duties: see keysteward status, and the logs in %s\n",
+			l.folder.pathTo("validators"))
 	}
 	return context.Cause(ctx)
 }

@@ -68,7 +68,8 @@ func awaitNode(ctx context.Context, v *supervisor, i int) error {
 		return readiness.Ready, nil
 	})
 	if errors.Is(err, ErrNode) {
-		return fmt.Errorf("%w: %s: %s. End of %s:\n%s", ErrNode, nodeName(i), reason, v.config.logPath(i), LogTail(v.config.logPath(i)))
+		return fmt.Errorf("%w: %s: %s. End of %s:\n%s",
+			ErrNode, nodeName(i), reason, v.config.logPath(i), LogTail(v.config.logPath(i)))
 	}
 	return err
 }

@@ -67,7 +67,8 @@ func runChain(ctx context.Context, dir, listen string, out, log io.Writer, signa
 		_ = chain.Close()
 		return err
 	}
-	fmt.Fprintf(out, "chain running at %s until Ctrl-C\n  %s\n  %s\n", chain.RPC(), values, filepath.Dir(account.Keystore))
+	fmt.Fprintf(out, "chain running at %s until Ctrl-C\n  %s\n  %s\n",
+		chain.RPC(), values, filepath.Dir(account.Keystore))
 	for {
 		select {
 		case s := <-signals:
@@ -94,6 +95,6 @@ deposits:
   maxPerDay: 1000
 # No validators sign on this chain, so the quarantine can be short.
 extraArgs: [--rest-after-proof=5s]
-`, chain.ChainID(), chain.DepositContract(), devchain.ForkVersion, chain.RPC(), account.Address, filepath.Base(account.Keystore),
-		filepath.Base(account.Password))
+`, chain.ChainID(), chain.DepositContract(), devchain.ForkVersion, chain.RPC(), account.Address,
+		filepath.Base(account.Keystore), filepath.Base(account.Password))
 }

@@ -26,7 +26,11 @@ func (l *launcher) saveContext(ctx context.Context) savedContext {
 		return savedContext{}
 	}
 	return saveContext(ctx, contexts.Path(os.LookupEnv), contexts.Context{
-		Name: l.options.Context, Servers: l.config.apiURLs(), CAFile: l.config.tls.ca(), TokenFile: l.config.tokens.Admin, LocalDir: l.folder.path,
+		Name:      l.options.Context,
+		Servers:   l.config.apiURLs(),
+		CAFile:    l.config.tls.ca(),
+		TokenFile: l.config.tokens.Admin,
+		LocalDir:  l.folder.path,
 	})
 }
 
@@ -38,12 +42,15 @@ func saveContext(ctx context.Context, path string, c contexts.Context) savedCont
 	err := contexts.Update(ctx, path, func(f *contexts.File) error {
 		old, replaces := f.Get(c.Name)
 		if replaces && old.LocalDir == "" {
-			return errors.New("another cluster has this name." + noteLineBreak + "WARNING: commands with --context " + c.Name + " go to that cluster." +
+			return errors.New("another cluster has this name." + noteLineBreak +
+				"WARNING: commands with --context " + c.Name + " go to that cluster." +
 				noteLineBreak + "Choose another name: --context NAME, with --quickstart for the examples")
 		}
 		f.Set(c)
 		if current, found := f.Get(f.Current); found && current.LocalDir == "" {
-			note = fmt.Sprintf("%s. WARNING: commands without --context %[1]s still go to %s.%sTo switch: keysteward context use %[1]s",
+			note = fmt.Sprintf(
+				"%s. WARNING: commands without --context %[1]s still go to %s.%sTo switch: "+
+					"keysteward context use %[1]s",
 				c.Name, f.Current, noteLineBreak)
 		} else {
 			note = c.Name + ", now the current one in " + path

@@ -15,10 +15,34 @@ func TestLauncherLeavesRealContextsAlone(t *testing.T) {
 		before                       contexts.Context
 		current, server, saved, note string
 	}{
-		"earlier run":  {contexts.Context{Name: "local", LocalDir: "/old"}, "local", "new", "local", "now the current one"},
-		"other folder": {contexts.Context{Name: "local", LocalDir: "/old"}, "local", "new", "local", "to the development cluster in /old."},
-		"other name":   {contexts.Context{Name: "dev", LocalDir: "/old"}, "local", "new", "local", "To switch back: keysteward context use dev"},
-		"name warned":  {contexts.Context{Name: "local"}, "local", "old", "", "WARNING: commands with --context local go to that cluster"},
+		"earlier run": {
+			contexts.Context{Name: "local", LocalDir: "/old"},
+			"local",
+			"new",
+			"local",
+			"now the current one",
+		},
+		"other folder": {
+			contexts.Context{Name: "local", LocalDir: "/old"},
+			"local",
+			"new",
+			"local",
+			"to the development cluster in /old.",
+		},
+		"other name": {
+			contexts.Context{Name: "dev", LocalDir: "/old"},
+			"local",
+			"new",
+			"local",
+			"To switch back: keysteward context use dev",
+		},
+		"name warned": {
+			contexts.Context{Name: "local"},
+			"local",
+			"old",
+			"",
+			"WARNING: commands with --context local go to that cluster",
+		},
 		"real cluster": {contexts.Context{Name: "prod"}, "prod", "old", "local", "still go to prod"},
 		"name taken":   {contexts.Context{Name: "local"}, "local", "old", "", "was not saved"},
 	} {
@@ -32,7 +56,11 @@ func TestLauncherLeavesRealContextsAlone(t *testing.T) {
 				return nil
 			}))
 			s := exampleSummary()
-			s.Context = saveContext(t.Context(), path, contexts.Context{Name: "local", Servers: []string{"new"}, LocalDir: "/new"})
+			s.Context = saveContext(t.Context(), path, contexts.Context{
+				Name:     "local",
+				Servers:  []string{"new"},
+				LocalDir: "/new",
+			})
 			require.Equal(t, c.saved, s.Context.name)
 			require.Contains(t, s.String(), c.note)
 			f, err := contexts.Read(path)

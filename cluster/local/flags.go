@@ -94,10 +94,12 @@ func Command(version string, signals <-chan os.Signal) *cobra.Command {
 func bind(cmd *cobra.Command, o *Options) {
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.BoolVar(&o.quickstart, flagQuickstart, false, "start the example cluster, as without flags; other flags change it")
+	f.BoolVar(&o.quickstart, flagQuickstart, false,
+		"start the example cluster, as without flags; other flags change it")
 	f.StringVar(&o.Dir, "dir", DefaultDir, "data folder; created if missing")
 	f.IntVar(&o.Nodes, "nodes", 0, fmt.Sprintf("number of nodes (default: as before, else %d)", DefaultNodes))
-	f.IntVar(&o.APIPort.Number, flagAPIPort, DefaultAPIPort, "API port of the first node; the others use the next ones (0: any free ports)")
+	f.IntVar(&o.APIPort.Number, flagAPIPort, DefaultAPIPort,
+		"API port of the first node; the others use the next ones (0: any free ports)")
 	f.IntVar(&o.RaftPort.Number, flagRaftPort, DefaultRaftPort,
 		"Raft port of the first node; the others use the next ones (0: any free ports)")
 	f.IntVar(&o.ChainPort.Number, flagChainPort, DefaultChainPort, "JSON-RPC port of the chain (0: any free port)")
@@ -105,11 +107,14 @@ func bind(cmd *cobra.Command, o *Options) {
 		"initial balance of a new cluster's funding account in ETH (default: plenty, except with --quickstart); "+
 			"'keysteward-local fund' adds to it")
 	f.IntVar(&o.Examples, "examples", 0, "number of example pods that get two keys each")
-	f.IntVar(&o.Validators, "validators", 0, "number of example validators that sign through the cluster, with two keys each")
-	f.IntVar(&o.Shared, "shared", 0, "number of example validators that divide the six keys of a shared pool, with two copies of each")
+	f.IntVar(&o.Validators, "validators", 0,
+		"number of example validators that sign through the cluster, with two keys each")
+	f.IntVar(&o.Shared, "shared", 0,
+		"number of example validators that divide the six keys of a shared pool, with two copies of each")
 	f.BoolVar(&o.TLS, "tls", false, "use TLS on both ports, with generated certificates; cannot be disabled later")
 	f.StringArrayVar(&o.NodeFlags, "node-flag", nil,
-		"flag of 'keysteward server' for every node, such as --node-flag=--spare-keys=4; overrides the launcher's; can be repeated")
+		"flag of 'keysteward server' for every node, such as --node-flag=--spare-keys=4; "+
+			"overrides the launcher's; can be repeated")
 	f.StringVar(&o.Context, "context", "",
 		"save a context of this name for keysteward; it becomes the current one unless that is a real cluster's")
 	f.BoolVar(&o.Once, "once", false, "stop once the examples have their keys; exit code 0 if successful")

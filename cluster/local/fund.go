@@ -86,7 +86,8 @@ func openFaucet(dir string) (*keystore.Key, error) {
 	account := fundingAccountIn(filepath.Join(dir, faucetFolder))
 	raw, err := os.ReadFile(account.Keystore)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("%w: the funding account in %s started with plenty; only clusters created with --%s need this command",
+		return nil, fmt.Errorf(
+			"%w: the funding account in %s started with plenty; only clusters created with --%s need this command",
 			ErrUsage, dir, flagFundingETH)
 	}
 	if err != nil {

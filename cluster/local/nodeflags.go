@@ -142,7 +142,8 @@ func (cfg *clusterConfig) sealArgs(i int) []string {
 // clientArgs returns the arguments of a client command. The parameter token is the path of a token
 // file.
 func (cfg *clusterConfig) clientArgs(token, name string, args ...string) []string {
-	access := append([]string{name, "--server", strings.Join(cfg.apiURLs(), ","), "--token-file", token}, cfg.tls.clientArgs()...)
+	access := append([]string{name, "--server", strings.Join(cfg.apiURLs(), ","), "--token-file", token},
+		cfg.tls.clientArgs()...)
 	return append(access, args...)
 }
 

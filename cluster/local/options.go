@@ -82,7 +82,8 @@ func (o Options) check() error {
 		return fmt.Errorf("%w: --nodes %d: expected 1 to %d", ErrUsage, o.Nodes, maxNodes)
 	}
 	if o.FundingETH > maxFundingETH {
-		return fmt.Errorf("%w: --%s %d: expected at most %d", ErrUsage, flagFundingETH, o.FundingETH, uint64(maxFundingETH))
+		return fmt.Errorf("%w: --%s %d: expected at most %d",
+			ErrUsage, flagFundingETH, o.FundingETH, uint64(maxFundingETH))
 	}
 	if o.Examples < 0 || o.Examples > 1000 {
 		return fmt.Errorf("%w: --examples %d: expected 0 to 1000", ErrUsage, o.Examples)
@@ -106,7 +107,8 @@ func (o Options) checkPorts() error {
 		last int
 	}{{flagAPIPort, o.APIPort, maxNodes}, {flagRaftPort, o.RaftPort, maxNodes}, {flagChainPort, o.ChainPort, 1}} {
 		if p.port.Number < 0 || p.port.Number+p.last-1 > 65535 {
-			return fmt.Errorf("%w: --%s %d: expected 0 (any free ports) to %d", ErrUsage, p.flag, p.port.Number, 65536-p.last)
+			return fmt.Errorf("%w: --%s %d: expected 0 (any free ports) to %d",
+				ErrUsage, p.flag, p.port.Number, 65536-p.last)
 		}
 	}
 	return nil

@@ -58,7 +58,8 @@ func choosePorts(ctx context.Context, o Options, f *dataFolder, nodes int) (port
 		return p, err
 	}
 	if !f.isNew && !slices.Equal(p.Raft, before.Raft) {
-		return p, fmt.Errorf("%w: --%s %d: the cluster in %s uses the ports %d to %d: omit the flag, or use another --dir",
+		return p, fmt.Errorf(
+			"%w: --%s %d: the cluster in %s uses the ports %d to %d: omit the flag, or use another --dir",
 			ErrUsage, flagRaftPort, o.RaftPort.Number, f.path, before.Raft[0], before.Raft[nodes-1])
 	}
 	p.API, err = c.choose(ctx, flagAPIPort, o.APIPort, before.API, nodes)
@@ -104,7 +105,9 @@ func (c *portChooser) choose(ctx context.Context, flag string, wanted Port, befo
 		switch {
 		case err == nil:
 		case remembered && flag == flagRaftPort:
-			return nil, fmt.Errorf("--%s: %w; the cluster cannot change it: stop the program that uses it, or use another --dir", flag, err)
+			return nil, fmt.Errorf(
+				"--%s: %w; the cluster cannot change it: stop the program that uses it, or use another --dir",
+				flag, err)
 		case remembered && wanted.Given, c.flexible && !wanted.Given:
 			return c.pickFree(ctx, flag, count)
 		default:

@@ -77,7 +77,9 @@ func TestFreePortsAreDistinct(t *testing.T) {
 func TestPortsOfAnEarlierStartAreKept(t *testing.T) { //nolint:paralleltest // see freePorts
 	before := freePorts(t, 3)
 	defaults := Options{
-		APIPort: Port{Number: DefaultAPIPort}, RaftPort: Port{Number: DefaultRaftPort}, ChainPort: Port{Number: DefaultChainPort},
+		APIPort:   Port{Number: DefaultAPIPort},
+		RaftPort:  Port{Number: DefaultRaftPort},
+		ChainPort: Port{Number: DefaultChainPort},
 	}
 	for name, o := range map[string]Options{"flags left out": defaults, "zeros given": freePortOptions} {
 		p, err := chooseAndRelease(t, o, folderWithPorts(before), 3)

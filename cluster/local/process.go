@@ -45,7 +45,9 @@ func childCommand(ctx context.Context, binary string, args []string) *exec.Cmd {
 
 // startProcess starts a child process with the additional environment variables env. The child's
 // output goes to log.
-func startProcess(ctx context.Context, s *spawner, name, binary string, args, env []string, log *os.File) (*process, error) {
+func startProcess(
+	ctx context.Context, s *spawner, name, binary string, args, env []string, log *os.File,
+) (*process, error) {
 	// The process must keep running after ctx ends.
 	p := &process{name: name, cmd: childCommand(context.WithoutCancel(ctx), binary, args), done: make(chan struct{})}
 	p.cmd.Env = append(p.cmd.Env, env...)

@@ -31,7 +31,8 @@ func alive(pid int) bool {
 
 func requireExited(t *testing.T, pid int) {
 	t.Helper()
-	require.Eventually(t, func() bool { return !alive(pid) }, patience, 10*time.Millisecond, "process %d still runs", pid)
+	require.Eventually(t, func() bool { return !alive(pid) }, patience, 10*time.Millisecond,
+		"process %d still runs", pid)
 }
 
 func testSpawner(t *testing.T) *spawner {
@@ -129,7 +130,8 @@ func TestSecondSignalKillsAtOnce(t *testing.T) {
 	awaitLog(t, v.config, 1, "ready", 1)
 	closed := make(chan error, 1)
 	go func() { closed <- v.close() }()
-	require.Eventually(t, func() bool { v.mu.Lock(); defer v.mu.Unlock(); return v.stopping }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { v.mu.Lock(); defer v.mu.Unlock(); return v.stopping },
+		patience, time.Millisecond)
 	v.kill()
 	require.NoError(t, <-closed)
 }
@@ -164,7 +166,8 @@ func TestCommandRunsToItsEnd(t *testing.T) {
 	err := runCommand(t.Context(), s, os.Args[0], []string{"exit", "3"}, &out, &out)
 	require.EqualError(t, err, "keysteward exit: exit code 3")
 	require.Equal(t, "the fake exits with 3\n", out.String())
-	require.ErrorContains(t, runCommand(t.Context(), s, "/no/such/program", []string{"x"}, nil, nil), "start keysteward x")
+	require.ErrorContains(t, runCommand(t.Context(), s, "/no/such/program", []string{"x"}, nil, nil),
+		"start keysteward x")
 }
 
 func TestCommandEndsWithItsContext(t *testing.T) {

@@ -93,7 +93,9 @@ func isSameFile(a, b string) bool {
 // that has the program, or else in the source.
 func manualPage(binary, page string) string {
 	prefix := filepath.Dir(filepath.Dir(binary))
-	for _, path := range []string{filepath.Join(prefix, "share", "doc", "keysteward", page), filepath.Join(prefix, page)} {
+	for _, path := range []string{
+		filepath.Join(prefix, "share", "doc", "keysteward", page), filepath.Join(prefix, page),
+	} {
 		if exists(path) {
 			return path
 		}

@@ -66,7 +66,8 @@ func Run(ctx context.Context, o Options, out io.Writer, signals <-chan os.Signal
 		return err
 	}
 	if given := o.FundingETH; !l.folder.isNew && given > 0 && given != l.folder.saved.FundingETH {
-		return fmt.Errorf("%w: --%s %d: the chain in %s was created with another amount: omit the flag, or use another --dir",
+		return fmt.Errorf(
+			"%w: --%s %d: the chain in %s was created with another amount: omit the flag, or use another --dir",
 			ErrUsage, flagFundingETH, given, l.folder.path)
 	}
 	p, err := choosePorts(ctx, o, l.folder, count)
@@ -80,7 +81,9 @@ func Run(ctx context.Context, o Options, out io.Writer, signals <-chan os.Signal
 	l.config.Flags = func(int) []string { return o.NodeFlags }
 	// This is a variable, because the older releases that --keysteward can name would refuse the
 	// flag.
-	l.config.Env = []string{"KEYSTEWARD_TOKEN_HINT=keysteward-local or make run has printed the file of one, usually .local/tokens/admin."}
+	l.config.Env = []string{
+		"KEYSTEWARD_TOKEN_HINT=keysteward-local or make run has printed the file of one, usually .local/tokens/admin.",
+	}
 	l.spawner = newSpawner()
 	defer l.spawner.close()
 	l.nodes = newSupervisor(l.spawner, l.binary, l.config, l.reportUnexpectedExit)
@@ -94,7 +97,8 @@ func adviseOnFolder(err error, o Options) error {
 		another = "choose another folder with --" + flagQuickstart + " --dir FOLDER"
 	}
 	if file, readErr := ReadClusterFile(o.Dir); errors.Is(err, ErrDirInUse) && readErr == nil && len(file.Nodes) > 0 {
-		return fmt.Errorf("%w, whose web page is %s/: use that cluster, stop it, or %s", err, file.Nodes[0].API, another)
+		return fmt.Errorf("%w, whose web page is %s/: use that cluster, stop it, or %s",
+			err, file.Nodes[0].API, another)
 	}
 	return fmt.Errorf("%w: %s", err, another)
 }
@@ -176,7 +180,8 @@ func findKeysteward(wanted string) (string, error) {
 	}
 	path, err := exec.LookPath("keysteward")
 	if err != nil {
-		return "", fmt.Errorf("%w next to this program or in PATH: build it (make build) or set --keysteward", ErrBinary)
+		return "", fmt.Errorf("%w next to this program or in PATH: build it (make build) or set --keysteward",
+			ErrBinary)
 	}
 	return filepath.Abs(path)
 }

@@ -30,7 +30,8 @@ func (l *launcher) startValidator(ctx context.Context, name, pool string) error 
 	// Closing the log here is safe, because the child process has its own descriptor.
 	defer log.Close()
 	before, _ := os.ReadFile(path)
-	p, err := startProcess(ctx, l.spawner, name, self, []string{"validator", name, "--dir", l.folder.path, "--pool", pool}, nil, log)
+	p, err := startProcess(ctx, l.spawner, name, self,
+		[]string{"validator", name, "--dir", l.folder.path, "--pool", pool}, nil, log)
 	if err != nil {
 		return err
 	}

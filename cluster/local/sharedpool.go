@@ -28,14 +28,20 @@ const (
 func (l *launcher) createPool(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
-	admin, err := client.New(client.Config{Servers: l.config.apiURLs(), TokenFile: l.config.tokens.Admin, CAFile: l.config.tls.ca()})
+	admin, err := client.New(client.Config{
+		Servers:   l.config.apiURLs(),
+		TokenFile: l.config.tokens.Admin,
+		CAFile:    l.config.tls.ca(),
+	})
 	if err != nil {
 		return err
 	}
 	defer admin.Close()
 	spec := wire.PoolSpec{
-		Namespaces: []string{defaultNamespace}, Payer: wire.PoolSpecPayerPayerCluster, WithdrawalAddress: WithdrawalAddress,
-		Shared: wire.PoolSharing{Copies: 2, Keys: examplePoolKeys},
+		Namespaces:        []string{defaultNamespace},
+		Payer:             wire.PoolSpecPayerPayerCluster,
+		WithdrawalAddress: WithdrawalAddress,
+		Shared:            wire.PoolSharing{Copies: 2, Keys: examplePoolKeys},
 	}
 	var last error
 	// Errors are retried, because an upgraded cluster supports pools only once its members know

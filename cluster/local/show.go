@@ -35,12 +35,18 @@ func (l *launcher) writeClusterFile(ctx context.Context) error {
 		return err
 	}
 	file := &ClusterFile{
-		Chain: l.config.chain, Beacon: l.config.beacon(), AdminTokenFile: l.config.tokens.Admin, MnemonicFile: l.config.mnemonicPath(),
-		CAFile: l.config.tls.ca(),
+		Chain:          l.config.chain,
+		Beacon:         l.config.beacon(),
+		AdminTokenFile: l.config.tokens.Admin,
+		MnemonicFile:   l.config.mnemonicPath(),
+		CAFile:         l.config.tls.ca(),
 	}
 	for i := range l.config.ports.API {
 		file.Nodes = append(file.Nodes, ClusterNode{
-			ID: findMember(cluster, l.config, i).ID, API: l.config.apiURL(i), Raft: loopbackAddress(l.config.ports.Raft[i]), Signer: l.config.signerURL(i),
+			ID:     findMember(cluster, l.config, i).ID,
+			API:    l.config.apiURL(i),
+			Raft:   loopbackAddress(l.config.ports.Raft[i]),
+			Signer: l.config.signerURL(i),
 		})
 	}
 	l.mu.Lock()
@@ -133,8 +139,15 @@ func (l *launcher) show(ctx context.Context) error {
 	saved := l.saveContext(ctx)
 	l.mu.Lock()
 	s := summary{
-		ClusterFile: *l.clusterFile, Leader: cluster.Leader, Binary: l.binary, Launcher: os.Getpid(),
-		Dir: l.folder.path, OperatorTokenFile: l.config.tokens.Operator, Next: next, HasSharedPool: l.options.Shared > 0, Context: saved,
+		ClusterFile:       *l.clusterFile,
+		Leader:            cluster.Leader,
+		Binary:            l.binary,
+		Launcher:          os.Getpid(),
+		Dir:               l.folder.path,
+		OperatorTokenFile: l.config.tokens.Operator,
+		Next:              next,
+		HasSharedPool:     l.options.Shared > 0,
+		Context:           saved,
 	}
 	l.mu.Unlock()
 	l.console.printf("%s", s)

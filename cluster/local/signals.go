@@ -14,7 +14,9 @@ import (
 // the terminal and from the calling script.
 const killAfter = time.Second
 
-func (l *launcher) handleSignals(ctx context.Context, signals <-chan os.Signal, finished <-chan struct{}, cancel context.CancelCauseFunc) {
+func (l *launcher) handleSignals(
+	ctx context.Context, signals <-chan os.Signal, finished <-chan struct{}, cancel context.CancelCauseFunc,
+) {
 	terminals := terminals()
 	var firstSignalAt time.Time
 	for {

@@ -18,7 +18,8 @@ func TestTerminalHangupIsDetected(t *testing.T) {
 	require.NoError(t, unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0))
 	number, err := unix.IoctlGetUint32(fd, unix.TIOCGPTN)
 	require.NoError(t, err)
-	terminal, err := os.OpenFile(filepath.Join("/dev/pts", strconv.FormatUint(uint64(number), 10)), os.O_RDWR|unix.O_NOCTTY, 0)
+	terminal, err := os.OpenFile(filepath.Join("/dev/pts", strconv.FormatUint(uint64(number), 10)),
+		os.O_RDWR|unix.O_NOCTTY, 0)
 	require.NoError(t, err)
 	defer terminal.Close()
 	file, err := os.Open(os.DevNull)

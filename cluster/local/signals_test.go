@@ -16,11 +16,19 @@ import (
 )
 
 // startWithSignals returns a launcher with fake nodes that handles signals until the test ends.
-func startWithSignals(t *testing.T, killAfter time.Duration, how ...string) (*launcher, chan os.Signal, context.Context, *logtest.Log) {
+func startWithSignals(
+	t *testing.T, killAfter time.Duration, how ...string,
+) (*launcher, chan os.Signal, context.Context, *logtest.Log) {
 	t.Helper()
 	v, _ := fakeCluster(t, how...)
 	out := new(logtest.Log)
-	l := &launcher{console: &console{out: out}, nodes: v, config: v.config, folder: v.config.folder, killAfter: killAfter}
+	l := &launcher{
+		console:   &console{out: out},
+		nodes:     v,
+		config:    v.config,
+		folder:    v.config.folder,
+		killAfter: killAfter,
+	}
 	v.onUnexpectedExit = l.reportUnexpectedExit
 	v.grace = time.Hour
 	require.NoError(t, v.start(t.Context()))
@@ -77,14 +85,17 @@ func TestHangupRestartsStoppedNodes(t *testing.T) {
 	l, signals, ctx, out := startWithSignals(t, time.Hour, "polite", "polite")
 	l.clusterFile = &ClusterFile{Nodes: make([]ClusterNode, 2)}
 	signals <- syscall.SIGHUP
-	require.Eventually(t, func() bool { return strings.Contains(out.String(), "all nodes are running") }, patience, time.Millisecond)
+	require.Eventually(t, func() bool {
+		return strings.Contains(out.String(), "all nodes are running")
+	}, patience, time.Millisecond)
 
 	old := l.nodes.process(1)
 	require.NoError(t, old.signal(syscall.SIGKILL))
 	require.Eventually(t, func() bool { return strings.Contains(out.String(), "n2 (PID ") }, patience, time.Millisecond)
 	require.Contains(t, out.String(), "stopped: killed by SIGKILL. Restart it: kill -HUP ")
 	signals <- syscall.SIGHUP
-	require.Eventually(t, func() bool { return strings.Contains(out.String(), "n2 restarted") }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return strings.Contains(out.String(), "n2 restarted") },
+		patience, time.Millisecond)
 	signals <- syscall.SIGHUP // received only after the previous one was handled
 	file, err := ReadClusterFile(l.folder.path)
 	require.NoError(t, err)

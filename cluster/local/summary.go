@@ -58,7 +58,8 @@ func (s summary) String() string {
 	writeSuggestion(&b, "see what the cluster is doing", shell.Path(s.Binary)+" status --watch "+s.connectionFlags())
 	writeSuggestion(&b, "keys for another pod", s.allocateCommand())
 	if s.HasSharedPool {
-		writeSuggestion(&b, "add a validator to the shared pool; it takes a share, and returns it on Ctrl-C", s.joinPoolCommand())
+		writeSuggestion(&b, "add a validator to the shared pool; it takes a share, and returns it on Ctrl-C",
+			s.joinPoolCommand())
 	}
 	writeSuggestion(&b, "kill the leader; the others continue", fmt.Sprintf("kill -9 %d", leader.PID))
 	fmt.Fprintf(&b, "\nRestart stopped nodes:\n\n  kill -HUP %d\n", s.Launcher)

@@ -161,7 +161,8 @@ func (v *supervisor) close() error {
 			}
 		}
 		if p.running() {
-			failures = append(failures, fmt.Errorf("%s did not stop within %v and was killed", p.name, v.grace), p.signal(syscall.SIGKILL))
+			failures = append(failures, fmt.Errorf("%s did not stop within %v and was killed", p.name, v.grace),
+				p.signal(syscall.SIGKILL))
 		}
 	}
 	for _, p := range nodes {

@@ -28,8 +28,10 @@ type tokenHash struct {
 // because operators may have added tokens to it.
 func openTokens(f *dataFolder) (tokens, error) {
 	t := tokens{
-		Admin: f.pathTo("tokens", "admin"), Operator: f.pathTo("tokens", "operator"), Viewer: f.pathTo("tokens", "viewer"),
-		Hashes: f.pathTo("tokens", "hashes.json"),
+		Admin:    f.pathTo("tokens", "admin"),
+		Operator: f.pathTo("tokens", "operator"),
+		Viewer:   f.pathTo("tokens", "viewer"),
+		Hashes:   f.pathTo("tokens", "hashes.json"),
 	}
 	created := !exists(t.Hashes)
 	var list []tokenHash

@@ -43,7 +43,9 @@ func (l *launcher) up(ctx context.Context, count int) error {
 	validators := func(prefix, pool string, count int) {
 		for i := range count {
 			name := fmt.Sprint(prefix, i)
-			steps = append(steps, step{"validator " + name, func(ctx context.Context) error { return l.startValidator(ctx, name, pool) }})
+			steps = append(steps, step{"validator " + name, func(ctx context.Context) error {
+				return l.startValidator(ctx, name, pool)
+			}})
 		}
 	}
 	validators("signer-", "", l.options.Validators)
@@ -215,5 +217,6 @@ func (l *launcher) allocate(ctx context.Context, i int) error {
 		}
 	}
 	return l.runClientCommand(ctx, l.config.tokens.Operator, "allocate",
-		"--pod", pod, "--keys", strconv.Itoa(keysPerExample), "--out", out, "--layout", string(layout), "--timeout", exampleTimeout)
+		"--pod", pod, "--keys", strconv.Itoa(keysPerExample), "--out", out,
+		"--layout", string(layout), "--timeout", exampleTimeout)
 }

@@ -129,7 +129,8 @@ func openValidator(ctx context.Context, dir, name string, out io.Writer) (*examp
 	if err != nil {
 		return nil, err
 	}
-	v.signer = duties.New(cluster.Signers(), defaultNamespace+"/"+v.Name+"/"+v.UID, strings.TrimSpace(string(token)), config)
+	v.signer = duties.New(cluster.Signers(),
+		defaultNamespace+"/"+v.Name+"/"+v.UID, strings.TrimSpace(string(token)), config)
 	return v, nil
 }
 
@@ -155,7 +156,13 @@ func NewValidatorPod(ctx context.Context, cluster ClusterFile, name string) (Val
 	}); err != nil {
 		return pod, fmt.Errorf("feature level: %w", err)
 	}
-	request := wire.AllocationRequest{Namespace: defaultNamespace, Pod: name, PodUID: pod.UID, Keys: keysPerValidator, RemoteSigner: true}
+	request := wire.AllocationRequest{
+		Namespace:    defaultNamespace,
+		Pod:          name,
+		PodUID:       pod.UID,
+		Keys:         keysPerValidator,
+		RemoteSigner: true,
+	}
 	for {
 		got, _, err := c.Allocate(ctx, request, 20*time.Second)
 		if err != nil {

@@ -50,7 +50,13 @@ func (a announcement) proto() *fsmpb.Member {
 // keepAnnounced runs until the context ends. It sends this node's announcement to the leader
 // whenever the node's record in the replicated state differs from the announcement.
 func keepAnnounced(ctx context.Context, cfg Config, p *peerProtocol) error {
-	self := announcement{ID: cfg.Node.ID(), Name: cfg.Node.Name(), Raft: cfg.Link.Advertised(), API: cfg.API, Terms: cfg.Terms}
+	self := announcement{
+		ID:    cfg.Node.ID(),
+		Name:  cfg.Node.Name(),
+		Raft:  cfg.Link.Advertised(),
+		API:   cfg.API,
+		Terms: cfg.Terms,
+	}
 	if err := self.check(); err != nil {
 		return err
 	}
@@ -147,7 +153,8 @@ func (a announcement) checkKeys() error {
 	}
 	for _, k := range a.Keys {
 		if !keyID.MatchString(k.ID) || len(k.Public) > maxPublicKey {
-			return fmt.Errorf("%w: invalid key-encryption key %.100q with %d bytes", errAnnouncement, k.ID, len(k.Public))
+			return fmt.Errorf("%w: invalid key-encryption key %.100q with %d bytes",
+				errAnnouncement, k.ID, len(k.Public))
 		}
 	}
 	return nil

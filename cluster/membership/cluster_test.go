@@ -121,7 +121,9 @@ func TestChangedAPIAddressIsAnnounced(t *testing.T) {
 			p.up()
 		}
 		for _, p := range list {
-			eventually(t, "the new URL is known on "+p.name, func() bool { return apiURLsOf(p)["n2"] == "https://moved.test" })
+			eventually(t, "the new URL is known on "+p.name, func() bool {
+				return apiURLsOf(p)["n2"] == "https://moved.test"
+			})
 			require.Equal(t, id, p.node.View().Meta().GetClusterId(), "bootstrapped again")
 			require.Equal(t, "http://n1.test:80", apiURLsOf(p)["n1"])
 		}
@@ -134,7 +136,9 @@ func TestClusterWaitsForUnreachableInitialMember(t *testing.T) {
 		list := testNodes(t, "n1", "n2", "n3")
 		list[0].up()
 		list[1].up()
-		eventually(t, "it logs what it waits for", func() bool { return list[0].journal.Has("n3 at " + list[2].address + " does not answer") })
+		eventually(t, "it logs what it waits for", func() bool {
+			return list[0].journal.Has("n3 at " + list[2].address + " does not answer")
+		})
 		require.False(t, list[0].node.HasState())
 		require.False(t, list[1].node.HasState())
 		list[2].up()
@@ -161,7 +165,9 @@ func TestReasonNotToBootstrap(t *testing.T) {
 		"none": {func([]*testNode) {}, ""},
 		"a founder with state": {func(list []*testNode) {
 			n := list[1].node
-			require.NoError(t, n.Bootstrap([]raft.Server{{ID: raft.ServerID(n.ID()), Address: raft.ServerAddress(list[1].address)}}))
+			require.NoError(t, n.Bootstrap([]raft.Server{
+				{ID: raft.ServerID(n.ID()), Address: raft.ServerAddress(list[1].address)},
+			}))
 		}, "n2 already has data"},
 		"another name": {func(list []*testNode) {
 			list[0].peers = []string{list[0].peers[0], "n9=" + list[1].address}
@@ -222,7 +228,8 @@ func post(t *testing.T, from *link.Link, to string, body []byte) int {
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return from.Dial(ctx, address) },
 	}}
 	defer c.CloseIdleConnections()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+to+announcePath, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+to+announcePath,
+		bytes.NewReader(body))
 	require.NoError(t, err)
 	resp, err := c.Do(req)
 	require.NoError(t, err)
@@ -248,31 +255,59 @@ func TestInvalidAnnouncementsAreRejected(t *testing.T) {
 			a    announcement
 			want int
 		}{
-			"stranger":         {announcement{"evil-00000000", "evil", "127.0.0.1:1", "http://evil", "", nil}, http.StatusForbidden},
-			"member":           {announcement{id, "n1", p.address, "http://moved.test", "", nil}, http.StatusOK},
-			"other name":       {announcement{id, "n2", p.address, "http://x", "", nil}, http.StatusBadRequest},
-			"no URL":           {announcement{id, "n1", p.address, "", "", nil}, http.StatusBadRequest},
-			"no host":          {announcement{id, "n1", p.address, "http://", "", nil}, http.StatusBadRequest},
-			"other scheme":     {announcement{id, "n1", p.address, "javascript:alert(1)", "", nil}, http.StatusBadRequest},
-			"with credentials": {announcement{id, "n1", p.address, "http://u:p@x", "", nil}, http.StatusBadRequest},
-			"split header":     {announcement{id, "n1", p.address, "http://x\r\nSet-Cookie: a=b", "", nil}, http.StatusBadRequest},
-			"long URL":         {announcement{id, "n1", p.address, "http://" + strings.Repeat("x", maxURL), "", nil}, http.StatusBadRequest},
-			"terms of lines":   {announcement{id, "n1", p.address, "http://x", "a\nb", nil}, http.StatusBadRequest},
-			"long terms":       {announcement{id, "n1", p.address, "http://x", strings.Repeat("x", maxDepositSettings+1), nil}, http.StatusBadRequest},
-			"with a key": {
-				announcement{id, "n1", p.address, "http://moved.test", "", []announcedKey{{"tpm:0011223344556677", []byte("public")}}}, http.StatusOK,
+			"stranger": {
+				announcement{"evil-00000000", "evil", "127.0.0.1:1", "http://evil", "", nil},
+				http.StatusForbidden,
 			},
-			"key of no kind": {announcement{id, "n1", p.address, "http://x", "", []announcedKey{{"0011223344556677", nil}}}, http.StatusBadRequest},
+			"member":     {announcement{id, "n1", p.address, "http://moved.test", "", nil}, http.StatusOK},
+			"other name": {announcement{id, "n2", p.address, "http://x", "", nil}, http.StatusBadRequest},
+			"no URL":     {announcement{id, "n1", p.address, "", "", nil}, http.StatusBadRequest},
+			"no host":    {announcement{id, "n1", p.address, "http://", "", nil}, http.StatusBadRequest},
+			"other scheme": {
+				announcement{id, "n1", p.address, "javascript:alert(1)", "", nil},
+				http.StatusBadRequest,
+			},
+			"with credentials": {announcement{id, "n1", p.address, "http://u:p@x", "", nil}, http.StatusBadRequest},
+			"split header": {
+				announcement{id, "n1", p.address, "http://x\r\nSet-Cookie: a=b", "", nil},
+				http.StatusBadRequest,
+			},
+			"long URL": {
+				announcement{id, "n1", p.address, "http://" + strings.Repeat("x", maxURL), "", nil},
+				http.StatusBadRequest,
+			},
+			"terms of lines": {announcement{id, "n1", p.address, "http://x", "a\nb", nil}, http.StatusBadRequest},
+			"long terms": {
+				announcement{id, "n1", p.address, "http://x", strings.Repeat("x", maxDepositSettings+1), nil},
+				http.StatusBadRequest,
+			},
+			"with a key": {
+				announcement{id, "n1", p.address, "http://moved.test", "", []announcedKey{{
+					"tpm:0011223344556677", []byte("public"),
+				}}},
+				http.StatusOK,
+			},
+			"key of no kind": {
+				announcement{id, "n1", p.address, "http://x", "", []announcedKey{{"0011223344556677", nil}}},
+				http.StatusBadRequest,
+			},
 			"large key": {
-				announcement{id, "n1", p.address, "http://x", "", []announcedKey{{"tpm:0011223344556677", make([]byte, maxPublicKey+1)}}},
+				announcement{id, "n1", p.address, "http://x", "", []announcedKey{{
+					"tpm:0011223344556677", make([]byte, maxPublicKey+1),
+				}}},
 				http.StatusBadRequest,
 			},
 			"many keys": {
-				announcement{id, "n1", p.address, "http://x", "", slices.Repeat([]announcedKey{{"file:0011223344556677", nil}}, maxKeys+1)},
+				announcement{id, "n1", p.address, "http://x", "", slices.Repeat([]announcedKey{{
+					"file:0011223344556677", nil,
+				}}, maxKeys+1)},
 				http.StatusBadRequest,
 			},
 			"no address": {announcement{id, "n1", "", "http://x", "", nil}, http.StatusBadRequest},
-			"large":      {announcement{id, "n1", strings.Repeat("x", 2*maxPeerBody), "http://x", "", nil}, http.StatusBadRequest},
+			"large": {
+				announcement{id, "n1", strings.Repeat("x", 2*maxPeerBody), "http://x", "", nil},
+				http.StatusBadRequest,
+			},
 		} {
 			body, err := json.Marshal(tc.a)
 			require.NoError(t, err)
@@ -353,11 +388,26 @@ func TestMemberCannotAnnounceForAnother(t *testing.T) {
 			return post(t, sender.link, l.address, body)
 		}
 		require.Equal(t, http.StatusForbidden,
-			announce(announcement{ID: victim.node.ID(), Name: victim.name, Raft: victim.address, API: "http://evil.test"}))
+			announce(announcement{
+				ID:   victim.node.ID(),
+				Name: victim.name,
+				Raft: victim.address,
+				API:  "http://evil.test",
+			}))
 		require.Equal(t, http.StatusForbidden,
-			announce(announcement{ID: victim.node.ID(), Name: victim.name, Raft: sender.address, API: "http://evil.test"}))
+			announce(announcement{
+				ID:   victim.node.ID(),
+				Name: victim.name,
+				Raft: sender.address,
+				API:  "http://evil.test",
+			}))
 		require.Equal(t, http.StatusForbidden,
-			announce(announcement{ID: sender.node.ID(), Name: sender.name, Raft: victim.address, API: "http://evil.test"}))
+			announce(announcement{
+				ID:   sender.node.ID(),
+				Name: sender.name,
+				Raft: victim.address,
+				API:  "http://evil.test",
+			}))
 		require.True(t, l.journal.Has("announcement rejected"))
 		for _, api := range apiURLsOf(l) {
 			require.NotEqual(t, "http://evil.test", api)
@@ -376,7 +426,10 @@ func TestInitialMemberReportsInvalidCertificates(t *testing.T) {
 		ca := pkitest.NewAuthority(t, "Raft CA")
 		list := testNodes(t, "n1", "n2")
 		for i, hosts := range [][]string{{"127.0.0.1"}, {"n2.example"}} {
-			list[i].security = &link.Security{Certificates: certificates(t, ca, hosts...), Founders: []string{"127.0.0.1:1", "n2.example:1"}}
+			list[i].security = &link.Security{
+				Certificates: certificates(t, ca, hosts...),
+				Founders:     []string{"127.0.0.1:1", "n2.example:1"},
+			}
 			list[i].up()
 		}
 		eventually(t, "it is logged", func() bool { return list[0].journal.Has("has an invalid certificate") })

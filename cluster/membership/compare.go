@@ -75,7 +75,9 @@ func commonFeatureLevel(members []node.Peer) uint32 {
 	if len(members) == 0 {
 		return 0
 	}
-	return slices.MinFunc(members, func(a, b node.Peer) int { return int(a.FeatureLevel) - int(b.FeatureLevel) }).FeatureLevel
+	return slices.MinFunc(members, func(a, b node.Peer) int {
+		return int(a.FeatureLevel) - int(b.FeatureLevel)
+	}).FeatureLevel
 }
 
 func (p *peerProtocol) raiseFeatureLevel(ctx context.Context, status node.Status) error {

@@ -33,8 +33,10 @@ func TestMajorityMark(t *testing.T) {
 		"one differs, one is unreachable": {
 			at(7, "a"), []*fsmpb.Mark{at(7, "a"), at(7, "b"), nil}, nil, nil, "before entry 7 n1 has 61 n2 has 62",
 		},
-		"too few answers":                 {at(7, "a"), []*fsmpb.Mark{at(7, "a"), nil, nil}, nil, nil, ""},
-		"non-voting members do not count": {at(7, "a"), []*fsmpb.Mark{at(7, "a"), nil, nil}, []*fsmpb.Mark{at(7, "a"), at(7, "a")}, nil, ""},
+		"too few answers": {at(7, "a"), []*fsmpb.Mark{at(7, "a"), nil, nil}, nil, nil, ""},
+		"non-voting members do not count": {
+			at(7, "a"), []*fsmpb.Mark{at(7, "a"), nil, nil}, []*fsmpb.Mark{at(7, "a"), at(7, "a")}, nil, "",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -56,8 +58,10 @@ func TestMajorityMark(t *testing.T) {
 func TestCommonFeatureLevel(t *testing.T) {
 	t.Parallel()
 	require.Zero(t, commonFeatureLevel(nil))
-	require.Equal(t, uint32(2), commonFeatureLevel([]node.Peer{{FeatureLevel: 3}, {FeatureLevel: 2}, {FeatureLevel: 2}}))
-	require.Zero(t, commonFeatureLevel([]node.Peer{{FeatureLevel: 3}, {}}), "one has an old version, or has not reported")
+	require.Equal(t, uint32(2),
+		commonFeatureLevel([]node.Peer{{FeatureLevel: 3}, {FeatureLevel: 2}, {FeatureLevel: 2}}))
+	require.Zero(t, commonFeatureLevel([]node.Peer{{FeatureLevel: 3}, {}}),
+		"one has an old version, or has not reported")
 }
 
 // A script that waits for readiness, as helm does, can use every command at once.
@@ -84,14 +88,19 @@ func TestNewClusterWaitsForTheFeatureLevelOfASlowInitialMember(t *testing.T) {
 		var servers []raft.Server
 		for _, p := range list {
 			p.open()
-			servers = append(servers, raft.Server{ID: raft.ServerID(p.node.ID()), Address: raft.ServerAddress(p.address)})
+			servers = append(servers, raft.Server{
+				ID:      raft.ServerID(p.node.ID()),
+				Address: raft.ServerAddress(p.address),
+			})
 		}
 		list[2].down()
 		require.NoError(t, list[0].node.Bootstrap(servers))
 		list[0].start()
 		list[1].start()
 		for _, p := range list[:2] {
-			eventually(t, p.name+" announces itself", func() bool { return len(apiURLsOf(p)) > 0 || p.journal.Has("has not reported its feature level") })
+			eventually(t, p.name+" announces itself", func() bool {
+				return len(apiURLsOf(p)) > 0 || p.journal.Has("has not reported its feature level")
+			})
 			require.Empty(t, apiURLsOf(p))
 		}
 		list[2].up()
@@ -109,7 +118,9 @@ func TestMembersAreComparedAfterRaisingTheLevel(t *testing.T) {
 		}
 		lead := leader(t, list...)
 		for _, p := range list {
-			eventually(t, "the level on "+p.name, func() bool { return p.node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel })
+			eventually(t, "the level on "+p.name, func() bool {
+				return p.node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel
+			})
 		}
 		eventually(t, "a comparison", func() bool {
 			for _, p := range list {
@@ -138,13 +149,19 @@ func TestEverythingIsComparedInAnIdleCluster(t *testing.T) {
 		changed := lead.node.View().Meta().GetAppliedIndex()
 		eventually(t, "a round that logs nothing, with all entries compared", func() bool {
 			lead = leader(t, list...)
-			p := newPeerProtocol(Config{Node: lead.node, Link: lead.link, Report: report, Logger: slog.New(slog.DiscardHandler)})
+			p := newPeerProtocol(Config{
+				Node:   lead.node,
+				Link:   lead.link,
+				Report: report,
+				Logger: slog.New(slog.DiscardHandler),
+			})
 			before := lead.node.View().Meta().GetAppliedIndex()
 			c.waits = 0 // rounds are faster here than the members' reports
 			err := p.compareHashes(t.Context(), lead.node.Status(), c)
 			return err == nil && before == c.final && before == lead.node.View().Meta().GetAppliedIndex()
 		})
-		require.GreaterOrEqual(t, testutil.ToFloat64(report.Metrics()), float64(changed), "that entry can be a checkpoint")
+		require.GreaterOrEqual(t, testutil.ToFloat64(report.Metrics()), float64(changed),
+			"that entry can be a checkpoint")
 	})
 }
 
@@ -163,7 +180,8 @@ func TestFeatureLevelWaitsForAllMembers(t *testing.T) {
 		}
 		status.Peers[2].FeatureLevel = 0
 		before := lead.node.View().Meta().GetFeatureLevel()
-		require.NoError(t, newPeerProtocol(Config{Node: lead.node, Link: lead.link}).raiseFeatureLevel(t.Context(), status))
+		require.NoError(t,
+			newPeerProtocol(Config{Node: lead.node, Link: lead.link}).raiseFeatureLevel(t.Context(), status))
 		require.GreaterOrEqual(t, lead.node.View().Meta().GetFeatureLevel(), before)
 		require.LessOrEqual(t, lead.node.View().Meta().GetFeatureLevel(), uint32(fsm.FeatureLevel))
 	})

@@ -49,14 +49,17 @@ func (c *leaderView) decideJoin(q joinRequest) (joinAnswer, joinAction) {
 	m, member := c.config.Find(q.ID)
 	switch {
 	case q.ClusterID != "" && q.ClusterID != c.clusterID && q.ClusterID != c.previousClusterID:
-		return answer(verdictOtherCluster, "%s has data of cluster %s, but this is cluster %s", q.ID, q.ClusterID, c.clusterID)
+		return answer(verdictOtherCluster, "%s has data of cluster %s, but this is cluster %s",
+			q.ID, q.ClusterID, c.clusterID)
 	case member && m.Address != q.Raft:
-		return answer(verdictRefused, "%s is a member at %s, not at %s: if it has moved, run keysteward cluster join %[3]s",
+		return answer(verdictRefused,
+			"%s is a member at %s, not at %s: if it has moved, run keysteward cluster join %[3]s",
 			q.ID, m.Address, q.Raft)
 	case member:
 		return answer(verdictMember, "")
 	case q.HasState && !q.Joining && q.ClusterID == "":
-		return answer(verdictOtherCluster, "%s is not a member of cluster %s and has data of an unknown cluster", q.ID, c.clusterID)
+		return answer(verdictOtherCluster,
+			"%s is not a member of cluster %s and has data of an unknown cluster", q.ID, c.clusterID)
 	case q.HasState && !q.Joining:
 		return answer(verdictRemoved, "%s is no longer a member of cluster %s", q.ID, c.clusterID)
 	case !c.canJoin(q):
@@ -85,7 +88,8 @@ func (c *leaderView) decideAddition(q joinRequest) (joinAnswer, joinAction) {
 		sameAddress := m.Address == q.Raft
 		switch {
 		case sameName && !sameAddress:
-			return answer(verdictRefused, "%s at %s has the same name as %s at %s: if its disk is lost, run keysteward cluster remove %[1]s",
+			return answer(verdictRefused,
+				"%s at %s has the same name as %s at %s: if its disk is lost, run keysteward cluster remove %[1]s",
 				m.ID, m.Address, q.ID, q.Raft)
 		case sameAddress && !sameName:
 			return answer(verdictRefused, "%s already uses the address %s", m.ID, m.Address)

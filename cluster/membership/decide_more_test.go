@@ -29,8 +29,12 @@ func TestOnlyAReplaceableMemberIsRemoved(t *testing.T) {
 		}
 		name := fmt.Sprintf("ks-%d", rapid.IntRange(0, 9).Draw(t, "asks"))
 		q := joinRequest{
-			ID: name + "-0000000b", Name: name, Raft: name + ".p:1", ClusterID: rapid.SampledFrom([]string{"", "c0de", "beef"}).Draw(t, "cluster"),
-			HasState: rapid.Bool().Draw(t, "state"), Joining: rapid.Bool().Draw(t, "joining"),
+			ID:        name + "-0000000b",
+			Name:      name,
+			Raft:      name + ".p:1",
+			ClusterID: rapid.SampledFrom([]string{"", "c0de", "beef"}).Draw(t, "cluster"),
+			HasState:  rapid.Bool().Draw(t, "state"),
+			Joining:   rapid.Bool().Draw(t, "joining"),
 		}
 		a, does := c.decideJoin(q)
 		if does == (joinAction{}) {
@@ -67,7 +71,8 @@ func TestOnlyAReplaceableMemberIsRemoved(t *testing.T) {
 func FuzzJoinRequest(f *testing.F) {
 	for _, seed := range []string{
 		"", "null", "{}", `{"id":"ks-0-0000000b","name":"ks-0","raft":"ks-0.p:1","clusterId":"c0de","joining":true}`,
-		`{"id":"ks-3-0000000b","name":"ks-3","raft":"ks-3.p:1"}`, `{"id":"ks-3-0000000b","name":"ks-3","raft":"[::1]:1","hasState":true}`,
+		`{"id":"ks-3-0000000b","name":"ks-3","raft":"ks-3.p:1"}`,
+		`{"id":"ks-3-0000000b","name":"ks-3","raft":"[::1]:1","hasState":true}`,
 	} {
 		f.Add([]byte(seed))
 	}
@@ -96,15 +101,28 @@ func TestDescribeFailure(t *testing.T) {
 		"does not answer: the host name ks-2.p does not resolve (yet)": &net.OpError{
 			Op: "dial", Err: &net.DNSError{Err: "no such host", Name: "ks-2.p", IsNotFound: true},
 		},
-		"does not answer: DNS lookup of ks-2.p failed (server misbehaving)": &net.DNSError{Err: "server misbehaving", Name: "ks-2.p"},
-		"rejected the request: 403 Forbidden: no":                           errorResponse("403 Forbidden: no"),
-		"rejected this node's certificate (bad): see its log":               &net.OpError{Op: "remote error", Err: errors.New("bad")},
-		"has an invalid certificate: tls: failed to verify certificate: no": &tls.CertificateVerificationError{Err: errors.New("no")},
+		"does not answer: DNS lookup of ks-2.p failed (server misbehaving)": &net.DNSError{
+			Err:  "server misbehaving",
+			Name: "ks-2.p",
+		},
+		"rejected the request: 403 Forbidden: no": errorResponse("403 Forbidden: no"),
+		"rejected this node's certificate (bad): see its log": &net.OpError{
+			Op:  "remote error",
+			Err: errors.New("bad"),
+		},
+		"has an invalid certificate: tls: failed to verify certificate: no": &tls.CertificateVerificationError{
+			Err: errors.New("no"),
+		},
 	} {
 		require.Equal(t, want, describeFailure(fmt.Errorf("ask: %w", err)))
 	}
-	late := x509.CertificateInvalidError{Cert: &x509.Certificate{}, Reason: x509.Expired, Detail: "current time is 12:34"}
-	require.NotContains(t, describeFailure(&tls.CertificateVerificationError{Err: late}), "12:34", "it would change with each attempt")
+	late := x509.CertificateInvalidError{
+		Cert:   &x509.Certificate{},
+		Reason: x509.Expired,
+		Detail: "current time is 12:34",
+	}
+	require.NotContains(t, describeFailure(&tls.CertificateVerificationError{Err: late}), "12:34",
+		"it would change with each attempt")
 }
 
 func TestReport(t *testing.T) {

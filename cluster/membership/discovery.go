@@ -138,7 +138,8 @@ func (d *discovery) missingMembers(ctx context.Context, config node.Configuratio
 			list = append(list, fmt.Sprintf("%s at %s %s", m.ID, m.Address, describeFailure(err)))
 			silent++
 		case id.ID != m.ID && id.Name != m.Name():
-			list = append(list, fmt.Sprintf("%s is no longer at %s, %s is: give its new address in --peers", m.ID, m.Address, id.ID))
+			list = append(list, fmt.Sprintf("%s is no longer at %s, %s is: give its new address in --peers",
+				m.ID, m.Address, id.ID))
 		case id.ID != m.ID:
 			list = append(list, fmt.Sprintf("%s lost its disk: %s is at %s", m.ID, id.ID, m.Address))
 			lost++
@@ -184,7 +185,9 @@ func (d *discovery) requestJoin(ctx context.Context, config node.Configuration) 
 
 // askToJoin goes on until the leader of this node's own cluster has answered, because any address
 // may now be another cluster's. It also returns why nodes did not answer.
-func (d *discovery) askToJoin(ctx context.Context, config node.Configuration, q joinRequest) (answers []joinAnswer, failures []string) {
+func (d *discovery) askToJoin(
+	ctx context.Context, config node.Configuration, q joinRequest,
+) (answers []joinAnswer, failures []string) {
 	requests := map[string]bool{d.address: true}
 	for todo := d.joinAddresses(config); len(todo) > 0; todo = todo[1:] {
 		address := todo[0]
@@ -229,12 +232,18 @@ func keepOneCluster(answers []joinAnswer, own string) ([]joinAnswer, error) {
 			nodes[a.ClusterID]++
 		}
 	}
-	ids := slices.SortedFunc(maps.Keys(nodes), func(a, b string) int { return cmp.Or(nodes[b]-nodes[a], cmp.Compare(a, b)) })
+	ids := slices.SortedFunc(maps.Keys(nodes), func(a, b string) int {
+		return cmp.Or(nodes[b]-nodes[a], cmp.Compare(a, b))
+	})
 	if len(ids) > 1 && nodes[ids[0]] == nodes[ids[1]] {
 		named := strings.Join(ids, " and ")
-		return nil, fmt.Errorf("the addresses in --peers lead to the clusters %s: correct them, or stop the wrong nodes", named)
+		return nil, fmt.Errorf(
+			"the addresses in --peers lead to the clusters %s: correct them, or stop the wrong nodes",
+			named)
 	}
-	return slices.DeleteFunc(answers, func(a joinAnswer) bool { return a.ClusterID != "" && a.ClusterID != ids[0] }), nil
+	return slices.DeleteFunc(answers, func(a joinAnswer) bool {
+		return a.ClusterID != "" && a.ClusterID != ids[0]
+	}), nil
 }
 
 func (d *discovery) joinAddresses(config node.Configuration) (list []string) {
@@ -264,11 +273,13 @@ func (d *discovery) handleAnswer(q joinRequest, a joinAnswer) (reason string, de
 		return "member of cluster " + a.ClusterID + ": waiting for its leader", true, nil
 	case verdictRemoved:
 		d.notMember = true
-		return fmt.Sprintf("this node was removed from cluster %s: %s. Its data is unchanged. To add it again as a new member, stop it, "+
+		return fmt.Sprintf("this node was removed from cluster %s: "+
+			"%s. Its data is unchanged. To add it again as a new member, stop it, "+
 			"delete its data folder (its volume) and start it", a.ClusterID, a.Detail), true, nil
 	case verdictOtherCluster:
 		d.notMember = true
-		return fmt.Sprintf("%s. Nothing was changed. To discard this node's data%s, stop it and delete its data folder (its volume)",
+		return fmt.Sprintf(
+			"%s. Nothing was changed. To discard this node's data%s, stop it and delete its data folder (its volume)",
 			a.Detail, clusterSuffix(q.ClusterID)), true, nil
 	case verdictRefused:
 		return "rejected: " + a.Detail, true, nil

@@ -19,8 +19,10 @@ func TestJoiningNodeDoesNotFollowAForeignNodeThatAnswersFirst(t *testing.T) {
 	}{
 		"a member is not told to delete its data": {"a", []joinAnswer{rejects, follower}, []joinAnswer{follower}},
 		"a volume of another cluster is reported": {"a", []joinAnswer{rejects, empty}, []joinAnswer{rejects, empty}},
-		"a new node follows most nodes":           {"", []joinAnswer{invites, follower, leader}, []joinAnswer{follower, leader}},
-		"no node has a cluster":                   {"", []joinAnswer{empty}, []joinAnswer{empty}},
+		"a new node follows most nodes": {
+			"", []joinAnswer{invites, follower, leader}, []joinAnswer{follower, leader},
+		},
+		"no node has a cluster": {"", []joinAnswer{empty}, []joinAnswer{empty}},
 	} {
 		got, err := keepOneCluster(c.answers, c.own)
 		require.NoError(t, err, name)

@@ -19,7 +19,8 @@ func FuzzAnnouncement(f *testing.F) {
 	for _, seed := range []string{
 		"", "null", "{}", `{"id":"n1-0","name":"n1","raft":"h:1","api":"https://h:2"}`,
 		`{"id":"n1-0","name":"n1","raft":"h:1","api":"https://u@h:2","terms":"\u0007"}`,
-		`{"id":"n1-0","name":"n1","raft":"h:1","api":"http://h","keys":[{"id":"tpm:0123456789abcdef","public":"AAAA"}]}`,
+		`{"id":"n1-0","name":"n1",` +
+			`"raft":"h:1","api":"http://h","keys":[{"id":"tpm:0123456789abcdef","public":"AAAA"}]}`,
 	} {
 		f.Add([]byte(seed))
 	}
@@ -60,7 +61,11 @@ func FuzzIdentity(f *testing.F) {
 		read := 0
 		p := &peerProtocol{http: &http.Client{Transport: answers(func(r *http.Request) (*http.Response, error) {
 			endless := io.MultiReader(bytes.NewReader(body), strings.NewReader(strings.Repeat(" ", 1<<20)))
-			return &http.Response{StatusCode: status, Body: io.NopCloser(io.TeeReader(endless, counter{&read})), Request: r}, nil
+			return &http.Response{
+				StatusCode: status,
+				Body:       io.NopCloser(io.TeeReader(endless, counter{&read})),
+				Request:    r,
+			}, nil
 		})}}
 		if _, err := p.fetchIdentity(t.Context(), "h:1"); err == nil {
 			require.Equal(t, http.StatusOK, status)

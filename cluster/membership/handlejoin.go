@@ -101,7 +101,8 @@ func (p *peerProtocol) answerAsFollower(q joinRequest) (a joinAnswer, decided bo
 	case q.ClusterID != "" && a.ClusterID != "" && q.ClusterID != a.ClusterID &&
 		q.ClusterID != p.node.View().Meta().GetRestore().GetReplacedCluster():
 		a.Verdict = verdictOtherCluster
-		a.Detail = fmt.Sprintf("%s has data of cluster %s, but %s of cluster %s", q.ID, q.ClusterID, p.node.ID(), a.ClusterID)
+		a.Detail = fmt.Sprintf("%s has data of cluster %s, but %s of cluster %s",
+			q.ID, q.ClusterID, p.node.ID(), a.ClusterID)
 	default:
 		a.Verdict = verdictNoLeader
 		for _, peer := range status.Peers {
@@ -120,9 +121,13 @@ func (p *peerProtocol) answerAsFollower(q joinRequest) (a joinAnswer, decided bo
 func (p *peerProtocol) currentView(ctx context.Context) (*leaderView, error) {
 	status := p.node.Status()
 	c := &leaderView{
-		previousClusterID: p.node.View().Meta().GetRestore().GetReplacedCluster(), clusterID: p.node.View().Meta().GetClusterId(),
-		level: p.node.View().Meta().GetFeatureLevel(), initialMembers: p.initialMembers, pattern: p.pattern,
-		replicaCount: -1, alive: map[string]bool{p.node.ID(): true},
+		previousClusterID: p.node.View().Meta().GetRestore().GetReplacedCluster(),
+		clusterID:         p.node.View().Meta().GetClusterId(),
+		level:             p.node.View().Meta().GetFeatureLevel(),
+		initialMembers:    p.initialMembers,
+		pattern:           p.pattern,
+		replicaCount:      -1,
+		alive:             map[string]bool{p.node.ID(): true},
 	}
 	if c.clusterID == "" || !status.IsLeader {
 		return nil, node.ErrNotLeader

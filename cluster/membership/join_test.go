@@ -40,7 +40,11 @@ func TestNodeWithoutItsDiskJoinsAgain(t *testing.T) {
 				require.NotEqual(t, old, lost.node.ID())
 				requireMembers(t, list...)
 				require.Equal(t, cluster, lost.node.View().Meta().GetClusterId())
-				require.Equal(t, map[string]string{"n1": depositSettingsOf(list[0])["n1"], "n2": depositSettingsOf(list[1])["n2"], "n3": depositSettingsOf(list[2])["n3"]}, depositSettingsOf(lost))
+				require.Equal(t, map[string]string{
+					"n1": depositSettingsOf(list[0])["n1"],
+					"n2": depositSettingsOf(list[1])["n2"],
+					"n3": depositSettingsOf(list[2])["n3"],
+				}, depositSettingsOf(lost))
 				require.Nil(t, rest[0].node.View().Member(old), "its record is deleted")
 				require.False(t, lost.journal.Has("bootstrapping cluster"))
 				stop()
@@ -89,12 +93,17 @@ func TestMemberIsNotReplacedJustAfterASecondFailure(t *testing.T) {
 		lost := list[(slices.Index(list, l)+1)%len(list)]
 		lost.wipe()
 		request := joinRequest{
-			ID: lost.node.ID(), Name: lost.name, Raft: lost.address, ClusterID: l.node.ClusterID(), FeatureLevel: fsm.FeatureLevel,
+			ID:           lost.node.ID(),
+			Name:         lost.name,
+			Raft:         lost.address,
+			ClusterID:    l.node.ClusterID(),
+			FeatureLevel: fsm.FeatureLevel,
 		}
 		var answer joinAnswer
 		eventually(t, "the leader decides", func() bool {
 			answer = leader(t, list...).cluster.protocol.handleJoin(t.Context(), request)
-			return answer.Verdict == verdictAdded || strings.Contains(answer.Detail, "only 1 of the other 2 voters answer")
+			return answer.Verdict == verdictAdded ||
+				strings.Contains(answer.Detail, "only 1 of the other 2 voters answer")
 		})
 		require.Equal(t, verdictWait, answer.Verdict)
 		require.Equal(t, voters, l.voters())
@@ -245,7 +254,8 @@ func TestClusterGrowsAndShrinksDuringWrites(t *testing.T) {
 		scale.replicas.Store(2) // never fewer than three voters
 		list[2].down()
 		eventually(t, "it logs the reason", func() bool {
-			return list[0].journal.Has("at least 3 voters must remain") || list[1].journal.Has("at least 3 voters must remain")
+			return list[0].journal.Has("at least 3 voters must remain") ||
+				list[1].journal.Has("at least 3 voters must remain")
 		})
 		require.Len(t, list[0].voters(), 3)
 		list[2].up()
@@ -288,7 +298,11 @@ func TestMemberIsNotReplacedWhileItAnswers(t *testing.T) {
 			victim = list[1]
 		}
 		q := joinRequest{
-			ID: victim.name + "-00000000", Name: victim.name, Raft: victim.address, ClusterID: l.node.ClusterID(), FeatureLevel: fsm.FeatureLevel,
+			ID:           victim.name + "-00000000",
+			Name:         victim.name,
+			Raft:         victim.address,
+			ClusterID:    l.node.ClusterID(),
+			FeatureLevel: fsm.FeatureLevel,
 		}
 		eventually(t, "the answer has the reason", func() bool {
 			a, err := newPeerProtocol(victim.config()).sendJoinRequest(t.Context(), l.address, q)

@@ -67,8 +67,13 @@ func testNodesAt(t *testing.T, hosts []string, names ...string) []*testNode {
 	for i, name := range names {
 		address := rafttest.Addresses(hosts[i])[0]
 		p := &testNode{
-			t: t, name: name, address: address, folder: t.TempDir(), api: "http://" + name + ".test:80", journal: &logtest.Log{},
-			report: new(Report),
+			t:       t,
+			name:    name,
+			address: address,
+			folder:  t.TempDir(),
+			api:     "http://" + name + ".test:80",
+			journal: &logtest.Log{},
+			report:  new(Report),
 		}
 		peers = append(peers, name+"="+p.address)
 		list = append(list, p)
@@ -96,7 +101,9 @@ func (p *testNode) open() {
 	p.t.Helper()
 	p.link = rafttest.Link(p.t, p.address, "", p.security)
 	log := slog.New(slog.NewTextHandler(p.journal, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	p.node = nodetest.OpenOn(p.t, p.link, node.Config{Name: p.name, DataDir: p.folder, APIAdvertise: p.api, Logger: log}).Node
+	p.node = nodetest.OpenOn(p.t, p.link, node.Config{
+		Name: p.name, DataDir: p.folder, APIAdvertise: p.api, Logger: log,
+	}).Node
 	p.t.Cleanup(func() {
 		if p.node != nil {
 			_ = p.leave()
@@ -109,7 +116,13 @@ func (p *testNode) config() Config {
 	initialMembers, err := ParsePeers(p.peers)
 	require.NoError(p.t, err)
 	return Config{
-		Node: p.node, Link: p.link, API: p.api, Terms: p.depositSettings, Founders: initialMembers, Scale: p.scale, Report: p.report,
+		Node:      p.node,
+		Link:      p.link,
+		API:       p.api,
+		Terms:     p.depositSettings,
+		Founders:  initialMembers,
+		Scale:     p.scale,
+		Report:    p.report,
 		Objection: func() error { return p.objection },
 		Logger:    slog.New(slog.NewTextHandler(p.journal, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}

@@ -93,17 +93,21 @@ func (p *peerProtocol) moveObstacleOf(m node.Member) error {
 // form a second cluster beside the original one. There is an exception if both addresses lead to
 // the same process. The move is then accepted if named is true and the process advertises the new
 // address.
-func (p *peerProtocol) hasMoved(ctx context.Context, m node.Member, address string, found Identity, named bool) (bool, error) {
+func (p *peerProtocol) hasMoved(
+	ctx context.Context, m node.Member, address string, found Identity, named bool,
+) (bool, error) {
 	old, err := p.fetchIdentity(ctx, m.Address)
 	switch {
 	case ctx.Err() != nil:
 		return false, fmt.Errorf("the check of %s was interrupted", m.Address)
 	case errors.Is(err, link.ErrVacant), err == nil && old.ID != m.ID:
 	case err != nil:
-		return false, fmt.Errorf("%s is at %s, but a program that may be the same member still listens at its old address %s: stop that one",
+		return false, fmt.Errorf(
+			"%s is at %s, but a program that may be the same member still listens at its old address %s: stop that one",
 			m.ID, address, m.Address)
 	case old.Raft != found.Raft:
-		return false, fmt.Errorf("%s runs twice, at %s and at %s: stop the copy and delete its data folder", m.ID, m.Address, address)
+		return false, fmt.Errorf("%s runs twice, at %s and at %s: stop the copy and delete its data folder",
+			m.ID, m.Address, address)
 	case !named || found.Raft != address:
 		return false, nil
 	}
@@ -128,8 +132,9 @@ func (p *peerProtocol) moveNotes(config node.Configuration) (list []string) {
 		if obstacle := p.moveObstacleOf(m); obstacle != nil {
 			list = append(list, obstacle.Error())
 		} else if m.ID == p.node.ID() && m.Stored != "" {
-			list = append(list, fmt.Sprintf("this node has moved from %s to %s: start all nodes with the new addresses in --peers, "+
-				"or, while the others have a leader, run keysteward cluster join %[2]s", m.Stored, m.Address))
+			list = append(list, fmt.Sprintf("this node has moved from %s to %s: "+
+				"start all nodes with the new addresses in --peers, or, while "+
+				"the others have a leader, run keysteward cluster join %[2]s", m.Stored, m.Address))
 		}
 	}
 	return list
@@ -157,7 +162,8 @@ func (rec *reconciler) storeMove(c *leaderView) (changed bool, err error) {
 func (c *Cluster) move(ctx context.Context, by node.Requester, m node.Member, address string) error {
 	found, err := c.protocol.fetchIdentity(ctx, address)
 	if err != nil || found.ID != m.ID || found.Raft != address {
-		return node.MembershipErrorf(node.CannotJoin, "%s is a member at %s, and does not advertise %s: check its --advertise-raft",
+		return node.MembershipErrorf(node.CannotJoin,
+			"%s is a member at %s, and does not advertise %s: check its --advertise-raft",
 			m.ID, m.Address, address)
 	}
 	if moved, err := c.protocol.hasMoved(ctx, m, address, found, true); !moved {
@@ -170,7 +176,8 @@ func (c *Cluster) move(ctx context.Context, by node.Requester, m node.Member, ad
 	if err := c.propose(ctx, by, set); err != nil {
 		return err
 	}
-	c.protocol.log.Info("member moved by operator", "node", m.ID, "old", m.Address, "new", address, "caller", by.Caller.GetName())
+	c.protocol.log.Info("member moved by operator",
+		"node", m.ID, "old", m.Address, "new", address, "caller", by.Caller.GetName())
 	c.protocol.node.UseAddress(m, address)
 	return nil
 }

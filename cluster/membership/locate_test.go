@@ -105,7 +105,8 @@ func TestOneMemberMoves(t *testing.T) {
 		moveTo("127.0.33.9")
 		requireWaits(t, moved, "keysteward cluster join "+moved.address)
 		eventually(t, "the operator's word", func() bool {
-			_, err := leader(t, list...).cluster.Join(t.Context(), node.Requester{Caller: &fsmpb.Caller{Name: "ada", Role: "admin"}}, moved.address)
+			_, err := leader(t, list...).cluster.Join(t.Context(),
+				node.Requester{Caller: &fsmpb.Caller{Name: "ada", Role: "admin"}}, moved.address)
 			return err == nil
 		})
 		requireStored(t, list...)
@@ -168,7 +169,9 @@ func TestCopiesOfRunningMembersFormNoSecondCluster(t *testing.T) {
 				for _, p := range copies {
 					requireWaits(t, p, name)
 					require.Empty(t, p.node.Status().ElectedID)
-					require.False(t, slices.ContainsFunc(p.node.Status().Peers, func(p node.Peer) bool { return p.Moved }))
+					require.False(t, slices.ContainsFunc(p.node.Status().Peers, func(p node.Peer) bool {
+						return p.Moved
+					}))
 				}
 				requireStored(t, list...)
 			})

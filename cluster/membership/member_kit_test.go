@@ -196,7 +196,10 @@ func reserveReplicas(t *testing.T, initialMembers, all int) ([]*testNode, *fakeS
 	for i, p := range list {
 		p.peers = peers
 		p.scale = scale
-		p.security = &link.Security{Certificates: certificates(t, ca, hosts[i]), AllowHost: PatternOf(known).MatchesHost}
+		p.security = &link.Security{
+			Certificates: certificates(t, ca, hosts[i]),
+			AllowHost:    PatternOf(known).MatchesHost,
+		}
 		for _, f := range known {
 			p.security.Founders = append(p.security.Founders, f.Raft)
 		}

@@ -21,7 +21,9 @@ func TestOperationsOfOperatorsAreAudited(t *testing.T) {
 		bootstrapAll(t, list)
 		first := leader(t, list...)
 		from := first.node.ID()
-		eventually(t, "the feature level is raised", func() bool { return first.node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel })
+		eventually(t, "the feature level is raised", func() bool {
+			return first.node.View().Meta().GetFeatureLevel() == fsm.FeatureLevel
+		})
 		eventually(t, "all are known to answer", func() bool { return len(silentOf(first)) == 0 })
 		require.NoError(t, errorOnly(first.cluster.Transfer(t.Context(), alice(), "")))
 		for _, p := range list {
@@ -36,7 +38,8 @@ func TestOperationsOfOperatorsAreAudited(t *testing.T) {
 			if err := l.cluster.recordOperation(t.Context(), alice(), promotion); err != nil {
 				return err
 			}
-			l.cluster.recordFailure(t.Context(), alice(), promotion, node.MembershipErrorf(node.NotCaughtUp, "unreachable"))
+			l.cluster.recordFailure(t.Context(), alice(), promotion,
+				node.MembershipErrorf(node.NotCaughtUp, "unreachable"))
 			if len(byOperator(l, promotion.object)) < 2 {
 				return node.ErrNotLeader
 			}
@@ -65,7 +68,9 @@ func TestPromotionByOperatorIsAudited(t *testing.T) {
 			p.stopMembership()
 		}
 		west.up()
-		require.NoError(t, withLeader(t, initialMembers, func(l *testNode) error { return errorOnly(l.cluster.Join(t.Context(), alice(), west.address)) }))
+		require.NoError(t, withLeader(t, initialMembers, func(l *testNode) error {
+			return errorOnly(l.cluster.Join(t.Context(), alice(), west.address))
+		}))
 		id := west.node.ID()
 		promote := func(l *testNode) error { return l.cluster.Promote(t.Context(), alice(), id) }
 		var err error

@@ -58,7 +58,8 @@ func (c *Cluster) Join(ctx context.Context, by node.Requester, address string) (
 func (c *Cluster) joinRequestFor(ctx context.Context, address string) (joinRequest, error) {
 	id, err := c.protocol.fetchIdentity(ctx, address)
 	if err != nil {
-		return joinRequest{}, node.MembershipErrorf(node.CannotJoin, "the node at %s %s: start it with --peers of this cluster and --invited",
+		return joinRequest{}, node.MembershipErrorf(node.CannotJoin,
+			"the node at %s %s: start it with --peers of this cluster and --invited",
 			address, describeFailure(err))
 	}
 	q := joinRequest{
@@ -84,7 +85,8 @@ func (c *Cluster) awaitJoin(ctx context.Context, q joinRequest) (node.Member, er
 			return m, nil
 		}
 		if sleep.For(ctx, reconcileInterval) != nil {
-			return node.Member{}, node.MembershipErrorf(node.CannotJoin, "%s joins automatically, but is not a member yet: see its /readyz", q.ID)
+			return node.Member{}, node.MembershipErrorf(node.CannotJoin,
+				"%s joins automatically, but is not a member yet: see its /readyz", q.ID)
 		}
 	}
 }
@@ -100,7 +102,8 @@ func (c *Cluster) addInvited(ctx context.Context, by node.Requester, view *leade
 		return node.MembershipErrorf(node.CannotJoin, "%s", a.Detail)
 	}
 	if action.remove != "" {
-		return node.MembershipErrorf(node.CannotJoin, "%s lost its disk: the node at its address replaces it automatically", action.remove)
+		return node.MembershipErrorf(node.CannotJoin,
+			"%s lost its disk: the node at its address replaces it automatically", action.remove)
 	}
 	if err := c.protocol.invite(ctx, q.Raft, view.clusterID); err != nil {
 		return node.MembershipErrorf(node.CannotJoin, "cannot add %s: it %s", q.ID, describeFailure(err))
@@ -111,7 +114,8 @@ func (c *Cluster) addInvited(ctx context.Context, by node.Requester, view *leade
 	if err := c.protocol.node.AddNonvoter(q.ID, q.Raft, view.config.Index); err != nil {
 		return err
 	}
-	c.protocol.log.Info("non-voting member added by operator", "node", q.ID, "address", q.Raft, "caller", by.Caller.GetName())
+	c.protocol.log.Info("non-voting member added by operator",
+		"node", q.ID, "address", q.Raft, "caller", by.Caller.GetName())
 	return nil
 }
 
@@ -164,7 +168,8 @@ func (c *leaderView) checkRemoval(m node.Member, force bool) error {
 		return node.MembershipErrorf(node.QuorumAtRisk, "%s is the only voter", m.ID)
 	}
 	if problem := c.removalProblem(m); problem != "" {
-		return node.MembershipErrorf(node.QuorumAtRisk, "removing %s would lose the quorum: %s; restart or remove the others first",
+		return node.MembershipErrorf(node.QuorumAtRisk,
+			"removing %s would lose the quorum: %s; restart or remove the others first",
 			m.ID, problem)
 	}
 	after := node.Tolerance(voters-1, silent)
@@ -172,7 +177,8 @@ func (c *leaderView) checkRemoval(m node.Member, force bool) error {
 		after = node.Tolerance(voters-1, silent-1)
 	}
 	if now := node.Tolerance(voters, silent); after < now && !force {
-		return node.MembershipErrorf(node.LessTolerant, "without %s, the cluster tolerates the loss of %d voters instead of %d: "+
+		return node.MembershipErrorf(node.LessTolerant, "without %s, "+
+			"the cluster tolerates the loss of %d voters instead of %d: "+
 			"add another node first, or force the removal (--force, ?force=true)", m.ID, after, now)
 	}
 	return nil
@@ -191,7 +197,8 @@ func (c *Cluster) Promote(ctx context.Context, by node.Requester, id string) err
 		}
 		identity, err := c.protocol.fetchIdentity(ctx, m.Address)
 		if problem := view.promotionProblem(m, identity, err, c.protocol.node.Status().CommitIndex); problem != "" {
-			return node.MembershipErrorf(node.NotCaughtUp, "%s %s; it is promoted automatically once it has caught up", id, problem)
+			return node.MembershipErrorf(node.NotCaughtUp,
+				"%s %s; it is promoted automatically once it has caught up", id, problem)
 		}
 		op := operation{auditaction.MemberPromote, id, "votes at " + m.Address}
 		if err := c.recordOperation(ctx, by, op); err != nil {

@@ -58,7 +58,9 @@ func TestOperatorAddsAndRemovesNodeOfAnyName(t *testing.T) {
 			}
 			return err
 		}))
-		require.NoError(t, withLeader(t, list, func(l *testNode) error { return l.cluster.Promote(t.Context(), alice(), id) }), "already a voter")
+		require.NoError(t, withLeader(t, list, func(l *testNode) error {
+			return l.cluster.Promote(t.Context(), alice(), id)
+		}), "already a voter")
 		require.NoError(t, withLeader(t, list, func(l *testNode) error {
 			next, err := l.cluster.Transfer(t.Context(), alice(), id)
 			if err == nil && next != "" {
@@ -84,13 +86,16 @@ func TestOperatorAddsAndRemovesNodeOfAnyName(t *testing.T) {
 			return false
 		})
 		requireMembers(t, initialMembers...)
-		requireMembershipError(t, withLeader(t, initialMembers, func(l *testNode) error { return l.cluster.Remove(t.Context(), alice(), id, false) }), node.NotMember, id)
+		requireMembershipError(t, withLeader(t, initialMembers, func(l *testNode) error {
+			return l.cluster.Remove(t.Context(), alice(), id, false)
+		}), node.NotMember, id)
 		require.Contains(t, byOperator(l, id), "member.remove r1")
 		requireWaits(t, west, "this node was removed from cluster")
 		require.NoError(t, west.leave())
 		west.open() // with its old data
 		west.start()
-		requireMembershipError(t, withLeader(t, initialMembers, join), node.CannotJoin, "is no longer a member of cluster")
+		requireMembershipError(t, withLeader(t, initialMembers, join), node.CannotJoin,
+			"is no longer a member of cluster")
 	})
 }
 
@@ -136,16 +141,22 @@ func TestForcedRemovalNeverLosesTheQuorum(t *testing.T) {
 		answers := rest[0].node.ID()
 		removed := rest[1].node.ID()
 		eventually(t, "all are known to answer", func() bool { return len(silentOf(l)) == 0 })
-		requireMembershipError(t, l.cluster.Remove(t.Context(), alice(), answers, false), node.LessTolerant, "the loss of 0 voters instead of 1")
+		requireMembershipError(t, l.cluster.Remove(t.Context(), alice(), answers, false),
+			node.LessTolerant, "the loss of 0 voters instead of 1")
 		rest[1].down()
-		eventually(t, "it is known to be silent", func() bool { return strings.Contains(strings.Join(silentOf(l), " "), removed) })
+		eventually(t, "it is known to be silent", func() bool {
+			return strings.Contains(strings.Join(silentOf(l), " "), removed)
+		})
 		for _, force := range []bool{false, true} {
-			requireMembershipError(t, l.cluster.Remove(t.Context(), alice(), answers, force), node.QuorumAtRisk, "only 1 of the other 2 voters answer")
-			requireMembershipError(t, l.cluster.Remove(t.Context(), alice(), l.node.ID(), force), node.QuorumAtRisk, "restart or remove the others first")
+			requireMembershipError(t, l.cluster.Remove(t.Context(), alice(), answers, force),
+				node.QuorumAtRisk, "only 1 of the other 2 voters answer")
+			requireMembershipError(t, l.cluster.Remove(t.Context(), alice(), l.node.ID(), force),
+				node.QuorumAtRisk, "restart or remove the others first")
 		}
 		_, err := l.cluster.Transfer(t.Context(), alice(), removed)
 		requireMembershipError(t, err, node.CannotLead, removed+" does not answer")
-		requireMembershipError(t, errorOnly(l.cluster.Transfer(t.Context(), alice(), "n9-00000000")), node.NotMember, "n9")
+		requireMembershipError(t, errorOnly(l.cluster.Transfer(t.Context(), alice(), "n9-00000000")),
+			node.NotMember, "n9")
 		require.Empty(t, byOperator(l, answers), "unchanged")
 
 		require.NoError(t, l.cluster.Remove(t.Context(), alice(), removed, false))
@@ -154,7 +165,8 @@ func TestForcedRemovalNeverLosesTheQuorum(t *testing.T) {
 		// Two tolerate no more failures than one.
 		require.NoError(t, l.cluster.Remove(t.Context(), alice(), answers, false))
 		require.Equal(t, []string{l.node.ID()}, l.voters())
-		requireMembershipError(t, l.cluster.Remove(t.Context(), alice(), l.node.ID(), true), node.QuorumAtRisk, "the only voter")
+		requireMembershipError(t, l.cluster.Remove(t.Context(), alice(), l.node.ID(), true),
+			node.QuorumAtRisk, "the only voter")
 		_, err = l.cluster.Transfer(t.Context(), alice(), "")
 		requireMembershipError(t, err, node.CannotLead, "there is no other voter")
 		require.NoError(t, errorOnly(l.cluster.Transfer(t.Context(), alice(), l.node.ID())), "already the leader")
@@ -177,7 +189,8 @@ func TestOperatorCannotPromoteUnreachableMember(t *testing.T) {
 		l := leader(t, list...)
 		require.Equal(t, []string{"member.set r1", "member.remove r1"}, byOperator(l, id), "also without a record")
 		for _, bad := range []string{"", "n4", "n4:", ":8300"} {
-			requireMembershipError(t, errorOnly(l.cluster.Join(t.Context(), alice(), bad)), node.CannotJoin, "expected HOST:PORT")
+			requireMembershipError(t, errorOnly(l.cluster.Join(t.Context(), alice(), bad)),
+				node.CannotJoin, "expected HOST:PORT")
 		}
 	})
 }
@@ -191,8 +204,10 @@ func TestInitialMemberOrNodeWithDataDeclinesInvitation(t *testing.T) {
 		require.Contains(t, p.invitationProblem(invitation{ClusterID: "c0de"}), "is a founder in its --peers")
 		other := testNodes(t, "a1", "a2", "a3")
 		bootstrapAll(t, other)
-		requireMembershipError(t, errorOnly(leader(t, other...).cluster.Join(t.Context(), alice(), list[0].address)), node.CannotJoin, "joins automatically")
+		requireMembershipError(t, errorOnly(leader(t, other...).cluster.Join(t.Context(), alice(), list[0].address)),
+			node.CannotJoin, "joins automatically")
 		require.Empty(t, list[0].node.ClusterID())
-		require.Contains(t, other[0].cluster.protocol.invitationProblem(invitation{ClusterID: "c0de"}), "has data of cluster")
+		require.Contains(t, other[0].cluster.protocol.invitationProblem(invitation{ClusterID: "c0de"}),
+			"has data of cluster")
 	})
 }

@@ -18,7 +18,8 @@ func TestPattern(t *testing.T) {
 		not      string // and others that do not
 	}{
 		"pods": {
-			pods, "ks-3=ks-3.peers.ns.svc:1", "ks-3=ks-4.peers.ns.svc:1 ks-03=ks-03.peers.ns.svc:1 other-3=ks-3.peers.ns.svc:1 ks-3=ks-3.evil:1 " +
+			pods, "ks-3=ks-3.peers.ns.svc:1",
+			"ks-3=ks-4.peers.ns.svc:1 ks-03=ks-03.peers.ns.svc:1 other-3=ks-3.peers.ns.svc:1 ks-3=ks-3.evil:1 " +
 				"ks-3=ks-3.peers.ns.svc:2 ks-3=xks-3.peers.ns.svc:1 ks-=ks-.peers.ns.svc:1 ks-3=3:1",
 		},
 		"a digit in the rest": {"ks-1=ks-1.peers.ns1.svc:1", "ks-2=ks-2.peers.ns1.svc:1", "ks-2=ks-1.peers.ns2.svc:1"},

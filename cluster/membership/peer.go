@@ -105,8 +105,16 @@ type peerProtocol struct {
 
 func newPeerProtocol(cfg Config) *peerProtocol {
 	p := &peerProtocol{
-		node: cfg.Node, address: cfg.Link.Advertised(), initialMembers: cfg.Founders, pattern: PatternOf(cfg.Founders), maxLevel: cfg.MaxFeatureLevel,
-		scale: cfg.Scale, report: cfg.Report, handlers: cfg.Handlers, log: cfg.Logger, loggedVerdicts: make(map[string]string),
+		node:           cfg.Node,
+		address:        cfg.Link.Advertised(),
+		initialMembers: cfg.Founders,
+		pattern:        PatternOf(cfg.Founders),
+		maxLevel:       cfg.MaxFeatureLevel,
+		scale:          cfg.Scale,
+		report:         cfg.Report,
+		handlers:       cfg.Handlers,
+		log:            cfg.Logger,
+		loggedVerdicts: make(map[string]string),
 	}
 	p.objection = cfg.Objection
 	p.resolver = cfg.Resolver
@@ -140,9 +148,13 @@ func (p *peerProtocol) serve(ctx context.Context, l net.Listener) error {
 		mux.Handle("POST "+path, handler)
 	}
 	server := &http.Server{
-		Handler: mux, IdleTimeout: idleTimeout, ReadHeaderTimeout: peerTimeout, ReadTimeout: peerTimeout, WriteTimeout: 2 * peerTimeout,
-		BaseContext: func(net.Listener) context.Context { return ctx },
-		ConnContext: link.WithConn,
+		Handler:           mux,
+		IdleTimeout:       idleTimeout,
+		ReadHeaderTimeout: peerTimeout,
+		ReadTimeout:       peerTimeout,
+		WriteTimeout:      2 * peerTimeout,
+		BaseContext:       func(net.Listener) context.Context { return ctx },
+		ConnContext:       link.WithConn,
 	}
 	done := make(chan error, 1)
 	go func() { done <- server.Serve(l) }()
@@ -166,11 +178,23 @@ func (p *peerProtocol) serveIdentity(w http.ResponseWriter, _ *http.Request) {
 	status := p.node.Status()
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(Identity{ //nolint:errchkjson // the client disconnected
-		ID: p.node.ID(), Name: p.node.Name(), ClusterID: p.node.ClusterID(),
-		HasState: p.node.HasState(), Joining: p.node.Joining(), Applied: status.AppliedIndex, Sealed: status.Sealed, LowDisk: status.LowDisk,
-		DiskHangs: status.DiskHangs, SlowDisk: !p.node.DiskSpeedCheck().OK, Unfit: status.Unfit,
-		FeatureLevel: fsm.FeatureLevel, Mark: lastMark(p.node), Restore: p.node.LastRestore(),
-		Raft: p.address, Founders: formatPeers(p.initialMembers), Objection: p.ownObjection(),
+		ID:           p.node.ID(),
+		Name:         p.node.Name(),
+		ClusterID:    p.node.ClusterID(),
+		HasState:     p.node.HasState(),
+		Joining:      p.node.Joining(),
+		Applied:      status.AppliedIndex,
+		Sealed:       status.Sealed,
+		LowDisk:      status.LowDisk,
+		DiskHangs:    status.DiskHangs,
+		SlowDisk:     !p.node.DiskSpeedCheck().OK,
+		Unfit:        status.Unfit,
+		FeatureLevel: fsm.FeatureLevel,
+		Mark:         lastMark(p.node),
+		Restore:      p.node.LastRestore(),
+		Raft:         p.address,
+		Founders:     formatPeers(p.initialMembers),
+		Objection:    p.ownObjection(),
 	})
 }
 

@@ -54,8 +54,14 @@ func (p *peerProtocol) queryMember(ctx context.Context, peer node.Peer) {
 		return
 	}
 	p.node.RecordReport(peer.ID, node.MemberReport{
-		Applied: id.Applied, Sealed: id.Sealed, LowDisk: id.LowDisk, DiskHangs: id.DiskHangs, SlowDisk: id.SlowDisk, Unfit: id.Unfit,
-		FeatureLevel: id.FeatureLevel, Mark: id.Mark,
+		Applied:      id.Applied,
+		Sealed:       id.Sealed,
+		LowDisk:      id.LowDisk,
+		DiskHangs:    id.DiskHangs,
+		SlowDisk:     id.SlowDisk,
+		Unfit:        id.Unfit,
+		FeatureLevel: id.FeatureLevel,
+		Mark:         id.Mark,
 	})
 }
 

@@ -21,7 +21,9 @@ import (
 
 func (p *testNode) recoverAlone() {
 	p.t.Helper()
-	_, err := node.Recover(node.Recovery{DataDir: p.folder, By: "test", Logger: slog.New(slog.DiscardHandler), Now: time.Now()})
+	_, err := node.Recover(node.Recovery{
+		DataDir: p.folder, By: "test", Logger: slog.New(slog.DiscardHandler), Now: time.Now(),
+	})
 	require.NoError(p.t, err)
 }
 
@@ -80,7 +82,11 @@ func TestReportedRestoreSpreadsAndEndsWhenApplied(t *testing.T) {
 		_, err = n.Propose(t.Context(), fsmpb.NewCommand(&fsmpb.StageRestore{RestoreId: "r", Data: state.Bytes()}))
 		require.NoError(t, err)
 		_, err = n.Propose(t.Context(), fsmpb.NewCommand(&fsmpb.FinishRestore{
-			RestoreId: "r", Sha256: sum[:], Index: view.Meta().GetAppliedIndex(), ClusterId: view.Meta().GetClusterId(), Force: true,
+			RestoreId: "r",
+			Sha256:    sum[:],
+			Index:     view.Meta().GetAppliedIndex(),
+			ClusterId: view.Meta().GetClusterId(),
+			Force:     true,
 		}))
 		require.NoError(t, err)
 		for _, p := range list {
@@ -93,7 +99,9 @@ func TestReportedRestoreSpreadsAndEndsWhenApplied(t *testing.T) {
 func startFakeMember(t *testing.T, identity string) string {
 	t.Helper()
 	link := rafttest.Link(t, rafttest.Address(), "", nil)
-	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, identity) })}
+	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, identity)
+	})}
 	go func() { _ = server.Serve(link.PeerListener()) }()
 	t.Cleanup(func() {
 		_ = server.Close()

@@ -151,7 +151,8 @@ func (rec *reconciler) removeExcess(ctx context.Context, c *leaderView) error {
 		return nil
 	}
 	if excess.Voter && c.config.Voters() <= minVoters {
-		return fmt.Errorf("%w %s (%d replicas): at least %d voters must remain", errNotRemoved, excess.ID, c.replicaCount, minVoters)
+		return fmt.Errorf("%w %s (%d replicas): at least %d voters must remain",
+			errNotRemoved, excess.ID, c.replicaCount, minVoters)
 	}
 	if problem := c.removalProblem(excess); problem != "" {
 		return fmt.Errorf("%w %s (%d replicas): %s", errNotRemoved, excess.ID, c.replicaCount, problem)

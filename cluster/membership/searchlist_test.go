@@ -49,13 +49,27 @@ func TestWildcardInTheSearchListIsNoMember(t *testing.T) {
 		waiting  string
 		joins    bool
 	}{
-		"only the wildcard":          {dns: initialMembers("peers.", wildcardDNS{})},
-		"a member that is silent":    {dns: initialMembers("peers.", wildcardDNS{"ks-3.peers.": "192.0.2.3"}), waiting: waitsForThird},
-		"a lookup that fails":        {dns: initialMembers("peers.", wildcardDNS{"ks-3.peers.": ""}), waiting: waitsForThird},
+		"only the wildcard": {dns: initialMembers("peers.", wildcardDNS{})},
+		"a member that is silent": {
+			dns:     initialMembers("peers.", wildcardDNS{"ks-3.peers.": "192.0.2.3"}),
+			waiting: waitsForThird,
+		},
+		"a lookup that fails": {
+			dns:     initialMembers("peers.", wildcardDNS{"ks-3.peers.": ""}),
+			waiting: waitsForThird,
+		},
 		"short names":                {dns: initialMembers("peers", wildcardDNS{}), waiting: waitsForThird},
 		"short names that are taken": {dns: initialMembers("peers", elsewhere), waiting: waitsForThird},
-		"a replica without a name":   {dns: initialMembers("peers.", wildcardDNS{}), replicas: 5, waiting: "5 replicas are configured"},
-		"a member that answers":      {dns: initialMembers("peers.", wildcardDNS{}), third: answersWithState, joins: true},
+		"a replica without a name": {
+			dns:      initialMembers("peers.", wildcardDNS{}),
+			replicas: 5,
+			waiting:  "5 replicas are configured",
+		},
+		"a member that answers": {
+			dns:   initialMembers("peers.", wildcardDNS{}),
+			third: answersWithState,
+			joins: true,
+		},
 	} {
 		but := all(failsWith(errSilent), 3, 4, 5, 6, 7, 8)
 		if tc.third != nil {

@@ -118,7 +118,9 @@ func (s bootstrapSurvey) decide() (f bootstrapDecision) {
 	replicas := s.replicaCount
 	hasMoreReplicas := replicas.managed && replicas.known && replicas.n > len(list)
 	if hasMoreReplicas && !s.hasPattern && f.waiting == "" {
-		f.waiting = fmt.Sprintf("%d replicas are configured, but the addresses of those not in --peers cannot be derived from their names", replicas.n)
+		f.waiting = fmt.Sprintf(
+			"%d replicas are configured, but the addresses of those not in --peers cannot be derived from their names",
+			replicas.n)
 	}
 	for _, n := range s.others {
 		note(n, s.otherProblem(n, peerList))

@@ -15,11 +15,19 @@ import (
 )
 
 var (
-	errNoName            = &net.DNSError{Err: "no such host", Name: "it", IsNotFound: true}
-	errNoDNS             = &net.DNSError{Err: "server misbehaving", Name: "it", IsTemporary: true}
-	errRefused           = &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
-	errConnectionRefused = &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.EHOSTUNREACH)}
-	errSilent            = errors.New("time-out")
+	errNoName  = &net.DNSError{Err: "no such host", Name: "it", IsNotFound: true}
+	errNoDNS   = &net.DNSError{Err: "server misbehaving", Name: "it", IsTemporary: true}
+	errRefused = &net.OpError{
+		Op:  "dial",
+		Net: "tcp",
+		Err: os.NewSyscallError("connect", syscall.ECONNREFUSED),
+	}
+	errConnectionRefused = &net.OpError{
+		Op:  "dial",
+		Net: "tcp",
+		Err: os.NewSyscallError("connect", syscall.EHOSTUNREACH),
+	}
+	errSilent = errors.New("time-out")
 )
 
 // view is what ks-0 of three initial members knows about the others and the number of replicas.
@@ -100,39 +108,91 @@ func TestClusterIsNeverBootstrappedBesideAnother(t *testing.T) {
 		withState string // nodes
 		waiting   string // "" if the cluster is bootstrapped
 	}{
-		"first install of three pods":                {view{host: pods, managed: true, known: true, n: 3}, "", ""},
-		"replicas unknown":                           {view{host: pods, managed: true}, "", "the number of replicas is not known"},
-		"replicas unknown, but all others are empty": {view{host: pods, managed: true, but: all(answersWithoutState, 3, 4, 5, 6, 7, 8)}, "", ""},
-		"first install of five":                      {view{host: pods, managed: true, known: true, n: 5, but: all(answersWithoutState, 3, 4)}, "", ""},
+		"first install of three pods": {view{host: pods, managed: true, known: true, n: 3}, "", ""},
+		"replicas unknown": {
+			view{host: pods, managed: true},
+			"",
+			"the number of replicas is not known",
+		},
+		"replicas unknown, but all others are empty": {
+			view{host: pods, managed: true, but: all(answersWithoutState, 3, 4, 5, 6, 7, 8)},
+			"",
+			"",
+		},
+		"first install of five": {
+			view{host: pods, managed: true, known: true, n: 5, but: all(answersWithoutState, 3, 4)},
+			"",
+			"",
+		},
 		"of five, one has no name yet": {
-			view{host: pods, managed: true, known: true, n: 5, but: all(answersWithoutState, 3)}, "", "5 replicas are configured, and ks-4 at ks-4.peers:1, " +
+			view{host: pods, managed: true, known: true, n: 5, but: all(answersWithoutState, 3)},
+			"",
+			"5 replicas are configured, and ks-4 at ks-4.peers:1, " +
 				"which may be part of a cluster, does not answer: the host name it does not resolve (yet)",
 		},
 		"of five, one starts": {
-			view{host: pods, managed: true, known: true, n: 5, but: with(all(answersWithoutState, 3), 4, failsWith(errRefused))},
+			view{
+				host:    pods,
+				managed: true,
+				known:   true,
+				n:       5,
+				but:     with(all(answersWithoutState, 3), 4, failsWith(errRefused)),
+			},
 			"", "5 replicas are configured, and ks-4",
 		},
 		"of five, one is silent": {
-			view{host: pods, managed: true, known: true, n: 5, but: with(all(answersWithoutState, 3), 4, failsWith(errSilent))},
+			view{
+				host:    pods,
+				managed: true,
+				known:   true,
+				n:       5,
+				but:     with(all(answersWithoutState, 3), 4, failsWith(errSilent)),
+			},
 			"", "5 replicas are configured, and ks-4",
 		},
 		"more than nine": {
-			view{host: pods, managed: true, known: true, n: 13, but: all(answersWithoutState, 3, 4, 5, 6, 7, 8, 9, 10, 11)},
+			view{
+				host:    pods,
+				managed: true,
+				known:   true,
+				n:       13,
+				but:     all(answersWithoutState, 3, 4, 5, 6, 7, 8, 9, 10, 11),
+			},
 			"", "13 replicas are configured, and ks-12",
 		},
 		"founders' disks lost, four of seven live": {
-			view{host: pods, managed: true, known: true, n: 7, but: all(answersWithState, 3, 4, 5, 6)}, "ks-3 ks-4 ks-5 ks-6", "",
+			view{host: pods, managed: true, known: true, n: 7, but: all(answersWithState, 3, 4, 5, 6)},
+			"ks-3 ks-4 ks-5 ks-6",
+			"",
 		},
 		"one with state is enough": {
-			view{host: pods, managed: true, known: true, n: 7, but: with(all(failsWith(errSilent), 3, 4, 5), 6, answersWithState)}, "ks-6", "",
+			view{
+				host:    pods,
+				managed: true,
+				known:   true,
+				n:       7,
+				but:     with(all(failsWith(errSilent), 3, 4, 5), 6, answersWithState),
+			}, "ks-6", "",
 		},
 		"disconnected from those with state": {
-			view{host: pods, managed: true, known: true, n: 7, but: all(failsWith(errSilent), 3, 4, 5, 6)}, "", "7 replicas are configured, and ks-3",
+			view{host: pods, managed: true, known: true, n: 7, but: all(failsWith(errSilent), 3, 4, 5, 6)},
+			"",
+			"7 replicas are configured, and ks-3",
 		},
 		"founder silent, another has state": {
-			view{host: pods, managed: true, known: true, n: 5, but: with(all(failsWith(errSilent), 1), 4, answersWithState)}, "ks-4", "",
+			view{
+				host:    pods,
+				managed: true,
+				known:   true,
+				n:       5,
+				but:     with(all(failsWith(errSilent), 1), 4, answersWithState),
+			}, "ks-4", "",
 		},
-		"scaled down, one ends": {view{host: pods, managed: true, known: true, n: 3, but: all(answersWithState, 4)}, "ks-4", ""},
+		"scaled down, one ends": {
+			view{host: pods, managed: true, known: true, n: 3, but: all(answersWithState, 4)},
+			"ks-4",
+			"",
+		},
 		"scaled down, one was refused": {
 			view{host: pods, managed: true, known: true, n: 3, but: all(failsWith(errRefused), 3)}, "", "",
 		},
@@ -141,27 +201,47 @@ func TestClusterIsNeverBootstrappedBesideAnother(t *testing.T) {
 			"", "ks-3 at ks-3.peers:1 may be part of a cluster, and does not answer",
 		},
 		"names can not be looked up": {
-			view{host: pods, managed: true, known: true, n: 3, but: all(failsWith(errNoDNS), 8)}, "", "ks-8 at ks-8.peers:1 may be",
+			view{host: pods, managed: true, known: true, n: 3, but: all(failsWith(errNoDNS), 8)},
+			"",
+			"ks-8 at ks-8.peers:1 may be",
 		},
 		"a founder is silent": {
-			view{host: pods, managed: true, known: true, n: 3, but: all(failsWith(errSilent), 2)}, "", "ks-2 at ks-2.peers:1 does not answer",
+			view{host: pods, managed: true, known: true, n: 3, but: all(failsWith(errSilent), 2)},
+			"",
+			"ks-2 at ks-2.peers:1 does not answer",
 		},
-		"a founder has state":            {view{host: pods, managed: true, known: true, n: 3, but: all(answersWithState, 2)}, "ks-2", ""},
+		"a founder has state": {
+			view{host: pods, managed: true, known: true, n: 3, but: all(answersWithState, 2)},
+			"ks-2",
+			"",
+		},
 		"no StatefulSet":                 {view{host: pods}, "", ""},
 		"no StatefulSet, one is refused": {view{host: pods, but: all(failsWith(errRefused), 3, 4)}, "", ""},
 		"no StatefulSet, one has state":  {view{host: pods, but: all(answersWithState, 4)}, "ks-4", ""},
 		"no StatefulSet, a name is silent": {
 			view{host: pods, but: all(failsWith(errSilent), 4)}, "", "ks-4 at ks-4.peers:1 may be part of a cluster",
 		},
-		"no StatefulSet, nothing at the IPs": {view{host: ips, but: all(failsWith(errConnectionRefused), 3, 4, 5, 6, 7, 8)}, "", ""},
+		"no StatefulSet, nothing at the IPs": {
+			view{host: ips, but: all(failsWith(errConnectionRefused), 3, 4, 5, 6, 7, 8)},
+			"",
+			"",
+		},
 		"no StatefulSet, an IP answers oddly": {
-			view{host: ips, but: with(all(failsWith(errConnectionRefused), 3, 4, 5, 6, 7), 8, failsWith(errSilent))}, "", "ks-8 at 10.0.0.8:1 may be",
+			view{host: ips, but: with(all(failsWith(errConnectionRefused), 3, 4, 5, 6, 7), 8, failsWith(errSilent))},
+			"",
+			"ks-8 at 10.0.0.8:1 may be",
 		},
 		"other founders": {
-			view{host: pods, managed: true, known: true, n: 5, but: with(all(answersWithoutState, 3), 4, func(n *probeResult) {
-				n.err = nil
-				n.id.Founders = "x"
-			})}, "", `ks-4 has other founders in its --peers: "x"`,
+			view{
+				host:    pods,
+				managed: true,
+				known:   true,
+				n:       5,
+				but: with(all(answersWithoutState, 3), 4, func(n *probeResult) {
+					n.err = nil
+					n.id.Founders = "x"
+				}),
+			}, "", `ks-4 has other founders in its --peers: "x"`,
 		},
 		"another name": {
 			view{host: pods, but: all(func(n *probeResult) {
@@ -170,7 +250,9 @@ func TestClusterIsNeverBootstrappedBesideAnother(t *testing.T) {
 			}, 4)}, "", `the node at ks-4.peers:1 has the name "x"`,
 		},
 		"another self": {
-			view{host: pods, but: all(func(n *probeResult) { n.id.ID = "x" }, 0)}, "", "another node answers at ks-0.peers:1",
+			view{host: pods, but: all(func(n *probeResult) { n.id.ID = "x" }, 0)},
+			"",
+			"another node answers at ks-0.peers:1",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

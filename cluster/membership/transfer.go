@@ -28,7 +28,9 @@ func (c *Cluster) Transfer(ctx context.Context, by node.Requester, to string) (l
 	return c.transfer(ctx, by, view, to)
 }
 
-func (c *Cluster) transfer(ctx context.Context, by node.Requester, view *leaderView, to string) (leader string, err error) {
+func (c *Cluster) transfer(
+	ctx context.Context, by node.Requester, view *leaderView, to string,
+) (leader string, err error) {
 	fit := map[string]bool{}
 	reasons := []string{}
 	for _, m := range view.config.Members {

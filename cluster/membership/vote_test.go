@@ -22,12 +22,18 @@ func TestPromotionNeedsACurrentMember(t *testing.T) {
 		"is ahead":     {Identity{ID: "n4-0a", ClusterID: "c0de", Applied: commit + 9}, nil, ""},
 		"lacks little": {Identity{ID: "n4-0a", ClusterID: "c0de", Applied: commit - node.MaxPromotionLag}, nil, ""},
 		"lacks one more": {
-			Identity{ID: "n4-0a", ClusterID: "c0de", Applied: commit - node.MaxPromotionLag - 1}, nil, "is 65 log entries behind",
+			Identity{ID: "n4-0a", ClusterID: "c0de", Applied: commit - node.MaxPromotionLag - 1},
+			nil,
+			"is 65 log entries behind",
 		},
-		"has nothing":     {Identity{ID: "n4-0a", ClusterID: "c0de"}, nil, "is 1000 log entries behind"},
-		"silent":          {Identity{}, errSilent, "does not answer"},
-		"another disk":    {Identity{ID: "n4-0b", ClusterID: "c0de", Applied: commit}, nil, "n4-0b is at n4:8300"},
-		"another cluster": {Identity{ID: "n4-0a", ClusterID: "beef", Applied: commit}, nil, "has not stored yet that it belongs to cluster c0de"},
+		"has nothing":  {Identity{ID: "n4-0a", ClusterID: "c0de"}, nil, "is 1000 log entries behind"},
+		"silent":       {Identity{}, errSilent, "does not answer"},
+		"another disk": {Identity{ID: "n4-0b", ClusterID: "c0de", Applied: commit}, nil, "n4-0b is at n4:8300"},
+		"another cluster": {
+			Identity{ID: "n4-0a", ClusterID: "beef", Applied: commit},
+			nil,
+			"has not stored yet that it belongs to cluster c0de",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -34,9 +34,11 @@ func (o *backupOptions) bind(f *pflag.FlagSet) {
 	f.IntVar(&o.keep, "backup-keep", 0, "scheduled backups of this cluster to keep; older ones are deleted (0: all)")
 	f.StringVar(&o.s3.Endpoint, "backup-s3-endpoint", "", "URL of the S3-compatible server (default: Amazon S3)")
 	f.StringVar(&o.s3.Region, "backup-s3-region", "", "region of the bucket (default: detected)")
-	f.BoolVar(&o.s3.PathStyle, "backup-s3-path-style", false, "put the bucket's name into the path instead of the host name")
-	f.StringVar(&o.s3.CredentialsFile, "backup-s3-credentials-file", "", "file with aws_access_key_id and aws_secret_access_key under "+
-		"[default] (default: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the machine's IAM role)")
+	f.BoolVar(&o.s3.PathStyle, "backup-s3-path-style", false,
+		"put the bucket's name into the path instead of the host name")
+	f.StringVar(&o.s3.CredentialsFile, "backup-s3-credentials-file", "", "file with "+
+		"aws_access_key_id and aws_secret_access_key under [default] (default: "+
+		"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the machine's IAM role)")
 	f.StringVar(&o.s3.CAFile, "backup-s3-ca-file", "", "PEM file with CAs of the S3 server (default: the system's)")
 }
 

@@ -86,12 +86,13 @@ func (o *options) addExitControllers(c *components) error {
 	if err != nil {
 		return fmt.Errorf("--beacon-api: %w", err)
 	}
-	c.beaconControllers = append(c.beaconControllers, node.ControllerFunc("exits", func(ctx context.Context, s *node.Session) error {
-		var watching sync.WaitGroup
-		defer watching.Wait()
-		watching.Go(func() { c.beacon.Watch(ctx) })
-		return c.beacon.Run(ctx, s)
-	}))
+	c.beaconControllers = append(c.beaconControllers,
+		node.ControllerFunc("exits", func(ctx context.Context, s *node.Session) error {
+			var watching sync.WaitGroup
+			defer watching.Wait()
+			watching.Go(func() { c.beacon.Watch(ctx) })
+			return c.beacon.Run(ctx, s)
+		}))
 	return nil
 }
 
@@ -210,15 +211,17 @@ func (o *options) addWatcher(c *components, chain *validators.Chain) error {
 			return list, err
 		}
 	}
-	c.dutyWatcher, err = beacon.NewWatcher(cfg, chain.GenesisTime, slot, uint64(chain.SlotsPerEpoch)) //nolint:gosec // positive
+	//nolint:gosec // positive
+	c.dutyWatcher, err = beacon.NewWatcher(cfg, chain.GenesisTime, slot, uint64(chain.SlotsPerEpoch))
 	if err != nil {
 		return fmt.Errorf("--beacon-api: %w", err)
 	}
-	c.beaconControllers = append(c.beaconControllers, node.ControllerFunc("watcher", func(ctx context.Context, s *node.Session) error {
-		c.dutyWatcher.SendResultsTo(c.signer.Shares().RecordChain)
-		from, to := s.WithoutLeader()
-		return c.dutyWatcher.Run(ctx, s, c.overview.Reports.Chain(), beacon.Span{From: from, To: to})
-	}))
+	c.beaconControllers = append(c.beaconControllers,
+		node.ControllerFunc("watcher", func(ctx context.Context, s *node.Session) error {
+			c.dutyWatcher.SendResultsTo(c.signer.Shares().RecordChain)
+			from, to := s.WithoutLeader()
+			return c.dutyWatcher.Run(ctx, s, c.overview.Reports.Chain(), beacon.Span{From: from, To: to})
+		}))
 	return c.addJustifiedRecorder(cfg, chain)
 }
 

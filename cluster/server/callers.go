@@ -28,18 +28,24 @@ type callerOptions struct {
 
 func (o *callerOptions) bind(f *pflag.FlagSet) {
 	f.StringVar(&o.tokenHashes, "token-hashes", "",
-		"file with names, roles and SHA-256 hashes of access tokens, for first access; remove it once other tokens exist")
+		"file with names, roles and SHA-256 hashes of access tokens, for first access; "+
+			"remove it once other tokens exist")
 	f.StringVar(&o.certRoles, "cert-roles", "",
-		"file that maps client certificates to names and roles (default: the name is the common name, the role the organization keysteward:ROLE)")
+		"file that maps client certificates to names and roles (default: "+
+			"the name is the common name, the role the organization keysteward:ROLE)")
 	f.StringVar(&o.renewedCert, "renewed-client-cert", "",
-		"file with a caller's certificate that a program renews; status warns if it is not renewed in time, even if it is not in use")
+		"file with a caller's certificate that a program renews; "+
+			"status warns if it is not renewed in time, even if it is not in use")
 	f.StringVar(&o.kubernetes, "kubernetes", "",
 		"Kubernetes API that verifies pod tokens: in-cluster or a kubeconfig file; without it, pod tokens are rejected")
-	f.StringSliceVar(&o.pods, "pods", nil, "pods that may request keys: NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote][:pool=NAME], "+
-		"* matches all; the first match applies; MAXKEYS defaults to --max-keys-per-pod; :remote allows keys with the remote signer only; "+
+	f.StringSliceVar(&o.pods, "pods", nil, "pods that may request keys: "+
+		"NAMESPACE/SERVICEACCOUNT[=MAXKEYS][:remote][:pool=NAME], * matches all; "+
+		"the first match applies; MAXKEYS defaults to --max-keys-per-pod; "+
+		":remote allows keys with the remote signer only; "+
 		":pool allows only this pool, and can be repeated (needs --kubernetes)")
 	f.StringSliceVar(&o.allowedNamespaces, "allowed-namespaces", nil,
-		"namespaces whose pods may request keys, whatever --pods allows; with --witness kubernetes, only their pods are watched (default: all)")
+		"namespaces whose pods may request keys, whatever --pods allows; "+
+			"with --witness kubernetes, only their pods are watched (default: all)")
 	f.StringVar(&o.audience, "pod-token-audience", "keysteward", "audience of the pods' projected tokens")
 	f.IntVar(&o.rateLimit, "rate-limit", access.DefaultRateLimit,
 		"requests per second and caller, in bursts of four seconds' worth (0: no limit)")

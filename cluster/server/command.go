@@ -70,7 +70,8 @@ other failure, start the node again: a file or an address may only be late.`,
 		},
 	}
 	o.bind(cmd.Flags())
-	cmd.AddCommand(cli.WithResult(newSealIDCommand()), cli.WithResult(newInitSecretsCommand()), cli.WithResult(newRenewCertificatesCommand()))
+	cmd.AddCommand(cli.WithResult(newSealIDCommand()), cli.WithResult(newInitSecretsCommand()),
+		cli.WithResult(newRenewCertificatesCommand()))
 	usual := cmd.UsageFunc()
 	cmd.SetUsageFunc(func(shown *cobra.Command) error {
 		if shown != cmd {
@@ -87,7 +88,8 @@ const helpWidth = 100
 // printUsage lists the flags by subject.
 func printUsage(cmd *cobra.Command) error {
 	var text strings.Builder
-	fmt.Fprintf(&text, "Usage:\n  %s\n  %s [command]\n\nExamples:\n%s\n\nCommands:\n", cmd.UseLine(), cmd.CommandPath(), cmd.Example)
+	fmt.Fprintf(&text, "Usage:\n  %s\n  %s [command]\n\nExamples:\n%s\n\nCommands:\n",
+		cmd.UseLine(), cmd.CommandPath(), cmd.Example)
 	for _, sub := range cmd.Commands() {
 		if sub.IsAvailableCommand() {
 			fmt.Fprintf(&text, "  %-*s %s\n", sub.NamePadding(), sub.Name(), sub.Short)

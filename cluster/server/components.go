@@ -191,7 +191,9 @@ func (o *options) assemble(ctx context.Context, queue *logqueue.Queue) (_ *compo
 }
 
 // addServices creates the leader's controllers and the API.
-func (o *options) addServices(ctx context.Context, c *components, depositConfig deposits.Config, callers access.Config) (err error) {
+func (o *options) addServices(
+	ctx context.Context, c *components, depositConfig deposits.Config, callers access.Config,
+) (err error) {
 	c.metrics, err = c.newRegistry()
 	if err != nil {
 		return err
@@ -237,7 +239,10 @@ func (o *options) addServices(ctx context.Context, c *components, depositConfig 
 		return err
 	}
 	if c.beacon != nil && chain != nil {
-		c.beacon.ResendExits(beacon.ExitSigner{Secrets: seeds.Secrets, GenesisValidatorsRoot: chain.GenesisValidatorsRoot})
+		c.beacon.ResendExits(beacon.ExitSigner{
+			Secrets:               seeds.Secrets,
+			GenesisValidatorsRoot: chain.GenesisValidatorsRoot,
+		})
 	}
 	o.addOverview(c, depositConfig)
 	if err := o.addWatcher(c, chain); err != nil {
@@ -253,7 +258,11 @@ func (o *options) addServices(ctx context.Context, c *components, depositConfig 
 
 // addAPI creates the servers for the main API and for the API of the remote signer.
 func (o *options) addAPI(
-	c *components, seeds *keys.Store, chain *validators.Chain, callers access.Config, depositEvents func() wire.DepositEvents,
+	c *components,
+	seeds *keys.Store,
+	chain *validators.Chain,
+	callers access.Config,
+	depositEvents func() wire.DepositEvents,
 ) (err error) {
 	callers.Freshness = c.freshness
 	callers.PodRefused = c.postRefusalEvent
@@ -287,8 +296,13 @@ func (o *options) addAPI(
 	}
 	if c.signer != nil {
 		c.signerAPI = signerapi.New(signerapi.Config{
-			Signer: c.signer, Holders: holders, Network: c.signerNetwork, MaxConnections: cfg.HTTP.MaxConnections, Logger: c.log,
-			ExitDomain: o.signer.exitDomain(cfg.Validators), View: c.node.View,
+			Signer:         c.signer,
+			Holders:        holders,
+			Network:        c.signerNetwork,
+			MaxConnections: cfg.HTTP.MaxConnections,
+			Logger:         c.log,
+			ExitDomain:     o.signer.exitDomain(cfg.Validators),
+			View:           c.node.View,
 		})
 	}
 	return nil
@@ -299,32 +313,56 @@ func (o *options) addAPI(
 func (o *options) apiConfig(c *components, callers access.Config) api.Config {
 	return api.Config{
 		HTTP: httpserver.Config{
-			Node: c.node, MaxConnections: o.listen.connectionLimit(c.signer != nil, c.log), Shares: c.signer.Shares(),
-			Members: c.link.StreamTransport(), ForwardToLeader: o.listen.forwardToLeader, WrongNetwork: c.node.WrongNetwork,
-			Logger: c.log, RequestLevel: c.requestLevel, Tracer: c.tracing.Tracer(), Registry: c.metrics,
+			Node:            c.node,
+			MaxConnections:  o.listen.connectionLimit(c.signer != nil, c.log),
+			Shares:          c.signer.Shares(),
+			Members:         c.link.StreamTransport(),
+			ForwardToLeader: o.listen.forwardToLeader,
+			WrongNetwork:    c.node.WrongNetwork,
+			Logger:          c.log,
+			RequestLevel:    c.requestLevel,
+			Tracer:          c.tracing.Tracer(),
+			Registry:        c.metrics,
 		},
 		Access:   callers,
 		Overview: c.overview,
 		OIDC:     c.oidc, TokenHint: o.signIn.tokenHint,
 		Validators: validators.Config{
-			MaxExitsPerDay: o.maxExitsPerDay, RefusedExits: &c.refusedExits,
-			PoolOnly:      o.deposits.disabled(),
-			MaxKeysPerPod: o.callers.maxKeysPerPod, AssignmentsPublic: o.callers.assignmentsPublic,
-			Witness: o.quarantine.witness, RestAfterProof: o.quarantine.quarantineAfterProof, LeaseDuration: o.quarantine.leaseDuration,
+			MaxExitsPerDay:    o.maxExitsPerDay,
+			RefusedExits:      &c.refusedExits,
+			PoolOnly:          o.deposits.disabled(),
+			MaxKeysPerPod:     o.callers.maxKeysPerPod,
+			AssignmentsPublic: o.callers.assignmentsPublic,
+			Witness:           o.quarantine.witness,
+			RestAfterProof:    o.quarantine.quarantineAfterProof,
+			LeaseDuration:     o.quarantine.leaseDuration,
 		},
 		Clouds: c.secrets, Clusters: c.clouds, WithoutClouds: c.withoutClouds,
 		Operation: operation.Config{
-			Members: c.cluster, Seal: c.sealer, Network: o.deposits.networkIdentity(),
-			Restorer: restore.New(o.node.dataDir, c.log), Backups: c.backupStatus(), Notes: c.readinessNotes, Version: o.version,
+			Members:  c.cluster,
+			Seal:     c.sealer,
+			Network:  o.deposits.networkIdentity(),
+			Restorer: restore.New(o.node.dataDir, c.log),
+			Backups:  c.backupStatus(),
+			Notes:    c.readinessNotes,
+			Version:  o.version,
 		},
 	}
 }
 
 func (c *components) membershipConfig(maxFeatureLevel uint32) membership.Config {
 	cfg := membership.Config{
-		Node: c.node, Link: c.link, API: c.apiURL, Terms: c.depositSettings, Keys: c.sealer.Announced,
-		Founders: c.initialMembers, Report: &c.membershipReport, Handlers: c.memberHandlers(), MaxFeatureLevel: maxFeatureLevel, Logger: c.log,
-		Objection: c.certificates.checkCAs,
+		Node:            c.node,
+		Link:            c.link,
+		API:             c.apiURL,
+		Terms:           c.depositSettings,
+		Keys:            c.sealer.Announced,
+		Founders:        c.initialMembers,
+		Report:          &c.membershipReport,
+		Handlers:        c.memberHandlers(),
+		MaxFeatureLevel: maxFeatureLevel,
+		Logger:          c.log,
+		Objection:       c.certificates.checkCAs,
 		// Unlike the C library, Go's resolver finds a name with a final dot in /etc/hosts too.
 		Resolver: &net.Resolver{PreferGo: true, StrictErrors: true},
 	}
@@ -368,7 +406,8 @@ func (c *components) readinessNotes() []node.Check {
 func cloudsOffNote(view *fsm.View) node.Check {
 	for range view.AllClouds() {
 		return node.Check{
-			Name: "logical-clouds", Detail: "logical clouds exist, but are neither applied nor renewed: remove --logical-clouds off",
+			Name:   "logical-clouds",
+			Detail: "logical clouds exist, but are neither applied nor renewed: remove --logical-clouds off",
 		}
 	}
 	return node.Check{Name: "logical-clouds", OK: true, Detail: "turned off"}

@@ -71,32 +71,40 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	o.flags = f
 	f.StringSliceVar(&o.rpc, "execution-rpc", nil,
 		"JSON-RPC URL of an execution client; repeat for failover; without it, no deposits are made")
-	f.StringVar(&o.headersFile, "execution-rpc-headers-file", "", "file with HTTP headers for --execution-rpc"+headersHelp)
+	f.StringVar(&o.headersFile, "execution-rpc-headers-file", "",
+		"file with HTTP headers for --execution-rpc"+headersHelp)
 	f.StringVar(&o.network, "network", "", "mainnet, hoodi, sepolia (deposits need its gating token) or custom, "+
 		"whose flags default to the answers of --beacon-api; holesky is shut down")
 	f.Uint64Var(&o.chainID, "chain-id", 0, "chain ID of a custom network")
-	f.Int64Var(&o.genesisTime, "genesis-time", 0, "beacon chain genesis of a custom network in Unix seconds, for slashing protection")
+	f.Int64Var(&o.genesisTime, "genesis-time", 0,
+		"beacon chain genesis of a custom network in Unix seconds, for slashing protection")
 	f.StringVar(&o.genesisRoot, "genesis-validators-root", "",
 		"genesis validators root of a custom network, 0x…, for slashing protection (EIP-3076)")
 	f.Int64Var(&o.secondsPerSlot, "seconds-per-slot", 12, "length of a slot of a custom network")
 	f.Int64Var(&o.slotsPerEpoch, "slots-per-epoch", 32, "length of an epoch of a custom network")
-	f.StringVar(&o.preset, "preset", "", "preset of a custom network: mainnet or minimal (default: minimal if an epoch has 8 slots)")
+	f.StringVar(&o.preset, "preset", "",
+		"preset of a custom network: mainnet or minimal (default: minimal if an epoch has 8 slots)")
 	f.StringVar(&o.contract, "deposit-contract", "", "deposit contract of a custom network, 0x…")
 	f.StringVar(&o.forkVersion, "fork-version", "", "genesis fork version of a custom network, 0x and 8 hex digits")
-	f.Uint64Var(&o.confirmations, "confirmations", 0, "blocks until a deposit is final, on a custom network (default: the finalized block)")
+	f.Uint64Var(&o.confirmations, "confirmations", 0,
+		"blocks until a deposit is final, on a custom network (default: the finalized block)")
 	f.Uint64Var(&o.startBlock, "deposit-start-block", 0, "first block to search for deposits, "+
-		"such as the one that created the deposit contract; if the contract has older deposits, also set --seed-unused-before-start-block")
+		"such as the one that created the deposit contract; "+
+		"if the contract has older deposits, also set --seed-unused-before-start-block")
 	f.BoolVar(&o.seedUnusedBeforeStart, "seed-unused-before-start-block", false,
-		"confirm that keys of this seed have no deposits before --deposit-start-block; if they have, they are deposited twice")
+		"confirm that keys of this seed have no deposits before --deposit-start-block; "+
+			"if they have, they are deposited twice")
 	f.BoolVar(&o.indexAll, "index-all-deposits", false,
 		"read all earlier deposits from the execution client, even with --beacon-api; it must keep all logs")
 	f.UintSliceVar(&o.startIndexes, "seed-start-indexes", nil,
-		"key indexes of the seed from which to search for existing deposits, besides 0 and round numbers; also after keysteward init")
+		"key indexes of the seed from which to search for existing deposits, "+
+			"besides 0 and round numbers; also after keysteward init")
 	f.StringVar(&o.withdrawalAddress, "withdrawal-address", "", "execution address for withdrawals (credentials 0x01)")
 	f.StringSliceVar(&o.allowedOwners, "allowed-withdrawal-addresses", nil,
 		"owners for whom pools can pay deposits and top-ups, besides --withdrawal-address "+
 			"(default: only top-ups of imported keys in the pool default, with a warning)")
-	f.BoolVar(&o.compounding, "compounding", false, "create compounding validators (credentials 0x02; needs --withdrawal-address)")
+	f.BoolVar(&o.compounding, "compounding", false,
+		"create compounding validators (credentials 0x02; needs --withdrawal-address)")
 	f.BoolVar(&o.bls, "bls-withdrawal", false,
 		"derive withdrawal keys from the same seed (credentials 0x00, whose deposits the Heze fork burns)")
 	f.Uint64Var(&o.amountGwei, "amount-gwei", 32_000_000_000, "deposit per key in gwei")
@@ -107,8 +115,10 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	f.StringVar(&o.signerAddress, "funding-address", "", "address of the funding account (needs --funding-signer)")
 	f.Uint64Var(&o.maxFeeGwei, "max-fee-gwei", deposits.DefaultMaxFeeGwei,
 		"maximum fee per gas in gwei; up to it, a stuck deposit transaction is replaced with a higher fee")
-	f.IntVar(&o.inFlight, "deposits-in-flight", deposits.DefaultInFlight, "maximum deposits that are signed but not included in a block")
-	f.IntVar(&o.maxPerDay, "max-deposits-per-day", 0, "maximum deposits signed within 24 hours of cluster time; others wait (0: no limit)")
+	f.IntVar(&o.inFlight, "deposits-in-flight", deposits.DefaultInFlight,
+		"maximum deposits that are signed but not included in a block")
+	f.IntVar(&o.maxPerDay, "max-deposits-per-day", 0,
+		"maximum deposits signed within 24 hours of cluster time; others wait (0: no limit)")
 	f.IntVar(&o.spareKeys, "spare-keys", 0, "keys to keep ready beyond current requests")
 	f.StringVar(&o.onOff, flagDeposits,
 		"on", "off: no new deposits, and no need for a funding account; requests beyond the free keys are rejected")
@@ -130,9 +140,20 @@ func (o *depositOptions) config(exits bool) (deposits.Config, error) {
 
 func (o *depositOptions) configWith(exits bool, open keystoreOpener) (deposits.Config, error) {
 	cfg := deposits.Config{
-		Config:     depositindex.Config{RPC: o.rpc, Services: o.clients, Confirmations: o.confirmations, StartBlock: o.startBlock},
-		AmountGwei: o.amountGwei, InFlight: o.inFlight, UnusedBefore: o.seedUnusedBeforeStart, MaxFeeWei: o.maxFeeGwei * weiPerGwei,
-		MaxPerDay: o.maxPerDay, Off: o.disabled(), SpareKeys: o.spareKeys, StartIndexes: o.seedStartIndexes(),
+		Config: depositindex.Config{
+			RPC:           o.rpc,
+			Services:      o.clients,
+			Confirmations: o.confirmations,
+			StartBlock:    o.startBlock,
+		},
+		AmountGwei:   o.amountGwei,
+		InFlight:     o.inFlight,
+		UnusedBefore: o.seedUnusedBeforeStart,
+		MaxFeeWei:    o.maxFeeGwei * weiPerGwei,
+		MaxPerDay:    o.maxPerDay,
+		Off:          o.disabled(),
+		SpareKeys:    o.spareKeys,
+		StartIndexes: o.seedStartIndexes(),
 	}
 	hasCustomSlots := o.genesisTime != 0 && o.flags.Changed("seconds-per-slot")
 	if hasCustomSlots {
@@ -224,7 +245,8 @@ func (o *depositOptions) disabled() bool { return o.onOff == "off" }
 // quarantine of released keys (--rest-after-proof).
 func (o *depositOptions) rejectUnusedFlags(exits bool) (err error) {
 	used := []string{
-		"network", "genesis-time", "genesis-validators-root", "fork-version", "seconds-per-slot", "slots-per-epoch", "preset", flagDeposits,
+		"network", "genesis-time", "genesis-validators-root", "fork-version", "seconds-per-slot",
+		"slots-per-epoch", "preset", flagDeposits,
 	}
 	if exits {
 		used = append(used, "chain-id", "fork-version", "deposit-contract")
@@ -260,11 +282,13 @@ func depositEvents(cfg deposits.Config, x *depositindex.Index) func() wire.Depos
 func (o *depositOptions) withdrawal() (deposits.Withdrawal, error) {
 	switch {
 	case o.bls && (o.withdrawalAddress != "" || o.compounding):
-		return deposits.Withdrawal{}, errors.New("--bls-withdrawal cannot be combined with --withdrawal-address or --compounding")
+		return deposits.Withdrawal{}, errors.New(
+			"--bls-withdrawal cannot be combined with --withdrawal-address or --compounding")
 	case o.bls:
 		return deposits.Withdrawal{Kind: deposits.BLS}, nil
 	case o.withdrawalAddress == "":
-		return deposits.Withdrawal{}, errors.New("missing withdrawal credentials: set --withdrawal-address or --bls-withdrawal")
+		return deposits.Withdrawal{}, errors.New(
+			"missing withdrawal credentials: set --withdrawal-address or --bls-withdrawal")
 	}
 	to, err := validator.ParseAddress(o.withdrawalAddress)
 	if err != nil {
@@ -302,8 +326,9 @@ func (o *depositOptions) funding(open keystoreOpener) (funding.Signer, error) {
 		return nil, errors.New("--funding-keystore needs --funding-password-file; " +
 			"a key in hexadecimal must first be encrypted, for example with geth account import")
 	case o.keystore == "":
-		return nil, errors.New("--execution-rpc needs a funding account: --funding-keystore and --funding-password-file, " +
-			"or --funding-signer and --funding-address; if others pay for all stakes, set --deposits off")
+		return nil, errors.New("--execution-rpc needs a funding account: " +
+			"--funding-keystore and --funding-password-file, or --funding-signer " +
+			"and --funding-address; if others pay for all stakes, set --deposits off")
 	}
 	f, err := open(o.keystore, o.passwordFile)
 	if err != nil {

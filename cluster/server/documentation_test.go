@@ -68,7 +68,8 @@ var suggestedCommand = regexp.MustCompile(`(?:^|[\s"'(:` + "`" + `])keysteward (
 
 // noCommand matches the other uses of the program's name: as a noun, and in the labels of
 // cryptographic keys.
-var noCommand = regexp.MustCompile(`^(to|is|wrote|node|backups|backup file|audit record|browser|key-encryption|kms|tpm|passphrase)\b`)
+var noCommand = regexp.MustCompile(
+	`^(to|is|wrote|node|backups|backup file|audit record|browser|key-encryption|kms|tpm|passphrase)\b`)
 
 func TestMessagesSuggestCommandsThatExist(t *testing.T) {
 	t.Parallel()
@@ -84,7 +85,8 @@ func TestMessagesSuggestCommandsThatExist(t *testing.T) {
 			standsAlone := strings.Contains(text, `"`+cmd.CommandPath()+`"`)
 			assert.False(t, cmd.HasSubCommands() && (len(rest) > 0 || standsAlone), "%s: %s", file, m[0])
 			for _, flag := range shownFlag.FindAllStringSubmatch(m[2], -1) {
-				assert.True(t, len(rest) > 0 || flag[1] == "help" || cmd.Flag(flag[1]) != nil, "%s: no such flag: %s", file, m[0])
+				assert.True(t, len(rest) > 0 || flag[1] == "help" || cmd.Flag(flag[1]) != nil,
+					"%s: no such flag: %s", file, m[0])
 			}
 			count++
 		}
@@ -98,10 +100,13 @@ func messages(t *testing.T) map[string]string {
 	t.Helper()
 	texts := make(map[string]string)
 	repository := os.DirFS(filepath.Join("..", ".."))
-	for _, folder := range []string{"fsm", "node", "api", "client", "cluster/server", "cluster/membership", "cluster/deploy"} {
+	for _, folder := range []string{
+		"fsm", "node", "api", "client", "cluster/server", "cluster/membership", "cluster/deploy",
+	} {
 		require.NoError(t, fs.WalkDir(repository, folder, func(path string, _ fs.DirEntry, err error) error {
 			isCode := strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go")
-			isTemplate := strings.HasSuffix(path, ".html") || strings.HasSuffix(path, "NOTES.txt") || strings.HasSuffix(path, "monitoring.yaml")
+			isTemplate := strings.HasSuffix(path, ".html") ||
+				strings.HasSuffix(path, "NOTES.txt") || strings.HasSuffix(path, "monitoring.yaml")
 			hasMessages := isCode || isTemplate
 			if err != nil || !hasMessages {
 				return err

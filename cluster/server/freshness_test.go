@@ -30,7 +30,8 @@ func TestMembersJudgeTokensByCurrentState(t *testing.T) {
 		}
 	}
 	first := list[0]
-	first.await(http.MethodPost, "http://"+first.api+"/v1/tokens", `{"name":"new","role":"operator","sha256":"`+hash+`"}`, "")
+	first.await(http.MethodPost, "http://"+first.api+"/v1/tokens",
+		`{"name":"new","role":"operator","sha256":"`+hash+`"}`, "")
 	for _, s := range list {
 		requireVerdict(s, http.StatusOK)
 	}

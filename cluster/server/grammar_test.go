@@ -52,7 +52,8 @@ func TestGrammarEveryResultHasJSON(t *testing.T) {
 			without = append(without, cmd.CommandPath())
 		}
 	}
-	require.ElementsMatch(t, []string{"keysteward backup", "keysteward hold", "keysteward server", "keysteward signer-proxy"}, without)
+	require.ElementsMatch(t,
+		[]string{"keysteward backup", "keysteward hold", "keysteward server", "keysteward signer-proxy"}, without)
 }
 
 func TestGrammarWhatCanBeAddedIsListedWithoutAParent(t *testing.T) {
@@ -99,7 +100,8 @@ func TestGrammarHelpHasAnExampleAndOwnFlagsFirst(t *testing.T) {
 		if cmd.Flags().Lookup("token-file") != nil {
 			require.Contains(t, connection, "--token-file string", cmd.CommandPath())
 			require.NotContains(t, own, "--token-file string", cmd.CommandPath())
-			require.LessOrEqual(t, strings.Count(connection, "\n  "), 8, "flags of the connection in %s", cmd.CommandPath())
+			require.LessOrEqual(t, strings.Count(connection, "\n  "), 8,
+				"flags of the connection in %s", cmd.CommandPath())
 		}
 	}
 }

@@ -44,7 +44,9 @@ parties are never changed.
 The Helm chart and the kustomize base run this command as a CronJob.`
 
 func newInitSecretsCommand() *cobra.Command {
-	cmd := newSecretsCommand(func(ctx context.Context, client secrets.Patcher, p secrets.Plan, now time.Time, out io.Writer) error {
+	cmd := newSecretsCommand(func(
+		ctx context.Context, client secrets.Patcher, p secrets.Plan, now time.Time, out io.Writer,
+	) error {
 		if err := secrets.Ensure(ctx, client, p, now, out); err != nil {
 			return err
 		}
@@ -62,7 +64,8 @@ func newRenewCertificatesCommand() *cobra.Command {
 	cmd.Use = "renew-certificates --kubernetes in-cluster|FILE"
 	cmd.Short = "Renew the certificates of a cluster in Kubernetes"
 	cmd.Long = renewCertificatesHelp
-	cmd.Example = "  keysteward server renew-certificates --kubernetes ~/.kube/config --namespace keysteward --admin admin"
+	cmd.Example = "  keysteward server renew-certificates --kubernetes " +
+		"~/.kube/config --namespace keysteward --admin admin"
 	return cmd
 }
 
@@ -122,7 +125,9 @@ func (j *secretsJob) run(cmd *cobra.Command, _ []string) error {
 }
 
 // newSecretsCommand returns a command whose flags describe the Secrets of a cluster.
-func newSecretsCommand(work func(context.Context, secrets.Patcher, secrets.Plan, time.Time, io.Writer) error) *cobra.Command {
+func newSecretsCommand(
+	work func(context.Context, secrets.Patcher, secrets.Plan, time.Time, io.Writer) error,
+) *cobra.Command {
 	job := &secretsJob{work: work}
 	plan := &job.plan
 	cmd := &cobra.Command{Args: cobra.NoArgs, RunE: job.run}
@@ -132,8 +137,10 @@ func newSecretsCommand(work func(context.Context, secrets.Patcher, secrets.Plan,
 	f.StringVar(&plan.Prefix, "prefix", "keysteward", "prefix of the names of all other Secrets")
 	f.StringVar(&plan.KEK, "kek", "", "Secret for the key-encryption key (default: none)")
 	f.StringVar(&plan.APITLS, "api-tls", "", "Secret for the API certificate (default: none)")
-	f.StringVar(&plan.RaftTLS, "raft-tls", "", "Secret for the certificate for connections between members (default: none)")
-	f.StringSliceVar(&plan.Given, "given", nil, "Secrets above that another party creates; if one is missing, nothing is created")
+	f.StringVar(&plan.RaftTLS, "raft-tls", "",
+		"Secret for the certificate for connections between members (default: none)")
+	f.StringSliceVar(&plan.Given, "given", nil,
+		"Secrets above that another party creates; if one is missing, nothing is created")
 	f.StringSliceVar(&plan.Hosts, "hosts", nil, "host names of all nodes")
 	f.StringSliceVar(&plan.APINames, "api-names", nil, "further host names of the API, such as those of Services")
 	f.DurationVar(&plan.Lifetime, "lifetime", pki.Lifetime, "validity of the nodes' certificates")

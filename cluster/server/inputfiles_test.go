@@ -33,7 +33,8 @@ var (
 	// notRead matches inputs that fileUsage finds, but that commands write or do not read at their
 	// start. hold never gets --memory, so it cannot stop processes. Package schedule tests S3
 	// credentials.
-	notRead = regexp.MustCompile(`--(out|output|output-file|mnemonic-out|audit-file|network|layout|backup-s3-credentials-file)$|` +
+	notRead = regexp.MustCompile(`--(out|output|output-file|` +
+		`mnemonic-out|audit-file|network|layout|backup-s3-credentials-file)$|` +
 		`allocate --slashing-protection|signer-proxy --create-key-file|hold --(memory|c)|server --seal`)
 )
 
@@ -105,27 +106,35 @@ func newFileBench(t *testing.T) *fileBench {
 	require.NoError(t, err)
 	certificate, key := ca.Issue(t, hosts)
 	cas := string(ca.PEM())
-	kubeconfig := fmt.Sprintf("apiVersion: v1\nkind: Config\ncurrent-context: c\ncontexts: [{name: c, context: {cluster: k, user: u}}]\n"+
-		"users: [{name: u, user: {tokenFile: %q}}]\nclusters: [{name: k, cluster: {server: %q, certificate-authority: %q}}]\n",
+	kubeconfig := fmt.Sprintf("apiVersion: v1\nkind: Config\n"+
+		"current-context: c\ncontexts: [{name: c, context: {cluster: k, user: u}}]\n"+
+		"users: [{name: u, user: {tokenFile: %q}}]\n"+
+		"clusters: [{name: k, cluster: {server: %q, certificate-authority: %q}}]\n",
 		texttest.File(t, "\ufefftoken\r\n"), front.URL, texttest.File(t, "\ufeff"+cas))
 	b := &fileBench{T: t, texts: map[string]string{
 		"ca-file": cas, "tls-client-ca": cas, "backup-s3-ca-file": cas,
 		"oidc-ca-file": cas, "oidc-client-secret-file": "secret", "oidc-roles": `{"users":[]}`,
-		"client-cert": string(certificate), "tls-cert": string(certificate), "client-key": string(key), "tls-key": string(key),
-		"token-file": "token", "token-hashes": `{"tokens":[]}`, "cert-roles": `{"certificates":[]}`, "seal": strings.Repeat("ab", 32),
-		"funding-keystore": string(encrypted), "funding-password-file": "pass", "backup-s3-credentials-file": "[default]",
-		"mnemonic-file": strings.Repeat("abandon ", 11) + "about", "kubeconfig": kubeconfig, "kubernetes": kubeconfig,
+		"client-cert": string(certificate), "tls-cert": string(certificate),
+		"client-key": string(key), "tls-key": string(key),
+		"token-file": "token", "token-hashes": `{"tokens":[]}`, "cert-roles": `{"certificates":[]}`,
+		"seal":             strings.Repeat("ab", 32),
+		"funding-keystore": string(encrypted), "funding-password-file": "pass",
+		"backup-s3-credentials-file": "[default]",
+		"mnemonic-file":              strings.Repeat("abandon ", 11) + "about",
+		"kubeconfig":                 kubeconfig, "kubernetes": kubeconfig,
 	}, values: map[string]string{
 		"oidc-issuer": front.URL, "oidc-client-id": "id", "oidc-redirect-url": front.URL + "/v1/session/oidc/callback",
 		"server": front.URL, "signer": front.URL, "execution-rpc": front.URL, "backup-s3-endpoint": front.URL,
 		"listen":   front.Listener.Addr().String(),
-		"api-addr": "127.0.0.1:0", "raft-addr": "127.0.0.1:0", "peers": "n1=" + front.Listener.Addr().String(), "server name": "n1",
+		"api-addr": "127.0.0.1:0", "raft-addr": "127.0.0.1:0",
+		"peers": "n1=" + front.Listener.Addr().String(), "server name": "n1",
 		"data-dir":     os.DevNull + "/none",
-		"backup-every": "1h", "backup-to": "s3://bucket", "pods": "*/*", "network": "hoodi", "bls-withdrawal": "true", "count": "1",
-		"yes":          "true",
-		"allocate pod": "p", "allocate pod-uid": "u", "allocate keys": "1", "allocate layout": "teku", "allocate out": t.TempDir(),
-		"signer-proxy pod-uid": "u",
-		"exit pool":            "p", "exit out": t.TempDir(), "generate pool": "p", "generate out": "new.json", "register pool": "p",
+		"backup-every": "1h", "backup-to": "s3://bucket", "pods": "*/*", "network": "hoodi",
+		"bls-withdrawal": "true", "count": "1", "yes": "true",
+		"allocate pod": "p", "allocate pod-uid": "u", "allocate keys": "1",
+		"allocate layout": "teku", "allocate out": t.TempDir(), "signer-proxy pod-uid": "u",
+		"exit pool": "p", "exit out": t.TempDir(), "generate pool": "p",
+		"generate out": "new.json", "register pool": "p",
 		"init-secrets namespace": "n", "init-secrets kek": "kek", "cluster-id": "c0ffee",
 	}}
 	members := pkitest.NewAuthority(t, "members")
@@ -172,7 +181,8 @@ func (b *fileBench) flags(in input, path string) (args []string) {
 		switch withCertificate := strings.HasPrefix(in.flag, "client-"); {
 		case f.Name == in.flag:
 			value = path
-		case value == "", f.Name == "token-file" && withCertificate, strings.HasPrefix(f.Name, "client-") && !withCertificate,
+		case value == "", f.Name == "token-file" && withCertificate,
+			strings.HasPrefix(f.Name, "client-") && !withCertificate,
 			f.Name == "server" && in.String() == "keysteward audit verify --file":
 			return
 		}

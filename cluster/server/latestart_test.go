@@ -27,11 +27,13 @@ func TestLateFileIsNotFinal(t *testing.T) {
 	t.Parallel()
 	service := porttest.Reserve(t).String()
 	for _, line := range []string{
-		"--network hoodi --execution-rpc http://SERVICE --bls-withdrawal --funding-keystore FILE --funding-password-file FILE",
+		"--network hoodi --execution-rpc " +
+			"http://SERVICE --bls-withdrawal --funding-keystore FILE --funding-password-file FILE",
 		"--network hoodi --execution-rpc http://SERVICE --deposits off --execution-rpc-headers-file FILE",
 		"--network hoodi --beacon-api http://SERVICE --beacon-api-headers-file FILE",
 		"--network custom --beacon-api http://SERVICE --beacon-api-headers-file FILE",
-		"--backup-every 1h --backup-to s3://b --backup-s3-endpoint https://SERVICE --backup-s3-credentials-file FILE --backup-s3-ca-file FILE",
+		"--backup-every 1h --backup-to s3://b --backup-s3-endpoint " +
+			"https://SERVICE --backup-s3-credentials-file FILE --backup-s3-ca-file FILE",
 	} {
 		t.Run(line[strings.LastIndex(line, "--"):], func(t *testing.T) {
 			t.Parallel()

@@ -29,16 +29,20 @@ type listenOptions struct {
 }
 
 func (o *listenOptions) bind(f *pflag.FlagSet) {
-	f.StringVar(&o.apiAddr, "api-addr", "127.0.0.1:8200", "listen address of the API; needs --tls-cert unless it is a loopback address")
+	f.StringVar(&o.apiAddr, "api-addr", "127.0.0.1:8200",
+		"listen address of the API; needs --tls-cert unless it is a loopback address")
 	f.StringVar(&o.apiAdvertise, "advertise-api", "", "URL at which clients reach this node (default: from --api-addr)")
 	f.StringVar(&o.raftAddr, "raft-addr", "127.0.0.1:8300",
 		"listen address for other members; needs --raft-tls-cert unless it is a loopback address")
-	f.StringVar(&o.raftAdvertise, "advertise-raft", "", "HOST:PORT at which other members reach this node (default: --raft-addr)")
+	f.StringVar(&o.raftAdvertise, "advertise-raft", "",
+		"HOST:PORT at which other members reach this node (default: --raft-addr)")
 	f.StringSliceVar(&o.peers, "peers", nil,
-		"founding members, NAME=HOST:PORT,…; nodes that continue the series (ks-3 after ks-2) join automatically (required)")
+		"founding members, NAME=HOST:PORT,…; "+
+			"nodes that continue the series (ks-3 after ks-2) join automatically (required)")
 	f.BoolVar(&o.invited, "invited", false, "wait for an operator to add this node (keysteward cluster join)")
 	f.BoolVar(&o.forwardToLeader, "forward-to-leader", false,
-		"make a follower forward API requests to the leader instead of redirecting them, for use behind a load balancer")
+		"make a follower forward API requests to the leader instead of redirecting them, "+
+			"for use behind a load balancer")
 	f.IntVar(&o.maxConnections, "max-connections", httpserver.DefaultMaxConnections,
 		"maximum open connections of the API, and again of the signer; "+
 			"the longest idle one is closed first; if none is idle, new ones are rejected")
@@ -78,7 +82,8 @@ func (o *listenOptions) open(ctx context.Context, c *components) (err error) {
 		c.apiURL = scheme + "://" + c.listener.Addr().String()
 	}
 	if c.certificates.raft != nil {
-		c.link, err = link.ListenTLS(ctx, o.raftAddr, o.raftAdvertise, c.certificates.linkSecurity(c.initialMembers, c.log))
+		c.link, err = link.ListenTLS(ctx, o.raftAddr, o.raftAdvertise,
+			c.certificates.linkSecurity(c.initialMembers, c.log))
 	} else {
 		c.link, err = link.Listen(ctx, o.raftAddr, o.raftAdvertise)
 	}
@@ -94,7 +99,8 @@ var errNotAPeer = errors.New("--peers does not include this node")
 // this node is in that list, matches the list's naming pattern, or was started with --invited.
 func (o *listenOptions) initialMembers(name string) ([]membership.Peer, error) {
 	if len(o.peers) == 0 {
-		return nil, fmt.Errorf("--peers is required: NAME=HOST:PORT of every founding member, --peers %s=%s for a cluster of one",
+		return nil, fmt.Errorf(
+			"--peers is required: NAME=HOST:PORT of every founding member, --peers %s=%s for a cluster of one",
 			name, o.raftAddr)
 	}
 	peers, err := membership.ParsePeers(o.peers)

@@ -47,8 +47,10 @@ func testServers(t *testing.T, names ...string) (list []*testServer) {
 			t: t, api: porttest.Reserve(t).String(), signer: porttest.Reserve(t).String(), admin: admin,
 			transport: &http.Transport{DisableKeepAlives: true},
 		}
-		s.flags, _ = flagsOf(t, "--name", name, "--api-addr", s.api, "--raft-addr", raft, "--signer-addr", s.signer, "--network", "hoodi",
-			"--token-hashes", texttest.File(t, string(tokens)), "--forward-to-leader", "--shutdown-timeout", "1s", "--log-level", "error")
+		s.flags, _ = flagsOf(t, "--name", name, "--api-addr", s.api, "--raft-addr", raft,
+			"--signer-addr", s.signer, "--network", "hoodi",
+			"--token-hashes", texttest.File(t, string(tokens)), "--forward-to-leader",
+			"--shutdown-timeout", "1s", "--log-level", "error")
 		list = append(list, s)
 	}
 	for _, s := range list {

@@ -36,8 +36,10 @@ func componentsWithEverything(t *testing.T) *components {
 		"clusters":[{"name":"c","cluster":{"server":"https://127.0.0.1:1"}}],"users":[{"name":"u","user":{"token":"t"}}],
 		"contexts":[{"name":"c","context":{"cluster":"c","user":"u"}}]}`), 0o600))
 	flags, _ := flagsOf(t, append(tlsFlags(members, servers, callers),
-		"--kubernetes", kubeconfig, "--pods", "a/b", "--witness", "kubernetes", "--audit-file", filepath.Join(dir, "audit.jsonl"),
-		"--beacon-api", "http://127.0.0.1:1", "--network", "hoodi", "--execution-rpc", "http://127.0.0.1:1", "--bls-withdrawal",
+		"--kubernetes", kubeconfig, "--pods", "a/b", "--witness", "kubernetes",
+		"--audit-file", filepath.Join(dir, "audit.jsonl"),
+		"--beacon-api", "http://127.0.0.1:1", "--network", "hoodi",
+		"--execution-rpc", "http://127.0.0.1:1", "--bls-withdrawal",
 		"--funding-signer", "http://127.0.0.1:1", "--funding-address", "0x00000000219ab540356cBB839Cbe05303d7705Fa",
 		"--otlp-endpoint", "http://127.0.0.1:1", "--signer-addr", "127.0.0.1:0", "--confirm-attestations", "1",
 		"--backup-every", "1h", "--backup-to", dir)...)
@@ -119,7 +121,8 @@ func TestEveryMetricIsInTheTable(t *testing.T) {
 			continue
 		}
 		require.Contains(t, rows, name, "missing in the table")
-		require.ElementsMatch(t, labels, strings.FieldsFunc(rows[name].labels, func(r rune) bool { return r == ',' }), name)
+		require.ElementsMatch(t, labels,
+			strings.FieldsFunc(rows[name].labels, func(r rune) bool { return r == ',' }), name)
 	}
 	for name := range rows {
 		require.Contains(t, shown, name, "no such metric")
@@ -135,7 +138,11 @@ func TestMetricsFollowPrometheusConventions(t *testing.T) {
 	for _, f := range families {
 		have[f.GetName()] = true
 	}
-	kinds := map[string]dto.MetricType{"counter": dto.MetricType_COUNTER, "gauge": dto.MetricType_GAUGE, "histogram": dto.MetricType_HISTOGRAM}
+	kinds := map[string]dto.MetricType{
+		"counter":   dto.MetricType_COUNTER,
+		"gauge":     dto.MetricType_GAUGE,
+		"histogram": dto.MetricType_HISTOGRAM,
+	}
 	for name, r := range table(t) {
 		if have[name] {
 			continue
@@ -144,7 +151,9 @@ func TestMetricsFollowPrometheusConventions(t *testing.T) {
 		require.True(t, known, name)
 		families = append(families, &dto.MetricFamily{Name: &name, Help: &r.help, Type: &kind})
 	}
-	families = slices.DeleteFunc(families, func(f *dto.MetricFamily) bool { return !strings.HasPrefix(f.GetName(), "keysteward_") })
+	families = slices.DeleteFunc(families, func(f *dto.MetricFamily) bool {
+		return !strings.HasPrefix(f.GetName(), "keysteward_")
+	})
 	problems, err := promlint.NewWithMetricFamilies(families).Lint()
 	require.NoError(t, err)
 	require.Empty(t, problems)

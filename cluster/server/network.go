@@ -43,7 +43,8 @@ func (o *depositOptions) resolveNetwork() (validator.Network, error) {
 	custom := o.chainID != 0 || o.contract != "" || o.forkVersion != "" || o.confirmations != 0
 	if o.network != networkCustom {
 		if custom {
-			return validator.Network{}, errors.New("--chain-id, --deposit-contract, --fork-version and --confirmations need --network custom")
+			return validator.Network{}, errors.New(
+				"--chain-id, --deposit-contract, --fork-version and --confirmations need --network custom")
 		}
 		n, err := validator.NetworkByName(o.network)
 		if err != nil {
@@ -119,10 +120,12 @@ func (o *depositOptions) customGenesisTime() uint64 {
 func (o *depositOptions) beaconChain() (*validators.Chain, error) {
 	c := &validators.Chain{SecondsPerSlot: o.secondsPerSlot, SlotsPerEpoch: o.slotsPerEpoch}
 	if c.SecondsPerSlot < 1 || c.SlotsPerEpoch < 1 {
-		return nil, fmt.Errorf("--seconds-per-slot %d, --slots-per-epoch %d: at least 1", c.SecondsPerSlot, c.SlotsPerEpoch)
+		return nil, fmt.Errorf("--seconds-per-slot %d, --slots-per-epoch %d: at least 1",
+			c.SecondsPerSlot, c.SlotsPerEpoch)
 	}
 	if o.preset != "" && o.preset != "mainnet" && o.preset != presetMinimal {
-		return nil, fmt.Errorf("--preset %q: expected mainnet, which has the sizes of Gnosis Chain too, or minimal", o.preset)
+		return nil, fmt.Errorf("--preset %q: expected mainnet, which has the sizes of Gnosis Chain too, or minimal",
+			o.preset)
 	}
 	if o.network == "" || o.network == networkCustom {
 		if o.genesisTime == 0 && o.genesisRoot == "" {
@@ -130,7 +133,8 @@ func (o *depositOptions) beaconChain() (*validators.Chain, error) {
 		}
 		root, err := hex.DecodeString(strings.TrimPrefix(o.genesisRoot, "0x"))
 		if err != nil || len(root) != len(c.GenesisValidatorsRoot) || o.genesisTime < 1 {
-			return nil, fmt.Errorf("--genesis-time %d, --genesis-validators-root %q: expected Unix seconds, and 0x with 64 hex digits",
+			return nil, fmt.Errorf(
+				"--genesis-time %d, --genesis-validators-root %q: expected Unix seconds, and 0x with 64 hex digits",
 				o.genesisTime, o.genesisRoot)
 		}
 		c.GenesisTime = time.Unix(o.genesisTime, 0)
@@ -191,7 +195,8 @@ func (o *options) learnNetwork(ctx context.Context) error {
 		return err
 	}
 	if o.needsNetworkParameters() {
-		return errors.New("the beacon node does not name all parameters of the custom network: check --beacon-api, or give them as flags")
+		return errors.New("the beacon node does not name all parameters of the custom network: " +
+			"check --beacon-api, or give them as flags")
 	}
 	return nil
 }
@@ -207,13 +212,16 @@ func (o *options) needsNetworkParameters() bool {
 
 // askBeaconNodes returns the answer that most beacon nodes give, so that one misconfigured node
 // does not decide. In a tie, the first wins.
-func askBeaconNodes(ctx context.Context, services *outside.Services, urls []string) (best beacon.Parameters, err error) {
+func askBeaconNodes(
+	ctx context.Context, services *outside.Services, urls []string,
+) (best beacon.Parameters, err error) {
 	answers := make([]beacon.Parameters, len(urls))
 	failures := make([]error, len(urls))
 	var asking sync.WaitGroup
 	for i, url := range urls {
 		asking.Go(func() {
-			answers[i], failures[i] = beacon.AskParameters(ctx, beacon.Config{URL: url, Services: services, Timeout: networkTimeout})
+			answers[i], failures[i] = beacon.AskParameters(ctx,
+				beacon.Config{URL: url, Services: services, Timeout: networkTimeout})
 		})
 	}
 	asking.Wait()
@@ -233,8 +241,9 @@ func (o *depositOptions) compareNetwork(answers map[string]string) (err error) {
 	plain := func(value string) string { return strings.TrimPrefix(strings.ToLower(value), "0x") }
 	for _, name := range slices.Sorted(maps.Keys(answers)) {
 		if f := o.flags.Lookup(name); f != nil && f.Changed && plain(f.Value.String()) != plain(answers[name]) {
-			err = errors.Join(err, fmt.Errorf("--%s is %s, but the beacon node answers %q: omit the flag, or correct it or --beacon-api",
-				name, f.Value, answers[name]))
+			err = errors.Join(err,
+				fmt.Errorf("--%s is %s, but the beacon node answers %q: omit the flag, or correct it or --beacon-api",
+					name, f.Value, answers[name]))
 		}
 	}
 	return err
@@ -329,9 +338,10 @@ func (o *options) addGenesis(c *components) error {
 	if err != nil {
 		return fmt.Errorf("--beacon-api: %w", err)
 	}
-	c.beaconControllers = append(c.beaconControllers, node.ControllerFunc("genesis", func(ctx context.Context, s *node.Session) error {
-		return c.genesis.Record(ctx, s)
-	}))
+	c.beaconControllers = append(c.beaconControllers,
+		node.ControllerFunc("genesis", func(ctx context.Context, s *node.Session) error {
+			return c.genesis.Record(ctx, s)
+		}))
 	return nil
 }
 

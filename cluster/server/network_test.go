@@ -42,7 +42,8 @@ func TestCustomNetworkComesFromTheBeaconNode(t *testing.T) {
 		o := &options{}
 		f := pflag.NewFlagSet("", pflag.ContinueOnError)
 		o.bind(f)
-		require.NoError(t, f.Parse(append([]string{"--data-dir", dir, "--network", "custom", "--beacon-api", node.URL}, more...)))
+		require.NoError(t,
+			f.Parse(append([]string{"--data-dir", dir, "--network", "custom", "--beacon-api", node.URL}, more...)))
 		return &o.deposits, o.learnNetwork(t.Context())
 	}
 	requireLearned := func(d *depositOptions, err error) {
@@ -53,12 +54,14 @@ func TestCustomNetworkComesFromTheBeaconNode(t *testing.T) {
 		require.Equal(t, [4]byte{0x10, 0, 0, 0x38}, network.ForkVersion)
 		chain, err := d.beaconChain()
 		require.NoError(t, err)
-		require.Equal(t, []int64{1798000000, 4, 6}, []int64{chain.GenesisTime.Unix(), chain.SecondsPerSlot, chain.SlotsPerEpoch})
+		require.Equal(t, []int64{1798000000, 4, 6},
+			[]int64{chain.GenesisTime.Unix(), chain.SecondsPerSlot, chain.SlotsPerEpoch})
 		require.True(t, d.isMinimal())
 		require.NoError(t, d.storeNetwork(dir))
 	}
 	requireLearned(learn())
-	requireLearned(learn("--deposit-contract", "0x00000000219ab540356cbb839cbe05303d7705fa", "--fork-version", "10000038"))
+	requireLearned(learn("--deposit-contract",
+		"0x00000000219ab540356cbb839cbe05303d7705fa", "--fork-version", "10000038"))
 
 	_, err := learn("--slots-per-epoch", "32")
 	require.ErrorContains(t, err, `--slots-per-epoch is 32, but the beacon node answers "6"`)
@@ -137,7 +140,8 @@ func TestResetStopsTheClusterUntilTheRecordIsCorrected(t *testing.T) {
 
 			node.Set(func(n *beacontest.Node) { n.GenesisTime = 1798000600 })
 			if !keepsFile {
-				require.NoError(t, os.Remove(filepath.Join(s.flags[slices.Index(s.flags, "--data-dir")+1], networkFile)))
+				require.NoError(t,
+					os.Remove(filepath.Join(s.flags[slices.Index(s.flags, "--data-dir")+1], networkFile)))
 			}
 			s.start()
 			s.await(http.MethodGet, api+"/v1/attention", "", "The network was reset")

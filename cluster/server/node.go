@@ -27,7 +27,8 @@ type nodeOptions struct {
 
 func (o *nodeOptions) bind(f *pflag.FlagSet) {
 	o.hostName, _ = os.Hostname()
-	f.StringVar(&o.name, "name", o.hostName, "node name; the node ID is derived from it once (default: the host's name)")
+	f.StringVar(&o.name, "name", o.hostName,
+		"node name; the node ID is derived from it once (default: the host's name)")
 	// The default is hidden, so that the help text is the same on every machine.
 	f.Lookup("name").DefValue = ""
 	f.StringVar(&o.dataDir, "data-dir", "", "folder for the log, snapshots and the node ID (required)")
@@ -36,13 +37,16 @@ func (o *nodeOptions) bind(f *pflag.FlagSet) {
 	f.DurationVar(&o.election, "election-timeout", 0, "time before a candidate retries (default: --heartbeat-timeout)")
 	f.DurationVar(&o.lease, "lease-timeout", 0,
 		"time without a quorum after which a leader steps down; at most --heartbeat-timeout (default: the same)")
-	f.DurationVar(&o.shutdown, "shutdown-timeout", 10*time.Second, "maximum time for the leadership transfer at shutdown")
+	f.DurationVar(&o.shutdown, "shutdown-timeout", 10*time.Second,
+		"maximum time for the leadership transfer at shutdown")
 	f.DurationVar(&o.drain, "drain", 0, "time to keep serving after reporting not ready at shutdown")
-	f.Var(&o.minFreeDisk, "min-free-disk", "free space in --data-dir below which the node is not ready and transfers leadership, "+
-		"such as 256Mi (default: 256Mi, or 5 % of the disk if that is less; 0: disabled)")
+	f.Var(&o.minFreeDisk, "min-free-disk", "free space in --data-dir "+
+		"below which the node is not ready and transfers leadership, such as 256Mi (default: "+
+		"256Mi, or 5 % of the disk if that is less; 0: disabled)")
 	f.IntVar(&o.snapshotsKept, "snapshots-kept", node.DefaultSnapshotsKept, "snapshots to keep in --data-dir")
 	f.Uint32Var(&o.maxFeatureLevel, "max-feature-level", 0,
-		"highest feature level to which this node raises the cluster, so that an upgrade can be taken back; set it on all members (0: no limit)")
+		"highest feature level to which this node raises the cluster, "+
+			"so that an upgrade can be taken back; set it on all members (0: no limit)")
 }
 
 func (o *nodeOptions) checkElections() error {
@@ -63,11 +67,23 @@ func (o *nodeOptions) checkElections() error {
 func (o *nodeOptions) open(c *components, network *fsmpb.Network) (err error) {
 	node.PaceGarbageCollection()
 	cfg := node.Config{
-		Name: o.name, DataDir: o.dataDir, APIAdvertise: c.apiURL,
-		HeartbeatTimeout: o.heartbeat, ElectionTimeout: o.election, LeaseTimeout: o.lease,
-		Sealer: c.sealer, Logger: c.log, Checks: c.readinessChecks, Unfit: c.whyUnfitToLead, MinFreeDisk: o.minFreeDisk.bytes,
-		SnapshotsKept: o.snapshotsKept, Network: network, CheckChain: c.checkChain,
-		Tracer: c.tracing.Tracer(), Origins: c.origins, RequestLevel: c.requestLevel,
+		Name:             o.name,
+		DataDir:          o.dataDir,
+		APIAdvertise:     c.apiURL,
+		HeartbeatTimeout: o.heartbeat,
+		ElectionTimeout:  o.election,
+		LeaseTimeout:     o.lease,
+		Sealer:           c.sealer,
+		Logger:           c.log,
+		Checks:           c.readinessChecks,
+		Unfit:            c.whyUnfitToLead,
+		MinFreeDisk:      o.minFreeDisk.bytes,
+		SnapshotsKept:    o.snapshotsKept,
+		Network:          network,
+		CheckChain:       c.checkChain,
+		Tracer:           c.tracing.Tracer(),
+		Origins:          c.origins,
+		RequestLevel:     c.requestLevel,
 	}
 	if c.epochLedger != nil {
 		cfg.Applied = c.epochLedger.Observe

@@ -35,8 +35,10 @@ func (o *observabilityOptions) bind(f *pflag.FlagSet) {
 	f.StringVar(&o.logLevel, "log-level", "info", "debug, info, warn or error")
 	f.StringVar(&o.requests, "log-requests", "debug", "log level of requests and their commands: debug or info")
 	f.StringVar(&o.otlp, "otlp-endpoint", "",
-		"OTLP/HTTP receiver of traces, such as http://127.0.0.1:4318; OTEL_… environment variables also apply (default: no traces)")
-	f.BoolVar(&o.contention, "profile-contention", false, "record block and mutex profiles for /debug/pprof/; costs some CPU time")
+		"OTLP/HTTP receiver of traces, such as http://127.0.0.1:4318; "+
+			"OTEL_… environment variables also apply (default: no traces)")
+	f.BoolVar(&o.contention, "profile-contention", false,
+		"record block and mutex profiles for /debug/pprof/; costs some CPU time")
 }
 
 func (o *observabilityOptions) check() error {
@@ -51,7 +53,8 @@ func (o *observabilityOptions) check() error {
 	u, err := url.Parse(o.otlp)
 	isHTTP := err == nil && u.Host != "" && (u.Scheme == "http" || u.Scheme == "https")
 	if o.otlp != "" && !isHTTP {
-		return fmt.Errorf("--otlp-endpoint: %w: the endpoint must be an http or https URL with a host", tracing.ErrConfig)
+		return fmt.Errorf("--otlp-endpoint: %w: the endpoint must be an http or https URL with a host",
+			tracing.ErrConfig)
 	}
 	return nil
 }
@@ -78,7 +81,9 @@ const (
 )
 
 // start enables profiles and tracing. Nothing is sent yet.
-func (o *observabilityOptions) start(ctx context.Context, version, name string, log *slog.Logger) (*tracing.Tracing, error) {
+func (o *observabilityOptions) start(
+	ctx context.Context, version, name string, log *slog.Logger,
+) (*tracing.Tracing, error) {
 	if o.contention {
 		runtime.SetMutexProfileFraction(mutexProfileFraction)
 		runtime.SetBlockProfileRate(blockProfileRate)
@@ -99,8 +104,10 @@ func (c *components) newRegistry() (*prometheus.Registry, error) {
 	if c.podTokens != nil {
 		r.MustRegister(c.podTokens.Metrics())
 	}
-	err := errors.Join(r.Register(c.link), r.Register(c.node.Disk()), r.Register(c.node.Metrics()), r.Register(memoryMetric()),
-		r.Register(c.membershipReport.Metrics()), c.certificates.registerMetrics(r), c.sealer.Register(r), c.tracing.Register(r))
+	err := errors.Join(r.Register(c.link), r.Register(c.node.Disk()), r.Register(c.node.Metrics()),
+		r.Register(memoryMetric()),
+		r.Register(c.membershipReport.Metrics()), c.certificates.registerMetrics(r),
+		c.sealer.Register(r), c.tracing.Register(r))
 	if err != nil {
 		return nil, fmt.Errorf("metrics: %w", err)
 	}

@@ -53,8 +53,9 @@ func (o *options) flagTopics() []flagTopic {
 		{"Addresses and members", o.listen.bind},
 		{"TLS", o.tls.bind},
 		{"Encryption of secrets", func(f *pflag.FlagSet) {
-			f.StringSliceVar(&o.seal, "seal", nil, "key-encryption keys, tried in this order: file:/PATH with 64 hex digits (openssl rand -hex "+
-				"32); passphrase:/PATH; tpm:DEVICE; kms:[NAME@]unix:///SOCKET (at least one is required)")
+			f.StringSliceVar(&o.seal, "seal", nil, "key-encryption keys, tried in this order: "+
+				"file:/PATH with 64 hex digits (openssl rand -hex 32); passphrase:/PATH; "+
+				"tpm:DEVICE; kms:[NAME@]unix:///SOCKET (at least one is required)")
 		}},
 		{"Authentication and permissions", o.callers.bind},
 		{"Browser sign-in", o.signIn.bind},
@@ -63,16 +64,20 @@ func (o *options) flagTopics() []flagTopic {
 		{"Deposits", o.deposits.bind},
 		{"Validator status", func(f *pflag.FlagSet) {
 			f.Var(&o.beaconAPI, "beacon-api",
-				"URL of a beacon node; repeat for failover and --confirm-attestations; it knows earlier deposits and duties, "+
-					"submits voluntary exits, and exited, slashed and withdrawn validators are retired (needs --network)")
-			f.StringVar(&o.beaconHeadersFile, "beacon-api-headers-file", "", "file with HTTP headers for --beacon-api"+headersHelp)
-			f.Uint32Var(&o.maxExitsPerDay, "max-exits-per-day", 0, "maximum validators of each pool whose exit is signed, "+
-				"submitted or requested within 24 hours of cluster time; others are refused (0: no limit)")
+				"URL of a beacon node; repeat for failover and --confirm-attestations; "+
+					"it knows earlier deposits and duties, submits voluntary exits, "+
+					"and exited, slashed and withdrawn validators are retired (needs --network)")
+			f.StringVar(&o.beaconHeadersFile, "beacon-api-headers-file", "",
+				"file with HTTP headers for --beacon-api"+headersHelp)
+			f.Uint32Var(&o.maxExitsPerDay, "max-exits-per-day", 0, "maximum validators of "+
+				"each pool whose exit is signed, submitted "+
+				"or requested within 24 hours of cluster time; others are refused (0: no limit)")
 		}},
 		{"Remote signer", o.signer.bind},
 		{"Logical clouds", func(f *pflag.FlagSet) {
 			f.StringVar(&o.logicalClouds, "logical-clouds", "on",
-				"off: refuse all requests for logical clouds, and neither apply nor renew existing ones. Same on all nodes")
+				"off: refuse all requests for logical clouds, "+
+					"and neither apply nor renew existing ones. Same on all nodes")
 		}},
 		{"Logs, traces and profiles", o.observability.bind},
 		{"Audit", func(f *pflag.FlagSet) {
@@ -224,7 +229,8 @@ func (o *options) warnOfRiskyFlags(log *slog.Logger) {
 		log.Warn("--bls-withdrawal can lose the stake", "reason", validator.BLSWarning)
 	}
 	if o.callers.tokenHashes == "" && o.tls.api.CA == "" {
-		log.Warn("only tokens from the cluster state are accepted; a new cluster has none: set --token-hashes or --tls-client-ca")
+		log.Warn("only tokens from the cluster state are accepted; " +
+			"a new cluster has none: set --token-hashes or --tls-client-ca")
 	}
 	if len(o.callers.pods) > 0 && len(o.deposits.rpc) > 0 && !o.deposits.disabled() && o.deposits.maxPerDay == 0 {
 		log.Warn("no daily deposit limit for pods: set --max-deposits-per-day", "pods", o.callers.pods)

@@ -54,12 +54,14 @@ func runServer(t *testing.T, flags []string) (code int, stderr string) {
 func TestServerRejectsInvalidFlags(t *testing.T) {
 	t.Parallel()
 	mayBeLate := []string{
-		"certificate not there", "no tokens", "no certificates' roles", "no kubeconfig", "in no cluster", "account not there",
+		"certificate not there", "no tokens", "no certificates' roles", "no kubeconfig",
+		"in no cluster", "account not there",
 	}
 	account := []string{"--funding-keystore", "k", "--funding-password-file", "p"}
 	custom := []string{"--execution-rpc", "http://127.0.0.1:1", "--network", "custom", "--bls-withdrawal"}
 	signer := slices.Clip([]string{
-		"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--bls-withdrawal", "--funding-signer", "http://u:geheim@h",
+		"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--bls-withdrawal",
+		"--funding-signer", "http://u:geheim@h",
 	})
 	for name, c := range map[string]struct {
 		flags []string
@@ -74,11 +76,13 @@ func TestServerRejectsInvalidFlags(t *testing.T) {
 		"advertised URL's path": {[]string{"--advertise-api", "http://x/y"}, `--advertise-api "http://x/y"`},
 		"amount without chain":  {[]string{"--amount-gwei", "5"}, "--execution-rpc is missing: --amount-gwei"},
 		"fee cap": {
-			[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--max-fee-gwei", "0"}, "--max-fee-gwei 0",
+			[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--max-fee-gwei", "0"},
+			"--max-fee-gwei 0",
 		},
 		"half of a certificate": {[]string{"--tls-cert", "x"}, "--tls-cert and --tls-key must be set together"},
 		"half of raft's files": {
-			[]string{"--raft-tls-cert", "x", "--raft-tls-ca", "y"}, "--raft-tls-cert, --raft-tls-key and --raft-tls-ca must be set together",
+			[]string{"--raft-tls-cert", "x", "--raft-tls-ca", "y"},
+			"--raft-tls-cert, --raft-tls-key and --raft-tls-ca must be set together",
 		},
 		"callers without TLS": {[]string{"--tls-client-ca", "x"}, "--tls-client-ca needs --tls-cert"},
 		"certificate not there": {
@@ -91,7 +95,8 @@ func TestServerRejectsInvalidFlags(t *testing.T) {
 		"peers malformed":      {[]string{"--peers", "n1"}, `peer "n1"`},
 		"replicas of nobody":   {[]string{"--statefulset", "a/b"}, "--statefulset needs --kubernetes"},
 		"statefulset malformed": {
-			[]string{"--kubernetes", "in-cluster", "--pods", "a/b", "--statefulset", "b"}, `--statefulset "b": expected NAMESPACE/NAME`,
+			[]string{"--kubernetes", "in-cluster", "--pods", "a/b", "--statefulset", "b"},
+			`--statefulset "b": expected NAMESPACE/NAME`,
 		},
 		"pod malformed":          {[]string{"--pod", "a/b/c"}, `--pod "a/b/c": expected NAMESPACE/NAME`},
 		"peers without this one": {[]string{"--name", "n2"}, "--peers does not include this node"},
@@ -103,7 +108,8 @@ func TestServerRejectsInvalidFlags(t *testing.T) {
 		"witness without one":    {[]string{"--witness", "kubernetes"}, "--witness kubernetes needs --kubernetes"},
 		"namespaces of nobody":   {[]string{"--allowed-namespaces", "a"}, "--allowed-namespaces needs --kubernetes"},
 		"namespaces malformed": {
-			[]string{"--kubernetes", "in-cluster", "--pods", "a/b", "--allowed-namespaces", "a,b/c"}, `--allowed-namespaces "b/c"`,
+			[]string{"--kubernetes", "in-cluster", "--pods", "a/b", "--allowed-namespaces", "a,b/c"},
+			`--allowed-namespaces "b/c"`,
 		},
 		"short heartbeat":     {[]string{"--heartbeat-timeout", "1ms"}, "--heartbeat-timeout 1ms: at least"},
 		"lease":               {[]string{"--lease-timeout", "1h"}, "--lease-timeout"},
@@ -114,16 +120,32 @@ func TestServerRejectsInvalidFlags(t *testing.T) {
 		"log format":          {[]string{"--log-format", "xml"}, `--log-format "xml"`},
 		"level of requests":   {[]string{"--log-requests", "all"}, `--log-requests "all"`},
 		"receiver of traces": {
-			[]string{"--otlp-endpoint", "grpc://u:geheim@h"}, "--otlp-endpoint: tracing: the endpoint must be an http or https URL",
+			[]string{"--otlp-endpoint", "grpc://u:geheim@h"},
+			"--otlp-endpoint: tracing: the endpoint must be an http or https URL",
 		},
 		"no tokens":              {[]string{"--token-hashes", "/nonexistent"}, "--token-hashes"},
 		"no certificates' roles": {[]string{"--cert-roles", "/nonexistent"}, "--cert-roles"},
-		"no kubeconfig":          {[]string{"--kubernetes", "/nonexistent", "--pods", "a/b"}, "--kubernetes: invalid Kubernetes configuration"},
-		"in no cluster":          {[]string{"--kubernetes", "in-cluster", "--pods", "a/b"}, "--kubernetes: invalid Kubernetes configuration"},
-		"any pod":                {[]string{"--kubernetes", "in-cluster"}, "--kubernetes needs --pods: which pods may request keys"},
-		"pods of nobody":         {[]string{"--pods", "a/b"}, "--pods needs --kubernetes"},
-		"pods malformed":         {[]string{"--kubernetes", "in-cluster", "--pods", "a/b,a*/c"}, `--pods: invalid pod rule: "a*/c"`},
-		"pods' keys":             {[]string{"--kubernetes", "in-cluster", "--pods", "a/b=5", "--max-keys-per-pod", "4"}, "expected 1 to 4 keys"},
+		"no kubeconfig": {
+			[]string{"--kubernetes", "/nonexistent", "--pods", "a/b"},
+			"--kubernetes: invalid Kubernetes configuration",
+		},
+		"in no cluster": {
+			[]string{"--kubernetes", "in-cluster", "--pods", "a/b"},
+			"--kubernetes: invalid Kubernetes configuration",
+		},
+		"any pod": {
+			[]string{"--kubernetes", "in-cluster"},
+			"--kubernetes needs --pods: which pods may request keys",
+		},
+		"pods of nobody": {[]string{"--pods", "a/b"}, "--pods needs --kubernetes"},
+		"pods malformed": {
+			[]string{"--kubernetes", "in-cluster", "--pods", "a/b,a*/c"},
+			`--pods: invalid pod rule: "a*/c"`,
+		},
+		"pods' keys": {
+			[]string{"--kubernetes", "in-cluster", "--pods", "a/b=5", "--max-keys-per-pod", "4"},
+			"expected 1 to 4 keys",
+		},
 		"no audience":            {[]string{"--pod-token-audience", ""}, "--pod-token-audience is empty"},
 		"rate below zero":        {[]string{"--rate-limit", "-1"}, "--rate-limit -1 is negative"},
 		"deposits without chain": {[]string{"--bls-withdrawal"}, "--execution-rpc is missing"},
@@ -136,8 +158,8 @@ func TestServerRejectsInvalidFlags(t *testing.T) {
 		"mode alone":             {[]string{"--confirm-mode", "strict"}, "needs --confirm-attestations"},
 		"minority confirms": {
 			[]string{
-				"--beacon-api", "http://127.0.0.1:1,http://127.0.0.1:2", "--network", "hoodi", "--signer-addr", "127.0.0.1:0",
-				"--confirm-attestations", "1",
+				"--beacon-api", "http://127.0.0.1:1,http://127.0.0.1:2", "--network", "hoodi",
+				"--signer-addr", "127.0.0.1:0", "--confirm-attestations", "1",
 			},
 			"expected a majority of the 2 beacon nodes",
 		},
@@ -152,32 +174,50 @@ func TestServerRejectsInvalidFlags(t *testing.T) {
 		"spares without chain": {[]string{"--spare-keys", "1"}, "--execution-rpc is missing: --spare-keys"},
 		"limit below zero": {
 			append(slices.Clip(custom), "--chain-id", "1", "--fork-version", "0x01020304", "--deposit-contract",
-				"0x00000000219ab540356cBB839Cbe05303d7705Fa", "--max-deposits-per-day", "-1"), "--max-deposits-per-day -1",
+				"0x00000000219ab540356cBB839Cbe05303d7705Fa", "--max-deposits-per-day", "-1"),
+			"--max-deposits-per-day -1",
 		},
-		"word without chain": {[]string{"--seed-unused-before-start-block"}, "--execution-rpc is missing: --seed-unused-before-start-block"},
+		"word without chain": {
+			[]string{"--seed-unused-before-start-block"},
+			"--execution-rpc is missing: --seed-unused-before-start-block",
+		},
 		"word without block": {
 			append(slices.Clip(custom), "--chain-id", "5", "--fork-version", "0x00000000", "--deposit-contract",
-				"0x4242424242424242424242424242424242424242", "--seed-unused-before-start-block"), "needs a --deposit-start-block above 0",
+				"0x4242424242424242424242424242424242424242", "--seed-unused-before-start-block"),
+			"needs a --deposit-start-block above 0",
 		},
-		"limit without chain": {[]string{"--max-deposits-per-day", "1"}, "--execution-rpc is missing: --max-deposits-per-day"},
-		"neither on nor off":  {[]string{"--deposits", "maybe"}, `--deposits "maybe": expected on or off`},
-		"unknown network":     {[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "ropsten"}, "ropsten"},
+		"limit without chain": {
+			[]string{"--max-deposits-per-day", "1"},
+			"--execution-rpc is missing: --max-deposits-per-day",
+		},
+		"neither on nor off": {[]string{"--deposits", "maybe"}, `--deposits "maybe": expected on or off`},
+		"unknown network":    {[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "ropsten"}, "ropsten"},
 		"chain ID of mainnet": {
-			[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "mainnet", "--chain-id", "1"}, "--network custom",
+			[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "mainnet", "--chain-id", "1"},
+			"--network custom",
 		},
 		"custom without chain": {append(custom, account...), "--chain-id is required"},
-		"fork version":         {append(append(custom, account...), "--chain-id", "5", "--fork-version", "0x1"), `--fork-version "0x1"`},
+		"fork version": {
+			append(append(custom, account...), "--chain-id", "5", "--fork-version", "0x1"), `--fork-version "0x1"`,
+		},
 		"contract": {
-			append(append(custom, account...), "--chain-id", "5", "--fork-version", "0x10000038", "--deposit-contract", "0x12"),
+			append(append(custom, account...), "--chain-id", "5", "--fork-version", "0x10000038",
+				"--deposit-contract", "0x12"),
 			"--deposit-contract",
 		},
-		"nobody to withdraw": {[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi"}, "missing withdrawal credentials"},
+		"nobody to withdraw": {
+			[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi"},
+			"missing withdrawal credentials",
+		},
 		"two ways to withdraw": {
-			[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--bls-withdrawal", "--compounding"},
+			[]string{
+				"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--bls-withdrawal", "--compounding",
+			},
 			"--bls-withdrawal cannot be combined",
 		},
 		"no account": {
-			[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--bls-withdrawal"}, "--funding-keystore",
+			[]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--bls-withdrawal"},
+			"--funding-keystore",
 		},
 		"two accounts": {
 			append(append(signer, "--funding-address", "0x00000000219ab540356cBB839Cbe05303d7705Fa"), account...),
@@ -186,12 +226,15 @@ func TestServerRejectsInvalidFlags(t *testing.T) {
 		"signer and no address": {signer, "--funding-signer and --funding-address must be set together"},
 		"signer's address":      {append(signer, "--funding-address", "0x12"), "--funding-address"},
 		"signer's URL": {
-			append(signer, "--funding-signer", "u:geheim@h", "--funding-address", "0x00000000219ab540356cBB839Cbe05303d7705Fa"),
+			append(signer, "--funding-signer", "u:geheim@h", "--funding-address",
+				"0x00000000219ab540356cBB839Cbe05303d7705Fa"),
 			"--funding-signer: invalid external signer configuration",
 		},
 		"signer without chain": {signer[4:], "--execution-rpc is missing: --"},
 		"account not there": {
-			append([]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--bls-withdrawal"}, account...), "--funding-keystore",
+			append([]string{"--execution-rpc", "http://127.0.0.1:1", "--network", "hoodi", "--bls-withdrawal"},
+				account...),
+			"--funding-keystore",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -288,9 +331,16 @@ func TestServerRejectsUnusableCertificates(t *testing.T) {
 
 func TestAllowedConnections(t *testing.T) {
 	t.Parallel()
-	for files, want := range map[uint64]int{0: 16, 256: 128, 1024: 512, 20_000: 20_000 - reservedFiles, ^uint64(0): 1<<30 - reservedFiles} {
+	for files, want := range map[uint64]int{
+		0:          16,
+		256:        128,
+		1024:       512,
+		20_000:     20_000 - reservedFiles,
+		^uint64(0): 1<<30 - reservedFiles,
+	} {
 		require.Equal(t, want, allowedConnections(files, false), files)
-		require.Equal(t, want, 2*allowedConnections(files, true), "the API and the signer together, with %d files", files)
+		require.Equal(t, want, 2*allowedConnections(files, true),
+			"the API and the signer together, with %d files", files)
 	}
 }
 
@@ -392,9 +442,11 @@ var secretive = regexp.MustCompile(`password|passphrase|token|secret|mnemonic|se
 // notSecret are flags with such names that take no secret. All users of a machine can read its
 // command lines.
 var notSecret = map[string]string{
-	"mnemonic-out": "file", "funding-keystore": "file", "key-algorithm": "a name", "client-key": "file", "raft-tls-key": "file",
+	"mnemonic-out": "file", "funding-keystore": "file", "key-algorithm": "a name",
+	"client-key": "file", "raft-tls-key": "file",
 	"tls-key": "file", "token-hashes": "file", "token-hint": "a public text", "pod-token-audience": "a public name",
-	"max-keys-per-pod": "number", "max-keys": "number", "seed-start-indexes": "numbers", "spare-keys": "number", "keys": "number",
+	"max-keys-per-pod": "number", "max-keys": "number", "seed-start-indexes": "numbers",
+	"spare-keys": "number", "keys": "number",
 	"seed-unused-before-start-block": "switch", "keymanager-url": "an address", "key": "a public key",
 }
 

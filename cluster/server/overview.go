@@ -83,7 +83,9 @@ func (c *components) ownReport(version string) overview.Report {
 	}
 	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 	for _, m := range c.node.Commits() {
-		r.Commits = append(r.Commits, wire.CommitMinute{Start: m.Start, Entries: m.Entries, MedianMs: ms(m.Median), P99Ms: ms(m.P99)})
+		r.Commits = append(r.Commits, wire.CommitMinute{
+			Start: m.Start, Entries: m.Entries, MedianMs: ms(m.Median), P99Ms: ms(m.P99),
+		})
 	}
 	if status := c.backupStatus(); status != nil {
 		r.Backups = operation.BackupsOf(r.ID, status())
@@ -126,14 +128,28 @@ func (c *components) reportDuties(r *overview.Report) {
 	}
 	for _, k := range refusals {
 		r.Refusals = append(r.Refusals, wire.SigningRefusals{
-			Namespace: k.Namespace, Pod: k.Pod, PodUID: k.UID, Reason: k.Reason, Detail: k.Detail, Count: k.Count, First: k.First, Last: k.Last,
-			Corrected: k.Corrected, Unverified: k.Unverified,
+			Namespace:  k.Namespace,
+			Pod:        k.Pod,
+			PodUID:     k.UID,
+			Reason:     k.Reason,
+			Detail:     k.Detail,
+			Count:      k.Count,
+			First:      k.First,
+			Last:       k.Last,
+			Corrected:  k.Corrected,
+			Unverified: k.Unverified,
 		})
 		slashable := k.Reason == string(fsm.Slashable)
 		dutyWithoutKey := k.Duty && k.Reason == string(fsm.NotHolder)
 		if slashable || dutyWithoutKey {
 			r.Conflicts = append(r.Conflicts, overview.Conflict{
-				Namespace: k.Namespace, Pod: k.Pod, UID: k.UID, Key: k.Key, Slashable: slashable, First: k.First, Last: k.Last,
+				Namespace: k.Namespace,
+				Pod:       k.Pod,
+				UID:       k.UID,
+				Key:       k.Key,
+				Slashable: slashable,
+				First:     k.First,
+				Last:      k.Last,
 			})
 		}
 	}

@@ -34,20 +34,25 @@ type quarantineOptions struct {
 }
 
 func (o *quarantineOptions) bind(f *pflag.FlagSet) {
-	f.StringVar(&o.witness, "witness", validators.WitnessOperator, "source of proof that a pod terminated: kubernetes (needs --kubernetes; "+
+	f.StringVar(&o.witness, "witness", validators.WitnessOperator, "source of proof that a "+
+		"pod terminated: kubernetes (needs --kubernetes; "+
 		"operators can also confirm), operator, or none (a release is proof)")
 	f.DurationVar(&o.quarantineAfterProof, "rest-after-proof", defaultQuarantine,
 		"quarantine after proof of termination, in cluster time; shorter than the default only on a custom network")
-	f.DurationVar(&o.leaseDuration, "lease-duration", 0, "cluster time until an unrenewed lease expires; signing stops at half of it; "+
+	f.DurationVar(&o.leaseDuration, "lease-duration", 0, "cluster time until an "+
+		"unrenewed lease expires; signing stops at half of it; "+
 		"at least 3m except on a custom network. Same on all nodes (0: no leases)")
 }
 
 func (o *quarantineOptions) checkTimes(customNetwork bool) error {
 	switch {
 	case o.quarantineAfterProof < 0, o.quarantineAfterProof < defaultQuarantine && !customNetwork:
-		return fmt.Errorf("--rest-after-proof %v: at least %v except on a custom network", o.quarantineAfterProof, defaultQuarantine)
-	case o.leaseDuration < 0, o.leaseDuration%time.Millisecond != 0, o.leaseDuration != 0 && o.leaseDuration < minLease && !customNetwork:
-		return fmt.Errorf("--lease-duration %v: 0, or at least %v except on a custom network", o.leaseDuration, minLease)
+		return fmt.Errorf("--rest-after-proof %v: at least %v except on a custom network",
+			o.quarantineAfterProof, defaultQuarantine)
+	case o.leaseDuration < 0, o.leaseDuration%time.Millisecond != 0,
+		o.leaseDuration != 0 && o.leaseDuration < minLease && !customNetwork:
+		return fmt.Errorf("--lease-duration %v: 0, or at least %v except on a custom network",
+			o.leaseDuration, minLease)
 	}
 	return nil
 }
@@ -90,9 +95,11 @@ func (c *components) podControllers() []node.Controller {
 	if c.podWatcher == nil {
 		return nil
 	}
-	return []node.Controller{node.AfterRestoreConfirmed(node.ControllerFunc("pods", func(ctx context.Context, s *node.Session) error {
-		return c.podWatcher.Controller().Run(ctx, s)
-	}))}
+	return []node.Controller{
+		node.AfterRestoreConfirmed(node.ControllerFunc("pods", func(ctx context.Context, s *node.Session) error {
+			return c.podWatcher.Controller().Run(ctx, s)
+		})),
+	}
 }
 
 // postRefusalEvent posts a Kubernetes Event on a pod that is not allowed to request keys.

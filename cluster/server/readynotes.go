@@ -36,7 +36,8 @@ func (c *components) clockNote() node.Check {
 
 func (c *components) clockMetric() prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "keysteward_clock_offset_seconds", Help: "How far this node's wall clock is ahead of the time on which the voters agree.",
+		Name: "keysteward_clock_offset_seconds",
+		Help: "How far this node's wall clock is ahead of the time on which the voters agree.",
 	}, func() float64 { return c.node.WallClock().Offset().Seconds() })
 }
 
@@ -49,11 +50,14 @@ func (c *components) hangNotes() []node.Check {
 	var list []node.Check
 	if behind := c.logQueue.Behind(); behind >= logBlockedAfter {
 		list = append(list, node.Check{Name: "log", Detail: fmt.Sprintf(
-			"standard error is %v behind, and %d lines were dropped: check what reads it", behind.Round(time.Second), c.logQueue.Dropped())})
+			"standard error is %v behind, and %d lines were dropped: check what reads it",
+			behind.Round(time.Second), c.logQueue.Dropped())})
 	}
 	if reload.Hanging() > 0 {
 		list = append(list, node.Check{
-			Name: "files", Detail: "a file system with certificates, tokens or settings does not answer: their previous versions stay in use",
+			Name: "files",
+			Detail: "a file system with certificates, tokens or settings does not answer: " +
+				"their previous versions stay in use",
 		})
 	}
 	return list
@@ -64,13 +68,16 @@ func (c *components) hangNotes() []node.Check {
 func (c *components) hangMetrics() []prometheus.Collector {
 	return []prometheus.Collector{
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "keysteward_log_lines_dropped_total", Help: "Log lines that were lost because standard error was blocked or failed.",
+			Name: "keysteward_log_lines_dropped_total",
+			Help: "Log lines that were lost because standard error was blocked or failed.",
 		}, func() float64 { return float64(c.logQueue.Dropped()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "keysteward_file_reloads_hanging", Help: "Checks for changed certificates, tokens or settings that wait for the file system.",
+			Name: "keysteward_file_reloads_hanging",
+			Help: "Checks for changed certificates, tokens or settings that wait for the file system.",
 		}, func() float64 { return float64(reload.Hanging()) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "keysteward_dns_fallbacks_total", Help: "Connections to a member's last known address, because DNS did not answer.",
+			Name: "keysteward_dns_fallbacks_total",
+			Help: "Connections to a member's last known address, because DNS did not answer.",
 		}, func() float64 { return float64(redial.Fallbacks()) }),
 	}
 }
@@ -97,14 +104,22 @@ func memoryNotes() []node.Check {
 		return nil
 	}
 	if !harden.MaySwap() {
-		return []node.Check{{Name: "memory", OK: true, Detail: fmt.Sprintf("%d KiB of secrets are not locked, but swap is off", bytes>>10)}}
+		return []node.Check{{
+			Name:   "memory",
+			OK:     true,
+			Detail: fmt.Sprintf("%d KiB of secrets are not locked, but swap is off", bytes>>10),
+		}}
 	}
-	return []node.Check{{Name: "memory", Detail: fmt.Sprintf("%d KiB of secrets can be swapped to disk: %v", bytes>>10, reason)}}
+	return []node.Check{{
+		Name:   "memory",
+		Detail: fmt.Sprintf("%d KiB of secrets can be swapped to disk: %v", bytes>>10, reason),
+	}}
 }
 
 func memoryMetric() prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "keysteward_secrets_unlocked_bytes", Help: "Memory with secrets that could not be locked against swapping.",
+		Name: "keysteward_secrets_unlocked_bytes",
+		Help: "Memory with secrets that could not be locked against swapping.",
 	}, func() float64 {
 		bytes, _ := harden.Unlocked()
 		return float64(bytes)

@@ -64,7 +64,8 @@ Exit codes: 0 done; 1 failed, or unchanged without --yes; 2 wrong flag.`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.dataDir == "" {
-				return cli.UsageError(errors.New("--data-dir is required (or the environment variable KEYSTEWARD_DATA_DIR)"))
+				return cli.UsageError(errors.New(
+					"--data-dir is required (or the environment variable KEYSTEWARD_DATA_DIR)"))
 			}
 			log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn}))
 			if o.inspect || !o.yes {
@@ -75,9 +76,11 @@ Exit codes: 0 done; 1 failed, or unchanged without --yes; 2 wrong flag.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.dataDir, "data-dir", "", "data folder of the stopped node (required)")
-	f.StringVar(&o.advertise, "advertise-raft", "", "new HOST:PORT at which other members reach this node (default: unchanged)")
+	f.StringVar(&o.advertise, "advertise-raft", "",
+		"new HOST:PORT at which other members reach this node (default: unchanged)")
 	f.BoolVar(&o.inspect, "inspect", false, "show the contents of the data folder without changing it")
-	f.BoolVar(&o.yes, "yes", false, "recover; confirm that all other nodes are stopped and never start with their old data again")
+	f.BoolVar(&o.yes, "yes", false,
+		"recover; confirm that all other nodes are stopped and never start with their old data again")
 	_ = cmd.MarkFlagDirname("data-dir")
 	return cmd
 }
@@ -99,7 +102,14 @@ func newRecoverResult(i node.Inspection, copied string) recoverResult {
 	for _, m := range i.Members {
 		members[m.ID] = m.Address
 	}
-	return recoverResult{Node: i.NodeID, ClusterID: i.ClusterID, LastTerm: i.LastTerm, LastIndex: i.LastIndex, Members: members, Copy: copied}
+	return recoverResult{
+		Node:      i.NodeID,
+		ClusterID: i.ClusterID,
+		LastTerm:  i.LastTerm,
+		LastIndex: i.LastIndex,
+		Members:   members,
+		Copy:      copied,
+	}
 }
 
 var errNotDone = errors.New("data folder unchanged: use --yes to recover, or --inspect to only show its contents")
@@ -112,8 +122,9 @@ func (o *recoverOptions) show(cmd *cobra.Command, log *slog.Logger) error {
 	cli.SetResult(cmd, newRecoverResult(found, ""))
 	showInspection(cmd.OutOrStdout(), found)
 	meta := found.View.Meta()
-	fmt.Fprintf(cmd.OutOrStdout(), "\nWhatever happened after the last entry is lost, including exports and imports. If you have a backup\n"+
-		"keysteward-%s-TIME-INDEX with an index above %d, restore that instead.\n",
+	fmt.Fprintf(cmd.OutOrStdout(),
+		"\nWhatever happened after the last entry is lost, including exports and imports. If you have a backup\n"+
+			"keysteward-%s-TIME-INDEX with an index above %d, restore that instead.\n",
 		backup.Lineage(found.ClusterID, backup.HistoryOf(meta.GetRestore().GetId())), found.LastIndex)
 	if o.inspect {
 		return nil
@@ -122,7 +133,9 @@ func (o *recoverOptions) show(cmd *cobra.Command, log *slog.Logger) error {
 }
 
 func (o *recoverOptions) run(cmd *cobra.Command, log *slog.Logger) error {
-	done, err := node.Recover(node.Recovery{DataDir: o.dataDir, Address: o.advertise, By: operatorName(), Logger: log, Now: time.Now()})
+	done, err := node.Recover(node.Recovery{
+		DataDir: o.dataDir, Address: o.advertise, By: operatorName(), Logger: log, Now: time.Now(),
+	})
 	if err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
@@ -139,11 +152,14 @@ func (o *recoverOptions) run(cmd *cobra.Command, log *slog.Logger) error {
 		}
 		if !others {
 			fmt.Fprintln(out,
-				"BEFORE you start it, delete the data folders of all other nodes. With their old data, they could form a second cluster:")
+				"BEFORE you start it, delete the data folders of all other nodes. "+
+					"With their old data, they could form a second cluster:")
 		}
 		others = true
 		fmt.Fprintf(out, "  %s at %s%s\n",
-			m.ID, m.Address, map[bool]string{true: "   WARNING: a process listens there now"}[isListening(cmd.Context(), m.Address)])
+			m.ID, m.Address, map[bool]string{
+				true: "   WARNING: a process listens there now",
+			}[isListening(cmd.Context(), m.Address)])
 	}
 	fmt.Fprint(out, afterRecovery)
 	return nil

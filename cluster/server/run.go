@@ -80,7 +80,10 @@ func (c *components) backgroundTasks() []func(context.Context) error {
 		list = append(list, func(ctx context.Context) error { c.genesis.Watch(ctx); return nil })
 	}
 	if c.networkCache != nil {
-		list = append(list, func(ctx context.Context) error { c.networkCache.syncGenesisTime(ctx, c.node.View, c.log); return nil })
+		list = append(list, func(ctx context.Context) error {
+			c.networkCache.syncGenesisTime(ctx, c.node.View, c.log)
+			return nil
+		})
 	}
 	if c.podWatcher != nil {
 		list = append(list, c.podWatcher.Run)

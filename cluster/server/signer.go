@@ -27,14 +27,18 @@ type signerOptions struct {
 }
 
 func (o *signerOptions) bind(f *pflag.FlagSet) {
-	f.StringVar(&o.addr, "signer-addr", "", "listen address of the remote signer (Web3Signer's API) for validator clients; uses --tls-cert, "+
-		"and needs it unless this is a loopback address; needs --network")
+	f.StringVar(&o.addr, "signer-addr", "", "listen address of the "+
+		"remote signer (Web3Signer's API) for validator clients; "+
+		"uses --tls-cert, and needs it unless this is a loopback address; needs --network")
 	f.BoolVar(&o.operations, "signer-operations", false,
-		"let callers of the remote signer that name no pod have exits signed (operators and admins) and deposits (admins)")
-	f.IntVar(&o.confirmAttestations, "confirm-attestations", 0, "number of beacon nodes that must see an attestation's source and "+
-		"target before it is signed; a majority of those in --beacon-api (0: no check)")
-	f.StringVar(&o.confirmMode, "confirm-mode", string(beacon.Enforce), "what happens to an attestation that too few beacon nodes confirm: "+
-		"warn (signed), enforce (refused if one disagrees, signed if the others are silent) or strict (refused)")
+		"let callers of the remote signer "+
+			"that name no pod have exits signed (operators and admins) and deposits (admins)")
+	f.IntVar(&o.confirmAttestations, "confirm-attestations", 0, "number of beacon nodes "+
+		"that must see an attestation's source and target before it is signed; "+
+		"a majority of those in --beacon-api (0: no check)")
+	f.StringVar(&o.confirmMode, "confirm-mode", string(beacon.Enforce), "what happens to an "+
+		"attestation that too few beacon nodes confirm: warn (signed), "+
+		"enforce (refused if one disagrees, signed if the others are silent) or strict (refused)")
 }
 
 func (o *signerOptions) confirmation() beacon.Confirmation {
@@ -66,7 +70,9 @@ func (o *signerOptions) check(t *tlsOptions) error {
 		return fmt.Errorf("--signer-addr %q: expected HOST:PORT", o.addr)
 	}
 	if t.api.Cert == "" && !outside.IsLoopback(o.addr) {
-		return fmt.Errorf("--signer-addr %s: addresses other than loopback need --tls-cert and --tls-key (see keysteward tls init)", o.addr)
+		return fmt.Errorf(
+			"--signer-addr %s: addresses other than loopback need --tls-cert and --tls-key (see keysteward tls init)",
+			o.addr)
 	}
 	return nil
 }
@@ -81,7 +87,8 @@ func (o *options) openSigner(ctx context.Context, c *components, keys signer.Key
 		return err
 	}
 	c.signerNetwork = message.Network{
-		GenesisForkVersion: version, SlotsPerEpoch: uint64(chain.SlotsPerEpoch), Minimal: o.deposits.isMinimal(), //nolint:gosec // positive
+		//nolint:gosec // positive
+		GenesisForkVersion: version, SlotsPerEpoch: uint64(chain.SlotsPerEpoch), Minimal: o.deposits.isMinimal(),
 	}
 	clock := signer.Chain{
 		GenesisTime: chain.GenesisTime, GenesisValidatorsRoot: chain.GenesisValidatorsRoot,
@@ -163,7 +170,10 @@ func (o *signerOptions) exitDomain(cfg validators.Config) func(context.Context) 
 		return nil
 	}
 	return func(ctx context.Context) (message.ExitDomain, error) {
-		d := message.ExitDomain{CapellaVersion: cfg.Chain.CapellaForkVersion, GenesisValidatorsRoot: cfg.Chain.GenesisValidatorsRoot}
+		d := message.ExitDomain{
+			CapellaVersion:        cfg.Chain.CapellaForkVersion,
+			GenesisValidatorsRoot: cfg.Chain.GenesisValidatorsRoot,
+		}
 		if d.CapellaVersion != [4]byte{} || cfg.Beacon == nil {
 			return d, nil
 		}

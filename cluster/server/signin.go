@@ -29,23 +29,29 @@ type signInOptions struct {
 }
 
 func (o *signInOptions) bind(f *pflag.FlagSet) {
-	f.DurationVar(&o.duration, "session-duration", access.DefaultSessionDuration, "time after which a person must sign in again, 1m to 24h")
+	f.DurationVar(&o.duration, "session-duration", access.DefaultSessionDuration,
+		"time after which a person must sign in again, 1m to 24h")
 	f.StringVar(&o.oidc.Issuer, "oidc-issuer", "",
 		"issuer URL of an OpenID Connect provider (needs --oidc-client-id, --oidc-redirect-url and --oidc-roles)")
 	f.StringVar(&o.oidc.ClientID, "oidc-client-id", "", "ID of this cluster's client at the provider")
-	f.StringVar(&o.secretFile, "oidc-client-secret-file", "", "file with the client's secret (default: a public client)")
+	f.StringVar(&o.secretFile, "oidc-client-secret-file", "",
+		"file with the client's secret (default: a public client)")
 	f.StringVar(&o.oidc.RedirectURL, "oidc-redirect-url", "",
 		"https://HOST"+signin.CallbackPath+", with the host at which browsers open the page")
 	f.StringVar(&o.roles, "oidc-roles", "", "file that maps the provider's users and groups to roles")
 	f.StringSliceVar(&o.oidc.Scopes, "oidc-scopes", []string{"email"},
 		"scopes to request besides openid; some providers need email,groups")
-	f.StringVar(&o.oidc.GroupsClaim, "oidc-groups-claim", "groups", "claim of the ID token that lists the user's groups")
+	f.StringVar(&o.oidc.GroupsClaim, "oidc-groups-claim", "groups",
+		"claim of the ID token that lists the user's groups")
 	f.StringSliceVar(&o.oidc.EmailDomains, "oidc-email-domains", nil,
-		"domains whose addresses count as verified if the provider does not say so; users must be unable to choose such an address")
-	f.StringVar(&o.oidc.Contact, "oidc-contact", "", "whom people without access should ask, such as platform@example.org; anyone can read it")
+		"domains whose addresses count as verified if the provider does not say so; "+
+			"users must be unable to choose such an address")
+	f.StringVar(&o.oidc.Contact, "oidc-contact", "",
+		"whom people without access should ask, such as platform@example.org; anyone can read it")
 	f.StringVar(&o.oidc.DownloadURL, "oidc-download-url", "",
 		"https URL at which people who sign in get the program keysteward (default: the project's releases)")
-	f.StringVar(&o.tokenHint, "token-hint", "", "sentence on the sign-in page that says where to get an access token; anyone can read it")
+	f.StringVar(&o.tokenHint, "token-hint", "",
+		"sentence on the sign-in page that says where to get an access token; anyone can read it")
 	f.StringVar(&o.caFile, "oidc-ca-file", "", "PEM file with the provider's CAs (default: those of the system)")
 }
 
@@ -55,7 +61,8 @@ func (o *signInOptions) check() error {
 	case o.duration < time.Minute || o.duration > 24*time.Hour:
 		return fmt.Errorf("--session-duration %v: expected 1m to 24h", o.duration)
 	case c.DownloadURL != "" && !isSecureLink(c.DownloadURL):
-		return errors.New("--oidc-download-url: expected https://HOST[/PATH] without a password; http is for loopback addresses only")
+		return errors.New(
+			"--oidc-download-url: expected https://HOST[/PATH] without a password; http is for loopback addresses only")
 	case c.Issuer+c.ClientID+c.RedirectURL+o.roles+o.secretFile+o.caFile == "" && len(c.EmailDomains) == 0:
 		return nil
 	}
@@ -67,14 +74,18 @@ func (o *signInOptions) check() error {
 		}
 	}
 	if path, ok := securePath(c.Issuer); !ok || strings.Contains(path, "/.well-known/") {
-		return errors.New("--oidc-issuer: expected https://HOST[/PATH] without /.well-known/…; http is for loopback addresses only")
+		return errors.New(
+			"--oidc-issuer: expected https://HOST[/PATH] without /.well-known/…; http is for loopback addresses only")
 	}
 	if path, ok := securePath(c.RedirectURL); !ok || path != signin.CallbackPath {
-		return fmt.Errorf("--oidc-redirect-url: expected https://HOST%s; http is for loopback addresses only", signin.CallbackPath)
+		return fmt.Errorf("--oidc-redirect-url: expected https://HOST%s; http is for loopback addresses only",
+			signin.CallbackPath)
 	}
 	for _, domain := range c.EmailDomains {
 		if !emailDomain.MatchString(domain) {
-			return fmt.Errorf("--oidc-email-domains %.80q: expected whole domains such as example.org, without @, * or spaces", domain)
+			return fmt.Errorf(
+				"--oidc-email-domains %.80q: expected whole domains such as example.org, without @, * or spaces",
+				domain)
 		}
 	}
 	return nil

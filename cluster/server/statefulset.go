@@ -26,9 +26,11 @@ func (o *statefulSetOptions) bind(f *pflag.FlagSet) {
 		pod = namespace + "/" + name
 	}
 	f.StringVar(&o.name, "statefulset", "",
-		"NAMESPACE/NAME of the members' StatefulSet; unreachable members beyond its replicas are removed (needs --kubernetes)")
-	f.StringVar(&o.pod, "pod", pod, "NAMESPACE/NAME of this node's pod; with --kubernetes, the leader's pod gets the label "+leaderlabel.Label+
-		"="+leaderlabel.Leader+" (default: from POD_NAMESPACE and POD_NAME)")
+		"NAMESPACE/NAME of the members' StatefulSet; "+
+			"unreachable members beyond its replicas are removed (needs --kubernetes)")
+	f.StringVar(&o.pod, "pod", pod,
+		"NAMESPACE/NAME of this node's pod; with --kubernetes, the leader's pod gets the label "+leaderlabel.Label+
+			"="+leaderlabel.Leader+" (default: from POD_NAMESPACE and POD_NAME)")
 	// The default is hidden, so that the help text is the same on every machine.
 	f.Lookup("pod").DefValue = ""
 }
@@ -65,7 +67,9 @@ func (o *statefulSetOptions) open(c *components, source string) error {
 		}
 	}
 	if namespace, name, ok := strings.Cut(o.pod, "/"); ok {
-		label, err := leaderlabel.New(leaderlabel.Config{Kubernetes: config, Namespace: namespace, Pod: name, Logger: c.log})
+		label, err := leaderlabel.New(leaderlabel.Config{
+			Kubernetes: config, Namespace: namespace, Pod: name, Logger: c.log,
+		})
 		if err != nil {
 			return fmt.Errorf("--pod: %w", err)
 		}

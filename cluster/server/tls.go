@@ -23,12 +23,16 @@ type tlsOptions struct {
 }
 
 func (t *tlsOptions) bind(f *pflag.FlagSet) {
-	f.StringVar(&t.api.Cert, "tls-cert", "", "certificate chain of the API (PEM); all TLS files are reloaded when they change")
+	f.StringVar(&t.api.Cert, "tls-cert", "",
+		"certificate chain of the API (PEM); all TLS files are reloaded when they change")
 	f.StringVar(&t.api.Key, "tls-key", "", "private key of --tls-cert (PEM); must not be accessible to all users")
-	f.StringVar(&t.api.CA, "tls-client-ca", "", "CAs of client certificates (PEM); without it, callers can only use tokens")
+	f.StringVar(&t.api.CA, "tls-client-ca", "",
+		"CAs of client certificates (PEM); without it, callers can only use tokens")
 	f.StringVar(&t.raft.Cert, "raft-tls-cert", "",
-		"certificate chain for connections between members (PEM); for server and client authentication, and for the host of --advertise-raft")
-	f.StringVar(&t.raft.Key, "raft-tls-key", "", "private key of --raft-tls-cert (PEM); must not be accessible to all users")
+		"certificate chain for connections between members (PEM); "+
+			"for server and client authentication, and for the host of --advertise-raft")
+	f.StringVar(&t.raft.Key, "raft-tls-key", "",
+		"private key of --raft-tls-cert (PEM); must not be accessible to all users")
 	f.StringVar(&t.raft.CA, "raft-tls-ca", "", "CAs that issue certificates to members and to no other party (PEM)")
 }
 
@@ -50,7 +54,9 @@ func (t *tlsOptions) check(listen *listenOptions) error {
 		return fmt.Errorf("--raft-addr %s: addresses other than loopback need --raft-tls-cert, "+
 			"--raft-tls-key and --raft-tls-ca (see keysteward tls init)", listen.raftAddr)
 	case t.api.Cert == "" && !outside.IsLoopback(listen.apiAddr):
-		return fmt.Errorf("--api-addr %s: addresses other than loopback need --tls-cert and --tls-key (see keysteward tls init)", listen.apiAddr)
+		return fmt.Errorf(
+			"--api-addr %s: addresses other than loopback need --tls-cert and --tls-key (see keysteward tls init)",
+			listen.apiAddr)
 	}
 	return nil
 }
@@ -79,7 +85,8 @@ func (t *tlsOptions) open(raftHost string, log *slog.Logger) (c certificates, er
 		return c, nil
 	}
 	if shared := c.api.Shared(c.raft); shared != nil {
-		return c, fmt.Errorf("--tls-client-ca and --raft-tls-ca both contain %s: API clients must not have certificates of the members' CA",
+		return c, fmt.Errorf("--tls-client-ca and --raft-tls-ca both contain %s: "+
+			"API clients must not have certificates of the members' CA",
 			shared.Subject)
 	}
 	return c, nil
@@ -142,8 +149,9 @@ func (c certificates) registerMetrics(r prometheus.Registerer) error {
 func (c certificates) checkCAs() error {
 	if c.api != nil && c.raft != nil {
 		if callers, members := c.raft.Covers(c.api); callers != nil {
-			return fmt.Errorf("a caller's certificate can make a member, because %s in --raft-tls-ca covers %s in --tls-client-ca: "+
-				"put only the members' own intermediate or CA into --raft-tls-ca", members.Subject, callers.Subject)
+			return fmt.Errorf("a caller's certificate can make a member, "+
+				"because %s in --raft-tls-ca covers %s in --tls-client-ca: put only the members' "+
+				"own intermediate or CA into --raft-tls-ca", members.Subject, callers.Subject)
 		}
 	}
 	for _, source := range c.sources() {

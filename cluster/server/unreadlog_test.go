@@ -51,7 +51,8 @@ func TestServicesWorkAndExitWhileNobodyReadsTheirLog(t *testing.T) {
 	raft := porttest.Reserve(t).String()
 	signer := porttest.Reserve(t).String()
 	proxy := porttest.Reserve(t).String()
-	flags, _ := flagsOf(t, "--api-addr", api, "--raft-addr", raft, "--signer-addr", signer, "--network", "hoodi", "--drain", "0s")
+	flags, _ := flagsOf(t, "--api-addr", api, "--raft-addr", raft, "--signer-addr", signer,
+		"--network", "hoodi", "--drain", "0s")
 	for i, flag := range flags {
 		if flag == "--peers" {
 			flags[i+1] = "n1=" + raft
@@ -65,7 +66,10 @@ func TestServicesWorkAndExitWhileNobodyReadsTheirLog(t *testing.T) {
 	}
 
 	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	for url, want := range map[string]string{"http://" + api + "/readyz": "standard error is", "http://" + proxy + "/healthcheck": "UP"} {
+	for url, want := range map[string]string{
+		"http://" + api + "/readyz":        "standard error is",
+		"http://" + proxy + "/healthcheck": "UP",
+	} {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 		require.NoError(t, err)
 		require.Eventually(t, func() bool {

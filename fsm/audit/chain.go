@@ -76,7 +76,10 @@ func (c *Chain) compare() error {
 	}
 	for _, h := range c.expected {
 		if h.Seq == c.head.Seq && !bytes.Equal(h.Hash, c.head.Hash) {
-			return &BrokenError{Seq: h.Seq, Why: fmt.Sprintf("its hash is %s and was noted as %s: history was rewritten", c.head.Hash, h.Hash)}
+			return &BrokenError{
+				Seq: h.Seq,
+				Why: fmt.Sprintf("its hash is %s and was noted as %s: history was rewritten", c.head.Hash, h.Hash),
+			}
 		}
 	}
 	c.expected = slices.DeleteFunc(c.expected, func(h Head) bool { return h.Seq == c.head.Seq })

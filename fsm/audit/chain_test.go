@@ -18,9 +18,14 @@ func drawChain(t *rapid.T, anchor Head) []Record {
 	var list []Record
 	for i := range rapid.IntRange(2, 8).Draw(t, "records") {
 		r := Record{
-			Seq: anchor.Seq + uint64(i) + 1, Index: rapid.Uint64Range(0, 9).Draw(t, "index"), WallMs: rapid.Int64().Draw(t, "wall"),
-			RequestID: text.Draw(t, "request"), Action: text.Draw(t, "action"), Object: text.Draw(t, "object"), Detail: text.Draw(t, "detail"),
-			Caller: map[string]string{},
+			Seq:       anchor.Seq + uint64(i) + 1,
+			Index:     rapid.Uint64Range(0, 9).Draw(t, "index"),
+			WallMs:    rapid.Int64().Draw(t, "wall"),
+			RequestID: text.Draw(t, "request"),
+			Action:    text.Draw(t, "action"),
+			Object:    text.Draw(t, "object"),
+			Detail:    text.Draw(t, "detail"),
+			Caller:    map[string]string{},
 		}
 		if rapid.Bool().Draw(t, "new") {
 			r.Version = Version
@@ -175,8 +180,8 @@ func TestHeadsAsText(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, Head{Seq: 12}, mark)
 	for _, text := range []string{
-		"", "12", "12:", ":", "x:" + h.Hash.String(), "0:" + h.Hash.String(), "-1:" + h.Hash.String(), "12:" + h.Hash.String()[:40],
-		"12:0xAB", "1 2:" + h.Hash.String(),
+		"", "12", "12:", ":", "x:" + h.Hash.String(), "0:" + h.Hash.String(),
+		"-1:" + h.Hash.String(), "12:" + h.Hash.String()[:40], "12:0xAB", "1 2:" + h.Hash.String(),
 	} {
 		_, err := ParseHead(text)
 		require.ErrorContains(t, err, "want SEQ:HASH", text)
@@ -191,8 +196,15 @@ func TestEveryFieldIsCovered(t *testing.T) {
 	t.Parallel()
 	for version := range uint32(Version + 1) {
 		list := []Record{{Seq: 1, Action: "a"}, {
-			Seq: 2, Index: 3, WallMs: 5, Version: version, Caller: map[string]string{CallerName: "n", CallerRole: "r", CallerRemote: "a"},
-			RequestID: "q", Action: "x", Object: "o", Detail: "d",
+			Seq:       2,
+			Index:     3,
+			WallMs:    5,
+			Version:   version,
+			Caller:    map[string]string{CallerName: "n", CallerRole: "r", CallerRemote: "a"},
+			RequestID: "q",
+			Action:    "x",
+			Object:    "o",
+			Detail:    "d",
 		}, {Seq: 3}}
 		if version > 0 {
 			list[1].Term = 4

@@ -25,7 +25,8 @@ type Pool struct {
 // String returns the stored form.
 func (p Pool) String() string {
 	detail := fmt.Sprintf(
-		"external=%t credentials=%x gwei=%d fee-recipient=%x gas-limit=%d max-keys=%d copies=%d keys=%d pause-on-slashing=%t namespaces=%s",
+		"external=%t credentials=%x gwei=%d fee-recipient=%x "+
+			"gas-limit=%d max-keys=%d copies=%d keys=%d pause-on-slashing=%t namespaces=%s",
 		p.External, p.Credentials, p.AmountGwei, p.FeeRecipient, p.GasLimit, p.MaxKeys, p.Copies,
 		p.SharedKeys, p.PauseOnSlashing, strings.Join(p.Namespaces, ","))
 	if p.Keystores != nil {

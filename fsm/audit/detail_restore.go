@@ -32,7 +32,8 @@ func (r Restore) String() string {
 		r.Number, r.BackupIndex, r.BackupTime, r.BackupHead, r.ReplacedCluster, r.ReplacedIndex, r.ReplacedHead)
 }
 
-var restoreForm = regexp.MustCompile(`^restore (\d+) of the backup of index (\d+), made at (-?\d+) ms; its audit log ended at (\S+); ` +
+var restoreForm = regexp.MustCompile(`^restore (\d+) of the backup of index (\d+), ` +
+	`made at (-?\d+) ms; its audit log ended at (\S+); ` +
 	`cluster (\S*) is given up at index (\d+), its audit log ended at (\S+)$`)
 
 // ParseRestore reverses [Restore.String].

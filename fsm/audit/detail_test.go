@@ -25,23 +25,39 @@ func requireStoredAs[T fmt.Stringer](t *testing.T, parse func(string) (T, bool),
 func TestDetailsKeepTheirStoredForm(t *testing.T) {
 	t.Parallel()
 	requireStoredAs(t, ParseRetirement, Retirement{Reason: "exited"}, "exited: ")
-	requireStoredAs(t, ParseRetirement, Retirement{"slashed", "seen", &Pod{"ns", "a", "1"}}, "slashed: seen; held by ns/a with UID 1")
+	requireStoredAs(t, ParseRetirement, Retirement{"slashed", "seen", &Pod{"ns", "a", "1"}},
+		"slashed: seen; held by ns/a with UID 1")
 	requireStoredAs(t, ParseMove, Move{From: "to", To: "(none)"}, "to to (none)")
-	requireStoredAs(t, ParseStakePlan, StakePlan{"c1", "KIND_TOP_UP", 5, []byte{0xab}}, "c1: KIND_TOP_UP gwei=5 target=ab")
-	requireStoredAs(t, ParseStakeResult, StakeResult{"c1", "STATE_FINAL", []byte{0xcd}, ""}, "c1: STATE_FINAL transaction=cd ")
+	requireStoredAs(t, ParseStakePlan, StakePlan{"c1", "KIND_TOP_UP", 5, []byte{0xab}},
+		"c1: KIND_TOP_UP gwei=5 target=ab")
+	requireStoredAs(t, ParseStakeResult, StakeResult{"c1", "STATE_FINAL", []byte{0xcd}, ""},
+		"c1: STATE_FINAL transaction=cd ")
 	requireStoredAs(t, ParsePool, Pool{PauseOnSlashing: true},
-		"external=false credentials= gwei=0 fee-recipient= gas-limit=0 max-keys=0 copies=0 keys=0 pause-on-slashing=true namespaces=")
+		"external=false credentials= gwei=0 fee-recipient= "+
+			"gas-limit=0 max-keys=0 copies=0 keys=0 pause-on-slashing=true namespaces=")
 
 	pool := Pool{
-		Keystores: new(false), External: true, Credentials: []byte{1}, AmountGwei: 2, FeeRecipient: []byte{3}, GasLimit: 4,
-		MaxKeys: 5, Copies: 6, SharedKeys: 7, Namespaces: []string{"a", "b"}, Groups: []string{"c", "d"}, Graffiti: "e f",
+		Keystores:    new(false),
+		External:     true,
+		Credentials:  []byte{1},
+		AmountGwei:   2,
+		FeeRecipient: []byte{3},
+		GasLimit:     4,
+		MaxKeys:      5,
+		Copies:       6,
+		SharedKeys:   7,
+		Namespaces:   []string{"a", "b"},
+		Groups:       []string{"c", "d"},
+		Graffiti:     "e f",
 	}
-	requireStoredAs(t, ParsePool, pool, "keystores=false external=true credentials=01 gwei=2 fee-recipient=03 gas-limit=4 "+
+	requireStoredAs(t, ParsePool, pool, "keystores=false external=true "+
+		"credentials=01 gwei=2 fee-recipient=03 gas-limit=4 "+
 		"max-keys=5 copies=6 keys=7 pause-on-slashing=false namespaces=a,b groups=c,d graffiti=e f")
 
 	restore := Restore{1, 2, 3, Head{Seq: 4, Hash: bytes.Repeat([]byte{0xee}, 32)}, "c", 5, Head{Seq: 6}}
-	requireStoredAs(t, ParseRestore, restore, "restore 1 of the backup of index 2, made at 3 ms; its audit log ended at 4:0x"+
-		strings.Repeat("ee", 32)+"; cluster c is given up at index 5, its audit log ended at 6:")
+	requireStoredAs(t, ParseRestore, restore,
+		"restore 1 of the backup of index 2, made at 3 ms; its audit log ended at 4:0x"+
+			strings.Repeat("ee", 32)+"; cluster c is given up at index 5, its audit log ended at 6:")
 }
 
 func FuzzUsersTextChangesNoOtherField(f *testing.F) {
@@ -56,7 +72,8 @@ func FuzzUsersTextChangesNoOtherField(f *testing.F) {
 		requireRoundTrip(t, ParsePool, Pool{Keystores: new(true), FeeRecipient: []byte{1}, Graffiti: text})
 		requireRoundTrip(t, ParseStakeResult, StakeResult{ID: "c1", State: "STATE_FAILED", Reason: text})
 
-		refusal, ok := ParseRefusal(LeftOut(3) + "why" + Argument("pod", text) + Argument("key", []byte{1}) + Argument("held", true))
+		refusal, ok := ParseRefusal(LeftOut(3) +
+			"why" + Argument("pod", text) + Argument("key", []byte{1}) + Argument("held", true))
 		require.True(t, ok)
 		require.Equal(t, Refusal{3, "why", map[string]string{"pod": text, "key": "0x01", "held": "true"}}, refusal)
 	})
@@ -85,7 +102,12 @@ func TestDetailOfAnotherFormYieldsNothing(t *testing.T) {
 
 func TestTruncatedPoolKeepsItsFeeRecipient(t *testing.T) {
 	t.Parallel()
-	detail := Pool{FeeRecipient: []byte{1}, Namespaces: []string{"a", "b"}, Groups: []string{"c"}, Graffiti: "d"}.String()
+	detail := Pool{
+		FeeRecipient: []byte{1},
+		Namespaces:   []string{"a", "b"},
+		Groups:       []string{"c"},
+		Graffiti:     "d",
+	}.String()
 	for end := strings.Index(detail, "a,b"); end < len(detail); end++ {
 		pool, _ := ParsePool(detail[:end])
 		require.Equal(t, []byte{1}, pool.FeeRecipient, detail[:end])

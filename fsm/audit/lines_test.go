@@ -63,11 +63,14 @@ func TestLinesThatAreNone(t *testing.T) {
 	require.NoError(t, err)
 	for name, text := range map[string]string{
 		"empty": "", "text": "hello", "null": "null", "other": "{}", "blank": good + " ",
-		"another field": strings.Replace(good, `"seq"`, `"x":1,"seq"`, 1), "twice": strings.Replace(good, `"seq":1`, `"seq":1,"seq":1`, 1),
-		"no caller": strings.Replace(good, `{}`, `null`, 1), "case": strings.Replace(good, `"seq"`, `"Seq"`, 1),
-		"gap of nothing": `{"gap":null}`, "gap and more": `{"gap":{"first":1,"last":2,"reason":"","anchor":""},"seq":1}`,
-		"hash": strings.Replace(good, `"hash":""`, `"hash":"0x12"`, 1), "negative": strings.Replace(good, `:1,`, `:-1,`, 1),
-		"not UTF-8": strings.Replace(good, `"a"`, "\"\xff\"", 1),
+		"another field": strings.Replace(good, `"seq"`, `"x":1,"seq"`, 1),
+		"twice":         strings.Replace(good, `"seq":1`, `"seq":1,"seq":1`, 1),
+		"no caller":     strings.Replace(good, `{}`, `null`, 1), "case": strings.Replace(good, `"seq"`, `"Seq"`, 1),
+		"gap of nothing": `{"gap":null}`,
+		"gap and more":   `{"gap":{"first":1,"last":2,"reason":"","anchor":""},"seq":1}`,
+		"hash":           strings.Replace(good, `"hash":""`, `"hash":"0x12"`, 1),
+		"negative":       strings.Replace(good, `:1,`, `:-1,`, 1),
+		"not UTF-8":      strings.Replace(good, `"a"`, "\"\xff\"", 1),
 	} {
 		_, err := ParseLine([]byte(text))
 		require.ErrorIs(t, err, ErrLine, name)
@@ -85,7 +88,9 @@ func TestLinesThatAreNone(t *testing.T) {
 // FuzzReadLines: every line is refused, or is exactly what this program would write, apart from
 // blank lines and CRLF.
 func FuzzReadLines(f *testing.F) {
-	f.Add(encode(f, Line{Record: &Record{Seq: 1, Caller: map[string]string{"name": "n"}}}, Line{Gap: &Gap{First: 2, Last: 3}}))
+	f.Add(encode(f, Line{Record: &Record{Seq: 1, Caller: map[string]string{"name": "n"}}}, Line{
+		Gap: &Gap{First: 2, Last: 3},
+	}))
 	f.Add([]byte("{}\n"))
 	f.Add([]byte("\n \r\n"))
 	f.Add([]byte(`{"seq":1`))
@@ -93,7 +98,9 @@ func FuzzReadLines(f *testing.F) {
 		lines, err := readAll(data)
 		again := encode(t, lines...)
 		data = bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n"))
-		data = slices.Concat(slices.DeleteFunc(slices.Collect(bytes.Lines(data)), func(l []byte) bool { return len(bytes.TrimSpace(l)) == 0 })...)
+		data = slices.Concat(slices.DeleteFunc(slices.Collect(bytes.Lines(data)), func(l []byte) bool {
+			return len(bytes.TrimSpace(l)) == 0
+		})...)
 		require.True(t, bytes.HasPrefix(data, again))
 		if err == nil {
 			require.Len(t, again, len(data))

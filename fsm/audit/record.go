@@ -172,7 +172,8 @@ func appendFieldNames(caller map[string]string, to []string) []string {
 	return to
 }
 
-var errNotCovered = errors.New("a record of version 0 has no term, no outcome, and a caller with name, role and remote only")
+var errNotCovered = errors.New(
+	"a record of version 0 has no term, no outcome, and a caller with name, role and remote only")
 
 func (r Record) plainSum(before Hash) (Hash, error) {
 	if r.Term != 0 || r.Outcome != "" {
@@ -186,7 +187,8 @@ func (r Record) plainSum(before Hash) (Hash, error) {
 	var buffer recordBuffer
 	s := hashInput(buffer[:0]).bytes(before)
 	s = s.numbers(r.Seq, r.Index, uint64(r.WallMs)) //nolint:gosec // the bit pattern is hashed, not the value
-	s = s.text(r.Caller[CallerName], r.Caller[CallerRole], r.Caller[CallerRemote], r.RequestID, r.Action, r.Object, r.Detail)
+	s = s.text(r.Caller[CallerName], r.Caller[CallerRole], r.Caller[CallerRemote], r.RequestID,
+		r.Action, r.Object, r.Detail)
 	return s.end(), nil
 }
 
@@ -196,7 +198,8 @@ type hashInput []byte
 // recordBuffer is large enough for most records, so that hashing them needs no buffer on the heap.
 type recordBuffer [768]byte
 
-func (s hashInput) length(n int) hashInput { return binary.BigEndian.AppendUint64(s, uint64(n)) } //nolint:gosec // a length
+//nolint:gosec // a length
+func (s hashInput) length(n int) hashInput { return binary.BigEndian.AppendUint64(s, uint64(n)) }
 
 func (s hashInput) bytes(b []byte) hashInput { return append(s.length(len(b)), b...) }
 

@@ -14,7 +14,8 @@ import (
 func TestEntriesSortLikeTheirKeys(t *testing.T) {
 	t.Parallel()
 	key := rapid.Custom(func(t *rapid.T) []byte {
-		return append(make([]byte, rapid.IntRange(0, 18).Draw(t, "zeros")), rapid.SliceOfN(rapid.ByteMax(2), 0, 2).Draw(t, "end")...)
+		return append(make([]byte, rapid.IntRange(0, 18).Draw(t, "zeros")),
+			rapid.SliceOfN(rapid.ByteMax(2), 0, 2).Draw(t, "end")...)
 	})
 	rapid.Check(t, func(t *rapid.T) {
 		var list []entry

@@ -155,7 +155,10 @@ func TestAppend(t *testing.T) {
 		txn := db.Txn(true)
 		var list []word
 		for i := range rapid.IntRange(0, 100).Draw(t, "words") {
-			w := word{id: fmt.Sprintf("%03d", i), rank: rapid.SampledFrom([]string{"", "low", "high", strconv.Itoa(i)}).Draw(t, "rank")}
+			w := word{
+				id:   fmt.Sprintf("%03d", i),
+				rank: rapid.SampledFrom([]string{"", "low", "high", strconv.Itoa(i)}).Draw(t, "rank"),
+			}
 			list = append(list, w)
 		}
 		for range rapid.IntRange(0, 2).Draw(t, "out of order") {
@@ -200,7 +203,8 @@ func TestAppendSharedKey(t *testing.T) {
 func alter(t *rapid.T, txn *Txn, words map[string]word) {
 	// Keys shorter and longer than the eight bytes that are compared first, and prefixes of each
 	// other.
-	id := rapid.SampledFrom([]string{"a", "a\x00", "ab", "aaaaaaaa", "aaaaaaaab", "aaaaaaaa\x00", "zzzzzzzzzzzz"}).Draw(t, "id") +
+	id := rapid.SampledFrom([]string{"a", "a\x00", "ab", "aaaaaaaa", "aaaaaaaab", "aaaaaaaa\x00", "zzzzzzzzzzzz"}).
+		Draw(t, "id") +
 		strings.Repeat("x", rapid.IntRange(0, 30).Draw(t, "more"))
 	if w, ok := words[id]; ok && rapid.Bool().Draw(t, "delete") {
 		require.NoError(t, txn.Delete("words", &w))

@@ -11,7 +11,9 @@ func (t *tree) ReplaceOrInsert(e entry) entry {
 	if len(t.root.entries) == maxEntries {
 		middle, right := t.root.split()
 		t.root = &node{
-			own: t.own, entries: append(make([]entry, 0, maxEntries), middle), children: append(make([]*node, 0, maxEntries+1), t.root, right),
+			own:      t.own,
+			entries:  append(make([]entry, 0, maxEntries), middle),
+			children: append(make([]*node, 0, maxEntries+1), t.root, right),
 		}
 		t.root.recount()
 	}

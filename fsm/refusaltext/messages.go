@@ -6,8 +6,8 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"account-settled":    "the next nonce of funding account {account} on chain {chain} is already known",
 	"account-stopped":    "deposits from funding account {account} on chain {chain} are stopped: {reason}",
 	"account-unknown":    "funding account {account} on chain {chain} is unknown",
-	"account-unsettled": "deposits that funding account {account} on chain {chain} made after the restored backup are not " +
-		"known yet",
+	"account-unsettled": "deposits that funding " +
+		"account {account} on chain {chain} made after the restored backup are not known yet",
 	"address-invalid":     "invalid address of {bytes} bytes",
 	"advance-invalid":     "cannot skip nonces from {from} to {to}",
 	"advance-outdated":    "cannot skip nonces from {from}: the next nonce is {next}",
@@ -15,13 +15,15 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"advance-unconfirmed": "cannot skip nonces below {to}: an operator confirmed only those below {confirmed}",
 	"amount-invalid":      "invalid amount {amount}",
 	"amount-too-long":     "invalid amount of {digits} digits",
-	"attestation-below-watermark": "another validator may have signed with key {key} until epoch {low-target}: " +
-		"an attestation needs a later target and a source of at least {low-source}, this one has source {source} and target {target}",
+	"attestation-below-watermark": "another validator may have " +
+		"signed with key {key} until epoch {low-target}: an attestation needs a later target " +
+		"and a source of at least {low-source}, this one has source {source} and target {target}",
 	"attestation-epochs-invalid": "attestation of key {key} with source epoch {source} after target epoch {target}",
 	"attestation-slot-differs":   "attestation of slot {slot} with target epoch {target}: the slot is in another epoch",
 	"attestation-source-assumed": "another validator may have signed with key {key} and source epoch {assumed}, " +
-		"so an attestation needs a source of at least {assumed}, and this one has {source}: check that the pod's beacon node is synced. " +
-		"If the chain justifies no epochs, keysteward status says what to do, once the servers have a beacon node (--beacon-api)",
+		"so an attestation needs a source of at least {assumed}, and this one has {source}: " +
+		"check that the pod's beacon node is synced. If the chain justifies no epochs, " +
+		"keysteward status says what to do, once the servers have a beacon node (--beacon-api)",
 	"attestation-source-low": "key {key} signed an attestation with source epoch {last}: " +
 		"one with source epoch {source} could surround it or be surrounded",
 	"attestation-target-used": "key {key} signed an attestation with target epoch {last}: " +
@@ -38,77 +40,94 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"backup-upload-lost":   "no backup is being uploaded for restore {restore}: start again with part 0",
 	"block-below-watermark": "another validator may have signed with key {key} until slot {low}: " +
 		"no block is signed for slot {slot}",
-	"block-slot-used":                   "key {key} signed a block at slot {last}: another one at slot {slot} could be slashed",
-	"certificate-code-invalid":          "a certificate that cannot continue needs the code {code}",
-	"certificate-in-removal":            "certificate {certificate} is being removed",
-	"certificate-invalid":               "invalid certificate of {bytes} bytes with serial number {serial}, valid from {from} to {to}",
-	"certificate-missing":               "{object} has no certificate for cluster reference {reference} in generation {generation}",
-	"certificate-outdated":              "certificate {project}/{cloud}/{reference} is in generation {current}, not {generation}",
+	"block-slot-used": "key {key} signed a block at slot {last}: " +
+		"another one at slot {slot} could be slashed",
+	"certificate-code-invalid": "a certificate that cannot continue needs the code {code}",
+	"certificate-in-removal":   "certificate {certificate} is being removed",
+	"certificate-invalid": "invalid certificate of " +
+		"{bytes} bytes with serial number {serial}, valid from {from} to {to}",
+	"certificate-missing": "{object} has no certificate " +
+		"for cluster reference {reference} in generation {generation}",
+	"certificate-outdated": "certificate {project}/{cloud}/{reference} " +
+		"is in generation {current}, not {generation}",
 	"certificate-request-count-invalid": "{requests} certificate requests: expected 1 to {most}",
-	"certificate-request-outdated": "certificate {certificate} has request {current} of round {current-round} (waiting: {waiting}), " +
-		"not {request} of round {round}",
+	"certificate-request-outdated": "certificate {certificate} has request " +
+		"{current} of round {current-round} (waiting: {waiting}), not {request} of round {round}",
 	"certificate-requests-outdated":  "all certificate requests are outdated",
 	"chain-differs":                  "chain {chain} has genesis {genesis}, not {given}",
 	"ciphertext-count-invalid":       "{ciphertexts} secrets to re-encrypt: expected 1 to {most}",
 	"ciphertext-invalid":             "invalid encrypted key of {bytes} bytes",
 	"ciphertext-version-not-current": "data encrypted with data key version {version}: expected {current}",
 	"ciphertext-version-outdated":    "data encrypted with data key version {version}: expected {oldest} to {current}",
-	"chain-disproved": "nothing was confirmed: key {key} has source epoch {source} in its history, but the beacon nodes' chain has " +
-		"justified only epoch {justified}. Either its signer followed another chain, or a version before 0.9.0 or another cluster " +
-		"assumed that source. Such a key must wait until the chain justifies it. Name only the other keys, if their signers " +
-		"followed this chain: keysteward keys show gives those an assumed source",
-	"chain-head-early": "the former signer of key {key} may have voted until epoch {epoch}, but the beacon nodes' head is in epoch {head}: " +
-		"nothing was confirmed; repeat the command once the chain has a block in epoch {epoch} or later",
-	"keystores-head-early": "pods with keystores may have voted until epoch {epoch}, but the beacon nodes' head is in " +
-		"epoch {head}: nothing was confirmed; repeat the command once the chain has a block in the present epoch",
-	"cloud-action-not-possible":   "cannot {action} {object}, which is {state}: it must be {states}",
-	"cloud-action-unknown":        "unknown action {action} of a logical cloud",
-	"cloud-field-fixed":           "{object} is {state}: to change its namespace or key algorithm, " + TerminateFirst,
-	"cloud-full":                  "logical cloud {project}/{cloud} already has {most} objects of this kind, the maximum",
-	"cloud-incomplete":            "{object} needs a namespace and a user",
-	"cloud-key-exists":            "{object} already has its key of generation {generation}",
-	"cloud-key-incomplete":        "a cloud's key needs a ciphertext, a public key and a request, of 1 to {most} bytes each",
-	"cloud-key-name-invalid":      "a cloud's key needs a common name of 1 to {most} bytes",
-	"cloud-key-outdated":          "key of generation {generation} for {object}, which is {state} in generation {current}",
-	"cloud-level-0":               "logical cloud {project}/{cloud} has level 0 and thus no {what}: use a cloud of level 1",
-	"cloud-level-fixed":           "the level of {object} cannot be changed: delete it and create it again",
-	"cloud-live":                  "{object} is {state}: to change more than its metadata, upgrade all members, or " + TerminateFirst,
+	"chain-disproved": "nothing was confirmed: " +
+		"key {key} has source epoch {source} in its history, but the beacon nodes' " +
+		"chain has justified only epoch {justified}. Either its signer followed another chain, " +
+		"or a version before 0.9.0 or another cluster assumed that source. " +
+		"Such a key must wait until the chain justifies it. Name only the other keys, " +
+		"if their signers followed this chain: keysteward keys show gives those an assumed source",
+	"chain-head-early": "the former signer of key {key} may have voted until epoch {epoch}, " +
+		"but the beacon nodes' head is in epoch {head}: nothing was confirmed; " +
+		"repeat the command once the chain has a block in epoch {epoch} or later",
+	"keystores-head-early": "pods with keystores may have voted until epoch {epoch}, " +
+		"but the beacon nodes' head is in epoch {head}: " +
+		"nothing was confirmed; repeat the command once the chain has a block in the present epoch",
+	"cloud-action-not-possible": "cannot {action} {object}, which is {state}: it must be {states}",
+	"cloud-action-unknown":      "unknown action {action} of a logical cloud",
+	"cloud-field-fixed":         "{object} is {state}: to change its namespace or key algorithm, " + TerminateFirst,
+	"cloud-full": "logical cloud {project}/{cloud} " +
+		"already has {most} objects of this kind, the maximum",
+	"cloud-incomplete": "{object} needs a namespace and a user",
+	"cloud-key-exists": "{object} already has its key of generation {generation}",
+	"cloud-key-incomplete": "a cloud's key needs a ciphertext, " +
+		"a public key and a request, of 1 to {most} bytes each",
+	"cloud-key-name-invalid": "a cloud's key needs a common name of 1 to {most} bytes",
+	"cloud-key-outdated": "key of generation {generation} for {object}, " +
+		"which is {state} in generation {current}",
+	"cloud-level-0": "logical cloud {project}/{cloud} " +
+		"has level 0 and thus no {what}: use a cloud of level 1",
+	"cloud-level-fixed": "the level of {object} cannot be changed: delete it and create it again",
+	"cloud-live": "{object} is {state}: to change more than its metadata, upgrade all members, or " +
+		TerminateFirst,
 	"cloud-not-terminated":        "{object} is {state}: " + TerminateFirst,
 	"cloud-request-count-invalid": "{requests} certificate requests: expected at most {most}",
 	"cloud-stopped":               "logical cloud {project}/{cloud} is already stopped",
 	"cloud-terminating":           "{object} is {state}: wait until it is Terminated or TerminateFailed",
 	"cloud-unknown":               "logical cloud {project}/{cloud} does not exist",
-	"cloud-without-permission":    "logical cloud {project}/{cloud} needs a user permission on its primary namespace {namespace}",
-	"cloud-without-reference":     "logical cloud {project}/{cloud} needs a cluster reference",
+	"cloud-without-permission": "logical cloud {project}/{cloud} " +
+		"needs a user permission on its primary namespace {namespace}",
+	"cloud-without-reference": "logical cloud {project}/{cloud} needs a cluster reference",
 	"cluster-differs": "{object} is another Kubernetes cluster than the one that its logical clouds were applied to: " +
 		"its UID is {given}, expected {uid}",
 	"cluster-has-work": "logical cloud {project}/{cloud} has pending changes in {object}: see keysteward clouds status",
 	"cluster-unknown":  "Kubernetes cluster {provider}/{cluster} does not exist",
 	"command-empty":    "the command is empty",
 	"command-too-long": "command of {bytes} bytes: expected at most {most}",
-	"custody-was-remote": "pod {pod} with UID {uid} has used the remote signer, and never gets keystores: start a new pod, " +
-		"or use another --pod-uid",
+	"custody-was-remote": "pod {pod} with UID {uid} has used the remote signer, " +
+		"and never gets keystores: start a new pod, or use another --pod-uid",
 	"custody-differs": "pod {pod} already has keys of the other kind (remote signer: {remote}): " +
 		"one pod uses either keystores or the remote signer",
 	"data-key-in-use": "data key version {version} is still in use",
 	"deposit-data-invalid": "invalid deposit for key {key}: withdrawal credentials of {credentials-bytes} bytes, " +
 		"signature of {signature-bytes} bytes",
-	"deposit-not-pending":         "the deposit for key {key} is not pending",
-	"deposit-not-planned":         "no deposit is planned for key {key}",
-	"deposit-transaction-invalid": "invalid deposit transaction for key {key}: {bytes} bytes, hash of {hash-bytes} bytes",
-	"export-id-invalid":           "an export needs an ID of 1 to {most} bytes",
-	"feature-level-low":           "this needs feature level {needed}, the cluster has {level}: upgrade all members",
-	"fence-outdated":              "the allocation of pod {pod} has fence {current}, not {fence}",
-	"final-block-incomplete":      "a finalized block needs a chain ID, a genesis hash and its own hash",
-	"found-key-duplicate":         "key {position} of the search is a duplicate",
-	"found-key-invalid": "key {position} of the search is invalid: public key of {pubkey-bytes} bytes, seed index {index}, " +
-		"transaction hash of {hash-bytes} bytes",
+	"deposit-not-pending": "the deposit for key {key} is not pending",
+	"deposit-not-planned": "no deposit is planned for key {key}",
+	"deposit-transaction-invalid": "invalid deposit transaction for key {key}: " +
+		"{bytes} bytes, hash of {hash-bytes} bytes",
+	"export-id-invalid":      "an export needs an ID of 1 to {most} bytes",
+	"feature-level-low":      "this needs feature level {needed}, the cluster has {level}: upgrade all members",
+	"fence-outdated":         "the allocation of pod {pod} has fence {current}, not {fence}",
+	"final-block-incomplete": "a finalized block needs a chain ID, a genesis hash and its own hash",
+	"found-key-duplicate":    "key {position} of the search is a duplicate",
+	"found-key-invalid": "key {position} of the search is invalid: public " +
+		"key of {pubkey-bytes} bytes, seed index {index}, transaction hash of {hash-bytes} bytes",
 	"generation-outdated": "{object} is {state} in generation {current}, not {generation}",
-	"identity-behind-rsync": "{object} cannot have both identities and the cluster {provider}/{cluster}, because rsync cannot request " +
-		"tokens: register the cluster directly, or give it a cloud without identities",
+	"identity-behind-rsync": "{object} cannot have both " +
+		"identities and the cluster {provider}/{cluster}, because rsync cannot request tokens: " +
+		"register the cluster directly, or give it a cloud without identities",
 	"identity-excludes-tokens": "user {user} of {object} has an identity, and so gets no access token: " +
 		"that person runs keysteward login --sso",
-	"identity-invalid":         "the identity of {user} in {object} needs a user of that name, and one of email, subject and group",
+	"identity-invalid": "the identity of {user} in {object} needs a user of that name, " +
+		"and one of email, subject and group",
 	"imported-history-invalid": "invalid slashing protection history of key {key}",
 	"imported-key-invalid": "key {position} is invalid: public key of {pubkey-bytes} bytes, " +
 		"encrypted secret of {secret-bytes} bytes",
@@ -119,24 +138,27 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"key-deposit-pending": "key {key} has a pending deposit, which cannot be stopped",
 	"key-exported": "key {key} was already exported ({export}): repeat that export with its folder, " +
 		"or use --again if its copy is destroyed",
-	"key-fence-outdated":           "key {key} has fence {current}, not {fence}",
-	"key-held":                     "key {key} is held by pod {pod}, which may be signing with it",
-	"key-in-quarantine":            "key {key} is in quarantine: its last holder may still sign with it",
-	"key-index-differs":            "key {key} has seed index {index}, not {given}",
-	"key-known":                    "key {key} already exists",
-	"key-not-deposited":            "key {key} has no final deposit yet",
-	"key-not-imported":             "key {key} was neither imported nor adopted",
-	"key-proof-invalid":            "only an operator can confirm that no other validator uses an imported key",
-	"key-restored":                 "key {key} is in quarantine because of a restore: confirm it with keysteward restore confirm",
-	"key-retired":                  "key {key} is retired ({reason})",
-	"key-unknown":                  "key {key} does not exist",
-	"key-with-signer":              "pod {pod} signs with key {key} through the remote signer: release its keys first, or use --force",
-	"keyring-change-invalid":       "invalid change {change} of the keyring, which has {bytes} bytes",
-	"keyring-exists":               "the cluster already has a keyring",
-	"keyring-invalid":              "invalid keyring of {bytes} bytes",
-	"keyring-missing":              "the cluster has no keyring yet",
-	"keyring-outdated":             "the keyring has revision {current}, not {revision}",
-	"keyring-restored":             "the keyring changed: it is from restore {restore}, the cluster is at restore {current}",
+	"key-fence-outdated": "key {key} has fence {current}, not {fence}",
+	"key-held":           "key {key} is held by pod {pod}, which may be signing with it",
+	"key-in-quarantine":  "key {key} is in quarantine: its last holder may still sign with it",
+	"key-index-differs":  "key {key} has seed index {index}, not {given}",
+	"key-known":          "key {key} already exists",
+	"key-not-deposited":  "key {key} has no final deposit yet",
+	"key-not-imported":   "key {key} was neither imported nor adopted",
+	"key-proof-invalid":  "only an operator can confirm that no other validator uses an imported key",
+	"key-restored": "key {key} is in quarantine because of a restore: " +
+		"confirm it with keysteward restore confirm",
+	"key-retired": "key {key} is retired ({reason})",
+	"key-unknown": "key {key} does not exist",
+	"key-with-signer": "pod {pod} signs with key {key} through the remote signer: " +
+		"release its keys first, or use --force",
+	"keyring-change-invalid": "invalid change {change} of the keyring, which has {bytes} bytes",
+	"keyring-exists":         "the cluster already has a keyring",
+	"keyring-invalid":        "invalid keyring of {bytes} bytes",
+	"keyring-missing":        "the cluster has no keyring yet",
+	"keyring-outdated":       "the keyring has revision {current}, not {revision}",
+	"keyring-restored": "the keyring changed: " +
+		"it is from restore {restore}, the cluster is at restore {current}",
 	"keyring-too-new":              "the cluster has secrets that this keyring cannot decrypt",
 	"keyring-versions-invalid":     "data key versions {oldest} to {newest} cannot follow {was-oldest} to {was-newest}",
 	"keys-in-quarantine":           "the keys of pod {pod} are in quarantine: stop its validator",
@@ -145,50 +167,59 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"kubernetes-missing":           "an observation of pods needs the Kubernetes cluster's UID",
 	"lease-invalid":                "invalid lease duration of {ms} ms",
 	"member-incomplete":            "a member needs a node ID and a Raft address",
-	"namespace-in-use":             "another project uses namespace {namespace} of Kubernetes cluster {provider}/{cluster}",
-	"suspension-invalid":           "a suspension needs either an email or a subject, of at most {max} bytes",
-	"suspensions-too-many":         "{max} people are suspended, which is the limit: resume those whose accounts the provider has deleted",
-	"network-differs":              "the data belongs to the chain with genesis validators root {recorded}, not {given}",
-	"network-invalid":              "a network needs a chain ID or a genesis validators root of 32 bytes; this root has {bytes}",
-	"nonce-invalid":                "invalid nonce {nonce}",
-	"nonce-outdated":               "the next nonce is {next}, not {nonce}",
-	"nothing-to-release":           "pod {pod} has no keys and no request: nothing to release",
-	"object-exists":                "{object} already exists",
-	"object-in-use":                "{object} is in use by {user}",
-	"object-kind-missing":          "the object has no kind",
-	"object-list-full":             "cannot create {object}: there are already {most} of this kind; delete one first",
-	"object-name-invalid":          "invalid {kind}: names need 1 to {most} bytes without slashes",
-	"object-not-empty":             "{object} still has {child}",
-	"object-too-long":              "{object} has {bytes} bytes: expected at most {most}",
-	"object-unknown":               "{object} does not exist",
-	"observation-count-invalid":    "{observations} observations: expected 1 to {most}",
-	"observation-kind-unknown":     "unknown observation {kind}",
-	"only-requested":               "pod {pod} has no keys yet, only a request: fence 0 withdraws it, not {fence}",
-	"operation-unnamed":            "an operation needs a name",
-	"parent-unknown":               "{kind} {name} does not exist",
-	"pod-invalid":                  "a pod needs a namespace, a name and a UID of 1 to {most} bytes without slashes",
-	"pod-proof-invalid":            "invalid proof of termination {kind} from Kubernetes",
-	"pool-short":                   "pod {pod} needs {missing} more, {free} are free, and deposits are disabled: no key was assigned",
-	"proof-invalid":                "unknown proof of termination {kind}",
+	"namespace-in-use": "another project uses namespace " +
+		"{namespace} of Kubernetes cluster {provider}/{cluster}",
+	"suspension-invalid": "a suspension needs either an email or a subject, of at most {max} bytes",
+	"suspensions-too-many": "{max} people are suspended, which is the limit: " +
+		"resume those whose accounts the provider has deleted",
+	"network-differs": "the data belongs to the " +
+		"chain with genesis validators root {recorded}, not {given}",
+	"network-invalid": "a network needs a chain " +
+		"ID or a genesis validators root of 32 bytes; this root has {bytes}",
+	"nonce-invalid":             "invalid nonce {nonce}",
+	"nonce-outdated":            "the next nonce is {next}, not {nonce}",
+	"nothing-to-release":        "pod {pod} has no keys and no request: nothing to release",
+	"object-exists":             "{object} already exists",
+	"object-in-use":             "{object} is in use by {user}",
+	"object-kind-missing":       "the object has no kind",
+	"object-list-full":          "cannot create {object}: there are already {most} of this kind; delete one first",
+	"object-name-invalid":       "invalid {kind}: names need 1 to {most} bytes without slashes",
+	"object-not-empty":          "{object} still has {child}",
+	"object-too-long":           "{object} has {bytes} bytes: expected at most {most}",
+	"object-unknown":            "{object} does not exist",
+	"observation-count-invalid": "{observations} observations: expected 1 to {most}",
+	"observation-kind-unknown":  "unknown observation {kind}",
+	"only-requested":            "pod {pod} has no keys yet, only a request: fence 0 withdraws it, not {fence}",
+	"operation-unnamed":         "an operation needs a name",
+	"parent-unknown":            "{kind} {name} does not exist",
+	"pod-invalid":               "a pod needs a namespace, a name and a UID of 1 to {most} bytes without slashes",
+	"pod-proof-invalid":         "invalid proof of termination {kind} from Kubernetes",
+	"pool-short": "pod {pod} needs {missing} more, " +
+		"{free} are free, and deposits are disabled: no key was assigned",
+	"proof-invalid": "unknown proof of termination {kind}",
 	"provider-has-clusters": "cluster provider {provider} has clusters that are reached directly: " +
 		"delete them before you connect it to rsync",
 	"pubkey-invalid":            "public key {position} has {bytes} bytes",
 	"quarantine-reason-missing": "a quarantine of the keys of pod {pod} needs a reason",
-	"references-in-use": "logical cloud {project}/{cloud} is {state}: its cluster references cannot change before it is Terminated; " +
+	"references-in-use": "logical cloud {project}/{cloud} is {state}: " +
+		"its cluster references cannot change before it is Terminated; " +
 		"a termination deletes its namespace with all volumes, unless it has --keep-namespace",
 	"replaced-too-often": "the deposit transaction for key {key} was already replaced {times} times",
-	"replacement-fee-low": "the replacement transaction for key {key} needs a higher fee than a cap of {cap} and a tip of " +
-		"{tip} wei per gas",
+	"replacement-fee-low": "the replacement transaction " +
+		"for key {key} needs a higher fee than a cap of {cap} and a tip of {tip} wei per gas",
 	"replacement-invalid":       "invalid replacement transaction for key {key}: {bytes} bytes, hash {hash}",
 	"replacement-nonce-differs": "the deposit for key {key} has nonce {expected}, its replacement has {nonce}",
-	"restore-discards-changes":  "cluster {cluster} has keys, deposits or clouds: changes after the backup would be lost",
-	"restore-incomplete":        "the restore cannot be confirmed yet, missing {missing}: see keysteward restore status",
-	"restore-name-invalid":      "a restore needs a name of 1 to {most} bytes",
-	"restore-not-uploaded":      "no backup was uploaded for restore {restore}",
-	"restore-outdated":          "the last restore is {last}, not {restore}",
-	"restore-proof-invalid":     "only an operator can confirm a restore",
-	"restore-replaces-cluster":  "cluster {cluster} has keys, deposits or clouds, and the backup is from cluster {backup}",
-	"restore-unconfirmed":       "restore {restore} is not confirmed: see keysteward restore status",
+	"restore-discards-changes": "cluster {cluster} has keys, deposits or clouds: " +
+		"changes after the backup would be lost",
+	"restore-incomplete": "the restore cannot be confirmed yet, missing {missing}: " +
+		"see keysteward restore status",
+	"restore-name-invalid":  "a restore needs a name of 1 to {most} bytes",
+	"restore-not-uploaded":  "no backup was uploaded for restore {restore}",
+	"restore-outdated":      "the last restore is {last}, not {restore}",
+	"restore-proof-invalid": "only an operator can confirm a restore",
+	"restore-replaces-cluster": "cluster {cluster} has keys, " +
+		"deposits or clouds, and the backup is from cluster {backup}",
+	"restore-unconfirmed": "restore {restore} is not confirmed: see keysteward restore status",
 	"resume-outdated": "funding account {account} has transactions that you have not confirmed: " +
 		"it stopped for nonces below {stopped}, you confirmed those below {confirmed}: {reason}",
 	"retire-reason-invalid": "invalid reason to retire a key: {reason}",
@@ -202,27 +233,30 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"seed-invalid":          "the seed or its fingerprint is empty",
 	"seed-missing":          "the cluster has no seed: set it with keysteward init",
 	"session-ended":         "leadership session {session} has ended: the current one is {current}",
-	"key-runs-elsewhere": "key {key} signed outside the cluster, or its keystore is still elsewhere (keysteward keys show says which): " +
+	"key-runs-elsewhere": "key {key} signed outside the cluster, " +
+		"or its keystore is still elsewhere (keysteward keys show says which): " +
 		"stop the other validator client permanently, then repeat with --confirm-stopped",
 	"pause-invalid":        "{targets} targets: expected 1 to {max}, and a reason for a pause",
 	"pause-target-unknown": "{target} does not exist or has no keys: nothing was paused",
 	"signing-paused":       "key {key} is paused (pause of {target}): keysteward status shows why",
 
-	"signer-has-keystore":    "pod {pod} has the keystore of key {key}: the remote signer does not sign for it",
-	"signer-not-holder":      "pod {pod} (UID {uid}) does not hold key {key}",
-	"signing-clock-invalid":  "invalid present slot {slot} or epoch length {slots-per-epoch}",
-	"signing-clocks-differ":  "message for slot {slot}, but it is slot {present} by the leader's clock: correct the clocks",
+	"signer-has-keystore":   "pod {pod} has the keystore of key {key}: the remote signer does not sign for it",
+	"signer-not-holder":     "pod {pod} (UID {uid}) does not hold key {key}",
+	"signing-clock-invalid": "invalid present slot {slot} or epoch length {slots-per-epoch}",
+	"signing-clocks-differ": "message for slot {slot}, " +
+		"but it is slot {present} by the leader's clock: correct the clocks",
 	"signing-history-raised": "another validator may have signed with key {key}: signing starts after epoch {epoch}",
 	"signing-history-unknown": "another validator may have signed with key {key}: " +
 		"blocks are signed only after its first attestation was refused and that epoch has ended",
-	"signing-request-invalid":  "invalid signing request: signing root of {root-bytes} bytes, slot {slot}",
-	"spare-keys-invalid":       "cannot keep {keys} spare keys: expected at most {most}",
-	"stake-change-differs":     "the ID {id} belongs to another stake change: choose a new one",
-	"stake-change-invalid":     "stake change {id} is incomplete or contradictory",
-	"stake-change-open":        "key {key} has the unfinished stake change {id}: wait until it is final",
-	"stake-change-outdated":    "stake change {id} is in state {state}",
-	"stop-invalid":             "stopping deposits needs a reason and a nonce below 2^63",
-	"stop-known":               "third-party transactions below nonce {known} are already known, this reports those below {nonce}",
+	"signing-request-invalid": "invalid signing request: signing root of {root-bytes} bytes, slot {slot}",
+	"spare-keys-invalid":      "cannot keep {keys} spare keys: expected at most {most}",
+	"stake-change-differs":    "the ID {id} belongs to another stake change: choose a new one",
+	"stake-change-invalid":    "stake change {id} is incomplete or contradictory",
+	"stake-change-open":       "key {key} has the unfinished stake change {id}: wait until it is final",
+	"stake-change-outdated":   "stake change {id} is in state {state}",
+	"stop-invalid":            "stopping deposits needs a reason and a nonce below 2^63",
+	"stop-known": "third-party transactions below nonce {known} are already known, " +
+		"this reports those below {nonce}",
 	"token-exists":             "token {token} already exists: {name}, role {role}",
 	"token-expiry-invalid":     "a token cannot expire before 1970",
 	"token-hash-invalid":       "a token's SHA-256 has {expected} bytes, not {bytes}",
@@ -247,56 +281,78 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 		"stop and release the pod, whose next UID gets another key",
 	"keystores-elsewhere": "key {key} runs elsewhere, so no pod gets its keystore: " +
 		"stop the other validator client, then run keysteward resume --confirm-stopped with this key",
-	"keystores-paused": "no pod gets a keystore while signing is paused for {target}: keysteward status shows why, and how to resume",
+	"keystores-paused": "no pod gets a keystore while signing is paused for {target}: " +
+		"keysteward status shows why, and how to resume",
 	"keystore-waits": "key {key} ran elsewhere, or may have before a restore, " +
 		"so its keystore is withheld for the servers' --rest-after-proof: wait",
 	"keystore-not-held":    "pod {pod} no longer holds key {key}: repeat the request",
 	"keystore-with-signer": "key {key} is with the remote signer",
-	"export-blocked": "key {key} may still run where it was before a restore or its retirement (keysteward keys show says where): " +
-		"stop its other validator client, then run keysteward resume --confirm-stopped with this key",
+	"export-blocked": "key {key} may still run where it was before a restore " +
+		"or its retirement (keysteward keys show says where): stop its other validator client, " +
+		"then run keysteward resume --confirm-stopped with this key",
 	"export-waits": "another validator may have signed with key {key} within the servers' --rest-after-proof: " +
 		"keysteward keys show says when that wait ends",
-	"move-allows-keystores": "key {key} is in pool {from}, which has spec.keystores false, and pool {to} allows keystores: " +
+	"move-allows-keystores": "key {key} is in pool {from}, " +
+		"which has spec.keystores false, and pool {to} allows keystores: " +
 		"an admin of the whole cluster must change one of the pools first",
-	"pool-no-keystores": "pool {pool} has spec.keystores false, so its secrets stay in the cluster: " +
-		"use the remote signer (keysteward allocate --remote-signer), or have an admin of the whole cluster change the pool",
+	"pool-no-keystores": "pool {pool} has spec.keystores false, so its secrets " +
+		"stay in the cluster: use the remote signer (keysteward allocate --remote-signer), " +
+		"or have an admin of the whole cluster change the pool",
 
 	// Pools
-	"former-pool-deleted": "key {key} was in pool {pool}, which is deleted: name its new pool with --pool, or apply that pool again; " +
+	"former-pool-deleted": "key {key} was in pool {pool}, which is deleted: " +
+		"name its new pool with --pool, or apply that pool again; " +
 		"--pool default needs a command line of 0.8.0 or later",
-	"imported-pays-other": "a deposit for key {key} with the withdrawal credentials {credentials} would not pay the owner of its pool " +
-		"{pool}: use the pool's credentials, or move the key with keysteward keys move",
-	"offered-to-other": "key {key} is offered with the withdrawal credentials {credentials}, which are not those of pool {pool}, " +
-		"so its deposit would pay another owner: generate new keys with keysteward keys generate",
-	"too-many-pool-terms":  "pool {pool} has used {most} combinations of withdrawal credentials and amount, the maximum: use one of them",
-	"credentials-differ":   "key {key} is recorded with the withdrawal credentials {recorded}, not {asked}: use another key for these",
-	"deposit-terms-differ": "the deposit for key {key} has other credentials, or another amount, than the key is recorded with",
-	"owner-disputed":       "a restore disputes the withdrawal address of pool {pool}: see keysteward restore status, and apply the pool",
-	"key-not-offered":      "key {key} is neither offered nor an imported key without a deposit: create one with keysteward keys generate",
+	"imported-pays-other": "a deposit for key {key} with " +
+		"the withdrawal credentials {credentials} would not pay the owner of its pool {pool}: " +
+		"use the pool's credentials, or move the key with keysteward keys move",
+	"offered-to-other": "key {key} is offered with the withdrawal credentials {credentials}, " +
+		"which are not those of pool {pool}, so its deposit would pay another owner: " +
+		"generate new keys with keysteward keys generate",
+	"too-many-pool-terms": "pool {pool} has used {most} " +
+		"combinations of withdrawal credentials and amount, the maximum: use one of them",
+	"credentials-differ": "key {key} is recorded with the withdrawal credentials {recorded}, " +
+		"not {asked}: use another key for these",
+	"deposit-terms-differ": "the deposit for key {key} has other credentials, " +
+		"or another amount, than the key is recorded with",
+	"owner-disputed": "a restore disputes the withdrawal address of pool {pool}: " +
+		"see keysteward restore status, and apply the pool",
+	"key-not-offered": "key {key} is neither offered nor an imported key without a deposit: " +
+		"create one with keysteward keys generate",
 	"key-offered": "key {key} is offered: its secret stays in the cluster, and nothing is paid for it, " +
 		"until its first deposit is final",
-	"key-requested": "pod {pod} has a pending request that concerns key {key}: wait for it, or withdraw it with keysteward release",
-	"key-shared":    "the pods of a shared pool sign with key {key}: move it to a pool that is not shared first, or use force",
+	"key-requested": "pod {pod} has a pending request that concerns key {key}: " +
+		"wait for it, or withdraw it with keysteward release",
+	"key-shared": "the pods of a shared pool sign with key {key}: " +
+		"move it to a pool that is not shared first, or use force",
 	// Released proxies recognize this refusal by its first two words.
-	"lost-race":     "lost race: another pod of the pool has had a different message signed for this duty of key {key}",
-	"offer-differs": "batch {batch} exists with {count} keys of {gwei} gwei: repeat it with these values, or name another batch",
+	"lost-race": "lost race: another pod of the pool has had a different message signed for this duty of key {key}",
+	"offer-differs": "batch {batch} exists with {count} keys of {gwei} gwei: " +
+		"repeat it with these values, or name another batch",
 	"offer-invalid": "invalid batch {batch}",
-	"offers-unknown": "deposit data may exist that this cluster does not know, because a backup was restored or the seed was used before: " +
-		"name all files that were handed out with keysteward keys generate --earlier, or confirm that there are none with --no-earlier-files",
-	"pool-differs":        "pod {pod} uses pool {pool}, and all its keys must be of one pool: name that pool, or release the pod first",
-	"pool-in-use":         "pool {pool} still has {keys} keys and {pods} pods: stop the pods, and move or retire the keys first",
-	"pool-invalid":        "invalid name or settings of pool {pool}",
-	"pool-namespace":      "pool {pool} does not allow namespace {namespace}: add it to the pool's spec.namespaces",
-	"pool-not-external":   "the cluster pays for the keys of pool {pool}: deposit data is only for pools with spec.payer external",
+	"offers-unknown": "deposit data may exist that this cluster does not know, " +
+		"because a backup was restored or the seed was used before: " +
+		"name all files that were handed out with keysteward keys generate --earlier, " +
+		"or confirm that there are none with --no-earlier-files",
+	"pool-differs": "pod {pod} uses pool {pool}, and all its keys must be of one pool: " +
+		"name that pool, or release the pod first",
+	"pool-in-use": "pool {pool} still has {keys} keys and {pods} pods: " +
+		"stop the pods, and move or retire the keys first",
+	"pool-invalid":   "invalid name or settings of pool {pool}",
+	"pool-namespace": "pool {pool} does not allow namespace {namespace}: add it to the pool's spec.namespaces",
+	"pool-not-external": "the cluster pays for the keys of pool {pool}: " +
+		"deposit data is only for pools with spec.payer external",
 	"pool-not-shared":     "pool {pool} is not shared: set its spec.shared, or request keys with keysteward allocate",
 	"pool-pod-name-taken": "pod {pod} is still in pool {pool} with UID {uid}: stop it, or use another name",
 	"pool-shared":         "pool {pool} is shared and allocates no keys: join it with keysteward signer-proxy --pool",
 	"pool-unknown":        "pool {pool} does not exist: create it with keysteward apply, or see keysteward pools list",
 	"too-many-pool-pods":  "pool {pool} has {most} pods, the maximum",
 	"too-many-pools":      "the cluster has had {most} pools, the maximum: use the name of a deleted one",
-	"too-many-terms":      "the cluster has recorded {most} combinations of withdrawal credentials and amount, the maximum: use one of them",
+	"too-many-terms": "the cluster has recorded " +
+		"{most} combinations of withdrawal credentials and amount, the maximum: use one of them",
 }
 
 // TerminateFirst is the advice to terminate a logical cloud. Every message with that advice uses
 // it, because it names the loss.
-const TerminateFirst = "terminate it first, which deletes its namespace with all volumes unless you give --keep-namespace"
+const TerminateFirst = "terminate it first, " +
+	"which deletes its namespace with all volumes unless you give --keep-namespace"

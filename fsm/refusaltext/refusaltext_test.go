@@ -12,7 +12,8 @@ func TestOf(t *testing.T) {
 		"fence-outdated fence=3 pod=ns/a current=4": "the allocation of pod ns/a has fence 4, not 3",
 		"left-out=7 fence-outdated fence=3 pod=ns/a current=4": "earlier refusals without a record: 7; " +
 			"the allocation of pod ns/a has fence 4, not 3",
-		`nothing-to-release pod="ns/a \"b\" {fence} pod=c"`: `pod ns/a "b" {fence} pod=c has no keys and no request: nothing to release`,
+		`nothing-to-release pod="ns/a \"b\" {fence} pod=c"`: `pod ns/a "b" {fence} pod=c ` +
+			`has no keys and no request: nothing to release`,
 		"seed-missing": "the cluster has no seed: set it with keysteward init",
 	} {
 		require.Equal(t, want, Of(detail))

@@ -110,7 +110,11 @@ func TestMakeFolderKeepsOtherFiles(t *testing.T) {
 	link := filepath.Join(parent, "link")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
 	require.NoError(t, os.Symlink("missing", link))
-	for path, want := range map[string]error{file: syscall.ENOTDIR, filepath.Join(file, "folder"): syscall.ENOTDIR, link: fs.ErrExist} {
+	for path, want := range map[string]error{
+		file:                          syscall.ENOTDIR,
+		filepath.Join(file, "folder"): syscall.ENOTDIR,
+		link:                          fs.ErrExist,
+	} {
 		made, err := atomicfile.MakeFolder(path)
 		require.ErrorIs(t, err, want, path)
 		require.Empty(t, made)

@@ -189,7 +189,8 @@ func (s *Shipper) next(view *fsm.View) (lines []audit.Line, more bool) {
 	if n := view.Meta().GetRestore().GetNumber(); n > s.restores && last.Seq > 0 {
 		lines = append(lines, audit.Line{Gap: &audit.Gap{
 			First: anchor.Seq + 1, Last: anchor.Seq, Anchor: anchor.Hash,
-			Reason: fmt.Sprintf("history replaced by restore %d: earlier records up to %d are not part of it; all available records follow",
+			Reason: fmt.Sprintf("history replaced by restore %d: "+
+				"earlier records up to %d are not part of it; all available records follow",
 				n, last.Seq),
 		}})
 		return appendRecords(view, lines, anchor.Seq+1)
@@ -224,7 +225,10 @@ func appendRecords(view *fsm.View, lines []audit.Line, from uint64) (_ []audit.L
 func gapAfter(view *fsm.View, last, anchor audit.Head) *audit.Gap {
 	if anchor.Seq > last.Seq {
 		return &audit.Gap{
-			First: last.Seq + 1, Last: anchor.Seq, Anchor: anchor.Hash, Reason: "records were dropped before they could be written to this file",
+			First:  last.Seq + 1,
+			Last:   anchor.Seq,
+			Anchor: anchor.Hash,
+			Reason: "records were dropped before they could be written to this file",
 		}
 	}
 	now := anchor
@@ -234,7 +238,8 @@ func gapAfter(view *fsm.View, last, anchor audit.Head) *audit.Gap {
 	if now.Seq == last.Seq && len(now.Hash) > 0 && len(last.Hash) > 0 && now.Hash.String() != last.Hash.String() {
 		return &audit.Gap{
 			First: anchor.Seq + 1, Last: anchor.Seq, Anchor: anchor.Hash,
-			Reason: fmt.Sprintf("history replaced: record %d was %s and is now %s; all available records follow", last.Seq, last.Hash, now.Hash),
+			Reason: fmt.Sprintf("history replaced: record %d was %s and is now %s; all available records follow",
+				last.Seq, last.Hash, now.Hash),
 		}
 	}
 	return nil
@@ -279,7 +284,8 @@ func (s *Shipper) logFailure(err error) {
 	s.metrics.errors.Inc()
 	text := err.Error()
 	if s.failure.Swap(&text) == nil {
-		s.log.Error("cannot write audit file: the cluster keeps a limited number of records", "file", s.cfg.Path, "error", err)
+		s.log.Error("cannot write audit file: the cluster keeps a limited number of records",
+			"file", s.cfg.Path, "error", err)
 	}
 }
 

@@ -62,7 +62,9 @@ func TestIncompleteLinesAreRemoved(t *testing.T) {
 	}
 	first := bytes.IndexByte(whole, '\n') + 1
 	zeros := append(bytes.Clone(whole[:first]), make([]byte, 300)...)
-	for _, damage := range [][]byte{zeros, append(bytes.Clone(zeros), '\n'), append(bytes.Clone(whole[:first+9]), zeros[first:]...)} {
+	for _, damage := range [][]byte{
+		zeros, append(bytes.Clone(zeros), '\n'), append(bytes.Clone(whole[:first+9]), zeros[first:]...),
+	} {
 		require.NoError(t, os.WriteFile(s.path(), damage, 0o600))
 		s.open()
 		s.ship()
@@ -193,7 +195,8 @@ func TestWriteThatHangsIsReportedAndCaughtUp(t *testing.T) {
 	reader, err := os.OpenFile(pipe+".kept", os.O_RDWR, 0)
 	require.NoError(t, err)
 	defer reader.Close()
-	require.Eventually(t, func() bool { return s.shipper.Lag() == 0 && s.shipper.Check().OK }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return s.shipper.Lag() == 0 && s.shipper.Check().OK },
+		time.Minute, time.Millisecond)
 	stop()
 	running.Wait()
 	s.requireAll(1, s.path())

@@ -15,7 +15,8 @@ import (
 // last line.
 func FuzzOutput(f *testing.F) {
 	for _, seed := range []string{
-		"", "\n", "thesis\n", `{"seq":`, "{\"seq\":1}\n", "\x00\x00\x00", "{\"gap\":{}}\n{\"se", "{\"seq\":1}\n\x00\x00\n", "\x00\n\x00\n0",
+		"", "\n", "thesis\n", `{"seq":`, "{\"seq\":1}\n", "\x00\x00\x00", "{\"gap\":{}}\n{\"se",
+		"{\"seq\":1}\n\x00\x00\n", "\x00\n\x00\n0",
 	} {
 		f.Add([]byte(seed))
 	}

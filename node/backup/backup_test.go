@@ -22,8 +22,16 @@ import (
 
 func testManifest() *Manifest {
 	return &Manifest{
-		FileID: strings.Repeat("ab", fileIDBytes), ClusterID: "c0ffee", MadeAt: time.Date(2026, 11, 22, 14, 0, 0, 0, time.UTC),
-		Node: "n1", Program: "test", Index: 42, Term: 3, SnapshotFormat: 1, Keyring: []byte("keyring"), Counts: Counts{Keys: 7},
+		FileID:         strings.Repeat("ab", fileIDBytes),
+		ClusterID:      "c0ffee",
+		MadeAt:         time.Date(2026, 11, 22, 14, 0, 0, 0, time.UTC),
+		Node:           "n1",
+		Program:        "test",
+		Index:          42,
+		Term:           3,
+		SnapshotFormat: 1,
+		Keyring:        []byte("keyring"),
+		Counts:         Counts{Keys: 7},
 	}
 }
 
@@ -298,8 +306,10 @@ func TestNames(t *testing.T) {
 		require.True(t, m.MadeAt.Equal(at))
 	})
 	for _, name := range []string{
-		"", Suffix, "keysteward" + Suffix, "keysteward--20260101T000000Z-1" + Suffix, "keysteward-c-20260101T000000Z-" + Suffix,
-		"keysteward-c-20260101T000000Z-x" + Suffix, "keysteward-c-2026-1" + Suffix, "keysteward-c-20260101T000000Z-1", "x",
+		"", Suffix, "keysteward" + Suffix, "keysteward--20260101T000000Z-1" + Suffix,
+		"keysteward-c-20260101T000000Z-" + Suffix,
+		"keysteward-c-20260101T000000Z-x" + Suffix, "keysteward-c-2026-1" + Suffix,
+		"keysteward-c-20260101T000000Z-1", "x",
 	} {
 		_, _, ok := ParseName(name)
 		require.False(t, ok, name)
@@ -313,7 +323,8 @@ func TestKeyIsRedacted(t *testing.T) {
 	encoded, err := json.Marshal(k)
 	require.NoError(t, err)
 	for _, text := range []string{
-		fmt.Sprint(k), fmt.Sprintf("%+v %#v %x %d %s", k, k, k, k, &k), string(encoded), slog.AnyValue(k).Resolve().String(),
+		fmt.Sprint(k), fmt.Sprintf("%+v %#v %x %d %s", k, k, k, k, &k), string(encoded),
+		slog.AnyValue(k).Resolve().String(),
 	} {
 		require.Contains(t, text, "redacted")
 		require.NotContains(t, text, secret)

@@ -86,7 +86,8 @@ func NewFileID() string {
 // Name returns the file name of the backup. It contains the creation time, so the names of one
 // [Lineage] sort by time.
 func (m *Manifest) Name() string {
-	return fmt.Sprintf("keysteward-%s-%s-%d%s", Lineage(m.ClusterID, m.History), m.MadeAt.UTC().Format(nameTimeLayout), m.Index, Suffix)
+	return fmt.Sprintf("keysteward-%s-%s-%d%s",
+		Lineage(m.ClusterID, m.History), m.MadeAt.UTC().Format(nameTimeLayout), m.Index, Suffix)
 }
 
 // KeyIDs returns the IDs of the key-encryption keys that can open the backup. A restore needs one

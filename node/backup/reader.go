@@ -106,7 +106,8 @@ func NewReader(in io.Reader, h *Header, key *Key) (*Reader, error) {
 		return nil, errNoKey
 	}
 	r.chain = newChain(*key)
-	if !hmac.Equal(h.tag[:], r.chain.next(formatLine, uint32(len(h.raw)), h.raw)) { //nolint:gosec // bounded by maxManifest
+	//nolint:gosec // bounded by maxManifest
+	if !hmac.Equal(h.tag[:], r.chain.next(formatLine, uint32(len(h.raw)), h.raw)) {
 		return nil, fmt.Errorf("%w: manifest", ErrDamaged)
 	}
 	return r, nil

@@ -58,7 +58,11 @@ func NewWriter(out io.Writer, key Key, m *Manifest) (*Writer, error) {
 		return nil, fmt.Errorf("manifest of a backup: %d bytes, at most %d", len(encoded), maxManifest)
 	}
 	w := &Writer{
-		out: out, chain: newChain(key), sum: sha256.New(), manifestSum: sha256.Sum256(encoded), chunk: make([]byte, 0, maxChunk),
+		out:         out,
+		chain:       newChain(key),
+		sum:         sha256.New(),
+		manifestSum: sha256.Sum256(encoded),
+		chunk:       make([]byte, 0, maxChunk),
 	}
 	w.err = writeAll(out, []byte(formatLine))
 	if w.err == nil {

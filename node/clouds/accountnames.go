@@ -44,7 +44,8 @@ func memberAccountName(user, team string, p Person) string {
 		who = strings.ReplaceAll(email, "@", "-at-")
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q%q", p.Subject, email))
-	return fmt.Sprintf("%s.%s.%x.%s", toDNSSubdomain(user, maxReadableUser), toDNSSubdomain(who, maxReadablePerson), sum[:8], team)
+	return fmt.Sprintf("%s.%s.%x.%s",
+		toDNSSubdomain(user, maxReadableUser), toDNSSubdomain(who, maxReadablePerson), sum[:8], team)
 }
 
 var separators = regexp.MustCompile(`[^a-z0-9]+`)

@@ -22,7 +22,11 @@ func TestMemberAccountNamesAreValidAndDistinct(t *testing.T) {
 
 	text := rapid.OneOf(rapid.String(), rapid.StringMatching(`[aB.@_-]{0,6}`), rapid.Just(strings.Repeat("a.", 200)))
 	rapid.Check(t, func(t *rapid.T) {
-		p := Person{Subject: text.Draw(t, "subject"), Email: text.Draw(t, "email"), EmailVerified: rapid.Bool().Draw(t, "verified")}
+		p := Person{
+			Subject:       text.Draw(t, "subject"),
+			Email:         text.Draw(t, "email"),
+			EmailVerified: rapid.Bool().Draw(t, "verified"),
+		}
 		user := text.Draw(t, "user")
 		name := memberAccountName(user, team, p)
 		require.Empty(t, validation.IsDNS1123Subdomain(name), name)

@@ -45,7 +45,8 @@ func (s *scene) admitOnly(resource, expression string) {
 	binding := &admission.ValidatingAdmissionPolicyBinding{ObjectMeta: meta}
 	binding.Spec.PolicyName = meta.Name
 	binding.Spec.ValidationActions = []admission.ValidationAction{admission.Deny}
-	_, err = admin.AdmissionregistrationV1().ValidatingAdmissionPolicyBindings().Create(ctx, binding, metav1.CreateOptions{})
+	_, err = admin.AdmissionregistrationV1().ValidatingAdmissionPolicyBindings().Create(ctx,
+		binding, metav1.CreateOptions{})
 	require.NoError(s.t, err)
 	dryRun := metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}}
 	probe := &rbac.RoleBinding{ObjectMeta: meta, RoleRef: rbac.RoleRef{Kind: "ClusterRole", Name: "view"}}
@@ -79,12 +80,18 @@ func testPolicyOnNamespaces(t *testing.T, s *scene) {
 	require.NotContains(t, s.relabel(map[string]string{"owner": "b", "new": "y"}), "old")
 	require.NotContains(t, s.relabel(map[string]string{"owner": "c"}), "new")
 	registration := provider + "/" + clusterName(0)
-	annotations := map[string]string{"contact": contact, annotationCreatedBy: s.id(), annotationRegistration: registration}
+	annotations := map[string]string{
+		"contact":              contact,
+		annotationCreatedBy:    s.id(),
+		annotationRegistration: registration,
+	}
 	require.Equal(t, annotations, s.requireNamespace().Annotations)
 
 	patch := []byte(`{"metadata":{"annotations":{"contact":"nobody"}}}`)
-	must(s.admin(0).CoreV1().Namespaces().Patch(t.Context(), s.namespace("c"), types.MergePatchType, patch, metav1.PatchOptions{}))(t)
-	s.eventually(func() bool { return s.requireNamespace().Annotations["contact"] == contact }, "c", "the annotation should be repaired")
+	must(s.admin(0).CoreV1().Namespaces().Patch(t.Context(), s.namespace("c"), types.MergePatchType,
+		patch, metav1.PatchOptions{}))(t)
+	s.eventually(func() bool { return s.requireNamespace().Annotations["contact"] == contact }, "c",
+		"the annotation should be repaired")
 }
 
 func testPolicyComesLater(t *testing.T, s *scene) {

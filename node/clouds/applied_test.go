@@ -29,7 +29,8 @@ func TestAppliedFieldsAreThoseOfClientGo(t *testing.T) {
 	binding := list[3]
 	clusterBinding := list[4]
 	rule := func(p policyObject) *rbacapply.PolicyRuleApplyConfiguration {
-		return rbacapply.PolicyRule().WithAPIGroups(p.rule.APIGroups...).WithResources(p.rule.Resources...).WithVerbs(p.rule.Verbs...)
+		return rbacapply.PolicyRule().WithAPIGroups(p.rule.APIGroups...).WithResources(p.rule.Resources...).
+			WithVerbs(p.rule.Verbs...)
 	}
 	user := rbacapply.Subject().WithKind(rbac.UserKind).WithAPIGroup(rbac.GroupName).WithName(who.CommonName("user"))
 	ref := func(kind, name string) *rbacapply.RoleRefApplyConfiguration {
@@ -39,13 +40,16 @@ func TestAppliedFieldsAreThoseOfClientGo(t *testing.T) {
 	notes := who.Annotations()
 	for i, want := range []any{
 		coreapply.ResourceQuota(quota.name,
-			"ns").WithLabels(labels).WithAnnotations(notes).WithSpec(coreapply.ResourceQuotaSpec().WithHard(quota.hard)),
+			"ns").WithLabels(labels).WithAnnotations(notes).
+			WithSpec(coreapply.ResourceQuotaSpec().WithHard(quota.hard)),
 		rbacapply.Role(role.name, "ns").WithLabels(labels).WithAnnotations(notes).WithRules(rule(role)),
 		rbacapply.ClusterRole(clusterRole.name).WithLabels(labels).WithAnnotations(notes).WithRules(rule(clusterRole)),
-		rbacapply.RoleBinding(binding.name, "ns").WithLabels(labels).WithAnnotations(notes).WithSubjects(user).WithRoleRef(ref("Role",
-			binding.name)),
-		rbacapply.ClusterRoleBinding(clusterBinding.name).WithLabels(labels).WithAnnotations(notes).WithSubjects(user).WithRoleRef(ref(
-			"ClusterRole", clusterBinding.name)),
+		rbacapply.RoleBinding(binding.name, "ns").WithLabels(labels).WithAnnotations(notes).WithSubjects(user).
+			WithRoleRef(ref("Role",
+				binding.name)),
+		rbacapply.ClusterRoleBinding(clusterBinding.name).WithLabels(labels).WithAnnotations(notes).WithSubjects(user).
+			WithRoleRef(ref(
+				"ClusterRole", clusterBinding.name)),
 	} {
 		theirs, err := json.Marshal(want)
 		require.NoError(t, err)

@@ -71,7 +71,9 @@ func (t *cloudTask) apply(ctx context.Context, c *clusterConnection) error {
 // applyAll makes the objects in the cluster match the plan. It withdraws old access before it does
 // anything else, so that a failure in another step cannot leave that access in place. This matters
 // when a key was rotated because it leaked.
-func (t *cloudTask) applyAll(ctx context.Context, c *clusterConnection, list []policyObject, cloud *fsmpb.LogicalCloud, accounts *accountRoster) error {
+func (t *cloudTask) applyAll(
+	ctx context.Context, c *clusterConnection, list []policyObject, cloud *fsmpb.LogicalCloud, accounts *accountRoster,
+) error {
 	// Always follow up with a drift check. If an attempt is interrupted, one of its requests may
 	// still reach the cluster later. The drift check corrects whatever such a request changes.
 	defer t.worker.checkDriftSoon()
@@ -86,11 +88,15 @@ func (t *cloudTask) applyAll(ctx context.Context, c *clusterConnection, list []p
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return joinErrors([]error{t.applyNamespaceAndObjects(ctx, c, remaining, cloud, left), err, t.deleteObsoleteQuotas(ctx, c, list)})
+	return joinErrors([]error{
+		t.applyNamespaceAndObjects(ctx, c, remaining, cloud, left), err, t.deleteObsoleteQuotas(ctx, c, list),
+	})
 }
 
 // applyNamespaceAndObjects applies the namespace and the objects.
-func (t *cloudTask) applyNamespaceAndObjects(ctx context.Context, c *clusterConnection, list []policyObject, cloud *fsmpb.LogicalCloud, left *obsoleteAccounts) error {
+func (t *cloudTask) applyNamespaceAndObjects(
+	ctx context.Context, c *clusterConnection, list []policyObject, cloud *fsmpb.LogicalCloud, left *obsoleteAccounts,
+) error {
 	t.waitForCertificates(ctx)
 	release, err := acquire(ctx, t.worker.applySlots)
 	if err != nil {
@@ -133,7 +139,9 @@ func (t *cloudTask) waitForCertificates(ctx context.Context) {
 
 // applyObject applies one object. A slow task reports a failure at once, because a webhook that
 // hangs can make the attempt last minutes.
-func (t *cloudTask) applyObject(ctx context.Context, c *clusterConnection, p *policyObject, cloud *fsmpb.LogicalCloud, left *obsoleteAccounts) error {
+func (t *cloudTask) applyObject(
+	ctx context.Context, c *clusterConnection, p *policyObject, cloud *fsmpb.LogicalCloud, left *obsoleteAccounts,
+) error {
 	err := p.apply(ctx, c)
 	if err != nil {
 		err = c.handleFailedApply(ctx, p, left, err)
@@ -150,9 +158,15 @@ func explainApply(p *policyObject, cloud *fsmpb.LogicalCloud, err error) error {
 	case err == nil:
 		return nil
 	case apierrors.IsNotFound(err) && p.namespace != "" && p.namespace != cloud.GetNamespace():
-		return &reasonError{reason{CodeNamespaceMissing, "namespace " + p.namespace + " does not exist, but a permission requires it"}, err}
+		return &reasonError{
+			reason{CodeNamespaceMissing, "namespace " + p.namespace + " does not exist, but a permission requires it"},
+			err,
+		}
 	case apierrors.IsForbidden(err) && !apierrors.HasStatusCause(err, core.NamespaceTerminatingCause):
-		return &reasonError{reason{CodeForbidden, "the registered credentials cannot apply " + p.String() + ": " + explain(err).detail}, err}
+		return &reasonError{
+			reason{CodeForbidden, "the registered credentials cannot apply " + p.String() + ": " + explain(err).detail},
+			err,
+		}
 	case apierrors.IsInvalid(err) || apierrors.IsBadRequest(err):
 		return &reasonError{reason{CodeApplyFailed, p.String() + ": " + explain(err).detail}, err}
 	}

@@ -99,7 +99,9 @@ func (c *clusterConnection) authenticate(ctx context.Context, l credential) erro
 //
 // A refusal at the registered address counts only if other certificates are accepted, because it
 // may be a gateway that users do not pass.
-func (c *clusterConnection) authenticateAtUserEndpoint(ctx context.Context, l credential) (endpointFailure reason, err error) {
+func (c *clusterConnection) authenticateAtUserEndpoint(
+	ctx context.Context, l credential,
+) (endpointFailure reason, err error) {
 	if c.userEndpoint == "" {
 		return reason{}, c.authenticateAt(ctx, c.cluster.Server, requestTimeout, l)
 	}
@@ -148,13 +150,16 @@ func loginFailedAt(address string, err error) reason {
 	case errors.As(err, &request):
 		cause = explain(err).detail
 	}
-	return reason{CodeLoginFailed, truncateDetail(fmt.Sprintf("the leader's test login at %s failed (%.300s): try a user's kubeconfig; "+
-		"if it fails too, repair that server, or change the address with keysteward clouds clusters update; "+
-		"if it works, make this address lead to the same server for the leader as for users", address, cause))}
+	return reason{CodeLoginFailed, truncateDetail(fmt.Sprintf("the leader's test login "+
+		"at %s failed (%.300s): try a user's kubeconfig; if it fails too, repair that server, "+
+		"or change the address with keysteward clouds clusters update; if it works, "+
+		"make this address lead to the same server for the leader as for users", address, cause))}
 }
 
 // authenticateAt returns an error unless the server at an address recognizes the credential's user.
-func (c *clusterConnection) authenticateAt(ctx context.Context, address string, timeout time.Duration, l credential) error {
+func (c *clusterConnection) authenticateAt(
+	ctx context.Context, address string, timeout time.Duration, l credential,
+) error {
 	config, err := c.cluster.Config()
 	if err != nil {
 		return fmt.Errorf("test login: %w", err)

@@ -37,7 +37,10 @@ func plainClient(t testing.TB, requests client.CertificateSigningRequestInterfac
 	})
 	csr, err = requests.UpdateApproval(ctx, name, csr, metav1.UpdateOptions{})
 	require.NoError(t, err)
-	w, err := requests.Watch(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + name, ResourceVersion: csr.ResourceVersion})
+	w, err := requests.Watch(ctx, metav1.ListOptions{
+		FieldSelector:   "metadata.name=" + name,
+		ResourceVersion: csr.ResourceVersion,
+	})
 	require.NoError(t, err)
 	defer w.Stop()
 	for event := range w.ResultChan() {
@@ -60,7 +63,9 @@ func BenchmarkCertificates(b *testing.B) {
 	issued := func(clouds ...string) {
 		s.instantiate(clouds...)
 		for _, c := range clouds {
-			s.eventually(func() bool { return s.row(c, 0).GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED }, c, "issued")
+			s.eventually(func() bool {
+				return s.row(c, 0).GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_ISSUED
+			}, c, "issued")
 		}
 	}
 	b.Run("one/bare", func(b *testing.B) {
@@ -121,7 +126,9 @@ func BenchmarkThousand(b *testing.B) {
 	var names []string
 	for i := range clouds {
 		names = append(names, fmt.Sprintf("c%d", i))
-		s.cloud(names[i], []int{i % 2}, func(c *fsmpb.LogicalCloud) { c.Namespace = s.namespace(fmt.Sprintf("n%d", i%20)) })
+		s.cloud(names[i], []int{i % 2}, func(c *fsmpb.LogicalCloud) {
+			c.Namespace = s.namespace(fmt.Sprintf("n%d", i%20))
+		})
 	}
 	for b.Loop() {
 		began := time.Now()

@@ -87,11 +87,14 @@ func (c *clusterConnection) readCatalog(ctx context.Context) (*apiresources.Cata
 
 // remarks returns notes for the operator about the parts of a cloud's plan that were applied but
 // have no effect in the cluster.
-func (w *clusterWorker) remarks(ctx context.Context, c *clusterConnection, view *fsm.View, row *fsmpb.Certificate, n *core.Namespace) []string {
+func (w *clusterWorker) remarks(
+	ctx context.Context, c *clusterConnection, view *fsm.View, row *fsmpb.Certificate, n *core.Namespace,
+) []string {
 	if !fsm.LiveChanges(view.Meta()) {
 		return nil
 	}
-	list := slices.Concat(w.teamFullRemarks(row), w.labelRemarks(view, cloudOf(view, row), n), c.mismatches(ctx, view, row))
+	list := slices.Concat(w.teamFullRemarks(row), w.labelRemarks(view, cloudOf(view, row), n),
+		c.mismatches(ctx, view, row))
 	return list[:min(len(list), maxRemarks)]
 }
 
@@ -100,7 +103,9 @@ func (w *clusterWorker) remarks(ctx context.Context, c *clusterConnection, view 
 func (c *clusterConnection) mismatches(ctx context.Context, view *fsm.View, row *fsmpb.Certificate) []string {
 	catalog := c.catalog(ctx, false)
 	if catalog == nil {
-		return slices.DeleteFunc(slices.Clone(row.GetRemarks()), func(r string) bool { return isNamespaceRemark(r) || isTeamFullRemark(r) })
+		return slices.DeleteFunc(slices.Clone(row.GetRemarks()), func(r string) bool {
+			return isNamespaceRemark(r) || isTeamFullRemark(r)
+		})
 	}
 	var list []string
 	add := func(what string, found []apiresources.Mismatch) {
@@ -110,7 +115,8 @@ func (c *clusterConnection) mismatches(ctx context.Context, view *fsm.View, row 
 	}
 	cloud := cloudOf(view, row)
 	for _, p := range cloud.GetPlan().GetPermissions() {
-		add("permission "+p.GetMetadata().GetName()+": ", catalog.Rule(ruleOf(p).APIGroups, p.GetResources(), p.GetNamespace() != ""))
+		add("permission "+p.GetMetadata().GetName()+": ",
+			catalog.Rule(ruleOf(p).APIGroups, p.GetResources(), p.GetNamespace() != ""))
 	}
 	for _, q := range cloud.GetPlan().GetQuotas() {
 		add("quota "+q.GetMetadata().GetName()+": ", catalog.Quota(q.GetHard()))

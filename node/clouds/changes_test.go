@@ -63,7 +63,8 @@ func (s *scene) logInAs(name string) *kubernetes.Clientset {
 
 func (s *scene) awaitLockedOut(user *kubernetes.Clientset) {
 	s.t.Helper()
-	s.eventually(func() bool { return !mayList(s.t.Context(), user, s.namespace("c")) }, "c", "the user should lose access")
+	s.eventually(func() bool { return !mayList(s.t.Context(), user, s.namespace("c")) }, "c",
+		"the user should lose access")
 }
 
 func noDriftChecks(c *Config) { c.DriftCheckEvery = time.Hour }
@@ -110,7 +111,9 @@ func testGroupsAndRoles(t *testing.T, s *scene) {
 	s.lead()
 	role := &rbac.ClusterRole{
 		ObjectMeta: metav1.ObjectMeta{Name: s.id()},
-		Rules:      []rbac.PolicyRule{{APIGroups: []string{""}, Resources: []string{"services"}, Verbs: []string{"get"}}},
+		Rules: []rbac.PolicyRule{
+			{APIGroups: []string{""}, Resources: []string{"services"}, Verbs: []string{"get"}},
+		},
 	}
 	must(s.admin(0).RbacV1().ClusterRoles().Create(t.Context(), role, metav1.CreateOptions{}))(t)
 	s.cloud("c", []int{0}, func(c *fsmpb.LogicalCloud) {
@@ -118,8 +121,14 @@ func testGroupsAndRoles(t *testing.T, s *scene) {
 		c.ClusterRoles = []*fsmpb.ClusterRoleGrant{{Name: role.Name, Groups: []string{"team"}}}
 	})
 	s.put(false, &fsmpb.Object{Kind: &fsmpb.Object_Permission{Permission: &fsmpb.UserPermission{
-		Project: project, Cloud: "c", Metadata: named("one"), Namespace: s.namespace("c"),
-		Resources: []string{"secrets"}, Verbs: []string{"get"}, ResourceNames: []string{"mine"}, Users: []string{"user"},
+		Project:       project,
+		Cloud:         "c",
+		Metadata:      named("one"),
+		Namespace:     s.namespace("c"),
+		Resources:     []string{"secrets"},
+		Verbs:         []string{"get"},
+		ResourceNames: []string{"mine"},
+		Users:         []string{"user"},
 	}}})
 	s.instantiate("c")
 	s.awaitUp("c")
@@ -127,12 +136,15 @@ func testGroupsAndRoles(t *testing.T, s *scene) {
 		return must(s.admin(0).AuthorizationV1().SubjectAccessReviews().Create(t.Context(),
 			&authorization.SubjectAccessReview{Spec: authorization.SubjectAccessReviewSpec{
 				User: user, Groups: []string{group},
-				ResourceAttributes: &authorization.ResourceAttributes{Namespace: s.namespace("c"), Verb: "get", Resource: kind, Name: name},
+				ResourceAttributes: &authorization.ResourceAttributes{
+					Namespace: s.namespace("c"), Verb: "get", Resource: kind, Name: name,
+				},
 			}}, metav1.CreateOptions{}))(t).Status.Allowed
 	}
 	user := s.get("c").GetKey().GetCommonName()
 	s.eventually(func() bool {
-		return mayGet("x", "team", "services", "") && mayGet("x", "team", "pods", "") && mayGet(user, "x", "secrets", "mine")
+		return mayGet("x", "team", "services", "") && mayGet("x", "team", "pods", "") &&
+			mayGet(user, "x", "secrets", "mine")
 	}, "c", "each member should get its permissions")
 	require.False(t, mayGet(user, "x", "services", ""))
 	require.False(t, mayGet(user, "x", "secrets", "other"))
@@ -154,7 +166,8 @@ func testExpirationChanges(t *testing.T, s *scene) {
 	s.change(func(c *fsmpb.LogicalCloud) { c.ExpirationSeconds = 1200 })
 	s.update()
 	row := s.row("c", 0)
-	require.EqualValues(t, 1200+300, (row.GetNotAfterWallMs()-row.GetNotBeforeWallMs())/1000, "Kubernetes backdates by five minutes")
+	require.EqualValues(t, 1200+300, (row.GetNotAfterWallMs()-row.GetNotBeforeWallMs())/1000,
+		"Kubernetes backdates by five minutes")
 }
 
 func testClusterTakenOut(t *testing.T, s *scene) {
@@ -207,7 +220,8 @@ func testWithdrawalDoesNotWait(t *testing.T, s *scene) {
 		s.delete(&fsmpb.Object{Kind: &fsmpb.Object_Permission{Permission: s.View().UserPermission(project, "c", name)}})
 		s.act("c", fsmpb.ActOnCloud_ACTION_UPDATE)
 		s.eventually(func() bool {
-			return apierrors.IsForbidden(user.CoreV1().RESTClient().Get().Namespace(s.namespace("c")).Resource(name).Do(t.Context()).Error())
+			return apierrors.IsForbidden(
+				user.CoreV1().RESTClient().Get().Namespace(s.namespace("c")).Resource(name).Do(t.Context()).Error())
 		}, "c", "access to %s should end", name)
 	}
 }

@@ -112,7 +112,9 @@ func (w directRoute) recordCheck(ctx context.Context, checked *clusterConnection
 
 // checkUsable tests our permissions and the logins of users, and records nothing. before is what
 // users have got in this cluster.
-func (w *clusterWorker) checkUsable(ctx context.Context, c *clusterConnection, r *Report, before fsmpb.UserCredential) (err error) {
+func (w *clusterWorker) checkUsable(
+	ctx context.Context, c *clusterConnection, r *Report, before fsmpb.UserCredential,
+) (err error) {
 	r.Problems, err = c.missingRights(ctx, c.neededRights())
 	if err != nil || len(r.Problems) > 0 {
 		return err
@@ -136,7 +138,9 @@ var errNotSigned = errors.New("the cluster does not sign client certificates")
 
 // checkCredential finds out whether users can log in to the cluster with certificates, or need
 // service-account tokens.
-func (w *clusterWorker) checkCredential(ctx context.Context, c *clusterConnection, r *Report, before fsmpb.UserCredential) error {
+func (w *clusterWorker) checkCredential(
+	ctx context.Context, c *clusterConnection, r *Report, before fsmpb.UserCredential,
+) error {
 	err := w.tryCertificate(ctx, c)
 	switch {
 	case err == nil:
@@ -192,8 +196,11 @@ func (w *clusterWorker) tryCertificate(ctx context.Context, c *clusterConnection
 }
 
 // awaitSigner creates and approves a CSR, and returns its certificate.
-func (w *clusterWorker) awaitSigner(ctx context.Context, c *clusterConnection, wanted certificate.Wanted) ([]byte, error) {
-	got, err := c.requests.Create(ctx, certificate.Object(wanted), metav1.CreateOptions{FieldManager: certificate.FieldManager})
+func (w *clusterWorker) awaitSigner(
+	ctx context.Context, c *clusterConnection, wanted certificate.Wanted,
+) ([]byte, error) {
+	got, err := c.requests.Create(ctx, certificate.Object(wanted),
+		metav1.CreateOptions{FieldManager: certificate.FieldManager})
 	if err != nil {
 		return nil, fmt.Errorf("create CSR %s: %w", wanted.Name, err)
 	}

@@ -31,7 +31,8 @@ func testCheck(t *testing.T, s *scene) {
 		rbac.PolicyRule{APIGroups: []string{"*"}, Resources: []string{"*"}, Verbs: []string{"get"}}), false)
 	s.eventually(func() bool {
 		r = d.Check(t.Context(), provider, "weak")
-		return len(r.Problems) == len(requiredRights) && strings.Contains(r.Problems[0].Detail, "need list, create, patch, delete on namespaces")
+		return len(r.Problems) == len(requiredRights) &&
+			strings.Contains(r.Problems[0].Detail, "need list, create, patch, delete on namespaces")
 	}, "", "each missing permission should be named")
 	require.Zero(t, r.Credential)
 	s.eventually(func() bool {
@@ -99,7 +100,8 @@ func testCertificateRejected(t *testing.T, s *scene) {
 	s.propose(fsmpb.NewCommand(&fsmpb.ObserveCertificates{Observations: []*fsmpb.CertificateObservation{o}}))
 
 	s.lead()
-	s.eventually(func() bool { return s.row("c", 0).GetRejectedSerial() == other.GetSerial() }, "c", "the certificate should be found dead")
+	s.eventually(func() bool { return s.row("c", 0).GetRejectedSerial() == other.GetSerial() }, "c",
+		"the certificate should be found dead")
 	s.awaitUp("c")
 	s.requireMay(s.user("c", 0), "c", s.namespace("c"))
 	require.Equal(t, other.GetSerial(), s.row("c", 1).GetSerial())
@@ -112,7 +114,9 @@ func testRemarks(t *testing.T, s *scene) {
 	s.permit("c", "deploy", s.namespace("c"), "deployments")
 	s.instantiate("c")
 	s.awaitUp("c")
-	require.Equal(t, []string{`permission deploy: API group "" (core) has no resource "deployments": use "deployments" in API group "apps"`},
+	require.Equal(t, []string{
+		`permission deploy: API group "" (core) has no resource "deployments": use "deployments" in API group "apps"`,
+	},
 		s.row("c", 0).GetRemarks())
 	s.permit("c", "deploy", s.namespace("c"), "services")
 	s.update()
@@ -126,18 +130,26 @@ func testCatalog(t *testing.T, s *scene) {
 	require.NotNil(t, c)
 	rule := func(group, name string) []apiresources.Mismatch { return c.Rule([]string{group}, []string{name}, true) }
 	for want, got := range map[string][]apiresources.Mismatch{
-		`"pod": use "pods"`: rule("", "pod"), `"po": use "pods"`: rule("*", "po"), `in API group "apps"`: rule("", "deployments.apps"),
-		`in API group "networking.k8s.io"`: rule("extensions", "ingresses"), `no subresource "logs"`: rule("", "pods/logs"),
-		"cluster-wide":         rule("", "nodes"),
-		`in API group "batch"`: c.Quota(map[string]string{"count/jobs": "1", "count/jobs.batch": "1", "pods": "1"}),
-		`"viewer"`:             c.ClusterRole("viewer"),
+		`"pod": use "pods"`:                rule("", "pod"),
+		`"po": use "pods"`:                 rule("*", "po"),
+		`in API group "apps"`:              rule("", "deployments.apps"),
+		`in API group "networking.k8s.io"`: rule("extensions", "ingresses"),
+		`no subresource "logs"`:            rule("", "pods/logs"),
+		"cluster-wide":                     rule("", "nodes"),
+		`in API group "batch"`: c.Quota(map[string]string{
+			"count/jobs":       "1",
+			"count/jobs.batch": "1",
+			"pods":             "1",
+		}),
+		`"viewer"`: c.ClusterRole("viewer"),
 	} {
 		require.Len(t, got, 1, want)
 		require.Contains(t, got[0].Text, want)
 		require.True(t, got[0].Permanent, want)
 	}
 	require.False(t, rule("serving.example.com", "services")[0].Permanent, "it may be installed later")
-	require.Empty(t, c.Rule([]string{"", "apps"}, []string{"pods/exec", "deployments/scale", "*/status", "namespaces"}, true))
+	require.Empty(t, c.Rule([]string{"", "apps"},
+		[]string{"pods/exec", "deployments/scale", "*/status", "namespaces"}, true))
 	require.Empty(t, c.Rule([]string{""}, []string{"nodes/metrics", "users"}, false))
 	require.Empty(t, c.ClusterRole("view"))
 }

@@ -50,7 +50,8 @@ func (s *scene) userWith(k int, pem string, der []byte) *kubernetes.Clientset {
 // requireUser checks the user that a client is authenticated as.
 func requireUser(t *testing.T, c *kubernetes.Clientset, name string) {
 	t.Helper()
-	review, err := c.AuthenticationV1().SelfSubjectReviews().Create(t.Context(), &authentication.SelfSubjectReview{}, metav1.CreateOptions{})
+	review, err := c.AuthenticationV1().SelfSubjectReviews().Create(t.Context(),
+		&authentication.SelfSubjectReview{}, metav1.CreateOptions{})
 	require.NoError(t, err)
 	require.Equal(t, name, review.Status.UserInfo.Username)
 	require.Equal(t, []string{"system:authenticated"}, review.Status.UserInfo.Groups)
@@ -65,7 +66,8 @@ func mayList(ctx context.Context, c *kubernetes.Clientset, namespace string) boo
 // moment later.
 func (s *scene) requireMay(c *kubernetes.Clientset, cloud, namespace string) {
 	s.t.Helper()
-	s.eventually(func() bool { return mayList(s.t.Context(), c, namespace) }, cloud, "its user should have access to %s", namespace)
+	s.eventually(func() bool { return mayList(s.t.Context(), c, namespace) }, cloud,
+		"its user should have access to %s", namespace)
 }
 
 func (s *scene) requireMayNot(c *kubernetes.Clientset, namespace string) {
@@ -111,7 +113,8 @@ func (s *scene) connection(k int) *clusterConnection {
 func (s *scene) requireNothing(k int) {
 	s.t.Helper()
 	var left []string
-	require.Eventually(s.t, func() bool { left = s.holdings(k); return len(left) == 0 }, patience, 10*pollInterval, "%s", &left)
+	require.Eventually(s.t, func() bool { left = s.holdings(k); return len(left) == 0 }, patience,
+		10*pollInterval, "%s", &left)
 }
 
 // requests returns the names of the scene's CSRs in a cluster.

@@ -27,34 +27,45 @@ func TestOnKubernetes(t *testing.T) { //nolint:tparallel // the last subtests ne
 	t.Run("together", func(t *testing.T) {
 		for name, test := range map[string]func(*testing.T, *scene){
 			"lifecycle": testLifecycle, "two clouds of one user": testOneUser, "second reference": testSecondReference,
-			"namespace that was there": testForeignNamespace, "shared namespace": testSharedNamespace, "rotate key": testRotateKey,
+			"namespace that was there": testForeignNamespace,
+			"shared namespace":         testSharedNamespace, "rotate key": testRotateKey,
 			"permissions withdrawn although one fails":           testPermissionsWithdrawnDespiteErrors,
 			"permissions withdrawn although the namespace fails": testPermissionsWithdrawnWithoutNamespace,
 			"permissions withdrawn although their change fails":  testPermissionWithdrawnIfChangeFails,
 			"foreign request": testForeignRequest, "forbidden": testForbidden, "other authority": testOtherAuthority,
-			"namespace missing": testNamespaceMissing, "stuck": testStuck, "drift check": testDriftCheck, "drift": testDrift,
+			"namespace missing": testNamespaceMissing, "stuck": testStuck,
+			"drift check": testDriftCheck, "drift": testDrift,
 			"newer state": testNewerState, "renewal": testRenewal, "many": testMany, "sealed": testSealed,
 			"cluster registered twice": testClusterRegisteredTwice,
-			"another cluster":          testOtherCluster, "label taken": testLabelTaken, "two Keystewards": testTwoKeystewards,
-			"team": testTeam, "member without a leader": testMemberOutlivesTheLeader, "suspension": testSuspension,
-			"suspension without a sweep": testSuspensionByDriftCheck,
-			"leavers without a webhook":  testLeaversWhileBindingsFail, "leader dies over a leaver": testLeaderDiesOverALeaver,
-			"bindings hang": testBindingsHang, "surplus that can log in": testSurplusThatCanLogIn, "bindings first": testBindingsBeforeAccounts,
-			"another role":  testOtherRole,
+			"another cluster":          testOtherCluster, "label taken": testLabelTaken,
+			"two Keystewards": testTwoKeystewards,
+			"team":            testTeam, "member without a leader": testMemberOutlivesTheLeader,
+			"suspension": testSuspension, "suspension without a sweep": testSuspensionByDriftCheck,
+			"leavers without a webhook": testLeaversWhileBindingsFail,
+			"leader dies over a leaver": testLeaderDiesOverALeaver,
+			"bindings hang":             testBindingsHang, "surplus that can log in": testSurplusThatCanLogIn,
+			"bindings first": testBindingsBeforeAccounts, "another role": testOtherRole,
 			"algorithms":    testAlgorithms,
-			"several users": testSeveralUsers, "groups and roles": testGroupsAndRoles, "expiration": testExpirationChanges,
-			"cluster taken out": testClusterTakenOut,
-			"reference renamed": testReferenceRenamed, "withdrawal does not wait": testWithdrawalDoesNotWait, "label drift": testLabelDrift,
-			"labels from EMCO": testLabelsFromEMCO, "label of two parties": testLabelOfTwoParties, "defaults": testDefaults,
-			"cluster behind rsync": testOtherClusterBehindRsync,
-			"check":                testCheck, "remarks": testRemarks, "catalog": testCatalog, "certificate rejected": testCertificateRejected,
-			"traced": testTraced, "result is logged": testResultIsLogged, "leader dies": testLeaderDies, "response lost": testAnswerLost,
+			"several users": testSeveralUsers, "groups and roles": testGroupsAndRoles,
+			"expiration": testExpirationChanges, "cluster taken out": testClusterTakenOut,
+			"reference renamed":        testReferenceRenamed,
+			"withdrawal does not wait": testWithdrawalDoesNotWait, "label drift": testLabelDrift,
+			"labels from EMCO": testLabelsFromEMCO, "label of two parties": testLabelOfTwoParties,
+			"defaults": testDefaults, "cluster behind rsync": testOtherClusterBehindRsync,
+			"check": testCheck, "remarks": testRemarks, "catalog": testCatalog,
+			"certificate rejected": testCertificateRejected,
+			"traced":               testTraced, "result is logged": testResultIsLogged,
+			"leader dies": testLeaderDies, "response lost": testAnswerLost,
 			"leader paused": testLeaderPaused, "kubeconfig": testKubeconfigWorks, "judge": testJudge,
-			"policy on namespaces": testPolicyOnNamespaces, "policy comes later": testPolicyComesLater, "policy on bindings": testPolicyOnBindings,
-			"gateway": testGateway, "user endpoint": testUserEndpoint, "clouds moved": testCloudsMoved, "only people": testOnlyPeopleLogIn,
+			"policy on namespaces": testPolicyOnNamespaces,
+			"policy comes later":   testPolicyComesLater, "policy on bindings": testPolicyOnBindings,
+			"gateway": testGateway, "user endpoint": testUserEndpoint,
+			"clouds moved": testCloudsMoved, "only people": testOnlyPeopleLogIn,
 			"endpoint with another CA": testEndpointWithAnotherCA, "login without verdict": testLoginWithoutVerdict,
-			"namespace kept": testNamespaceKept, "kept without its cloud": testKeptWithoutItsCloud, "kept and shared": testKeptAndShared,
-			"too late to keep": testTooLateToKeep, "kept through another registration": testKeptThroughAnotherRegistration,
+			"namespace kept": testNamespaceKept, "kept without its cloud": testKeptWithoutItsCloud,
+			"kept and shared":                   testKeptAndShared,
+			"too late to keep":                  testTooLateToKeep,
+			"kept through another registration": testKeptThroughAnotherRegistration,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -62,9 +73,14 @@ func TestOnKubernetes(t *testing.T) { //nolint:tparallel // the last subtests ne
 			})
 		}
 		for name, test := range map[string]func(*testing.T, *scene){
-			"request deleted": testRequestDeleted, "deleted meanwhile": testDeletedMeanwhile, "denied": testDenied, "failed": testFailed,
-			"silent signer": testSilentSigner, "other kubeconfig": testOtherKubeconfig,
-			"wrong certificates": testWrongCertificates, "tokens": testTokens,
+			"request deleted":    testRequestDeleted,
+			"deleted meanwhile":  testDeletedMeanwhile,
+			"denied":             testDenied,
+			"failed":             testFailed,
+			"silent signer":      testSilentSigner,
+			"other kubeconfig":   testOtherKubeconfig,
+			"wrong certificates": testWrongCertificates,
+			"tokens":             testTokens,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -72,8 +88,10 @@ func TestOnKubernetes(t *testing.T) { //nolint:tparallel // the last subtests ne
 			})
 		}
 	})
-	t.Run("unreachable", func(t *testing.T) { testUnreachableCluster(t, newScene(t, kube...)) }) //nolint:paralleltest // it stops a cluster
-	t.Run("rebuilt", func(t *testing.T) { testRebuiltInPlace(t, newScene(t, mute)) })            //nolint:paralleltest // it empties a cluster
+	//nolint:paralleltest // it stops a cluster
+	t.Run("unreachable", func(t *testing.T) { testUnreachableCluster(t, newScene(t, kube...)) })
+	//nolint:paralleltest // it empties a cluster
+	t.Run("rebuilt", func(t *testing.T) { testRebuiltInPlace(t, newScene(t, mute)) })
 }
 
 func testLifecycle(t *testing.T, s *scene) {
@@ -196,7 +214,8 @@ func testForeignNamespace(t *testing.T, s *scene) {
 	found, err = spaces.Get(t.Context(), name, metav1.GetOptions{})
 	require.NoError(t, err)
 	require.Nil(t, found.DeletionTimestamp)
-	require.Equal(t, map[string]string{"theirs": "yes", "app.kubernetes.io/managed-by": "helm", "kubernetes.io/metadata.name": name},
+	require.Equal(t,
+		map[string]string{"theirs": "yes", "app.kubernetes.io/managed-by": "helm", "kubernetes.io/metadata.name": name},
 		found.Labels)
 	require.Empty(t, s.holdings(0))
 }
@@ -242,7 +261,8 @@ func testRotateKey(t *testing.T, s *scene) {
 	s.act("c", fsmpb.ActOnCloud_ACTION_ROTATE_KEY)
 	s.awaitUp("c")
 	s.requireMay(s.user("c", 0), "c", s.namespace("c"))
-	s.eventually(func() bool { return !mayList(t.Context(), old, s.namespace("c")) }, "c", "the old certificate should have no permissions")
+	s.eventually(func() bool { return !mayList(t.Context(), old, s.namespace("c")) }, "c",
+		"the old certificate should have no permissions")
 	require.Len(t, slices.DeleteFunc(s.holdings(0), func(name string) bool { return name[:7] == "request" }), 4)
 }
 
@@ -273,7 +293,8 @@ func testPermissionsWithdrawnDespiteErrors(t *testing.T, s *scene) {
 	s.requireMay(leaked, "c", s.namespace("c"))
 
 	s.act("c", fsmpb.ActOnCloud_ACTION_ROTATE_KEY)
-	s.eventually(func() bool { return !mayList(t.Context(), leaked, s.namespace("c")) }, "c", "the old certificate should have no permissions")
+	s.eventually(func() bool { return !mayList(t.Context(), leaked, s.namespace("c")) }, "c",
+		"the old certificate should have no permissions")
 	require.Contains(t, s.awaitCode("c", 0, CodeNamespaceMissing), s.namespace("elsewhere"))
 	s.requireMay(s.user("c", 0), "c", s.namespace("c"))
 }
@@ -294,7 +315,8 @@ func testPermissionsWithdrawnWithoutNamespace(t *testing.T, s *scene) {
 	require.NoError(t, err)
 	s.permit("c", "pods", s.namespace("c"), "configmaps") // the same object with other permissions
 	s.act("c", fsmpb.ActOnCloud_ACTION_UPDATE)
-	s.eventually(func() bool { return !mayList(t.Context(), leaked, s.namespace("c")) }, "c", "the changed permission should be withdrawn")
+	s.eventually(func() bool { return !mayList(t.Context(), leaked, s.namespace("c")) }, "c",
+		"the changed permission should be withdrawn")
 	s.awaitCode("c", 0, CodeLabelTaken)
 	s.act("c", fsmpb.ActOnCloud_ACTION_ROTATE_KEY)
 	s.eventually(func() bool {
@@ -313,7 +335,8 @@ func testPermissionWithdrawnIfChangeFails(t *testing.T, s *scene) {
 	s.requireMay(user, "c", s.namespace("c"))
 	s.permit("c", "pods", s.namespace("c")) // Kubernetes rejects roles without resources
 	s.act("c", fsmpb.ActOnCloud_ACTION_UPDATE)
-	s.eventually(func() bool { return !mayList(t.Context(), user, s.namespace("c")) }, "c", "the former permission should be withdrawn")
+	s.eventually(func() bool { return !mayList(t.Context(), user, s.namespace("c")) }, "c",
+		"the former permission should be withdrawn")
 	s.awaitCode("c", 0, CodeApplyFailed)
 	s.permit("c", "pods", s.namespace("c"), "pods")
 	s.act("c", fsmpb.ActOnCloud_ACTION_UPDATE)

@@ -65,8 +65,12 @@ func (c Config) complete() (Config, error) {
 		c.Now = failpoint.Now
 	}
 	for value, standard := range map[*time.Duration]time.Duration{
-		&c.DriftCheckEvery: 20 * time.Second, &c.FailAfter: 2 * time.Minute,
-		&c.StuckAfter: time.Minute, &c.SilentAfter: 10 * time.Second, &c.RetryMin: 500 * time.Millisecond, &c.RetryMax: time.Minute,
+		&c.DriftCheckEvery: 20 * time.Second,
+		&c.FailAfter:       2 * time.Minute,
+		&c.StuckAfter:      time.Minute,
+		&c.SilentAfter:     10 * time.Second,
+		&c.RetryMin:        500 * time.Millisecond,
+		&c.RetryMax:        time.Minute,
 	} {
 		if *value <= 0 {
 			*value = standard

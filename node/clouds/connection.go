@@ -60,7 +60,9 @@ type clusterConnection struct {
 
 // connect creates the clients for a kubeconfig, without sending a request. The kubeconfig contains
 // secrets, so the caller must clear it when connect returns.
-func connect(canonical []byte, clusterID string, wrap func(http.RoundTripper) http.RoundTripper) (*clusterConnection, error) {
+func connect(
+	canonical []byte, clusterID string, wrap func(http.RoundTripper) http.RoundTripper,
+) (*clusterConnection, error) {
 	cluster, err := kubeconfig.Parse(canonical)
 	if err != nil {
 		return nil, reasonErrorf(CodeKubeconfig, "%v", err)

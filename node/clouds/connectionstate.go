@@ -88,7 +88,9 @@ func (w *clusterWorker) keepConnected(ctx context.Context) {
 // useConnection makes a connection available to the tasks, and watches CSRs on it until the worker
 // reconnects or ctx ends. It then cancels c.lifetime, which interrupts the tasks that use the
 // connection.
-func (w *clusterWorker) useConnection(ctx context.Context, c *clusterConnection, encrypted []byte, reconnect <-chan struct{}) {
+func (w *clusterWorker) useConnection(
+	ctx context.Context, c *clusterConnection, encrypted []byte, reconnect <-chan struct{},
+) {
 	defer c.close()
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
@@ -114,7 +116,9 @@ func (w *clusterWorker) useConnection(ctx context.Context, c *clusterConnection,
 	watcher.Wait()
 }
 
-func (w *clusterWorker) openConnection(ctx context.Context, cluster *fsmpb.KubernetesCluster) (*clusterConnection, error) {
+func (w *clusterWorker) openConnection(
+	ctx context.Context, cluster *fsmpb.KubernetesCluster,
+) (*clusterConnection, error) {
 	canonical, err := w.cfg.Secrets.Kubeconfig(ctx, cluster)
 	if err != nil {
 		return nil, err

@@ -62,7 +62,8 @@ func (f tripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r
 
 // counts reports whether a request is a step: neither the watch nor a read of a periodic check.
 func counts(r *http.Request) bool {
-	return !strings.Contains(r.URL.RawQuery, "watch=") && !strings.Contains(r.URL.RawQuery, "limit=") && strings.Count(r.URL.Path, "/") > 1
+	return !strings.Contains(r.URL.RawQuery, "watch=") &&
+		!strings.Contains(r.URL.RawQuery, "limit=") && strings.Count(r.URL.Path, "/") > 1
 }
 
 // before acts before a step, or instead of it.
@@ -100,7 +101,8 @@ func (x *trap) after(in *fsmtest.Session) func(*Config) {
 // crashScene instantiates a cloud with all kinds of objects. Its namespace exists already: deleting
 // one takes Kubernetes seconds, with an unlimited number of steps.
 func (s *scene) crashScene() {
-	_, err := s.admin(0).CoreV1().Namespaces().Create(s.t.Context(), &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.namespace("c")}},
+	_, err := s.admin(0).CoreV1().Namespaces().Create(s.t.Context(),
+		&core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.namespace("c")}},
 		metav1.CreateOptions{})
 	require.NoError(s.t, err)
 	s.cloud("c", []int{0}, func(c *fsmpb.LogicalCloud) { c.Labels = map[string]string{"a": "b"} })

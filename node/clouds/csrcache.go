@@ -19,7 +19,10 @@ type csrCache struct {
 var _ cache.ReflectorStore = (*csrCache)(nil)
 
 func newCSRCache() *csrCache {
-	return &csrCache{objects: make(map[string]*certificates.CertificateSigningRequest), waiters: make(map[string]chan struct{})}
+	return &csrCache{
+		objects: make(map[string]*certificates.CertificateSigningRequest),
+		waiters: make(map[string]chan struct{}),
+	}
 }
 
 // subscribe returns a channel that receives a value when the named CSR may have changed. Only one

@@ -71,10 +71,17 @@ func (w *clusterWorker) checkDrift(ctx context.Context, c *clusterConnection) er
 	}
 	view := w.session.View()
 	s := &driftCheck{
-		worker: w, c: c, before: before, maxGeneration: view.Meta().GetGeneration(), policyObjects: make(map[objectID]policyObject),
-		rows:     make(map[objectID]*fsmpb.Certificate),
-		requests: make(map[string]bool), live: make(map[string]bool), usedNamespaces: make(map[string]bool),
-		accounts: found.accountsByCloud(), members: make(map[string]bool),
+		worker:         w,
+		c:              c,
+		before:         before,
+		maxGeneration:  view.Meta().GetGeneration(),
+		policyObjects:  make(map[objectID]policyObject),
+		rows:           make(map[objectID]*fsmpb.Certificate),
+		requests:       make(map[string]bool),
+		live:           make(map[string]bool),
+		usedNamespaces: make(map[string]bool),
+		accounts:       found.accountsByCloud(),
+		members:        make(map[string]bool),
 	}
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, _ clusterMatch) { s.addExpected(view, row) })
 	s.reapplyDrifted(found)
@@ -153,7 +160,8 @@ func (d *driftCheck) reapplyDrifted(found *inventory) {
 			continue
 		}
 		if o := found.policyObjects[id]; o == nil || !p.matches(o) {
-			d.worker.log.Warn("reapplying missing or changed object", "object", id.String(), "certificate", rowKeyOf(row).String(), "missing", o == nil)
+			d.worker.log.Warn("reapplying missing or changed object",
+				"object", id.String(), "certificate", rowKeyOf(row).String(), "missing", o == nil)
 			d.worker.controller.metrics.driftObjects.WithLabelValues("applied-again").Inc()
 			d.worker.scheduleReapply(row)
 		}

@@ -39,13 +39,19 @@ func testDriftCheck(t *testing.T, s *scene) {
 		require.NoError(t, list[i].apply(t.Context(), c))
 	}
 	s.eventually(func() bool { return len(s.holdings(0)) == 5 }, "c", "objects of the old generation should be deleted")
-	s.eventually(func() bool { return !mayList(t.Context(), old, s.namespace("c")) }, "c", "its user should have no permissions")
+	s.eventually(func() bool { return !mayList(t.Context(), old, s.namespace("c")) }, "c",
+		"its user should have no permissions")
 	s.requireMay(s.user("c", 0), "c", s.namespace("c"))
 
 	s.terminate("c")
 	s.awaitTerminated("c")
 	stop() // or a drift check could delete the namespace before the objects are in it
-	late := &clusterWorker{controller: &Controller{}, key: clusterKey{provider, "k0"}, session: s, namespaceLocks: make(map[string]*sync.Mutex)}
+	late := &clusterWorker{
+		controller:     &Controller{},
+		key:            clusterKey{provider, "k0"},
+		session:        s,
+		namespaceLocks: make(map[string]*sync.Mutex),
+	}
 	must(late.prepareNamespace(t.Context(), c, cloud))(t)
 	for i := range list {
 		require.NoError(t, list[i].apply(t.Context(), c))
@@ -71,7 +77,11 @@ func testDrift(t *testing.T, s *scene) {
 	}, "c", "the binding is back")
 	role, err := access.Roles(space).Get(t.Context(), name, metav1.GetOptions{})
 	require.NoError(t, err)
-	role.Rules = append(role.Rules, rbac.PolicyRule{APIGroups: []string{"*"}, Resources: []string{"*"}, Verbs: []string{"*"}})
+	role.Rules = append(role.Rules, rbac.PolicyRule{
+		APIGroups: []string{"*"},
+		Resources: []string{"*"},
+		Verbs:     []string{"*"},
+	})
 	_, err = access.Roles(space).Update(t.Context(), role, metav1.UpdateOptions{})
 	require.NoError(t, err)
 	s.eventually(func() bool {
@@ -82,7 +92,9 @@ func testDrift(t *testing.T, s *scene) {
 	s.eventually(func() bool {
 		namespace, err := s.admin(0).CoreV1().Namespaces().Get(t.Context(), space, metav1.GetOptions{})
 		return err == nil && namespace.DeletionTimestamp == nil &&
-			slices.ContainsFunc(s.holdings(0), func(name string) bool { return strings.HasPrefix(name, "rolebindings") })
+			slices.ContainsFunc(s.holdings(0), func(name string) bool {
+				return strings.HasPrefix(name, "rolebindings")
+			})
 	}, "c", "the namespace is back, with what was in it")
 	s.eventually(func() bool { return s.row("c", 0).GetCode() == "" }, "c", "no problem should remain reported")
 }
@@ -91,9 +103,13 @@ func testDrift(t *testing.T, s *scene) {
 func testNewerState(t *testing.T, s *scene) {
 	t.Helper()
 	later := certificate.Owner{ClusterID: s.id(), Project: project, Cloud: "later", Generation: 1000}
-	p := policyObject{objectID: objectID{clusterRoles, "", later.ObjectName(kindPermission, "p")}, owner: later, rule: rbac.PolicyRule{
-		APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"get"},
-	}}
+	p := policyObject{
+		objectID: objectID{clusterRoles, "", later.ObjectName(kindPermission, "p")},
+		owner:    later,
+		rule: rbac.PolicyRule{
+			APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"get"},
+		},
+	}
 	earlier := p
 	earlier.owner.Generation = 0
 	earlier.name = earlier.owner.ObjectName(kindPermission, "p")

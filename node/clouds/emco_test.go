@@ -64,18 +64,29 @@ func TestWithEMCO(t *testing.T) {
 	}
 	for _, mode := range []string{"rsync", "monitor"} {
 		run(mode, tests{
-			"life": testLifeWithEMCO, "foreign entries": testForeignEntries, "forged certificate": testForgedCertificate, "denied": testDeniedEntry,
-			"monitor misses a CSR": testMonitorMisses, "renewal": func(t *testing.T, s emco) { t.Helper(); testRenewal(t, s.scene) },
+			"life":                 testLifeWithEMCO,
+			"foreign entries":      testForeignEntries,
+			"forged certificate":   testForgedCertificate,
+			"denied":               testDeniedEntry,
+			"monitor misses a CSR": testMonitorMisses,
+			"renewal":              func(t *testing.T, s emco) { t.Helper(); testRenewal(t, s.scene) },
 		})
 	}
 	run("rsync", tests{
-		"outages": testRsyncOutages, "failed permission": testRsyncFailedPermission, "failed deletion": testRsyncFailedDeletion,
-		"unknown cluster": testRsyncUnknownCluster, "second approval": testRsyncSecondApproval, "no interruption": testRsyncKeepsAccess,
-		"shared namespace": testRsyncSharedNamespace,
+		"outages":           testRsyncOutages,
+		"failed permission": testRsyncFailedPermission,
+		"failed deletion":   testRsyncFailedDeletion,
+		"unknown cluster":   testRsyncUnknownCluster,
+		"second approval":   testRsyncSecondApproval,
+		"no interruption":   testRsyncKeepsAccess,
+		"shared namespace":  testRsyncSharedNamespace,
 	})
 	run("rsync", tests{
-		"foreign namespace": testRsyncForeignNamespace, "own namespace": testRsyncOwnNamespace, "earlier version": testRsyncAfterUpgrade,
-		"one quota": testRsyncOneQuota, "defaults": func(t *testing.T, s emco) { t.Helper(); testDefaults(t, s.scene) },
+		"foreign namespace": testRsyncForeignNamespace,
+		"own namespace":     testRsyncOwnNamespace,
+		"earlier version":   testRsyncAfterUpgrade,
+		"one quota":         testRsyncOneQuota,
+		"defaults":          func(t *testing.T, s emco) { t.Helper(); testDefaults(t, s.scene) },
 	})
 	run("rsync", tests{"leader dies": rsyncFaults(leaderDies)})
 	run("rsync", tests{"response lost": rsyncFaults(responseLost)})
@@ -86,9 +97,15 @@ func TestWithEMCO(t *testing.T) {
 // blindKubeconfig has no right to read CSRs.
 func blindKubeconfig(kube *kubetest.Cluster) string {
 	rule := func(group, resources, verbs string) rbac.PolicyRule {
-		return rbac.PolicyRule{APIGroups: []string{group}, Resources: strings.Fields(resources), Verbs: strings.Fields(verbs)}
+		return rbac.PolicyRule{
+			APIGroups: []string{group},
+			Resources: strings.Fields(resources),
+			Verbs:     strings.Fields(verbs),
+		}
 	}
-	return kube.UserKubeconfig("blind", rule("", "namespaces resourcequotas limitranges", "*"), rule(rbac.GroupName, "*", "*"),
+	return kube.UserKubeconfig(
+		"blind",
+		rule("", "namespaces resourcequotas limitranges", "*"), rule(rbac.GroupName, "*", "*"),
 		rule(certificates.GroupName, "certificatesigningrequests", "create delete"),
 		rule(certificates.GroupName, "certificatesigningrequests/approval signers", "update approve"),
 		rule("k8splugin.io", "resourcebundlestates", "get list create delete"))
@@ -98,7 +115,9 @@ func (s *emco) connectRsync(knownCluster string) {
 	s.rsync = emcotest.StartRsync(s.t, s.etcd, knownCluster, s.kube[0].Admin)
 	config, err := json.Marshal(rsync.Config{Address: s.rsync.Address, EtcdEndpoints: []string{s.etcd}})
 	require.NoError(s.t, err)
-	o := &fsmpb.Object{Kind: &fsmpb.Object_Provider{Provider: &fsmpb.ClusterProvider{Metadata: named(provider), Rsync: &fsmpb.Rsync{}}}}
+	o := &fsmpb.Object{Kind: &fsmpb.Object_Provider{
+		Provider: &fsmpb.ClusterProvider{Metadata: named(provider), Rsync: &fsmpb.Rsync{}},
+	}}
 	_, err = s.secrets.PutProvider(s.t.Context(), &fsmpb.PutObject{Object: o, Replace: true}, config, nil, "")
 	require.NoError(s.t, err)
 }
@@ -109,10 +128,15 @@ func (s *scene) registerWith(parse func([]byte) (kubeconfig.Cluster, error), fil
 	c, err := parse(text)
 	require.NoError(s.t, err)
 	k := &fsmpb.KubernetesCluster{
-		Provider: provider, Metadata: named(clusterName(0)), Server: c.Server, Authority: string(c.CA), Monitor: withMonitor,
+		Provider:  provider,
+		Metadata:  named(clusterName(0)),
+		Server:    c.Server,
+		Authority: string(c.CA),
+		Monitor:   withMonitor,
 	}
 	put := &fsmpb.PutObject{
-		Object: &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: k}}, Replace: s.View().KubernetesCluster(provider, clusterName(0)) != nil,
+		Object:  &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: k}},
+		Replace: s.View().KubernetesCluster(provider, clusterName(0)) != nil,
 	}
 	_, err = s.secrets.PutCluster(s.t.Context(), put, c.Canonical(), nil, "")
 	require.NoError(s.t, err)
@@ -139,7 +163,8 @@ func (s *emco) contexts() []string {
 
 // describe creates the cloud c in a namespace that exists already.
 func (s *emco) describe() {
-	_, err := s.admin(0).CoreV1().Namespaces().Create(s.t.Context(), &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.namespace("c")}},
+	_, err := s.admin(0).CoreV1().Namespaces().Create(s.t.Context(),
+		&core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.namespace("c")}},
 		metav1.CreateOptions{})
 	require.NoError(s.t, err)
 	s.cloud("c", []int{0})
@@ -192,7 +217,8 @@ func testLifeWithEMCO(t *testing.T, s emco) {
 	s.delete(&fsmpb.Object{Kind: &fsmpb.Object_Permission{Permission: s.View().UserPermission(project, "c", "wide")}})
 	s.update()
 	require.Len(t, s.found().policyObjects, 4)
-	require.Equal(t, s.rsync == nil, s.requireNamespace().Labels["team"] == "a", "rsync must not patch a namespace that existed")
+	require.Equal(t, s.rsync == nil, s.requireNamespace().Labels["team"] == "a",
+		"rsync must not patch a namespace that existed")
 	bob := s.requireAccess("bob")
 	eve := s.requireAccess("eve")
 	s.eventually(func() bool {

@@ -32,9 +32,13 @@ func testForeignRequest(t *testing.T, s *scene) {
 		}
 		name = install.GetRequests()[0].GetName()
 		key := must(certificate.GenerateKey(certificate.ECDSAP256))(t)
-		theirs := certificate.Object(certificate.Wanted{Name: name, Request: must(certificate.Request(key, install.GetKey().GetCommonName()))(t)})
+		theirs := certificate.Object(certificate.Wanted{
+			Name:    name,
+			Request: must(certificate.Request(key, install.GetKey().GetCommonName()))(t),
+		})
 		theirs.Labels = nil
-		_, err := s.admin(0).CertificatesV1().CertificateSigningRequests().Create(t.Context(), theirs, metav1.CreateOptions{})
+		_, err := s.admin(0).CertificatesV1().CertificateSigningRequests().Create(t.Context(),
+			theirs, metav1.CreateOptions{})
 		return err == nil
 	}
 	s.leadIn(in)
@@ -58,10 +62,16 @@ var requesting = []rbac.PolicyRule{
 }
 
 var approving = []rbac.PolicyRule{
-	{APIGroups: []string{certificates.GroupName}, Resources: []string{"certificatesigningrequests/approval"}, Verbs: []string{"update"}},
 	{
-		APIGroups: []string{certificates.GroupName}, Resources: []string{"signers"}, ResourceNames: []string{certificate.Signer},
-		Verbs: []string{"approve"},
+		APIGroups: []string{certificates.GroupName},
+		Resources: []string{"certificatesigningrequests/approval"},
+		Verbs:     []string{"update"},
+	},
+	{
+		APIGroups:     []string{certificates.GroupName},
+		Resources:     []string{"signers"},
+		ResourceNames: []string{certificate.Signer},
+		Verbs:         []string{"approve"},
 	},
 }
 
@@ -126,8 +136,8 @@ func testNamespaceMissing(t *testing.T, s *scene) {
 	s.instantiate("c")
 	require.Contains(t, s.awaitCode("c", 0, CodeNamespaceMissing), elsewhere)
 	s.requireMay(s.user("c", 0), "c", s.namespace("c"))
-	_, err := s.admin(0).CoreV1().Namespaces().Create(t.Context(), &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: elsewhere}},
-		metav1.CreateOptions{})
+	_, err := s.admin(0).CoreV1().Namespaces().Create(t.Context(),
+		&core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: elsewhere}}, metav1.CreateOptions{})
 	require.NoError(t, err)
 	s.awaitUp("c")
 	s.requireMay(s.user("c", 0), "c", elsewhere)

@@ -176,7 +176,10 @@ func (w *clusterWorker) observeCluster(ctx context.Context, seen *fsmpb.ObserveC
 	}
 	seen.Provider = w.key.provider
 	seen.Cluster = w.key.name
-	_, err := w.session.Propose(ctx, &fsmpb.Command{Caller: fsmpb.ControllerCaller(auditName), Body: fsmpb.BodyOf(seen)})
+	_, err := w.session.Propose(ctx, &fsmpb.Command{
+		Caller: fsmpb.ControllerCaller(auditName),
+		Body:   fsmpb.BodyOf(seen),
+	})
 	if err != nil {
 		return fmt.Errorf("record the state of Kubernetes cluster %s: %w", w.key, err)
 	}

@@ -36,11 +36,16 @@ func (w *clusterWorker) identify(ctx context.Context, c *clusterConnection) erro
 		return nil
 	}
 	identify := &fsmpb.IdentifyCluster{Provider: w.key.provider, Cluster: w.key.name, Uid: string(found.UID)}
-	_, err = w.session.Propose(ctx, &fsmpb.Command{Caller: fsmpb.ControllerCaller(auditName), Body: fsmpb.BodyOf(identify)})
+	_, err = w.session.Propose(ctx, &fsmpb.Command{
+		Caller: fsmpb.ControllerCaller(auditName),
+		Body:   fsmpb.BodyOf(identify),
+	})
 	if errors.Is(err, fsm.Refused(fsm.WrongState)) {
 		return reasonErrorf(CodeOtherCluster,
-			"%s was rebuilt, or is another Kubernetes cluster than its logical clouds were applied to (UID of namespace %s: %s, not %s): "+
-				"move them to the new cluster with keysteward clouds clusters move-clouds %s %s, or restore the kubeconfig of the previous one",
+			"%s was rebuilt, or is another Kubernetes cluster "+
+				"than its logical clouds were applied to (UID of namespace %s: %s, not %s): "+
+				"move them to the new cluster with keysteward clouds clusters move-clouds %s %s, "+
+				"or restore the kubeconfig of the previous one",
 			w.key, metav1.NamespaceSystem, found.UID, w.registration().GetUid(), w.key.provider, w.key.name)
 	}
 	if err != nil {
@@ -65,7 +70,11 @@ func (w *clusterWorker) moveClouds(ctx context.Context, c *clusterConnection, r 
 		return err
 	}
 	move := &fsmpb.IdentifyCluster{
-		Provider: w.key.provider, Cluster: w.key.name, Uid: string(found.UID), MoveClouds: true, UserCredential: r.Credential,
+		Provider:       w.key.provider,
+		Cluster:        w.key.name,
+		Uid:            string(found.UID),
+		MoveClouds:     true,
+		UserCredential: r.Credential,
 	}
 	result, err := w.session.Propose(ctx, &fsmpb.Command{Caller: mover, Body: fsmpb.BodyOf(move)})
 	if err != nil {
@@ -123,7 +132,8 @@ func sharesAddressOrCA(a, b *fsmpb.KubernetesCluster) bool {
 func addressesAndCAs(c *fsmpb.KubernetesCluster) (list []string) {
 	for _, address := range []string{c.GetServer(), c.GetUserEndpoint()} {
 		if u, err := url.Parse(address); err == nil && u.Host != "" {
-			list = append(list, strings.ToLower(u.Hostname())+":"+cmp.Or(u.Port(), "443")+strings.TrimSuffix(u.Path, "/"))
+			list = append(list,
+				strings.ToLower(u.Hostname())+":"+cmp.Or(u.Port(), "443")+strings.TrimSuffix(u.Path, "/"))
 		}
 	}
 	for block, rest := pem.Decode([]byte(c.GetAuthority())); block != nil; block, rest = pem.Decode(rest) {

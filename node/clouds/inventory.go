@@ -52,7 +52,9 @@ func listAll(what string, selector string, list func(metav1.ListOptions) (next s
 func (c *clusterConnection) inventory(ctx context.Context, clusterID string) (*inventory, error) {
 	found := &inventory{policyObjects: make(map[objectID]metav1.Object)}
 	for _, of := range resources {
-		err := listAll(of.Resource, c.selector, func(o metav1.ListOptions) (string, error) { return c.listPage(ctx, of, o, found) })
+		err := listAll(of.Resource, c.selector, func(o metav1.ListOptions) (string, error) {
+			return c.listPage(ctx, of, o, found)
+		})
 		if err != nil && !lacksOptionalRight(of, err) {
 			return nil, err
 		}
@@ -70,16 +72,18 @@ func (c *clusterConnection) inventory(ctx context.Context, clusterID string) (*i
 	if err != nil {
 		return nil, err
 	}
-	return found, listAll("namespaces", certificate.LabelClusterID+"="+clusterID, func(o metav1.ListOptions) (string, error) {
-		list, err := c.core.Namespaces().List(ctx, o)
-		if err != nil {
-			return "", err
-		}
-		for i := range list.Items {
-			found.namespaces = append(found.namespaces, &list.Items[i])
-		}
-		return list.Continue, nil
-	})
+	return found, listAll(
+		"namespaces",
+		certificate.LabelClusterID+"="+clusterID, func(o metav1.ListOptions) (string, error) {
+			list, err := c.core.Namespaces().List(ctx, o)
+			if err != nil {
+				return "", err
+			}
+			for i := range list.Items {
+				found.namespaces = append(found.namespaces, &list.Items[i])
+			}
+			return list.Continue, nil
+		})
 }
 
 // listPage lists one page of a resource.
@@ -89,31 +93,43 @@ func (c *clusterConnection) listPage(
 	switch of {
 	case clusterRoleBindings:
 		list, err := c.rbac.ClusterRoleBindings().List(ctx, o)
-		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] }, func() int { return len(list.Items) })
+		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
+			func() int { return len(list.Items) })
 	case roleBindings:
 		list, err := c.rbac.RoleBindings("").List(ctx, o)
-		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] }, func() int { return len(list.Items) })
+		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
+			func() int { return len(list.Items) })
 	case clusterRoles:
 		list, err := c.rbac.ClusterRoles().List(ctx, o)
-		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] }, func() int { return len(list.Items) })
+		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
+			func() int { return len(list.Items) })
 	case roles:
 		list, err := c.rbac.Roles("").List(ctx, o)
-		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] }, func() int { return len(list.Items) })
+		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
+			func() int { return len(list.Items) })
 	case serviceAccounts:
 		list, err := c.core.ServiceAccounts(AccountNamespace).List(ctx, o)
-		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] }, func() int { return len(list.Items) })
+		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
+			func() int { return len(list.Items) })
 	case limitRanges:
 		list, err := c.core.LimitRanges("").List(ctx, o)
-		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] }, func() int { return len(list.Items) })
+		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
+			func() int { return len(list.Items) })
 	default:
 		list, err := c.core.ResourceQuotas("").List(ctx, o)
-		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] }, func() int { return len(list.Items) })
+		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
+			func() int { return len(list.Items) })
 	}
 }
 
 // addPage adds the objects of a page to the inventory.
 func addPage(
-	of schema.GroupVersionResource, list metav1.ListInterface, err error, found *inventory, item func(int) metav1.Object, n func() int,
+	of schema.GroupVersionResource,
+	list metav1.ListInterface,
+	err error,
+	found *inventory,
+	item func(int) metav1.Object,
+	n func() int,
 ) (string, error) {
 	if err != nil {
 		return "", err

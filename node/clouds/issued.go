@@ -28,15 +28,21 @@ func (r *csrTask) store(ctx context.Context, got *certificates.CertificateSignin
 	}
 	switch {
 	case errors.Is(err, certificate.ErrExpired), errors.Is(err, certificate.ErrNotYetValid):
-		return r.fail(ctx, reason{CodeClock, fmt.Sprintf("the certificate from the signer of %s is not valid at this leader's time, %s: %v",
-			r.worker.key, r.worker.cfg.Now().UTC().Format("2006-01-02 15:04 UTC"), err)})
+		return r.fail(ctx, reason{
+			CodeClock, fmt.Sprintf("the certificate from the signer of %s is not valid at this leader's time, %s: %v",
+				r.worker.key, r.worker.cfg.Now().UTC().Format("2006-01-02 15:04 UTC"), err),
+		})
 	case errors.Is(err, certificate.ErrOtherAuthority):
 		return r.fail(ctx, reason{
-			CodeRefused, err.Error() + ": if the cluster has a separate CA for clients, add it to the CA in the registered kubeconfig",
+			CodeRefused,
+			err.Error() +
+				": if the cluster has a separate CA for clients, add it to the CA in the registered kubeconfig",
 		})
 	case errors.Is(err, errNotAuthenticated):
-		return r.fail(ctx, reason{CodeRefused, fmt.Sprintf("the certificate does not log in (%v): run keysteward clouds clusters check %s %s",
-			err, r.worker.key.provider, r.worker.key.name)})
+		return r.fail(ctx, reason{
+			CodeRefused, fmt.Sprintf("the certificate does not log in (%v): run keysteward clouds clusters check %s %s",
+				err, r.worker.key.provider, r.worker.key.name),
+		})
 	case err != nil && isCheckError(err):
 		return r.fail(ctx, reason{CodeRefused, err.Error()})
 	case err != nil:
@@ -59,7 +65,9 @@ func (r *csrTask) needsLogin(checked error, leaf certificate.Leaf) bool {
 	return errors.Is(checked, certificate.ErrOtherAuthority) || validButUnproven
 }
 
-func (r *csrTask) issued(ctx context.Context, got *certificates.CertificateSigningRequest, leaf certificate.Leaf) error {
+func (r *csrTask) issued(
+	ctx context.Context, got *certificates.CertificateSigningRequest, leaf certificate.Leaf,
+) error {
 	why := r.siblingReason()
 	o := newObservation(r.row, fsmpb.CertificateObservation_KIND_ISSUED, why)
 	o.RequestUid = string(got.UID)
@@ -70,7 +78,8 @@ func (r *csrTask) issued(ctx context.Context, got *certificates.CertificateSigni
 	if fsm.LiveChanges(r.worker.session.View().Meta()) {
 		o.RenewWallMs = earliestRenewal(r.worker.cfg.Now(), leaf.NotAfter).UnixMilli()
 	}
-	attrs := r.logAttrs("user", r.wanted.CommonName, "serial", leaf.Serial, "until", leaf.NotAfter, "request", r.wanted.Name)
+	attrs := r.logAttrs("user", r.wanted.CommonName, "serial", leaf.Serial, "until", leaf.NotAfter,
+		"request", r.wanted.Name)
 	storing, span := r.startSpan(ctx, "certificate stored")
 	err := r.recordResult(storing, o)
 	tracing.End(span, err, "not stored")
@@ -92,7 +101,8 @@ func (r *csrTask) issued(ctx context.Context, got *certificates.CertificateSigni
 // isCheckError reports whether an error is from certificate.Check.
 func isCheckError(err error) bool {
 	for _, known := range []error{
-		certificate.ErrEmpty, certificate.ErrTooLarge, certificate.ErrNotPEM, certificate.ErrUnreadable, certificate.ErrOtherKey,
+		certificate.ErrEmpty, certificate.ErrTooLarge, certificate.ErrNotPEM,
+		certificate.ErrUnreadable, certificate.ErrOtherKey,
 		certificate.ErrOtherName, certificate.ErrOrganization, certificate.ErrAuthority, certificate.ErrUsage,
 	} {
 		if errors.Is(err, known) {

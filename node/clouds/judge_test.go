@@ -28,7 +28,8 @@ func (s *scene) judge(cloud string) {
 				continue
 			}
 			for _, u := range fsm.PlannedSettings(s.get(cloud)).GetUsers() {
-				text, promise := s.promiseOf(kube, view.CertificateFor(project, cloud, main.GetReference(), u.GetGeneration()))
+				text, promise := s.promiseOf(kube,
+					view.CertificateFor(project, cloud, main.GetReference(), u.GetGeneration()))
 				kube.RequireKept(s.t, text, promise)
 			}
 		}
@@ -42,15 +43,25 @@ func (s *scene) promiseOf(kube *kubetest.Cluster, row *fsmpb.Certificate) ([]byt
 	p := kubetest.Promise{User: cloud.GetUser(), LogsInAs: cloud.GetUser() + ":", Namespace: cloud.GetNamespace()}
 	for _, g := range cloud.GetPlan().GetPermissions() {
 		rule := rbac.PolicyRule{
-			APIGroups: g.GetApiGroups(), Resources: g.GetResources(), Verbs: g.GetVerbs(), ResourceNames: g.GetResourceNames(),
+			APIGroups:     g.GetApiGroups(),
+			Resources:     g.GetResources(),
+			Verbs:         g.GetVerbs(),
+			ResourceNames: g.GetResourceNames(),
 		}
 		if len(rule.APIGroups) == 0 {
 			rule.APIGroups = []string{""}
 		}
-		p.Grants = append(p.Grants, kubetest.Grant{Namespace: g.GetNamespace(), Rule: rule, Users: g.GetUsers(), Groups: g.GetGroups()})
+		p.Grants = append(p.Grants, kubetest.Grant{
+			Namespace: g.GetNamespace(), Rule: rule, Users: g.GetUsers(), Groups: g.GetGroups(),
+		})
 	}
 	for _, g := range fsm.PlannedSettings(cloud).GetClusterRoles() {
-		p.Grants = append(p.Grants, kubetest.Grant{Namespace: p.Namespace, ClusterRole: g.GetName(), Users: g.GetUsers(), Groups: g.GetGroups()})
+		p.Grants = append(p.Grants, kubetest.Grant{
+			Namespace:   p.Namespace,
+			ClusterRole: g.GetName(),
+			Users:       g.GetUsers(),
+			Groups:      g.GetGroups(),
+		})
 	}
 	if row.GetAccountRevision() == 0 {
 		return s.renderKubeconfig(row, ""), p

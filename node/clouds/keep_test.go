@@ -16,7 +16,12 @@ import (
 
 func (s *scene) terminateKeeping(cloud string) {
 	s.t.Helper()
-	act := &fsmpb.ActOnCloud{Project: project, Cloud: cloud, Action: fsmpb.ActOnCloud_ACTION_TERMINATE, KeepNamespace: true}
+	act := &fsmpb.ActOnCloud{
+		Project:       project,
+		Cloud:         cloud,
+		Action:        fsmpb.ActOnCloud_ACTION_TERMINATE,
+		KeepNamespace: true,
+	}
 	s.propose(fsmpb.NewCommand(act))
 }
 
@@ -37,7 +42,8 @@ func testNamespaceKept(t *testing.T, s *scene) {
 	claim := &core.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "database"}}
 	claim.Spec.AccessModes = []core.PersistentVolumeAccessMode{core.ReadWriteOnce}
 	claim.Spec.Resources.Requests = core.ResourceList{core.ResourceStorage: resource.MustParse("1Gi")}
-	must(s.admin(0).CoreV1().PersistentVolumeClaims(s.namespace("c")).Create(t.Context(), claim, metav1.CreateOptions{}))(t)
+	must(s.admin(0).CoreV1().PersistentVolumeClaims(s.namespace("c")).Create(t.Context(), claim,
+		metav1.CreateOptions{}))(t)
 	preview := func(keep bool) NamespaceFate { return d.NamespaceFate(t.Context(), s.View(), s.row("c", 0), keep) }
 	require.Equal(t, NamespaceFate{Deleted: true, VolumeClaims: []string{"database"}}, preview(false))
 	require.False(t, preview(true).Deleted)
@@ -75,7 +81,9 @@ func testKeptWithoutItsCloud(t *testing.T, s *scene) {
 		s.act("c", fsmpb.ActOnCloud_ACTION_STOP)
 		s.delete(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: s.get("c")}})
 		if registeredAgain {
-			s.delete(&fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: s.View().KubernetesCluster(provider, clusterName(0))}})
+			s.delete(&fsmpb.Object{Kind: &fsmpb.Object_Cluster{
+				Cluster: s.View().KubernetesCluster(provider, clusterName(0)),
+			}})
 			s.register(clusterName(0), s.kube[0].AdminKubeconfig, false)
 		}
 		d, _ := s.lead(frequentDriftChecks)
@@ -108,12 +116,14 @@ func testTooLateToKeep(t *testing.T, s *scene) {
 	s.awaitUp("c")
 	setFinalizers := func(list string) {
 		patch := []byte(`{"metadata":{"finalizers":` + list + `}}`)
-		must(s.admin(0).CoreV1().Namespaces().Patch(t.Context(), s.namespace("c"), types.MergePatchType, patch, metav1.PatchOptions{}))(t)
+		must(s.admin(0).CoreV1().Namespaces().Patch(t.Context(), s.namespace("c"),
+			types.MergePatchType, patch, metav1.PatchOptions{}))(t)
 	}
 	setFinalizers(`["example.org/wait"]`)
 	s.terminate("c")
 	s.awaitCode("c", 0, CodeNamespaceTerminating)
-	require.Equal(t, NamespaceFate{Deleted: true, Reason: alreadyDeleting}, d.NamespaceFate(t.Context(), s.View(), s.row("c", 0), true))
+	require.Equal(t, NamespaceFate{Deleted: true, Reason: alreadyDeleting},
+		d.NamespaceFate(t.Context(), s.View(), s.row("c", 0), true))
 	setFinalizers("null")
 }
 
@@ -138,7 +148,9 @@ func testKeptThroughAnotherRegistration(t *testing.T, s *scene) {
 		s.terminate("c")
 		s.act("c", fsmpb.ActOnCloud_ACTION_STOP)
 		s.delete(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: s.get("c")}})
-		s.delete(&fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: s.View().KubernetesCluster(provider, clusterName(0))}})
+		s.delete(&fsmpb.Object{
+			Kind: &fsmpb.Object_Cluster{Cluster: s.View().KubernetesCluster(provider, clusterName(0))},
+		})
 		d, _ := s.lead(frequentDriftChecks)
 		s.awaitDriftChecks(d, "d", 2)
 		require.Nil(t, s.requireNamespace().DeletionTimestamp, creator)

@@ -97,7 +97,8 @@ func (k *keyGenerator) run(ctx context.Context, id keyID) {
 			continue
 		}
 		if ctx.Err() == nil {
-			k.controller.log.Warn("key generation failed", "cloud", id.project+"/"+id.cloud, "generation", id.generation, "error", err)
+			k.controller.log.Warn("key generation failed",
+				"cloud", id.project+"/"+id.cloud, "generation", id.generation, "error", err)
 		}
 		k.mu.Lock()
 		k.reasons[id] = explain(err)
@@ -155,10 +156,11 @@ func (k *keyGenerator) install(ctx context.Context, cloud *fsmpb.LogicalCloud, k
 	}
 	plain := key.PKCS8()
 	defer clear(plain)
-	_, err = seal.ProposeSealed(ctx, k.controller.cfg.Secrets.sealer, k.session, func(ring *seal.Keyring) (*fsmpb.Command, error) {
-		err := encryptKey(ring, command, plain)
-		return &fsmpb.Command{Caller: fsmpb.ControllerCaller(auditName), Body: fsmpb.BodyOf(command)}, err
-	})
+	_, err = seal.ProposeSealed(ctx, k.controller.cfg.Secrets.sealer, k.session,
+		func(ring *seal.Keyring) (*fsmpb.Command, error) {
+			err := encryptKey(ring, command, plain)
+			return &fsmpb.Command{Caller: fsmpb.ControllerCaller(auditName), Body: fsmpb.BodyOf(command)}, err
+		})
 	if err != nil {
 		return fmt.Errorf("install key of logical cloud %s/%s: %w", command.GetProject(), command.GetCloud(), err)
 	}

@@ -69,10 +69,13 @@ func newScene(t testing.TB, kube ...*kubetest.Cluster) *scene {
 	s.secrets = NewSecrets(s.sealer, s)
 	s.cfg = Config{Secrets: s.secrets, RetryMin: 20 * time.Millisecond, RetryMax: 500 * time.Millisecond}
 	if testing.Verbose() && os.Getenv("DUTY_LOG") != "" {
-		s.cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("scene", s.id())
+		s.cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).
+			With("scene", s.id())
 	}
 	s.put(false, &fsmpb.Object{Kind: &fsmpb.Object_Project{Project: &fsmpb.Project{Metadata: named(project)}}})
-	s.put(false, &fsmpb.Object{Kind: &fsmpb.Object_Provider{Provider: &fsmpb.ClusterProvider{Metadata: named(provider)}}})
+	s.put(false, &fsmpb.Object{
+		Kind: &fsmpb.Object_Provider{Provider: &fsmpb.ClusterProvider{Metadata: named(provider)}},
+	})
 	for i, k := range kube {
 		s.register(clusterName(i), k.AdminKubeconfig, false)
 	}
@@ -145,9 +148,16 @@ func (s *scene) registerText(name string, text []byte, replace bool, changes ...
 	s.t.Helper()
 	c, err := kubeconfig.Parse(text)
 	require.NoError(s.t, err)
-	put := &fsmpb.PutObject{Replace: replace, Object: &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{
-		Provider: provider, Metadata: named(name), Server: c.Server, Authority: string(c.CA), TlsServerName: c.TLSServerName,
-	}}}}
+	put := &fsmpb.PutObject{
+		Replace: replace,
+		Object: &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{
+			Provider:      provider,
+			Metadata:      named(name),
+			Server:        c.Server,
+			Authority:     string(c.CA),
+			TlsServerName: c.TLSServerName,
+		}}},
+	}
 	for _, change := range changes {
 		change(put.GetObject().GetCluster())
 	}
@@ -166,7 +176,10 @@ func (s *scene) cloud(name string, clusters []int, changes ...func(*fsmpb.Logica
 	s.put(false, &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: c}})
 	s.permit(name, "pods", c.GetNamespace(), "pods")
 	s.put(false, &fsmpb.Object{Kind: &fsmpb.Object_Quota{Quota: &fsmpb.ClusterQuota{
-		Project: project, Cloud: name, Metadata: named("quota"), Hard: map[string]string{"limits.cpu": "4", "pods": "10"},
+		Project:  project,
+		Cloud:    name,
+		Metadata: named("quota"),
+		Hard:     map[string]string{"limits.cpu": "4", "pods": "10"},
 	}}})
 	for _, k := range clusters {
 		s.refer(name, k)
@@ -177,10 +190,12 @@ func (s *scene) namespace(name string) string { return strings.ToLower(s.id() + 
 
 func (s *scene) permit(cloud, name, namespace string, resources ...string) {
 	s.t.Helper()
-	s.put(s.View().UserPermission(project, cloud, name) != nil, &fsmpb.Object{Kind: &fsmpb.Object_Permission{Permission: &fsmpb.UserPermission{
-		Project: project, Cloud: cloud, Metadata: named(name), Namespace: namespace,
-		ApiGroups: []string{""}, Resources: resources, Verbs: []string{"get", "list"},
-	}}})
+	s.put(s.View().UserPermission(project, cloud, name) != nil, &fsmpb.Object{
+		Kind: &fsmpb.Object_Permission{Permission: &fsmpb.UserPermission{
+			Project: project, Cloud: cloud, Metadata: named(name), Namespace: namespace,
+			ApiGroups: []string{""}, Resources: resources, Verbs: []string{"get", "list"},
+		}},
+	})
 }
 
 func ref(k int) string { return fmt.Sprintf("ref%d", k) }
@@ -245,7 +260,8 @@ func (s *scene) eventually(done func() bool, cloud, format string, args ...any) 
 	deadline := time.Now().Add(s.patience)
 	for !done() {
 		if time.Now().After(deadline) {
-			require.Fail(s.t, fmt.Sprintf(format, args...), "%s is %s\n%v", cloud, fsm.StateText(s.get(cloud).GetState()),
+			require.Fail(s.t, fmt.Sprintf(format, args...), "%s is %s\n%v",
+				cloud, fsm.StateText(s.get(cloud).GetState()),
 				slices.Collect(s.View().Certificates(project, cloud)))
 		}
 		<-time.After(pollInterval)

@@ -42,6 +42,7 @@ func testKubeconfigWorks(t *testing.T, s *scene) {
 		return response.StatusCode
 	}
 	// A real API server applies a new binding a moment later.
-	s.eventually(func() bool { return listPods(s.namespace("c")) == http.StatusOK }, "c", "its user should list its pods")
+	s.eventually(func() bool { return listPods(s.namespace("c")) == http.StatusOK }, "c",
+		"its user should list its pods")
 	require.Equal(t, http.StatusForbidden, listPods("default"))
 }

@@ -23,7 +23,11 @@ const enforce = "pod-security.kubernetes.io/enforce"
 
 // applyNamespace creates the namespace of the cloud c as a client-side apply does.
 func (s *scene) applyNamespace(manager string, labels map[string]string) *core.Namespace {
-	n := &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.namespace("c"), Labels: labels, Annotations: map[string]string{"owner": "ops"}}}
+	n := &core.Namespace{ObjectMeta: metav1.ObjectMeta{
+		Name:        s.namespace("c"),
+		Labels:      labels,
+		Annotations: map[string]string{"owner": "ops"},
+	}}
 	text, err := json.Marshal(n)
 	require.NoError(s.t, err)
 	n.Annotations[core.LastAppliedConfigAnnotation] = string(text)
@@ -47,7 +51,13 @@ func (s *scene) remarks() string { return strings.Join(s.row("c", 0).GetRemarks(
 
 func testLabelsFromEMCO(t *testing.T, s *scene) {
 	t.Helper()
-	s.applyNamespace("rsync", map[string]string{enforce: "baseline", "team": "a", "old": "x", "unknown": "y", monitor.Label: "1"})
+	s.applyNamespace("rsync", map[string]string{
+		enforce:       "baseline",
+		"team":        "a",
+		"old":         "x",
+		"unknown":     "y",
+		monitor.Label: "1",
+	})
 	s.lead()
 	s.cloud("c", []int{0}, withLabels(map[string]string{enforce: "baseline", "team": "b", "old": "x"}))
 	s.instantiate("c")
@@ -75,13 +85,17 @@ func testLabelOfTwoParties(t *testing.T, s *scene) {
 	require.Equal(t, "prod", s.relabel(nil)["env"])
 	require.Regexp(t, `^labels stay.*: env=prod$`, s.remarks())
 	patch := []byte(`{"metadata":{"labels":{"env":null}}}`)
-	must(s.admin(0).CoreV1().Namespaces().Patch(t.Context(), s.namespace("c"), types.MergePatchType, patch, metav1.PatchOptions{}))(t)
+	must(s.admin(0).CoreV1().Namespaces().Patch(t.Context(), s.namespace("c"), types.MergePatchType,
+		patch, metav1.PatchOptions{}))(t)
 	s.eventually(func() bool { return s.remarks() == "" }, "c", "the remark should end")
 
 	s.relabel(map[string]string{"tier": "1"})
-	s.cloud("d", []int{0}, withLabels(map[string]string{"tier": "2"}), func(c *fsmpb.LogicalCloud) { c.Namespace = s.namespace("c") })
+	s.cloud("d", []int{0}, withLabels(map[string]string{"tier": "2"}), func(c *fsmpb.LogicalCloud) {
+		c.Namespace = s.namespace("c")
+	})
 	s.instantiate("d")
-	s.eventually(func() bool { return strings.HasSuffix(s.remarks(), "other values: tier=1") }, "c", "its label is overruled")
+	s.eventually(func() bool { return strings.HasSuffix(s.remarks(), "other values: tier=1") }, "c",
+		"its label is overruled")
 }
 
 func testDefaults(t *testing.T, s *scene) {
@@ -120,12 +134,19 @@ func testDefaults(t *testing.T, s *scene) {
 func testOtherClusterBehindRsync(t *testing.T, s *scene) {
 	t.Helper()
 	config := must(json.Marshal(rsync.Config{}))(t)
-	edge := &fsmpb.Object{Kind: &fsmpb.Object_Provider{Provider: &fsmpb.ClusterProvider{Metadata: named("edge"), Rsync: &fsmpb.Rsync{}}}}
+	edge := &fsmpb.Object{Kind: &fsmpb.Object_Provider{
+		Provider: &fsmpb.ClusterProvider{Metadata: named("edge"), Rsync: &fsmpb.Rsync{}},
+	}}
 	must(s.secrets.PutProvider(t.Context(), &fsmpb.PutObject{Object: edge}, config, nil, ""))(t)
 	register := func(server, ca int, replace bool) {
 		at := s.View().KubernetesCluster(provider, clusterName(server))
 		of := s.View().KubernetesCluster(provider, clusterName(ca))
-		k := &fsmpb.KubernetesCluster{Provider: "edge", Metadata: named("site"), Server: at.GetServer(), Authority: of.GetAuthority()}
+		k := &fsmpb.KubernetesCluster{
+			Provider:  "edge",
+			Metadata:  named("site"),
+			Server:    at.GetServer(),
+			Authority: of.GetAuthority(),
+		}
 		put := &fsmpb.PutObject{Object: &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: k}}, Replace: replace}
 		must(s.secrets.PutCluster(t.Context(), put, []byte("never opened"), nil, ""))(t)
 	}

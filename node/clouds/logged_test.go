@@ -35,8 +35,11 @@ func testResultIsLogged(t *testing.T, s *scene) {
 	s.awaitUp("c")
 	s.terminate("c")
 	s.awaitTerminated("c")
-	for _, message := range []string{"logical cloud certificate stored", "logical cloud objects applied", "logical cloud removed from cluster"} {
-		require.Eventually(t, func() bool { return len(linesWith(lines, message)) == 1 }, patience, pollInterval, message)
+	for _, message := range []string{
+		"logical cloud certificate stored", "logical cloud objects applied", "logical cloud removed from cluster",
+	} {
+		require.Eventually(t, func() bool { return len(linesWith(lines, message)) == 1 }, patience,
+			pollInterval, message)
 	}
 }
 

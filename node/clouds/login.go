@@ -34,7 +34,8 @@ func (w *clusterWorker) checkLogins(ctx context.Context, c *clusterConnection) e
 		}
 		switch err := w.logIn(ctx, c, cloudOf(view, row), []byte(row.GetPem())); {
 		case errors.Is(err, errNotAuthenticated):
-			w.log.Warn("certificate no longer accepted", "certificate", rowKeyOf(row).String(), "serial", row.GetSerial())
+			w.log.Warn("certificate no longer accepted",
+				"certificate", rowKeyOf(row).String(), "serial", row.GetSerial())
 			o := newObservation(row, fsmpb.CertificateObservation_KIND_REJECTED,
 				reason{CodeRejected, "the cluster no longer accepts the certificate: requesting another one"})
 			o.Serial = row.GetSerial()
@@ -64,7 +65,9 @@ func issuerOf(text string) string {
 
 // logIn tests a certificate chain by logging in to the API server as the cloud's user. It decrypts
 // the user's key to do so.
-func (w *clusterWorker) logIn(ctx context.Context, c *clusterConnection, cloud *fsmpb.LogicalCloud, chain []byte) error {
+func (w *clusterWorker) logIn(
+	ctx context.Context, c *clusterConnection, cloud *fsmpb.LogicalCloud, chain []byte,
+) error {
 	der, err := w.cfg.Secrets.CloudKey(ctx, cloud)
 	if err != nil {
 		return err
@@ -78,7 +81,9 @@ func (w *clusterWorker) logIn(ctx context.Context, c *clusterConnection, cloud *
 	return c.logInWithCertificate(ctx, cloud.GetKey().GetCommonName(), key, chain)
 }
 
-func (c *clusterConnection) logInWithCertificate(ctx context.Context, user string, key certificate.Key, chain []byte) error {
+func (c *clusterConnection) logInWithCertificate(
+	ctx context.Context, user string, key certificate.Key, chain []byte,
+) error {
 	text := key.PEM()
 	defer clear(text)
 	return c.authenticate(ctx, credential{user: user, chain: chain, key: text})

@@ -37,8 +37,10 @@ func testJudge(t *testing.T, s *scene) {
 	s.awaitUp("c")
 	require.True(t, s.isReady())
 	for verdict, change := range map[string]func(*kubetest.Promise){
-		"logs in as user:":              func(p *kubetest.Promise) { p.LogsInAs = "bob:" },
-		"missing rights":                func(p *kubetest.Promise) { p.Grants = append(p.Grants, kubetest.Grant{ClusterRole: "cluster-admin"}) },
+		"logs in as user:": func(p *kubetest.Promise) { p.LogsInAs = "bob:" },
+		"missing rights": func(p *kubetest.Promise) {
+			p.Grants = append(p.Grants, kubetest.Grant{ClusterRole: "cluster-admin"})
+		},
 		"surplus rights in " + s.id():   func(p *kubetest.Promise) { p.Grants[0].Users = []string{"bob"} },
 		"surplus rights in kube-system": func(p *kubetest.Promise) { p.Grants[1].Namespace = p.Namespace },
 	} {
@@ -46,7 +48,8 @@ func testJudge(t *testing.T, s *scene) {
 		change(&promise)
 		require.ErrorContains(t, s.kube[0].Judge(t.Context(), text, promise), verdict)
 	}
-	require.ErrorContains(t, s.kube[0].Judge(t.Context(), s.renderKubeconfig(s.row("c", 0), "unknown"), kubetest.Promise{}), "no login")
+	require.ErrorContains(t,
+		s.kube[0].Judge(t.Context(), s.renderKubeconfig(s.row("c", 0), "unknown"), kubetest.Promise{}), "no login")
 }
 
 func testGateway(t *testing.T, s *scene) {
@@ -120,7 +123,9 @@ func testUserEndpoint(t *testing.T, s *scene) {
 func testEndpointWithAnotherCA(t *testing.T, s *scene) {
 	t.Helper()
 	direct := must(os.ReadFile(s.kube[0].AdminKubeconfig))(t)
-	s.registerText(clusterName(0), direct, true, func(k *fsmpb.KubernetesCluster) { k.UserEndpoint = s.kube[1].Admin.Host })
+	s.registerText(clusterName(0), direct, true, func(k *fsmpb.KubernetesCluster) {
+		k.UserEndpoint = s.kube[1].Admin.Host
+	})
 	s.lead()
 	s.awaitHealth("")
 	s.cloud("c", []int{0})
@@ -138,7 +143,9 @@ func testLoginWithoutVerdict(t *testing.T, s *scene) {
 	s.instantiate("c")
 	s.awaitUp("c")
 	for status, cause := range map[int]string{
-		http.StatusBadRequest: "status 400", http.StatusBadGateway: "status 502", http.StatusOK: "not from a Kubernetes API server",
+		http.StatusBadRequest: "status 400",
+		http.StatusBadGateway: "status 502",
+		http.StatusOK:         "not from a Kubernetes API server",
 	} {
 		_, gateway := s.kube[0].GatewayWith(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(status)
@@ -168,7 +175,10 @@ func testOnlyPeopleLogIn(t *testing.T, s *scene) {
 	s.instantiate("c")
 	s.awaitUp("c")
 	require.Empty(t, s.row("c", 0).GetPem())
-	for status, code := range map[int]string{http.StatusBadGateway: CodeLoginFailed, http.StatusUnauthorized: CodeLoginRefused} {
+	for status, code := range map[int]string{
+		http.StatusBadGateway:   CodeLoginFailed,
+		http.StatusUnauthorized: CodeLoginRefused,
+	} {
 		_, gateway := s.kube[0].GatewayWith(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
 		s.registerText(clusterName(0), gateway, true)
 		s.awaitHealth(code)

@@ -27,14 +27,18 @@ type metrics struct {
 }
 
 var (
-	descCertificates = gauge.Desc("cloud_certificates", "Certificates of logical clouds, by state, on the leader.", "state")
-	descClouds       = gauge.Desc("cloud_clouds", "Logical clouds, by state, on the leader.", "state")
-	descWaits        = gauge.Desc("cloud_waits", "Waiting certificates and objects of logical clouds, by reason, on the leader.", "code")
+	descCertificates = gauge.Desc("cloud_certificates",
+		"Certificates of logical clouds, by state, on the leader.", "state")
+	descClouds = gauge.Desc("cloud_clouds", "Logical clouds, by state, on the leader.", "state")
+	descWaits  = gauge.Desc("cloud_waits",
+		"Waiting certificates and objects of logical clouds, by reason, on the leader.", "code")
 	descClusterState = gauge.Desc("kubernetes_cluster_state",
-		"1 for the state of a registered Kubernetes cluster: ready, or why not; on the leader.", "provider", "cluster", "state")
+		"1 for the state of a registered Kubernetes cluster: ready, or why not; on the leader.",
+		"provider", "cluster", "state")
 	descClusterExpiry = gauge.Desc("kubernetes_cluster_credential_expiry_timestamp_seconds",
 		"Expiry of the registered certificate or token, on the leader.", "provider", "cluster")
-	descExpiry = gauge.Desc("cloud_certificate_first_expiry_timestamp_seconds", "Earliest expiry of a current certificate.")
+	descExpiry = gauge.Desc("cloud_certificate_first_expiry_timestamp_seconds",
+		"Earliest expiry of a current certificate.")
 )
 
 func newMetrics(registry prometheus.Registerer, _ *Controller) (*metrics, error) {
@@ -49,22 +53,30 @@ func newMetrics(registry prometheus.Registerer, _ *Controller) (*metrics, error)
 			Buckets: prometheus.ExponentialBuckets(0.02, 2.5, 12),
 		}),
 		foreign: prometheus.NewCounter(prometheus.CounterOpts{
-			Namespace: "keysteward", Name: "cloud_foreign_requests_total", Help: "CSRs of other parties under the name of one of ours.",
+			Namespace: "keysteward",
+			Name:      "cloud_foreign_requests_total",
+			Help:      "CSRs of other parties under the name of one of ours.",
 		}),
 		personTokens: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "keysteward", Name: "cloud_person_tokens_total",
-			Help: "Tokens issued for people who sign in. The audit log has only the first of each person, cloud and session.",
+			Help: "Tokens issued for people who sign in. " +
+				"The audit log has only the first of each person, cloud and session.",
 		}),
 		driftChecks: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: "keysteward", Name: "cloud_sweeps_total", Help: "Drift checks of Kubernetes clusters, by result.",
+			Namespace: "keysteward",
+			Name:      "cloud_sweeps_total",
+			Help:      "Drift checks of Kubernetes clusters, by result.",
 		}, []string{"result"}),
 		driftObjects: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "keysteward", Name: "cloud_swept_total",
-			Help: "Objects that drift checks deleted as unused, reapplied as missing or changed, or skipped as created by a newer cluster state.",
+			Help: "Objects that drift checks deleted as unused, " +
+				"reapplied as missing or changed, or skipped as created by a newer cluster state.",
 		}, []string{"what"}),
 	}
 	var errs []error
-	for _, c := range []prometheus.Collector{m, m.up, m.issued, m.foreign, m.personTokens, m.driftChecks, m.driftObjects} {
+	for _, c := range []prometheus.Collector{
+		m, m.up, m.issued, m.foreign, m.personTokens, m.driftChecks, m.driftObjects,
+	} {
 		errs = append(errs, registry.Register(c))
 	}
 	if err := errors.Join(errs...); err != nil {
@@ -91,7 +103,9 @@ func (m *metrics) setReachable(key clusterKey, up bool) {
 
 // Describe implements prometheus.Collector.
 func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descCertificates, descClouds, descWaits, descExpiry, descClusterState, descClusterExpiry} {
+	for _, d := range []*prometheus.Desc{
+		descCertificates, descClouds, descWaits, descExpiry, descClusterState, descClusterExpiry,
+	} {
 		ch <- d
 	}
 }

@@ -34,7 +34,8 @@ func (r *csrTask) obtainFromMonitor(ctx context.Context) error {
 	for began := time.Now(); sleep.UnlessCalled(ctx, pollPause(began), nil); {
 		status, err := r.c.monitor.Status(ctx, r.wanted.Name)
 		if apierrors.IsNotFound(err) {
-			return r.fail(ctx, reason{CodeRequestGone, "CSR " + r.wanted.Name + " has no ResourceBundleState: creating another one"})
+			return r.fail(ctx,
+				reason{CodeRequestGone, "CSR " + r.wanted.Name + " has no ResourceBundleState: creating another one"})
 		}
 		if err != nil {
 			return fmt.Errorf("get ResourceBundleState of CSR %s: %w", r.wanted.Name, err)
@@ -59,7 +60,9 @@ func (r *csrTask) submitForMonitor(ctx context.Context) error {
 	got, err := r.c.createApproved(ctx, r.wanted, r.worker.cfg.Now())
 	switch {
 	case apierrors.IsAlreadyExists(err), apierrors.IsConflict(err):
-		return r.fail(ctx, reason{CodePendingApproval, "CSR " + r.wanted.Name + " cannot be read before its approval: creating another one"})
+		return r.fail(ctx, reason{
+			CodePendingApproval, "CSR " + r.wanted.Name + " cannot be read before its approval: creating another one",
+		})
 	case errors.Is(err, certificate.ErrForeign), errors.Is(err, certificate.ErrRequest):
 		return r.fail(ctx, reason{CodeForeignRequest, err.Error()})
 	case apierrors.IsForbidden(err):
@@ -80,7 +83,8 @@ func (c *clusterConnection) createApproved(
 	csr := certificate.Object(wanted)
 	switch err := c.monitor.Track(ctx, csr); {
 	case apierrors.IsNotFound(err):
-		return nil, reasonErrorf(CodeMonitorSilent, "the cluster has no %s.%s: install EMCO's monitor, or register it with --csr-status watch",
+		return nil, reasonErrorf(CodeMonitorSilent,
+			"the cluster has no %s.%s: install EMCO's monitor, or register it with --csr-status watch",
 			monitor.Resource, monitor.Group)
 	case err != nil:
 		return nil, fmt.Errorf("create ResourceBundleState of CSR %s: %w", wanted.Name, err)
@@ -99,7 +103,9 @@ func (c *clusterConnection) createApproved(
 // handleUnsigned handles a CSR that has no certificate yet. After SilentAfter, it reports the
 // delay. After FailAfter, it abandons the CSR, because the CSR may have been deleted or EMCO's
 // monitor may have missed the certificate.
-func (r *csrTask) handleUnsigned(ctx context.Context, got *certificates.CertificateSigningRequest, waited time.Duration) error {
+func (r *csrTask) handleUnsigned(
+	ctx context.Context, got *certificates.CertificateSigningRequest, waited time.Duration,
+) error {
 	if waited > r.worker.cfg.FailAfter {
 		return r.fail(ctx, unsignedReason(r.wanted, got))
 	}
@@ -111,14 +117,22 @@ func (r *csrTask) handleUnsigned(ctx context.Context, got *certificates.Certific
 
 func unsignedReason(wanted certificate.Wanted, got *certificates.CertificateSigningRequest) reason {
 	if state, _ := certificate.Progress(wanted, got); state == certificate.StateApproved {
-		return reason{CodeSignerSilent, "monitor reports CSR " + wanted.Name + " as approved, but no certificate of signer " + certificate.Signer}
+		return reason{
+			CodeSignerSilent,
+			"monitor reports CSR " + wanted.Name + " as approved, but no certificate of signer " + certificate.Signer,
+		}
 	}
-	return reason{CodeMonitorSilent, "EMCO's monitor has not reported the approved CSR " + wanted.Name + ": check that it runs in the cluster"}
+	return reason{
+		CodeMonitorSilent,
+		"EMCO's monitor has not reported the approved CSR " + wanted.Name + ": check that it runs in the cluster",
+	}
 }
 
 // signThroughMonitor creates and approves a test CSR, and returns the certificate once EMCO's
 // monitor reports it. It deletes the CSR afterwards.
-func (w *clusterWorker) signThroughMonitor(ctx context.Context, c *clusterConnection, wanted certificate.Wanted) ([]byte, error) {
+func (w *clusterWorker) signThroughMonitor(
+	ctx context.Context, c *clusterConnection, wanted certificate.Wanted,
+) ([]byte, error) {
 	defer func() { _ = c.deleteTracked(ctx, wanted.Name) }()
 	if _, err := c.createApproved(ctx, wanted, w.cfg.Now()); err != nil {
 		return nil, err
@@ -137,7 +151,9 @@ func (w *clusterWorker) signThroughMonitor(ctx context.Context, c *clusterConnec
 	}
 }
 
-func (c *clusterConnection) listRequests(ctx context.Context, o metav1.ListOptions) (*certificates.CertificateSigningRequestList, error) {
+func (c *clusterConnection) listRequests(
+	ctx context.Context, o metav1.ListOptions,
+) (*certificates.CertificateSigningRequestList, error) {
 	if c.monitor == nil {
 		return c.requests.List(ctx, o)
 	}

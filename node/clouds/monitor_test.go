@@ -34,7 +34,8 @@ func testWithoutCRD(t *testing.T, s *scene, kubeconfigFile string) {
 // awaitSigned returns the pending CSR of the cloud c once it has a certificate.
 func (s *emco) awaitSigned() (csr entry) {
 	s.eventually(func() bool {
-		csr, _ = s.admin(0).CertificatesV1().CertificateSigningRequests().Get(s.t.Context(), s.row("c", 0).GetRequestName(), metav1.GetOptions{})
+		csr, _ = s.admin(0).CertificatesV1().CertificateSigningRequests().Get(s.t.Context(),
+			s.row("c", 0).GetRequestName(), metav1.GetOptions{})
 		return len(csr.Status.Certificate) > 0
 	}, "c", "it should be signed")
 	return csr
@@ -132,7 +133,8 @@ func testMonitorNameTaken(t *testing.T, s emco) {
 	request := must(certificate.Request(must(certificate.GenerateKey(certificate.ECDSAP256))(t), "other"))(t)
 	csrs := s.admin(0).CertificatesV1().CertificateSigningRequests()
 	name := s.row("c", 0).GetRequestName()
-	must(csrs.Create(t.Context(), certificate.Object(certificate.Wanted{Name: name, Request: request}), metav1.CreateOptions{}))(t)
+	must(csrs.Create(t.Context(), certificate.Object(certificate.Wanted{Name: name, Request: request}),
+		metav1.CreateOptions{}))(t)
 	s.lead(noDriftChecks)
 	s.requireAccess("user")
 	require.Empty(t, must(csrs.Get(t.Context(), name, metav1.GetOptions{}))(t).Status.Conditions)

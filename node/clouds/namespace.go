@@ -70,7 +70,9 @@ func (m namespaceMeta) isSetOn(n *core.Namespace) bool {
 // mergedNamespaceMeta merges what the clouds in this Kubernetes cluster set on a namespace, leaving
 // out the ignored clouds. usedBy is a sentence for operators that says which cloud uses, or may
 // use, the namespace. It is empty if there is no such cloud.
-func (w *clusterWorker) mergedNamespaceMeta(view *fsm.View, namespace string, ignored ...cloudName) (wanted namespaceMeta, usedBy string) {
+func (w *clusterWorker) mergedNamespaceMeta(
+	view *fsm.View, namespace string, ignored ...cloudName,
+) (wanted namespaceMeta, usedBy string) {
 	wanted = newNamespaceMeta()
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, k clusterMatch) {
 		cloud := view.Cloud(row.GetProject(), row.GetCloud())
@@ -81,7 +83,8 @@ func (w *clusterWorker) mergedNamespaceMeta(view *fsm.View, namespace string, ig
 			usedBy = "another logical cloud uses it"
 			wanted.add(plannedMeta(cloud))
 		case usedBy == "":
-			usedBy = "a logical cloud uses it in " + row.GetProvider() + "/" + row.GetCluster() + ", which may be the same Kubernetes cluster"
+			usedBy = "a logical cloud uses it in " + row.GetProvider() + "/" + row.GetCluster() +
+				", which may be the same Kubernetes cluster"
 		}
 	})
 	return wanted, usedBy
@@ -93,7 +96,9 @@ func (w *clusterWorker) mergedNamespaceMeta(view *fsm.View, namespace string, ig
 //
 // The namespace is returned if access to it may be granted. That can be so despite an error: if we
 // have labeled the namespace before, a change that fails must not lock its users out.
-func (w *clusterWorker) prepareNamespace(ctx context.Context, c *clusterConnection, cloud *fsmpb.LogicalCloud) (*core.Namespace, error) {
+func (w *clusterWorker) prepareNamespace(
+	ctx context.Context, c *clusterConnection, cloud *fsmpb.LogicalCloud,
+) (*core.Namespace, error) {
 	name := cloud.GetNamespace()
 	defer w.lockNamespace(name)()
 	view := w.session.View()
@@ -123,7 +128,9 @@ func (w *clusterWorker) prepareNamespace(ctx context.Context, c *clusterConnecti
 
 // removeOtherRegistration removes annotationRegistration if it names another registration. The
 // drift check of that one could otherwise delete the namespace after this one was moved or deleted.
-func (w *clusterWorker) removeOtherRegistration(ctx context.Context, c *clusterConnection, n *core.Namespace) (*core.Namespace, error) {
+func (w *clusterWorker) removeOtherRegistration(
+	ctx context.Context, c *clusterConnection, n *core.Namespace,
+) (*core.Namespace, error) {
 	if named := n.Annotations[annotationRegistration]; named == "" || named == w.key.String() {
 		return n, nil
 	}
@@ -136,7 +143,11 @@ func (w *clusterWorker) removeOtherRegistration(ctx context.Context, c *clusterC
 func (c *clusterConnection) createNamespace(
 	ctx context.Context, cloud *fsmpb.LogicalCloud, id string, through clusterKey, wanted namespaceMeta,
 ) (*core.Namespace, error) {
-	meta := metav1.ObjectMeta{Name: cloud.GetNamespace(), Labels: maps.Clone(wanted.labels), Annotations: maps.Clone(wanted.annotations)}
+	meta := metav1.ObjectMeta{
+		Name:        cloud.GetNamespace(),
+		Labels:      maps.Clone(wanted.labels),
+		Annotations: maps.Clone(wanted.annotations),
+	}
 	meta.Labels[certificate.LabelManagedBy] = certificate.ManagedBy
 	meta.Labels[certificate.LabelClusterID] = id
 	meta.Labels[certificate.LabelGeneration] = strconv.FormatUint(cloud.GetGeneration(), 10)
@@ -157,21 +168,29 @@ func namespaceConfiguration(meta kubeclient.ApplyMeta) *kubeclient.ApplyConfigur
 // changeNamespace sets labels and annotations, and removes any others that we set earlier. It
 // overwrites the values of other parties only in a namespace that we created. It does not set the
 // managed-by label, because another party may manage the namespace.
-func (c *clusterConnection) changeNamespace(ctx context.Context, n *core.Namespace, id string, wanted namespaceMeta) (*core.Namespace, error) {
+func (c *clusterConnection) changeNamespace(
+	ctx context.Context, n *core.Namespace, id string, wanted namespaceMeta,
+) (*core.Namespace, error) {
 	if n.Labels[certificate.LabelClusterID] == id && wanted.isSetOn(n) && ownsExactly(n, wanted) {
 		return n, nil
 	}
 	if err := c.removeCreatedFields(ctx, n, wanted); err != nil {
 		return nil, err
 	}
-	meta := kubeclient.ApplyMeta{Name: n.Name, UID: n.UID, Labels: maps.Clone(wanted.labels), Annotations: wanted.annotations}
+	meta := kubeclient.ApplyMeta{
+		Name:        n.Name,
+		UID:         n.UID,
+		Labels:      maps.Clone(wanted.labels),
+		Annotations: wanted.annotations,
+	}
 	meta.Labels[certificate.LabelClusterID] = id
 	options := applyOptions
 	options.Force = n.Annotations[annotationCreatedBy] == id
 	changed, err := c.core.Namespaces().Apply(ctx, namespaceConfiguration(meta), options)
 	switch {
 	case apierrors.HasStatusCause(err, metav1.CauseTypeFieldManagerConflict):
-		return nil, reasonErrorf(CodeLabelTaken, "namespace %s was not created by this cluster, and another party manages a label or "+
+		return nil, reasonErrorf(CodeLabelTaken, "namespace %s was not created by this cluster, "+
+			"and another party manages a label or "+
 			"annotation that the logical cloud sets differently: %s", n.Name, explain(err).detail)
 	case err != nil:
 		return nil, fmt.Errorf("apply namespace %s: %w", n.Name, err)
@@ -181,13 +200,16 @@ func (c *clusterConnection) changeNamespace(ctx context.Context, n *core.Namespa
 
 // patchNamespace merges fields into the metadata of a namespace, unless the namespace has changed
 // since it was read.
-func (c *clusterConnection) patchNamespace(ctx context.Context, n *core.Namespace, manager string, meta map[string]any) (*core.Namespace, error) {
+func (c *clusterConnection) patchNamespace(
+	ctx context.Context, n *core.Namespace, manager string, meta map[string]any,
+) (*core.Namespace, error) {
 	meta["resourceVersion"] = n.ResourceVersion
 	patch, err := json.Marshal(map[string]any{"metadata": meta})
 	if err != nil {
 		return nil, fmt.Errorf("encode the patch of namespace %s: %w", n.Name, err)
 	}
-	patched, err := c.core.Namespaces().Patch(ctx, n.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: manager})
+	patched, err := c.core.Namespaces().Patch(ctx, n.Name, types.MergePatchType, patch,
+		metav1.PatchOptions{FieldManager: manager})
 	if err != nil {
 		return nil, fmt.Errorf("patch namespace %s: %w", n.Name, err)
 	}
@@ -203,8 +225,9 @@ func (c *clusterConnection) getUnshared(ctx context.Context, name, id string) (*
 		return nil, fmt.Errorf("get namespace %s: %w", name, err)
 	}
 	if by := found.Labels[certificate.LabelClusterID]; by != "" && by != id {
-		return nil, reasonErrorf(CodeLabelTaken, "namespace %s is used by a logical cloud of another Keysteward cluster, %s: "+
-			"use another namespace, or find that cloud and %s", name, by, refusaltext.TerminateFirst)
+		return nil, reasonErrorf(CodeLabelTaken, "namespace %s is used by a logical cloud "+
+			"of another Keysteward cluster, %s: use another namespace, or find that cloud and %s",
+			name, by, refusaltext.TerminateFirst)
 	}
 	return found, nil
 }
@@ -223,7 +246,8 @@ const (
 // settings.
 var nonCloudFields = map[string][]string{
 	labelFields: {
-		monitor.Label, core.LabelMetadataName, certificate.LabelClusterID, certificate.LabelManagedBy, certificate.LabelGeneration,
+		monitor.Label, core.LabelMetadataName, certificate.LabelClusterID,
+		certificate.LabelManagedBy, certificate.LabelGeneration,
 	},
 	annotationFields: {annotationCreatedBy, annotationRegistration},
 }

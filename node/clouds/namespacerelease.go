@@ -23,7 +23,9 @@ const (
 // reasonToKeep is the only place that decides whether a namespace is deleted, for a removal and for
 // its preview. It returns "" if the namespace must be deleted. usedBy is from
 // [clusterWorker.mergedNamespaceMeta].
-func (w *clusterWorker) reasonToKeep(ctx context.Context, c *clusterConnection, view *fsm.View, n *core.Namespace, usedBy string) (string, error) {
+func (w *clusterWorker) reasonToKeep(
+	ctx context.Context, c *clusterConnection, view *fsm.View, n *core.Namespace, usedBy string,
+) (string, error) {
 	id := view.Meta().GetClusterId()
 	switch {
 	case n.Annotations[annotationCreatedBy] != id:
@@ -72,7 +74,9 @@ func (c *clusterConnection) usedByOthers(ctx context.Context, found *core.Namesp
 // releaseNamespace deletes a namespace that a cloud has left, or removes what the cloud had set on
 // it. While Kubernetes is still deleting the namespace, it returns an error. kept says why the
 // namespace stays, unless that goes without saying.
-func (w *clusterWorker) releaseNamespace(ctx context.Context, c *clusterConnection, name string) (kept string, err error) {
+func (w *clusterWorker) releaseNamespace(
+	ctx context.Context, c *clusterConnection, name string,
+) (kept string, err error) {
 	defer w.lockNamespace(name)()
 	found, err := c.core.Namespaces().Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
@@ -114,7 +118,9 @@ func (w *clusterWorker) deleteNamespace(ctx context.Context, c *clusterConnectio
 
 // leaveNamespace removes the labels and annotations that no cloud wants any more from a namespace
 // that stays.
-func (w *clusterWorker) leaveNamespace(ctx context.Context, c *clusterConnection, view *fsm.View, n *core.Namespace) (err error) {
+func (w *clusterWorker) leaveNamespace(
+	ctx context.Context, c *clusterConnection, view *fsm.View, n *core.Namespace,
+) (err error) {
 	id := view.Meta().GetClusterId()
 	wanted, usedBy := w.mergedNamespaceMeta(view, n.Name)
 	switch {
@@ -127,7 +133,8 @@ func (w *clusterWorker) leaveNamespace(ctx context.Context, c *clusterConnection
 		claim := map[string]any{certificate.LabelClusterID: nil}
 		_, err = c.patchNamespace(ctx, n, certificate.FieldManager, map[string]any{"labels": claim})
 	case n.Annotations[annotationCreatedBy] != id:
-		_, err = c.core.Namespaces().Apply(ctx, namespaceConfiguration(kubeclient.ApplyMeta{Name: n.Name, UID: n.UID}), applyOptions)
+		_, err = c.core.Namespaces().Apply(ctx,
+			namespaceConfiguration(kubeclient.ApplyMeta{Name: n.Name, UID: n.UID}), applyOptions)
 	}
 	return err
 }

@@ -44,7 +44,11 @@ func (s *Secrets) NextKey(project, name string, action fsmpb.ActOnCloud_Action) 
 }
 
 func generateKey(
-	view *fsm.View, ring *seal.Keyring, algorithm certificate.Algorithm, cloud *fsmpb.LogicalCloud, rows []*fsmpb.Certificate,
+	view *fsm.View,
+	ring *seal.Keyring,
+	algorithm certificate.Algorithm,
+	cloud *fsmpb.LogicalCloud,
+	rows []*fsmpb.Certificate,
 ) (*fsmpb.InstallCloudKey, error) {
 	key, err := certificate.GenerateKey(algorithm)
 	if err != nil {
@@ -63,7 +67,9 @@ func generateKey(
 // nextGeneration predicts what the cloud and its certificate records will look like after the
 // action. It fills in only the fields that are needed to generate the key. It returns nil if the
 // action does not begin a new generation.
-func nextGeneration(view *fsm.View, project, name string, action fsmpb.ActOnCloud_Action) (*fsmpb.LogicalCloud, []*fsmpb.Certificate) {
+func nextGeneration(
+	view *fsm.View, project, name string, action fsmpb.ActOnCloud_Action,
+) (*fsmpb.LogicalCloud, []*fsmpb.Certificate) {
 	now := view.Cloud(project, name)
 	var references []string
 	user := now.GetUser()
@@ -87,7 +93,9 @@ func nextGeneration(view *fsm.View, project, name string, action fsmpb.ActOnClou
 	}
 	rows := make([]*fsmpb.Certificate, len(references))
 	for i, reference := range references {
-		rows[i] = &fsmpb.Certificate{Project: project, Cloud: name, Reference: reference, Generation: next.GetGeneration()}
+		rows[i] = &fsmpb.Certificate{
+			Project: project, Cloud: name, Reference: reference, Generation: next.GetGeneration(),
+		}
 	}
 	return next, rows
 }

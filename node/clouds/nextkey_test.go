@@ -22,7 +22,12 @@ current-context: c
 // actWith proposes an action with the key of NextKey, after calling meanwhile, if any.
 func (s *scene) actWith(cloud string, action fsmpb.ActOnCloud_Action, meanwhile func()) {
 	s.t.Helper()
-	act := &fsmpb.ActOnCloud{Project: project, Cloud: cloud, Action: action, Key: s.secrets.NextKey(project, cloud, action)}
+	act := &fsmpb.ActOnCloud{
+		Project: project,
+		Cloud:   cloud,
+		Action:  action,
+		Key:     s.secrets.NextKey(project, cloud, action),
+	}
 	require.NotNil(s.t, act.GetKey())
 	if meanwhile != nil {
 		meanwhile()

@@ -97,10 +97,13 @@ func TestObserverReturnsErrors(t *testing.T) {
 	hold := make(chan struct{})
 	close(hold)
 	unknown := errors.New("unknown")
-	require.ErrorIs(t, observing(t, &answers{err: unknown, hold: hold}).observe(t.Context(), &fsmpb.CertificateObservation{}), unknown)
+	require.ErrorIs(t,
+		observing(t, &answers{err: unknown, hold: hold}).observe(t.Context(), &fsmpb.CertificateObservation{}), unknown)
 	late := &answers{err: fsm.Refused(fsm.StaleGeneration), hold: hold}
-	require.NoError(t, observing(t, late).observe(t.Context(), &fsmpb.CertificateObservation{}), "it came too late, and is decided")
+	require.NoError(t, observing(t, late).observe(t.Context(), &fsmpb.CertificateObservation{}),
+		"it came too late, and is decided")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	require.ErrorIs(t, observing(t, &answers{hold: make(chan struct{})}).observe(ctx, &fsmpb.CertificateObservation{}), context.Canceled)
+	require.ErrorIs(t, observing(t, &answers{hold: make(chan struct{})}).observe(ctx, &fsmpb.CertificateObservation{}),
+		context.Canceled)
 }

@@ -22,7 +22,9 @@ type obsoleteAccounts struct {
 	nonMembers func() (map[string]bool, error)
 }
 
-func (t *cloudTask) newObsoleteAccounts(ctx context.Context, c *clusterConnection, accounts *accountRoster) *obsoleteAccounts {
+func (t *cloudTask) newObsoleteAccounts(
+	ctx context.Context, c *clusterConnection, accounts *accountRoster,
+) *obsoleteAccounts {
 	staying := accounts.names()
 	return &obsoleteAccounts{
 		staying:        staying,

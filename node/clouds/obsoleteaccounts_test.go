@@ -31,21 +31,35 @@ func (s *scene) breakWebhook(resource string) (repair func()) {
 	s.t.Cleanup(withoutTLS.Close)
 	meta := metav1.ObjectMeta{Name: s.namespace("c")}
 	hook := admission.ValidatingWebhook{
-		Name: "policy.example.org", AdmissionReviewVersions: []string{"v1"}, SideEffects: new(admission.SideEffectClassNone),
-		ClientConfig:      admission.WebhookClientConfig{URL: new("https://" + withoutTLS.Listener.Addr().String())},
-		NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"kubernetes.io/metadata.name": meta.Name}},
+		Name:                    "policy.example.org",
+		AdmissionReviewVersions: []string{"v1"},
+		SideEffects:             new(admission.SideEffectClassNone),
+		ClientConfig: admission.WebhookClientConfig{
+			URL: new("https://" + withoutTLS.Listener.Addr().String()),
+		},
+		NamespaceSelector: &metav1.LabelSelector{
+			MatchLabels: map[string]string{"kubernetes.io/metadata.name": meta.Name},
+		},
 		Rules: []admission.RuleWithOperations{{
 			Operations: []admission.OperationType{admission.Create, admission.Update},
-			Rule:       admission.Rule{APIGroups: []string{"*"}, APIVersions: []string{"v1"}, Resources: []string{"rolebindings", resource}},
+			Rule: admission.Rule{
+				APIGroups:   []string{"*"},
+				APIVersions: []string{"v1"},
+				Resources:   []string{"rolebindings", resource},
+			},
 		}},
 	}
 	hooks := s.admin(0).AdmissionregistrationV1().ValidatingWebhookConfigurations()
-	configuration := &admission.ValidatingWebhookConfiguration{ObjectMeta: meta, Webhooks: []admission.ValidatingWebhook{hook}}
+	configuration := &admission.ValidatingWebhookConfiguration{
+		ObjectMeta: meta,
+		Webhooks:   []admission.ValidatingWebhook{hook},
+	}
 	_, err := hooks.Create(ctx, configuration, metav1.CreateOptions{})
 	require.NoError(s.t, err)
 	probe := &rbac.RoleBinding{ObjectMeta: meta, RoleRef: rbac.RoleRef{Kind: "ClusterRole", Name: "view"}}
 	require.Eventually(s.t, func() bool {
-		_, err := s.admin(0).RbacV1().RoleBindings(meta.Name).Create(ctx, probe, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		_, err := s.admin(0).RbacV1().RoleBindings(meta.Name).Create(ctx, probe,
+			metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 		return apierrors.IsInternalError(err)
 	}, patience, 50*time.Millisecond)
 	return func() { require.NoError(s.t, hooks.Delete(ctx, meta.Name, metav1.DeleteOptions{})) }
@@ -125,7 +139,8 @@ func testLeaderDiesOverALeaver(t *testing.T, s *scene) {
 			}
 			return r.Context().Err()
 		}))
-		s.eventually(func() bool { return reached.Load() && !s.holds(deletes) }, "c", "the leader should delete accounts")
+		s.eventually(func() bool { return reached.Load() && !s.holds(deletes) }, "c",
+			"the leader should delete accounts")
 		stop()
 		require.True(t, s.holds("omar") && s.binds("dana"))
 	}
@@ -175,7 +190,8 @@ func testSurplusThatCanLogIn(t *testing.T, s *scene) {
 	must(accounts.Patch(t.Context(), account, types.MergePatchType, unlabel, metav1.PatchOptions{}))(t)
 	s.replaceTeamWeb()
 	s.lead()
-	s.eventually(func() bool { return !s.binds("nina") }, "c", "an account that was not deleted should lose its binding")
+	s.eventually(func() bool { return !s.binds("nina") }, "c",
+		"an account that was not deleted should lose its binding")
 }
 
 func testBindingsBeforeAccounts(t *testing.T, s *scene) {

@@ -38,7 +38,10 @@ func testLabelTaken(t *testing.T, s *scene) {
 	t.Helper()
 	spaces := s.admin(0).CoreV1().Namespaces()
 	_, err := spaces.Create(t.Context(),
-		&core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.namespace("c"), Labels: map[string]string{"env": "prod"}}}, metav1.CreateOptions{})
+		&core.Namespace{ObjectMeta: metav1.ObjectMeta{
+			Name:   s.namespace("c"),
+			Labels: map[string]string{"env": "prod"},
+		}}, metav1.CreateOptions{})
 	require.NoError(t, err)
 	s.lead()
 	s.cloud("c", []int{0}, func(c *fsmpb.LogicalCloud) { c.Labels = map[string]string{"env": "dev"} })

@@ -114,14 +114,17 @@ func (r accountRequest) prepare(ctx context.Context) (string, error) {
 // annotate reports whether the account of a plan exists. A suspension that was lifted can have
 // deleted it.
 func (r accountRequest) annotate(ctx context.Context, account string) (bool, error) {
-	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": r.person.annotations(r.worker.cfg.Now())}})
+	patch, err := json.Marshal(map[string]any{
+		"metadata": map[string]any{"annotations": r.person.annotations(r.worker.cfg.Now())},
+	})
 	if err != nil {
 		return false, fmt.Errorf("annotate service account %s: %w", account, err)
 	}
 	// The manager differs from that of the plan, whose next apply would otherwise remove the
 	// annotations.
 	options := metav1.PatchOptions{FieldManager: certificate.FieldManager + "-sign-in"}
-	_, err = r.c.metadata.Resource(serviceAccounts).Namespace(AccountNamespace).Patch(ctx, account, types.MergePatchType, patch, options)
+	_, err = r.c.metadata.Resource(serviceAccounts).Namespace(AccountNamespace).Patch(ctx, account,
+		types.MergePatchType, patch, options)
 	if apierrors.IsNotFound(err) {
 		return false, nil
 	}
@@ -137,7 +140,12 @@ func (r accountRequest) applyMember(ctx context.Context, account string) error {
 			"its operator can give a team a cloud of its own", MaxMembers)
 	}
 	who := ownerOf(r.view, r.main)
-	meta := kubeclient.ApplyMeta{Name: account, Namespace: AccountNamespace, Labels: who.Labels(), Annotations: who.Annotations()}
+	meta := kubeclient.ApplyMeta{
+		Name:        account,
+		Namespace:   AccountNamespace,
+		Labels:      who.Labels(),
+		Annotations: who.Annotations(),
+	}
 	meta.Labels[certificate.LabelTeam] = teamLabel(r.view, r.row)
 	maps.Copy(meta.Annotations, r.person.annotations(r.worker.cfg.Now()))
 	object := kubeclient.NewApplyConfiguration(core.SchemeGroupVersion, "ServiceAccount", meta)

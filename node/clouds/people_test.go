@@ -34,7 +34,10 @@ func (s *scene) cloudWithTeams() {
 		c.User = "web"
 		c.Users = []string{"data", "alice", "bob"}
 		c.Identities = &fsmpb.Identities{Users: map[string]*fsmpb.Identity{
-			"web": {Group: "team-web"}, "data": {Group: "team-data"}, "alice": {Email: "alice@example.org"}, "bob": {Subject: "id-bob"},
+			"web":   {Group: "team-web"},
+			"data":  {Group: "team-data"},
+			"alice": {Email: "alice@example.org"},
+			"bob":   {Subject: "id-bob"},
 		}}
 	})
 	s.instantiate("c")
@@ -81,7 +84,8 @@ func (s *scene) binds(part string) bool {
 
 func (s *scene) nameInKubernetes(c *kubernetes.Clientset) string {
 	s.t.Helper()
-	review, err := c.AuthenticationV1().SelfSubjectReviews().Create(s.t.Context(), &authentication.SelfSubjectReview{}, metav1.CreateOptions{})
+	review, err := c.AuthenticationV1().SelfSubjectReviews().Create(s.t.Context(),
+		&authentication.SelfSubjectReview{}, metav1.CreateOptions{})
 	require.NoError(s.t, err)
 	return strings.TrimPrefix(review.Status.UserInfo.Username, "system:serviceaccount:"+AccountNamespace+":")
 }
@@ -94,7 +98,9 @@ func (s *scene) setSuspension(set *fsmpb.SetSuspension) {
 func testTeam(t *testing.T, s *scene) {
 	t.Helper()
 	var days atomic.Int64
-	d, _ := s.lead(frequentDriftChecks, func(c *Config) { c.Now = func() time.Time { return time.Now().AddDate(0, 0, int(days.Load())) } })
+	d, _ := s.lead(frequentDriftChecks, func(c *Config) {
+		c.Now = func() time.Time { return time.Now().AddDate(0, 0, int(days.Load())) }
+	})
 	s.cloudWithTeams()
 	nina := s.signIn(d, "web", "nina")
 	require.True(t, s.binds("nina"))
@@ -114,7 +120,8 @@ func testTeam(t *testing.T, s *scene) {
 	s.signIn(d, "web", "nina")
 	s.signIn(d, "data", "dana")
 	days.Store(32)
-	s.eventually(func() bool { return !s.holds("idle") && !s.binds("idle") }, "c", "the unused account should be removed")
+	s.eventually(func() bool { return !s.holds("idle") && !s.binds("idle") }, "c",
+		"the unused account should be removed")
 	require.True(t, mayList(t.Context(), nina, s.namespace("c")))
 
 	s.change(func(c *fsmpb.LogicalCloud) { c.GetIdentities().GetUsers()["web"].Group = "another" })

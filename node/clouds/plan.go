@@ -32,13 +32,22 @@ func policyObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud, accounts *a
 		m := member{name: u.GetName()}
 		planned, ofMembers, withTokens := accounts.accountsOf(u.GetName())
 		if !withTokens {
-			m.subjects = []rbac.Subject{{Kind: rbac.UserKind, APIGroup: rbac.GroupName, Name: own.CommonName(u.GetName())}}
+			m.subjects = []rbac.Subject{
+				{Kind: rbac.UserKind, APIGroup: rbac.GroupName, Name: own.CommonName(u.GetName())},
+			}
 		}
 		for _, account := range planned {
-			list = append(list, policyObject{objectID: objectID{serviceAccounts, AccountNamespace, account}, owner: who})
+			list = append(list, policyObject{
+				objectID: objectID{serviceAccounts, AccountNamespace, account},
+				owner:    who,
+			})
 		}
 		for _, account := range slices.Concat(planned, ofMembers) {
-			m.subjects = append(m.subjects, rbac.Subject{Kind: rbac.ServiceAccountKind, Namespace: AccountNamespace, Name: account})
+			m.subjects = append(m.subjects, rbac.Subject{
+				Kind:      rbac.ServiceAccountKind,
+				Namespace: AccountNamespace,
+				Name:      account,
+			})
 		}
 		members.users = append(members.users, m)
 	}
@@ -46,7 +55,10 @@ func policyObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud, accounts *a
 	bind := func(id objectID, kind, role string, subjects []rbac.Subject) {
 		if len(subjects) > 0 {
 			bindings = append(bindings, policyObject{
-				objectID: id, owner: who, subjects: subjects, role: rbac.RoleRef{APIGroup: rbac.GroupName, Kind: kind, Name: role},
+				objectID: id,
+				owner:    who,
+				subjects: subjects,
+				role:     rbac.RoleRef{APIGroup: rbac.GroupName, Kind: kind, Name: role},
 			})
 		}
 	}
@@ -114,7 +126,12 @@ func resourceList(what string, texts map[string]string) (core.ResourceList, erro
 }
 
 func ruleOf(p *fsmpb.UserPermission) rbac.PolicyRule {
-	rule := rbac.PolicyRule{APIGroups: p.GetApiGroups(), Resources: p.GetResources(), Verbs: p.GetVerbs(), ResourceNames: p.GetResourceNames()}
+	rule := rbac.PolicyRule{
+		APIGroups:     p.GetApiGroups(),
+		Resources:     p.GetResources(),
+		Verbs:         p.GetVerbs(),
+		ResourceNames: p.GetResourceNames(),
+	}
 	if len(rule.APIGroups) == 0 {
 		rule.APIGroups = []string{core.GroupName}
 	}

@@ -95,7 +95,12 @@ func (p *policyObject) apply(ctx context.Context, c *clusterConnection) error {
 
 // configuration returns the fields to apply.
 func (p *policyObject) configuration() *kubeclient.ApplyConfiguration {
-	meta := kubeclient.ApplyMeta{Name: p.name, Namespace: p.namespace, Labels: p.owner.Labels(), Annotations: p.owner.Annotations()}
+	meta := kubeclient.ApplyMeta{
+		Name:        p.name,
+		Namespace:   p.namespace,
+		Labels:      p.owner.Labels(),
+		Annotations: p.owner.Annotations(),
+	}
 	of := func(kind string) *kubeclient.ApplyConfiguration {
 		return kubeclient.NewApplyConfiguration(p.resource.GroupVersion(), kind, meta)
 	}

@@ -34,7 +34,8 @@ func TestPolicyObjects(t *testing.T) {
 		kinds = append(kinds, p.resource.Resource)
 		names[p.objectID] = true
 	}
-	require.Equal(t, []string{"resourcequotas", "roles", "clusterroles", "rolebindings", "clusterrolebindings"}, kinds, "bindings come last")
+	require.Equal(t, []string{"resourcequotas", "roles", "clusterroles", "rolebindings", "clusterrolebindings"},
+		kinds, "bindings come last")
 	require.Len(t, names, 5)
 	require.Equal(t, []string{""}, list[1].rule.APIGroups, "no group is the core group")
 	require.Empty(t, list[2].namespace)
@@ -57,7 +58,10 @@ func TestChangedObjectsDoNotMatch(t *testing.T) {
 	binding := list[2]
 	meta := metav1.ObjectMeta{Labels: who.Labels()}
 	user := binding.subjects[0]
-	require.True(t, quota.matches(&core.ResourceQuota{ObjectMeta: meta, Spec: core.ResourceQuotaSpec{Hard: quota.hard}}))
+	require.True(t, quota.matches(&core.ResourceQuota{
+		ObjectMeta: meta,
+		Spec:       core.ResourceQuotaSpec{Hard: quota.hard},
+	}))
 	require.True(t, role.matches(&rbac.Role{ObjectMeta: meta, Rules: []rbac.PolicyRule{role.rule}}))
 	ref := binding.role
 	require.True(t, binding.matches(&rbac.RoleBinding{ObjectMeta: meta, Subjects: []rbac.Subject{user}, RoleRef: ref}))
@@ -69,13 +73,19 @@ func TestChangedObjectsDoNotMatch(t *testing.T) {
 		"verbs":        role.matches(&rbac.Role{ObjectMeta: meta, Rules: []rbac.PolicyRule{more}}),
 		"another rule": role.matches(&rbac.Role{ObjectMeta: meta, Rules: []rbac.PolicyRule{role.rule, more}}),
 		"other subject": binding.matches(&rbac.RoleBinding{
-			ObjectMeta: meta, Subjects: []rbac.Subject{{Kind: rbac.UserKind, APIGroup: rbac.GroupName, Name: "x"}}, RoleRef: ref,
+			ObjectMeta: meta,
+			Subjects:   []rbac.Subject{{Kind: rbac.UserKind, APIGroup: rbac.GroupName, Name: "x"}},
+			RoleRef:    ref,
 		}),
 		"group": binding.matches(&rbac.RoleBinding{
-			ObjectMeta: meta, Subjects: []rbac.Subject{{Kind: rbac.GroupKind, APIGroup: rbac.GroupName, Name: user.Name}}, RoleRef: ref,
+			ObjectMeta: meta,
+			Subjects:   []rbac.Subject{{Kind: rbac.GroupKind, APIGroup: rbac.GroupName, Name: user.Name}},
+			RoleRef:    ref,
 		}),
 		"other role": binding.matches(&rbac.RoleBinding{
-			ObjectMeta: meta, Subjects: []rbac.Subject{user}, RoleRef: rbac.RoleRef{APIGroup: ref.APIGroup, Kind: "ClusterRole", Name: ref.Name},
+			ObjectMeta: meta,
+			Subjects:   []rbac.Subject{user},
+			RoleRef:    rbac.RoleRef{APIGroup: ref.APIGroup, Kind: "ClusterRole", Name: ref.Name},
 		}),
 		"other kind": binding.matches(&core.Pod{ObjectMeta: meta}),
 	} {

@@ -32,7 +32,9 @@ type NamespaceFate struct {
 
 // NamespaceFate previews a termination for one main row of a cloud. keep is set if the termination
 // asks to keep the namespace.
-func (c *Controller) NamespaceFate(ctx context.Context, view *fsm.View, row *fsmpb.Certificate, keep bool) NamespaceFate {
+func (c *Controller) NamespaceFate(
+	ctx context.Context, view *fsm.View, row *fsmpb.Certificate, keep bool,
+) NamespaceFate {
 	keep = keep || fsm.KeepsNamespace(cloudOf(view, row))
 	switch {
 	case keep && !row.GetRemoving():
@@ -43,9 +45,14 @@ func (c *Controller) NamespaceFate(ctx context.Context, view *fsm.View, row *fsm
 	preview, err := c.previewNamespace(ctx, row)
 	switch {
 	case keep && preview.Reason != alreadyDeleting && preview.Reason != doesNotExist:
-		return NamespaceFate{Reason: keptOnRequest + ", which holds unless the unfinished removal has begun to delete it"}
+		return NamespaceFate{
+			Reason: keptOnRequest + ", which holds unless the unfinished removal has begun to delete it",
+		}
 	case err != nil:
-		return NamespaceFate{Deleted: true, Reason: "only if Keysteward created it, which cannot be read now: " + explain(err).detail}
+		return NamespaceFate{
+			Deleted: true,
+			Reason:  "only if Keysteward created it, which cannot be read now: " + explain(err).detail,
+		}
 	}
 	return preview
 }

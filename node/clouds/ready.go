@@ -30,7 +30,9 @@ func IsReady(view *fsm.View, main *fsmpb.Certificate, now time.Time) bool {
 
 // objectCodes are the reasons for which a cluster does not get a cloud's objects. They include
 // every answer of an API server that accepts Keysteward's credentials, and the lack of an answer.
-var objectCodes = []string{CodeApplyFailed, CodeForbidden, CodeUnreachable, CodeLabelTaken, CodeNamespaceMissing, CodeNamespaceTerminating}
+var objectCodes = []string{
+	CodeApplyFailed, CodeForbidden, CodeUnreachable, CodeLabelTaken, CodeNamespaceMissing, CodeNamespaceTerminating,
+}
 
 // HasObjects reports whether a cloud's plan was applied to the cluster of its main row, and no
 // repair of drift is failing.

@@ -151,8 +151,9 @@ func reasonOfStatus(err error, status apierrors.APIStatus) reason {
 	message := status.Status().Message
 	switch {
 	case apierrors.IsUnauthorized(err):
-		return reason{CodeUnauthorized, "the API server rejected the registered credentials (401): register the cluster's kubeconfig again; " +
-			"if its address is a gateway that accepts only its own tokens, such as Rancher, register the API server's own address"}
+		return reason{CodeUnauthorized, "the API server rejected the registered credentials " +
+			"(401): register the cluster's kubeconfig again; if its address is a gateway that " +
+			"accepts only its own tokens, such as Rancher, register the API server's own address"}
 	case apierrors.HasStatusCause(err, core.NamespaceTerminatingCause):
 		return reason{CodeNamespaceTerminating, message}
 	case apierrors.IsForbidden(err):

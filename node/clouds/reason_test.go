@@ -41,19 +41,28 @@ func TestExplain(t *testing.T) {
 		"sealed":  {fmt.Errorf("open: %w", node.ErrSealed), CodeSealed, "open", false},
 		"401":     {apierrors.NewUnauthorized("no"), CodeUnauthorized, "(401)", true},
 		"403": {
-			apierrors.NewForbidden(pods, "p", errors.New(`User "u" cannot create resource "pods"`)), CodeForbidden, `cannot create resource "pods"`,
-			false,
+			apierrors.NewForbidden(pods, "p", errors.New(`User "u" cannot create resource "pods"`)),
+			CodeForbidden, `cannot create resource "pods"`, false,
 		},
 		"terminating": {terminatingStatus, CodeNamespaceTerminating, "being terminated", false},
 		"invalid":     {apierrors.NewBadRequest("no such field"), CodeApplyFailed, "no such field", false},
 		"503":         {apierrors.NewServiceUnavailable("etcd"), CodeUnreachable, "503", true},
 		"429":         {apierrors.NewTooManyRequestsError("slow down"), CodeUnreachable, "429", true},
-		"refused":     {&url.Error{Op: "Post", URL: "https://10.0.0.1:6443/x", Err: refused}, CodeUnreachable, "connection refused", true},
-		"broke":       {errors.New("EOF"), CodeUnreachable, "connection lost", true},
-		"authority": {
-			&url.Error{Err: &tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}}, CodeAuthority, "CA of the kubeconfig", true,
+		"refused": {
+			&url.Error{Op: "Post", URL: "https://10.0.0.1:6443/x", Err: refused}, CodeUnreachable,
+			"connection refused", true,
 		},
-		"expired server": {x509.CertificateInvalidError{Cert: &x509.Certificate{}, Reason: x509.Expired}, CodeAuthority, "expired", true},
+		"broke": {errors.New("EOF"), CodeUnreachable, "connection lost", true},
+		"authority": {
+			&url.Error{Err: &tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}},
+			CodeAuthority, "CA of the kubeconfig", true,
+		},
+		"expired server": {
+			x509.CertificateInvalidError{Cert: &x509.Certificate{}, Reason: x509.Expired},
+			CodeAuthority,
+			"expired",
+			true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -18,7 +18,8 @@ func TestCredentialsFollowNoRedirect(t *testing.T) {
 	require.Equal(t, CodeUnreachable, explain(err).code)
 	require.Contains(t, explain(err).detail, "redirects to")
 
-	err = c.authenticateAt(t.Context(), c.cluster.Server, time.Minute, credential{user: "jane", token: "token-of-a-user"})
+	err = c.authenticateAt(t.Context(), c.cluster.Server, time.Minute,
+		credential{user: "jane", token: "token-of-a-user"})
 	require.False(t, isAcceptedOrRefused(err))
 	require.False(t, hasNoRoute(c.cluster.Server, err))
 }

@@ -50,10 +50,14 @@ func (t *cloudTask) remove(ctx context.Context, c *clusterConnection) error {
 // removalObservation builds the progress report that marks a cloud's removal from the cluster as
 // finished. The argument kept says why the namespace was not deleted, or is empty. The report may
 // include that reason as a note for the operator.
-func (w *clusterWorker) removalObservation(view *fsm.View, row *fsmpb.Certificate, kept string) *fsmpb.CertificateObservation {
+func (w *clusterWorker) removalObservation(
+	view *fsm.View, row *fsmpb.Certificate, kept string,
+) *fsmpb.CertificateObservation {
 	o := newObservation(row, fsmpb.CertificateObservation_KIND_REMOVED, reason{})
 	if kept != "" && fsm.LiveChanges(view.Meta()) && !w.hasOtherReference(view, row) {
-		o.Remarks = []string{truncateDetail("namespace " + cloudOf(view, row).GetNamespace() + " was kept with its content: " + kept)}
+		o.Remarks = []string{
+			truncateDetail("namespace " + cloudOf(view, row).GetNamespace() + " was kept with its content: " + kept),
+		}
 	}
 	return o
 }
@@ -73,13 +77,15 @@ func (w *clusterWorker) hasOtherReference(view *fsm.View, row *fsmpb.Certificate
 
 // removeAll deletes the cloud's objects and CSRs whose generation is at most upTo.
 func (t *cloudTask) removeAll(ctx context.Context, c *clusterConnection, upTo uint64) error {
-	err := t.eachObject(ctx, c, resources, func(id objectID, found *metav1.PartialObjectMetadata, generation uint64) error {
-		if generation > upTo {
-			t.worker.log.Warn("skipped: created by a newer cluster state", "object", id.String(), "generation", generation)
-			return nil
-		}
-		return c.deleteObject(ctx, id, found)
-	})
+	err := t.eachObject(ctx, c, resources,
+		func(id objectID, found *metav1.PartialObjectMetadata, generation uint64) error {
+			if generation > upTo {
+				t.worker.log.Warn("skipped: created by a newer cluster state",
+					"object", id.String(), "generation", generation)
+				return nil
+			}
+			return c.deleteObject(ctx, id, found)
+		})
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,8 @@ func testRenewal(t *testing.T, s *scene) {
 	s.eventually(func() bool { return s.row("c", 0).GetSerial() != first.GetSerial() }, "c", "it should be renewed")
 	second := s.row("c", 0)
 	require.EqualValues(t, 2, second.GetRound())
-	require.Greater(t, time.Until(renewAt(second)), time.Duration(ahead.Load()), "by this clock it was due when it arrived")
+	require.Greater(t, time.Until(renewAt(second)), time.Duration(ahead.Load()),
+		"by this clock it was due when it arrived")
 	require.Equal(t, first.GetGeneration(), second.GetGeneration())
 	require.Equal(t, fsmpb.CloudState_CLOUD_STATE_INSTANTIATED, s.get("c").GetState())
 	requireUser(t, s.user("c", 0), s.get("c").GetKey().GetCommonName())

@@ -52,9 +52,17 @@ func (c *clusterConnection) neededRights() []right {
 	if c.monitor == nil {
 		return requiredRights
 	}
-	list := slices.DeleteFunc(slices.Clone(requiredRights), func(r right) bool { return r.resource == requestsResource.Resource })
-	return append(list, right{group: certificates.GroupName, resource: requestsResource.Resource, verbs: "create delete"},
-		right{group: monitor.Group, resource: monitor.Resource, namespace: monitor.Namespace, verbs: "get list create delete"})
+	list := slices.DeleteFunc(slices.Clone(requiredRights), func(r right) bool {
+		return r.resource == requestsResource.Resource
+	})
+	return append(list,
+		right{group: certificates.GroupName, resource: requestsResource.Resource, verbs: "create delete"},
+		right{
+			group:     monitor.Group,
+			resource:  monitor.Resource,
+			namespace: monitor.Namespace,
+			verbs:     "get list create delete",
+		})
 }
 
 // missingRights returns a problem for each resource on which the credentials lack one of the
@@ -66,8 +74,10 @@ func (c *clusterConnection) missingRights(ctx context.Context, rights []right) (
 		reviews.Go(func() error {
 			verbs, err := c.missingVerbs(ctx, r)
 			if len(verbs) > 0 {
-				problems[i] = &Problem{CodeForbidden, fmt.Sprintf("the registered credentials need %s on %s (API group %q)",
-					strings.Join(verbs, ", "), strings.TrimSpace(r.resource+" "+r.name), r.group)}
+				problems[i] = &Problem{
+					CodeForbidden, fmt.Sprintf("the registered credentials need %s on %s (API group %q)",
+						strings.Join(verbs, ", "), strings.TrimSpace(r.resource+" "+r.name), r.group),
+				}
 			}
 			return err
 		})

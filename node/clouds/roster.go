@@ -144,7 +144,9 @@ func (c *clusterConnection) selectAccounts(ctx context.Context, selector string)
 
 // readMembers fills in a cloud's members from Kubernetes, and returns their names. If the right to
 // list them was lost, the cloud has none, so that other access can still be withdrawn.
-func (c *clusterConnection) readMembers(ctx context.Context, r *accountRoster, who certificate.Owner) (map[string]bool, error) {
+func (c *clusterConnection) readMembers(
+	ctx context.Context, r *accountRoster, who certificate.Owner,
+) (map[string]bool, error) {
 	if len(r.teams) == 0 {
 		return r.addMembers(nil), nil
 	}

@@ -46,7 +46,9 @@ func ownerOf(view *fsm.View, row *fsmpb.Certificate) certificate.Owner {
 
 // newObservation creates a progress report ("observation") about the row's current attempt to get a
 // certificate.
-func newObservation(row *fsmpb.Certificate, kind fsmpb.CertificateObservation_Kind, why reason) *fsmpb.CertificateObservation {
+func newObservation(
+	row *fsmpb.Certificate, kind fsmpb.CertificateObservation_Kind, why reason,
+) *fsmpb.CertificateObservation {
 	return &fsmpb.CertificateObservation{
 		Kind: kind, Project: row.GetProject(), Cloud: row.GetCloud(), Reference: row.GetReference(),
 		Generation: row.GetGeneration(), Round: row.GetRound(), RequestUid: row.GetRequestUid(),

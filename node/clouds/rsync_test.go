@@ -77,8 +77,9 @@ func testRsyncFailedDeletion(t *testing.T, s emco) {
 	t.Helper()
 	s.lead()
 	user := s.up()
-	require.NoError(t, s.admin(0).RbacV1().RoleBindings(s.namespace("c")).DeleteCollection(t.Context(), metav1.DeleteOptions{},
-		metav1.ListOptions{}))
+	require.NoError(t,
+		s.admin(0).RbacV1().RoleBindings(s.namespace("c")).DeleteCollection(t.Context(), metav1.DeleteOptions{},
+			metav1.ListOptions{}))
 	s.awaitLockedOut(user)
 	s.update()
 	s.requireMay(user, "c", s.namespace("c"))
@@ -138,9 +139,14 @@ func testRsyncKeepsAccess(t *testing.T, s emco) {
 // Two clouds use a new namespace, and the cluster is also registered directly.
 func testRsyncSharedNamespace(t *testing.T, s emco) {
 	t.Helper()
-	s.put(false, &fsmpb.Object{Kind: &fsmpb.Object_Provider{Provider: &fsmpb.ClusterProvider{Metadata: named("direct")}}})
-	twin := &fsmpb.Object{Kind: &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{Provider: "direct", Metadata: named("twin")}}}
-	must(s.secrets.PutCluster(t.Context(), &fsmpb.PutObject{Object: twin}, must(os.ReadFile(s.kube[0].AdminKubeconfig))(t), nil, ""))(t)
+	s.put(false, &fsmpb.Object{
+		Kind: &fsmpb.Object_Provider{Provider: &fsmpb.ClusterProvider{Metadata: named("direct")}},
+	})
+	twin := &fsmpb.Object{Kind: &fsmpb.Object_Cluster{
+		Cluster: &fsmpb.KubernetesCluster{Provider: "direct", Metadata: named("twin")},
+	}}
+	must(s.secrets.PutCluster(t.Context(), &fsmpb.PutObject{Object: twin},
+		must(os.ReadFile(s.kube[0].AdminKubeconfig))(t), nil, ""))(t)
 	leader, _ := s.lead()
 	s.created = 1
 	for _, name := range []string{"c", "d"} {

@@ -32,7 +32,12 @@ func (x *trap) atRsyncSteps(in *fsmtest.Session, after bool) func(*Config) {
 	} else {
 		x.before(in)
 	}
-	intercept := func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, send grpc.UnaryInvoker,
+	intercept := func(
+		ctx context.Context,
+		method string,
+		request, reply any,
+		conn *grpc.ClientConn,
+		send grpc.UnaryInvoker,
 		o ...grpc.CallOption,
 	) error {
 		txn, _ := request.(*etcd.TxnRequest)

@@ -68,9 +68,17 @@ func (s combinedProgress) pending() bool { return s.unfinished && s.why.code == 
 
 func newRsyncIteration(w rsyncRoute, cluster *rsync.Cluster) *rsyncIteration {
 	p := &rsyncIteration{
-		worker: w, cluster: cluster, view: w.session.View(), wanted: make(map[string]bool), replacing: make(map[string]bool),
-		awaitingLimits: make(map[cloudName]bool), objects: make(map[cloudName]combinedProgress), requests: make(map[cloudName]combinedProgress),
-		pendingLimits: make(map[string]bool), replaced: make(map[string]rsync.Record), remarks: make(map[cloudName][]string),
+		worker:         w,
+		cluster:        cluster,
+		view:           w.session.View(),
+		wanted:         make(map[string]bool),
+		replacing:      make(map[string]bool),
+		awaitingLimits: make(map[cloudName]bool),
+		objects:        make(map[cloudName]combinedProgress),
+		requests:       make(map[cloudName]combinedProgress),
+		pendingLimits:  make(map[string]bool),
+		replaced:       make(map[string]rsync.Record),
+		remarks:        make(map[cloudName][]string),
 	}
 	for _, r := range cluster.Records() {
 		if isLimit(&r) && r.Version != "" && !r.Retired && !r.Emptied {
@@ -136,7 +144,9 @@ func (it *rsyncIteration) recordProgress(progress rsync.Progress, err error) com
 }
 
 // applyPlan installs the quotas, then the permissions.
-func (it *rsyncIteration) applyPlan(ctx context.Context, row *fsmpb.Certificate, namespace combinedProgress) combinedProgress {
+func (it *rsyncIteration) applyPlan(
+	ctx context.Context, row *fsmpb.Certificate, namespace combinedProgress,
+) combinedProgress {
 	limits, access, err := it.planContexts(row)
 	all := namespace.merge(combinedProgress{err != nil, explain(err)})
 	name := cloudName{row.GetProject(), row.GetCloud()}

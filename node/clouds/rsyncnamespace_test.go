@@ -86,16 +86,22 @@ func testRsyncAfterUpgrade(t *testing.T, s emco) {
 	cluster.Pause = s.cfg.backoffAfter
 	slot := "namespace " + s.namespace("c")
 	old := &rsync.Context{Record: rsync.Record{
-		ID: rsync.ID(s.id(), "provider/k0", slot, []any(nil)), Slot: slot, Version: rsync.ID(labels, s.row("c", 0).GetWanted()),
+		ID:      rsync.ID(s.id(), "provider/k0", slot, []any(nil)),
+		Slot:    slot,
+		Version: rsync.ID(labels, s.row("c", 0).GetWanted()),
 	}}
 	old.Add(namespaceConfiguration(kubeclient.ApplyMeta{Name: s.namespace("c"), Labels: labels}))
-	s.eventually(func() bool { return must(cluster.Install(t.Context(), old))(t).Done }, "c", "rsync should apply the namespace")
+	s.eventually(func() bool { return must(cluster.Install(t.Context(), old))(t).Done }, "c",
+		"rsync should apply the namespace")
 	patch := must(json.Marshal(core.Namespace{ObjectMeta: metav1.ObjectMeta{
-		Labels:      map[string]string{enforce: "restricted"},
-		Annotations: map[string]string{core.LastAppliedConfigAnnotation: `{"metadata":{"labels":{"` + enforce + `":"restricted"}}}`},
+		Labels: map[string]string{enforce: "restricted"},
+		Annotations: map[string]string{
+			core.LastAppliedConfigAnnotation: `{"metadata":{"labels":{"` + enforce + `":"restricted"}}}`,
+		},
 	}}))(t)
 	namespaces := s.admin(0).CoreV1().Namespaces()
-	restored := must(namespaces.Patch(t.Context(), s.namespace("c"), types.MergePatchType, patch, metav1.PatchOptions{}))(t)
+	restored := must(namespaces.Patch(t.Context(), s.namespace("c"), types.MergePatchType, patch,
+		metav1.PatchOptions{}))(t)
 
 	s.lead()
 	s.requireAccess("user")
@@ -125,9 +131,14 @@ func testRsyncOneQuota(t *testing.T, s emco) {
 		}, "c", "the quota should allow %s pods", pods)
 	}
 	limit := func(name, pods string) {
-		s.put(s.View().ClusterQuota(project, "c", name) != nil, &fsmpb.Object{Kind: &fsmpb.Object_Quota{Quota: &fsmpb.ClusterQuota{
-			Project: project, Cloud: "c", Metadata: named(name), Hard: map[string]string{"resourcequotas": "1", "pods": pods},
-		}}})
+		s.put(s.View().ClusterQuota(project, "c", name) != nil, &fsmpb.Object{
+			Kind: &fsmpb.Object_Quota{Quota: &fsmpb.ClusterQuota{
+				Project:  project,
+				Cloud:    "c",
+				Metadata: named(name),
+				Hard:     map[string]string{"resourcequotas": "1", "pods": pods},
+			}},
+		})
 	}
 	_, stop := s.lead()
 	s.describe()

@@ -36,7 +36,9 @@ func (it *rsyncIteration) newContext(row *fsmpb.Certificate, slot string, conten
 // The namespace's AppContext (the bundle of objects that rsync applies) keeps its ID across
 // revisions. Whether we created the namespace is stored under that ID, and a new ID would lose this
 // fact.
-func (it *rsyncIteration) installNamespace(ctx context.Context, name string, rows []*fsmpb.Certificate) (id string, result combinedProgress) {
+func (it *rsyncIteration) installNamespace(
+	ctx context.Context, name string, rows []*fsmpb.Certificate,
+) (id string, result combinedProgress) {
 	wanted := newNamespaceMeta()
 	revision := uint64(0)
 	for _, row := range rows {
@@ -53,7 +55,11 @@ func (it *rsyncIteration) installNamespace(ctx context.Context, name string, row
 	if it.err != nil {
 		return r.ID, combinedProgress{unfinished: true}
 	}
-	progress, err := it.cluster.ApplyNamespace(ctx, r, kubeclient.ApplyMeta{Name: name, Labels: wanted.labels, Annotations: wanted.annotations})
+	progress, err := it.cluster.ApplyNamespace(ctx, r, kubeclient.ApplyMeta{
+		Name:        name,
+		Labels:      wanted.labels,
+		Annotations: wanted.annotations,
+	})
 	for _, row := range rows {
 		own := plannedMeta(cloudOf(it.view, row))
 		it.remarks[cloudName{row.GetProject(), row.GetCloud()}] = slices.Concat(
@@ -66,8 +72,11 @@ func (it *rsyncIteration) installNamespace(ctx context.Context, name string, row
 
 // rsyncRemarks compares the labels or annotations of one cloud with those of all clouds in its
 // namespace, and with those that were set. verb is kubectl's command for them.
-func rsyncRemarks(remark func(string, map[string]string) []string, verb string, own, all, set map[string]string) []string {
-	why := ", because through rsync Keysteward changes only a namespace that it is known to have created (use kubectl " + verb + ")"
+func rsyncRemarks(
+	remark func(string, map[string]string) []string, verb string, own, all, set map[string]string,
+) []string {
+	why := ", because through rsync Keysteward " +
+		"changes only a namespace that it is known to have created (use kubectl " + verb + ")"
 	others := differingLabels(own, all)
 	return slices.Concat(
 		remark("are not set"+why, withoutKeysOf(differingLabels(own, set), others)),
@@ -93,7 +102,8 @@ func (it *rsyncIteration) planContexts(row *fsmpb.Certificate) (limits, access [
 	}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		objects := byName[name]
-		c := it.newContext(row, objects[0].Kind+" "+path.Join(objects[0].Metadata.Namespace, name), objects, row.GetWanted())
+		c := it.newContext(row, objects[0].Kind+" "+path.Join(objects[0].Metadata.Namespace, name),
+			objects, row.GetWanted())
 		for _, o := range objects {
 			o.Metadata.Name += "-" + c.ID
 			o.Metadata.Labels[certificate.LabelManagedBy] = managedThroughRsync
@@ -116,7 +126,9 @@ func isLimit(r *rsync.Record) bool { return r.Has(kindResourceQuota) || r.Has(ki
 // installLimit installs one of a cloud's ResourceQuotas, or the LimitRange that sets its default
 // resources. It creates a new object, unless replaceBlocked has chosen an old object to patch
 // instead.
-func (it *rsyncIteration) installLimit(ctx context.Context, c *rsync.Context, namespace combinedProgress) combinedProgress {
+func (it *rsyncIteration) installLimit(
+	ctx context.Context, c *rsync.Context, namespace combinedProgress,
+) combinedProgress {
 	name := cloudName{c.Project, c.Cloud}
 	old, inPlace := it.replaced[c.ID]
 	if inPlace {

@@ -98,7 +98,8 @@ func (w rsyncRoute) dialRsync(ctx context.Context, via *fsmpb.Rsync) (*rsync.Cli
 	defer clear(text)
 	var config rsync.Config
 	if json.Unmarshal(text, &config) != nil {
-		return nil, reasonErrorf(CodeRsync, "the stored connection of provider %s is invalid: set it again", w.key.provider)
+		return nil, reasonErrorf(CodeRsync,
+			"the stored connection of provider %s is invalid: set it again", w.key.provider)
 	}
 	client, err := rsync.Dial(ctx, &config, w.cfg.dialOptions...)
 	if err != nil {
@@ -151,7 +152,8 @@ func (w rsyncRoute) connection() (*clusterConnection, reason) {
 
 func (w rsyncRoute) check(ctx context.Context, r *Report, mover *fsmpb.Caller) error {
 	if mover != nil {
-		r.Notes = append(r.Notes, "through rsync, a rebuilt cluster is not recognized: run keysteward clouds rotate-key for each of its clouds")
+		r.Notes = append(r.Notes, "through rsync, a rebuilt cluster is not recognized: "+
+			"run keysteward clouds rotate-key for each of its clouds")
 	}
 	client, err := w.dialRsync(ctx, rsyncOf(w.session.View(), w.key))
 	if err != nil {

@@ -79,7 +79,8 @@ func (s *Secrets) put(
 // Kubeconfig decrypts the canonical kubeconfig of a Kubernetes cluster. The caller must clear it.
 // Errors wrap [node.ErrSealed].
 func (s *Secrets) Kubeconfig(_ context.Context, cluster *fsmpb.KubernetesCluster) ([]byte, error) {
-	return s.decrypt(seal.KindKubeconfig, seal.KubeconfigID(cluster.GetProvider(), cluster.GetMetadata().GetName()), cluster.GetSealed())
+	return s.decrypt(seal.KindKubeconfig,
+		seal.KubeconfigID(cluster.GetProvider(), cluster.GetMetadata().GetName()), cluster.GetSealed())
 }
 
 // CloudKey decrypts the key of a cloud's current generation (PKCS#8, DER). The caller must clear

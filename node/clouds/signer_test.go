@@ -65,8 +65,12 @@ func (s *scene) issue(r *certificates.CertificateSigningRequest, change func(*x5
 	request, err := x509.ParseCertificateRequest(block.Bytes)
 	require.NoError(s.t, err)
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(5), Subject: pkix.Name{CommonName: request.Subject.CommonName}, KeyUsage: x509.KeyUsageDigitalSignature,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		SerialNumber: big.NewInt(5),
+		Subject:      pkix.Name{CommonName: request.Subject.CommonName},
+		KeyUsage:     x509.KeyUsageDigitalSignature,
+		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		NotBefore:    time.Now().Add(-time.Hour),
+		NotAfter:     time.Now().Add(time.Hour),
 	}
 	public := request.PublicKey
 	if changed := change(template); changed != nil {
@@ -75,7 +79,8 @@ func (s *scene) issue(r *certificates.CertificateSigningRequest, change func(*x5
 	der, err := x509.CreateCertificate(rand.Reader, template, template, public, newECDSA(s.t))
 	require.NoError(s.t, err)
 	r.Status.Certificate = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	_, err = s.admin(0).CertificatesV1().CertificateSigningRequests().UpdateStatus(s.t.Context(), r, metav1.UpdateOptions{})
+	_, err = s.admin(0).CertificatesV1().CertificateSigningRequests().UpdateStatus(s.t.Context(), r,
+		metav1.UpdateOptions{})
 	require.NoError(s.t, err)
 }
 
@@ -92,7 +97,8 @@ func testRequestDeleted(t *testing.T, s *scene) {
 	s.cloud("c", []int{0})
 	s.instantiate("c")
 	first := s.approved("")
-	require.NoError(t, s.admin(0).CertificatesV1().CertificateSigningRequests().Delete(t.Context(), first.Name, metav1.DeleteOptions{}))
+	require.NoError(t, s.admin(0).CertificatesV1().CertificateSigningRequests().Delete(t.Context(),
+		first.Name, metav1.DeleteOptions{}))
 	second := s.approved(first.Name)
 	require.NotEqual(t, first.Name, second.Name)
 	s.eventually(func() bool { return s.row("c", 0).GetRound() == 2 }, "c", "the second round")
@@ -107,7 +113,8 @@ func testDeletedMeanwhile(t *testing.T, s *scene) {
 	first := s.approved("")
 	s.eventually(func() bool { return s.row("c", 0).GetRequestUid() != "" }, "c", "the UID should be recorded")
 	stop()
-	require.NoError(t, s.admin(0).CertificatesV1().CertificateSigningRequests().Delete(t.Context(), first.Name, metav1.DeleteOptions{}))
+	require.NoError(t, s.admin(0).CertificatesV1().CertificateSigningRequests().Delete(t.Context(),
+		first.Name, metav1.DeleteOptions{}))
 	s.lead()
 	require.NotEqual(t, first.Name, s.approved(first.Name).Name)
 	require.NotContains(t, s.requests(0), first.Name, "a name whose UID was recorded is used up")
@@ -143,7 +150,8 @@ func testFailed(t *testing.T, s *scene) {
 	s.await("c", fsmpb.CloudState_CLOUD_STATE_INSTANTIATE_FAILED)
 	require.Equal(t, CodeFailed, s.row("c", 0).GetCode())
 	require.Contains(t, s.row("c", 0).GetDetail(), "by the test")
-	s.eventually(func() bool { return s.row("c", 0).GetApplied() == s.row("c", 0).GetWanted() }, "c", "the objects are applied all the same")
+	s.eventually(func() bool { return s.row("c", 0).GetApplied() == s.row("c", 0).GetWanted() }, "c",
+		"the objects are applied all the same")
 	s.terminate("c")
 	s.eventually(func() bool { return len(s.holdings(0)) == 0 }, "c", "everything goes")
 }
@@ -153,7 +161,9 @@ func testSilentSigner(t *testing.T, s *scene) {
 	s.lead(func(c *Config) { c.SilentAfter = time.Second })
 	s.cloud("c", []int{0})
 	s.instantiate("c")
-	s.eventually(func() bool { return s.row("c", 0).GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED }, "c", "approved")
+	s.eventually(func() bool {
+		return s.row("c", 0).GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_APPROVED
+	}, "c", "approved")
 	s.awaitCode("c", 0, CodeSignerSilent)
 	old := s.requests(0)[0]
 	s.act("c", fsmpb.ActOnCloud_ACTION_ROTATE_KEY)
@@ -185,9 +195,17 @@ func testWrongCertificates(t *testing.T, s *scene) {
 		name, code, detail string
 		change             func(*x509.Certificate) crypto.PublicKey
 	}{
-		{"another key", CodeRefused, "another key", func(*x509.Certificate) crypto.PublicKey { return newECDSA(t).Public() }},
-		{"another name", CodeRefused, "another name", func(c *x509.Certificate) crypto.PublicKey { c.Subject.CommonName = "admin"; return nil }},
-		{"expired", CodeClock, "expired", func(c *x509.Certificate) crypto.PublicKey { c.NotAfter = time.Now().Add(-time.Minute); return nil }},
+		{"another key", CodeRefused, "another key", func(*x509.Certificate) crypto.PublicKey {
+			return newECDSA(t).Public()
+		}},
+		{"another name", CodeRefused, "another name", func(c *x509.Certificate) crypto.PublicKey {
+			c.Subject.CommonName = "admin"
+			return nil
+		}},
+		{"expired", CodeClock, "expired", func(c *x509.Certificate) crypto.PublicKey {
+			c.NotAfter = time.Now().Add(-time.Minute)
+			return nil
+		}},
 		{
 			"not yet valid", CodeClock, "not valid yet", func(c *x509.Certificate) crypto.PublicKey {
 				c.NotBefore = time.Now().Add(30 * time.Minute)
@@ -201,8 +219,11 @@ func testWrongCertificates(t *testing.T, s *scene) {
 	} {
 		r := s.approved(last)
 		s.issue(r, unfit.change)
-		s.eventually(func() bool { return s.row("c", 0).GetCode() == unfit.code || s.row("c", 0).GetRound() > 1 }, "c", "%s", unfit.name)
-		s.eventually(func() bool { return s.approved(r.Name).Name != r.Name }, "c", "another request after %s", unfit.name)
+		s.eventually(func() bool {
+			return s.row("c", 0).GetCode() == unfit.code || s.row("c", 0).GetRound() > 1
+		}, "c", "%s", unfit.name)
+		s.eventually(func() bool { return s.approved(r.Name).Name != r.Name }, "c",
+			"another request after %s", unfit.name)
 		require.Empty(t, s.row("c", 0).GetPem(), unfit.name)
 		last = r.Name
 	}

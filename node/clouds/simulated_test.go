@@ -56,8 +56,11 @@ func simulateCluster(t *testing.T) []byte {
 	groups := runtime.NewSchemeBuilder(certificates.AddToScheme, core.AddToScheme, rbac.AddToScheme)
 	require.NoError(t, groups.AddToScheme(scheme))
 	k := &simulatedCluster{
-		t: t, ca: pkitest.NewAuthority(t, "kubernetes"), decoder: serializer.NewCodecFactory(scheme).UniversalDeserializer(),
-		signed: make(chan *certificates.CertificateSigningRequest, 16), objects: map[string]metav1.Object{},
+		t:       t,
+		ca:      pkitest.NewAuthority(t, "kubernetes"),
+		decoder: serializer.NewCodecFactory(scheme).UniversalDeserializer(),
+		signed:  make(chan *certificates.CertificateSigningRequest, 16),
+		objects: map[string]metav1.Object{},
 	}
 	routes := http.NewServeMux()
 	routes.HandleFunc("POST /apis/authentication.k8s.io/v1/selfsubjectreviews", k.reviewSelf)
@@ -66,7 +69,9 @@ func simulateCluster(t *testing.T) []byte {
 	routes.HandleFunc("/", k.serveObject)
 	server := httptest.NewUnstartedServer(routes)
 	server.TLS = &tls.Config{
-		Certificates: []tls.Certificate{k.ca.Pair(t, []string{"127.0.0.1"})}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: k.ca.Pool(),
+		Certificates: []tls.Certificate{k.ca.Pair(t, []string{"127.0.0.1"})},
+		ClientAuth:   tls.RequireAndVerifyClientCert,
+		ClientCAs:    k.ca.Pool(),
 	}
 	server.StartTLS()
 	t.Cleanup(server.Close)
@@ -125,8 +130,11 @@ func (k *simulatedCluster) watchRequests(w http.ResponseWriter, r *http.Request)
 		return
 	}
 	k.answer(w, map[string]any{"type": "BOOKMARK", "object": certificates.CertificateSigningRequest{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "certificates.k8s.io/v1", Kind: "CertificateSigningRequest"},
-		ObjectMeta: metav1.ObjectMeta{ResourceVersion: "1", Annotations: map[string]string{metav1.InitialEventsAnnotationKey: "true"}},
+		TypeMeta: metav1.TypeMeta{APIVersion: "certificates.k8s.io/v1", Kind: "CertificateSigningRequest"},
+		ObjectMeta: metav1.ObjectMeta{
+			ResourceVersion: "1",
+			Annotations:     map[string]string{metav1.InitialEventsAnnotationKey: "true"},
+		},
 	}})
 	for {
 		select {
@@ -179,9 +187,10 @@ func (k *simulatedCluster) store(at string, object metav1.Object) {
 }
 
 func (k *simulatedCluster) signIfApproved(csr *certificates.CertificateSigningRequest) {
-	approved := slices.ContainsFunc(csr.Status.Conditions, func(c certificates.CertificateSigningRequestCondition) bool {
-		return c.Type == certificates.CertificateApproved && c.Status == core.ConditionTrue
-	})
+	approved := slices.ContainsFunc(csr.Status.Conditions,
+		func(c certificates.CertificateSigningRequestCondition) bool {
+			return c.Type == certificates.CertificateApproved && c.Status == core.ConditionTrue
+		})
 	if !approved || csr.Spec.SignerName != certificates.KubeAPIServerClientSignerName {
 		return
 	}

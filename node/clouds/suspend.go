@@ -132,7 +132,9 @@ func (w *clusterWorker) onlySuspended(accounts []metav1.Object) []metav1.Object 
 			maps.Copy(barred, newAccountRoster(view, row, w.cfg.Now()).suspended)
 		}
 	}
-	return slices.DeleteFunc(accounts, func(a metav1.Object) bool { return !barred[a.GetName()] && !isOfSuspendedPerson(view, a) })
+	return slices.DeleteFunc(accounts, func(a metav1.Object) bool {
+		return !barred[a.GetName()] && !isOfSuspendedPerson(view, a)
+	})
 }
 
 func (w *clusterWorker) awaitReapplied(ctx context.Context) {

@@ -24,7 +24,11 @@ func TestOnlyClustersThatCanHaveTokensOfPeopleAreChecked(t *testing.T) {
 	}
 	update := func(users map[string]*fsmpb.Identity) {
 		s.put(true, &fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: &fsmpb.LogicalCloud{
-			Project: project, Metadata: named("c"), Namespace: s.namespace("c"), User: "user", Identities: &fsmpb.Identities{Users: users},
+			Project:    project,
+			Metadata:   named("c"),
+			Namespace:  s.namespace("c"),
+			User:       "user",
+			Identities: &fsmpb.Identities{Users: users},
 		}}})
 		s.act("c", fsmpb.ActOnCloud_ACTION_UPDATE)
 	}

@@ -65,5 +65,6 @@ func (w *clusterWorker) teamFullRemarks(main *fsmpb.Certificate) []string {
 	if total < MaxMembers {
 		return nil
 	}
-	return []string{fmt.Sprintf("%sthe teams have reached the limit of %d members: give a team a cloud of its own", teamFullRemark, MaxMembers)}
+	return []string{fmt.Sprintf("%sthe teams have reached the limit of %d members: give a team a cloud of its own",
+		teamFullRemark, MaxMembers)}
 }

@@ -36,7 +36,9 @@ func (c *Controller) Token(ctx context.Context, row *fsmpb.Certificate) (string,
 	return conn.token(ctx, view, row, AccountName(view, row))
 }
 
-func (c *clusterConnection) token(ctx context.Context, view *fsm.View, row *fsmpb.Certificate, account string) (string, error) {
+func (c *clusterConnection) token(
+	ctx context.Context, view *fsm.View, row *fsmpb.Certificate, account string,
+) (string, error) {
 	cloud := cloudOf(view, row)
 	seconds := cmp.Or(int64(cloud.GetExpirationSeconds()), tokenSeconds)
 	if fsm.HasIdentity(cloud, row.GetGeneration()) {
@@ -56,9 +58,11 @@ func (c *clusterConnection) applyAccount(ctx context.Context, account *kubeclien
 	if !apierrors.IsNotFound(err) {
 		return err
 	}
-	_, err = c.core.Namespaces().Create(ctx, &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: AccountNamespace}}, metav1.CreateOptions{})
+	_, err = c.core.Namespaces().Create(ctx,
+		&core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: AccountNamespace}}, metav1.CreateOptions{})
 	if isDenial(err) {
-		return reasonErrorf(CodeApplyFailed, "cannot create namespace %s for the service accounts of users: create it with kubectl: %s",
+		return reasonErrorf(CodeApplyFailed,
+			"cannot create namespace %s for the service accounts of users: create it with kubectl: %s",
 			AccountNamespace, explain(err).detail)
 	}
 	if err == nil || apierrors.IsAlreadyExists(err) {
@@ -81,10 +85,14 @@ func (c *clusterConnection) tryToken(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("get a test token: %w", err)
 	}
-	err = c.authenticate(ctx, credential{user: "system:serviceaccount:" + AccountNamespace + ":" + checkUser, token: token})
+	err = c.authenticate(ctx, credential{
+		user:  "system:serviceaccount:" + AccountNamespace + ":" + checkUser,
+		token: token,
+	})
 	if errors.Is(err, errNotAuthenticated) {
-		return reasonErrorf(CodeLoginRefused, "users cannot log in at %s, with neither certificates nor tokens of service accounts (%v): "+
-			"if this is a gateway or proxy, such as Rancher, give keysteward clouds clusters update the API server's own address",
+		return reasonErrorf(CodeLoginRefused, "users cannot log in at %s, with neither "+
+			"certificates nor tokens of service accounts (%v): if this is a gateway or proxy, "+
+			"such as Rancher, give keysteward clouds clusters update the API server's own address",
 			cmp.Or(c.userEndpoint, c.cluster.Server), err)
 	}
 	return err

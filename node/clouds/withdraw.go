@@ -43,7 +43,9 @@ func (t *cloudTask) withdraw(
 	// Bindings come before roles. If one change removes a user and adds rights to a role, the other
 	// order would briefly give that user the new rights.
 	for _, kind := range rbacResources {
-		ofKind := slices.DeleteFunc(slices.Clone(list), func(p policyObject) bool { return p.resource != kind || !existing[p.objectID] })
+		ofKind := slices.DeleteFunc(slices.Clone(list), func(p policyObject) bool {
+			return p.resource != kind || !existing[p.objectID]
+		})
 		failures := inParallel(ofKind, func(p policyObject) error { return t.applyObject(ctx, c, &p, cloud, left) })
 		errs = append(errs, failures...)
 	}
@@ -71,7 +73,9 @@ func inParallel[T any](list []T, do func(T) error) []error {
 // remains. An existing object stays if it allows nothing more than p, because an admission policy
 // that refuses its change may also refuse its creation. Any other is deleted and created again,
 // which is also the only way to change the role of a binding.
-func (c *clusterConnection) handleFailedApply(ctx context.Context, p *policyObject, left *obsoleteAccounts, failure error) error {
+func (c *clusterConnection) handleFailedApply(
+	ctx context.Context, p *policyObject, left *obsoleteAccounts, failure error,
+) error {
 	var found metav1.Object
 	var err error
 	switch p.resource {
@@ -109,7 +113,10 @@ func explainFailedWrite(p *policyObject, err error) error {
 	if why.code != CodeUnreachable {
 		return err
 	}
-	return &reasonError{reason{CodeApplyFailed, "cannot write " + p.String() + ": " + why.detail + ": check the admission webhooks"}, err}
+	return &reasonError{
+		reason{CodeApplyFailed, "cannot write " + p.String() + ": " + why.detail + ": check the admission webhooks"},
+		err,
+	}
 }
 
 // deleteObsoleteQuotas deletes the quotas and limit ranges that are not in the plan. It is called
@@ -127,7 +134,11 @@ func (t *cloudTask) deleteObsoleteQuotas(ctx context.Context, c *clusterConnecti
 // objects. It spares objects that belong to a newer generation of the cloud than this task does.
 // Every object that stays is added to the map kept.
 func (t *cloudTask) deleteObsolete(
-	ctx context.Context, c *clusterConnection, kinds []schema.GroupVersionResource, plan []policyObject, kept map[objectID]bool,
+	ctx context.Context,
+	c *clusterConnection,
+	kinds []schema.GroupVersionResource,
+	plan []policyObject,
+	kept map[objectID]bool,
 ) error {
 	wanted := make(map[objectID]bool)
 	for _, p := range plan {
@@ -145,7 +156,10 @@ func (t *cloudTask) deleteObsolete(
 // eachObject calls do for each object of these kinds that has the cloud's label. It continues after
 // errors.
 func (t *cloudTask) eachObject(
-	ctx context.Context, c *clusterConnection, kinds []schema.GroupVersionResource, do func(objectID, *metav1.PartialObjectMetadata, uint64) error,
+	ctx context.Context,
+	c *clusterConnection,
+	kinds []schema.GroupVersionResource,
+	do func(objectID, *metav1.PartialObjectMetadata, uint64) error,
 ) error {
 	view, row, _, ok := t.current()
 	if !ok {
@@ -154,7 +168,8 @@ func (t *cloudTask) eachObject(
 	selector := c.selector + "," + certificate.LabelCloud + "=" + ownerOf(view, row).CloudID()
 	var errs []error
 	for _, of := range kinds {
-		list, err := c.metadata.Resource(of).Namespace(namespaceOf(of)).List(ctx, metav1.ListOptions{LabelSelector: selector})
+		list, err := c.metadata.Resource(of).Namespace(namespaceOf(of)).List(ctx,
+			metav1.ListOptions{LabelSelector: selector})
 		if lacksOptionalRight(of, err) {
 			continue
 		}
@@ -195,5 +210,8 @@ func (c *clusterConnection) deleteObject(ctx context.Context, id objectID, found
 
 func deleteOptions(uid types.UID, version string) metav1.DeleteOptions {
 	background := metav1.DeletePropagationBackground
-	return metav1.DeleteOptions{PropagationPolicy: &background, Preconditions: &metav1.Preconditions{UID: &uid, ResourceVersion: &version}}
+	return metav1.DeleteOptions{
+		PropagationPolicy: &background,
+		Preconditions:     &metav1.Preconditions{UID: &uid, ResourceVersion: &version},
+	}
 }

@@ -67,14 +67,28 @@ func newClusterWorker(r *controlLoop, key clusterKey) *clusterWorker {
 	idle := make(chan struct{})
 	close(idle)
 	return &clusterWorker{
-		controller: r.controller, cfg: &r.controller.cfg, session: r.session, observer: r.observer, keys: r.keys, key: key,
-		log:  r.controller.log.With("cluster", key.String()),
-		wake: make(chan struct{}, 1), driftDue: make(chan struct{}, 1),
-		csrSlots: make(chan struct{}, requestSlots), applySlots: make(chan struct{}, objectSlots), withdrawalSlots: make(chan struct{}, objectSlots),
-		tasks: make(map[taskKey]*cloudTask), connState: newConnectionState(), idle: idle,
-		namespaceLocks: make(map[string]*sync.Mutex), reportedAt: make(map[rowKey]time.Time), rowsWithWaitReason: make(map[rowKey]bool),
-		otherClusterSeen: true, drifted: make(map[rowKey]uint64), attempts: make(map[rowKey]lastAttempt),
-		teamSizes: make(map[rowKey]map[string]int),
+		controller:         r.controller,
+		cfg:                &r.controller.cfg,
+		session:            r.session,
+		observer:           r.observer,
+		keys:               r.keys,
+		key:                key,
+		log:                r.controller.log.With("cluster", key.String()),
+		wake:               make(chan struct{}, 1),
+		driftDue:           make(chan struct{}, 1),
+		csrSlots:           make(chan struct{}, requestSlots),
+		applySlots:         make(chan struct{}, objectSlots),
+		withdrawalSlots:    make(chan struct{}, objectSlots),
+		tasks:              make(map[taskKey]*cloudTask),
+		connState:          newConnectionState(),
+		idle:               idle,
+		namespaceLocks:     make(map[string]*sync.Mutex),
+		reportedAt:         make(map[rowKey]time.Time),
+		rowsWithWaitReason: make(map[rowKey]bool),
+		otherClusterSeen:   true,
+		drifted:            make(map[rowKey]uint64),
+		attempts:           make(map[rowKey]lastAttempt),
+		teamSizes:          make(map[rowKey]map[string]int),
 	}
 }
 
@@ -136,7 +150,14 @@ func (w directRoute) syncTasks(ctx context.Context, owned *sync.WaitGroup) {
 			continue
 		}
 		ctx, cancel := context.WithCancel(ctx)
-		t := &cloudTask{worker: w.clusterWorker, key: key, cancel: cancel, began: time.Now(), planChanged: make(chan struct{}, 1), wanted: revision}
+		t := &cloudTask{
+			worker:      w.clusterWorker,
+			key:         key,
+			cancel:      cancel,
+			began:       time.Now(),
+			planChanged: make(chan struct{}, 1),
+			wanted:      revision,
+		}
 		w.tasks[key] = t
 		owned.Go(func() {
 			defer w.removeTask(t)

@@ -16,7 +16,12 @@ func TestLogFails(t *testing.T) {
 	for fault, want := range map[LogFault]struct {
 		err     error
 		written bool
-	}{LogBroken: {syscall.EIO, false}, LogUnsynced: {syscall.EIO, true}, LogFull: {syscall.ENOSPC, false}, "nonsense": {errLogFault, false}} {
+	}{
+		LogBroken:   {syscall.EIO, false},
+		LogUnsynced: {syscall.EIO, true},
+		LogFull:     {syscall.ENOSPC, false},
+		"nonsense":  {errLogFault, false},
+	} {
 		t.Run(string(fault), func(t *testing.T) {
 			t.Parallel()
 			f := Folder(t.TempDir())

@@ -37,7 +37,8 @@ func TestArmedPointCatchesOne(t *testing.T) {
 			passed.Add(1)
 		})
 	}
-	require.Eventually(t, func() bool { return passed.Load() == comers-1 }, patience, time.Millisecond, "all but one go on")
+	require.Eventually(t, func() bool { return passed.Load() == comers-1 }, patience,
+		time.Millisecond, "all but one go on")
 	require.Equal(t, os.Getpid(), caught(t, f, "a"))
 	require.Zero(t, caught(t, f, "ab"))
 	f.reach("a") // it is armed once

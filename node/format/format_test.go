@@ -10,7 +10,10 @@ import (
 func TestAmounts(t *testing.T) {
 	t.Parallel()
 	for wei, want := range map[int64][3]string{
-		0: {"0", "0.00", "0.00"}, 1: {"0.000000000000000001", "0.00", "0.01"}, 1e18: {"1", "1.00", "1.00"}, 1.005e18: {"1.005", "1.00", "1.01"},
+		0:        {"0", "0.00", "0.00"},
+		1:        {"0.000000000000000001", "0.00", "0.01"},
+		1e18:     {"1", "1.00", "1.00"},
+		1.005e18: {"1.005", "1.00", "1.01"},
 	} {
 		n := big.NewInt(wei)
 		require.Equal(t, want, [3]string{ETH(n), Hundredths(n, ETHDigits, false), Hundredths(n, ETHDigits, true)})
@@ -20,5 +23,6 @@ func TestAmounts(t *testing.T) {
 
 func TestCounts(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, []string{"0 keys", "1 key", "2 copies"}, []string{Plural(0, "key"), Plural(1, "key"), Count(2, "copy", "copies")})
+	require.Equal(t, []string{"0 keys", "1 key", "2 copies"},
+		[]string{Plural(0, "key"), Plural(1, "key"), Count(2, "copy", "copies")})
 }

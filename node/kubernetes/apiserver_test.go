@@ -37,7 +37,8 @@ func TestReview(t *testing.T) {
 
 	pod, err := r.Review(t.Context(), good)
 	require.NoError(t, err)
-	require.Equal(t, podtoken.Pod{Namespace: "staging", Name: "web-0", UID: uid, ServiceAccount: kubetest.ServiceAccount}, pod)
+	require.Equal(t,
+		podtoken.Pod{Namespace: "staging", Name: "web-0", UID: uid, ServiceAccount: kubetest.ServiceAccount}, pod)
 	expires, err := podtoken.CheckClaims(good, audience, time.Now())
 	require.NoError(t, err, "what Kubernetes makes is what we look for")
 	require.WithinDuration(t, time.Now().Add(10*time.Minute), expires, time.Minute)
@@ -55,7 +56,9 @@ func TestReview(t *testing.T) {
 		"for the API server":        k.PodToken("staging", "web-0", uid),
 		"for another audience":      k.PodToken("staging", "web-0", uid, "vault"),
 		// Kubernetes tolerates one minute.
-		"expired":                   k.Sign(good, func(c map[string]any) { c["exp"] = time.Now().Add(-2 * time.Minute).Unix() }),
+		"expired": k.Sign(good, func(c map[string]any) {
+			c["exp"] = time.Now().Add(-2 * time.Minute).Unix()
+		}),
 		"of another issuer":         k.Sign(good, func(c map[string]any) { c["iss"] = "https://elsewhere" }),
 		"of a pod with another UID": k.Sign(good, func(c map[string]any) { podClaims(t, c)["uid"] = "other" }),
 		"of another pod":            k.Sign(good, func(c map[string]any) { podClaims(t, c)["name"] = "web-1" }),

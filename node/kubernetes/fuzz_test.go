@@ -40,7 +40,10 @@ func FuzzReview(f *testing.F) {
 			Host: "http://kubernetes.example", QPS: -1,
 			Transport: responses(func(r *http.Request) (*http.Response, error) {
 				return &http.Response{
-					StatusCode: status, Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(bytes.NewReader(body)), Request: r,
+					StatusCode: status,
+					Header:     http.Header{"Content-Type": {"application/json"}},
+					Body:       io.NopCloser(bytes.NewReader(body)),
+					Request:    r,
 				}, nil
 			}),
 		}, audience, slog.New(slog.DiscardHandler))

@@ -11,7 +11,9 @@ import (
 
 func TestOwnAPIServerIsReachedWithoutAProxy(t *testing.T) {
 	t.Parallel()
-	config, err := configFromPod(func() (*rest.Config, error) { return &rest.Config{Host: "https://10.0.0.1:443"}, nil }, new(reload.Files))
+	config, err := configFromPod(func() (*rest.Config, error) {
+		return &rest.Config{Host: "https://10.0.0.1:443"}, nil
+	}, new(reload.Files))
 	require.NoError(t, err)
 	require.NotNil(t, config.Proxy, "client-go would take the proxy from the environment")
 	proxy, err := config.Proxy(nil)

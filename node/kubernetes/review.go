@@ -85,7 +85,11 @@ func Config(source string, log *slog.Logger) (*rest.Config, error) {
 	server, _, _ := rest.DefaultServerUrlFor(first)
 	// QPS -1 turns off client-go's rate limit, because the callers have their own limits.
 	return &rest.Config{
-		Host: server.String(), Transport: tokenTransport{transport, token}, Timeout: requestTimeout, QPS: -1, UserAgent: "keysteward",
+		Host:      server.String(),
+		Transport: tokenTransport{transport, token},
+		Timeout:   requestTimeout,
+		QPS:       -1,
+		UserAgent: "keysteward",
 	}, nil
 }
 
@@ -178,7 +182,14 @@ func NewReviewer(config *rest.Config, audience string, log *slog.Logger) (*Revie
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	logLimit := rate.NewLimiter(rate.Every(10*time.Second), 1)
-	return &Reviewer{config: config, reviews: reviews, probes: probes, audience: audience, log: log, logLimit: logLimit}, nil
+	return &Reviewer{
+		config:   config,
+		reviews:  reviews,
+		probes:   probes,
+		audience: audience,
+		log:      log,
+		logLimit: logLimit,
+	}, nil
 }
 
 // Review implements [podtoken.Reviewer].

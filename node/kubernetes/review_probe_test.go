@@ -59,8 +59,10 @@ func probed(t *testing.T, user string) (probe func() error, become func(user str
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "ca"), ca, 0o600))
 	file := filepath.Join(dir, "kubeconfig")
 	become = func(user string) {
-		text := fmt.Sprintf("apiVersion: v1\nkind: Config\ncurrent-context: c\ncontexts: [{name: c, context: {cluster: k, user: u}}]\n"+
-			"clusters: [{name: k, cluster: {server: %q, certificate-authority: ca}}]\nusers: [{name: u, user: {%s}}]\n", server.URL, user)
+		text := fmt.Sprintf("apiVersion: v1\nkind: Config\n"+
+			"current-context: c\ncontexts: [{name: c, context: {cluster: k, user: u}}]\n"+
+			"clusters: [{name: k, cluster: {server: %q, certificate-authority: ca}}]\nusers: [{name: u, user: {%s}}]\n",
+			server.URL, user)
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 	}
 	become(user)
@@ -91,5 +93,6 @@ func TestProbeSendsTheRenewedToken(t *testing.T) {
 	probe, become := probed(t, "token: unpermitted")
 	require.ErrorIs(t, probe(), podtoken.ErrUnavailable)
 	become("token: renewed")
-	require.Eventually(t, func() bool { return errors.Is(probe(), podtoken.ErrRefused) }, time.Minute, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return errors.Is(probe(), podtoken.ErrRefused) },
+		time.Minute, 50*time.Millisecond)
 }

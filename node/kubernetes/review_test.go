@@ -28,9 +28,12 @@ func TestPodOf(t *testing.T) {
 	good := func() authentication.TokenReviewStatus {
 		return authentication.TokenReviewStatus{
 			Authenticated: true, Audiences: []string{"a", audience},
-			User: authentication.UserInfo{Username: "system:serviceaccount:ns:sa", Extra: map[string]authentication.ExtraValue{
-				extraPodName: {"p"}, extraPodUID: {"u"},
-			}},
+			User: authentication.UserInfo{
+				Username: "system:serviceaccount:ns:sa",
+				Extra: map[string]authentication.ExtraValue{
+					extraPodName: {"p"}, extraPodUID: {"u"},
+				},
+			},
 		}
 	}
 	r := &Reviewer{audience: audience}
@@ -38,17 +41,25 @@ func TestPodOf(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, podtoken.Pod{Namespace: "ns", Name: "p", UID: "u", ServiceAccount: "sa"}, pod)
 	for name, change := range map[string]func(*authentication.TokenReviewStatus){
-		"not authenticated":     func(s *authentication.TokenReviewStatus) { s.Authenticated = false },
-		"audiences ignored":     func(s *authentication.TokenReviewStatus) { s.Audiences = nil },
-		"other audience":        func(s *authentication.TokenReviewStatus) { s.Audiences = []string{"a"} },
-		"a user":                func(s *authentication.TokenReviewStatus) { s.User.Username = "jane" },
-		"a node":                func(s *authentication.TokenReviewStatus) { s.User.Username = "system:node:n" },
-		"no namespace":          func(s *authentication.TokenReviewStatus) { s.User.Username = "system:serviceaccount::sa" },
-		"no account":            func(s *authentication.TokenReviewStatus) { s.User.Username = "system:serviceaccount:ns" },
-		"no pod":                func(s *authentication.TokenReviewStatus) { s.User.Extra = nil },
-		"no UID":                func(s *authentication.TokenReviewStatus) { delete(s.User.Extra, extraPodUID) },
-		"two names":             func(s *authentication.TokenReviewStatus) { s.User.Extra[extraPodName] = []string{"p", "q"} },
-		"a name without letter": func(s *authentication.TokenReviewStatus) { s.User.Extra[extraPodName] = []string{""} },
+		"not authenticated": func(s *authentication.TokenReviewStatus) { s.Authenticated = false },
+		"audiences ignored": func(s *authentication.TokenReviewStatus) { s.Audiences = nil },
+		"other audience":    func(s *authentication.TokenReviewStatus) { s.Audiences = []string{"a"} },
+		"a user":            func(s *authentication.TokenReviewStatus) { s.User.Username = "jane" },
+		"a node":            func(s *authentication.TokenReviewStatus) { s.User.Username = "system:node:n" },
+		"no namespace": func(s *authentication.TokenReviewStatus) {
+			s.User.Username = "system:serviceaccount::sa"
+		},
+		"no account": func(s *authentication.TokenReviewStatus) {
+			s.User.Username = "system:serviceaccount:ns"
+		},
+		"no pod": func(s *authentication.TokenReviewStatus) { s.User.Extra = nil },
+		"no UID": func(s *authentication.TokenReviewStatus) { delete(s.User.Extra, extraPodUID) },
+		"two names": func(s *authentication.TokenReviewStatus) {
+			s.User.Extra[extraPodName] = []string{"p", "q"}
+		},
+		"a name without letter": func(s *authentication.TokenReviewStatus) {
+			s.User.Extra[extraPodName] = []string{""}
+		},
 	} {
 		s := good()
 		change(&s)
@@ -69,7 +80,8 @@ func TestInvalidConfig(t *testing.T) {
 func TestConfigErrorRepeatsNoSecret(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "kubeconfig")
-	text := "apiVersion: v1\nkind: Config\nusers:\n- {name: u, user: {token: s3cr3t}}\n- {name: u, user: {token: s3cr3t}}\n"
+	text := "apiVersion: v1\nkind: Config\n" +
+		"users:\n- {name: u, user: {token: s3cr3t}}\n- {name: u, user: {token: s3cr3t}}\n"
 	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 	_, err := Config(file, nil)
 	require.ErrorIs(t, err, ErrConfig)
@@ -80,8 +92,12 @@ func TestConfigErrorRepeatsNoSecret(t *testing.T) {
 func TestConfigRequiresAuthenticatedServer(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ cluster, says string }{
-		"no verification":      {"server: https://192.0.2.1:6443\n    insecure-skip-tls-verify: true", "insecure-skip-tls-verify"},
-		"on loopback":          {"server: https://127.0.0.1:6443\n    insecure-skip-tls-verify: true", "insecure-skip-tls-verify"},
+		"no verification": {
+			"server: https://192.0.2.1:6443\n    insecure-skip-tls-verify: true", "insecure-skip-tls-verify",
+		},
+		"on loopback": {
+			"server: https://127.0.0.1:6443\n    insecure-skip-tls-verify: true", "insecure-skip-tls-verify",
+		},
 		"no TLS":               {"server: http://192.0.2.1:8080", "does not use TLS"},
 		"no TLS, by name":      {"server: http://kube.example:8080", "does not use TLS"},
 		"no scheme":            {"server: kube.example:8080", "does not use TLS"},
@@ -114,8 +130,10 @@ func TestConfigFollowsItsFiles(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) { pkitest.Replace(t, filepath.Join(dir, name), []byte(text)) }
 	kubeconfig := func(user string) {
-		write("config", "apiVersion: v1\nkind: Config\ncurrent-context: c\ncontexts: [{name: c, context: {cluster: k, user: u}}]\n"+
-			"clusters: [{name: k, cluster: {server: '"+server.URL+"', certificate-authority: ca}}]\nusers: [{name: u, user: {"+user+"}}]\n")
+		write("config",
+			"apiVersion: v1\nkind: Config\ncurrent-context: c\ncontexts: [{name: c, context: {cluster: k, user: u}}]\n"+
+				"clusters: [{name: k, cluster: {server: '"+server.URL+
+				"', certificate-authority: ca}}]\nusers: [{name: u, user: {"+user+"}}]\n")
 	}
 	write("ca", string(pkitest.NewAuthority(t, "former").PEM()))
 	write("token", "\ufeffsecond\r\n")
@@ -126,7 +144,8 @@ func TestConfigFollowsItsFiles(t *testing.T) {
 	require.NoError(t, err)
 	sends := func(token string) func() bool {
 		return func() bool {
-			answer, err := client.Transport.RoundTrip(httptest.NewRequestWithContext(t.Context(), http.MethodGet, config.Host, nil))
+			answer, err := client.Transport.RoundTrip(httptest.NewRequestWithContext(t.Context(),
+				http.MethodGet, config.Host, nil))
 			return err == nil && answer.Body.Close() == nil && answer.Header.Get("Seen") == "Bearer "+token
 		}
 	}
@@ -141,6 +160,8 @@ func TestConfigFollowsItsFiles(t *testing.T) {
 
 func TestServerThatAnswersIsNotCalledUnreachable(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "HTTP status 500", errorText(&apierrors.StatusError{ErrStatus: metav1.Status{Code: http.StatusInternalServerError}}))
+	require.Equal(t, "HTTP status 500", errorText(&apierrors.StatusError{
+		ErrStatus: metav1.Status{Code: http.StatusInternalServerError},
+	}))
 	require.Contains(t, errorText(x509.UnknownAuthorityError{}), "certificate")
 }

@@ -40,7 +40,9 @@ func TestDialEndsSoonWhenPacketsAreDropped(t *testing.T) {
 	defer first.Close()
 	require.Eventually(t, func() bool {
 		queued := 0
-		_ = raw.Control(func(fd uintptr) { queued, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0) })
+		_ = raw.Control(func(fd uintptr) {
+			queued, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
+		})
 		return queued == 1
 	}, patience, time.Millisecond, "the first connection is not in the queue")
 

@@ -41,7 +41,10 @@ func (k *Link) StreamTransport() http.RoundTripper {
 			AllowPauses(conn)
 			return conn, err
 		},
-		IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: idleConnections, ExpectContinueTimeout: helloTimeout, DisableCompression: true,
+		IdleConnTimeout:       time.Minute,
+		MaxIdleConnsPerHost:   idleConnections,
+		ExpectContinueTimeout: helloTimeout,
+		DisableCompression:    true,
 	}
 }
 

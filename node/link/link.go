@@ -102,7 +102,12 @@ func Serve(l net.Listener, advertise string, security *Security) (*Link, error) 
 		k.address = raft.ServerAddress(l.Addr().String())
 	}
 	from := localAddr(l.Addr())
-	d := redial.New(net.Dialer{LocalAddr: from, Timeout: dialTimeout, Control: tcpUserTimeout(AckTimeout), KeepAliveConfig: keepAlive()})
+	d := redial.New(net.Dialer{
+		LocalAddr:       from,
+		Timeout:         dialTimeout,
+		Control:         tcpUserTimeout(AckTimeout),
+		KeepAliveConfig: keepAlive(),
+	})
 	k.Dialer = func(ctx context.Context, address string) (net.Conn, error) {
 		return d.DialContext(ctx, "tcp", address)
 	}

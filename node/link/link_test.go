@@ -228,7 +228,9 @@ func awaitPending(t *testing.T, k *Link, last net.Conn) (pending int) {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		pending = len(k.pending)
-		return slices.ContainsFunc(k.pending, func(c *linkConn) bool { return c.raw.RemoteAddr().String() == last.LocalAddr().String() })
+		return slices.ContainsFunc(k.pending, func(c *linkConn) bool {
+			return c.raw.RemoteAddr().String() == last.LocalAddr().String()
+		})
 	})
 	return pending
 }

@@ -111,7 +111,8 @@ func (g *memberAuth) verifyClient(s tls.ConnectionState) error {
 		CurrentTime: failpoint.Now(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	})
 	if err != nil {
-		return fmt.Errorf("%w: certificate of %s, issued by %s, is not valid for the members' certificate authorities: %w",
+		return fmt.Errorf(
+			"%w: certificate of %s, issued by %s, is not valid for the members' certificate authorities: %w",
 			ErrNotMember, leaf.Subject, leaf.Issuer, err)
 	}
 	addresses := g.addresses()

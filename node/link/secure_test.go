@@ -31,7 +31,9 @@ func secured(t *testing.T, ca *pkitest.Authority) (*Link, *logtest.Log) {
 	t.Helper()
 	j := &logtest.Log{}
 	k, err := ListenTLS(t.Context(), "127.0.0.1:0", "", Security{
-		Certificates: certified(t, ca, []string{"127.0.0.1"}), Founders: []string{"n1.example:8300", "127.0.0.1:8300"}, Logger: logTo(j),
+		Certificates: certified(t, ca, []string{"127.0.0.1"}),
+		Founders:     []string{"n1.example:8300", "127.0.0.1:8300"},
+		Logger:       logTo(j),
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = k.Close() })
@@ -89,8 +91,11 @@ func TestHandshakesThatAreRefused(t *testing.T) {
 	member := []string{"n1.example"}
 	with := func(pair tls.Certificate) *tls.Config {
 		return &tls.Config{
-			Certificates: []tls.Certificate{pair}, RootCAs: ca.Pool(), ServerName: "127.0.0.1", NextProtos: []string{alpnPeer},
-			MinVersion: tls.VersionTLS12,
+			Certificates: []tls.Certificate{pair},
+			RootCAs:      ca.Pool(),
+			ServerName:   "127.0.0.1",
+			NextProtos:   []string{alpnPeer},
+			MinVersion:   tls.VersionTLS12,
 		}
 	}
 	good := with(ca.Pair(t, member))
@@ -110,16 +115,22 @@ func TestHandshakesThatAreRefused(t *testing.T) {
 		says   string
 	}{
 		"certificate of the API's CA": {
-			with(apiCA.Pair(t, member, pkitest.Named("n1"))), "issued by CN=API CA, is not valid for the members' certificate authorities",
+			with(apiCA.Pair(t, member, pkitest.Named("n1"))),
+			"issued by CN=API CA, is not valid for the members' certificate authorities",
 		},
-		"authority of the same name": {with(intermediate.Pair(t, member)), "is not valid for the members' certificate authorities"},
+		"authority of the same name": {
+			with(intermediate.Pair(t, member)), "is not valid for the members' certificate authorities",
+		},
 		"host of no member": {
-			with(ca.Pair(t, []string{"n9.example"})), "is for n9.example, members are at n1.example:8300, 127.0.0.1:8300",
+			with(ca.Pair(t, []string{"n9.example"})),
+			"is for n9.example, members are at n1.example:8300, 127.0.0.1:8300",
 		},
-		"no host":                   {with(ca.Pair(t, nil)), "is for no host"},
-		"expired":                   {with(ca.Pair(t, member, pkitest.Expired)), "expired"},
-		"not valid yet":             {with(ca.Pair(t, member, pkitest.Early)), "not yet valid"},
-		"for servers only":          {with(ca.Pair(t, member, pkitest.Uses(x509.ExtKeyUsageServerAuth))), "incompatible key usage"},
+		"no host":       {with(ca.Pair(t, nil)), "is for no host"},
+		"expired":       {with(ca.Pair(t, member, pkitest.Expired)), "expired"},
+		"not valid yet": {with(ca.Pair(t, member, pkitest.Early)), "not yet valid"},
+		"for servers only": {
+			with(ca.Pair(t, member, pkitest.Uses(x509.ExtKeyUsageServerAuth))), "incompatible key usage",
+		},
 		"TLS 1.2":                   {old, "unsupported versions"},
 		"no certificate":            {none, "didn't provide a certificate"},
 		"no protocol":               {silent, "none of the member protocols"},
@@ -168,25 +179,31 @@ func TestServersThatAreRefused(t *testing.T) {
 		protos []string
 		says   string
 	}{
-		"API's CA":       {pkitest.NewAuthority(t, "API CA").Pair(t, here), 0, []string{alpnPeer}, "unknown authority"},
-		"other name":     {ca.Pair(t, []string{"n1.example", "127.0.0.2"}), 0, []string{alpnPeer}, "not 127.0.0.1"},
-		"expired":        {ca.Pair(t, here, pkitest.Expired), 0, []string{alpnPeer}, "expired"},
-		"not valid yet":  {ca.Pair(t, here, pkitest.Early), 0, []string{alpnPeer}, "not yet valid"},
-		"client only":    {ca.Pair(t, here, pkitest.Uses(x509.ExtKeyUsageClientAuth)), 0, []string{alpnPeer}, "incompatible key usage"},
+		"API's CA":      {pkitest.NewAuthority(t, "API CA").Pair(t, here), 0, []string{alpnPeer}, "unknown authority"},
+		"other name":    {ca.Pair(t, []string{"n1.example", "127.0.0.2"}), 0, []string{alpnPeer}, "not 127.0.0.1"},
+		"expired":       {ca.Pair(t, here, pkitest.Expired), 0, []string{alpnPeer}, "expired"},
+		"not valid yet": {ca.Pair(t, here, pkitest.Early), 0, []string{alpnPeer}, "not yet valid"},
+		"client only": {
+			ca.Pair(t, here, pkitest.Uses(x509.ExtKeyUsageClientAuth)), 0, []string{alpnPeer}, "incompatible key usage",
+		},
 		"TLS 1.2":        {ca.Pair(t, here), tls.VersionTLS12, []string{alpnPeer}, "protocol version"},
 		"other protocol": {ca.Pair(t, here), 0, []string{"h2"}, "no application protocol"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{
-				Certificates: []tls.Certificate{c.pair}, MaxVersion: c.max, NextProtos: c.protos, ClientAuth: tls.RequireAnyClientCert,
+				Certificates: []tls.Certificate{c.pair},
+				MaxVersion:   c.max,
+				NextProtos:   c.protos,
+				ClientAuth:   tls.RequireAnyClientCert,
 			})
 			require.NoError(t, err)
 			done := make(chan struct{})
 			go func() {
 				defer close(done)
 				if in, err := l.Accept(); err == nil {
-					_ = in.(*tls.Conn).HandshakeContext(context.Background()) //nolint:usetesting // outlives the test for a moment
+					//nolint:usetesting // outlives the test for a moment
+					_ = in.(*tls.Conn).HandshakeContext(context.Background())
 					_ = in.Close()
 				}
 			}()
@@ -268,7 +285,8 @@ func BenchmarkRoundTrip(b *testing.B) {
 				}
 				s, err := pki.Open(pki.Config{Files: ca.Write(b, b.TempDir(), []string{"127.0.0.1"})})
 				require.NoError(b, err)
-				k, err := ListenTLS(b.Context(), "127.0.0.1:0", "", Security{Certificates: s, Founders: []string{"127.0.0.1:1"}})
+				k, err := ListenTLS(b.Context(), "127.0.0.1:0",
+					"", Security{Certificates: s, Founders: []string{"127.0.0.1:1"}})
 				require.NoError(b, err)
 				return k
 			}

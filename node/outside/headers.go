@@ -128,7 +128,8 @@ func (p *headerParser) addHeader(line string) error {
 	case strings.Contains(value, " #"):
 		return errors.New("the comment would be sent as part of the value: move it to its own line")
 	case len(p.section) == 0:
-		return fmt.Errorf("there are several hosts: say which one gets this header, with a line %s above it", p.validSections())
+		return fmt.Errorf("there are several hosts: say which one gets this header, with a line %s above it",
+			p.validSections())
 	}
 	for _, service := range p.section {
 		if p.headers[service] == nil {

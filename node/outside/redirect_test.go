@@ -43,7 +43,10 @@ func TestRedirectIsFollowedOnlyOnTheSameServer(t *testing.T) {
 func TestOnlyARequestWithoutCredentialsFollowsEveryRedirect(t *testing.T) {
 	t.Parallel()
 	for address, want := range map[string]int{
-		"https://a.example/": 2, "https://a.example/key": 1, "https://a.example?key=1": 1, "https://me:secret@a.example": 1,
+		"https://a.example/":          2,
+		"https://a.example/key":       1,
+		"https://a.example?key=1":     1,
+		"https://me:secret@a.example": 1,
 	} {
 		s, err := new(Services).At(address)
 		require.NoError(t, err)
@@ -52,5 +55,6 @@ func TestOnlyARequestWithoutCredentialsFollowsEveryRedirect(t *testing.T) {
 		require.Equal(t, want, requests, address)
 	}
 	requests := 0
-	require.Error(t, call(t, serviceAt(t, "https://a.example"), redirectOnce("https://b.example", &requests)), "it has a header")
+	require.Error(t, call(t, serviceAt(t, "https://a.example"), redirectOnce("https://b.example", &requests)),
+		"it has a header")
 }

@@ -47,7 +47,12 @@ func (all *Services) At(address string) (*Service, error) {
 		return nil, err
 	}
 	stored, _ := all.byURL.LoadOrStore(address, &Service{
-		Name: origin(u), Host: u.Host, url: u, headers: all.Headers, limit: newRateLimit(all.FirstPause), proxy: proxyOf(u),
+		Name:    origin(u),
+		Host:    u.Host,
+		url:     u,
+		headers: all.Headers,
+		limit:   newRateLimit(all.FirstPause),
+		proxy:   proxyOf(u),
 	})
 	s, _ := stored.(*Service)
 	return s, nil

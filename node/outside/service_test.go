@@ -57,12 +57,14 @@ func TestCredentialsGoOnlyToTheirService(t *testing.T) {
 	var requests []*http.Request
 	err := call(t, serviceAt(t, withCredentials), func(w http.ResponseWriter, r *http.Request) {
 		requests = append(requests, r)
-		http.Redirect(w, r, "http://other.example"+r.URL.RequestURI(), http.StatusTemporaryRedirect) //nolint:gosec // under test
+		//nolint:gosec // under test
+		http.Redirect(w, r, "http://other.example"+r.URL.RequestURI(), http.StatusTemporaryRedirect)
 	})
 	require.ErrorContains(t, err, "redirects to http://other.example,")
 	require.NotContains(t, err.Error(), "QQQQ")
 	require.Len(t, requests, 1)
-	require.Equal(t, "/v3/path-QQQQ%2F4711/eth/v1/duties?key=query-QQQQ%2B42&QQQQbare==&slot=1", requests[0].URL.RequestURI())
+	require.Equal(t, "/v3/path-QQQQ%2F4711/eth/v1/duties?key=query-QQQQ%2B42&QQQQbare==&slot=1",
+		requests[0].URL.RequestURI())
 	_, password, _ := requests[0].BasicAuth()
 	require.Equal(t, "p#QQQQ", password)
 	require.Equal(t, "Bearer header-QQQQ-0815", requests[0].Header.Get("X-Key"))
@@ -85,7 +87,8 @@ func TestRepeatedCredentialsAreRemoved(t *testing.T) {
 	} {
 		err := call(t, serviceAt(t, withCredentials), func(w http.ResponseWriter, r *http.Request) {
 			user, password, _ := r.BasicAuth()
-			text := fmt.Sprintln("unknown", r.URL.RequestURI(), r.URL.Path, r.URL.Query()["key"], r.Header, user, password)
+			text := fmt.Sprintln("unknown", r.URL.RequestURI(), r.URL.Path, r.URL.Query()["key"],
+				r.Header, user, password)
 			http.Error(w, spell(text), http.StatusNotFound)
 		})
 		require.ErrorContains(t, err, "unknown", name)
@@ -99,7 +102,8 @@ func TestRefusalHasTheReasonAndTheProxy(t *testing.T) {
 	s := serviceAt(t, "http://node.example")
 	s.proxy = &url.URL{Host: "proxy.example:3128", User: url.UserPassword("me", "QQQQ")}
 	for _, body := range []string{
-		"not\r\nallowed\x1b", `{"message":"not allowed"}`, `[{"error":{"message":"not allowed"}}]`, `{"errors":["not allowed"]}`,
+		"not\r\nallowed\x1b", `{"message":"not allowed"}`,
+		`[{"error":{"message":"not allowed"}}]`, `{"errors":["not allowed"]}`,
 		"<html><style>p {}</style><p>not&nbsp;allowed</html>",
 	} {
 		err := call(t, s, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, body, http.StatusForbidden) })
@@ -167,13 +171,24 @@ func TestTransportRespectsRetryAfter(t *testing.T) {
 
 func TestAddresses(t *testing.T) {
 	t.Parallel()
-	for _, address := range []string{"host:8545", "ws://host", "http://u:a#b@host", "http://u:12#b@host", "http://u:a/b@host"} {
+	for _, address := range []string{
+		"host:8545", "ws://host", "http://u:a#b@host", "http://u:12#b@host", "http://u:a/b@host",
+	} {
 		_, err := ParseURL(address)
 		require.Equal(t, ErrURL, err, address)
 	}
 	for address, want := range map[string]bool{
-		"LocalHost": true, "localhost:1": true, "127.0.0.2": true, "::1": true, "[::1]:1": true, "::ffff:127.0.0.1": true,
-		"": false, ":1": false, "0.0.0.0:1": false, "localhost.example": false, "127.0.0.1.example": false,
+		"LocalHost":         true,
+		"localhost:1":       true,
+		"127.0.0.2":         true,
+		"::1":               true,
+		"[::1]:1":           true,
+		"::ffff:127.0.0.1":  true,
+		"":                  false,
+		":1":                false,
+		"0.0.0.0:1":         false,
+		"localhost.example": false,
+		"127.0.0.1.example": false,
 	} {
 		require.Equal(t, want, IsLoopback(address), address)
 	}

@@ -37,7 +37,8 @@ func (m *Material) checkChainUsage(cfg Config, now time.Time) error {
 }
 
 func forbiddenUse(path string, use x509.ExtKeyUsage) error {
-	return fmt.Errorf("%w: the extended key usage of a certificate authority of %s allows no %s certificates: use one that does",
+	return fmt.Errorf(
+		"%w: the extended key usage of a certificate authority of %s allows no %s certificates: use one that does",
 		ErrFiles, path, useNames[use])
 }
 

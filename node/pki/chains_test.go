@@ -61,7 +61,8 @@ func TestUsageOfWholeChain(t *testing.T) {
 	root := pkitest.NewAuthority(t, "company")
 	servers := root.Intermediate(t, "servers", pkitest.Uses(x509.ExtKeyUsageServerAuth))
 	clients := root.Intermediate(t, "clients", pkitest.Uses(x509.ExtKeyUsageClientAuth))
-	require.ErrorContains(t, openPort(t, true, servers.Intermediate(t, "below"), bundle{root}).Unsuitable(), "no client certificates")
+	require.ErrorContains(t, openPort(t, true, servers.Intermediate(t, "below"), bundle{root}).Unsuitable(),
+		"no client certificates")
 	require.ErrorContains(t, openPort(t, true, clients, bundle{clients}).Unsuitable(), "no server certificates")
 	require.ErrorContains(t, openPort(t, false, clients, bundle{root}).Unsuitable(), "no server certificates")
 	require.ErrorContains(t, openPort(t, false, root, bundle{servers}).Unsuitable(), "no client certificates")

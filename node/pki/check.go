@@ -37,10 +37,12 @@ func (m *Material) check(cfg Config, now time.Time) error {
 	}
 	err := m.verifyChain(now, x509.ExtKeyUsageAny)
 	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
-		err = fmt.Errorf("%w: if an intermediate has issued it, append the intermediate's certificate to %s", err, cfg.Cert)
+		err = fmt.Errorf("%w: if an intermediate has issued it, append the intermediate's certificate to %s",
+			err, cfg.Cert)
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %s (issued by %s) is not from a certificate authority in %s: %w", ErrFiles, cfg.Cert, leaf.Issuer, cfg.CA, err)
+		return fmt.Errorf("%w: %s (issued by %s) is not from a certificate authority in %s: %w",
+			ErrFiles, cfg.Cert, leaf.Issuer, cfg.CA, err)
 	}
 	return nil
 }
@@ -121,7 +123,8 @@ func (m *Material) validity(cfg Config, now time.Time) (code, detail string) {
 	}
 	lifetime := m.chain[0].NotAfter.Sub(m.chain[0].NotBefore)
 	if left := until.Sub(now); left < min(warnBefore, lifetime/warnShare) {
-		return codeSoon, fmt.Sprintf("%s or its certificate authority expires in %s, at %s", cfg.Cert, durationText(left), formatTime(until))
+		return codeSoon, fmt.Sprintf("%s or its certificate authority expires in %s, at %s",
+			cfg.Cert, durationText(left), formatTime(until))
 	}
 	return codeValid, "valid until " + formatTime(until)
 }

@@ -10,7 +10,8 @@ import (
 
 var (
 	descNotAfter = prometheus.NewDesc("keysteward_tls_certificate_expiry_timestamp_seconds",
-		"Unix time at which a certificate in use expires; kind is own or authority.", []string{"port", "kind", "subject", "serial"}, nil)
+		"Unix time at which a certificate in use expires; kind is own or authority.",
+		[]string{"port", "kind", "subject", "serial"}, nil)
 	descUsable = prometheus.NewDesc("keysteward_tls_certificates_valid",
 		"1 while the certificates of the port are valid by this machine's clock.", []string{"port"}, nil)
 	descFailing = prometheus.NewDesc("keysteward_tls_reload_failing",

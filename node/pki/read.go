@@ -136,7 +136,8 @@ func readFile(path string, forbidden os.FileMode) ([]byte, error) {
 	case !info.Mode().IsRegular():
 		return nil, fmt.Errorf("%w: %s is not a regular file", ErrFiles, path)
 	case info.Mode().Perm()&forbidden != 0:
-		return nil, fmt.Errorf("%w: %s: mode %v is accessible to all users (chmod o= %s)", ErrFiles, path, info.Mode().Perm(), path)
+		return nil, fmt.Errorf("%w: %s: mode %v is accessible to all users (chmod o= %s)",
+			ErrFiles, path, info.Mode().Perm(), path)
 	case info.Size() > maxFileBytes:
 		return nil, fmt.Errorf("%w: %s has more than %d bytes", ErrFiles, path, maxFileBytes)
 	}

@@ -240,7 +240,9 @@ func (s *Source) logState() {
 // Expiry returns the earliest expiry time in the certificate chain that this node presents on the
 // port that s serves.
 func (s *Source) Expiry() time.Time {
-	return slices.MinFunc(s.current.Load().chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
+	return slices.MinFunc(s.current.Load().chain, func(a, b *x509.Certificate) int {
+		return a.NotAfter.Compare(b.NotAfter)
+	}).NotAfter
 }
 
 // Warning says why the certificates need an operator's attention. It is empty if they do not.

@@ -59,7 +59,13 @@ type bench struct {
 
 func newBench(t *testing.T, changes ...pkitest.Change) *bench {
 	t.Helper()
-	b := &bench{T: t, dir: t.TempDir(), authority: pkitest.NewAuthority(t, "Raft CA"), clock: &clock{now: time.Now()}, log: new(bytes.Buffer)}
+	b := &bench{
+		T:         t,
+		dir:       t.TempDir(),
+		authority: pkitest.NewAuthority(t, "Raft CA"),
+		clock:     &clock{now: time.Now()},
+		log:       new(bytes.Buffer),
+	}
 	b.files = b.authority.Write(t, b.dir, hosts, changes...)
 	var err error
 	b.source, err = pki.Open(b.config())
@@ -99,10 +105,12 @@ func TestOpenRefuses(t *testing.T) {
 		"missing certificate": {func(b *bench) { require.NoError(b, os.Remove(b.files.Cert)) }, "tls.crt"},
 		"missing key":         {func(b *bench) { require.NoError(b, os.Remove(b.files.Key)) }, "tls.key"},
 		"missing authority":   {func(b *bench) { require.NoError(b, os.Remove(b.files.CA)) }, "ca.crt"},
-		"key for everybody":   {func(b *bench) { require.NoError(b, os.Chmod(b.files.Key, 0o644)) }, "accessible to all users"},
-		"folder":              {func(b *bench) { b.files.Cert = b.dir }, "not a regular file"},
-		"huge":                {func(b *bench) { pkitest.Replace(b, b.files.CA, make([]byte, 2<<20)) }, "more than"},
-		"garbage":             {func(b *bench) { pkitest.Replace(b, b.files.Cert, []byte("x")) }, "tls.crt"},
+		"key for everybody": {
+			func(b *bench) { require.NoError(b, os.Chmod(b.files.Key, 0o644)) }, "accessible to all users",
+		},
+		"folder":  {func(b *bench) { b.files.Cert = b.dir }, "not a regular file"},
+		"huge":    {func(b *bench) { pkitest.Replace(b, b.files.CA, make([]byte, 2<<20)) }, "more than"},
+		"garbage": {func(b *bench) { pkitest.Replace(b, b.files.Cert, []byte("x")) }, "tls.crt"},
 		"authorities, garbage": {func(b *bench) {
 			pkitest.Replace(b, b.files.CA, append(b.authority.PEM(), []byte("-----BEGIN CERTIFICATE-----\nAAAA")...))
 		}, "missing or invalid PEM certificate"},
@@ -122,12 +130,16 @@ func TestOpenRefuses(t *testing.T) {
 			func(b *bench) { stranger.Write(b, b.dir, hosts); pkitest.Replace(b, b.files.CA, b.authority.PEM()) },
 			"(issued by CN=API CA) is not from a certificate authority in",
 		},
-		"for another host": {func(b *bench) { b.authority.Write(b, b.dir, []string{"n2.example"}) }, "is not valid for n1.example"},
+		"for another host": {
+			func(b *bench) { b.authority.Write(b, b.dir, []string{"n2.example"}) }, "is not valid for n1.example",
+		},
 		"for servers only": {
-			func(b *bench) { b.authority.Write(b, b.dir, hosts, pkitest.Uses(x509.ExtKeyUsageServerAuth)) }, "is not a client certificate",
+			func(b *bench) { b.authority.Write(b, b.dir, hosts, pkitest.Uses(x509.ExtKeyUsageServerAuth)) },
+			"is not a client certificate",
 		},
 		"for clients only": {
-			func(b *bench) { b.authority.Write(b, b.dir, hosts, pkitest.Uses(x509.ExtKeyUsageClientAuth)) }, "is not a server certificate",
+			func(b *bench) { b.authority.Write(b, b.dir, hosts, pkitest.Uses(x509.ExtKeyUsageClientAuth)) },
+			"is not a server certificate",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -352,7 +364,10 @@ func TestServerConfig(t *testing.T) {
 	config := b.source.ServerConfig()
 	client := func(changes ...pkitest.Change) *tls.Config {
 		return &tls.Config{
-			RootCAs: b.authority.Pool(), ServerName: "n1.example", NextProtos: []string{"h2"}, MinVersion: tls.VersionTLS12,
+			RootCAs:      b.authority.Pool(),
+			ServerName:   "n1.example",
+			NextProtos:   []string{"h2"},
+			MinVersion:   tls.VersionTLS12,
 			Certificates: []tls.Certificate{b.authority.Pair(t, nil, changes...)},
 		}
 	}
@@ -372,7 +387,9 @@ func TestServerConfig(t *testing.T) {
 	stranger := client()
 	stranger.Certificates = []tls.Certificate{pkitest.NewAuthority(t, "stranger").Pair(t, nil)}
 	// The server sends its accepted CAs, so a client would not send this certificate.
-	stranger.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &stranger.Certificates[0], nil }
+	stranger.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		return &stranger.Certificates[0], nil
+	}
 	for name, bad := range map[string]*tls.Config{
 		"TLS 1.2": old, "other authority": stranger,
 		"expired": client(pkitest.Expired), "early": client(pkitest.Early),
@@ -392,7 +409,9 @@ func TestServerConfig(t *testing.T) {
 	require.NoError(t, err)
 	again := client()
 	again.RootCAs = other.Pool()
-	again.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &again.Certificates[0], nil }
+	again.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		return &again.Certificates[0], nil
+	}
 	_, err = handshake(t, config, again)
 	require.Error(t, err, "the authority was taken away")
 }

@@ -69,7 +69,9 @@ func TestDamageIsFound(t *testing.T) {
 		"marker of the MANIFEST gone": {gone("marker.manifest.*"), ""},
 		"marker of the format gone":   {gone("marker.format-version.*"), ""},
 		"mark gone":                   {gone(markFile), "MARK is missing"},
-		"mark damaged":                {each(markFile, func(b []byte) []byte { b[20] ^= 1; return b }), "MARK does not match"},
+		"mark damaged": {
+			each(markFile, func(b []byte) []byte { b[20] ^= 1; return b }), "MARK does not match",
+		},
 		"an entry gone that the snapshot does not have": {
 			written(func(s *Store) error { return s.db.Delete(entryKey(60), nil) }), "entries 41 to 60 are missing",
 		},
@@ -81,23 +83,33 @@ func TestDamageIsFound(t *testing.T) {
 			return firstOf(s.db.Set(entryKey(61), v, nil), c.Close())
 		}), "entry 61 does not match its checksum"},
 		"an end gone": {
-			written(func(s *Store) error { return s.db.DeleteRange(entryKey(119), entryKey(200), nil) }), "entry 120 of term 4 was written",
+			written(func(s *Store) error { return s.db.DeleteRange(entryKey(119), entryKey(200), nil) }),
+			"entry 120 of term 4 was written",
 		},
-		"a short entry":  {written(func(s *Store) error { return s.db.Set(entryKey(121), []byte("x"), nil) }), "entry 121 has only 1 bytes"},
-		"an odd key":     {written(func(s *Store) error { return s.db.Set([]byte("e12"), []byte("x"), nil) }), "invalid log key"},
+		"a short entry": {
+			written(func(s *Store) error { return s.db.Set(entryKey(121), []byte("x"), nil) }),
+			"entry 121 has only 1 bytes",
+		},
+		"an odd key": {
+			written(func(s *Store) error { return s.db.Set([]byte("e12"), []byte("x"), nil) }), "invalid log key",
+		},
 		"an unknown key": {written(func(s *Store) error { return s.db.Set([]byte("x"), nil, nil) }), "unknown key"},
 		"an odd value": {written(func(s *Store) error {
 			return s.db.Set(valueKey([]byte("odd")), AddChecksum([]byte("odd"), nil), nil)
 		}), "unknown value \"odd\""},
 		"a value without its checksum": {
-			written(func(s *Store) error { return s.db.Set(valueKey([]byte(KeyLastVoteCand)), []byte("10.0.0.2:1"), nil) }),
+			written(func(s *Store) error {
+				return s.db.Set(valueKey([]byte(KeyLastVoteCand)), []byte("10.0.0.2:1"), nil)
+			}),
 			"LastVoteCand does not match",
 		},
 		"the term gone": {
-			written(func(s *Store) error { return s.db.Delete(valueKey([]byte(KeyCurrentTerm)), nil) }), "votes are lost",
+			written(func(s *Store) error { return s.db.Delete(valueKey([]byte(KeyCurrentTerm)), nil) }),
+			"votes are lost",
 		},
 		"the vote's term gone": {
-			written(func(s *Store) error { return s.db.Delete(valueKey([]byte(KeyLastVoteTerm)), nil) }), "last vote was in term 4",
+			written(func(s *Store) error { return s.db.Delete(valueKey([]byte(KeyLastVoteTerm)), nil) }),
+			"last vote was in term 4",
 		},
 		"of another node": {written(func(s *Store) error {
 			return s.db.Set(valueKey([]byte(KeyNodeID)), AddChecksum([]byte(KeyNodeID), []byte("n2")), nil)

@@ -206,7 +206,11 @@ func TestMarkFollows(t *testing.T) {
 	require.NoError(t, s.DeleteRange(4, 6))
 	require.Equal(t, mark{term: 5, voteTerm: 6}, said())
 	require.NoError(t, s.Close())
-	for _, lie := range []mark{{last: 1, lastTerm: 5, term: 5, voteTerm: 6}, {term: 6, voteTerm: 6}, {term: 5, voteTerm: 7}} {
+	for _, lie := range []mark{
+		{last: 1, lastTerm: 5, term: 5, voteTerm: 6},
+		{term: 6, voteTerm: 6},
+		{term: 5, voteTerm: 7},
+	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, Folder, markFile), lie.encode(), 0o600))
 		_, err := Verify(dir, Expected{}, quiet)
 		require.ErrorIs(t, err, ErrDamaged, "%v", lie)

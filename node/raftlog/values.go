@@ -15,7 +15,10 @@ func (s *Store) Set(name, value []byte) error {
 
 // SetVote stores the values KeyLastVoteTerm and KeyLastVoteCand atomically, with one sync.
 func (s *Store) SetVote(term uint64, candidate []byte) error {
-	return s.setValues(map[string][]byte{KeyLastVoteTerm: binary.BigEndian.AppendUint64(nil, term), KeyLastVoteCand: candidate})
+	return s.setValues(map[string][]byte{
+		KeyLastVoteTerm: binary.BigEndian.AppendUint64(nil, term),
+		KeyLastVoteCand: candidate,
+	})
 }
 
 func (s *Store) setValues(values map[string][]byte) error {

@@ -123,7 +123,8 @@ func (k *verifier) entry(key, value []byte) error {
 	if f.Entries == 0 || l.Index != f.Last+1 {
 		k.contiguousFrom = l.Index
 	} else if l.Term < f.LastTerm {
-		return fmt.Errorf("%w: log entry %d has term %d, the one before has term %d", ErrDamaged, l.Index, l.Term, f.LastTerm)
+		return fmt.Errorf("%w: log entry %d has term %d, the one before has term %d",
+			ErrDamaged, l.Index, l.Term, f.LastTerm)
 	}
 	if l.Index == k.mark.last {
 		k.markTerm = l.Term

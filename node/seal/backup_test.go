@@ -14,7 +14,9 @@ import (
 
 func manifestOf(view *fsm.View) *backup.Manifest {
 	return &backup.Manifest{
-		FileID: backup.NewFileID(), ClusterID: view.Meta().GetClusterId(), Keyring: view.Secret(fsm.SecretKeyring).GetSealed(),
+		FileID:    backup.NewFileID(),
+		ClusterID: view.Meta().GetClusterId(),
+		Keyring:   view.Secret(fsm.SecretKeyring).GetSealed(),
 	}
 }
 

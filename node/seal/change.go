@@ -114,10 +114,11 @@ func (s *Sealer) canOpen(rec keyringRecord) bool {
 // Rotate creates a new data key for all new secrets. The controller re-encrypts the existing
 // secrets in the background.
 func (s *Sealer) Rotate(ctx context.Context, p Proposer, requester Requester) error {
-	return s.changeKeyring(ctx, p, requester, fsmpb.UpdateKeyring_CHANGE_ROTATE, func(_ *fsm.View, r *openedKeyring) (string, error) {
-		r.rotate()
-		return "", nil
-	})
+	return s.changeKeyring(ctx, p, requester, fsmpb.UpdateKeyring_CHANGE_ROTATE,
+		func(_ *fsm.View, r *openedKeyring) (string, error) {
+			r.rotate()
+			return "", nil
+		})
 }
 
 // Add wraps the root key for the key-encryption key (KEK) with this id, so that the KEK can open
@@ -132,17 +133,18 @@ func (s *Sealer) Add(ctx context.Context, p Proposer, requester Requester, id st
 	if err == nil && rec.Wraps[id].Root != nil && !slices.Contains(p.View().RemovedKEKs(), id) {
 		return nil
 	}
-	return s.changeKeyring(ctx, p, requester, fsmpb.UpdateKeyring_CHANGE_ADD, func(view *fsm.View, r *openedKeyring) (string, error) {
-		to, err := s.findIdentity(view, id)
-		if err != nil {
-			return "", err
-		}
-		if slices.Contains(slices.Concat(r.rec.Removed, view.RemovedKEKs()), id) && !force {
-			return "", fmt.Errorf("%w: %s", ErrRemoved, id)
-		}
-		r.rec.Removed = slices.DeleteFunc(r.rec.Removed, func(removed string) bool { return removed == id })
-		return id, r.wrapEither(ctx, to, s.keks)
-	})
+	return s.changeKeyring(ctx, p, requester, fsmpb.UpdateKeyring_CHANGE_ADD,
+		func(view *fsm.View, r *openedKeyring) (string, error) {
+			to, err := s.findIdentity(view, id)
+			if err != nil {
+				return "", err
+			}
+			if slices.Contains(slices.Concat(r.rec.Removed, view.RemovedKEKs()), id) && !force {
+				return "", fmt.Errorf("%w: %s", ErrRemoved, id)
+			}
+			r.rec.Removed = slices.DeleteFunc(r.rec.Removed, func(removed string) bool { return removed == id })
+			return id, r.wrapEither(ctx, to, s.keks)
+		})
 }
 
 // findIdentity returns the identity with this ID among this node's keys and the keys that members
@@ -170,16 +172,17 @@ func (s *Sealer) findIdentity(view *fsm.View, id string) (Identity, error) {
 // The last key cannot be removed ([ErrLastKey]). Without force, every member must keep a key that
 // opens the keyring ([ErrLockedOut]).
 func (s *Sealer) Remove(ctx context.Context, p Proposer, requester Requester, id string, force bool) error {
-	return s.changeKeyring(ctx, p, requester, fsmpb.UpdateKeyring_CHANGE_REMOVE, func(view *fsm.View, r *openedKeyring) (string, error) {
-		if err := checkRemoval(view, r.rec, id, force); err != nil {
-			return "", err
-		}
-		delete(r.rec.Wraps, id)
-		r.rec.Removed = append(r.rec.Removed, id)
-		r.rec.Removed = r.rec.Removed[max(0, len(r.rec.Removed)-maxRemoved):]
-		r.rotate()
-		return auditName(id, force), r.rotateRootKey(ctx, s.keks)
-	})
+	return s.changeKeyring(ctx, p, requester, fsmpb.UpdateKeyring_CHANGE_REMOVE,
+		func(view *fsm.View, r *openedKeyring) (string, error) {
+			if err := checkRemoval(view, r.rec, id, force); err != nil {
+				return "", err
+			}
+			delete(r.rec.Wraps, id)
+			r.rec.Removed = append(r.rec.Removed, id)
+			r.rec.Removed = r.rec.Removed[max(0, len(r.rec.Removed)-maxRemoved):]
+			r.rotate()
+			return auditName(id, force), r.rotateRootKey(ctx, s.keks)
+		})
 }
 
 func checkRemoval(view *fsm.View, rec keyringRecord, id string, force bool) error {

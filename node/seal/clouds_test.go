@@ -20,18 +20,30 @@ func (s *solo) describe(ring *Keyring) {
 	for _, o := range []*fsmpb.Object{
 		{Kind: &fsmpb.Object_Project{Project: &fsmpb.Project{Metadata: named("p")}}},
 		{Kind: &fsmpb.Object_Provider{Provider: &fsmpb.ClusterProvider{Metadata: named("cp")}}},
-		{Kind: &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{Provider: "cp", Metadata: named("k"), Sealed: kubeconfig}}},
+		{Kind: &fsmpb.Object_Cluster{
+			Cluster: &fsmpb.KubernetesCluster{Provider: "cp", Metadata: named("k"), Sealed: kubeconfig},
+		}},
 		{
 			Kind: &fsmpb.Object_Cloud{
-				Cloud: &fsmpb.LogicalCloud{Project: "p", Metadata: named("c"), Namespace: "ns", User: "u", Users: []string{"v"}},
+				Cloud: &fsmpb.LogicalCloud{
+					Project:   "p",
+					Metadata:  named("c"),
+					Namespace: "ns",
+					User:      "u",
+					Users:     []string{"v"},
+				},
 			},
 		},
 		{
 			Kind: &fsmpb.Object_Reference{
-				Reference: &fsmpb.ClusterReference{Project: "p", Cloud: "c", Metadata: named("r"), Provider: "cp", Cluster: "k"},
+				Reference: &fsmpb.ClusterReference{
+					Project: "p", Cloud: "c", Metadata: named("r"), Provider: "cp", Cluster: "k",
+				},
 			},
 		},
-		{Kind: &fsmpb.Object_Permission{Permission: &fsmpb.UserPermission{Project: "p", Cloud: "c", Metadata: named("u"), Namespace: "ns"}}},
+		{Kind: &fsmpb.Object_Permission{Permission: &fsmpb.UserPermission{
+			Project: "p", Cloud: "c", Metadata: named("u"), Namespace: "ns",
+		}}},
 	} {
 		s.do(fsmpb.NewCommand(&fsmpb.PutObject{Object: o}))
 	}

@@ -150,7 +150,8 @@ func TestDescriptionsThatNameNoKey(t *testing.T) {
 	t.Parallel()
 	for _, description := range []string{
 		"", "file", "file:", "passphrase:", "passphrase:" + testPhrase, "tpm:", "kms:", "vault:x", keyOf("a"),
-		"kms:/run/kms.sock", "kms:unix:", "kms:unix:///", "kms:unix://relative", "kms:http://127.0.0.1", "kms:tcp://1.2.3.4:1",
+		"kms:/run/kms.sock", "kms:unix:", "kms:unix:///", "kms:unix://relative",
+		"kms:http://127.0.0.1", "kms:tcp://1.2.3.4:1",
 		"kms:@unix:///run/kms.sock", "kms:unix:///run/kms.sock?x", "kms:unix:///run/kms.sock#x",
 	} {
 		_, err := ParseKEK(description)

@@ -56,7 +56,9 @@ func controllerRequester() Requester {
 // keyring of a new cluster, rotates the data key, re-encrypts the secrets that use older data keys,
 // and then deletes those keys.
 func (s *Sealer) Controller() node.Controller {
-	return node.ControllerFunc("keyring", func(ctx context.Context, session *node.Session) error { return s.maintain(ctx, session) })
+	return node.ControllerFunc("keyring", func(ctx context.Context, session *node.Session) error {
+		return s.maintain(ctx, session)
+	})
 }
 
 func (s *Sealer) maintain(ctx context.Context, p Proposer) error {
@@ -193,7 +195,11 @@ func (s *Sealer) reencrypt(ctx context.Context, p Proposer) error {
 		c.Records = append(c.Records, r)
 	}
 	body := fsmpb.BodyOf(c)
-	_, err = p.Propose(ctx, &fsmpb.Command{Caller: controllerRequester().Caller, KeyringRestore: RestoreOf(view), Body: body})
+	_, err = p.Propose(ctx, &fsmpb.Command{
+		Caller:         controllerRequester().Caller,
+		KeyringRestore: RestoreOf(view),
+		Body:           body,
+	})
 	if err != nil {
 		return fmt.Errorf("re-encrypt: %w", err)
 	}
@@ -229,7 +235,8 @@ func (k *Keyring) reencryptObject(o *fsmpb.Object) (*fsmpb.Resealed, error) {
 		return r, nil
 	}
 	c := o.GetCloud()
-	r, err := k.reencrypt(KindCloudKey, CloudKeyID(c.GetProject(), c.GetMetadata().GetName(), c.GetGeneration()), c.GetKey().GetSealed())
+	r, err := k.reencrypt(KindCloudKey,
+		CloudKeyID(c.GetProject(), c.GetMetadata().GetName(), c.GetGeneration()), c.GetKey().GetSealed())
 	if err != nil {
 		return nil, err
 	}
@@ -254,10 +261,11 @@ func (k *Keyring) reencrypt(kind, id string, sealed []byte) (*fsmpb.Resealed, er
 
 // prune deletes data keys that are no longer in use.
 func (s *Sealer) prune(ctx context.Context, p Proposer) error {
-	return s.changeKeyring(ctx, p, controllerRequester(), fsmpb.UpdateKeyring_CHANGE_PRUNE, func(_ *fsm.View, r *openedKeyring) (string, error) {
-		r.prune(r.current)
-		return "", nil
-	})
+	return s.changeKeyring(ctx, p, controllerRequester(), fsmpb.UpdateKeyring_CHANGE_PRUNE,
+		func(_ *fsm.View, r *openedKeyring) (string, error) {
+			r.prune(r.current)
+			return "", nil
+		})
 }
 
 // rewrap wraps the root key again if one of this node's key-encryption keys has a new version, as
@@ -266,9 +274,10 @@ func (s *Sealer) rewrap(ctx context.Context, p Proposer) error {
 	for _, wrapping := range Wrapping(p.View()) {
 		for _, now := range s.Identities() {
 			if now.ID == wrapping.ID && now.Version != wrapping.Version {
-				return s.changeKeyring(ctx, p, controllerRequester(), fsmpb.UpdateKeyring_CHANGE_REWRAP, func(_ *fsm.View, r *openedKeyring) (string, error) {
-					return now.ID, r.wrapEither(ctx, now, s.keks)
-				})
+				return s.changeKeyring(ctx, p, controllerRequester(), fsmpb.UpdateKeyring_CHANGE_REWRAP,
+					func(_ *fsm.View, r *openedKeyring) (string, error) {
+						return now.ID, r.wrapEither(ctx, now, s.keks)
+					})
 			}
 		}
 	}

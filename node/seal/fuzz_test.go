@@ -36,8 +36,8 @@ func FuzzDataKeys(f *testing.F) {
 // can be the secret itself.
 func FuzzParseKEK(f *testing.F) {
 	for _, seed := range []string{
-		"", "file:/a", "passphrase:/a", "tpm:/dev/tpmrm0", "tpm:unix:/a", "kms:unix:///a", "kms:n@unix:///@a", "correct horse battery staple",
-		"file:", "kms:unix:///a?b",
+		"", "file:/a", "passphrase:/a", "tpm:/dev/tpmrm0", "tpm:unix:/a", "kms:unix:///a",
+		"kms:n@unix:///@a", "correct horse battery staple", "file:", "kms:unix:///a?b",
 	} {
 		f.Add(seed)
 	}

@@ -110,17 +110,21 @@ func TestKeyringsThatDoNotOpen(t *testing.T) {
 		record []byte
 		want   error
 	}{
-		"other key":           {kekOf(t, keyOf("b")), encoded, ErrNotWrapped},
-		"no file":             {fileKEK{path: "/does/not/exist"}, encoded, ErrKEK},
-		"no record":           {kek, nil, ErrOpen},
-		"no JSON":             {kek, []byte("{"), ErrOpen},
-		"newer":               {kek, spoilt(func(r *keyringRecord) { r.Version++ }), ErrOpen},
-		"public part altered": {kek, spoilt(func(r *keyringRecord) { r.Wraps[id] = wrappedRootKey{Root: r.Wraps[id].Root, Public: []byte("mine")} }), ErrOpen},
-		"wrap added":          {kek, spoilt(func(r *keyringRecord) { r.Wraps["tpm:00"] = wrappedRootKey{Root: []byte("x"), Public: []byte("mine")} }), ErrOpen},
-		"wrap altered":        {kek, spoilt(func(r *keyringRecord) { r.Wraps[id].Root[0]++ }), ErrOpen},
-		"wrap missing":        {kek, spoilt(func(r *keyringRecord) { r.Wraps = nil }), ErrNotWrapped},
-		"data keys cut":       {kek, spoilt(func(r *keyringRecord) { r.Keys = r.Keys[:20] }), ErrOpen},
-		"data keys moved":     {kek, spoilt(func(r *keyringRecord) { r.Keys = r.Wraps[id].Root }), ErrOpen},
+		"other key": {kekOf(t, keyOf("b")), encoded, ErrNotWrapped},
+		"no file":   {fileKEK{path: "/does/not/exist"}, encoded, ErrKEK},
+		"no record": {kek, nil, ErrOpen},
+		"no JSON":   {kek, []byte("{"), ErrOpen},
+		"newer":     {kek, spoilt(func(r *keyringRecord) { r.Version++ }), ErrOpen},
+		"public part altered": {kek, spoilt(func(r *keyringRecord) {
+			r.Wraps[id] = wrappedRootKey{Root: r.Wraps[id].Root, Public: []byte("mine")}
+		}), ErrOpen},
+		"wrap added": {kek, spoilt(func(r *keyringRecord) {
+			r.Wraps["tpm:00"] = wrappedRootKey{Root: []byte("x"), Public: []byte("mine")}
+		}), ErrOpen},
+		"wrap altered":    {kek, spoilt(func(r *keyringRecord) { r.Wraps[id].Root[0]++ }), ErrOpen},
+		"wrap missing":    {kek, spoilt(func(r *keyringRecord) { r.Wraps = nil }), ErrNotWrapped},
+		"data keys cut":   {kek, spoilt(func(r *keyringRecord) { r.Keys = r.Keys[:20] }), ErrOpen},
+		"data keys moved": {kek, spoilt(func(r *keyringRecord) { r.Keys = r.Wraps[id].Root }), ErrOpen},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -202,7 +206,9 @@ func TestKeyringIsRedacted(t *testing.T) {
 	}
 	h := holder{ring, *ring, ring, ring.keys}
 	for _, v := range []any{ring, *ring, h, &h, h.raw, []*Keyring{ring}, map[string]Keyring{"x": *ring}} {
-		for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%X", "%d", "%b", "%o", "%c", "%U", "%T", "%p"} {
+		for _, verb := range []string{
+			"%v", "%+v", "%#v", "%s", "%q", "%x", "%X", "%d", "%b", "%o", "%c", "%U", "%T", "%p",
+		} {
 			fmt.Fprintf(said, verb+"\n", v)
 		}
 		require.NoError(t, json.NewEncoder(said).Encode(v))
@@ -234,7 +240,8 @@ func FuzzOpenKeyring(f *testing.F) {
 		f.Fatal(err)
 	}
 	for _, seed := range [][]byte{
-		good, []byte(knownRecord), nil, []byte("{}"), []byte(`{"version":1}`), []byte(`{"version":1,"wraps":{"static":"AAAA"}}`),
+		good, []byte(knownRecord), nil, []byte("{}"), []byte(`{"version":1}`),
+		[]byte(`{"version":1,"wraps":{"static":"AAAA"}}`),
 	} {
 		f.Add(seed)
 	}

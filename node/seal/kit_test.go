@@ -87,7 +87,9 @@ func unhex(t *testing.T, digits string) []byte {
 // stateWith returns a state with this keyring, if it is not nil.
 func stateWith(t *testing.T, keyring []byte) *fsm.View {
 	t.Helper()
-	commands := []*fsmpb.Command{{Version: 1, Body: fsmpb.BodyOf(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: testCluster})}}
+	commands := []*fsmpb.Command{
+		{Version: 1, Body: fsmpb.BodyOf(&fsmpb.BeginSession{NodeId: "n1", NewClusterId: testCluster})},
+	}
 	if keyring != nil {
 		commands = append(commands, &fsmpb.Command{
 			Version: 1, Session: 1,

@@ -107,7 +107,10 @@ func (k kmsKEK) Wrap(ctx context.Context, _ string, plaintext, additional []byte
 			return err
 		}
 		envelope = kmsEnvelope{
-			Version: kmsEnvelopeVersion, Ciphertext: answer.GetCiphertext(), KeyID: answer.GetKeyId(), Annotations: answer.GetAnnotations(),
+			Version:     kmsEnvelopeVersion,
+			Ciphertext:  answer.GetCiphertext(),
+			KeyID:       answer.GetKeyId(),
+			Annotations: answer.GetAnnotations(),
 		}
 		decrypted, err := client.decrypt(ctx, envelope.request())
 		if err != nil {
@@ -253,7 +256,9 @@ func (c kmsClient) status(ctx context.Context) (answer *kmsapi.StatusResponse, e
 	return answer, nil
 }
 
-func (c kmsClient) encrypt(ctx context.Context, request *kmsapi.EncryptRequest) (answer *kmsapi.EncryptResponse, err error) {
+func (c kmsClient) encrypt(
+	ctx context.Context, request *kmsapi.EncryptRequest,
+) (answer *kmsapi.EncryptResponse, err error) {
 	err = c.call(ctx, "encrypt", func(ctx context.Context) (err error) {
 		answer, err = c.api.Encrypt(ctx, request)
 		return err
@@ -309,7 +314,9 @@ const (
 )
 
 func (e kmsEnvelope) request() *kmsapi.DecryptRequest {
-	return &kmsapi.DecryptRequest{Ciphertext: e.Ciphertext, KeyId: e.KeyID, Annotations: e.Annotations, Uid: uuid.NewString()}
+	return &kmsapi.DecryptRequest{
+		Ciphertext: e.Ciphertext, KeyId: e.KeyID, Annotations: e.Annotations, Uid: uuid.NewString(),
+	}
 }
 
 // additionalData returns the additional authenticated data for Sealed: the caller's data plus all
@@ -342,7 +349,8 @@ func decodeEnvelope(b []byte) (kmsEnvelope, error) {
 		return e, fmt.Errorf("data after the envelope: %w", ErrOpen)
 	}
 	if e.Version != kmsEnvelopeVersion {
-		return e, fmt.Errorf("envelope of version %d, this program supports %d: %w", e.Version, kmsEnvelopeVersion, ErrOpen)
+		return e, fmt.Errorf("envelope of version %d, this program supports %d: %w",
+			e.Version, kmsEnvelopeVersion, ErrOpen)
 	}
 	if err := checkEncrypted(e.Ciphertext, e.KeyID, e.Annotations); err != nil {
 		return e, fmt.Errorf("envelope: %w: %w", ErrOpen, err)

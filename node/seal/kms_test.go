@@ -59,7 +59,8 @@ func TestPluginIsKilledPausedAndRestarted(t *testing.T) {
 	plugin.signal(syscall.SIGCONT)
 	unwraps("a pause")
 
-	require.ErrorIs(t, parsed(t, "kms:unix://"+filepath.Join(plugin.folder, "other")).Check(t.Context()), ErrKEK, "no socket")
+	require.ErrorIs(t, parsed(t, "kms:unix://"+filepath.Join(plugin.folder, "other")).Check(t.Context()),
+		ErrKEK, "no socket")
 }
 
 // The provider rotates its key: the version changes, but not the ID. Old and new ciphertexts can be
@@ -97,7 +98,8 @@ func TestBackupOfARetiredKeyVersionIsRefusedForGood(t *testing.T) {
 	keyring, err := NewKeyring(t.Context(), testCluster, plugin.kek())
 	require.NoError(t, err)
 	open := func() error {
-		_, err := (&Sealer{keks: []KEK{plugin.kek()}}).OpenBackup(t.Context(), &backup.Manifest{ClusterID: testCluster, Keyring: keyring})
+		_, err := (&Sealer{keks: []KEK{plugin.kek()}}).OpenBackup(t.Context(),
+			&backup.Manifest{ClusterID: testCluster, Keyring: keyring})
 		return err
 	}
 	plugin.set(func(s *pluginState) {
@@ -126,11 +128,13 @@ func TestInvalidPluginResponses(t *testing.T) {
 		change func(*pluginState)
 		want   string
 	}{
-		"unhealthy":       {func(s *pluginState) { s.Healthz = "vault is sealed" }, `unhealthy: "vault is sealed"`},
-		"no health":       {func(s *pluginState) { s.Healthz = "" }, "unhealthy"},
-		"old version":     {func(s *pluginState) { s.Version = "v1beta1" }, `version "v1beta1", expected v2`},
-		"no key ID":       {func(s *pluginState) { s.KeyID = "" }, "key ID of 0 bytes"},
-		"long key ID":     {func(s *pluginState) { s.KeyID = strings.Repeat("k", kmsMaxKeyID+1) }, "key ID of 1025 bytes"},
+		"unhealthy":   {func(s *pluginState) { s.Healthz = "vault is sealed" }, `unhealthy: "vault is sealed"`},
+		"no health":   {func(s *pluginState) { s.Healthz = "" }, "unhealthy"},
+		"old version": {func(s *pluginState) { s.Version = "v1beta1" }, `version "v1beta1", expected v2`},
+		"no key ID":   {func(s *pluginState) { s.KeyID = "" }, "key ID of 0 bytes"},
+		"long key ID": {
+			func(s *pluginState) { s.KeyID = strings.Repeat("k", kmsMaxKeyID+1) }, "key ID of 1025 bytes",
+		},
 		"status refused":  {func(s *pluginState) { s.Fault = "status" }, "no status today"},
 		"encrypt refused": {func(s *pluginState) { s.Fault = "encrypt" }, "encryption is switched off"},
 		"no ciphertext":   {func(s *pluginState) { s.Fault = "no ciphertext" }, "ciphertext of 0 bytes"},
@@ -206,8 +210,10 @@ func TestListenersThatAreNoPlugin(t *testing.T) {
 func TestFullyQualifiedNames(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]bool{
-		"a.b": true, "version.encryption.remote.io": true, "a.b.": true, "1.2": true, strings.Repeat("a", 63) + ".b": true,
-		"": false, ".": false, "a": false, "a.": false, ".a.b": false, "a..b": false, "A.b": false, "a_b.c": false, "-a.b": false, "a-.b": false,
+		"a.b": true, "version.encryption.remote.io": true, "a.b.": true, "1.2": true,
+		strings.Repeat("a", 63) + ".b": true,
+		"":                             false, ".": false, "a": false, "a.": false, ".a.b": false,
+		"a..b": false, "A.b": false, "a_b.c": false, "-a.b": false, "a-.b": false,
 		"a.b..": false, strings.Repeat("a", 64) + ".b": false, strings.Repeat("a.", 127) + "b": false, "a.b\n": false,
 	} {
 		require.Equal(t, want, isFQDN(name), "%q", name)

@@ -62,7 +62,11 @@ func (p plugin) Encrypt(_ context.Context, uid string, data []byte) (*service.En
 		return nil, errors.Join(err, errors.New("encrypt"))
 	}
 	ciphertext, err := encrypt(s.Keys[s.Current], data, nil)
-	r := &service.EncryptResponse{Ciphertext: ciphertext, KeyID: s.KeyID, Annotations: map[string][]byte{"key.example.org": []byte(s.Current)}}
+	r := &service.EncryptResponse{
+		Ciphertext:  ciphertext,
+		KeyID:       s.KeyID,
+		Annotations: map[string][]byte{"key.example.org": []byte(s.Current)},
+	}
 	switch s.Fault {
 	case "encrypt":
 		err = errors.New("encryption is switched off: " + string(bytes.Repeat([]byte("x"), 5000)))

@@ -87,7 +87,8 @@ func decryptKeyring(ctx context.Context, clusterID string, encoded []byte, keks 
 // a different key ID (see spelledAs). A key that is still in the keyring is preferred to one that
 // was removed from it. If kek is not a passphrase, it is returned unchanged.
 func (r keyringRecord) spelling(ctx context.Context, kek KEK, clusterID string) KEK {
-	return spelledAs(ctx, spelledAs(ctx, kek, clusterID, r.Removed...), clusterID, slices.Collect(maps.Keys(r.Wraps))...)
+	return spelledAs(ctx, spelledAs(ctx, kek, clusterID, r.Removed...), clusterID,
+		slices.Collect(maps.Keys(r.Wraps))...)
 }
 
 func openWithKEK(ctx context.Context, clusterID string, rec keyringRecord, kek KEK) (*openedKeyring, error) {

@@ -126,7 +126,9 @@ func spelledAs(ctx context.Context, kek KEK, clusterID string, ids ...string) KE
 // withDerivedKey derives the key and its ID from the passphrase, and passes both to the callback.
 // The derivation is cached until the passphrase or the cluster ID changes. The callback must not
 // keep the key.
-func (p passphraseKEK) withDerivedKey(ctx context.Context, clusterID string, use func(key []byte, id string) error) error {
+func (p passphraseKEK) withDerivedKey(
+	ctx context.Context, clusterID string, use func(key []byte, id string) error,
+) error {
 	if clusterID == "" {
 		return fmt.Errorf("%w %s: %w", ErrKEK, p.path, errNoCluster)
 	}
@@ -167,7 +169,8 @@ func (d *derivedKeys) derive(phrase []byte, clusterID string) error {
 	mac.Write(phrase)
 	if fingerprint := [sha256.Size]byte(mac.Sum(nil)); d.wrap == nil || fingerprint != d.fingerprint {
 		salt := encodeAdditionalData("keysteward passphrase",
-			fmt.Sprintf("argon2id v=%d t=%d m=%d p=%d", argon2.Version, argonPasses, argonMemory, argonLanes), clusterID)
+			fmt.Sprintf("argon2id v=%d t=%d m=%d p=%d", argon2.Version, argonPasses, argonMemory, argonLanes),
+			clusterID)
 		derived := argon2.IDKey(phrase, salt, argonPasses, argonMemory, argonLanes, KeySize)
 		defer clear(derived)
 		wrap, err := hkdf.Key(sha256.New, derived, nil, "keysteward passphrase key", KeySize)
@@ -206,7 +209,9 @@ func (p passphraseKEK) Identify(ctx context.Context, clusterID string) (identity
 }
 
 // Wrap implements KEK.
-func (p passphraseKEK) Wrap(ctx context.Context, clusterID string, plaintext, additional []byte) (wrapped []byte, err error) {
+func (p passphraseKEK) Wrap(
+	ctx context.Context, clusterID string, plaintext, additional []byte,
+) (wrapped []byte, err error) {
 	err = p.withDerivedKey(ctx, clusterID, func(key []byte, _ string) (err error) {
 		wrapped, err = encrypt(key, plaintext, additional)
 		return err
@@ -215,7 +220,9 @@ func (p passphraseKEK) Wrap(ctx context.Context, clusterID string, plaintext, ad
 }
 
 // Unwrap implements KEK.
-func (p passphraseKEK) Unwrap(ctx context.Context, clusterID string, wrapped, additional []byte) (plaintext []byte, err error) {
+func (p passphraseKEK) Unwrap(
+	ctx context.Context, clusterID string, wrapped, additional []byte,
+) (plaintext []byte, err error) {
 	err = p.withDerivedKey(ctx, clusterID, func(key []byte, _ string) (err error) {
 		plaintext, err = decrypt(key, wrapped, additional)
 		return err

@@ -31,7 +31,9 @@ func RestoreOf(view *fsm.View) uint64 { return view.Meta().GetRestore().GetNumbe
 // ProposeSealed calls build to create a command with encrypted secrets, and proposes that command.
 // It calls build again if the data key became outdated or a backup was restored in the meantime.
 // The error wraps [node.ErrSealed], or comes from build or from the proposal.
-func ProposeSealed(ctx context.Context, opener Opener, p Proposer, build func(*Keyring) (*fsmpb.Command, error)) (any, error) {
+func ProposeSealed(
+	ctx context.Context, opener Opener, p Proposer, build func(*Keyring) (*fsmpb.Command, error),
+) (any, error) {
 	for tried := 1; ; tried++ {
 		view := p.View()
 		ring, err := opener.Keyring(view)

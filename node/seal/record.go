@@ -64,7 +64,8 @@ func decodeRecord(b []byte) (keyringRecord, error) {
 	case head.Version == keyringVersion:
 		err = json.Unmarshal(b, &r)
 	default:
-		return r, fmt.Errorf("keyring of version %d, this program supports %d: %w", head.Version, keyringVersion, ErrOpen)
+		return r, fmt.Errorf("keyring of version %d, this program supports %d: %w",
+			head.Version, keyringVersion, ErrOpen)
 	}
 	if err != nil {
 		return r, fmt.Errorf("keyring: %w: %w", ErrOpen, err)

@@ -33,7 +33,11 @@ func TestKeysThatWereRemovedAfterTheBackupAreRemovedAgain(t *testing.T) {
 		t.Run(history, func(t *testing.T) {
 			t.Parallel()
 			keks := []KEK{kekOf(t, keyOf("a")), kekOf(t, keyOf("b"))}
-			inBackup := map[string][]KEK{"both keys in the backup": keks, "only the leaked one": keks[:1], "only the other one": keks[1:]}
+			inBackup := map[string][]KEK{
+				"both keys in the backup": keks,
+				"only the leaked one":     keks[:1],
+				"only the other one":      keks[1:],
+			}
 			s, _ := newSolo(t, inBackup[history]...)
 			s.RaiseFeatureLevel()
 			leader := NewSealer(nil, keks...)
@@ -83,6 +87,7 @@ func TestEveryFieldOfTheKeyringHasASafeSide(t *testing.T) {
 		"Removed": "both, through Removals.Since",
 	}
 	for field := range reflect.TypeFor[keyringRecord]().Fields() {
-		require.Contains(t, sides, field.Name, "say here what a restore does with the field, and build that in removeagain.go")
+		require.Contains(t, sides, field.Name,
+			"say here what a restore does with the field, and build that in removeagain.go")
 	}
 }

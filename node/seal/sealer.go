@@ -314,7 +314,8 @@ func (s *Sealer) logState(ctx context.Context, err error, before string) string 
 	case now == "":
 		s.log.Info("unsealed")
 	default:
-		s.log.Warn("sealed: no usable key-encryption key", "reason", now+". Restore the key or correct --seal: docs/runbook.md#nodes-are-sealed")
+		s.log.Warn("sealed: no usable key-encryption key",
+			"reason", now+". Restore the key or correct --seal: docs/runbook.md#nodes-are-sealed")
 	}
 	return now
 }

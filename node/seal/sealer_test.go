@@ -290,7 +290,11 @@ func TestKeyringOutlivesARestart(t *testing.T) {
 // lead starts a cluster of one on the folder and waits until it has a keyring.
 func lead(t *testing.T, folder string, v *Sealer, controllers ...node.Controller) *node.Node {
 	t.Helper()
-	n := nodetest.Open(t, node.Config{DataDir: folder, Sealer: v, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
+	n := nodetest.Open(t, node.Config{
+		DataDir: folder,
+		Sealer:  v,
+		Logger:  slog.New(slog.NewTextHandler(t.Output(), nil)),
+	})
 	var running sync.WaitGroup
 	running.Go(func() { _ = v.Run(t.Context(), n.View) })
 	t.Cleanup(running.Wait)

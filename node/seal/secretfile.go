@@ -26,7 +26,8 @@ var readLocks sync.Map
 // readWithTimeout reads a file by running the callback in a goroutine. It gives up after
 // fileTimeout, or when the context ends.
 func readWithTimeout(ctx context.Context, path string, read func(path string) ([]byte, error)) ([]byte, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, fileTimeout, fmt.Errorf("the file system did not answer within %v", fileTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, fileTimeout,
+		fmt.Errorf("the file system did not answer within %v", fileTimeout))
 	defer cancel()
 	stored, _ := readLocks.LoadOrStore(path, make(chan struct{}, 1))
 	lock, _ := stored.(chan struct{})
@@ -73,7 +74,8 @@ func readSecret(path string) ([]byte, error) {
 	case !info.Mode().IsRegular():
 		return nil, fmt.Errorf("%w %s: not a regular file", ErrKEK, path)
 	case info.Mode().Perm()&worldAccess != 0:
-		return nil, fmt.Errorf("%w %s: mode %v is accessible to all users (chmod o= %s)", ErrKEK, path, info.Mode().Perm(), path)
+		return nil, fmt.Errorf("%w %s: mode %v is accessible to all users (chmod o= %s)",
+			ErrKEK, path, info.Mode().Perm(), path)
 	case info.Size() > maxFileBytes:
 		return nil, fmt.Errorf("%w %s: larger than %d bytes", ErrKEK, path, maxFileBytes)
 	}

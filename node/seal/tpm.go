@@ -129,7 +129,8 @@ func (k *loadedKey) ECDH(theirs *ecdh.PublicKey) ([]byte, error) {
 	if len(point) != 1+2*coordinateBytes {
 		return nil, errors.New("not a point of P-256")
 	}
-	session := tpm2.HMAC(tpm2.TPMAlgSHA256, 16, tpm2.Salted(k.handle, k.public), tpm2.AESEncryption(128, tpm2.EncryptOut))
+	session := tpm2.HMAC(tpm2.TPMAlgSHA256, 16, tpm2.Salted(k.handle, k.public),
+		tpm2.AESEncryption(128, tpm2.EncryptOut))
 	answer, err := tpm2.ECDHZGen{
 		KeyHandle: tpm2.AuthHandle{Handle: k.handle, Name: k.name, Auth: session},
 		InPoint: tpm2.New2B(tpm2.TPMSECCPoint{
@@ -193,7 +194,8 @@ func (t tpmKEK) Unwrap(ctx context.Context, _ string, wrapped, additional []byte
 		if err != nil {
 			return fmt.Errorf("HPKE: %w", err)
 		}
-		recipient, err := hpke.NewRecipient(point, private, hpke.HKDFSHA256(), hpke.AES256GCM(), tpmInfo(tpmIdentity(key.point).ID))
+		recipient, err := hpke.NewRecipient(point, private, hpke.HKDFSHA256(), hpke.AES256GCM(),
+			tpmInfo(tpmIdentity(key.point).ID))
 		if err != nil {
 			return fmt.Errorf("HPKE: %w", err)
 		}

@@ -79,7 +79,8 @@ func TestPublicPartsThatAreRefused(t *testing.T) {
 		"long":       func(p *tpm2.TPMTPublic) { *p = tpmPublic(make([]byte, 48), make([]byte, 48)) },
 		"no point":   func(p *tpm2.TPMTPublic) { *p = tpmTemplate() },
 	} {
-		public := tpmPublic(good.Public[len(good.Public)-66:][:coordinateBytes], good.Public[len(good.Public)-coordinateBytes:])
+		public := tpmPublic(good.Public[len(good.Public)-66:][:coordinateBytes],
+			good.Public[len(good.Public)-coordinateBytes:])
 		_, err := pointOf(&public)
 		require.NoError(t, err)
 		change(&public)
@@ -167,7 +168,11 @@ func TestNothingIsLeftInTheTPM(t *testing.T) {
 	}
 	require.NoError(t, kek.(tpmKEK).withLoadedKey(t.Context(), func(key *loadedKey) error {
 		for _, class := range []uint32{uint32(tpm2.TPMHTTransient) << 24, uint32(tpm2.TPMHTHMACSession) << 24} {
-			loaded, err := tpm2.GetCapability{Capability: tpm2.TPMCapHandles, Property: class, PropertyCount: 10}.Execute(key.tpm)
+			loaded, err := tpm2.GetCapability{
+				Capability:    tpm2.TPMCapHandles,
+				Property:      class,
+				PropertyCount: 10,
+			}.Execute(key.tpm)
 			require.NoError(t, err)
 			handles, err := loaded.CapabilityData.Data.Handles()
 			require.NoError(t, err)
@@ -186,7 +191,10 @@ func TestTPMWithAnOwnersPassword(t *testing.T) {
 	t.Parallel()
 	kek, _ := newSoftTPM(t)
 	require.NoError(t, kek.(tpmKEK).withLoadedKey(t.Context(), func(key *loadedKey) error {
-		_, err := tpm2.HierarchyChangeAuth{AuthHandle: tpm2.TPMRHOwner, NewAuth: tpm2.TPM2BAuth{Buffer: []byte("secret")}}.Execute(key.tpm)
+		_, err := tpm2.HierarchyChangeAuth{
+			AuthHandle: tpm2.TPMRHOwner,
+			NewAuth:    tpm2.TPM2BAuth{Buffer: []byte("secret")},
+		}.Execute(key.tpm)
 		return err
 	}))
 	_, err := kek.Identify(t.Context(), testCluster)

@@ -104,7 +104,8 @@ func tpmPointOf(to Identity) (*ecdh.PublicKey, error) {
 		return nil, fmt.Errorf("%w: %s: public part of %d bytes, expected %d", ErrKEK, to.ID, len(public), n)
 	}
 	at := public[len(public)-points:]
-	point, err := ecdh.P256().NewPublicKey(append(append([]byte{4}, at[2:2+coordinateBytes]...), at[4+coordinateBytes:]...))
+	point, err := ecdh.P256().NewPublicKey(append(append([]byte{4}, at[2:2+coordinateBytes]...),
+		at[4+coordinateBytes:]...))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s: public part: %w", ErrKEK, to.ID, err)
 	}

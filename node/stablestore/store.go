@@ -68,7 +68,10 @@ func checkExists(path string) error {
 
 func openFile(path string, readOnly bool) (db *raftboltdb.BoltStore, err error) {
 	err = catchPanic(path, func() error {
-		db, err = raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{ReadOnly: readOnly, Timeout: lockTimeout}})
+		db, err = raftboltdb.New(raftboltdb.Options{
+			Path:        path,
+			BoltOptions: &bbolt.Options{ReadOnly: readOnly, Timeout: lockTimeout},
+		})
 		return err
 	})
 	return db, err

@@ -158,7 +158,8 @@ func TestDamageIsFound(t *testing.T) {
 			return
 		}
 		for name, value := range had {
-			require.Contains(t, []string{string(voted(1)[name]), string(voted(2)[name]), string(voted(3)[name])}, string(value))
+			require.Contains(t, []string{string(voted(1)[name]), string(voted(2)[name]), string(voted(3)[name])},
+				string(value))
 		}
 	})
 }
@@ -203,7 +204,8 @@ func TestVoteSurvivesPowerCut(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, File), b, 0o600))
 		had, err := Read(dir)
 		require.NoError(t, err)
-		require.Contains(t, []string{string(voted(2)[raftlog.KeyLastVoteCand]), string(voted(3)[raftlog.KeyLastVoteCand])},
+		require.Contains(t,
+			[]string{string(voted(2)[raftlog.KeyLastVoteCand]), string(voted(3)[raftlog.KeyLastVoteCand])},
 			string(had[raftlog.KeyLastVoteCand]))
 		had[raftlog.KeyLastVoteCand] = voted(2)[raftlog.KeyLastVoteCand]
 		require.Equal(t, voted(2), had)

@@ -76,8 +76,10 @@ func TestErrorsNameThePositionAndNoContent(t *testing.T) {
 	require.ErrorContains(t, err, "(line 2): perhaps it is in an older code page")
 	var into struct{ Keys int }
 	text := []byte("{\n \"ä\": x}")
-	require.EqualError(t, JSONError(json.Unmarshal(text, &into), text), "invalid JSON: unexpected character at line 2, column 7")
-	require.EqualError(t, YAMLError(yaml.Unmarshal([]byte("a: 1\na: 2"), &into)), "invalid YAML at line 2: duplicate key")
+	require.EqualError(t, JSONError(json.Unmarshal(text, &into), text),
+		"invalid JSON: unexpected character at line 2, column 7")
+	require.EqualError(t, YAMLError(yaml.Unmarshal([]byte("a: 1\na: 2"), &into)),
+		"invalid YAML at line 2: duplicate key")
 
 	var original, replaced strings.Builder
 	for _, broken := range texttest.Broken() {

@@ -63,10 +63,12 @@ func JSONError(err error, text []byte) error {
 		// Keep only the first word of Value. For a number, the rest contains the digits, which must
 		// not be shown.
 		kind, _, _ := strings.Cut(wrong.Value, " ")
-		return fmt.Errorf("invalid JSON: unexpected %s for %s%s", kind, cmp.Or(wrong.Field, "the value"), position(text, wrong.Offset))
+		return fmt.Errorf("invalid JSON: unexpected %s for %s%s",
+			kind, cmp.Or(wrong.Field, "the value"), position(text, wrong.Offset))
 	}
 	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
-		return fmt.Errorf("invalid JSON: unknown field %s%s", QuoteField(strings.Trim(name, `"`)), Line(text, memberAt(text, name)))
+		return fmt.Errorf("invalid JSON: unknown field %s%s",
+			QuoteField(strings.Trim(name, `"`)), Line(text, memberAt(text, name)))
 	}
 	if wrong, ok := errors.AsType[*time.ParseError](err); ok {
 		at := bytes.Index(text, []byte(`"`+wrong.Value+`"`))

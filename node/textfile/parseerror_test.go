@@ -14,7 +14,8 @@ import (
 func TestJSONErrorsNameTheLine(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
-		"{\n\"name\": \"role\",\n\"role\": 1\n}", "{\n\n\"expires\": \"soon\"\n}", "{\n\n\"name\": 1\n}", "{\n\n'\n}", "{\n\n\"name\":\n",
+		"{\n\"name\": \"role\",\n\"role\": 1\n}",
+		"{\n\n\"expires\": \"soon\"\n}", "{\n\n\"name\": 1\n}", "{\n\n'\n}", "{\n\n\"name\":\n",
 	} {
 		var into struct {
 			Name    string

@@ -31,14 +31,20 @@ type exporter struct {
 }
 
 func newExporter(ctx context.Context, s *settings, log *slog.Logger) (*exporter, error) {
-	transport, err := reload.NewTransport("OTEL_EXPORTER_OTLP_CERTIFICATE", log, func(files *reload.Files) (_ reload.Transport, err error) {
-		secure := &tls.Config{MinVersion: tls.VersionTLS13}
-		files.Add(s.caFile)
-		if s.caFile != "" {
-			secure.RootCAs, err = textfile.ReadAuthorities(s.caFile)
-		}
-		return &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, IdleConnTimeout: time.Minute}, err
-	})
+	transport, err := reload.NewTransport(
+		"OTEL_EXPORTER_OTLP_CERTIFICATE",
+		log, func(files *reload.Files) (_ reload.Transport, err error) {
+			secure := &tls.Config{MinVersion: tls.VersionTLS13}
+			files.Add(s.caFile)
+			if s.caFile != "" {
+				secure.RootCAs, err = textfile.ReadAuthorities(s.caFile)
+			}
+			return &http.Transport{
+				Proxy:           http.ProxyFromEnvironment,
+				TLSClientConfig: secure,
+				IdleConnTimeout: time.Minute,
+			}, err
+		})
 	if err != nil {
 		return nil, fmt.Errorf("%w: OTEL_EXPORTER_OTLP_CERTIFICATE: %w", ErrConfig, err)
 	}
@@ -50,7 +56,10 @@ func newExporter(ctx context.Context, s *settings, log *slog.Logger) (*exporter,
 	}
 	otlp, err := otlptracehttp.New(ctx, otlptracehttp.WithHTTPClient(client), otlptracehttp.WithEndpointURL(s.url),
 		otlptracehttp.WithHeaders(s.headers), otlptracehttp.WithRetry(otlptracehttp.RetryConfig{
-			Enabled: true, InitialInterval: 500 * time.Millisecond, MaxInterval: 10 * time.Second, MaxElapsedTime: 30 * time.Second,
+			Enabled:         true,
+			InitialInterval: 500 * time.Millisecond,
+			MaxInterval:     10 * time.Second,
+			MaxElapsedTime:  30 * time.Second,
 		}))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)

@@ -74,7 +74,8 @@ func readSettings(endpoint string, env func(string) string) (*settings, error) {
 	}
 	// The exporter ignores a user name and password in the URL, so send them as a header.
 	if password, _ := u.User.Password(); u.User != nil && s.headers["Authorization"] == "" {
-		s.headers["Authorization"] = "Basic " + base64.StdEncoding.EncodeToString([]byte(u.User.Username()+":"+password))
+		s.headers["Authorization"] = "Basic " +
+			base64.StdEncoding.EncodeToString([]byte(u.User.Username()+":"+password))
 	}
 	return s, nil
 }

@@ -94,7 +94,9 @@ func (t *Tracing) Stop(ctx context.Context) error {
 // Continue starts a span in the context's trace, and the caller ends that span. It never begins a
 // new trace. If there is no tracer or no trace, it returns the context unchanged and a span that
 // does nothing.
-func Continue(ctx context.Context, t trace.Tracer, name string, options ...trace.SpanStartOption) (context.Context, trace.Span) {
+func Continue(
+	ctx context.Context, t trace.Tracer, name string, options ...trace.SpanStartOption,
+) (context.Context, trace.Span) {
 	if t == nil || !trace.SpanContextFromContext(ctx).IsValid() {
 		return ctx, noop.Span{}
 	}

@@ -38,28 +38,44 @@ func TestSettings(t *testing.T) {
 		"nothing":          {},
 		"flag":             {endpoint: "http://r:4318", url: "http://r:4318/v1/traces"},
 		"flag with a path": {endpoint: "https://r/otlp/", url: "https://r/otlp/v1/traces"},
-		"variable":         {env: map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://e:4318"}, url: "http://e:4318/v1/traces"},
+		"variable": {
+			env: map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://e:4318"},
+			url: "http://e:4318/v1/traces",
+		},
 		"variable for traces": {
-			env: map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://e", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT": "http://t/x"}, url: "http://t/x",
+			env: map[string]string{
+				"OTEL_EXPORTER_OTLP_ENDPOINT":        "http://e",
+				"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT": "http://t/x",
+			}, url: "http://t/x",
 		},
 		"flag before all": {
-			endpoint: "http://r", env: map[string]string{"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT": "http://t/x"}, url: "http://r/v1/traces",
+			endpoint: "http://r",
+			env:      map[string]string{"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT": "http://t/x"},
+			url:      "http://r/v1/traces",
 		},
 		"switched off":       {endpoint: "http://r", env: map[string]string{"OTEL_SDK_DISABLED": "TRUE"}},
 		"no exporter":        {endpoint: "http://r", env: map[string]string{"OTEL_TRACES_EXPORTER": "none"}},
 		"no URL":             {endpoint: "r:4318", fails: "http or https URL"},
 		"password in no URL": {endpoint: "ftp://u:geheim@r", fails: "http or https URL"},
 		"another protocol": {
-			endpoint: "http://r", env: map[string]string{"OTEL_EXPORTER_OTLP_PROTOCOL": "grpc"}, fails: "must be http/protobuf",
+			endpoint: "http://r",
+			env:      map[string]string{"OTEL_EXPORTER_OTLP_PROTOCOL": "grpc"},
+			fails:    "must be http/protobuf",
 		},
 		"this protocol": {
-			endpoint: "http://r", env: map[string]string{"OTEL_EXPORTER_OTLP_PROTOCOL": "http/protobuf"}, url: "http://r/v1/traces",
+			endpoint: "http://r",
+			env:      map[string]string{"OTEL_EXPORTER_OTLP_PROTOCOL": "http/protobuf"},
+			url:      "http://r/v1/traces",
 		},
 		"no time": {
-			endpoint: "http://r", env: map[string]string{"OTEL_EXPORTER_OTLP_TIMEOUT": "soon"}, fails: "expected milliseconds",
+			endpoint: "http://r",
+			env:      map[string]string{"OTEL_EXPORTER_OTLP_TIMEOUT": "soon"},
+			fails:    "expected milliseconds",
 		},
 		"no headers": {
-			endpoint: "http://r", env: map[string]string{"OTEL_EXPORTER_OTLP_HEADERS": "geheim"}, fails: "expected NAME=VALUE",
+			endpoint: "http://r",
+			env:      map[string]string{"OTEL_EXPORTER_OTLP_HEADERS": "geheim"},
+			fails:    "expected NAME=VALUE",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -80,7 +96,10 @@ func TestSettings(t *testing.T) {
 		})
 	}
 	s, err := readSettings("http://r",
-		env(map[string]string{"OTEL_EXPORTER_OTLP_HEADERS": "a=b%20c, x-key = 1=2,", "OTEL_EXPORTER_OTLP_TRACES_TIMEOUT": "250"}))
+		env(map[string]string{
+			"OTEL_EXPORTER_OTLP_HEADERS":        "a=b%20c, x-key = 1=2,",
+			"OTEL_EXPORTER_OTLP_TRACES_TIMEOUT": "250",
+		}))
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{"A": "b c", "X-Key": "1=2"}, s.headers)
 	require.Equal(t, 250*time.Millisecond, s.timeout)
@@ -218,7 +237,11 @@ func TestReceiverInTrouble(t *testing.T) {
 // An unreachable receiver does not prevent a process from stopping.
 func TestStopIsBounded(t *testing.T) {
 	t.Parallel()
-	made, err := New(t.Context(), Config{Endpoint: "http://127.0.0.1:1", Logger: slog.New(slog.DiscardHandler), Env: env(nil)})
+	made, err := New(t.Context(), Config{
+		Endpoint: "http://127.0.0.1:1",
+		Logger:   slog.New(slog.DiscardHandler),
+		Env:      env(nil),
+	})
 	require.NoError(t, err)
 	_, span := made.Tracer().Start(t.Context(), "x")
 	span.End()

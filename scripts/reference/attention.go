@@ -26,7 +26,8 @@ func attentionTable(subject string, area wire.Area) string {
 		return cmp.Or(cmp.Compare(a.Severity(), b.Severity()), cmp.Compare(a.Code(), b.Code()))
 	})
 	var table, notes strings.Builder
-	fmt.Fprintf(&table, "\n### Items about %s\n\n| code | severity | listed when | alert |\n| --- | --- | --- | --- |\n", subject)
+	fmt.Fprintf(&table,
+		"\n### Items about %s\n\n| code | severity | listed when | alert |\n| --- | --- | --- | --- |\n", subject)
 	for _, k := range kinds {
 		fmt.Fprintf(&table, "| [`%s`](../runbook.md#%s) | %s | %s | %s |\n",
 			k.Code(), k.Runbook(), k.Severity(), k.When(), cmp.Or(k.Alert(), "none"))

@@ -20,7 +20,12 @@ func TestCommandPageHasNestedCommandsAndNoHiddenOnes(t *testing.T) {
 	run := func(*cobra.Command, []string) {}
 	keys := &cobra.Command{Use: "keys", Short: "Manage keys"}
 	keys.AddCommand(
-		&cobra.Command{Use: "show KEY", Short: "Show <one> key", Example: "  tool keys show a\n  tool keys show b", Run: run},
+		&cobra.Command{
+			Use:     "show KEY",
+			Short:   "Show <one> key",
+			Example: "  tool keys show a\n  tool keys show b",
+			Run:     run,
+		},
 		&cobra.Command{Use: "former", Hidden: true, Run: run},
 	)
 	root := &cobra.Command{Use: "tool"}

@@ -40,9 +40,13 @@ func escapeForManPage(cmd *cobra.Command) {
 // looks for it.
 func completions(root *cobra.Command, folder string) error {
 	for name, generate := range map[string]func(path string) error{
-		"bash-completion/completions/keysteward":    func(path string) error { return root.GenBashCompletionFileV2(path, true) },
-		"zsh/vendor-completions/_keysteward":        root.GenZshCompletionFile,
-		"fish/vendor_completions.d/keysteward.fish": func(path string) error { return root.GenFishCompletionFile(path, true) },
+		"bash-completion/completions/keysteward": func(path string) error {
+			return root.GenBashCompletionFileV2(path, true)
+		},
+		"zsh/vendor-completions/_keysteward": root.GenZshCompletionFile,
+		"fish/vendor_completions.d/keysteward.fish": func(path string) error {
+			return root.GenFishCompletionFile(path, true)
+		},
 	} {
 		path := filepath.Join(folder, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil { //nolint:gosec // completions are public

@@ -23,9 +23,12 @@ func configuration(groups []server.FlagGroup) string {
 	var page strings.Builder
 	page.WriteString(introduction)
 	for _, group := range groups {
-		fmt.Fprintf(&page, "\n## %s\n\n| Flag | Environment variable | Default | Description |\n| --- | --- | --- | --- |\n", escapeMarkdown(group.Subject))
+		fmt.Fprintf(&page,
+			"\n## %s\n\n| Flag | Environment variable | Default | Description |\n| --- | --- | --- | --- |\n",
+			escapeMarkdown(group.Subject))
 		group.Flags.VisitAll(func(f *pflag.Flag) {
-			fmt.Fprintf(&page, "| `--%s` | `%s` | %s | %s |\n", f.Name, cli.EnvName(f.Name), defaultOf(f), escapeMarkdown(f.Usage))
+			fmt.Fprintf(&page, "| `--%s` | `%s` | %s | %s |\n",
+				f.Name, cli.EnvName(f.Name), defaultOf(f), escapeMarkdown(f.Usage))
 		})
 	}
 	return page.String()

@@ -52,10 +52,12 @@ type listedPackage struct {
 // check returns all type errors of the packages that the arguments name.
 func check(ctx context.Context, dir, platform string, args ...string) error {
 	system, architecture, _ := strings.Cut(platform, "/")
-	args = append([]string{"list", "-deps", "-test", "-json=ImportPath,ImportMap,Dir,GoFiles,CgoFiles,DepOnly"}, args...)
+	args = append([]string{"list", "-deps", "-test", "-json=ImportPath,ImportMap,Dir,GoFiles,CgoFiles,DepOnly"},
+		args...)
 	list := exec.CommandContext(ctx, "go", args...) //nolint:gosec // the developer's own arguments
 	list.Dir = dir
-	list.Env = append(list.Environ(), "GOOS="+system, "GOARCH="+architecture, "CGO_ENABLED="+cmp.Or(os.Getenv("CGO_ENABLED"), "1"))
+	list.Env = append(list.Environ(), "GOOS="+system, "GOARCH="+architecture,
+		"CGO_ENABLED="+cmp.Or(os.Getenv("CGO_ENABLED"), "1"))
 	list.Stderr = os.Stderr
 	out, err := list.Output()
 	if err != nil {

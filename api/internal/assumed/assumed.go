@@ -20,8 +20,9 @@ const graceEpochs = 2
 const Command = "keysteward keys history confirm-chain"
 
 // Advice precedes [Command].
-const Advice = "Find out which chain the former signers followed, which includes this cluster before a restore. " +
-	"Only if it was that of the servers' beacon nodes, confirm it: a key that has voted on another chain can be slashed."
+const Advice = "Find out which chain the former signers followed, which includes this " +
+	"cluster before a restore. Only if it was that of the servers' beacon nodes, confirm it: " +
+	"a key that has voted on another chain can be slashed."
 
 // Waits reports whether a pod cannot attest with a key, because the chain of the servers' beacon
 // nodes has stayed below the key's assumed source. A head before the watermark says nothing about
@@ -34,8 +35,9 @@ func Waits(view *fsm.View, h *fsmpb.SigningHistory, chain beacon.Finality) bool 
 
 // Cause explains the wait.
 func Cause(assumed, justified uint64) string {
-	return fmt.Sprintf("A former signer may have voted with source epoch %d, but the chain has justified only epoch %d. "+
-		"Attestations are refused until it justifies again, which it cannot do while a third of its stake is missing.", assumed, justified)
+	return fmt.Sprintf("A former signer may have voted with source epoch %d, "+
+		"but the chain has justified only epoch %d. Attestations are refused until it justifies "+
+		"again, which it cannot do while a third of its stake is missing.", assumed, justified)
 }
 
 // Pool describes the waiting keys of one pool.

@@ -66,7 +66,8 @@ func (c *Counter) Of(view *fsm.View) (byPool map[uint32]wire.CredentialCounts) {
 
 func isInUse(k *fsmpb.Key) bool {
 	return slices.Contains([]fsmpb.KeyState{
-		fsmpb.KeyState_KEY_STATE_FREE, fsmpb.KeyState_KEY_STATE_HELD, fsmpb.KeyState_KEY_STATE_SHARED, fsmpb.KeyState_KEY_STATE_RESTING,
+		fsmpb.KeyState_KEY_STATE_FREE, fsmpb.KeyState_KEY_STATE_HELD,
+		fsmpb.KeyState_KEY_STATE_SHARED, fsmpb.KeyState_KEY_STATE_RESTING,
 	}, k.GetState())
 }
 
@@ -99,7 +100,10 @@ func (t *credentialTally) counts() wire.CredentialCounts {
 		return cmp.Or(cmp.Compare(t.byAddress[b], t.byAddress[a]), slices.Compare(a[:], b[:]))
 	})
 	for _, address := range addresses[:min(len(addresses), maxAddresses)] {
-		counts.Addresses = append(counts.Addresses, wire.AddressCount{Address: validator.FormatAddress(address), Keys: t.byAddress[address]})
+		counts.Addresses = append(counts.Addresses, wire.AddressCount{
+			Address: validator.FormatAddress(address),
+			Keys:    t.byAddress[address],
+		})
 	}
 	counts.OtherAddresses = len(addresses) - len(counts.Addresses)
 	return counts

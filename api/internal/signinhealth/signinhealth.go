@@ -89,7 +89,9 @@ func (r *Record) End(causes ...Cause) {
 func (r *Record) Learn(other Report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	maps.DeleteFunc(r.report.Failures, func(cause Cause, f Failure) bool { return !f.Checked && other.Passed[cause].After(f.Last) })
+	maps.DeleteFunc(r.report.Failures, func(cause Cause, f Failure) bool {
+		return !f.Checked && other.Passed[cause].After(f.Last)
+	})
 }
 
 // Report returns a copy of the record.

@@ -73,6 +73,8 @@ func logRefusals(log *slog.Logger) func(net.Conn, http.ConnState) {
 
 // isAbandoned reports whether a connection only closed or timed out, as a TCP probe does.
 func isAbandoned(err error) bool {
-	ends := []error{io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, os.ErrDeadlineExceeded, syscall.ECONNRESET, syscall.EPIPE}
+	ends := []error{
+		io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, os.ErrDeadlineExceeded, syscall.ECONNRESET, syscall.EPIPE,
+	}
 	return slices.ContainsFunc(ends, func(end error) bool { return errors.Is(err, end) })
 }

@@ -99,7 +99,8 @@ func Open(name string, r Request) (*Dialog, error) {
 	case !known:
 		return nil, problem.New(problem.NotFound, "no such action")
 	case !Offered(name, r.Caller):
-		return nil, r.Deny("role", problem.New(problem.Forbidden, "the role or the limits of %s do not permit this", r.Caller.Name))
+		return nil, r.Deny("role", problem.New(problem.Forbidden,
+			"the role or the limits of %s do not permit this", r.Caller.Name))
 	}
 	d, err := a.open(r)
 	if err != nil {
@@ -114,7 +115,8 @@ func Open(name string, r Request) (*Dialog, error) {
 // Submit checks the form and makes the change.
 func (d *Dialog) Submit(form url.Values) error {
 	if form.Get("seen") != d.Seen {
-		return problem.New(problem.WrongState, "nothing was done, because the state changed while the dialog was open: read it again")
+		return problem.New(problem.WrongState,
+			"nothing was done, because the state changed while the dialog was open: read it again")
 	}
 	dangerous := d.Danger != nil && (!d.Danger.Optional || form.Get("choice") == choiceConfirmed)
 	if dangerous && strings.TrimSpace(form.Get("name")) != d.Danger.Name {

@@ -32,7 +32,9 @@ func transferDialog(r Request) (*Dialog, error) {
 		case m.Voter && m.State == wire.MemberStateInSync:
 			d.Choices = append(d.Choices, Choice{Value: m.ID, Label: m.Name, Text: "In sync"})
 		default:
-			others = append(others, Choice{Value: m.ID, Label: m.Name, Text: "Cannot lead: " + string(m.State), Disabled: true})
+			others = append(others, Choice{
+				Value: m.ID, Label: m.Name, Text: "Cannot lead: " + string(m.State), Disabled: true,
+			})
 		}
 	}
 	d.Choices = append(d.Choices, others...)
@@ -51,8 +53,9 @@ func restoreDialog(r Request) (*Dialog, error) {
 	}
 	for pool := range r.View.Pools() {
 		if fsm.FeeRecipientReverted(pool) {
-			return nil, problem.New(problem.WrongState, "pool %s had another fee recipient before the restore than in the backup: "+
-				"choose one with the commands that keysteward restore status prints", pool.GetName())
+			return nil, problem.New(problem.WrongState, "pool %s had another fee "+
+				"recipient before the restore than in the backup: choose "+
+				"one with the commands that keysteward restore status prints", pool.GetName())
 		}
 	}
 	resumed := "it assigns keys, signs duties and changes logical clouds again. "
@@ -65,8 +68,9 @@ func restoreDialog(r Request) (*Dialog, error) {
 		object: "number " + strconv.FormatInt(number, 10),
 		Danger: &Danger{
 			Title: "A key that signs in two places is slashed", Name: "validators stopped", Button: "Confirm restore",
-			Text: "You confirm that this cluster's keystores are in use only in the pods that Assignments lists for them. " +
-				"First stop the lost cluster and all other validators with keystores, permanently. Pods of shared pools keep running.",
+			Text: "You confirm that this cluster's keystores are in use only in " +
+				"the pods that Assignments lists for them. First stop the lost cluster and all " +
+				"other validators with keystores, permanently. Pods of shared pools keep running.",
 		},
 		run: func(url.Values) error {
 			return r.Invoke(http.MethodPost, "/v1/restore/confirm", confirmation, nil)

@@ -66,9 +66,14 @@ func pauseDialog(r Request) (*Dialog, error) {
 			format.Plural(keys, "key"), pods[0].Namespace, pods[0].Pod, pods[0].PodUID)
 	}
 	return &Dialog{
-		Title: "Pause signing for " + targetTitle(t), Text: text, Button: "Pause signing", Reason: true, Back: address.OfTarget(t),
+		Title:  "Pause signing for " + targetTitle(t),
+		Text:   text,
+		Button: "Pause signing",
+		Reason: true,
+		Back:   address.OfTarget(t),
 		run: func(form url.Values) error {
-			return r.Invoke(http.MethodPost, "/v1/signing/pause", wire.PauseRequest{Targets: named, Reason: form.Get("reason")}, nil)
+			return r.Invoke(http.MethodPost, "/v1/signing/pause",
+				wire.PauseRequest{Targets: named, Reason: form.Get("reason")}, nil)
 		},
 	}, nil
 }
@@ -83,17 +88,24 @@ func unpauseDialog(r Request) (*Dialog, error) {
 		return nil, problem.New(problem.NotFound, "signing is not paused for %s", targetTitle(t))
 	}
 	d := &Dialog{
-		Title: "Resume signing for " + targetTitle(t), Text: "Paused by " + p.GetBy() + ": " + p.GetReason(), Button: "Resume signing",
-		Seen: fmt.Sprint(p.GetCause(), p.GetWallMs()), Back: address.OfTarget(t),
+		Title:  "Resume signing for " + targetTitle(t),
+		Text:   "Paused by " + p.GetBy() + ": " + p.GetReason(),
+		Button: "Resume signing",
+		Seen:   fmt.Sprint(p.GetCause(), p.GetWallMs()),
+		Back:   address.OfTarget(t),
 	}
 	if p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE {
 		d.Danger = &Danger{
-			Title: "A key that signs in two places is slashed", Name: fmt.Sprintf("%.10s", t.GetName()), Button: d.Button,
-			Text: "You confirm that the other validator client is stopped permanently, and that its keystores are deleted.",
+			Title:  "A key that signs in two places is slashed",
+			Name:   fmt.Sprintf("%.10s", t.GetName()),
+			Button: d.Button,
+			Text: "You confirm that the other validator client is stopped permanently, " +
+				"and that its keystores are deleted.",
 		}
 	}
 	d.run = func(url.Values) error {
-		return r.Invoke(http.MethodPost, "/v1/signing/resume", wire.ResumeRequest{Targets: named, ConfirmStopped: d.Danger != nil}, nil)
+		return r.Invoke(http.MethodPost, "/v1/signing/resume",
+			wire.ResumeRequest{Targets: named, ConfirmStopped: d.Danger != nil}, nil)
 	}
 	return d, nil
 }

@@ -21,12 +21,15 @@ func releaseDialog(r Request) (*Dialog, error) {
 	}
 	keys := format.Plural(len(a.GetKeys()), "key")
 	d := &Dialog{
-		Title: "Release " + keys + " of " + r.Object, Seen: fmt.Sprint(a.GetPod().GetUid(), " ", a.GetFence()), Back: address.Pod(r.Object),
+		Title: "Release " + keys + " of " + r.Object,
+		Seen:  fmt.Sprint(a.GetPod().GetUid(), " ", a.GetFence()),
+		Back:  address.Pod(r.Object),
 	}
 	d.Danger = &Danger{
 		Title: "If this pod still runs, " + format.Plural(len(a.GetKeys()), "validator") + " can be slashed",
-		Text:  "Another pod would sign with the same keys. Slashed validators lose part of their stake and have to exit. This cannot be undone.",
-		Name:  pod, Button: "Free " + keys,
+		Text: "Another pod would sign with the same keys. " +
+			"Slashed validators lose part of their stake and have to exit. This cannot be undone.",
+		Name: pod, Button: "Free " + keys,
 	}
 	d.Text = "The pod with UID " + a.GetPod().GetUid() + " has the keys as files."
 	switch {
@@ -41,8 +44,16 @@ func releaseDialog(r Request) (*Dialog, error) {
 		d.Danger.Optional = true
 		d.Button = "Quarantine " + keys
 		d.Choices = []Choice{
-			{Value: "proof", Label: "Wait for proof that the pod has stopped", Text: "Until then the keys are quarantined. No risk of slashing."},
-			{Value: choiceConfirmed, Label: "Free the keys without proof", Text: "You confirm that the pod is stopped permanently."},
+			{
+				Value: "proof",
+				Label: "Wait for proof that the pod has stopped",
+				Text:  "Until then the keys are quarantined. No risk of slashing.",
+			},
+			{
+				Value: choiceConfirmed,
+				Label: "Free the keys without proof",
+				Text:  "You confirm that the pod is stopped permanently.",
+			},
 		}
 	}
 	d.run = func(form url.Values) error {
@@ -62,14 +73,22 @@ func withdrawDialog(r Request) (*Dialog, error) {
 		return nil, problem.New(problem.NotFound, "pod %s has no pending request", problem.Quote(r.Object))
 	}
 	return &Dialog{
-		Title: "Withdraw the request of " + r.Object, Button: "Withdraw request", Seen: q.GetPod().GetUid(), Back: address.Pod(r.Object),
-		Text: "No further deposits are signed for it. Signed ones continue, and their keys become free. A running pod can request keys again.",
-		run:  func(url.Values) error { return r.deleteAllocation(q.GetPod(), 0, false) },
+		Title:  "Withdraw the request of " + r.Object,
+		Button: "Withdraw request",
+		Seen:   q.GetPod().GetUid(),
+		Back:   address.Pod(r.Object),
+		Text: "No further deposits are signed for it. Signed ones continue, " +
+			"and their keys become free. A running pod can request keys again.",
+		run: func(url.Values) error { return r.deleteAllocation(q.GetPod(), 0, false) },
 	}, nil
 }
 
 func (r Request) deleteAllocation(p *fsmpb.Pod, fence uint64, stopped bool) error {
-	query := url.Values{"podUid": {p.GetUid()}, "fence": {strconv.FormatUint(fence, 10)}, "confirmStopped": {strconv.FormatBool(stopped)}}
+	query := url.Values{
+		"podUid":         {p.GetUid()},
+		"fence":          {strconv.FormatUint(fence, 10)},
+		"confirmStopped": {strconv.FormatBool(stopped)},
+	}
 	path := "/v1/allocations/" + url.PathEscape(p.GetNamespace()) + "/" + url.PathEscape(p.GetName())
 	return r.Invoke(http.MethodDelete, path+"?"+query.Encode(), nil, nil)
 }

@@ -22,13 +22,18 @@ func resumeDialog(r Request) (*Dialog, error) {
 			continue
 		}
 		seen := wire.SeenStop{
-			Account: address, ChainID: httpserver.Int(a.GetChainId()), Nonce: httpserver.Int(stop.GetNonce()), Reason: stop.GetReason(),
+			Account: address,
+			ChainID: httpserver.Int(a.GetChainId()),
+			Nonce:   httpserver.Int(stop.GetNonce()),
+			Reason:  stop.GetReason(),
 		}
 		d := &Dialog{
 			Title: "Resume deposits", Seen: fmt.Sprint(seen.ChainID, seen.Nonce, fsm.StopKindsOf(stop.GetReason())),
 			Text: fmt.Sprintf("Deposits from %s stopped before nonce %d: %s", address, seen.Nonce, stop.GetReason()),
 			Danger: &Danger{
-				Title: "Another party may have the key of the funding account", Name: address[:8], Button: "Resume deposits",
+				Title:  "Another party may have the key of the funding account",
+				Name:   address[:8],
+				Button: "Resume deposits",
 				Text: "You confirm that you know the account's transactions, and that nothing else uses it any more. " +
 					"If a second cluster has the same seed, keys can be deposited twice.",
 			},
@@ -39,7 +44,8 @@ func resumeDialog(r Request) (*Dialog, error) {
 				d.Danger.Title = "A deposit cannot be taken back"
 				d.Danger.Text = ""
 			}
-			d.Danger.Text = strings.TrimSpace(d.Danger.Text + " You confirm that deposits still work as before the fork.")
+			d.Danger.Text = strings.TrimSpace(d.Danger.Text +
+				" You confirm that deposits still work as before the fork.")
 		}
 		if !r.View.PaymentsHeld() {
 			return d, nil
@@ -61,7 +67,9 @@ func addHeldOrders(r Request, d *Dialog) error {
 	if err := r.Invoke(http.MethodGet, "/v1/restore", nil, &restore); err != nil {
 		return err
 	}
-	sentences := []string{strings.TrimSuffix(d.Text, "."), "Reasons for the hold: " + strings.Join(restore.HoldReasons, "; ")}
+	sentences := []string{
+		strings.TrimSuffix(d.Text, "."), "Reasons for the hold: " + strings.Join(restore.HoldReasons, "; "),
+	}
 	for _, order := range restore.UnpaidOrders {
 		sentences = append(sentences, "This would be paid: "+order.String())
 	}

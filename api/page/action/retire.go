@@ -27,10 +27,12 @@ func retireDialog(r Request) (*Dialog, error) {
 		Seen: fmt.Sprint(k.GetState(), k.GetFence()), Back: address.Key(name), object: name,
 		Danger: &Danger{
 			Title: "This does not exit the validator", Name: name[:10], Button: "Retire key",
-			Text: "Its stake stays deposited and shrinks while the validator does not run. Exit it first with keysteward keys exit." + risks,
+			Text: "Its stake stays deposited and shrinks while the validator does not run. " +
+				"Exit it first with keysteward keys exit." + risks,
 		},
 		run: func(form url.Values) error {
-			return r.Invoke(http.MethodPost, "/v1/keys/"+name+"/retire", wire.Retirement{Reason: form.Get("reason"), Force: force}, nil)
+			return r.Invoke(http.MethodPost, "/v1/keys/"+name+"/retire",
+				wire.Retirement{Reason: form.Get("reason"), Force: force}, nil)
 		},
 	}, nil
 }

@@ -32,8 +32,10 @@ func updateDialog(r Request) (*Dialog, error) {
 		return d, nil
 	}
 	d.Danger = &Danger{
-		Title: "This also applies " + format.Plural(len(status.PendingChanges), "pending change"), Name: cloud, Button: d.Button,
-		Text: "Users can gain or lose access. The cloud's page lists the changes.",
+		Title:  "This also applies " + format.Plural(len(status.PendingChanges), "pending change"),
+		Name:   cloud,
+		Button: d.Button,
+		Text:   "Users can gain or lose access. The cloud's page lists the changes.",
 	}
 	if left := referencesBeingLeft(status); len(left) > 0 {
 		d.offerToKeep(r.View.Cloud(project, cloud), strings.Join(left, ", "))
@@ -57,7 +59,11 @@ func referencesBeingLeft(status wire.LogicalCloudStatus) (names []string) {
 func (d *Dialog) offerToKeep(k *fsmpb.LogicalCloud, left string) {
 	d.Text += " " + d.Danger.Title + ", and the cloud leaves " + left + "."
 	d.Choices = []Choice{
-		{Value: "keep", Label: "Keep namespace " + k.GetNamespace(), Text: "Users lose their access there. Workloads and volumes stay."},
+		{
+			Value: "keep",
+			Label: "Keep namespace " + k.GetNamespace(),
+			Text:  "Users lose their access there. Workloads and volumes stay.",
+		},
 		{
 			Value: choiceConfirmed, Label: "Delete namespace " + k.GetNamespace(), Disabled: k.GetKeepNamespace(),
 			Text: "Only if Keysteward created it, and the cloud does not have keepNamespace.",

@@ -36,7 +36,9 @@ type proposerNames struct {
 }
 
 var proposerOptions = map[string]proposerNames{
-	"teku":     {"validators-proposer-default-fee-recipient", "validators-builder-registration-default-gas-limit", false},
+	"teku": {
+		"validators-proposer-default-fee-recipient", "validators-builder-registration-default-gas-limit", false,
+	},
 	"prysm":    {"suggested-fee-recipient", "suggested-gas-limit", true},
 	"lodestar": {"suggestedFeeRecipient", "defaultGasLimit", false},
 }
@@ -59,7 +61,9 @@ func optionsPath(dir string, remote bool) string {
 // instead of keystores. Write returns the path of the options file that must be passed to the
 // validator client. The path is empty if the client needs no such file. It also reports whether it
 // has changed a file.
-func (p Proposer) Write(dir, layout string, remote bool, keys []validator.PublicKey) (options string, changed bool, err error) {
+func (p Proposer) Write(
+	dir, layout string, remote bool, keys []validator.PublicKey,
+) (options string, changed bool, err error) {
 	switch {
 	case p == Proposer{}:
 	case layout == "lighthouse":
@@ -125,7 +129,8 @@ func (p Proposer) lighthouse(dir string, keys []validator.PublicKey) (changed bo
 	for _, key := range keys {
 		if entries[key] == nil {
 			entry := NewDefinition(key, "local_keystore")
-			Set(entry, "voting_keystore_path", Text(filepath.Join(dir, "validators", key.String(), "voting-keystore.json")))
+			Set(entry, "voting_keystore_path",
+				Text(filepath.Join(dir, "validators", key.String(), "voting-keystore.json")))
 			Set(entry, "voting_keystore_password_path", Text(filepath.Join(dir, "secrets", key.String())))
 			file.Root.Content = append(file.Root.Content, entry)
 			entries[key] = []*yaml.Node{entry}

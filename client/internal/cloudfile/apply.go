@@ -64,9 +64,11 @@ func (p *Plan) rollBack(ctx context.Context) (outcome string, err error) {
 	_, err = p.client.LogicalClouds(p.Project).Put(ctx, cloud)
 	switch {
 	case err != nil:
-		return "users, groups and ClusterRoles may have access that the file does not give them: correct the file and apply it again", err
+		return "users, groups and ClusterRoles may have access that the file does not give them: " +
+			"correct the file and apply it again", err
 	case cloud.Spec.User.UserName == placeholderUser:
-		return removalsApplied + "; the only user is the placeholder " + placeholderUser + " until you apply a corrected file", nil
+		return removalsApplied + "; the only user is the placeholder " + placeholderUser +
+			" until you apply a corrected file", nil
 	}
 	return removalsApplied, nil
 }
@@ -91,7 +93,11 @@ func onlyRemovals(cloud wire.LogicalCloud, wanted wire.LogicalCloudSpec) wire.Lo
 	s.ClusterRoles = nil
 	for _, was := range old.ClusterRoles {
 		for _, is := range wanted.ClusterRoles {
-			both := wire.CloudClusterRole{Name: was.Name, Users: intersection(was.Users, is.Users), Groups: intersection(was.Groups, is.Groups)}
+			both := wire.CloudClusterRole{
+				Name:   was.Name,
+				Users:  intersection(was.Users, is.Users),
+				Groups: intersection(was.Groups, is.Groups),
+			}
 			switch {
 			case was.Name != is.Name:
 			case appliesToAll(is):
@@ -124,7 +130,8 @@ func (p *Plan) finishTermination(ctx context.Context) error {
 	if p.savesNamespace {
 		_, err := p.client.ActWith(ctx, p.Project, p.Cloud, client.Terminate, client.ActOptions{KeepNamespace: true})
 		if err != nil {
-			return fmt.Errorf("cannot keep namespace %s, which the earlier termination may delete: %w", p.old.Spec.Namespace, err)
+			return fmt.Errorf("cannot keep namespace %s, which the earlier termination may delete: %w",
+				p.old.Spec.Namespace, err)
 		}
 	} else if p.state != wire.CloudStateTerminating {
 		return nil

@@ -25,13 +25,17 @@ func TestRejectedFileLeavesNoUserWithItsFormerOwner(t *testing.T) {
 	left := onlyRemovals(wire.LogicalCloud{Spec: old}, wanted).Spec
 	require.Equal(t, []string{"ci", "stays"}, Users(left))
 	require.Equal(t, people{"stays": {Email: "s@x"}}, left.Identities)
-	require.Nil(t, onlyRemovals(wire.LogicalCloud{Spec: spec(nil)}, spec(nil)).Spec.Identities, "older servers refuse the field")
+	require.Nil(t, onlyRemovals(wire.LogicalCloud{Spec: spec(nil)}, spec(nil)).Spec.Identities,
+		"older servers refuse the field")
 }
 
 func TestRejectedFileGivesTheLastUserToNobody(t *testing.T) {
 	t.Parallel()
 	ownedBy := func(email string) wire.LogicalCloudSpec {
-		return wire.LogicalCloudSpec{User: wire.CloudUser{UserName: "dev"}, Identities: map[string]wire.CloudIdentity{"dev": {Email: email}}}
+		return wire.LogicalCloudSpec{
+			User:       wire.CloudUser{UserName: "dev"},
+			Identities: map[string]wire.CloudIdentity{"dev": {Email: email}},
+		}
 	}
 	left := onlyRemovals(wire.LogicalCloud{Spec: ownedBy("alice@x")}, ownedBy("bob@x")).Spec
 	require.Equal(t, []string{placeholderUser}, Users(left))

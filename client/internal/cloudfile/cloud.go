@@ -108,7 +108,10 @@ type keyValues struct {
 }
 
 func (k keyValues) object(string) wire.KeyValues {
-	return wire.KeyValues{Metadata: k.ObjectMetadata, Spec: wire.KeyValuesSpec{Kv: append([]json.RawMessage{}, k.KV...)}}
+	return wire.KeyValues{
+		Metadata: k.ObjectMetadata,
+		Spec:     wire.KeyValuesSpec{Kv: append([]json.RawMessage{}, k.KV...)},
+	}
 }
 
 func (c *Cloud) object() wire.LogicalCloud {

@@ -31,7 +31,10 @@ func (c *Cloud) complete() error {
 			return fmt.Errorf("%s is missing", required[0])
 		}
 	}
-	errs := []error{client.CheckObject("project", c.Metadata.Project), client.CheckObject("logical cloud", c.Metadata.Name), s.expand()}
+	errs := []error{
+		client.CheckObject("project", c.Metadata.Project),
+		client.CheckObject("logical cloud", c.Metadata.Name), s.expand(),
+	}
 	for i := range s.Clusters {
 		errs = append(errs, s.Clusters[i].complete())
 	}
@@ -106,7 +109,8 @@ func (s *spec) expand() (err error) {
 	}
 	if s.PodSecurity != "" {
 		if s.Labels[PodSecurityPrefix+"enforce"]+s.Labels[PodSecurityPrefix+"warn"] != "" {
-			return errors.New("spec.podSecurity and the labels " + PodSecurityPrefix + "enforce and warn exclude each other")
+			return errors.New("spec.podSecurity and the labels " + PodSecurityPrefix +
+				"enforce and warn exclude each other")
 		}
 		s.Labels, err = WithPodSecurity(s.Labels, s.PodSecurity)
 		if err != nil {
@@ -135,9 +139,11 @@ func (c *cluster) complete() error {
 	c.Name = cmp.Or(c.Name, c.Cluster)
 	c.Cluster = cmp.Or(c.Cluster, c.Name)
 	if c.Provider == "" || c.Cluster == "" {
-		return fmt.Errorf("cluster %.128q: expected PROVIDER/CLUSTER, or the fields provider and cluster", cmp.Or(c.Name, c.Provider))
+		return fmt.Errorf("cluster %.128q: expected PROVIDER/CLUSTER, or the fields provider and cluster",
+			cmp.Or(c.Name, c.Provider))
 	}
-	return cmp.Or(client.CheckObject("cluster provider", c.Provider), client.CheckObject("Kubernetes cluster", c.Cluster))
+	return cmp.Or(client.CheckObject("cluster provider", c.Provider),
+		client.CheckObject("Kubernetes cluster", c.Cluster))
 }
 
 func (p *permission) complete() error {

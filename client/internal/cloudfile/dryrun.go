@@ -17,7 +17,9 @@ import (
 const maxDryRunBytes = 1 << 20
 
 var methods = map[string]wire.DryRunChangeMethod{
-	document.Add: wire.DryRunChangeMethodPOST, document.Modify: wire.DryRunChangeMethodPUT, document.Remove: wire.DryRunChangeMethodDELETE,
+	document.Add:    wire.DryRunChangeMethodPOST,
+	document.Modify: wire.DryRunChangeMethodPUT,
+	document.Remove: wire.DryRunChangeMethodDELETE,
 }
 
 // DryRun returns what the servers would refuse if plans from [NewPlan] were applied. It calls warn
@@ -28,7 +30,9 @@ func DryRun(ctx context.Context, c *client.Client, plans []*Plan, warn func(stri
 		return nil
 	}
 	// Clouds can conflict over a namespace, which shows only if they are in one request.
-	slices.SortStableFunc(plans, func(a, b *Plan) int { return strings.Compare(a.wanted.Spec.Namespace, b.wanted.Spec.Namespace) })
+	slices.SortStableFunc(plans, func(a, b *Plan) int {
+		return strings.Compare(a.wanted.Spec.Namespace, b.wanted.Spec.Namespace)
+	})
 	var clouds []wire.DryRunCloud
 	for _, p := range plans {
 		cloud, err := p.requests()

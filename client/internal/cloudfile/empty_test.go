@@ -14,8 +14,10 @@ import (
 func TestEmptyFieldsOfACloudThatWouldGrantOrDelete(t *testing.T) {
 	t.Parallel()
 	for _, form := range []string{
-		"keepNamespace: %s", "clusters: %s", "quotas: %s", "defaultLimits: %s", "podSecurity: %s", "expiration: %s", "identities: %s",
-		"identities: {zoë: {email: z@example.org, suspended: %s}}", "permissions: [{name: a, resources: pods, verbs: get, namespace: %s}]",
+		"keepNamespace: %s",
+		"clusters: %s", "quotas: %s", "defaultLimits: %s", "podSecurity: %s", "expiration: %s", "identities: %s",
+		"identities: {zoë: {email: z@example.org, suspended: %s}}",
+		"permissions: [{name: a, resources: pods, verbs: get, namespace: %s}]",
 		"quotas: [{name: a, hard: %s}]",
 		"clusters: [{name: a, provider: b, cluster: %s}]", "clusters: [{provider: b, cluster: c, name: %s}]",
 	} {
@@ -31,20 +33,23 @@ func TestEmptyFieldsOfACloudThatWouldGrantOrDelete(t *testing.T) {
 func TestEveryFieldOfACloudHasADecisionAboutEmptyValues(t *testing.T) {
 	t.Parallel()
 	documenttest.RequireDecisions[spec](t, syntax, map[string]string{
-		"spec":         "annotations clusterRoles defaultRequests groups keyAlgorithm keyValues labels level namespace permissions user users",
+		"spec": "annotations clusterRoles defaultRequests " +
+			"groups keyAlgorithm keyValues labels level namespace permissions user users",
 		"user":         "type userName",
 		"identities":   "email group subject",
 		"clusterRoles": "groups name users",
 		"clusters":     "description loadBalancerIP provider userData1 userData2",
-		"permissions":  "apiGroups clusterWide description groups name resourceNames resources userData1 userData2 users verbs",
-		"quotas":       "description name userData1 userData2",
-		"keyValues":    "description kv name userData1 userData2",
+		"permissions": "apiGroups clusterWide " +
+			"description groups name resourceNames resources userData1 userData2 users verbs",
+		"quotas":    "description name userData1 userData2",
+		"keyValues": "description kv name userData1 userData2",
 	})
 }
 
 func TestOtherEmptyFieldsOfACloudCountAsAbsent(t *testing.T) {
 	t.Parallel()
-	const fields = "  groups:\n  clusterRoles: []\n  keyValues: []\n  permissions: [{name: a, apiGroups: [], resources: pods, verbs: get}]"
+	const fields = "  groups:\n  clusterRoles: []\n" +
+		"  keyValues: []\n  permissions: [{name: a, apiGroups: [], resources: pods, verbs: get}]"
 	clouds, err := parse([]byte(head + fields))
 	require.NoError(t, err)
 	require.Len(t, clouds[0].warnings, 1)

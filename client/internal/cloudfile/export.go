@@ -10,13 +10,23 @@ import (
 
 // Export reads the parts of a cloud and returns its document.
 func Export(ctx context.Context, c *client.Client, project string, from wire.LogicalCloud) (*Cloud, error) {
-	cloud := &Cloud{APIVersion: document.APIVersion, Kind: document.KindCloud, Spec: spec{LogicalCloudSpec: from.Spec}, Status: from.Status}
+	cloud := &Cloud{
+		APIVersion: document.APIVersion,
+		Kind:       document.KindCloud,
+		Spec:       spec{LogicalCloudSpec: from.Spec},
+		Status:     from.Status,
+	}
 	cloud.Metadata.Project = project
 	cloud.Metadata.ObjectMetadata = from.Metadata
 	s := &cloud.Spec
 	name := from.Metadata.Name
 	err := forEachObject(ctx, c.References(project, name), func(r wire.ClusterReference) {
-		s.Clusters = append(s.Clusters, cluster{named{r.Metadata}, r.Spec.ClusterProvider, r.Spec.Cluster, r.Spec.LoadBalancerIP})
+		s.Clusters = append(s.Clusters, cluster{
+			named{r.Metadata},
+			r.Spec.ClusterProvider,
+			r.Spec.Cluster,
+			r.Spec.LoadBalancerIP,
+		})
 	})
 	if err == nil {
 		err = forEachObject(ctx, c.Permissions(project, name), func(p wire.UserPermission) {

@@ -9,7 +9,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile/texttest"
 )
 
-const head = "apiVersion: keysteward.io/v1\nkind: LogicalCloud\nmetadata: {project: p, name: c}\nspec:\n  namespace: n\n  user: zoë\n"
+const head = "apiVersion: keysteward.io/v1\n" +
+	"kind: LogicalCloud\nmetadata: {project: p, name: c}\nspec:\n  namespace: n\n  user: zoë\n"
 
 const sample = "---\n" + head + `  labels: {country: no, version: 1.10, agent: 007}
   clusters: acme/eu
@@ -88,7 +89,9 @@ func TestNumbersAndBooleansMayBeQuoted(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 86400, clouds[0].Spec.ExpirationSeconds)
 	require.True(t, keepsNamespace(clouds[0].Spec.LogicalCloudSpec))
-	for _, line := range []string{`expirationSeconds: "null"`, `expirationSeconds: "1.5"`, `expirationSeconds: " "`, `keepNamespace: "1"`} {
+	for _, line := range []string{
+		`expirationSeconds: "null"`, `expirationSeconds: "1.5"`, `expirationSeconds: " "`, `keepNamespace: "1"`,
+	} {
 		_, err := parse([]byte(head + "  " + line))
 		require.ErrorContains(t, err, "expected", line)
 	}

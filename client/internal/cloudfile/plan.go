@@ -87,7 +87,9 @@ func NewPlan(ctx context.Context, c *client.Client, wanted *Cloud, o Options) (*
 }
 
 func (p *Plan) add(operation, kind, name string, details []string, body any, send func(context.Context) error) {
-	p.Changes = append(p.Changes, document.Change{Operation: operation, Kind: kind, Name: name, Details: details, Body: body, Send: send})
+	p.Changes = append(p.Changes, document.Change{
+		Operation: operation, Kind: kind, Name: name, Details: details, Body: body, Send: send,
+	})
 }
 
 // IsLive reports whether a cloud was instantiated, and not terminated since.
@@ -113,7 +115,8 @@ func (p *Plan) read(ctx context.Context) (status wire.LogicalCloudStatus, err er
 	was := cloud.Spec
 	is := p.wanted.Spec
 	if IsLive(p.state) && was.Namespace != is.Namespace {
-		return status, fmt.Errorf("the namespace of a live cloud cannot change from %s to %s: choose another metadata.name, or %s",
+		return status, fmt.Errorf(
+			"the namespace of a live cloud cannot change from %s to %s: choose another metadata.name, or %s",
 			was.Namespace, is.Namespace, refusaltext.TerminateFirst)
 	}
 	return status, err
@@ -123,7 +126,8 @@ func (p *Plan) checkRegistered(ctx context.Context) error {
 	for _, c := range p.wanted.Spec.Clusters {
 		_, err := p.client.KubernetesClusters(c.Provider).Get(ctx, c.Cluster)
 		if client.IsType(err, client.TypeNotFound) {
-			return fmt.Errorf("cluster %s/%s is not registered: see keysteward clouds clusters register --help", c.Provider, c.Cluster)
+			return fmt.Errorf("cluster %s/%s is not registered: see keysteward clouds clusters register --help",
+				c.Provider, c.Cluster)
 		}
 		if err != nil {
 			return err
@@ -203,13 +207,16 @@ func (p *Plan) compareClusters(ctx context.Context, prune bool) {
 		if !existed || sameCluster {
 			continue
 		}
-		effect := fmt.Sprintf("deletes namespace %s in %s/%s with its content, if Keysteward created it and no cloud may still use it",
+		effect := fmt.Sprintf(
+			"deletes namespace %s in %s/%s with its content, if Keysteward created it and no cloud may still use it",
 			p.old.Spec.Namespace, was.Provider, was.Cluster) + howToKeep
 		if p.keepNamespace {
-			effect = fmt.Sprintf("withdraws access in %s/%s, and keeps namespace %s", was.Provider, was.Cluster, p.old.Spec.Namespace)
+			effect = fmt.Sprintf("withdraws access in %s/%s, and keeps namespace %s",
+				was.Provider, was.Cluster, p.old.Spec.Namespace)
 		}
 		if provider, err := p.client.ClusterProviders().Get(ctx, was.Provider); err == nil && provider.Status != nil {
-			effect = fmt.Sprintf("withdraws access in %s/%s; through rsync, namespace %s stays", was.Provider, was.Cluster, p.old.Spec.Namespace)
+			effect = fmt.Sprintf("withdraws access in %s/%s; through rsync, namespace %s stays",
+				was.Provider, was.Cluster, p.old.Spec.Namespace)
 		}
 		if !prune {
 			c.Operation = document.Keep
@@ -224,13 +231,16 @@ func (p *Plan) compareClusters(ctx context.Context, prune bool) {
 func compare[W any, P part[W]](p *Plan, kind string, objects client.Editable[W], old, wanted []P) {
 	for _, was := range old {
 		if _, stays := find(wanted, was.name()); !stays {
-			p.add(document.Remove, kind, was.name(), nil, nil, func(ctx context.Context) error { return objects.Delete(ctx, was.name()) })
+			p.add(document.Remove, kind, was.name(), nil, nil, func(ctx context.Context) error {
+				return objects.Delete(ctx, was.name())
+			})
 		}
 	}
 	for _, is := range wanted {
 		object := is.object(p.wanted.Spec.Namespace)
 		if was, exists := find(old, is.name()); !exists {
-			p.add(document.Add, kind, is.name(), document.Differences(nil, object), object, sendFunc(objects.Create, object))
+			p.add(document.Add, kind, is.name(), document.Differences(nil, object), object,
+				sendFunc(objects.Create, object))
 		} else if lines := document.Differences(was.object(p.old.Spec.Namespace), object); len(lines) > 0 {
 			p.add(document.Modify, kind, is.name(), lines, object, sendFunc(objects.Put, object))
 		}

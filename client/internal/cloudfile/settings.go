@@ -11,7 +11,9 @@ import (
 )
 
 // KeyAlgorithms are the algorithms of users' keys, the default first.
-var KeyAlgorithms = []string{string(wire.KeyAlgorithmECDSAP256), string(wire.KeyAlgorithmRSA4096), string(wire.KeyAlgorithmEd25519)}
+var KeyAlgorithms = []string{
+	string(wire.KeyAlgorithmECDSAP256), string(wire.KeyAlgorithmRSA4096), string(wire.KeyAlgorithmEd25519),
+}
 
 // KeyAlgorithm parses the name of an algorithm, ignoring case.
 func KeyAlgorithm(text string) (wire.KeyAlgorithm, error) {
@@ -37,7 +39,9 @@ func Expiration(text string) (int64, error) {
 	}
 	outOfRange := life != 0 && (life < least || life > most)
 	if err != nil || outOfRange || life%time.Second != 0 {
-		return 0, fmt.Errorf("%.32q: expected whole seconds from 10m to 3650d, such as 8760h or 90d, or 0 for the signer's default", text)
+		return 0, fmt.Errorf(
+			"%.32q: expected whole seconds from 10m to 3650d, such as 8760h or 90d, or 0 for the signer's default",
+			text)
 	}
 	return int64(life / time.Second), nil
 }
@@ -59,7 +63,9 @@ func WithPodSecurity(labels map[string]string, level string) (map[string]string,
 	maps.Copy(all, labels)
 	all[PodSecurityPrefix+"enforce"] = level
 	all[PodSecurityPrefix+"warn"] = level
-	maps.DeleteFunc(all, func(name, _ string) bool { return level == "none" && strings.HasPrefix(name, PodSecurityPrefix) })
+	maps.DeleteFunc(all, func(name, _ string) bool {
+		return level == "none" && strings.HasPrefix(name, PodSecurityPrefix)
+	})
 	return all, nil
 }
 
@@ -86,10 +92,16 @@ func SetUsers(s *wire.LogicalCloudSpec, users []string) {
 // apply to every user of the cloud. It also removes the identities of former users.
 func TrimGrants(s *wire.LogicalCloudSpec) {
 	s.Identities = maps.Clone(s.Identities)
-	maps.DeleteFunc(s.Identities, func(user string, _ wire.CloudIdentity) bool { return !slices.Contains(Users(*s), user) })
+	maps.DeleteFunc(s.Identities, func(user string, _ wire.CloudIdentity) bool {
+		return !slices.Contains(Users(*s), user)
+	})
 	var kept []wire.CloudClusterRole
 	for _, role := range s.ClusterRoles {
-		left := wire.CloudClusterRole{Name: role.Name, Users: intersection(role.Users, Users(*s)), Groups: intersection(role.Groups, s.Groups)}
+		left := wire.CloudClusterRole{
+			Name:   role.Name,
+			Users:  intersection(role.Users, Users(*s)),
+			Groups: intersection(role.Groups, s.Groups),
+		}
 		if appliesToAll(role) || !appliesToAll(left) {
 			kept = append(kept, left)
 		}

@@ -25,5 +25,6 @@ func TestEachFinishesStartedWorkAndStopsAfterAnError(t *testing.T) {
 	})
 	require.ErrorIs(t, err, errFull)
 	require.Equal(t, started.Load(), ended.Load())
-	require.LessOrEqual(t, started.Load(), int64(workers+1), "only the item that was waiting for a worker may still start")
+	require.LessOrEqual(t, started.Load(), int64(workers+1),
+		"only the item that was waiting for a worker may still start")
 }

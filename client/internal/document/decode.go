@@ -41,7 +41,8 @@ func (d *decoder) decode(node *yaml.Node, to reflect.Value, field string) error 
 		return d.decode(node, to.Elem(), field)
 	case to.Kind() == reflect.Slice:
 		return d.list(node, to, field)
-	case to.Kind() == reflect.Interface, isNull(node), node.Kind == yaml.ScalarNode && d.syntax.ShortForm(node.Value, target):
+	case to.Kind() == reflect.Interface, isNull(node),
+		node.Kind == yaml.ScalarNode && d.syntax.ShortForm(node.Value, target):
 		return nil
 	case to.Kind() == reflect.Struct, to.Kind() == reflect.Map:
 		return d.mapping(node, to, field)
@@ -50,7 +51,11 @@ func (d *decoder) decode(node *yaml.Node, to reflect.Value, field string) error 
 			return fmt.Errorf("line %d: %s: %w", node.Line, field, err)
 		}
 	case node.Kind != yaml.ScalarNode || !decodeScalar(node, target):
-		expected := map[reflect.Kind]string{reflect.String: "a single value", reflect.Bool: "true or false", reflect.Int64: "a whole number"}
+		expected := map[reflect.Kind]string{
+			reflect.String: "a single value",
+			reflect.Bool:   "true or false",
+			reflect.Int64:  "a whole number",
+		}
 		kind := to.Kind()
 		if kind == reflect.Pointer {
 			kind = to.Type().Elem().Kind()
@@ -156,7 +161,8 @@ func (d *decoder) checkEmpty(parent, name string, node *yaml.Node) error {
 		return fmt.Errorf("line %d: %s is empty, so %s: give it a value, or remove the field", node.Line, name, effect)
 	case isNull(node) && name != "status":
 		d.warnings = append(d.warnings,
-			fmt.Sprintf("line %d: %s has no value, and counts as absent: give it one, or remove the field", node.Line, name))
+			fmt.Sprintf("line %d: %s has no value, and counts as absent: give it one, or remove the field",
+				node.Line, name))
 	}
 	return nil
 }

@@ -93,7 +93,8 @@ func (d *decoder) identify(node *yaml.Node) (Document, error) {
 	kind := textOf(fields["kind"])
 	unknownKind := kind != KindCloud && kind != KindPool
 	if textOf(fields["apiVersion"]) != APIVersion || unknownKind {
-		return Document{}, fmt.Errorf(`line %d: expected "apiVersion: %s" and "kind: %s" or "kind: %s": see keysteward apply --help`,
+		return Document{}, fmt.Errorf(
+			`line %d: expected "apiVersion: %s" and "kind: %s" or "kind: %s": see keysteward apply --help`,
 			node.Line, APIVersion, KindCloud, KindPool)
 	}
 	return Document{Kind: kind, Line: node.Line, node: node, decoder: d}, nil

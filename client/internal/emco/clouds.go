@@ -13,7 +13,8 @@ func (im *importer) cloud(ctx context.Context, project string, from wire.Logical
 	name := from.Metadata.Name
 	address := im.from.DCM + "/projects/" + project + "/logical-clouds/" + name
 	wanted, notes := convertCloud(from)
-	e, existing := copyObject(ctx, im, cloudStore{im.to.LogicalClouds(project)}, "cloud", parent{prefix: project + "/"}, name, wanted)
+	e, existing := copyObject(ctx, im, cloudStore{im.to.LogicalClouds(project)},
+		"cloud", parent{prefix: project + "/"}, name, wanted)
 	if e.Result == Failed {
 		return
 	}
@@ -96,13 +97,15 @@ func (im *importer) stateNotes(ctx context.Context, project, address string, clo
 	case "", wire.CloudStateCreated, wire.CloudStateTerminated:
 		return []string{"not instantiated in EMCO"}
 	case wire.CloudStateTerminating, wire.CloudStateTerminateFailed:
-		return []string{fmt.Sprintf("%s in EMCO: do not instantiate it here while rsync may still delete its namespace", status.State)}
+		return []string{fmt.Sprintf("%s in EMCO: do not instantiate it here while rsync may still delete its namespace",
+			status.State)}
 	default:
 	}
-	notes := []string{fmt.Sprintf("%s in EMCO; next: keysteward clouds instantiate %s %s --wait", status.State, project, cloud.Metadata.Name)}
+	notes := []string{fmt.Sprintf("%s in EMCO; next: keysteward clouds instantiate %s %s --wait",
+		status.State, project, cloud.Metadata.Name)}
 	if cloud.Spec.Level != "0" {
-		notes = append(notes, fmt.Sprintf("%s gets a new identity; the old kubeconfig works until you delete the bindings %s-roleBindingN and "+
-			"%[2]s-clusterRoleBindingN",
+		notes = append(notes, fmt.Sprintf("%s gets a new identity; the old kubeconfig "+
+			"works until you delete the bindings %s-roleBindingN and %[2]s-clusterRoleBindingN",
 			cloud.Spec.User.UserName, cloud.Metadata.Name))
 	}
 	return notes

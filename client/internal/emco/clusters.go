@@ -20,7 +20,8 @@ type cluster struct {
 }
 
 func (im *importer) provider(ctx context.Context, m wire.ObjectMetadata) {
-	e, existing := copyObject(ctx, im, im.to.ClusterProviders(), "provider", parent{}, m.Name, wire.ClusterProvider{Metadata: m})
+	e, existing := copyObject(ctx, im, im.to.ClusterProviders(), "provider", parent{}, m.Name,
+		wire.ClusterProvider{Metadata: m})
 	if e.Result == Failed {
 		return
 	}

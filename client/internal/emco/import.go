@@ -53,7 +53,14 @@ type importer struct {
 // refuses an object, the import continues with the next. If an error ends the import, the entries
 // collected until then are returned with it.
 func Import(ctx context.Context, from Source, to *client.Client, dryRun bool) ([]*Entry, error) {
-	im := &importer{from: from, http: from.httpClient(), to: to, dryRun: dryRun, entries: []*Entry{}, usable: map[string]bool{}}
+	im := &importer{
+		from:    from,
+		http:    from.httpClient(),
+		to:      to,
+		dryRun:  dryRun,
+		entries: []*Entry{},
+		usable:  map[string]bool{},
+	}
 	defer im.http.CloseIdleConnections()
 	for p := range listObjects[withMetadata](ctx, im, from.CLM+"/cluster-providers") {
 		im.provider(ctx, p.Metadata)
@@ -94,7 +101,9 @@ type parent struct {
 // the object's entry in the import report, and existing is the object that Keysteward has, if any.
 // An invalid name sets e.Result to Failed. With any other result, the caller can safely use the
 // name in a URL path.
-func copyObject[T any](ctx context.Context, im *importer, to store[T], kind string, in parent, name string, wanted T) (e *Entry, existing T) {
+func copyObject[T any](
+	ctx context.Context, im *importer, to store[T], kind string, in parent, name string, wanted T,
+) (e *Entry, existing T) {
 	e = im.add(kind, in.prefix+name)
 	if err := client.CheckObject(kind, name); err != nil {
 		return e.end(Failed, err.Error()), existing

@@ -50,7 +50,11 @@ func (r *Release) dial(ctx context.Context, _, address string) (net.Conn, error)
 	}
 	if got.err != nil {
 		// A net.OpError with the operation "dial" tells the API client that no request was sent.
-		return nil, &net.OpError{Op: "dial", Net: "kubernetes", Err: fmt.Errorf("forward port %s of pod %s: %w", port, pod, got.err)}
+		return nil, &net.OpError{
+			Op:  "dial",
+			Net: "kubernetes",
+			Err: fmt.Errorf("forward port %s of pod %s: %w", port, pod, got.err),
+		}
 	}
 	return got.conn, nil
 }
@@ -58,7 +62,8 @@ func (r *Release) dial(ctx context.Context, _, address string) (net.Conn, error)
 // dialer returns a port-forward dialer for a pod. The dialer tries WebSockets first, and falls back
 // to SPDY if the API server or a proxy refuses them.
 func (r *Release) dialer(pod string) (httpstream.Dialer, error) {
-	url := r.api.Post().AbsPath("/api/v1").Namespace(r.at.Namespace).Resource("pods").Name(pod).SubResource("portforward").URL()
+	url := r.api.Post().AbsPath("/api/v1").Namespace(r.at.Namespace).Resource("pods").Name(pod).
+		SubResource("portforward").URL()
 	webSocket, err := portforward.NewSPDYOverWebsocketDialerForStreaming(url, r.config)
 	if err != nil {
 		return nil, err
@@ -67,7 +72,8 @@ func (r *Release) dialer(pod string) (httpstream.Dialer, error) {
 	if err != nil {
 		return nil, err
 	}
-	plain := spdy.NewDialerForStreaming(denialReporter{upgrader}, &http.Client{Transport: transport}, http.MethodPost, url)
+	plain := spdy.NewDialerForStreaming(denialReporter{upgrader},
+		&http.Client{Transport: transport}, http.MethodPost, url)
 	return portforward.NewFallbackDialerForStreaming(webSocket, plain, func(err error) bool {
 		return httpstream.IsUpgradeFailure(err) || httpstream.IsHTTPSProxyError(err)
 	}), nil
@@ -81,7 +87,8 @@ type denialReporter struct{ spdy.Upgrader }
 func (d denialReporter) NewConnection(response *http.Response) (legacystream.Connection, error) {
 	conn, err := d.Upgrader.NewConnection(response)
 	if err != nil && response.StatusCode == http.StatusForbidden {
-		return nil, fmt.Errorf("%w: %w; ask for a role with get and create on pods/portforward", client.ErrDialDenied, err)
+		return nil, fmt.Errorf("%w: %w; ask for a role with get and create on pods/portforward",
+			client.ErrDialDenied, err)
 	}
 	return conn, err
 }

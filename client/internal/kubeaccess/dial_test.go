@@ -18,7 +18,11 @@ import (
 
 func TestOnlyAForbiddenPortForwardIsFinal(t *testing.T) {
 	t.Parallel()
-	for status, final := range map[int]bool{http.StatusForbidden: true, http.StatusNotFound: false, http.StatusBadGateway: false} {
+	for status, final := range map[int]bool{
+		http.StatusForbidden:  true,
+		http.StatusNotFound:   false,
+		http.StatusBadGateway: false,
+	} {
 		kubernetes := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, "the reason of Kubernetes", status)
 		}))
@@ -30,7 +34,11 @@ users: [{name: u, user: {token: t}}]
 contexts: [{name: c, context: {cluster: k, user: u}}]`, kubernetes.URL), 0o600))
 		release, err := Open(contexts.Kubernetes{Kubeconfig: path, Context: "c", Namespace: "keys", Release: "ks"})
 		require.NoError(t, err)
-		c, err := client.New(client.Config{Servers: []string{"https://ks-0.test:8200"}, Dial: release.dial, RetryFor: time.Nanosecond})
+		c, err := client.New(client.Config{
+			Servers:  []string{"https://ks-0.test:8200"},
+			Dial:     release.dial,
+			RetryFor: time.Nanosecond,
+		})
 		require.NoError(t, err)
 
 		_, err = c.Session(t.Context())

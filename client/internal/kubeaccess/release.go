@@ -57,7 +57,8 @@ func Open(at contexts.Kubernetes) (*Release, error) {
 // text in advice is appended to the error.
 func (r *Release) get(ctx context.Context, group, resource, name string, into any, advice string) error {
 	result := r.api.Get().AbsPath(group).Namespace(r.at.Namespace).Resource(resource).Name(name).Do(ctx)
-	where := fmt.Sprintf("read %s/%s in namespace %s of Kubernetes context %s", resource, name, r.at.Namespace, r.at.Context)
+	where := fmt.Sprintf("read %s/%s in namespace %s of Kubernetes context %s",
+		resource, name, r.at.Namespace, r.at.Context)
 	err := result.Error()
 	if apierrors.IsNotFound(err) {
 		return fmt.Errorf("%s: it does not exist: %s", where, advice)
@@ -75,7 +76,8 @@ func (r *Release) get(ctx context.Context, group, resource, name string, into an
 // long as the Helm release does.
 func (r *Release) Servers(ctx context.Context) (servers []string, err error) {
 	var set apps.StatefulSet
-	err = r.get(ctx, "/apis/apps/v1", "statefulsets", r.at.Release, &set, "give the StatefulSet's name as --release, and its --namespace")
+	err = r.get(ctx, "/apis/apps/v1", "statefulsets", r.at.Release, &set,
+		"give the StatefulSet's name as --release, and its --namespace")
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +88,8 @@ func (r *Release) Servers(ctx context.Context) (servers []string, err error) {
 			}
 		}
 	}
-	return nil, fmt.Errorf("the StatefulSet %s/%s has no --peers, so it is not from Keysteward's chart: check --release",
+	return nil, fmt.Errorf(
+		"the StatefulSet %s/%s has no --peers, so it is not from Keysteward's chart: check --release",
 		r.at.Namespace, r.at.Release)
 }
 

@@ -135,7 +135,8 @@ func applyAll(ctx context.Context, api *rest.RESTClient, namespace string, moves
 		return "", err
 	}
 	if err := apply(ctx, api, namespacesPath+"/"+namespace, "serviceaccounts", documents[0], &account); err != nil {
-		return "", fmt.Errorf("%w; if the cluster protects namespace %s, choose another with --account-namespace", err, namespace)
+		return "", fmt.Errorf("%w; if the cluster protects namespace %s, choose another with --account-namespace",
+			err, namespace)
 	}
 	if err := apply(ctx, api, rbacPath, "clusterroles", documents[1], &other); err != nil {
 		return "", err
@@ -154,7 +155,9 @@ func applyAll(ctx context.Context, api *rest.RESTClient, namespace string, moves
 	return token, err
 }
 
-func awaitToken(ctx context.Context, api *rest.RESTClient, namespace, manifest string, account types.UID) (token string, err error) {
+func awaitToken(
+	ctx context.Context, api *rest.RESTClient, namespace, manifest string, account types.UID,
+) (token string, err error) {
 	const (
 		pause   = 100 * time.Millisecond
 		timeout = 30 * time.Second
@@ -179,7 +182,8 @@ func requireNamespace(ctx context.Context, api *rest.RESTClient, name string) er
 	err := api.Get().AbsPath(namespacesPath, name).Do(ctx).Error()
 	if apierrors.IsNotFound(err) {
 		manifest := fmt.Appendf(nil, `{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": %q}}`, name)
-		err = api.Post().AbsPath(namespacesPath).SetHeader("Content-Type", "application/json").Body(manifest).Do(ctx).Error()
+		err = api.Post().AbsPath(namespacesPath).SetHeader("Content-Type", "application/json").Body(manifest).Do(ctx).
+			Error()
 	}
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("find or create namespace %s: %w", name, err)

@@ -49,7 +49,8 @@ func NewPlan(ctx context.Context, c *client.Client, wanted *Pool) (*Plan, error)
 		return plan, nil
 	}
 	if name == client.DefaultPool {
-		return nil, errors.New("pool default: its settings are the servers' flags: change those, and remove it from the file")
+		return nil, errors.New(
+			"pool default: its settings are the servers' flags: change those, and remove it from the file")
 	}
 	// The servers' answer has the defaults filled in and the addresses normalized, so it can be
 	// compared with the existing pool.
@@ -58,7 +59,12 @@ func NewPlan(ctx context.Context, c *client.Client, wanted *Pool) (*Plan, error)
 		return nil, err
 	}
 	plan.Warnings = slices.Concat(wanted.Warnings, checked.Warnings)
-	change := document.Change{Operation: document.Add, Kind: "pool", Name: name, Details: document.Differences(nil, Export(checked))}
+	change := document.Change{
+		Operation: document.Add,
+		Kind:      "pool",
+		Name:      name,
+		Details:   document.Differences(nil, Export(checked)),
+	}
 	if exists {
 		change.Details = document.Differences(Export(old), Export(checked))
 		change.Operation = document.Modify

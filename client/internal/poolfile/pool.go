@@ -19,17 +19,22 @@ const (
 	fieldBoost      = "builderBoostFactor"
 )
 
-var syntax = document.Syntax{Name: "the pool", ShortForm: shortForm, SetValue: setValue, UnsafeIfEmpty: map[string]string{
-	"spec.feeRecipient":    "the signer would check no fee recipient",
-	"spec.maxKeys":         "the number of keys would have no limit",
-	"spec.keystores":       "secrets could leave the cluster",
-	"spec.pauseOnSlashing": "a slashing would pause nothing",
-	"spec.shared":          "the pool would not be shared, and its pods' requests would cause deposits",
-	"spec.amountGwei":      "each deposit would be 32 ETH",
-	"spec.amountEth":       "each deposit would be 32 ETH",
-	"shared.copies":        "the pool would not be shared, and its pods' requests would cause deposits",
-	"builders.pubkeys":     "the bids of all builders would count",
-}}
+var syntax = document.Syntax{
+	Name:      "the pool",
+	ShortForm: shortForm,
+	SetValue:  setValue,
+	UnsafeIfEmpty: map[string]string{
+		"spec.feeRecipient":    "the signer would check no fee recipient",
+		"spec.maxKeys":         "the number of keys would have no limit",
+		"spec.keystores":       "secrets could leave the cluster",
+		"spec.pauseOnSlashing": "a slashing would pause nothing",
+		"spec.shared":          "the pool would not be shared, and its pods' requests would cause deposits",
+		"spec.amountGwei":      "each deposit would be 32 ETH",
+		"spec.amountEth":       "each deposit would be 32 ETH",
+		"shared.copies":        "the pool would not be shared, and its pods' requests would cause deposits",
+		"builders.pubkeys":     "the bids of all builders would count",
+	},
+}
 
 // Pool is the document of a pool of validator keys.
 type Pool struct {
@@ -126,8 +131,9 @@ func (p *Pool) checkZeros(spec map[string]document.Field) error {
 		{spec[fieldBoost], fieldBoost, "it is 100", p.Spec.BuilderBoostFactor == nil},
 	} {
 		if f.written.HasValue && f.zero {
-			p.Warnings = append(p.Warnings, fmt.Sprintf("line %d: %s is empty or zero, so %s: give it a value, or remove the field",
-				f.written.Line, f.name, f.effect))
+			p.Warnings = append(p.Warnings,
+				fmt.Sprintf("line %d: %s is empty or zero, so %s: give it a value, or remove the field",
+					f.written.Line, f.name, f.effect))
 		}
 	}
 	return nil

@@ -15,7 +15,8 @@ import (
 var (
 	// groupedNumber matches a number with groups of three digits. Dots count as separators only if
 	// there are at least two of them.
-	groupedNumber = regexp.MustCompile(`^[1-9][0-9]{0,2}((,[0-9]{3})+|(\.[0-9]{3}){2,}|(['’ \x{a0}\x{202f}][0-9]{3})+)$`)
+	groupedNumber = regexp.MustCompile(
+		`^[1-9][0-9]{0,2}((,[0-9]{3})+|(\.[0-9]{3}){2,}|(['’ \x{a0}\x{202f}][0-9]{3})+)$`)
 	// decimalNumber also matches 3.2e+10, because Helm prints large numbers in that way.
 	decimalNumber  = regexp.MustCompile(`^[+-]?(0|[1-9][0-9_]*)(\.[0-9]+)?([eE][+-]?[0-9]{1,2})?$`)
 	hexNumber      = regexp.MustCompile(`^0[xX][0-9a-fA-F]{1,16}$`)

@@ -42,7 +42,10 @@ func (s *kubeCluster) createFundingAccount(t *testing.T) common.Address {
 func (s *kubeCluster) startChain(t *testing.T, funded common.Address) *devchain.Chain {
 	t.Helper()
 	started, err := devchain.Start(s.life.Context(), devchain.Config{
-		Dir: filepath.Join(s.life.TempDir(), "chain"), RPCAddr: s.host + ":0", Funded: funded, Period: 250 * time.Millisecond,
+		Dir:     filepath.Join(s.life.TempDir(), "chain"),
+		RPCAddr: s.host + ":0",
+		Funded:  funded,
+		Period:  250 * time.Millisecond,
 	})
 	require.NoError(t, err)
 	s.life.Cleanup(func() { require.NoError(s.life, started.Close()) })
@@ -61,7 +64,8 @@ func (s *kubeCluster) startChainWithStakes(t *testing.T, keys []*validator.Secre
 	defer execution.Close()
 	id := new(big.Int).SetUint64(started.ChainID())
 	for nonce, key := range keys {
-		deposit, err := validator.NewDepositData(key, validator.AddressCredentials([20]byte{6}), 32*params.GWei, devchain.ForkVersion)
+		deposit, err := validator.NewDepositData(key, validator.AddressCredentials([20]byte{6}),
+			32*params.GWei, devchain.ForkVersion)
 		require.NoError(t, err)
 		data, wei, err := chain.DepositCall(deposit)
 		require.NoError(t, err)

@@ -41,7 +41,9 @@ func TestFirstPage(t *testing.T) {
 	kek, err := os.ReadFile(filepath.Join(r.dir, "kek.txt"))
 	require.NoError(t, err)
 	require.Regexp(t, "^[0-9a-f]{64}\n?$", string(kek))
-	await(t, commandTime, "all keys attest", func(c *assert.CollectT) { require.Equal(c, firstPageKeys, b.attested(b.epoch()-1)) })
+	await(t, commandTime, "all keys attest", func(c *assert.CollectT) {
+		require.Equal(c, firstPageKeys, b.attested(b.epoch()-1))
+	})
 	r.awaitHealthy(t, commands[len(commands)-1])
 
 	killed := s.labeledLeader(t)
@@ -50,7 +52,8 @@ func TestFirstPage(t *testing.T) {
 	r.awaitHealthy(t, "keysteward status")
 	await(t, commandTime, "the kubelet reports the restart", func(c *assert.CollectT) {
 		pod := s.pod(t, system, killed.Name)
-		require.Greater(c, pod.Status.ContainerStatuses[0].RestartCount, killed.Status.ContainerStatuses[0].RestartCount)
+		require.Greater(c, pod.Status.ContainerStatuses[0].RestartCount,
+			killed.Status.ContainerStatuses[0].RestartCount)
 	})
 
 	t.Run("the leader's node is drained", func(t *testing.T) { r.drain(t, b) })
@@ -85,7 +88,8 @@ func (r *manualReader) stopValidators(t *testing.T) {
 func (s *kubeCluster) labeledLeader(t *testing.T) (leader corev1.Pod) {
 	t.Helper()
 	await(t, commandTime, "one pod has the leader's label", func(c *assert.CollectT) {
-		labeled, err := read[corev1.PodList](t.Context(), s, "get", "pods", "-n", system, "-l", "keysteward.io/role=leader")
+		labeled, err := read[corev1.PodList](t.Context(), s, "get", "pods", "-n", system,
+			"-l", "keysteward.io/role=leader")
 		require.NoError(c, err)
 		require.Len(c, labeled.Items, 1)
 		leader = labeled.Items[0]

@@ -29,7 +29,8 @@ func followersForward(t *testing.T, s *kubeCluster) {
 	transport := &http.Transport{TLSClientConfig: s.apiTLS(t), ResponseHeaderTimeout: commandTime}
 	defer transport.CloseIdleConnections()
 	get := func(pod string, forward bool, wantStatus int) string {
-		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+address+"/v1/allocations/validators/"+pod, nil)
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet,
+			"https://"+address+"/v1/allocations/validators/"+pod, nil)
 		require.NoError(t, err)
 		request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
 		if forward {

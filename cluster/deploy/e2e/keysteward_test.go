@@ -75,7 +75,8 @@ func (s *kubeCluster) assignments(ctx context.Context) (map[string]wire.Allocati
 func (s *kubeCluster) awaitAgreement(t *testing.T) map[string][]string {
 	t.Helper()
 	keys := make(map[string][]string)
-	pods, err := read[corev1.PodList](t.Context(), s, "get", "pods", "-n", validators, "-l", "app.kubernetes.io/name=validators")
+	pods, err := read[corev1.PodList](t.Context(), s, "get", "pods", "-n", validators, "-l",
+		"app.kubernetes.io/name=validators")
 	require.NoError(t, err)
 	set, err := read[appsv1.StatefulSet](t.Context(), s, "get", "statefulset", validators, "-n", validators)
 	require.NoError(t, err)
@@ -90,7 +91,8 @@ func (s *kubeCluster) awaitAgreement(t *testing.T) map[string][]string {
 		require.Equal(t, string(pod.UID), one.PodUID, pod.Name)
 		require.Equal(t, wire.AllocationState("held"), one.State, pod.Name)
 		require.Len(t, one.Keys, 2, pod.Name)
-		files := strings.Fields(s.kubectl(t, "exec", pod.Name, "-n", validators, "-c", "validator", "--", "ls", "/keys/validators"))
+		files := strings.Fields(s.kubectl(t, "exec", pod.Name, "-n", validators, "-c", "validator",
+			"--", "ls", "/keys/validators"))
 		files = slices.DeleteFunc(files, func(name string) bool { return !strings.HasPrefix(name, "0x") })
 		require.ElementsMatch(t, one.Keys, files, "%s has other keystores than the cluster says", pod.Name)
 		for _, key := range one.Keys {
@@ -109,7 +111,8 @@ func (s *kubeCluster) leader(t *testing.T, before string) corev1.Pod {
 	t.Helper()
 	var leader corev1.Pod
 	await(t, 30*time.Second, "the leader has the label and the Service", func(c *assert.CollectT) {
-		pods, err := read[corev1.PodList](t.Context(), s, "get", "pods", "-n", system, "-l", "keysteward.io/role=leader")
+		pods, err := read[corev1.PodList](t.Context(), s, "get", "pods", "-n", system,
+			"-l", "keysteward.io/role=leader")
 		require.NoError(c, err)
 		require.Len(c, pods.Items, 1)
 		leader = pods.Items[0]

@@ -33,7 +33,8 @@ func rollingRestart(t *testing.T, s *kubeCluster) {
 	s.leader(t, "")
 
 	await(t, 10*time.Second, "the load goes on", func(c *assert.CollectT) {
-		out, err := s.try(t.Context(), "", "bin/tools/kubectl", "logs", "load", "-n", validators, "--tail=1", "--since=2s")
+		out, err := s.try(t.Context(), "", "bin/tools/kubectl", "logs", "load", "-n", validators,
+			"--tail=1", "--since=2s")
 		require.NoError(c, err)
 		require.Contains(c, out, "done")
 	})

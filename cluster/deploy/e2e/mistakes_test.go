@@ -42,8 +42,8 @@ func TestMistakesOfANewUser(t *testing.T) { //nolint:paralleltest // there is on
 	r.mustRun(t, "kubectl -n keysteward create serviceaccount intern",
 		"kubectl -n keysteward create role intern --verb=get --resource=secrets,statefulsets",
 		"kubectl -n keysteward create rolebinding intern --role=intern --serviceaccount=keysteward:intern",
-		`kubectl --kubeconfig intern config set-credentials "$(kubectl config view --minify -o jsonpath='{.users[0].name}')" `+
-			`--token "$(kubectl -n keysteward create token intern)"`)
+		`kubectl --kubeconfig intern config set-credentials "$(kubectl config view --minify -o `+
+			`jsonpath='{.users[0].name}')" --token "$(kubectl -n keysteward create token intern)"`)
 	out, err := r.tryCommand(t, `KUBECONFIG="intern:$KUBECONFIG" keysteward login intern --kubernetes`)
 	t.Log(out)
 	require.EqualError(t, err, "exit status 1", "a command that retries until its timeout ends with 4")

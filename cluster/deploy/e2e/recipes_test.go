@@ -65,8 +65,10 @@ func (r *manualReader) loseEverything(t *testing.T, b *beacon) {
 	t.Helper()
 	values := fmt.Sprintf("backups: {every: 1h, to: s3://backups/e2e, "+
 		"s3: {region: us-east-1, secret: s3, endpoint: %q, pathStyle: true, caKey: ca.crt}}", r.startBucket(t))
-	r.mustRun(t, "echo '"+values+"' >> cluster/deploy/start/keysteward.yaml", "cp cluster/deploy/start/keysteward.yaml VALUES")
-	require.NotContains(t, r.mustRun(t, r.recipe(t, "operate/restores.md", "Backups on Kubernetes")...), "keysteward init")
+	r.mustRun(t, "echo '"+values+"' >> cluster/deploy/start/keysteward.yaml",
+		"cp cluster/deploy/start/keysteward.yaml VALUES")
+	require.NotContains(t, r.mustRun(t, r.recipe(t, "operate/restores.md", "Backups on Kubernetes")...),
+		"keysteward init")
 	var backup string
 	await(t, time.Minute, "the bucket has a backup", func(c *assert.CollectT) {
 		list, _ := r.tryCommand(t, "keysteward backup list")
@@ -76,14 +78,17 @@ func (r *manualReader) loseEverything(t *testing.T, b *beacon) {
 
 	r.kubectl(t, "delete", "namespace", system)
 	lost := b.epoch()
-	require.NotContains(t, r.mustRun(t, r.recipe(t, "operate/restores.md", "Reinstall after a total loss")...), "keysteward init")
+	require.NotContains(t, r.mustRun(t, r.recipe(t, "operate/restores.md", "Reinstall after a total loss")...),
+		"keysteward init")
 	r.refreshMounts(t, validators)
 	require.Zero(t, b.attested(lost+1), "nothing is signed before the restore")
 	for _, command := range r.recipe(t, "operate/restores.md", "Everything is lost") {
 		// The reader has no terminal on which to confirm.
 		r.mustRun(t, strings.ReplaceAll(command, "NAME", backup+" --yes"))
 	}
-	await(t, commandTime, "all keys attest again", func(c *assert.CollectT) { require.Equal(c, firstPageKeys, b.attested(b.epoch()-1)) })
+	await(t, commandTime, "all keys attest again", func(c *assert.CollectT) {
+		require.Equal(c, firstPageKeys, b.attested(b.epoch()-1))
+	})
 	r.awaitHealthy(t, "keysteward status")
 }
 
@@ -94,7 +99,8 @@ func (r *manualReader) startBucket(t *testing.T) string {
 	const key = "only-for-this-test"
 	authority, _, err := pki.NewAuthority("S3", nil, time.Now(), time.Hour)
 	require.NoError(t, err)
-	pair, err := authority.Issue(pki.Request{Name: "S3", Hosts: []string{r.host}, Server: true, Lifetime: time.Hour}, time.Now())
+	pair, err := authority.Issue(pki.Request{Name: "S3", Hosts: []string{r.host}, Server: true, Lifetime: time.Hour},
+		time.Now())
 	require.NoError(t, err)
 	r.mustRun(t, "mkdir -p s3 bucket/data/backups bucket/meta")
 	for name, content := range map[string][]byte{
@@ -109,8 +115,10 @@ func (r *manualReader) startBucket(t *testing.T) string {
 	require.NoError(t, err)
 	require.NoError(t, listener.Close())
 	dir := filepath.Join(r.dir, "bucket")
-	server := exec.CommandContext(t.Context(), filepath.Join(r.root, "bin/tools/versitygw"), "--access", key, "--secret", key,
-		"--port", listener.Addr().String(), "--cert", filepath.Join(dir, "tls.crt"), "--key", filepath.Join(dir, "tls.key"),
+	server := exec.CommandContext(t.Context(), filepath.Join(r.root, "bin/tools/versitygw"),
+		"--access", key, "--secret", key,
+		"--port", listener.Addr().String(), "--cert", filepath.Join(dir, "tls.crt"),
+		"--key", filepath.Join(dir, "tls.key"),
 		"posix", "--sidecar", filepath.Join(dir, "meta"), filepath.Join(dir, "data"))
 	require.NoError(t, server.Start())
 	t.Cleanup(func() { _ = server.Wait() })

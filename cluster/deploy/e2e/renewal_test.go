@@ -25,15 +25,19 @@ func TestCertificatesAreRenewed(t *testing.T) { //nolint:paralleltest // there i
 	r := newManualReader(t, s)
 	defer r.logFailure(t)
 	b, commands := r.prepareFirstPage(t)
-	r.mustRun(t, fmt.Sprintf("git -C %q archive --prefix=released/ %s:cluster/deploy/chart | tar -x", s.root, withoutRenewal))
-	commands[0] = strings.Replace(commands[0], "cluster/deploy/chart", "./released --set initJob.lifetime=10m,initJob.adminLifetime=10m", 1)
+	r.mustRun(t, fmt.Sprintf("git -C %q archive --prefix=released/ %s:cluster/deploy/chart | tar -x",
+		s.root, withoutRenewal))
+	commands[0] = strings.Replace(commands[0], "cluster/deploy/chart",
+		"./released --set initJob.lifetime=10m,initJob.adminLifetime=10m", 1)
 	r.mustRun(t, commands[:len(commands)-1]...)
 	require.Empty(t, s.kubectl(t, "get", "cronjobs", "-n", system, "-o", "name"))
 	// The Job creates this certificate last.
 	admin := s.secret(t, "keysteward-admin")
 	first, err := tls.X509KeyPair(admin["tls.crt"], admin["tls.key"])
 	require.NoError(t, err)
-	await(t, commandTime, "all keys attest", func(c *assert.CollectT) { require.Equal(c, firstPageKeys, b.attested(b.epoch()-1)) })
+	await(t, commandTime, "all keys attest", func(c *assert.CollectT) {
+		require.Equal(c, firstPageKeys, b.attested(b.epoch()-1))
+	})
 
 	b.checked = b.epoch()
 	r.mustRun(t, "helm upgrade keysteward cluster/deploy/chart -n keysteward --reuse-values")

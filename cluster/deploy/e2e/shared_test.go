@@ -33,21 +33,24 @@ func TestSharedPool(t *testing.T) { //nolint:paralleltest // there is one Kubern
 	defer func() {
 		if t.Failed() {
 			s.logState(t)
-			t.Log(s.kubectl(t, "logs", "-n", validators, "-l", "app.kubernetes.io/instance=shared", "--all-containers", "--prefix"))
+			t.Log(s.kubectl(t, "logs", "-n", validators, "-l",
+				"app.kubernetes.io/instance=shared", "--all-containers", "--prefix"))
 		}
 	}()
 	install(t, s)
 	s.kubectl(t, "cordon", "node-2") // no members there
 	s.run(t, "bin/tools/helm", "upgrade", "keysteward", "cluster/deploy/chart", "-n", system, "--reuse-values",
 		"--set", "signer.enabled=true,pods={validators/validator=100:remote:pool=shared}", "--set-json", fmt.Sprintf(
-			`extraArgs=["--genesis-time=%d","--genesis-validators-root=%s","--seconds-per-slot=%d","--slots-per-epoch=%d"]`,
+			`extraArgs=["--genesis-time=%d",`+
+				`"--genesis-validators-root=%s","--seconds-per-slot=%d","--slots-per-epoch=%d"]`,
 			s.beacon.GenesisTime, s.beacon.GenesisValidatorsRoot, s.beacon.SecondsPerSlot, s.beacon.SlotsPerEpoch))
 	s.awaitAll(t, system, "keysteward")
 	s.kubectl(t, "uncordon", "node-2")
 	b := s.startBeacon(t, poolKeys)
 	s.sharePool(t, 1)
 	helm := func(values string) {
-		s.run(t, "bin/tools/helm", "upgrade", "--install", "shared", "cluster/deploy/validators/chart", "-n", validators, "--force-conflicts",
+		s.run(t, "bin/tools/helm", "upgrade", "--install", "shared",
+			"cluster/deploy/validators/chart", "-n", validators, "--force-conflicts",
 			"-f", "cluster/deploy/e2e/testdata/shared.yaml", "--set", "beaconNode="+b.url+","+values)
 	}
 	helm("replicas=2")
@@ -72,13 +75,16 @@ func TestSharedPool(t *testing.T) { //nolint:paralleltest // there is one Kubern
 	working := step("rolling update", 3)
 
 	helm("replicas=3,client=broken")
-	await(t, time.Minute, "the broken client has a key", func(c *assert.CollectT) { require.True(c, b.brokenHasKey.Load()) })
+	await(t, time.Minute, "the broken client has a key", func(c *assert.CollectT) {
+		require.True(c, b.brokenHasKey.Load())
+	})
 	// The update must also stay stopped after its pod has failed, which happens at the end of the
 	// fourth epoch after this one.
 	b.awaitEpoch(t, b.epoch()+6)
 	deployment, err := read[appsv1.Deployment](t.Context(), s, "get", "deployment/shared", "-n", validators)
 	require.NoError(t, err)
-	require.Equal(t, []int32{1, 3}, []int32{deployment.Status.UpdatedReplicas, deployment.Status.ReadyReplicas}, "updated and ready")
+	require.Equal(t, []int32{1, 3},
+		[]int32{deployment.Status.UpdatedReplicas, deployment.Status.ReadyReplicas}, "updated and ready")
 	helm("replicas=3,extraArgs={updated}")
 	require.Equal(t, working, step("update to a client that cannot sign", 3), "no working pod was replaced")
 
@@ -96,10 +102,11 @@ func TestSharedPool(t *testing.T) { //nolint:paralleltest // there is one Kubern
 // sharePool sets the copies of the pool, whose keys the cluster pays for.
 func (s *kubeCluster) sharePool(t *testing.T, copies int) {
 	t.Helper()
-	spec := fmt.Sprintf(`{"namespaces":[%q],"payer":"cluster","withdrawalAddress":"0x000000000000000000000000000000000000dEaD",`+
+	spec := fmt.Sprintf(`{"namespaces":[%q],"payer":"cluster",`+
+		`"withdrawalAddress":"0x000000000000000000000000000000000000dEaD",`+
 		`"keystores":false,"shared":{"copies":%d,"keys":%d}}`, validators, copies, poolKeys)
-	s.node(t, "node-1", "curl", "-sSL", "--fail-with-body", "--retry", "5", "--retry-all-errors", "--noproxy", "*", "-X",
-		"PUT", "--json", spec,
+	s.node(t, "node-1", "curl", "-sSL", "--fail-with-body", "--retry", "5", "--retry-all-errors",
+		"--noproxy", "*", "-X", "PUT", "--json", spec,
 		"--cacert", s.access("ca.crt"), "--cert", s.access("tls.crt"), "--key", s.access("tls.key"),
 		"https://keysteward."+system+".svc.cluster.local:8200/v1/pools/shared")
 }
@@ -109,7 +116,8 @@ func (s *kubeCluster) sharePool(t *testing.T, copies int) {
 func (s *kubeCluster) awaitPods(t *testing.T, what string, count int) (names []string) {
 	t.Helper()
 	await(t, time.Minute, what, func(c *assert.CollectT) {
-		out, err := s.try(t.Context(), "", "bin/tools/kubectl", "get", "pods", "-n", validators, "-o", "jsonpath={.items[*].metadata.name}")
+		out, err := s.try(t.Context(), "", "bin/tools/kubectl", "get", "pods", "-n", validators, "-o",
+			"jsonpath={.items[*].metadata.name}")
 		require.NoError(c, err)
 		names = strings.Fields(out)
 		require.Len(c, names, count)

@@ -27,8 +27,16 @@ func program(t *testing.T, machine elf.Machine, segment elf.ProgType) string {
 	var file bytes.Buffer
 	for _, part := range []any{
 		elf.Header64{
-			Ident: [elf.EI_NIDENT]byte{0x7f, 'E', 'L', 'F', byte(elf.ELFCLASS64), byte(elf.ELFDATA2LSB), byte(elf.EV_CURRENT)},
-			Type:  uint16(elf.ET_EXEC), Machine: uint16(machine), Version: uint32(elf.EV_CURRENT), Ehsize: 64, Phoff: 64, Phentsize: 56, Phnum: 1,
+			Ident: [elf.EI_NIDENT]byte{
+				0x7f, 'E', 'L', 'F', byte(elf.ELFCLASS64), byte(elf.ELFDATA2LSB), byte(elf.EV_CURRENT),
+			},
+			Type:      uint16(elf.ET_EXEC),
+			Machine:   uint16(machine),
+			Version:   uint32(elf.EV_CURRENT),
+			Ehsize:    64,
+			Phoff:     64,
+			Phentsize: 56,
+			Phnum:     1,
 		},
 		elf.Prog64{Type: uint32(segment)},
 	} {
@@ -63,8 +71,10 @@ func TestImageContent(t *testing.T) {
 	files := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(files, "usr"), 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(files, "usr", "page.1"), []byte("a man page"), 0o600))
-	said, err := build(t, "--out", out, "--binary", "amd64="+program(t, elf.EM_X86_64, elf.PT_LOAD), "--tag", "keysteward:dev,keysteward:v1",
-		"--version", "v1", "--revision", "abc", "--created", "1700000000", "--certificates", certificates(t), "--files", files)
+	said, err := build(t, "--out", out, "--binary",
+		"amd64="+program(t, elf.EM_X86_64, elf.PT_LOAD), "--tag", "keysteward:dev,keysteward:v1",
+		"--version", "v1", "--revision", "abc", "--created", "1700000000",
+		"--certificates", certificates(t), "--files", files)
 	require.NoError(t, err)
 	require.Contains(t, said, "keysteward-amd64.tar")
 
@@ -152,7 +162,8 @@ func TestLayoutOfAllArchitectures(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
 	_, err := build(t, "--out", out, "--tag", "keysteward:dev",
-		"--binary", "amd64="+program(t, elf.EM_X86_64, elf.PT_LOAD), "--binary", "arm64="+program(t, elf.EM_AARCH64, elf.PT_LOAD))
+		"--binary", "amd64="+program(t, elf.EM_X86_64, elf.PT_LOAD), "--binary",
+		"arm64="+program(t, elf.EM_AARCH64, elf.PT_LOAD))
 	require.NoError(t, err)
 	require.FileExists(t, filepath.Join(out, "keysteward-arm64.tar"))
 
@@ -205,7 +216,9 @@ func TestInvalidBinariesAreRejected(t *testing.T) {
 func TestImageHasThePinnedPublicAuthorities(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
-	flags := []string{"--out", out, "--binary", "amd64=" + program(t, elf.EM_X86_64, elf.PT_LOAD), "--tag", "keysteward:dev"}
+	flags := []string{
+		"--out", out, "--binary", "amd64=" + program(t, elf.EM_X86_64, elf.PT_LOAD), "--tag", "keysteward:dev",
+	}
 	_, err := build(t, flags...)
 	require.NoError(t, err)
 	img, err := tarball.ImageFromPath(filepath.Join(out, "keysteward-amd64.tar"), nil)

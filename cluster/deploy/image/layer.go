@@ -44,7 +44,8 @@ func (c content) entries() ([]entry, error) {
 		{name: "etc/nsswitch.conf", mode: 0o644, data: []byte("hosts: files dns\n")},
 		{
 			name: "etc/passwd", mode: 0o644,
-			data: []byte("root:x:0:0:root:/:/sbin/nologin\nkeysteward:x:65532:65532:Keysteward:/var/lib/keysteward:/sbin/nologin\n"),
+			data: []byte("root:x:0:0:root:/:/sbin/nologin\n" +
+				"keysteward:x:65532:65532:Keysteward:/var/lib/keysteward:/sbin/nologin\n"),
 		},
 	}
 	if len(c.roots) > 0 {

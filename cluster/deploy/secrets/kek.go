@@ -41,7 +41,8 @@ func (s *secretStore) ensureKEK(ctx context.Context, p Plan) error {
 	case record != nil && len(record.Data[kekIDKey]) > 0:
 		return fmt.Errorf("%w: Secret %s contained key %s, and another key cannot decrypt the cluster's data. "+
 			"Restore the Secret from your copy. "+
-			"Only if the cluster has no data yet, delete Secret %s to create a new key", ErrKEKLost, p.KEK, record.Data[kekIDKey], p.initSecretName())
+			"Only if the cluster has no data yet, delete Secret %s to create a new key",
+			ErrKEKLost, p.KEK, record.Data[kekIDKey], p.initSecretName())
 	default:
 		secret, err = s.createKEK(ctx, p.KEK)
 		if err != nil {
@@ -59,7 +60,8 @@ func (s *secretStore) ensureKEK(ctx context.Context, p Plan) error {
 		}, "records that "+p.KEK+" contains key "+id)
 		return err
 	case string(record.Data[kekIDKey]) != id:
-		s.print("NOTE: %s contains key %s instead of the original %s: the cluster needs both until all secrets are re-encrypted",
+		s.print("NOTE: %s contains key %s instead of the original %s: "+
+			"the cluster needs both until all secrets are re-encrypted",
 			p.KEK, id, record.Data[kekIDKey])
 	}
 	return nil

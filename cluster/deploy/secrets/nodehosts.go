@@ -48,7 +48,8 @@ func (r renewer) addHosts(ctx context.Context, c certificate, hosts []string) er
 	}
 	err = r.renew(ctx, c)
 	if apierrors.IsForbidden(err) || errors.Is(err, ErrMissing) || errors.Is(err, ErrCertificate) {
-		r.print("NOTE: cannot add the nodes' names to %s (%v): see Certificates in docs/start/kubernetes.md", c.secret, err)
+		r.print("NOTE: cannot add the nodes' names to %s (%v): see Certificates in docs/start/kubernetes.md",
+			c.secret, err)
 		return nil
 	}
 	return err

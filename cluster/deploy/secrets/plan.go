@@ -101,12 +101,14 @@ func (p Plan) certificates() ([]certificate, error) {
 	if p.APITLS != "" {
 		hosts := append(append([]string(nil), p.Hosts...), p.APINames...)
 		list = append(list, certificate{
-			p.APITLS, api, pki.APIAuthority, pki.Request{Name: p.Prefix, Hosts: hosts, Server: true, Lifetime: p.Lifetime},
+			p.APITLS, api, pki.APIAuthority,
+			pki.Request{Name: p.Prefix, Hosts: hosts, Server: true, Lifetime: p.Lifetime},
 		})
 	}
 	if p.RaftTLS != "" {
 		list = append(list, certificate{
-			p.RaftTLS, raft, pki.RaftAuthority, pki.Request{Name: p.Prefix, Hosts: p.Hosts, Server: true, Client: true, Lifetime: p.Lifetime},
+			p.RaftTLS, raft, pki.RaftAuthority,
+			pki.Request{Name: p.Prefix, Hosts: p.Hosts, Server: true, Client: true, Lifetime: p.Lifetime},
 		})
 	}
 	if p.Admin != "" {

@@ -22,7 +22,9 @@ import (
 type Patcher interface {
 	Client
 	// Patch returns a Conflict error if the patch names an outdated resource version.
-	Patch(ctx context.Context, name string, kind types.PatchType, patch []byte, options metav1.PatchOptions) (*corev1.Secret, error)
+	Patch(
+		ctx context.Context, name string, kind types.PatchType, patch []byte, options metav1.PatchOptions,
+	) (*corev1.Secret, error)
 }
 
 // Renew replaces each certificate that [Ensure] has created and that is in the last third of its
@@ -84,7 +86,8 @@ func (r renewer) renew(ctx context.Context, c certificate) error {
 		return nil
 	}
 	if end := authority.Certificate.NotAfter; !early && !end.After(old.NotAfter) {
-		return fmt.Errorf("%w: Secret %s cannot be renewed, because the CA in %s is valid only until %s: replace the CA",
+		return fmt.Errorf(
+			"%w: Secret %s cannot be renewed, because the CA in %s is valid only until %s: replace the CA",
 			ErrCertificate, c.secret, c.caSecret, formatTime(end))
 	}
 	pair, err := authority.Issue(withHostsOf(old, c.request), r.now)
@@ -122,7 +125,8 @@ func (r renewer) issuerOf(ctx context.Context, leaf *x509.Certificate, c certifi
 		return nil, err
 	}
 	if leaf.CheckSignatureFrom(authority.Certificate) != nil {
-		return nil, fmt.Errorf("%w: the CA in %s has not issued the certificate in Secret %s: put its CA back, or renew it yourself",
+		return nil, fmt.Errorf(
+			"%w: the CA in %s has not issued the certificate in Secret %s: put its CA back, or renew it yourself",
 			ErrCertificate, c.caSecret, c.secret)
 	}
 	return authority, nil

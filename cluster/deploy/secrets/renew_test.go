@@ -119,7 +119,11 @@ func TestRenewalBeginsInTheLastThird(t *testing.T) {
 	t.Parallel()
 	p := plan()
 	p.AdminLifetime = 9 * time.Minute
-	for age, want := range map[time.Duration][]string{359 * time.Second: nil, 6 * time.Minute: {"ks-admin"}, 400 * day: renewable} {
+	for age, want := range map[time.Duration][]string{
+		359 * time.Second: nil,
+		6 * time.Minute:   {"ks-admin"},
+		400 * day:         renewable,
+	} {
 		changed, err := install(t, p).renewAfter(t, age)
 		require.NoError(t, err)
 		require.ElementsMatch(t, want, changed, age)

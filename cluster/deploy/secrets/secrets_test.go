@@ -112,7 +112,9 @@ func TestCertificatesHaveNamesAndUsages(t *testing.T) {
 	raft, raftPool := leaf("ks-raft-tls")
 	admin, adminPool := leaf("ks-admin")
 	verify := func(c *x509.Certificate, pool *x509.CertPool, host string, use x509.ExtKeyUsage) error {
-		_, err := c.Verify(x509.VerifyOptions{Roots: pool, DNSName: host, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{use}})
+		_, err := c.Verify(x509.VerifyOptions{
+			Roots: pool, DNSName: host, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{use},
+		})
 		return err
 	}
 	for _, host := range append(plan().Hosts, plan().APINames...) {
@@ -198,7 +200,11 @@ func TestConcurrentRunsCreateOneConsistentSet(t *testing.T) {
 	id, err := seal.FileID(made["ks-kek"].Data["kek"])
 	require.NoError(t, err)
 	require.Equal(t, id, string(made["ks-init"].Data["kek-id"]))
-	for secret, authority := range map[string]string{"ks-api-tls": "ks-api-ca", "ks-admin": "ks-api-ca", "ks-raft-tls": "ks-raft-ca"} {
+	for secret, authority := range map[string]string{
+		"ks-api-tls":  "ks-api-ca",
+		"ks-admin":    "ks-api-ca",
+		"ks-raft-tls": "ks-raft-ca",
+	} {
 		require.Equal(t, made[authority].Data["tls.crt"], made[secret].Data["ca.crt"], secret)
 	}
 }
@@ -248,7 +254,8 @@ func TestInvalidExistingSecretsAreNotChanged(t *testing.T) {
 	}{
 		{
 			"no authority", corev1.Secret{
-				ObjectMeta: metav1.ObjectMeta{Name: "ks-api-tls"}, Data: map[string][]byte{"tls.crt": []byte("x"), "tls.key": []byte("x")},
+				ObjectMeta: metav1.ObjectMeta{Name: "ks-api-tls"},
+				Data:       map[string][]byte{"tls.crt": []byte("x"), "tls.key": []byte("x")},
 			}, own(), "", ErrCertificate,
 		},
 		{
@@ -257,10 +264,14 @@ func TestInvalidExistingSecretsAreNotChanged(t *testing.T) {
 				Data:       map[string][]byte{"tls.crt": []byte("x"), "tls.key": []byte("x"), "ca.crt": []byte("x")},
 			}, own(), "", ErrCertificate,
 		},
-		{"no key", corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "ks-kek"}, Data: map[string][]byte{"other": nil}}, own(), "", seal.ErrKEK},
+		{"no key", corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Name: "ks-kek"},
+			Data:       map[string][]byte{"other": nil},
+		}, own(), "", seal.ErrKEK},
 		{
 			"another key", corev1.Secret{
-				ObjectMeta: metav1.ObjectMeta{Name: "ks-init"}, Data: map[string][]byte{"kek-id": []byte("file:0123456789abcdef")},
+				ObjectMeta: metav1.ObjectMeta{Name: "ks-init"},
+				Data:       map[string][]byte{"kek-id": []byte("file:0123456789abcdef")},
 			}, own(), "", ErrKEKLost,
 		},
 	}

@@ -46,7 +46,9 @@ func (s *secretStore) ensureCertificate(ctx context.Context, c certificate, now 
 
 // ensureAuthority returns a CA, and creates it if it is missing. The CA has a Secret of its own,
 // which no node can read.
-func (s *secretStore) ensureAuthority(ctx context.Context, name, commonName string, now time.Time) (*pki.Authority, error) {
+func (s *secretStore) ensureAuthority(
+	ctx context.Context, name, commonName string, now time.Time,
+) (*pki.Authority, error) {
 	secret, err := s.get(ctx, name)
 	if err != nil {
 		return nil, err
@@ -66,7 +68,10 @@ func (s *secretStore) ensureAuthority(ctx context.Context, name, commonName stri
 }
 
 func authorityOf(secret *corev1.Secret) (*pki.Authority, error) {
-	authority, err := pki.ParseAuthority(pki.Pair{Certificate: secret.Data[corev1.TLSCertKey], Key: secret.Data[corev1.TLSPrivateKeyKey]})
+	authority, err := pki.ParseAuthority(pki.Pair{
+		Certificate: secret.Data[corev1.TLSCertKey],
+		Key:         secret.Data[corev1.TLSPrivateKeyKey],
+	})
 	if err != nil {
 		return nil, fmt.Errorf("read Secret %s: %w", secret.Name, err)
 	}
@@ -78,7 +83,9 @@ func tlsSecret(name string, pair pki.Pair, authority []byte) *corev1.Secret {
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Type:       corev1.SecretTypeTLS,
 		Data: map[string][]byte{
-			corev1.TLSCertKey: pair.Certificate, corev1.TLSPrivateKeyKey: append([]byte(nil), pair.Key...), caField: authority,
+			corev1.TLSCertKey:       pair.Certificate,
+			corev1.TLSPrivateKeyKey: append([]byte(nil), pair.Key...),
+			caField:                 authority,
 		},
 	}
 }

@@ -59,7 +59,12 @@ func Start(ctx context.Context, config Config) (*Chain, error) {
 // open opens the chain's data folder and serves the chain on listener. If open fails, the caller
 // must close listener.
 func open(ctx context.Context, config Config, genesisBlock *core.Genesis, listener net.Listener) (*Chain, error) {
-	ours := marker{ChainID: config.ChainID, Funded: config.Funded, Genesis: genesisBlock.ToBlock().Hash(), Amsterdam: true}
+	ours := marker{
+		ChainID:   config.ChainID,
+		Funded:    config.Funded,
+		Genesis:   genesisBlock.ToBlock().Hash(),
+		Amsterdam: true,
+	}
 	found, err := claimFolder(config.Dir, ours)
 	if err != nil {
 		return nil, err

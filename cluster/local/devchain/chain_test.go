@@ -47,7 +47,8 @@ func TestDeposit(t *testing.T) {
 	after, err := d.client.BalanceAt(t.Context(), address(key), nil)
 	require.NoError(t, err)
 	spent := new(big.Int).Sub(before, after)
-	require.Equal(t, 1, spent.Cmp(new(big.Int).Mul(big.NewInt(3), stake())), "three stakes and gas are spent, not %s", spent)
+	require.Equal(t, 1, spent.Cmp(new(big.Int).Mul(big.NewInt(3), stake())),
+		"three stakes and gas are spent, not %s", spent)
 }
 
 func TestConcurrentDeposits(t *testing.T) {
@@ -126,11 +127,15 @@ func TestModules(t *testing.T) {
 	client, err := rpc.DialContext(t.Context(), chain.RPC())
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
-	for _, method := range []string{"eth_blockNumber", "net_version", "web3_clientVersion", "txpool_status", "eth_syncing"} {
+	for _, method := range []string{
+		"eth_blockNumber", "net_version", "web3_clientVersion", "txpool_status", "eth_syncing",
+	} {
 		var result any
 		require.NoError(t, client.CallContext(t.Context(), &result, method), method)
 	}
-	for _, method := range []string{"admin_nodeInfo", "debug_gcStats", "miner_setExtra", "engine_exchangeCapabilities"} {
+	for _, method := range []string{
+		"admin_nodeInfo", "debug_gcStats", "miner_setExtra", "engine_exchangeCapabilities",
+	} {
 		var result any
 		err := client.CallContext(t.Context(), &result, method)
 		require.ErrorContains(t, err, "does not exist/is not available", method)
@@ -189,7 +194,11 @@ func TestPortInUse(t *testing.T) {
 	require.NoError(t, err)
 	defer func() { require.NoError(t, listener.Close()) }()
 	dir := t.TempDir()
-	_, err = devchain.Start(t.Context(), devchain.Config{Dir: dir, RPCAddr: listener.Addr().String(), Funded: common.Address{1}})
+	_, err = devchain.Start(t.Context(), devchain.Config{
+		Dir:     dir,
+		RPCAddr: listener.Addr().String(),
+		Funded:  common.Address{1},
+	})
 	require.ErrorIs(t, err, devchain.ErrListen)
 	require.ErrorContains(t, err, "address already in use")
 	requireEmpty(t, dir)

@@ -43,7 +43,8 @@ func TestGateDelaysResponses(t *testing.T) {
 	err := durable.seal(func() error {
 		go func() {
 			defer close(answered)
-			handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", nil))
+			handler.ServeHTTP(httptest.NewRecorder(),
+				httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", nil))
 		}()
 		<-computed
 		select {

@@ -27,8 +27,8 @@ func genesis(c Config) *core.Genesis {
 	// The contracts are named, because go-ethereum adds those of each new fork to its list.
 	system := core.SystemContractAllocs()
 	for _, address := range []common.Address{
-		params.WithdrawalQueueAddress, params.ConsolidationQueueAddress, params.BuilderDepositAddress, params.BuilderExitAddress,
-		params.DeterministicFactoryAddress,
+		params.WithdrawalQueueAddress, params.ConsolidationQueueAddress,
+		params.BuilderDepositAddress, params.BuilderExitAddress, params.DeterministicFactoryAddress,
 	} {
 		alloc[address] = system[address]
 	}

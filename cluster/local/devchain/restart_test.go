@@ -64,7 +64,14 @@ func readChainState(t *testing.T, d *depositor) chainState {
 	require.NoError(t, err)
 	nonce, err := d.client.NonceAt(t.Context(), address(d.key), nil)
 	require.NoError(t, err)
-	return chainState{count: d.count(), root: d.root(), nonce: nonce, events: d.events(), genesis: genesisBlock.Hash(), head: d.head()}
+	return chainState{
+		count:   d.count(),
+		root:    d.root(),
+		nonce:   nonce,
+		events:  d.events(),
+		genesis: genesisBlock.Hash(),
+		head:    d.head(),
+	}
 }
 
 // requireContinues checks that the chain has not lost anything.
@@ -109,7 +116,8 @@ func TestChainOfAnEarlierReleaseStaysOnOsaka(t *testing.T) {
 	config := devchain.Config{Dir: t.TempDir(), Funded: address(key)}
 	genesis := readChainState(t, newDepositor(t, start(t, config).RPC(), key)).genesis
 	config.Dir = t.TempDir()
-	marker := fmt.Sprintf(`{"chainId":%d,"fundedAddress":"%s","genesisHash":"%s"}`, devchain.DefaultChainID, config.Funded, genesis)
+	marker := fmt.Sprintf(`{"chainId":%d,"fundedAddress":"%s","genesisHash":"%s"}`,
+		devchain.DefaultChainID, config.Funded, genesis)
 	require.NoError(t, os.WriteFile(filepath.Join(config.Dir, "devchain.json"), []byte(marker), 0o600))
 	for round := range byte(2) {
 		chain := start(t, config)
@@ -174,8 +182,14 @@ func TestForeignFolder(t *testing.T) {
 		config devchain.Config
 		want   string
 	}{
-		"account":   {devchain.Config{Dir: dir, Funded: common.Address{2}}, "that funds 0x0100000000000000000000000000000000000000"},
-		"chain ID":  {devchain.Config{Dir: dir, Funded: common.Address{1}, ChainID: 7777}, "a chain with ID 1263753028, not 7777"},
+		"account": {
+			devchain.Config{Dir: dir, Funded: common.Address{2}},
+			"that funds 0x0100000000000000000000000000000000000000",
+		},
+		"chain ID": {
+			devchain.Config{Dir: dir, Funded: common.Address{1}, ChainID: 7777},
+			"a chain with ID 1263753028, not 7777",
+		},
 		"no chain":  {devchain.Config{Dir: other, Funded: common.Address{1}}, `has "precious"`},
 		"no marker": {devchain.Config{Dir: broken, Funded: common.Address{1}}, "cannot be read"},
 	}

@@ -48,7 +48,8 @@ func serveRPC(listener net.Listener, apis []rpc.API, durable *durabilityGate) (*
 	// The handler stack accepts only IP addresses and localhost as host names. This protects
 	// against DNS rebinding attacks from web pages.
 	s.http = &http.Server{
-		Handler:           node.NewHTTPHandlerStack(durable.delayResponses(s.rpc), nil, []string{"localhost"}, nil, false),
+		Handler: node.NewHTTPHandlerStack(durable.delayResponses(s.rpc), nil,
+			[]string{"localhost"}, nil, false),
 		ReadHeaderTimeout: rpc.DefaultHTTPTimeouts.ReadHeaderTimeout,
 		ReadTimeout:       rpc.DefaultHTTPTimeouts.ReadTimeout,
 		WriteTimeout:      rpc.DefaultHTTPTimeouts.WriteTimeout,

@@ -52,7 +52,10 @@ func bareCertificate(
 
 // createApproved creates a key and a CSR for it, and approves the CSR.
 func createApproved(
-	ctx context.Context, requests certificatesclient.CertificateSigningRequestInterface, name string, labels map[string]string,
+	ctx context.Context,
+	requests certificatesclient.CertificateSigningRequestInterface,
+	name string,
+	labels map[string]string,
 ) (*certificates.CertificateSigningRequest, error) {
 	request, err := bareRequest(name)
 	if err != nil {
@@ -64,7 +67,10 @@ func createApproved(
 		return nil, fmt.Errorf("create request %s: %w", name, err)
 	}
 	created.Status.Conditions = append(created.Status.Conditions, certificates.CertificateSigningRequestCondition{
-		Type: certificates.CertificateApproved, Status: core.ConditionTrue, Reason: "Bench", Message: "Approved by the benchmark.",
+		Type:    certificates.CertificateApproved,
+		Status:  core.ConditionTrue,
+		Reason:  "Bench",
+		Message: "Approved by the benchmark.",
 	})
 	done, err := requests.UpdateApproval(ctx, name, created, metav1.UpdateOptions{})
 	if err != nil {
@@ -78,7 +84,8 @@ func bareRequest(name string) (*certificates.CertificateSigningRequest, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create key: %w", err)
 	}
-	der, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{Subject: pkix.Name{CommonName: name}}, key)
+	der, err := x509.CreateCertificateRequest(rand.Reader,
+		&x509.CertificateRequest{Subject: pkix.Name{CommonName: name}}, key)
 	if err != nil {
 		return nil, fmt.Errorf("create certificate request: %w", err)
 	}

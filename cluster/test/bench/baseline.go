@@ -36,7 +36,9 @@ func withBuilds(ctx context.Context, b *bench, name string, measure func(builds)
 		return fmt.Errorf("create the baseline's folder: %w", err)
 	}
 	return withShortEpochs(ctx, other, name, turnTime, func(baseline *shortEpochs) error {
-		return withShortEpochs(ctx, b, name, turnTime, func(ours *shortEpochs) error { return measure(builds{ours, baseline}) })
+		return withShortEpochs(ctx, b, name, turnTime, func(ours *shortEpochs) error {
+			return measure(builds{ours, baseline})
+		})
 	})
 }
 
@@ -55,7 +57,8 @@ func (all builds) inTurns(measure func(*shortEpochs) ([]figure, error)) ([]figur
 				return nil, fmt.Errorf("%s: %w", all[build].bin, err)
 			}
 			for _, f := range figures {
-				logProgress(fmt.Sprintf("  round %d of %s: %s: %s %s", round+1, all[build].bin, f.Name, formatRounded(f.Value), f.Unit))
+				logProgress(fmt.Sprintf("  round %d of %s: %s: %s %s",
+					round+1, all[build].bin, f.Name, formatRounded(f.Value), f.Unit))
 			}
 			turns[build] = append(turns[build], figures)
 		}
@@ -80,7 +83,12 @@ func compareTurns(ours, baseline [][]figure) (compared []figure) {
 		compared = append(compared,
 			figure{Name: f.Name + ", mean of the turns", Unit: f.Unit, Value: ourMean, Runs: len(ours)},
 			figure{Name: f.Name + ", the baseline's mean", Unit: f.Unit, Value: baselineMean, Runs: len(ours)},
-			figure{Name: f.Name + ", standard error of the difference", Unit: f.Unit, Value: standardError, Runs: len(ours)},
+			figure{
+				Name:  f.Name + ", standard error of the difference",
+				Unit:  f.Unit,
+				Value: standardError,
+				Runs:  len(ours),
+			},
 		)
 	}
 	return compared

@@ -100,8 +100,10 @@ func (b *cloudBench) inTurns(ctx context.Context, turns int) ([]figure, error) {
 		latency("a cloud's certificate, from the 202 of instantiate until it is stored", fromResponse),
 		latency("the same by a bare client-go program, in turns", bare),
 		{
-			Name: "one certificate: the cluster's time (from the 202), compared with the bare program's", Unit: unitTimes,
-			Value: quantile(fromResponse, 0.5) / quantile(bare, 0.5), Runs: turns,
+			Name:  "one certificate: the cluster's time (from the 202), compared with the bare program's",
+			Unit:  unitTimes,
+			Value: quantile(fromResponse, 0.5) / quantile(bare, 0.5),
+			Runs:  turns,
 		},
 	}, nil
 }
@@ -161,8 +163,8 @@ func (b *cloudBench) concurrent(ctx context.Context, clouds int) ([]figure, erro
 		}
 		bare = append(bare, took)
 	}
-	direct := rate(fmt.Sprintf("the same %d by a bare client-go program, one after the other", clouds), unitCertificates,
-		bare, time.Since(begin))
+	direct := rate(fmt.Sprintf("the same %d by a bare client-go program, one after the other", clouds),
+		unitCertificates, bare, time.Since(begin))
 	together, err := b.instantiateAll(ctx, names)
 	if err != nil {
 		return nil, err
@@ -175,11 +177,15 @@ func (b *cloudBench) concurrent(ctx context.Context, clouds int) ([]figure, erro
 		return nil, err
 	}
 	return []figure{together, direct, possible, {
-		Name: fmt.Sprintf("%d certificates: the cluster's rate, compared with the bare program's", clouds), Unit: unitTimes,
-		Value: together.Value / direct.Value, Runs: 1,
+		Name:  fmt.Sprintf("%d certificates: the cluster's rate, compared with the bare program's", clouds),
+		Unit:  unitTimes,
+		Value: together.Value / direct.Value,
+		Runs:  1,
 	}, {
-		Name: fmt.Sprintf("%d certificates: the cluster's rate, compared with what Kubernetes can do here", clouds), Unit: unitTimes,
-		Value: together.Value / possible.Value, Runs: 1,
+		Name:  fmt.Sprintf("%d certificates: the cluster's rate, compared with what Kubernetes can do here", clouds),
+		Unit:  unitTimes,
+		Value: together.Value / possible.Value,
+		Runs:  1,
 	}}, nil
 }
 
@@ -202,8 +208,8 @@ func (b *cloudBench) instantiateAll(ctx context.Context, names []string) (figure
 		}
 		stored = append(stored, time.Since(begin))
 	}
-	return rate(fmt.Sprintf("%d clouds instantiated at once, until all certificates are stored", len(names)), unitCertificates,
-		stored, time.Since(begin)), nil
+	return rate(fmt.Sprintf("%d clouds instantiated at once, until all certificates are stored", len(names)),
+		unitCertificates, stored, time.Since(begin)), nil
 }
 
 // readKubeconfigs alternates reads of a stored kubeconfig with the smallest write: both commit
@@ -231,8 +237,12 @@ func (b *cloudBench) readKubeconfigs(ctx context.Context) ([]figure, error) {
 		latency("a stored kubeconfig from the leader, 1 client", given),
 		latency("the smallest write, a project's description, in turns", written),
 		{
-			Name: "a stored kubeconfig: what it takes longer than that write", Unit: "ms", Value: difference(0.5), P50ms: difference(0.5),
-			P99ms: difference(0.99), Runs: kubeconfigReads,
+			Name:  "a stored kubeconfig: what it takes longer than that write",
+			Unit:  "ms",
+			Value: difference(0.5),
+			P50ms: difference(0.5),
+			P99ms: difference(0.99),
+			Runs:  kubeconfigReads,
 		},
 	}, nil
 }

@@ -13,7 +13,8 @@ import (
 
 // usableCores returns the numbers of the cores that this process may use.
 func usableCores(ctx context.Context) (cores []string, err error) {
-	out, err := exec.CommandContext(ctx, "taskset", "--pid", strconv.Itoa(os.Getpid())).Output() //nolint:gosec // a number
+	//nolint:gosec // a number
+	out, err := exec.CommandContext(ctx, "taskset", "--pid", strconv.Itoa(os.Getpid())).Output()
 	if err != nil {
 		return nil, fmt.Errorf("ask taskset for the cores: %w", err)
 	}
@@ -34,7 +35,8 @@ func usableCores(ctx context.Context) (cores []string, err error) {
 func pinToCores(ctx context.Context, processes []int, cores []string) (failures error) {
 	for _, id := range processes {
 		//nolint:gosec // numbers
-		taskset := exec.CommandContext(ctx, "taskset", "--all-tasks", "--pid", "--cpu-list", strings.Join(cores, ","), strconv.Itoa(id))
+		taskset := exec.CommandContext(ctx, "taskset", "--all-tasks", "--pid",
+			"--cpu-list", strings.Join(cores, ","), strconv.Itoa(id))
 		if out, err := taskset.CombinedOutput(); err != nil {
 			failures = errors.Join(failures, fmt.Errorf("move process %d to the cores %v: %w: %s", id, cores, err, out))
 		}

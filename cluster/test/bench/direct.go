@@ -59,8 +59,10 @@ func (c *localCluster) measureDirect(ctx context.Context, keys int) ([]figure, e
 		return nil, err
 	}
 	return []figure{{
-		Name: fmt.Sprintf("the same %d signed before and sent directly, %d in flight", keys, maxInFlight), Unit: unitDeposits,
-		Value: float64(keys) / time.Since(begin).Seconds(), Runs: 1,
+		Name:  fmt.Sprintf("the same %d signed before and sent directly, %d in flight", keys, maxInFlight),
+		Unit:  unitDeposits,
+		Value: float64(keys) / time.Since(begin).Seconds(),
+		Runs:  1,
 	}}, nil
 }
 
@@ -73,7 +75,11 @@ func directRatio(figures []figure) figure {
 			rates[seen] = f.Value // the cluster's is first
 		}
 	}
-	return figure{Name: "the cluster's rate of deposits, compared with direct ones", Unit: "%", Value: 100 * rates[false] / rates[true]}
+	return figure{
+		Name:  "the cluster's rate of deposits, compared with direct ones",
+		Unit:  "%",
+		Value: 100 * rates[false] / rates[true],
+	}
 }
 
 // faucet returns the funded account of the local chain that the cluster does not use.
@@ -117,7 +123,8 @@ func signDeposits(
 		if err != nil {
 			return nil, fmt.Errorf("key: %w", err)
 		}
-		d, err := validator.NewDepositData(key, validator.AddressCredentials(payer.Address), validator.ActivationGwei, [4]byte{0x10, 0, 0, 0x38})
+		d, err := validator.NewDepositData(key, validator.AddressCredentials(payer.Address),
+			validator.ActivationGwei, [4]byte{0x10, 0, 0, 0x38})
 		if err != nil {
 			return nil, fmt.Errorf("deposit data: %w", err)
 		}
@@ -137,7 +144,9 @@ func signDeposits(
 }
 
 // sendAll keeps up to maxInFlight transactions pending until all are included.
-func sendAll(ctx context.Context, chain *ethclient.Client, payer common.Address, first uint64, signed []*types.Transaction) error {
+func sendAll(
+	ctx context.Context, chain *ethclient.Client, payer common.Address, first uint64, signed []*types.Transaction,
+) error {
 	sent := 0
 	for {
 		used, err := chain.NonceAt(ctx, payer, nil)

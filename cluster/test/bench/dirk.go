@@ -29,7 +29,9 @@ type dirkSigner struct {
 }
 
 // startDirk returns when each key has signed once, which makes Dirk decrypt it.
-func startDirk(ctx context.Context, b *bench, secrets []*validator.SecretKey, keys []validatorKey) (*dirkSigner, error) {
+func startDirk(
+	ctx context.Context, b *bench, secrets []*validator.SecretKey, keys []validatorKey,
+) (*dirkSigner, error) {
 	client, err := buildTool(ctx, b.tool, "dirk-client")
 	if err != nil {
 		return nil, err

@@ -32,10 +32,14 @@ func writeDirkFolder(dir, address string, secrets []*validator.SecretKey) error 
 	type section = map[string]any
 	files["password"] = []byte(dirkName)
 	files["dirk.json"], err = json.Marshal(section{
-		"log-level":    "error",
-		"server":       section{"id": 1, "name": "127.0.0.1", "listen-address": address},
-		"peers":        section{"1": address},
-		"certificates": section{"server-cert": url("server.crt"), "server-key": url("server.key"), "ca-cert": url("ca.crt")},
+		"log-level": "error",
+		"server":    section{"id": 1, "name": "127.0.0.1", "listen-address": address},
+		"peers":     section{"1": address},
+		"certificates": section{
+			"server-cert": url("server.crt"),
+			"server-key":  url("server.key"),
+			"ca-cert":     url("ca.crt"),
+		},
 		"storage-path": filepath.Join(dir, "protection"),
 		"stores":       []section{{"name": dirkName, "type": "filesystem", "location": filepath.Join(dir, "wallets")}},
 		"unlocker":     section{"account-passphrases": []string{url("password")}},
@@ -47,7 +51,8 @@ func writeDirkFolder(dir, address string, secrets []*validator.SecretKey) error 
 	}
 	id := uuid.NewString()
 	wallet := filepath.Join("wallets", id)
-	files[filepath.Join(wallet, id)] = fmt.Appendf(nil, `{"uuid":%q,"name":%q,"type":"non-deterministic","version":1}`, id, dirkName)
+	files[filepath.Join(wallet, id)] = fmt.Appendf(nil,
+		`{"uuid":%q,"name":%q,"type":"non-deterministic","version":1}`, id, dirkName)
 	for i, secret := range secrets {
 		account := uuid.NewString()
 		files[filepath.Join(wallet, account)], err = dirkAccount(account, i, secret)

@@ -75,7 +75,8 @@ func startEtcd(ctx context.Context, dir, script string) (*etcdCluster, error) {
 		c.members = append(c.members, &etcdMember{client: client, args: []string{
 			"--name", "e" + strconv.Itoa(i), "--data-dir", filepath.Join(dir, strconv.Itoa(i)), "--log-level", "error",
 			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-			"--listen-client-urls", client, "--advertise-client-urls", client, "--initial-cluster", strings.Join(all, ","),
+			"--listen-client-urls", client, "--advertise-client-urls", client,
+			"--initial-cluster", strings.Join(all, ","),
 		}})
 	}
 	for _, m := range c.members {
@@ -121,7 +122,8 @@ func (c *etcdCluster) post(ctx context.Context, m *etcdMember, path string, body
 func (c *etcdCluster) put(ctx context.Context, members ...*etcdMember) error {
 	var err error
 	for _, m := range members {
-		err = c.post(ctx, m, "/v3/kv/put", map[string][]byte{"key": []byte("put"), "value": make([]byte, commitBytes)}, nil)
+		err = c.post(ctx, m, "/v3/kv/put",
+			map[string][]byte{"key": []byte("put"), "value": make([]byte, commitBytes)}, nil)
 		if err == nil {
 			return nil
 		}

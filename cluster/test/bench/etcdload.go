@@ -58,7 +58,9 @@ func (c *etcdCluster) run(ctx context.Context, name string, clients, total int, 
 
 // runFor runs a load for about this duration. The generator takes a number of requests, so a
 // short trial estimates the rate first.
-func (c *etcdCluster) runFor(ctx context.Context, name string, clients int, duration time.Duration, args ...string) (figure, error) {
+func (c *etcdCluster) runFor(
+	ctx context.Context, name string, clients int, duration time.Duration, args ...string,
+) (figure, error) {
 	trial, err := c.run(ctx, name, clients, 100+20*clients, args...)
 	if err != nil {
 		return figure{}, err
@@ -69,10 +71,13 @@ func (c *etcdCluster) runFor(ctx context.Context, name string, clients int, dura
 // puts writes a new key with each request to the leader.
 func (c *etcdCluster) puts(ctx context.Context, clients int, duration time.Duration) (figure, error) {
 	return c.runFor(ctx, "etcd put of 256 B", clients, duration, "--target-leader",
-		"put", "--val-size", strconv.Itoa(commitBytes), "--key-size", "16", "--sequential-keys", "--key-space-size", "100000")
+		"put", "--val-size", strconv.Itoa(commitBytes), "--key-size", "16", "--sequential-keys",
+		"--key-space-size", "100000")
 }
 
-func (c *etcdCluster) reads(ctx context.Context, clients int, duration time.Duration, linearizable bool) (figure, error) {
+func (c *etcdCluster) reads(
+	ctx context.Context, clients int, duration time.Duration, linearizable bool,
+) (figure, error) {
 	name := "etcd serializable range"
 	level := "s"
 	if linearizable {

@@ -187,12 +187,23 @@ func (r *failureRuns) figures(name string) []figure {
 		median(name+": next block, proxies of followers, median", r.atFollowers),
 		extreme(name+": next block, proxies of followers, slowest", r.atFollowers, 1),
 		extreme(name+": slowest attestation", r.attestations, 1),
-		{Name: fmt.Sprintf("%s: failed requests, of %d", name, r.requests), Unit: "requests", Value: float64(r.failed), Runs: runs},
-		{Name: fmt.Sprintf("%s: elections in %d runs", name, runs), Unit: "elections", Value: float64(r.elections), Runs: runs},
+		{
+			Name:  fmt.Sprintf("%s: failed requests, of %d", name, r.requests),
+			Unit:  "requests",
+			Value: float64(r.failed),
+			Runs:  runs,
+		},
+		{
+			Name:  fmt.Sprintf("%s: elections in %d runs", name, runs),
+			Unit:  "elections",
+			Value: float64(r.elections),
+			Runs:  runs,
+		},
 	}
 	if r.unsigned > 0 {
 		figures = append(figures, figure{
-			Name: fmt.Sprintf("%s: blocks still unsigned after %s, so the times above are too short", name, blockPatience),
+			Name: fmt.Sprintf("%s: blocks still unsigned after %s, so the times above are too short",
+				name, blockPatience),
 			Unit: "blocks", Value: float64(r.unsigned), Runs: runs,
 		})
 	}

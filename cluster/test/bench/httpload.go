@@ -35,7 +35,9 @@ type httpClients struct {
 var errHTTPLoad = errors.New("load over HTTP")
 
 // load measures rate and latency of requests over HTTP.
-func (c *localCluster) load(ctx context.Context, name, kind string, clients int, duration time.Duration) (figure, error) {
+func (c *localCluster) load(
+	ctx context.Context, name, kind string, clients int, duration time.Duration,
+) (figure, error) {
 	leader, err := c.leader(ctx)
 	if err != nil {
 		return figure{}, err

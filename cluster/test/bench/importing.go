@@ -47,7 +47,12 @@ func (c *localCluster) timeImport(ctx context.Context, keys int, args ...string)
 	if n := bytes.Count(out, []byte(`"result": "imported"`)); n != keys {
 		return figure{}, fmt.Errorf("keysteward keys import: %w: %d keys of %d", errImport, n, keys)
 	}
-	return figure{Name: fmt.Sprintf("keysteward keys import, %d PBKDF2 keystores", keys), Unit: "s", Value: took.Seconds(), Runs: 1}, nil
+	return figure{
+		Name:  fmt.Sprintf("keysteward keys import, %d PBKDF2 keystores", keys),
+		Unit:  "s",
+		Value: took.Seconds(),
+		Runs:  1,
+	}, nil
 }
 
 // makeKeystoresWithOneSalt writes random keys as keysteward keys export does.

@@ -75,7 +75,11 @@ func benchPod(name string) *fsmpb.Pod {
 
 func externalPool(name string, copies uint32) *fsmpb.PutPool {
 	return &fsmpb.PutPool{Name: name, Settings: &fsmpb.PoolSettings{
-		Namespaces: []string{"bench"}, External: true, WithdrawalAddress: stateAccount, AmountGwei: stakeGwei, Copies: copies,
+		Namespaces:        []string{"bench"},
+		External:          true,
+		WithdrawalAddress: stateAccount,
+		AmountGwei:        stakeGwei,
+		Copies:            copies,
 	}}
 }
 
@@ -83,7 +87,9 @@ func (k keyCommands) imports() []fsmpb.Body {
 	sealed := make([]byte, sealedKeyBytes)
 	binary.BigEndian.PutUint32(sealed, 1) // the version of the data key
 	return k.inParts(keysPerCommand, func(part [][]byte) fsmpb.Body {
-		keys := each(part, func(pubkey []byte) *fsmpb.ImportedKey { return &fsmpb.ImportedKey{Pubkey: pubkey, Sealed: sealed} })
+		keys := each(part, func(pubkey []byte) *fsmpb.ImportedKey {
+			return &fsmpb.ImportedKey{Pubkey: pubkey, Sealed: sealed}
+		})
 		return &fsmpb.ImportKeys{Keys: keys, Pool: benchPool, ReadsChain: true}
 	})
 }
@@ -95,7 +101,12 @@ func (k keyCommands) foundDeposits() []fsmpb.Body {
 func (k keyCommands) confirmations() []fsmpb.Body {
 	proof := &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "bench"}
 	return each(k.keys, func(pubkey []byte) fsmpb.Body {
-		return &fsmpb.ConfirmStopped{Pubkey: pubkey, Fence: k.View().Key(pubkey).GetFence(), Proof: proof, WaitMs: quarantineMS}
+		return &fsmpb.ConfirmStopped{
+			Pubkey: pubkey,
+			Fence:  k.View().Key(pubkey).GetFence(),
+			Proof:  proof,
+			WaitMs: quarantineMS,
+		}
 	})
 }
 
@@ -106,7 +117,11 @@ func endOfQuarantine() []fsmpb.Body {
 
 func (k keyCommands) signerAllocations() (bodies []fsmpb.Body) {
 	for i := range len(k.keys) / keysOfHolder {
-		bodies = append(bodies, &fsmpb.AllocateToSigner{Pod: benchPod(fmt.Sprintf(holderName, i)), Keys: keysOfHolder, Pool: benchPool})
+		bodies = append(bodies, &fsmpb.AllocateToSigner{
+			Pod:  benchPod(fmt.Sprintf(holderName, i)),
+			Keys: keysOfHolder,
+			Pool: benchPool,
+		})
 	}
 	return bodies
 }

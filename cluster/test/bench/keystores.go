@@ -31,7 +31,8 @@ func (l keystoreLoad) pod(round int) string {
 // allocateArgs is the command that writes a pod's keystores to a folder of its name.
 func (c *localCluster) allocateArgs(load keystoreLoad, pod string) []string {
 	return []string{
-		"allocate", "--quiet", "--namespace", "bench", "--pod", pod, "--pod-uid", pod + "-uid", "--keys", strconv.Itoa(load.keys),
+		"allocate", "--quiet", "--namespace", "bench", "--pod", pod, "--pod-uid", pod + "-uid",
+		"--keys", strconv.Itoa(load.keys),
 		"--layout", string(load.layout), "--kdf", string(load.kdf), "--out", filepath.Join(c.Dir, pod),
 	}
 }
@@ -74,7 +75,11 @@ func (b *bench) compareKeystores(ctx context.Context, c *localCluster, keys int,
 		if err != nil {
 			return err
 		}
-		speed := figure{Name: figures[0].Name + ": speed", Unit: "times the baseline", Value: baseline / figures[0].Value}
+		speed := figure{
+			Name:  figures[0].Name + ": speed",
+			Unit:  "times the baseline",
+			Value: baseline / figures[0].Value,
+		}
 		b.figures = append(append(b.figures, figures...), speed)
 	}
 	return nil

@@ -27,7 +27,10 @@ func (b *cloudBench) kubernetesRate(ctx context.Context, n int) (figure, error) 
 	if err != nil {
 		return figure{}, fmt.Errorf("list requests: %w", err)
 	}
-	watcher, err := b.requests.Watch(ctx, metav1.ListOptions{LabelSelector: rateLabel + "=" + label, ResourceVersion: list.ResourceVersion})
+	watcher, err := b.requests.Watch(ctx, metav1.ListOptions{
+		LabelSelector:   rateLabel + "=" + label,
+		ResourceVersion: list.ResourceVersion,
+	})
 	if err != nil {
 		return figure{}, fmt.Errorf("watch requests: %w", err)
 	}
@@ -51,7 +54,8 @@ func (b *cloudBench) kubernetesRate(ctx context.Context, n int) (figure, error) 
 	if err := g.Wait(); err != nil {
 		return figure{}, err
 	}
-	return rate(fmt.Sprintf("the same %d by a bare program, %d at a time under one watch: what Kubernetes can do here", n, rateConcurrency),
+	return rate(fmt.Sprintf("the same %d by a bare program, %d at a time under one watch: what Kubernetes can do here",
+		n, rateConcurrency),
 		unitCertificates, signed, time.Since(begin)), nil
 }
 

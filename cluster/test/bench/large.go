@@ -42,7 +42,8 @@ func measureLargeState(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
-	logProgress(fmt.Sprintf("  created in %.0f s, a snapshot of %.0f MiB", time.Since(begin).Seconds(), float64(size)/(1<<20)))
+	logProgress(fmt.Sprintf("  created in %.0f s, a snapshot of %.0f MiB",
+		time.Since(begin).Seconds(), float64(size)/(1<<20)))
 	leader, err := c.leader(ctx)
 	if err != nil {
 		return err
@@ -74,7 +75,11 @@ func (c *nodeCluster) memoryFigures(keys int, empty nodeResponse) ([]figure, err
 	return []figure{
 		{Name: name + "live heap of a node", Unit: "MiB", Value: slices.Max(heap)},
 		{Name: name + "resident memory of a node", Unit: "MiB", Value: slices.Max(rss)},
-		{Name: name + "live heap per key", Unit: "B", Value: (slices.Max(heap) - empty.Heap) * (1 << 20) / float64(keys)},
+		{
+			Name:  name + "live heap per key",
+			Unit:  "B",
+			Value: (slices.Max(heap) - empty.Heap) * (1 << 20) / float64(keys),
+		},
 	}, nil
 }
 
@@ -84,11 +89,14 @@ func (c *nodeCluster) snapshotFigures(ctx context.Context) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, err := leader.call(nodeRequest{Op: "load", Kind: loadWrites, Clients: largeClients, Seconds: largeSeconds, Snapshot: true})
+	t, err := leader.call(nodeRequest{
+		Op: "load", Kind: loadWrites, Clients: largeClients, Seconds: largeSeconds, Snapshot: true,
+	})
 	if err != nil {
 		return nil, err
 	}
-	t.Figure.Name = "allocate, release in process with so many keys, a snapshot meanwhile, " + format.Plural(largeClients, "client")
+	t.Figure.Name = "allocate, release in process with so many keys, a snapshot meanwhile, " +
+		format.Plural(largeClients, "client")
 	return []figure{
 		t.Figure,
 		{Name: "snapshot of the leader under this load", Unit: "s", Value: t.SnapshotMs / 1000},

@@ -119,8 +119,8 @@ func installSnapshot(path, folder string, servers []nodeServer) (size int64, err
 		return 0, fmt.Errorf("%w: %w", errState, err)
 	}
 	_, trans := raft.NewInmemTransport("")
-	sink, err := snapshots.Create(snapshotVersion, meta.GetMeta().GetAppliedIndex(), stateTerm, raft.Configuration{Servers: voters(servers)},
-		1, trans)
+	sink, err := snapshots.Create(snapshotVersion, meta.GetMeta().GetAppliedIndex(), stateTerm,
+		raft.Configuration{Servers: voters(servers)}, 1, trans)
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", errState, err)
 	}

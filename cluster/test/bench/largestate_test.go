@@ -26,9 +26,13 @@ func TestLargeState(t *testing.T) {
 		counts[fsmpb.KeyState(state)] = n
 	}
 	require.Equal(t, map[fsmpb.KeyState]uint64{
-		fsmpb.KeyState_KEY_STATE_HELD: 9500, fsmpb.KeyState_KEY_STATE_RESTING: 500, fsmpb.KeyState_KEY_STATE_FREE: 890,
+		fsmpb.KeyState_KEY_STATE_HELD:        9500,
+		fsmpb.KeyState_KEY_STATE_RESTING:     500,
+		fsmpb.KeyState_KEY_STATE_FREE:        890,
 		fsmpb.KeyState_KEY_STATE_DEPOSITING:  110,
-		fsmpb.KeyState_KEY_STATE_UNSPECIFIED: 0, fsmpb.KeyState_KEY_STATE_GENERATED: 0, fsmpb.KeyState_KEY_STATE_RETIRED: 0,
+		fsmpb.KeyState_KEY_STATE_UNSPECIFIED: 0,
+		fsmpb.KeyState_KEY_STATE_GENERATED:   0,
+		fsmpb.KeyState_KEY_STATE_RETIRED:     0,
 	}, counts)
 }
 

@@ -71,7 +71,9 @@ func (c *linkedCluster) start(ctx context.Context, b *bench, name string, size l
 	if err := importFree(ctx, api, secrets); err != nil {
 		return fmt.Errorf("import keys: %w", err)
 	}
-	c.validatorPods = validatorPods{keysteward: program, tokenDir: dir, signers: c.Nodes.Signers(), caFile: c.Nodes.CA()}
+	c.validatorPods = validatorPods{
+		keysteward: program, tokenDir: dir, signers: c.Nodes.Signers(), caFile: c.Nodes.CA(),
+	}
 	_, err = c.validatorPods.start(ctx, k, api, c.Nodes.Beacon(), size.keys, size.pods)
 	return err
 }
@@ -88,7 +90,10 @@ func (c *linkedCluster) startNodes(ctx context.Context, dir string, loopDisks bo
 		}
 	}
 	chain, err := devchain.Start(ctx, devchain.Config{
-		Dir: filepath.Join(dir, "chain"), RPCAddr: c.Nodes.ChainAddress(), Funded: c.Nodes.FundedAddress(), Period: blockPeriod,
+		Dir:     filepath.Join(dir, "chain"),
+		RPCAddr: c.Nodes.ChainAddress(),
+		Funded:  c.Nodes.FundedAddress(),
+		Period:  blockPeriod,
 	})
 	if err != nil {
 		return fmt.Errorf("start the chain: %w", err)
@@ -141,7 +146,8 @@ func (c *linkedCluster) awaitStable(ctx context.Context) (now leadership, err er
 		return agreed
 	})
 	if err != nil {
-		return now, fmt.Errorf("wait until all nodes are ready and follow one leader: %w", errors.Join(err, c.Nodes.AwaitReady(ctx)))
+		return now, fmt.Errorf("wait until all nodes are ready and follow one leader: %w",
+			errors.Join(err, c.Nodes.AwaitReady(ctx)))
 	}
 	return now, nil
 }

@@ -47,7 +47,8 @@ func (c *localCluster) deposit(ctx context.Context, leader leaderProcess, keys i
 }
 
 func (c *localCluster) release(ctx context.Context, leader leaderProcess, pod string, fence int64) error {
-	code, err := c.call(ctx, http.MethodDelete, fmt.Sprintf("%s/v1/allocations/bench/%s?fence=%d", leader.API, pod, fence), nil, nil)
+	code, err := c.call(ctx, http.MethodDelete,
+		fmt.Sprintf("%s/v1/allocations/bench/%s?fence=%d", leader.API, pod, fence), nil, nil)
 	if err == nil && code != http.StatusNoContent {
 		err = fmt.Errorf("release of %s: status %d", pod, code)
 	}

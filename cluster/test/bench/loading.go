@@ -35,22 +35,30 @@ func measureLoading(ctx context.Context, b *bench) error {
 		if _, err := c.fillPool(ctx, b.loadedKeys); err != nil {
 			return nil, err
 		}
-		fast, err := c.measureStarts(ctx, lodestar, keystoreLoad{b.loadedKeys, keystore.Lodestar, keystore.Fast}, b.rounds)
+		fast, err := c.measureStarts(ctx, lodestar,
+			keystoreLoad{b.loadedKeys, keystore.Lodestar, keystore.Fast}, b.rounds)
 		if err != nil {
 			return nil, err
 		}
-		standard, err := c.measureStarts(ctx, lodestar, keystoreLoad{b.loadedKeys, keystore.Lodestar, keystore.PBKDF2}, 1)
+		standard, err := c.measureStarts(ctx, lodestar,
+			keystoreLoad{b.loadedKeys, keystore.Lodestar, keystore.PBKDF2}, 1)
 		if err != nil {
 			return fast, err
 		}
-		speed := figure{Name: fast[0].Name + ": speed", Unit: "times the default", Value: standard[0].Value / fast[0].Value}
+		speed := figure{
+			Name:  fast[0].Name + ": speed",
+			Unit:  "times the default",
+			Value: standard[0].Value / fast[0].Value,
+		}
 		return append(append(standard, fast...), speed), nil
 	})
 }
 
 // measureStarts starts one new pod in each round. The first figure is the time of both of its
 // commands.
-func (c *localCluster) measureStarts(ctx context.Context, lodestar string, load keystoreLoad, rounds int) ([]figure, error) {
+func (c *localCluster) measureStarts(
+	ctx context.Context, lodestar string, load keystoreLoad, rounds int,
+) ([]figure, error) {
 	var whole, allocating []time.Duration
 	for round := range rounds {
 		pod := load.pod(round)
@@ -84,7 +92,8 @@ func loadInLodestar(ctx context.Context, lodestar, dir string, keys int) (time.D
 	defer beacon.Close()
 	//nolint:gosec // our own tool
 	cmd := exec.CommandContext(ctx, "node", lodestar, "validator", "--beaconNodes", "http://"+beacon.Addr().String(),
-		"--keystoresDir", filepath.Join(dir, "keystores"), "--secretsDir", filepath.Join(dir, "secrets"), "--dataDir", dir+"-data")
+		"--keystoresDir", filepath.Join(dir, "keystores"),
+		"--secretsDir", filepath.Join(dir, "secrets"), "--dataDir", dir+"-data")
 	// The packages are installed without a compiler. This selects JavaScript in a library that only
 	// peer discovery calls.
 	cmd.Env = append(os.Environ(), "NODE_BACKEND=js")

@@ -62,15 +62,18 @@ type options struct {
 func main() {
 	var o options
 	flag.StringVar(&o.bin, "bin", "bin", "folder with keysteward and keysteward-local")
-	flag.StringVar(&o.baseline, "baseline", "", "bin folder of another version, to compare with in the sections overload and snapshots")
+	flag.StringVar(&o.baseline, "baseline", "",
+		"bin folder of another version, to compare with in the sections overload and snapshots")
 	flag.DurationVar(&o.duration, "duration", 5*time.Second, "duration of each load")
-	flag.IntVar(&o.failovers, "failovers", 20, "repetitions of each failure, such as a killed leader or a disk that hangs")
+	flag.IntVar(&o.failovers, "failovers", 20,
+		"repetitions of each failure, such as a killed leader or a disk that hangs")
 	flag.IntVar(&o.poolKeys, "stock", 500, "deposited keys in the pool before measuring")
 	flag.IntVar(&o.imported, "imported", 1000, "keystores to import")
 	flag.StringVar(&o.only, "only", "", "all, or comma-separated sections to measure: "+sectionNames())
 	flag.StringVar(&o.kubernetes, "kubernetes", "scripts/kubernetes", "script that starts a Kubernetes")
 	flag.StringVar(&o.tool, "tool", "scripts/tool", "script that builds etcd and its load generator")
-	flag.IntVar(&o.rounds, "rounds", 3, "runs of each load that is compared with another program, kills in shared, starts in shared-start")
+	flag.IntVar(&o.rounds, "rounds", 3,
+		"runs of each load that is compared with another program, kills in shared, starts in shared-start")
 	flag.DurationVar(&o.heartbeat, "heartbeat-timeout", node.DefaultHeartbeatTimeout,
 		"heartbeat timeout of nodes without API, and in the section shared; increase it on a busy machine")
 	flag.BoolVar(&o.markdown, "markdown", false, "print the figures as Markdown")
@@ -81,12 +84,14 @@ func main() {
 	flag.IntVar(&o.apiServers, "api-servers", 10, "Kubernetes API servers of many-clouds; each takes 500 MB")
 	flag.IntVar(&o.pods, "pods", 5000, "watched pods")
 	flag.IntVar(&o.holders, "holders", 300, "pods that hold a key and are deleted to measure the proof of termination")
-	flag.IntVar(&o.signingKeys, "signing-keys", 20_000, "keys that use the remote signer; with more, only rates are measured")
+	flag.IntVar(&o.signingKeys, "signing-keys", 20_000,
+		"keys that use the remote signer; with more, only rates are measured")
 	flag.IntVar(&o.loadedKeys, "loaded-keys", manyKeystores, "keystores that Lodestar loads in the section loading")
 	flag.IntVar(&o.pageKeys, "page-keys", 100_000, "keys on the web page, 50 per pod")
 	flag.IntVar(&o.sharedKeys, "shared-keys", 100_000, "keys of the shared pool")
 	flag.IntVar(&o.sharedPods, "shared-pods", 100, "pods of the shared pool, each with a signer-proxy process")
-	flag.StringVar(&o.postgresql, "postgresql", "scripts/test/postgresql", "script that prints the folder of PostgreSQL's programs")
+	flag.StringVar(&o.postgresql, "postgresql", "scripts/test/postgresql",
+		"script that prints the folder of PostgreSQL's programs")
 	flag.StringVar(&o.dirk, "dirk", "", "Dirk's program, whose highest rate is then compared in the section signing")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
@@ -138,7 +143,8 @@ func printTable(out io.Writer, figures []figure) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	_, _ = fmt.Fprintln(w, "what\tvalue\tunit\tp50 ms\tp99 ms\tof etcd's\t")
 	for _, f := range figures {
-		_, _ = fmt.Fprintf(w, "%s\t%.3f\t%s\t%s\t%s\t%s\t\n", f.Name, f.Value, f.Unit, formatOptional(f.P50ms), formatOptional(f.P99ms), formatOptional(f.OfEtcd))
+		_, _ = fmt.Fprintf(w, "%s\t%.3f\t%s\t%s\t%s\t%s\t\n",
+			f.Name, f.Value, f.Unit, formatOptional(f.P50ms), formatOptional(f.P99ms), formatOptional(f.OfEtcd))
 	}
 	_ = w.Flush()
 }
@@ -155,7 +161,8 @@ func printMarkdown(out io.Writer, figures []figure) {
 		if f.OfEtcd > 0 {
 			compared = fmt.Sprintf("%.2f", f.OfEtcd)
 		}
-		_, _ = fmt.Fprintf(out, "| %s | %s %s | %s | %s |\n", f.Name, formatRounded(f.Value), f.Unit, percentiles, compared)
+		_, _ = fmt.Fprintf(out, "| %s | %s %s | %s | %s |\n",
+			f.Name, formatRounded(f.Value), f.Unit, percentiles, compared)
 	}
 }
 

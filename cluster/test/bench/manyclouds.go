@@ -70,8 +70,11 @@ func measureManyClouds(ctx context.Context, b *bench) (err error) {
 	before := processorTimeOf(m.leader.PID)
 	time.Sleep(idleTime)
 	return b.add([]figure{{
-		Name: fmt.Sprintf("leader at rest with %d clouds in %d API servers", cloudsPerServer*b.apiServers, b.apiServers), Unit: "% of a core",
-		Value: 100 * (processorTimeOf(m.leader.PID) - before).Seconds() / idleTime.Seconds(), Runs: 1,
+		Name: fmt.Sprintf("leader at rest with %d clouds in %d API servers",
+			cloudsPerServer*b.apiServers, b.apiServers),
+		Unit:  "% of a core",
+		Value: 100 * (processorTimeOf(m.leader.PID) - before).Seconds() / idleTime.Seconds(),
+		Runs:  1,
 	}}, nil)
 }
 
@@ -170,21 +173,24 @@ func (m *manyClouds) awaitTerminated(ctx context.Context, _ string) error {
 func (m *manyClouds) deleteBare(ctx context.Context, _ string) error {
 	namespaces := m.kube.CoreV1().Namespaces()
 	for _, name := range m.names {
-		_, err := namespaces.Create(ctx, &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"bare": ""}}},
+		_, err := namespaces.Create(ctx,
+			&core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"bare": ""}}},
 			metav1.CreateOptions{})
 		if err := errors.Join(err, namespaces.Delete(ctx, name, metav1.DeleteOptions{})); err != nil {
 			return err
 		}
 	}
-	return wait.PollUntilContextTimeout(ctx, idlePause, certificateTimeout, true, func(ctx context.Context) (bool, error) {
-		list, err := namespaces.List(ctx, metav1.ListOptions{LabelSelector: "bare", Limit: 1})
-		return err == nil && len(list.Items) == 0, err
-	})
+	return wait.PollUntilContextTimeout(ctx, idlePause, certificateTimeout, true,
+		func(ctx context.Context) (bool, error) {
+			list, err := namespaces.List(ctx, metav1.ListOptions{LabelSelector: "bare", Limit: 1})
+			return err == nil && len(list.Items) == 0, err
+		})
 }
 
 func (m *manyClouds) awaitBindings(ctx context.Context, namespace string, n int, every time.Duration) error {
 	return wait.PollUntilContextTimeout(ctx, every, certificateTimeout, true, func(ctx context.Context) (bool, error) {
-		list, err := m.kube.RbacV1().RoleBindings(namespace).List(ctx, metav1.ListOptions{LabelSelector: certificate.LabelCloud})
+		list, err := m.kube.RbacV1().RoleBindings(namespace).List(ctx,
+			metav1.ListOptions{LabelSelector: certificate.LabelCloud})
 		return err == nil && len(list.Items) == n, err
 	})
 }

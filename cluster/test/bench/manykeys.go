@@ -57,7 +57,11 @@ func playSteps(ctx context.Context, keys int, life func(keyCommands) []keyStep) 
 		}
 		took := ownProcessorTime() - before
 		if step.name != "" {
-			figures = append(figures, figure{Name: fmt.Sprintf("%s, %d keys", step.name, keys), Unit: "s", Value: took.Seconds()})
+			figures = append(figures, figure{
+				Name:  fmt.Sprintf("%s, %d keys", step.name, keys),
+				Unit:  "s",
+				Value: took.Seconds(),
+			})
 		}
 	}
 	return figures, nil
@@ -123,7 +127,10 @@ func lifeOfImportedKeys(k keyCommands) []keyStep {
 func lifeOfOfferedKeys(k keyCommands) []keyStep {
 	next := uint64(fsm.FirstOfferedIndex)
 	stake := &fsmpb.Stake{
-		TxHash: make([]byte, 32), BlockNumber: 1, AmountGwei: stakeGwei, Credentials: fsm.CredentialsOf(externalPool("", 0).GetSettings()),
+		TxHash:      make([]byte, 32),
+		BlockNumber: 1,
+		AmountGwei:  stakeGwei,
+		Credentials: fsm.CredentialsOf(externalPool("", 0).GetSettings()),
 	}
 	found := func(pubkey []byte) *fsmpb.FoundKey {
 		return &fsmpb.FoundKey{Pubkey: pubkey, Index: k.View().Key(pubkey).GetIndex(), Stake: stake}
@@ -132,12 +139,22 @@ func lifeOfOfferedKeys(k keyCommands) []keyStep {
 		podWaits,
 		k.step("offer", func(part [][]byte) fsmpb.Body {
 			count := uint32(len(part)) //nolint:gosec // a count
-			offer := &fsmpb.OfferKeys{Pool: benchPool, Id: fmt.Sprint("from-", next), Count: count, FirstIndex: next, Pubkeys: part}
+			offer := &fsmpb.OfferKeys{
+				Pool:       benchPool,
+				Id:         fmt.Sprint("from-", next),
+				Count:      count,
+				FirstIndex: next,
+				Pubkeys:    part,
+			}
 			next += uint64(count)
 			return offer
 		}),
-		k.step("accept deposits", func(part [][]byte) fsmpb.Body { return &fsmpb.ObserveOffers{Found: each(part, found)} }),
-		k.step("retire", func(part [][]byte) fsmpb.Body { return &fsmpb.RetireKeys{Pubkeys: part, Reason: fsm.RetiredExited} }),
+		k.step("accept deposits", func(part [][]byte) fsmpb.Body {
+			return &fsmpb.ObserveOffers{Found: each(part, found)}
+		}),
+		k.step("retire", func(part [][]byte) fsmpb.Body {
+			return &fsmpb.RetireKeys{Pubkeys: part, Reason: fsm.RetiredExited}
+		}),
 	}
 }
 
@@ -166,7 +183,8 @@ func lifeOfPaidKeys(k keyCommands) []keyStep {
 		k.step("sign deposits", func(part [][]byte) fsmpb.Body {
 			sign := &fsmpb.SignDeposits{ChainId: stateChain, Account: stateAccount}
 			for _, pubkey := range part {
-				sign.Deposits = append(sign.Deposits, signedDeposit(pubkey, fsm.CredentialsOf(pool.GetSettings()), nonce))
+				sign.Deposits = append(sign.Deposits,
+					signedDeposit(pubkey, fsm.CredentialsOf(pool.GetSettings()), nonce))
 				nonce++
 			}
 			signed = append(signed, sign)
@@ -211,7 +229,11 @@ func (k keyCommands) waivers() []fsmpb.Body {
 func (k keyCommands) keystoreAllocations() (bodies []fsmpb.Body) {
 	const keysPerPod = 4
 	for i := range len(k.keys) / keysPerPod {
-		bodies = append(bodies, &fsmpb.Allocate{Pod: benchPod(fmt.Sprint("keystores-", i)), Keys: keysPerPod, Pool: benchPool})
+		bodies = append(bodies, &fsmpb.Allocate{
+			Pod:  benchPod(fmt.Sprint("keystores-", i)),
+			Keys: keysPerPod,
+			Pool: benchPool,
+		})
 	}
 	return bodies
 }

@@ -60,7 +60,10 @@ func startNodes(ctx context.Context, dir string, heartbeat time.Duration) (*node
 	c := &nodeCluster{}
 	for i, address := range addresses {
 		m := &nodeProcess{
-			args: []string{self, nodeProcessArg, filepath.Join(dir, strconv.Itoa(i)), "n" + strconv.Itoa(i), address, heartbeat.String()},
+			args: []string{
+				self, nodeProcessArg, filepath.Join(dir, strconv.Itoa(i)), "n" + strconv.Itoa(i),
+				address, heartbeat.String(),
+			},
 		}
 		c.members = append(c.members, m)
 		if err := m.start(); err != nil {
@@ -156,7 +159,9 @@ func (c *nodeCluster) leader(ctx context.Context) (*nodeProcess, error) {
 }
 
 // load runs clients within the leader's process.
-func (c *nodeCluster) load(ctx context.Context, name, kind string, clients int, duration time.Duration) (figure, error) {
+func (c *nodeCluster) load(
+	ctx context.Context, name, kind string, clients int, duration time.Duration,
+) (figure, error) {
 	leader, err := c.leader(ctx)
 	if err != nil {
 		return figure{}, err

@@ -148,7 +148,13 @@ func releaseOf(pod string, fence uint64) *fsmpb.Command {
 // propose adds a caller and a request ID, as the API does, so that audit records have the usual
 // size.
 func propose(ctx context.Context, n proposer, c *fsmpb.Command) (any, error) {
-	c.Caller = &fsmpb.Caller{Name: "bench", Role: "admin", Remote: "127.0.0.1", Method: "token", Credential: "0123456789abcdef"}
+	c.Caller = &fsmpb.Caller{
+		Name:       "bench",
+		Role:       "admin",
+		Remote:     "127.0.0.1",
+		Method:     "token",
+		Credential: "0123456789abcdef",
+	}
 	c.RequestId = "00000000-0000-4000-8000-000000000000"
 	return n.Propose(ctx, c)
 }

@@ -75,9 +75,14 @@ func runNodeProcess(ctx context.Context, args []string) (err error) {
 		return fmt.Errorf("node: %w", err)
 	}
 	n, err := node.Open(node.Config{
-		Name: args[1], DataDir: args[0], APIAdvertise: "http://" + args[1] + ".test",
-		HeartbeatTimeout: heartbeat, ElectionTimeout: heartbeat, LeaseTimeout: heartbeat / 2,
-		Sealer: openSealer{}, Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})),
+		Name:             args[1],
+		DataDir:          args[0],
+		APIAdvertise:     "http://" + args[1] + ".test",
+		HeartbeatTimeout: heartbeat,
+		ElectionTimeout:  heartbeat,
+		LeaseTimeout:     heartbeat / 2,
+		Sealer:           openSealer{},
+		Logger:           slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})),
 	}, link)
 	if err != nil {
 		return fmt.Errorf("node: %w", err)

@@ -26,7 +26,9 @@ func measureOverload(ctx context.Context, b *bench) error {
 		if err := b.add(measureApart(ctx, b, all)); err != nil {
 			return err
 		}
-		return b.add(all.inTurns(func(s *shortEpochs) ([]figure, error) { return s.measure(ctx, "overload, all share the cores: ") }))
+		return b.add(all.inTurns(func(s *shortEpochs) ([]figure, error) {
+			return s.measure(ctx, "overload, all share the cores: ")
+		}))
 	})
 }
 
@@ -53,7 +55,9 @@ func measureApart(ctx context.Context, b *bench, all builds) (_ []figure, err er
 	if err := errors.Join(pinToCores(ctx, nodes, cores[:half]), pinToCores(ctx, pods, cores[half:])); err != nil {
 		return nil, err
 	}
-	return all.inTurns(func(s *shortEpochs) ([]figure, error) { return s.measure(ctx, "overload, nodes apart from pods: ") })
+	return all.inTurns(func(s *shortEpochs) ([]figure, error) {
+		return s.measure(ctx, "overload, nodes apart from pods: ")
+	})
 }
 
 // measure takes the highest rate before and after the overload, because the speed of a virtual
@@ -101,7 +105,12 @@ func (s *shortEpochs) measure(ctx context.Context, name string) ([]figure, error
 		{Name: name + "the same, of the highest rate", Unit: "%", Value: 100 * signed / highest},
 		median(name+"a block, median", blocks.Latencies),
 		extreme(name+"a block, slowest", blocks.Latencies, 1),
-		{Name: name + "blocks without a signature", Unit: "blocks", Value: float64(blocks.Missed), Runs: len(blocks.Latencies)},
+		{
+			Name:  name + "blocks without a signature",
+			Unit:  "blocks",
+			Value: float64(blocks.Missed),
+			Runs:  len(blocks.Latencies),
+		},
 		{Name: name + "elections", Unit: "terms", Value: float64(after - before)},
 	}, nil
 }

@@ -72,7 +72,9 @@ func measurePage(ctx context.Context, b *bench) error {
 // fill assigns keys to pods, and leaves one free. Only those of one pod are deposited, because
 // importing is faster. It returns an assigned key.
 func (p *pageBench) fill(ctx context.Context, keys int) (pubkey string, err error) {
-	deposited := client.AllocateOptions{Namespace: "team-0", Pod: "deposited", PodUID: "deposited-uid", Keys: pageKeysPerPod}
+	deposited := client.AllocateOptions{
+		Namespace: "team-0", Pod: "deposited", PodUID: "deposited-uid", Keys: pageKeysPerPod,
+	}
 	if _, err := p.api.AllocateToSigner(ctx, deposited, nil); err != nil {
 		return "", err
 	}
@@ -169,7 +171,8 @@ func (p *pageBench) inBrowser(ctx context.Context) ([]figure, error) {
 	for i := range runs {
 		time.Sleep(refreshPause + refreshPause/10)
 		visible := fmt.Sprintf(`new Promise(done => { const look = () =>
-			Boolean(document.getElementById("ns-bench")) === %t ? done(true) : requestAnimationFrame(look); look() })`, p.changes%2 == 0)
+			Boolean(document.getElementById("ns-bench")) === %t ? done(true) : requestAnimationFrame(look); look() })`,
+			p.changes%2 == 0)
 		begin := time.Now()
 		if err := p.toggleAllocation(ctx); err != nil {
 			return nil, err

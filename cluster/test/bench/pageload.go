@@ -112,7 +112,11 @@ func (p *pageBench) costOfOpenPages(ctx context.Context) (figures []figure, err 
 		}
 		figures = append(figures,
 			figure{Name: fmt.Sprintf("leader with a change every %s", every), Unit: "% of a core", Value: without},
-			figure{Name: fmt.Sprintf("in addition, for %d open pages", openPages), Unit: "% of a core", Value: with - without})
+			figure{
+				Name:  fmt.Sprintf("in addition, for %d open pages", openPages),
+				Unit:  "% of a core",
+				Value: with - without,
+			})
 	}
 	return figures, nil
 }

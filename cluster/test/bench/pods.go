@@ -129,7 +129,10 @@ func (p *podBench) measure(ctx context.Context, o options) (figures []figure, er
 	if err != nil {
 		return nil, err
 	}
-	return []figure{latency(fmt.Sprintf("from the deletion of a pod until its proof is in the state, %d pods followed", o.pods), took)}, nil
+	return []figure{
+		latency(fmt.Sprintf("from the deletion of a pod until its proof is in the state, %d pods followed", o.pods),
+			took),
+	}, nil
 }
 
 // fillPoolForPods deposits as many keys as the pods will hold. The requesting pod does not exist in
@@ -148,7 +151,8 @@ func (p *podBench) fillPoolForPods(ctx context.Context, keys int) error {
 			return false
 		}
 		code, _ := p.call(ctx, http.MethodDelete,
-			fmt.Sprintf("%s/v1/allocations/bench/stock?fence=%d&podUid=stock-uid&confirmStopped=true", leader.API, s.Allocation.Fence), nil, nil)
+			fmt.Sprintf("%s/v1/allocations/bench/stock?fence=%d&podUid=stock-uid&confirmStopped=true",
+				leader.API, s.Allocation.Fence), nil, nil)
 		return code == http.StatusNoContent || code == http.StatusNotFound
 	})
 }
@@ -156,9 +160,11 @@ func (p *podBench) fillPoolForPods(ctx context.Context, keys int) error {
 // createPods creates a Kubernetes node and its pods, and returns the pods' UIDs.
 func (p *podBench) createPods(ctx context.Context, n int) ([]string, error) {
 	client := p.kubernetes.CoreV1()
-	_, err := client.Namespaces().Create(ctx, &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: benchNamespace}}, metav1.CreateOptions{})
+	_, err := client.Namespaces().Create(ctx,
+		&core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: benchNamespace}}, metav1.CreateOptions{})
 	if err == nil {
-		_, err = client.Nodes().Create(ctx, &core.Node{ObjectMeta: metav1.ObjectMeta{Name: benchNode}}, metav1.CreateOptions{})
+		_, err = client.Nodes().Create(ctx,
+			&core.Node{ObjectMeta: metav1.ObjectMeta{Name: benchNode}}, metav1.CreateOptions{})
 	}
 	if err != nil {
 		return nil, fmt.Errorf("node for pods: %w", err)
@@ -176,11 +182,15 @@ func (p *podBench) createPods(ctx context.Context, n int) ([]string, error) {
 	for i := range n {
 		g.Go(func() error {
 			created, err := client.Pods(benchNamespace).Create(groupCtx, &core.Pod{
-				ObjectMeta: metav1.ObjectMeta{Name: podName(i), Labels: map[string]string{"app": "validator", "pod": podName(i)}},
+				ObjectMeta: metav1.ObjectMeta{
+					Name:   podName(i),
+					Labels: map[string]string{"app": "validator", "pod": podName(i)},
+				},
 				Spec: core.PodSpec{
 					NodeName: benchNode, AutomountServiceAccountToken: &disabled,
 					Containers: []core.Container{
-						{Name: "validator", Image: "example.org/validator:1"}, {Name: "exporter", Image: "example.org/exporter:1"},
+						{Name: "validator", Image: "example.org/validator:1"},
+						{Name: "exporter", Image: "example.org/exporter:1"},
 					},
 				},
 			}, metav1.CreateOptions{})
@@ -199,7 +209,8 @@ func (p *podBench) createPods(ctx context.Context, n int) ([]string, error) {
 
 // pending returns the number of pods that do not run yet; 1 if it is unknown.
 func (p *podBench) pending(ctx context.Context) int {
-	list, err := p.kubernetes.CoreV1().Pods(benchNamespace).List(ctx, metav1.ListOptions{FieldSelector: "status.phase!=Running"})
+	list, err := p.kubernetes.CoreV1().Pods(benchNamespace).List(ctx,
+		metav1.ListOptions{FieldSelector: "status.phase!=Running"})
 	if err != nil {
 		return 1
 	}

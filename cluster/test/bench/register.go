@@ -43,7 +43,8 @@ func (c *localCluster) post(ctx context.Context, url string, body any, want int)
 
 // registerKubernetes creates the objects that all clouds of the benchmark share.
 func (c *localCluster) registerKubernetes(ctx context.Context, leader leaderProcess, kubeconfig []byte) error {
-	err := c.post(ctx, leader.API+"/v2/projects", wire.Project{Metadata: wire.ObjectMetadata{Name: benchProject}}, http.StatusCreated)
+	err := c.post(ctx, leader.API+"/v2/projects",
+		wire.Project{Metadata: wire.ObjectMetadata{Name: benchProject}}, http.StatusCreated)
 	if err != nil {
 		return err
 	}
@@ -55,7 +56,9 @@ func (c *localCluster) registerKubernetes(ctx context.Context, leader leaderProc
 	return c.registerCluster(ctx, leader, benchCluster, kubeconfig)
 }
 
-func (c *localCluster) registerCluster(ctx context.Context, leader leaderProcess, name string, kubeconfig []byte) error {
+func (c *localCluster) registerCluster(
+	ctx context.Context, leader leaderProcess, name string, kubeconfig []byte,
+) error {
 	metadata, err := json.Marshal(wire.KubernetesCluster{Metadata: wire.ObjectMetadata{Name: name}})
 	if err != nil {
 		return fmt.Errorf("encode: %w", err)
@@ -66,7 +69,8 @@ func (c *localCluster) registerCluster(ctx context.Context, leader leaderProcess
 	if err != nil {
 		return fmt.Errorf("encode: %w", err)
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, leader.API+"/v2/cluster-providers/"+benchProvider+"/clusters", &form)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost,
+		leader.API+"/v2/cluster-providers/"+benchProvider+"/clusters", &form)
 	if err != nil {
 		return fmt.Errorf("request: %w", err)
 	}
@@ -84,7 +88,9 @@ func (c *localCluster) registerCluster(ctx context.Context, leader leaderProcess
 }
 
 // createClouds creates n clouds that are ready to be instantiated, each with its own namespace.
-func (c *localCluster) createClouds(ctx context.Context, leader leaderProcess, prefix, cluster string, n int) ([]string, error) {
+func (c *localCluster) createClouds(
+	ctx context.Context, leader leaderProcess, prefix, cluster string, n int,
+) ([]string, error) {
 	names := make([]string, n)
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(concurrentClouds)
@@ -99,7 +105,11 @@ func (c *localCluster) createCloud(ctx context.Context, leader leaderProcess, na
 	all := leader.API + cloudsURL
 	err := c.post(ctx, all, wire.LogicalCloud{
 		Metadata: wire.ObjectMetadata{Name: name},
-		Spec:     wire.LogicalCloudSpec{Namespace: name, Level: "1", User: wire.CloudUser{UserName: "user", Type: "certificate"}},
+		Spec: wire.LogicalCloudSpec{
+			Namespace: name,
+			Level:     "1",
+			User:      wire.CloudUser{UserName: "user", Type: "certificate"},
+		},
 	}, http.StatusCreated)
 	if err != nil {
 		return err
@@ -113,7 +123,12 @@ func (c *localCluster) createCloud(ctx context.Context, leader leaderProcess, na
 	}
 	return c.post(ctx, all+"/"+name+"/user-permissions", wire.UserPermission{
 		Metadata: wire.ObjectMetadata{Name: "pods"},
-		Spec:     wire.UserPermissionSpec{Namespace: name, APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"get", "list"}},
+		Spec: wire.UserPermissionSpec{
+			Namespace: name,
+			APIGroups: []string{""},
+			Resources: []string{"pods"},
+			Verbs:     []string{"get", "list"},
+		},
 	}, http.StatusCreated)
 }
 
@@ -124,13 +139,18 @@ func (c *localCluster) instantiate(ctx context.Context, leader leaderProcess, na
 // await polls until the status of the cloud's only cluster satisfies reached. The reads are stale
 // ones: linearizable reads would delay the cluster's writes.
 func (c *localCluster) await(
-	ctx context.Context, leader leaderProcess, name string, every time.Duration, reached func(wire.CloudClusterStatus) bool,
+	ctx context.Context,
+	leader leaderProcess,
+	name string,
+	every time.Duration,
+	reached func(wire.CloudClusterStatus) bool,
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, certificateTimeout)
 	defer cancel()
 	for {
 		var status wire.LogicalCloudStatus
-		code, err := c.call(ctx, http.MethodGet, leader.API+cloudsURL+"/"+name+"/status?consistency=stale", nil, &status)
+		code, err := c.call(ctx, http.MethodGet,
+			leader.API+cloudsURL+"/"+name+"/status?consistency=stale", nil, &status)
 		switch {
 		case err != nil:
 			return fmt.Errorf("cloud %s: %w", name, err)

@@ -156,7 +156,9 @@ func importAndAllocate(ctx context.Context, k keyCommands) error {
 	if err := k.send(ctx, externalPool(benchPool, 0)); err != nil {
 		return err
 	}
-	for _, commands := range []func() []fsmpb.Body{k.imports, k.foundDeposits, k.confirmations, endOfQuarantine, k.signerAllocations} {
+	for _, commands := range []func() []fsmpb.Body{
+		k.imports, k.foundDeposits, k.confirmations, endOfQuarantine, k.signerAllocations,
+	} {
 		var all errgroup.Group
 		all.SetLimit(confirmsAtOnce)
 		for _, body := range commands() {

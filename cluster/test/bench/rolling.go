@@ -48,16 +48,21 @@ func (c *localCluster) measureRolling(ctx context.Context) ([]figure, error) {
 	gaps := load.gaps()
 	return []figure{
 		{
-			Name: fmt.Sprintf("rolling restart of 3 nodes under load of %d clients: requests that failed after retries", rollingClients),
+			Name: fmt.Sprintf("rolling restart of 3 nodes under load of %d clients: requests that failed after retries",
+				rollingClients),
 			Unit: "requests", Runs: rollingRounds,
 		},
 		{
-			Name: "rolling restart: allocations that were acknowledged meanwhile", Value: float64(len(gaps) + 1), Unit: "allocations",
-			Runs: rollingRounds,
+			Name:  "rolling restart: allocations that were acknowledged meanwhile",
+			Value: float64(len(gaps) + 1),
+			Unit:  "allocations",
+			Runs:  rollingRounds,
 		},
 		{
-			Name: "rolling restart: longest time between two acknowledged allocations", Value: slices.Max(gaps).Seconds(), Unit: unitSeconds,
-			Runs: rollingRounds,
+			Name:  "rolling restart: longest time between two acknowledged allocations",
+			Value: slices.Max(gaps).Seconds(),
+			Unit:  unitSeconds,
+			Runs:  rollingRounds,
 		},
 		median("rolling restart of all three nodes, until ready", took),
 	}, nil
@@ -89,7 +94,9 @@ func (l *rollingLoad) run(ctx context.Context, c *client.Client, pod string) {
 		}
 		if err == nil {
 			l.acknowledge()
-			err = c.Release(ctx, client.ReleaseOptions{Namespace: a.Namespace, Pod: pod, PodUID: a.PodUID, Fence: a.Fence})
+			err = c.Release(ctx, client.ReleaseOptions{
+				Namespace: a.Namespace, Pod: pod, PodUID: a.PodUID, Fence: a.Fence,
+			})
 		}
 		if err != nil && ctx.Err() == nil {
 			l.mu.Lock()

@@ -43,29 +43,35 @@ var sections = []section{
 	{"million", func(o options) string {
 		return fmt.Sprintf("%d keys: memory, snapshot under load, restart", o.keys)
 	}, measureLargeState},
-	{"many-keys", fixedText("every command that takes many keys, with 10,000 and 100,000, while pods wait"), measureManyKeys},
-	{"restarts", fixedText("restarts with 10,000 and 100,000 keys: after their import, and just before a snapshot"), measureRestarts},
+	{"many-keys", fixedText(
+		"every command that takes many keys, with 10,000 and 100,000, while pods wait"), measureManyKeys},
+	{"restarts", fixedText(
+		"restarts with 10,000 and 100,000 keys: after their import, and just before a snapshot"), measureRestarts},
 	{"snapshots", fixedText("blocks while the nodes take snapshots"), measureBlocksDuringSnapshots},
 	{"signing", func(o options) string {
 		return fmt.Sprintf("the remote signer with %d keys, beside one that uses PostgreSQL", o.signingKeys)
 	}, measureSigning},
 	{"sites", func(o options) string {
-		return fmt.Sprintf("three sites with a round trip of %s and %d keys: an epoch, and a lost site", siteRoundTrip, o.signingKeys)
+		return fmt.Sprintf("three sites with a round trip of %s and %d keys: an epoch, and a lost site",
+			siteRoundTrip, o.signingKeys)
 	}, measureSites},
 	{"overload", fixedText("twice the attestations that the cluster can sign"), measureOverload},
 	{"shared-start", func(o options) string {
 		return fmt.Sprintf("%d pods with %d keys start together, beside a busy core", o.sharedPods, o.sharedKeys)
 	}, measureSharedStart},
 	{"shared", func(o options) string {
-		return fmt.Sprintf("a shared pool with %d keys on %d pods: at rest, a pod joins, the leader is killed", o.sharedKeys, o.sharedPods)
+		return fmt.Sprintf("a shared pool with %d keys on %d pods: at rest, a pod joins, the leader is killed",
+			o.sharedKeys, o.sharedPods)
 	}, measureSharedPool},
 	{"page", func(o options) string { return fmt.Sprintf("the web page with %d keys", o.pageKeys) }, measurePage},
 	{"deposits", func(o options) string {
 		return fmt.Sprintf("depositing %d keys, with and without a cluster", o.poolKeys)
 	}, measureDeposits},
-	{"keystores", fixedText("keysteward allocate of 64 and 1,000 keys, beside a key derivation for each keystore"), measureKeystores},
+	{"keystores", fixedText(
+		"keysteward allocate of 64 and 1,000 keys, beside a key derivation for each keystore"), measureKeystores},
 	{"loading", func(o options) string {
-		return fmt.Sprintf("from the request until Lodestar has loaded %d keystores, with and without --kdf fast", o.loadedKeys)
+		return fmt.Sprintf("from the request until Lodestar has loaded %d keystores, with and without --kdf fast",
+			o.loadedKeys)
 	}, measureLoading},
 	{"import", func(o options) string {
 		return fmt.Sprintf("importing %d keystores (after creating them)", o.imported)
@@ -78,7 +84,8 @@ var sections = []section{
 		return b.withCluster(ctx, func(c *localCluster) ([]figure, error) { return c.measureClouds(ctx, b.options) })
 	}},
 	{"many-clouds", func(o options) string {
-		return fmt.Sprintf("%d clouds in each of %d API servers: withdrawal, drift, termination, cost at rest", cloudsPerServer, o.apiServers)
+		return fmt.Sprintf("%d clouds in each of %d API servers: withdrawal, drift, termination, cost at rest",
+			cloudsPerServer, o.apiServers)
 	}, measureManyClouds},
 	{"pods", func(o options) string {
 		return fmt.Sprintf("proofs of termination for %d of %d pods", o.holders, o.pods)
@@ -91,7 +98,8 @@ var sections = []section{
 	}},
 	{"hanging-disk", fixedText("the leader's disk hangs"), measureHangingDisk},
 	{"lost-machine", fixedText("the leader's machine is lost"), measureLostNode},
-	{"stalls", fixedText(fmt.Sprintf("stalls of %s of the leader, a follower and all nodes", stallTime)), measureStalls},
+	{"stalls", fixedText(fmt.Sprintf("stalls of %s of the leader, a follower and all nodes",
+		stallTime)), measureStalls},
 }
 
 func logProgress(text string) { fmt.Fprintln(os.Stderr, "bench:", text) }
@@ -113,7 +121,9 @@ func (o options) selectedSections() ([]section, error) {
 		return sections, nil
 	}
 	if o.only == "" {
-		return slices.DeleteFunc(slices.Clone(sections), func(s section) bool { return slices.Contains(onlyIfNamed, s.name) }), nil
+		return slices.DeleteFunc(slices.Clone(sections), func(s section) bool {
+			return slices.Contains(onlyIfNamed, s.name)
+		}), nil
 	}
 	names := strings.Split(o.only, ",")
 	for _, name := range names {
@@ -121,7 +131,9 @@ func (o options) selectedSections() ([]section, error) {
 			return nil, fmt.Errorf("--only: %w %q: must be one of %s", errSection, name, sectionNames())
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(sections), func(s section) bool { return !slices.Contains(names, s.name) }), nil
+	return slices.DeleteFunc(slices.Clone(sections), func(s section) bool {
+		return !slices.Contains(names, s.name)
+	}), nil
 }
 
 func (b *bench) add(figures []figure, err error) error {
@@ -175,7 +187,11 @@ func (b *bench) withPool(ctx context.Context, measure func(*localCluster) ([]fig
 func (b *bench) withLinked(ctx context.Context, measure func(*linkedCluster) ([]figure, error)) (err error) {
 	c := &linkedCluster{}
 	defer func() { err = errors.Join(err, c.stop()) }()
-	size := linkedSize{keys: min(b.signingKeys, failureKeys), pods: linkedNodes, loopDisks: faults.CheckLoopDisks() == nil}
+	size := linkedSize{
+		keys:      min(b.signingKeys, failureKeys),
+		pods:      linkedNodes,
+		loopDisks: faults.CheckLoopDisks() == nil,
+	}
 	if err := c.start(ctx, b, "failures", size); err != nil {
 		return err
 	}

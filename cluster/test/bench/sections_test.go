@@ -17,7 +17,8 @@ func TestSectionsAreIndependent(t *testing.T) {
 	defer interrupt()
 	endingWith := func(name string, end func() error) section {
 		return section{name, fixedText(name), func(_ context.Context, b *bench) error {
-			require.NoError(t, os.Mkdir(filepath.Join(b.dir, "cluster"), 0o700), "a section must not find the data of another")
+			require.NoError(t, os.Mkdir(filepath.Join(b.dir, "cluster"), 0o700),
+				"a section must not find the data of another")
 			return b.add([]figure{{Name: name}}, end())
 		}}
 	}

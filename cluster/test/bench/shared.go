@@ -53,7 +53,9 @@ func measureSharedPool(ctx context.Context, b *bench) error {
 }
 
 // withSharedPool starts a cluster, and calls measure when its pool has keys, but no pods yet.
-func (b *bench) withSharedPool(ctx context.Context, folder string, measure func(context.Context, *sharedBench) error) error {
+func (b *bench) withSharedPool(
+	ctx context.Context, folder string, measure func(context.Context, *sharedBench) error,
+) error {
 	if b.sharedKeys < 1 || b.sharedPods < 1 {
 		return fmt.Errorf("--shared-keys %d and --shared-pods %d: both must be at least 1", b.sharedKeys, b.sharedPods)
 	}
@@ -78,8 +80,15 @@ func (b *bench) withSharedPool(ctx context.Context, folder string, measure func(
 		return err
 	}
 	pods := &sharedPods{
-		keysteward: filepath.Join(b.bin, "keysteward"), tokenDir: c.Dir, signers: f.Signers(), caFile: f.CAFile, api: api, chain: f.Beacon,
-		maxKeys: 5 * b.sharedKeys / (2 * b.sharedPods), firstSlot: never, polls: jsonClient{http: &http.Client{Transport: &http.Transport{}}},
+		keysteward: filepath.Join(b.bin, "keysteward"),
+		tokenDir:   c.Dir,
+		signers:    f.Signers(),
+		caFile:     f.CAFile,
+		api:        api,
+		chain:      f.Beacon,
+		maxKeys:    5 * b.sharedKeys / (2 * b.sharedPods),
+		firstSlot:  never,
+		polls:      jsonClient{http: &http.Client{Transport: &http.Transport{}}},
 	}
 	pods.chain.GenesisTime = genesis
 	pods.chain.SecondsPerSlot = int64(mainnetSlot.Seconds())
@@ -154,7 +163,11 @@ func (s *sharedBench) killLeader(ctx context.Context, name string) ([]figure, er
 		return nil, err
 	}
 	s.troubled = s.troubled || after > before+1
-	return append(s.takeRequests(name), figure{Name: name + ": elections", Unit: "terms", Value: float64(after - before)}), nil
+	return append(s.takeRequests(name), figure{
+		Name:  name + ": elections",
+		Unit:  "terms",
+		Value: float64(after - before),
+	}), nil
 }
 
 func (s *sharedBench) takeRequests(name string) []figure {
@@ -166,8 +179,11 @@ func (s *sharedBench) takeRequests(name string) []figure {
 func (s *sharedBench) setCopies(ctx context.Context, copies int64) error {
 	address := "0x" + strings.Repeat("11", 20)
 	_, err := s.pool.Put(ctx, wire.PoolSpec{
-		Namespaces: []string{benchNamespace}, Payer: wire.PoolSpecPayerPayerExternal, WithdrawalAddress: address, FeeRecipient: address,
-		Shared: wire.PoolSharing{Copies: copies},
+		Namespaces:        []string{benchNamespace},
+		Payer:             wire.PoolSpecPayerPayerExternal,
+		WithdrawalAddress: address,
+		FeeRecipient:      address,
+		Shared:            wire.PoolSharing{Copies: copies},
 	})
 	return err
 }
@@ -228,7 +244,9 @@ func (s *sharedBench) measure(ctx context.Context) error {
 }
 
 // window measures the processes for some time. At its beginning it calls event, unless that is nil.
-func (s *sharedBench) window(ctx context.Context, name string, length time.Duration, event func() error) ([]figure, error) {
+func (s *sharedBench) window(
+	ctx context.Context, name string, length time.Duration, event func() error,
+) ([]figure, error) {
 	logProgress("  " + name)
 	leader, err := s.cluster.leader(ctx)
 	if err != nil {
@@ -257,7 +275,11 @@ func (s *sharedBench) window(ctx context.Context, name string, length time.Durat
 	ofCore := func(used time.Duration) float64 { return 100 * used.Seconds() / time.Since(begin).Seconds() }
 	proxies := s.pods.processIDs()
 	figures := []figure{
-		{Name: name + ": processor time of the leader", Unit: "% of a core", Value: ofCore(processorTimeOf(leader.PID) - leaderBefore)},
+		{
+			Name:  name + ": processor time of the leader",
+			Unit:  "% of a core",
+			Value: ofCore(processorTimeOf(leader.PID) - leaderBefore),
+		},
 		{Name: name + ": highest resident memory of the leader", Unit: "MiB", Value: resident},
 		{
 			Name: name + ": processor time of a proxy", Unit: "% of a core",
@@ -269,7 +291,11 @@ func (s *sharedBench) window(ctx context.Context, name string, length time.Durat
 		return nil, err
 	}
 	// After an election, the figures above are partly those of a follower.
-	figures = append(figures, figure{Name: name + ": elections", Unit: "terms", Value: float64(after.Term - before.Term)})
+	figures = append(figures, figure{
+		Name:  name + ": elections",
+		Unit:  "terms",
+		Value: float64(after.Term - before.Term),
+	})
 	return append(figures, s.takeRequests(name)...), nil
 }
 
@@ -326,6 +352,10 @@ func (s *sharedBench) compareShares(ctx context.Context, copies int, join func()
 	return []figure{
 		{Name: name + "largest difference of a share from the mean", Unit: "%", Value: 100 * farthest},
 		{Name: name + "keys that move when a pod joins", Unit: "keys", Value: moved},
-		{Name: name + "the same, as a multiple of a mean share", Unit: "times", Value: moved * float64(len(after.Assignments)) / all},
+		{
+			Name:  name + "the same, as a multiple of a mean share",
+			Unit:  "times",
+			Value: moved * float64(len(after.Assignments)) / all,
+		},
 	}, nil
 }

@@ -86,9 +86,12 @@ func (s *sharedPods) startProxy(ctx context.Context, address string) error {
 		return err
 	}
 	first := i % len(s.signers)
-	process := exec.CommandContext(ctx, s.keysteward, "signer-proxy", "--listen", address, //nolint:gosec // our own program
-		"--signer", strings.Join(slices.Concat(s.signers[first:], s.signers[:first]), ","), "--token-file", tokenFile, "--ca-file", s.caFile,
-		"--pool", sharedPoolName, "--namespace", benchNamespace, "--pod", name, "--node", fmt.Sprint("machine-", i%sharedMachines))
+	//nolint:gosec // our own program
+	process := exec.CommandContext(ctx, s.keysteward, "signer-proxy", "--listen", address,
+		"--signer", strings.Join(slices.Concat(s.signers[first:], s.signers[:first]), ","),
+		"--token-file", tokenFile, "--ca-file", s.caFile,
+		"--pool", sharedPoolName, "--namespace", benchNamespace, "--pod", name,
+		"--node", fmt.Sprint("machine-", i%sharedMachines))
 	if err := startLogged(process, s.tokenDir, "proxy-"+name); err != nil {
 		return fmt.Errorf("start the proxy of %s: %w", name, err)
 	}

@@ -67,7 +67,8 @@ func (s *sharedBench) cutPower(ctx context.Context) error {
 // startPods starts all pods together, and measures until each has loaded its share and no other
 // key.
 func (s *sharedBench) startPods(ctx context.Context, name string) ([]figure, error) {
-	logProgress(fmt.Sprintf("  %s; they can attest from %s", name, s.pods.chain.Start(s.firstSlot).Format(time.TimeOnly)))
+	logProgress(fmt.Sprintf("  %s; they can attest from %s",
+		name, s.pods.chain.Start(s.firstSlot).Format(time.TimeOnly)))
 	before, err := s.cluster.termOfAll(ctx)
 	if err != nil {
 		return nil, err

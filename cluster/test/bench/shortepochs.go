@@ -32,7 +32,9 @@ type shortEpochs struct {
 	loadTime time.Duration
 }
 
-func withShortEpochs(ctx context.Context, b *bench, name string, loadTime time.Duration, measure func(*shortEpochs) error) (err error) {
+func withShortEpochs(
+	ctx context.Context, b *bench, name string, loadTime time.Duration, measure func(*shortEpochs) error,
+) (err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	k, err := local.StartKubernetes(ctx, b.kubernetes, filepath.Join(b.dir, name+"-kubernetes"))

@@ -102,7 +102,9 @@ func signingFlags(k *local.Kubernetes) []string {
 }
 
 // prepare imports keys and gives them to pods, and measures their first signatures.
-func (s *signingBench) prepare(ctx context.Context, k *local.Kubernetes, secrets []*validator.SecretKey) ([]figure, error) {
+func (s *signingBench) prepare(
+	ctx context.Context, k *local.Kubernetes, secrets []*validator.SecretKey,
+) ([]figure, error) {
 	logProgress(fmt.Sprintf("  importing %d keys", s.signingKeys))
 	if err := importFree(ctx, s.api, secrets); err != nil {
 		return nil, fmt.Errorf("import keys: %w", err)
@@ -111,7 +113,12 @@ func (s *signingBench) prepare(ctx context.Context, k *local.Kubernetes, secrets
 	if err != nil {
 		return nil, err
 	}
-	s.validatorPods = &validatorPods{keysteward: filepath.Join(s.bin, "keysteward"), tokenDir: s.dir, signers: f.Signers(), caFile: f.CAFile}
+	s.validatorPods = &validatorPods{
+		keysteward: filepath.Join(s.bin, "keysteward"),
+		tokenDir:   s.dir,
+		signers:    f.Signers(),
+		caFile:     f.CAFile,
+	}
 	first, err := s.start(ctx, k, s.api, f.Beacon, s.signingKeys, signingPods)
 	if err != nil {
 		return nil, err
@@ -152,7 +159,10 @@ func (s *signingBench) failovers(ctx context.Context) ([]figure, error) {
 		}
 		all.Go(func() error {
 			defer func() { blocks = append(blocks, time.Since(killed)) }()
-			return s.conns.sign(ctx, duty{validatorKey: list[0].validatorKey, message: s.votes.chain.Block(s.votes.slot, 0)})
+			return s.conns.sign(ctx, duty{
+				validatorKey: list[0].validatorKey,
+				message:      s.votes.chain.Block(s.votes.slot, 0),
+			})
 		})
 		all.Go(func() error {
 			defer func() { writes = append(writes, time.Since(killed)) }()
@@ -168,7 +178,12 @@ func (s *signingBench) failovers(ctx context.Context) ([]figure, error) {
 		median(name+"the next block, median", blocks), extreme(name+"the next block, slowest", blocks, 1),
 		median(name+"the next write, median", writes), extreme(name+"the next write, slowest", writes, 1),
 		extreme("the slowest attestation meanwhile", votes, 1),
-		{Name: "attestations without a signature meanwhile", Unit: "attestations", Value: float64(missed), Runs: s.bench.failovers},
+		{
+			Name:  "attestations without a signature meanwhile",
+			Unit:  "attestations",
+			Value: float64(missed),
+			Runs:  s.bench.failovers,
+		},
 	}, nil
 }
 
@@ -201,8 +216,10 @@ func (s *signingBench) starts(ctx context.Context) ([]figure, error) {
 		took = append(took, slices.Max(latencies))
 	}
 	return []figure{
-		median(fmt.Sprintf("kill -9 of all nodes: from the election until %d attestations are signed, median", slotDuties), took),
-		extreme(fmt.Sprintf("kill -9 of all nodes: from the election until %d attestations are signed, slowest", slotDuties), took, 1),
+		median(fmt.Sprintf("kill -9 of all nodes: from the election until %d attestations are signed, median",
+			slotDuties), took),
+		extreme(fmt.Sprintf("kill -9 of all nodes: from the election until %d attestations are signed, slowest",
+			slotDuties), took, 1),
 	}, nil
 }
 

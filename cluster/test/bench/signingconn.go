@@ -45,8 +45,9 @@ func dialSigner(ctx context.Context, address string) (*signerConn, error) {
 }
 
 func (c *signerConn) sign(d duty) error {
-	c.request = fmt.Appendf(c.request[:0], "POST /api/v1/eth2/sign/%s HTTP/1.1\r\nHost: signer\r\nContent-Type: application/json\r\n"+
-		"Accept: application/json\r\nContent-Length: %d\r\n\r\n%s", d.pubkey, len(d.message), d.message)
+	c.request = fmt.Appendf(c.request[:0],
+		"POST /api/v1/eth2/sign/%s HTTP/1.1\r\nHost: signer\r\nContent-Type: application/json\r\n"+
+			"Accept: application/json\r\nContent-Length: %d\r\n\r\n%s", d.pubkey, len(d.message), d.message)
 	if _, err := c.Write(c.request); err != nil {
 		return fmt.Errorf("ask the signer: %w", err)
 	}

@@ -63,7 +63,11 @@ func (a *attestations) measureEpoch(ctx context.Context, who string, conns *sign
 	if l.first != nil {
 		logProgress(fmt.Sprintf("  %s: not signed: %d, such as %v", who, l.failed, l.first))
 	}
-	figures := []figure{{Name: who + ", an epoch: requests without a signature", Unit: "requests", Value: float64(l.failed)}}
+	figures := []figure{{
+		Name:  who + ", an epoch: requests without a signature",
+		Unit:  "requests",
+		Value: float64(l.failed),
+	}}
 	for _, kind := range slices.Sorted(maps.Keys(l.took)) {
 		name := who + ", an epoch: " + kind
 		figures = append(figures, latency(name, l.took[kind]), extreme(name+", slowest", l.took[kind], 1))

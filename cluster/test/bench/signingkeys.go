@@ -26,7 +26,8 @@ const (
 
 // secretBytes returns the secret key of a number, without the slow derivation from a seed.
 func secretBytes(i int) []byte {
-	secret := sha256.Sum256(binary.BigEndian.AppendUint64([]byte("keysteward benchmark"), uint64(i))) //nolint:gosec // an index
+	//nolint:gosec // an index
+	secret := sha256.Sum256(binary.BigEndian.AppendUint64([]byte("keysteward benchmark"), uint64(i)))
 	// below the group order
 	secret[0] &= 0x3f
 	return secret[:]
@@ -108,7 +109,9 @@ func awaitFeatureLevel(ctx context.Context, config client.Config) (*client.Clien
 }
 
 // signaturesAlone computes BLS signatures on all cores.
-func signaturesAlone(secrets []*validator.SecretKey, duration time.Duration, sign func(*validator.SecretKey, [32]byte)) figure {
+func signaturesAlone(
+	secrets []*validator.SecretKey, duration time.Duration, sign func(*validator.SecretKey, [32]byte),
+) figure {
 	latencies := make([][]time.Duration, runtime.GOMAXPROCS(0))
 	begin := time.Now()
 	var all sync.WaitGroup
@@ -116,7 +119,8 @@ func signaturesAlone(secrets []*validator.SecretKey, duration time.Duration, sig
 		all.Go(func() {
 			for n := 0; time.Since(begin) < duration; n++ {
 				asked := time.Now()
-				sign(secrets[n%len(secrets)], [32]byte{byte(i), byte(n), byte(n >> 8)}) //nolint:gosec // another root each time
+				//nolint:gosec // another root each time
+				sign(secrets[n%len(secrets)], [32]byte{byte(i), byte(n), byte(n >> 8)})
 				latencies[i] = append(latencies[i], time.Since(asked))
 			}
 		})

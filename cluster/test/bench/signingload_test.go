@@ -11,13 +11,17 @@ import (
 func TestOverloadDoesNotHideARefusal(t *testing.T) {
 	t.Parallel()
 	answer := func(status int) error {
-		signer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+		signer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+		}))
 		defer signer.Close()
 		conns := signerConns{only: signer.Listener.Addr().String()}
 		defer conns.closeIdle()
 		return conns.sign(t.Context(), duty{})
 	}
-	failures := []error{answer(http.StatusOK), answer(http.StatusInternalServerError), answer(http.StatusPreconditionFailed)}
+	failures := []error{
+		answer(http.StatusOK), answer(http.StatusInternalServerError), answer(http.StatusPreconditionFailed),
+	}
 
 	require.NoError(t, worstFailure(failures[:1]))
 	require.ErrorIs(t, worstFailure(failures[:2]), errUnavailable)

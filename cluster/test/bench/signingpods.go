@@ -60,7 +60,8 @@ func (v *validatorPods) start(
 	// advances in steps.
 	defer func(at time.Time) { _ = sleep.For(ctx, time.Until(at)) }(time.Now().Add(4 * secondsPerSlot * time.Second))
 	v.votes = &attestations{chain: chain, epoch: (chain.Slot(time.Now()) + 3) / slotsPerEpoch, used: keys}
-	v.votes.keys, err = v.createPods(ctx, k, api, keys, max(min(pods, keys), (keys+fsm.MaxKeysPerPod-1)/fsm.MaxKeysPerPod))
+	v.votes.keys, err = v.createPods(ctx, k, api, keys,
+		max(min(pods, keys), (keys+fsm.MaxKeysPerPod-1)/fsm.MaxKeysPerPod))
 	if err != nil {
 		return figure{}, fmt.Errorf("create pods: %w", err)
 	}
@@ -76,7 +77,9 @@ func (v *validatorPods) start(
 
 // createPods creates pods in a real API server, allocates their keys, and writes their tokens.
 // Consecutive keys of the list belong to different pods.
-func (v *validatorPods) createPods(ctx context.Context, k *local.Kubernetes, api *client.Client, keys, pods int) ([]validatorKey, error) {
+func (v *validatorPods) createPods(
+	ctx context.Context, k *local.Kubernetes, api *client.Client, keys, pods int,
+) ([]validatorKey, error) {
 	kube, err := kubernetesClient(k.Kubeconfig)
 	if err != nil {
 		return nil, err
@@ -92,7 +95,11 @@ func (v *validatorPods) createPods(ctx context.Context, k *local.Kubernetes, api
 	list := make([]validatorKey, keys)
 	for i, uid := range uids {
 		v.request = wire.AllocationRequest{
-			Namespace: benchNamespace, Pod: podName(i), PodUID: uid, Keys: int64((keys - i + pods - 1) / pods), RemoteSigner: true,
+			Namespace:    benchNamespace,
+			Pod:          podName(i),
+			PodUID:       uid,
+			Keys:         int64((keys - i + pods - 1) / pods),
+			RemoteSigner: true,
 		}
 		a, _, err := api.Allocate(ctx, v.request, time.Second)
 		if err != nil || a == nil {
@@ -101,16 +108,23 @@ func (v *validatorPods) createPods(ctx context.Context, k *local.Kubernetes, api
 		for j, pubkey := range a.Keys {
 			list[j*pods+i] = validatorKey{pubkey, addresses[i]}
 		}
-		token, err := kube.CoreV1().ServiceAccounts(benchNamespace).CreateToken(ctx, "default", &authentication.TokenRequest{
-			Spec: authentication.TokenRequestSpec{
-				Audiences:      []string{"keysteward"},
-				BoundObjectRef: &authentication.BoundObjectReference{Kind: "Pod", APIVersion: "v1", Name: podName(i), UID: types.UID(uid)},
-			},
-		}, metav1.CreateOptions{})
+		token, err := kube.CoreV1().ServiceAccounts(benchNamespace).
+			CreateToken(ctx, "default", &authentication.TokenRequest{
+				Spec: authentication.TokenRequestSpec{
+					Audiences: []string{"keysteward"},
+					BoundObjectRef: &authentication.BoundObjectReference{
+						Kind: "Pod", APIVersion: "v1", Name: podName(i), UID: types.UID(uid),
+					},
+				},
+			}, metav1.CreateOptions{})
 		if err != nil {
 			return nil, fmt.Errorf("token of %s: %w", podName(i), err)
 		}
-		proxy := &signerProxy{address: addresses[i], tokenFile: filepath.Join(v.tokenDir, podName(i)+".token"), node: i % len(v.signers)}
+		proxy := &signerProxy{
+			address:   addresses[i],
+			tokenFile: filepath.Join(v.tokenDir, podName(i)+".token"),
+			node:      i % len(v.signers),
+		}
 		if err := os.WriteFile(proxy.tokenFile, []byte(token.Status.Token), 0o600); err != nil {
 			return nil, fmt.Errorf("token of %s: %w", podName(i), err)
 		}
@@ -124,7 +138,8 @@ func (v *validatorPods) startProxies(ctx context.Context) error {
 	for i, p := range v.proxies {
 		signers := slices.Concat(v.signers[p.node:], v.signers[:p.node])
 		process := exec.CommandContext(ctx, v.keysteward, "signer-proxy", //nolint:gosec // our own program
-			"--listen", p.address, "--signer", strings.Join(signers, ","), "--token-file", p.tokenFile, "--ca-file", v.caFile)
+			"--listen", p.address, "--signer", strings.Join(signers, ","),
+			"--token-file", p.tokenFile, "--ca-file", v.caFile)
 		if err := startLogged(process, v.tokenDir, "proxy-"+podName(i)); err != nil {
 			return fmt.Errorf("start a proxy: %w", err)
 		}

@@ -44,7 +44,9 @@ func (s *shortEpochs) compareRates(ctx context.Context) error {
 			return conns.attestAll(ctx, list, atOnce, limit)
 		}
 	}
-	alone := func(sign func(secret *validator.SecretKey, root [32]byte)) func([]duty, int, time.Duration) (figure, error) {
+	alone := func(
+		sign func(secret *validator.SecretKey, root [32]byte),
+	) func([]duty, int, time.Duration) (figure, error) {
 		return func(_ []duty, _ int, limit time.Duration) (figure, error) {
 			return signaturesAlone(s.secrets, limit, sign), nil
 		}
@@ -53,7 +55,9 @@ func (s *shortEpochs) compareRates(ctx context.Context) error {
 	all := []comparedLoad{
 		{"attestations", nodes, proxies, through(&s.conns)},
 		{"attestations with PostgreSQL", postgres, nil, through(direct)},
-		{"BLS signatures alone", nil, nil, alone(func(secret *validator.SecretKey, root [32]byte) { secret.Sign(root) })},
+		{"BLS signatures alone", nil, nil, alone(func(secret *validator.SecretKey, root [32]byte) {
+			secret.Sign(root)
+		})},
 		{signatureItself, nil, nil, alone(func(secret *validator.SecretKey, _ [32]byte) { secret.SignHashed(hashed) })},
 	}
 	if s.dirk == "" {
@@ -107,25 +111,44 @@ func (s *shortEpochs) rates(ctx context.Context, all []comparedLoad, atOnce int)
 		for i, c := range all {
 			load := func() (figure, error) { return s.steadyRate(ctx, c, atOnce) }
 			before := processorTimeOf(c.servers...)
-			rate, cost, err := costOf(c.name+": processor time of each, with clients", slices.Concat(c.servers, c.clients), load)
+			rate, cost, err := costOf(c.name+": processor time of each, with clients",
+				slices.Concat(c.servers, c.clients), load)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", c.name, err)
 			}
 			logProgress(fmt.Sprintf("    round %d, %s: %.0f per second", round+1, c.name, rate.Value))
 			used := processorTimeOf(c.servers...) - before
 			serverCosts[i] += 1000 * used.Seconds() / float64(max(1, rate.Runs)*s.rounds)
-			rates[i] = figure{Name: c.name, Unit: rate.Unit, Value: rates[i].Value + rate.Value/float64(s.rounds), Runs: s.rounds}
-			costs[i] = figure{Name: cost.Name, Unit: cost.Unit, Value: costs[i].Value + cost.Value/float64(s.rounds), Runs: s.rounds}
+			rates[i] = figure{
+				Name:  c.name,
+				Unit:  rate.Unit,
+				Value: rates[i].Value + rate.Value/float64(s.rounds),
+				Runs:  s.rounds,
+			}
+			costs[i] = figure{
+				Name:  cost.Name,
+				Unit:  cost.Unit,
+				Value: costs[i].Value + cost.Value/float64(s.rounds),
+				Runs:  s.rounds,
+			}
 		}
 	}
 	figures := slices.Concat(rates, costs)
 	for i, c := range all {
 		if len(c.servers) > 0 {
-			figures = append(figures, figure{Name: c.name + ": processor time of each, servers alone", Unit: "ms", Value: serverCosts[i]})
+			figures = append(figures, figure{
+				Name:  c.name + ": processor time of each, servers alone",
+				Unit:  "ms",
+				Value: serverCosts[i],
+			})
 		}
 	}
 	for _, other := range rates[1:] {
-		figures = append(figures, figure{Name: "ours as a multiple of " + other.Name, Unit: "times", Value: rates[0].Value / other.Value})
+		figures = append(figures, figure{
+			Name:  "ours as a multiple of " + other.Name,
+			Unit:  "times",
+			Value: rates[0].Value / other.Value,
+		})
 	}
 	itself := slices.IndexFunc(all, func(c comparedLoad) bool { return c.name == signatureItself })
 	figures = append(figures, partsOfCost(costs[itself].Value, serverCosts[0], costs[0].Value)...)

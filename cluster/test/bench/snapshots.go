@@ -54,7 +54,12 @@ func (s *shortEpochs) steadyLoad(ctx context.Context) ([]figure, error) {
 	return []figure{
 		{Name: "a block under a steady load, median", Unit: "ms", Value: quantile(blocks.Latencies, 0.5)},
 		{Name: "a block under a steady load, 99th percentile", Unit: "ms", Value: quantile(blocks.Latencies, 0.99)},
-		{Name: "blocks without a signature meanwhile", Unit: "blocks", Value: float64(blocks.Missed), Runs: len(blocks.Latencies)},
+		{
+			Name:  "blocks without a signature meanwhile",
+			Unit:  "blocks",
+			Value: float64(blocks.Missed),
+			Runs:  len(blocks.Latencies),
+		},
 		{Name: "snapshots of all nodes meanwhile", Unit: "snapshots", Value: float64(len(snapshots) - before)},
 	}, nil
 }

@@ -187,7 +187,13 @@ func signPlanned(ctx context.Context, n proposer) (*fsmpb.SignDeposits, error) {
 func signedDeposit(pubkey, credentials []byte, nonce uint64) *fsmpb.SignedDeposit {
 	return &fsmpb.SignedDeposit{
 		Pubkey: pubkey, AmountGwei: stakeGwei, Credentials: credentials, Signature: make([]byte, 96),
-		Attempt: &fsmpb.Attempt{Nonce: nonce, TxHash: pseudorandom(nonce, 32), Raw: make([]byte, 650), FeeCapWei: 2, TipWei: 1},
+		Attempt: &fsmpb.Attempt{
+			Nonce:     nonce,
+			TxHash:    pseudorandom(nonce, 32),
+			Raw:       make([]byte, 650),
+			FeeCapWei: 2,
+			TipWei:    1,
+		},
 	}
 }
 

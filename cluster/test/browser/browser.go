@@ -16,8 +16,10 @@ import (
 // count as two sites.
 func Start(ctx context.Context) (tab context.Context, stop func(), err error) {
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.ExecPath("chromium"), chromedp.DisableGPU, chromedp.WindowSize(1440, 900), chromedp.StartTimeout(Patience),
-		chromedp.Flag("no-proxy-server", true), chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"))
+		chromedp.ExecPath("chromium"), chromedp.DisableGPU, chromedp.WindowSize(1440, 900),
+		chromedp.StartTimeout(Patience),
+		chromedp.Flag("no-proxy-server", true),
+		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"))
 	allocator, stopAllocator := chromedp.NewExecAllocator(ctx, options...)
 	tab, stopTab := chromedp.NewContext(allocator)
 	stop = func() { stopTab(); stopAllocator() }

@@ -25,7 +25,8 @@ func TestPageOfACloud(t *testing.T) {
 		"Created: doneApproved: doneSigned: pendingStored: not begun",
 		"Created: doneNot approved: failedSigned: not begunStored: not begun",
 	}, []string{way("east"), way("edge"), way("west")})
-	require.Contains(t, b.value(`fetch(document.querySelector("[download]").href).then(r => r.text())`), "client-key-data")
+	require.Contains(t, b.value(`fetch(document.querySelector("[download]").href).then(r => r.text())`),
+		"client-key-data")
 
 	cloud := proto.CloneOf(f.View().Cloud("retail", "cache"))
 	cloud.Users = []string{"bob"}
@@ -39,7 +40,9 @@ func TestPageOfACloud(t *testing.T) {
 	} {
 		f.Must(fsmpb.NewCommand(put))
 	}
-	east := &fsmpb.Object{Kind: &fsmpb.Object_Reference{Reference: f.View().ClusterReference("retail", "cache", "east")}}
+	east := &fsmpb.Object{
+		Kind: &fsmpb.Object_Reference{Reference: f.View().ClusterReference("retail", "cache", "east")},
+	}
 	f.Must(fsmpb.NewCommand(&fsmpb.DeleteObject{Object: east}))
 	b.sees("5 pending changes", "User bob added", "Reference east removed")
 	b.check("cloud")

@@ -71,7 +71,8 @@ func TestFromEmptyClusterToRestore(t *testing.T) {
 	})
 
 	b.open("/")
-	_, _, err := c.client.Allocate(t.Context(), wire.AllocationRequest{Namespace: "default", Pod: "teku-0", PodUID: "uid-1", Keys: 2}, 0)
+	_, _, err := c.client.Allocate(t.Context(),
+		wire.AllocationRequest{Namespace: "default", Pod: "teku-0", PodUID: "uid-1", Keys: 2}, 0)
 	require.NoError(t, err)
 	b.sees("Copy address", "Missing")
 	b.await(`document.title.startsWith("(")`)
@@ -79,15 +80,20 @@ func TestFromEmptyClusterToRestore(t *testing.T) {
 	b.open("/ui/deposits")
 	b.sees("Insufficient funds")
 	b.check("poor-deposits")
-	require.Equal(t, strings.ToLower(c.Chain.FundedAddress), b.value(`document.querySelector("[data-copy]").dataset.copy.toLowerCase()`))
+	require.Equal(t, strings.ToLower(c.Chain.FundedAddress),
+		b.value(`document.querySelector("[data-copy]").dataset.copy.toLowerCase()`))
 	run(t, "keysteward-local", "fund", "--dir", c.Dir, "--eth", "100")
 	b.sees("0 pending")
 
 	var backup bytes.Buffer
-	require.NoError(t, c.client.Backup(t.Context(), false, func(string) (io.Writer, error) { backup.Reset(); return &backup, nil }))
-	b.must(c.client.RestoreBackup(t.Context(), client.RestoreOptions{ForceOlder: true}, func() (io.ReadCloser, int64, error) {
-		return io.NopCloser(bytes.NewReader(backup.Bytes())), int64(backup.Len()), nil
+	require.NoError(t, c.client.Backup(t.Context(), false, func(string) (io.Writer, error) {
+		backup.Reset()
+		return &backup, nil
 	}))
+	b.must(c.client.RestoreBackup(t.Context(), client.RestoreOptions{ForceOlder: true},
+		func() (io.ReadCloser, int64, error) {
+			return io.NopCloser(bytes.NewReader(backup.Bytes())), int64(backup.Len()), nil
+		}))
 	require.Eventually(t, func() bool {
 		restore, _ := c.client.Restore(t.Context())
 		return restore.Open && len(restore.Missing) == 0
@@ -103,7 +109,8 @@ func TestFromEmptyClusterToRestore(t *testing.T) {
 	require.Equal(t, b.value(`document.querySelector(".menu summary").innerText`), restore.ConfirmedBy)
 
 	token := client.NewToken()
-	created, err := c.client.CreateToken(t.Context(), token, client.TokenGrant{Name: "guest", Role: wire.TokenRoleViewer})
+	created, err := c.client.CreateToken(t.Context(), token,
+		client.TokenGrant{Name: "guest", Role: wire.TokenRoleViewer})
 	require.NoError(t, err)
 	b.open("/ui/activity?q=guest")
 	b.await(`document.querySelector("#events")`) // the follower knows the token
@@ -128,7 +135,8 @@ func TestLeaderIsKilled(t *testing.T) {
 	b := newTab(t, c.Nodes[c.leader(t, -1)].API)
 	b.signIn(c.AdminToken)
 	b.sees("of requests to the signer")
-	b.await(`[...document.querySelectorAll("#duties")].every(chart => JSON.parse(chart.dataset.series)[1].some(missed => missed > 0))`)
+	b.await(`[...document.querySelectorAll("#duties")].every(chart ` +
+		`=> JSON.parse(chart.dataset.series)[1].some(missed => missed > 0))`)
 	b.check("running-overview")
 	b.open("/assignments")
 	b.sees("Remote signer", " epoch")
@@ -148,7 +156,8 @@ func TestLeaderIsKilled(t *testing.T) {
 	b.open("/")
 	b.await(`window.notReloaded = true`)
 	require.NoError(t, syscall.Kill(c.Nodes[first].PID, syscall.SIGKILL))
-	b.await(fmt.Sprintf(`!["n%d", "None"].includes(document.querySelector("#leader").innerText) && window.notReloaded`, first+1))
+	b.await(fmt.Sprintf(`!["n%d", "None"].includes(document.querySelector("#leader").innerText) && window.notReloaded`,
+		first+1))
 	b.sees("Live", "Unreachable")
 	require.NotContains(t, b.text(), "All is well")
 	b.check("killed-overview")
@@ -175,7 +184,8 @@ func TestLeaderIsKilled(t *testing.T) {
 	b.sees(" s old", "Pod default/")
 	b.checkOutage("hung", "pod")
 	b.click(fmt.Sprint("n", (first+2)%3+1))
-	b.await(fmt.Sprintf(`decodeURIComponent(location.href) === %q && document.querySelector(".menu")`, third.API+all["pod"]))
+	b.await(fmt.Sprintf(`decodeURIComponent(location.href) === %q && document.querySelector(".menu")`,
+		third.API+all["pod"]))
 }
 
 func TestViewsWithSharedPool(t *testing.T) {
@@ -197,5 +207,8 @@ func TestViewsWithSharedPool(t *testing.T) {
 	request := wire.AllocationRequest{Namespace: "default", Pod: "teku-0", PodUID: "uid-1", Keys: 2}
 	_, _, err := c.client.Allocate(t.Context(), request, 0)
 	require.NoError(t, err)
-	checkWideAndNarrow("both", map[string][]string{"overview": {"in 4 pods: 2 held, 6 shared"}, "assignments": {"shared-0", "teku-0"}})
+	checkWideAndNarrow("both", map[string][]string{
+		"overview":    {"in 4 pods: 2 held, 6 shared"},
+		"assignments": {"shared-0", "teku-0"},
+	})
 }

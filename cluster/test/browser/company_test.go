@@ -64,8 +64,10 @@ func startCompany(t *testing.T, sessionDuration string) *company {
 	balancer.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelInfo)
 	balancer.StartTLS()
 	t.Cleanup(balancer.Close)
-	c.caFile = texttest.File(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: balancer.Certificate().Raw})))
-	c.operate(t, "clouds", "clusters", "register", "acme/eu", "--kubeconfig", kubernetes.AdminKubeconfig, "--create-account")
+	c.caFile = texttest.File(t,
+		string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: balancer.Certificate().Raw})))
+	c.operate(t, "clouds", "clusters", "register", "acme/eu",
+		"--kubeconfig", kubernetes.AdminKubeconfig, "--create-account")
 	return c
 }
 
@@ -74,7 +76,8 @@ func (c *company) startProvider(t *testing.T, args ...string) (address string) {
 	require.NoError(t, os.CopyFS(c.providerDir, os.DirFS("testdata")))
 	modules := filepath.Join(programs.Path(t, "oidc-provider"), "node_modules")
 	require.NoError(t, os.Symlink(modules, filepath.Join(c.providerDir, "node_modules")))
-	cmd := exec.CommandContext(t.Context(), "node", append([]string{"provider.mjs", c.url + signin.CallbackPath}, args...)...)
+	cmd := exec.CommandContext(t.Context(),
+		"node", append([]string{"provider.mjs", c.url + signin.CallbackPath}, args...)...)
 	cmd.Dir = c.providerDir
 	cmd.Stderr = t.Output()
 	out, err := cmd.StdoutPipe()
@@ -91,7 +94,8 @@ func (c *company) startProvider(t *testing.T, args ...string) (address string) {
 // operate runs a command as an admin.
 func (c *company) operate(t *testing.T, args ...string) {
 	t.Helper()
-	run(t, "keysteward", append(args, "--server", c.url, "--ca-file", c.caFile, "--token-file", c.AdminTokenFile, "--timeout", "2m")...)
+	run(t, "keysteward", append(args, "--server", c.url, "--ca-file", c.caFile,
+		"--token-file", c.AdminTokenFile, "--timeout", "2m")...)
 	c.awaitFollowers(t)
 }
 
@@ -118,7 +122,8 @@ func (c *company) awaitFollowers(t *testing.T) {
 // apply creates or changes the cloud shop/NAME, whose users may list pods.
 func (c *company) apply(t *testing.T, name, users string) {
 	t.Helper()
-	c.operate(t, "apply", "-f", texttest.File(t, `{apiVersion: keysteward.io/v1, kind: LogicalCloud, metadata: {project: shop, name: `+name+`},
+	c.operate(t, "apply", "-f", texttest.File(t,
+		`{apiVersion: keysteward.io/v1, kind: LogicalCloud, metadata: {project: shop, name: `+name+`},
   spec: {namespace: `+name+`, clusters: [acme/eu], expiration: 90d,
     permissions: [{name: pods, resources: pods, verbs: list}], `+users+`}}`))
 }

@@ -69,9 +69,12 @@ func newFixture(t *testing.T, change ...func(*api.Config)) *fixture {
 		Account: &fsmpb.Account{ChainId: apitest.ChainID, Address: apitest.Account[:], GenesisHash: make([]byte, 32)},
 	}))
 	cfg := api.Config{
-		HTTP: httpserver.Config{Node: f}, Validators: validators.Config{Sealer: apitest.Sealer{}, Witness: validators.WitnessOperator},
-		Clouds: apitest.CloudSecrets{}, Clusters: apitest.NoClusters{}, Operation: operation.Config{Seal: seal.NewSealer(nil)},
-		Overview: overview.Config{Network: "hoodi"},
+		HTTP:       httpserver.Config{Node: f},
+		Validators: validators.Config{Sealer: apitest.Sealer{}, Witness: validators.WitnessOperator},
+		Clouds:     apitest.CloudSecrets{},
+		Clusters:   apitest.NoClusters{},
+		Operation:  operation.Config{Seal: seal.NewSealer(nil)},
+		Overview:   overview.Config{Network: "hoodi"},
 	}
 	for _, apply := range change {
 		apply(&cfg)
@@ -105,7 +108,10 @@ func pubkey(index uint64) []byte {
 
 // request plans the deposits of a pod.
 func (f *fixture) request(namespace, name string, keys uint32) {
-	f.Must(fsmpb.NewCommand(&fsmpb.Allocate{Pod: &fsmpb.Pod{Namespace: namespace, Name: name, Uid: name + "-uid"}, Keys: keys}))
+	f.Must(fsmpb.NewCommand(&fsmpb.Allocate{
+		Pod:  &fsmpb.Pod{Namespace: namespace, Name: name, Uid: name + "-uid"},
+		Keys: keys,
+	}))
 	c := &fsmpb.GenerateKeys{FirstIndex: f.View().Meta().GetNextIndex()}
 	for i := range uint64(keys) {
 		c.Pubkeys = append(c.Pubkeys, pubkey(c.GetFirstIndex()+i))
@@ -120,7 +126,13 @@ func (f *fixture) pay(steps ...fsmpb.Observation_Kind) {
 	for d := range f.View().ToSign() {
 		c.Deposits = append(c.Deposits, &fsmpb.SignedDeposit{
 			Pubkey: d.GetPubkey(), AmountGwei: 32e9, Credentials: make([]byte, 32), Signature: make([]byte, 96),
-			Attempt: &fsmpb.Attempt{Nonce: nonce, TxHash: pubkey(nonce)[8:40], Raw: []byte{2}, FeeCapWei: 34e8, TipWei: 1},
+			Attempt: &fsmpb.Attempt{
+				Nonce:     nonce,
+				TxHash:    pubkey(nonce)[8:40],
+				Raw:       []byte{2},
+				FeeCapWei: 34e8,
+				TipWei:    1,
+			},
 		})
 		nonce++
 	}
@@ -140,7 +152,10 @@ func (f *fixture) assign(namespace, name, kubernetesNode string, keys uint32) {
 	active := &fsmpb.ObserveValidators{}
 	for _, key := range f.View().Allocation(namespace, name).GetKeys() {
 		active.Validators = append(active.Validators, &fsmpb.Validator{
-			Pubkey: key, Status: "active_ongoing", Index: firstValidator + f.View().Key(key).GetIndex(), EffectiveBalanceGwei: 32e9,
+			Pubkey:               key,
+			Status:               "active_ongoing",
+			Index:                firstValidator + f.View().Key(key).GetIndex(),
+			EffectiveBalanceGwei: 32e9,
 		})
 	}
 	f.Must(fsmpb.NewCommand(active))
@@ -160,7 +175,8 @@ const markup = `"><img src=x><b>bold</b>`
 func (f *fixture) addPods() {
 	f.assign("core", "lighthouse-0", "kube-1", 4)
 	f.assign("core", "lighthouse-1", "kube-2", 4)
-	f.assign("partner", "a-validator-with-a-name-as-long-as-helm-charts-make-them-0", "ip-10-0-113-201.eu-central-1.compute.internal", 4)
+	f.assign("partner", "a-validator-with-a-name-as-long-as-helm-charts-make-them-0",
+		"ip-10-0-113-201.eu-central-1.compute.internal", 4)
 	f.assign("staging", "teku-0", markup, 2)
 	f.observe("staging", "teku-0", &fsmpb.PodObservation{
 		Kind: fsmpb.PodObservation_KIND_GONE, Node: markup, Code: "force-deleted", Detail: markup,
@@ -170,7 +186,10 @@ func (f *fixture) addPods() {
 	f.request("core", "lighthouse-3", 1)
 	f.pay(fsmpb.Observation_KIND_SENT)
 	f.request("partner", "prysm-0", 2)
-	f.Must(fsmpb.NewCommand(&fsmpb.SetDepositStatus{Code: "daily-limit", Detail: "16 deposits were signed in 24 hours"}))
+	f.Must(fsmpb.NewCommand(&fsmpb.SetDepositStatus{
+		Code:   "daily-limit",
+		Detail: "16 deposits were signed in 24 hours",
+	}))
 }
 
 // addClouds adds a cloud that is ready and one that is not.
@@ -192,7 +211,10 @@ func (f *fixture) addClouds(t *testing.T) {
 	clusters := []string{"east", "edge", "west"}
 	for _, name := range clusters {
 		cluster := &fsmpb.Object_Cluster{Cluster: &fsmpb.KubernetesCluster{
-			Provider: "own", Metadata: &fsmpb.Metadata{Name: name}, Server: "https://" + name + ".example:6443", Sealed: []byte("kubeconfig"),
+			Provider: "own",
+			Metadata: &fsmpb.Metadata{Name: name},
+			Server:   "https://" + name + ".example:6443",
+			Sealed:   []byte("kubeconfig"),
 		}}
 		f.Must(fsmpb.NewCommand(&fsmpb.PutObject{Object: &fsmpb.Object{Kind: cluster}}))
 	}
@@ -217,19 +239,21 @@ func (f *fixture) addClouds(t *testing.T) {
 		for _, name := range clusters {
 			f.RequestCertificate("retail", cloud, name)
 			if cloud == "shop" || name == "east" {
-				f.ObserveCertificate("retail", cloud, name, fsmpb.CertificateObservation_KIND_ISSUED, func(o *fsmpb.CertificateObservation) {
-					o.Pem = certificate
-					o.Serial = "4d"
-					o.NotBeforeWallMs = time.Now().UnixMilli()
-					o.NotAfterWallMs = self.NotAfter.UnixMilli()
-				})
+				f.ObserveCertificate("retail", cloud, name, fsmpb.CertificateObservation_KIND_ISSUED,
+					func(o *fsmpb.CertificateObservation) {
+						o.Pem = certificate
+						o.Serial = "4d"
+						o.NotBeforeWallMs = time.Now().UnixMilli()
+						o.NotAfterWallMs = self.NotAfter.UnixMilli()
+					})
 				f.ObserveCertificate("retail", cloud, name, fsmpb.CertificateObservation_KIND_APPLIED)
 			}
 		}
 	}
 	f.ObserveCertificate("retail", "cache", "west", fsmpb.CertificateObservation_KIND_APPROVED)
-	f.ObserveCertificate("retail", "cache", "edge", fsmpb.CertificateObservation_KIND_DENIED, func(o *fsmpb.CertificateObservation) {
-		o.Code = "denied"
-		o.Detail = markup
-	})
+	f.ObserveCertificate("retail", "cache", "edge", fsmpb.CertificateObservation_KIND_DENIED,
+		func(o *fsmpb.CertificateObservation) {
+			o.Code = "denied"
+			o.Detail = markup
+		})
 }

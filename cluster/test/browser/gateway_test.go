@@ -33,11 +33,15 @@ func (in *installation) installGatewayAPI() {
 // pods' names from the files of a pod.
 func (in *installation) startTraefik() {
 	t := in.t
-	traefik := exec.CommandContext(t.Context(), "unshare", "--map-root-user", "--mount", "sh", "-c", enterContainer, "sh",
+	traefik := exec.CommandContext(t.Context(), "unshare", "--map-root-user", "--mount", "sh",
+		"-c", enterContainer, "sh",
 		programs.Path(t, "traefik"), "--global.checkNewVersion=false", "--global.sendAnonymousUsage=false",
 		"--entryPoints.websecure.address="+in.public.String(),
 		"--providers.kubernetesGateway", "--providers.providersThrottleDuration=10ms")
-	traefik.Dir = in.machine.writeFiles(&corev1.PodSpec{ServiceAccountName: release, Containers: []corev1.Container{{}}})
+	traefik.Dir = in.machine.writeFiles(&corev1.PodSpec{
+		ServiceAccountName: release,
+		Containers:         []corev1.Container{{}},
+	})
 	traefik.Env = []string{"KUBECONFIG=" + filepath.Join(in.operator.home, ".kube/config")}
 	traefik.Stdout = t.Output()
 	traefik.Stderr = traefik.Stdout
@@ -67,7 +71,8 @@ func (in *installation) updateEndpoints() {
 	}
 	require.NoError(t, err)
 	// Traefik takes the pods in turn.
-	probe := fmt.Sprintf("curl --fail --fail-early -sS -o /dev/null --cacert %q '%s/readyz#[1-6]'", in.company.caFile, in.company.url)
+	probe := fmt.Sprintf("curl --fail --fail-early -sS -o /dev/null --cacert %q '%s/readyz#[1-6]'",
+		in.company.caFile, in.company.url)
 	require.Eventually(t, func() bool {
 		_, err := in.start(probe)()
 		return err == nil

@@ -18,7 +18,8 @@ import (
 	"github.com/keysteward/keysteward/node/test/programs"
 )
 
-var calmEpochs = flag.Int("calm-epochs", 2, "epochs before and after the leader is killed; scripts/source/picture fills the grid")
+var calmEpochs = flag.Int("calm-epochs", 2,
+	"epochs before and after the leader is killed; scripts/source/picture fills the grid")
 
 // seesRow waits until a row of the grid matches. A row is written as the first letters of its
 // cells, with "h" for a partly done one, and then its health, as in "uudddr Working".
@@ -40,7 +41,8 @@ func (b *tab) awaitDone(name string, epochs int) {
 // saveTop saves the page down to the end of the grid.
 func (b *tab) saveTop(name string) {
 	b.Helper()
-	height, err := Evaluate[int64](b.ctx, `Math.ceil(document.querySelector(".grid").getBoundingClientRect().bottom) + 20`)
+	height, err := Evaluate[int64](b.ctx,
+		`Math.ceil(document.querySelector(".grid").getBoundingClientRect().bottom) + 20`)
 	require.NoError(b, err)
 	b.must(Run(b.ctx, chromedp.EmulateViewport(1280, height, chromedp.EmulateScale(1.5))))
 	picture, err := Run(b.ctx, chromedp.CaptureScreenshot())
@@ -74,7 +76,9 @@ func TestGridShowsAKilledLeaderAPauseAndADeadValidator(t *testing.T) {
 	require.NoError(t, syscall.Kill(c.Nodes[first].PID, syscall.SIGKILL))
 	leaders := fmt.Sprintf("n%d,n%d", first+1, c.leader(t, first)+1)
 	b.awaitDone(dying, 2*(*calmEpochs)+2)
-	b.await(fmt.Sprintf(`[...document.querySelectorAll(".broad .term text")].map(e => e.textContent).join().endsWith(%q)`, leaders))
+	b.await(fmt.Sprintf(
+		`[...document.querySelectorAll(".broad .term text")].map(e => e.textContent).join().endsWith(%q)`,
+		leaders))
 	for _, row := range []string{pool, paused, dying} {
 		b.seesRow(row, "d{5}r+ Working")
 	}
@@ -85,7 +89,10 @@ func TestGridShowsAKilledLeaderAPauseAndADeadValidator(t *testing.T) {
 	b.server = c.Nodes[first].API
 	b.open("/ui/overview")
 	b.awaitDone(dying, 1)
-	b.must(c.client.Pause(t.Context(), wire.PauseRequest{Targets: wire.PauseTargets{Pods: []string{paused}}, Reason: "client upgrade"}))
+	b.must(c.client.Pause(t.Context(), wire.PauseRequest{
+		Targets: wire.PauseTargets{Pods: []string{paused}},
+		Reason:  "client upgrade",
+	}))
 	require.NoError(t, validator.Kill())
 	for _, n := range c.Nodes {
 		b.server = n.API
@@ -99,7 +106,8 @@ func TestGridShowsAKilledLeaderAPauseAndADeadValidator(t *testing.T) {
 	b.seesRow(dying, "m+r+ Failing")
 	b.checkOutage("grid", "pod")
 	b.clickOn(`document.querySelector("#keys .pubkey a")`)
-	b.await(`location.pathname === "/ui/key" && document.querySelector(".health .bad") && document.querySelector(".cells .is-missed")`)
+	b.await(`location.pathname === "/ui/key" ` +
+		`&& document.querySelector(".health .bad") && document.querySelector(".cells .is-missed")`)
 	b.checkOutage("grid", "key")
 	b.open("/ui/overview")
 	b.click(pool)

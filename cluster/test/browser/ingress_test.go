@@ -54,7 +54,8 @@ func (in *installation) startNginx() {
 	}
 	location := strings.Join(indentedLines(t, "docs/start/kubernetes.md", "Ingress and proxies"), "\n")
 	provider := strings.Replace(in.provider, "localhost", "127.0.0.1", 1)
-	file := writeFile(t, dir, "nginx.conf", fmt.Sprintf(nginxConfiguration, &members, in.nginx, location, in.issuer, provider))
+	file := writeFile(t, dir, "nginx.conf",
+		fmt.Sprintf(nginxConfiguration, &members, in.nginx, location, in.issuer, provider))
 
 	nginx := exec.CommandContext(t.Context(), "/usr/sbin/nginx", "-e", "stderr", "-p", dir, "-c", file)
 	nginx.Stderr = t.Output()

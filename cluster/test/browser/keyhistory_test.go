@@ -17,7 +17,8 @@ import (
 func (c *cluster) giveKey(t *testing.T, pod string) (a *wire.Allocation) {
 	t.Helper()
 	require.Eventually(t, func() bool {
-		a, _, _ = c.client.Allocate(t.Context(), wire.AllocationRequest{Namespace: "default", Pod: pod, PodUID: "uid-" + pod, Keys: 1}, 0)
+		a, _, _ = c.client.Allocate(t.Context(),
+			wire.AllocationRequest{Namespace: "default", Pod: pod, PodUID: "uid-" + pod, Keys: 1}, 0)
 		return a != nil
 	}, Patience, 50*time.Millisecond, "pod %s gets no key", pod)
 	return a
@@ -25,7 +26,11 @@ func (c *cluster) giveKey(t *testing.T, pod string) (a *wire.Allocation) {
 
 func (c *cluster) passKey(t *testing.T, from *wire.Allocation, to string) *wire.Allocation {
 	t.Helper()
-	require.NoError(t, c.client.Release(t.Context(), client.ReleaseOptions{Namespace: from.Namespace, Pod: from.Pod, Fence: from.Fence}))
+	require.NoError(t, c.client.Release(t.Context(), client.ReleaseOptions{
+		Namespace: from.Namespace,
+		Pod:       from.Pod,
+		Fence:     from.Fence,
+	}))
 	a := c.giveKey(t, to)
 	require.Equal(t, from.Keys[0], a.Keys[0])
 	return a

@@ -49,7 +49,8 @@ func TestGiveYourTeamsKubeconfigs(t *testing.T) {
 	}
 	require.Regexp(t, "^[0-9a-f]{64}\n?$", readFile(t, in.operator.home, "kek.txt"))
 	for _, what := range []string{"get nodes", "list pods --all-namespaces", "get pods --namespace keysteward"} {
-		in.operator.fails(in.operator.start("kubectl auth can-i --as system:serviceaccount:keysteward:keysteward "+what), "no\n")
+		in.operator.fails(
+			in.operator.start("kubectl auth can-i --as system:serviceaccount:keysteward:keysteward "+what), "no\n")
 	}
 	nina := in.firstKubectl("dev-nina")
 	nina.fails(nina.start(getPods+" --namespace keysteward"), "Forbidden")
@@ -61,7 +62,8 @@ func TestGiveYourTeamsKubeconfigs(t *testing.T) {
 	admin.open("/ui/clouds")
 	admin.sees("shop/web")
 
-	leader := regexp.MustCompile(`keysteward-\d`).FindString(in.run("keysteward cluster status -o json | jq -r .leader"))
+	leader := regexp.MustCompile(`keysteward-\d`).
+		FindString(in.run("keysteward cluster status -o json | jq -r .leader"))
 	in.machine.kill(leader)
 	in.updateEndpoints()
 	in.firstKubectl("dev-omar")
@@ -121,14 +123,18 @@ func newInstallation(t *testing.T) *installation {
 	in := &installation{t: t, public: porttest.Reserve(t), nginx: porttest.Reserve(t), issuer: porttest.Reserve(t)}
 	home := t.TempDir()
 	in.company = &company{
-		url: fmt.Sprint("https://localhost:", in.public.Port()), caFile: writePublicCertificate(t, home), providerDir: t.TempDir(),
+		url:         fmt.Sprint("https://localhost:", in.public.Port()),
+		caFile:      writePublicCertificate(t, home),
+		providerDir: t.TempDir(),
 	}
 	issuer := "https://" + in.issuer.String()
 	in.provider = in.company.startProvider(t, issuer, madeUpSecret)
 	kubernetes := kubetest.Start(t, kubetest.WithSigner())
 	in.machine = newFakeKubelet(t, kubernetes, in.company.caFile)
 
-	path := []string{filepath.Dir(programs.Path(t, "keysteward")), filepath.Dir(programs.Path(t, "helm")), os.Getenv("PATH")}
+	path := []string{
+		filepath.Dir(programs.Path(t, "keysteward")), filepath.Dir(programs.Path(t, "helm")), os.Getenv("PATH"),
+	}
 	programs.Path(t, "kubectl") // It is beside helm.
 	in.operator = &laptop{tab: &tab{T: t}, home: home, env: []string{
 		"HOME=" + home, "PATH=" + strings.Join(path, ":"), "KUBECONFIG=" + filepath.Join(home, ".kube/config"),
@@ -150,7 +156,12 @@ func writePublicCertificate(t *testing.T, dir string) (caFile string) {
 	t.Helper()
 	authority, _, err := pki.NewAuthority("Public", nil, time.Now(), time.Hour)
 	require.NoError(t, err)
-	request := pki.Request{Name: "localhost", Hosts: []string{"localhost", "127.0.0.1"}, Server: true, Lifetime: time.Hour}
+	request := pki.Request{
+		Name:     "localhost",
+		Hosts:    []string{"localhost", "127.0.0.1"},
+		Server:   true,
+		Lifetime: time.Hour,
+	}
 	pair, err := authority.Issue(request, time.Now())
 	require.NoError(t, err)
 	writeFile(t, dir, "tls.crt", string(pair.Certificate))
@@ -215,7 +226,8 @@ func (in *installation) run(command string) string { return in.operator.succeeds
 func (in *installation) firstKubectl(account string) *laptop {
 	l := newLaptop(in.t, in.company)
 	// Without a context, kubectl would fall back to its default address.
-	l.env = append(l.env, "KUBECONFIG="+filepath.Join(l.home, ".kube/config"), "KUBERNETES_MASTER="+in.machine.admin.Host)
+	l.env = append(l.env, "KUBECONFIG="+filepath.Join(l.home, ".kube/config"),
+		"KUBERNETES_MASTER="+in.machine.admin.Host)
 	var out string
 	for _, command := range indentedLines(in.t, kubeconfigsPage, "6. ") {
 		wait := sync.OnceValues(l.start(strings.ReplaceAll(command, addressOnPage, in.company.url)))
@@ -236,13 +248,15 @@ func (in *installation) startBucket() {
 	home := in.operator.home
 	address := porttest.Reserve(in.t).String()
 	in.run("mkdir -p bucket/data/backups bucket/meta")
-	server := exec.CommandContext(in.t.Context(), programs.Path(in.t, "versitygw"), "--access", madeUpSecret, "--secret", madeUpSecret,
+	server := exec.CommandContext(in.t.Context(), programs.Path(in.t, "versitygw"),
+		"--access", madeUpSecret, "--secret", madeUpSecret,
 		"--port", address, "--cert", filepath.Join(home, "tls.crt"), "--key", filepath.Join(home, "tls.key"),
 		"posix", "--sidecar", filepath.Join(home, "bucket/meta"), filepath.Join(home, "bucket/data"))
 	require.NoError(in.t, server.Start())
 	in.t.Cleanup(func() { _ = server.Wait() })
 	awaitListener(in.t, address)
-	writeFile(in.t, home, "s3/credentials", fmt.Sprintf("[default]\naws_access_key_id = %s\naws_secret_access_key = %[1]s\n", madeUpSecret))
+	writeFile(in.t, home, "s3/credentials",
+		fmt.Sprintf("[default]\naws_access_key_id = %s\naws_secret_access_key = %[1]s\n", madeUpSecret))
 	in.editValues("# backups:", "backups:")
 	in.editValues("BUCKET/PREFIX", "backups/keysteward")
 	in.editValues("REGION", fmt.Sprintf("us-east-1, endpoint: %q, pathStyle: true", "https://"+address))

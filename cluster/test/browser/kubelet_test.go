@@ -132,7 +132,12 @@ func (m *fakeKubelet) rollOut() {
 	}
 	n := *m.set.Spec.Replicas
 	m.set.Status = appsv1.StatefulSetStatus{
-		ObservedGeneration: m.set.Generation, Replicas: n, ReadyReplicas: n, AvailableReplicas: n, CurrentReplicas: n, UpdatedReplicas: n,
+		ObservedGeneration: m.set.Generation,
+		Replicas:           n,
+		ReadyReplicas:      n,
+		AvailableReplicas:  n,
+		CurrentReplicas:    n,
+		UpdatedReplicas:    n,
 	}
 	m.set.ResourceVersion = ""
 	_, err := sets.UpdateStatus(m.t.Context(), m.set, metav1.UpdateOptions{})
@@ -165,7 +170,8 @@ func (m *fakeKubelet) awaitReady(pod string) {
 	roots := x509.NewCertPool()
 	require.True(m.t, roots.AppendCertsFromPEM([]byte(m.secret("keysteward-api-tls")["ca.crt"])))
 	probe := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{
-		TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: release, MinVersion: tls.VersionTLS13}, DisableKeepAlives: true,
+		TLSClientConfig:   &tls.Config{RootCAs: roots, ServerName: release, MinVersion: tls.VersionTLS13},
+		DisableKeepAlives: true,
 	}}
 	path := m.set.Spec.Template.Spec.Containers[0].ReadinessProbe.HTTPGet.Path
 	require.Eventually(m.t, func() bool {
@@ -195,7 +201,9 @@ func (m *fakeKubelet) variables(pod string, c *corev1.Container) map[string]stri
 	server, err := url.Parse(m.admin.Host)
 	require.NoError(m.t, err)
 	variables := map[string]string{
-		"KUBERNETES_SERVICE_HOST": server.Hostname(), "KUBERNETES_SERVICE_PORT": server.Port(), "SSL_CERT_FILE": m.publicCAs,
+		"KUBERNETES_SERVICE_HOST": server.Hostname(),
+		"KUBERNETES_SERVICE_PORT": server.Port(),
+		"SSL_CERT_FILE":           m.publicCAs,
 	}
 	for _, from := range c.EnvFrom {
 		maps.Copy(variables, m.configMap(from.ConfigMapRef.Name))

@@ -24,7 +24,9 @@ func (m *fakeKubelet) writeFiles(spec *corev1.PodSpec) (root string) {
 	writeFile(m.t, root, "hosts", strings.Join(hosts, ""))
 	writeFile(m.t, root, "nsswitch.conf", "hosts: files\n")
 
-	folders := map[string]map[string]string{"/var/run/secrets/kubernetes.io/serviceaccount": m.account(spec.ServiceAccountName)}
+	folders := map[string]map[string]string{
+		"/var/run/secrets/kubernetes.io/serviceaccount": m.account(spec.ServiceAccountName),
+	}
 	for _, mount := range spec.Containers[0].VolumeMounts {
 		if i := slices.IndexFunc(spec.Volumes, func(v corev1.Volume) bool { return v.Name == mount.Name }); i >= 0 {
 			folders[mount.MountPath] = m.volume(&spec.Volumes[i])
@@ -39,8 +41,8 @@ func (m *fakeKubelet) writeFiles(spec *corev1.PodSpec) (root string) {
 }
 
 func (m *fakeKubelet) account(name string) map[string]string {
-	request, err := m.api.CoreV1().ServiceAccounts(release).CreateToken(m.t.Context(), name, &authentication.TokenRequest{},
-		metav1.CreateOptions{})
+	request, err := m.api.CoreV1().ServiceAccounts(release).CreateToken(m.t.Context(), name,
+		&authentication.TokenRequest{}, metav1.CreateOptions{})
 	require.NoError(m.t, err)
 	return map[string]string{"token": request.Status.Token, "namespace": release, "ca.crt": string(m.admin.CAData)}
 }

@@ -31,8 +31,10 @@ func (m *fakeKubelet) registerNode() {
 	_, err := m.api.CoreV1().Nodes().Create(m.t.Context(), &corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: nodeName},
 		Status: corev1.NodeStatus{
-			Addresses:       []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: address.Addr().String()}},
-			DaemonEndpoints: corev1.NodeDaemonEndpoints{KubeletEndpoint: corev1.DaemonEndpoint{Port: int32(address.Port())}},
+			Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: address.Addr().String()}},
+			DaemonEndpoints: corev1.NodeDaemonEndpoints{
+				KubeletEndpoint: corev1.DaemonEndpoint{Port: int32(address.Port())},
+			},
 		},
 	}, metav1.CreateOptions{})
 	require.NoError(m.t, err)
@@ -42,7 +44,11 @@ func (m *fakeKubelet) registerNode() {
 func (m *fakeKubelet) createPod(name string) {
 	_, err := m.api.CoreV1().Pods(release).Create(m.t.Context(), &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
-		Spec:       corev1.PodSpec{NodeName: nodeName, ServiceAccountName: release, Containers: []corev1.Container{{Name: "c", Image: "none"}}},
+		Spec: corev1.PodSpec{
+			NodeName:           nodeName,
+			ServiceAccountName: release,
+			Containers:         []corev1.Container{{Name: "c", Image: "none"}},
+		},
 	}, metav1.CreateOptions{})
 	require.NoError(m.t, err)
 }
@@ -52,12 +58,13 @@ func (m *fakeKubelet) forwardPort(w http.ResponseWriter, r *http.Request) {
 	if _, err := httpstream.Handshake(r, w, []string{portforward.PortForwardProtocolV1Name}); err != nil || !found {
 		return
 	}
-	tunnel := spdy.NewResponseUpgrader().UpgradeResponse(w, r, func(stream httpstream.Stream, replied <-chan struct{}) error {
-		if stream.Headers().Get(corev1.StreamType) == corev1.StreamTypeData {
-			go forwardStream(stream, replied, net.JoinHostPort(address, stream.Headers().Get(corev1.PortHeader)))
-		}
-		return nil
-	})
+	tunnel := spdy.NewResponseUpgrader().UpgradeResponse(w, r,
+		func(stream httpstream.Stream, replied <-chan struct{}) error {
+			if stream.Headers().Get(corev1.StreamType) == corev1.StreamTypeData {
+				go forwardStream(stream, replied, net.JoinHostPort(address, stream.Headers().Get(corev1.PortHeader)))
+			}
+			return nil
+		})
 	if tunnel != nil {
 		<-tunnel.CloseChan()
 		_ = tunnel.Close()

@@ -37,11 +37,16 @@ func newLaptop(t *testing.T, c *company) *laptop {
 	t.Helper()
 	l := &laptop{tab: newTab(t, c.url), home: t.TempDir()}
 	l.offline.Store(true) // The provider's pages ask for a font from the internet.
-	l.must(chromedp.Call(l.ctx, security.SetIgnoreCertificateErrors, security.SetIgnoreCertificateErrorsParams{Ignore: true}))
+	l.must(chromedp.Call(l.ctx, security.SetIgnoreCertificateErrors,
+		security.SetIgnoreCertificateErrorsParams{Ignore: true}))
 	opener := filepath.Join(l.home, "open")
 	require.NoError(t, os.WriteFile(opener, []byte(`echo "$1" >>"$HOME/addresses"`), 0o600))
-	path := []string{filepath.Dir(programs.Path(t, "keysteward")), filepath.Dir(programs.Path(t, "kubectl")), os.Getenv("PATH")}
-	l.env = []string{"HOME=" + l.home, "BROWSER=sh " + opener, "PATH=" + strings.Join(path, ":"), "SSL_CERT_FILE=" + c.caFile}
+	path := []string{
+		filepath.Dir(programs.Path(t, "keysteward")), filepath.Dir(programs.Path(t, "kubectl")), os.Getenv("PATH"),
+	}
+	l.env = []string{
+		"HOME=" + l.home, "BROWSER=sh " + opener, "PATH=" + strings.Join(path, ":"), "SSL_CERT_FILE=" + c.caFile,
+	}
 	return l
 }
 
@@ -90,7 +95,8 @@ func (l *laptop) addresses() []string {
 
 func (l *laptop) openNextAddress() {
 	l.Helper()
-	require.Eventually(l, func() bool { return len(l.addresses()) > l.opened }, Patience, 20*time.Millisecond, "no browser opens")
+	require.Eventually(l, func() bool { return len(l.addresses()) > l.opened }, Patience,
+		20*time.Millisecond, "no browser opens")
 	l.value(fmt.Sprintf("location.href = %q", l.addresses()[l.opened]))
 	l.opened++
 }

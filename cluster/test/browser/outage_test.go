@@ -22,8 +22,15 @@ func TestHeadlinesOfAHealthyClusterAndOfADeadNode(t *testing.T) {
 	b.signIn(f.token("admin"))
 	b.offline.Store(true)
 	healthy := map[string]string{
-		"overview": "All is well", "assignments": "Assignments", "pools": "Pools", "deposits": "Deposits", "clouds": "Logical clouds",
-		"cluster": "ks-0 leads", "activity": "Activity", "key": "Key 0x", "pod": "Pod core/lighthouse-0",
+		"overview":    "All is well",
+		"assignments": "Assignments",
+		"pools":       "Pools",
+		"deposits":    "Deposits",
+		"clouds":      "Logical clouds",
+		"cluster":     "ks-0 leads",
+		"activity":    "Activity",
+		"key":         "Key 0x",
+		"pod":         "Pod core/lighthouse-0",
 	}
 	all := b.allViews()
 	require.Len(t, all, len(healthy))

@@ -55,19 +55,23 @@ func TestAliceGetsHerOwnKubeconfigs(t *testing.T) {
 
 	l.succeeds(l.start(getPods + " --context alice@eu/shop/wiki"))
 	l.fails(l.start(getPods+" --namespace payroll"), "Forbidden")
-	l.fails(l.start("keysteward kubeconfig get shop/payroll"), "alice@example.org is not a user of logical cloud shop/payroll")
-	require.NotRegexp(t, "(?i)token|client-key|kss_", l.succeeds(l.start("sed /certificate-authority-data/d .kube/config")))
+	l.fails(l.start("keysteward kubeconfig get shop/payroll"),
+		"alice@example.org is not a user of logical cloud shop/payroll")
+	require.NotRegexp(t, "(?i)token|client-key|kss_",
+		l.succeeds(l.start("sed /certificate-authority-data/d .kube/config")))
 	l.open("/")
 	l.sees("Your clouds", "shop/wiki", "keysteward login --sso --server "+c.url)
 	require.NotContains(t, l.text(), "payroll")
 	l.sees("Ready", "list on pods", "Download keysteward")
 	shown := l.value(`[...document.querySelectorAll(".mine .copy")].map(e => e.textContent).join(" ")`)
-	require.Equal(t, strings.Fields(shown), strings.Fields(l.succeeds(l.start(getContexts))), "the page shows what --merge writes")
+	require.Equal(t, strings.Fields(shown), strings.Fields(l.succeeds(l.start(getContexts))),
+		"the page shows what --merge writes")
 	l.check("my-clouds")
 	l.screen(375, "dark")
 	l.check("my-clouds-phone-dark")
 
-	plugin := "keysteward credential --ref shop/web/eu --user alice --sso-context 127.0.0.1 --cache-for 1ms --server " + c.url
+	plugin := "keysteward credential --ref shop/web/eu --user alice --sso-context 127.0.0.1 --cache-for 1ms --server " +
+		c.url
 	_, before := l.secrets()
 	l.succeeds(l.start(plugin))
 	_, after := l.secrets()
@@ -117,7 +121,8 @@ func signInAgain(l *laptop) {
 
 	var commands []func() (string, error)
 	for range 5 {
-		commands = append(commands, l.start(onTerminal(getPods)), l.start(onTerminal(getPods+" --context alice@eu/shop/wiki")))
+		commands = append(commands, l.start(onTerminal(getPods)),
+			l.start(onTerminal(getPods+" --context alice@eu/shop/wiki")))
 	}
 	l.openNextAddress()
 	l.confirm()
@@ -164,7 +169,8 @@ func TestOnlyAValidAccountHasAccess(t *testing.T) {
 	mallory.check("sign-in-refused")
 	mallory.click("Return to the terminal")
 	mallory.fails(refused, "Your account with the subject mallory is suspended in this cluster. Ask the platform team.")
-	c.apply(t, "api", "users: [ci, web, bob, eve, mallory], identities: {web: {group: team-web}, mallory: {subject: mallory}}")
+	c.apply(t, "api",
+		"users: [ci, web, bob, eve, mallory], identities: {web: {group: team-web}, mallory: {subject: mallory}}")
 	mallory.signIn(c.AdminToken)
 	mallory.open("/ui/clouds")
 	mallory.sees("ci, web (group team-web), bob and 2 more", "Suspended people")
@@ -182,7 +188,8 @@ func TestOnlyAValidAccountHasAccess(t *testing.T) {
 	nina.openNextAddress()
 	nina.confirm()
 	nina.succeeds(again)
-	nina.fails(nina.start("keysteward kubeconfig get shop/team"), "dev-nina@example.org is not a user of logical cloud shop/team")
+	nina.fails(nina.start("keysteward kubeconfig get shop/team"),
+		"dev-nina@example.org is not a user of logical cloud shop/team")
 	l.open("/v1/session/oidc")
 	l.open("/")
 	l.sees("Continue with company account")

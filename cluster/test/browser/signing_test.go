@@ -24,7 +24,10 @@ func chainSummary(now time.Time) *beacon.Summary {
 	working := beacon.Holder{Namespace: "core", Pod: "files-0"}
 	s := &beacon.Summary{
 		Epoch: 41_230, Ended: now,
-		Pools: []beacon.Group{{Holder: beacon.Holder{Pool: "default"}, Counts: beacon.Counts{Attested: 4, MissedAttestations: 4}}},
+		Pools: []beacon.Group{{
+			Holder: beacon.Holder{Pool: "default"},
+			Counts: beacon.Counts{Attested: 4, MissedAttestations: 4},
+		}},
 		Pods: []beacon.Group{
 			{Holder: stopped, Counts: beacon.Counts{MissedAttestations: 4}, Failing: 4, Why: beacon.WhyNotSigned},
 			{Holder: working, Counts: beacon.Counts{Attested: 4}},
@@ -49,7 +52,9 @@ func TestMissedDutiesAndPauses(t *testing.T) {
 	}
 	reports := overview.NewReports(func() overview.Report { return report }, http.DefaultTransport)
 	f := newFixture(t, func(c *api.Config) { c.Overview.Reports = reports })
-	go reports.Run(t.Context(), func() node.Status { return node.Status{NodeID: "ks-0", Peers: []node.Peer{{ID: "ks-0"}}} })
+	go reports.Run(t.Context(), func() node.Status {
+		return node.Status{NodeID: "ks-0", Peers: []node.Peer{{ID: "ks-0"}}}
+	})
 	f.assign("core", "files-0", "kube-1", 4)
 	f.assign("core", "earlier", "kube-1", 4)
 	f.Must(fsmpb.NewCommand(&fsmpb.Release{
@@ -87,11 +92,17 @@ func TestMissedDutiesAndPauses(t *testing.T) {
 		Keys: []*fsmpb.ImportedKey{{Pubkey: imported, Sealed: []byte("secret")}},
 	}))
 	f.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
-		Pubkey: imported, Fence: f.View().Key(imported).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR}, CheckChain: true,
+		Pubkey:     imported,
+		Fence:      f.View().Key(imported).GetFence(),
+		Proof:      &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
+		CheckChain: true,
 	}))
 	found := &fsmpb.ObserveActivity{Epoch: 41_230}
 	for _, key := range [][]byte{imported, pubkey(4)} {
-		found.Active = append(found.Active, &fsmpb.ObserveActivity_Finding{Pubkey: key, ProvenWallMs: f.View().Key(key).GetProvenWallMs()})
+		found.Active = append(found.Active, &fsmpb.ObserveActivity_Finding{
+			Pubkey:       key,
+			ProvenWallMs: f.View().Key(key).GetProvenWallMs(),
+		})
 	}
 	f.Must(fsmpb.NewCommand(found))
 	b.open("/assignments?by=key")

@@ -66,7 +66,8 @@ func newTab(t *testing.T, server string) *tab {
 		stop()
 		listener.Wait()
 	})
-	b.must(chromedp.Call(ctx, emulation.SetFocusEmulationEnabled, emulation.SetFocusEmulationEnabledParams{Enabled: true}))
+	b.must(chromedp.Call(ctx, emulation.SetFocusEmulationEnabled,
+		emulation.SetFocusEmulationEnabledParams{Enabled: true}))
 	b.screen(1440, "light")
 	return b
 }
@@ -79,7 +80,10 @@ func (b *tab) must(_ any, err error) {
 func (b *tab) screen(width int64, scheme string) {
 	b.must(Run(b.ctx, chromedp.EmulateViewport(width, 800)))
 	b.must(chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
-		Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}, {Name: "prefers-reduced-motion", Value: "reduce"}},
+		Features: []*emulation.MediaFeature{
+			{Name: "prefers-color-scheme", Value: scheme},
+			{Name: "prefers-reduced-motion", Value: "reduce"},
+		},
 	}))
 }
 
@@ -128,7 +132,8 @@ func (b *tab) clickOn(control string) {
 	b.Helper()
 	b.await(control)
 	at, err := Evaluate[[]float64](b.ctx,
-		`(e => { e.scrollIntoView({block: "nearest"}); const r = e.getClientRects()[0]; return [r.x + r.width/2, r.y + r.height/2] })(`+control+
+		`(e => { e.scrollIntoView({block: "nearest"}); const r = e.getClientRects()[0]; `+
+			`return [r.x + r.width/2, r.y + r.height/2] })(`+control+
 			`)`)
 	require.NoError(b, err)
 	b.must(Run(b.ctx, chromedp.MouseClickXY(at[0], at[1])))
@@ -191,7 +196,8 @@ func (b *tab) checkViews(situation string, texts map[string][]string) {
 // hasHeadline waits until the first visible headline begins with the text.
 func (b *tab) hasHeadline(text string) {
 	b.Helper()
-	b.await(fmt.Sprintf(`[...document.querySelectorAll("h1")].find(h => h.checkVisibility()).innerText.startsWith(%q)`, text))
+	b.await(fmt.Sprintf(`[...document.querySelectorAll("h1")].find(h => h.checkVisibility()).innerText.startsWith(%q)`,
+		text))
 }
 
 // checkOutage checks a view wide and narrow. An outage looks alike in all views, so axe-core checks

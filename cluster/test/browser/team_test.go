@@ -45,7 +45,8 @@ func TestTeamNeedsNoOperator(t *testing.T) {
 	require.Contains(t, l.succeeds(again), "shop/web")
 	l.succeeds(l.start("keysteward kubeconfig get --merge"))
 	require.Contains(t, l.succeeds(l.start(getPods)), "No resources found in web namespace")
-	require.Contains(t, l.succeeds(l.start("kubectl --kubeconfig .kube/config auth whoami")), "web.dev-nina-at-example.org.")
+	require.Contains(t, l.succeeds(l.start("kubectl --kubeconfig .kube/config auth whoami")),
+		"web.dev-nina-at-example.org.")
 
 	members := c.joinAcrossAKilledLeader(t, 300)
 	l.succeeds(l.start(getPods))
@@ -65,7 +66,8 @@ func TestTeamNeedsNoOperator(t *testing.T) {
 	l.openNextAddress()
 	l.confirm()
 	l.succeeds(again)
-	l.succeeds(l.start("keysteward credential --ref shop/web/eu --user web --sso-context 127.0.0.1 --cache-for 1ms --server " + c.url))
+	l.succeeds(l.start(
+		"keysteward credential --ref shop/web/eu --user web --sso-context 127.0.0.1 --cache-for 1ms --server " + c.url))
 	l.succeeds(l.start(getPods))
 }
 
@@ -112,7 +114,9 @@ func (c *company) plainBrowser(t *testing.T) *http.Client {
 	t.Helper()
 	authority, err := os.ReadFile(c.caFile)
 	require.NoError(t, err)
-	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}}
+	transport := &http.Transport{
+		TLSClientConfig: &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12},
+	}
 	require.True(t, transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(authority))
 	t.Cleanup(transport.CloseIdleConnections)
 	jar, err := cookiejar.New(nil)
@@ -126,16 +130,18 @@ func (c *company) join(ctx context.Context, browser *http.Client, name string) (
 	var last error
 	var text []byte
 	signedIn := false
-	err := wait.PollUntilContextTimeout(ctx, 500*time.Millisecond, 2*Patience, true, func(ctx context.Context) (bool, error) {
-		if !signedIn {
-			last = c.signInPlainly(ctx, browser, name)
-			signedIn = last == nil
-		}
-		if signedIn {
-			text, _, last = fetch(ctx, browser, c.url+"/v2/projects/shop/logical-clouds/web/cluster-references/eu/kubeconfig", nil)
-		}
-		return last == nil, nil
-	})
+	err := wait.PollUntilContextTimeout(ctx, 500*time.Millisecond, 2*Patience, true,
+		func(ctx context.Context) (bool, error) {
+			if !signedIn {
+				last = c.signInPlainly(ctx, browser, name)
+				signedIn = last == nil
+			}
+			if signedIn {
+				text, _, last = fetch(ctx, browser,
+					c.url+"/v2/projects/shop/logical-clouds/web/cluster-references/eu/kubeconfig", nil)
+			}
+			return last == nil, nil
+		})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, errors.Join(err, last))
 	}
@@ -167,7 +173,9 @@ func (c *company) signInPlainly(ctx context.Context, browser *http.Client, name 
 
 // fetch posts the form if there is one. It returns the answer and its address, or an error unless
 // the status is 200.
-func fetch(ctx context.Context, browser *http.Client, address string, form url.Values) (body []byte, at string, err error) {
+func fetch(
+	ctx context.Context, browser *http.Client, address string, form url.Values,
+) (body []byte, at string, err error) {
 	method := http.MethodGet
 	if form != nil {
 		method = http.MethodPost

@@ -51,10 +51,12 @@ func TestViews(t *testing.T) {
 	b.open("/ui/deposits")
 	b.await(`document.querySelectorAll("#final + tbody .step time").length === 5`)
 	b.open("/ui/clouds")
-	require.Contains(t, b.value(`fetch(document.querySelector(".n [download]").href).then(r => r.text())`), "client-key-data")
+	require.Contains(t, b.value(`fetch(document.querySelector(".n [download]").href).then(r => r.text())`),
+		"client-key-data")
 	for _, width := range []int64{375, 820, 1280} {
 		b.screen(width, "light")
-		b.await(`[...document.querySelectorAll("#clouds a, nav a")].every(a => a.getBoundingClientRect().right <= innerWidth)`)
+		b.await(`[...document.querySelectorAll("#clouds a, ` +
+			`nav a")].every(a => a.getBoundingClientRect().right <= innerWidth)`)
 		b.check(fmt.Sprint("clouds-", width))
 	}
 	b.click("Request again")
@@ -63,7 +65,9 @@ func TestViews(t *testing.T) {
 
 	b.signIn(f.token("viewer"))
 	b.screen(375, "dark")
-	b.must(chromedp.Call(b.ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: zoneAfterMidnight()}))
+	b.must(chromedp.Call(b.ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{
+		TimezoneID: zoneAfterMidnight(),
+	}))
 	b.checkViews("viewer-phone-dark", nil)
 	b.open("/assignments?open=staging/teku-0")
 	b.sees("Quarantined until", markup)
@@ -76,7 +80,9 @@ func TestViews(t *testing.T) {
 func TestFindAndReleaseWithKeyboard(t *testing.T) {
 	t.Parallel()
 	f, b := withData(t, "operator")
-	b.must(chromedp.Call(b.ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: "Asia/Kolkata"}))
+	b.must(chromedp.Call(b.ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{
+		TimezoneID: "Asia/Kolkata",
+	}))
 	b.click("the-operator")
 	b.press("\tD" + kb.Escape)
 	b.open("/assignments")
@@ -94,7 +100,8 @@ func TestFindAndReleaseWithKeyboard(t *testing.T) {
 	b.press("200005")
 	b.await(hasKey + ` && !document.body.innerText.includes("lighthouse-0")`)
 	require.Equal(t, "1200005", b.value(`document.activeElement.value`))
-	b.await(`(new MutationObserver(() => window.copied = true).observe(document.querySelector("#announce"), {childList: true}), true)`)
+	b.await(`(new MutationObserver(() => window.copied ` +
+		`= true).observe(document.querySelector("#announce"), {childList: true}), true)`)
 	b.clickOn(`document.querySelector("#pods .pubkey .copy")`)
 	b.await("window.copied")
 	b.press("/" + kb.Backspace)
@@ -126,9 +133,14 @@ func TestRowsStayWhileTheyAreRead(t *testing.T) {
 	b.clickOn(`document.querySelector("[aria-label='Keys of lighthouse-0']")`)
 	b.sees("has the keys as files")
 	f.request("core", "also-new", 1)
-	f.observe("core", "lighthouse-0", &fsmpb.PodObservation{Kind: fsmpb.PodObservation_KIND_GONE, Code: "force-deleted", Detail: markup})
+	f.observe("core", "lighthouse-0", &fsmpb.PodObservation{
+		Kind:   fsmpb.PodObservation_KIND_GONE,
+		Code:   "force-deleted",
+		Detail: markup,
+	})
 	b.sees("Show 1 new", "Reason: force-deleted, "+markup)
-	b.await(`!document.getElementById("pod-core/also-new") && document.activeElement.matches(".open:hover") && !document.images.length`)
+	b.await(`!document.getElementById("pod-core/also-new") ` +
+		`&& document.activeElement.matches(".open:hover") && !document.images.length`)
 	b.check("held-rows")
 	b.click("Show 1 new")
 	b.await(`document.getElementById("pod-core/also-new")`)
@@ -137,7 +149,8 @@ func TestRowsStayWhileTheyAreRead(t *testing.T) {
 func TestWithoutJavaScript(t *testing.T) {
 	t.Parallel()
 	f, b := withData(t, "operator")
-	b.must(chromedp.Call(b.ctx, emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: true}))
+	b.must(chromedp.Call(b.ctx, emulation.SetScriptExecutionDisabled,
+		emulation.SetScriptExecutionDisabledParams{Value: true}))
 	b.click("Assignments")
 	b.sees("Download CSV", " UTC")
 	b.click("lighthouse-0")
@@ -157,9 +170,14 @@ func TestHundredThousandKeys(t *testing.T) {
 	}
 	b := newTab(t, f.url)
 	b.signIn(f.token("operator"))
-	b.checkViews("large", map[string][]string{"overview": {"100,000"}, "assignments": {"50 of 2,000 pods"}, "deposits": {"validator-1999"}})
+	b.checkViews("large", map[string][]string{
+		"overview":    {"100,000"},
+		"assignments": {"50 of 2,000 pods"},
+		"deposits":    {"validator-1999"},
+	})
 	b.open(fmt.Sprint("/assignments?by=key&q=", firstValidator+99_999))
 	b.sees("team-19/validator-1999")
 	b.check("large-key")
-	require.Equal(t, "100001", b.value(`fetch("/assignments.csv").then(r => r.text()).then(t => String(t.trim().split("\n").length))`))
+	require.Equal(t, "100001",
+		b.value(`fetch("/assignments.csv").then(r => r.text()).then(t => String(t.trim().split("\n").length))`))
 }

@@ -60,10 +60,13 @@ func (r *dutyRecord) addAlarms(list wire.Attention, at time.Time) {
 func (r *dutyRecord) falseAlarms() (found []string) {
 	for _, a := range r.alarms {
 		before := span{a.at.Add(-alarmEcho), a.at}
-		caused := slices.ContainsFunc(r.impairments, func(i impairment) bool { return i.overlap(before) >= 0 && alarmCauses[a.Code](i.kind) })
+		caused := slices.ContainsFunc(r.impairments, func(i impairment) bool {
+			return i.overlap(before) >= 0 && alarmCauses[a.Code](i.kind)
+		})
 		busy := r.stalls.stalledIn(before) >= alarmEcho*busyPercent/100
 		if !caused && !busy {
-			found = append(found, fmt.Sprintf("false alarm %s at %s: %s", a.Code, a.at.UTC().Format(clockFormat), a.Title))
+			found = append(found, fmt.Sprintf("false alarm %s at %s: %s",
+				a.Code, a.at.UTC().Format(clockFormat), a.Title))
 		}
 	}
 	return limitViolations(found)

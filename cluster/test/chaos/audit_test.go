@@ -15,7 +15,9 @@ func consistentState() nodeState {
 			{Pubkey: "k", State: wire.KeyStateHeld, Fence: 4, Holder: wire.Pod{Pod: "p", PodUID: "u"}},
 			{Pubkey: "l", State: wire.KeyStateFree, Fence: 2},
 		},
-		Allocations: []wire.Allocation{{Pod: "p", PodUID: "u", Fence: 4, State: wire.AllocationStateHeld, Keys: []string{"k"}}},
+		Allocations: []wire.Allocation{
+			{Pod: "p", PodUID: "u", Fence: 4, State: wire.AllocationStateHeld, Keys: []string{"k"}},
+		},
 	}
 }
 

@@ -18,8 +18,11 @@ import (
 func newTestCaller(t *testing.T, first, second http.HandlerFunc) *caller {
 	t.Helper()
 	c := &caller{
-		apiClient: apiClient{token: "secret", http: newHTTPClient(nil)}, id: 1, rec: history.NewRecorder(), seen: &observations{},
-		pids: func(i int) int { return 100 + i },
+		apiClient: apiClient{token: "secret", http: newHTTPClient(nil)},
+		id:        1,
+		rec:       history.NewRecorder(),
+		seen:      &observations{},
+		pids:      func(i int) int { return 100 + i },
 	}
 	for _, h := range []http.HandlerFunc{first, second} {
 		s := httptest.NewServer(h)
@@ -47,13 +50,17 @@ func TestOutcomes(t *testing.T) {
 		outcome history.Outcome
 		reason  string
 	}{
-		"done":      {granted, history.Done, ""},
-		"pending":   {func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusAccepted) }, history.Done, ""},
+		"done": {granted, history.Done, ""},
+		"pending": {
+			func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusAccepted) }, history.Done, "",
+		},
 		"unknown":   {problem(503, "outcome-unknown"), history.Unknown, "outcome-unknown"},
 		"no leader": {problem(503, "no-leader"), history.Refused, "no-leader"},
 		"stale":     {problem(409, "stale-fence"), history.Refused, "stale-fence"},
 		"internal":  {problem(500, "internal"), history.Unknown, "internal, request "},
-		"nonsense":  {func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }, history.Unknown, "status 502"},
+		"nonsense": {func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusBadGateway)
+		}, history.Unknown, "status 502"},
 		"broken off": {func(http.ResponseWriter, *http.Request) {
 			panic(http.ErrAbortHandler)
 		}, history.Unknown, "EOF"},
@@ -112,7 +119,11 @@ func TestReads(t *testing.T) {
 		status := wire.PodStatus{Pending: wire.PendingAllocation{PodUID: "v"}}
 		if r.URL.Query().Get("consistency") == "stale" {
 			status.Allocation = wire.Allocation{
-				ClusterID: "c", PodUID: "u", Fence: 3, State: wire.AllocationStateResting, Proof: wire.Proof{Kind: wire.ProofKind("operator")},
+				ClusterID: "c",
+				PodUID:    "u",
+				Fence:     3,
+				State:     wire.AllocationStateResting,
+				Proof:     wire.Proof{Kind: wire.ProofKind("operator")},
 			}
 		}
 		_ = json.NewEncoder(w).Encode(status)

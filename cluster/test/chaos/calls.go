@@ -36,7 +36,14 @@ func (c *caller) allocate(ctx context.Context, node int, pod, uid string, keys i
 // release releases a pod's keys, optionally with operator confirmation. Fence 0 withdraws the pod's
 // request.
 func (c *caller) release(ctx context.Context, node int, pod, uid string, fence int64, confirmed bool) history.Op {
-	o := history.Op{Kind: history.Release, Pod: pod, UID: uid, Fence: fence, Confirmed: confirmed || c.remote, Begin: c.rec.Now()}
+	o := history.Op{
+		Kind:      history.Release,
+		Pod:       pod,
+		UID:       uid,
+		Fence:     fence,
+		Confirmed: confirmed || c.remote,
+		Begin:     c.rec.Now(),
+	}
 	q := url.Values{"fence": {strconv.FormatInt(fence, 10)}, "podUid": {uid}}
 	if confirmed {
 		q.Set("confirmStopped", "true")

@@ -125,7 +125,8 @@ func (c *clouds) use(ctx context.Context, name string) {
 	if err != nil {
 		return
 	}
-	text, err := c.client.AwaitKubeconfig(ctx, client.KubeconfigOptions{Project: project, Cloud: name, Reference: home, Hold: time.Second},
+	text, err := c.client.AwaitKubeconfig(ctx,
+		client.KubeconfigOptions{Project: project, Cloud: name, Reference: home, Hold: time.Second},
 		nil)
 	if err != nil {
 		return
@@ -161,12 +162,15 @@ func whoami(ctx context.Context, kubeconfig []byte) (string, error) {
 }
 
 // checkKubeconfig compares a kubeconfig with all earlier ones.
-func (c *clouds) checkKubeconfig(name string, status wire.LogicalCloudStatus, kubeconfig []byte, who string, err error) {
+func (c *clouds) checkKubeconfig(
+	name string, status wire.LogicalCloudStatus, kubeconfig []byte, who string, err error,
+) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.given++
 	wrong := func(format string, args ...any) {
-		c.found = append(c.found, fmt.Sprintf("kubeconfig of %s, generation %d: ", name, status.Generation)+fmt.Sprintf(format, args...))
+		c.found = append(c.found,
+			fmt.Sprintf("kubeconfig of %s, generation %d: ", name, status.Generation)+fmt.Sprintf(format, args...))
 	}
 	if err != nil {
 		wrong("%v", err)

@@ -51,7 +51,8 @@ func (p program) crashAll(ctx context.Context, out io.Writer, s *testCluster) (f
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		fmt.Fprintf(out, "  %2d/%d  %-76s %5.1f s  %d violations\n", i+1, len(cases), c, time.Since(began).Seconds(), len(found))
+		fmt.Fprintf(out, "  %2d/%d  %-76s %5.1f s  %d violations\n",
+			i+1, len(cases), c, time.Since(began).Seconds(), len(found))
 		if len(found) > 0 || s.referee.hasDoubts() {
 			return found, nil
 		}
@@ -108,7 +109,9 @@ func (s *testCluster) interruptDeposit(ctx, limited context.Context, c crash, d 
 	if c.heal == immediately {
 		return errors.Join(err, heal(ctx))
 	}
-	err = errors.Join(err, await.For(ctx, electionTime, errNotTransferred, func() bool { return s.anotherLeads(ctx, member) }), release())
+	err = errors.Join(err, await.For(ctx, electionTime, errNotTransferred, func() bool {
+		return s.anotherLeads(ctx, member)
+	}), release())
 	if c.heal == afterAllocation && err == nil {
 		d.asking.Wait()
 	}
@@ -116,7 +119,11 @@ func (s *testCluster) interruptDeposit(ctx, limited context.Context, c crash, d 
 }
 
 func (s *testCluster) crashFault(name string, member int) faults.Fault {
-	return map[string]func(int) faults.Fault{crashKill: s.Kill, crashPause: s.Pause, crashIsolate: s.Isolate}[name](member)
+	return map[string]func(int) faults.Fault{
+		crashKill:    s.Kill,
+		crashPause:   s.Pause,
+		crashIsolate: s.Isolate,
+	}[name](member)
 }
 
 // holdLeader lets pods request keys and returns the member that is held at the point.

@@ -16,13 +16,27 @@ import (
 // but before it sent it; a leader is paused; an isolated leader continues with a transaction that
 // is not logged. make crash runs all cases.
 var worstCrashes = []crash{
-	{point: deposits.PointLogged, fault: crashKill, heal: afterAllocation, keysBefore: []int64{1, 2}, keysDuring: []int64{1}},
 	{
-		point: deposits.PointSent, fault: crashPause, resume: afterElection, heal: afterAllocation, keysBefore: []int64{1, 2},
+		point:      deposits.PointLogged,
+		fault:      crashKill,
+		heal:       afterAllocation,
+		keysBefore: []int64{1, 2},
 		keysDuring: []int64{1},
 	},
 	{
-		point: deposits.PointSigned, fault: crashIsolate, resume: immediately, heal: afterElection, keysBefore: []int64{1, 2},
+		point:      deposits.PointSent,
+		fault:      crashPause,
+		resume:     afterElection,
+		heal:       afterAllocation,
+		keysBefore: []int64{1, 2},
+		keysDuring: []int64{1},
+	},
+	{
+		point:      deposits.PointSigned,
+		fault:      crashIsolate,
+		resume:     immediately,
+		heal:       afterElection,
+		keysBefore: []int64{1, 2},
 		keysDuring: []int64{1},
 	},
 }
@@ -40,7 +54,12 @@ func TestDepositsSurviveTheirLeaders(t *testing.T) {
 // playWorstCrashes fails the test on a violation. It returns an error if it could not judge.
 func playWorstCrashes(t *testing.T) (unjudged error) {
 	t.Helper()
-	p := program{keysteward: programs.Path(t, "keysteward-failpoints"), geth: programs.Path(t, "geth"), nodes: 3, crash: true}
+	p := program{
+		keysteward: programs.Path(t, "keysteward-failpoints"),
+		geth:       programs.Path(t, "geth"),
+		nodes:      3,
+		crash:      true,
+	}
 	s, err := startCluster(t.Context(), p, t.TempDir())
 	if err != nil {
 		return s.referee.unjudged(err)

@@ -52,8 +52,13 @@ func planCrashes(r *rand.Rand, points []failpoint.Name, faults []string) (list [
 	for _, point := range points {
 		for _, fault := range faults {
 			c := crash{
-				point: point, fault: fault, keysBefore: []int64{1, 1 + r.Int64N(2)}, keysDuring: []int64{1},
-				replaced: slices.Contains(deposits.ReplacementFailpoints(), point), resume: afterElection, heal: oneOf(afterElection, afterAllocation),
+				point:      point,
+				fault:      fault,
+				keysBefore: []int64{1, 1 + r.Int64N(2)},
+				keysDuring: []int64{1},
+				replaced:   slices.Contains(deposits.ReplacementFailpoints(), point),
+				resume:     afterElection,
+				heal:       oneOf(afterElection, afterAllocation),
 			}
 			switch fault {
 			case crashKill:

@@ -26,7 +26,8 @@ func TestEveryFaultIsTriedAtEveryPoint(t *testing.T) {
 	for _, c := range list {
 		require.NotEmpty(t, c.keysBefore)
 		require.NotEmpty(t, c.keysDuring, "a pod asks while the fault lasts")
-		require.Equal(t, c.point == deposits.PointReplacementSigned || c.point == deposits.PointReplacementLogged, c.replaced)
+		require.Equal(t, c.point == deposits.PointReplacementSigned || c.point == deposits.PointReplacementLogged,
+			c.replaced)
 		require.Contains(t, c.String(), c.fault+" at "+string(c.point))
 		seen[c.fault+" "+string(c.point)] = true
 	}
@@ -60,7 +61,9 @@ func TestMoments(t *testing.T) {
 
 func TestParseCrash(t *testing.T) {
 	t.Parallel()
-	p, err := parse([]string{"--crash", "--seed", "7", "--point", "sent", "--fault", "isolate", "--kubernetes", "script"})
+	p, err := parse([]string{
+		"--crash", "--seed", "7", "--point", "sent", "--fault", "isolate", "--kubernetes", "script",
+	})
 	require.NoError(t, err)
 	require.True(t, p.crash)
 	require.Empty(t, p.kubernetes)
@@ -101,14 +104,19 @@ func TestAuditOfAllDepositors(t *testing.T) {
 			d.all[0].got = nil
 			d.all[0].err = errors.New("no leader")
 		}, "a requested 1 keys and has none: no leader"},
-		"too few": {func(_ *nodeState, d *depositors) { d.all[1].got = d.all[1].got[:1] }, "b requested 2 keys and received [k1]"},
+		"too few": {func(_ *nodeState, d *depositors) {
+			d.all[1].got = d.all[1].got[:1]
+		}, "b requested 2 keys and received [k1]"},
 		"other keys": {
-			func(_ *nodeState, d *depositors) { d.all[0].got = []string{"k1"} }, "a requested 1 keys and received [k1], the state has [k0]",
+			func(_ *nodeState, d *depositors) { d.all[0].got = []string{"k1"} },
+			"a requested 1 keys and received [k1], the state has [k0]",
 		},
 		"keys for nobody": {func(state *nodeState, _ *depositors) {
 			state.Keys = append(state.Keys, wire.Key{Pubkey: "k3", State: wire.KeyStateHeld})
 		}, "pods requested 3 keys, but there are 4 keys"},
-		"not held": {func(state *nodeState, _ *depositors) { state.Keys[0].State = wire.KeyStateFree }, "k0 is free, not held"},
+		"not held": {
+			func(state *nodeState, _ *depositors) { state.Keys[0].State = wire.KeyStateFree }, "k0 is free, not held",
+		},
 		"two sign": {func(_ *nodeState, d *depositors) {
 			d.signing.Begin("a", "u", []string{"k0"}, 0)
 			d.signing.Begin("b", "v", []string{"k0"}, 0)

@@ -108,7 +108,8 @@ func (d *depositors) violations(state nodeState) (found []string) {
 			continue // the response may be lost
 		}
 		if !slices.Equal(one.got, held[one.name]) || int64(len(one.got)) != one.keys {
-			found = append(found, fmt.Sprintf("%s requested %d keys and received %v, the state has %v", one.name, one.keys, one.got, held[one.name]))
+			found = append(found, fmt.Sprintf("%s requested %d keys and received %v, the state has %v",
+				one.name, one.keys, one.got, held[one.name]))
 		}
 	}
 	return found

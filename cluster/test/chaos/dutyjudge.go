@@ -142,12 +142,14 @@ func (r *dutyRecord) judge() dutyVerdict {
 		r.judgeDuty(d, &v)
 	}
 	if v.judged == 0 || v.judged*leastJudged < v.asked {
-		v.doubts = append(v.doubts, fmt.Sprintf("only %d of %d duties could be judged: run for longer, or on a quieter machine",
-			v.judged, v.asked))
+		v.doubts = append(v.doubts,
+			fmt.Sprintf("only %d of %d duties could be judged: run for longer, or on a quieter machine",
+				v.judged, v.asked))
 	}
 	if len(v.excused)*mostExcused > v.asked {
-		v.doubts = append(v.doubts, fmt.Sprintf("%d of %d duties were missed while the machine stalled: run on a quieter machine",
-			len(v.excused), v.asked))
+		v.doubts = append(v.doubts,
+			fmt.Sprintf("%d of %d duties were missed while the machine stalled: run on a quieter machine",
+				len(v.excused), v.asked))
 	}
 	for _, s := range r.slowPeriods {
 		// The spell itself is one of the active faults.
@@ -157,11 +159,13 @@ func (r *dutyRecord) judge() dutyVerdict {
 		v.slowPeriods++
 		if s.leaderless > s.until.Sub(s.since)*2/3 {
 			v.violations = append(v.violations,
-				fmt.Sprintf("no leader for %s while all nodes were slow, from %s", s.leaderless.Round(time.Millisecond), s.span))
+				fmt.Sprintf("no leader for %s while all nodes were slow, from %s",
+					s.leaderless.Round(time.Millisecond), s.span))
 		}
 		if len(s.leaders) > 1+maxNewLeaders {
 			v.violations = append(v.violations,
-				fmt.Sprintf("leadership went round while all nodes were slow, from %s: %s", s.span, strings.Join(s.leaders, ", ")))
+				fmt.Sprintf("leadership went round while all nodes were slow, from %s: %s",
+					s.span, strings.Join(s.leaders, ", ")))
 		}
 	}
 	return v
@@ -221,7 +225,8 @@ func (d dutyRequest) describe(active []string, stalled time.Duration) string {
 		active = []string{"none"}
 	}
 	return fmt.Sprintf("%s: %s; last leader %s; faults: %s; machine stalled for %s; after %s the proxy answered: %s",
-		d.began.UTC().Format(clockFormat), d.name, faults.NodeName(d.leader), strings.Join(active, ", "), stalled.Round(time.Millisecond),
+		d.began.UTC().Format(clockFormat), d.name, faults.NodeName(d.leader),
+		strings.Join(active, ", "), stalled.Round(time.Millisecond),
 		d.took.Round(time.Millisecond), answer)
 }
 
@@ -229,7 +234,7 @@ func (v dutyVerdict) figures() string {
 	text := fmt.Sprintf("%d of %d duties judged, %d of them during faults; the slowest signature took %s, at %s\n"+
 		"  leadership judged in %d periods in which all nodes were slow\n"+
 		"  not judged: %d duties without a healthy majority, %d that were missed while the machine stalled",
-		v.judged, v.asked, v.duringFaults, v.slowest.took.Round(time.Millisecond), v.slowest.began.UTC().Format(clockFormat),
-		v.slowPeriods, v.noMajority, len(v.excused))
+		v.judged, v.asked, v.duringFaults, v.slowest.took.Round(time.Millisecond),
+		v.slowest.began.UTC().Format(clockFormat), v.slowPeriods, v.noMajority, len(v.excused))
 	return strings.Join(append([]string{text}, limitViolations(v.excused)...), "\n    ")
 }

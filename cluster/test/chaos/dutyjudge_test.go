@@ -25,7 +25,11 @@ func during(since, until float64, members ...int) impairment {
 
 // quietRecord has nine signed duties, long before all faults.
 func quietRecord(nodes int) *dutyRecord {
-	return &dutyRecord{nodes: nodes, stalls: &stallMonitor{}, duties: slices.Repeat([]dutyRequest{{began: second(0), took: time.Millisecond}}, 9)}
+	return &dutyRecord{
+		nodes:  nodes,
+		stalls: &stallMonitor{},
+		duties: slices.Repeat([]dutyRequest{{began: second(0), took: time.Millisecond}}, 9),
+	}
 }
 
 func TestWhichMissedDutiesAreViolations(t *testing.T) {
@@ -36,18 +40,46 @@ func TestWhichMissedDutiesAreViolations(t *testing.T) {
 		stalls                          []span
 		violations, noMajority, excused int
 	}{
-		"no fault":                        {nodes: 3, violations: 1},
-		"a fault begins in the window":    {nodes: 3, faults: []impairment{during(11, 20, 0)}, violations: 1},
-		"two faults of one member":        {nodes: 3, faults: []impairment{during(5, 20, 0), during(9, 11, 0)}, violations: 1},
-		"an outside service hangs too":    {nodes: 3, faults: []impairment{during(5, 20, 0), during(5, 20)}, violations: 1},
-		"two of five":                     {nodes: 5, faults: []impairment{during(5, 20, 0), during(5, 20, 1)}, violations: 1},
-		"a second fault after the window": {nodes: 3, faults: []impairment{during(5, 20, 0), during(12.6, 20, 1)}, violations: 1},
-		"a second fault in the window":    {nodes: 3, faults: []impairment{during(5, 20, 0), during(12.4, 20, 1)}, noMajority: 1},
-		"one member after another":        {nodes: 3, faults: []impairment{during(5, 10.5, 0), during(12, 20, 1)}, noMajority: 1},
-		"three of five":                   {nodes: 5, faults: []impairment{during(5, 20, 0, 1, 2)}, noMajority: 1},
-		"a short stall":                   {nodes: 3, stalls: []span{{second(11), second(11.2)}}, violations: 1},
-		"a stall long before":             {nodes: 3, stalls: []span{{second(5), second(8)}}, violations: 1},
-		"stalls add up":                   {nodes: 3, stalls: []span{{second(9.5), second(9.7)}, {second(11), second(11.2)}}, excused: 1},
+		"no fault":                     {nodes: 3, violations: 1},
+		"a fault begins in the window": {nodes: 3, faults: []impairment{during(11, 20, 0)}, violations: 1},
+		"two faults of one member": {
+			nodes:      3,
+			faults:     []impairment{during(5, 20, 0), during(9, 11, 0)},
+			violations: 1,
+		},
+		"an outside service hangs too": {
+			nodes:      3,
+			faults:     []impairment{during(5, 20, 0), during(5, 20)},
+			violations: 1,
+		},
+		"two of five": {
+			nodes:      5,
+			faults:     []impairment{during(5, 20, 0), during(5, 20, 1)},
+			violations: 1,
+		},
+		"a second fault after the window": {
+			nodes:      3,
+			faults:     []impairment{during(5, 20, 0), during(12.6, 20, 1)},
+			violations: 1,
+		},
+		"a second fault in the window": {
+			nodes:      3,
+			faults:     []impairment{during(5, 20, 0), during(12.4, 20, 1)},
+			noMajority: 1,
+		},
+		"one member after another": {
+			nodes:      3,
+			faults:     []impairment{during(5, 10.5, 0), during(12, 20, 1)},
+			noMajority: 1,
+		},
+		"three of five":       {nodes: 5, faults: []impairment{during(5, 20, 0, 1, 2)}, noMajority: 1},
+		"a short stall":       {nodes: 3, stalls: []span{{second(11), second(11.2)}}, violations: 1},
+		"a stall long before": {nodes: 3, stalls: []span{{second(5), second(8)}}, violations: 1},
+		"stalls add up": {
+			nodes:   3,
+			stalls:  []span{{second(9.5), second(9.7)}, {second(11), second(11.2)}},
+			excused: 1,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -82,7 +114,8 @@ func TestLateSignatureIsViolation(t *testing.T) {
 	r.add(dutyRequest{began: second(20), took: dutyWindow + time.Millisecond})
 	v := r.judge()
 	require.Len(t, v.violations, 1)
-	require.Contains(t, v.figures(), "11 of 11 duties judged, 0 of them during faults; the slowest signature took 2.501s, at 12:00:20.000")
+	require.Contains(t, v.figures(),
+		"11 of 11 duties judged, 0 of them during faults; the slowest signature took 2.501s, at 12:00:20.000")
 }
 
 func TestRunThatJudgesTooFewDutiesHasNoVerdict(t *testing.T) {
@@ -109,7 +142,8 @@ func TestStallsExcuseNoRefusalAndNoLongOutage(t *testing.T) {
 	r.add(dutyRequest{began: second(11), err: &duties.Refused{Status: http.StatusPreconditionFailed}})
 	require.Len(t, r.judge().violations, 1)
 	r.add(dutyRequest{began: second(12), err: errNoSigner})
-	require.Contains(t, r.judge().doubts, "2 of 12 duties were missed while the machine stalled: run on a quieter machine")
+	require.Contains(t, r.judge().doubts,
+		"2 of 12 duties were missed while the machine stalled: run on a quieter machine")
 }
 
 func TestLeadershipMustNotGoRoundWhileAllNodesAreSlow(t *testing.T) {

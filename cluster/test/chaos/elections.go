@@ -10,7 +10,8 @@ import (
 	"github.com/keysteward/keysteward/cluster/test/chaos/faults"
 )
 
-var earlyElection = regexp.MustCompile(`time=(\S+) .*"leader refuses connections: starting an election".* leader=n(\d+)-`)
+var earlyElection = regexp.MustCompile(
+	`time=(\S+) .*"leader refuses connections: starting an election".* leader=n(\d+)-`)
 
 // refusalAge is how long before an election its refusals may lie: a process can be paused in
 // between.
@@ -29,8 +30,9 @@ func (s *testCluster) earlyElections() (count int, needless []string) {
 			at, _ := time.Parse(time.RFC3339, m[1])
 			leader, _ := strconv.Atoi(m[2])
 			if refused := s.Links.RefusedBy(leader-1, at.Add(-refusalAge), at.Add(time.Second)); refused <= s.count/2 {
-				needless = append(needless, fmt.Sprintf("needless election by %s at %s: n%d had refused only %d of %d members",
-					faults.NodeName(i), m[1], leader, refused, s.count))
+				needless = append(needless,
+					fmt.Sprintf("needless election by %s at %s: n%d had refused only %d of %d members",
+						faults.NodeName(i), m[1], leader, refused, s.count))
 			}
 		}
 	}

@@ -19,9 +19,10 @@ func (p program) figures(w *workload, t *injector, k *supervisor, took time.Dura
 		}
 	}
 	minutes := took.Minutes()
-	text := fmt.Sprintf("%d operations in %s (%.0f a minute; %d done, %d rejected, %d unknown), %d allocations, %d depositors with keys, "+
-		"%d faults (%.0f a minute; %d skipped)",
-		len(ops), took.Round(time.Second), float64(len(ops))/minutes, count[history.Done], count[history.Refused], count[history.Unknown],
+	text := fmt.Sprintf("%d operations in %s (%.0f a minute; %d done, %d rejected, %d unknown), "+
+		"%d allocations, %d depositors with keys, %d faults (%.0f a minute; %d skipped)",
+		len(ops), took.Round(time.Second), float64(len(ops))/minutes, count[history.Done],
+		count[history.Refused], count[history.Unknown],
 		granted, w.depositors.served(), t.injected, float64(t.injected)/minutes, t.skipped)
 	if w.clouds != nil {
 		text += fmt.Sprintf(", %d kubeconfigs of %d generations", w.clouds.given, len(w.clouds.identities))

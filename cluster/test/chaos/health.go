@@ -55,7 +55,9 @@ func (s *testCluster) clusterStatus(ctx context.Context, api string) (c wire.Clu
 	return s.clusterStatusWithin(ctx, api, time.Second)
 }
 
-func (s *testCluster) clusterStatusWithin(ctx context.Context, api string, limit time.Duration) (c wire.Cluster, leads bool) {
+func (s *testCluster) clusterStatusWithin(
+	ctx context.Context, api string, limit time.Duration,
+) (c wire.Cluster, leads bool) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	if s.ask(ctx, api, "/v1/cluster", nil, &c) != nil {

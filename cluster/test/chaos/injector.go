@@ -88,7 +88,8 @@ func (t *injector) execute(ctx context.Context, plan []plannedFault) {
 func (t *injector) log(format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	fmt.Fprintf(t.out, "%s %7.3f  %s\n", time.Now().UTC().Format(clockFormat), time.Since(t.began).Seconds(), fmt.Sprintf(format, args...))
+	fmt.Fprintf(t.out, "%s %7.3f  %s\n",
+		time.Now().UTC().Format(clockFormat), time.Since(t.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
 func (t *injector) inject(ctx context.Context, s plannedFault) {
@@ -103,7 +104,12 @@ func (t *injector) inject(ctx context.Context, s plannedFault) {
 	if record := t.cluster.duties; record != nil {
 		members := s.kind.members(member, t.cluster.count)
 		t.awaitRecovery(ctx, s, members)
-		record.addImpairment(impairment{span{began, time.Now()}, fmt.Sprintf("#%d %s", s.number, fault.Name()), members, s.kind})
+		record.addImpairment(impairment{
+			span{began, time.Now()},
+			fmt.Sprintf("#%d %s", s.number, fault.Name()),
+			members,
+			s.kind,
+		})
 	}
 }
 

@@ -43,12 +43,16 @@ type faultKind struct {
 }
 
 // fixedFault is for faults without random details.
-func fixedFault(fault func(s faults.Cluster, member int) faults.Fault) func(*testCluster, int, *rand.Rand) faults.Fault {
+func fixedFault(
+	fault func(s faults.Cluster, member int) faults.Fault,
+) func(*testCluster, int, *rand.Rand) faults.Fault {
 	return func(s *testCluster, member int, _ *rand.Rand) faults.Fault { return fault(s.Cluster, member) }
 }
 
 // randomFault is for faults with random details.
-func randomFault(fault func(s faults.Cluster, member int, r *rand.Rand) faults.Fault) func(*testCluster, int, *rand.Rand) faults.Fault {
+func randomFault(
+	fault func(s faults.Cluster, member int, r *rand.Rand) faults.Fault,
+) func(*testCluster, int, *rand.Rand) faults.Fault {
 	return func(s *testCluster, member int, r *rand.Rand) faults.Fault { return fault(s.Cluster, member, r) }
 }
 
@@ -60,19 +64,82 @@ func kinds() []faultKind {
 		sec = time.Second
 	)
 	return []faultKind{
-		{name: "kill", weight: 10, scope: process, shortest: 100 * ms, longest: 5 * sec, leaders: 5, make: fixedFault(faults.Cluster.Kill)},
-		{name: "short-pause", weight: 6, scope: process, shortest: 50 * ms, longest: 400 * ms, leaders: 7, make: fixedFault(faults.Cluster.Pause)},
-		{name: "pause", weight: 20, scope: process, shortest: 1500 * ms, longest: 5 * sec, leaders: 9, make: (*testCluster).pauseUnderLoad},
-		{name: "terminate", weight: 6, scope: process, shortest: 500 * ms, longest: 3 * sec, leaders: 7, make: (*testCluster).terminateNode},
-		{name: "empty-disk", weight: 3, scope: disk, shortest: 500 * ms, longest: 4 * sec, leaders: 3, make: (*testCluster).replaceDisk},
-		{name: "damage", weight: 2, scope: disk, shortest: 200 * ms, longest: 3 * sec, leaders: 3, make: (*testCluster).damageFiles},
+		{
+			name:     "kill",
+			weight:   10,
+			scope:    process,
+			shortest: 100 * ms,
+			longest:  5 * sec,
+			leaders:  5,
+			make:     fixedFault(faults.Cluster.Kill),
+		},
+		{
+			name:     "short-pause",
+			weight:   6,
+			scope:    process,
+			shortest: 50 * ms,
+			longest:  400 * ms,
+			leaders:  7,
+			make:     fixedFault(faults.Cluster.Pause),
+		},
+		{
+			name:     "pause",
+			weight:   20,
+			scope:    process,
+			shortest: 1500 * ms,
+			longest:  5 * sec,
+			leaders:  9,
+			make:     (*testCluster).pauseUnderLoad,
+		},
+		{
+			name:     "terminate",
+			weight:   6,
+			scope:    process,
+			shortest: 500 * ms,
+			longest:  3 * sec,
+			leaders:  7,
+			make:     (*testCluster).terminateNode,
+		},
+		{
+			name:     "empty-disk",
+			weight:   3,
+			scope:    disk,
+			shortest: 500 * ms,
+			longest:  4 * sec,
+			leaders:  3,
+			make:     (*testCluster).replaceDisk,
+		},
+		{
+			name:     "damage",
+			weight:   2,
+			scope:    disk,
+			shortest: 200 * ms,
+			longest:  3 * sec,
+			leaders:  3,
+			make:     (*testCluster).damageFiles,
+		},
 		{
 			name: "disk-full", weight: 2, scope: process, shortest: 1 * sec, longest: 6 * sec, leaders: 6, disks: true,
 			make: (*testCluster).fillDisk,
 		},
 		{name: "transfer", weight: 6, scope: outside, shortest: 0, longest: 0, make: (*testCluster).transferLeadership},
-		{name: "rolling-restart", weight: 2, scope: everyone, shortest: 0, longest: 0, make: (*testCluster).rollingRestart},
-		{name: "isolate", weight: 8, scope: links, shortest: 500 * ms, longest: 6 * sec, leaders: 6, make: fixedFault(faults.Cluster.Isolate)},
+		{
+			name:     "rolling-restart",
+			weight:   2,
+			scope:    everyone,
+			shortest: 0,
+			longest:  0,
+			make:     (*testCluster).rollingRestart,
+		},
+		{
+			name:     "isolate",
+			weight:   8,
+			scope:    links,
+			shortest: 500 * ms,
+			longest:  6 * sec,
+			leaders:  6,
+			make:     fixedFault(faults.Cluster.Isolate),
+		},
 		{
 			name: "block-incoming", weight: 5, scope: links, shortest: 500 * ms, longest: 5 * sec, leaders: 6,
 			make: fixedFault(faults.Cluster.BlockIncoming),
@@ -85,23 +152,84 @@ func kinds() []faultKind {
 			name: "disconnect-pair", weight: 4, scope: links, shortest: 500 * ms, longest: 6 * sec, leaders: 5,
 			make: randomFault(faults.Cluster.Disconnect),
 		},
-		{name: "refuse", weight: 8, scope: links, shortest: 50 * ms, longest: 2 * sec, leaders: 9, make: randomFault(faults.Cluster.Refuse)},
-		{name: "delay", weight: 6, scope: links, shortest: 1 * sec, longest: 8 * sec, leaders: 5, make: randomFault(faults.Cluster.Delay)},
-		{name: "pause-chain", weight: 3, scope: outside, shortest: 2 * sec, longest: 10 * sec, make: (*testCluster).pauseChain},
+		{
+			name:     "refuse",
+			weight:   8,
+			scope:    links,
+			shortest: 50 * ms,
+			longest:  2 * sec,
+			leaders:  9,
+			make:     randomFault(faults.Cluster.Refuse),
+		},
+		{
+			name:     "delay",
+			weight:   6,
+			scope:    links,
+			shortest: 1 * sec,
+			longest:  8 * sec,
+			leaders:  5,
+			make:     randomFault(faults.Cluster.Delay),
+		},
+		{
+			name:     "pause-chain",
+			weight:   3,
+			scope:    outside,
+			shortest: 2 * sec,
+			longest:  10 * sec,
+			make:     (*testCluster).pauseChain,
+		},
 		{
 			name: "pause-apiserver", weight: 3, scope: outside, shortest: 2 * sec, longest: 10 * sec, clouds: true,
 			make: (*testCluster).pauseAPIServer,
 		},
-		{name: "slow-log", weight: 4, scope: process, shortest: 500 * ms, longest: 4 * sec, leaders: 6, make: (*testCluster).stallLog},
-		{name: "failing-log", weight: 3, scope: process, shortest: 200 * ms, longest: 3 * sec, leaders: 5, make: (*testCluster).failLog},
-		{name: "deposit-step", weight: 14, scope: place, shortest: 500 * ms, longest: 4 * sec, make: (*testCluster).interruptAtPoint},
+		{
+			name:     "slow-log",
+			weight:   4,
+			scope:    process,
+			shortest: 500 * ms,
+			longest:  4 * sec,
+			leaders:  6,
+			make:     (*testCluster).stallLog,
+		},
+		{
+			name:     "failing-log",
+			weight:   3,
+			scope:    process,
+			shortest: 200 * ms,
+			longest:  3 * sec,
+			leaders:  5,
+			make:     (*testCluster).failLog,
+		},
+		{
+			name:     "deposit-step",
+			weight:   14,
+			scope:    place,
+			shortest: 500 * ms,
+			longest:  4 * sec,
+			make:     (*testCluster).interruptAtPoint,
+		},
 		{name: "late-proposals", weight: 12, scope: place, shortest: 0, longest: 0, make: (*testCluster).proposeLate},
 		{
 			name: "expired-certificate", weight: 3, scope: process, shortest: 2 * sec, longest: 8 * sec, leaders: 6,
 			lingers: 2 * sec, make: (*testCluster).expireCertificate,
 		},
-		{name: "slow-leader", weight: 14, scope: place, shortest: 0, longest: 0, make: (*testCluster).isolateSlowLeader},
-		{name: "wrong-clock", weight: 3, scope: process, shortest: 2 * sec, longest: 8 * sec, leaders: 6, make: (*testCluster).shiftClock},
+		{
+			name:     "slow-leader",
+			weight:   14,
+			scope:    place,
+			shortest: 0,
+			longest:  0,
+			make:     (*testCluster).isolateSlowLeader,
+		},
+		{
+			name:     "wrong-clock",
+			weight:   3,
+			scope:    process,
+			shortest: 2 * sec,
+			longest:  8 * sec,
+			leaders:  6,
+			make:     (*testCluster).shiftClock,
+		},
 	}
 }
 
@@ -132,7 +260,14 @@ func dutyKinds() []faultKind {
 			name: "slow-election", weight: 4, scope: everyone, shortest: 10 * sec, longest: 12 * sec, leaders: 10,
 			make: (*testCluster).slowElection,
 		},
-		faultKind{name: "all-disks-slow", weight: 2, scope: everyone, shortest: 8 * sec, longest: 10 * sec, make: (*testCluster).slowAllDisks},
+		faultKind{
+			name:     "all-disks-slow",
+			weight:   2,
+			scope:    everyone,
+			shortest: 8 * sec,
+			longest:  10 * sec,
+			make:     (*testCluster).slowAllDisks,
+		},
 		faultKind{
 			name: "starve-all", weight: 2, scope: everyone, shortest: 8 * sec, longest: 10 * sec, lingers: 2 * sec,
 			make: (*testCluster).starveAll,
@@ -165,7 +300,8 @@ var errNoKind = errors.New("unknown fault")
 func checkKinds(names string) error {
 	for name := range strings.SplitSeq(names, ",") {
 		if names != "" && !slices.Contains(kindNames(), name) {
-			return fmt.Errorf("%w: %w %q: expected one of %s", errUsage, errNoKind, name, strings.Join(kindNames(), ","))
+			return fmt.Errorf("%w: %w %q: expected one of %s",
+				errUsage, errNoKind, name, strings.Join(kindNames(), ","))
 		}
 	}
 	return nil
@@ -177,7 +313,9 @@ func (p program) kinds() []faultKind {
 	if p.phase == phaseDuties {
 		list = dutyKinds()
 	}
-	return slices.DeleteFunc(list, func(k faultKind) bool { return p.only != "" && !slices.Contains(strings.Split(p.only, ","), k.name) })
+	return slices.DeleteFunc(list, func(k faultKind) bool {
+		return p.only != "" && !slices.Contains(strings.Split(p.only, ","), k.name)
+	})
 }
 
 // missingRequirement returns what is missing for a fault, or an empty text.

@@ -146,14 +146,17 @@ func replayDifferences(view *fsm.View, state nodeState) (found []string) {
 		sameFence := k.Fence == int64(row.GetFence()) //nolint:gosec // small
 		sameHolder := k.Holder.PodUID == row.GetHolder().GetUid()
 		if !sameState || !sameFence || !sameHolder {
-			found = append(found, fmt.Sprintf("the nodes have %s in state %s, held by %q at fence %d, the replayed log has %v",
-				k.Pubkey, k.State, k.Holder.Pod, k.Fence, row))
+			found = append(found,
+				fmt.Sprintf("the nodes have %s in state %s, held by %q at fence %d, the replayed log has %v",
+					k.Pubkey, k.State, k.Holder.Pod, k.Fence, row))
 		}
 	}
 	for _, a := range state.Allocations {
 		row := view.Allocation(a.Namespace, a.Pod)
-		if row.GetPod().GetUid() != a.PodUID || int64(row.GetFence()) != a.Fence || len(row.GetKeys()) != len(a.Keys) { //nolint:gosec // small
-			found = append(found, fmt.Sprintf("the nodes have %s (%s) at fence %d, the replayed log has %v", a.Pod, a.PodUID, a.Fence, row))
+		//nolint:gosec // small
+		if row.GetPod().GetUid() != a.PodUID || int64(row.GetFence()) != a.Fence || len(row.GetKeys()) != len(a.Keys) {
+			found = append(found, fmt.Sprintf("the nodes have %s (%s) at fence %d, the replayed log has %v",
+				a.Pod, a.PodUID, a.Fence, row))
 		}
 	}
 	keys := 0

@@ -74,17 +74,21 @@ func parse(args []string) (program, error) {
 	f.Uint64Var(&p.seed, "seed", uint64(time.Now().UnixNano()), "seed of all random decisions")
 	f.StringVar(&p.only, "only", "", "comma-separated kinds of faults (default: all): "+strings.Join(kindNames(), ","))
 	f.StringVar(&p.phase, "phase", "",
-		"run only this phase: faults, duties or restores (default: the first two for half of --duration each, then restores for a sixth)")
-	f.Func("until", "pattern of violations: once a quick check finds one, end the phase without the full audit", func(s string) (err error) {
-		p.until, err = regexp.Compile(s)
-		return err
-	})
+		"run only this phase: faults, duties or restores (default: "+
+			"the first two for half of --duration each, then restores for a sixth)")
+	f.Func("until", "pattern of violations: once a quick check finds one, end the phase without the full audit",
+		func(s string) (err error) {
+			p.until, err = regexp.Compile(s)
+			return err
+		})
 	f.DurationVar(&p.gap, "gap", 2*time.Second, "mean time between faults")
 	f.DurationVar(&p.think, "think", 20*time.Millisecond, "mean time between operations of a client")
 	f.StringVar(&p.kubernetes, "kubernetes", "",
 		"path of scripts/kubernetes, which starts a control plane for logical clouds (default: no logical clouds)")
-	f.StringVar(&p.keep, "dir", "", "new folder for data, logs and results (default: a temporary one, deleted if there are no violations)")
-	f.BoolVar(&p.crash, "crash", false, "instead of random faults, kill, pause and isolate the leader at each step of a deposit")
+	f.StringVar(&p.keep, "dir", "",
+		"new folder for data, logs and results (default: a temporary one, deleted if there are no violations)")
+	f.BoolVar(&p.crash, "crash", false,
+		"instead of random faults, kill, pause and isolate the leader at each step of a deposit")
 	f.IntVar(&p.runs, "runs", 1, "with --crash: repetitions of each fault at each point")
 	point := f.String("point", "", fmt.Sprintf("with --crash: only this point of %v", p.points))
 	fault := f.String("fault", "", "with --crash: only this fault of "+strings.Join(p.faults, ", "))
@@ -111,10 +115,12 @@ func (p program) check() error {
 		return fmt.Errorf("%w: --duration, --gap and --think must be positive", errUsage)
 	}
 	if !slices.Contains([]string{"", phaseFaults, phaseDuties, phaseRestores}, p.phase) {
-		return fmt.Errorf("%w: --phase %q: expected %s, %s or %s", errUsage, p.phase, phaseFaults, phaseDuties, phaseRestores)
+		return fmt.Errorf("%w: --phase %q: expected %s, %s or %s",
+			errUsage, p.phase, phaseFaults, phaseDuties, phaseRestores)
 	}
 	if len(p.points) == 0 || len(p.faults) == 0 {
-		return fmt.Errorf("%w: unknown --point or --fault: expected one of %v and %v", errUsage, crashPoints(), crashFaults())
+		return fmt.Errorf("%w: unknown --point or --fault: expected one of %v and %v",
+			errUsage, crashPoints(), crashFaults())
 	}
 	return checkKinds(p.only)
 }

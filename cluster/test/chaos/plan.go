@@ -114,5 +114,6 @@ func (s plannedFault) String() string {
 	if s.leader {
 		target = "the leader"
 	}
-	return fmt.Sprintf("%s %s after %s for %s", s.kind.name, target, s.at.Round(time.Millisecond), s.duration.Round(time.Millisecond))
+	return fmt.Sprintf("%s %s after %s for %s",
+		s.kind.name, target, s.at.Round(time.Millisecond), s.duration.Round(time.Millisecond))
 }

@@ -8,7 +8,14 @@ import (
 )
 
 func someProgram() program {
-	return program{nodes: 3, duration: 10 * time.Minute, gap: 2 * time.Second, seed: 7, disks: true, kubernetes: "script"}
+	return program{
+		nodes:      3,
+		duration:   10 * time.Minute,
+		gap:        2 * time.Second,
+		seed:       7,
+		disks:      true,
+		kubernetes: "script",
+	}
 }
 
 // comparablePlan returns the comparable parts of a plan.
@@ -75,8 +82,8 @@ func TestParse(t *testing.T) {
 // A diverging node logs the divergence as its last error.
 func TestWhyANodeEnded(t *testing.T) {
 	t.Parallel()
-	reason := lastError("    level=ERROR msg=before\n    keysteward: log entry 7: this node differs from the others\n    level=INFO " +
-		"msg=other\n")
+	reason := lastError("    level=ERROR msg=before\n    keysteward: " +
+		"log entry 7: this node differs from the others\n    level=INFO msg=other\n")
 	require.Equal(t, "keysteward: log entry 7: this node differs from the others", reason)
 	require.True(t, matchesErrorPattern(reason))
 	require.False(t, matchesErrorPattern("keysteward: write the log: no space left on device"))

@@ -41,7 +41,9 @@ func (s *testCluster) holdAt(ctx context.Context, point failpoint.Name) (member 
 }
 
 // awaitHeld is holdAt for an armed point.
-func (s *testCluster) awaitHeld(ctx context.Context, point failpoint.Name, limit time.Duration) (member int, ok bool, err error) {
+func (s *testCluster) awaitHeld(
+	ctx context.Context, point failpoint.Name, limit time.Duration,
+) (member int, ok bool, err error) {
 	pid := 0
 	err = await.For(ctx, limit, errPointNotReached, func() bool {
 		var failure error
@@ -73,7 +75,8 @@ func (s *testCluster) find(is func(member int) bool) int {
 // interruptAtPoint kills, pauses or isolates a leader between two steps of a deposit.
 func (s *testCluster) interruptAtPoint(_ int, r *rand.Rand) faults.Fault {
 	// Steps next to sending are the most critical ones.
-	points := append(deposits.Failpoints(), deposits.PointSigned, deposits.PointSigned, deposits.PointLogged, deposits.PointSent)
+	points := append(deposits.Failpoints(), deposits.PointSigned, deposits.PointSigned,
+		deposits.PointLogged, deposits.PointSent)
 	point := points[r.IntN(len(points))]
 	how := crashFaults()[r.IntN(3)]
 	return faults.New(fmt.Sprintf("%s the process that reaches %q", how, point),
@@ -96,7 +99,9 @@ func (s *testCluster) interruptAtPoint(_ int, r *rand.Rand) faults.Fault {
 }
 
 // healAndRelease also releases the point, if there is one, and the member.
-func (s *testCluster) healAndRelease(heal func(context.Context) error, point failpoint.Name, member int) func(context.Context) error {
+func (s *testCluster) healAndRelease(
+	heal func(context.Context) error, point failpoint.Name, member int,
+) func(context.Context) error {
 	return func(ctx context.Context) error {
 		defer s.unreserve(member)
 		err := heal(ctx)
@@ -111,34 +116,36 @@ func (s *testCluster) healAndRelease(heal func(context.Context) error, point fai
 // leads meanwhile, then the first one again, which proposes the commands of its earlier leadership
 // session.
 func (s *testCluster) proposeLate(_ int, _ *rand.Rand) faults.Fault {
-	return faults.New("propose commands of an earlier session", func(ctx context.Context) (func(context.Context) error, error) {
-		// A second fault of this kind would release the commands that the first one holds.
-		if !s.proposingLate.TryLock() {
-			return healNothing, nil
-		}
-		defer s.proposingLate.Unlock()
-		member, ok, err := s.holdAt(ctx, node.PointEnqueue)
-		if !ok || err != nil {
-			return healNothing, err
-		}
-		defer s.unreserve(member)
-		// A leadership transfer would wait: its audit record comes after the held commands.
-		heal, err := s.Isolate(member).Inject(ctx)
-		if err != nil {
-			return nil, errors.Join(err, s.Points.Release(node.PointEnqueue))
-		}
-		err = await.For(ctx, successorTime, errNotTransferred, func() bool { return s.anotherLeads(ctx, member) })
-		if failed := heal(ctx); failed != nil {
-			return nil, errors.Join(failed, s.Points.Release(node.PointEnqueue))
-		}
-		if err == nil { // other faults can prevent it
-			_ = await.For(ctx, transferTime, errNotTransferred, func() bool {
-				s.transferTo(ctx, member) // fails until the others can reach it
-				return s.leads(ctx, member)
-			})
-		}
-		return healNothing, s.Points.Release(node.PointEnqueue)
-	})
+	return faults.New(
+		"propose commands of an earlier session",
+		func(ctx context.Context) (func(context.Context) error, error) {
+			// A second fault of this kind would release the commands that the first one holds.
+			if !s.proposingLate.TryLock() {
+				return healNothing, nil
+			}
+			defer s.proposingLate.Unlock()
+			member, ok, err := s.holdAt(ctx, node.PointEnqueue)
+			if !ok || err != nil {
+				return healNothing, err
+			}
+			defer s.unreserve(member)
+			// A leadership transfer would wait: its audit record comes after the held commands.
+			heal, err := s.Isolate(member).Inject(ctx)
+			if err != nil {
+				return nil, errors.Join(err, s.Points.Release(node.PointEnqueue))
+			}
+			err = await.For(ctx, successorTime, errNotTransferred, func() bool { return s.anotherLeads(ctx, member) })
+			if failed := heal(ctx); failed != nil {
+				return nil, errors.Join(failed, s.Points.Release(node.PointEnqueue))
+			}
+			if err == nil { // other faults can prevent it
+				_ = await.For(ctx, transferTime, errNotTransferred, func() bool {
+					s.transferTo(ctx, member) // fails until the others can reach it
+					return s.leads(ctx, member)
+				})
+			}
+			return healNothing, s.Points.Release(node.PointEnqueue)
+		})
 }
 
 // leads reports whether a member considers itself the leader.
@@ -152,10 +159,11 @@ func (s *testCluster) anotherLeads(ctx context.Context, member int) bool {
 }
 
 func (s *testCluster) transferLeadership(member int, _ *rand.Rand) faults.Fault {
-	return faults.New("transfer leadership to "+faults.NodeName(member), func(ctx context.Context) (func(context.Context) error, error) {
-		s.transferTo(ctx, member)
-		return healNothing, nil
-	})
+	return faults.New("transfer leadership to "+faults.NodeName(member),
+		func(ctx context.Context) (func(context.Context) error, error) {
+			s.transferTo(ctx, member)
+			return healNothing, nil
+		})
 }
 
 // transferTo sends the request to all other nodes. Only the leader accepts it.

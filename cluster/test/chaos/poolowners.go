@@ -113,7 +113,12 @@ func (o *poolOwners) askForKeys(ctx context.Context) {
 		for _, pool := range []string{ledger.Limited, ledger.External} {
 			name := fmt.Sprintf("%s.%d", pool, n%ownerPods)
 			_ = o.toLeader(ctx, http.MethodPost, "/v1/allocations", wire.AllocationRequest{
-				Namespace: namespace, Pod: name, PodUID: uuid.NewSHA1(uuid.Nil, []byte(name)).String(), Keys: 1, RemoteSigner: true, Pool: pool,
+				Namespace:    namespace,
+				Pod:          name,
+				PodUID:       uuid.NewSHA1(uuid.Nil, []byte(name)).String(),
+				Keys:         1,
+				RemoteSigner: true,
+				Pool:         pool,
 			}, nil)
 		}
 	}
@@ -174,9 +179,11 @@ func (o *poolOwners) plan(file wire.DepositData, scenario int, r *rand.Rand) []p
 	}
 	o.files = append(o.files, file)
 	d := validator.DepositData{
-		PublicKey: validator.PublicKey(common.FromHex(file.Pubkey)), Signature: validator.Signature(common.FromHex(file.Signature)),
+		PublicKey: validator.PublicKey(common.FromHex(file.Pubkey)),
+		Signature: validator.Signature(common.FromHex(file.Signature)),
 		//nolint:gosec // positive
-		Credentials: validator.Credentials(common.FromHex(file.WithdrawalCredentials)), AmountGwei: uint64(file.AmountGwei),
+		Credentials: validator.Credentials(common.FromHex(file.WithdrawalCredentials)),
+		AmountGwei:  uint64(file.AmountGwei),
 	}
 	owner := common.HexToAddress(ledger.Pools()[ledger.External].WithdrawalAddress)
 	if d.Credentials != validator.AddressCredentials(owner) || d.Verify(devchain.ForkVersion) != nil {
@@ -252,7 +259,8 @@ func (o *poolOwners) placeAdopted(ctx context.Context, operator *client.Client) 
 	for k, err := range operator.Keys(ctx, "") {
 		pool, _ := chain.PoolOf(k.Pubkey)
 		if err == nil && k.Pool == fsm.NoPool {
-			err = o.toLeader(ctx, http.MethodPost, "/v1/keys/move", wire.KeyMove{Pubkeys: []string{k.Pubkey}, Pool: pool}, nil)
+			err = o.toLeader(ctx, http.MethodPost,
+				"/v1/keys/move", wire.KeyMove{Pubkeys: []string{k.Pubkey}, Pool: pool}, nil)
 		}
 		if err == nil && k.State == wire.KeyStateResting && k.Holder.Pod == "" && k.Adopted != (wire.Stake{}) {
 			err = operator.ConfirmStopped(ctx, validator.PublicKey(common.FromHex(k.Pubkey)), k.Fence)

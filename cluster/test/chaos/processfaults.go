@@ -41,7 +41,8 @@ func (s *testCluster) pauseUnderLoad(member int, _ *rand.Rand) faults.Fault {
 		for range crowd {
 			all.Go(func() {
 				for working.Err() == nil {
-					_ = s.send(working, http.MethodDelete, s.Nodes.APIs()[member]+podPath("nobody")+"?fence=1&podUid="+nobody, nil, nil)
+					_ = s.send(working, http.MethodDelete,
+						s.Nodes.APIs()[member]+podPath("nobody")+"?fence=1&podUid="+nobody, nil, nil)
 					_ = sleep.For(working, time.Millisecond)
 				}
 			})
@@ -90,10 +91,11 @@ func (s *testCluster) expireCertificate(member int, _ *rand.Rand) faults.Fault {
 
 // terminateNode sends SIGTERM: a leader transfers leadership first.
 func (s *testCluster) terminateNode(member int, _ *rand.Rand) faults.Fault {
-	return faults.New("terminate "+faults.NodeName(member), func(ctx context.Context) (func(context.Context) error, error) {
-		start := func(ctx context.Context) error { return s.Nodes.StartNode(ctx, member) }
-		return start, s.terminate(ctx, member)
-	})
+	return faults.New("terminate "+faults.NodeName(member),
+		func(ctx context.Context) (func(context.Context) error, error) {
+			start := func(ctx context.Context) error { return s.Nodes.StartNode(ctx, member) }
+			return start, s.terminate(ctx, member)
+		})
 }
 
 func (s *testCluster) terminate(ctx context.Context, member int) error {

@@ -47,7 +47,9 @@ func (c *keyCustody) prepare(ctx context.Context) error {
 	c.secrets = map[validator.PublicKey]*validator.SecretKey{}
 	c.users = map[validator.PublicKey]string{}
 	spec := wire.PoolSpec{
-		Namespaces: []string{namespace}, Payer: wire.PoolSpecPayerPayerExternal, WithdrawalAddress: local.WithdrawalAddress,
+		Namespaces:        []string{namespace},
+		Payer:             wire.PoolSpecPayerPayerExternal,
+		WithdrawalAddress: local.WithdrawalAddress,
 	}
 	if err := c.repeat(ctx, "pool for keystores", func() error {
 		_, err := c.operator.Pool(custodyPool).Put(ctx, spec)
@@ -64,7 +66,8 @@ func (c *keyCustody) prepare(ctx context.Context) error {
 }
 
 func (c *keyCustody) importNew(ctx context.Context) (validator.PublicKey, error) {
-	secret, err := validator.SecretKeyFromBytes(append(make([]byte, 31), byte(len(c.secrets)+1))) //nolint:gosec // there are few keys
+	//nolint:gosec // there are few keys
+	secret, err := validator.SecretKeyFromBytes(append(make([]byte, 31), byte(len(c.secrets)+1)))
 	if err != nil {
 		return validator.PublicKey{}, err
 	}
@@ -101,7 +104,9 @@ func (c *keyCustody) lastPod() string { return fmt.Sprint("files-", c.pods) }
 func (c *keyCustody) startPod(ctx context.Context, keys int) error {
 	c.pods++
 	name := c.lastPod()
-	options := client.AllocateOptions{Namespace: namespace, Pod: name, PodUID: name, Keys: int64(keys), Pool: custodyPool}
+	options := client.AllocateOptions{
+		Namespace: namespace, Pod: name, PodUID: name, Keys: int64(keys), Pool: custodyPool,
+	}
 	var got *client.KeySet
 	err := c.repeat(ctx, "keystores", func() (err error) {
 		attempt, cancel := context.WithTimeout(ctx, callTime)
@@ -153,7 +158,13 @@ func (c *keyCustody) releasePods(ctx context.Context) error {
 	list, err := c.operator.Assignments(ctx, wire.ConsistencyLinearizable)
 	for _, a := range list.Assignments {
 		if a.Pool == custodyPool {
-			release := client.ReleaseOptions{Namespace: a.Namespace, Pod: a.Pod, PodUID: a.PodUID, Fence: a.Fence, ConfirmStopped: true}
+			release := client.ReleaseOptions{
+				Namespace:      a.Namespace,
+				Pod:            a.Pod,
+				PodUID:         a.PodUID,
+				Fence:          a.Fence,
+				ConfirmStopped: true,
+			}
 			err = errors.Join(err, c.operator.Release(ctx, release))
 		}
 	}
@@ -223,7 +234,9 @@ func (c *keyCustody) confirmPodOfBackup(ctx context.Context) error {
 		if _, err := c.operator.Allocation(ctx, namespace, pod); !client.IsType(err, client.TypeNotFound) {
 			return err
 		}
-		err := c.operator.Release(ctx, client.ReleaseOptions{Namespace: namespace, Pod: pod, PodUID: pod, ConfirmStopped: true})
+		err := c.operator.Release(ctx, client.ReleaseOptions{
+			Namespace: namespace, Pod: pod, PodUID: pod, ConfirmStopped: true,
+		})
 		if client.IsType(err, client.TypeNotFound) {
 			return nil
 		}

@@ -84,7 +84,8 @@ func (p program) restoreBackups(ctx context.Context, out io.Writer, s *testClust
 		return nil, context.Cause(ctx)
 	}
 	received := x.clients.validators.received
-	found = slices.Concat(limitViolations(received.Slashable()), limitViolations(received.Invalid()), x.injector.violations(), x.watch.violations())
+	found = slices.Concat(limitViolations(received.Slashable()),
+		limitViolations(received.Invalid()), x.injector.violations(), x.watch.violations())
 	found = slices.Concat(found, failed, x.auditPools(ctx, out))
 	more, err := s.auditRestored(ctx)
 	fmt.Fprintf(out, "chaos: restores with %d faults, %d depositors with keys; %s\n",
@@ -309,9 +310,10 @@ func (x *restoreRound) upload(ctx context.Context) error {
 	if r, err := x.operator.Restore(ctx); err != nil || r.Open {
 		return err
 	}
-	_, err := x.operator.RestoreBackup(ctx, client.RestoreOptions{ForceOlder: true}, func() (io.ReadCloser, int64, error) {
-		return io.NopCloser(bytes.NewReader(x.backup.Bytes())), int64(x.backup.Len()), nil
-	})
+	_, err := x.operator.RestoreBackup(ctx, client.RestoreOptions{ForceOlder: true},
+		func() (io.ReadCloser, int64, error) {
+			return io.NopCloser(bytes.NewReader(x.backup.Bytes())), int64(x.backup.Len()), nil
+		})
 	return err
 }
 

@@ -45,7 +45,9 @@ type sharedPods struct {
 
 // sharedPodNames has more pods than copies, so that keys move.
 func sharedPodNames() []string {
-	return []string{ledger.Shared + ".0", ledger.Shared + ".1", ledger.Shared + ".2", ledger.Shared + ".3", ledger.SharedToo + ".0"}
+	return []string{
+		ledger.Shared + ".0", ledger.Shared + ".1", ledger.Shared + ".2", ledger.Shared + ".3", ledger.SharedToo + ".0",
+	}
 }
 
 // sharedPod is one life of a pod.
@@ -163,8 +165,13 @@ func (p *sharedPod) ask(ctx context.Context, others []string) {
 // report loads the keys of the answer, and reports whether there was one.
 func (p *sharedPod) report(ctx context.Context, state wire.PoolPodReportState) bool {
 	r := wire.PoolPodReport{
-		Pool: poolOfPod(p.pod), Node: p.pod, State: state, ShareVersion: p.share.ShareVersion, LoadedVersion: p.share.ShareVersion,
-		Waiting: make([]byte, (len(p.keys)+7)/8), Attested: len(p.keys) > 0,
+		Pool:          poolOfPod(p.pod),
+		Node:          p.pod,
+		State:         state,
+		ShareVersion:  p.share.ShareVersion,
+		LoadedVersion: p.share.ShareVersion,
+		Waiting:       make([]byte, (len(p.keys)+7)/8),
+		Attested:      len(p.keys) > 0,
 	}
 	if len(p.keys) == 0 {
 		r.LoadedVersion = ""
@@ -201,7 +208,8 @@ func (p *sharedPod) post(ctx context.Context, r wire.PoolPodReport, share *wire.
 	defer cancel()
 	body, _ := json.Marshal(r) //nolint:errchkjson // a type of the API
 	signers := p.cluster.Nodes.Signers()
-	request, err := p.cluster.request(ctx, http.MethodPost, signers[p.r.IntN(len(signers))]+"/keysteward/v1/share", body)
+	request, err := p.cluster.request(ctx, http.MethodPost,
+		signers[p.r.IntN(len(signers))]+"/keysteward/v1/share", body)
 	if err != nil {
 		return 0
 	}
@@ -250,7 +258,8 @@ func (s *sharedPods) missingCopies(slot int64) string {
 		}
 		for key, n := range copies {
 			if last := s.validators.received.LastSlot(key); n != spec.Shared.Copies || last <= slot {
-				return fmt.Sprintf("%s of pool %s is loaded by %d pods, and last signed in slot %d, not after %d", key, pool, n, last, slot)
+				return fmt.Sprintf("%s of pool %s is loaded by %d pods, and last signed in slot %d, not after %d",
+					key, pool, n, last, slot)
 			}
 		}
 		if int64(len(copies)) != spec.Shared.Keys {
@@ -277,5 +286,6 @@ func (s *sharedPods) violations(chain *ledger.Ledger) []string {
 }
 
 func (s *sharedPods) figures() string {
-	return fmt.Sprintf("%d pods of shared pools, of which %d asked after they had certainly left", s.podsStarted, len(s.leftAt))
+	return fmt.Sprintf("%d pods of shared pools, of which %d asked after they had certainly left",
+		s.podsStarted, len(s.leftAt))
 }

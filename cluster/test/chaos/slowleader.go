@@ -86,7 +86,8 @@ func (s *testCluster) isolateOnce(ctx context.Context, member int) error {
 	var undo []func()
 	for other := range s.count {
 		if other != member {
-			undo = append(undo, s.Links.Scatter(other, member, maxDelay), s.Links.DelayRequests(member, other, leaderDelay))
+			undo = append(undo, s.Links.Scatter(other, member, maxDelay),
+				s.Links.DelayRequests(member, other, leaderDelay))
 		}
 	}
 	s.awaitTerm(ctx, member)

@@ -55,7 +55,9 @@ func (s *stakers) run(ctx context.Context, d *depositors, r *rand.Rand) {
 func randomOperation(r *rand.Rand, keys []string) wire.StakeOperation {
 	const gweiPerETH = 1_000_000_000
 	op := wire.StakeOperation{
-		Pubkey: keys[r.IntN(len(keys))], Kind: wire.StakeOperationKindTopUp, AmountGwei: gweiPerETH + r.Int64N(gweiPerETH),
+		Pubkey:     keys[r.IntN(len(keys))],
+		Kind:       wire.StakeOperationKindTopUp,
+		AmountGwei: gweiPerETH + r.Int64N(gweiPerETH),
 	}
 	switch r.IntN(6) {
 	case 0:
@@ -89,8 +91,8 @@ func (s *stakers) violations(state nodeState) (found []string) {
 	for _, change := range state.Changes {
 		recorded[change.ID] = true
 		if change.Operation != s.asked[change.ID] {
-			found = append(found, fmt.Sprintf("stake change %s is %+v, but %+v was asked for", change.ID, change.Operation,
-				s.asked[change.ID]))
+			found = append(found, fmt.Sprintf("stake change %s is %+v, but %+v was asked for",
+				change.ID, change.Operation, s.asked[change.ID]))
 		}
 		if change.State == wire.StakeChangeStateFinal {
 			s.final++

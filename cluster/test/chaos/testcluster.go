@@ -88,7 +88,10 @@ func startCluster(ctx context.Context, p program, dir string) (s *testCluster, e
 	if err := s.authenticate(); err != nil {
 		return s, err
 	}
-	flags := []string{"--confirmations", strconv.Itoa(confirmations), "--witness", "operator", "--rest-after-proof", quarantineTime.String()}
+	flags := []string{
+		"--confirmations", strconv.Itoa(confirmations), "--witness", "operator",
+		"--rest-after-proof", quarantineTime.String(),
+	}
 	if !p.crash {
 		flags = append(flags, "--spare-keys", strconv.Itoa(pods),
 			"--seconds-per-slot", strconv.Itoa(secondsPerSlot), "--slots-per-epoch", strconv.Itoa(slotsPerEpoch))
@@ -125,7 +128,11 @@ func (s *testCluster) authenticate() error {
 	}
 	authorities := x509.NewCertPool()
 	authorities.AppendCertsFromPEM(pem)
-	s.apiClient = apiClient{token: strings.TrimSpace(string(token)), authorities: authorities, http: newHTTPClient(authorities)}
+	s.apiClient = apiClient{
+		token:       strings.TrimSpace(string(token)),
+		authorities: authorities,
+		http:        newHTTPClient(authorities),
+	}
 	return nil
 }
 
@@ -134,8 +141,14 @@ func (s *testCluster) newClient(first int, retryFor time.Duration) (*client.Clie
 	apis := s.Nodes.APIs()
 	first %= len(apis)
 	c, err := client.New(client.Config{
-		Servers: slices.Concat(apis[first:], apis[:first]), TokenFile: s.Nodes.AdminToken(), CAFile: s.Nodes.CA(), UserAgent: "keysteward-chaos",
-		RequestTimeout: callTime, RetryFor: retryFor, BackoffMin: pollTime, BackoffMax: 500 * time.Millisecond,
+		Servers:        slices.Concat(apis[first:], apis[:first]),
+		TokenFile:      s.Nodes.AdminToken(),
+		CAFile:         s.Nodes.CA(),
+		UserAgent:      "keysteward-chaos",
+		RequestTimeout: callTime,
+		RetryFor:       retryFor,
+		BackoffMin:     pollTime,
+		BackoffMax:     500 * time.Millisecond,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("client: %w", err)

@@ -40,7 +40,8 @@ func (w *workload) quickViolations(ctx context.Context) []string {
 		return s.duties.judge().violations
 	}
 	_, needless := s.earlyElections()
-	found := slices.Concat(needless, w.signing.Found(), w.validators.forbidden(w.signing, w.rec.Now()), history.CheckReads(w.rec.Ops()))
+	found := slices.Concat(needless, w.signing.Found(),
+		w.validators.forbidden(w.signing, w.rec.Now()), history.CheckReads(w.rec.Ops()))
 	if chain, err := s.ledger.Read(ctx); err == nil {
 		// The audit reports a chain that stays unreadable.
 		found = slices.Concat(found, w.owners.overpaid(chain), w.sharedPods.violations(chain))

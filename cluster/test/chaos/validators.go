@@ -103,7 +103,8 @@ func (v *validators) awaitSigning(ctx context.Context) error {
 	}
 	hasSigned := func() bool { return v.signed.Load() > signed+signerPods }
 	if err := await.For(ctx, workTime, errNoSignatures, hasSigned); err != nil {
-		return fmt.Errorf("%w: %d of %d requests got a new signature", err, v.signed.Load()-signed, v.asked.Load()-asked)
+		return fmt.Errorf("%w: %d of %d requests got a new signature",
+			err, v.signed.Load()-signed, v.asked.Load()-asked)
 	}
 	return nil
 }
@@ -135,7 +136,14 @@ type validatorClient struct {
 
 func (v *validators) newClient(p *pod, uid string, keys []string) *validatorClient {
 	//nolint:gosec // not a secret
-	c := &validatorClient{validators: v, rec: p.rec, pod: p.name, uid: uid, keys: keys, r: rand.New(rand.NewPCG(p.r.Uint64(), 0))}
+	c := &validatorClient{
+		validators: v,
+		rec:        p.rec,
+		pod:        p.name,
+		uid:        uid,
+		keys:       keys,
+		r:          rand.New(rand.NewPCG(p.r.Uint64(), 0)),
+	}
 	c.signer = duties.New(c.cluster.Nodes.Signers(), c.user(), c.cluster.token,
 		&tls.Config{RootCAs: c.cluster.authorities, MinVersion: tls.VersionTLS13})
 	return c
@@ -228,7 +236,8 @@ func (v *validators) figures(rec *history.Recorder, injected []injectedFault) st
 	defer v.mu.Unlock()
 	slices.Sort(v.times)
 	if alone, overlapping := outages(rec, v.times, injected); alone+overlapping > 0 {
-		text += fmt.Sprintf("\n  longest time without a signature in which a leader was killed: %s, with other faults at the same time %s",
+		text += fmt.Sprintf("\n  longest time without a signature in which a leader was killed: "+
+			"%s, with other faults at the same time %s",
 			alone.Round(time.Millisecond), overlapping.Round(time.Millisecond))
 	}
 	return text
@@ -236,7 +245,9 @@ func (v *validators) figures(rec *history.Recorder, injected []injectedFault) st
 
 // outages returns the longest time between two signatures in which a leader was killed, and nothing
 // else happened, and the same with other faults. Signatures are sorted by time.
-func outages(rec *history.Recorder, signed []time.Duration, injected []injectedFault) (alone, overlapping time.Duration) {
+func outages(
+	rec *history.Recorder, signed []time.Duration, injected []injectedFault,
+) (alone, overlapping time.Duration) {
 	for i, kill := range injected {
 		next, _ := slices.BinarySearch(signed, rec.At(kill.since))
 		if !kill.leaderKilled || next == 0 || next == len(signed) {

@@ -117,7 +117,8 @@ func (p program) conclude(out io.Writer, violations []string, unjudged error) er
 		fmt.Fprintf(out, "chaos: SEED=%d: COULD NOT JUDGE: %v\n", p.seed, unjudged)
 	}
 	if len(violations) > 0 {
-		fmt.Fprintf(out, "chaos: SEED=%d: %d VIOLATIONS\n    %s\n", p.seed, len(violations), strings.Join(violations, "\n    "))
+		fmt.Fprintf(out, "chaos: SEED=%d: %d VIOLATIONS\n    %s\n",
+			p.seed, len(violations), strings.Join(violations, "\n    "))
 		return errViolations
 	}
 	if unjudged == nil {

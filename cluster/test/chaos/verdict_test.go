@@ -31,12 +31,18 @@ func TestOnlyADelayOnABusyMachineIsNoViolation(t *testing.T) {
 		code    int
 		verdict string
 	}{
-		"no finding":                   {busy, nil, 0, "no violation"},
-		"a delay on a quiet machine":   {busy - time.Second, errNoSignatures, exitViolations, "1 VIOLATIONS"},
-		"a delay on a busy machine":    {busy, fmt.Errorf("after a restore: %w", errNotResumed), exitUnjudged, "COULD NOT JUDGE"},
-		"an unanswered request":        {busy, &url.Error{Err: context.DeadlineExceeded}, exitUnjudged, "COULD NOT JUDGE"},
-		"a wrong result":               {busy, errTwoUsers, exitViolations, "1 VIOLATIONS"},
-		"a wrong result, then a delay": {busy, fmt.Errorf("step: %w", errors.Join(errTwoUsers, errCopies)), exitViolations, "1 VIOLATIONS"},
+		"no finding":                 {busy, nil, 0, "no violation"},
+		"a delay on a quiet machine": {busy - time.Second, errNoSignatures, exitViolations, "1 VIOLATIONS"},
+		"a delay on a busy machine": {
+			busy, fmt.Errorf("after a restore: %w", errNotResumed), exitUnjudged, "COULD NOT JUDGE",
+		},
+		"an unanswered request": {
+			busy, &url.Error{Err: context.DeadlineExceeded}, exitUnjudged, "COULD NOT JUDGE",
+		},
+		"a wrong result": {busy, errTwoUsers, exitViolations, "1 VIOLATIONS"},
+		"a wrong result, then a delay": {
+			busy, fmt.Errorf("step: %w", errors.Join(errTwoUsers, errCopies)), exitViolations, "1 VIOLATIONS",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -90,7 +96,8 @@ func TestSignerIsBlamedOnlyForSignaturesThatWereRequested(t *testing.T) {
 		require.ErrorIs(t, v.awaitSigning(t.Context()), errNoKeys)
 
 		time.AfterFunc(2*workTime, func() { v.asked.Add(10) })
-		require.EqualError(t, v.awaitSigning(t.Context()), "the cluster signs nothing new: 0 of 10 requests got a new signature")
+		require.EqualError(t, v.awaitSigning(t.Context()),
+			"the cluster signs nothing new: 0 of 10 requests got a new signature")
 
 		time.AfterFunc(2*workTime, func() { v.asked.Add(10) })
 		time.AfterFunc(2*workTime+time.Second, func() { v.signed.Add(10) })

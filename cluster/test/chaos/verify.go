@@ -32,7 +32,8 @@ func (s *testCluster) verifyDeposits(ctx context.Context) []string {
 		return s.referee.blame(err)
 	}
 	chain := ledger.ChainOf(s.Nodes)
-	out, failure := s.runCheck(ctx, "deposits", "verify", "--execution-rpc", chain.RPC, "--deposit-contract", chain.DepositContract,
+	out, failure := s.runCheck(ctx, "deposits", "verify", "--execution-rpc", chain.RPC,
+		"--deposit-contract", chain.DepositContract,
 		"--fork-version", chain.ForkVersion, "--settle", "0s", "--output", "json")
 	var report verify.Report
 	if err := json.NewDecoder(bytes.NewReader(out)).Decode(&report); err != nil {

@@ -36,10 +36,19 @@ type workload struct {
 
 func newWorkload(ctx context.Context, s *testCluster, p program) (_ *workload, err error) {
 	w := &workload{
-		cluster: s, program: p, rec: history.NewRecorder(), signing: history.NewSigning(), seen: &observations{}, validators: newValidators(s),
+		cluster:    s,
+		program:    p,
+		rec:        history.NewRecorder(),
+		signing:    history.NewSigning(),
+		seen:       &observations{},
+		validators: newValidators(s),
 	}
 	w.depositors = &depositors{cluster: s, signing: w.signing, rec: w.rec}
-	w.sharedPods = &sharedPods{validators: w.validators, loaded: map[string][]string{}, leftAt: map[string]time.Duration{}}
+	w.sharedPods = &sharedPods{
+		validators: w.validators,
+		loaded:     map[string][]string{},
+		leftAt:     map[string]time.Duration{},
+	}
 	w.seen.leader.Store(-1)
 	w.owners, err = newPoolOwners(ctx, s, w.seen)
 	return w, err
@@ -119,7 +128,14 @@ func (w *workload) newPod(name string, stream uint64) *pod {
 func (w *workload) newCaller() *caller {
 	w.callers++
 	s := w.cluster
-	return &caller{apiClient: s.apiClient, id: w.callers, apis: s.Nodes.APIs(), pids: s.Nodes.PID, rec: w.rec, seen: w.seen}
+	return &caller{
+		apiClient: s.apiClient,
+		id:        w.callers,
+		apis:      s.Nodes.APIs(),
+		pids:      s.Nodes.PID,
+		rec:       w.rec,
+		seen:      w.seen,
+	}
 }
 
 func (w *workload) random(stream uint64) *rand.Rand {

@@ -52,7 +52,8 @@ func (c *cluster) keysteward(t *testing.T, args ...string) string {
 func (c *cluster) requireBothJobs(t *testing.T, sh shell, printed, user string) {
 	t.Helper()
 	require.Len(t, strings.Fields(printed), 2)
-	require.ElementsMatch(t, strings.Fields(c.keysteward(t, "keys", "list", "--pod", "staking/a", "-o", "name")), strings.Fields(printed))
+	require.ElementsMatch(t, strings.Fields(c.keysteward(t, "keys", "list", "--pod", "staking/a", "-o", "name")),
+		strings.Fields(printed))
 	sh.requireLogsIn(t, "kubeconfig", user)
 }
 
@@ -102,7 +103,8 @@ func (s shell) run(t *testing.T, program string, args ...string) string {
 
 func (s shell) requireLogsIn(t *testing.T, kubeconfig, user string) {
 	t.Helper()
-	name := s.run(t, programs.Path(t, "kubectl"), "--kubeconfig", kubeconfig, "--cache-dir", "kubectl", "--request-timeout", "1m",
+	name := s.run(t, programs.Path(t, "kubectl"), "--kubeconfig", kubeconfig,
+		"--cache-dir", "kubectl", "--request-timeout", "1m",
 		"auth", "whoami", "-o", "jsonpath={.status.userInfo.username}")
 	require.Regexp(t, "^"+user+":", name)
 }

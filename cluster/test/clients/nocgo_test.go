@@ -52,7 +52,8 @@ func TestCommandLineWithoutCgoChecksKeysAndSignatures(t *testing.T) {
 	t.Parallel()
 	program := buildClient(t, "linux/"+runtime.GOARCH)
 	c := startCluster(t)
-	sh := newShell(t).export("KEYSTEWARD_SERVER="+c.follower, "KEYSTEWARD_TOKEN_FILE="+c.AdminTokenFile, "KEYSTEWARD_CA_FILE="+c.CAFile)
+	sh := newShell(t).export("KEYSTEWARD_SERVER="+c.follower,
+		"KEYSTEWARD_TOKEN_FILE="+c.AdminTokenFile, "KEYSTEWARD_CA_FILE="+c.CAFile)
 	sh.run(t, program, strings.Fields("allocate --pod staking/a --keys 2 --layout teku --out keys --timeout 2m")...)
 	sh.run(t, program, "kubeconfig", "get", "shop/web", "--exec", "--merge", "--set-current", "--out", "kubeconfig")
 	opened := sh.run(t, programs.Path(t, "keysteward"), "keys", "check", "keys")
@@ -61,7 +62,8 @@ func TestCommandLineWithoutCgoChecksKeysAndSignatures(t *testing.T) {
 	c.requireBothJobs(t, sh.export("XDG_CACHE_HOME="+sh.dir), keys, "alice")
 
 	require.Equal(t, c.keysteward(t, "deposits", "export"), sh.run(t, program, "deposits", "export"))
-	require.Contains(t, sh.fails(t, program, "deposits", "export", "--fork-version", "0x01020304"), "invalid deposit signature")
+	require.Contains(t, sh.fails(t, program, "deposits", "export", "--fork-version", "0x01020304"),
+		"invalid deposit signature")
 	for _, command := range []string{"init", "deposit-data", "server"} {
 		require.Contains(t, sh.fails(t, program, command), "CGO_ENABLED=1")
 	}

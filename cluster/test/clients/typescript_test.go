@@ -16,7 +16,8 @@ func TestGeneratedTypeScriptClientDoesBothJobsThroughAFollower(t *testing.T) {
 	t.Parallel()
 	sh := newShell(t).export("REDOCLY_TELEMETRY=off", "REDOCLY_SUPPRESS_UPDATE_NOTICE=true")
 	require.NoError(t, os.CopyFS(sh.dir, os.DirFS("testdata/typescript")))
-	require.NoError(t, os.Symlink(filepath.Join(programs.Path(t, "typescript"), "node_modules"), filepath.Join(sh.dir, "node_modules")))
+	require.NoError(t, os.Symlink(filepath.Join(programs.Path(t, "typescript"), "node_modules"),
+		filepath.Join(sh.dir, "node_modules")))
 	document := inCheckout(t, "api/openapi.yaml")
 	sh.run(t, "node_modules/.bin/redocly", "lint", "--format", "stylish", document)
 	sh.run(t, "node_modules/.bin/openapi-typescript", document, "--output", "api.d.ts")

@@ -18,7 +18,8 @@ func startWine(t *testing.T) (sh shell, drive string) {
 	t.Helper()
 	prefix := t.TempDir()
 	// The overrides keep Wine from downloading Mono and Gecko, and from changing the user's menus.
-	sh = newShell(t).export("WINEPREFIX="+prefix, "WINEDEBUG=-all", "WINEDLLOVERRIDES=mscoree,mshtml,winemenubuilder.exe=", "XDG_CACHE_HOME=")
+	sh = newShell(t).export("WINEPREFIX="+prefix, "WINEDEBUG=-all",
+		"WINEDLLOVERRIDES=mscoree,mshtml,winemenubuilder.exe=", "XDG_CACHE_HOME=")
 	install := inCheckout(t, "scripts/apt-install")
 	sh.run(t, install, "wine", "wine")
 	// These two get no pipes, which Wine's background processes would keep open.
@@ -32,7 +33,8 @@ func startWine(t *testing.T) (sh shell, drive string) {
 	if _, err := os.Stat(library); err != nil {
 		const linker = "x86_64-w64-mingw32-ld"
 		sh.run(t, install, linker, "binutils-mingw-w64-x86-64")
-		sh.run(t, linker, "--shared", "--entry", "0", "-o", library, inCheckout(t, "cluster/test/clients/testdata/bcryptprimitives.def"))
+		sh.run(t, linker, "--shared", "--entry", "0", "-o", library,
+			inCheckout(t, "cluster/test/clients/testdata/bcryptprimitives.def"))
 	}
 	return sh, drive
 }

@@ -20,7 +20,11 @@ import (
 func TestBadDays(t *testing.T) {
 	s, keys := newSharedPool(t, 2)
 	s.add(keys)
-	d := &outageTest{sharedPool: s, beaconA: startBeaconRelay(t, s.BeaconAPI), beaconB: startBeaconRelay(t, s.BeaconAPI)}
+	d := &outageTest{
+		sharedPool: s,
+		beaconA:    startBeaconRelay(t, s.BeaconAPI),
+		beaconB:    startBeaconRelay(t, s.BeaconAPI),
+	}
 	d.a = s.startWith("a", podOptions{beacon: d.beaconA})
 	d.b = s.startWith("b", podOptions{beacon: d.beaconB, released: true})
 	s.settle(d.a, d.b)
@@ -47,7 +51,9 @@ func TestBadDays(t *testing.T) {
 
 	duties := s.assertDuties(t, begin, s.EpochOf(s.from))
 	ours := d.validators()
-	unpaused := tally(duties, func(d Duty) bool { return cutOff <= d.Slot && d.Slot < paused && slices.Contains(ours, d.Validator) })
+	unpaused := tally(duties, func(d Duty) bool {
+		return cutOff <= d.Slot && d.Slot < paused && slices.Contains(ours, d.Validator)
+	})
 	s.logf(t, "no peers, %d slots until the pause: %v", paused-cutOff, unpaused)
 	assert.Less(t, unpaused.done[Block], unpaused.due[Block], "the chain lacks the block that the cluster reported")
 }
@@ -171,5 +177,7 @@ func (d *outageTest) awaitTimed(what string, epochs uint64, done func() bool) {
 func (d *outageTest) hasItem(code string) bool {
 	overview, err := d.readOverview(d.Context(), d.T)
 	require.NoError(d, err)
-	return slices.ContainsFunc(overview.Attention.Items, func(item wire.AttentionItem) bool { return item.Code == code })
+	return slices.ContainsFunc(overview.Attention.Items, func(item wire.AttentionItem) bool {
+		return item.Code == code
+	})
 }

@@ -64,7 +64,8 @@ func Ask[T any](ctx context.Context, d *Devnet, path, body string) (T, error) {
 
 // Finalized is the finalized epoch; 0 if the beacon node does not answer.
 func (d *Devnet) Finalized(ctx context.Context) uint64 {
-	a, _ := Ask[struct{ Finalized struct{ Epoch Number } }](ctx, d, "/eth/v1/beacon/states/head/finality_checkpoints", "")
+	a, _ := Ask[struct{ Finalized struct{ Epoch Number } }](ctx, d,
+		"/eth/v1/beacon/states/head/finality_checkpoints", "")
 	return uint64(a.Finalized.Epoch)
 }
 

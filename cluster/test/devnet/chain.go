@@ -68,12 +68,14 @@ func (d *Devnet) startChain(ctx context.Context, geth string) error {
 	id := strconv.Itoa(chainID)
 	return errors.Join(
 		d.Launch(ctx, "geth", geth, "--config", d.Path("geth.toml"), "--datadir", d.Path("geth"), "--networkid", id,
-			"--nodiscover", "--maxpeers", "0", "--nat", "none", "--bootnodes", "", "--discovery.dns", "", "--ipcdisable",
+			"--nodiscover", "--maxpeers", "0", "--nat", "none", "--bootnodes", "",
+			"--discovery.dns", "", "--ipcdisable",
 			"--syncmode", "full", "--history.transactions", "0", "--cache", "128",
 			"--http", "--http.addr", loopback, "--http.port", execution,
 			"--authrpc.addr", loopback, "--authrpc.port", engine, "--authrpc.jwtsecret", d.Path("jwt")),
 		d.Launch(ctx, "beacon", d.Prysm[beaconChain], append(d.prysmFlags(), "--datadir", d.Path("beacon"),
-			"--genesis-state", d.Path("genesis.ssz"), "--contract-deployment-block", "0", "--chain-id", id, "--network-id", id,
+			"--genesis-state", d.Path("genesis.ssz"), "--contract-deployment-block", "0",
+			"--chain-id", id, "--network-id", id,
 			"--no-discovery", "--bootstrap-node=", "--disable-quic", "--p2p-local-ip", loopback, "--p2p-tcp-port", p2p,
 			"--p2p-allowlist", loopback+"/32", "--min-sync-peers", "0", "--minimum-peers-per-subnet", "0",
 			"--rpc-host", loopback, "--rpc-port", rpc, "--http-host", loopback, "--http-port", api,
@@ -86,7 +88,8 @@ func (d *Devnet) startChain(ctx context.Context, geth string) error {
 func (d *Devnet) prysmFlags() []string {
 	return []string{
 		"--accept-terms-of-use", "--chain-config-file=" + d.Path(configFile), "--disable-monitoring",
-		"--disable-ephemeral-log-file", "--disable-log-colors", "--suggested-fee-recipient=" + d.Nodes.FundedAddress().Hex(),
+		"--disable-ephemeral-log-file", "--disable-log-colors",
+		"--suggested-fee-recipient=" + d.Nodes.FundedAddress().Hex(),
 	}
 }
 
@@ -99,8 +102,9 @@ func (d *Devnet) ValidatorFlags() []string {
 func (d *Devnet) Validator() string { return d.Prysm[validatorClient] }
 
 func (d *Devnet) launchInterop(ctx context.Context, name string, first, count int) error {
-	return d.Launch(ctx, name, d.Validator(), append(d.ValidatorFlags(), "--datadir", d.Path(name), "--wallet-dir", d.Path(name, "wallet"),
-		"--interop-start-index", strconv.Itoa(first), "--interop-num-validators", strconv.Itoa(count))...)
+	return d.Launch(ctx, name, d.Validator(),
+		append(d.ValidatorFlags(), "--datadir", d.Path(name), "--wallet-dir", d.Path(name, "wallet"),
+			"--interop-start-index", strconv.Itoa(first), "--interop-num-validators", strconv.Itoa(count))...)
 }
 
 func (d *Devnet) writeGenesis(ctx context.Context) error {
@@ -156,8 +160,10 @@ func (d *Devnet) writeSeedDeposits(ctx context.Context) error {
 	if err := os.WriteFile(d.Nodes.MnemonicFile(), []byte(mnemonic.Reveal()+"\n"), 0o600); err != nil {
 		return err
 	}
-	return Run(ctx, d.Program, "deposit-data", "--mnemonic-file", d.Nodes.MnemonicFile(), "--network", "custom", "--fork-version", forkVersion,
-		"--count", strconv.Itoa(d.SeedKeys), "--withdrawal-address", d.Nodes.FundedAddress().Hex(), "--out", d.Path(depositsFile))
+	return Run(ctx, d.Program, "deposit-data", "--mnemonic-file", d.Nodes.MnemonicFile(),
+		"--network", "custom", "--fork-version", forkVersion,
+		"--count", strconv.Itoa(d.SeedKeys), "--withdrawal-address", d.Nodes.FundedAddress().Hex(),
+		"--out", d.Path(depositsFile))
 }
 
 // executionGenesis has Hoodi's rules and deposit contract. prysmctl sets the times of the forks up
@@ -173,9 +179,15 @@ func (d *Devnet) executionGenesis() *core.Genesis {
 	}
 	alloc := core.SystemContractAllocs()
 	alloc[depositContract] = core.DefaultHoodiGenesisBlock().Alloc[depositContract]
-	alloc[d.Nodes.FundedAddress()] = types.Account{Balance: new(big.Int).Mul(big.NewInt(1_000_000), big.NewInt(params.Ether))}
+	alloc[d.Nodes.FundedAddress()] = types.Account{
+		Balance: new(big.Int).Mul(big.NewInt(1_000_000), big.NewInt(params.Ether)),
+	}
 	alloc[crypto.PubkeyToAddress(firstDepositor.PublicKey)] = types.Account{Balance: big.NewInt(2 * params.Ether)}
 	return &core.Genesis{
-		Config: &config, Alloc: alloc, GasLimit: 60_000_000, BaseFee: big.NewInt(params.InitialBaseFee), Difficulty: new(big.Int),
+		Config:     &config,
+		Alloc:      alloc,
+		GasLimit:   60_000_000,
+		BaseFee:    big.NewInt(params.InitialBaseFee),
+		Difficulty: new(big.Int),
 	}
 }

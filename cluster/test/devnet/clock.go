@@ -40,7 +40,8 @@ func (d *Devnet) AwaitSlot(ctx context.Context, slot uint64) error {
 func (d *Devnet) Await(ctx context.Context, what string, epochs uint64, done func() bool) error {
 	for last := d.Now() + d.FirstSlot(epochs); !done(); {
 		if d.Now() > last {
-			return fmt.Errorf("waited %d epochs for %s: see the logs in %s; a busy machine needs a longer SLOT", epochs, what, d.Dir)
+			return fmt.Errorf("waited %d epochs for %s: see the logs in %s; a busy machine needs a longer SLOT",
+				epochs, what, d.Dir)
 		}
 		if err := d.pause(ctx, pollTime); err != nil {
 			return err

@@ -104,6 +104,7 @@ func (d *outageTest) assertHeadVotes(first, last uint64) {
 			}
 		}
 	}
-	d.logf(d.T, "head votes: ours %.0f of %.0f, control %.0f of %.0f", ours, epochs*OutsideKeys, control, epochs*ControlKeys)
+	d.logf(d.T, "head votes: ours %.0f of %.0f, control %.0f of %.0f",
+		ours, epochs*OutsideKeys, control, epochs*ControlKeys)
 	assert.GreaterOrEqual(d, ours/epochs/OutsideKeys, control/epochs/ControlKeys-chance)
 }

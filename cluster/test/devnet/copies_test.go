@@ -21,7 +21,11 @@ func TestCopies(t *testing.T) {
 	s.settle(former...)
 	s.from = s.Now() + 1
 	begin := s.EpochOf(s.from)
-	d := &outageTest{sharedPool: s, beaconA: startBeaconRelay(t, s.BeaconAPI), beaconB: startBeaconRelay(t, s.BeaconAPI)}
+	d := &outageTest{
+		sharedPool: s,
+		beaconA:    startBeaconRelay(t, s.BeaconAPI),
+		beaconB:    startBeaconRelay(t, s.BeaconAPI),
+	}
 
 	s.awaitSlot(t, s.nextEpoch(3))
 	d.a = d.replace(former[0], "a", d.beaconA)
@@ -58,7 +62,9 @@ func TestCopies(t *testing.T) {
 
 	duties := s.assertDuties(t, begin, s.EpochOf(s.from))
 	ours := d.validators()
-	unnoticed := tally(duties, func(d Duty) bool { return cutOff <= d.Slot && d.Slot < named && slices.Contains(ours, d.Validator) })
+	unnoticed := tally(duties, func(d Duty) bool {
+		return cutOff <= d.Slot && d.Slot < named && slices.Contains(ours, d.Validator)
+	})
 	s.logf(t, "no peers, %d slots until the pod was named: %v", named-cutOff, unnoticed)
 	assert.Less(t, unnoticed.done[Block], unnoticed.due[Block], "the chain lacks the block that the cluster reported")
 }

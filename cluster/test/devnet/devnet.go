@@ -81,14 +81,16 @@ func Start(ctx context.Context, o Options, out io.Writer) (*Devnet, error) {
 // runUntilFinality starts the interop validators. Nodes that start after the first finality take
 // earlier deposits from the beacon state, as on a public network.
 func (d *Devnet) runUntilFinality(ctx context.Context, out io.Writer) error {
-	err := errors.Join(d.launchInterop(ctx, "control", 0, ControlKeys), d.launchInterop(ctx, Outside, ControlKeys, OutsideKeys))
+	err := errors.Join(d.launchInterop(ctx, "control", 0, ControlKeys),
+		d.launchInterop(ctx, Outside, ControlKeys, OutsideKeys))
 	if err != nil {
 		return err
 	}
 	if err := d.makeFirstDeposit(ctx); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "waiting for the first finalized epoch, until about %s\n", d.TimeOf(d.FirstSlot(4)).Format(time.TimeOnly))
+	fmt.Fprintf(out, "waiting for the first finalized epoch, until about %s\n",
+		d.TimeOf(d.FirstSlot(4)).Format(time.TimeOnly))
 	return d.Await(ctx, "finality", 10, func() bool { return d.Finalized(ctx) > 0 })
 }
 
@@ -200,7 +202,8 @@ func closed(c <-chan struct{}) bool {
 
 // Run runs a program to its end.
 func Run(ctx context.Context, program string, args ...string) error {
-	if out, err := exec.CommandContext(ctx, program, args...).CombinedOutput(); err != nil { //nolint:gosec // the user's programs
+	//nolint:gosec // the user's programs
+	if out, err := exec.CommandContext(ctx, program, args...).CombinedOutput(); err != nil {
 		return fmt.Errorf("%s %s: %w\n%s", program, args[0], err, out)
 	}
 	return nil

@@ -24,11 +24,23 @@ func TestVerdict(t *testing.T) {
 		"missed":              {[][]Duty{epoch(10, true, true), epoch(19, true, false)}, "pod: missed 1 duties"},
 		"missed off duty":     {[][]Duty{epoch(9, true, false), epoch(10, true, true), epoch(20, true, false)}, ""},
 		"missed with control": {[][]Duty{epoch(10, true, true), epoch(12, false, false), epoch(14, true, true)}, ""},
-		"missed after it":     {[][]Duty{epoch(10, false, true), epoch(12, true, false), epoch(14, true, true)}, "pod: missed 1 duties"},
-		"too few slots":       {[][]Duty{epoch(10, true, true), epoch(12, false, true), epoch(13, true, true)}, "only 1 of 3 slots"},
-		"shift not judged":    {[][]Duty{epoch(7, true, true), epoch(8, true, true), epoch(10, false, true)}, "pod: no attestation"},
-		"no epochs":           {nil, "only 0 of 0 slots"},
-		"missed a block":      {[][]Duty{append(epoch(10, true, true), Duty{Block, 11, ours, false})}, "Kind:blocks Slot:11"},
+		"missed after it": {
+			[][]Duty{epoch(10, false, true), epoch(12, true, false), epoch(14, true, true)},
+			"pod: missed 1 duties",
+		},
+		"too few slots": {
+			[][]Duty{epoch(10, true, true), epoch(12, false, true), epoch(13, true, true)},
+			"only 1 of 3 slots",
+		},
+		"shift not judged": {
+			[][]Duty{epoch(7, true, true), epoch(8, true, true), epoch(10, false, true)},
+			"pod: no attestation",
+		},
+		"no epochs": {nil, "only 0 of 0 slots"},
+		"missed a block": {
+			[][]Duty{append(epoch(10, true, true), Duty{Block, 11, ours, false})},
+			"Kind:blocks Slot:11",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

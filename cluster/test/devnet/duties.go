@@ -96,7 +96,8 @@ func (d *Devnet) blocksAndSyncMessages(ctx context.Context, epoch uint64) (list 
 		}
 		bits := block.Message.Body.Sync.Bits
 		if 8*len(bits) != len(committee.Validators) {
-			return nil, fmt.Errorf("block %d has %d sync bits for %d seats", slot, 8*len(bits), len(committee.Validators))
+			return nil, fmt.Errorf("block %d has %d sync bits for %d seats",
+				slot, 8*len(bits), len(committee.Validators))
 		}
 		for seat, index := range committee.Validators {
 			list = append(list, Duty{SyncMessage, slot - 1, uint64(index), bits[seat/8]>>(seat%8)&1 == 1})

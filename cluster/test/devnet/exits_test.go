@@ -100,7 +100,8 @@ func (p *poolPod) sendSyncMessage(key string, index, slot uint64) {
 	require.NoError(p, err)
 	message := fmt.Sprintf(`"slot":"%d","beacon_block_root":%q`, slot, head.Root)
 	answer := p.post("http://"+p.listen+"/api/v1/eth2/sign/"+key, fmt.Sprintf(
-		`{"type":"SYNC_COMMITTEE_MESSAGE","fork_info":{"fork":%s,"genesis_validators_root":%q},"sync_committee_message":{%s}}`,
+		`{"type":"SYNC_COMMITTEE_MESSAGE",`+
+			`"fork_info":{"fork":%s,"genesis_validators_root":%q},"sync_committee_message":{%s}}`,
 		fork, genesis["genesis_validators_root"], message))
 	var signed struct{ Signature string }
 	require.NoError(p, json.Unmarshal([]byte(answer), &signed), answer)

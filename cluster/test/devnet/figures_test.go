@@ -123,7 +123,8 @@ func (f *figures) loseCluster() {
 	d := overview.ChainDuties
 	f.logStatus(f.T)
 	assert.Equal(f, wire.MissReasonOutage, d.Pods[0].Why)
-	assert.False(f, hasItem(overview, "duties-missed", poolName) || hasItem(overview, "pool-stopped", poolName), "the pod is not at fault")
+	assert.False(f, hasItem(overview, "duties-missed", poolName) || hasItem(overview, "pool-stopped", poolName),
+		"the pod is not at fault")
 	first := uint64(d.Since.Sub(f.TimeOf(0)) / f.EpochTime())
 	assert.Less(f, first, lost)
 	d.Day.PaidElsewhere = 0
@@ -138,7 +139,9 @@ func (f *figures) restore() {
 	restored := f.Now()
 	f.await(f.T, "the chain's evidence", 3, func() bool {
 		r, err := f.client.Restore(f.Context())
-		return err == nil && !slices.ContainsFunc(r.Missing, func(m wire.RestoreMissing) bool { return m.Code == "liveness" })
+		return err == nil && !slices.ContainsFunc(r.Missing, func(m wire.RestoreMissing) bool {
+			return m.Code == "liveness"
+		})
 	})
 	f.logf(f.T, "the chain allowed the confirmation %d slots after the restore", f.Now()-restored)
 	assert.Greater(f, f.Now()-restored, f.FirstSlot(1))

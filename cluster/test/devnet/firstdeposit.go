@@ -27,7 +27,8 @@ func (d *Devnet) makeFirstDeposit(ctx context.Context) error {
 		return err
 	}
 	otherNetwork := [4]byte{0xff, 0xff, 0xff, 0xff}
-	deposit, err := validator.NewDepositData(secret, validator.Credentials{0: 1, 31: 1}, validator.GweiPerETH, otherNetwork)
+	deposit, err := validator.NewDepositData(secret, validator.Credentials{0: 1, 31: 1},
+		validator.GweiPerETH, otherNetwork)
 	if err != nil {
 		return err
 	}
@@ -41,7 +42,13 @@ func (d *Devnet) makeFirstDeposit(ctx context.Context) error {
 	}
 	defer execution.Close()
 	tx := types.MustSignNewTx(firstDepositor, types.LatestSignerForChainID(big.NewInt(chainID)),
-		&types.LegacyTx{To: &depositContract, Value: wei, Data: data, Gas: 400_000, GasPrice: big.NewInt(10 * params.GWei)})
+		&types.LegacyTx{
+			To:       &depositContract,
+			Value:    wei,
+			Data:     data,
+			Gas:      400_000,
+			GasPrice: big.NewInt(10 * params.GWei),
+		})
 	if err := d.AwaitSlot(ctx, d.FirstSlot(1)); err != nil {
 		return err
 	}

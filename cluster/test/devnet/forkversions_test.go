@@ -48,7 +48,8 @@ func (g *forkTransition) signWithFormerVersion(t *testing.T, slot uint64) (statu
 	require.NoError(t, err)
 	genesis, err := Ask[map[string]string](t.Context(), g.Devnet, "/eth/v1/beacon/genesis", "")
 	require.NoError(t, err)
-	body := fmt.Sprintf(`{"type":"AGGREGATION_SLOT","aggregation_slot":{"slot":"%d"},"fork_info":{"genesis_validators_root":%q,`+
+	body := fmt.Sprintf(`{"type":"AGGREGATION_SLOT",`+
+		`"aggregation_slot":{"slot":"%d"},"fork_info":{"genesis_validators_root":%q,`+
 		`"fork":{"previous_version":%[3]q,"current_version":%[3]q,"epoch":"0"}}}`,
 		slot, genesis["genesis_validators_root"], fork["previous_version"])
 	url := "http://" + g.remote.listen + "/api/v1/eth2/sign/" + g.keys[0]
@@ -67,7 +68,10 @@ func (w *devnetTest) metric(t *testing.T, series string) (values []string) {
 	require.True(t, roots.AppendCertsFromPEM(ca))
 	token, err := client.ReadToken(w.Nodes.AdminToken())
 	require.NoError(t, err)
-	scraper := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}, Timeout: w.EpochTime()}
+	scraper := &http.Client{
+		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}},
+		Timeout:   w.EpochTime(),
+	}
 	defer scraper.CloseIdleConnections()
 	for _, api := range w.Nodes.APIs() {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, api+"/metrics", nil)

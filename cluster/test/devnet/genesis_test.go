@@ -45,7 +45,8 @@ func TestGenesis(t *testing.T) {
 	newcomer.allocateNewKey(t)
 	require.Equal(t, paid, newcomer.keys)
 	newcomer.requirePaidOnce(t)
-	slashed, err := Ask[[]Stake](t.Context(), s.Devnet, "/eth/v1/beacon/states/head/validators?status=active_slashed,exited_slashed", "")
+	slashed, err := Ask[[]Stake](t.Context(), s.Devnet,
+		"/eth/v1/beacon/states/head/validators?status=active_slashed,exited_slashed", "")
 	require.NoError(t, err)
 	require.Empty(t, slashed)
 	s.logStatus(t)
@@ -55,7 +56,9 @@ func TestGenesis(t *testing.T) {
 func (s *sharedPool) startBeforeGenesis() {
 	s.alarms.May("keys-unconfirmed")
 	s.configure(1)
-	s.await(s.T, "the adoption of the genesis validators", 2, func() bool { return len(s.keysIn(s.T, wire.KeyStateResting)) == genesisKeys })
+	s.await(s.T, "the adoption of the genesis validators", 2, func() bool {
+		return len(s.keysIn(s.T, wire.KeyStateResting)) == genesisKeys
+	})
 	s.add(s.keysIn(s.T, wire.KeyStateResting))
 	s.keysteward(s.T, "keys", "confirm-stopped", fmt.Sprintf("seed:0-%d", genesisKeys-1))
 	p := s.start("a")
@@ -155,7 +158,9 @@ func (s *sharedPool) awaitAdvice(text string) (item wire.AttentionItem) {
 	s.await(s.T, "the advice "+text, 7, func() bool {
 		overview, _ := s.readOverview(s.Context(), s.T)
 		items := overview.Attention.Items
-		i := slices.IndexFunc(items, func(it wire.AttentionItem) bool { return strings.Contains(it.Text+it.Action+it.Command, text) })
+		i := slices.IndexFunc(items, func(it wire.AttentionItem) bool {
+			return strings.Contains(it.Text+it.Action+it.Command, text)
+		})
 		if i >= 0 {
 			item = items[i]
 		}

@@ -26,18 +26,29 @@ const (
 //nolint:paralleltest // the devnet's folder holds one chain at a time
 func TestGloas(t *testing.T) {
 	relays := make([]*beaconRelay, 3)
-	w := newDevnetTest(t, behindRelays(t, relays, "--confirm-attestations", "2"), func(o *Options) { o.Gloas = gloasEpoch })
-	g := &forkTransition{sharedPool: &sharedPool{devnetTest: w, T: t}, ofCluster: relays, ofFiles: startBeaconRelay(t, w.BeaconAPI)}
+	w := newDevnetTest(t, behindRelays(t, relays, "--confirm-attestations", "2"), func(o *Options) {
+		o.Gloas = gloasEpoch
+	})
+	g := &forkTransition{
+		sharedPool: &sharedPool{devnetTest: w, T: t},
+		ofCluster:  relays,
+		ofFiles:    startBeaconRelay(t, w.BeaconAPI),
+	}
 	g.importKeys()
 	g.assertNoVersionRefused(t) // A restart resets the counters.
 	g.restartNodes()
 	assert.Regexp(t, fmt.Sprint("Gloas on .* in epoch ", gloasEpoch), w.logStatus(t))
 	w.awaitSlot(t, w.FirstSlot(gloasEpoch))
-	assert.NotContains(t, w.metric(t, "keysteward_enforced_fork_epoch"), "-1", "all nodes check versions when the fork begins")
+	assert.NotContains(t, w.metric(t, "keysteward_enforced_fork_epoch"), "-1",
+		"all nodes check versions when the fork begins")
 	// The new keys get no client, and Prysm serves the former sync committee in the first epoch of
 	// a period.
 	w.alarms.May("duties-missed")
-	together(t, map[string]func(*testing.T){"remote signer": g.loseBlocks, "keystores": g.loseFees, "deposits": g.queueDeposits})
+	together(t, map[string]func(*testing.T){
+		"remote signer": g.loseBlocks,
+		"keystores":     g.loseFees,
+		"deposits":      g.queueDeposits,
+	})
 	w.logStatus(t)
 	t.Run("fork versions", g.checkForkVersions)
 	t.Run("syncing", g.syncTogether)
@@ -67,7 +78,8 @@ func (g *forkTransition) importKeys() {
 	g.remote = g.start("a")
 	g.await(g.T, "the end of the quarantine", 6, func() bool { return len(g.keysIn(g.T, wire.KeyStateResting)) == 0 })
 	g.files = g.pod("files", OutsideKeys/2)
-	g.files.allocate(g.T, "--pool", filesPool, "--out", g.files.path("keys"), "--slashing-protection", g.files.path("protection.json"))
+	g.files.allocate(g.T, "--pool", filesPool, "--out", g.files.path("keys"),
+		"--slashing-protection", g.files.path("protection.json"))
 	_, start := g.files.documented(g.T)
 	g.files.startClient(g.T, append(start, g.ofFiles.validatorFlags()...)...)
 	// If a key proposes just after it was loaded, the beacon node has already had the payload built
@@ -80,8 +92,10 @@ func (g *forkTransition) importKeys() {
 func (g *forkTransition) setFilesRecipient(t *testing.T, address string) {
 	t.Helper()
 	_, err := g.client.Pool(filesPool).Put(t.Context(), wire.PoolSpec{
-		Namespaces: []string{"default"}, Payer: wire.PoolSpecPayerPayerExternal, WithdrawalAddress: g.Nodes.FundedAddress().Hex(),
-		FeeRecipient: address,
+		Namespaces:        []string{"default"},
+		Payer:             wire.PoolSpecPayerPayerExternal,
+		WithdrawalAddress: g.Nodes.FundedAddress().Hex(),
+		FeeRecipient:      address,
 	})
 	require.NoError(t, err)
 }
@@ -164,7 +178,8 @@ func (g *forkTransition) loseFees(t *testing.T) {
 		if p.Pool == filesPool {
 			assert.GreaterOrEqual(t, uint64(p.Slot), settled, "earlier blocks owed their fees to the former address")
 		} else {
-			assert.LessOrEqual(t, uint64(p.Slot), g.loadedAt+1, "only the first blocks of the shared pool may pay the default address")
+			assert.LessOrEqual(t, uint64(p.Slot), g.loadedAt+1,
+				"only the first blocks of the shared pool may pay the default address")
 		}
 	}
 	assert.Zero(t, d.Day.PaymentUnknown)
@@ -210,7 +225,8 @@ func (g *forkTransition) syncTogether(t *testing.T) {
 	setAt(g.FirstSlot(first+2), down)
 	setAt(g.FirstSlot(first+3), healthy)
 	after := g.overview(t).Duties
-	g.logf(t, "meanwhile %d requests were signed, and %d were not", after.Signed-before.Signed, after.Missed-before.Missed)
+	g.logf(t, "meanwhile %d requests were signed, and %d were not",
+		after.Signed-before.Signed, after.Missed-before.Missed)
 	assert.Equal(t, before.Missed, after.Missed)
 	ours := (&pod{devnetTest: g.devnetTest, keys: g.keys}).indexes(t)
 	for epoch := first + 1; epoch < first+3; epoch++ {

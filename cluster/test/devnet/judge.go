@@ -56,13 +56,15 @@ func (j *Judge) Verdict(out io.Writer, first uint64, epochs [][]Duty) error {
 	total := countSlots(all)
 	var failures []error
 	if count == 0 || 3*count < 2*total {
-		failures = append(failures, fmt.Errorf("only %d of %d slots can be judged: use an idle machine or a longer SLOT", count, total))
+		failures = append(failures,
+			fmt.Errorf("only %d of %d slots can be judged: use an idle machine or a longer SLOT", count, total))
 	}
 	for _, name := range j.names() {
 		s := tally(judged, j.covers(name))
 		fmt.Fprintf(out, "%-32s %v\n", name, s)
 		if s.due[Attestation] == 0 {
-			failures = append(failures, fmt.Errorf("%s: no attestation can be judged: use an idle machine or a longer SLOT", name))
+			failures = append(failures,
+				fmt.Errorf("%s: no attestation can be judged: use an idle machine or a longer SLOT", name))
 		}
 		if len(s.missed) > 0 {
 			firstMissed := s.missed[:min(len(s.missed), 8)]

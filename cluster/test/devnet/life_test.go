@@ -32,7 +32,9 @@ func TestLife(t *testing.T) {
 	together(t, map[string]func(*testing.T){
 		"new keys": func(t *testing.T) { depositToRetirement(t, staker) },
 		"moved keys": func(t *testing.T) {
-			w.await(t, "the deposits", 2, func() bool { return len(w.keysIn(t, wire.KeyStateDepositing)) == staker.count })
+			w.await(t, "the deposits", 2, func() bool {
+				return len(w.keysIn(t, wire.KeyStateDepositing)) == staker.count
+			})
 			moveIn(t, w)
 			together(t, map[string]func(*testing.T){
 				"keystores":     func(t *testing.T) { restartWithKeystores(t, files) },
@@ -84,7 +86,8 @@ func signRemotely(t *testing.T, first, second *pod) uint64 {
 	from := first.startRemote(t)
 	settled := w.FirstSlot(w.EpochOf(from) + 2)
 	first.expect(t, "signer, after moving in", from, settled)
-	require.Less(t, from, w.FirstSlot(ForkEpoch), "the pod started too late for the fork: use an idle machine or a longer SLOT")
+	require.Less(t, from, w.FirstSlot(ForkEpoch),
+		"the pod started too late for the fork: use an idle machine or a longer SLOT")
 	own := first.indexes(t)
 	w.awaitSlot(t, from)
 	for range 10 {
@@ -134,13 +137,14 @@ func depositToRetirement(t *testing.T, p *pod) {
 	require.InDelta(t, 72e9, float64(stake.Balance), 1e9)
 	p.keysteward(t, "deposits", "withdraw", target, "--amount-eth", "4", "--yes")
 	p.await(t, "the partial withdrawal", 2, func() bool {
-		queue, _ := Ask[[]struct{ Amount Number }](t.Context(), p.Devnet, "/eth/v1/beacon/states/head/pending_partial_withdrawals", "")
+		queue, _ := Ask[[]struct{ Amount Number }](t.Context(), p.Devnet,
+			"/eth/v1/beacon/states/head/pending_partial_withdrawals", "")
 		return len(queue) == 1 && queue[0].Amount == 4e9
 	})
 	p.await(t, "the retirement", 5, func() bool { return len(p.keysIn(t, wire.KeyStateRetired)) >= len(ended) })
 	require.ElementsMatch(t, ended, p.keysIn(t, wire.KeyStateRetired))
-	p.keysteward(t, "deposits", "verify", "--execution-rpc", p.ExecutionRPC, "--deposit-contract", depositContract.Hex(),
-		"--fork-version", forkVersion)
+	p.keysteward(t, "deposits", "verify", "--execution-rpc", p.ExecutionRPC,
+		"--deposit-contract", depositContract.Hex(), "--fork-version", forkVersion)
 }
 
 // refusal matches what Prysm logs if it gets no signature, or if an import has disabled a key.
@@ -163,7 +167,8 @@ func assertNoRefusal(t *testing.T, w *devnetTest, pods ...*pod) {
 	require.NoError(t, err)
 	assert.Positive(t, overview.Duties.Signed)
 	assert.Zero(t, overview.Duties.Missed, "requests without a signature")
-	slashed, err := Ask[[]Stake](t.Context(), w.Devnet, "/eth/v1/beacon/states/head/validators?status=active_slashed,exited_slashed", "")
+	slashed, err := Ask[[]Stake](t.Context(), w.Devnet,
+		"/eth/v1/beacon/states/head/validators?status=active_slashed,exited_slashed", "")
 	require.NoError(t, err)
 	assert.Empty(t, slashed)
 }

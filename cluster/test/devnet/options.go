@@ -68,7 +68,8 @@ func ReadOptions(getenv func(string) string, root string) (Options, error) {
 	if gloas := getenv("DEVNET_GLOAS"); gloas != "" {
 		o.Gloas, err = strconv.ParseUint(gloas, 10, 16)
 		if err != nil || o.Gloas <= ForkEpoch {
-			return o, fmt.Errorf("GLOAS=%s: expected an epoch from %d to 65535, because Fulu begins in epoch %d", gloas, ForkEpoch+1, ForkEpoch)
+			return o, fmt.Errorf("GLOAS=%s: expected an epoch from %d to 65535, because Fulu begins in epoch %d",
+				gloas, ForkEpoch+1, ForkEpoch)
 		}
 	}
 	o.Prysm, err = findPrysm(absolute(getenv("DEVNET_CLIENTS")))
@@ -94,7 +95,8 @@ func findPrysm(folder string) (map[string]string, error) {
 		paths[name] = path
 	}
 	if len(missing) > 0 {
-		return nil, fmt.Errorf("cannot find Prysm's %s in %s: set CLIENTS to a folder with the executables %s, %s and %s (docs/start/devnet.md)",
+		return nil, fmt.Errorf("cannot find Prysm's %s in %s: "+
+			"set CLIENTS to a folder with the executables %s, %s and %s (docs/start/devnet.md)",
 			strings.Join(missing, ", "), cmp.Or(folder, "PATH"), beaconChain, validatorClient, prysmctl)
 	}
 	return paths, nil

@@ -48,7 +48,8 @@ spec: {namespaces: [default], payer: external, withdrawalAddress: "0x%s", feeRec
 	// The customer's ETH comes from the cluster's funding account.
 	w.alarms.Must("deposits-stopped")
 	customer := w.newAccount(t, execution)
-	w.keysteward(t, "keys", "generate", "--pool", "acme", "--count", strconv.Itoa(p.count), "--out", w.Path("deposit_data.json"))
+	w.keysteward(t, "keys", "generate", "--pool", "acme", "--count", strconv.Itoa(p.count),
+		"--out", w.Path("deposit_data.json"))
 	paid := w.pay(t, execution, customer, w.Path("deposit_data.json"))
 	require.ElementsMatch(t, paid, w.keysIn(t, wire.KeyStateOffered))
 
@@ -68,7 +69,10 @@ spec: {namespaces: [default], payer: external, withdrawalAddress: "0x%s", feeRec
 	w.assertDuties(t, w.EpochOf(from), max(w.EpochOf(from)+1, w.EpochOf(w.Now())-2))
 	assertNoRefusal(t, w, p)
 	report, err := verify.Run(t.Context(), verify.Config{
-		Client: w.client, ExecutionRPC: w.ExecutionRPC, Contract: depositContract, ForkVersion: &[4]byte{0x10, 0, 0, 0x38},
+		Client:       w.client,
+		ExecutionRPC: w.ExecutionRPC,
+		Contract:     depositContract,
+		ForkVersion:  &[4]byte{0x10, 0, 0, 0x38},
 	})
 	require.NoError(t, err)
 	require.Equal(t, p.count, report.Events)
@@ -97,14 +101,32 @@ func (w *devnetTest) newAccount(t *testing.T, execution *ethclient.Client) *ecds
 	return account
 }
 
-func send(t *testing.T, execution *ethclient.Client, from *ecdsa.PrivateKey, nonce int, to common.Address, wei *big.Int, data []byte) {
+func send(
+	t *testing.T,
+	execution *ethclient.Client,
+	from *ecdsa.PrivateKey,
+	nonce int,
+	to common.Address,
+	wei *big.Int,
+	data []byte,
+) {
 	t.Helper()
-	require.NoError(t, execution.SendTransaction(t.Context(), types.MustSignNewTx(from, types.LatestSignerForChainID(big.NewInt(chainID)),
-		&types.LegacyTx{Nonce: uint64(nonce), To: &to, Value: wei, Data: data, Gas: 400_000, GasPrice: big.NewInt(10 * params.GWei)})))
+	require.NoError(t, execution.SendTransaction(t.Context(),
+		types.MustSignNewTx(from, types.LatestSignerForChainID(big.NewInt(chainID)),
+			&types.LegacyTx{
+				Nonce:    uint64(nonce),
+				To:       &to,
+				Value:    wei,
+				Data:     data,
+				Gas:      400_000,
+				GasPrice: big.NewInt(10 * params.GWei),
+			})))
 }
 
 // pay sends the deposits of a file, and returns their keys.
-func (w *devnetTest) pay(t *testing.T, execution *ethclient.Client, from *ecdsa.PrivateKey, file string) (keys []string) {
+func (w *devnetTest) pay(
+	t *testing.T, execution *ethclient.Client, from *ecdsa.PrivateKey, file string,
+) (keys []string) {
 	t.Helper()
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
@@ -117,8 +139,10 @@ func (w *devnetTest) pay(t *testing.T, execution *ethclient.Client, from *ecdsa.
 	require.NoError(t, json.Unmarshal(text, &entries))
 	for nonce, e := range entries {
 		data, wei, err := chain.DepositCall(validator.DepositData{
-			PublicKey: e.Pubkey, Credentials: validator.Credentials(common.FromHex(e.Credentials)), AmountGwei: e.Amount,
-			Signature: validator.Signature(common.FromHex(e.Signature)),
+			PublicKey:   e.Pubkey,
+			Credentials: validator.Credentials(common.FromHex(e.Credentials)),
+			AmountGwei:  e.Amount,
+			Signature:   validator.Signature(common.FromHex(e.Signature)),
 		})
 		require.NoError(t, err)
 		send(t, execution, from, nonce, depositContract, wei, data)
@@ -135,16 +159,22 @@ func (p *pod) startInPool(t *testing.T, pool string) uint64 {
 	require.NoError(t, err)
 	listen := net.JoinHostPort(loopback, strconv.Itoa(ports[0]))
 	p.await(t, "final deposits", 8, func() bool { return len(p.keysIn(t, wire.KeyStateFree)) == p.count })
-	p.allocate(t, "--pool", pool, "--remote-signer", "--pod-uid", p.name, "--out", p.path("config"), "--signer-url", "http://"+listen)
-	p.keysteward(t, "tokens", "create", p.name, "--pod", p.name, "--pool", pool, "--max-keys", strconv.Itoa(p.count), "--out", p.path("token"))
-	require.NoError(t, p.Launch(t.Context(), p.name+"-proxy", p.Program, "signer-proxy", "--listen", listen, "--pod-uid", p.name,
+	p.allocate(t, "--pool", pool, "--remote-signer", "--pod-uid", p.name, "--out", p.path("config"),
+		"--signer-url", "http://"+listen)
+	p.keysteward(t, "tokens", "create", p.name, "--pod", p.name, "--pool", pool,
+		"--max-keys", strconv.Itoa(p.count), "--out", p.path("token"))
+	require.NoError(t, p.Launch(t.Context(), p.name+"-proxy", p.Program, "signer-proxy",
+		"--listen", listen, "--pod-uid", p.name,
 		"--signer", strings.Join(p.Nodes.Signers(), ","), "--token-file", p.path("token"), "--ca-file", p.Nodes.CA()))
 	for _, key := range p.keys {
 		p.awaitStake(t, key, "the activation", 8, func(s Stake) bool { return s.Status == "active_ongoing" })
 	}
-	flags := slices.DeleteFunc(p.ValidatorFlags(), func(flag string) bool { return strings.HasPrefix(flag, "--suggested-fee-recipient") })
+	flags := slices.DeleteFunc(p.ValidatorFlags(), func(flag string) bool {
+		return strings.HasPrefix(flag, "--suggested-fee-recipient")
+	})
 	require.NoError(t, p.Launch(t.Context(), p.name, p.Validator(), append(flags,
-		"--config-file", p.path("config", "remote-signer.yaml"), "--datadir", p.path("data"), "--wallet-dir", p.path("wallet"))...))
+		"--config-file", p.path("config", "remote-signer.yaml"), "--datadir", p.path("data"),
+		"--wallet-dir", p.path("wallet"))...))
 	p.await(t, "the start of "+p.name, 2, func() bool {
 		log, _ := os.ReadFile(p.path("log"))
 		return strings.Contains(string(log), "Schedule for epoch")

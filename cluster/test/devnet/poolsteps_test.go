@@ -56,15 +56,21 @@ func newPoolWithoutReleases(t *testing.T, copies int64, changes ...func(*Options
 	s.configure(copies)
 	s.keysteward(t, "keys", "import", s.exportOutside(t))
 	s.keysteward(t, "keys", "confirm-stopped", "--all-imported", "--without-chain-check")
-	s.await(t, "the end of the quarantine", 6, func() bool { return len(s.keysIn(t, wire.KeyStateFree)) == OutsideKeys })
+	s.await(t, "the end of the quarantine", 6, func() bool {
+		return len(s.keysIn(t, wire.KeyStateFree)) == OutsideKeys
+	})
 	return s, s.keysIn(t, wire.KeyStateFree)
 }
 
 func (s *sharedPool) configure(copies int64) {
 	s.copies = copies
 	_, err := s.client.Pool(poolName).Put(s.Context(), wire.PoolSpec{
-		Namespaces: []string{"default"}, Payer: wire.PoolSpecPayerPayerExternal, WithdrawalAddress: s.Nodes.FundedAddress().Hex(),
-		FeeRecipient: poolRecipient, GasLimit: 60_000_000, Shared: wire.PoolSharing{Copies: copies},
+		Namespaces:        []string{"default"},
+		Payer:             wire.PoolSpecPayerPayerExternal,
+		WithdrawalAddress: s.Nodes.FundedAddress().Hex(),
+		FeeRecipient:      poolRecipient,
+		GasLimit:          60_000_000,
+		Shared:            wire.PoolSharing{Copies: copies},
 	})
 	require.NoError(s, err)
 }
@@ -138,7 +144,13 @@ func (s *sharedPool) startWith(name string, o podOptions) *poolPod {
 	ports, err := s.Nodes.FreePorts(s.Context(), 3)
 	require.NoError(s, err)
 	address := func(i int) string { return net.JoinHostPort(loopback, strconv.Itoa(ports[i])) }
-	p := &poolPod{sharedPool: s, name: "pod-" + name, listen: address(0), health: "http://" + address(1), keymanager: "http://" + address(2)}
+	p := &poolPod{
+		sharedPool: s,
+		name:       "pod-" + name,
+		listen:     address(0),
+		health:     "http://" + address(1),
+		keymanager: "http://" + address(2),
+	}
 	p.program = s.Program
 	if o.released {
 		p.program = s.released
@@ -159,8 +171,10 @@ func (s *sharedPool) startWith(name string, o podOptions) *poolPod {
 		"--max-keys", strconv.FormatInt(max(OutsideKeys, s.size), 10), "--out", token)
 	proxy := []string{
 		"signer-proxy", "--pool", poolName, "--pod", p.name,
-		"--signer", strings.Join(s.Nodes.Signers(), ","), "--token-file", token, "--ca-file", s.Nodes.CA(), "--listen", p.listen,
-		"--signer-url", signer, "--health", address(1), "--keymanager-url", p.keymanager, "--keymanager-token-file", p.tokenFile(),
+		"--signer", strings.Join(s.Nodes.Signers(), ","), "--token-file", token,
+		"--ca-file", s.Nodes.CA(), "--listen", p.listen,
+		"--signer-url", signer, "--health", address(1), "--keymanager-url", p.keymanager,
+		"--keymanager-token-file", p.tokenFile(),
 	}
 	if o.group != "" {
 		proxy = append(proxy, "--group", o.group)
@@ -168,7 +182,8 @@ func (s *sharedPool) startWith(name string, o podOptions) *poolPod {
 	require.NoError(s, s.Launch(s.Context(), p.name+"-proxy", p.program, proxy...))
 	require.NoError(s, s.Launch(s.Context(), p.name, s.Validator(), append(flags, "--datadir", s.Path(p.name, "data"),
 		"--wallet-dir", s.Path(p.name, "wallet"), "--validators-external-signer-url", signer,
-		"--rpc", "--http-host", loopback, "--http-port", strconv.Itoa(ports[2]), "--keymanager-token-file", p.tokenFile())...))
+		"--rpc", "--http-host", loopback, "--http-port", strconv.Itoa(ports[2]),
+		"--keymanager-token-file", p.tokenFile())...))
 	return p
 }
 
@@ -234,8 +249,8 @@ func (p *poolPod) preStop() (wait func()) {
 	stopped := make(chan error, 1)
 	go func() {
 		ctx := p.Context()
-		stopped <- errors.Join(Run(ctx, p.program, "signer-proxy", "--leave", "--listen", p.listen), p.Stop(ctx, p.name),
-			p.Stop(ctx, p.name+"-proxy"))
+		stopped <- errors.Join(Run(ctx, p.program, "signer-proxy", "--leave", "--listen", p.listen),
+			p.Stop(ctx, p.name), p.Stop(ctx, p.name+"-proxy"))
 	}()
 	return func() { require.NoError(p, <-stopped) }
 }

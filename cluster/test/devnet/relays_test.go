@@ -56,7 +56,8 @@ var (
 
 const slowBlockTime = 250 * time.Millisecond
 
-var publishingPath = regexp.MustCompile(`^/eth/v\d/(beacon/(blocks|blinded_blocks|pool/)|validator/(aggregate|contribution)_and_proofs)`)
+var publishingPath = regexp.MustCompile(
+	`^/eth/v\d/(beacon/(blocks|blinded_blocks|pool/)|validator/(aggregate|contribution)_and_proofs)`)
 
 // beaconRelay stands for a beacon node of one pod, or of the cluster. The devnet has only one real
 // node, which does not survive a restart.
@@ -87,7 +88,8 @@ func startBeaconRelay(t *testing.T, beaconAPI string) *beaconRelay {
 			return false
 		case state == onOtherChain && strings.HasSuffix(r.URL.Path, "/validator/attestation_data"):
 			w.Header().Set("Content-Type", "application/json")
-			_, _ = w.Write(checkpointRoot.ReplaceAll(fetch(r.Context(), beaconAPI+r.URL.RequestURI()), []byte(`"root":"0x`+otherRoot+`"`)))
+			_, _ = w.Write(checkpointRoot.ReplaceAll(fetch(r.Context(), beaconAPI+r.URL.RequestURI()),
+				[]byte(`"root":"0x`+otherRoot+`"`)))
 			return false
 		case state == syncing && r.URL.Path == "/eth/v1/node/syncing":
 			_, _ = io.WriteString(w, `{"data":{"head_slot":"0","is_syncing":true}}`)
@@ -96,7 +98,8 @@ func startBeaconRelay(t *testing.T, beaconAPI string) *beaconRelay {
 			strings.HasSuffix(r.URL.Path, "/execution_payload_envelopes"):
 			return false
 		case state == misdirecting:
-			r.Body = io.NopCloser(bytes.NewReader(regexp.MustCompile("(?i)"+poolRecipient).ReplaceAll(body, []byte(otherRecipient))))
+			r.Body = io.NopCloser(bytes.NewReader(regexp.MustCompile("(?i)"+poolRecipient).
+				ReplaceAll(body, []byte(otherRecipient))))
 		case state == withoutBlocks && strings.Contains(r.URL.Path, "/validator/blocks/"):
 			w.WriteHeader(http.StatusInternalServerError)
 			return false
@@ -148,7 +151,8 @@ func (b *beaconRelay) set(state beaconState) {
 // standard API.
 func (b *beaconRelay) validatorFlags() []string {
 	return []string{
-		"--enable-beacon-rest-api", "--beacon-rest-api-provider=" + b.server.URL, "--beacon-rpc-provider=" + b.server.Listener.Addr().String(),
+		"--enable-beacon-rest-api", "--beacon-rest-api-provider=" + b.server.URL,
+		"--beacon-rpc-provider=" + b.server.Listener.Addr().String(),
 	}
 }
 

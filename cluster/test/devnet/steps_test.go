@@ -119,7 +119,8 @@ var longKey = regexp.MustCompile(`(0x[0-9a-f]{8})[0-9a-f]{88}`)
 // keysteward runs a command as an admin, and requires exit code 0.
 func (w *devnetTest) keysteward(t *testing.T, args ...string) string {
 	t.Helper()
-	w.logf(t, "keysteward %s", longKey.ReplaceAllString(strings.ReplaceAll(strings.Join(args, " "), w.Dir+"/", ""), "$1…"))
+	w.logf(t, "keysteward %s",
+		longKey.ReplaceAllString(strings.ReplaceAll(strings.Join(args, " "), w.Dir+"/", ""), "$1…"))
 	ctx, cancel := context.WithTimeout(t.Context(), 8*w.EpochTime())
 	defer cancel()
 	out, err := w.Nodes.Keysteward(ctx, args[0], args[1:]...)
@@ -236,7 +237,8 @@ func (p *pod) path(elements ...string) string {
 
 func (p *pod) allocate(t *testing.T, flags ...string) {
 	t.Helper()
-	p.keysteward(t, append([]string{"allocate", "--pod", p.name, "--keys", strconv.Itoa(p.count), "--layout", "prysm"}, flags...)...)
+	p.keysteward(t, append([]string{"allocate", "--pod", p.name, "--keys", strconv.Itoa(p.count), "--layout", "prysm"},
+		flags...)...)
 	p.keys = strings.Fields(p.keysteward(t, "keys", "list", "--pod", "default/"+p.name, "-o", "name"))
 	require.Len(t, p.keys, p.count)
 }
@@ -250,16 +252,18 @@ func (p *pod) startRemote(t *testing.T) uint64 {
 	require.NoError(t, err)
 	listen := net.JoinHostPort(loopback, strconv.Itoa(ports[0]))
 	p.allocate(t, "--remote-signer", "--out", p.path("config"), "--signer-url", "http://"+listen)
-	p.keysteward(t, "tokens", "create", p.name, "--pod", p.name, "--max-keys", strconv.Itoa(p.count), "--out", p.path("token"))
+	p.keysteward(t, "tokens", "create", p.name, "--pod", p.name,
+		"--max-keys", strconv.Itoa(p.count), "--out", p.path("token"))
 	uid, err := os.ReadFile(p.path("config", ".keysteward-pod-uid"))
 	require.NoError(t, err)
 	require.NoError(t, p.Launch(t.Context(), p.name+"-proxy", p.Program, "signer-proxy", "--listen", listen,
 		"--signer", strings.Join(p.Nodes.Signers(), ","), "--token-file", p.path("token"), "--ca-file", p.Nodes.CA(),
 		"--pod-uid", strings.TrimSpace(string(uid))))
-	require.NoError(t, await.Until(t.Context(), time.Minute, errors.New("the proxy does not listen"), func() (bool, error) {
-		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", listen)
-		return err == nil && conn.Close() == nil, nil
-	}))
+	require.NoError(t, await.Until(t.Context(), time.Minute,
+		errors.New("the proxy does not listen"), func() (bool, error) {
+			conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", listen)
+			return err == nil && conn.Close() == nil, nil
+		}))
 	for _, key := range p.keys {
 		p.awaitStake(t, key, "the activation", 8, func(s Stake) bool { return s.Status == "active_ongoing" })
 	}
@@ -284,7 +288,8 @@ func (p *pod) documented(t *testing.T) (importProtection, start []string) {
 	t.Helper()
 	manual, err := os.ReadFile(filepath.Join(p.root, "docs", "validators/fixed-keys.md"))
 	require.NoError(t, err)
-	row := regexp.MustCompile("(?m)^\\| `prysm` \\|.*`validator (slashing[^`]+)` \\| `validator ([^`]+)`").FindStringSubmatch(string(manual))
+	row := regexp.MustCompile("(?m)^\\| `prysm` \\|.*`validator (slashing[^`]+)` \\| `validator ([^`]+)`").
+		FindStringSubmatch(string(manual))
 	require.NotNil(t, row, "docs/validators/fixed-keys.md has no row with Prysm's commands")
 	paths := strings.NewReplacer("=FILE", "="+p.path("protection.json"), "=keys", "="+p.path("keys"))
 	arguments := func(command string) (list []string) {
@@ -344,7 +349,8 @@ func (w *devnetTest) assertDuties(t *testing.T, first, last uint64) []Duty {
 		require.NoError(t, err)
 		epochs = append(epochs, duties)
 	}
-	assert.NoError(t, w.judge.Verdict(t.Output(), first, epochs)) //nolint:testifylint // The caller's checks add to a failed verdict.
+	//nolint:testifylint // The caller's checks add to a failed verdict.
+	assert.NoError(t, w.judge.Verdict(t.Output(), first, epochs))
 	return slices.Concat(epochs...)
 }
 

@@ -98,11 +98,13 @@ func startBucket(t *testing.T) []string {
 	require.NoError(t, err)
 	require.NoError(t, listener.Close())
 	server := exec.CommandContext(t.Context(), programs.Path(t, "versitygw"), "--access", key, "--secret", key,
-		"--port", listener.Addr().String(), "posix", "--sidecar", filepath.Join(dir, "meta"), filepath.Join(dir, "data"))
+		"--port", listener.Addr().String(), "posix", "--sidecar", filepath.Join(dir, "meta"),
+		filepath.Join(dir, "data"))
 	require.NoError(t, server.Start())
 	t.Cleanup(func() { _ = server.Wait() })
 	return []string{
-		"--backup-every", "1m", "--backup-to", "s3://backups/devnet", "--backup-s3-endpoint", "http://" + listener.Addr().String(),
+		"--backup-every", "1m", "--backup-to", "s3://backups/devnet", "--backup-s3-endpoint",
+		"http://" + listener.Addr().String(),
 		"--backup-s3-region", "us-east-1", "--backup-s3-path-style", "--backup-s3-credentials-file", credentials,
 	}
 }

@@ -81,7 +81,8 @@ func TestWatching(t *testing.T) {
 		require.NoError(t, err)
 		w.logf(t, "epoch %d: pod %+v, pool %+v", epoch, figures.Pods[i], figures.Pools[0].Counts)
 		assert.Equal(t, countsOf(duties, ofPod), figures.Pods[i].Counts, "pod in epoch %d", epoch)
-		assert.Equal(t, countsOf(duties, append(ofPod, index(free[0]))), figures.Pools[0].Counts, "pool in epoch %d", epoch)
+		assert.Equal(t, countsOf(duties, append(ofPod, index(free[0]))), figures.Pools[0].Counts,
+			"pool in epoch %d", epoch)
 	}
 	assert.GreaterOrEqual(t, compared, 2, "one epoch with duties and one without")
 
@@ -90,13 +91,16 @@ func TestWatching(t *testing.T) {
 	for _, key := range quarantined {
 		assert.GreaterOrEqual(t, index(key), uint64(ControlKeys+moved))
 	}
-	slashed, err := Ask[[]Stake](t.Context(), w.Devnet, "/eth/v1/beacon/states/head/validators?status=active_slashed,exited_slashed", "")
+	slashed, err := Ask[[]Stake](t.Context(), w.Devnet,
+		"/eth/v1/beacon/states/head/validators?status=active_slashed,exited_slashed", "")
 	require.NoError(t, err)
 	assert.Empty(t, slashed)
 }
 
 func hasItem(o wire.Overview, code, object string) bool {
-	return slices.ContainsFunc(o.Attention.Items, func(it wire.AttentionItem) bool { return it.Code == code && it.Object == object })
+	return slices.ContainsFunc(o.Attention.Items, func(it wire.AttentionItem) bool {
+		return it.Code == code && it.Object == object
+	})
 }
 
 func (w *devnetTest) awaitItem(t *testing.T, code, object string, epochs uint64) {

@@ -33,7 +33,10 @@ func (c *cluster) newBeaconNode(state beaconState) *beacontest.Node {
 	n := beacontest.New(c.T, validator.Network{ChainID: 1})
 	n.SlotsPerEpoch = slotsPerEpoch
 	n.Spec = map[string]any{
-		"DENEB_FORK_EPOCH": "0", "DENEB_FORK_VERSION": "0x04000000", "ELECTRA_FORK_EPOCH": "10", "ELECTRA_FORK_VERSION": "0x05000000",
+		"DENEB_FORK_EPOCH":     "0",
+		"DENEB_FORK_VERSION":   "0x04000000",
+		"ELECTRA_FORK_EPOCH":   "10",
+		"ELECTRA_FORK_VERSION": "0x05000000",
 	}
 	n.Vote = func(slot uint64) (source, target beacontest.Root) {
 		var request struct {

@@ -157,12 +157,13 @@ func TestStrictModeSignsNothingUnconfirmed(t *testing.T) {
 	withCluster(t, "all are blind", beacon.Strict, [3]beaconState{unreachable, hanging, unreachable}, func(c *cluster) {
 		require.Equal(c, refused, c.pod().signWithAll(c.rightVote()))
 	})
-	withCluster(t, "the second objects", beacon.Strict, [3]beaconState{unreachable, healthy, healthy}, func(c *cluster) {
-		require.Equal(c, refused, c.pod().signWithAll(c.voteForInvalidChain()))
-		require.Zero(c, c.members[2].asked.Load())
-		_, ofBlind := c.members[0].Duties()
-		require.Equal(c, ofBlind[0].Count, ofBlind[0].Unverified)
-		_, ofObjector := c.members[1].Duties()
-		require.Zero(c, ofObjector[0].Unverified)
-	})
+	withCluster(t, "the second objects", beacon.Strict,
+		[3]beaconState{unreachable, healthy, healthy}, func(c *cluster) {
+			require.Equal(c, refused, c.pod().signWithAll(c.voteForInvalidChain()))
+			require.Zero(c, c.members[2].asked.Load())
+			_, ofBlind := c.members[0].Duties()
+			require.Equal(c, ofBlind[0].Count, ofBlind[0].Unverified)
+			_, ofObjector := c.members[1].Duties()
+			require.Zero(c, ofObjector[0].Unverified)
+		})
 }

@@ -86,7 +86,9 @@ func (m *member) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (m *member) replaceBy(impostor http.HandlerFunc) { m.impostor.Store(&impostor) }
 
-func (m *member) Sign(ctx context.Context, by signer.Requester, k validator.PublicKey, msg *message.Message) (validator.Signature, error) {
+func (m *member) Sign(
+	ctx context.Context, by signer.Requester, k validator.PublicKey, msg *message.Message,
+) (validator.Signature, error) {
 	if err := m.refusal.Load(); err != nil {
 		return validator.Signature{}, *err
 	}
@@ -160,9 +162,14 @@ func (c *cluster) startMember(mode beacon.Mode, state beaconState) *member {
 	genesis := c.chain.Start(0)
 	cfg := signer.Config{Node: m.node, Link: link, Keys: plainKeys{}}
 	cfg.Chain = signer.Chain{GenesisTime: genesis, SecondsPerSlot: c.chain.SecondsPerSlot, SlotsPerEpoch: slotsPerEpoch}
-	beaconAPI := beacon.Config{URL: "http://beacon.test", Network: validator.Network{ChainID: 1}, HTTP: &http.Client{Transport: m.beacon}}
+	beaconAPI := beacon.Config{
+		URL:     "http://beacon.test",
+		Network: validator.Network{ChainID: 1},
+		HTTP:    &http.Client{Transport: m.beacon},
+	}
 	var err error
-	cfg.Confirmer, err = beacon.NewConfirmer(beaconAPI, beacon.Confirmation{Needed: 1, Mode: mode}, genesis, slotTime, slotsPerEpoch)
+	cfg.Confirmer, err = beacon.NewConfirmer(beaconAPI, beacon.Confirmation{Needed: 1, Mode: mode},
+		genesis, slotTime, slotsPerEpoch)
 	require.NoError(c, err)
 	cfg.ForkVersions, err = beacon.NewForkVersions(beaconAPI, genesis, slotTime, slotsPerEpoch)
 	require.NoError(c, err)
@@ -174,7 +181,11 @@ func (c *cluster) startMember(mode beacon.Mode, state beaconState) *member {
 	gate, err := access.NewGate(access.Config{Tokens: tokens}, m.node.View, prometheus.NewRegistry())
 	require.NoError(c, err)
 	m.api = signerapi.New(signerapi.Config{
-		Signer: m, Holders: gate.Holders(), Network: message.Network{SlotsPerEpoch: slotsPerEpoch}, View: m.node.View, Logger: quiet,
+		Signer:  m,
+		Holders: gate.Holders(),
+		Network: message.Network{SlotsPerEpoch: slotsPerEpoch},
+		View:    m.node.View,
+		Logger:  quiet,
 	})
 
 	var running sync.WaitGroup
@@ -186,7 +197,9 @@ func (c *cluster) startMember(mode beacon.Mode, state beaconState) *member {
 	}
 	c.serve(link.PeerListener(), peers)
 	c.serve(rafttest.Listen(c, m.address), m)
-	m.node.Start(node.ControllerFunc("shares", func(ctx context.Context, s *node.Session) error { return m.TrackPods(ctx, s) }))
+	m.node.Start(node.ControllerFunc("shares", func(ctx context.Context, s *node.Session) error {
+		return m.TrackPods(ctx, s)
+	}))
 	return m
 }
 
@@ -215,7 +228,11 @@ func (c *cluster) must(cmd *fsmpb.Command) {
 func (c *cluster) setRecipient(filler byte) string {
 	address := slices.Repeat([]byte{filler}, 20)
 	c.must(fsmpb.NewCommand(&fsmpb.PutPool{Name: "own", Settings: &fsmpb.PoolSettings{
-		Namespaces: []string{"ns"}, External: true, WithdrawalAddress: make([]byte, 20), AmountGwei: 1, FeeRecipient: address,
+		Namespaces:        []string{"ns"},
+		External:          true,
+		WithdrawalAddress: make([]byte, 20),
+		AmountGwei:        1,
+		FeeRecipient:      address,
 	}}))
 	return fmt.Sprintf("0x%x", address)
 }
@@ -232,7 +249,9 @@ func (c *cluster) createKeys() {
 	var confirming sync.WaitGroup
 	for _, k := range imported {
 		stopped := &fsmpb.ConfirmStopped{
-			Pubkey: k.GetPubkey(), Fence: c.leader().View().Key(k.GetPubkey()).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
+			Pubkey: k.GetPubkey(),
+			Fence:  c.leader().View().Key(k.GetPubkey()).GetFence(),
+			Proof:  &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
 		}
 		confirming.Go(func() { c.must(fsmpb.NewCommand(stopped)) })
 	}

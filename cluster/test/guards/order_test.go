@@ -34,10 +34,18 @@ func (c *cluster) joinPool(name string, m *member) pod {
 	reporting.Go(func() {
 		var share shares.Share
 		for sleep.For(c.Context(), time.Second) == nil {
-			r := &shares.Report{Pool: "own", Pod: id, State: shares.Up, Loaded: share.Keys, LoadedVersion: share.ShareVersion}
+			r := &shares.Report{
+				Pool:          "own",
+				Pod:           id,
+				State:         shares.Up,
+				Loaded:        share.Keys,
+				LoadedVersion: share.ShareVersion,
+			}
 			share, _ = m.Share(c.Context(), r)
 			epoch := uint64(time.Since(c.chain.Start(0)) / slotTime / slotsPerEpoch)
-			_ = c.members[2].Shares().RecordAnswers([]shares.Answers{{Pod: id, Kind: shares.Attestation, Epoch: epoch, Keys: share.Keys}})
+			_ = c.members[2].Shares().RecordAnswers([]shares.Answers{
+				{Pod: id, Kind: shares.Attestation, Epoch: epoch, Keys: share.Keys},
+			})
 		}
 	})
 	return c.pod(func(cfg *signerproxy.Config) {
@@ -85,7 +93,8 @@ func TestBlockWaitsForATwinAndIsSignedAllTheSame(t *testing.T) {
 			answered := make(chan *httptest.ResponseRecorder, 1)
 			go func() { answered <- loser.sign(c.chain.Block(nextSlot, 1)) }()
 			c.goTo(nextSlot, twinWait/2)
-			require.Equal(c, http.StatusOK, loser.signWith(c.keys[1], c.chain.Block(nextSlot, 1)).Code, "other requests pass")
+			require.Equal(c, http.StatusOK,
+				loser.signWith(c.keys[1], c.chain.Block(nextSlot, 1)).Code, "other requests pass")
 			twin.mustSign(c.chain.Block(nextSlot, 2))
 			require.Equal(c, http.StatusPreconditionFailed, (<-answered).Code)
 
@@ -94,7 +103,8 @@ func TestBlockWaitsForATwinAndIsSignedAllTheSame(t *testing.T) {
 			require.Equal(c, twinWait, alone.Truncate(twinWait/2))
 
 			c.goTo(nextSlot+2, 2*time.Second)
-			require.Less(c, loser.timeToSign(c.chain.Block(nextSlot+2, 1)), twinWait/2, "a late block has no time to spare")
+			require.Less(c, loser.timeToSign(c.chain.Block(nextSlot+2, 1)), twinWait/2,
+				"a late block has no time to spare")
 		})
 	}
 }

@@ -26,7 +26,9 @@ type pod struct {
 func (c *cluster) pod(changes ...func(*signerproxy.Config)) pod {
 	cfg := signerproxy.Config{Namespace: "ns", Pod: "p", PodUID: "p", Logger: quiet}
 	cfg.Client.TokenFile = c.file([]byte(c.token))
-	cfg.Client.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return rafttest.Dial(ctx, address) }
+	cfg.Client.Dial = func(ctx context.Context, _, address string) (net.Conn, error) {
+		return rafttest.Dial(ctx, address)
+	}
 	for _, m := range c.members {
 		cfg.Client.Servers = append(cfg.Client.Servers, "http://"+m.address)
 	}

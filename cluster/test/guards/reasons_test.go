@@ -66,15 +66,19 @@ var reasons = map[string]row{
 	"expired-token":   {asksOn, func(c *cluster) answer { return c.voteWithToken(c.expiredToken) }},
 	"no-credentials":  {asksOn, damaged(func(r *http.Request) { r.Header.Del("Authorization") })},
 	"unknown-path":    {asksOn, damaged(func(r *http.Request) { r.URL.Path = "/other" })},
-	"interrupted":     {asksOn, damaged(func(r *http.Request) { r.Body = io.NopCloser(iotest.ErrReader(io.ErrUnexpectedEOF)) })},
-	"unknown-key":     {asksOn, func(c *cluster) answer { return c.pod().signWith(fmt.Sprintf("0x%096x", 0), c.rightVote()) }},
-	"not-holder":      {asksOn, func(c *cluster) answer { return c.pod(otherUID).sign(c.rightVote()) }},
-	"no-share":        {asksOn, joinUnknownPool},
-	"invalid":         {asksOn, onAnotherChain},
-	"malformed":       {asksOn, func(c *cluster) answer { return c.pod().sign([]byte("{")) }},
-	"not-signed":      {asksOn, func(c *cluster) answer { return c.pod().sign([]byte(`{"type":"VOLUNTARY_EXIT"}`)) }},
-	"clock-differs":   {asksOn, func(c *cluster) answer { return c.pod().sign(c.chain.Block(firstSlot-100, 0)) }},
-	"unavailable":     {asksOn, func(c *cluster) answer { return c.pod().sign(c.chain.Block(firstSlot+100, 0)) }},
+	"interrupted": {
+		asksOn, damaged(func(r *http.Request) { r.Body = io.NopCloser(iotest.ErrReader(io.ErrUnexpectedEOF)) }),
+	},
+	"unknown-key": {
+		asksOn, func(c *cluster) answer { return c.pod().signWith(fmt.Sprintf("0x%096x", 0), c.rightVote()) },
+	},
+	"not-holder":    {asksOn, func(c *cluster) answer { return c.pod(otherUID).sign(c.rightVote()) }},
+	"no-share":      {asksOn, joinUnknownPool},
+	"invalid":       {asksOn, onAnotherChain},
+	"malformed":     {asksOn, func(c *cluster) answer { return c.pod().sign([]byte("{")) }},
+	"not-signed":    {asksOn, func(c *cluster) answer { return c.pod().sign([]byte(`{"type":"VOLUNTARY_EXIT"}`)) }},
+	"clock-differs": {asksOn, func(c *cluster) answer { return c.pod().sign(c.chain.Block(firstSlot-100, 0)) }},
+	"unavailable":   {asksOn, func(c *cluster) answer { return c.pod().sign(c.chain.Block(firstSlot+100, 0)) }},
 
 	"too-much-at-once":   {asksOn, func(c *cluster) answer { return c.pod().sign(bytes.Repeat([]byte(","), 1<<20)) }},
 	"too-many-decisions": {asksOn, nil},
@@ -161,7 +165,9 @@ func TestEveryReasonThroughTheProxy(t *testing.T) {
 
 	for reason, row := range rows {
 		if row.provoke != nil {
-			withCluster(t, reason, beacon.Enforce, [3]beaconState{}, func(c *cluster) { c.check(reason, row.final, row.provoke) })
+			withCluster(t, reason, beacon.Enforce, [3]beaconState{}, func(c *cluster) {
+				c.check(reason, row.final, row.provoke)
+			})
 		}
 	}
 	withCluster(t, "injected", beacon.Enforce, [3]beaconState{}, func(c *cluster) {
@@ -179,7 +185,9 @@ func (c *cluster) check(reason string, isFinal bool, provoke func(*cluster) answ
 	last.asked.Store(0)
 	last.replaceBy(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set(wire.ClusterHeader, c.leader().View().Meta().GetClusterId())
-		fmt.Fprintf(w, `{"signature":"0x%0192x","secondsPerSlot":12,"slotsPerEpoch":4,"shareVersion":"1","covered":true,"keys":[%q]}`,
+		fmt.Fprintf(w,
+			`{"signature":"0x%0192x","secondsPerSlot":12,`+
+				`"slotsPerEpoch":4,"shareVersion":"1","covered":true,"keys":[%q]}`,
 			1, c.keys[0])
 	})
 	w := provoke(c)

@@ -39,7 +39,8 @@ type cluster struct {
 
 func startCluster(t *testing.T, secondsPerSlot, slotsPerEpoch int64, nodeFlags ...string) *cluster {
 	t.Helper()
-	nodeFlags = append(nodeFlags, fmt.Sprint("--seconds-per-slot=", secondsPerSlot), fmt.Sprint("--slots-per-epoch=", slotsPerEpoch))
+	nodeFlags = append(nodeFlags, fmt.Sprint("--seconds-per-slot=", secondsPerSlot),
+		fmt.Sprint("--slots-per-epoch=", slotsPerEpoch))
 	c := &cluster{Cluster: launcher.ForTest(t, launcher.NodeFlags(nodeFlags...)...)}
 	c.chain = c.Beacon
 	c.chain.SecondsPerSlot = secondsPerSlot

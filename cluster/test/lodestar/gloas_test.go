@@ -67,7 +67,8 @@ func TestPoolCrossesGloas(t *testing.T) {
 		x.doDuties(t, x.chain.Slot(time.Now()), east)
 		text := x.awaitCauses(t, nodeLacksFork, clientLacksFork, noBuilders, otherGasLimit)
 		t.Log(text)
-		require.Regexp(t, strings.TrimPrefix(x.nodes[1].URL, "http://")+`\..*: default/old\..*: full\..*: full\. Not checked`, text)
+		require.Regexp(t,
+			strings.TrimPrefix(x.nodes[1].URL, "http://")+`\..*: default/old\..*: full\..*: full\. Not checked`, text)
 	})
 	west := x.startSharing(t, "west", "west", true)
 	x.awaitCauses(t, nodeLacksFork, noBuilders, otherGasLimit)
@@ -81,11 +82,12 @@ func TestPoolCrossesGloas(t *testing.T) {
 
 	for _, p := range []standIn{east, west} {
 		settings := x.awaitSettings(t, p, `"builderConfig"`)
-		assert.JSONEq(t, fmt.Sprintf(`{"ethaddress": %q, "gasLimit": 200000000, "graffiti": "Grüße vom Pool%s", "builderConfig": {
+		assert.JSONEq(t,
+			fmt.Sprintf(`{"ethaddress": %q, "gasLimit": 200000000, "graffiti": "Grüße vom Pool%s", "builderConfig": {
 			"minBid": 1000, "builderBoostFactor": 90, "builders": [
 				{"url": "http://127.0.0.1:1/a", "authData": "0x00ff", "builderPubkeys": [%q], "maxExecutionPayment": 7},
 				{"url": "http://localhost:1", "authData": "0x%x", "maxExecutionPayment": 0}]}}`,
-			poolRecipient, strings.Repeat(`\u0000`, 16), (*full.Builders)[0].Pubkeys[0], "localhost"), settings)
+				poolRecipient, strings.Repeat(`\u0000`, 16), (*full.Builders)[0].Pubkeys[0], "localhost"), settings)
 	}
 	x.cross(t, east, west)
 	x.awaitCauses(t)
@@ -99,7 +101,10 @@ func TestPoolCrossesGloas(t *testing.T) {
 func startForkTransition(t *testing.T) *forkTransition {
 	t.Helper()
 	chain := duties.Chain{
-		GenesisTime: time.Now().Unix() - 4800, GenesisValidatorsRoot: "0x" + strings.Repeat("5a", 32), SecondsPerSlot: 2, SlotsPerEpoch: 8,
+		GenesisTime:           time.Now().Unix() - 4800,
+		GenesisValidatorsRoot: "0x" + strings.Repeat("5a", 32),
+		SecondsPerSlot:        2,
+		SlotsPerEpoch:         8,
 	}
 	x := &forkTransition{
 		nodes:   []*scheduleNode{startScheduleNode(t, chain), startScheduleNode(t, chain)},
@@ -211,8 +216,10 @@ func (x *forkTransition) cross(t *testing.T, pods ...standIn) {
 		"fulu VALIDATOR_REGISTRATION", "gloas EXECUTION_PAYLOAD_ENVELOPE", "gloas PAYLOAD_ATTESTATION_MESSAGE",
 	}
 	for _, kind := range []string{
-		"BLOCK_V2", "RANDAO_REVEAL", "ATTESTATION", "AGGREGATION_SLOT", "AGGREGATE_AND_PROOF_V2", "SYNC_COMMITTEE_MESSAGE",
-		"SYNC_COMMITTEE_SELECTION_PROOF", "SYNC_COMMITTEE_CONTRIBUTION_AND_PROOF", "PROPOSER_PREFERENCES", "BUILDER_REQUEST_AUTH",
+		"BLOCK_V2", "RANDAO_REVEAL", "ATTESTATION", "AGGREGATION_SLOT", "AGGREGATE_AND_PROOF_V2",
+		"SYNC_COMMITTEE_MESSAGE",
+		"SYNC_COMMITTEE_SELECTION_PROOF",
+		"SYNC_COMMITTEE_CONTRIBUTION_AND_PROOF", "PROPOSER_PREFERENCES", "BUILDER_REQUEST_AUTH",
 	} {
 		want = append(want, "fulu "+kind, "gloas "+kind)
 	}

@@ -31,7 +31,8 @@ func withScripts(t *testing.T, packages string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	require.NoError(t, os.CopyFS(dir, scripts))
-	require.NoError(t, os.Symlink(filepath.Join(programs.Path(t, packages), "node_modules"), filepath.Join(dir, "node_modules")))
+	require.NoError(t, os.Symlink(filepath.Join(programs.Path(t, packages), "node_modules"),
+		filepath.Join(dir, "node_modules")))
 	return dir
 }
 
@@ -39,14 +40,18 @@ func startStandIn(t *testing.T, chain duties.Chain, address string, knowsGloas b
 	t.Helper()
 	_, port, _ := strings.Cut(address, ":")
 	options, err := json.Marshal(map[string]any{
-		"port": json.Number(port), "knowsGloas": knowsGloas, "secondsPerSlot": chain.SecondsPerSlot,
-		"genesisForkVersion": fmt.Sprintf("0x%x", devchain.ForkVersion), "genesisValidatorsRoot": chain.GenesisValidatorsRoot,
+		"port":                  json.Number(port),
+		"knowsGloas":            knowsGloas,
+		"secondsPerSlot":        chain.SecondsPerSlot,
+		"genesisForkVersion":    fmt.Sprintf("0x%x", devchain.ForkVersion),
+		"genesisValidatorsRoot": chain.GenesisValidatorsRoot,
 	})
 	require.NoError(t, err)
 	script := filepath.Join(withScripts(t, "lodestar-gloas"), "gloas.mjs")
 	start(t, nil, "env", "LODESTAR_PRESET=minimal", "node", script, string(options))
 	s := standIn{"http://" + address}
-	require.Eventually(t, func() bool { return s.get(t, "settings", new(any)) == nil }, patience, 50*time.Millisecond, "gloas.mjs")
+	require.Eventually(t, func() bool { return s.get(t, "settings", new(any)) == nil }, patience,
+		50*time.Millisecond, "gloas.mjs")
 	return s
 }
 
@@ -79,7 +84,8 @@ func (c *cluster) startSharing(t *testing.T, name, group string, knowsGloas bool
 	for _, n := range c.Nodes {
 		signers = append(signers, n.Signer)
 	}
-	start(t, nil, programs.Path(t, "keysteward"), "signer-proxy", "--signer", strings.Join(signers, ","), "--token-file", c.AdminTokenFile,
+	start(t, nil, programs.Path(t, "keysteward"), "signer-proxy",
+		"--signer", strings.Join(signers, ","), "--token-file", c.AdminTokenFile,
 		"--pool", poolName, "--pod", name, "--group", group, "--listen", porttest.Reserve(t).String(),
 		"--keymanager-url", "http://"+keymanager, "--keymanager-token-file", token)
 	return startStandIn(t, c.chain, keymanager, knowsGloas)
@@ -91,7 +97,9 @@ type scheduleNode struct{ *beacontest.Node }
 func startScheduleNode(t *testing.T, chain duties.Chain) *scheduleNode {
 	t.Helper()
 	node := beacontest.Start(t, validator.Network{
-		ChainID: devchain.DefaultChainID, DepositContract: devchain.DepositContract(), ForkVersion: devchain.ForkVersion,
+		ChainID:               devchain.DefaultChainID,
+		DepositContract:       devchain.DepositContract(),
+		ForkVersion:           devchain.ForkVersion,
 		GenesisValidatorsRoot: common.HexToHash(chain.GenesisValidatorsRoot),
 	})
 	node.Set(func(n *beacontest.Node) {

@@ -84,8 +84,11 @@ func (p *pod) startLodestar(t *testing.T, forkVersion string) {
 	require.NoError(t, err, "Lodestar needs Node.js")
 	dir := withScripts(t, "lodestar")
 	options, err := json.Marshal(map[string]any{
-		"signer": p.proxy, "genesisForkVersion": forkVersion,
-		"genesisTime": p.chain.GenesisTime, "genesisValidatorsRoot": p.chain.GenesisValidatorsRoot, "secondsPerSlot": p.chain.SecondsPerSlot,
+		"signer":                p.proxy,
+		"genesisForkVersion":    forkVersion,
+		"genesisTime":           p.chain.GenesisTime,
+		"genesisValidatorsRoot": p.chain.GenesisValidatorsRoot,
+		"secondsPerSlot":        p.chain.SecondsPerSlot,
 	})
 	require.NoError(t, err)
 	start(t, p.lines, node, filepath.Join(dir, "client.mjs"), string(options))
@@ -137,7 +140,8 @@ func (p *pod) errors() string {
 
 func (p *pod) awaitBlock(t *testing.T, slot int64) {
 	t.Helper()
-	require.Eventually(t, func() bool { return p.last("block") >= slot }, patience, 50*time.Millisecond, "no block in slot %d: %s",
+	require.Eventually(t, func() bool { return p.last("block") >= slot }, patience,
+		50*time.Millisecond, "no block in slot %d: %s",
 		slot, p.lines)
 }
 
@@ -166,9 +170,11 @@ func (p *pod) requireDuties(t *testing.T, to int64, excused func(due time.Time) 
 			continue
 		}
 		assert.GreaterOrEqual(t, done[duty{"block", slot}], 1, "blocks of pod %s in slot %d", p.name, slot)
-		assert.GreaterOrEqual(t, done[duty{"sync", slot}], 2, "sync committee messages of pod %s in slot %d", p.name, slot)
+		assert.GreaterOrEqual(t, done[duty{"sync", slot}], 2,
+			"sync committee messages of pod %s in slot %d", p.name, slot)
 		if slot%2 == 0 {
-			assert.GreaterOrEqual(t, done[duty{"attestation", slot}], 1, "attestations of pod %s in slot %d", p.name, slot)
+			assert.GreaterOrEqual(t, done[duty{"attestation", slot}], 1,
+				"attestations of pod %s in slot %d", p.name, slot)
 		}
 	}
 }

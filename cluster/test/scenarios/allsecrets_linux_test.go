@@ -82,7 +82,8 @@ func (r *secretSearch) allocate(pod string, flags ...string) {
 	out := r.Path("pods", pod)
 	follower := r.API((r.leaderIndex() + 1) % 3)
 	args := append([]string{
-		"allocate", "--server", follower, "--token-file", r.OperatorToken(), "--pod", pod, "--keys", "2", "--out", out, "--layout", "teku",
+		"allocate", "--server", follower, "--token-file", r.OperatorToken(), "--pod", pod,
+		"--keys", "2", "--out", out, "--layout", "teku",
 	}, "--ca-file", r.CA())
 	output, err := r.runArgs(append(args, flags...))
 	require.NoError(t, err, output)
@@ -105,7 +106,8 @@ func (r *secretSearch) importKeys() {
 	text := decodeHex(t, randomHex())
 	seed, err := validator.SeedFromBytes(append(text, text...))
 	require.NoError(t, err)
-	password, err := keystore.NewPassword([]byte(r.writeSecret("brought-password", "password of brought keystores", randomHex())))
+	password, err := keystore.NewPassword([]byte(r.writeSecret("brought-password",
+		"password of brought keystores", randomHex())))
 	require.NoError(t, err)
 	var keys []keystore.Key
 	for i := range uint64(2) {

@@ -22,7 +22,8 @@ func TestAuditRecordsOfAllNodes(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	l := launch(t, filepath.Join(dir, "cluster")).up()
-	_, err := l.keysteward("allocate", "--pod", "audited", "--keys", "2", "--out", filepath.Join(dir, "keys"), "--layout", "teku")
+	_, err := l.keysteward("allocate", "--pod", "audited", "--keys", "2",
+		"--out", filepath.Join(dir, "keys"), "--layout", "teku")
 	require.NoError(t, err)
 	out, err := l.keysteward("audit", "verify")
 	require.NoError(t, err)
@@ -35,7 +36,8 @@ func TestAuditRecordsOfAllNodes(t *testing.T) {
 		_, err := l.keysteward("audit", "verify", "--head", strings.TrimSpace(head))
 		return err == nil
 	}, patience, 200*time.Millisecond)
-	page := get[wire.AuditPage](t, l.leader().API+"/v1/audit?action=key.disclose&object=default/audited", l.file().AdminTokenFile)
+	page := get[wire.AuditPage](t,
+		l.leader().API+"/v1/audit?action=key.disclose&object=default/audited", l.file().AdminTokenFile)
 	require.Len(t, page.Records, 1)
 	require.Regexp(t, `^2 keys, UID \S+, fence \d+$`, page.Records[0].Detail)
 	require.Equal(t, "done", page.Records[0].Outcome)
@@ -48,7 +50,8 @@ func TestAuditRecordsOfAllNodes(t *testing.T) {
 		requireMode(t, name, 0o600)
 		require.Eventually(t, func() bool {
 			text, err := os.ReadFile(name)
-			return err == nil && strings.Contains(string(text), page.Records[0].Hash) && strings.Count(string(text), `"action":"session.begin"`) >= 2
+			return err == nil && strings.Contains(string(text), page.Records[0].Hash) &&
+				strings.Count(string(text), `"action":"session.begin"`) >= 2
 		}, patience, 50*time.Millisecond, name)
 		out, err = l.keysteward("audit", "verify", "--file", name)
 		require.NoError(t, err, out)

@@ -44,7 +44,10 @@ func newPortTest(t *testing.T) *portTest {
 	d := &portTest{launcher: newLauncher(t, 3, withTLS), t: t}
 	require.NoError(t, d.StartNodes(t.Context()))
 	require.NoError(t, d.InitSeed(t.Context()))
-	require.Eventually(t, func() bool { d.leader, d.term = d.currentLeader(); return d.leader >= 0 }, patience, 20*time.Millisecond)
+	require.Eventually(t, func() bool {
+		d.leader, d.term = d.currentLeader()
+		return d.leader >= 0
+	}, patience, 20*time.Millisecond)
 	d.requireServes()
 	return d
 }
@@ -84,7 +87,8 @@ func (d *portTest) requireServes() {
 	d.t.Helper()
 	d.pods++
 	pod := "pod-" + strconv.Itoa(d.pods)
-	out, err := d.keysteward(d.t, "allocate", "--pod", pod, "--keys", "1", "--out", d.Path("pods", pod), "--layout", "teku")
+	out, err := d.keysteward(d.t, "allocate", "--pod", pod, "--keys", "1",
+		"--out", d.Path("pods", pod), "--layout", "teku")
 	require.NoError(d.t, err, out)
 }
 
@@ -152,7 +156,8 @@ func (d *portTest) sendUnauthenticatedRequests() {
 				path := []string{
 					"/v1/keys", "/v1/allocations?wait=30s", "/v1/seed",
 				}[i%3]
-				r, err := http.NewRequestWithContext(d.t.Context(), method, "https://"+d.api()+path, strings.NewReader(`{"keys":1}`))
+				r, err := http.NewRequestWithContext(d.t.Context(), method, "https://"+d.api()+path,
+					strings.NewReader(`{"keys":1}`))
 				if err != nil {
 					unexpected.Store(err.Error())
 					return
@@ -212,7 +217,8 @@ func (d *portTest) dial(address string, config *tls.Config) net.Conn {
 func invalidMessages() map[string]string {
 	random := make([]byte, 64<<10)
 	_, _ = rand.Read(random)
-	request := "POST /v1/allocations HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer wrong\r\nContent-Type: application/json\r\n"
+	request := "POST /v1/allocations HTTP/1.1\r\n" +
+		"Host: x\r\nAuthorization: Bearer wrong\r\nContent-Type: application/json\r\n"
 	return map[string]string{
 		"random bytes":        string(random),
 		"zeros":               strings.Repeat("\x00", 64<<10),
@@ -223,11 +229,13 @@ func invalidMessages() map[string]string {
 		"huge headers":        request + "X-A: " + strings.Repeat("a", 1<<20) + "\r\n\r\n",
 		"many headers":        request + strings.Repeat("X-A: a\r\n", 50_000) + "\r\n",
 		"huge path":           "GET /" + strings.Repeat("a", 1<<20) + " HTTP/1.1\r\nHost: x\r\n\r\n",
-		"chunks without an end": request + "Transfer-Encoding: chunked\r\n\r\n" + strings.Repeat("ffff\r\n"+strings.Repeat("x", 0xffff)+"\r\n",
-			64),
-		"a huge chunk":       request + "Transfer-Encoding: chunked\r\n\r\nffffffffffffffff\r\n",
-		"two lengths":        request + "Content-Length: 1\r\nContent-Length: 2\r\n\r\nab",
-		"length and chunks":  request + "Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\nGET /v1/seed HTTP/1.1\r\n\r\n",
+		"chunks without an end": request + "Transfer-Encoding: chunked\r\n\r\n" +
+			strings.Repeat("ffff\r\n"+strings.Repeat("x", 0xffff)+"\r\n",
+				64),
+		"a huge chunk": request + "Transfer-Encoding: chunked\r\n\r\nffffffffffffffff\r\n",
+		"two lengths":  request + "Content-Length: 1\r\nContent-Length: 2\r\n\r\nab",
+		"length and chunks": request +
+			"Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\nGET /v1/seed HTTP/1.1\r\n\r\n",
 		"negative length":    request + "Content-Length: -1\r\n\r\n",
 		"oversized body":     request + "Content-Length: 4194304\r\n\r\n" + strings.Repeat("x", 4<<20),
 		"a thousand at once": strings.Repeat("GET /v1/seed HTTP/1.1\r\nHost: x\r\n\r\n", 1000),
@@ -250,10 +258,12 @@ func (d *portTest) sendInvalidMessages() {
 	var running sync.WaitGroup
 	for name, text := range invalidMessages() {
 		for where, c := range map[string]net.Conn{
-			"API": d.dial(d.api(), nil), "Raft": d.dial(d.raft(), nil),
+			"API":         d.dial(d.api(), nil),
+			"Raft":        d.dial(d.raft(), nil),
 			"API, HTTP/1": d.dial(d.api(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"http/1.1"}}),
 			"API, HTTP/2": d.dial(d.api(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}}),
-			"peers":       d.dial(d.raft(), within("keysteward-peer/1")), "members": d.dial(d.raft(), within("keysteward-raft/1")),
+			"peers":       d.dial(d.raft(), within("keysteward-peer/1")),
+			"members":     d.dial(d.raft(), within("keysteward-raft/1")),
 		} {
 			running.Go(func() {
 				answer, finished := exchange(c, text)
@@ -334,7 +344,8 @@ func (d *portTest) issueCertificates(i int, now time.Time, lifetime time.Duratio
 	d.t.Helper()
 	authorities, err := pki.OpenFolder(filepath.Join(d.Path(), "tls"), now)
 	require.NoError(d.t, err)
-	_, err = authorities.IssueNode(pki.Node{Name: nodeName(i), Hosts: []string{loopback}}, []string{"localhost"}, lifetime)
+	_, err = authorities.IssueNode(pki.Node{Name: nodeName(i), Hosts: []string{loopback}},
+		[]string{"localhost"}, lifetime)
 	require.NoError(d.t, err)
 }
 

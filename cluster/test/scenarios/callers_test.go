@@ -42,7 +42,9 @@ func TestCallersOverTLS(t *testing.T) {
 	requirePodToken(t, l, k)
 	out, err := l.keysteward(t, "audit", "list", "-o", "json")
 	require.NoError(t, err)
-	for _, want := range []string{"token.create", "token.revoke", "key.disclose", "team-a/web-0", `"certificate"`, `"pod"`} {
+	for _, want := range []string{
+		"token.create", "token.revoke", "key.disclose", "team-a/web-0", `"certificate"`, `"pod"`,
+	} {
 		require.Contains(t, out, want)
 	}
 	out, err = l.keysteward(t, "audit", "verify")
@@ -87,8 +89,8 @@ func runBinary(t *testing.T, l *launcher, args ...string) (string, error) {
 func requireLimitedToken(t *testing.T, l *launcher) {
 	t.Helper()
 	file := l.Path("team-b.token")
-	out, err := l.keysteward(t, "tokens", "create", "team-b", "--role", "operator", "--namespace", "team-b", "--expires-in",
-		"1h", "--out", file, "-o", "json")
+	out, err := l.keysteward(t, "tokens", "create", "team-b", "--role", "operator",
+		"--namespace", "team-b", "--expires-in", "1h", "--out", file, "-o", "json")
 	require.NoError(t, err, out)
 	team := []string{"--token-file", file}
 	allocate := func(namespace string) (string, error) {
@@ -129,8 +131,10 @@ func requirePodToken(t *testing.T, l *launcher, k *kubetest.Cluster) {
 		return []string{"--token-file", file}
 	}
 	notListed := l.Path("stranger.projected") // --pods does not list its service account
-	require.NoError(t, os.WriteFile(notListed, []byte(k.PodToken("team-b", "web-0", k.CreatePod("team-b", "web-0"), "keysteward")), 0o600))
-	out, err := l.runAs(t, []string{"--token-file", notListed}, "allocate", "--keys", "1", "--namespace", "team-b", "--pod",
+	require.NoError(t, os.WriteFile(notListed,
+		[]byte(k.PodToken("team-b", "web-0", k.CreatePod("team-b", "web-0"), "keysteward")), 0o600))
+	out, err := l.runAs(t, []string{"--token-file", notListed}, "allocate", "--keys", "1",
+		"--namespace", "team-b", "--pod",
 		"web-0", "--out", filepath.Join(l.Path(), "stranger"), "--layout", "teku")
 	require.Error(t, err)
 	require.Contains(t, out, "403 forbidden")

@@ -44,7 +44,8 @@ func startCapture(t *testing.T, ports []int) *capture {
 	filter := portFilter(ports)
 	require.NoError(t, unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER,
 		&unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}))
-	require.NoError(t, unix.SetsockoptInt(fd, unix.SOL_PACKET, unix.PACKET_IGNORE_OUTGOING, 1), "else each packet would be seen twice")
+	require.NoError(t, unix.SetsockoptInt(fd, unix.SOL_PACKET, unix.PACKET_IGNORE_OUTGOING, 1),
+		"else each packet would be seen twice")
 	require.NoError(t, unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 64<<20))
 	lo, err := net.InterfaceByName("lo")
 	require.NoError(t, err)
@@ -77,7 +78,11 @@ func portFilter(ports []int) []unix.SockFilter {
 		program = append(program, load(unix.BPF_H, unix.BPF_IND, end))
 		rest--
 		for _, port := range ports {
-			program = append(program, unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: uint32(port), Jt: rest})
+			program = append(program, unix.SockFilter{
+				Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K,
+				K:    uint32(port),
+				Jt:   rest,
+			})
 			rest--
 		}
 	}

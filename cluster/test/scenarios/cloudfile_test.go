@@ -47,7 +47,8 @@ func TestCloudInThreeCommands(t *testing.T) {
 		}, patience, pollTime, "%s: expected %s", question, want)
 	}
 
-	require.Contains(t, d.must("clouds", "clusters", "register", "acme", "eu", "--kubeconfig", kube.AdminKubeconfig, "--create-account"),
+	require.Contains(t, d.must("clouds", "clusters", "register", "acme", "eu",
+		"--kubeconfig", kube.AdminKubeconfig, "--create-account"),
 		"users get certificates")
 	apply()
 	d.must("kubeconfig", "get", "shop", "web", "--user", "bob", "--exec", "--out", bob)
@@ -81,7 +82,9 @@ func TestCloudInThreeCommands(t *testing.T) {
 	d.must("clouds", "terminate", "shop", "web", "--wait")
 	d.must("clouds", "delete", "shop", "web")
 	register := func(flags ...string) []string {
-		return append([]string{"clusters", "register", "acme", "eu", "--kubeconfig", kube.AdminKubeconfig, "--create-account"}, flags...)
+		return append([]string{
+			"clusters", "register", "acme", "eu", "--kubeconfig", kube.AdminKubeconfig, "--create-account",
+		}, flags...)
 	}
 	require.Contains(t, d.must("clouds", register("--account-namespace", "kube-keysteward", "--no-check")...),
 		"namespace kube-system has lost its permissions")

@@ -29,7 +29,13 @@ func (d *cloudTest) judge(status wire.LogicalCloudStatus) {
 			if u.Credential == "token" {
 				promise.LogsInAs = "system:serviceaccount:" + clouds.AccountNamespace + ":"
 			}
-			options := client.KubeconfigOptions{Project: status.Project, Cloud: status.Cloud, Reference: c.Reference, User: u.UserName, Hold: -1}
+			options := client.KubeconfigOptions{
+				Project:   status.Project,
+				Cloud:     status.Cloud,
+				Reference: c.Reference,
+				User:      u.UserName,
+				Hold:      -1,
+			}
 			text, err := d.client.Kubeconfig(d.t.Context(), options)
 			require.NoError(d.t, err)
 			d.kubernetesOf(c).RequireKept(d.t, text, promise)
@@ -41,7 +47,9 @@ func (d *cloudTest) kubernetesOf(c wire.CloudClusterStatus) *kubetest.Cluster {
 	d.t.Helper()
 	registered, err := d.client.KubernetesClusters(c.ClusterProvider).Get(d.t.Context(), c.Cluster)
 	require.NoError(d.t, err)
-	i := slices.IndexFunc(d.kubernetes, func(k *kubetest.Cluster) bool { return k.Admin.Host == registered.Status.Server })
+	i := slices.IndexFunc(d.kubernetes, func(k *kubetest.Cluster) bool {
+		return k.Admin.Host == registered.Status.Server
+	})
 	require.GreaterOrEqual(d.t, i, 0, "no Kubernetes cluster of the test is at %s", registered.Status.Server)
 	return d.kubernetes[i]
 }
@@ -54,12 +62,21 @@ func (d *cloudTest) promiseOf(project, name string) kubetest.Promise {
 	require.NoError(d.t, err)
 	p := kubetest.Promise{Namespace: cloud.Spec.Namespace}
 	for _, role := range cloud.Spec.ClusterRoles {
-		p.Grants = append(p.Grants, kubetest.Grant{Namespace: p.Namespace, ClusterRole: role.Name, Users: role.Users, Groups: role.Groups})
+		p.Grants = append(p.Grants, kubetest.Grant{
+			Namespace: p.Namespace, ClusterRole: role.Name, Users: role.Users, Groups: role.Groups,
+		})
 	}
 	for _, permission := range permissions {
 		s := permission.Spec
-		rule := rbac.PolicyRule{APIGroups: s.APIGroups, Resources: s.Resources, Verbs: s.Verbs, ResourceNames: s.ResourceNames}
-		p.Grants = append(p.Grants, kubetest.Grant{Namespace: s.Namespace, Rule: rule, Users: s.Users, Groups: s.Groups})
+		rule := rbac.PolicyRule{
+			APIGroups:     s.APIGroups,
+			Resources:     s.Resources,
+			Verbs:         s.Verbs,
+			ResourceNames: s.ResourceNames,
+		}
+		p.Grants = append(p.Grants, kubetest.Grant{
+			Namespace: s.Namespace, Rule: rule, Users: s.Users, Groups: s.Groups,
+		})
 	}
 	return p
 }

@@ -31,8 +31,12 @@ func (d *cloudTest) requireRecoveryWithCorrectKubeconfig() {
 		"cluster-authority": d.changedKubeconfig(func(c *api.Cluster, _ *api.AuthInfo) {
 			c.CertificateAuthorityData = other.Clusters["c"].CertificateAuthorityData
 		}),
-		"cluster-unauthorized": d.changedKubeconfig(func(_ *api.Cluster, a *api.AuthInfo) { *a = *other.AuthInfos["admin"] }),
-		"cluster-unreachable":  d.changedKubeconfig(func(c *api.Cluster, _ *api.AuthInfo) { c.Server = "https://" + portInUse(t) }),
+		"cluster-unauthorized": d.changedKubeconfig(func(_ *api.Cluster, a *api.AuthInfo) {
+			*a = *other.AuthInfos["admin"]
+		}),
+		"cluster-unreachable": d.changedKubeconfig(func(c *api.Cluster, _ *api.AuthInfo) {
+			c.Server = "https://" + portInUse(t)
+		}),
 	}
 	for code, text := range kinds {
 		status, answer := d.upload(http.MethodPost, clustersPath, code, text)
@@ -45,7 +49,8 @@ func (d *cloudTest) requireRecoveryWithCorrectKubeconfig() {
 		require.NotEmpty(t, clusterOf(status, code).Reason.Message)
 		out := d.must("clouds", "status", cloudProject, code)
 		require.Contains(t, out, code)
-		answered, answer := d.upload(http.MethodPut, clustersPath+"/"+code, code, readText(t, d.kubernetes[0].AdminKubeconfig))
+		answered, answer := d.upload(http.MethodPut, clustersPath+"/"+code, code,
+			readText(t, d.kubernetes[0].AdminKubeconfig))
 		require.Equal(t, http.StatusOK, answered, answer)
 	}
 	for code := range kinds {
@@ -59,7 +64,11 @@ func allButApproval() []rbac.PolicyRule {
 	all := []string{"*"}
 	return []rbac.PolicyRule{
 		{APIGroups: []string{core.GroupName}, Resources: []string{"namespaces", "resourcequotas", "pods"}, Verbs: all},
-		{APIGroups: []string{rbac.GroupName}, Resources: []string{"roles", "rolebindings", "clusterroles", "clusterrolebindings"}, Verbs: all},
+		{
+			APIGroups: []string{rbac.GroupName},
+			Resources: []string{"roles", "rolebindings", "clusterroles", "clusterrolebindings"},
+			Verbs:     all,
+		},
 		{APIGroups: []string{signing.GroupName}, Resources: []string{"certificatesigningrequests"}, Verbs: all},
 	}
 }
@@ -67,10 +76,16 @@ func allButApproval() []rbac.PolicyRule {
 // approval returns the permissions for approving CSRs.
 func approval() []rbac.PolicyRule {
 	return []rbac.PolicyRule{
-		{APIGroups: []string{signing.GroupName}, Resources: []string{"certificatesigningrequests/approval"}, Verbs: []string{"update"}},
 		{
-			APIGroups: []string{signing.GroupName}, Resources: []string{"signers"}, ResourceNames: []string{signing.KubeAPIServerClientSignerName},
-			Verbs: []string{"approve"},
+			APIGroups: []string{signing.GroupName},
+			Resources: []string{"certificatesigningrequests/approval"},
+			Verbs:     []string{"update"},
+		},
+		{
+			APIGroups:     []string{signing.GroupName},
+			Resources:     []string{"signers"},
+			ResourceNames: []string{signing.KubeAPIServerClientSignerName},
+			Verbs:         []string{"approve"},
 		},
 	}
 }
@@ -102,7 +117,8 @@ func (d *cloudTest) requireMissingPermissionsReported() {
 	require.NoError(t, err)
 	require.NoError(t, all.Delete(t.Context(), deleted.Name, metav1.DeleteOptions{}))
 	d.await("denied", inState(wire.CloudStateInstantiateFailed))
-	status, answer := d.ask(http.MethodGet, "/v2/projects/shop/logical-clouds/denied/cluster-references/weak/kubeconfig", "", "")
+	status, answer := d.ask(http.MethodGet,
+		"/v2/projects/shop/logical-clouds/denied/cluster-references/weak/kubeconfig", "", "")
 	require.Equal(t, http.StatusConflict, status, answer)
 	require.Contains(t, answer, "certificate-refused")
 	require.Contains(t, answer, "not allowed here")
@@ -154,11 +170,17 @@ func (d *cloudTest) requireUsersSeparated() {
 	t.Helper()
 	ctx := t.Context()
 	names := map[string]string{}
-	for cloud, algorithm := range map[string]wire.KeyAlgorithm{"bob-rsa": wire.KeyAlgorithmRSA4096, "bob-ed": wire.KeyAlgorithmEd25519} {
+	for cloud, algorithm := range map[string]wire.KeyAlgorithm{
+		"bob-rsa": wire.KeyAlgorithmRSA4096,
+		"bob-ed":  wire.KeyAlgorithmEd25519,
+	} {
 		d.createCloud(cloud, "bob", "us")
 		_, err := d.client.LogicalClouds(cloudProject).Put(ctx, wire.LogicalCloud{
 			Metadata: named(cloud), Spec: wire.LogicalCloudSpec{
-				Namespace: cloud, User: wire.CloudUser{UserName: "bob"}, KeyAlgorithm: algorithm, ExpirationSeconds: 1200,
+				Namespace:         cloud,
+				User:              wire.CloudUser{UserName: "bob"},
+				KeyAlgorithm:      algorithm,
+				ExpirationSeconds: 1200,
 			},
 		})
 		require.NoError(t, err)
@@ -184,14 +206,20 @@ func (d *cloudTest) inAnotherProject(namespace string) (status int, answer strin
 	const theirs = "/v2/projects/theirs/logical-clouds"
 	for _, request := range [][2]string{
 		{"/v2/projects", `{"metadata":{"name":"theirs"}}`},
-		{theirs, fmt.Sprintf(`{"metadata":{"name":"c"},"spec":{"namespace":%q,"user":{"user-name":"bob","type":"certificate"}}}`, namespace)},
+		{theirs, fmt.Sprintf(
+			`{"metadata":{"name":"c"},"spec":{"namespace":%q,"user":{"user-name":"bob","type":"certificate"}}}`,
+			namespace)},
 		{
 			theirs + "/c/cluster-references",
-			`{"metadata":{"name":"us"},"spec":{"cluster-provider":"acme","cluster-name":"us","loadbalancer-ip":"10.0.0.1"}}`,
+			`{"metadata":{"name":"us"},"spec":{"cluster-provider":"acme",` +
+				`"cluster-name":"us","loadbalancer-ip":"10.0.0.1"}}`,
 		},
 		{
 			theirs + "/c/user-permissions",
-			fmt.Sprintf(`{"metadata":{"name":"p"},"spec":{"namespace":%q,"apiGroups":[""],"resources":["pods"],"verbs":["list"]}}`, namespace),
+			fmt.Sprintf(
+				`{"metadata":{"name":"p"},"spec":{"namespace":%q,`+
+					`"apiGroups":[""],"resources":["pods"],"verbs":["list"]}}`,
+				namespace),
 		},
 	} {
 		status, answer = d.ask(http.MethodPost, request[0], asJSON, request[1])
@@ -225,11 +253,13 @@ func (d *cloudTest) requireLongNamesAccepted() {
 		},
 	})
 	require.NoError(t, err)
-	_, err = d.client.Quotas(long.Name, long.Name).Create(ctx, wire.ClusterQuota{Metadata: long, Spec: map[string]string{"pods": "1"}})
+	_, err = d.client.Quotas(long.Name, long.Name).Create(ctx,
+		wire.ClusterQuota{Metadata: long, Spec: map[string]string{"pods": "1"}})
 	require.NoError(t, err)
 	_, err = d.client.Act(ctx, long.Name, long.Name, client.Instantiate)
 	require.NoError(t, err)
-	text, err := d.client.AwaitKubeconfig(ctx, client.KubeconfigOptions{Project: long.Name, Cloud: long.Name, Reference: long.Name}, nil)
+	text, err := d.client.AwaitKubeconfig(ctx,
+		client.KubeconfigOptions{Project: long.Name, Cloud: long.Name, Reference: long.Name}, nil)
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
 		status, err := d.client.CloudStatus(ctx, long.Name, long.Name)

@@ -46,7 +46,8 @@ func TestCloudErrors(t *testing.T) {
 // ask sends a request to the leader, as an operator.
 func (d *cloudTest) ask(method, path, media, body string) (status int, answer string) {
 	d.t.Helper()
-	request, err := http.NewRequestWithContext(d.t.Context(), method, d.API(d.awaitLeader())+path, strings.NewReader(body))
+	request, err := http.NewRequestWithContext(d.t.Context(), method, d.API(d.awaitLeader())+path,
+		strings.NewReader(body))
 	require.NoError(d.t, err)
 	request.Header.Set("Authorization", "Bearer "+readText(d.t, d.OperatorToken()))
 	if media != "" {
@@ -66,45 +67,59 @@ func (d *cloudTest) requireInvalidRequestsRejected() {
 	const permissions = cloudsOf + "/good/user-permissions"
 	cloud := func(spec string) string { return `{"metadata":{"name":"bad"},"spec":` + spec + `}` }
 	for name, c := range map[string]invalidRequest{
-		"project twice": {http.MethodPost, projects, asJSON, `{"metadata":{"name":"shop"}}`, http.StatusConflict, "exists"},
+		"project twice": {
+			http.MethodPost, projects, asJSON, `{"metadata":{"name":"shop"}}`, http.StatusConflict, "exists",
+		},
 		"cloud twice": {
-			http.MethodPost, cloudsOf, asJSON, `{"metadata":{"name":"good"},"spec":{"namespace":"x","user":{"userName":"u"}}}`, http.StatusConflict,
+			http.MethodPost, cloudsOf, asJSON,
+			`{"metadata":{"name":"good"},"spec":{"namespace":"x","user":{"userName":"u"}}}`, http.StatusConflict,
 			"exists",
 		},
 		"no JSON": {http.MethodPost, cloudsOf, asJSON, `{"metadata":`, http.StatusUnprocessableEntity, "malformed"},
 		"empty":   {http.MethodPost, cloudsOf, asJSON, "", http.StatusBadRequest, "empty"},
 		"no name": {
-			http.MethodPost, cloudsOf, asJSON, `{"spec":{"namespace":"x","user":{"userName":"u"}}}`, http.StatusBadRequest, "name",
+			http.MethodPost, cloudsOf, asJSON,
+			`{"spec":{"namespace":"x","user":{"userName":"u"}}}`, http.StatusBadRequest, "name",
 		},
-		"name with a slash": {http.MethodPost, projects, asJSON, `{"metadata":{"name":"a/b"}}`, http.StatusBadRequest, "name"},
+		"name with a slash": {
+			http.MethodPost, projects, asJSON, `{"metadata":{"name":"a/b"}}`, http.StatusBadRequest, "name",
+		},
 		"name too long": {
-			http.MethodPost, projects, asJSON, `{"metadata":{"name":"` + strings.Repeat("a", 129) + `"}}`, http.StatusBadRequest, "name",
+			http.MethodPost, projects, asJSON,
+			`{"metadata":{"name":"` + strings.Repeat("a", 129) + `"}}`, http.StatusBadRequest, "name",
 		},
 		"no such project": {
-			http.MethodPost, "/v2/projects/none/logical-clouds", asJSON, cloud(`{"namespace":"x","user":{"userName":"u"}}`),
-			http.StatusNotFound, "none",
+			http.MethodPost, "/v2/projects/none/logical-clouds", asJSON,
+			cloud(`{"namespace":"x","user":{"userName":"u"}}`), http.StatusNotFound, "none",
 		},
 		"user of Kubernetes": {
-			http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","user":{"userName":"system:admin"}}`), http.StatusBadRequest, "system:",
+			http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","user":{"userName":"system:admin"}}`),
+			http.StatusBadRequest, "system:",
 		},
 		"the same, older name": {
-			http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","user":{"user-name":"System:admin"}}`), http.StatusBadRequest, "system:",
+			http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","user":{"user-name":"System:admin"}}`),
+			http.StatusBadRequest, "system:",
 		},
 		"both spellings": {
-			http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","user":{"user-name":"a","userName":"a"}}`), http.StatusBadRequest, "",
+			http.MethodPost, cloudsOf, asJSON,
+			cloud(`{"namespace":"x","user":{"user-name":"a","userName":"a"}}`), http.StatusBadRequest, "",
 		},
 		"level 2": {
-			http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","level":"2","user":{"userName":"u"}}`), http.StatusBadRequest, "level",
+			http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","level":"2","user":{"userName":"u"}}`),
+			http.StatusBadRequest, "level",
 		},
 		"kube-system": {
-			http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"kube-system","user":{"userName":"u"}}`), http.StatusBadRequest, "namespace",
+			http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"kube-system","user":{"userName":"u"}}`),
+			http.StatusBadRequest, "namespace",
 		},
 		"our label": {
-			http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","labels":{"keysteward.io/cloud":"1"},"user":{"userName":"u"}}`),
+			http.MethodPost, cloudsOf, asJSON,
+			cloud(`{"namespace":"x","labels":{"keysteward.io/cloud":"1"},"user":{"userName":"u"}}`),
 			http.StatusBadRequest, "label",
 		},
 		"life of a minute": {
-			http.MethodPost, cloudsOf, asJSON, cloud(`{"namespace":"x","expirationSeconds":60,"user":{"userName":"u"}}`), http.StatusBadRequest,
+			http.MethodPost, cloudsOf, asJSON,
+			cloud(`{"namespace":"x","expirationSeconds":60,"user":{"userName":"u"}}`), http.StatusBadRequest,
 			"expirationSeconds",
 		},
 		"no such cluster": {
@@ -113,21 +128,27 @@ func (d *cloudTest) requireInvalidRequestsRejected() {
 		},
 		"its own certificate": {
 			http.MethodPost, cloudsOf + "/good/cluster-references", asJSON,
-			`{"metadata":{"name":"x"},"spec":{"clusterProvider":"acme","cluster":"us","certificate":"LS0t"}}`, http.StatusBadRequest, "certificate",
+			`{"metadata":{"name":"x"},"spec":{"clusterProvider":"acme","cluster":"us","certificate":"LS0t"}}`,
+			http.StatusBadRequest, "certificate",
 		},
 		"no verbs": {
 			http.MethodPost, permissions, asJSON,
-			`{"metadata":{"name":"x"},"spec":{"namespace":"good","apiGroups":[""],"resources":["pods"],"verbs":[]}}`, http.StatusBadRequest, "verbs",
+			`{"metadata":{"name":"x"},"spec":{"namespace":"good","apiGroups":[""],"resources":["pods"],"verbs":[]}}`,
+			http.StatusBadRequest, "verbs",
 		},
 		"no quantity": {
-			http.MethodPost, cloudsOf + "/good/cluster-quotas", asJSON, `{"metadata":{"name":"x"},"spec":{"pods":"many"}}`, http.StatusBadRequest,
-			"pods",
+			http.MethodPost, cloudsOf + "/good/cluster-quotas", asJSON,
+			`{"metadata":{"name":"x"},"spec":{"pods":"many"}}`, http.StatusBadRequest, "pods",
 		},
 		"rotation too early": {http.MethodPost, cloudsOf + "/good/rotate-key", "", "", http.StatusConflict, "Created"},
-		"no such reference":  {http.MethodGet, cloudsOf + "/good/cluster-references/none/kubeconfig", "", "", http.StatusNotFound, "none"},
-		"cluster in use":     {http.MethodDelete, "/v2/cluster-providers/acme/clusters/eu", "", "", http.StatusConflict, "in-use"},
-		"provider in use":    {http.MethodDelete, "/v2/cluster-providers/acme", "", "", http.StatusConflict, "in-use"},
-		"project in use":     {http.MethodDelete, "/v2/projects/shop", "", "", http.StatusConflict, "in-use"},
+		"no such reference": {
+			http.MethodGet, cloudsOf + "/good/cluster-references/none/kubeconfig", "", "", http.StatusNotFound, "none",
+		},
+		"cluster in use": {
+			http.MethodDelete, "/v2/cluster-providers/acme/clusters/eu", "", "", http.StatusConflict, "in-use",
+		},
+		"provider in use": {http.MethodDelete, "/v2/cluster-providers/acme", "", "", http.StatusConflict, "in-use"},
+		"project in use":  {http.MethodDelete, "/v2/projects/shop", "", "", http.StatusConflict, "in-use"},
 	} {
 		status, answer := d.ask(c.method, c.path, c.media, c.body)
 		d.requireProblem(name, c, status, answer)
@@ -149,7 +170,9 @@ func (d *cloudTest) upload(method, path, name, kubeconfig string) (int, string) 
 	var body bytes.Buffer
 	form := multipart.NewWriter(&body)
 	for part, text := range map[string]string{"metadata": `{"metadata":{"name":"` + name + `"}}`, "file": kubeconfig} {
-		w, err := form.CreatePart(textproto.MIMEHeader{"Content-Disposition": {`form-data; name="` + part + `"; filename="` + part + `"`}})
+		w, err := form.CreatePart(textproto.MIMEHeader{"Content-Disposition": {
+			`form-data; name="` + part + `"; filename="` + part + `"`,
+		}})
 		require.NoError(d.t, err)
 		_, err = w.Write([]byte(text))
 		require.NoError(d.t, err)
@@ -184,10 +207,15 @@ func (d *cloudTest) requireInvalidKubeconfigsRejected() {
 		"exec": d.changedKubeconfig(func(_ *api.Cluster, a *api.AuthInfo) {
 			without(a)
 			a.Exec = &api.ExecConfig{
-				Command: "/bin/false", APIVersion: "client.authentication.k8s.io/v1", InteractiveMode: api.NeverExecInteractiveMode,
+				Command:         "/bin/false",
+				APIVersion:      "client.authentication.k8s.io/v1",
+				InteractiveMode: api.NeverExecInteractiveMode,
 			}
 		}),
-		"a token in a file": d.changedKubeconfig(func(_ *api.Cluster, a *api.AuthInfo) { without(a); a.TokenFile = "/etc/passwd" }),
+		"a token in a file": d.changedKubeconfig(func(_ *api.Cluster, a *api.AuthInfo) {
+			without(a)
+			a.TokenFile = "/etc/passwd"
+		}),
 		"a key in a file": d.changedKubeconfig(func(_ *api.Cluster, a *api.AuthInfo) {
 			a.ClientKeyData = nil
 			a.ClientKey = "/etc/passwd"
@@ -200,7 +228,9 @@ func (d *cloudTest) requireInvalidKubeconfigsRejected() {
 			c.CertificateAuthorityData = nil
 			c.InsecureSkipTLSVerify = true
 		}),
-		"no TLS": d.changedKubeconfig(func(c *api.Cluster, _ *api.AuthInfo) { c.Server = strings.Replace(c.Server, "https", "http", 1) }),
+		"no TLS": d.changedKubeconfig(func(c *api.Cluster, _ *api.AuthInfo) {
+			c.Server = strings.Replace(c.Server, "https", "http", 1)
+		}),
 		"nobody": d.changedKubeconfig(func(_ *api.Cluster, a *api.AuthInfo) { without(a) }),
 	} {
 		status, answer := d.upload(http.MethodPost, clustersPath, "bad", text)

@@ -34,7 +34,8 @@ func TestCloudLifecycle(t *testing.T) {
 	t.Parallel()
 	l := &cloudLifecycle{cloudTest: newCloudTest(t)}
 	_, err := namespacesOf(t, l.kubernetes[1]).Create(t.Context(),
-		&core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "web", Labels: map[string]string{"whose": "theirs"}}}, metav1.CreateOptions{})
+		&core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "web", Labels: map[string]string{"whose": "theirs"}}},
+		metav1.CreateOptions{})
 	require.NoError(t, err)
 	l.create()
 	l.instantiate()
@@ -63,7 +64,8 @@ func (d *cloudTest) get(path string) (status int, header http.Header, answer str
 // awaitLeader waits for a leader and returns its index.
 func (d *cloudTest) awaitLeader() (leader int) {
 	d.t.Helper()
-	require.Eventually(d.t, func() bool { leader, _ = d.currentLeader(); return leader >= 0 }, patience, pollTime, "no leader")
+	require.Eventually(d.t, func() bool { leader, _ = d.currentLeader(); return leader >= 0 },
+		patience, pollTime, "no leader")
 	return leader
 }
 
@@ -98,9 +100,12 @@ func (l *cloudLifecycle) create() {
 	out, err := l.keysteward(l.t, "clouds", "instantiate", cloudProject, "web")
 	require.Error(l.t, err)
 	require.Contains(l.t, out, "permission", "the namespace has no permission")
-	l.must("clouds", "permissions", "add", cloudProject, "web", "pods", "--resources", "pods", "--verbs", "get,list,watch")
-	l.must("clouds", "permissions", "add", cloudProject, "web", "quotas", "--resources", "resourcequotas", "--verbs", "get,list")
-	l.must("clouds", "permissions", "add", cloudProject, "web", "nodes", "--cluster-wide", "--resources", "nodes", "--verbs", "list")
+	l.must("clouds", "permissions", "add", cloudProject, "web", "pods", "--resources", "pods",
+		"--verbs", "get,list,watch")
+	l.must("clouds", "permissions", "add", cloudProject, "web", "quotas",
+		"--resources", "resourcequotas", "--verbs", "get,list")
+	l.must("clouds", "permissions", "add", cloudProject, "web", "nodes", "--cluster-wide",
+		"--resources", "nodes", "--verbs", "list")
 	l.must("clouds", "quotas", "add", cloudProject, "web", "small", "--hard", "pods=7")
 	l.requireKubeconfigIs(http.StatusConflict, "Created")
 }
@@ -137,11 +142,18 @@ func (l *cloudLifecycle) requirePermissions() {
 	t.Helper()
 	status := l.await("web", inState(wire.CloudStateInstantiated))
 	l.user = status.CommonName
-	require.Equal(t, certificate.CommonName(l.clusterID(), cloudProject, "web", "alice", uint64(status.Generation)), l.user)
+	require.Equal(t,
+		certificate.CommonName(l.clusterID(), cloudProject, "web", "alice", uint64(status.Generation)), l.user)
 	l.requireLogsIn(l.eu, "web", l.user)
 	for what, want := range map[string]string{
-		"list pods -n web": "yes", "delete pods -n web": "no", "list pods -n default": "no", "list secrets -n web": "no", "list pods -A": "no",
-		"list nodes": "yes", "impersonate users": "no", "approve signers.certificates.k8s.io": "no",
+		"list pods -n web":                    "yes",
+		"delete pods -n web":                  "no",
+		"list pods -n default":                "no",
+		"list secrets -n web":                 "no",
+		"list pods -A":                        "no",
+		"list nodes":                          "yes",
+		"impersonate users":                   "no",
+		"approve signers.certificates.k8s.io": "no",
 	} {
 		out, err := l.runKubectl(l.eu, append([]string{"auth", "can-i"}, strings.Fields(what)...)...)
 		require.Equal(t, want == "yes", err == nil, "%s: %s", what, out)
@@ -150,7 +162,8 @@ func (l *cloudLifecycle) requirePermissions() {
 	out, err := l.runKubectl(l.eu, "get", "resourcequotas", "-o", "jsonpath={.items[*].spec.hard.pods}")
 	require.NoError(t, err, out)
 	require.Equal(t, "7", out, "in the namespace of its context")
-	out, err = l.runKubectl(l.kubernetes[0].AdminKubeconfig, "get", "namespace", "web", "-o", "jsonpath={.metadata.labels.team}")
+	out, err = l.runKubectl(l.kubernetes[0].AdminKubeconfig, "get", "namespace", "web", "-o",
+		"jsonpath={.metadata.labels.team}")
 	require.NoError(t, err, out)
 	require.Equal(t, "web", out)
 }

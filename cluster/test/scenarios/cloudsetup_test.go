@@ -61,8 +61,13 @@ func (d *cloudTest) findTools() {
 	d.kubectl = programs.Path(d.t, "kubectl")
 	var err error
 	d.client, err = client.New(client.Config{
-		Servers: d.APIs(), TokenFile: d.AdminToken(), CAFile: d.CA(), RequestTimeout: 10 * time.Second, RetryFor: patience,
-		BackoffMin: pollTime, BackoffMax: 10 * pollTime,
+		Servers:        d.APIs(),
+		TokenFile:      d.AdminToken(),
+		CAFile:         d.CA(),
+		RequestTimeout: 10 * time.Second,
+		RetryFor:       patience,
+		BackoffMin:     pollTime,
+		BackoffMax:     10 * pollTime,
 	})
 	require.NoError(d.t, err)
 	d.t.Cleanup(d.client.Close)
@@ -91,7 +96,8 @@ func (d *cloudTest) register() {
 
 func (d *cloudTest) registerAt(name, kubeconfig string) {
 	d.t.Helper()
-	_, err := d.client.KubernetesClusters(cloudProvider).Register(d.t.Context(), named(name), []byte(readText(d.t, kubeconfig)))
+	_, err := d.client.KubernetesClusters(cloudProvider).Register(d.t.Context(), named(name),
+		[]byte(readText(d.t, kubeconfig)))
 	require.NoError(d.t, err)
 }
 
@@ -114,7 +120,12 @@ func (d *cloudTest) createCloud(cloud, user string, clusters ...string) {
 	}
 	_, err = d.client.Permissions(cloudProject, cloud).Create(ctx, wire.UserPermission{
 		Metadata: named("pods"),
-		Spec:     wire.UserPermissionSpec{Namespace: cloud, APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"get", "list"}},
+		Spec: wire.UserPermissionSpec{
+			Namespace: cloud,
+			APIGroups: []string{""},
+			Resources: []string{"pods"},
+			Verbs:     []string{"get", "list"},
+		},
 	})
 	require.NoError(d.t, err)
 }
@@ -170,7 +181,8 @@ func (d *cloudTest) kubeconfig(cloud, reference string) string {
 	d.t.Helper()
 	ctx, cancel := context.WithTimeout(d.t.Context(), 2*patience)
 	defer cancel()
-	text, err := d.client.AwaitKubeconfig(ctx, client.KubeconfigOptions{Project: cloudProject, Cloud: cloud, Reference: reference}, nil)
+	text, err := d.client.AwaitKubeconfig(ctx,
+		client.KubeconfigOptions{Project: cloudProject, Cloud: cloud, Reference: reference}, nil)
 	require.NoError(d.t, err)
 	return d.writeKubeconfig(text)
 }
@@ -189,7 +201,8 @@ func (d *cloudTest) writeKubeconfig(text []byte) string {
 // runKubectl runs kubectl with only this kubeconfig and environment.
 func (d *cloudTest) runKubectl(kubeconfig string, args ...string) (string, error) {
 	d.t.Helper()
-	cmd := exec.CommandContext(d.t.Context(), d.kubectl, append([]string{"--kubeconfig", kubeconfig, "--request-timeout=20s"}, args...)...)
+	cmd := exec.CommandContext(d.t.Context(), d.kubectl,
+		append([]string{"--kubeconfig", kubeconfig, "--request-timeout=20s"}, args...)...)
 	cmd.Env = []string{
 		"HOME=" + d.files, "PATH=" + filepath.Dir(d.Binary()), "KEYSTEWARD_TOKEN_FILE=" + d.AdminToken(),
 		"KEYSTEWARD_CA_FILE=" + d.CA(),

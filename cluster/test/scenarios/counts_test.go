@@ -41,7 +41,8 @@ func factsOf(key wire.Key) keyFacts {
 
 func TestAllListsAgreeOnEveryKindOfKey(t *testing.T) {
 	t.Parallel()
-	l := launch(t, t.TempDir(), "--examples", "3", "--validators", "1", "--shared", "3", "--node-flag=--rest-after-proof=1h").up()
+	l := launch(t, t.TempDir(), "--examples", "3", "--validators", "1", "--shared", "3",
+		"--node-flag=--rest-after-proof=1h").up()
 	l.addKeysWithoutPods()
 	counts := map[string]int64{"held": 4, "shared": 6, "resting": 4, "offered": 2, "retired": 1, "free": 1}
 	// Shares can still move, so the lists are read again until they agree.
@@ -85,18 +86,24 @@ func (l *launcherProcess) addKeysWithoutPods() {
 		out, err := l.keysteward(name, args...)
 		require.NoError(l.t, err, out)
 	}
-	do("allocate", "--pod", "gone", "--keys", "2", "--remote-signer", "--signer-url", "http://127.0.0.1:9000", "--layout", "lighthouse",
-		"--out", l.t.TempDir())
+	do("allocate", "--pod", "gone", "--keys", "2", "--remote-signer",
+		"--signer-url", "http://127.0.0.1:9000", "--layout", "lighthouse", "--out", l.t.TempDir())
 	do("release", "--pod", "gone")
-	do("keys", "retire", printedJSON[wire.KeyPage](l.t, l, "keys", "list", "--state", "free").Keys[0].Pubkey, "--reason", "test")
+	do("keys", "retire", printedJSON[wire.KeyPage](l.t, l, "keys", "list", "--state", "free").Keys[0].Pubkey,
+		"--reason", "test")
 	do("release", "--pod", "validator-1")
 	do("release", "--pod", "validator-2")
 
-	admin, err := client.New(client.Config{Servers: []string{l.file().Nodes[0].API}, TokenFile: l.file().AdminTokenFile})
+	admin, err := client.New(client.Config{
+		Servers:   []string{l.file().Nodes[0].API},
+		TokenFile: l.file().AdminTokenFile,
+	})
 	require.NoError(l.t, err)
 	defer admin.Close()
 	_, err = admin.Pool("customer").Put(l.t.Context(), wire.PoolSpec{
-		Namespaces: []string{defaultNamespace}, Payer: wire.PoolSpecPayerPayerExternal, WithdrawalAddress: local.WithdrawalAddress,
+		Namespaces:        []string{defaultNamespace},
+		Payer:             wire.PoolSpecPayerPayerExternal,
+		WithdrawalAddress: local.WithdrawalAddress,
 	})
 	require.NoError(l.t, err)
 	do("keys", "generate", "--pool", "customer", "--count", "2", "--out", filepath.Join(l.t.TempDir(), "deposits.json"))
@@ -127,7 +134,8 @@ func requireAssignments(t require.TestingT, keys map[string]keyFacts, list wire.
 var stateInAPI = map[string]string{"assigned": "held", "quarantined": "resting"}
 
 func (l *launcherProcess) keysOfCSV(t require.TestingT) map[string]keyFacts {
-	_, text := ask(l.t, http.MethodGet, l.file().Nodes[0].API+"/assignments.csv", l.file().AdminTokenFile, "text/csv", nil)
+	_, text := ask(l.t, http.MethodGet,
+		l.file().Nodes[0].API+"/assignments.csv", l.file().AdminTokenFile, "text/csv", nil)
 	lines, err := csv.NewReader(bytes.NewReader(text)).ReadAll()
 	require.NoError(t, err)
 	keys := map[string]keyFacts{}

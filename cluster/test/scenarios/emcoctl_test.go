@@ -148,6 +148,7 @@ func (e emcoctl) body(doc emcoDocument) (body []byte, media string) {
 	}
 	var all bytes.Buffer
 	form := multipart.NewWriter(&all)
-	require.NoError(e.t, errors.Join(form.WriteField("metadata", string(body)), form.WriteField("file", readText(e.t, file)), form.Close()))
+	require.NoError(e.t, errors.Join(form.WriteField("metadata", string(body)),
+		form.WriteField("file", readText(e.t, file)), form.Close()))
 	return all.Bytes(), form.FormDataContentType()
 }

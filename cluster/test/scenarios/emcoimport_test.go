@@ -36,7 +36,8 @@ func (d *cloudTest) requireImportKeepsAccess() {
 	admin := d.kubernetes[0].AdminKubeconfig
 	get := func(args ...string) []kubeObject {
 		var list struct{ Items []kubeObject }
-		require.NoError(t, json.Unmarshal([]byte(d.mustKubectl(admin, append([]string{"get", "-o", "json"}, args...)...)), &list))
+		require.NoError(t,
+			json.Unmarshal([]byte(d.mustKubectl(admin, append([]string{"get", "-o", "json"}, args...)...)), &list))
 		return list.Items
 	}
 	d.mustKubectl(admin, "apply", "--server-side", "-f", appliedByRsync)
@@ -59,7 +60,8 @@ func (d *cloudTest) requireImportKeepsAccess() {
 	require.ElementsMatch(t, effects(t, before[2:], "alice"), effects(t, ours, user))
 	for _, namespace := range []string{"web", "kube-public", "default"} {
 		rights := func(kubeconfig string, as ...string) []string {
-			return slices.Sorted(strings.Lines(d.mustKubectl(kubeconfig, append([]string{"auth", "can-i", "--list", "-n", namespace}, as...)...)))
+			return slices.Sorted(strings.Lines(d.mustKubectl(kubeconfig,
+				append([]string{"auth", "can-i", "--list", "-n", namespace}, as...)...)))
 		}
 		require.Equal(t, rights(admin, "--as", "alice"), rights(file), namespace)
 	}
@@ -78,7 +80,9 @@ func effects(t *testing.T, objects []kubeObject, user string) (list []string) {
 	for _, o := range objects {
 		if o.RoleRef.Name != "" {
 			require.Equal(t, []rbac.Subject{{Kind: rbac.UserKind, APIGroup: rbac.GroupName, Name: user}}, o.Subjects)
-			i := slices.IndexFunc(objects, func(role kubeObject) bool { return role.Kind == o.RoleRef.Kind && role.Metadata.Name == o.RoleRef.Name })
+			i := slices.IndexFunc(objects, func(role kubeObject) bool {
+				return role.Kind == o.RoleRef.Kind && role.Metadata.Name == o.RoleRef.Name
+			})
 			require.NotEqual(t, -1, i, o.RoleRef)
 			o.Rules = objects[i].Rules
 		}
@@ -90,7 +94,8 @@ func effects(t *testing.T, objects []kubeObject, user string) (list []string) {
 func playEMCO(t *testing.T, kubeconfig string) (address string) {
 	t.Helper()
 	var answers map[string]json.RawMessage
-	require.NoError(t, json.Unmarshal([]byte(readText(t, "../../../client/internal/emco/testdata/answers.json")), &answers))
+	require.NoError(t,
+		json.Unmarshal([]byte(readText(t, "../../../client/internal/emco/testdata/answers.json")), &answers))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer := answers[r.URL.Path]
 		if r.Header.Get("Accept") == "application/octet-stream" {

@@ -145,7 +145,10 @@ func TestCapture(t *testing.T) {
 	}
 	c.stop(t)
 	p := places{}
-	s := newSearcher([]secret{{"control: question", [][]byte{[]byte(question)}}, {"control: answer", [][]byte{[]byte("the end of it")}}})
+	s := newSearcher([]secret{
+		{"control: question", [][]byte{[]byte(question)}},
+		{"control: answer", [][]byte{[]byte("the end of it")}},
+	})
 	flows := c.search(t, s, p, ports)
 	require.Len(t, flows, 2, "one connection, both directions")
 	p.requireFound(t, "control: question", fmt.Sprintf("traffic to %d, connection 0", ports[0]))

@@ -29,7 +29,8 @@ func TestNodeIsKilledWhileConvertingTermAndVote(t *testing.T) {
 	for _, point := range []failpoint.Name{node.PointStableMissing, node.PointStableUncounted, node.PointStableCounts} {
 		l.stopNode(t, 1, syscall.SIGKILL)
 		data := l.DataDir(1)
-		require.NoError(t, errors.Join(os.Remove(filepath.Join(data, "format")), os.Remove(filepath.Join(data, stablestore.File))))
+		require.NoError(t, errors.Join(os.Remove(filepath.Join(data, "format")),
+			os.Remove(filepath.Join(data, stablestore.File))))
 		require.NoError(t, points.Arm(point))
 		l.startNode(t, 1)
 		require.Equal(t, 1, l.awaitFailpoint(t, points, point))
@@ -44,5 +45,8 @@ func TestNodeIsKilledWhileConvertingTermAndVote(t *testing.T) {
 			require.Contains(t, before, n.ID, "it became a new member")
 		}
 	}
-	require.Eventually(t, func() bool { status, _ := l.requestKeys(t, "after", 1); return status == http.StatusOK }, 2*patience, pollTime)
+	require.Eventually(t, func() bool {
+		status, _ := l.requestKeys(t, "after", 1)
+		return status == http.StatusOK
+	}, 2*patience, pollTime)
 }

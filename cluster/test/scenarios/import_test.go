@@ -43,14 +43,16 @@ func TestKeysAreImported(t *testing.T) {
 	}
 	// Their deposits are on another chain, so this cluster's verification reports a difference.
 	chain := l.file().Chain
-	out, err := l.keysteward("deposits", "verify", "--execution-rpc", chain.RPC, "--deposit-contract", chain.DepositContract, "--settle", "0s")
+	out, err := l.keysteward("deposits", "verify", "--execution-rpc", chain.RPC,
+		"--deposit-contract", chain.DepositContract, "--settle", "0s")
 	require.Error(t, err)
 	require.Contains(t, out, "not-on-chain")
 
 	// Other pods do not get them, also after the leader is killed.
 	require.NoError(t, syscall.Kill(l.leader().PID, syscall.SIGKILL))
 	other := filepath.Join(l.dir, "pods", "other")
-	_, err = l.keysteward("allocate", "--pod", "other", "--keys", "1", "--out", other, "--layout", string(keystore.Teku))
+	_, err = l.keysteward("allocate", "--pod", "other", "--keys", "1", "--out", other,
+		"--layout", string(keystore.Teku))
 	require.NoError(t, err)
 	otherKeys, _ := readPod(t, other, 1)
 	require.NotContains(t, keys, otherKeys[0])

@@ -26,7 +26,8 @@ func kmsPlugin(socket, file string) int {
 	if err != nil {
 		return 7
 	}
-	fmt.Fprintln(os.Stderr, "plugin ends:", service.NewGRPCService(socket, 10*time.Second, kmsService{aead}).ListenAndServe())
+	fmt.Fprintln(os.Stderr, "plugin ends:",
+		service.NewGRPCService(socket, 10*time.Second, kmsService{aead}).ListenAndServe())
 	return 7
 }
 

@@ -43,8 +43,16 @@ type launcherProcess struct {
 func launch(t *testing.T, dir string, args ...string) *launcherProcess {
 	t.Helper()
 	keysteward, launcher := binaries(t)
-	args = append([]string{"--dir", dir, "--keysteward", keysteward, "--api-port", "0", "--raft-port", "0", "--chain-port", "0"}, args...)
-	l := &launcherProcess{t: t, dir: dir, cmd: exec.Command(launcher, args...), out: new(logtest.Log), done: make(chan struct{})}
+	args = append([]string{
+		"--dir", dir, "--keysteward", keysteward, "--api-port", "0", "--raft-port", "0", "--chain-port", "0",
+	}, args...)
+	l := &launcherProcess{
+		t:    t,
+		dir:  dir,
+		cmd:  exec.Command(launcher, args...),
+		out:  new(logtest.Log),
+		done: make(chan struct{}),
+	}
 	l.home = t.TempDir()
 	l.cmd.Env = append(os.Environ(), "KEYSTEWARD_CONFIG="+filepath.Join(l.home, ".keysteward", "config"))
 	l.cmd.Stdout = l.out
@@ -54,7 +62,8 @@ func launch(t *testing.T, dir string, args ...string) *launcherProcess {
 	t.Cleanup(func() {
 		_ = l.cmd.Process.Kill()
 		<-l.done
-		require.Eventually(t, func() bool { return len(processesOf(dir)) == 0 }, patience, 10*time.Millisecond, "processes still run")
+		require.Eventually(t, func() bool { return len(processesOf(dir)) == 0 }, patience,
+			10*time.Millisecond, "processes still run")
 		if t.Failed() {
 			t.Logf("the launcher printed:\n%s", l.out)
 			for i := range 3 {

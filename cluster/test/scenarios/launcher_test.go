@@ -82,8 +82,8 @@ func requireCommandsWork(t *testing.T, l *launcherProcess, pods int) {
 	paste("keys for another pod")
 	require.Len(t, l.assignments(), pods+1)
 	chain := l.file().Chain
-	verified, err := l.keysteward("deposits", "verify", "--execution-rpc", chain.RPC, "--deposit-contract", chain.DepositContract,
-		"--fork-version", chain.ForkVersion)
+	verified, err := l.keysteward("deposits", "verify", "--execution-rpc", chain.RPC,
+		"--deposit-contract", chain.DepositContract, "--fork-version", chain.ForkVersion)
 	require.NoError(t, err, verified)
 	require.Contains(t, verified, "no difference")
 	// On a busy machine, the leader may have changed since this was printed.
@@ -140,9 +140,13 @@ func TestRestartChangesNothing(t *testing.T) {
 	for _, n := range l.file().Nodes {
 		require.NoError(t, syscall.Kill(n.PID, syscall.SIGKILL))
 	}
-	require.Eventually(t, func() bool { return strings.Count(l.out.String(), "stopped: killed") == 3 }, patience, 10*time.Millisecond)
+	require.Eventually(t, func() bool {
+		return strings.Count(l.out.String(), "stopped: killed") == 3
+	}, patience, 10*time.Millisecond)
 	l.signal(syscall.SIGHUP)
-	require.Eventually(t, func() bool { return strings.Count(l.out.String(), "restarted, PID") == 3 }, patience, 10*time.Millisecond)
+	require.Eventually(t, func() bool {
+		return strings.Count(l.out.String(), "restarted, PID") == 3
+	}, patience, 10*time.Millisecond)
 	require.Equal(t, before, l.assignments())
 	var keys []string
 	for i := range 2 {
@@ -163,7 +167,8 @@ func TestRestartChangesNothing(t *testing.T) {
 // was loaded from disk after the restart.
 func requireIndexed(t *testing.T, l *launcherProcess, events int) {
 	t.Helper()
-	whole := regexp.MustCompile(`(?m)^n\d-\S+: deposit index up to date at block \d+, ` + strconv.Itoa(events) + ` events$`)
+	whole := regexp.MustCompile(`(?m)^n\d-\S+: deposit index up to date at block \d+, ` +
+		strconv.Itoa(events) + ` events$`)
 	var out string
 	require.Eventually(t, func() bool {
 		var err error
@@ -227,7 +232,8 @@ func TestSuggestedPodHasNoKeys(t *testing.T) {
 	require.Zero(t, l.waitExit())
 
 	l = launch(t, dir).up() // validator-0 has a folder here, validator-1 keys in another one
-	require.Contains(t, runPrintedCommand(t, l.out.String(), "keys for another pod"), "pod default/validator-2 holds 2 keys")
+	require.Contains(t, runPrintedCommand(t, l.out.String(), "keys for another pod"),
+		"pod default/validator-2 holds 2 keys")
 	l.signal(syscall.SIGINT)
 	require.Zero(t, l.waitExit())
 }

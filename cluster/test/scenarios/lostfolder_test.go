@@ -24,7 +24,10 @@ func TestLeaderStopsWhenItsDataFolderIsEmptied(t *testing.T) {
 	l.Flags = func(i int) []string { return []string{"--audit-file", l.Path(nodeName(i) + ".audit")} }
 	require.NoError(t, l.StartNodes(t.Context()))
 	require.NoError(t, l.InitSeed(t.Context()))
-	require.Eventually(t, func() bool { status, _ := l.requestKeys(t, "before", 1); return status == http.StatusOK }, 2*patience, pollTime)
+	require.Eventually(t, func() bool {
+		status, _ := l.requestKeys(t, "before", 1)
+		return status == http.StatusOK
+	}, 2*patience, pollTime)
 	before := l.awaitVoters(t, 3)
 	lost := 0
 	for i := range 3 {
@@ -35,7 +38,8 @@ func TestLeaderStopsWhenItsDataFolderIsEmptied(t *testing.T) {
 	data := l.DataDir(lost)
 	emptyFolder(t, data)
 	began := time.Now()
-	require.Eventually(t, func() bool { return !l.running(lost) }, 2*patience, pollTime, "the process continues without its data")
+	require.Eventually(t, func() bool { return !l.running(lost) }, 2*patience, pollTime,
+		"the process continues without its data")
 	t.Logf("the process ended after %v", time.Since(began))
 	log := readText(t, l.LogFile(lost))
 	require.Contains(t, log, "the data folder was deleted or replaced while the node ran")
@@ -43,7 +47,10 @@ func TestLeaderStopsWhenItsDataFolderIsEmptied(t *testing.T) {
 	left, err := os.ReadDir(data)
 	require.NoError(t, err)
 	require.Empty(t, left, "the process wrote into the emptied folder")
-	require.Eventually(t, func() bool { status, _ := l.requestKeys(t, "after", 1); return status == http.StatusOK }, 2*patience, pollTime)
+	require.Eventually(t, func() bool {
+		status, _ := l.requestKeys(t, "after", 1)
+		return status == http.StatusOK
+	}, 2*patience, pollTime)
 	l.startNode(t, lost)
 	var after wire.Cluster
 	require.Eventually(t, func() bool {

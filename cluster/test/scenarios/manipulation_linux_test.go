@@ -115,7 +115,8 @@ func (b *manipulatingProxy) note(text []byte) {
 }
 
 func (b *manipulatingProxy) forward(r *http.Request, body []byte) (int, []byte) {
-	request, err := http.NewRequestWithContext(r.Context(), r.Method, b.leader+r.URL.RequestURI(), bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(r.Context(), r.Method, b.leader+r.URL.RequestURI(),
+		bytes.NewReader(body))
 	if err != nil {
 		return http.StatusBadGateway, nil
 	}
@@ -189,7 +190,11 @@ type manipulationCase struct {
 
 // requireAttacksFail tests each manipulation with a new client.
 func requireAttacksFail(
-	t *testing.T, b *manipulatingProxy, connect func() *client.Client, own, other client.AllocateOptions, honest wire.Allocation,
+	t *testing.T,
+	b *manipulatingProxy,
+	connect func() *client.Client,
+	own, other client.AllocateOptions,
+	honest wire.Allocation,
 ) {
 	t.Helper()
 	_, weak, err := wire.NewRecipient(wire.KEMX25519)
@@ -206,7 +211,9 @@ func requireAttacksFail(
 	}
 }
 
-func manipulationCases(own, other client.AllocateOptions, fence int64, weak wire.Recipient) map[string]manipulationCase {
+func manipulationCases(
+	own, other client.AllocateOptions, fence int64, weak wire.Recipient,
+) map[string]manipulationCase {
 	as := func(o client.AllocateOptions) func(*wire.AllocationRequest) {
 		return func(r *wire.AllocationRequest) {
 			r.Pod = o.Pod
@@ -225,17 +232,46 @@ func manipulationCases(own, other client.AllocateOptions, fence int64, weak wire
 	newer.MinFence = fence + 1
 	return map[string]manipulationCase{
 		"answer of an earlier call": {
-			manipulation{answer: func(a *wire.Allocation, earlier wire.Allocation) { *a = earlier }}, own, wire.ErrSealed, "",
+			manipulation{answer: func(a *wire.Allocation, earlier wire.Allocation) { *a = earlier }},
+			own,
+			wire.ErrSealed,
+			"",
 		},
 		"secrets of an earlier call": {
-			manipulation{answer: func(a *wire.Allocation, earlier wire.Allocation) { a.Secrets = earlier.Secrets }}, own, wire.ErrSealed, "",
+			manipulation{answer: func(a *wire.Allocation, earlier wire.Allocation) { a.Secrets = earlier.Secrets }},
+			own,
+			wire.ErrSealed,
+			"",
 		},
-		"answer for another pod":                 {manipulation{request: as(other)}, own, client.ErrAnswer, "for pod default/" + other.Pod},
-		"answer for another pod, under our name": {manipulation{request: as(other), answer: label(own)}, own, wire.ErrSealed, ""},
-		"answer for another UID":                 {manipulation{request: as(own)}, renamed, client.ErrAnswer, "for pod"},
-		"answer for another UID, under our name": {manipulation{request: as(own), answer: label(renamed)}, renamed, wire.ErrSealed, ""},
+		"answer for another pod": {
+			manipulation{request: as(other)},
+			own,
+			client.ErrAnswer,
+			"for pod default/" + other.Pod,
+		},
+		"answer for another pod, under our name": {
+			manipulation{request: as(other), answer: label(own)},
+			own,
+			wire.ErrSealed,
+			"",
+		},
+		"answer for another UID": {
+			manipulation{request: as(own)},
+			renamed,
+			client.ErrAnswer,
+			"for pod",
+		},
+		"answer for another UID, under our name": {
+			manipulation{request: as(own), answer: label(renamed)},
+			renamed,
+			wire.ErrSealed,
+			"",
+		},
 		"answer of another cluster": {
-			manipulation{cluster: func(c *wire.Cluster) { c.ClusterID = "another" }}, own, client.ErrAnswer, "expected \"another\"",
+			manipulation{cluster: func(c *wire.Cluster) { c.ClusterID = "another" }},
+			own,
+			client.ErrAnswer,
+			"expected \"another\"",
 		},
 		"answer of another cluster, under its name": {manipulation{
 			cluster: func(c *wire.Cluster) { c.ClusterID = "another" },
@@ -243,7 +279,10 @@ func manipulationCases(own, other client.AllocateOptions, fence int64, weak wire
 		}, own, wire.ErrSealed, ""},
 		"older fence": {manipulation{}, newer, client.ErrAnswer, "was seen before"},
 		"older fence, with a newer one": {
-			manipulation{answer: func(a *wire.Allocation, _ wire.Allocation) { a.Fence++ }}, newer, client.ErrAnswer, "secrets with fence",
+			manipulation{answer: func(a *wire.Allocation, _ wire.Allocation) { a.Fence++ }},
+			newer,
+			client.ErrAnswer,
+			"secrets with fence",
 		},
 		"X25519 where ML-KEM was asked": {
 			manipulation{request: func(r *wire.AllocationRequest) { r.Recipient = weak }},
@@ -258,7 +297,9 @@ func manipulationCases(own, other client.AllocateOptions, fence int64, weak wire
 }
 
 // requireExchangedAnswersFail exchanges the answers of two calls for one pod.
-func requireExchangedAnswersFail(t *testing.T, b *manipulatingProxy, connect func() *client.Client, own client.AllocateOptions) {
+func requireExchangedAnswersFail(
+	t *testing.T, b *manipulatingProxy, connect func() *client.Client, own client.AllocateOptions,
+) {
 	t.Helper()
 	there := make(chan wire.Allocation)
 	back := make(chan wire.Allocation)

@@ -73,7 +73,8 @@ func manualClients(t *testing.T) map[string]manualClient {
 	require.Len(t, quotes, 2, "the page has a client that is not tested")
 	require.Len(t, quotes["python"], 1)
 	require.Len(t, quotes["go"], 2)
-	script := find(`(?ms)^    api\(\) \{.*?^    \}`) + find(`(?m)^    pod=.*$`) + find(`(?ms)^    (while|until) api .*?\bdone$`)
+	script := find(`(?ms)^    api\(\) \{.*?^    \}`) + find(`(?m)^    pod=.*$`) +
+		find(`(?ms)^    (while|until) api .*?\bdone$`)
 	servers := strings.TrimSpace(find(`\[\]string\{.*?\}`))
 	return map[string]manualClient{
 		"curl":   {"api-0", script, interpretedBy("bash")},
@@ -92,7 +93,8 @@ func compiled(t *testing.T, text string) []string {
 	require.NoError(t, err)
 	program := filepath.Join(t.TempDir(), "main")
 	require.NoError(t, os.WriteFile(program+".go", []byte(text), 0o600))
-	build := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-ldflags", "-s -w", "-o", program, program+".go")
+	build := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-ldflags", "-s -w",
+		"-o", program, program+".go")
 	build.Dir = root
 	out, err := build.CombinedOutput()
 	require.NoError(t, err, "%s", out)
@@ -156,7 +158,8 @@ func TestClientsOfTheManualSurviveAKilledLeader(t *testing.T) {
 	}
 	for pod, run := range runs {
 		require.Eventually(t, func() bool {
-			status, _ := ask(t, http.MethodGet, l.leader().API+"/v1/allocations/default/"+pod, file.AdminTokenFile, asJSON, nil)
+			status, _ := ask(t, http.MethodGet,
+				l.leader().API+"/v1/allocations/default/"+pod, file.AdminTokenFile, asJSON, nil)
 			return status == http.StatusOK || status == http.StatusAccepted
 		}, patience, pollTime, "%s: %s", pod, run.out)
 	}

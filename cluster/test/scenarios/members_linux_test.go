@@ -108,7 +108,8 @@ func (d *statefulSetTest) createObjects(kube *kubetest.Cluster) {
 		Spec: apps.StatefulSetSpec{
 			Replicas: &replicas, ServiceName: statefulSet, Selector: &metav1.LabelSelector{MatchLabels: labels},
 			Template: v1.PodTemplateSpec{
-				ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: v1.PodSpec{Containers: []v1.Container{{Name: "c", Image: "none"}}},
+				ObjectMeta: metav1.ObjectMeta{Labels: labels},
+				Spec:       v1.PodSpec{Containers: []v1.Container{{Name: "c", Image: "none"}}},
 			},
 		},
 	}, metav1.CreateOptions{})
@@ -207,7 +208,9 @@ func (d *statefulSetTest) leader() (leader int) {
 	d.t.Helper()
 	var why struct{ text string }
 	require.Eventually(d.t, func() bool {
-		labeled, err := d.pods.List(d.t.Context(), metav1.ListOptions{LabelSelector: leaderlabel.Label + "=" + leaderlabel.Leader})
+		labeled, err := d.pods.List(d.t.Context(), metav1.ListOptions{
+			LabelSelector: leaderlabel.Label + "=" + leaderlabel.Leader,
+		})
 		if err != nil || len(labeled.Items) != 1 {
 			why.text = fmt.Sprintf("%d pods have the label", len(labeled.Items))
 			return false
@@ -278,7 +281,9 @@ func TestMembersOfAStatefulSet(t *testing.T) {
 	d.startNode(4)
 	ids := d.members(0, 1, 2, 3, 4)
 
-	for _, point := range []failpoint.Name{membership.PointBeforeRemoval, membership.PointAfterRemoval, membership.PointBeforePromotion} {
+	for _, point := range []failpoint.Name{
+		membership.PointBeforeRemoval, membership.PointAfterRemoval, membership.PointBeforePromotion,
+	} {
 		for _, fault := range []func(failpoint.Name){d.kill, d.pause} {
 			lost := (d.leader() + 1) % maxMembers
 			d.killAndWipe(lost)

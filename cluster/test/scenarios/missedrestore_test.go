@@ -32,13 +32,15 @@ func TestNodeThatMissedRestoreSignsNothing(t *testing.T) {
 	l.stopNode(t, 0, syscall.SIGKILL)
 	l.stopNode(t, 3-old, syscall.SIGKILL)
 	pod.signs(old, pod.keys[0], requests[1])
-	book.mustRun(t, l, quorumLost, "keysteward cluster recover --data-dir /var/lib/keysteward --yes", "/var/lib/keysteward", l.DataDir(0))
+	book.mustRun(t, l, quorumLost, "keysteward cluster recover --data-dir /var/lib/keysteward --yes",
+		"/var/lib/keysteward", l.DataDir(0))
 	l.startNode(t, 0)
 	require.Eventually(t, func() bool {
 		_, answer := ask(t, http.MethodGet, l.API(old)+"/readyz", "", asJSON, nil)
 		return strings.Contains(string(answer), "missed a restore")
 	}, patience, pollTime)
 	for _, request := range requests {
-		require.Contains(t, pod.refused(old, pod.keys[0], request, http.StatusInternalServerError), "another member reports restore 1")
+		require.Contains(t, pod.refused(old, pod.keys[0], request, http.StatusInternalServerError),
+			"another member reports restore 1")
 	}
 }

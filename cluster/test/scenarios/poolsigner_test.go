@@ -75,12 +75,14 @@ func TestSignerServesPools(t *testing.T) {
 func (p *signingPod) requireWebhookAtEveryNode() {
 	request := map[string]any{"validatorIndex": "9", "validatorPubkey": p.keys[0], "nodeOperatorId": 12}
 	for _, node := range p.file.Nodes {
-		status, answer := ask(p.t, http.MethodPost, node.API+"/v1/exit-requests", p.file.AdminTokenFile, asJSON, request)
+		status, answer := ask(p.t, http.MethodPost, node.API+"/v1/exit-requests",
+			p.file.AdminTokenFile, asJSON, request)
 		require.Equal(p.t, http.StatusConflict, status, "%s", answer)
 		require.Contains(p.t, string(answer), "no-beacon-node")
 	}
 	require.Eventually(p.t, func() bool {
-		return strings.Contains(string(p.call(http.MethodGet, "/v1/attention", nil, http.StatusOK)), "refused the exit of key "+p.keys[0])
+		return strings.Contains(string(p.call(http.MethodGet, "/v1/attention", nil, http.StatusOK)),
+			"refused the exit of key "+p.keys[0])
 	}, patience, 100*time.Millisecond)
 }
 
@@ -93,11 +95,17 @@ func (p *signingPod) requireShares() {
 	status, _, text := first.report(1, up)
 	require.Equal(t, http.StatusNotFound, status, text)
 	p.call(http.MethodPut, "/v1/pools/ours", wire.PoolSpec{
-		Namespaces: []string{defaultNamespace}, Payer: wire.PoolSpecPayerPayerCluster, WithdrawalAddress: local.WithdrawalAddress,
-		FeeRecipient: poolRecipient, Shared: wire.PoolSharing{Copies: 1, Keys: 16},
+		Namespaces:        []string{defaultNamespace},
+		Payer:             wire.PoolSpecPayerPayerCluster,
+		WithdrawalAddress: local.WithdrawalAddress,
+		FeeRecipient:      poolRecipient,
+		Shared:            wire.PoolSharing{Copies: 1, Keys: 16},
 	}, http.StatusOK)
 	var all wire.PoolShare
-	require.Eventually(t, func() bool { _, all, _ = first.report(0, up); return len(all.Keys) == 16 }, patience, 100*time.Millisecond)
+	require.Eventually(t, func() bool {
+		_, all, _ = first.report(0, up)
+		return len(all.Keys) == 16
+	}, patience, 100*time.Millisecond)
 	require.True(t, strings.EqualFold(poolRecipient, all.FeeRecipient))
 	for node := range 3 {
 		first.signs(node, all.Keys[0], chain.SyncMessage(chain.Slot(time.Now())))
@@ -113,13 +121,17 @@ func (p *signingPod) requireShares() {
 		second.report(node, up)
 		second.signs(node, moved, chain.Attestation(slot, 0))
 		first.signs(node, moved, chain.SyncMessage(slot))
-		require.Contains(t, first.refused(node, moved, chain.Attestation(slot, 1), http.StatusPreconditionFailed), "lost race")
-		require.Contains(t, second.refused(node, moved, chain.Attestation(slot, 1), http.StatusPreconditionFailed), "two different messages")
-		require.Contains(t, second.refused(node, stays, chain.Attestation(slot, 0), http.StatusPreconditionFailed), "share of other pods")
+		require.Contains(t,
+			first.refused(node, moved, chain.Attestation(slot, 1), http.StatusPreconditionFailed), "lost race")
+		require.Contains(t, second.refused(node, moved, chain.Attestation(slot, 1), http.StatusPreconditionFailed),
+			"two different messages")
+		require.Contains(t, second.refused(node, stays, chain.Attestation(slot, 0), http.StatusPreconditionFailed),
+			"share of other pods")
 		p.refused(node, moved, chain.Attestation(slot, 0), http.StatusPreconditionFailed)
 		second.refused(node, p.keys[0], chain.Attestation(slot, 0), http.StatusNotFound)
 	}
-	require.Contains(t, second.refused(0, moved, duties.Registration(moved, local.WithdrawalAddress), http.StatusPreconditionFailed),
+	require.Contains(t,
+		second.refused(0, moved, duties.Registration(moved, local.WithdrawalAddress), http.StatusPreconditionFailed),
 		"fee recipient")
 	// too early
 	second.refused(0, moved, chain.Block(chain.Slot(time.Now())+chain.SlotsPerEpoch, 0), http.StatusPreconditionFailed)
@@ -167,23 +179,29 @@ func (p *signingPod) requireOperations(l *launcher) {
 	t := p.t
 	owner := [20]byte{19: 7}
 	p.call(http.MethodPut, "/v1/pools/theirs", wire.PoolSpec{
-		Namespaces: []string{"*"}, Payer: wire.PoolSpecPayerPayerExternal, WithdrawalAddress: validator.FormatAddress(owner),
+		Namespaces:        []string{"*"},
+		Payer:             wire.PoolSpecPayerPayerExternal,
+		WithdrawalAddress: validator.FormatAddress(owner),
 	}, http.StatusOK)
 	var offer wire.DepositDataPage
-	require.NoError(t, json.Unmarshal(p.call(http.MethodPost, "/v1/pools/theirs/offers", wire.OfferRequest{ID: "a", Count: 2}, http.StatusOK),
+	require.NoError(t, json.Unmarshal(p.call(http.MethodPost, "/v1/pools/theirs/offers",
+		wire.OfferRequest{ID: "a", Count: 2}, http.StatusOK),
 		&offer))
 	d := offer.Deposits[0]
 	deposit := func(credentials string) json.RawMessage {
 		return fmt.Appendf(nil,
-			`{"type":"DEPOSIT","deposit":{"pubkey":%q,"withdrawal_credentials":%q,"amount":32000000000,"genesis_fork_version":%q}}`,
+			`{"type":"DEPOSIT","deposit":{"pubkey":%q,`+
+				`"withdrawal_credentials":%q,"amount":32000000000,"genesis_fork_version":%q}}`,
 			d.Pubkey, credentials, offer.ForkVersion)
 	}
 	genesis := p.file.Beacon.GenesisValidatorsRoot
-	exit := fmt.Appendf(nil, `{"type":"VOLUNTARY_EXIT","fork_info":{"fork":{"current_version":"0x03000000"},"genesis_validators_root":%q},`+
-		`"voluntary_exit":{"epoch":1,"validator_index":"9"}}`, genesis)
+	exit := fmt.Appendf(nil,
+		`{"type":"VOLUNTARY_EXIT","fork_info":{"fork":{"current_version":"0x03000000"},"genesis_validators_root":%q},`+
+			`"voluntary_exit":{"epoch":1,"validator_index":"9"}}`, genesis)
 	for i, node := range p.file.Nodes {
 		sign := func(body json.RawMessage) (int, string) {
-			status, answer := ask(t, http.MethodPost, node.Signer+"/api/v1/eth2/sign/"+d.Pubkey, p.file.AdminTokenFile, "text/plain", body)
+			status, answer := ask(t, http.MethodPost, node.Signer+"/api/v1/eth2/sign/"+d.Pubkey,
+				p.file.AdminTokenFile, "text/plain", body)
 			return status, string(answer)
 		}
 		_, signature := sign(deposit(d.WithdrawalCredentials))
@@ -192,9 +210,11 @@ func (p *signingPod) requireOperations(l *launcher) {
 		require.Equal(t, http.StatusPreconditionFailed, status, text)
 		status, signature = sign(exit)
 		require.Equal(t, http.StatusOK, status, signature)
-		require.True(t, validator.Signature(hexutil.MustDecode(signature)).Verify(validator.PublicKey(hexutil.MustDecode(d.Pubkey)),
-			validator.ExitSigningRoot(1, 9, [4]byte{3}, [32]byte(hexutil.MustDecode(genesis)))))
-		status, answer := ask(t, http.MethodPost, node.Signer+"/api/v1/eth2/sign/"+offer.Deposits[1].Pubkey, p.file.AdminTokenFile,
+		require.True(t, validator.Signature(hexutil.MustDecode(signature)).
+			Verify(validator.PublicKey(hexutil.MustDecode(d.Pubkey)),
+				validator.ExitSigningRoot(1, 9, [4]byte{3}, [32]byte(hexutil.MustDecode(genesis)))))
+		status, answer := ask(t, http.MethodPost,
+			node.Signer+"/api/v1/eth2/sign/"+offer.Deposits[1].Pubkey, p.file.AdminTokenFile,
 			"text/plain", json.RawMessage(exit))
 		require.Equal(t, http.StatusPreconditionFailed, status, "%s", answer)
 		require.Contains(t, string(answer), "--max-exits-per-day")
@@ -210,7 +230,8 @@ func (p *signingPod) requireOperations(l *launcher) {
 		l.stopNode(t, i, syscall.SIGKILL)
 		target := p.file.Nodes[(i+1)%3].Signer + "/api/v1/eth2/sign/" + d.Pubkey
 		require.EventuallyWithT(t, func(c *assert.CollectT) {
-			_, signature := ask(t, http.MethodPost, target, p.file.AdminTokenFile, "text/plain", deposit(d.WithdrawalCredentials))
+			_, signature := ask(t, http.MethodPost, target, p.file.AdminTokenFile,
+				"text/plain", deposit(d.WithdrawalCredentials))
 			require.Equal(c, d.Signature, string(signature))
 			another := json.RawMessage(strings.Replace(string(exit), `"9"`, fmt.Sprintf(`"1%d"`, i), 1))
 			status, answer := ask(t, http.MethodPost, target, p.file.AdminTokenFile, "text/plain", another)

@@ -48,7 +48,8 @@ func TestPowerFailureOnAllNodesLosesNothingAcknowledged(t *testing.T) {
 			l.startNode(t, node)
 		}
 		for _, node := range early {
-			require.ErrorContains(t, pod.awaitDecision(node, chain.Block(slot, 1)), "could be slashed", "a second block for one slot")
+			require.ErrorContains(t, pod.awaitDecision(node, chain.Block(slot, 1)),
+				"could be slashed", "a second block for one slot")
 		}
 		require.Subset(t, awaitTokenIDs(t, admin), acknowledged)
 		require.NoError(t, l.Restart(t.Context()))
@@ -107,7 +108,8 @@ func keepCreatingTokens(t *testing.T, admin *client.Client) (stop func() []strin
 	ctx, cancel := context.WithCancel(t.Context())
 	var ids []string
 	create := func() bool {
-		token, err := admin.CreateToken(ctx, client.NewToken(), client.TokenGrant{Name: "t" + randomHex()[:16], Role: wire.TokenRoleViewer})
+		token, err := admin.CreateToken(ctx, client.NewToken(),
+			client.TokenGrant{Name: "t" + randomHex()[:16], Role: wire.TokenRoleViewer})
 		if err == nil {
 			ids = append(ids, token.ID)
 		}

@@ -20,12 +20,16 @@ import (
 // compares its output with the page.
 func TestReadmeExample(t *testing.T) {
 	t.Parallel()
-	example := printedCommands(t, regexp.MustCompile(`(?s)\n### Kill the leader\n.*?\n#`).FindString(readPage(t, "README.md")))
+	example := printedCommands(t,
+		regexp.MustCompile(`(?s)\n### Kill the leader\n.*?\n#`).FindString(readPage(t, "README.md")))
 	start := []printedCommand{
 		{text: installed(t)},
 		{text: "mkdir empty; cd empty; : >run.log; keysteward-local >run.log 2>&1 &" + awaitSummary},
 		{text: "cat run.log", output: []string{"… Its web page is http://127.0.0.1:820…/"}},
-		{text: "keysteward-local 2>&1 || true", output: []string{"… in use by another keysteward-local, whose web page is http://…"}},
+		{
+			text:   "keysteward-local 2>&1 || true",
+			output: []string{"… in use by another keysteward-local, whose web page is http://…"},
+		},
 	}
 	afterwards := []printedCommand{
 		{text: `keysteward cluster status --context local -o json | jq -e ".leader != $leader"`},
@@ -40,7 +44,8 @@ func TestReadmeInstallsBothPrograms(t *testing.T) {
 	line := regexp.MustCompile(`(?m)^    go install (.+)$`).FindStringSubmatch(readPage(t, "README.md"))
 	require.NotNil(t, line)
 	packages := strings.Fields(strings.ReplaceAll(line[1], "@latest", ""))
-	out, err := exec.CommandContext(t.Context(), "go", append([]string{"list", "-f", "{{.Name}} {{.Target}}"}, packages...)...).Output()
+	out, err := exec.CommandContext(t.Context(),
+		"go", append([]string{"list", "-f", "{{.Name}} {{.Target}}"}, packages...)...).Output()
 	require.NoError(t, err)
 	require.Regexp(t, `^main .*/keysteward\nmain .*/keysteward-local\n$`, string(out))
 }

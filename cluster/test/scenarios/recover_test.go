@@ -47,11 +47,15 @@ func TestQuorumIsLostAndRecovered(t *testing.T) {
 	book := readRunbook(t)
 	require.NoError(t, l.StartNodes(t.Context()))
 	require.NoError(t, l.InitSeed(t.Context()))
-	require.Eventually(t, func() bool { status, _ := l.requestKeys(t, "before", 2); return status == http.StatusOK }, 2*patience, pollTime)
+	require.Eventually(t, func() bool {
+		status, _ := l.requestKeys(t, "before", 2)
+		return status == http.StatusOK
+	}, 2*patience, pollTime)
 	before := l.awaitVoters(t, 3)
 	data := func(i int) string { return l.Path(nodeName(i), "data") }
 	recoverFrom := func(i int, how string) (string, error) {
-		return book.run(t, l, quorumLost, "keysteward cluster recover --data-dir /var/lib/keysteward "+how, "/var/lib/keysteward", data(i))
+		return book.run(t, l, quorumLost,
+			"keysteward cluster recover --data-dir /var/lib/keysteward "+how, "/var/lib/keysteward", data(i))
 	}
 
 	out, err := recoverFrom(0, "--inspect")
@@ -78,7 +82,8 @@ func TestQuorumIsLostAndRecovered(t *testing.T) {
 			require.NoError(t, os.RemoveAll(data(i)))
 		}
 	}
-	out, err = book.run(t, l, quorumLost, "keysteward cluster recover --data-dir /var/lib/keysteward --yes", "/var/lib/keysteward --yes",
+	out, err = book.run(t, l, quorumLost,
+		"keysteward cluster recover --data-dir /var/lib/keysteward --yes", "/var/lib/keysteward --yes",
 		data(newest))
 	require.Error(t, err, "recovery needs --yes")
 	require.Contains(t, out, "data folder unchanged")
@@ -141,7 +146,8 @@ func (l *launcher) confirmRecovery(t *testing.T, book *runbook) {
 	book.mustRun(t, l, backupAndRestore, "keysteward keys confirm-stopped --all-adopted")
 	status, answer := l.requestKeys(t, "before", 2) // the pod gets the same keys
 	require.Equal(t, http.StatusOK, status, "%s", answer)
-	require.Contains(t, book.mustRun(t, l, backupAndRestore, "keysteward deposits resume"), "payments are held after a restore")
+	require.Contains(t, book.mustRun(t, l, backupAndRestore, "keysteward deposits resume"),
+		"payments are held after a restore")
 }
 
 // changeMembersManually transfers leadership, and removes and adds members by command.

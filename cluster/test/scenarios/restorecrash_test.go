@@ -143,7 +143,8 @@ func (d *restoreTest) requireRestored(ofBackup bool) {
 		}, patience, pollTime, "%s: not %d restores: %s", nodeName(i), d.number, latest(&answer))
 		projects, _ := d.read(i, "/v2/projects?consistency=stale")
 		require.Contains(d.t, string(projects), `"`+cloudProject+`"`, nodeName(i))
-		require.Equal(d.t, !ofBackup, strings.Contains(string(projects), `"`+laterProject+`"`), "%s: %s", nodeName(i), projects)
+		require.Equal(d.t, !ofBackup, strings.Contains(string(projects), `"`+laterProject+`"`), "%s: %s",
+			nodeName(i), projects)
 	}
 }
 

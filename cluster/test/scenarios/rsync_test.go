@@ -34,8 +34,10 @@ func TestCloudThroughRsync(t *testing.T) {
 	}
 
 	clouds("providers create acme --via-rsync", fake.Address, "--etcd-endpoints", store)
-	require.Contains(t, clouds("clusters register acme eu --address-only --kubeconfig", kube.AdminKubeconfig), "check passed")
-	require.Contains(t, clouds("clusters register direct eu --csr-status monitor --kubeconfig", kube.AdminKubeconfig), "check passed")
+	require.Contains(t, clouds("clusters register acme eu --address-only --kubeconfig", kube.AdminKubeconfig),
+		"check passed")
+	require.Contains(t, clouds("clusters register direct eu --csr-status monitor --kubeconfig", kube.AdminKubeconfig),
+		"check passed")
 	clouds("projects create shop")
 	d.createCloud("web", "alice", "eu")
 	clouds("instantiate shop web --wait")

@@ -61,7 +61,10 @@ func (d *runbookTest) startInitialMembers(t *testing.T) {
 
 func (d *runbookTest) allocate(t *testing.T, pod string, keys int) {
 	t.Helper()
-	require.Eventually(t, func() bool { status, _ := d.requestKeys(t, pod, keys); return status == http.StatusOK }, 2*patience, pollTime)
+	require.Eventually(t, func() bool {
+		status, _ := d.requestKeys(t, pod, keys)
+		return status == http.StatusOK
+	}, 2*patience, pollTime)
 }
 
 // TestRunbook runs the runbook's commands for keys, members and backups.
@@ -71,8 +74,8 @@ func TestRunbook(t *testing.T) {
 	d := newRunbookTest(t)
 	d.allocate(t, "before", 2)
 	for _, step := range []func(*testing.T){
-		d.releaseQuarantinedKeys, d.backupAndRestore, d.replaceLostNode, d.replaceDivergingNode, d.growAndShrink, d.restoreIntoNewCluster,
-		d.restoreIntoAnotherCluster,
+		d.releaseQuarantinedKeys, d.backupAndRestore, d.replaceLostNode, d.replaceDivergingNode,
+		d.growAndShrink, d.restoreIntoNewCluster, d.restoreIntoAnotherCluster,
 	} {
 		step(t)
 	}
@@ -93,8 +96,10 @@ func (d *runbookTest) releaseQuarantinedKeys(t *testing.T) {
 	quarantined := d.book.mustRun(t, d.launcher, section, "keysteward keys list --state resting")
 	require.Contains(t, quarantined, imported)
 	require.Contains(t, d.book.mustRun(t, d.launcher, section, "keysteward assignments"), pod)
-	d.book.mustRun(t, d.launcher, section, "keysteward release --namespace NS", "NS", "default", "POD", pod, "UID", podUID)
-	d.book.mustRun(t, d.launcher, section, "keysteward keys confirm-stopped PUBLICKEY", "PUBLICKEY", imported+" --without-deposit")
+	d.book.mustRun(t, d.launcher, section,
+		"keysteward release --namespace NS", "NS", "default", "POD", pod, "UID", podUID)
+	d.book.mustRun(t, d.launcher, section,
+		"keysteward keys confirm-stopped PUBLICKEY", "PUBLICKEY", imported+" --without-deposit")
 	require.Eventually(t, func() bool {
 		out, err = d.keysteward(t, "keys", "list", "--state", "resting")
 		return err == nil && !strings.Contains(out, "0x")
@@ -112,7 +117,8 @@ func (d *runbookTest) importKey(t *testing.T) string {
 	password, err := keystore.NewPassword([]byte("of a brought key"))
 	require.NoError(t, err)
 	dir := d.Path("brought")
-	_, err = keystore.Write(t.Context(), dir, keystore.Teku, []keystore.Key{{Secret: key, Path: validator.SigningPath(0)}},
+	_, err = keystore.Write(t.Context(), dir, keystore.Teku,
+		[]keystore.Key{{Secret: key, Path: validator.SigningPath(0)}},
 		keystore.Options{Password: password})
 	require.NoError(t, err)
 	out, err := d.keysteward(t, "keys", "import", dir)
@@ -141,7 +147,8 @@ func (d *runbookTest) backupAndRestore(t *testing.T) {
 	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore keysteward.backup --force-older",
 		"--force-older", "--force-older --yes")
 	d.confirmRestore(t)
-	require.Regexp(t, `may still sign: pod \S+/after `, d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore status"))
+	require.Regexp(t, `may still sign: pod \S+/after `,
+		d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore status"))
 	d.allocate(t, "before", 2)
 	require.Contains(t, d.verifyAuditFiles(t, "--head", strings.TrimSpace(discarded)), "note: restore 1, by admin")
 }
@@ -153,7 +160,8 @@ func (d *runbookTest) verifyAuditFiles(t *testing.T, flags ...string) (out strin
 	for i := range initialMembers {
 		require.Eventually(t, func() bool {
 			var err error
-			out, err = d.keysteward(t, "audit", append([]string{"verify", "--file", d.Path(nodeName(i), "audit.jsonl")}, flags...)...)
+			out, err = d.keysteward(t, "audit",
+				append([]string{"verify", "--file", d.Path(nodeName(i), "audit.jsonl")}, flags...)...)
 			return err == nil && !strings.Contains(out, "not in the files yet")
 		}, patience, pollTime, "%s", latest(&out))
 	}
@@ -185,8 +193,10 @@ func (d *runbookTest) confirmRestore(t *testing.T) {
 	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward tokens confirm ID…", "ID…", id)
 	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore confirm --validators-stopped")
 	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward keys confirm-stopped --all-adopted")
-	require.Contains(t, d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore status"), "would pay: nothing")
-	require.Contains(t, d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward deposits resume"), "payments are held after a restore")
+	require.Contains(t, d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore status"),
+		"would pay: nothing")
+	require.Contains(t, d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward deposits resume"),
+		"payments are held after a restore")
 }
 
 // replaceLostNode removes a lost node, which then joins again with an empty disk.
@@ -232,7 +242,8 @@ func (d *runbookTest) growAndShrink(t *testing.T) {
 		_, answer := ask(t, http.MethodGet, d.API(initialMembers)+"/readyz", "", asJSON, nil)
 		return strings.Contains(string(answer), "operator")
 	}, patience, pollTime, "it does not report what it waits for")
-	d.book.mustRun(t, d.launcher, section, "keysteward cluster join", "spare.example:8300", d.RaftAddress(initialMembers))
+	d.book.mustRun(t, d.launcher, section, "keysteward cluster join",
+		"spare.example:8300", d.RaftAddress(initialMembers))
 	d.awaitVoters(t, initialMembers+1)
 	d.book.requireAllRun(t, section)
 	out, err := d.keysteward(t, "cluster", "remove", nodeName(initialMembers))
@@ -250,7 +261,8 @@ func (d *runbookTest) restoreIntoNewCluster(t *testing.T) {
 	}
 	d.startInitialMembers(t)
 	fresh := d.awaitVoters(t, initialMembers)
-	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore keysteward.backup", "keysteward.backup", "keysteward.backup --yes")
+	d.book.mustRun(t, d.launcher, backupAndRestore,
+		"keysteward restore keysteward.backup", "keysteward.backup", "keysteward.backup --yes")
 	require.NotEqual(t, fresh.ClusterID, d.awaitVoters(t, initialMembers).ClusterID)
 }
 
@@ -273,7 +285,8 @@ func (d *runbookTest) restoreIntoAnotherCluster(t *testing.T) {
 	require.Error(t, err, out)
 	require.Contains(t, out, "--replace-cluster")
 	require.Contains(t, out, other)
-	d.book.mustRun(t, d.launcher, backupAndRestore, "keysteward restore keysteward.backup --replace-cluster ID", "ID", other+" --yes")
+	d.book.mustRun(t, d.launcher, backupAndRestore,
+		"keysteward restore keysteward.backup --replace-cluster ID", "ID", other+" --yes")
 	require.Equal(t, was, d.awaitVoters(t, initialMembers).ClusterID)
 	d.confirmRestore(t)
 	d.allocate(t, "before", 2)

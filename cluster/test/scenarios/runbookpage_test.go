@@ -86,7 +86,8 @@ func (b *runbook) requireAllRun(t *testing.T, sections ...string) {
 	for _, section := range sections {
 		require.NotEmpty(t, b.commands[section], section)
 		for _, command := range b.commands[section] {
-			require.True(t, b.ran[section+command], "section %q has a command that this test does not run: %s", section, command)
+			require.True(t, b.ran[section+command],
+				"section %q has a command that this test does not run: %s", section, command)
 		}
 	}
 }

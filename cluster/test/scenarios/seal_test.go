@@ -51,7 +51,8 @@ func TestKeyEncryptionKeyIsReplaced(t *testing.T) {
 	require.NoError(t, l.StartNodes(t.Context()))
 	require.NoError(t, l.InitSeed(t.Context()))
 	out := filepath.Join(l.Path(), "before")
-	_, err := l.keysteward(t, "allocate", "--pod", "v", "--pod-uid", podUID, "--keys", "2", "--out", out, "--layout", "teku")
+	_, err := l.keysteward(t, "allocate", "--pod", "v", "--pod-uid", podUID, "--keys", "2",
+		"--out", out, "--layout", "teku")
 	require.NoError(t, err)
 	_, before := readPod(t, out, 2)
 
@@ -60,7 +61,8 @@ func TestKeyEncryptionKeyIsReplaced(t *testing.T) {
 		status = l.sealStatus(t)
 		return len(status.Keys) == 2 && len(status.Keys[0].Nodes) == 3 && len(status.Keys[1].Nodes) == 3
 	}, patience, 50*time.Millisecond, "%+v", &status)
-	require.True(t, status.Keys[0].Wraps && status.Keys[1].Wraps, "all keys of the bootstrapping node wrap the root key")
+	require.True(t, status.Keys[0].Wraps && status.Keys[1].Wraps,
+		"all keys of the bootstrapping node wrap the root key")
 	output, err := l.keysteward(t, "seal", "verify", "-o", "json")
 	require.NoError(t, err, output)
 	var nodes []struct {
@@ -77,7 +79,8 @@ func TestKeyEncryptionKeyIsReplaced(t *testing.T) {
 	l.restartWithOneKey(t, next)
 
 	out = filepath.Join(l.Path(), "after")
-	_, err = l.keysteward(t, "allocate", "--pod", "v", "--pod-uid", podUID, "--keys", "2", "--out", out, "--layout", "teku")
+	_, err = l.keysteward(t, "allocate", "--pod", "v", "--pod-uid", podUID, "--keys", "2",
+		"--out", out, "--layout", "teku")
 	require.NoError(t, err)
 	_, after := readPod(t, out, 2)
 	require.Equal(t, before, after)

@@ -45,7 +45,8 @@ func newSealTest(t *testing.T) *sealTest {
 	var key []byte
 	d.kms, key = newKMS(t)
 	d.secrets = []secret{
-		secretText("passphrase", rightPassphrase), secretText("wrong passphrase", wrongPassphrase), secretBytes("key of the KMS", key),
+		secretText("passphrase", rightPassphrase), secretText("wrong passphrase", wrongPassphrase),
+		secretBytes("key of the KMS", key),
 	}
 	d.passphrase = d.Path("passphrase")
 	d.writePassphrase(rightPassphrase)
@@ -167,7 +168,8 @@ func (d *sealTest) requireServes() {
 	d.t.Helper()
 	d.pods++
 	pod := "pod-" + strconv.Itoa(d.pods)
-	out, err := d.keysteward(d.t, "allocate", "--pod", pod, "--keys", "1", "--out", d.Path("pods", pod), "--layout", "teku")
+	out, err := d.keysteward(d.t, "allocate", "--pod", pod, "--keys", "1",
+		"--out", d.Path("pods", pod), "--layout", "teku")
 	require.NoError(d.t, err, out)
 }
 
@@ -212,7 +214,8 @@ func (d *sealTest) requireServesWithoutKMS(leader int) {
 	requireRotationFails := func(reason string) {
 		began := time.Now()
 		var p wire.Problem
-		require.NoError(d.t, json.Unmarshal(d.ask(leader, http.MethodPost, "/v1/seal/rotate", http.StatusServiceUnavailable), &p))
+		require.NoError(d.t,
+			json.Unmarshal(d.ask(leader, http.MethodPost, "/v1/seal/rotate", http.StatusServiceUnavailable), &p))
 		require.Equal(d.t, "sealed", p.Type)
 		require.Contains(d.t, p.Detail, reason)
 		require.Contains(d.t, p.Detail, d.kms.socket())
@@ -279,13 +282,14 @@ func (d *sealTest) requireNothingSecret() {
 	d.t.Helper()
 	searched := map[string][]byte{"answers": []byte(d.answers.String())}
 	for i := range 3 {
-		require.NoError(d.t, filepath.WalkDir(d.Path(nodeName(i)), func(path string, entry fs.DirEntry, err error) error {
-			if err != nil || entry.IsDir() {
+		require.NoError(d.t,
+			filepath.WalkDir(d.Path(nodeName(i)), func(path string, entry fs.DirEntry, err error) error {
+				if err != nil || entry.IsDir() {
+					return err
+				}
+				searched[path], err = os.ReadFile(path) //nolint:gosec // only the test writes to its folder
 				return err
-			}
-			searched[path], err = os.ReadFile(path) //nolint:gosec // only the test writes to its folder
-			return err
-		}))
+			}))
 	}
 	require.NotEmpty(d.t, searched[d.LogFile(0)])
 	for place, content := range searched {

@@ -46,7 +46,8 @@ func TestNoSecretIsFoundAnywhere(t *testing.T) {
 	r.capture.stop(t)
 	r.addKeyringSecrets()
 
-	s := newSearcher(slices.Concat(r.secrets, controls("searched-0"), r.markers(), []secret{secretText("control: cloud", "searched-cloud")}))
+	s := newSearcher(slices.Concat(r.secrets, controls("searched-0"), r.markers(),
+		[]secret{secretText("control: cloud", "searched-cloud")}))
 	p := places{}
 	for _, search := range r.searches {
 		search(p, s)
@@ -234,13 +235,18 @@ func (r *secretSearch) sendSecretsInInvalidRequests() {
 		"token as a value":    {http.MethodGet, "/v1/keys?state=" + token, "Bearer " + token, ""},
 		"token as a path":     {http.MethodGet, "/" + token, "", ""},
 		"secret key as a key": {http.MethodGet, "/v1/keys/" + leaked, "Bearer " + token, ""},
-		"words in the body":   {http.MethodPost, "/v1/allocations", "Bearer " + token, `{"mnemonic":"` + mnemonic + `"}`},
-		"words as a number":   {http.MethodPost, "/v1/allocations", "Bearer " + token, `{"keys":"` + mnemonic + `"}`},
-		"secret key as a pod": {
-			http.MethodPost, "/v1/allocations", "Bearer " + token, `{"namespace":"default","pod":"` + leaked + `!","podUid":"1","keys":1}`,
+		"words in the body": {
+			http.MethodPost, "/v1/allocations", "Bearer " + token, `{"mnemonic":"` + mnemonic + `"}`,
 		},
-		"body that ends early": {http.MethodPut, "/v1/seed", "Bearer " + readText(t, r.AdminToken()), `{"sealed":"` + mnemonic},
-		"words and no JSON":    {http.MethodPut, "/v1/seed", "Bearer " + readText(t, r.AdminToken()), mnemonic},
+		"words as a number": {http.MethodPost, "/v1/allocations", "Bearer " + token, `{"keys":"` + mnemonic + `"}`},
+		"secret key as a pod": {
+			http.MethodPost, "/v1/allocations", "Bearer " + token,
+			`{"namespace":"default","pod":"` + leaked + `!","podUid":"1","keys":1}`,
+		},
+		"body that ends early": {
+			http.MethodPut, "/v1/seed", "Bearer " + readText(t, r.AdminToken()), `{"sealed":"` + mnemonic,
+		},
+		"words and no JSON": {http.MethodPut, "/v1/seed", "Bearer " + readText(t, r.AdminToken()), mnemonic},
 		"keys in the clear": {
 			http.MethodPost, "/v1/keys/import", "Bearer " + readText(t, r.AdminToken()), `{"keys":["` + leaked + `"]}`,
 		},
@@ -268,7 +274,8 @@ func (r *secretSearch) call(method, url, authorization, body string) (int, strin
 	require.NoError(r.t, err)
 	defer response.Body.Close()
 	if response.StatusCode == http.StatusTemporaryRedirect { // Location repeats the requested URL
-		require.Equal(r.t, request.URL.RequestURI(), strings.TrimPrefix(response.Header.Get("Location"), r.API(r.leaderIndex())))
+		require.Equal(r.t, request.URL.RequestURI(),
+			strings.TrimPrefix(response.Header.Get("Location"), r.API(r.leaderIndex())))
 		response.Header.Del("Location")
 	}
 	answer, err := io.ReadAll(response.Body)

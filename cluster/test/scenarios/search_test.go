@@ -51,14 +51,16 @@ func formsOf(value []byte) [][]byte {
 		quoted = append(quoted, fmt.Sprintf(`\x%02x`, b))
 	}
 	forms := [][]byte{
-		slices.Clone(value), backwards, []byte(digits), []byte(strings.ToUpper(digits)), []byte(hex.EncodeToString(backwards)),
+		slices.Clone(value), backwards, []byte(digits), []byte(strings.ToUpper(digits)),
+		[]byte(hex.EncodeToString(backwards)),
 		[]byte(decimals), []byte(strings.ReplaceAll(decimals, " ", ",")),
 		[]byte(strings.Join(syntax[:min(8, len(syntax))], ", ")), []byte(strings.Join(quoted, "")),
 		[]byte(strings.Trim(strconv.Quote(string(value)), `"`)),
 	}
 	if len(value) >= 8 {
 		word := value[:8]
-		forms = append(forms, fmt.Appendf(nil, "%#x", binary.LittleEndian.Uint64(word)), fmt.Appendf(nil, "%#x", binary.BigEndian.Uint64(word)))
+		forms = append(forms, fmt.Appendf(nil, "%#x", binary.LittleEndian.Uint64(word)),
+			fmt.Appendf(nil, "%#x", binary.BigEndian.Uint64(word)))
 	}
 	for shift := range 3 {
 		for _, encoding := range []*base64.Encoding{base64.RawStdEncoding, base64.RawURLEncoding} {
@@ -259,10 +261,12 @@ func TestSearchFindsSecrets(t *testing.T) {
 	for before := range 6 {
 		content := append(make([]byte, before), value...)
 		require.True(t, s.foundIn([]byte(base64.StdEncoding.EncodeToString(content))), "base64 after %d bytes", before)
-		require.True(t, s.foundIn([]byte(base64.URLEncoding.EncodeToString(content))), "base64url after %d bytes", before)
+		require.True(t, s.foundIn([]byte(base64.URLEncoding.EncodeToString(content))),
+			"base64url after %d bytes", before)
 	}
 	require.False(t, s.foundIn(make([]byte, 1000)))
-	require.True(t, secretText("words", "abandon ability able about").foundIn([]byte(`{"words":"abandon ability able about"}`)))
+	require.True(t, secretText("words", "abandon ability able about").
+		foundIn([]byte(`{"words":"abandon ability able about"}`)))
 }
 
 // A secret is found in a stream however its writes are split.
@@ -312,7 +316,8 @@ func TestSearchFindsSecretsInFilesAndProcesses(t *testing.T) {
 	p.addFolder(t, s, dir)
 	p.addProcess(t, s, child.Process.Pid)
 	for place, w := range p {
-		require.Equal(t, !strings.HasSuffix(place, "innocent") && !strings.HasSuffix(place, "output"), w.found["example"], place)
+		require.Equal(t, !strings.HasSuffix(place, "innocent") && !strings.HasSuffix(place, "output"),
+			w.found["example"], place)
 	}
 	require.Len(t, p, 6)
 }

@@ -54,7 +54,8 @@ func (r *secretSearch) createClouds() {
 
 func (r *secretSearch) createCloud(name, cluster string) {
 	r.t.Helper()
-	r.mustRun("clouds", "create", cloudProject, name, "--namespace", name, "--user", "sarah", "--key-algorithm", "Ed25519")
+	r.mustRun("clouds", "create", cloudProject, name, "--namespace", name, "--user", "sarah",
+		"--key-algorithm", "Ed25519")
 	r.mustRun("clouds", "references", "add", cloudProject, name, cluster, "--provider", cloudProvider)
 	r.mustRun("clouds", "permissions", "add", cloudProject, name, "pods", "--resources", "pods", "--verbs", "get")
 }
@@ -85,7 +86,8 @@ func (r *secretSearch) fetchKubeconfig(name string) {
 	r.mustRun("kubeconfig", "get", cloudProject, "searched-cloud", "eu", "--out", file)
 	r.addKubeconfig(name+" kubeconfig of a cloud", readText(t, file))
 	r.mustRun("kubeconfig", "get", cloudProject, "searched-cloud", "--exec", "--out", r.Path(name+".exec"))
-	out, err := r.keysteward(t, "credential", "--project", cloudProject, "--cloud", "searched-cloud", "--ref", "eu", "--cache-for", "0")
+	out, err := r.keysteward(t, "credential", "--project", cloudProject,
+		"--cloud", "searched-cloud", "--ref", "eu", "--cache-for", "0")
 	require.NoError(t, err)
 	require.Contains(t, out, "PRIVATE KEY", "only for kubectl, so the output is not searched")
 }
@@ -140,7 +142,8 @@ func (r *secretSearch) readCloudPages() {
 	const cloud = "/v2/projects/shop/logical-clouds/searched-cloud"
 	for i := range r.Count() {
 		for _, page := range []string{
-			"/v2/projects", "/v2/cluster-providers", clustersPath, clustersPath + "/eu", clustersPath + "/weak", "/v2/projects/shop/logical-clouds",
+			"/v2/projects", "/v2/cluster-providers", clustersPath, clustersPath + "/eu",
+			clustersPath + "/weak", "/v2/projects/shop/logical-clouds",
 			cloud, cloud + "/status", cloud + "/cluster-references", cloud + "/user-permissions",
 			"/v2/projects/shop/logical-clouds/waiting-cloud/status",
 		} {
@@ -149,7 +152,11 @@ func (r *secretSearch) readCloudPages() {
 			r.searchTextLater(fmt.Sprintf("%s of %s", page, nodeName(i)), string(answer))
 		}
 	}
-	for _, kind := range [][]string{{"clusters", "list", cloudProvider}, {"list", cloudProject}, {"status", cloudProject, "searched-cloud"}} {
+	for _, kind := range [][]string{
+		{"clusters", "list", cloudProvider},
+		{"list", cloudProject},
+		{"status", cloudProject, "searched-cloud"},
+	} {
 		r.mustRun("clouds", append(kind, "-o", "json")...)
 		r.mustRun("clouds", kind...)
 	}
@@ -168,7 +175,8 @@ func (r *secretSearch) sendKubeconfigsInInvalidRequests() {
 		"a kubeconfig as a project": {http.MethodPost, "/v2/projects", whole},
 		"a kubeconfig as a name":    {http.MethodPost, "/v2/projects", `{"metadata":{"name":"` + quoted(whole) + `"}}`},
 		"a kubeconfig as a number": {
-			http.MethodPost, "/v2/projects/shop/logical-clouds", `{"metadata":{"name":"x"},"spec":{"expirationSeconds":"` + quoted(whole) + `"}}`,
+			http.MethodPost, "/v2/projects/shop/logical-clouds",
+			`{"metadata":{"name":"x"},"spec":{"expirationSeconds":"` + quoted(whole) + `"}}`,
 		},
 		"a key as a field": {http.MethodPost, "/v2/projects", `{"` + key + `":1}`},
 		"a key as a user": {

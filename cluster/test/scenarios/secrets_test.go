@@ -59,7 +59,9 @@ func secretsOf(t *testing.T, dir string) []secret {
 	require.Len(t, fields, 24)
 	for i := range len(fields) - 2 {
 		three := fields[i : i+3]
-		list = append(list, secret{"words of the mnemonic", [][]byte{[]byte(strings.Join(three, " ")), []byte(strings.Join(three, `","`))}})
+		list = append(list, secret{
+			"words of the mnemonic", [][]byte{[]byte(strings.Join(three, " ")), []byte(strings.Join(three, `","`))},
+		})
 	}
 	for _, role := range []string{"admin", "operator", "viewer"} {
 		token := readText(t, filepath.Join(dir, "tokens", role))
@@ -82,8 +84,8 @@ func secretsOf(t *testing.T, dir string) []secret {
 // pagesOfNodes are all readable paths except those of single objects.
 var pagesOfNodes = []string{
 	"/ui/overview", "/ui/deposits", "/ui/clouds", "/ui/cluster", "/ui/activity", "/assignments.csv",
-	"/", "/assignments", "/allocations", "/metrics", "/livez", "/readyz", "/openapi.yaml", "/v1/cluster", "/v1/keys?consistency=stale",
-	"/v1/deposits?consistency=stale",
+	"/", "/assignments", "/allocations", "/metrics", "/livez", "/readyz", "/openapi.yaml",
+	"/v1/cluster", "/v1/keys?consistency=stale", "/v1/deposits?consistency=stale",
 	"/v1/allocations?consistency=stale", "/v1/seed", "/v1/seal", "/v1/tokens", "/v1/audit?limit=1000", "/debug/pprof/",
 	"/debug/pprof/goroutine?debug=2", "/debug/pprof/heap?debug=1",
 }
@@ -121,7 +123,11 @@ func requireNoSecrets(t *testing.T, l *launcherProcess, secrets []secret) {
 // controls are texts that are no secrets and must be found, which proves that the search works.
 func controls(pod string) (list []secret) {
 	for name, text := range map[string]string{
-		"pod": pod, "metric": "keysteward_http_connections", "log": "server started", "flag": "--data-dir", "path": "PATH=",
+		"pod":    pod,
+		"metric": "keysteward_http_connections",
+		"log":    "server started",
+		"flag":   "--data-dir",
+		"path":   "PATH=",
 	} {
 		list = append(list, secret{"control: " + name, [][]byte{[]byte(text)}})
 	}
@@ -133,10 +139,13 @@ func (p places) requireControls(t *testing.T, dir string, i int, api string, pid
 	t.Helper()
 	in := func(name ...string) string { return filepath.Join(append([]string{dir, nodeName(i)}, name...)...) }
 	for place, control := range map[string]string{
-		in("audit.jsonl"): "control: pod", in("log"): "control: log",
-		api + "/assignments as text/html": "control: pod", api + "/v1/allocations?consistency=stale as " + asJSON: "control: pod",
-		api + "/metrics as text/plain":       "control: metric",
-		fmt.Sprintf("/proc/%d/cmdline", pid): "control: flag", fmt.Sprintf("/proc/%d/environ", pid): "control: path",
+		in("audit.jsonl"):                 "control: pod",
+		in("log"):                         "control: log",
+		api + "/assignments as text/html": "control: pod",
+		api + "/v1/allocations?consistency=stale as " + asJSON: "control: pod",
+		api + "/metrics as text/plain":                         "control: metric",
+		fmt.Sprintf("/proc/%d/cmdline", pid):                   "control: flag",
+		fmt.Sprintf("/proc/%d/environ", pid):                   "control: path",
 	} {
 		p.requireFound(t, control, place)
 	}

@@ -65,7 +65,8 @@ func (r *secretSearch) addKeyringSecrets() {
 		require.NoError(t, json.Unmarshal(record, &ring))
 		identity, err := kek.Identify(t.Context(), cluster)
 		require.NoError(t, err)
-		root, err := kek.Unwrap(t.Context(), cluster, ring.Wraps[identity.ID].Root, lengthPrefixed("root-key", cluster, identity.ID))
+		root, err := kek.Unwrap(t.Context(), cluster, ring.Wraps[identity.ID].Root,
+			lengthPrefixed("root-key", cluster, identity.ID))
 		require.NoError(t, err)
 		keys[string(root)] = "root key"
 		var parts []string

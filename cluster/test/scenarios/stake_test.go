@@ -50,5 +50,6 @@ func TestLifeOfAStake(t *testing.T) {
 	must("deposits", "withdraw", own[0], "--exit", "--yes", "--wait")
 	require.Regexp(t, `^ID.*\n(\S+ +final .*\n){5}$`, must("deposits", "changes"))
 	chain := l.file().Chain
-	must("deposits", "verify", "--execution-rpc", chain.RPC, "--deposit-contract", chain.DepositContract, "--settle", "0s")
+	must("deposits", "verify", "--execution-rpc", chain.RPC,
+		"--deposit-contract", chain.DepositContract, "--settle", "0s")
 }

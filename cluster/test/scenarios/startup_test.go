@@ -28,6 +28,7 @@ func TestPackagesAllocateLittleAtStartup(t *testing.T) {
 	for _, p := range packages {
 		allocated, err := strconv.Atoi(p[2])
 		require.NoError(t, err)
-		require.Less(t, allocated, maxBytes, "bytes for the variables of %s: make them smaller, or create them on first use", p[1])
+		require.Less(t, allocated, maxBytes,
+			"bytes for the variables of %s: make them smaller, or create them on first use", p[1])
 	}
 }

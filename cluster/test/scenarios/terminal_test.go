@@ -32,7 +32,9 @@ func openTerminal(t *testing.T, l *launcherProcess, shell string) terminal {
 	for _, parent := range []string{".local/share", ".cache"} {
 		require.NoError(t, os.MkdirAll(filepath.Join(l.home, parent, "fish", "generated_completions"), 0o700))
 	}
-	w.env = []string{"HOME=" + l.home, "PATH=" + w.folder + ":" + os.Getenv("PATH"), "LANG=C.UTF-8", "SHELL=/bin/sh", "HISTFILE="}
+	w.env = []string{
+		"HOME=" + l.home, "PATH=" + w.folder + ":" + os.Getenv("PATH"), "LANG=C.UTF-8", "SHELL=/bin/sh", "HISTFILE=",
+	}
 	w.tmux("new-session", "-d", "-x", "80", "-y", "40", shell)
 	t.Cleanup(func() { w.tmux("kill-server") })
 	return w
@@ -112,8 +114,8 @@ func requireCompletion(t *testing.T, l *launcherProcess, key string) {
 	t.Helper()
 	var token string
 	for _, line := range []string{
-		"clouds projects create shop", "clouds create shop webshop --namespace web --user alice", "tokens create ci --role viewer",
-		"tokens list -o name",
+		"clouds projects create shop", "clouds create shop webshop --namespace web --user alice",
+		"tokens create ci --role viewer", "tokens list -o name",
 	} {
 		args := strings.Fields(line)
 		out, err := l.keysteward(args[0], args[1:]...)

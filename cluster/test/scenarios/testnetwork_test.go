@@ -107,7 +107,8 @@ func newTestNetwork(t *testing.T) *testNetwork {
 
 // writeValues edits the three files as the page asks.
 func (n *testNetwork) writeValues(poolKeys int) {
-	edit := strings.NewReplacer("0x…", local.WithdrawalAddress, "v…", "v7.1.6", "keys: 0}", fmt.Sprintf("keys: %d}", poolKeys))
+	edit := strings.NewReplacer("0x…", local.WithdrawalAddress, "v…", "v7.1.6",
+		"keys: 0}", fmt.Sprintf("keys: %d}", poolKeys))
 	for _, name := range []string{"keysteward.yaml", "pool.yaml", "validators.yaml"} {
 		path := filepath.Join("cluster/deploy/testnet", name)
 		text := edit.Replace(readText(n.t, filepath.Join(n.root, path)))
@@ -121,20 +122,30 @@ func (n *testNetwork) startChain() {
 	t := n.t
 	n.nodes = newLauncher(t, 3, func(o *local.NodesOptions) { o.WithoutSigner = true }).Nodes
 	n.chain = duties.Chain{
-		GenesisTime: time.Now().Add(timeToGenesis).Unix(), GenesisValidatorsRoot: "0x" + randomHex(), SecondsPerSlot: 12, SlotsPerEpoch: 32,
+		GenesisTime:           time.Now().Add(timeToGenesis).Unix(),
+		GenesisValidatorsRoot: "0x" + randomHex(),
+		SecondsPerSlot:        12,
+		SlotsPerEpoch:         32,
 	}
 	execution := n.nodes.Chain()
 	n.beacon = beacontest.Start(t, validator.Network{
-		ChainID: execution.ChainID, DepositContract: common.HexToAddress(execution.DepositContract), ForkVersion: devchain.ForkVersion,
+		ChainID:               execution.ChainID,
+		DepositContract:       common.HexToAddress(execution.DepositContract),
+		ForkVersion:           devchain.ForkVersion,
 		GenesisValidatorsRoot: common.HexToHash(n.chain.GenesisValidatorsRoot),
 	})
-	others := n.must(fmt.Sprintf(`keysteward deposit-data --mnemonic-file mnemonic.txt --network custom --fork-version "$FORK_VERSION" `+
-		`--start %d --count %d --withdrawal-address "$ADDRESS" 2>/dev/null`, ownGenesisKeys, otherGenesisKeys))
+	others := n.must(fmt.Sprintf(`keysteward deposit-data --mnemonic-file `+
+		`mnemonic.txt --network custom --fork-version "$FORK_VERSION" --start %d --count `+
+		`%d --withdrawal-address "$ADDRESS" 2>/dev/null`, ownGenesisKeys, otherGenesisKeys))
 	n.genesis = slices.Concat(n.keysOf(readText(t, filepath.Join(n.dir, "deposits.json"))), n.keysOf(others))
 	chain := n.chain
 	n.beacon.Set(func(b *beacontest.Node) {
 		b.GenesisTime = chain.GenesisTime
-		b.Spec = map[string]any{"SECONDS_PER_SLOT": "12", "PRESET_BASE": "mainnet", "EPOCHS_PER_SYNC_COMMITTEE_PERIOD": "256"}
+		b.Spec = map[string]any{
+			"SECONDS_PER_SLOT":                 "12",
+			"PRESET_BASE":                      "mainnet",
+			"EPOCHS_PER_SYNC_COMMITTEE_PERIOD": "256",
+		}
 		b.Before = func() { b.HeadSlot = uint64(max(0, chain.Slot(time.Now()))) }
 		b.Spoil = func(_, body string) string {
 			return strings.ReplaceAll(body, `"activation_epoch":"2"`, `"activation_epoch":"0"`)
@@ -198,7 +209,10 @@ func (n *testNetwork) startServers() {
 	n.nodes.UseChain(local.ClusterChain{RPC: n.nodes.Chain().RPC})
 	n.nodes.Flags = func(i int) []string {
 		signer, _ := url.Parse(n.nodes.Signers()[i])
-		return []string{"--beacon-api", n.beacon.URL, "--signer-addr", signer.Host, "--confirmations", "1", "--rest-after-proof", "12m48s"}
+		return []string{
+			"--beacon-api", n.beacon.URL, "--signer-addr", signer.Host, "--confirmations", "1",
+			"--rest-after-proof", "12m48s",
+		}
 	}
 	require.NoError(n.t, n.nodes.StartNodes(n.t.Context()))
 }
@@ -209,8 +223,10 @@ func (n *testNetwork) startPods() {
 	require.NoError(n.t, err)
 	for i, port := range ports {
 		name := fmt.Sprint("main-", i)
-		_, err := n.nodes.Program(n.t.Context(), name, n.nodes.Binary(), "signer-proxy", "--pool", "main", "--namespace", "validators",
-			"--pod", name, "--listen", address(port), "--signer", strings.Join(n.nodes.Signers(), ","), "--token-file", n.nodes.AdminToken())
+		_, err := n.nodes.Program(n.t.Context(), name, n.nodes.Binary(), "signer-proxy",
+			"--pool", "main", "--namespace", "validators",
+			"--pod", name, "--listen", address(port),
+			"--signer", strings.Join(n.nodes.Signers(), ","), "--token-file", n.nodes.AdminToken())
 		require.NoError(n.t, err)
 		pod := duties.New([]string{"http://" + address(port)}, "", "", nil)
 		n.t.Cleanup(pod.Close)
@@ -276,7 +292,8 @@ func (n *testNetwork) shell(command string) (string, error) {
 		"FORK_VERSION=" + fmt.Sprintf("0x%x", devchain.ForkVersion), "ADDRESS=" + local.WithdrawalAddress,
 	}
 	if n.nodes != nil {
-		shell.Env = append(shell.Env, "KEYSTEWARD_SERVER="+strings.Join(n.nodes.APIs(), ","), "KEYSTEWARD_TOKEN_FILE="+n.nodes.AdminToken())
+		shell.Env = append(shell.Env, "KEYSTEWARD_SERVER="+strings.Join(n.nodes.APIs(), ","),
+			"KEYSTEWARD_TOKEN_FILE="+n.nodes.AdminToken())
 	}
 	out, err := shell.CombinedOutput()
 	return string(out), err

@@ -72,7 +72,8 @@ func requireRedirected(t *testing.T, l *launcherProcess, leader local.ClusterNod
 	args := []string{"--server", follower.API, "--token-file", file.AdminTokenFile}
 	out := filepath.Join(l.dir, "pods", "redirected")
 	allocate := append([]string{
-		"allocate", "--pod", "redirected", "--keys", "1", "--out", out, "--layout", "teku", "--timeout", "1m", "--ca-file", file.CAFile,
+		"allocate", "--pod", "redirected", "--keys", "1", "--out", out, "--layout", "teku",
+		"--timeout", "1m", "--ca-file", file.CAFile,
 	}, args...)
 	text, err := exec.CommandContext(t.Context(), keysteward, allocate...).CombinedOutput()
 	require.NoError(t, err, "%s", text)
@@ -120,7 +121,10 @@ func servedCertificates(t *testing.T, l *launcherProcess) (serials []string) {
 	for _, n := range l.file().Nodes {
 		serials = append(serials,
 			servedCertificate(t, strings.TrimPrefix(n.API, "https://"), "h2", &tls.Config{RootCAs: trust("api.crt")}),
-			servedCertificate(t, n.Raft, "keysteward-peer/1", &tls.Config{RootCAs: trust("raft.crt"), Certificates: []tls.Certificate{member}}),
+			servedCertificate(t, n.Raft, "keysteward-peer/1", &tls.Config{
+				RootCAs:      trust("raft.crt"),
+				Certificates: []tls.Certificate{member},
+			}),
 		)
 	}
 	return serials
@@ -147,7 +151,8 @@ func requireCertificatesReloaded(t *testing.T, l *launcherProcess) {
 		}
 		return true
 	}, patience, 50*time.Millisecond, "a port uses its old certificate")
-	_, err = l.keysteward("allocate", "--pod", "renewed", "--keys", "1", "--out", filepath.Join(l.dir, "pods", "renewed"), "--layout", "teku")
+	_, err = l.keysteward("allocate", "--pod", "renewed", "--keys", "1",
+		"--out", filepath.Join(l.dir, "pods", "renewed"), "--layout", "teku")
 	require.NoError(t, err)
 	status, metrics := ask(t, "GET", l.leader().API+"/metrics", l.file().AdminTokenFile, "text/plain", nil)
 	require.Equal(t, 200, status)
@@ -180,7 +185,8 @@ func requireForeignNodeRejected(t *testing.T, l *launcherProcess) {
 	own, err := folder.IssueNode(pki.Node{Name: "n0", Hosts: []string{loopback}}, nil, time.Hour)
 	require.NoError(t, err)
 	both := filepath.Join(dir, "both.crt")
-	require.NoError(t, os.WriteFile(both, bytes.Join([][]byte{authority("api", "crt"), authority("raft", "crt")}, nil), 0o600))
+	require.NoError(t, os.WriteFile(both,
+		bytes.Join([][]byte{authority("api", "crt"), authority("raft", "crt")}, nil), 0o600))
 
 	address := porttest.Reserve(t).String()
 	peers := []string{"n0=" + address}
@@ -192,7 +198,8 @@ func requireForeignNodeRejected(t *testing.T, l *launcherProcess) {
 	cmd := exec.CommandContext(ctx, keysteward, "server", "--name", "n0", "--data-dir", filepath.Join(dir, "data"),
 		"--token-hashes", filepath.Join(l.dir, "tokens", "hashes.json"), "--seal", "file:"+filepath.Join(l.dir, "kek"),
 		"--api-addr", "127.0.0.1:0", "--raft-addr", address, "--peers", strings.Join(peers, ","),
-		"--raft-tls-cert", filepath.Join(own, "raft.crt"), "--raft-tls-key", filepath.Join(own, "raft.key"), "--raft-tls-ca", both)
+		"--raft-tls-cert", filepath.Join(own, "raft.crt"),
+		"--raft-tls-key", filepath.Join(own, "raft.key"), "--raft-tls-ca", both)
 	cmd.Stdout = &out
 	cmd.Stderr = &out
 	require.NoError(t, cmd.Start())
@@ -205,7 +212,8 @@ func requireForeignNodeRejected(t *testing.T, l *launcherProcess) {
 	log, err := os.ReadFile(filepath.Join(l.dir, "n1", "log"))
 	require.NoError(t, err)
 	require.Contains(t, string(log), "member connection rejected")
-	require.Contains(t, string(log), "issued by CN=Keysteward API CA,O=Keysteward, is not valid for the members' certificate authorities")
+	require.Contains(t, string(log),
+		"issued by CN=Keysteward API CA,O=Keysteward, is not valid for the members' certificate authorities")
 }
 
 // requireServesDespiteIdleConnections opens far more idle connections to the leader than it keeps.
@@ -219,7 +227,8 @@ func requireServesDespiteIdleConnections(t *testing.T, l *launcherProcess, leade
 		require.NoError(t, err)
 		defer c.Close()
 	}
-	_, err := l.keysteward("allocate", "--pod", "flood", "--keys", "1", "--out", filepath.Join(l.dir, "pods", "flood"), "--layout", "teku")
+	_, err := l.keysteward("allocate", "--pod", "flood", "--keys", "1",
+		"--out", filepath.Join(l.dir, "pods", "flood"), "--layout", "teku")
 	require.NoError(t, err)
 	status, answer := ask(t, "GET", leader.API+"/readyz", "", asJSON, nil)
 	require.Equal(t, 200, status, "%s", answer)

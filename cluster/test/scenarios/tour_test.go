@@ -49,7 +49,8 @@ done
 `
 
 // reloadWebPage fails if the tour has killed the node whose web page the reader has open.
-const reloadWebPage = `curl -sf -H 'Accept: text/html' --oauth2-bearer "$(cat .local/tokens/admin)" -o /dev/null "$follower/"`
+const reloadWebPage = `curl -sf -H 'Accept: ` +
+	`text/html' --oauth2-bearer "$(cat .local/tokens/admin)" -o /dev/null "$follower/"`
 
 // finishTour stops all processes, as the tour's last step says. A background job ignores the signal
 // of Ctrl-C, so it gets SIGTERM.
@@ -90,7 +91,10 @@ func TestTour(t *testing.T) {
 		tour,
 		[]printedCommand{{text: useMovedCloud, output: []string{"yes"}}, {text: deleteMovedCloud}},
 		cleanUp,
-		[]printedCommand{{text: "keysteward clouds clusters get acme eu || echo unregistered", output: []string{"unregistered"}}},
+		[]printedCommand{{
+			text:   "keysteward clouds clusters get acme eu || echo unregistered",
+			output: []string{"unregistered"},
+		}},
 	)
 
 	requirePrinted(t, linkedClone(t, root), commands)

@@ -88,7 +88,8 @@ func names(t *testing.T, list any) (found []string) {
 	objects, isList := list.([]any)
 	require.True(t, isList, "%v", list)
 	for _, o := range objects {
-		found = append(found, o.(map[string]any)["metadata"].(map[string]any)["name"].(string)) //nolint:forcetypeassert // a panic fails the test
+		//nolint:forcetypeassert // a panic fails the test
+		found = append(found, o.(map[string]any)["metadata"].(map[string]any)["name"].(string))
 	}
 	return found
 }
@@ -138,7 +139,8 @@ func missing(before, now any, place string, grows *regexp.Regexp, except ...*reg
 			return []string{fmt.Sprintf("%s: had %d elements, has %d", place, len(old), len(current))}
 		}
 		for i, value := range old {
-			differences = append(differences, missing(value, current[i], fmt.Sprintf("%s[%d]", place, i), grows, except...)...)
+			differences = append(differences,
+				missing(value, current[i], fmt.Sprintf("%s[%d]", place, i), grows, except...)...)
 		}
 	default:
 		if before != now {

@@ -69,7 +69,8 @@ func forEachRelease(t *testing.T, test func(*testing.T, release)) {
 	forEach(t, releases, test)
 }
 
-var allReleases = flag.Bool("all-releases", false, "run the programs of all releases, not only of the first and the last two")
+var allReleases = flag.Bool("all-releases", false,
+	"run the programs of all releases, not only of the first and the last two")
 
 // releasesToRun returns the releases whose programs are built and run. The data of all releases is
 // always opened.
@@ -148,7 +149,10 @@ func (c *cluster) startChain() {
 	t := c.t
 	t.Helper()
 	config := devchain.Config{
-		Dir: filepath.Join(c.dir, "chain"), RPCAddr: c.nodes.ChainAddress(), Funded: c.nodes.FundedAddress(), Period: 200 * time.Millisecond,
+		Dir:     filepath.Join(c.dir, "chain"),
+		RPCAddr: c.nodes.ChainAddress(),
+		Funded:  c.nodes.FundedAddress(),
+		Period:  200 * time.Millisecond,
 	}
 	if c.from.hasPools() {
 		config.Faucet = customerAccount()
@@ -219,7 +223,8 @@ func (c *cluster) confirmRestore(flags ...string) {
 // allocate repeats the request until the pod has its keys.
 func allocate(ctx context.Context, c *client.Client, pod string, n int64) (*wire.Allocation, error) {
 	for {
-		a, _, err := c.Allocate(ctx, wire.AllocationRequest{Namespace: "upgrade", Pod: pod, PodUID: pod + "-uid", Keys: n}, time.Second)
+		a, _, err := c.Allocate(ctx,
+			wire.AllocationRequest{Namespace: "upgrade", Pod: pod, PodUID: pod + "-uid", Keys: n}, time.Second)
 		if err != nil || a != nil {
 			return a, err
 		}
@@ -230,7 +235,8 @@ func allocate(ctx context.Context, c *client.Client, pod string, n int64) (*wire
 // client.
 func allocateRemote(t *testing.T, nodes *local.Nodes, c *client.Client, pod string) (string, *duties.Client) {
 	t.Helper()
-	a, err := c.AllocateToSigner(t.Context(), client.AllocateOptions{Namespace: "upgrade", Pod: pod, PodUID: pod + "-uid", Keys: 1}, nil)
+	a, err := c.AllocateToSigner(t.Context(),
+		client.AllocateOptions{Namespace: "upgrade", Pod: pod, PodUID: pod + "-uid", Keys: 1}, nil)
 	require.NoError(t, err)
 	return a.Keys[0], signerOf(t, nodes, pod)
 }

@@ -37,6 +37,8 @@ func (c *cluster) requireKeyHistory() {
 	key, err := c.client.Key(t.Context(), pubkey)
 	require.NoError(t, err)
 	require.Equal(t, lastPool, key.Pool)
-	_, err = c.client.Resume(t.Context(), wire.ResumeRequest{Targets: wire.PauseTargets{Pubkeys: []string{pubkey.String()}}})
+	_, err = c.client.Resume(t.Context(), wire.ResumeRequest{
+		Targets: wire.PauseTargets{Pubkeys: []string{pubkey.String()}},
+	})
 	require.ErrorContains(t, err, "confirm")
 }

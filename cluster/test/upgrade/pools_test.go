@@ -41,13 +41,19 @@ func customerKey() *ecdsa.PrivateKey {
 func customerAccount() common.Address { return crypto.PubkeyToAddress(customerKey().PublicKey) }
 
 func externalPool() wire.PoolSpec {
-	return wire.PoolSpec{Namespaces: []string{"*"}, Payer: wire.PoolSpecPayerPayerExternal, WithdrawalAddress: customerAccount().Hex()}
+	return wire.PoolSpec{
+		Namespaces:        []string{"*"},
+		Payer:             wire.PoolSpecPayerPayerExternal,
+		WithdrawalAddress: customerAccount().Hex(),
+	}
 }
 
 func sharedPool() wire.PoolSpec {
 	return wire.PoolSpec{
-		Namespaces: []string{"upgrade"}, Payer: wire.PoolSpecPayerPayerCluster, WithdrawalAddress: local.WithdrawalAddress,
-		Shared: wire.PoolSharing{Copies: 2, Keys: sharedKeys},
+		Namespaces:        []string{"upgrade"},
+		Payer:             wire.PoolSpecPayerPayerCluster,
+		WithdrawalAddress: local.WithdrawalAddress,
+		Shared:            wire.PoolSharing{Copies: 2, Keys: sharedKeys},
 	}
 }
 
@@ -85,7 +91,11 @@ func reportPod(ctx context.Context, nodes *local.Nodes, pod string) (share wire.
 	if err != nil {
 		return share, err
 	}
-	body, err := json.Marshal(wire.PoolPodReport{Pool: "shared", Node: "host-a", State: wire.PoolPodReportStateClientUp})
+	body, err := json.Marshal(wire.PoolPodReport{
+		Pool:  "shared",
+		Node:  "host-a",
+		State: wire.PoolPodReportStateClientUp,
+	})
 	if err != nil {
 		return share, err
 	}
@@ -139,9 +149,11 @@ func (c *cluster) requireTokenLimits() {
 	require.Equal(t, "customer", pools[0].Name)
 
 	pod := c.clientWith(filepath.Join(c.dir, "pod.token"))
-	_, err = pod.AllocateToSigner(t.Context(), client.AllocateOptions{Namespace: "upgrade", Pod: "remote", PodUID: "remote-uid", Keys: 1}, nil)
+	_, err = pod.AllocateToSigner(t.Context(),
+		client.AllocateOptions{Namespace: "upgrade", Pod: "remote", PodUID: "remote-uid", Keys: 1}, nil)
 	require.NoError(t, err)
-	_, err = pod.AllocateToSigner(t.Context(), client.AllocateOptions{Namespace: "upgrade", Pod: "other", PodUID: "other-uid", Keys: 1}, nil)
+	_, err = pod.AllocateToSigner(t.Context(),
+		client.AllocateOptions{Namespace: "upgrade", Pod: "other", PodUID: "other-uid", Keys: 1}, nil)
 	require.True(t, client.IsType(err, client.TypeForbidden), "%v", err)
 }
 

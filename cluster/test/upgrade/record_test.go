@@ -32,7 +32,8 @@ func TestRecord(t *testing.T) {
 	from := releases[len(releases)-1]
 	dir := filepath.Join(t.TempDir(), "cluster")
 	require.NoError(t, os.MkdirAll(dir, 0o700))
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "launcher.json"), []byte(strings.ReplaceAll(settings, "P", from.ports)), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "launcher.json"),
+		[]byte(strings.ReplaceAll(settings, "P", from.ports)), 0o600))
 	program := from.program(t)
 	r := &recording{cluster: openCluster(t, from, dir, program), program: program}
 	r.offerSignIn()
@@ -97,7 +98,8 @@ func (r *recording) offerSignIn() {
 	roles := filepath.Join(r.t.TempDir(), "roles")
 	require.NoError(r.t, os.WriteFile(roles, []byte(`{"users": [{"group": "staff", "role": "user"}]}`), 0o600))
 	r.flags = []string{
-		"--oidc-issuer", "https://127.0.0.1:" + r.from.ports + "43", "--oidc-client-id", "keysteward", "--oidc-roles", roles,
+		"--oidc-issuer", "https://127.0.0.1:" + r.from.ports + "43",
+		"--oidc-client-id", "keysteward", "--oidc-roles", roles,
 		"--oidc-redirect-url", "https://127.0.0.1:" + r.from.ports + "21/v1/session/oidc/callback",
 	}
 }
@@ -205,7 +207,8 @@ func (r *recording) createKeys() {
 	require.NoError(t, retired.UnmarshalText([]byte(free.Keys[0])))
 	_, err := r.client.RetireKey(t.Context(), retired, "for the test data", false)
 	require.NoError(t, err)
-	_, _, err = r.client.Allocate(t.Context(), wire.AllocationRequest{Namespace: "upgrade", Pod: "resting", PodUID: "its-next-uid", Keys: 1},
+	_, _, err = r.client.Allocate(t.Context(),
+		wire.AllocationRequest{Namespace: "upgrade", Pod: "resting", PodUID: "its-next-uid", Keys: 1},
 		0)
 	require.NoError(t, err)
 
@@ -268,9 +271,11 @@ func (r *recording) export(pubkey string) {
 
 func (r *recording) createTokens() {
 	r.t.Helper()
-	r.must("tokens", "create", "limited", "--role", "operator", "--namespace", "upgrade", "--project", "shop", "--expires-in", "36500d")
+	r.must("tokens", "create", "limited", "--role", "operator", "--namespace", "upgrade",
+		"--project", "shop", "--expires-in", "36500d")
 	created := wire.Token{}
-	require.NoError(r.t, json.Unmarshal([]byte(r.must("tokens", "create", "revoked", "--role", "admin", "--output", "json")), &created))
+	require.NoError(r.t,
+		json.Unmarshal([]byte(r.must("tokens", "create", "revoked", "--role", "admin", "--output", "json")), &created))
 	r.must("tokens", "revoke", created.ID)
 }
 
@@ -287,9 +292,10 @@ func (r *recording) createClouds() {
 	t.Helper()
 	_, err := c.ClusterProviders().Create(ctx, wire.ClusterProvider{Metadata: named("acme")})
 	require.NoError(t, err)
-	_, err = c.KubernetesClusters("acme").Register(ctx, named("us"), []byte(`{"apiVersion": "v1", "kind": "Config", "current-context": "c",
+	_, err = c.KubernetesClusters("acme").
+		Register(ctx, named("us"), []byte(`{"apiVersion": "v1", "kind": "Config", "current-context": "c",
 		"clusters": [{"name": "c", "cluster": {"server": "https://127.0.0.1:19342"}}], "users": [{"name": "u", "user": {"token": `+
-		`"made-for-the-test"}}],
+			`"made-for-the-test"}}],
 		"contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}]}`))
 	require.NoError(t, err)
 	_, err = c.Projects().Create(ctx, wire.Project{Metadata: named("shop")})
@@ -297,8 +303,12 @@ func (r *recording) createClouds() {
 	r.createCloud("described", "us")
 	r.createCloud("waiting", "us")
 	_, err = c.LogicalClouds("shop").Create(ctx, wire.LogicalCloud{Metadata: named("kept"), Spec: wire.LogicalCloudSpec{
-		Namespace: "kept", User: wire.CloudUser{UserName: "alice"}, KeepNamespace: new(true), Annotations: map[string]string{"owner": "shop"},
-		Users: []string{"web"}, Identities: map[string]wire.CloudIdentity{"alice": {Email: "alice@example.org"}, "web": {Group: "team-web"}},
+		Namespace:     "kept",
+		User:          wire.CloudUser{UserName: "alice"},
+		KeepNamespace: new(true),
+		Annotations:   map[string]string{"owner": "shop"},
+		Users:         []string{"web"},
+		Identities:    map[string]wire.CloudIdentity{"alice": {Email: "alice@example.org"}, "web": {Group: "team-web"}},
 	}})
 	require.NoError(t, err)
 	_, err = c.Act(ctx, "shop", "waiting", client.Instantiate)
@@ -316,8 +326,12 @@ func (r *recording) createCloud(cloud, cluster string) {
 	c := r.client
 	t.Helper()
 	_, err := c.LogicalClouds("shop").Create(ctx, wire.LogicalCloud{Metadata: named(cloud), Spec: wire.LogicalCloudSpec{
-		Namespace: cloud, Labels: map[string]string{"team": cloud}, User: wire.CloudUser{UserName: "alice"}, ExpirationSeconds: 315360000,
-		DefaultRequests: map[string]string{"cpu": "100m"}, DefaultLimits: map[string]string{"cpu": "500m", "memory": "512Mi"},
+		Namespace:         cloud,
+		Labels:            map[string]string{"team": cloud},
+		User:              wire.CloudUser{UserName: "alice"},
+		ExpirationSeconds: 315360000,
+		DefaultRequests:   map[string]string{"cpu": "100m"},
+		DefaultLimits:     map[string]string{"cpu": "500m", "memory": "512Mi"},
 	}})
 	require.NoError(t, err)
 	_, err = c.References("shop", cloud).Create(ctx, wire.ClusterReference{
@@ -330,10 +344,14 @@ func (r *recording) createCloud(cloud, cluster string) {
 		},
 	})
 	require.NoError(t, err)
-	_, err = c.Quotas("shop", cloud).Create(ctx, wire.ClusterQuota{Metadata: named("small"), Spec: map[string]string{"limits.cpu": "4"}})
+	_, err = c.Quotas("shop", cloud).Create(ctx, wire.ClusterQuota{
+		Metadata: named("small"),
+		Spec:     map[string]string{"limits.cpu": "4"},
+	})
 	require.NoError(t, err)
 	var pairs wire.KeyValues
-	require.NoError(t, json.Unmarshal([]byte(`{"metadata": {"name": "colors"}, "spec": {"kv": [{"sky": "blue"}]}}`), &pairs))
+	require.NoError(t,
+		json.Unmarshal([]byte(`{"metadata": {"name": "colors"}, "spec": {"kv": [{"sky": "blue"}]}}`), &pairs))
 	_, err = c.KeyValues("shop", cloud).Create(ctx, pairs)
 	require.NoError(t, err)
 }
@@ -369,7 +387,8 @@ func pack(t *testing.T, dir, archive string) {
 	t.Helper()
 	file, err := os.Create(archive)
 	require.NoError(t, err)
-	compressed, err := zstd.NewWriter(file, zstd.WithEncoderLevel(zstd.SpeedBestCompression), zstd.WithWindowSize(window))
+	compressed, err := zstd.NewWriter(file, zstd.WithEncoderLevel(zstd.SpeedBestCompression),
+		zstd.WithWindowSize(window))
 	require.NoError(t, err)
 	out := tar.NewWriter(compressed)
 	omitted := []string{"log", "lock", "cluster.json"}

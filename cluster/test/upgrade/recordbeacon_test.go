@@ -33,7 +33,9 @@ func (r *recording) useBeaconNode() {
 	defer node.Close()
 	flags := r.flags
 	r.restartWith(slices.Concat(flags, []string{"--beacon-api", node.URL}))
-	r.awaitKey("the changed credentials", pubkey, func(k wire.Key) bool { return k.CurrentCredentials == compounding.String() })
+	r.awaitKey("the changed credentials", pubkey, func(k wire.Key) bool {
+		return k.CurrentCredentials == compounding.String()
+	})
 	_, err = r.client.ExitValidator(t.Context(), pubkey, wire.ExitRequest{Submit: true})
 	require.NoError(t, err)
 	r.await("the stop at the unknown fork", func() bool {
@@ -79,7 +81,9 @@ func (r *recording) startBeaconNode(pubkey validator.PublicKey, credentials vali
 			"CAPELLA_FORK_VERSION": "0x03000000", "SHARD_COMMITTEE_PERIOD": "1", "MAX_SEED_LOOKAHEAD": "4",
 			"MIN_VALIDATOR_WITHDRAWABILITY_DELAY": "256", "EPOCHS_PER_SYNC_COMMITTEE_PERIOD": "256",
 		}
-		n.Validators[pubkey] = &beacontest.Validator{Index: 8, Status: "active_ongoing", EffectiveGwei: 32e9, Credentials: credentials}
+		n.Validators[pubkey] = &beacontest.Validator{
+			Index: 8, Status: "active_ongoing", EffectiveGwei: 32e9, Credentials: credentials,
+		}
 		n.Before = func() {
 			n.HeadSlot = uint64(chain.Slot(time.Now()))
 			n.FinalizedEpoch = n.HeadSlot/n.SlotsPerEpoch - 2

@@ -27,7 +27,8 @@ func (r *recording) restoreOverBlocks() {
 	file := filepath.Join(t.TempDir(), backupFile)
 	r.must("backup", "--output", file)
 
-	_, err := r.client.RetireKey(t.Context(), numberedSecret(t, retiredAfterBackup).PublicKey(), "for the test data", true)
+	_, err := r.client.RetireKey(t.Context(), numberedSecret(t, retiredAfterBackup).PublicKey(),
+		"for the test data", true)
 	require.NoError(t, err)
 	r.export(numberedSecret(t, exportedAfterBackup).PublicKey().String())
 	r.export(r.importFree(importedAndExportedAfterBackup).String())

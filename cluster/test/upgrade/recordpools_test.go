@@ -29,8 +29,15 @@ const feeRecipient = "0x1111111111111111111111111111111111111111"
 func (r *recording) createPools() {
 	r.t.Helper()
 	r.putPool("treasury", wire.PoolSpec{
-		Namespaces: []string{"upgrade", "treasury"}, Payer: wire.PoolSpecPayerPayerCluster, WithdrawalAddress: local.WithdrawalAddress,
-		Compounding: true, AmountGwei: 33 * params.GWei, FeeRecipient: feeRecipient, GasLimit: 45_000_000, MaxKeys: 10, PauseOnSlashing: true,
+		Namespaces:        []string{"upgrade", "treasury"},
+		Payer:             wire.PoolSpecPayerPayerCluster,
+		WithdrawalAddress: local.WithdrawalAddress,
+		Compounding:       true,
+		AmountGwei:        33 * params.GWei,
+		FeeRecipient:      feeRecipient,
+		GasLimit:          45_000_000,
+		MaxKeys:           10,
+		PauseOnSlashing:   true,
 	})
 	r.putPool("customer", externalPool())
 	r.putPool("shared", sharedPool())
@@ -38,7 +45,13 @@ func (r *recording) createPools() {
 	require.NoError(r.t, r.client.Pool("deleted").Delete(r.t.Context()))
 
 	r.allocateFrom("treasury", "treasury", 2)
-	options := client.AllocateOptions{Namespace: "upgrade", Pod: "remote-shrunk", PodUID: "remote-shrunk-uid", Pool: "treasury", Shrink: true}
+	options := client.AllocateOptions{
+		Namespace: "upgrade",
+		Pod:       "remote-shrunk",
+		PodUID:    "remote-shrunk-uid",
+		Pool:      "treasury",
+		Shrink:    true,
+	}
 	for _, options.Keys = range []int64{2, 1} {
 		_, err := r.client.AllocateToSigner(r.t.Context(), options, nil)
 		require.NoError(r.t, err)
@@ -66,7 +79,10 @@ func (r *recording) allocateDespitePause(pool, pod string, n int) {
 	r.t.Helper()
 	r.must("resume", "--pool", pool)
 	r.allocateFrom(pool, pod, n)
-	_, err := r.client.Pause(r.t.Context(), wire.PauseRequest{Targets: wire.PauseTargets{Pools: []string{pool}}, Reason: "for the test data"})
+	_, err := r.client.Pause(r.t.Context(), wire.PauseRequest{
+		Targets: wire.PauseTargets{Pools: []string{pool}},
+		Reason:  "for the test data",
+	})
 	require.NoError(r.t, err)
 }
 
@@ -120,7 +136,8 @@ func (r *recording) frontRun(position uint64) validator.DepositData {
 	require.NoError(t, err)
 	secret, err := mnemonic.Seed("").SigningKey(fsm.FirstOfferedIndex + position)
 	require.NoError(t, err)
-	d, err := validator.NewDepositData(secret, validator.AddressCredentials([20]byte{6}), params.GWei, devchain.ForkVersion)
+	d, err := validator.NewDepositData(secret, validator.AddressCredentials([20]byte{6}),
+		params.GWei, devchain.ForkVersion)
 	require.NoError(t, err)
 	return d
 }
@@ -163,7 +180,10 @@ func (r *recording) createPauses() {
 	key, _ := allocateRemote(r.t, r.nodes, r.client, "remote-paused-key")
 	allocateRemote(r.t, r.nodes, r.client, "remote-paused-pod")
 	for _, targets := range []wire.PauseTargets{
-		{Pubkeys: []string{key}}, {Pods: []string{"upgrade/remote-paused-pod"}}, {Pools: []string{"treasury"}}, {All: true},
+		{Pubkeys: []string{key}},
+		{Pods: []string{"upgrade/remote-paused-pod"}},
+		{Pools: []string{"treasury"}},
+		{All: true},
 	} {
 		_, err := r.client.Pause(r.t.Context(), wire.PauseRequest{Targets: targets, Reason: "for the test data"})
 		require.NoError(r.t, err)
@@ -178,7 +198,9 @@ func (r *recording) createPoolTokens(suffix string) {
 		"customer": "--role viewer --pool customer",
 		"pod":      "--pod remote --namespace upgrade --max-keys 4",
 	} {
-		args := []string{"create", name + suffix, "--expires-in", "36500d", "--out", filepath.Join(r.dir, name+suffix+".token")}
+		args := []string{
+			"create", name + suffix, "--expires-in", "36500d", "--out", filepath.Join(r.dir, name+suffix+".token"),
+		}
 		r.must("tokens", append(args, strings.Fields(limits)...)...)
 	}
 }

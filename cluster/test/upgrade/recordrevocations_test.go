@@ -35,7 +35,11 @@ func (r *recording) createBuilders() {
 func (r *recording) createSuspensions() {
 	r.t.Helper()
 	lifted := wire.Person{Email: "lifted@example.org"}
-	for _, person := range []wire.Person{{Email: "nina@example.org", Reason: "for the test data"}, {Subject: "suspended"}, lifted} {
+	for _, person := range []wire.Person{
+		{Email: "nina@example.org", Reason: "for the test data"},
+		{Subject: "suspended"},
+		lifted,
+	} {
 		_, err := r.client.Suspend(r.t.Context(), person)
 		require.NoError(r.t, err)
 	}

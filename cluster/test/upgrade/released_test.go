@@ -26,12 +26,14 @@ import (
 var (
 	// growingLists match lists that get new elements while a cluster runs, or when it raises its
 	// feature level.
-	growingLists = regexp.MustCompile(`^\./v1/(audit\.records|seal\.keys\[\d+\]\.nodes|restore\.disputes\[\d+\]\.details)$`)
+	growingLists = regexp.MustCompile(
+		`^\./v1/(audit\.records|seal\.keys\[\d+\]\.nodes|restore\.disputes\[\d+\]\.details)$`)
 	// runtimeValues match values that change with every start, with time or with new blocks, or
 	// that only the leader knows.
 	runtimeValues = regexp.MustCompile(`\.(appliedIndex|ageMs|leaseEndsInMs|recipient|leader|lag|api|depositEvents)$` +
 		`|^\./v1/pools\.pools\[\d+\]\.(keysLackingCopies|unservedKeys|pods\[\d+\]\.results)$` +
-		`|^\./v1/(audit\.head|cluster\.(term|featureLevel)|cluster\.nodes\[\d\]\.(sealed|silent)|deposits\.funds|seal\.node)$`)
+		`|^\./v1/(audit\.head|cluster\.(term|` +
+		`featureLevel)|cluster\.nodes\[\d\]\.(sealed|silent)|deposits\.funds|seal\.node)$`)
 	// waitReason matches the reason for which the cloud waits: its Kubernetes no longer exists.
 	waitReason = regexp.MustCompile(`/status\.clusters\[0\]\.reason$`)
 	// importedKeys matches a number that included the secrets of logical clouds before 0.10.0. The
@@ -51,7 +53,8 @@ func TestReleasedFoldersOpen(t *testing.T) {
 		c.startChain()
 		c.start()
 		for _, api := range c.nodes.APIs() {
-			c.requireSameAnswers(api, readAnswers(t, from.file(answersFile)), runtimeValues, waitReason, displayText, importedKeys)
+			c.requireSameAnswers(api, readAnswers(t, from.file(answersFile)), runtimeValues,
+				waitReason, displayText, importedKeys)
 		}
 		c.must("audit", "verify")
 		if from.hasPools() {
@@ -115,7 +118,8 @@ func restoreReleasedBackup(t *testing.T, from release) {
 	c.confirmRestore()
 	// Members, clouds' keys, and values that depend on the time of the restore differ. The recorded
 	// leader can still have shown why deposits waited before they were resumed.
-	others := regexp.MustCompile(`^\./v1/(cluster|seal|restore|audit)\.|\.(fence|since|time|revision|generation|requestName|commonName)$` +
+	others := regexp.MustCompile(`^\./v1/(cluster|seal|restore|` +
+		`audit)\.|\.(fence|since|time|revision|generation|requestName|commonName)$` +
 		`|\.(instance|statusctxid|resources\[\d\]\.name)$|^\./v1/deposits\.waiting$`)
 	restored := readAnswers(t, from.file(restoredFile))
 	dropPausesFromAfterTheBackup(restored)
@@ -166,7 +170,8 @@ func openReleased(t *testing.T, from release, without ...string) *cluster {
 		file := filepath.Join(dir, "launcher.json")
 		launcher, err := os.ReadFile(file)
 		require.NoError(t, err)
-		require.NoError(t, os.WriteFile(file, bytes.ReplaceAll(launcher, []byte(" "+from.ports+"1"), []byte(" "+from.ports+"5")), 0o600))
+		require.NoError(t, os.WriteFile(file,
+			bytes.ReplaceAll(launcher, []byte(" "+from.ports+"1"), []byte(" "+from.ports+"5")), 0o600))
 	}
 	return openCluster(t, from, dir, programs.Path(t, "keysteward"))
 }
@@ -227,7 +232,13 @@ func (c *cluster) requireSecrets() {
 		case a.Pool == "shared":
 		case a.Pod == "resting":
 			require.NoError(t, c.client.Release(t.Context(),
-				client.ReleaseOptions{Namespace: a.Namespace, Pod: a.Pod, PodUID: a.PodUID, Fence: a.Fence, ConfirmStopped: true}))
+				client.ReleaseOptions{
+					Namespace:      a.Namespace,
+					Pod:            a.Pod,
+					PodUID:         a.PodUID,
+					Fence:          a.Fence,
+					ConfirmStopped: true,
+				}))
 		case strings.HasPrefix(a.Pod, "remote"):
 			have = append(have, a.Keys...)
 		default:
@@ -268,7 +279,10 @@ func (c *cluster) resumeAll() {
 	require.NoError(c.t, err)
 	for _, p := range pauses.Pauses {
 		target := map[string][]string{
-			"all": {"--all"}, "pool": {"--pool", p.Name}, "pod": {"--pod", p.Name}, "key": {p.Name, "--confirm-stopped"},
+			"all":  {"--all"},
+			"pool": {"--pool", p.Name},
+			"pod":  {"--pod", p.Name},
+			"key":  {p.Name, "--confirm-stopped"},
 		}
 		c.must("resume", target[p.Scope]...)
 	}

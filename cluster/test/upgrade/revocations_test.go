@@ -54,7 +54,9 @@ func (c *cluster) requireRevocations(clouds ...string) {
 	require.Len(t, disputed["token"], 1)
 
 	for _, pool := range disputed["pool"] {
-		request := wire.AllocationRequest{Namespace: removedNamespace, Pod: "barred", PodUID: "barred-uid", Keys: 1, Pool: pool}
+		request := wire.AllocationRequest{
+			Namespace: removedNamespace, Pod: "barred", PodUID: "barred-uid", Keys: 1, Pool: pool,
+		}
 		_, _, err = c.client.Allocate(t.Context(), request, 0)
 		require.ErrorContains(t, err, "namespace", pool)
 	}

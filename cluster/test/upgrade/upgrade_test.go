@@ -36,7 +36,10 @@ func newRolling(t *testing.T, from release, env ...string) *rolling {
 	r := &rolling{t: t, newer: programs.Path(t, "keysteward")}
 	var err error
 	r.nodes, err = local.OpenNodes(t.Context(), local.NodesOptions{
-		Dir: filepath.Join(t.TempDir(), "nodes"), Keysteward: from.program(t), Count: members, WithoutSigner: !from.hasSigner(),
+		Dir:           filepath.Join(t.TempDir(), "nodes"),
+		Keysteward:    from.program(t),
+		Count:         members,
+		WithoutSigner: !from.hasSigner(),
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() {
@@ -168,7 +171,8 @@ func (l *load) wait() {
 func (r *rolling) awaitAllocations(l *load) {
 	r.t.Helper()
 	want := l.done.Load() + 5
-	require.Eventually(r.t, func() bool { return l.done.Load() >= want }, patience, 20*time.Millisecond, "no allocations")
+	require.Eventually(r.t, func() bool { return l.done.Load() >= want }, patience,
+		20*time.Millisecond, "no allocations")
 }
 
 // level is the feature level of the cluster.
@@ -292,9 +296,16 @@ func (r *rolling) createPools() {
 		_, err := r.client.Pool(name).Put(t.Context(), spec)
 		require.NoError(t, err)
 	}
-	paused, err := r.client.Pause(t.Context(), wire.PauseRequest{Targets: wire.PauseTargets{Pools: []string{"customer"}}, Reason: "upgrade"})
+	paused, err := r.client.Pause(t.Context(), wire.PauseRequest{
+		Targets: wire.PauseTargets{Pools: []string{"customer"}},
+		Reason:  "upgrade",
+	})
 	require.NoError(t, err)
-	r.pools = &poolAnswers{offered: offer(t, r.client, firstBatch), shared: signWithSharedKey(t, r.nodes), pauses: paused.Pauses}
+	r.pools = &poolAnswers{
+		offered: offer(t, r.client, firstBatch),
+		shared:  signWithSharedKey(t, r.nodes),
+		pauses:  paused.Pauses,
+	}
 }
 
 // usePools requires that the pools of the older version are unchanged. It also adds commands about
@@ -325,7 +336,11 @@ func (r *rolling) usePools() {
 // the pool default.
 func (r *rolling) requireDefaultPool() {
 	r.t.Helper()
-	spec := wire.PoolSpec{Namespaces: []string{"upgrade"}, Payer: "external", WithdrawalAddress: local.WithdrawalAddress}
+	spec := wire.PoolSpec{
+		Namespaces:        []string{"upgrade"},
+		Payer:             "external",
+		WithdrawalAddress: local.WithdrawalAddress,
+	}
 	_, err := r.client.Pool("new").Put(r.t.Context(), spec)
 	require.NoError(r.t, err)
 	pools, err := r.client.Pools(r.t.Context())
@@ -371,12 +386,15 @@ func (r *rolling) requireRefusals() {
 		var records []wire.AuditRecord
 		require.Eventually(r.t, func() bool { // a follower may be late
 			var page wire.AuditPage
-			text, err := json.Marshal(get(r.t, api+"/v1/audit?consistency=stale&limit=1000&action=allocation.release", r.nodes.AdminToken()))
+			text, err := json.Marshal(get(r.t,
+				api+"/v1/audit?consistency=stale&limit=1000&action=allocation.release", r.nodes.AdminToken()))
 			if err != nil || json.Unmarshal(text, &page) != nil {
 				return false
 			}
 			records = page.Records
-			return slices.ContainsFunc(records, func(a wire.AuditRecord) bool { return a.Object == "upgrade/"+podWithoutKeys(len(r.refusals)-1) })
+			return slices.ContainsFunc(records, func(a wire.AuditRecord) bool {
+				return a.Object == "upgrade/"+podWithoutKeys(len(r.refusals)-1)
+			})
 		}, patience, 50*time.Millisecond, "%s lacks records", api)
 		for i, detail := range r.refusals {
 			found := 0
@@ -422,7 +440,8 @@ func (r *rolling) checkpoints() (n int) {
 func (r *rolling) requireSameHash() {
 	r.t.Helper()
 	want := r.checkpoints() + 2
-	require.Eventually(r.t, func() bool { return r.checkpoints() >= want }, patience, time.Second, "members are not compared")
+	require.Eventually(r.t, func() bool { return r.checkpoints() >= want }, patience, time.Second,
+		"members are not compared")
 	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
 	defer cancel()
 	require.NoError(r.t, r.nodes.AwaitReady(ctx))

@@ -57,7 +57,8 @@ func (s *source) add(build string, edits []Edit) error {
 		switch n := n.(type) {
 		case *ast.FuncDecl:
 			if body, changed := edited(n.Body); changed {
-				s.added[n.Body.Lbrace+1] += fmt.Sprintf("if brokenBuild == %q { %s };", build, s.runAndReturn(n.Type, body))
+				s.added[n.Body.Lbrace+1] += fmt.Sprintf("if brokenBuild == %q { %s };",
+					build, s.runAndReturn(n.Type, body))
 			}
 		case *ast.ValueSpec:
 			for _, intact := range n.Values {
@@ -72,7 +73,8 @@ func (s *source) add(build string, edits []Edit) error {
 		return n == s.syntax
 	})
 	if applied != len(edits) {
-		return errors.New("an edit overlaps another, or is not within the body of a function or the value of a variable")
+		return errors.New(
+			"an edit overlaps another, or is not within the body of a function or the value of a variable")
 	}
 	_, err := parse(s.String())
 	return err

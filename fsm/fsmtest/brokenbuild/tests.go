@@ -20,7 +20,8 @@ func (set Set) CompileTests(t *testing.T) Tests {
 	overlay, err := set.WriteOverlay(dir)
 	require.NoError(t, err)
 	path := filepath.Join(dir, "broken.test")
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-c", "-overlay", overlay, "-o", path) //nolint:gosec // our own files
+	//nolint:gosec // our own files
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-c", "-overlay", overlay, "-o", path)
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	return Tests{path}
@@ -30,7 +31,8 @@ func (set Set) CompileTests(t *testing.T) Tests {
 // pass.
 func (b Tests) Run(t *testing.T, build string, args ...string) (failure string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), b.path, append([]string{"-test.timeout=10m"}, args...)...) //nolint:gosec // our own program
+	//nolint:gosec // our own program
+	cmd := exec.CommandContext(t.Context(), b.path, append([]string{"-test.timeout=10m"}, args...)...)
 	cmd.Env = append(cmd.Environ(), Variable+"="+build, "GOMAXPROCS=1")
 	out, err := cmd.CombinedOutput()
 	require.NotContains(t, string(out), "no tests to run")

@@ -42,11 +42,20 @@ func (m *Creator) Prepare(view *fsm.View, now time.Time) (*Backup, error) {
 	}
 	meta := view.Meta()
 	return &Backup{view: view, key: key, Manifest: backup.Manifest{
-		FileID: id, ClusterID: meta.GetClusterId(), History: backup.HistoryOf(meta.GetRestore().GetId()), MadeAt: now.UTC().Truncate(time.Second),
-		Node: m.Node, Program: m.Program,
-		Index: meta.GetAppliedIndex(), Term: meta.GetAppliedTerm(), SnapshotFormat: fsm.SnapshotFormat,
-		FeatureLevel: meta.GetFeatureLevel(), ClusterTimeMs: meta.GetClusterTimeMs(), AuditSeq: meta.GetNextAudit(),
-		Counts: countsOf(view), Keyring: view.Secret(fsm.SecretKeyring).GetSealed(),
+		FileID:         id,
+		ClusterID:      meta.GetClusterId(),
+		History:        backup.HistoryOf(meta.GetRestore().GetId()),
+		MadeAt:         now.UTC().Truncate(time.Second),
+		Node:           m.Node,
+		Program:        m.Program,
+		Index:          meta.GetAppliedIndex(),
+		Term:           meta.GetAppliedTerm(),
+		SnapshotFormat: fsm.SnapshotFormat,
+		FeatureLevel:   meta.GetFeatureLevel(),
+		ClusterTimeMs:  meta.GetClusterTimeMs(),
+		AuditSeq:       meta.GetNextAudit(),
+		Counts:         countsOf(view),
+		Keyring:        view.Secret(fsm.SecretKeyring).GetSealed(),
 	}}, nil
 }
 

@@ -177,7 +177,8 @@ func (c *cluster) restore(file []byte, w restore.Options) error {
 	if err := f.Examine(leader.View()); err != nil {
 		return err
 	}
-	_, err = f.Restore(c.t.Context(), leader, restore.Requester{Caller: &fsmpb.Caller{Name: "admin"}, RequestID: "r1"}, w)
+	_, err = f.Restore(c.t.Context(), leader,
+		restore.Requester{Caller: &fsmpb.Caller{Name: "admin"}, RequestID: "r1"}, w)
 	return err
 }
 

@@ -56,10 +56,11 @@ func (f *File) Foresee(view *fsm.View, w Options) (*fsm.View, error) {
 	if err != nil {
 		return nil, err
 	}
-	state, restored, err := view.ForeseeRestore(in, f.Manifest.ClusterID, f.Manifest.Index, func(state *fsm.View) *fsmpb.FinishRestore {
-		f.removals = seal.RemovalsOf(state)
-		return f.command(view, "", w)
-	})
+	state, restored, err := view.ForeseeRestore(in, f.Manifest.ClusterID, f.Manifest.Index,
+		func(state *fsm.View) *fsmpb.FinishRestore {
+			f.removals = seal.RemovalsOf(state)
+			return f.command(view, "", w)
+		})
 	if errors.Is(err, fsm.ErrNotRestorable) {
 		return nil, err
 	}

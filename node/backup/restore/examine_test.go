@@ -29,8 +29,12 @@ func stateFile(t *testing.T, change func(stream []byte) []byte) []byte {
 	_, err = m.View().WriteTo(&stream)
 	require.NoError(t, err)
 	manifest := &backup.Manifest{
-		FileID: backup.NewFileID(), ClusterID: "c1", MadeAt: time.Unix(1e9, 0).UTC(), Index: 7, SnapshotFormat: fsm.SnapshotFormat,
-		Keyring: []byte("k"),
+		FileID:         backup.NewFileID(),
+		ClusterID:      "c1",
+		MadeAt:         time.Unix(1e9, 0).UTC(),
+		Index:          7,
+		SnapshotFormat: fsm.SnapshotFormat,
+		Keyring:        []byte("k"),
 	}
 	key, err := fakeKeySource{}.OpenBackup(t.Context(), manifest)
 	require.NoError(t, err)
@@ -66,8 +70,12 @@ func TestExamine(t *testing.T) {
 		"memory that is enough":      {stateFile(t, same), level1.View(), 1 << 40, nil},
 		"too little memory":          {stateFile(t, same), level1.View(), 1 << 20, ErrNoMemory},
 		"of a level that is not yet": {stateFile(t, same), fsm.New().View(), 0, ErrNewerState},
-		"no state":                   {stateFile(t, func([]byte) []byte { return []byte("onetwo") }), level1.View(), 0, ErrInvalidState},
-		"half a state":               {stateFile(t, func(b []byte) []byte { return b[:len(b)/2] }), level1.View(), 0, ErrInvalidState},
+		"no state": {
+			stateFile(t, func([]byte) []byte { return []byte("onetwo") }), level1.View(), 0, ErrInvalidState,
+		},
+		"half a state": {
+			stateFile(t, func(b []byte) []byte { return b[:len(b)/2] }), level1.View(), 0, ErrInvalidState,
+		},
 	} {
 		r := newRestorer(t)
 		r.memory = func() uint64 { return c.memory }

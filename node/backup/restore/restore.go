@@ -217,11 +217,13 @@ func (f *File) Check(view *fsm.View, w Options) error {
 	case f.Trailer.Bytes > fsm.MaxStaged:
 		return fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, f.Trailer.Bytes, int64(fsm.MaxStaged))
 	case w.Replace != "" && w.Replace != ownClusterID:
-		return fmt.Errorf("%w: the cluster to replace is %q, this one is %s", ErrOtherCluster, truncate(w.Replace), ownClusterID)
+		return fmt.Errorf("%w: the cluster to replace is %q, this one is %s",
+			ErrOtherCluster, truncate(w.Replace), ownClusterID)
 	case isEmptyState(view):
 		return nil
 	case m.ClusterID != ownClusterID && w.Replace == "":
-		return fmt.Errorf("%w: the backup is from %s, this is %s with %s", ErrOtherCluster, m.ClusterID, ownClusterID, contentText(view))
+		return fmt.Errorf("%w: the backup is from %s, this is %s with %s",
+			ErrOtherCluster, m.ClusterID, ownClusterID, contentText(view))
 	case m.ClusterID == ownClusterID && !w.Force:
 		return fmt.Errorf("%w: the backup has index %d, the cluster has index %d and %s",
 			ErrOlder, m.Index, view.Meta().GetAppliedIndex(), contentText(view))
@@ -260,7 +262,8 @@ func contentText(view *fsm.View) string {
 	for range view.AllClouds() {
 		clouds++
 	}
-	return fmt.Sprintf("%s, %s, %s", format.Plural(keys, "key"), format.Plural(deposits, "deposit"), format.Plural(clouds, "logical cloud"))
+	return fmt.Sprintf("%s, %s, %s",
+		format.Plural(keys, "key"), format.Plural(deposits, "deposit"), format.Plural(clouds, "logical cloud"))
 }
 
 func truncate(s string) string { return s[:min(len(s), 64)] }
@@ -307,7 +310,8 @@ func (b *boundedWriter) Write(p []byte) (int, error) {
 			return 0, err
 		}
 		if free < minFreeBytes+spaceCheckBytes {
-			return 0, fmt.Errorf("%w: %d MiB free, %d MiB must stay free", ErrNoSpace, free>>20, (minFreeBytes+spaceCheckBytes)>>20)
+			return 0, fmt.Errorf("%w: %d MiB free, %d MiB must stay free",
+				ErrNoSpace, free>>20, (minFreeBytes+spaceCheckBytes)>>20)
 		}
 		b.nextCheck = b.n + spaceCheckBytes
 	}

@@ -35,8 +35,12 @@ func (v fakeKeySource) OpenBackup(_ context.Context, m *backup.Manifest) (backup
 func fileOf(t *testing.T, size int, change ...func(*backup.Manifest)) []byte {
 	t.Helper()
 	m := &backup.Manifest{
-		FileID: backup.NewFileID(), ClusterID: "c1", MadeAt: time.Unix(1e9, 0).UTC(), Index: 7, SnapshotFormat: fsm.SnapshotFormat,
-		Keyring: []byte("k"),
+		FileID:         backup.NewFileID(),
+		ClusterID:      "c1",
+		MadeAt:         time.Unix(1e9, 0).UTC(),
+		Index:          7,
+		SnapshotFormat: fsm.SnapshotFormat,
+		Keyring:        []byte("k"),
 	}
 	for _, f := range change {
 		f(m)
@@ -103,14 +107,26 @@ func TestReceiveFails(t *testing.T) {
 		free      func() (uint64, error)
 		want      error
 	}{
-		"caller gone":    {in: io.MultiReader(bytes.NewReader(file[:500]), iotest.ErrReader(gone)), want: gone},
-		"cut off":        {in: bytes.NewReader(file[:500]), want: backup.ErrTruncated},
-		"no backup":      {in: bytes.NewReader(file[1:]), want: backup.ErrNotABackup},
-		"foreign":        {in: bytes.NewReader(file), keySource: fakeKeySource{backup.ErrForeign}, want: backup.ErrForeign},
-		"sealed":         {in: bytes.NewReader(file), keySource: fakeKeySource{node.ErrSealed}, want: node.ErrSealed},
-		"no space":       {in: bytes.NewReader(file), free: func() (uint64, error) { return minFreeBytes, nil }, want: ErrNoSpace},
-		"no space later": {in: bytes.NewReader(file), free: (&shrinking{left: minFreeBytes + spaceCheckBytes}).free, want: ErrNoSpace},
-		"disk broken":    {in: bytes.NewReader(file), free: func() (uint64, error) { return 0, gone }, want: gone},
+		"caller gone": {in: io.MultiReader(bytes.NewReader(file[:500]), iotest.ErrReader(gone)), want: gone},
+		"cut off":     {in: bytes.NewReader(file[:500]), want: backup.ErrTruncated},
+		"no backup":   {in: bytes.NewReader(file[1:]), want: backup.ErrNotABackup},
+		"foreign": {
+			in:        bytes.NewReader(file),
+			keySource: fakeKeySource{backup.ErrForeign},
+			want:      backup.ErrForeign,
+		},
+		"sealed": {in: bytes.NewReader(file), keySource: fakeKeySource{node.ErrSealed}, want: node.ErrSealed},
+		"no space": {
+			in:   bytes.NewReader(file),
+			free: func() (uint64, error) { return minFreeBytes, nil },
+			want: ErrNoSpace,
+		},
+		"no space later": {
+			in:   bytes.NewReader(file),
+			free: (&shrinking{left: minFreeBytes + spaceCheckBytes}).free,
+			want: ErrNoSpace,
+		},
+		"disk broken": {in: bytes.NewReader(file), free: func() (uint64, error) { return 0, gone }, want: gone},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -195,7 +211,8 @@ func TestRestoreStagesTheStream(t *testing.T) {
 	const size = 3*fsm.MaxStagePart + 17
 	f := receive(t, newRestorer(t), fileOf(t, size))
 	m := &fakeLeader{state: fsm.New()}
-	done, err := f.Restore(t.Context(), m, Requester{Caller: &fsmpb.Caller{Name: "a"}}, Options{Replace: "c0", Force: true})
+	done, err := f.Restore(t.Context(), m, Requester{Caller: &fsmpb.Caller{Name: "a"}},
+		Options{Replace: "c0", Force: true})
 	require.NoError(t, err)
 	require.Equal(t, Done{Number: 3}, done)
 	require.Equal(t, 4, m.parts)

@@ -73,7 +73,8 @@ func (f *File) Restore(ctx context.Context, p Proposer, requester Requester, w O
 	}
 	id := backup.NewFileID()
 	log := f.restorer.Logger.With("restore", id, "file", f.Manifest.FileID)
-	log.Warn("restoring backup", "cluster", f.Manifest.ClusterID, "index", f.Manifest.Index, "madeAt", f.Manifest.MadeAt,
+	log.Warn("restoring backup",
+		"cluster", f.Manifest.ClusterID, "index", f.Manifest.Index, "madeAt", f.Manifest.MadeAt,
 		"bytes", f.Trailer.Bytes, "caller", requester.Caller.GetName(), "replaces", w.Replace, "force", w.Force)
 	command := func() *fsmpb.Command { return &fsmpb.Command{Caller: requester.Caller, RequestId: requester.RequestID} }
 	if err := f.stage(ctx, p, command, id); err != nil {
@@ -127,7 +128,8 @@ func (f *File) stage(ctx context.Context, p Proposer, command func() *fsmpb.Comm
 		case errors.Is(err, node.ErrUnknownOutcome):
 			// Do not wrap ErrUnknownOutcome. Whether or not this part was staged, the state was not
 			// replaced, so the restore is known to have failed.
-			return fmt.Errorf("%w at part %d: %v", ErrStaging, sequence, err) //nolint:errorlint // must not count as an unknown restore
+			//nolint:errorlint // must not count as an unknown restore
+			return fmt.Errorf("%w at part %d: %v", ErrStaging, sequence, err)
 		case err != nil:
 			return fmt.Errorf("stage part %d of the backup: %w", sequence, err)
 		}
@@ -154,7 +156,9 @@ func proposeWithRetry(ctx context.Context, p Proposer, cmd *fsmpb.Command, tries
 
 // finish proposes the command that replaces the state, and returns the number of the restore. It
 // continues after the caller's context has ended, so that the outcome becomes known.
-func (f *File) finish(ctx context.Context, p Proposer, command func() *fsmpb.Command, id string, w Options) (uint64, error) {
+func (f *File) finish(
+	ctx context.Context, p Proposer, command func() *fsmpb.Command, id string, w Options,
+) (uint64, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
 	defer cancel()
 	cmd := command()

@@ -80,10 +80,11 @@ func NewBucket(cfg BucketConfig) (*Bucket, error) {
 	if cfg.PathStyle {
 		lookup = minio.BucketLookupPath
 	}
-	transport, err := reload.NewTransport("--backup-s3-ca-file", cfg.Logger, func(files *reload.Files) (reload.Transport, error) {
-		files.Add(cfg.CAFile)
-		return cfg.transport(secure)
-	})
+	transport, err := reload.NewTransport(
+		"--backup-s3-ca-file", cfg.Logger, func(files *reload.Files) (reload.Transport, error) {
+			files.Add(cfg.CAFile)
+			return cfg.transport(secure)
+		})
 	if err != nil {
 		return nil, err
 	}
@@ -261,9 +262,11 @@ func bucketError(err error) error {
 		return fmt.Errorf("%w: %w", ErrUntrusted, err)
 	case answer.Code == minio.NoSuchBucket, answer.Code == minio.NoSuchKey:
 		return fmt.Errorf("%w: %w", ErrMissing, err)
-	case answer.StatusCode == http.StatusForbidden, answer.StatusCode == http.StatusUnauthorized, answer.Code == "InvalidAccessKeyId":
+	case answer.StatusCode == http.StatusForbidden, answer.StatusCode == http.StatusUnauthorized,
+		answer.Code == "InvalidAccessKeyId":
 		return fmt.Errorf("%w: %w", ErrDenied, err)
-	case answer.StatusCode == http.StatusInsufficientStorage, answer.Code == "QuotaExceeded", answer.Code == "XMinioStorageFull":
+	case answer.StatusCode == http.StatusInsufficientStorage, answer.Code == "QuotaExceeded",
+		answer.Code == "XMinioStorageFull":
 		return fmt.Errorf("%w: %w", ErrFull, err)
 	case errors.As(err, &network), answer.StatusCode >= http.StatusInternalServerError:
 		return fmt.Errorf("%w: %w", ErrAway, err)

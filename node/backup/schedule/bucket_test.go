@@ -45,8 +45,9 @@ func newGateway(t *testing.T, flags ...string) *gateway {
 	address := porttest.Reserve(t).String()
 	out, err := os.Create(filepath.Join(dir, "log"))
 	require.NoError(t, err)
-	server := exec.Command(versitygw, slices.Concat([]string{"--access", accessKey, "--secret", secretKey, "--port", address}, flags,
-		[]string{"posix", "--sidecar", filepath.Join(dir, "meta"), filepath.Join(dir, "data")})...)
+	server := exec.Command(versitygw,
+		slices.Concat([]string{"--access", accessKey, "--secret", secretKey, "--port", address}, flags,
+			[]string{"posix", "--sidecar", filepath.Join(dir, "meta"), filepath.Join(dir, "data")})...)
 	server.Stdout = out
 	server.Stderr = out
 	require.NoError(t, server.Start())
@@ -79,7 +80,12 @@ func (g *gateway) open(t *testing.T, o minio.Options) *gateway {
 func (g *gateway) bucket(t *testing.T, change ...func(*BucketConfig)) *Bucket {
 	t.Helper()
 	cfg := BucketConfig{
-		Bucket: "backups", Prefix: "a/b", Endpoint: g.endpoint, Region: "us-east-1", PathStyle: true, CredentialsFile: g.credentials,
+		Bucket:          "backups",
+		Prefix:          "a/b",
+		Endpoint:        g.endpoint,
+		Region:          "us-east-1",
+		PathStyle:       true,
+		CredentialsFile: g.credentials,
 	}
 	for _, f := range change {
 		f(&cfg)
@@ -116,7 +122,8 @@ func TestBucketTroubles(t *testing.T) {
 	t.Parallel()
 	g := newGateway(t).open(t, minio.Options{})
 	wrong := filepath.Join(t.TempDir(), "wrong")
-	require.NoError(t, os.WriteFile(wrong, []byte("[default]\naws_access_key_id = "+accessKey+"\naws_secret_access_key = another\n"), 0o600))
+	require.NoError(t, os.WriteFile(wrong,
+		[]byte("[default]\naws_access_key_id = "+accessKey+"\naws_secret_access_key = another\n"), 0o600))
 	broken := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}))
@@ -178,7 +185,9 @@ func (a *authority) server(t *testing.T) (cert, key string) {
 }
 
 // issue signs a certificate and writes it to a file. The first one is the authority's own.
-func (a *authority) issue(t *testing.T, template *x509.Certificate, file string) (*x509.Certificate, *ecdsa.PrivateKey) {
+func (a *authority) issue(
+	t *testing.T, template *x509.Certificate, file string,
+) (*x509.Certificate, *ecdsa.PrivateKey) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
@@ -217,7 +226,8 @@ func TestBucketOverTLS(t *testing.T) {
 	b := g.bucket(t, func(c *BucketConfig) { c.CAFile = right.file })
 	s, stop := run(t, Config{Store: b, Every: time.Hour}, "c1")
 	defer stop()
-	require.Eventually(t, func() bool { return s.Status().Last.Name != "" }, 20*time.Second, 10*time.Millisecond, "%+v", s.Status())
+	require.Eventually(t, func() bool { return s.Status().Last.Name != "" }, 20*time.Second,
+		10*time.Millisecond, "%+v", s.Status())
 	list, err := b.List(t.Context())
 	require.NoError(t, err)
 	require.Len(t, ofLineage(list, "c1"), 1)

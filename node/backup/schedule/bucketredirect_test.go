@@ -13,7 +13,9 @@ import (
 func TestBackupFollowsNoRedirect(t *testing.T) {
 	t.Parallel()
 	file := texttest.File(t, "[default]\naws_access_key_id = id\naws_secret_access_key = secret\n")
-	b, err := NewBucket(BucketConfig{Bucket: "backups", Endpoint: redirecttest.Gateway(t), Region: "eu", CredentialsFile: file})
+	b, err := NewBucket(BucketConfig{
+		Bucket: "backups", Endpoint: redirecttest.Gateway(t), Region: "eu", CredentialsFile: file,
+	})
 	require.NoError(t, err)
 	require.Error(t, b.Put(t.Context(), "x", strings.NewReader("x")))
 }

@@ -42,7 +42,8 @@ func TestRoleThatCannotBeAssumedIsReported(t *testing.T) {
 		w.Header().Set("Connection", "close")
 		if !allowed.Load() {
 			w.WriteHeader(http.StatusForbidden)
-			fmt.Fprint(w, `<ErrorResponse `+space+`><Error><Code>AccessDenied</Code><Message>not trusted</Message></Error></ErrorResponse>`)
+			fmt.Fprint(w, `<ErrorResponse `+space+
+				`><Error><Code>AccessDenied</Code><Message>not trusted</Message></Error></ErrorResponse>`)
 			return
 		}
 		fmt.Fprint(w, `<AssumeRoleWithWebIdentityResponse `+space+`><AssumeRoleWithWebIdentityResult><Credentials>
@@ -80,8 +81,12 @@ func TestBucketFollowsItsFiles(t *testing.T) {
 	server.StartTLS()
 	const profile = "[default]\naws_secret_access_key = s\naws_access_key_id = "
 	cfg := BucketConfig{
-		Bucket: "backups", Endpoint: server.URL, Region: "eu", Profile: "default",
-		CredentialsFile: texttest.File(t, profile+"FIRST"), CAFile: texttest.File(t, string(pkitest.NewAuthority(t, "former").PEM())),
+		Bucket:          "backups",
+		Endpoint:        server.URL,
+		Region:          "eu",
+		Profile:         "default",
+		CredentialsFile: texttest.File(t, profile+"FIRST"),
+		CAFile:          texttest.File(t, string(pkitest.NewAuthority(t, "former").PEM())),
 	}
 	b, err := NewBucket(cfg)
 	require.NoError(t, err)
@@ -89,6 +94,7 @@ func TestBucketFollowsItsFiles(t *testing.T) {
 	require.ErrorIs(t, err, ErrUntrusted)
 	pkitest.Replace(t, cfg.CredentialsFile, []byte(profile+"SECOND"))
 	pkitest.Replace(t, cfg.CAFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
-	require.Eventually(t, func() bool { _, err := b.List(t.Context()); return err == nil }, 20*time.Second, 50*time.Millisecond)
+	require.Eventually(t, func() bool { _, err := b.List(t.Context()); return err == nil },
+		20*time.Second, 50*time.Millisecond)
 	require.Contains(t, seen.Load(), "SECOND")
 }

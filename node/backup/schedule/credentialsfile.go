@@ -41,14 +41,17 @@ func readCredentials(path, profile string) (credentials.Value, error) {
 		return credentials.Value{}, cmp.Or(invalid, fmt.Errorf("section [%s] does not exist", profile))
 	}
 	value := credentials.Value{
-		AccessKeyID: section.Key("aws_access_key_id").String(), SecretAccessKey: section.Key("aws_secret_access_key").String(),
-		SessionToken: section.Key("aws_session_token").String(), SignerType: credentials.SignatureV4,
+		AccessKeyID:     section.Key("aws_access_key_id").String(),
+		SecretAccessKey: section.Key("aws_secret_access_key").String(),
+		SessionToken:    section.Key("aws_session_token").String(),
+		SignerType:      credentials.SignatureV4,
 	}
 	if value.AccessKeyID != "" && value.SecretAccessKey != "" && !section.HasKey("credential_process") {
 		return value, nil
 	}
 	if _, err := ini.Load(path); err != nil {
-		return credentials.Value{}, fmt.Errorf("section [%s]: set aws_access_key_id and aws_secret_access_key, or save the file as UTF-8",
+		return credentials.Value{}, fmt.Errorf(
+			"section [%s]: set aws_access_key_id and aws_secret_access_key, or save the file as UTF-8",
 			profile)
 	}
 	return (&credentials.FileAWSCredentials{Filename: path, Profile: profile}).RetrieveWithCredContext(nil)

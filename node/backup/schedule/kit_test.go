@@ -78,7 +78,10 @@ func restoredFrom(t testing.TB, view *fsm.View, restoreID string) *fsm.View {
 			Version: 1, Session: 1, Body: fsmpb.BodyOf(&fsmpb.StageRestore{RestoreId: restoreID, Data: stream.Bytes()}),
 		},
 		{Version: 1, Session: 1, Body: fsmpb.BodyOf(&fsmpb.FinishRestore{
-			RestoreId: restoreID, Sha256: sum[:], Index: view.Meta().GetAppliedIndex(), ClusterId: view.Meta().GetClusterId(),
+			RestoreId: restoreID,
+			Sha256:    sum[:],
+			Index:     view.Meta().GetAppliedIndex(),
+			ClusterId: view.Meta().GetClusterId(),
 		})},
 	}})
 	require.NoError(t, err)

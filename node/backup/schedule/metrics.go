@@ -21,9 +21,11 @@ func newMetrics() *metrics {
 			"Unix time of the newest scheduled backup known to this node; 0 if none."),
 		size:  gauge("keysteward_backup_size_bytes", "Size of the newest scheduled backup."),
 		every: gauge("keysteward_backup_interval_seconds", "Time between two scheduled backups."),
-		empty: gauge("keysteward_backup_cluster_empty", "1 on a leader that makes no scheduled backup, because the cluster is empty."),
+		empty: gauge("keysteward_backup_cluster_empty",
+			"1 on a leader that makes no scheduled backup, because the cluster is empty."),
 		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "keysteward_backup_failures_total", Help: "Failed scheduled backups and failed removals of old ones, by reason.",
+			Name: "keysteward_backup_failures_total",
+			Help: "Failed scheduled backups and failed removals of old ones, by reason.",
 		}, []string{"reason"}),
 	}
 	for _, r := range reasons {

@@ -48,7 +48,8 @@ func requireStores(t *testing.T, place Store) {
 	require.NoError(t, place.Put(t.Context(), "large", text{content: large}), "again")
 	require.ErrorIs(t, place.Put(t.Context(), "half", text{content: large, err: errTest}), errTest)
 	require.ErrorIs(t, place.Put(t.Context(), "short", text{content: large[:5], err: errTest}), errTest)
-	require.ErrorIs(t, place.Put(t.Context(), "end", text{content: large[:5], err: io.ErrUnexpectedEOF}), io.ErrUnexpectedEOF)
+	require.ErrorIs(t, place.Put(t.Context(), "end", text{content: large[:5], err: io.ErrUnexpectedEOF}),
+		io.ErrUnexpectedEOF)
 
 	list, err := place.List(t.Context())
 	require.NoError(t, err)
@@ -118,7 +119,9 @@ func TestBucketConfig(t *testing.T) {
 		require.ErrorIs(t, err, errEndpoint, endpoint)
 		require.NotContains(t, err.Error(), "u:p")
 	}
-	for _, endpoint := range []string{"", "https://s3.test", "https://s3.test:9000/", "http://127.0.0.1:9000", "http://localhost:1"} {
+	for _, endpoint := range []string{
+		"", "https://s3.test", "https://s3.test:9000/", "http://127.0.0.1:9000", "http://localhost:1",
+	} {
 		_, err := NewBucket(BucketConfig{Bucket: "backups", Endpoint: endpoint})
 		require.NoError(t, err, endpoint)
 	}

@@ -37,7 +37,9 @@ const (
 )
 
 // reasons lists all codes, so that the metric has a series for each code from the start.
-var reasons = []string{ReasonMissing, ReasonDenied, ReasonFull, ReasonAway, ReasonUntrusted, ReasonUnlike, ReasonSealed, ReasonOther}
+var reasons = []string{
+	ReasonMissing, ReasonDenied, ReasonFull, ReasonAway, ReasonUntrusted, ReasonUnlike, ReasonSealed, ReasonOther,
+}
 
 // reasonOf returns the code of an error.
 func reasonOf(err error) string {

@@ -115,8 +115,12 @@ func New(cfg Config) (*Schedule, error) {
 		return nil, fmt.Errorf("%w: cannot keep %d backups", ErrConfig, cfg.Keep)
 	}
 	s := &Schedule{
-		cfg: cfg, log: cfg.Logger, metrics: newMetrics(), sessions: make(chan leadership), unverified: make(map[string]bool),
-		status: Status{Store: cfg.Store, To: cfg.Store.String(), Every: cfg.Every, Keep: cfg.Keep},
+		cfg:        cfg,
+		log:        cfg.Logger,
+		metrics:    newMetrics(),
+		sessions:   make(chan leadership),
+		unverified: make(map[string]bool),
+		status:     Status{Store: cfg.Store, To: cfg.Store.String(), Every: cfg.Every, Keep: cfg.Keep},
 	}
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
@@ -262,7 +266,8 @@ func (s *Schedule) createOne(ctx context.Context, view *fsm.View, now time.Time)
 		// The file must not count as a backup. Remove it, so that the next leader does not count it
 		// either.
 		s.unverified[name] = true
-		return Entry{}, errors.Join(fmt.Errorf("read %s back from %s: %w", name, s.cfg.Store, err), s.removeInvalid(ctx, name))
+		return Entry{}, errors.Join(fmt.Errorf("read %s back from %s: %w", name, s.cfg.Store, err),
+			s.removeInvalid(ctx, name))
 	}
 	return Entry{Name: name, MadeAt: b.Manifest.MadeAt, Bytes: size}, nil
 }
@@ -297,7 +302,9 @@ func (s *Schedule) readBack(ctx context.Context, name string, b *create.Backup) 
 func (s *Schedule) prune(ctx context.Context, all []Entry, lineage, created string, now time.Time) {
 	// Backups with a time in the future come from a wrong clock. They are neither counted nor
 	// deleted.
-	list := slices.DeleteFunc(ofLineage(all, lineage), func(e Entry) bool { return e.MadeAt.After(now.Add(maxClockSkew)) })
+	list := slices.DeleteFunc(ofLineage(all, lineage), func(e Entry) bool {
+		return e.MadeAt.After(now.Add(maxClockSkew))
+	})
 	if s.cfg.Keep == 0 || len(list) <= s.cfg.Keep || s.Status().Ahead != "" {
 		return
 	}

@@ -129,7 +129,8 @@ func TestRestoredClusterRemovesOnlyItsOwn(t *testing.T) {
 		defer stop()
 		wait(time.Hour)
 		require.Contains(t, m.files, genuine.Name(), "the real cluster's is left alone")
-		require.Equal(t, []string{s.Status().Last.Name}, m.names(backup.Lineage("c1", backup.HistoryOf("some restore"))))
+		require.Equal(t, []string{s.Status().Last.Name},
+			m.names(backup.Lineage("c1", backup.HistoryOf("some restore"))))
 	})
 }
 
@@ -159,19 +160,27 @@ func TestFailures(t *testing.T) {
 		reason  string
 	}{
 		"no folder": {func(m *memory, _ *testSealer) { m.onList = func() error { return ErrMissing } }, ReasonMissing},
-		"no room":   {func(m *memory, _ *testSealer) { m.onPut = func() error { return fmt.Errorf("%w: x", ErrFull) } }, ReasonFull},
-		"away":      {func(m *memory, _ *testSealer) { m.onPut = func() error { return ErrAway } }, ReasonAway},
-		"other":     {func(m *memory, _ *testSealer) { m.onPut = func() error { return errTest } }, ReasonOther},
-		"cut off":   {func(m *memory, _ *testSealer) { m.spoil = func(b []byte) []byte { return b[:len(b)-9] } }, ReasonUnlike},
-		"altered":   {func(m *memory, _ *testSealer) { m.spoil = func(b []byte) []byte { b[len(b)/2] ^= 1; return b } }, ReasonUnlike},
-		"empty":     {func(m *memory, _ *testSealer) { m.spoil = func([]byte) []byte { return nil } }, ReasonUnlike},
+		"no room": {func(m *memory, _ *testSealer) {
+			m.onPut = func() error { return fmt.Errorf("%w: x", ErrFull) }
+		}, ReasonFull},
+		"away":  {func(m *memory, _ *testSealer) { m.onPut = func() error { return ErrAway } }, ReasonAway},
+		"other": {func(m *memory, _ *testSealer) { m.onPut = func() error { return errTest } }, ReasonOther},
+		"cut off": {
+			func(m *memory, _ *testSealer) { m.spoil = func(b []byte) []byte { return b[:len(b)-9] } }, ReasonUnlike,
+		},
+		"altered": {func(m *memory, _ *testSealer) {
+			m.spoil = func(b []byte) []byte { b[len(b)/2] ^= 1; return b }
+		}, ReasonUnlike},
+		"empty": {func(m *memory, _ *testSealer) { m.spoil = func([]byte) []byte { return nil } }, ReasonUnlike},
 		"altered for good": {func(m *memory, _ *testSealer) {
 			m.spoil = func(b []byte) []byte { b[len(b)/2] ^= 1; return b }
 			// so it stays, but must not count as a backup
 			m.onRemove = func() error { return ErrDenied }
 		}, ReasonDenied},
-		"sealed":     {func(_ *memory, v *testSealer) { v.err = node.ErrSealed }, ReasonSealed},
-		"no keyring": {func(_ *memory, v *testSealer) { v.err = fmt.Errorf("%w: none yet", node.ErrSealed) }, ReasonSealed},
+		"sealed": {func(_ *memory, v *testSealer) { v.err = node.ErrSealed }, ReasonSealed},
+		"no keyring": {
+			func(_ *memory, v *testSealer) { v.err = fmt.Errorf("%w: none yet", node.ErrSealed) }, ReasonSealed,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -233,7 +242,8 @@ func TestEmptyClusterMakesNoBackup(t *testing.T) {
 			Keys: []*fsmpb.ImportedKey{{Pubkey: make([]byte, fsm.PubkeyLength), Sealed: []byte{0, 0, 0, 1, 1}}},
 		}),
 		"pool": fsmpb.NewCommand(&fsmpb.PutPool{
-			Name: "p", Settings: &fsmpb.PoolSettings{External: true, WithdrawalAddress: make([]byte, 20), AmountGwei: 1},
+			Name:     "p",
+			Settings: &fsmpb.PoolSettings{External: true, WithdrawalAddress: make([]byte, 20), AmountGwei: 1},
 		}),
 	} {
 		m := newMemory()
@@ -362,7 +372,9 @@ func TestBackupAheadOfTheStateIsReportedAndKept(t *testing.T) {
 	timetest.Run(t, func(t *testing.T) {
 		m := newMemory()
 		store := func(history string, age time.Duration) string {
-			name := (&backup.Manifest{ClusterID: "c1", History: history, MadeAt: time.Now().Add(-age), Index: 1000}).Name()
+			name := (&backup.Manifest{
+				ClusterID: "c1", History: history, MadeAt: time.Now().Add(-age), Index: 1000,
+			}).Name()
 			m.set(func() { m.files[name] = []byte("content") })
 			return name
 		}

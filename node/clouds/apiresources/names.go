@@ -58,7 +58,8 @@ func CheckVerb(verb string, groups []string) error {
 // standardQuota matches the quota names without a slash that Kubernetes accepts.
 var standardQuota = regexp.MustCompile(`^((requests\.|limits\.)?(cpu|memory|ephemeral-storage)|requests\.storage|` +
 	`(requests\.)?hugepages-.+|` +
-	`pods|services(\.nodeports|\.loadbalancers)?|replicationcontrollers|resourcequotas|secrets|configmaps|persistentvolumeclaims)$`)
+	`pods|services(\.nodeports|\.loadbalancers)?|` +
+	`replicationcontrollers|resourcequotas|secrets|configmaps|persistentvolumeclaims)$`)
 
 // IsCount reports whether the quota limit with this name is a count, as opposed to an amount of
 // CPU, memory or storage. Kubernetes requires a whole number for a count.
@@ -76,9 +77,11 @@ func CheckQuota(name string) error {
 	prefix, _, qualified := strings.Cut(name, "/")
 	switch {
 	case !qualified && !standardQuota.MatchString(name):
-		return errors.New("not a limit of Kubernetes: expected a name such as pods, limits.cpu, requests.storage or count/deployments.apps")
+		return errors.New("not a limit of Kubernetes: " +
+			"expected a name such as pods, limits.cpu, requests.storage or count/deployments.apps")
 	case qualified && strings.HasPrefix(prefix, "limits."):
-		return fmt.Errorf("extended resources have no quota for limits: use requests.%s", strings.TrimPrefix(name, "limits."))
+		return fmt.Errorf("extended resources have no quota for limits: use requests.%s",
+			strings.TrimPrefix(name, "limits."))
 	}
 	return nil
 }

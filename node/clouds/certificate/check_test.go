@@ -32,11 +32,17 @@ func TestCheckAccepts(t *testing.T) {
 		"its authority behind it": {text: append(leaf(nil), clients().pem()...), authority: clients().pem()},
 		"text around":             {text: append([]byte("subject: x\n"), leaf(nil)...), authority: clients().pem()},
 		"a clock that is early": {
-			text: leaf(func(c *x509.Certificate) { c.NotBefore = now.Add(certificate.Skew) }), authority: clients().pem(),
+			text:      leaf(func(c *x509.Certificate) { c.NotBefore = now.Add(certificate.Skew) }),
+			authority: clients().pem(),
 		},
-		"no key usage":    {text: leaf(func(c *x509.Certificate) { c.KeyUsage = 0 })},
-		"its last second": {text: leaf(nil), change: func(i *certificate.Issued) { i.Now = now.Add(55*time.Minute - time.Nanosecond) }},
-		"for servers too": {text: leaf(func(c *x509.Certificate) { c.ExtKeyUsage = append(c.ExtKeyUsage, x509.ExtKeyUsageServerAuth) })},
+		"no key usage": {text: leaf(func(c *x509.Certificate) { c.KeyUsage = 0 })},
+		"its last second": {
+			text:   leaf(nil),
+			change: func(i *certificate.Issued) { i.Now = now.Add(55*time.Minute - time.Nanosecond) },
+		},
+		"for servers too": {text: leaf(func(c *x509.Certificate) {
+			c.ExtKeyUsage = append(c.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
+		})},
 	} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
@@ -66,9 +72,11 @@ func TestCheckRefuses(t *testing.T) {
 		text []byte
 		is   error
 	}{
-		"nothing":         {nil, certificate.ErrEmpty},
-		"spaces":          {[]byte(" \n"), certificate.ErrEmpty},
-		"large":           {append(leaf(nil), bytes.Repeat([]byte("\n"), certificate.MaxChain)...), certificate.ErrTooLarge},
+		"nothing": {nil, certificate.ErrEmpty},
+		"spaces":  {[]byte(" \n"), certificate.ErrEmpty},
+		"large": {
+			append(leaf(nil), bytes.Repeat([]byte("\n"), certificate.MaxChain)...), certificate.ErrTooLarge,
+		},
 		"many":            {bytes.Repeat(leaf(nil), 11), certificate.ErrTooLarge},
 		"text":            {[]byte("certificate"), certificate.ErrNotPEM},
 		"a key":           {aliceKey().PEM(), certificate.ErrNotPEM},
@@ -79,23 +87,33 @@ func TestCheckRefuses(t *testing.T) {
 		"authority first": {append(clients().pem(), leaf(nil)...), certificate.ErrOtherKey},
 		"another's name":  {subject(pkix.Name{CommonName: owner.CommonName("bob")}), certificate.ErrOtherName},
 		"old generation": {
-			subject(pkix.Name{CommonName: certificate.CommonName(owner.ClusterID, owner.Project, owner.Cloud, "alice", owner.Generation-1)}),
+			subject(pkix.Name{CommonName: certificate.CommonName(owner.ClusterID, owner.Project,
+				owner.Cloud, "alice", owner.Generation-1)}),
 			certificate.ErrOtherName,
 		},
-		"no name":         {subject(pkix.Name{}), certificate.ErrOtherName},
-		"an organisation": {subject(pkix.Name{CommonName: name, Organization: []string{"system:masters"}}), certificate.ErrOrganization},
-		"a unit":          {subject(pkix.Name{CommonName: name, OrganizationalUnit: []string{"x"}}), certificate.ErrOtherName},
+		"no name": {subject(pkix.Name{}), certificate.ErrOtherName},
+		"an organisation": {
+			subject(pkix.Name{CommonName: name, Organization: []string{"system:masters"}}), certificate.ErrOrganization,
+		},
+		"a unit": {
+			subject(pkix.Name{CommonName: name, OrganizationalUnit: []string{"x"}}), certificate.ErrOtherName,
+		},
 		"a user ID behind": {subject(pkix.Name{CommonName: name, ExtraNames: []pkix.AttributeTypeAndValue{
 			{Type: asn1.ObjectIdentifier{0, 9, 2342, 19200300, 100, 1, 1}, Value: "x"},
 		}}), certificate.ErrOtherName},
 		"an authority's": {leaf(func(c *x509.Certificate) { c.IsCA = true }), certificate.ErrAuthority},
 		"for servers": {
-			leaf(func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }), certificate.ErrUsage,
+			leaf(func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }),
+			certificate.ErrUsage,
 		},
 		"for anything": {leaf(func(c *x509.Certificate) { c.ExtKeyUsage = nil }), certificate.ErrUsage},
-		"not to sign":  {leaf(func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageKeyEncipherment }), certificate.ErrUsage},
-		"expired":      {leaf(func(c *x509.Certificate) { c.NotAfter = now }), certificate.ErrExpired},
-		"not yet":      {leaf(func(c *x509.Certificate) { c.NotBefore = now.Add(certificate.Skew + time.Second) }), certificate.ErrNotYetValid},
+		"not to sign": {
+			leaf(func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageKeyEncipherment }), certificate.ErrUsage,
+		},
+		"expired": {leaf(func(c *x509.Certificate) { c.NotAfter = now }), certificate.ErrExpired},
+		"not yet": {leaf(func(c *x509.Certificate) {
+			c.NotBefore = now.Add(certificate.Skew + time.Second)
+		}), certificate.ErrNotYetValid},
 	} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
@@ -118,7 +136,8 @@ func TestCheckOtherAuthority(t *testing.T) {
 		"not readable":      {clients().issue(aliceKey().Public(), nil), []byte("x")},
 		"one between lacks": {between().issue(aliceKey().Public(), nil), clients().pem()},
 		"an expired one": {
-			clients().issue(aliceKey().Public(), func(c *x509.Certificate) { c.NotAfter = now.Add(9000 * time.Hour) }), clients().pem(),
+			clients().issue(aliceKey().Public(), func(c *x509.Certificate) { c.NotAfter = now.Add(9000 * time.Hour) }),
+			clients().pem(),
 		},
 	} {
 		t.Run(what, func(t *testing.T) {

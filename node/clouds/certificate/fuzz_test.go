@@ -33,9 +33,17 @@ func FuzzCheck(f *testing.F) {
 
 // FuzzApprove: only the recorded content is approved.
 func FuzzApprove(f *testing.F) {
-	f.Add(wanted().Name, "uid-1", certificate.RequestPEM(request()), certificate.Signer, "client auth", int32(3600), "3", "Approved", "why")
+	f.Add(wanted().Name, "uid-1", certificate.RequestPEM(request()), certificate.Signer,
+		"client auth", int32(3600), "3", "Approved", "why")
 	f.Add(wanted().Name, "uid-2", []byte("x"), "a/b", "server auth", int32(-1), "4", "Denied", "\x1b[0m\xff\n")
-	f.Fuzz(func(t *testing.T, name, uid string, request []byte, signer, usage string, seconds int32, generation, kind, message string) {
+	f.Fuzz(func(
+		t *testing.T,
+		name, uid string,
+		request []byte,
+		signer, usage string,
+		seconds int32,
+		generation, kind, message string,
+	) {
 		got := held(nil)
 		got.UID = types.UID(uid)
 		got.Name = name
@@ -45,7 +53,12 @@ func FuzzApprove(f *testing.F) {
 		got.Spec.ExpirationSeconds = &seconds
 		got.Labels[certificate.LabelGeneration] = generation
 		got.Status.Conditions = []certificates.CertificateSigningRequestCondition{
-			{Type: certificates.RequestConditionType(kind), Status: core.ConditionTrue, Reason: message, Message: message},
+			{
+				Type:    certificates.RequestConditionType(kind),
+				Status:  core.ConditionTrue,
+				Reason:  message,
+				Message: message,
+			},
 		}
 		w := wanted()
 		ours := name == w.Name && uid == "uid-1" && string(request) == string(certificate.RequestPEM(w.Request)) &&

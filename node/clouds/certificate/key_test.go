@@ -134,7 +134,8 @@ func TestKeysPrintRedacted(t *testing.T) {
 			private := key.PKCS8()
 			secret := private[40:60] // within the private key
 			for _, shown := range []string{
-				body, "PRIVATE", hex.EncodeToString(secret), strings.Trim(fmt.Sprintf("%d", secret), "[]"), string(secret),
+				body, "PRIVATE", hex.EncodeToString(secret),
+				strings.Trim(fmt.Sprintf("%d", secret), "[]"), string(secret),
 			} {
 				require.NotContains(t, all.String(), shown)
 			}

@@ -18,9 +18,15 @@ import (
 )
 
 var (
-	owner = certificate.Owner{ClusterID: "4b3f8c1e-7f0d-4c6e-9c1b-0a8e6f1d2c3b", Project: "p", Cloud: "c", Reference: "east", Generation: 3}
-	name  = owner.CommonName("alice")
-	now   = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+	owner = certificate.Owner{
+		ClusterID:  "4b3f8c1e-7f0d-4c6e-9c1b-0a8e6f1d2c3b",
+		Project:    "p",
+		Cloud:      "c",
+		Reference:  "east",
+		Generation: 3,
+	}
+	name = owner.CommonName("alice")
+	now  = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 )
 
 var (

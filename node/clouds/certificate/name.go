@@ -80,7 +80,8 @@ func RequestName(clusterID, project, cloud, reference string, generation, round 
 // cloud, generation, kind and name.
 func ObjectName(cloudID string, generation uint64, kind, name string) string {
 	sum := digest(generation, cloudID, kind, name)
-	return "keysteward-" + cloudID + "-g" + strconv.FormatUint(generation, 10) + "-" + lowerBase32.EncodeToString(sum[:8])
+	return "keysteward-" + cloudID + "-g" + strconv.FormatUint(generation, 10) +
+		"-" + lowerBase32.EncodeToString(sum[:8])
 }
 
 // lowerBase32 encodes 64 bits in 13 characters. With hexadecimal digits, the longest object name

@@ -20,7 +20,8 @@ func TestNamesStay(t *testing.T) {
 	require.Equal(t, "976008f5cf596beb", certificate.CloudID("id", "p", "c"))
 	require.Equal(t, "keysteward-976008f5cf596beb-g7-0e760b9c-r2-0102030405060708",
 		certificate.RequestName("id", "p", "c", "east", 7, 2, [8]byte{1, 2, 3, 4, 5, 6, 7, 8}))
-	require.Equal(t, "keysteward-976008f5cf596beb-g7-knvplo4oagd7q", certificate.ObjectName("976008f5cf596beb", 7, "Role", "Pods_1.x"))
+	require.Equal(t, "keysteward-976008f5cf596beb-g7-knvplo4oagd7q",
+		certificate.ObjectName("976008f5cf596beb", 7, "Role", "Pods_1.x"))
 }
 
 func TestCommonNameCutsBetweenCharacters(t *testing.T) {
@@ -52,7 +53,8 @@ func (i identity) name() string {
 func anyIdentity(t *rapid.T, label string) identity {
 	part := rapid.StringN(0, 5, 128)
 	return identity{
-		part.Draw(t, label), part.Draw(t, label), part.Draw(t, label), part.Draw(t, label), rapid.Uint64().Draw(t, label),
+		part.Draw(t, label), part.Draw(t, label), part.Draw(t, label), part.Draw(t, label),
+		rapid.Uint64().Draw(t, label),
 	}
 }
 
@@ -88,7 +90,8 @@ func TestObjectNames(t *testing.T) {
 		cloud := certificate.CloudID("id", called.Draw(t, "project"), called.Draw(t, "cloud"))
 		draw := func(label string) object {
 			return object{
-				rapid.Uint64().Draw(t, label), rapid.SampledFrom([]string{"Role", "RoleBinding", "ResourceQuota"}).Draw(t, label),
+				rapid.Uint64().Draw(t, label),
+				rapid.SampledFrom([]string{"Role", "RoleBinding", "ResourceQuota"}).Draw(t, label),
 				called.Draw(t, label),
 			}
 		}
@@ -139,9 +142,10 @@ func TestCheckUser(t *testing.T) {
 	for user, good := range map[string]bool{
 		"alice": true, "a": true, "Alice Smith": true, "a@example.org": true, "jürgen": true, "李": true, "a:b": true,
 		"systemd": true, "a system:x": true, "sys:tem": true, strings.Repeat("a", 128): true,
-		"": false, " ": false, " a": false, "a ": false, strings.Repeat("a", 129): false, strings.Repeat("ü", 65): false,
-		"a\x00": false, "a\nb": false, "a\tb": false, "a\x7f": false, "a\u0085": false, "a\u202eb": false, "a\u200bb": false,
-		"\xff": false, "a\xc3": false,
+		"": false, " ": false, " a": false, "a ": false, strings.Repeat("a", 129): false,
+		strings.Repeat("ü", 65): false,
+		"a\x00":                 false, "a\nb": false, "a\tb": false, "a\x7f": false, "a\u0085": false,
+		"a\u202eb": false, "a\u200bb": false, "\xff": false, "a\xc3": false,
 		"system:": false, "system:admin": false, "system:masters": false, "SYSTEM:x": false, "System:Node:a": false,
 		// Its common name would be system:<digits>.
 		"system": false, "System": false,

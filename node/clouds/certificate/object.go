@@ -59,7 +59,10 @@ func Approval(got *certificates.CertificateSigningRequest, now time.Time) *certi
 // Object returns the object to create in Kubernetes.
 func Object(w Wanted) *certificates.CertificateSigningRequest {
 	object := &certificates.CertificateSigningRequest{
-		TypeMeta: metav1.TypeMeta{APIVersion: certificates.SchemeGroupVersion.String(), Kind: "CertificateSigningRequest"},
+		TypeMeta: metav1.TypeMeta{
+			APIVersion: certificates.SchemeGroupVersion.String(),
+			Kind:       "CertificateSigningRequest",
+		},
 		ObjectMeta: metav1.ObjectMeta{
 			Name:        w.Name,
 			Labels:      w.Owner.Labels(),

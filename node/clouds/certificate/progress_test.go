@@ -25,7 +25,10 @@ func TestProgress(t *testing.T) {
 	}
 	by := func(manager, subresource string) func(*object) {
 		return func(o *object) {
-			o.ManagedFields = append(o.ManagedFields, metav1.ManagedFieldsEntry{Manager: manager, Subresource: subresource})
+			o.ManagedFields = append(o.ManagedFields, metav1.ManagedFieldsEntry{
+				Manager:     manager,
+				Subresource: subresource,
+			})
 		}
 	}
 	issued := func(o *object) { o.Status.Certificate = []byte("x") }
@@ -47,24 +50,29 @@ func TestProgress(t *testing.T) {
 			"approved by kubectl: Because: of that",
 		},
 		"denied by": {
-			all(set("Denied"), by("signer", "status"), by("policy", "approval")), certificate.StateDenied, "denied by policy: Because: of that",
+			all(set("Denied"), by("signer", "status"), by("policy", "approval")),
+			certificate.StateDenied, "denied by policy: Because: of that",
 		},
 		"failed by": {
-			all(set("Approved"), set("Failed"), by("policy", "approval"), by("signer", "status")), certificate.StateFailed,
-			"failed by signer: Because: of that",
+			all(set("Approved"), set("Failed"), by("policy", "approval"), by("signer", "status")),
+			certificate.StateFailed, "failed by signer: Because: of that",
 		},
 		"issued":              {all(set("Approved"), issued), certificate.StateIssued, ""},
 		"issued all the same": {all(set("Failed"), issued), certificate.StateIssued, ""},
 		"taken back":          {all(set("Failed"), status(core.ConditionFalse)), certificate.StatePending, ""},
 		"from before v1":      {all(set("Denied"), status("")), certificate.StateDenied, "denied: Because: of that"},
 		"no words": {
-			all(set("Denied"), func(o *object) { o.Status.Conditions[0].Reason = "" }, message("")), certificate.StateDenied, "denied",
+			all(set("Denied"), func(o *object) { o.Status.Conditions[0].Reason = "" }, message("")),
+			certificate.StateDenied, "denied",
 		},
-		"lines": {all(set("Denied"), message("a\nb\x1b[31m\xff")), certificate.StateDenied, "denied: Because: a b [31m?"},
-		"long":  {all(set("Denied"), message(long)), certificate.StateDenied, "denied: Because: " + long[:494]},
+		"lines": {
+			all(set("Denied"), message("a\nb\x1b[31m\xff")), certificate.StateDenied, "denied: Because: a b [31m?",
+		},
+		"long": {all(set("Denied"), message(long)), certificate.StateDenied, "denied: Because: " + long[:494]},
 		"foreign": {
 			all(set("Approved"), issued, func(o *object) { o.UID = "2" }), certificate.StateForeign,
-			`the CSR in Kubernetes is not the recorded one: replaced: metadata.uid of "` + wanted().Name + `" is "2", not "uid-1"`,
+			`the CSR in Kubernetes is not the recorded one: replaced: metadata.uid of "` +
+				wanted().Name + `" is "2", not "uid-1"`,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -60,29 +60,43 @@ func TestCheckRequest(t *testing.T) {
 		"another name": {foreignRequest(t, aliceKey(), named(pkix.Name{CommonName: "system:admin"})), "common name is"},
 		"no name":      {foreignRequest(t, aliceKey(), named(pkix.Name{})), "not a single common name"},
 		"an organisation": {
-			foreignRequest(t, aliceKey(), named(pkix.Name{CommonName: name, Organization: []string{"system:masters"}})), "organization",
+			foreignRequest(t, aliceKey(), named(pkix.Name{CommonName: name, Organization: []string{"system:masters"}})),
+			"organization",
 		},
 		"a unit": {
-			foreignRequest(t, aliceKey(), named(pkix.Name{CommonName: name, OrganizationalUnit: []string{"x"}})), "not a single common name",
+			foreignRequest(t, aliceKey(), named(pkix.Name{CommonName: name, OrganizationalUnit: []string{"x"}})),
+			"not a single common name",
 		},
 		"two names": {
 			foreignRequest(t, aliceKey(), named(pkix.Name{
-				CommonName: name, ExtraNames: []pkix.AttributeTypeAndValue{{Type: oidCN, Value: "a"}, {Type: oidCN, Value: name}},
+				CommonName: name,
+				ExtraNames: []pkix.AttributeTypeAndValue{{Type: oidCN, Value: "a"}, {Type: oidCN, Value: name}},
 			})), "not a single common name",
 		},
-		"a DNS name": {foreignRequest(t, aliceKey(), with(func(r *x509.CertificateRequest) { r.DNSNames = []string{"a"} })), "other names"},
+		"a DNS name": {
+			foreignRequest(t, aliceKey(), with(func(r *x509.CertificateRequest) { r.DNSNames = []string{"a"} })),
+			"other names",
+		},
 		"a mail": {
-			foreignRequest(t, aliceKey(), with(func(r *x509.CertificateRequest) { r.EmailAddresses = []string{"a@b"} })), "other names",
+			foreignRequest(t, aliceKey(), with(func(r *x509.CertificateRequest) {
+				r.EmailAddresses = []string{"a@b"}
+			})), "other names",
 		},
 		"an IP": {
-			foreignRequest(t, aliceKey(), with(func(r *x509.CertificateRequest) { r.IPAddresses = []net.IP{{1, 2, 3, 4}} })), "other names",
+			foreignRequest(t, aliceKey(), with(func(r *x509.CertificateRequest) {
+				r.IPAddresses = []net.IP{{1, 2, 3, 4}}
+			})), "other names",
 		},
 		"a URI": {
-			foreignRequest(t, aliceKey(), with(func(r *x509.CertificateRequest) { r.URIs = []*url.URL{{Scheme: "a", Host: "b"}} })), "other names",
+			foreignRequest(t, aliceKey(), with(func(r *x509.CertificateRequest) {
+				r.URIs = []*url.URL{{Scheme: "a", Host: "b"}}
+			})), "other names",
 		},
 		"a CA": {
 			foreignRequest(t, aliceKey(), with(func(r *x509.CertificateRequest) {
-				r.ExtraExtensions = []pkix.Extension{{Id: asn1.ObjectIdentifier{2, 5, 29, 19}, Value: []byte{0x30, 3, 1, 1, 0xff}}}
+				r.ExtraExtensions = []pkix.Extension{
+					{Id: asn1.ObjectIdentifier{2, 5, 29, 19}, Value: []byte{0x30, 3, 1, 1, 0xff}},
+				}
 			})), "extensions",
 		},
 	} {

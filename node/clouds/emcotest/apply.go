@@ -115,7 +115,8 @@ func (j job) apply(o *unstructured.Unstructured) (*unstructured.Unstructured, er
 	patch, err := jsonmergepatch.CreateThreeWayJSONMergePatch(
 		last, encode(o.Object), encode(live.Object))
 	if err == nil {
-		patched, err := resourceOf(j.kube, o).Patch(j.ctx, o.GetName(), types.MergePatchType, patch, metav1.PatchOptions{FieldManager: manager})
+		patched, err := resourceOf(j.kube, o).Patch(j.ctx, o.GetName(), types.MergePatchType, patch,
+			metav1.PatchOptions{FieldManager: manager})
 		if err == nil {
 			return patched, nil
 		}
@@ -132,17 +133,20 @@ func (j job) approve(csr *unstructured.Unstructured, approval object) error {
 		return err
 	}
 	_, err := j.apply(j.withLabels(object{
-		"apiVersion": "k8splugin.io/v1alpha1", "kind": "ResourceBundleState", "metadata": object{"name": j.bundle, "namespace": "default"},
-		"spec": object{"selector": object{"matchLabels": object{label: j.bundle}}},
+		"apiVersion": "k8splugin.io/v1alpha1",
+		"kind":       "ResourceBundleState",
+		"metadata":   object{"name": j.bundle, "namespace": "default"},
+		"spec":       object{"selector": object{"matchLabels": object{label: j.bundle}}},
 	}))
 	j.owned.Go(func() {
-		watchObjects(j.ctx, bundles(j.kube), label+"="+j.bundle, func(event watch.EventType, o *unstructured.Unstructured) bool {
-			if event == watch.Deleted || read[string](j.Rsync, j.root) == "" {
-				return false
-			}
-			j.write(j.key+"status/", string(encode(o.Object["status"])))
-			return true
-		})
+		watchObjects(j.ctx, bundles(j.kube), label+"="+j.bundle,
+			func(event watch.EventType, o *unstructured.Unstructured) bool {
+				if event == watch.Deleted || read[string](j.Rsync, j.root) == "" {
+					return false
+				}
+				j.write(j.key+"status/", string(encode(o.Object["status"])))
+				return true
+			})
 	})
 	return err
 }

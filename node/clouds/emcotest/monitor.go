@@ -80,7 +80,12 @@ func StartMonitor(t testing.TB, admin *rest.Config) *Monitor {
 }
 
 // watchObjects watches objects while do returns true.
-func watchObjects(ctx context.Context, of dynamic.ResourceInterface, selector string, do func(watch.EventType, *unstructured.Unstructured) bool) {
+func watchObjects(
+	ctx context.Context,
+	of dynamic.ResourceInterface,
+	selector string,
+	do func(watch.EventType, *unstructured.Unstructured) bool,
+) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for ctx.Err() == nil {
@@ -122,7 +127,8 @@ func (m *Monitor) Report(ctx context.Context, name string) {
 		entries = edit(csr)
 	}
 	patch := encode(object{"status": object{"ready": false, "resourceCount": 0, "csrStatuses": entries}})
-	_, _ = bundles(m.kube).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldValidation: "Ignore"}, "status")
+	_, _ = bundles(m.kube).Patch(ctx, name, types.MergePatchType, patch,
+		metav1.PatchOptions{FieldValidation: "Ignore"}, "status")
 }
 
 type object = map[string]any

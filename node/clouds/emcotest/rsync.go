@@ -52,8 +52,12 @@ func StartRsync(t testing.TB, etcdAddress, cluster string, admin *rest.Config) *
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	r := &Rsync{
-		Address: listener.Addr().String(), ctx: t.Context(), kv: etcd.NewKVClient(conn), kube: dynamic.NewForConfigOrDie(admin),
-		cluster: cluster, queues: make(map[string][]bool),
+		Address: listener.Addr().String(),
+		ctx:     t.Context(),
+		kv:      etcd.NewKVClient(conn),
+		kube:    dynamic.NewForConfigOrDie(admin),
+		cluster: cluster,
+		queues:  make(map[string][]bool),
 	}
 	server := grpc.NewServer(grpc.UnknownServiceHandler(r.serve), grpc.WaitForHandlers(true))
 	r.owned.Go(func() { _ = server.Serve(listener) })
@@ -136,7 +140,11 @@ func (r *Rsync) Idle() bool {
 
 // Keys returns the keys in etcd that begin with prefix, with the prefix removed.
 func (r *Rsync) Keys(prefix string) ([]string, error) {
-	response, err := r.kv.Range(r.ctx, &etcd.RangeRequest{Key: []byte(prefix + "\x00"), RangeEnd: []byte(prefix + "\xff"), KeysOnly: true})
+	response, err := r.kv.Range(r.ctx, &etcd.RangeRequest{
+		Key:      []byte(prefix + "\x00"),
+		RangeEnd: []byte(prefix + "\xff"),
+		KeysOnly: true,
+	})
 	var keys []string
 	for _, kv := range response.GetKvs() {
 		keys = append(keys, string(kv.Key[len(prefix):]))

@@ -45,7 +45,8 @@ func bundleName(request string) string {
 
 func (c *Client) request(verb string, name ...string) *rest.Request {
 	path := append([]string{"/apis", version, "namespaces", Namespace, Resource}, name...)
-	return c.REST.Verb(verb).AbsPath(path...).SetHeader("Accept", runtime.ContentTypeJSON).SetHeader("Content-Type", runtime.ContentTypeJSON)
+	return c.REST.Verb(verb).AbsPath(path...).SetHeader("Accept", runtime.ContentTypeJSON).
+		SetHeader("Content-Type", runtime.ContentTypeJSON)
 }
 
 func decode(result rest.Result, into any) error {
@@ -62,8 +63,12 @@ func (c *Client) Track(ctx context.Context, csr *certificates.CertificateSigning
 	csr.Labels[Label] = name
 	body, err := json.Marshal(map[string]any{
 		"apiVersion": version, "kind": "ResourceBundleState",
-		"metadata": metav1.ObjectMeta{Name: name, Labels: csr.Labels, Annotations: map[string]string{annotationRequest: csr.Name}},
-		"spec":     map[string]any{"selector": metav1.LabelSelector{MatchLabels: map[string]string{Label: name}}},
+		"metadata": metav1.ObjectMeta{
+			Name:        name,
+			Labels:      csr.Labels,
+			Annotations: map[string]string{annotationRequest: csr.Name},
+		},
+		"spec": map[string]any{"selector": metav1.LabelSelector{MatchLabels: map[string]string{Label: name}}},
 	})
 	if err != nil {
 		return err

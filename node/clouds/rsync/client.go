@@ -80,8 +80,9 @@ func dial(address string, t *TLS, options []grpc.DialOption) (*grpc.ClientConn, 
 	tcp := func(ctx context.Context, _ string) (net.Conn, error) {
 		return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
 	}
-	return grpc.NewClient(scheme+address, append(slices.Clone(options), grpc.WithTransportCredentials(transport), grpc.WithContextDialer(tcp),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponse)))...)
+	return grpc.NewClient(scheme+address,
+		append(slices.Clone(options), grpc.WithTransportCredentials(transport), grpc.WithContextDialer(tcp),
+			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponse)))...)
 }
 
 const scheme = "passthrough:///"
@@ -92,7 +93,8 @@ func callError(what string, conn *grpc.ClientConn, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s at %s: %.300q", what, strings.TrimPrefix(conn.Target(), scheme), status.Convert(err).Message())
+	return fmt.Errorf("%s at %s: %.300q",
+		what, strings.TrimPrefix(conn.Target(), scheme), status.Convert(err).Message())
 }
 
 func (c *Client) logIn(ctx context.Context, config *Config) error {
@@ -107,7 +109,9 @@ func (c *Client) logIn(ctx context.Context, config *Config) error {
 		}
 		c.token = response.GetToken()
 	}
-	_, err := c.txn(ctx, &etcd.TxnRequest{Success: []*etcd.RequestOp{getOp(ownKeys), getOp(contextKeys), getOp(activeKeys)}})
+	_, err := c.txn(ctx, &etcd.TxnRequest{
+		Success: []*etcd.RequestOp{getOp(ownKeys), getOp(contextKeys), getOp(activeKeys)},
+	})
 	return err
 }
 

@@ -50,11 +50,18 @@ func TestTLSAndPassword(t *testing.T) {
 	store := kubetest.StartEtcd(t, "https", "--client-cert-auth", "--trusted-ca-file", texttest.File(t, good.CA),
 		"--cert-file", texttest.File(t, good.Certificate), "--key-file", texttest.File(t, good.Key))
 	server := emptyServer(t, grpc.Creds(credentials.NewTLS(&tls.Config{
-		Certificates: []tls.Certificate{ca.Pair(t, hosts)}, ClientCAs: ca.Pool(), ClientAuth: tls.RequireAndVerifyClientCert,
+		Certificates: []tls.Certificate{ca.Pair(t, hosts)},
+		ClientCAs:    ca.Pool(),
+		ClientAuth:   tls.RequireAndVerifyClientCert,
 	})))
 	// The first endpoint is no etcd.
 	config := Config{
-		Address: server, TLS: good, EtcdEndpoints: []string{server, store}, EtcdTLS: good, EtcdUser: "ours", EtcdPassword: "secret",
+		Address:       server,
+		TLS:           good,
+		EtcdEndpoints: []string{server, store},
+		EtcdTLS:       good,
+		EtcdUser:      "ours",
+		EtcdPassword:  "secret",
 	}
 	auth := etcd.NewAuthClient(connect(t, &config).etcd)
 	must := func(_ any, err error) { require.NoError(t, err) }
@@ -67,7 +74,8 @@ func TestTLSAndPassword(t *testing.T) {
 		"/keysteward/": authpb.READWRITE, "/context/": authpb.READWRITE, "/activecontext/": authpb.READ,
 	} {
 		must(auth.RoleGrantPermission(ctx, &etcd.AuthRoleGrantPermissionRequest{
-			Name: "ours", Perm: &authpb.Permission{PermType: kind, Key: []byte(prefix), RangeEnd: prefixRangeEnd(prefix)},
+			Name: "ours",
+			Perm: &authpb.Permission{PermType: kind, Key: []byte(prefix), RangeEnd: prefixRangeEnd(prefix)},
 		}))
 	}
 	must(auth.AuthEnable(ctx, &etcd.AuthEnableRequest{}))

@@ -73,8 +73,15 @@ func (c *Cluster) backoffHasPassed(a *attempts) bool {
 // The function confirm must fail unless the caller is the leader. Claim calls it after reading the
 // old claim and before replacing it. So a former leader cannot replace the claim of its successor,
 // no matter where its process was paused.
-func (c *Client) Claim(ctx context.Context, clusterID, provider, cluster string, confirm func() error) (*Cluster, error) {
-	k := &Cluster{client: c, name: provider + "+" + cluster, contexts: make(map[string]*trackedContext), LastWrite: time.Now()}
+func (c *Client) Claim(
+	ctx context.Context, clusterID, provider, cluster string, confirm func() error,
+) (*Cluster, error) {
+	k := &Cluster{
+		client:    c,
+		name:      provider + "+" + cluster,
+		contexts:  make(map[string]*trackedContext),
+		LastWrite: time.Now(),
+	}
 	k.prefix = ownKeys + clusterID + "/" + k.name + "/"
 	before, err := c.read(ctx, getOp(k.prefix))
 	if err != nil {
@@ -145,7 +152,10 @@ func (c *Cluster) read(ctx context.Context, id string) (*contextState, error) {
 func (c *Cluster) commit(ctx context.Context, s *contextState, writes ...*etcd.RequestOp) error {
 	status := s.root + "status/"
 	response, err := c.client.txn(ctx, &etcd.TxnRequest{
-		Compare: []*etcd.Compare{unchanged(c.prefix, c.claim), unchanged(status, s.revision(status)), unchanged(s.active, s.revision(s.active))},
+		Compare: []*etcd.Compare{
+			unchanged(c.prefix, c.claim), unchanged(status, s.revision(status)),
+			unchanged(s.active, s.revision(s.active)),
+		},
 		Success: writes,
 	})
 	if err != nil || !response.GetSucceeded() {

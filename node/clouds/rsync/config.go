@@ -44,9 +44,12 @@ func (c *Config) Check() (field string, err error) {
 	case !isAddress(c.Address):
 		return "address", errors.New("expected a host and port, such as rsync.emco:9031")
 	case n == 0, n > maxEndpoints, slices.ContainsFunc(c.EtcdEndpoints, func(e string) bool { return !isAddress(e) }):
-		return "etcdEndpoints", fmt.Errorf("expected 1 to %d hosts with ports and without a scheme, such as emco-etcd.emco:2379", maxEndpoints)
+		return "etcdEndpoints", fmt.Errorf(
+			"expected 1 to %d hosts with ports and without a scheme, such as emco-etcd.emco:2379",
+			maxEndpoints)
 	case (c.EtcdUser == "") != (c.EtcdPassword == ""), len(c.EtcdUser) > maxText, len(c.EtcdPassword) > maxText:
-		return "etcdUser", fmt.Errorf("expected both a user and a password, of at most %d bytes each, or neither", maxText)
+		return "etcdUser", fmt.Errorf("expected both a user and a password, of at most %d bytes each, or neither",
+			maxText)
 	}
 	if _, err := c.TLS.config(); err != nil {
 		return "tls", err

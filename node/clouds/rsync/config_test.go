@@ -45,8 +45,11 @@ func TestRequestForAnotherIdentityIsNotAdded(t *testing.T) {
 	request, err := certificate.Request(key, "alice:1")
 	require.NoError(t, err)
 	var c Context
-	require.ErrorIs(t, c.AddRequest(certificate.Wanted{Name: "n", Request: request, SPKI: key.SPKI(), CommonName: "bob:1"}),
+	require.ErrorIs(t,
+		c.AddRequest(certificate.Wanted{Name: "n", Request: request, SPKI: key.SPKI(), CommonName: "bob:1"}),
 		certificate.ErrRequest)
 	require.Empty(t, c.Resources)
-	require.NoError(t, c.AddRequest(certificate.Wanted{Name: "n", Request: request, SPKI: key.SPKI(), CommonName: "alice:1"}))
+	require.NoError(t, c.AddRequest(certificate.Wanted{
+		Name: "n", Request: request, SPKI: key.SPKI(), CommonName: "alice:1",
+	}))
 }

@@ -142,7 +142,9 @@ func (c *Context) values(l keyLayout) map[string]any {
 	// ones. That list is normally used for the CRDs of Helm charts.
 	if c.Step == stepCreate {
 		values[l.resource("instruction/order")] = `{"resorder":[]}`
-		values[l.resource("instruction/dependency")] = jsonText(map[string]any{"resdependency": map[string]any{"crd-install": c.Resources}})
+		values[l.resource("instruction/dependency")] = jsonText(map[string]any{
+			"resdependency": map[string]any{"crd-install": c.Resources},
+		})
 	}
 	for i, name := range c.Resources {
 		key := l.resource(name)

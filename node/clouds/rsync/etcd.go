@@ -69,11 +69,15 @@ func prefixRangeEnd(prefix string) []byte {
 }
 
 func putOp(key string, v any) *etcd.RequestOp {
-	return &etcd.RequestOp{Request: &etcd.RequestOp_RequestPut{RequestPut: &etcd.PutRequest{Key: []byte(key), Value: []byte(jsonText(v))}}}
+	return &etcd.RequestOp{Request: &etcd.RequestOp_RequestPut{
+		RequestPut: &etcd.PutRequest{Key: []byte(key), Value: []byte(jsonText(v))},
+	}}
 }
 
 func deleteOp(key string) *etcd.RequestOp {
-	return &etcd.RequestOp{Request: &etcd.RequestOp_RequestDeleteRange{RequestDeleteRange: &etcd.DeleteRangeRequest{Key: []byte(key)}}}
+	return &etcd.RequestOp{Request: &etcd.RequestOp_RequestDeleteRange{
+		RequestDeleteRange: &etcd.DeleteRangeRequest{Key: []byte(key)},
+	}}
 }
 
 func deletePrefixOp(prefix string) *etcd.RequestOp {
@@ -83,7 +87,11 @@ func deletePrefixOp(prefix string) *etcd.RequestOp {
 }
 
 func unchanged(key string, revision int64) *etcd.Compare {
-	return &etcd.Compare{Key: []byte(key), Target: etcd.Compare_MOD, TargetUnion: &etcd.Compare_ModRevision{ModRevision: revision}}
+	return &etcd.Compare{
+		Key:         []byte(key),
+		Target:      etcd.Compare_MOD,
+		TargetUnion: &etcd.Compare_ModRevision{ModRevision: revision},
+	}
 }
 
 func jsonText(v any) string {

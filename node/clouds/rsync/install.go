@@ -112,7 +112,8 @@ func (c *Cluster) write(ctx context.Context, s *contextState, t *trackedContext,
 func (c *Cluster) installAgain(ctx context.Context, s *contextState, t *trackedContext) error {
 	if s.status() == instantiateFailed {
 		if !t.Emptied {
-			t.problem = fmt.Sprintf("rsync cannot apply %s to cluster %s: its log has the reason", cmp.Or(t.Slot, t.Resources[0]), c.name)
+			t.problem = fmt.Sprintf("rsync cannot apply %s to cluster %s: its log has the reason",
+				cmp.Or(t.Slot, t.Resources[0]), c.name)
 		}
 		if t.Has(KindRequest) {
 			// Do not retry a CSR. rsync would approve it again, and Kubernetes rejects a second

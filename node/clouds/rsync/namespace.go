@@ -31,7 +31,9 @@ const (
 // InstallNamespace is [Cluster.ApplyNamespace] for a namespace without annotations.
 //
 // Deprecated: Use [Cluster.ApplyNamespace].
-func (c *Cluster) InstallNamespace(ctx context.Context, want Record, name string, labels map[string]string) (Progress, error) {
+func (c *Cluster) InstallNamespace(
+	ctx context.Context, want Record, name string, labels map[string]string,
+) (Progress, error) {
 	return c.ApplyNamespace(ctx, want, kubeclient.ApplyMeta{Name: name, Labels: labels})
 }
 

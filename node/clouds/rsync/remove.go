@@ -50,7 +50,8 @@ func (t *trackedContext) finished(s *contextState) bool {
 func (r *Record) patches() bool { return r.Emptied || r.Version != "" }
 
 func (t *trackedContext) notDeletedReason() string {
-	return "rsync cannot delete " + cmp.Or(t.Slot, t.Resources[0]) + ": its log has the reason; if the namespace was deleted, create it again"
+	return "rsync cannot delete " + cmp.Or(t.Slot, t.Resources[0]) +
+		": its log has the reason; if the namespace was deleted, create it again"
 }
 
 func (c *Cluster) uninstall(ctx context.Context, s *contextState, t *trackedContext) error {

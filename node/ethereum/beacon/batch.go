@@ -154,7 +154,9 @@ func (c *Controller) recordStatus(ctx context.Context, s Session, keys []*fsmpb.
 
 // retire retires keys based on a finalized response, with one command per reason and status. A key
 // that a sync committee still needs is left to a later scan.
-func (c *Controller) retire(ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validator) error {
+func (c *Controller) retire(
+	ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validator,
+) error {
 	type ending struct{ reason, status string }
 	var order []ending
 	ended := make(map[ending][][]byte)

@@ -58,7 +58,9 @@ func newCluster(t *testing.T, n int) (*cluster, [][]byte) {
 			Attempt: &fsmpb.Attempt{Nonce: uint64(i), TxHash: hash[:], Raw: []byte{1}},
 		})
 		for _, kind := range []fsmpb.Observation_Kind{fsmpb.Observation_KIND_MINED, fsmpb.Observation_KIND_FINAL} {
-			observed.Observations = append(observed.Observations, &fsmpb.Observation{Pubkey: key, Kind: kind, TxHash: hash[:], BlockHash: hash[:]})
+			observed.Observations = append(observed.Observations, &fsmpb.Observation{
+				Pubkey: key, Kind: kind, TxHash: hash[:], BlockHash: hash[:],
+			})
 		}
 	}
 	c.do(fsmpb.NewCommand(sign))

@@ -54,7 +54,9 @@ var (
 )
 
 // NewConfirmer calls [confirm.NewConfirmer].
-func NewConfirmer(cfg Config, settings Confirmation, genesis time.Time, slot time.Duration, slotsPerEpoch uint64) (*Confirmer, error) {
+func NewConfirmer(
+	cfg Config, settings Confirmation, genesis time.Time, slot time.Duration, slotsPerEpoch uint64,
+) (*Confirmer, error) {
 	return confirm.NewConfirmer(cfg, settings, genesis, slot, slotsPerEpoch)
 }
 

@@ -148,24 +148,38 @@ func TestInvalidProofs(t *testing.T) {
 		err    error
 		status string
 	}{
-		"a node that syncs":               {func(s *server) { s.Syncing = true }, beaconapi.ErrSyncing, ""},
-		"a node that is optimistic":       {func(s *server) { s.Optimistic = true }, beaconapi.ErrOptimistic, ""},
-		"a node without execution":        {func(s *server) { s.ExecutionOffline = true }, beaconapi.ErrSyncing, ""},
-		"a node that does not tell":       {replying("/syncing", `{"data":{}}`), beaconapi.ErrSyncing, ""},
-		"an optimistic answer":            {func(s *server) { s.OptimisticAnswers = true }, beaconapi.ErrOptimistic, ""},
-		"a state that is not final":       {func(s *server) { s.NeverFinal = true }, errNotFinal, "exited_unslashed"},
-		"another chain":                   {func(s *server) { s.Network.ChainID = 1 }, beaconapi.ErrForeign, ""},
-		"no chain":                        {replying("/deposit_contract", `{"data":{}}`), beaconapi.ErrForeign, ""},
-		"another contract":                {func(s *server) { s.Network.DepositContract[0] = 1 }, beaconapi.ErrForeign, ""},
-		"another fork version":            {func(s *server) { s.Network.ForkVersion[0] = 1 }, beaconapi.ErrForeign, ""},
-		"another genesis":                 {func(s *server) { s.Network.GenesisValidatorsRoot[0] = 1 }, beaconapi.ErrForeign, ""},
-		"an answer without optimistic":    {replying("/validators", `{"finalized":true,"data":[]}`), beaconapi.ErrOptimistic, ""},
-		"an answer that is no JSON":       {replying("/validators", `<html>`), nil, ""},
-		"an answer that is an array":      {replying("/validators", `[]`), nil, ""},
-		"an answer that is too long":      {replying("/validators", strings.Repeat(" ", beaconapi.MaxResponse)+`{}`), nil, ""},
-		"a node that knows nothing":       {replying("/genesis", `null`), beaconapi.ErrForeign, ""},
-		"a contract that is not in hex":   {replying("_contract", `{"data":{"chain_id":"1337","address":"0xzz"}}`), beaconapi.ErrForeign, ""},
-		"a chain ID that is no number":    {replying("/deposit_contract", `{"data":{"chain_id":"-1","address":"0x"}}`), nil, ""},
+		"a node that syncs":         {func(s *server) { s.Syncing = true }, beaconapi.ErrSyncing, ""},
+		"a node that is optimistic": {func(s *server) { s.Optimistic = true }, beaconapi.ErrOptimistic, ""},
+		"a node without execution":  {func(s *server) { s.ExecutionOffline = true }, beaconapi.ErrSyncing, ""},
+		"a node that does not tell": {replying("/syncing", `{"data":{}}`), beaconapi.ErrSyncing, ""},
+		"an optimistic answer": {
+			func(s *server) { s.OptimisticAnswers = true }, beaconapi.ErrOptimistic, "",
+		},
+		"a state that is not final": {func(s *server) { s.NeverFinal = true }, errNotFinal, "exited_unslashed"},
+		"another chain":             {func(s *server) { s.Network.ChainID = 1 }, beaconapi.ErrForeign, ""},
+		"no chain":                  {replying("/deposit_contract", `{"data":{}}`), beaconapi.ErrForeign, ""},
+		"another contract": {
+			func(s *server) { s.Network.DepositContract[0] = 1 }, beaconapi.ErrForeign, "",
+		},
+		"another fork version": {func(s *server) { s.Network.ForkVersion[0] = 1 }, beaconapi.ErrForeign, ""},
+		"another genesis": {
+			func(s *server) { s.Network.GenesisValidatorsRoot[0] = 1 }, beaconapi.ErrForeign, "",
+		},
+		"an answer without optimistic": {
+			replying("/validators", `{"finalized":true,"data":[]}`), beaconapi.ErrOptimistic, "",
+		},
+		"an answer that is no JSON":  {replying("/validators", `<html>`), nil, ""},
+		"an answer that is an array": {replying("/validators", `[]`), nil, ""},
+		"an answer that is too long": {
+			replying("/validators", strings.Repeat(" ", beaconapi.MaxResponse)+`{}`), nil, "",
+		},
+		"a node that knows nothing": {replying("/genesis", `null`), beaconapi.ErrForeign, ""},
+		"a contract that is not in hex": {
+			replying("_contract", `{"data":{"chain_id":"1337","address":"0xzz"}}`), beaconapi.ErrForeign, "",
+		},
+		"a chain ID that is no number": {
+			replying("/deposit_contract", `{"data":{"chain_id":"-1","address":"0x"}}`), nil, "",
+		},
 		"answers of an interface to come": {replying("/validators", `{"version":"v9"}`), beaconapi.ErrOptimistic, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -180,7 +194,10 @@ func TestInvalidProofs(t *testing.T) {
 			if x.err != nil {
 				require.ErrorIs(t, err, x.err)
 				require.Equal(t, map[error]string{
-					beaconapi.ErrSyncing: "syncing", beaconapi.ErrOptimistic: "optimistic", beaconapi.ErrForeign: "foreign", errNotFinal: "not-final",
+					beaconapi.ErrSyncing:    "syncing",
+					beaconapi.ErrOptimistic: "optimistic",
+					beaconapi.ErrForeign:    "foreign",
+					errNotFinal:             "not-final",
 				}[x.err], errorCode(err))
 			}
 			require.Empty(t, c.reason(keys[0]))
@@ -341,7 +358,8 @@ func TestValidatorOfAnotherOwnerIsRetired(t *testing.T) {
 	s.Stake(keys[2], "active_ongoing").Credentials = validator.AddressCredentials([20]byte{1})
 	d, _ := newController(t, s)
 	require.NoError(t, d.scanKeys(t.Context(), c))
-	require.Equal(t, []string{"", fsm.RetiredForeign, ""}, []string{c.reason(keys[0]), c.reason(keys[1]), c.reason(keys[2])})
+	require.Equal(t, []string{"", fsm.RetiredForeign, ""},
+		[]string{c.reason(keys[0]), c.reason(keys[1]), c.reason(keys[2])})
 	require.True(t, validator.AddressCredentials([20]byte{1}).CanBecome(validator.CompoundingCredentials([20]byte{1})))
 	require.False(t, validator.AddressCredentials([20]byte{1}).CanBecome(validator.AddressCredentials([20]byte{2})))
 }

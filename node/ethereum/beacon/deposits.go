@@ -117,7 +117,8 @@ func (d *Deposits) checkBridge(ctx context.Context, slot beaconapi.Number) error
 	}
 	spec, err := readSpec(ctx, d.client)
 	if fork := spec.Data.ElectraEpoch; err == nil && fork > 0 && slot < (fork+bridgeEpochs)*spec.Data.SlotsPerEpoch {
-		return fmt.Errorf("%w: deposits from before the Electra fork in epoch %d may still be missing", errors.ErrUnsupported, fork)
+		return fmt.Errorf("%w: deposits from before the Electra fork in epoch %d may still be missing",
+			errors.ErrUnsupported, fork)
 	}
 	return err
 }
@@ -188,7 +189,8 @@ func (d *Deposits) HeadValidators(
 		return err
 	})
 	if err != nil {
-		w := waiting.For(waitingCode(err), "cannot look for genesis validators, which have no DepositEvent: %v: check --beacon-api", err)
+		w := waiting.For(waitingCode(err),
+			"cannot look for genesis validators, which have no DepositEvent: %v: check --beacon-api", err)
 		w.Cause = err
 		return nil, nil, w
 	}
@@ -208,7 +210,9 @@ type headValidator struct {
 	sinceGenesis bool
 }
 
-func readHeadValidators(ctx context.Context, c *beaconapi.Client, keys []validator.PublicKey) (found []headValidator, err error) {
+func readHeadValidators(
+	ctx context.Context, c *beaconapi.Client, keys []validator.PublicKey,
+) (found []headValidator, err error) {
 	if err := c.CheckNetwork(ctx); err != nil {
 		return nil, err
 	}
@@ -272,11 +276,12 @@ func (e pendingEntry) Data() (validator.DepositData, error) {
 // verifies no signatures. After an error, the caller must discard the deposits that it has
 // received.
 func (d *Deposits) Pending(ctx context.Context, each func(validator.DepositData)) error {
-	_, err := beaconapi.ReadList(ctx, d.client, "/eth/v1/beacon/states/finalized/pending_deposits", func(entry pendingEntry) error {
-		data, err := entry.Data()
-		each(data)
-		return err
-	})
+	_, err := beaconapi.ReadList(ctx, d.client,
+		"/eth/v1/beacon/states/finalized/pending_deposits", func(entry pendingEntry) error {
+			data, err := entry.Data()
+			each(data)
+			return err
+		})
 	d.queueRead = err == nil
 	if err != nil {
 		d.nodes.FailOver(d.client)

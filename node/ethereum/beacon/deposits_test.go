@@ -27,7 +27,8 @@ func TestIncompleteListsOfDepositsAreRejected(t *testing.T) {
 	t.Parallel()
 	key := validator.PublicKey{1} // not a point of the curve
 	signature := validator.Signature{2}
-	whole := fmt.Sprintf(`{"execution_optimistic":false,"data":[{"pubkey":"%s","amount":"7","signature":"%s"}],"version":"electra"}`,
+	whole := fmt.Sprintf(
+		`{"execution_optimistic":false,"data":[{"pubkey":"%s","amount":"7","signature":"%s"}],"version":"electra"}`,
 		key, signature)
 	var got []validator.DepositData
 	collect := func(d validator.DepositData) { got = append(got, d) }
@@ -49,7 +50,8 @@ func TestIncompleteListsOfDepositsAreRejected(t *testing.T) {
 		require.Error(t, err, body)
 	}
 	require.ErrorIs(t, answering(t, http.StatusBadRequest, "").Pending(t.Context(), collect), errors.ErrUnsupported)
-	require.NotErrorIs(t, answering(t, http.StatusServiceUnavailable, "").Pending(t.Context(), collect), errors.ErrUnsupported)
+	require.NotErrorIs(t, answering(t, http.StatusServiceUnavailable, "").Pending(t.Context(), collect),
+		errors.ErrUnsupported)
 }
 
 func TestValidatorWithoutAnActivationEpochFailsTheLookup(t *testing.T) {

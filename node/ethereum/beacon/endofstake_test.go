@@ -46,7 +46,9 @@ func TestKeyIsKeptForItsSyncCommittee(t *testing.T) {
 			s := newServer(t)
 			s.Stake(keys[0], x.status)
 			s.Set(func(s *server) {
-				s.SyncCommittee = func(epoch uint64) []uint64 { return map[uint64][]uint64{11: x.current, 12: x.next}[epoch/8] }
+				s.SyncCommittee = func(epoch uint64) []uint64 {
+					return map[uint64][]uint64{11: x.current, 12: x.next}[epoch/8]
+				}
 			})
 			d, _ := newController(t, s)
 			for _, epoch := range []uint64{90, 95, 96, 103, 104} {
@@ -88,7 +90,12 @@ func TestExitGoesToAllBeaconNodes(t *testing.T) {
 			first.Set(answeringExits(c.first))
 			second.Set(answeringExits(c.second))
 			foreign.Set(func(s *server) { s.Network.ChainID++ })
-			e, err := NewExits(Config{URL: first.URL, Fallbacks: []string{second.URL, foreign.URL}, Network: testNetwork, HTTP: first.Client()})
+			e, err := NewExits(Config{
+				URL:       first.URL,
+				Fallbacks: []string{second.URL, foreign.URL},
+				Network:   testNetwork,
+				HTTP:      first.Client(),
+			})
 			require.NoError(t, err)
 			err = e.Submit(t.Context(), Exit{})
 			require.Equal(t, c.accepted, err == nil, err)
@@ -164,7 +171,8 @@ func TestIncomingStake(t *testing.T) {
 	r := newReplay(t)
 	r.giveValidators(1, "active_exiting", "95")
 	deposit := func(key validator.PublicKey, gwei int) string {
-		return fmt.Sprintf(`{"pubkey":"%s","withdrawal_credentials":"%s","amount":"%d"}`, key, validator.Credentials{}, gwei)
+		return fmt.Sprintf(`{"pubkey":"%s","withdrawal_credentials":"%s","amount":"%d"}`,
+			key, validator.Credentials{}, gwei)
 	}
 	r.give(pathDeposits, "["+deposit(targetKey, 5)+","+deposit(sourceKey, 100)+","+deposit(targetKey, 7)+"]")
 	r.give(pathConsolidations, `[{"source_index":"0","target_index":"1"},{"source_index":"1","target_index":"9"}]`)

@@ -68,31 +68,36 @@ func (e *Exits) Validator(ctx context.Context, pubkey validator.PublicKey) (*Val
 }
 
 // Validators returns the validator of each public key. It omits keys that the chain does not know.
-func (e *Exits) Validators(ctx context.Context, pubkeys []validator.PublicKey) (map[validator.PublicKey]*Validator, error) {
+func (e *Exits) Validators(
+	ctx context.Context, pubkeys []validator.PublicKey,
+) (map[validator.PublicKey]*Validator, error) {
 	return e.Lookup(ctx, pubkeys, RequireQueue)
 }
 
 // Lookup is like [Exits.Validators], for callers that can do without the pending withdrawals.
-func (e *Exits) Lookup(ctx context.Context, pubkeys []validator.PublicKey, use QueueUse) (map[validator.PublicKey]*Validator, error) {
-	return beaconapi.AskSynced(ctx, e.nodes, func(c *beaconapi.Client, head uint64) (map[validator.PublicKey]*Validator, error) {
-		found := make(map[validator.PublicKey]*Validator, len(pubkeys))
-		for batch := range slices.Chunk(pubkeys, c.Config.Batch) {
-			if err := addValidators(ctx, c, batch, found); err != nil {
+func (e *Exits) Lookup(
+	ctx context.Context, pubkeys []validator.PublicKey, use QueueUse,
+) (map[validator.PublicKey]*Validator, error) {
+	return beaconapi.AskSynced(ctx, e.nodes,
+		func(c *beaconapi.Client, head uint64) (map[validator.PublicKey]*Validator, error) {
+			found := make(map[validator.PublicKey]*Validator, len(pubkeys))
+			for batch := range slices.Chunk(pubkeys, c.Config.Batch) {
+				if err := addValidators(ctx, c, batch, found); err != nil {
+					return nil, err
+				}
+			}
+			compounding := make(map[uint64]*Validator)
+			for _, v := range found {
+				v.HeadSlot = head
+				if v.WithdrawalCredentials.Compounding() {
+					compounding[v.Index] = v
+				}
+			}
+			if err := e.useQueue(ctx, c, compounding, use); err != nil {
 				return nil, err
 			}
-		}
-		compounding := make(map[uint64]*Validator)
-		for _, v := range found {
-			v.HeadSlot = head
-			if v.WithdrawalCredentials.Compounding() {
-				compounding[v.Index] = v
-			}
-		}
-		if err := e.useQueue(ctx, c, compounding, use); err != nil {
-			return nil, err
-		}
-		return found, nil
-	})
+			return found, nil
+		})
 }
 
 // readValidator reads one validator from the head state. It returns nil if the chain does not know
@@ -142,10 +147,14 @@ func detailsOf(v beaconapi.Validator) (*Validator, error) {
 		return nil, fmt.Errorf("validator %s: missing or invalid field", v.Validator.Pubkey)
 	}
 	return &Validator{
-		Index: uint64(*v.Index), Status: v.Status, BalanceGwei: uint64(*v.Balance), WithdrawalCredentials: validator.Credentials(credentials),
-		ActivationEpoch: uint64(*v.Validator.ActivationEpoch), ExitEpoch: uint64(*v.Validator.ExitEpoch),
-		WithdrawableEpoch: uint64(*v.Validator.WithdrawableEpoch),
-		EffectiveGwei:     uint64(*v.Validator.EffectiveBalance),
+		Index:                 uint64(*v.Index),
+		Status:                v.Status,
+		BalanceGwei:           uint64(*v.Balance),
+		WithdrawalCredentials: validator.Credentials(credentials),
+		ActivationEpoch:       uint64(*v.Validator.ActivationEpoch),
+		ExitEpoch:             uint64(*v.Validator.ExitEpoch),
+		WithdrawableEpoch:     uint64(*v.Validator.WithdrawableEpoch),
+		EffectiveGwei:         uint64(*v.Validator.EffectiveBalance),
 	}, nil
 }
 
@@ -179,7 +188,9 @@ func (e *Exits) Rules(ctx context.Context) (Rules, error) {
 	if known := e.rules.Load(); known != nil {
 		return *known, nil
 	}
-	rules, err := beaconapi.AskSynced(ctx, e.nodes, func(c *beaconapi.Client, _ uint64) (Rules, error) { return readRules(ctx, c) })
+	rules, err := beaconapi.AskSynced(ctx, e.nodes, func(c *beaconapi.Client, _ uint64) (Rules, error) {
+		return readRules(ctx, c)
+	})
 	if err == nil {
 		e.rules.Store(&rules)
 	}
@@ -203,8 +214,11 @@ func readRules(ctx context.Context, c *beaconapi.Client) (Rules, error) {
 		return Rules{}, fmt.Errorf("the specification of beacon node %s lacks rules for exits", c.Origin)
 	}
 	return Rules{
-		CapellaForkVersion: [4]byte(version), MinActiveEpochs: uint64(*d.CommitteePeriod),
-		ExitDelay: 1 + uint64(*d.SeedLookahead), WithdrawalDelay: uint64(*d.WithdrawalDelay), SyncPeriod: uint64(d.SyncPeriod),
+		CapellaForkVersion: [4]byte(version),
+		MinActiveEpochs:    uint64(*d.CommitteePeriod),
+		ExitDelay:          1 + uint64(*d.SeedLookahead),
+		WithdrawalDelay:    uint64(*d.WithdrawalDelay),
+		SyncPeriod:         uint64(d.SyncPeriod),
 	}, nil
 }
 

@@ -24,10 +24,16 @@ func TestValidatorBeforeItsExit(t *testing.T) {
 	require.NoError(t, err)
 	v, err := r.exits().Validator(t.Context(), key)
 	require.NoError(t, err)
-	require.Equal(t, "0x00fad2a6bfb0e7f1f0f45460944fbd8dfa7f37da06a4d13b3983cc90bb46963b", v.WithdrawalCredentials.String())
+	require.Equal(t, "0x00fad2a6bfb0e7f1f0f45460944fbd8dfa7f37da06a4d13b3983cc90bb46963b",
+		v.WithdrawalCredentials.String())
 	require.Equal(t, &Validator{
-		Status: "active_ongoing", BalanceGwei: 32_003_422_857, EffectiveGwei: 32e9, WithdrawalCredentials: v.WithdrawalCredentials,
-		ExitEpoch: NotScheduled, WithdrawableEpoch: NotScheduled, HeadSlot: 88,
+		Status:                "active_ongoing",
+		BalanceGwei:           32_003_422_857,
+		EffectiveGwei:         32e9,
+		WithdrawalCredentials: v.WithdrawalCredentials,
+		ExitEpoch:             NotScheduled,
+		WithdrawableEpoch:     NotScheduled,
+		HeadSlot:              88,
 	}, v)
 
 	r.giveValidators(2, "active_exiting", "95")
@@ -35,7 +41,8 @@ func TestValidatorBeforeItsExit(t *testing.T) {
 		{"validator_index":"1","amount":"9","withdrawable_epoch":"71"},{"validator_index":"0","amount":"2","withdrawable_epoch":"72"}]`)
 	v, err = r.exits().Validator(t.Context(), sourceKey)
 	require.NoError(t, err)
-	require.Equal(t, []uint64{90, 95, 7, 72}, []uint64{v.ExitEpoch, v.WithdrawableEpoch, v.PendingGwei, v.LastPendingEpoch})
+	require.Equal(t, []uint64{90, 95, 7, 72},
+		[]uint64{v.ExitEpoch, v.WithdrawableEpoch, v.PendingGwei, v.LastPendingEpoch})
 
 	r.play(pathValidators, http.StatusOK, "validators_none")
 	v, err = r.exits().Validator(t.Context(), key)
@@ -52,7 +59,8 @@ func TestSubmitExit(t *testing.T) {
 	exit := Exit{Epoch: 7, ValidatorIndex: 12}
 	require.NoError(t, newExits(t, s).Submit(t.Context(), exit))
 	sent := s.Take("/voluntary_exits")[0].Body
-	require.JSONEq(t, `{"message":{"epoch":"7","validator_index":"12"},"signature":"`+validator.Signature{}.String()+`"}`, sent)
+	require.JSONEq(t,
+		`{"message":{"epoch":"7","validator_index":"12"},"signature":"`+validator.Signature{}.String()+`"}`, sent)
 
 	r := newReplay(t)
 	r.play("/eth/v1/beacon/pool/voluntary_exits", http.StatusBadRequest, "exit_rejected")
@@ -66,7 +74,8 @@ func TestRulesOfExits(t *testing.T) {
 	r := newReplay(t)
 	rules, err := r.exits().Rules(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, Rules{CapellaForkVersion: [4]byte{0x40, 0, 0, 0x38}, ExitDelay: 2, WithdrawalDelay: 1, SyncPeriod: 8}, rules)
+	require.Equal(t,
+		Rules{CapellaForkVersion: [4]byte{0x40, 0, 0, 0x38}, ExitDelay: 2, WithdrawalDelay: 1, SyncPeriod: 8}, rules)
 	r.give("/eth/v1/config/spec", "{}")
 	_, err = r.exits().Rules(t.Context())
 	require.ErrorContains(t, err, "lacks rules for exits")

@@ -23,7 +23,9 @@ func TestNextBeaconNodeTakesOver(t *testing.T) {
 		"optimistic":      func(s *server) { s.OptimisticAnswers = true },
 		"another network": func(s *server) { s.Network.ChainID++ },
 		"standing still":  func(s *server) { s.Lag = 4 },
-		"overloaded":      func(s *server) { s.Intercept = beacontest.Refuse("/validators", http.StatusServiceUnavailable) },
+		"overloaded": func(s *server) {
+			s.Intercept = beacontest.Refuse("/validators", http.StatusServiceUnavailable)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -41,7 +43,12 @@ func TestNextBeaconNodeTakesOver(t *testing.T) {
 			require.NoError(t, d.scanKeys(t.Context(), c))
 			require.Empty(t, bad.Take(""), "the second node keeps serving")
 
-			e, err := NewExits(Config{URL: bad.URL, Fallbacks: []string{good.URL}, Network: testNetwork, HTTP: good.Client()})
+			e, err := NewExits(Config{
+				URL:       bad.URL,
+				Fallbacks: []string{good.URL},
+				Network:   testNetwork,
+				HTTP:      good.Client(),
+			})
 			require.NoError(t, err)
 			v, err := e.Validator(t.Context(), validator.PublicKey(keys[0]))
 			require.NoError(t, err)
@@ -90,7 +97,11 @@ func TestBeaconNodesAreJudgedByTheirHeads(t *testing.T) {
 		"alone, and behind":     {91, 0, true},
 	} {
 		first := &beaconapi.Client{}
-		heads := &beaconapi.Heads{Slots: map[*beaconapi.Client]uint64{first: c.first}, Best: max(c.first, c.second), At: clock.TimeOf(present)}
+		heads := &beaconapi.Heads{
+			Slots: map[*beaconapi.Client]uint64{first: c.first},
+			Best:  max(c.first, c.second),
+			At:    clock.TimeOf(present),
+		}
 		if c.second > 0 {
 			heads.Slots[&beaconapi.Client{}] = c.second
 		}

@@ -30,7 +30,9 @@ func refusing(status int, bad ...[]byte) func(*server) {
 
 func TestRejectedKeyDoesNotAffectOthers(t *testing.T) {
 	t.Parallel()
-	for _, status := range []int{http.StatusBadRequest, http.StatusUnprocessableEntity, http.StatusInternalServerError} {
+	for _, status := range []int{
+		http.StatusBadRequest, http.StatusUnprocessableEntity, http.StatusInternalServerError,
+	} {
 		c, keys := newCluster(t, 100)
 		s := newServer(t)
 		for _, key := range keys {
@@ -47,7 +49,8 @@ func TestRejectedKeyDoesNotAffectOthers(t *testing.T) {
 			require.Equal(t, want, c.reason(key), "key %d", i)
 		}
 		require.LessOrEqual(t, len(s.Take("/head/validators")), 30)
-		require.Equal(t, 1, strings.Count(j.String(), "beacon node rejected key: skipped\" beacon="+d.client.Host+" reason=\""+hexOf(keys[7])), j)
+		require.Equal(t, 1, strings.Count(j.String(),
+			"beacon node rejected key: skipped\" beacon="+d.client.Host+" reason=\""+hexOf(keys[7])), j)
 	}
 }
 
@@ -77,7 +80,10 @@ func TestTooLargeBatchesAreHalved(t *testing.T) {
 func TestRequestsAreLimitedIfAllAreRejected(t *testing.T) {
 	t.Parallel()
 	for status, most := range map[int]int{
-		http.StatusBadRequest: maxRequests, http.StatusNotFound: 1, http.StatusMethodNotAllowed: 1, http.StatusTooManyRequests: 1,
+		http.StatusBadRequest:       maxRequests,
+		http.StatusNotFound:         1,
+		http.StatusMethodNotAllowed: 1,
+		http.StatusTooManyRequests:  1,
 	} {
 		c, keys := newCluster(t, 200)
 		s := newServer(t)
@@ -143,23 +149,26 @@ func TestInvalidValidatorDoesNotAffectOthers(t *testing.T) {
 		}
 	}
 	for name, spoil := range map[string]func(map[string]any){
-		"no index":                        field("index", nil),
-		"index of letters":                field("index", "x"),
-		"negative index":                  field("index", "-1"),
-		"no status":                       field("status", nil),
-		"status of spaces":                field("status", "exited unslashed"),
-		"long status":                     field("status", "exited_"+strings.Repeat("x", 64)),
-		"status of another kind":          field("status", 7),
-		"no slashed":                      field("slashed", nil),
-		"no exit epoch":                   field("exit_epoch", nil),
-		"no withdrawable epoch":           field("withdrawable_epoch", nil),
-		"no balance":                      field("effective_balance", nil),
-		"balance beyond 64 bits":          field("effective_balance", "18446744073709551616"),
-		"exited, but never":               field("exit_epoch", "18446744073709551615"),
-		"never withdrawable":              field("withdrawable_epoch", "18446744073709551615"),
-		"unslashed, but slashed":          field("slashed", true),
-		"slashed, but not slashed":        field("status", "exited_slashed"),
-		"active and slashed":              func(v map[string]any) { field("status", "active_ongoing")(v); field("slashed", true)(v) },
+		"no index":                 field("index", nil),
+		"index of letters":         field("index", "x"),
+		"negative index":           field("index", "-1"),
+		"no status":                field("status", nil),
+		"status of spaces":         field("status", "exited unslashed"),
+		"long status":              field("status", "exited_"+strings.Repeat("x", 64)),
+		"status of another kind":   field("status", 7),
+		"no slashed":               field("slashed", nil),
+		"no exit epoch":            field("exit_epoch", nil),
+		"no withdrawable epoch":    field("withdrawable_epoch", nil),
+		"no balance":               field("effective_balance", nil),
+		"balance beyond 64 bits":   field("effective_balance", "18446744073709551616"),
+		"exited, but never":        field("exit_epoch", "18446744073709551615"),
+		"never withdrawable":       field("withdrawable_epoch", "18446744073709551615"),
+		"unslashed, but slashed":   field("slashed", true),
+		"slashed, but not slashed": field("status", "exited_slashed"),
+		"active and slashed": func(v map[string]any) {
+			field("status", "active_ongoing")(v)
+			field("slashed", true)(v)
+		},
 		"public key of another validator": field("pubkey", "0x"+strings.Repeat("ee", 48)),
 		"public key of too few digits":    field("pubkey", "0xee"),
 		"validator of no fields at all":   field("validator", nil),

@@ -141,8 +141,9 @@ func (g *Genesis) CheckChain(view *fsm.View) error {
 	if recorded == 0 || slices.Contains(times, recorded) || slices.Contains(times, 0) {
 		return nil
 	}
-	return fmt.Errorf("the network was reset: the beacon nodes have genesis time %d, but the data belongs to the chain of genesis time %d, "+
-		"so a new cluster is needed; see \"The network was reset\" in the runbook", times[0], recorded)
+	return fmt.Errorf("the network was reset: the beacon nodes have genesis time %d, "+
+		"but the data belongs to the chain of genesis time %d, so a new cluster is needed; "+
+		"see \"The network was reset\" in the runbook", times[0], recorded)
 }
 
 // OtherGenesis lists a member's beacon nodes that have another genesis time than the cluster.
@@ -170,7 +171,10 @@ func (o *OtherGenesis) Has(host string) bool {
 
 // Others returns nil if no beacon node has answered another genesis time than the expected one.
 func (g *Genesis) Others(view *fsm.View) *OtherGenesis {
-	o := &OtherGenesis{Expected: cmp.Or(recordedGenesis(view), g.nodes.Config.GenesisTime), Stops: g.CheckChain(view) != nil}
+	o := &OtherGenesis{
+		Expected: cmp.Or(recordedGenesis(view), g.nodes.Config.GenesisTime),
+		Stops:    g.CheckChain(view) != nil,
+	}
 	for i, seconds := range g.times(view) {
 		if seconds != 0 && seconds != o.Expected {
 			o.Nodes = append(o.Nodes, NodeGenesis{g.nodes.Clients[i].Host, seconds})
@@ -203,7 +207,8 @@ type startCheck struct {
 // whose chain has begun overrules them, even on another network: the chain before a reset accepts
 // the same signatures.
 func (g *Genesis) IsToCome(ctx context.Context) bool {
-	byClock := func() bool { return time.Now().Unix() < int64(g.nodes.Config.GenesisTime) } //nolint:gosec // seconds fit
+	//nolint:gosec // seconds fit
+	byClock := func() bool { return time.Now().Unix() < int64(g.nodes.Config.GenesisTime) }
 	if !byClock() {
 		return false
 	}

@@ -41,7 +41,11 @@ func genesisOn(t *testing.T, own int64, times ...int64) (*Genesis, nodesByHost) 
 		urls = append(urls, "http://"+host)
 	}
 	g, err := NewGenesis(Config{
-		URL: urls[0], Fallbacks: urls[1:], Network: ownNetwork, GenesisTime: uint64(own), HTTP: &http.Client{Transport: nodes},
+		URL:         urls[0],
+		Fallbacks:   urls[1:],
+		Network:     ownNetwork,
+		GenesisTime: uint64(own),
+		HTTP:        &http.Client{Transport: nodes},
 	})
 	require.NoError(t, err)
 	return g, nodes

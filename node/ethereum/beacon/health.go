@@ -131,7 +131,11 @@ func (c *Controller) Problems() (problems []Problem, usable int) {
 			err = c.health.refused[node]
 		}
 		if err != nil {
-			problems = append(problems, Problem{Host: node.Host, Detail: err.Error(), Syncing: errors.Is(err, beaconapi.ErrSyncing)})
+			problems = append(problems, Problem{
+				Host:    node.Host,
+				Detail:  err.Error(),
+				Syncing: errors.Is(err, beaconapi.ErrSyncing),
+			})
 		} else if behind := c.health.behind[node]; behind != nil {
 			problems = append(problems, Problem{Host: node.Host, Detail: behind.Error(), Behind: true})
 		}

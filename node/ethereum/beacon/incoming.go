@@ -34,19 +34,20 @@ func (e *Exits) Incoming(ctx context.Context, pubkey validator.PublicKey) (Incom
 // take seconds. With an error it returns what it has found, so that a slow queue does not hide the
 // other.
 func (e *Exits) IncomingOf(ctx context.Context, keys []*fsmpb.Key) (map[validator.PublicKey]Incoming, error) {
-	return beaconapi.AskSynced(ctx, e.nodes, func(c *beaconapi.Client, _ uint64) (map[validator.PublicKey]Incoming, error) {
-		var deposits map[validator.PublicKey]uint64
-		var depositsErr error
-		var reading sync.WaitGroup
-		reading.Go(func() { deposits, depositsErr = sumDeposits(ctx, c, keys) })
-		all := make(map[validator.PublicKey]Incoming)
-		err := addSources(ctx, c, keys, all)
-		reading.Wait()
-		for pubkey, gwei := range deposits {
-			all[pubkey] = Incoming{DepositsGwei: gwei, Sources: all[pubkey].Sources}
-		}
-		return all, cmp.Or(depositsErr, err)
-	})
+	return beaconapi.AskSynced(ctx, e.nodes,
+		func(c *beaconapi.Client, _ uint64) (map[validator.PublicKey]Incoming, error) {
+			var deposits map[validator.PublicKey]uint64
+			var depositsErr error
+			var reading sync.WaitGroup
+			reading.Go(func() { deposits, depositsErr = sumDeposits(ctx, c, keys) })
+			all := make(map[validator.PublicKey]Incoming)
+			err := addSources(ctx, c, keys, all)
+			reading.Wait()
+			for pubkey, gwei := range deposits {
+				all[pubkey] = Incoming{DepositsGwei: gwei, Sources: all[pubkey].Sources}
+			}
+			return all, cmp.Or(depositsErr, err)
+		})
 }
 
 func sumDeposits(ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key) (map[validator.PublicKey]uint64, error) {
@@ -65,7 +66,9 @@ func sumDeposits(ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key) (m
 }
 
 // addSources leaves out slashed validators, because the chain drops their consolidations.
-func addSources(ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key, all map[validator.PublicKey]Incoming) error {
+func addSources(
+	ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key, all map[validator.PublicKey]Incoming,
+) error {
 	byIndex, err := keysByIndex(ctx, c, keys)
 	if err != nil || len(byIndex) == 0 {
 		return err

@@ -46,7 +46,8 @@ func (e *Exits) AgreedChain(ctx context.Context) (Justified, error) {
 	best := slices.MaxFunc(synced, func(a, b nodeChain) int { return cmp.Compare(a.HeadSlot, b.HeadSlot) })
 	for _, n := range all {
 		if n.silent {
-			return Justified{}, fmt.Errorf("%s does not answer, and may have another chain: repair it, or remove it from --beacon-api: %w",
+			return Justified{}, fmt.Errorf(
+				"%s does not answer, and may have another chain: repair it, or remove it from --beacon-api: %w",
 				n.node.Host, n.err)
 		}
 		if n.Epoch > best.Epoch || (n.err == nil && n.Epoch < best.Epoch) {
@@ -97,7 +98,8 @@ func checkOnBestChain(ctx context.Context, n, best nodeChain) error {
 		}
 	}
 	if len(roots) < 2 || roots[0] != roots[1] {
-		return fmt.Errorf("%w: %s and %s do not have the same block in slot %d", ErrNodesDisagree, best.node.Host, n.node.Host, n.HeadSlot)
+		return fmt.Errorf("%w: %s and %s do not have the same block in slot %d",
+			ErrNodesDisagree, best.node.Host, n.node.Host, n.HeadSlot)
 	}
 	return nil
 }

@@ -26,17 +26,26 @@ func TestAgreedChainNeedsSyncedNodesOnOneChain(t *testing.T) {
 		fails         error
 		says          string
 	}{
-		"both agree":                    {},
-		"one lags on the same chain":    {first: func(s *server) { s.HeadSlot = 98 }},
-		"one is down":                   {first: func(s *server) { s.Down = true }, says: "remove it from --beacon-api"},
-		"one hangs":                     {first: func(s *server) { s.Hangs = true }, says: "remove it from --beacon-api"},
+		"both agree":                 {},
+		"one lags on the same chain": {first: func(s *server) { s.HeadSlot = 98 }},
+		"one is down": {
+			first: func(s *server) { s.Down = true },
+			says:  "remove it from --beacon-api",
+		},
+		"one hangs": {
+			first: func(s *server) { s.Hangs = true },
+			says:  "remove it from --beacon-api",
+		},
 		"one is on another network":     {first: func(s *server) { s.Network.ChainID++ }},
 		"one syncs from an old epoch":   {first: func(s *server) { syncingAt(s, 0) }},
 		"both sync":                     {first: syncing, second: syncing, fails: beaconapi.ErrSyncing},
 		"one has justified less":        {first: func(s *server) { s.FinalizedEpoch = 0 }, fails: ErrNodesDisagree},
 		"one syncs, but justified more": {first: func(s *server) { syncingAt(s, 2) }, fails: ErrNodesDisagree},
-		"one has another head":          {first: func(s *server) { s.Blocks[1].Root = beacontest.Root{3} }, fails: ErrNodesDisagree},
-		"one lags on another chain":     {first: lagsElsewhere, fails: ErrNodesDisagree},
+		"one has another head": {
+			first: func(s *server) { s.Blocks[1].Root = beacontest.Root{3} },
+			fails: ErrNodesDisagree,
+		},
+		"one lags on another chain": {first: lagsElsewhere, fails: ErrNodesDisagree},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -53,7 +62,9 @@ func TestAgreedChainNeedsSyncedNodesOnOneChain(t *testing.T) {
 				})
 				urls = append(urls, s.URL)
 			}
-			e, err := NewExits(Config{URL: urls[0], Fallbacks: urls[1:], Network: testNetwork, Timeout: 6 * time.Second})
+			e, err := NewExits(Config{
+				URL: urls[0], Fallbacks: urls[1:], Network: testNetwork, Timeout: 6 * time.Second,
+			})
 			require.NoError(t, err)
 			agreed, err := e.AgreedChain(t.Context())
 			if test.says != "" {

@@ -54,7 +54,12 @@ func newReplay(t *testing.T) *replay {
 	t.Cleanup(front.Close)
 	contract, err := validator.ParseAddress("0x00000000219ab540356cBB839Cbe05303d7705Fa")
 	require.NoError(t, err)
-	network := validator.Network{Name: "custom", ChainID: 32382, ForkVersion: [4]byte{0x10, 0, 0, 0x38}, DepositContract: contract}
+	network := validator.Network{
+		Name:            "custom",
+		ChainID:         32382,
+		ForkVersion:     [4]byte{0x10, 0, 0, 0x38},
+		DepositContract: contract,
+	}
 	r.cfg = Config{URL: front.URL, Network: network, HTTP: front.Client()}
 	return r
 }

@@ -43,7 +43,9 @@ type batchRequest struct {
 // batch failed.
 func (c *Controller) readBatch(ctx context.Context, state string, keys []*fsmpb.Key) (batchResponse, error) {
 	q := &batchRequest{controller: c, state: state, requestsLeft: maxRequests, answer: batchResponse{
-		final: true, byKey: make(map[validator.PublicKey]beaconapi.Validator, len(keys)), unknown: make(map[validator.PublicKey]bool),
+		final:   true,
+		byKey:   make(map[validator.PublicKey]beaconapi.Validator, len(keys)),
+		unknown: make(map[validator.PublicKey]bool),
 	}}
 	if err := q.request(ctx, keys); err != nil {
 		return batchResponse{}, err
@@ -120,6 +122,7 @@ func (q *batchRequest) decode(keys []*fsmpb.Key, a beaconapi.ValidatorsAnswer) e
 
 // rejectsKeys reports whether a request with fewer keys can succeed after this error.
 func rejectsKeys(err error) bool {
-	return beaconapi.HasStatus(err, http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong,
+	return beaconapi.HasStatus(err, http.StatusBadRequest, http.StatusRequestEntityTooLarge,
+		http.StatusRequestURITooLong,
 		http.StatusUnprocessableEntity, http.StatusInternalServerError)
 }

@@ -47,7 +47,8 @@ func (c *Controller) resendExits(ctx context.Context, view *fsm.View) error {
 	if len(due) == 0 {
 		return nil
 	}
-	rules, err := beaconapi.AskSynced(ctx, c.nodes, func(node *beaconapi.Client, _ uint64) (Rules, error) { return readRules(ctx, node) })
+	rules, err := beaconapi.AskSynced(ctx, c.nodes,
+		func(node *beaconapi.Client, _ uint64) (Rules, error) { return readRules(ctx, node) })
 	if err != nil {
 		return err
 	}

@@ -54,7 +54,8 @@ func editValidators(t *testing.T, edit func([]any) []any) func(path, body string
 			return body
 		}
 		var answer map[string]any
-		assert.NoError(t, json.Unmarshal([]byte(body), &answer)) //nolint:testifylint // an HTTP handler must not call FailNow
+		//nolint:testifylint // an HTTP handler must not call FailNow
+		assert.NoError(t, json.Unmarshal([]byte(body), &answer))
 		answer["data"] = edit(answer["data"].([]any))
 		edited, err := json.Marshal(answer)
 		assert.NoError(t, err) //nolint:testifylint // an HTTP handler must not call FailNow

@@ -69,8 +69,10 @@ func readSyncDuties(ctx context.Context, node *beaconapi.Client) (*syncDuties, e
 	// Without the specification the defaults apply, which can only keep a key for longer.
 	spec, _ := readSpec(ctx, node)
 	return &syncDuties{
-		rules: Rules{SyncPeriod: cmp.Or(uint64(spec.Data.SyncPeriod), defaultSyncPeriod)}, finalized: uint64(finalized),
-		perEpoch: cmp.Or(uint64(spec.Data.SlotsPerEpoch), defaultSlotsPerEpoch), committees: make(map[uint64][]beaconapi.Number),
+		rules:      Rules{SyncPeriod: cmp.Or(uint64(spec.Data.SyncPeriod), defaultSyncPeriod)},
+		finalized:  uint64(finalized),
+		perEpoch:   cmp.Or(uint64(spec.Data.SlotsPerEpoch), defaultSlotsPerEpoch),
+		committees: make(map[uint64][]beaconapi.Number),
 	}, nil
 }
 

@@ -59,7 +59,9 @@ func (e *Exits) Judge(ctx context.Context, r Request) (Verdict, error) {
 	})
 }
 
-func effectOf(ctx context.Context, c *beaconapi.Client, r Request, clock beaconapi.Clock, head uint64) (Verdict, error) {
+func effectOf(
+	ctx context.Context, c *beaconapi.Client, r Request, clock beaconapi.Clock, head uint64,
+) (Verdict, error) {
 	op := r.GetOperation()
 	v, err := readValidator(ctx, c, validator.PublicKey(op.GetPubkey()))
 	if err != nil || v == nil {
@@ -86,7 +88,9 @@ func effectOf(ctx context.Context, c *beaconapi.Client, r Request, clock beacona
 
 // effectOfWithdrawal evaluates a partial withdrawal. age is the number of epochs since its
 // transaction was included.
-func effectOfWithdrawal(ctx context.Context, c *beaconapi.Client, r Request, v *Validator, age, epoch uint64) (Verdict, error) {
+func effectOfWithdrawal(
+	ctx context.Context, c *beaconapi.Client, r Request, v *Validator, age, epoch uint64,
+) (Verdict, error) {
 	rules, err := readRules(ctx, c)
 	if err == nil {
 		err = addPending(ctx, c, map[uint64]*Validator{v.Index: v})
@@ -95,15 +99,19 @@ func effectOfWithdrawal(ctx context.Context, c *beaconapi.Client, r Request, v *
 	case err != nil:
 		return Verdict{}, err
 	case v.LastPendingEpoch > earlier.GetLastEpoch() || v.PendingGwei > earlier.GetGwei():
-		return verdict(accepted, "%d gwei wait to be withdrawn, the last from epoch %d", v.PendingGwei, v.LastPendingEpoch), nil
+		return verdict(accepted, "%d gwei wait to be withdrawn, the last from epoch %d",
+			v.PendingGwei, v.LastPendingEpoch), nil
 	case age >= rules.ExitDelay+rules.WithdrawalDelay, v.PendingGwei > 0 && v.PendingGwei < earlier.GetGwei():
 		return verdict(unknown, "it may have been paid before epoch %d: check the withdrawal address", epoch), nil
 	}
-	return verdict(ignored, "nothing more waits to be withdrawn; the validator is %s with %d gwei", v.Status, v.BalanceGwei), nil
+	return verdict(ignored, "nothing more waits to be withdrawn; the validator is %s with %d gwei",
+		v.Status, v.BalanceGwei), nil
 }
 
 // effectOfConsolidation evaluates a consolidation whose source validator has an exit epoch.
-func effectOfConsolidation(ctx context.Context, c *beaconapi.Client, r Request, source *Validator, epoch uint64) (Verdict, error) {
+func effectOfConsolidation(
+	ctx context.Context, c *beaconapi.Client, r Request, source *Validator, epoch uint64,
+) (Verdict, error) {
 	target, err := readValidator(ctx, c, validator.PublicKey(r.GetOperation().GetTarget()))
 	if err != nil || target == nil {
 		return verdict(ignored, "it has no such target"), err
@@ -119,7 +127,8 @@ func effectOfConsolidation(ctx context.Context, c *beaconapi.Client, r Request, 
 		return verdict(accepted, "the validator exits in epoch %d, and its stake moves from epoch %d", source.ExitEpoch,
 			source.WithdrawableEpoch), err
 	case epoch >= source.WithdrawableEpoch:
-		return verdict(unknown, "the validator has exited, and its stake may have moved: check the target's balance"), err
+		return verdict(unknown,
+			"the validator has exited, and its stake may have moved: check the target's balance"), err
 	}
 	return verdict(ignored, "the validator exits for another reason, and its stake does not move to the target"), err
 }

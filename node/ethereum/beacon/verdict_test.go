@@ -38,8 +38,16 @@ func TestWhatTheBeaconChainDidWithARequest(t *testing.T) {
 	)
 	exit := &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_EXIT, Pubkey: sourceKey[:]}
 	withdraw := &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_WITHDRAWAL, Pubkey: sourceKey[:], AmountGwei: 5}
-	compound := &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_CONSOLIDATION, Pubkey: sourceKey[:], Target: sourceKey[:]}
-	move := &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_CONSOLIDATION, Pubkey: sourceKey[:], Target: targetKey[:]}
+	compound := &fsmpb.StakeOperation{
+		Kind:   fsmpb.StakeOperation_KIND_CONSOLIDATION,
+		Pubkey: sourceKey[:],
+		Target: sourceKey[:],
+	}
+	move := &fsmpb.StakeOperation{
+		Kind:   fsmpb.StakeOperation_KIND_CONSOLIDATION,
+		Pubkey: sourceKey[:],
+		Target: targetKey[:],
+	}
 	earlier := &fsmpb.PendingWithdrawals{Gwei: 5, LastEpoch: 300}
 	paying := func(index, epoch int) string {
 		return fmt.Sprintf(`{"validator_index":"%d","amount":"5","withdrawable_epoch":"%d"}`, index, epoch)
@@ -52,22 +60,48 @@ func TestWhatTheBeaconChainDidWithARequest(t *testing.T) {
 		head, passed               int64 // slots
 		want                       fsmpb.Verdict
 	}{
-		"exit":                      {op: exit, status: exiting, want: accepted},
-		"no exit":                   {op: exit, passed: 88, want: ignored},
-		"in the contract's queue":   {op: exit, want: awaited},
-		"beacon node is behind":     {op: exit, passed: 89, want: awaited},
-		"compounding":               {op: compound, prefix: 2, want: accepted},
-		"not compounding":           {op: compound, prefix: 1, passed: 80, want: ignored},
-		"withdrawal":                {op: withdraw, prefix: 2, list: paying(0, 300), want: accepted},
-		"another's withdrawal":      {op: withdraw, prefix: 2, list: paying(1, 300), passed: 80, want: ignored},
-		"only the earlier one":      {op: withdraw, prefix: 2, list: paying(0, 300), earlier: earlier, passed: 80, want: ignored},
-		"both in one epoch":         {op: withdraw, prefix: 2, list: paying(0, 300) + "," + paying(0, 300), earlier: earlier, want: accepted},
-		"the earlier one is paid":   {op: withdraw, prefix: 2, list: paying(0, 301), earlier: earlier, want: accepted},
-		"withdrawal long ago":       {op: withdraw, prefix: 2, head: 104, passed: 80, want: unknown},
-		"consolidation":             {op: move, status: exiting, list: `{"source_index":"0","target_index":"1"}`, want: accepted},
-		"into another target":       {op: move, status: exiting, list: `{"source_index":"0","target_index":"2"}`, passed: 80, want: ignored},
-		"no consolidation":          {op: move, passed: 80, want: ignored},
-		"consolidation is complete": {op: move, status: "withdrawal_done", withdrawable: "11", passed: 80, want: unknown},
+		"exit":                    {op: exit, status: exiting, want: accepted},
+		"no exit":                 {op: exit, passed: 88, want: ignored},
+		"in the contract's queue": {op: exit, want: awaited},
+		"beacon node is behind":   {op: exit, passed: 89, want: awaited},
+		"compounding":             {op: compound, prefix: 2, want: accepted},
+		"not compounding":         {op: compound, prefix: 1, passed: 80, want: ignored},
+		"withdrawal":              {op: withdraw, prefix: 2, list: paying(0, 300), want: accepted},
+		"another's withdrawal":    {op: withdraw, prefix: 2, list: paying(1, 300), passed: 80, want: ignored},
+		"only the earlier one": {
+			op:      withdraw,
+			prefix:  2,
+			list:    paying(0, 300),
+			earlier: earlier,
+			passed:  80,
+			want:    ignored,
+		},
+		"both in one epoch": {
+			op:      withdraw,
+			prefix:  2,
+			list:    paying(0, 300) + "," + paying(0, 300),
+			earlier: earlier,
+			want:    accepted,
+		},
+		"the earlier one is paid": {op: withdraw, prefix: 2, list: paying(0, 301), earlier: earlier, want: accepted},
+		"withdrawal long ago":     {op: withdraw, prefix: 2, head: 104, passed: 80, want: unknown},
+		"consolidation": {
+			op:     move,
+			status: exiting,
+			list:   `{"source_index":"0","target_index":"1"}`,
+			want:   accepted,
+		},
+		"into another target": {
+			op:     move,
+			status: exiting,
+			list:   `{"source_index":"0","target_index":"2"}`,
+			passed: 80,
+			want:   ignored,
+		},
+		"no consolidation": {op: move, passed: 80, want: ignored},
+		"consolidation is complete": {
+			op: move, status: "withdrawal_done", withdrawable: "11", passed: 80, want: unknown,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -79,7 +113,10 @@ func TestWhatTheBeaconChainDidWithARequest(t *testing.T) {
 			r.give(pathWithdrawals, "["+c.list+"]")
 			r.give(pathConsolidations, "["+c.list+"]")
 			e := r.exits()
-			request := Request{StakeChange: &fsmpb.StakeChange{Operation: c.op, Earlier: c.earlier}, Included: time.Unix(prysmGenesis+3*80, 0)}
+			request := Request{
+				StakeChange: &fsmpb.StakeChange{Operation: c.op, Earlier: c.earlier},
+				Included:    time.Unix(prysmGenesis+3*80, 0),
+			}
 			if c.passed > 0 {
 				request.Passed = time.Unix(prysmGenesis+3*c.passed, 0)
 			}
@@ -99,7 +136,11 @@ func TestFullQueuesAndTooLittleStakeAreObstacles(t *testing.T) {
 	r := newReplay(t)
 	e := r.exits()
 	obstacle := func(kind fsmpb.StakeOperation_Kind, target []byte) string {
-		text, err := e.QueueObstacle(t.Context(), &fsmpb.StakeOperation{Kind: kind, Pubkey: sourceKey[:], Target: target})
+		text, err := e.QueueObstacle(t.Context(), &fsmpb.StakeOperation{
+			Kind:   kind,
+			Pubkey: sourceKey[:],
+			Target: target,
+		})
 		require.NoError(t, err)
 		return text
 	}

@@ -65,7 +65,9 @@ func addPending(ctx context.Context, c *beaconapi.Client, validators map[uint64]
 	return queue.err
 }
 
-func (e *Exits) useQueue(ctx context.Context, c *beaconapi.Client, validators map[uint64]*Validator, use QueueUse) error {
+func (e *Exits) useQueue(
+	ctx context.Context, c *beaconapi.Client, validators map[uint64]*Validator, use QueueUse,
+) error {
 	switch {
 	case len(validators) == 0, use == SkipQueue:
 	case use == RequireQueue:

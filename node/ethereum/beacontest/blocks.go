@@ -80,7 +80,8 @@ func (n *Node) findBlock(id string) (Block, bool) {
 }
 
 func (n *Node) header(q Request, b Block) Answer {
-	return n.fromChain(q, "", fmt.Sprintf(`{"root":"%#x","canonical":true,"header":{"message":{"slot":"%d"}}}`, b.Root, b.Slot))
+	return n.fromChain(q, "", fmt.Sprintf(`{"root":"%#x","canonical":true,"header":{"message":{"slot":"%d"}}}`,
+		b.Root, b.Slot))
 }
 
 func (n *Node) block(q Request, b Block) Answer {
@@ -112,24 +113,30 @@ func (b Block) encode(payloadField, payload string) string {
 		return fmt.Sprintf(`{"attestation_1":{"attesting_indices":%s},"attestation_2":{"attesting_indices":%s}}`,
 			numbers(pair[0]), numbers(pair[1]))
 	})
-	return fmt.Sprintf(`{"message":{"slot":"%d","proposer_index":"%d","parent_root":"%#x","body":{"proposer_slashings":%s,`+
+	return fmt.Sprintf(`{"message":{"slot":"%d",`+
+		`"proposer_index":"%d","parent_root":"%#x","body":{"proposer_slashings":%s,`+
 		`"attester_slashings":%s,"attestations":%s,"sync_aggregate":{"sync_committee_bits":"0x%02x"},%q:%s}}}`,
-		b.Slot, b.Proposer, b.Parent, proposers, attesters, listOf(b.Attestations, Attestation.encode), b.SyncBits, payloadField, payload)
+		b.Slot, b.Proposer, b.Parent, proposers, attesters,
+		listOf(b.Attestations, Attestation.encode), b.SyncBits, payloadField, payload)
 }
 
 func (a Attestation) encode() string {
 	return fmt.Sprintf(`{"aggregation_bits":"%#x","committee_bits":"%#x",`+
-		`"data":{"slot":"%d","index":"0","beacon_block_root":"%#x","target":{"root":"%#x"}}}`, a.Members, a.Committees, a.Slot, a.Head, a.Target)
+		`"data":{"slot":"%d","index":"0","beacon_block_root":"%#x","target":{"root":"%#x"}}}`,
+		a.Members, a.Committees, a.Slot, a.Head, a.Target)
 }
 
 func (p Payload) encode() string {
-	return fmt.Sprintf(`{"block_number":"%d","block_hash":"%#x","fee_recipient":"%#x"}`, p.Number, p.Hash, p.FeeRecipient)
+	return fmt.Sprintf(`{"block_number":"%d","block_hash":"%#x","fee_recipient":"%#x"}`,
+		p.Number, p.Hash, p.FeeRecipient)
 }
 
 func (b *Bid) encode(p Payload) string {
 	if b.Builder == SelfBuilt {
 		p.FeeRecipient = [20]byte{} // Lighthouse writes no address into its own bid.
 	}
-	return fmt.Sprintf(`{"message":{"parent_block_hash":"%#x","block_hash":"%#x","fee_recipient":"%#x","builder_index":"%d",`+
-		`"value":"%d","execution_payment":"%d"}}`, b.ParentHash, p.Hash, p.FeeRecipient, b.Builder, b.Gwei, b.PromisedGwei)
+	return fmt.Sprintf(`{"message":{"parent_block_hash":"%#x",`+
+		`"block_hash":"%#x","fee_recipient":"%#x","builder_index":"%d",`+
+		`"value":"%d","execution_payment":"%d"}}`,
+		b.ParentHash, p.Hash, p.FeeRecipient, b.Builder, b.Gwei, b.PromisedGwei)
 }

@@ -63,7 +63,11 @@ type Answer struct {
 func New(tb testing.TB, network validator.Network) *Node {
 	tb.Helper()
 	return &Node{tb: tb, State: State{
-		Network: network, SlotsPerEpoch: 32, Fork: "fulu", Spec: map[string]any{}, Validators: map[validator.PublicKey]*Validator{},
+		Network:       network,
+		SlotsPerEpoch: 32,
+		Fork:          "fulu",
+		Spec:          map[string]any{},
+		Validators:    map[validator.PublicKey]*Validator{},
 	}}
 }
 
@@ -98,7 +102,8 @@ func (n *Node) Take(suffix string) []Request {
 // Prepare creates the answer to a GET request in advance, so that a benchmark does not measure
 // that. It replaces Intercept.
 func (n *Node) Prepare(uri string) {
-	op, q, err := parseRequest(n.tb.Context(), httptest.NewRequestWithContext(n.tb.Context(), http.MethodGet, uri, nil), "")
+	op, q, err := parseRequest(n.tb.Context(),
+		httptest.NewRequestWithContext(n.tb.Context(), http.MethodGet, uri, nil), "")
 	require.NoError(n.tb, err)
 	n.Set(func(n *Node) { n.Intercept = Reply(uri, n.answer(op, q)) })
 }
@@ -109,7 +114,12 @@ func (n *Node) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &http.Response{StatusCode: a.Status, Header: a.Header, Body: io.NopCloser(strings.NewReader(a.Body)), Request: r}, nil
+	return &http.Response{
+		StatusCode: a.Status,
+		Header:     a.Header,
+		Body:       io.NopCloser(strings.NewReader(a.Body)),
+		Request:    r,
+	}, nil
 }
 
 // ServeHTTP implements http.Handler.

@@ -51,7 +51,8 @@ func (n *Node) syncStatus(Request) Answer {
 }
 
 func (n *Node) depositContract(Request) Answer {
-	return answerf(`{"data":{"chain_id":"%d","address":%q}}`, n.Network.ChainID, validator.FormatAddress(n.Network.DepositContract))
+	return answerf(`{"data":{"chain_id":"%d","address":%q}}`,
+		n.Network.ChainID, validator.FormatAddress(n.Network.DepositContract))
 }
 
 func (n *Node) genesis(Request) Answer {
@@ -70,7 +71,8 @@ func (n *Node) configuration(Request) Answer {
 func (n *Node) checkpoints(q Request) Answer {
 	finalized := checkpoint(n.FinalizedEpoch, Root{1})
 	justified := checkpoint(n.FinalizedEpoch+1, Root{2})
-	return n.fromChain(q, "", fmt.Sprintf(`{"previous_justified":%s,"current_justified":%s,"finalized":%s}`, finalized, justified, finalized))
+	return n.fromChain(q, "", fmt.Sprintf(`{"previous_justified":%s,"current_justified":%s,"finalized":%s}`,
+		finalized, justified, finalized))
 }
 
 func (n *Node) validators(q Request) Answer {
@@ -150,7 +152,8 @@ func (n *Node) liveness(q Request) Answer {
 		return notFound
 	}
 	var indexes []string
-	assert.NoError(n.tb, json.Unmarshal([]byte(q.Body), &indexes)) //nolint:testifylint // an HTTP handler must not call FailNow
+	//nolint:testifylint // an HTTP handler must not call FailNow
+	assert.NoError(n.tb, json.Unmarshal([]byte(q.Body), &indexes))
 	return answerf(`{"data":%s}`, listOf(indexes, func(index string) string {
 		return fmt.Sprintf(`{"index":%q,"is_live":%t}`, index, n.IsLive(parseNumber(index)))
 	}))
@@ -170,7 +173,8 @@ func (n *Node) fromChain(q Request, fork, data string) Answer {
 		version = `"version":"` + fork + `",`
 	}
 	finalized := q.isForFinalized() && !n.NeverFinal
-	return answerf(`{%s"execution_optimistic":%t,"finalized":%t,"data":%s}`, version, n.OptimisticAnswers, finalized, data)
+	return answerf(`{%s"execution_optimistic":%t,"finalized":%t,"data":%s}`,
+		version, n.OptimisticAnswers, finalized, data)
 }
 
 func (q Request) isForFinalized() bool { return strings.Contains(q.Path, "/finalized") }

@@ -61,7 +61,13 @@ type Validator struct {
 // NewValidator returns a validator with 32 ETH, and with the same status in both states.
 func NewValidator(index int, status string) *Validator {
 	slashed := strings.HasSuffix(status, "_slashed")
-	return &Validator{Index: index, Status: status, FinalStatus: status, Slashed: slashed, EffectiveGwei: validator.ActivationGwei}
+	return &Validator{
+		Index:         index,
+		Status:        status,
+		FinalStatus:   status,
+		Slashed:       slashed,
+		EffectiveGwei: validator.ActivationGwei,
+	}
 }
 
 // Stake adds a [NewValidator] with the next index. Do not call it within [Node.Set].
@@ -84,8 +90,11 @@ func (v *Validator) encode(key validator.PublicKey, status string) string {
 		exit = 90
 		withdrawable = 95
 	}
-	return fmt.Sprintf(`{"index":"%d","balance":"32000000001","status":%q,"validator":{"pubkey":"%s","withdrawal_credentials":"%s",`+
-		`"effective_balance":"%d","slashed":%t,"activation_eligibility_epoch":"1","activation_epoch":"2","exit_epoch":"%d",`+
+	return fmt.Sprintf(`{"index":"%d","balance":"32000000001",`+
+		`"status":%q,"validator":{"pubkey":"%s","withdrawal_credentials":"%s",`+
+		`"effective_balance":"%d",`+
+		`"slashed":%t,"activation_eligibility_epoch":"1","activation_epoch":"2","exit_epoch":"%d",`+
 		`"withdrawable_epoch":"%d"}}`,
-		v.Index, status, key, v.Credentials, v.EffectiveGwei, v.Slashed && status != "active_ongoing", exit, withdrawable)
+		v.Index, status, key, v.Credentials, v.EffectiveGwei,
+		v.Slashed && status != "active_ongoing", exit, withdrawable)
 }

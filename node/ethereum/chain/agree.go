@@ -37,7 +37,8 @@ func (s *Clients) disagreement() *waiting.Reason {
 			}
 		}
 		if len(values) > 1 {
-			return waiting.For(waiting.ClientsDisagree, "execution clients disagree on the %s: %s: remove the wrong one from --execution-rpc",
+			return waiting.For(waiting.ClientsDisagree,
+				"execution clients disagree on the %s: %s: remove the wrong one from --execution-rpc",
 				what.name, strings.Join(answers, ", "))
 		}
 	}
@@ -58,14 +59,16 @@ func (s *Clients) AgreeOnFinal(ctx context.Context, status Status) error {
 		return err
 	}
 	if ours == nil {
-		return waiting.For(waiting.ChainUnreachable, "execution client %s has no block %d, which it calls finalized", used.URL, status.Final)
+		return waiting.For(waiting.ChainUnreachable,
+			"execution client %s has no block %d, which it calls finalized", used.URL, status.Final)
 	}
 	theirs := make([]*Block, len(others))
 	s.askEach(ctx, others, func(i int) []rpc.BatchElem { return []rpc.BatchElem{GetBlock(status.Final, &theirs[i])} })
 	for i, b := range theirs {
 		if b != nil && b.Hash != ours.Hash {
-			return waiting.For(waiting.ClientsDisagree, "execution clients disagree on finalized block %d: %s has %s, %s has %s: "+
-				"remove the wrong one from --execution-rpc; until then no deposit becomes final or lost",
+			return waiting.For(waiting.ClientsDisagree, "execution clients disagree on finalized "+
+				"block %d: %s has %s, %s has %s: remove the wrong one from --execution-rpc; "+
+				"until then no deposit becomes final or lost",
 				status.Final, used.URL, ours.Hash, others[i].client.URL, b.Hash)
 		}
 	}
@@ -75,7 +78,9 @@ func (s *Clients) AgreeOnFinal(ctx context.Context, status Status) error {
 // FindReceipt asks every client except the one in use for the receipts of the transactions. It
 // returns the URL of a client that has a receipt for which matches returns true, or "" if there is
 // no such client.
-func (s *Clients) FindReceipt(ctx context.Context, transactions []common.Hash, matches func(*Receipt) bool) (url string) {
+func (s *Clients) FindReceipt(
+	ctx context.Context, transactions []common.Hash, matches func(*Receipt) bool,
+) (url string) {
 	others := s.others()
 	receipts := make([][]*Receipt, len(others))
 	s.askEach(ctx, others, func(i int) []rpc.BatchElem {

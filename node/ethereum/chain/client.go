@@ -45,7 +45,11 @@ func NewClient(services *outside.Services, address string) (*Client, error) {
 	if err != nil {
 		return nil, waiting.For(waiting.ChainUnreachable, "invalid --execution-rpc: %v", err)
 	}
-	return &Client{rpc: &jsonrpc.Client{Service: s, Timeout: batchTimeout, MaxResponse: maxResponse}, URL: s.Name, Host: s.Host}, nil
+	return &Client{
+		rpc:  &jsonrpc.Client{Service: s, Timeout: batchTimeout, MaxResponse: maxResponse},
+		URL:  s.Name,
+		Host: s.Host,
+	}, nil
 }
 
 // Batch sends JSON-RPC calls in batches, and stores each result or error in its element of calls.
@@ -53,7 +57,8 @@ func NewClient(services *outside.Services, address string) (*Client, error) {
 // [waiting.Reason].
 func (c *Client) Batch(ctx context.Context, calls []rpc.BatchElem) error {
 	if err := c.rpc.Batch(ctx, calls); err != nil {
-		return waiting.For(waiting.ChainUnreachable, "request to execution client %s failed: %s", c.URL, withAdvice(err))
+		return waiting.For(waiting.ChainUnreachable, "request to execution client %s failed: %s",
+			c.URL, withAdvice(err))
 	}
 	return nil
 }
@@ -74,7 +79,8 @@ func (c *Client) All(ctx context.Context, calls ...rpc.BatchElem) error {
 }
 
 func (c *Client) callFailed(call rpc.BatchElem) *waiting.Reason {
-	return waiting.For(waiting.ChainUnreachable, "execution client %s answered %s with an error: %v", c.URL, call.Method, call.Error)
+	return waiting.For(waiting.ChainUnreachable, "execution client %s answered %s with an error: %v",
+		c.URL, call.Method, call.Error)
 }
 
 // Block has the fields of a block header that are needed here. The hash is taken from the client's

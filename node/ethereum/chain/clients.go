@@ -52,7 +52,9 @@ type endpoint struct {
 // NewClients prepares all clients without connecting. Messages identify a client only by scheme and
 // host, because the rest of its URL is secret. So if several clients share a host, a number is
 // appended to tell them apart.
-func NewClients(services *outside.Services, urls []string, log *slog.Logger, now func() time.Time, m *Metrics) (*Clients, error) {
+func NewClients(
+	services *outside.Services, urls []string, log *slog.Logger, now func() time.Time, m *Metrics,
+) (*Clients, error) {
 	s := &Clients{log: log, metrics: m, now: now}
 	hosts := make(map[string]int)
 	for _, address := range urls {

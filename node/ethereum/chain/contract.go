@@ -81,7 +81,8 @@ func ParseDepositEvent(log *types.Log, contract common.Address) (DepositEvent, e
 	}
 	packed, err := types.DepositLogToRequest(log.Data)
 	if err != nil {
-		return DepositEvent{}, fmt.Errorf("log %d of transaction %s: %w: %w", log.Index, log.TxHash, errNoDepositEvent, err)
+		return DepositEvent{}, fmt.Errorf("log %d of transaction %s: %w: %w",
+			log.Index, log.TxHash, errNoDepositEvent, err)
 	}
 	// The layout in bytes is: public key 48 ‖ credentials 32 ‖ amount 8 ‖ signature 96 ‖ index 8.
 	return DepositEvent{
@@ -102,7 +103,9 @@ func CountDeposits(contract common.Address, at any, result *hexutil.Bytes) rpc.B
 		at = hexutil.Uint64(n)
 	}
 	return rpc.BatchElem{
-		Method: "eth_call", Args: []any{map[string]any{"to": contract, "input": hexutil.Bytes(countInput)}, at}, Result: result,
+		Method: "eth_call",
+		Args:   []any{map[string]any{"to": contract, "input": hexutil.Bytes(countInput)}, at},
+		Result: result,
 	}
 }
 
@@ -135,11 +138,13 @@ func (c *Client) CheckContract(ctx context.Context, network validator.Network) e
 		return c.callFailed(calls[0])
 	}
 	if len(code) == 0 {
-		return waiting.For(waiting.ContractMissing, "no contract at %s on chain %d: correct --network or --deposit-contract",
+		return waiting.For(waiting.ContractMissing,
+			"no contract at %s on chain %d: correct --network or --deposit-contract",
 			contract, network.ChainID)
 	}
 	if _, ok := DepositCount(output); !ok || calls[1].Error != nil {
-		return waiting.For(waiting.ContractMissing, "the contract at %s on chain %d is not the deposit contract: correct --deposit-contract",
+		return waiting.For(waiting.ContractMissing,
+			"the contract at %s on chain %d is not the deposit contract: correct --deposit-contract",
 			contract, network.ChainID)
 	}
 	return nil

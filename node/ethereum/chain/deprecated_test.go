@@ -35,6 +35,7 @@ func TestDeprecatedDialAndCloseLeaveOtherClientsWorking(t *testing.T) {
 func TestDeprecatedWithoutURLRemovesCredentials(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, io.EOF, chain.WithoutURL(&url.Error{Op: "Post", URL: "https://node.example/secret", Err: io.EOF}))
-	require.EqualError(t, chain.WithoutURL(rpc.HTTPError{Status: "403 Forbidden", Body: []byte("secret")}), "HTTP status 403 Forbidden")
+	require.EqualError(t, chain.WithoutURL(rpc.HTTPError{Status: "403 Forbidden", Body: []byte("secret")}),
+		"HTTP status 403 Forbidden")
 	require.Equal(t, io.EOF, chain.WithoutURL(io.EOF))
 }

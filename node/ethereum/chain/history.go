@@ -49,7 +49,9 @@ type HistoryChecker struct {
 //   - It contains the blocks that the replicated state records as final.
 //   - For each deposit that is signed but not final, it reaches the block that was final at the
 //     time of signing.
-func (m *HistoryChecker) Check(ctx context.Context, c *Client, network validator.Network, view *fsm.View, s Status) (History, error) {
+func (m *HistoryChecker) Check(
+	ctx context.Context, c *Client, network validator.Network, view *fsm.View, s Status,
+) (History, error) {
 	h := History{}
 	chainID := network.ChainID
 	if err := checkGenesis(c.URL, network, view, s.Genesis); err != nil {
@@ -70,7 +72,9 @@ func (m *HistoryChecker) Check(ctx context.Context, c *Client, network validator
 }
 
 // checkFinalized verifies that the chain contains the blocks, and returns the newest one.
-func (c *Client) checkFinalized(ctx context.Context, chainID uint64, blocks []finalizedBlock, s Status) (newest uint64, err error) {
+func (c *Client) checkFinalized(
+	ctx context.Context, chainID uint64, blocks []finalizedBlock, s Status,
+) (newest uint64, err error) {
 	_, public := publicGenesis[chainID]
 	calls := make([]rpc.BatchElem, len(blocks))
 	for i := range blocks {
@@ -92,8 +96,9 @@ func (c *Client) checkFinalized(ctx context.Context, chainID uint64, blocks []fi
 		case b.onChain == nil:
 			return 0, c.MissingBlock(b.number)
 		case b.onChain.Hash != b.hash:
-			return 0, waiting.For(waiting.ChainReset, "the chain of execution client %s does not contain %s: the chain was reset, "+
-				"or it is another one; no deposit is signed, sent or treated as lost until --execution-rpc leads to the original chain", c.URL, text)
+			return 0, waiting.For(waiting.ChainReset, "the chain of execution client %s does not "+
+				"contain %s: the chain was reset, or it is another one; no deposit is signed, "+
+				"sent or treated as lost until --execution-rpc leads to the original chain", c.URL, text)
 		}
 		newest = max(newest, b.number)
 	}
@@ -115,7 +120,8 @@ func checkGenesis(url string, network validator.Network, view *fsm.View, genesis
 	got := genesis.Hash
 	if want, public := publicGenesis[network.ChainID]; public && got != want {
 		return waiting.For(waiting.ForeignGenesis,
-			"execution client %s has genesis block %s, expected %s for network %s: correct --execution-rpc or --network",
+			"execution client %s has genesis block %s, expected %s for network %s: "+
+				"correct --execution-rpc or --network",
 			url, got, want, network.Name)
 	}
 	for account := range view.Accounts() {
@@ -133,15 +139,17 @@ func checkGenesis(url string, network validator.Network, view *fsm.View, genesis
 // MissingFinalBlock builds the error for an execution client whose head is below a block that was
 // already finalized.
 func MissingFinalBlock(url string, s Status, block string) *waiting.Reason {
-	return waiting.For(waiting.ChainReset, "the chain of execution client %s ends at block %d, before %s: the client is behind, "+
-		"or the chain was reset; until this ends, no deposit is signed, sent or treated as lost",
+	return waiting.For(waiting.ChainReset, "the chain of execution client %s ends at block %d, "+
+		"before %s: the client is behind, or the chain was reset; "+
+		"until this ends, no deposit is signed, sent or treated as lost",
 		url, uint64(s.Head.Number), block)
 }
 
 // MissingBlock returns the error for an execution client that does not return a block, although its
 // head has reached that block's number.
 func (c *Client) MissingBlock(number uint64) *waiting.Reason {
-	return waiting.For(waiting.ChainUnreachable, "execution client %s does not return block %d, although its chain is long enough",
+	return waiting.For(waiting.ChainUnreachable,
+		"execution client %s does not return block %d, although its chain is long enough",
 		c.URL, number)
 }
 
@@ -166,7 +174,11 @@ func (m *HistoryChecker) finalizedBlocks(chainID uint64, view *fsm.View, s Statu
 	var blocks []finalizedBlock
 	b := view.Meta().GetFinalBlock()
 	if b.GetChainId() == chainID && bytes.Equal(b.GetGenesisHash(), s.Genesis.Hash[:]) {
-		blocks = append(blocks, finalizedBlock{number: b.GetNumber(), hash: common.Hash(b.GetHash()), reason: "which was final"})
+		blocks = append(blocks, finalizedBlock{
+			number: b.GetNumber(),
+			hash:   common.Hash(b.GetHash()),
+			reason: "which was final",
+		})
 	}
 	if d := m.newestFinal(view, chainID); d != nil {
 		blocks = append(blocks, finalizedBlock{
@@ -199,7 +211,8 @@ func (m *HistoryChecker) newestFinal(view *fsm.View, chainID uint64) *fsmpb.Depo
 func OpenDeposits(view *fsm.View) iter.Seq[*fsmpb.Deposit] {
 	return func(yield func(*fsmpb.Deposit) bool) {
 		for _, state := range []fsmpb.DepositState{
-			fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT, fsmpb.DepositState_DEPOSIT_STATE_MINED,
+			fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT,
+			fsmpb.DepositState_DEPOSIT_STATE_MINED,
 		} {
 			for deposit := range view.DepositsIn(state) {
 				if !yield(deposit) {

@@ -19,9 +19,10 @@ func NewMetrics() Metrics {
 		return prometheus.NewGaugeVec(prometheus.GaugeOpts{Namespace: "keysteward", Name: name, Help: help}, labels)
 	}
 	return Metrics{
-		Up:     byLabel("execution_client_up", "1 if the execution client responds and is on the configured chain."),
-		Usable: byLabel("execution_client_well", "1 if the client is usable, 0 if skipped; only with several clients.", "client"),
-		Used:   byLabel("execution_client_used", "1 for the execution client in use.", "client"),
+		Up: byLabel("execution_client_up", "1 if the execution client responds and is on the configured chain."),
+		Usable: byLabel("execution_client_well",
+			"1 if the client is usable, 0 if skipped; only with several clients.", "client"),
+		Used: byLabel("execution_client_used", "1 for the execution client in use.", "client"),
 	}
 }
 

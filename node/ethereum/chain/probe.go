@@ -41,7 +41,11 @@ func (e *endpoint) updateStatus(ctx context.Context, contract [20]byte, now time
 	}
 	stale := e.facts == nil || now.Sub(e.facts.read) >= codeMaxAge || e.problem != ""
 	if stale {
-		calls = append(calls, rpc.BatchElem{Method: "eth_getCode", Args: []any{common.Address(contract), "latest"}, Result: &code})
+		calls = append(calls, rpc.BatchElem{
+			Method: "eth_getCode",
+			Args:   []any{common.Address(contract), "latest"},
+			Result: &code,
+		})
 	}
 	calls = append(calls, rpc.BatchElem{Method: "eth_syncing", Result: &syncing})
 	if err := e.client.rpc.Batch(ctx, calls); err != nil {

@@ -48,7 +48,8 @@ func (c *Client) ReadStatus(
 		}
 	}
 	if s.Genesis == nil || s.Head == nil {
-		return s, waiting.For(waiting.ChainUnreachable, "execution client %s has no blocks: wait until it has synced", c.URL)
+		return s, waiting.For(waiting.ChainUnreachable,
+			"execution client %s has no blocks: wait until it has synced", c.URL)
 	}
 	if id := chainID.ToInt(); !id.IsUint64() || id.Uint64() != network.ChainID {
 		return s, waiting.For(waiting.WrongChainID,

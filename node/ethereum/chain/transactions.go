@@ -36,7 +36,9 @@ type Transaction struct {
 
 // Transactions returns the transactions of a block, from the first execution client that has the
 // block.
-func Transactions(ctx context.Context, services *outside.Services, urls []string, blockHash [32]byte) ([]Transaction, error) {
+func Transactions(
+	ctx context.Context, services *outside.Services, urls []string, blockHash [32]byte,
+) ([]Transaction, error) {
 	var failures []error
 	for _, url := range urls {
 		client, err := NewClient(services, url)
@@ -55,7 +57,9 @@ func Transactions(ctx context.Context, services *outside.Services, urls []string
 // LastTransaction returns the last transaction of a block.
 //
 // Deprecated: Use [Transactions], because a builder can also pay earlier in the block.
-func LastTransaction(ctx context.Context, services *outside.Services, urls []string, blockHash [32]byte) (Transaction, error) {
+func LastTransaction(
+	ctx context.Context, services *outside.Services, urls []string, blockHash [32]byte,
+) (Transaction, error) {
 	list, err := Transactions(ctx, services, urls, blockHash)
 	if len(list) == 0 {
 		return Transaction{}, err
@@ -84,7 +88,11 @@ func (c *Client) transactions(ctx context.Context, hash common.Hash) ([]Transact
 	}
 	list := make([]Transaction, len(block.Transactions))
 	for i, tx := range block.Transactions {
-		list[i] = Transaction{From: tx.From, ToContract: tx.To == nil || len(tx.Input) > 0, Empty: tx.Value.ToInt().Sign() == 0}
+		list[i] = Transaction{
+			From:       tx.From,
+			ToContract: tx.To == nil || len(tx.Input) > 0,
+			Empty:      tx.Value.ToInt().Sign() == 0,
+		}
 		list[i].Input = string(tx.Input)
 		if tx.To == nil { // The transaction creates a contract.
 			continue

@@ -90,7 +90,10 @@ func Ether(n int64) *big.Int { return new(big.Int).Mul(big.NewInt(n), big.NewInt
 // Network returns the chain's custom network.
 func (c *Chain) Network() validator.Network {
 	return validator.Network{
-		Name: "test", ChainID: SimulatedChainID, ForkVersion: [4]byte{0x10, 0, 0, 0x39}, DepositContract: ContractAddress,
+		Name:            "test",
+		ChainID:         SimulatedChainID,
+		ForkVersion:     [4]byte{0x10, 0, 0, 0x39},
+		DepositContract: ContractAddress,
 	}
 }
 
@@ -114,7 +117,8 @@ func (c *Chain) Events() []validator.DepositData {
 func (c *Chain) Count() uint64 {
 	c.t.Helper()
 	getDepositCount := []byte{0x62, 0x1f, 0xd1, 0x30}
-	output, err := c.Client.CallContract(c.t.Context(), goethereum.CallMsg{To: &ContractAddress, Data: getDepositCount}, nil)
+	output, err := c.Client.CallContract(c.t.Context(),
+		goethereum.CallMsg{To: &ContractAddress, Data: getDepositCount}, nil)
 	require.NoError(c.t, err)
 	count, ok := chain.DepositCount(output)
 	require.True(c.t, ok, "the contract answers %x", output)
@@ -166,7 +170,8 @@ func (c *Chain) History(deposits int) {
 		require.NoError(c.t, err)
 		key, err := seed.SigningKey(uint64(i))
 		require.NoError(c.t, err)
-		data, err := validator.NewDepositData(key, validator.AddressCredentials([20]byte{1}), validator.MinDepositGwei, c.Network().ForkVersion)
+		data, err := validator.NewDepositData(key, validator.AddressCredentials([20]byte{1}),
+			validator.MinDepositGwei, c.Network().ForkVersion)
 		require.NoError(c.t, err)
 		input, wei, err := chain.DepositCall(data)
 		require.NoError(c.t, err)

@@ -128,7 +128,9 @@ func (f *Front) forward(ctx context.Context, backend *Backend, body []byte) (jso
 	return json.Marshal(results)
 }
 
-func (c Call) rewrite(response map[string]json.RawMessage, pruned uint64, change func(Call, json.RawMessage) json.RawMessage) {
+func (c Call) rewrite(
+	response map[string]json.RawMessage, pruned uint64, change func(Call, json.RawMessage) json.RawMessage,
+) {
 	if c.isBefore(pruned) {
 		delete(response, "result")
 		response["error"] = json.RawMessage(prunedError)

@@ -51,6 +51,9 @@ func newGenesis(fork Fork) *core.Genesis {
 		config.AmsterdamTime = new(uint64)
 	}
 	return &core.Genesis{
-		Config: &config, GasLimit: ethconfig.Defaults.Miner.GasCeil, BaseFee: big.NewInt(params.GWei), Alloc: maps.Clone(genesisAccounts()),
+		Config:   &config,
+		GasLimit: ethconfig.Defaults.Miner.GasCeil,
+		BaseFee:  big.NewInt(params.GWei),
+		Alloc:    maps.Clone(genesisAccounts()),
 	}
 }

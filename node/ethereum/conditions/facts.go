@@ -62,7 +62,13 @@ type Facts struct {
 // Recorded returns the facts that the cluster's state has about a key.
 func Recorded(view *fsm.View, k *fsmpb.Key) Facts {
 	status := k.GetValidatorStatus()
-	return Facts{View: view, Key: k, Open: view.OpenStakeChangeOf(k.GetPubkey()), Phase: PhaseOf(status), Status: status}
+	return Facts{
+		View:   view,
+		Key:    k,
+		Open:   view.OpenStakeChangeOf(k.GetPubkey()),
+		Phase:  PhaseOf(status),
+		Status: status,
+	}
 }
 
 // reportFunc receives a condition with a detail for its sentence. It can receive one condition with
@@ -105,7 +111,8 @@ func (f Facts) listPending(has reportFunc) {
 	}
 	switch {
 	case f.PendingGwei > 0:
-		has(withdrawing, fmt.Sprintf("of %d gwei is pending: wait until it is paid, in epoch %d or later", f.PendingGwei, f.LastPendingEpoch))
+		has(withdrawing, fmt.Sprintf("of %d gwei is pending: wait until it is paid, in epoch %d or later",
+			f.PendingGwei, f.LastPendingEpoch))
 	case f.Open.GetOperation().GetKind() == fsmpb.StakeOperation_KIND_WITHDRAWAL:
 		has(withdrawing, f.Open.GetId()+" is pending: wait until it is paid")
 	}

@@ -41,7 +41,12 @@ func Check(op Operation, keys ...Facts) (findings []Finding) {
 	}
 	for c, t := range tallies {
 		if len(t.keys) > 0 {
-			findings = append(findings, Finding{Code: sentences[c].code, Decision: table[c][op], Text: t.text(sentences[c], op), Keys: t.keys})
+			findings = append(findings, Finding{
+				Code:     sentences[c].code,
+				Decision: table[c][op],
+				Text:     t.text(sentences[c], op),
+				Keys:     t.keys,
+			})
 		}
 	}
 	return findings

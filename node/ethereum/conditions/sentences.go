@@ -17,7 +17,8 @@ const (
 	noMoreStake  = "it gets no more stake, so choose a key that is in use"
 	keepsStake   = "retiring does not exit it, and it loses stake while it is active and nothing signs for it"
 	replacesKeys = "lower the pod's --keys afterwards, or its next request gets other keys, which can cost new deposits"
-	pauseOfCopy  = "a pause cannot stop exported keys, so start no validator client before you know that its cause has ended"
+	pauseOfCopy  = "a pause cannot stop exported keys, " +
+		"so start no validator client before you know that its cause has ended"
 )
 
 var sentences = [conditionCount]sentence{
@@ -55,7 +56,8 @@ var sentences = [conditionCount]sentence{
 	withdrawing:   {code: "withdrawing", text: "a partial withdrawal {}"},
 	active:        {code: "has-duties", text: "the validator still has duties", advice: keepsStake},
 	exitSubmitted: {
-		code: "exit-submitted", text: "an exit of the validator is submitted, and the cluster keeps sending it until the chain shows it",
+		code:   "exit-submitted",
+		text:   "an exit of the validator is submitted, and the cluster keeps sending it until the chain shows it",
 		advice: "nothing can stop that exit, and it withdraws the whole stake",
 	},
 	incoming: {
@@ -66,7 +68,8 @@ var sentences = [conditionCount]sentence{
 		},
 	},
 	incomingUnknown: {
-		code: "incoming-not-checked", text: "the beacon chain's queues of deposits and consolidations were not checked completely ({})",
+		code:   "incoming-not-checked",
+		text:   "the beacon chain's queues of deposits and consolidations were not checked completely ({})",
 		advice: "incoming stake may not be counted",
 	},
 	withdrawalsUnknown: {
@@ -84,7 +87,8 @@ var sentences = [conditionCount]sentence{
 	},
 	imported: {
 		code: Imported, text: "the key was imported",
-		advice: "the mnemonic cannot restore its secret, and without another keystore its validator can neither attest nor exit",
+		advice: "the mnemonic cannot restore its secret, " +
+			"and without another keystore its validator can neither attest nor exit",
 	},
 	inKeystore: {
 		code: "keystore-in-pod", text: "pod {} has the keystore, and signs with it until it is stopped",
@@ -94,13 +98,16 @@ var sentences = [conditionCount]sentence{
 	shared:     {code: "shared", text: "the pods of shared pool {} lose the key"},
 	quarantined: {
 		code: "quarantined", text: "the key is quarantined and may still be in use", advice: "do not run it elsewhere",
-		adviceFor: map[Operation]string{Export: "the export is refused unless its last user is known to have stopped, and the wait has ended"},
+		adviceFor: map[Operation]string{
+			Export: "the export is refused unless its last user is known to have stopped, and the wait has ended",
+		},
 	},
 	runsElsewhere: {
 		code: "runs-elsewhere", text: "the cluster does not use the key, because it signs elsewhere",
 		advice: "stop the other validator client first, because a slashing costs in proportion to the balance",
 		adviceFor: map[Operation]string{
-			Export: pauseOfCopy, Retire: "retiring does not stop the other validator client, so exit the validator if the key has leaked",
+			Export: pauseOfCopy,
+			Retire: "retiring does not stop the other validator client, so exit the validator if the key has leaked",
 		},
 	},
 	inFormerPod: {
@@ -118,20 +125,26 @@ var sentences = [conditionCount]sentence{
 	},
 	podFollows: {
 		code: "pod-changes-pool", text: "pod {} moves to pool {pool} with its keys, but its manifest does not",
-		advice: "if it is replaced with the former pool, the cluster can PAY NEW DEPOSITS for it, and the moved validators have no pod. " +
-			"Right after the move, and not before, set --pool {pool} (KEYSTEWARD_POOL) in the manifest, with the same pod names and --keys, " +
-			"and credentials that allow this pool. If the manifest has other pods, all their keys must have moved first; " +
+		advice: "if it is replaced with the former pool, " +
+			"the cluster can PAY NEW DEPOSITS for it, and the moved validators have no pod. " +
+			"Right after the move, and not before, set --pool {pool} (KEYSTEWARD_POOL) in the " +
+			"manifest, with the same pod names and --keys, and credentials that allow this pool. " +
+			"If the manifest has other pods, all their keys must have moved first; " +
 			"if they are to stay, keep the manifest, and cancel the move or move the keys back",
 	},
 	podFollowsIntoShared: {
-		code: "pod-enters-shared-pool", text: "pod {} keeps its keys in the shared pool {pool} only until it is replaced",
-		advice: "if it is replaced with the former pool, the cluster can PAY NEW DEPOSITS for it. Right after the move, make sure that " +
-			"pool {pool} has pods of its own, then stop this pod permanently and run keysteward release for it",
+		code: "pod-enters-shared-pool",
+		text: "pod {} keeps its keys in the shared pool {pool} only until it is replaced",
+		advice: "if it is replaced with the former pool, the cluster can PAY NEW DEPOSITS " +
+			"for it. Right after the move, make sure that pool {pool} has pods of its own, " +
+			"then stop this pod permanently and run keysteward release for it",
 	},
 	podLoses: {
-		code: "pod-loses-key", text: "pod {} loses the key, whose validator misses duties until a pod of pool {pool} has it",
-		advice: "at the pod's next start the cluster can PAY NEW DEPOSITS to replace it. Right after the move, and not before, " +
-			"lower the pod's --keys by the number that it loses, or stop the pod permanently if it loses all",
+		code: "pod-loses-key",
+		text: "pod {} loses the key, whose validator misses duties until a pod of pool {pool} has it",
+		advice: "at the pod's next start the cluster can PAY NEW DEPOSITS to replace it. " +
+			"Right after the move, and not before, lower the " +
+			"pod's --keys by the number that it loses, or stop the pod permanently if it loses all",
 	},
 	leavesPause: {
 		code: "leaves-pause", text: "the pause of {} no longer covers the key",

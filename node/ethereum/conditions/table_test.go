@@ -29,7 +29,11 @@ func TestManyKeysShareOneFinding(t *testing.T) {
 	t.Parallel()
 	view := fsm.New().View()
 	retiredFor := func(reason string) Facts {
-		return Facts{View: view, Key: &fsmpb.Key{State: fsmpb.KeyState_KEY_STATE_RETIRED, RetiredReason: reason}, IncomingGwei: 1.5e9}
+		return Facts{
+			View:         view,
+			Key:          &fsmpb.Key{State: fsmpb.KeyState_KEY_STATE_RETIRED, RetiredReason: reason},
+			IncomingGwei: 1.5e9,
+		}
 	}
 	keys := []Facts{retiredFor("{pool} %s"), retiredFor("exited"), retiredFor("exited")}
 	require.Equal(t, "the key is retired (exited (2 keys), {pool} %s (1 key))", Check(Export, keys...)[0].Text)

@@ -71,7 +71,9 @@ func (x *Index) readBeaconState(ctx context.Context, c *chain.Client, minBlock u
 		return nil, err
 	}
 	s := &beaconState{
-		block: block, pending: make(map[validator.PublicKey][]validator.DepositData), answers: make(map[validator.PublicKey]validatorLookup),
+		block:   block,
+		pending: make(map[validator.PublicKey][]validator.DepositData),
+		answers: make(map[validator.PublicKey]validatorLookup),
 	}
 	err = x.cfg.Beacon.Pending(ctx, func(d validator.DepositData) {
 		s.pending[d.PublicKey] = append(s.pending[d.PublicKey], d)
@@ -110,13 +112,15 @@ func (x *Index) beaconBlock(ctx context.Context, c *chain.Client, minBlock uint6
 		return nil, err
 	}
 	if block == nil || block.Hash != hash {
-		return nil, waiting.For(waiting.BeaconDisagrees, "the chain of execution client %s does not contain block %s, "+
-			"which the beacon node has finalized: wait until both have synced, or correct --execution-rpc or --beacon-api",
+		return nil, waiting.For(waiting.BeaconDisagrees, "the chain of execution "+
+			"client %s does not contain block %s, which the beacon node has finalized: "+
+			"wait until both have synced, or correct --execution-rpc or --beacon-api",
 			c.URL, common.Hash(hash))
 	}
 	if number < minBlock {
 		return nil, waiting.For(waiting.BeaconSyncing,
-			"the beacon node has finalized block %d: existing deposits are known when it has finalized block %d", number, minBlock)
+			"the beacon node has finalized block %d: existing deposits are known when it has finalized block %d",
+			number, minBlock)
 	}
 	return block, nil
 }
@@ -127,7 +131,9 @@ func (x *Index) beaconBlock(ctx context.Context, c *chain.Client, minBlock uint6
 //
 // The returned deposits are final. The beacon state does not say which transaction made a deposit,
 // so each Place has no hashes, and its block number is only an upper bound.
-func (x *Index) Earlier(ctx context.Context, c *chain.Client, keys ...validator.PublicKey) (map[validator.PublicKey]*Event, error) {
+func (x *Index) Earlier(
+	ctx context.Context, c *chain.Client, keys ...validator.PublicKey,
+) (map[validator.PublicKey]*Event, error) {
 	if x.Anchor() == 0 {
 		return x.AtGenesis(ctx, keys...)
 	}
@@ -137,8 +143,12 @@ func (x *Index) Earlier(ctx context.Context, c *chain.Client, keys ...validator.
 // EarlierValid returns, for each key, the deposit in the beacon state that decides who owns its
 // validator. Unlike [Index.Earlier], it skips queued deposits with an invalid signature, which the
 // beacon chain will discard. Its result is empty without an anchor, where events come first.
-func (x *Index) EarlierValid(ctx context.Context, c *chain.Client, keys ...validator.PublicKey) (map[validator.PublicKey]*Event, error) {
-	return x.earlierOrAtGenesis(ctx, c, keys, func(d validator.DepositData) bool { return d.Signed(x.cfg.Network.ForkVersion) })
+func (x *Index) EarlierValid(
+	ctx context.Context, c *chain.Client, keys ...validator.PublicKey,
+) (map[validator.PublicKey]*Event, error) {
+	return x.earlierOrAtGenesis(ctx, c, keys, func(d validator.DepositData) bool {
+		return d.Signed(x.cfg.Network.ForkVersion)
+	})
 }
 
 // earlierOrAtGenesis gives the genesis validators among the results the block number 0.

@@ -57,7 +57,8 @@ func (x *Index) decodeEvents(url string, q *eventQuery) (events []Event, next ui
 			Key:   event.PublicKey, Credentials: event.Credentials, AmountGwei: event.AmountGwei,
 		})
 		if event.Index != next && gap == nil {
-			gap = x.missingEvent(url, next, fmt.Sprintf("the next one, in block %d, has index %d", log.BlockNumber, event.Index))
+			gap = x.missingEvent(url, next, fmt.Sprintf("the next one, in block %d, has index %d",
+				log.BlockNumber, event.Index))
 		}
 		next++
 	}
@@ -68,7 +69,8 @@ func (x *Index) decodeEvents(url string, q *eventQuery) (events []Event, next ui
 func (x *Index) compareCount(url string, q *eventQuery, next uint64) (gap *waiting.Reason, err error) {
 	counted, err := q.count.count()
 	if err != nil {
-		return nil, waiting.For(waiting.ChainUnreachable, "execution client %s does not return the contract's number of deposits in block %d: %v",
+		return nil, waiting.For(waiting.ChainUnreachable,
+			"execution client %s does not return the contract's number of deposits in block %d: %v",
 			url, q.to, err)
 	}
 	if counted != next {
@@ -81,16 +83,19 @@ func (x *Index) compareCount(url string, q *eventQuery, next uint64) (gap *waiti
 // advice for the operator. evidence says how we know that the event exists.
 func (x *Index) missingEvent(url string, index uint64, evidence string) *waiting.Reason {
 	start := x.startBlock()
-	text := fmt.Sprintf("execution client %s does not return the DepositEvent with index %d from block %d on, although %s",
+	text := fmt.Sprintf(
+		"execution client %s does not return the DepositEvent with index %d from block %d on, although %s",
 		url, index, start, evidence)
 	switch {
 	case x.anchor > 0:
 		text += ": use a client that keeps recent logs, or wait until these blocks are final"
 	case len(x.checkpoints) == 0 && x.baseErr != nil:
-		text += fmt.Sprintf(": the number of deposits before --deposit-start-block %d is unknown (%v): use a client that keeps old states, "+
+		text += fmt.Sprintf(": the number of deposits before --deposit-start-block "+
+			"%d is unknown (%v): use a client that keeps old states, "+
 			"or set a block before the first deposit", start, x.baseErr)
 	case start > 0:
-		text += fmt.Sprintf(": use a client that keeps all logs of the deposit contract, or set --deposit-start-block to a block before %d",
+		text += fmt.Sprintf(": use a client that keeps all logs of the deposit contract, "+
+			"or set --deposit-start-block to a block before %d",
 			start)
 	default:
 		text += ": use a client that keeps all logs of the deposit contract and has not pruned them" + x.beaconHint()

@@ -32,7 +32,9 @@ type Config struct {
 	// have been active since genesis, which need not have an event, and the keys of all other
 	// validators. It must be safe for concurrent use. It is nil without a beacon node, and on
 	// mainnet, where every validator has an event.
-	HeadValidators func(context.Context, []validator.PublicKey) (genesis []validator.DepositData, others []validator.PublicKey, err error)
+	HeadValidators func(
+		context.Context, []validator.PublicKey,
+	) (genesis []validator.DepositData, others []validator.PublicKey, err error)
 	// HeadMemory is how long those answers are reused; 0 means 12 seconds.
 	HeadMemory time.Duration
 	// IndexFile is the path of the index file; if it is empty, a temporary file is used. The file

@@ -91,9 +91,13 @@ func (f *fakeChain) logs(span blockSpan) []*types.Log {
 		for i := range f.perBlock {
 			index := f.count(number-1) + i
 			logs = append(logs, &types.Log{
-				Address: fakeNetwork.DepositContract, Topics: []common.Hash{chain.DepositTopic}, Data: eventData(f.key(index), index),
-				BlockNumber: number, BlockHash: f.hash(number), TxHash: common.BigToHash(hexutil.MustDecodeBig(hexutil.EncodeUint64(index + 1))),
-				Index: uint(i),
+				Address:     fakeNetwork.DepositContract,
+				Topics:      []common.Hash{chain.DepositTopic},
+				Data:        eventData(f.key(index), index),
+				BlockNumber: number,
+				BlockHash:   f.hash(number),
+				TxHash:      common.BigToHash(hexutil.MustDecodeBig(hexutil.EncodeUint64(index + 1))),
+				Index:       uint(i),
 			})
 		}
 	}
@@ -136,7 +140,11 @@ func (f *fakeChain) answer(call fakeCall) any {
 		if number > f.head {
 			return nil
 		}
-		return map[string]any{"number": hexutil.Uint64(number), "hash": f.hash(number), "baseFeePerGas": hexutil.Uint64(7)}
+		return map[string]any{
+			"number":        hexutil.Uint64(number),
+			"hash":          f.hash(number),
+			"baseFeePerGas": hexutil.Uint64(7),
+		}
 	case "eth_getCode":
 		return hexutil.Bytes{1}
 	case "eth_syncing":

@@ -36,7 +36,8 @@ func (l *liar) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		lines := bytes.Split(l.text, []byte("\n"))
 		body = []byte("[")
 		for i, call := range calls {
-			body = append(append(append(append(append(body, `{"jsonrpc":"2.0","id":`...), call.ID...), `,"result":`...), lines[i%len(lines)]...),
+			body = append(append(append(append(append(body, `{"jsonrpc":"2.0","id":`...), call.ID...), `,"result":`...),
+				lines[i%len(lines)]...),
 				`},`...)
 		}
 		body = append(bytes.TrimSuffix(body, []byte(",")), ']')
@@ -54,8 +55,8 @@ func FuzzExecutionClient(f *testing.F) {
 		common.Hash{1}.Hex() + `","transactionIndex":"0x0","blockHash":"` + common.Hash{2}.Hex() + `","logIndex":"0x0"}`
 	for _, seed := range []string{
 		"", "null", "!", "![]", "![null]", "!null", `!{"jsonrpc":"2.0","id":1,"error":{"code":-1,"message":"no"}}`,
-		"\"0x1\"\n" + block + "\n" + block + "\n\"0x60\"\nfalse", block + "\n[]\n" + block, block + "\n[" + log + "]\n" + block,
-		block + "\n[" + log + "," + log + "]\n" + block,
+		"\"0x1\"\n" + block + "\n" + block + "\n\"0x60\"\nfalse", block + "\n[]\n" + block,
+		block + "\n[" + log + "]\n" + block, block + "\n[" + log + "," + log + "]\n" + block,
 		block + "\n[null,null]\n" + block, `{"status":"0x1","logs":[null]}`, `{"status":"0x1","logs":[` + log + `]}`,
 		`{"currentBlock":"0x1","highestBlock":"0x9"}`,
 	} {

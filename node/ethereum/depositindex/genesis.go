@@ -28,7 +28,9 @@ type headAnswers struct {
 }
 
 // get returns the answers that have not expired, and the keys that have none.
-func (h *headAnswers) get(now time.Time, keys []validator.PublicKey) (map[validator.PublicKey]headAnswer, []validator.PublicKey) {
+func (h *headAnswers) get(
+	now time.Time, keys []validator.PublicKey,
+) (map[validator.PublicKey]headAnswer, []validator.PublicKey) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !now.Before(h.until) || len(h.byKey) > maxAnswers {

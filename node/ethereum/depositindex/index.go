@@ -82,7 +82,13 @@ type Index struct {
 
 // New returns an index without opening its file.
 func New(cfg Config) *Index {
-	return &Index{cfg: cfg, log: cfg.Logger, path: cfg.IndexFile, rangeSizers: make(map[string]*rangeSizer), wake: make(chan chan<- struct{})}
+	return &Index{
+		cfg:         cfg,
+		log:         cfg.Logger,
+		path:        cfg.IndexFile,
+		rangeSizers: make(map[string]*rangeSizer),
+		wake:        make(chan chan<- struct{}),
+	}
 }
 
 // Close closes the file. The index cannot be used afterwards.
@@ -129,7 +135,8 @@ func (x *Index) writeIdentity(c *writeTx, identity string) error {
 }
 
 func (x *Index) writeStart(c *writeTx) error {
-	return errors.Join(c.set(bucketAbout, rowStart, encodeUint64(x.startBlock())), c.set(bucketAbout, rowAnchor, encodeUint64(x.anchor)))
+	return errors.Join(c.set(bucketAbout, rowStart, encodeUint64(x.startBlock())),
+		c.set(bucketAbout, rowAnchor, encodeUint64(x.anchor)))
 }
 
 // open opens the file and reads its checkpoints. It replaces a damaged file.
@@ -172,7 +179,8 @@ func (x *Index) open() error {
 		x.anchor = content.anchor
 	}
 	if content.identity != "" && content.start != x.startBlock() {
-		x.log.Info("rebuilding deposit index: start block changed", "file", x.path, "was", content.start, "is", x.startBlock())
+		x.log.Info("rebuilding deposit index: start block changed",
+			"file", x.path, "was", content.start, "is", x.startBlock())
 		return x.restart()
 	}
 	if len(x.checkpoints) > 0 {
@@ -249,7 +257,8 @@ func (x *Index) toReason(err error) error {
 		return nil
 	}
 	return waiting.For(waiting.IndexFailed,
-		"%v: make sure that the node can write to the file and that the disk has free space; deposits wait until then", err)
+		"%v: make sure that the node can write to the file and that the disk has free space; deposits wait until then",
+		err)
 }
 
 // Seen returns the events of a public key, including those in blocks that were reorganized.

@@ -260,10 +260,26 @@ func TestIndexOfAnotherChainIsReplaced(t *testing.T) {
 		isAsked  uint64 // first requested block
 		complete bool
 	}{
-		"another contract": {change: func(s *indexScene) { s.cfg.Network.DepositContract[0] ^= 1 }, logSays: "other chain or contract"},
-		"another genesis":  {change: func(s *indexScene) { s.set(func(f *fakeChain) { f.genesis++ }) }, logSays: "other chain or contract"},
-		"a later start":    {change: func(s *indexScene) { s.cfg.StartBlock = 3 }, keeps: true, logSays: "start block changed", isAsked: 3},
-		"nothing":          {change: func(*indexScene) {}, keeps: true, logSays: "deposit index loaded", complete: true},
+		"another contract": {
+			change:  func(s *indexScene) { s.cfg.Network.DepositContract[0] ^= 1 },
+			logSays: "other chain or contract",
+		},
+		"another genesis": {
+			change:  func(s *indexScene) { s.set(func(f *fakeChain) { f.genesis++ }) },
+			logSays: "other chain or contract",
+		},
+		"a later start": {
+			change:  func(s *indexScene) { s.cfg.StartBlock = 3 },
+			keeps:   true,
+			logSays: "start block changed",
+			isAsked: 3,
+		},
+		"nothing": {
+			change:   func(*indexScene) {},
+			keeps:    true,
+			logSays:  "deposit index loaded",
+			complete: true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

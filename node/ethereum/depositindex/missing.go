@@ -14,7 +14,8 @@ import (
 func (x *Index) Missing(ctx context.Context, keys []validator.PublicKey) (missing []validator.PublicKey, err error) {
 	x.catchUp(ctx)
 	if _, known := x.Before(); !known {
-		return nil, waiting.For(waiting.IndexingEvents, "the deposit index is not complete yet: see keysteward cluster status")
+		return nil, waiting.For(waiting.IndexingEvents,
+			"the deposit index is not complete yet: see keysteward cluster status")
 	}
 	for _, key := range keys {
 		events, err := x.Seen(key)
@@ -32,7 +33,9 @@ func (x *Index) Missing(ctx context.Context, keys []validator.PublicKey) (missin
 	return slices.DeleteFunc(missing, func(key validator.PublicKey) bool { return earlier[key] != nil }), nil
 }
 
-func (x *Index) earlierByAnyClient(ctx context.Context, keys []validator.PublicKey) (earlier map[validator.PublicKey]*Event, err error) {
+func (x *Index) earlierByAnyClient(
+	ctx context.Context, keys []validator.PublicKey,
+) (earlier map[validator.PublicKey]*Event, err error) {
 	for _, url := range x.cfg.RPC {
 		var client *chain.Client
 		client, err = chain.NewClient(x.cfg.Services, url)

@@ -21,9 +21,15 @@ const recentCheckpoints = 128
 // ReadTo updates the index up to the head block of e, with a limited number of requests. It reports
 // whether the index has all events up to that block. A concurrent update may have added later
 // events.
-func (x *Index) ReadTo(ctx context.Context, c *chain.Client, e chain.Status, h chain.History, requests int) (complete bool, err error) {
+func (x *Index) ReadTo(
+	ctx context.Context, c *chain.Client, e chain.Status, h chain.History, requests int,
+) (complete bool, err error) {
 	defer func() { x.recordResult(e, err) }()
-	id := chainIdentity{chainID: x.cfg.Network.ChainID, genesis: e.Genesis.Hash, contract: x.cfg.Network.DepositContract}
+	id := chainIdentity{
+		chainID:  x.cfg.Network.ChainID,
+		genesis:  e.Genesis.Hash,
+		contract: x.cfg.Network.DepositContract,
+	}
 	if err := x.openFor(id); err != nil {
 		return false, err
 	}
@@ -148,7 +154,8 @@ func (x *Index) readRange(ctx context.Context, c *chain.Client, q *eventQuery) e
 	q.refused = err != nil
 	if q.refused && (chain.IsPruned(err) || !x.shrinkRange(c.URL, q)) {
 		return waiting.For(waiting.EventsIncomplete,
-			"execution client %s does not return the DepositEvents of block %d: %v: use a client that keeps all logs of the deposit contract%s",
+			"execution client %s does not return the DepositEvents of block %d: "+
+				"%v: use a client that keeps all logs of the deposit contract%s",
 			c.URL, q.from, err, x.beaconHint())
 	}
 	return nil

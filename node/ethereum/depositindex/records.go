@@ -84,12 +84,15 @@ func (e Event) row() (key, value []byte) {
 
 func decodeEvent(key, value []byte) (Event, error) {
 	if len(key) != eventKeyLength || len(value) != eventValueLength {
-		return Event{}, fmt.Errorf("%w: event with a key of %d and a value of %d bytes", errDamagedIndex, len(key), len(value))
+		return Event{}, fmt.Errorf("%w: event with a key of %d and a value of %d bytes",
+			errDamagedIndex, len(key), len(value))
 	}
 	return Event{
 		Key: validator.PublicKey(key[:48]),
 		Place: Place{
-			BlockNumber: binary.BigEndian.Uint64(key[48:56]), BlockHash: common.Hash(key[56:88]), TxHash: common.Hash(key[88:]),
+			BlockNumber: binary.BigEndian.Uint64(key[48:56]),
+			BlockHash:   common.Hash(key[56:88]),
+			TxHash:      common.Hash(key[88:]),
 		},
 		Credentials: validator.Credentials(value[:32]), AmountGwei: binary.BigEndian.Uint64(value[32:]),
 	}, nil
@@ -105,7 +108,8 @@ func (c checkpoint) row() (key, value []byte) {
 
 func decodeCheckpoint(key, value []byte) (checkpoint, error) {
 	if len(key) != 8 || len(value) != checkpointLength {
-		return checkpoint{}, fmt.Errorf("%w: checkpoint with a key of %d and a value of %d bytes", errDamagedIndex, len(key), len(value))
+		return checkpoint{}, fmt.Errorf("%w: checkpoint with a key of %d and a value of %d bytes",
+			errDamagedIndex, len(key), len(value))
 	}
 	return checkpoint{
 		number: binary.BigEndian.Uint64(key), hash: common.Hash(value[:32]),

@@ -13,7 +13,9 @@ import (
 // rewind drops the checkpoints that a reorg has removed from the chain, and returns the newest
 // final block. If even a final block is missing, the client is on a different chain, and rewind
 // calls handleOtherChain.
-func (x *Index) rewind(ctx context.Context, c *chain.Client, e chain.Status, h chain.History) (final *chain.Block, err error) {
+func (x *Index) rewind(
+	ctx context.Context, c *chain.Client, e chain.Status, h chain.History,
+) (final *chain.Block, err error) {
 	for {
 		x.mu.Lock()
 		last := x.newestBelow(uint64(e.Head.Number))
@@ -61,7 +63,9 @@ func (x *Index) newestBelow(head uint64) *checkpoint {
 // dropAfter performs one step of rewinding the index after a reorg. It drops all checkpoints that
 // are newer than last. It also drops last itself if last does not match now, which is the chain's
 // current block at that height. done is true if there was nothing to drop.
-func (x *Index) dropAfter(version uint64, last *checkpoint, now *chain.Block, url string, e chain.Status) (done bool, err error) {
+func (x *Index) dropAfter(
+	version uint64, last *checkpoint, now *chain.Block, url string, e chain.Status,
+) (done bool, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.version != version {
@@ -78,7 +82,8 @@ func (x *Index) dropAfter(version uint64, last *checkpoint, now *chain.Block, ur
 		return true, nil
 	}
 	if beyond := x.lastCheckpoint().number; beyond-uint64(e.Head.Number) > recentCheckpoints {
-		return false, waiting.For(waiting.ChainBehind, "execution client %s is at block %d, but the deposit index is at block %d: "+
+		return false, waiting.For(waiting.ChainBehind, "execution client %s is at block %d, "+
+			"but the deposit index is at block %d: "+
 			"wait until the client has synced; if its chain was reset, use another client",
 			url, uint64(e.Head.Number), beyond)
 	}
@@ -125,7 +130,8 @@ func (x *Index) handleOtherChain(
 	if now == nil {
 		return chain.MissingFinalBlock(c.URL, e, text)
 	}
-	return waiting.For(waiting.ChainReset, "the chain of execution client %s does not contain %s: the chain was reset, "+
-		"or it is another one: correct --execution-rpc; if the former client was wrong, stop this node and delete %s",
+	return waiting.For(waiting.ChainReset, "the chain of execution "+
+		"client %s does not contain %s: the chain was reset, or it is another one: "+
+		"correct --execution-rpc; if the former client was wrong, stop this node and delete %s",
 		c.URL, text, x.path)
 }

@@ -149,7 +149,8 @@ func (k *updater) logProgress(ctx context.Context, complete bool, err error) {
 	case ctx.Err() != nil:
 		return
 	case err != nil && (code != k.loggedCode || progressDue):
-		k.log.Warn("deposit indexing failed", "code", code, "reason", err, "next_block", s.NextBlock, "head", s.Head, "events", s.Events)
+		k.log.Warn("deposit indexing failed",
+			"code", code, "reason", err, "next_block", s.NextBlock, "head", s.Head, "events", s.Events)
 	case err == nil && complete && (!k.complete || k.loggedCode != ""):
 		k.log.Info("deposit index up to date", "head", s.Head, "events", s.Events)
 	case err == nil && progressDue:

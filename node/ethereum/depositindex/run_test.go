@@ -68,7 +68,11 @@ func TestOutdatedResponseIsIgnored(t *testing.T) {
 	require.NoError(t, err)
 	e, err := c.ReadStatus(t.Context(), s.cfg.Network, s.cfg.Confirmations, nil, nil)
 	require.NoError(t, err)
-	require.NoError(t, x.openFor(chainIdentity{chainID: fakeNetwork.ChainID, genesis: e.Genesis.Hash, contract: fakeNetwork.DepositContract}))
+	require.NoError(t, x.openFor(chainIdentity{
+		chainID:  fakeNetwork.ChainID,
+		genesis:  e.Genesis.Hash,
+		contract: fakeNetwork.DepositContract,
+	}))
 	first := x.nextQuery(s.url, 50, nil)
 	late := x.nextQuery(s.url, 50, nil)
 	for _, q := range []*eventQuery{first, late} {

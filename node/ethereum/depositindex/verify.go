@@ -141,7 +141,8 @@ func (v *fileVerifier) tree(id uint64, bucket []byte) error {
 	}
 	overflow := uint64(binary.LittleEndian.Uint32(header[12:]))
 	if binary.LittleEndian.Uint64(header) != id || id+overflow >= v.pages {
-		return damagedError("page %d has number %d and %d overflow pages", id, binary.LittleEndian.Uint64(header), overflow)
+		return damagedError("page %d has number %d and %d overflow pages",
+			id, binary.LittleEndian.Uint64(header), overflow)
 	}
 	for i := id; i <= id+overflow; i++ {
 		if v.visited[i/64]&(1<<(i%64)) != 0 {

@@ -38,7 +38,10 @@ func writeIndex(t *testing.T, path string, events int) {
 func sampleEvent(i int) Event {
 	f := &fakeChain{perBlock: 3}
 	number := uint64(i)/3 + 1
-	return Event{Key: f.key(uint64(i)), Place: Place{BlockNumber: number, BlockHash: f.hash(number), TxHash: common.Hash{byte(i)}}}
+	return Event{
+		Key:   f.key(uint64(i)),
+		Place: Place{BlockNumber: number, BlockHash: f.hash(number), TxHash: common.Hash{byte(i)}},
+	}
 }
 
 // readable reports whether the file is accepted, and if so checks its content. With one damaged

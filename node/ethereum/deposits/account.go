@@ -86,8 +86,9 @@ func (it *depositIteration) checkNonces() *waiting.Reason {
 		return it.foreignNonceReason(account)
 	}
 	if it.chain.pending > next {
-		return waiting.For(waiting.ForeignTransaction, "another program uses funding account %s: it has a pending transaction with nonce %d, "+
-			"the next deposit has nonce %d: when that transaction is included, run keysteward deposits resume, "+
+		return waiting.For(waiting.ForeignTransaction, "another program uses funding account %s: "+
+			"it has a pending transaction with nonce %d, the next deposit has nonce %d: "+
+			"when that transaction is included, run keysteward deposits resume, "+
 			"or set an account that only Keysteward uses (--funding-keystore)",
 			address, it.chain.pending-1, next)
 	}
@@ -105,7 +106,8 @@ func (it *depositIteration) checkNonces() *waiting.Reason {
 	}
 	for nonce := it.chain.latest; nonce < next; nonce++ {
 		if !open[nonce] {
-			return waiting.For(waiting.ChainReset, "the finalized transaction of funding account %s with nonce %d is missing: "+
+			return waiting.For(waiting.ChainReset, "the finalized transaction "+
+				"of funding account %s with nonce %d is missing: "+
 				"the chain was reset, or --execution-rpc leads to another chain", address, nonce)
 		}
 	}

@@ -49,7 +49,11 @@ func (b *chainBeacon) Finalize() (number uint64) {
 	events := b.chain.Events()
 	b.Set(func(n *beacontest.Node) {
 		n.HeadSlot = number
-		n.Final = beacontest.Block{Slot: number, Root: head.Hash(), Payload: beacontest.Payload{Number: number, Hash: head.Hash()}}
+		n.Final = beacontest.Block{
+			Slot:    number,
+			Root:    head.Hash(),
+			Payload: beacontest.Payload{Number: number, Hash: head.Hash()},
+		}
 		if n.Fork == "gloas" { // The state has only the payload of the block's parent.
 			n.Final.Bid = &beacontest.Bid{ParentHash: head.Hash()}
 			n.Final.Payload.Hash = beacontest.Root{1}

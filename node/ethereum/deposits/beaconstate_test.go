@@ -308,7 +308,9 @@ func BenchmarkFirstDeposit(b *testing.B) {
 				RPC: []string{c.Front.URL}, Network: c.Network(), Confirmations: 1, Poll: pollPublic,
 				Beacon: source, IndexFile: filepath.Join(b.TempDir(), "index"),
 			},
-			Withdrawal: Withdrawal{Kind: BLS}, AmountGwei: validator.ActivationGwei, Funding: wallet{chaintest.AccountKey(number)},
+			Withdrawal: Withdrawal{Kind: BLS},
+			AmountGwei: validator.ActivationGwei,
+			Funding:    wallet{chaintest.AccountKey(number)},
 		}, seeds{number: byte(number)})
 		require.NoError(b, err)
 		ctx, stop := context.WithTimeout(b.Context(), patience)
@@ -360,7 +362,11 @@ func TestQueueAndValidatorsComeFromOneBeaconNode(t *testing.T) {
 		node.After = func(q beacontest.Request) { node.Down = strings.HasSuffix(q.Path, "/pending_deposits") }
 	})
 	var err error
-	s.cfg.Beacon, err = beacon.NewDeposits(beacon.Config{URL: first.URL, Fallbacks: []string{second.URL}, Network: s.cfg.Network})
+	s.cfg.Beacon, err = beacon.NewDeposits(beacon.Config{
+		URL:       first.URL,
+		Fallbacks: []string{second.URL},
+		Network:   s.cfg.Network,
+	})
 	require.NoError(t, err)
 	s.Ask("a", 1)
 	s.runUntilStable(s.controller(), s.Begin())

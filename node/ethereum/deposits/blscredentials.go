@@ -38,13 +38,15 @@ func (it *depositIteration) checkLaterForks(ctx context.Context) *waiting.Reason
 	if it.laterFork.name == "" || it.cfg.Now().Sub(it.laterFork.readAt) >= laterForkMemory {
 		name, err := it.cfg.ForkAfterGloas(ctx)
 		if err != nil {
-			return waiting.For(waiting.BeaconUnreachable, "cannot check whether a fork burns deposits with BLS credentials: %v", err)
+			return waiting.For(waiting.BeaconUnreachable,
+				"cannot check whether a fork burns deposits with BLS credentials: %v", err)
 		}
 		it.laterFork = laterFork{name, it.cfg.Now()}
 	}
 	if it.laterFork.name == "" {
 		return nil
 	}
-	return waiting.For(waiting.BLSCredentials, "the fork %s is scheduled, and can burn a deposit with BLS withdrawal credentials (0x00): "+
+	return waiting.For(waiting.BLSCredentials, "the fork %s is scheduled, "+
+		"and can burn a deposit with BLS withdrawal credentials (0x00): "+
 		"replace --bls-withdrawal by --withdrawal-address on all servers", it.laterFork.name)
 }

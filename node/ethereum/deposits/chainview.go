@@ -100,7 +100,8 @@ func (it *depositIteration) readChainView(ctx context.Context) (err error) {
 		{Method: "eth_getCode", Args: []any{account, "latest"}, Result: &it.chain.code},
 		{Method: "eth_maxPriorityFeePerGas", Result: &tip},
 	})
-	it.chain.Status, err = c.ReadStatus(ctx, cfg.Network, cfg.Confirmations, required, []rpc.BatchElem{{Method: "eth_syncing", Result: &syncing}})
+	it.chain.Status, err = c.ReadStatus(ctx, cfg.Network, cfg.Confirmations, required,
+		[]rpc.BatchElem{{Method: "eth_syncing", Result: &syncing}})
 	if problem := chain.SyncProblem(syncing); problem != "" {
 		// This check comes before the check of err, because a syncing client has no state yet and
 		// fails the other calls.
@@ -110,7 +111,8 @@ func (it *depositIteration) readChainView(ctx context.Context) (err error) {
 		return err
 	}
 	if it.chain.Head.BaseFee == nil {
-		return waiting.For(waiting.ChainUnreachable, "execution client %s has no base fee in its head block: EIP-1559 is required", c.URL)
+		return waiting.For(waiting.ChainUnreachable,
+			"execution client %s has no base fee in its head block: EIP-1559 is required", c.URL)
 	}
 	it.chain.latest = uint64(latest)
 	it.chain.pending = uint64(pending)

@@ -47,7 +47,11 @@ func (s *scene) planChange(id string, op *fsmpb.StakeOperation) {
 }
 
 func topUpOf(key []byte, eth uint64) *fsmpb.StakeOperation {
-	return &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_TOP_UP, Pubkey: key, AmountGwei: eth * validator.GweiPerETH}
+	return &fsmpb.StakeOperation{
+		Kind:       fsmpb.StakeOperation_KIND_TOP_UP,
+		Pubkey:     key,
+		AmountGwei: eth * validator.GweiPerETH,
+	}
 }
 
 // completeChange runs a new leader until the change has an outcome, which must be this one.
@@ -87,17 +91,22 @@ func TestRequestsReachTheBeaconChain(t *testing.T) {
 			rest []byte // amounts are little endian here
 		}{
 			"withdrawal": {
-				&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_WITHDRAWAL, AmountGwei: 0x0102}, 1, []byte{2, 1, 0, 0, 0, 0, 0, 0},
+				&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_WITHDRAWAL, AmountGwei: 0x0102},
+				1,
+				[]byte{2, 1, 0, 0, 0, 0, 0, 0},
 			},
-			"exit":          {&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_EXIT}, 1, make([]byte, 8)},
-			"consolidation": {&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_CONSOLIDATION, Target: target}, 2, target},
+			"exit": {&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_EXIT}, 1, make([]byte, 8)},
+			"consolidation": {
+				&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_CONSOLIDATION, Target: target}, 2, target,
+			},
 		} {
 			c.op.Pubkey = key
 			s.planChange(id, c.op)
 			change := s.completeChange(id, fsmpb.StakeChange_STATE_FINAL)
 			header, err := s.Client.HeaderByNumber(t.Context(), new(big.Int).SetUint64(change.GetBlockNumber()))
 			require.NoError(t, err)
-			require.Equal(t, types.CalcRequestsHash([][]byte{slices.Concat([]byte{c.kind}, s.address().Bytes(), key, c.rest)}),
+			require.Equal(t,
+				types.CalcRequestsHash([][]byte{slices.Concat([]byte{c.kind}, s.address().Bytes(), key, c.rest)}),
 				*header.RequestsHash, id)
 		}
 	})
@@ -230,7 +239,10 @@ func TestRequestFeeFollowsTheQueueUpToALimit(t *testing.T) {
 	t.Parallel()
 	queue := func(code []byte, excess int64) types.Account { // the fee is e^(excess/17) wei
 		return types.Account{
-			Nonce: 1, Code: code, Balance: common.Big0, Storage: map[common.Hash]common.Hash{{}: common.BigToHash(big.NewInt(excess))},
+			Nonce:   1,
+			Code:    code,
+			Balance: common.Big0,
+			Storage: map[common.Hash]common.Hash{{}: common.BigToHash(big.NewInt(excess))},
 		}
 	}
 	s, key := stakedScene(t, chaintest.NewChain(t, func(alloc types.GenesisAlloc) {
@@ -240,7 +252,8 @@ func TestRequestFeeFollowsTheQueueUpToALimit(t *testing.T) {
 	s.planChange("x", &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_EXIT, Pubkey: key})
 	s.completeChange("x", fsmpb.StakeChange_STATE_FINAL)
 	_, err := s.controller().StakePlanner().Call(t.Context(),
-		&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_CONSOLIDATION, Pubkey: key, Target: key}, stake.Validator{})
+		&fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_CONSOLIDATION, Pubkey: key, Target: key},
+		stake.Validator{})
 	require.ErrorIs(t, err, stake.ErrFeeTooHigh)
 }
 
@@ -250,7 +263,8 @@ func TestLeaderChecksTheReceiverAgain(t *testing.T) {
 	s.cfg.Withdrawal.To = [20]byte{1}
 	s.cfg.AllowedOwners = []common.Address{{2}}
 	s.planChange("a", topUpOf(key, 1))
-	require.Contains(t, s.completeChange("a", fsmpb.StakeChange_STATE_FAILED).GetReason(), "--allowed-withdrawal-addresses")
+	require.Contains(t, s.completeChange("a", fsmpb.StakeChange_STATE_FAILED).GetReason(),
+		"--allowed-withdrawal-addresses")
 	require.Equal(t, []uint64{64}, s.paidETH(key))
 }
 
@@ -269,9 +283,14 @@ func TestIgnoredRequestFailsOnceItHasLeftTheQueue(t *testing.T) {
 		return beacon.Verdict{Kind: fsmpb.Verdict_VERDICT_IGNORED, Reason: "no exit"}, nil
 	}
 	for sender := range 9 { // Each block takes two requests from the queue.
-		s.Pay(chaintest.AccountKey(10+sender), params.ConsolidationQueueAddress, big.NewInt(params.GWei), make([]byte, 96))
+		s.Pay(chaintest.AccountKey(10+sender), params.ConsolidationQueueAddress,
+			big.NewInt(params.GWei), make([]byte, 96))
 	}
-	s.planChange("a", &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_CONSOLIDATION, Pubkey: key, Target: make([]byte, 48)})
+	s.planChange("a", &fsmpb.StakeOperation{
+		Kind:   fsmpb.StakeOperation_KIND_CONSOLIDATION,
+		Pubkey: key,
+		Target: make([]byte, 48),
+	})
 	d := s.controller()
 	leader := s.Begin()
 	for range 8 {
@@ -294,7 +313,11 @@ func TestRequestsAreSignedAsFastAsBlocksIncludeThem(t *testing.T) {
 	leader := s.Begin()
 	s.runUntilStable(d, leader)
 	for i, key := range s.Machine.View().Allocation("default", "b").GetKeys() {
-		s.planChange(strconv.Itoa(i), &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_CONSOLIDATION, Pubkey: key, Target: key})
+		s.planChange(strconv.Itoa(i), &fsmpb.StakeOperation{
+			Kind:   fsmpb.StakeOperation_KIND_CONSOLIDATION,
+			Pubkey: key,
+			Target: key,
+		})
 	}
 	for range 2 {
 		require.NoError(t, d.iterate(t.Context(), leader))

@@ -94,9 +94,11 @@ func (it *depositIteration) checkPoolSettings(view *fsm.View, k *fsmpb.Key, coun
 			"see keysteward restore status, and apply the pool", view.PoolOf(k))
 	case !it.StakePlanner().Allows(validator.Credentials(t.GetCredentials())):
 		return waiting.For(waiting.OwnerNotAllowed, "keys of pool %s have the withdrawal address %s: "+
-			"add it to the servers' --allowed-withdrawal-addresses", view.PoolOf(k), common.BytesToAddress(t.GetCredentials()))
+			"add it to the servers' --allowed-withdrawal-addresses",
+			view.PoolOf(k), common.BytesToAddress(t.GetCredentials()))
 	case it.cfg.MaxPerDay > 0 && counts > it.cfg.MaxPerDay:
-		return waiting.For(waiting.DailyLimit, "a deposit of pool %s counts as %d of --amount-gwei: raise --max-deposits-per-day %d",
+		return waiting.For(waiting.DailyLimit,
+			"a deposit of pool %s counts as %d of --amount-gwei: raise --max-deposits-per-day %d",
 			view.PoolOf(k), counts, it.cfg.MaxPerDay)
 	}
 	return nil
@@ -117,7 +119,9 @@ func (it *depositIteration) isNonceUnsafe(view *fsm.View) bool {
 // included.
 func (it *depositIteration) freeSlots(view *fsm.View) int {
 	slots := it.cfg.InFlight
-	for _, state := range []fsmpb.DepositState{fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT} {
+	for _, state := range []fsmpb.DepositState{
+		fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT,
+	} {
 		for range view.DepositsIn(state) {
 			slots--
 		}
@@ -156,13 +160,15 @@ func (it *depositIteration) checkBeaconState(ctx context.Context, pubkey []byte)
 	case err != nil:
 		return nil, err
 	case exists:
-		return waiting.For(waiting.ForeignDeposit, "the beacon state has a deposit for 0x%x: another key replaces this one", pubkey), nil
+		return waiting.For(waiting.ForeignDeposit,
+			"the beacon state has a deposit for 0x%x: another key replaces this one", pubkey), nil
 	}
 	if exists, err := it.index.HasUnlistedValidator(ctx, validator.PublicKey(pubkey)); err != nil || !exists {
 		return nil, err
 	}
-	return waiting.For(waiting.ForeignDeposit, "0x%x has a validator, but no DepositEvent, and was not active at genesis: "+
-		"if execution client %s has synced, run keysteward keys retire for this key, and another replaces it", pubkey, it.client.URL), nil
+	return waiting.For(waiting.ForeignDeposit, "0x%x has a validator, but no DepositEvent, "+
+		"and was not active at genesis: if execution client %s has synced, run "+
+		"keysteward keys retire for this key, and another replaces it", pubkey, it.client.URL), nil
 }
 
 // timesLost returns how often the deposit was lost. It counts nonces, because a transaction and its
@@ -206,7 +212,8 @@ func (it *depositIteration) simulate(ctx context.Context, payments []payment) ([
 			it.addReason(waiting.For(waiting.ContractReverts, "simulated deposit for %s fails: %v: %s",
 				pay.data.PublicKey, err, it.cfg.Network.Warning))
 		case err != nil:
-			it.addReason(waiting.For(waiting.ContractReverts, "simulated deposit for %s fails: %v", pay.data.PublicKey, err))
+			it.addReason(waiting.For(waiting.ContractReverts, "simulated deposit for %s fails: %v",
+				pay.data.PublicKey, err))
 		case uint64(estimates[i]) > maxEstimate:
 			it.addReason(waiting.For(waiting.ContractReverts, "the deposit for %s needs %d gas, expected at most %d",
 				pay.data.PublicKey, uint64(estimates[i]), uint64(maxEstimate)))

@@ -105,7 +105,8 @@ func (c *clef) start(port int) {
 	c.output = &logtest.Log{}
 	c.cmd = c.command(
 		"--keystore", c.path("keys"), "--rules", c.path("rules.js"), "--auditlog", "", "--nousb", "--lightkdf",
-		"--chainid", strconv.Itoa(chaintest.SimulatedChainID), "--http", "--http.addr", "127.0.0.1", "--http.port", strconv.Itoa(port),
+		"--chainid", strconv.Itoa(chaintest.SimulatedChainID), "--http", "--http.addr", "127.0.0.1",
+		"--http.port", strconv.Itoa(port),
 	)
 	c.cmd.Stdin = strings.NewReader(masterPassword + "\n")
 	c.cmd.Stdout = c.output
@@ -270,7 +271,13 @@ func depositTx(t *testing.T) *types.DynamicFeeTx {
 	input, _, err := chain.DepositCall(validator.DepositData{Credentials: validator.Credentials(credentials)})
 	require.NoError(t, err)
 	return &types.DynamicFeeTx{
-		ChainID: big.NewInt(chaintest.SimulatedChainID), Nonce: 7, To: &chaintest.ContractAddress, Value: chaintest.Ether(32), Data: input,
-		Gas: gasLimit, GasTipCap: big.NewInt(params.GWei), GasFeeCap: big.NewInt(3 * params.GWei),
+		ChainID:   big.NewInt(chaintest.SimulatedChainID),
+		Nonce:     7,
+		To:        &chaintest.ContractAddress,
+		Value:     chaintest.Ether(32),
+		Data:      input,
+		Gas:       gasLimit,
+		GasTipCap: big.NewInt(params.GWei),
+		GasFeeCap: big.NewInt(3 * params.GWei),
 	}
 }

@@ -33,7 +33,10 @@ type pair struct {
 func newPair(t *testing.T, first, second *chaintest.Chain, number int, changes ...func(*Config)) *pair {
 	t.Helper()
 	p := &pair{
-		a: chaintest.NewFront(t, first.Backend), b: chaintest.NewFront(t, second.Backend), log: new(bytes.Buffer), clock: time.Unix(0, 0),
+		a:     chaintest.NewFront(t, first.Backend),
+		b:     chaintest.NewFront(t, second.Backend),
+		log:   new(bytes.Buffer),
+		clock: time.Unix(0, 0),
 	}
 	p.scene = newScene(t, first, number, append(changes, func(cfg *Config) {
 		cfg.RPC = []string{p.a.URL + "/v3/access-key", p.b.URL + "/access-key"}
@@ -46,7 +49,9 @@ func newPair(t *testing.T, first, second *chaintest.Chain, number int, changes .
 func host(f *chaintest.Front) string { return strings.TrimPrefix(f.URL, "http://") }
 
 // reading are methods whose results an iteration uses.
-var reading = []string{"eth_getTransactionCount", "eth_getTransactionReceipt", "eth_getLogs", "eth_getBalance", "eth_estimateGas"}
+var reading = []string{
+	"eth_getTransactionCount", "eth_getTransactionReceipt", "eth_getLogs", "eth_getBalance", "eth_estimateGas",
+}
 
 func believes(methods []string) bool {
 	return slices.ContainsFunc(methods, func(m string) bool { return slices.Contains(reading, m) })
@@ -231,7 +236,9 @@ func TestDepositsWaitWhileTheOnlyClientSyncs(t *testing.T) {
 func TestClientsDisagree(t *testing.T) {
 	t.Parallel()
 	c := chaintest.NewChain(t)
-	other := chaintest.NewChain(t, func(alloc types.GenesisAlloc) { alloc[common.Address{9}] = types.Account{Balance: big.NewInt(1)} })
+	other := chaintest.NewChain(t, func(alloc types.GenesisAlloc) {
+		alloc[common.Address{9}] = types.Account{Balance: big.NewInt(1)}
+	})
 	account := chaintest.Stranger
 	for name, test := range map[string]struct {
 		second *chaintest.Chain
@@ -340,7 +347,8 @@ func TestDepositIsNotLostIfAnotherClientHasIt(t *testing.T) {
 
 	s.a.Changing(nil)
 	s.runUntilStable(d, leader)
-	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_MINED, s.only().GetState(), "the missing event could be a front-run")
+	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_MINED, s.only().GetState(),
+		"the missing event could be a front-run")
 	s.runUntilStable(s.controller(), s.Begin()) // with an index that the client has not misled
 	s.requirePaid(1)
 }

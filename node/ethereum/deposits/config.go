@@ -194,7 +194,8 @@ func (c Config) check() error {
 		return err
 	}
 	if c.MaxFeeWei < minTip {
-		return fmt.Errorf("%w: maximum fee of %d wei per gas, expected at least %d", ErrConfig, c.MaxFeeWei, uint64(minTip))
+		return fmt.Errorf("%w: maximum fee of %d wei per gas, expected at least %d",
+			ErrConfig, c.MaxFeeWei, uint64(minTip))
 	}
 	cannotPay := !c.Pays() && !c.Off
 	if c.Funding == nil || cannotPay {
@@ -234,7 +235,8 @@ func (c Config) checkNetwork() error {
 		}
 	}
 	if isPublic(n) && c.Confirmations != 0 {
-		return fmt.Errorf("%w: confirmations are for custom networks: %s finalizes blocks itself, but %d confirmations are set",
+		return fmt.Errorf(
+			"%w: confirmations are for custom networks: %s finalizes blocks itself, but %d confirmations are set",
 			ErrConfig, n.Name, c.Confirmations)
 	}
 	return nil

@@ -58,7 +58,9 @@ func TestInvalidConfig(t *testing.T) {
 		"no contract":        {func(c *Config) { c.Network.DepositContract = [20]byte{} }, "deposit contract"},
 		"mainnet by ID":      {func(c *Config) { c.Network.ChainID = 1 }, "differs from mainnet"},
 		"hoodi by name":      {func(c *Config) { c.Network.Name = "hoodi" }, "differs from hoodi"},
-		"hoodi, other fork":  {func(c *Config) { c.Network = public("hoodi"); c.Network.ForkVersion[3]++ }, "differs from hoodi"},
+		"hoodi, other fork": {
+			func(c *Config) { c.Network = public("hoodi"); c.Network.ForkVersion[3]++ }, "differs from hoodi",
+		},
 		"confirmations":      {func(c *Config) { c.Network = public("mainnet"); c.Confirmations = 1 }, "finalizes"},
 		"no withdrawal":      {func(c *Config) { c.Withdrawal = Withdrawal{} }, "no withdrawal destination"},
 		"unknown withdrawal": {func(c *Config) { c.Withdrawal.Kind = 9 }, "no withdrawal destination"},

@@ -195,7 +195,13 @@ type depositIteration struct {
 // *waiting.Reason is an expected obstacle, and appears in the deposit status at once. Any other
 // error appears there only after failuresToReport iterations have failed in a row.
 func (c *Controller) iterate(ctx context.Context, s Session) error {
-	p := &depositIteration{Controller: c, session: s, view: s.View(), skipSend: make(map[common.Hash]bool), blocks: make(map[common.Hash]chain.Logs)}
+	p := &depositIteration{
+		Controller: c,
+		session:    s,
+		view:       s.View(),
+		skipSend:   make(map[common.Hash]bool),
+		blocks:     make(map[common.Hash]chain.Logs),
+	}
 	if w := p.disabledReason(p.view); w != nil {
 		p.addReason(w)
 	}
@@ -214,7 +220,9 @@ func (c *Controller) iterate(ctx context.Context, s Session) error {
 			}
 			// A cluster with only imported keys never gets a seed. That must not hide why the
 			// iteration has ended.
-			p.reasons = slices.DeleteFunc(p.reasons, func(r *waiting.Reason) bool { return r.Code == waiting.SeedMissing })
+			p.reasons = slices.DeleteFunc(p.reasons, func(r *waiting.Reason) bool {
+				return r.Code == waiting.SeedMissing
+			})
 			p.addReason(w)
 			break
 		}
@@ -243,15 +251,17 @@ func (c *Controller) iterate(ctx context.Context, s Session) error {
 func (it *depositIteration) steps() []func(context.Context) error {
 	if it.view.RestoreOpen() {
 		return []func(context.Context) error{
-			it.readChain, it.watch, it.watchChanges, it.replaceStuck, it.send, it.openAccount, it.recoverNonces, it.readEvents,
+			it.readChain, it.watch, it.watchChanges, it.replaceStuck, it.send, it.openAccount,
+			it.recoverNonces, it.readEvents,
 			it.searchSeed, it.watchOffers, it.recordFinal, it.reportUnconfirmed,
 		}
 	}
 	return []func(context.Context) error{
-		it.readChain, it.watch, it.watchChanges, it.replaceStuck, it.send, it.openAccount, it.recoverNonces, it.handleForeignNonces,
+		it.readChain, it.watch, it.watchChanges, it.replaceStuck, it.send, it.openAccount,
+		it.recoverNonces, it.handleForeignNonces,
 		it.stopAtUnknownFork, it.signChanges, it.recordVerdicts,
-		it.readEvents, it.searchSeed, it.searchStartIndexes, it.retireForeign, it.findThirdParty, it.checkImports, it.watchOffers, it.recordFinal, it.sign,
-		it.send, it.noteCaughtUp,
+		it.readEvents, it.searchSeed, it.searchStartIndexes, it.retireForeign, it.findThirdParty,
+		it.checkImports, it.watchOffers, it.recordFinal, it.sign, it.send, it.noteCaughtUp,
 	}
 }
 
@@ -265,7 +275,8 @@ func (it *depositIteration) reportFailure(ctx context.Context, err error) error 
 	if ctx.Err() != nil || it.failures < failuresToReport-1 {
 		return err
 	}
-	it.reasons = append([]*waiting.Reason{waiting.For(waiting.Failing, "deposits fail repeatedly: %v", err)}, it.reasons...)
+	it.reasons = append([]*waiting.Reason{waiting.For(waiting.Failing, "deposits fail repeatedly: %v", err)},
+		it.reasons...)
 	return errors.Join(err, it.reportStatus(ctx))
 }
 

@@ -120,7 +120,9 @@ func TestRun(t *testing.T) {
 func TestStatusUpdatesAreLimited(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(0, 0)
-	s := newScene(t, chaintest.NewChain(t), chaintest.PoorAccount, func(cfg *Config) { cfg.Now = func() time.Time { return now } })
+	s := newScene(t, chaintest.NewChain(t), chaintest.PoorAccount, func(cfg *Config) {
+		cfg.Now = func() time.Time { return now }
+	})
 	s.Ask("a", 1)
 	d := s.controller()
 	leader := s.Begin()

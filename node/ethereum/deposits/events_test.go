@@ -115,8 +115,12 @@ func TestStartBlock(t *testing.T) {
 	}{
 		"before the first deposit":              {start: 1},
 		"before the first, and states are gone": {start: 1, refuse: "0x0"},
-		"between deposits":                      {start: 3, code: waiting.EarlierUnknown, says: "has 2 deposits before --deposit-start-block 3"},
-		"between deposits, and that is known":   {start: 3, word: true},
+		"between deposits": {
+			start: 3,
+			code:  waiting.EarlierUnknown,
+			says:  "has 2 deposits before --deposit-start-block 3",
+		},
+		"between deposits, and that is known": {start: 3, word: true},
 		"between, and states are gone": {
 			start: 3, word: true, refuse: "0x2", code: waiting.EventsIncomplete,
 			says: "the number of deposits before --deposit-start-block 3 is unknown",
@@ -124,14 +128,20 @@ func TestStartBlock(t *testing.T) {
 		"behind all":                    {start: 4, code: waiting.EarlierUnknown, says: "has 3 deposits"},
 		"behind all, and that is known": {start: 4, word: true},
 		"behind all, and states are gone": {
-			start: 4, refuse: "0x3", code: waiting.EventsIncomplete, says: "the number of deposits before --deposit-start-block 4 is unknown",
+			start:  4,
+			refuse: "0x3",
+			code:   waiting.EventsIncomplete,
+			says:   "the number of deposits before --deposit-start-block 4 is unknown",
 		},
 		"between, and logs are gone": {
 			start: 2, keep: func(l *types.Log) bool { return l.BlockNumber > 2 }, code: waiting.EventsIncomplete,
 			says: "set --deposit-start-block to a block before 2",
 		},
 		"the count of the head is gone": {
-			start: 0, refuse: "head", code: waiting.ChainUnreachable, says: "does not return the contract's number of deposits",
+			start:  0,
+			refuse: "head",
+			code:   waiting.ChainUnreachable,
+			says:   "does not return the contract's number of deposits",
 		},
 	} {
 		number++
@@ -149,13 +159,15 @@ func TestStartBlock(t *testing.T) {
 			}
 			const head = "0x4"
 			f.Refusing(func(call chaintest.Call) bool {
-				return (test.refuse == "head" && asksAt(call, head)) || (test.refuse != head && asksAt(call, test.refuse))
+				return (test.refuse == "head" && asksAt(call, head)) ||
+					(test.refuse != head && asksAt(call, test.refuse))
 			})
 			s.Ask("a", 1)
 			require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 			require.Equal(t, string(test.code), s.Status(), s.Detail())
 			require.Contains(t, s.Detail(), test.says)
-			require.Equal(t, test.code != "", s.States()[fsmpb.DepositState_DEPOSIT_STATE_PLANNED] == 1, "planned and not signed")
+			require.Equal(t, test.code != "",
+				s.States()[fsmpb.DepositState_DEPOSIT_STATE_PLANNED] == 1, "planned and not signed")
 		})
 	}
 }

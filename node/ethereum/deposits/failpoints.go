@@ -31,7 +31,9 @@ const (
 
 // Failpoints lists the points that every deposit reaches, in order.
 func Failpoints() []failpoint.Name {
-	return []failpoint.Name{PointChecked, PointSigned, PointLogged, PointSent, PointSeenMined, PointLoggedMined, PointFinal}
+	return []failpoint.Name{
+		PointChecked, PointSigned, PointLogged, PointSent, PointSeenMined, PointLoggedMined, PointFinal,
+	}
 }
 
 // ReplacementFailpoints lists the points of a replacement transaction.

@@ -77,8 +77,10 @@ func (it *depositIteration) affordableKeys(keys []*fsmpb.Key, f fees) ([]*fsmpb.
 	if n < len(keys) {
 		missing := need.Sub(need, it.chain.balance)
 		it.addReason(waiting.For(waiting.InsufficientFunds,
-			"funding account %s has %s ETH, of which deposits in flight need %s ETH: add %s ETH for the next %d deposits",
-			it.cfg.Funding.Address(), format.ETH(it.chain.balance), format.ETH(reserved), format.ETH(missing), len(keys)))
+			"funding account %s has %s ETH, of which deposits in flight need %s ETH: "+
+				"add %s ETH for the next %d deposits",
+			it.cfg.Funding.Address(), format.ETH(it.chain.balance), format.ETH(reserved),
+			format.ETH(missing), len(keys)))
 	}
 	return keys[:n], nil
 }

@@ -39,11 +39,13 @@ func (it *depositIteration) retireFrontRun(ctx context.Context, d *fsmpb.Deposit
 	if err != nil || first == nil || !isOther(first.Credentials) {
 		return err
 	}
-	detail := fmt.Sprintf("a deposit for %s with the withdrawal credentials %s came first, in %s", key, first.Credentials, first.Where())
+	detail := fmt.Sprintf("a deposit for %s with the withdrawal credentials %s came first, in %s",
+		key, first.Credentials, first.Where())
 	if _, err := it.session.Propose(ctx, view.RetireFrontRun(key[:], detail)); err != nil {
 		return fmt.Errorf("retire front-run key %s: %w", key, err)
 	}
-	it.log.Error("deposit was front-run: key retired", "pubkey", key.String(), "credentials", first.Credentials.String(), "transaction",
+	it.log.Error("deposit was front-run: key retired",
+		"pubkey", key.String(), "credentials", first.Credentials.String(), "transaction",
 		first.TxHash)
 	return nil
 }
@@ -51,7 +53,9 @@ func (it *depositIteration) retireFrontRun(ctx context.Context, d *fsmpb.Deposit
 // firstValidDeposit returns the event that creates a key's validator, or nil if none of the events
 // does. Anyone can deposit for a key, but the beacon chain skips a first deposit whose signature is
 // invalid.
-func (it *depositIteration) firstValidDeposit(ctx context.Context, events []depositindex.Event) (*depositindex.Event, error) {
+func (it *depositIteration) firstValidDeposit(
+	ctx context.Context, events []depositindex.Event,
+) (*depositindex.Event, error) {
 	slices.SortFunc(events, func(a, b depositindex.Event) int { return cmp.Compare(a.BlockNumber, b.BlockNumber) })
 	sameBlock := func(a, b depositindex.Event) bool { return a.BlockHash == b.BlockHash }
 	for _, e := range slices.CompactFunc(events, sameBlock) {
@@ -87,7 +91,8 @@ func (it *depositIteration) depositsOf(ctx context.Context, at depositindex.Plac
 		return nil, err
 	}
 	if len(logs) == 0 {
-		return nil, waiting.For(waiting.EventsIncomplete, "execution client %s lacks the events of block %d: use one that keeps them",
+		return nil, waiting.For(waiting.EventsIncomplete,
+			"execution client %s lacks the events of block %d: use one that keeps them",
 			it.client.URL, at.BlockNumber)
 	}
 	it.blocks[at.BlockHash] = logs
@@ -97,7 +102,9 @@ func (it *depositIteration) depositsOf(ctx context.Context, at depositindex.Plac
 // getDeposits builds the call that reads the DepositEvents of a block into logs.
 func (it *depositIteration) getDeposits(block common.Hash, logs *chain.Logs) rpc.BatchElem {
 	filter := map[string]any{
-		"blockHash": block, "address": common.Address(it.cfg.Network.DepositContract), "topics": []common.Hash{chain.DepositTopic},
+		"blockHash": block,
+		"address":   common.Address(it.cfg.Network.DepositContract),
+		"topics":    []common.Hash{chain.DepositTopic},
 	}
 	return rpc.BatchElem{Method: "eth_getLogs", Args: []any{filter}, Result: logs}
 }

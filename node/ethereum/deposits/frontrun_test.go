@@ -16,7 +16,9 @@ import (
 // racingScene has a deposit that is signed, and reaches the chain only after what before does.
 func racingScene(t *testing.T, level uint32, before func(*scene)) *scene {
 	t.Helper()
-	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Withdrawal = Withdrawal{Kind: Address, To: [20]byte{0xaa}} })
+	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
+		cfg.Withdrawal = Withdrawal{Kind: Address, To: [20]byte{0xaa}}
+	})
 	s.Propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: level}))
 	s.Ask("a", 1)
 	s.mine()

@@ -32,7 +32,8 @@ func (it *depositIteration) amountOf(k *fsmpb.Key) uint64 {
 // chain.
 func (it *depositIteration) countFunds() (*fsmpb.Funds, error) {
 	cfg := it.cfg
-	funds := &fsmpb.Funds{MaxPerDay: uint32(cfg.MaxPerDay), DepositsOff: cfg.Off} //nolint:gosec // checked against MaxPerDay's bounds
+	//nolint:gosec // checked against MaxPerDay's bounds
+	funds := &fsmpb.Funds{MaxPerDay: uint32(cfg.MaxPerDay), DepositsOff: cfg.Off}
 	if !cfg.Pays() {
 		return funds, nil
 	}

@@ -49,8 +49,10 @@ func TestFundsAreExact(t *testing.T) {
 	require.Zero(t, new(big.Int).Mod(gas, big.NewInt(gasLimit)).Sign(), "all of the gas at the cap")
 	require.Positive(t, gas.Sign())
 	require.Equal(t, new(big.Int).Sub(new(big.Int).Add(inFlight, waiting), chaintest.Ether(70)), missing)
-	require.InEpsilon(t, weiToFloat(missing), testutil.ToFloat64(d.metrics.costs.WithLabelValues(s.address().Hex(), "missing")), 1e-9)
-	require.InEpsilon(t, weiToFloat(waiting), testutil.ToFloat64(d.metrics.costs.WithLabelValues(s.address().Hex(), "waiting")), 1e-9)
+	require.InEpsilon(t, weiToFloat(missing),
+		testutil.ToFloat64(d.metrics.costs.WithLabelValues(s.address().Hex(), "missing")), 1e-9)
+	require.InEpsilon(t, weiToFloat(waiting),
+		testutil.ToFloat64(d.metrics.costs.WithLabelValues(s.address().Hex(), "waiting")), 1e-9)
 	require.Positive(t, testutil.ToFloat64(d.metrics.gas.WithLabelValues()))
 }
 

@@ -91,7 +91,8 @@ func (it *depositIteration) seed(ctx context.Context) (*validator.Seed, error) {
 	case errors.Is(err, keys.ErrNoSeed):
 		return nil, seedMissing()
 	case errors.Is(err, keys.ErrSealed):
-		return nil, waiting.For(waiting.Sealed, "the leader is sealed and cannot decrypt the seed: see keysteward seal status")
+		return nil, waiting.For(waiting.Sealed,
+			"the leader is sealed and cannot decrypt the seed: see keysteward seal status")
 	case err != nil:
 		return nil, fmt.Errorf("decrypt the seed: %w", err)
 	}

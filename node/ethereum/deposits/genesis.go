@@ -58,7 +58,8 @@ func (it *depositIteration) observeGenesisImports(ctx context.Context) error {
 	view := it.session.View()
 	var list []*fsmpb.FoundKey
 	for _, check := range []fsmpb.DepositCheck{
-		fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING, fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING, fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED,
+		fsmpb.DepositCheck_DEPOSIT_CHECK_PENDING, fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING,
+		fsmpb.DepositCheck_DEPOSIT_CHECK_WAIVED,
 	} {
 		for k := range view.KeysWithDepositCheck(check) {
 			list = append(list, &fsmpb.FoundKey{Pubkey: k.GetPubkey()})
@@ -155,7 +156,9 @@ func firstMissingIndex(indexes []uint64, from uint64) uint64 {
 // withoutAdopted omits the keys that were adopted before, so that a new leader neither proposes nor
 // logs them again.
 func withoutAdopted(view *fsm.View, found []*fsmpb.FoundKey) []*fsmpb.FoundKey {
-	return slices.DeleteFunc(slices.Clone(found), func(f *fsmpb.FoundKey) bool { return view.Key(f.GetPubkey()).GetAdopted() != nil })
+	return slices.DeleteFunc(slices.Clone(found), func(f *fsmpb.FoundKey) bool {
+		return view.Key(f.GetPubkey()).GetAdopted() != nil
+	})
 }
 
 // genesisValidators returns those keys of the list that are genesis validators, in the same order

@@ -177,7 +177,8 @@ func TestFailedLookupOfGenesisValidatorsIsNoEmptyAnswer(t *testing.T) {
 			d := y.controller()
 			leader := y.Begin()
 			for _, answer := range []beacontest.Answer{
-				beacontest.Refusal(http.StatusNotFound), beacontest.Refusal(http.StatusBadRequest), {Status: http.StatusOK, Body: "{}"},
+				beacontest.Refusal(http.StatusNotFound), beacontest.Refusal(http.StatusBadRequest),
+				{Status: http.StatusOK, Body: "{}"},
 			} {
 				y.node.Set(func(n *beacontest.Node) { n.Intercept = beacontest.Reply("/validators", answer) })
 				y.requireWaits(d, leader, waiting.BeaconUnreachable)
@@ -272,6 +273,8 @@ func TestRestoreFindsGenesisValidatorsAgain(t *testing.T) {
 	y.restore(data, index)
 	require.Nil(t, y.View().Key(keys[0]))
 	y.runUntilStable(d, y.Begin())
-	require.True(t, slices.ContainsFunc(y.adoptedKeys(), func(k *fsmpb.Key) bool { return bytes.Equal(k.GetPubkey(), keys[0]) }))
+	require.True(t, slices.ContainsFunc(y.adoptedKeys(), func(k *fsmpb.Key) bool {
+		return bytes.Equal(k.GetPubkey(), keys[0])
+	}))
 	require.Empty(t, y.View().RestoreMissing())
 }

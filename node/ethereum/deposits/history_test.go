@@ -26,7 +26,9 @@ func (s *scene) reset(blocks int) {
 func TestNothingIsSentOrLostAfterAChainReset(t *testing.T) {
 	t.Parallel()
 	stages := map[string]func(s *scene, d *Controller, in *fsmtest.Session){
-		"sent": func(s *scene, d *Controller, in *fsmtest.Session) { require.NoError(s.t, d.iterate(s.t.Context(), in)) },
+		"sent": func(s *scene, d *Controller, in *fsmtest.Session) {
+			require.NoError(s.t, d.iterate(s.t.Context(), in))
+		},
 		"mined": func(s *scene, d *Controller, in *fsmtest.Session) {
 			require.NoError(s.t, d.iterate(s.t.Context(), in))
 			s.mine()
@@ -97,7 +99,8 @@ func TestFinalBlockIsRecorded(t *testing.T) {
 	leader.Before = func(cmd *fsmpb.Command) bool {
 		if cmd.GetSignDeposits() != nil {
 			signed = true
-			require.Less(t, s.Head().Number.Uint64()-s.Machine.View().Meta().GetFinalBlock().GetNumber(), uint64(finalInterval+4))
+			require.Less(t, s.Head().Number.Uint64()-s.Machine.View().Meta().GetFinalBlock().GetNumber(),
+				uint64(finalInterval+4))
 		}
 		return true
 	}

@@ -44,7 +44,9 @@ keysteward_deposit_events_next_block 4
 		require.Empty(t, problems)
 
 		s.Front.Refusing(func(call chaintest.Call) bool { return call.Method == "eth_chainId" })
-		require.Eventually(t, func() bool { return d.Index().Status().Code == waiting.ChainUnreachable }, 100*s.cfg.Poll, s.cfg.Poll)
+		require.Eventually(t, func() bool {
+			return d.Index().Status().Code == waiting.ChainUnreachable
+		}, 100*s.cfg.Poll, s.cfg.Poll)
 		require.False(t, d.Index().Status().Complete)
 		stop()
 		require.NoError(t, <-ended)

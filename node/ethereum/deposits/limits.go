@@ -15,7 +15,8 @@ func (it *depositIteration) disabledReason(view *fsm.View) *waiting.Reason {
 		return nil
 	}
 	return waiting.For(waiting.DepositsOff,
-		"deposits are disabled on the leader (--deposits off): planned deposits wait, and requests are filled only with free keys")
+		"deposits are disabled on the leader (--deposits off): "+
+			"planned deposits wait, and requests are filled only with free keys")
 }
 
 // depositsLeftToday returns how many more deposits the daily limit allows now. limitReached is the
@@ -45,7 +46,8 @@ func (it *depositIteration) depositsLeftToday(view *fsm.View) (left int, limitRe
 	}
 	at := it.cfg.Now().Add(time.Duration(first+fsm.DayMS-now) * time.Millisecond) //nolint:gosec // at most a day
 	return max(0, limit-len(times)), waiting.For(waiting.DailyLimit,
-		"--max-deposits-per-day %d is reached: the next deposit is possible at about %s, if the cluster runs until then",
+		"--max-deposits-per-day %d is reached: "+
+			"the next deposit is possible at about %s, if the cluster runs until then",
 		limit, at.Add(time.Minute-1).UTC().Truncate(time.Minute).Format("2006-01-02 15:04 UTC"))
 }
 

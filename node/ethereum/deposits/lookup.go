@@ -19,7 +19,9 @@ type pendingDeposit struct {
 
 // finalStakes returns the final deposit of each key, or nil for a key that has none. It also
 // returns the first key whose deposit is not final yet. The index must be complete.
-func (it *depositIteration) finalStakes(ctx context.Context, pubkeys [][]byte) (stakes []*fsmpb.Stake, notFinal *pendingDeposit, err error) {
+func (it *depositIteration) finalStakes(
+	ctx context.Context, pubkeys [][]byte,
+) (stakes []*fsmpb.Stake, notFinal *pendingDeposit, err error) {
 	keys := make([]validator.PublicKey, len(pubkeys))
 	for i, pubkey := range pubkeys {
 		keys[i] = validator.PublicKey(pubkey)
@@ -56,7 +58,9 @@ func (it *depositIteration) finalStakes(ctx context.Context, pubkeys [][]byte) (
 
 // indexedStakes returns two values for each key: its first final event (or nil), and the block
 // number of an event that is not final yet (or 0).
-func (it *depositIteration) indexedStakes(ctx context.Context, keys []validator.PublicKey) (stakes []*fsmpb.Stake, pending []uint64, err error) {
+func (it *depositIteration) indexedStakes(
+	ctx context.Context, keys []validator.PublicKey,
+) (stakes []*fsmpb.Stake, pending []uint64, err error) {
 	type candidate struct {
 		at    int
 		event depositindex.Event
@@ -96,7 +100,12 @@ func (it *depositIteration) indexedStakes(ctx context.Context, keys []validator.
 }
 
 func stakeOf(e depositindex.Event) *fsmpb.Stake {
-	return &fsmpb.Stake{TxHash: e.TxHash[:], BlockNumber: e.BlockNumber, Credentials: e.Credentials[:], AmountGwei: e.AmountGwei}
+	return &fsmpb.Stake{
+		TxHash:      e.TxHash[:],
+		BlockNumber: e.BlockNumber,
+		Credentials: e.Credentials[:],
+		AmountGwei:  e.AmountGwei,
+	}
 }
 
 // inBeaconState reports whether the beacon state has a deposit for the key. Without an anchor, only

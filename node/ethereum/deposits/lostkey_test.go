@@ -48,7 +48,10 @@ func logged(t *testing.T, keys uint32) (*scene, *Controller, *fsmtest.Session) {
 // deposits, the others continue.
 func TestNonceUsedForTheSameKey(t *testing.T) {
 	t.Parallel()
-	for name, account := range map[string]int{"from the funding account": 1, "and from another one": chaintest.Stranger} {
+	for name, account := range map[string]int{
+		"from the funding account": 1,
+		"and from another one":     chaintest.Stranger,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s, d, leader := logged(t, 2)

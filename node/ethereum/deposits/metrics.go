@@ -32,10 +32,13 @@ func newMetrics(registry prometheus.Registerer) (*metrics, error) {
 
 		balance: byLabel("deposit_account_balance_wei", "Balance of the funding account in wei, rounded.", "account"),
 		gas:     byLabel("deposit_gas_price_wei", "Gas price in wei: base fee and tip."),
-		costs: byLabel("deposit_cost_wei", "Cost of deposits in wei: in-flight, waiting, and missing, which the balance lacks for both.",
+		costs: byLabel("deposit_cost_wei",
+			"Cost of deposits in wei: in-flight, waiting, and missing, which the balance lacks for both.",
 			"account", "of"),
 		thirdParty: byLabel("deposit_keys_paid_by_others",
-			"Keys of this cluster with third-party deposits; signature is valid if the key's secret signed the deposit.", "signature"),
+			"Keys of this cluster with third-party deposits; "+
+				"signature is valid if the key's secret signed the deposit.",
+			"signature"),
 		headAge: byLabel("execution_head_age_seconds",
 			"Age of the newest block; on a custom network, how long transactions have waited for a block."),
 		syncing: byLabel("execution_client_syncing", "1 if no execution client is usable and one is syncing."),
@@ -44,7 +47,9 @@ func newMetrics(registry prometheus.Registerer) (*metrics, error) {
 			Help: "Duration of the deposit controller's passes.", Buckets: prometheus.ExponentialBuckets(0.002, 4, 8),
 		}, []string{"result"}),
 	}
-	for _, c := range []prometheus.Collector{m.balance, m.gas, m.costs, m.Up, m.Usable, m.Used, m.headAge, m.syncing, m.thirdParty, m.iterations} {
+	for _, c := range []prometheus.Collector{
+		m.balance, m.gas, m.costs, m.Up, m.Usable, m.Used, m.headAge, m.syncing, m.thirdParty, m.iterations,
+	} {
 		if err := registry.Register(c); err != nil {
 			return nil, fmt.Errorf("register deposit metrics: %w", err)
 		}
@@ -54,7 +59,9 @@ func newMetrics(registry prometheus.Registerer) (*metrics, error) {
 
 // reset removes the values when the leadership session ends.
 func (m *metrics) reset() {
-	for _, g := range []*prometheus.GaugeVec{m.balance, m.gas, m.costs, m.Up, m.Usable, m.Used, m.headAge, m.syncing, m.thirdParty} {
+	for _, g := range []*prometheus.GaugeVec{
+		m.balance, m.gas, m.costs, m.Up, m.Usable, m.Used, m.headAge, m.syncing, m.thirdParty,
+	} {
 		g.Reset()
 	}
 }

@@ -123,7 +123,9 @@ func needsOfferSearch(view *fsm.View) bool {
 }
 
 // unknownKeys derives the keys of these indexes, and returns those that the state lacks.
-func (it *depositIteration) unknownKeys(ctx context.Context, view *fsm.View, indexes []uint64) (unknown []*fsmpb.FoundKey, err error) {
+func (it *depositIteration) unknownKeys(
+	ctx context.Context, view *fsm.View, indexes []uint64,
+) (unknown []*fsmpb.FoundKey, err error) {
 	seed, err := it.seed(ctx)
 	if err != nil {
 		return nil, err
@@ -141,7 +143,9 @@ func (it *depositIteration) unknownKeys(ctx context.Context, view *fsm.View, ind
 // firstDeposits looks up the deposits of the keys in list. found has the keys with a valid deposit
 // in a finalized block, each with its first such deposit. Among the other keys, notFinal is the
 // first that has a deposit waiting for finality, or nil.
-func (it *depositIteration) firstDeposits(ctx context.Context, list []*fsmpb.FoundKey) (found []*fsmpb.FoundKey, notFinal *fsmpb.FoundKey, err error) {
+func (it *depositIteration) firstDeposits(
+	ctx context.Context, list []*fsmpb.FoundKey,
+) (found []*fsmpb.FoundKey, notFinal *fsmpb.FoundKey, err error) {
 	keys := keysOfFound(list)
 	earlier, err := it.index.EarlierValid(ctx, it.client, keys...)
 	if err != nil {
@@ -149,14 +153,20 @@ func (it *depositIteration) firstDeposits(ctx context.Context, list []*fsmpb.Fou
 	}
 	for i, f := range list {
 		if e := earlier[keys[i]]; e != nil {
-			found = append(found, &fsmpb.FoundKey{Pubkey: f.GetPubkey(), Index: f.GetIndex(), Stake: it.stakeInState(*e)})
+			found = append(found, &fsmpb.FoundKey{
+				Pubkey: f.GetPubkey(),
+				Index:  f.GetIndex(),
+				Stake:  it.stakeInState(*e),
+			})
 			continue
 		}
 		events, err := it.index.Seen(keys[i])
 		if err != nil {
 			return nil, nil, err
 		}
-		final := slices.DeleteFunc(slices.Clone(events), func(e depositindex.Event) bool { return !it.chain.IsFinal(e.BlockNumber) })
+		final := slices.DeleteFunc(slices.Clone(events), func(e depositindex.Event) bool {
+			return !it.chain.IsFinal(e.BlockNumber)
+		})
 		switch first, err := it.firstValidDeposit(ctx, final); {
 		case err != nil:
 			return nil, nil, err

@@ -40,7 +40,11 @@ func (s *scene) putPool(name string, settings *fsmpb.PoolSettings) {
 func (s *scene) payOffered(position uint64, owner [20]byte, gwei uint64, version [4]byte) {
 	key, err := mustSeed(s.t, s).SigningKey(fsm.FirstOfferedIndex + position)
 	require.NoError(s.t, err)
-	d := validator.DepositData{PublicKey: key.PublicKey(), Credentials: validator.AddressCredentials(owner), AmountGwei: gwei}
+	d := validator.DepositData{
+		PublicKey:   key.PublicKey(),
+		Credentials: validator.AddressCredentials(owner),
+		AmountGwei:  gwei,
+	}
 	d.Signature = key.Sign(d.SigningRoot(version))
 	input, wei, err := chain.DepositCall(d)
 	require.NoError(s.t, err)
@@ -73,7 +77,8 @@ func requireFirstValidDepositDecides(t *testing.T, fromQueue bool) {
 	leader := s.Begin()
 	s.runUntilStable(d, leader)
 	require.True(t, s.View().Meta().GetOffers().GetSearchDone())
-	keys, err := publicKeys(t.Context(), mustSeed(t, s), nextIndexes([]indexRange{{fsm.FirstOfferedIndex, math.MaxUint64}}, 0, 5))
+	keys, err := publicKeys(t.Context(), mustSeed(t, s),
+		nextIndexes([]indexRange{{fsm.FirstOfferedIndex, math.MaxUint64}}, 0, 5))
 	require.NoError(t, err)
 	s.Propose(fsmpb.NewCommand(&fsmpb.OfferKeys{
 		Pool: "lido", Id: "a", Count: 5, FirstIndex: fsm.FirstOfferedIndex, Pubkeys: keys,
@@ -127,7 +132,9 @@ func TestPoolsArePaidByTheirSettingsAndTheFlags(t *testing.T) {
 	})
 	s.raiseLevel()
 	s.putPool("stolen", &fsmpb.PoolSettings{WithdrawalAddress: bytes.Repeat([]byte{6}, 20), Copies: 1, SharedKeys: 1})
-	s.putPool("large", &fsmpb.PoolSettings{Compounding: true, AmountGwei: 2 * validator.ActivationGwei, Copies: 1, SharedKeys: 3})
+	s.putPool("large", &fsmpb.PoolSettings{
+		Compounding: true, AmountGwei: 2 * validator.ActivationGwei, Copies: 1, SharedKeys: 3,
+	})
 	s.runUntilStable(s.controller(), s.Begin())
 	events := s.Events()
 	require.Len(t, events, 2, "each counts twice for the daily limit")
@@ -146,7 +153,9 @@ type interruptedWallet struct {
 	before func()
 }
 
-func (w interruptedWallet) SignTx(ctx context.Context, tx *types.Transaction, chainID *big.Int) (*types.Transaction, error) {
+func (w interruptedWallet) SignTx(
+	ctx context.Context, tx *types.Transaction, chainID *big.Int,
+) (*types.Transaction, error) {
 	w.before()
 	return w.wallet.SignTx(ctx, tx, chainID)
 }
@@ -154,7 +163,9 @@ func (w interruptedWallet) SignTx(ctx context.Context, tx *types.Transaction, ch
 func TestPoolIsCorrectedWhileItsDepositsAreSigned(t *testing.T) {
 	t.Parallel()
 	former := common.Address{6}
-	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.AllowedOwners = []common.Address{former, poolOwner} })
+	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
+		cfg.AllowedOwners = []common.Address{former, poolOwner}
+	})
 	s.raiseLevel()
 	s.putPool("team", &fsmpb.PoolSettings{WithdrawalAddress: former[:], Copies: 1, SharedKeys: 2})
 	correct := func() { s.putPool("team", &fsmpb.PoolSettings{Copies: 1, SharedKeys: 2}) }
@@ -173,10 +184,18 @@ func TestPoolIsCorrectedWhileItsDepositsAreSigned(t *testing.T) {
 
 func TestOnlyAffordableKeysAreSigned(t *testing.T) {
 	t.Parallel()
-	s := &scene{Cluster: statetest.NewCluster(t), t: t, cfg: Config{AmountGwei: validator.ActivationGwei, Funding: funding.None{}}}
+	s := &scene{
+		Cluster: statetest.NewCluster(t),
+		t:       t,
+		cfg:     Config{AmountGwei: validator.ActivationGwei, Funding: funding.None{}},
+	}
 	f := fees{capWei: big.NewInt(params.GWei)}
 	for ether, want := range map[int64]int{0: 0, 32: 0, 33: 1, 96: 2, 97: 3, 1000: 3} {
-		p := &depositIteration{Controller: s.controller(), session: s.Begin(), chain: chainView{balance: chaintest.Ether(ether)}}
+		p := &depositIteration{
+			Controller: s.controller(),
+			session:    s.Begin(),
+			chain:      chainView{balance: chaintest.Ether(ether)},
+		}
 		keys, err := p.affordableKeys(make([]*fsmpb.Key, 3), f)
 		require.NoError(t, err)
 		require.Len(t, keys, want, "%d ETH", ether)

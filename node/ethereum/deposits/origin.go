@@ -21,7 +21,9 @@ type handledDeposit struct {
 // logRequests links the deposits in list to the API requests for keys that caused them. It logs one
 // line for each request, and adds a span for each deposit to the request's trace. It knows only the
 // requests that this leader has received.
-func (it *depositIteration) logRequests(ctx context.Context, step string, kind trace.SpanKind, began time.Time, list []handledDeposit) {
+func (it *depositIteration) logRequests(
+	ctx context.Context, step string, kind trace.SpanKind, began time.Time, list []handledDeposit,
+) {
 	type share struct {
 		pod      string
 		deposits int
@@ -43,12 +45,14 @@ func (it *depositIteration) logRequests(ctx context.Context, step string, kind t
 			order = append(order, origin.RequestID)
 		}
 		shares[origin.RequestID].deposits++
-		_, span := tracing.Continue(origin.Context(ctx), it.cfg.Tracer, step, trace.WithTimestamp(began), trace.WithSpanKind(kind))
+		_, span := tracing.Continue(origin.Context(ctx), it.cfg.Tracer, step,
+			trace.WithTimestamp(began), trace.WithSpanKind(kind))
 		if !span.IsRecording() {
 			continue
 		}
 		span.SetAttributes(
-			attribute.String("keysteward.request_id", origin.RequestID), attribute.String("keysteward.pubkey", fmt.Sprintf("0x%x", f.pubkey)),
+			attribute.String("keysteward.request_id", origin.RequestID),
+			attribute.String("keysteward.pubkey", fmt.Sprintf("0x%x", f.pubkey)),
 			attribute.Int64("keysteward.nonce", int64(f.attempt.GetNonce())), //nolint:gosec // nonces fit
 			attribute.String("keysteward.transaction", fmt.Sprintf("0x%x", f.attempt.GetTxHash())),
 		)

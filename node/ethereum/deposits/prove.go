@@ -125,12 +125,15 @@ func (it *depositIteration) checkOtherClients(ctx context.Context, c claim) *wai
 	for _, a := range c.deposit.GetAttempts() {
 		transactions = append(transactions, common.Hash(a.GetTxHash()))
 	}
-	other := it.clients.FindReceipt(ctx, transactions, func(r *chain.Receipt) bool { return it.receiptPaysDeposit(r, c.deposit) })
+	other := it.clients.FindReceipt(ctx, transactions, func(r *chain.Receipt) bool {
+		return it.receiptPaysDeposit(r, c.deposit)
+	})
 	if other == "" {
 		return nil
 	}
-	return waiting.For(waiting.ClientsDisagree, "execution clients disagree on the deposit for 0x%[2]x: lost according to %[1]s, "+
-		"included according to %[3]s: remove the wrong one from --execution-rpc; until then the deposit is not treated as lost",
+	return waiting.For(waiting.ClientsDisagree, "execution clients disagree "+
+		"on the deposit for 0x%[2]x: lost according to %[1]s, included according to %[3]s: "+
+		"remove the wrong one from --execution-rpc; until then the deposit is not treated as lost",
 		it.client.URL, c.deposit.GetPubkey(), other)
 }
 
@@ -165,14 +168,17 @@ func (it *depositIteration) isProven(ctx context.Context, c claim, e evidence) (
 		case err != nil:
 			return false, nil, it.addIfReason(err)
 		case exists:
-			return false, waiting.For(waiting.ReceiptsMissing, "the beacon state has a deposit for 0x%x, but execution client %s has no receipt: "+
-				"use a client that has the receipts from block %d on; if another party made the deposit, also set --index-all-deposits",
+			return false, waiting.For(waiting.ReceiptsMissing,
+				"the beacon state has a deposit for 0x%x, but execution client "+
+					"%s has no receipt: use a client that has the receipts from block %d on; "+
+					"if another party made the deposit, also set --index-all-deposits",
 				c.deposit.GetPubkey(), it.client.URL, first.GetFinalBlock()), nil
 		}
 	}
 	if anchor == 0 && it.cfg.StartBlock > first.GetFinalBlock()+1 {
-		return false, waiting.For(waiting.EventsIncomplete, "--deposit-start-block %d is too late: "+
-			"the deposit for 0x%x was signed after block %d and may be included before the start block: set it to %[3]d or earlier",
+		return false, waiting.For(waiting.EventsIncomplete, "--deposit-start-block "+
+			"%d is too late: the deposit for 0x%x was signed "+
+			"after block %d and may be included before the start block: set it to %[3]d or earlier",
 			it.cfg.StartBlock, c.deposit.GetPubkey(), first.GetFinalBlock()), nil
 	}
 	return it.neverIncluded(ctx, c.deposit)
@@ -197,8 +203,9 @@ func (it *depositIteration) neverIncluded(ctx context.Context, d *fsmpb.Deposit)
 			return false, nil, err
 		case reorged:
 		case isAttempt(d, at.TxHash):
-			return false, waiting.For(waiting.ReceiptsMissing, "the deposit for 0x%x is on the chain in transaction %s, "+
-				"but execution client %s has no receipt: use a client that indexes all transactions",
+			return false, waiting.For(waiting.ReceiptsMissing,
+				"the deposit for 0x%x is on the chain in transaction %s, "+
+					"but execution client %s has no receipt: use a client that indexes all transactions",
 				d.GetPubkey(), at.TxHash, it.client.URL), nil
 		case !it.chain.IsFinal(at.BlockNumber):
 			return false, nil, nil
@@ -217,8 +224,9 @@ func isAttempt(d *fsmpb.Deposit, tx common.Hash) bool {
 }
 
 func lostReason(c claim) string {
-	return fmt.Sprintf("another program used nonce %d of funding account %s, so the deposit for 0x%x is lost: find out who has the "+
-		"account's key, then run keysteward deposits resume, or set an account that only Keysteward uses (--funding-keystore)",
+	return fmt.Sprintf("another program used nonce %d of funding account %s, so the deposit for "+
+		"0x%x is lost: find out who has the account's key, then run keysteward deposits resume, "+
+		"or set an account that only Keysteward uses (--funding-keystore)",
 		c.deposit.GetAttempts()[0].GetNonce(), common.Address(c.deposit.GetAccount()), c.deposit.GetPubkey())
 }
 

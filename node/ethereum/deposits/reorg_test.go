@@ -70,8 +70,9 @@ func TestDepositIsSentAgainAfterAReorg(t *testing.T) {
 				line := fmt.Sprintf(`msg="%s" pubkey=0x%x transaction=0x`, message, deposit.GetPubkey())
 				require.Equal(t, 1, strings.Count(log.String(), line), "%s once per deposit: %s", message, log.String())
 			}
-			require.Contains(t, log.String(), fmt.Sprintf(`msg="deposit finalized" pubkey=0x%x transaction=0x%x block=%d`,
-				deposit.GetPubkey(), deposit.GetTxHash(), deposit.GetBlockNumber()))
+			require.Contains(t, log.String(),
+				fmt.Sprintf(`msg="deposit finalized" pubkey=0x%x transaction=0x%x block=%d`,
+					deposit.GetPubkey(), deposit.GetTxHash(), deposit.GetBlockNumber()))
 		}
 	})
 }
@@ -192,7 +193,10 @@ func TestForeignTransactionWithTheNextNonceStopsDeposits(t *testing.T) {
 			}
 			s.Ask("b", 1)
 			require.NoError(t, d.iterate(t.Context(), leader))
-			require.Equal(t, map[bool]string{true: string(waiting.Stopped), false: string(waiting.ForeignTransaction)}[included], s.Status())
+			require.Equal(t, map[bool]string{
+				true:  string(waiting.Stopped),
+				false: string(waiting.ForeignTransaction),
+			}[included], s.Status())
 			require.Contains(t, s.Detail(), "keysteward deposits resume")
 			require.Contains(t, s.Detail(), "--funding-keystore")
 			require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_PLANNED])

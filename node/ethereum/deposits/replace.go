@@ -91,14 +91,16 @@ func (it *depositIteration) replacementFees(d transaction) (fees, *waiting.Reaso
 	tip = minBig(tip, capWei)
 	if len(d.GetAttempts()) >= fsm.MaxAttempts {
 		return fees{}, waiting.For(waiting.FeeCapReached,
-			"%s (nonce %d) was replaced %d times, which is the maximum: check that the execution client has peers and forwards transactions",
+			"%s (nonce %d) was replaced %d times, which is the maximum: "+
+				"check that the execution client has peers and forwards transactions",
 			describeTransaction(d), last.GetNonce(), fsm.MaxAttempts-1)
 	}
 	if capWei.Cmp(requiredCap) < 0 || tip.Cmp(requiredTip) < 0 {
-		return fees{}, waiting.For(waiting.FeeCapReached, "%s (nonce %d) is pending since block %d with a fee of %s gwei per gas: "+
+		return fees{}, waiting.For(waiting.FeeCapReached, "%s (nonce %d) is pending "+
+			"since block %d with a fee of %s gwei per gas: "+
 			"a replacement would exceed --max-fee-gwei %s: wait for lower fees or raise the limit",
-			describeTransaction(d), last.GetNonce(), d.GetAttempts()[0].GetHeadBlock(), format.Gwei(new(big.Int).SetUint64(last.GetFeeCapWei())),
-			format.Gwei(limit))
+			describeTransaction(d), last.GetNonce(), d.GetAttempts()[0].GetHeadBlock(),
+			format.Gwei(new(big.Int).SetUint64(last.GetFeeCapWei())), format.Gwei(limit))
 	}
 	return fees{capWei: capWei, tipWei: tip}, nil
 }

@@ -61,7 +61,9 @@ func TestStuckDepositIsReplaced(t *testing.T) {
 		require.Equal(t, first.Data(), second.Data())
 		require.Equal(t, first.Value(), second.Value())
 		require.Equal(t, first.To(), second.To())
-		for _, fee := range []func(*types.Transaction) *big.Int{(*types.Transaction).GasFeeCap, (*types.Transaction).GasTipCap} {
+		for _, fee := range []func(*types.Transaction) *big.Int{
+			(*types.Transaction).GasFeeCap, (*types.Transaction).GasTipCap,
+		} {
 			least := new(big.Int).Div(new(big.Int).Mul(fee(first), big.NewInt(1125)), big.NewInt(1000))
 			require.GreaterOrEqual(t, fee(second).Cmp(least), 0, "%s after %s", fee(second), fee(first))
 		}

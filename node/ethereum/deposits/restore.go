@@ -56,7 +56,8 @@ func (it *depositIteration) recoverNonces(ctx context.Context) error {
 		n := &nonces{account: a}
 		address := common.Address(a.GetAddress())
 		list = append(list, n)
-		calls = append(calls, chain.GetNonce(address, "latest", &n.latest), chain.GetNonce(address, "pending", &n.pending),
+		calls = append(calls, chain.GetNonce(address, "latest", &n.latest),
+			chain.GetNonce(address, "pending", &n.pending),
 			chain.GetNonce(address, it.chain.Final, &n.final))
 	}
 	if len(list) == 0 {
@@ -91,21 +92,27 @@ func (n *nonces) waitReason() *waiting.Reason {
 	next := n.account.GetNextNonce()
 	switch {
 	case n.pending != n.latest:
-		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce of funding account %s after a restore: "+
-			"transactions with nonces %d to %d are pending"+replacementHint, address, n.latest, n.pending-1)
+		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce "+
+			"of funding account %s after a restore: transactions with nonces %d to %d are pending"+replacementHint,
+			address, n.latest, n.pending-1)
 	case uint64(n.latest) < next:
-		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce of funding account %s after a restore: "+
-			"the deposit with nonce %d is not included yet; it is sent again"+replacementHint, address, n.latest)
+		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce of "+
+			"funding account %s after a restore: the deposit with nonce %d is not included yet; "+
+			"it is sent again"+replacementHint, address, n.latest)
 	case n.final != n.latest:
-		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce of funding account %s after a restore: "+
-			"transactions with nonces %d to %d are not final yet", address, n.final, n.latest-1)
+		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce of funding "+
+			"account %s after a restore: transactions with nonces %d to %d are not final yet",
+			address, n.final, n.latest-1)
 	}
 	return nil
 }
 
 func (it *depositIteration) recoverNonce(ctx context.Context, n *nonces) error {
 	_, err := it.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.SettleAccount{
-		ChainId: n.account.GetChainId(), Account: n.account.GetAddress(), NextNonce: uint64(n.latest), BlockNumber: it.chain.Final,
+		ChainId:     n.account.GetChainId(),
+		Account:     n.account.GetAddress(),
+		NextNonce:   uint64(n.latest),
+		BlockNumber: it.chain.Final,
 	}))
 	if err != nil {
 		return fmt.Errorf("record next nonce of funding account 0x%x as %d: %w", n.account.GetAddress(), n.latest, err)
@@ -119,7 +126,8 @@ func (it *depositIteration) recoverNonce(ctx context.Context, n *nonces) error {
 // does so only when the confirmation is the last missing step of the restore.
 func (it *depositIteration) reportUnconfirmed(context.Context) error {
 	if view := it.session.View(); view.RestoreOpen() && len(view.RestoreMissing()) == 0 {
-		it.addReason(waiting.For(waiting.RestoreUnconfirmed, "the restore of a backup is not confirmed: see keysteward restore status"))
+		it.addReason(waiting.For(waiting.RestoreUnconfirmed,
+			"the restore of a backup is not confirmed: see keysteward restore status"))
 	}
 	return nil
 }

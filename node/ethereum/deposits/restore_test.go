@@ -143,7 +143,9 @@ func TestSecondRestoreFindsDepositsSinceTheFirst(t *testing.T) {
 
 func TestDisputedAddressIsNotPaidWhileOtherPoolsAre(t *testing.T) {
 	t.Parallel()
-	s := freshScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.AllowedOwners = append(cfg.AllowedOwners, poolOwner) })
+	s := freshScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
+		cfg.AllowedOwners = append(cfg.AllowedOwners, poolOwner)
+	})
 	s.raiseLevel()
 	s.putPool("disputed", &fsmpb.PoolSettings{Copies: 1, SharedKeys: 1})
 	s.putPool("same", &fsmpb.PoolSettings{Copies: 1, SharedKeys: 1})
@@ -165,7 +167,10 @@ func TestDisputedAddressIsNotPaidWhileOtherPoolsAre(t *testing.T) {
 	require.Equal(t, s.existing+1, s.Count())
 	require.Contains(t, s.Detail(), "disputes the withdrawal address of pool disputed")
 
-	topUp := &fsmpb.StakeOperation{Kind: fsmpb.StakeOperation_KIND_TOP_UP, Pubkey: slices.Collect(s.View().ToSign())[0].GetPubkey()}
+	topUp := &fsmpb.StakeOperation{
+		Kind:   fsmpb.StakeOperation_KIND_TOP_UP,
+		Pubkey: slices.Collect(s.View().ToSign())[0].GetPubkey(),
+	}
 	_, err := d.StakePlanner().CheckReceiver(s.View(), topUp, validator.AddressCredentials(poolOwner))
 	require.ErrorContains(t, err, "disputes the withdrawal address")
 

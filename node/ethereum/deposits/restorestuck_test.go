@@ -16,7 +16,9 @@ import (
 // stuckRestore restores a backup that was created while a deposit was stuck because of its fee.
 // It also returns the replacements in the lost history. The client rejects the first
 // transaction.
-func stuckRestore(t *testing.T, replaced int) (s *scene, d *Controller, leader *fsmtest.Session, lost []*types.Transaction) {
+func stuckRestore(
+	t *testing.T, replaced int,
+) (s *scene, d *Controller, leader *fsmtest.Session, lost []*types.Transaction) {
 	t.Helper()
 	s = freshScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.ReplaceAfter = 2 })
 	s.Propose(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.GateLevel}))

@@ -33,9 +33,10 @@ func (it *depositIteration) handleForeignNonces(ctx context.Context) error {
 func (it *depositIteration) stopAccount(ctx context.Context, account *fsmpb.Account) error {
 	address := it.cfg.Funding.Address()
 	used := it.chain.latest
-	reason := fmt.Sprintf("another program uses funding account %s: the chain has transactions up to nonce %d, the next deposit has nonce "+
-		"%d: find out who has the account's key, then run keysteward deposits resume, or set an account that only Keysteward uses "+
-		"(--funding-keystore)",
+	reason := fmt.Sprintf("another program uses funding account %s: "+
+		"the chain has transactions up to nonce %d, the next deposit has nonce %d: "+
+		"find out who has the account's key, then run keysteward deposits resume, "+
+		"or set an account that only Keysteward uses (--funding-keystore)",
 		address, used-1, account.GetNextNonce())
 	_, err := it.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.StopAccount{
 		ChainId: account.GetChainId(), Account: account.GetAddress(), Stop: &fsmpb.Stop{Reason: reason, Nonce: used},
@@ -84,6 +85,7 @@ func (it *depositIteration) foreignNonceReason(account *fsmpb.Account) *waiting.
 		return waiting.For(waiting.Stopped, "%s", now.GetStop().GetReason())
 	}
 	return waiting.For(waiting.ForeignTransaction,
-		"another program used funding account %s: deposits continue with nonce %d when all transactions before it are final",
+		"another program used funding account %s: "+
+			"deposits continue with nonce %d when all transactions before it are final",
 		it.cfg.Funding.Address(), account.GetResumedNonce())
 }

@@ -112,7 +112,9 @@ func TestNewFundingAccountIsNotStopped(t *testing.T) {
 	require.Equal(t, fsmpb.DepositState_DEPOSIT_STATE_SIGNED, s.only().GetState())
 	s.Front.Hook(nil, nil)
 	s.Propose(fsmpb.NewCommand(&fsmpb.StopAccount{
-		ChainId: chaintest.SimulatedChainID, Account: s.record().GetAddress(), Stop: &fsmpb.Stop{Reason: "somebody else", Nonce: 7},
+		ChainId: chaintest.SimulatedChainID,
+		Account: s.record().GetAddress(),
+		Stop:    &fsmpb.Stop{Reason: "somebody else", Nonce: 7},
 	}))
 	first := s.record().GetAddress()
 	s.cfg.Funding = wallet{chaintest.AccountKey(2)}

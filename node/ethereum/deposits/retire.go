@@ -40,14 +40,19 @@ func (it *depositIteration) retireForeign(ctx context.Context) error {
 			return err
 		case at == nil:
 		case old && len(d.GetLosses()) == 0 && canAdoptMore(view):
-			existing = append(existing, &fsmpb.FoundKey{Pubkey: d.GetPubkey(), Index: view.Key(d.GetPubkey()).GetIndex(), Stake: stakeOf(*at)})
+			existing = append(existing, &fsmpb.FoundKey{
+				Pubkey: d.GetPubkey(),
+				Index:  view.Key(d.GetPubkey()).GetIndex(),
+				Stake:  stakeOf(*at),
+			})
 		default:
 			foreign = append(foreign, &fsmpb.Observation{
 				Pubkey: d.GetPubkey(), Kind: fsmpb.Observation_KIND_FOREIGN,
 				TxHash: at.TxHash[:], BlockNumber: at.BlockNumber, BlockHash: at.BlockHash[:],
 				Reason: "third-party deposit in " + at.Where(),
 			})
-			it.log.Warn("key retired: third-party deposit", "pubkey", at.Key.String(), "transaction", at.TxHash, "block", at.BlockNumber)
+			it.log.Warn("key retired: third-party deposit",
+				"pubkey", at.Key.String(), "transaction", at.TxHash, "block", at.BlockNumber)
 		}
 	}
 	slices.SortFunc(existing, func(a, b *fsmpb.FoundKey) int { return cmp.Compare(a.GetIndex(), b.GetIndex()) })
@@ -58,7 +63,9 @@ func (it *depositIteration) retireForeign(ctx context.Context) error {
 }
 
 // earlierDeposits looks up all planned keys in the beacon state at once.
-func (it *depositIteration) earlierDeposits(ctx context.Context, view *fsm.View) (map[validator.PublicKey]*depositindex.Event, error) {
+func (it *depositIteration) earlierDeposits(
+	ctx context.Context, view *fsm.View,
+) (map[validator.PublicKey]*depositindex.Event, error) {
 	var keys []validator.PublicKey
 	if it.indexed {
 		// Look up the keys only if the index of deposit events is up to date. The caller treats a

@@ -89,7 +89,11 @@ func newScene(t *testing.T, c *chaintest.Chain, number int, changes ...func(*Con
 	require.NoError(t, err)
 	hash := genesis.Hash()
 	s.Propose(fsmpb.NewCommand(&fsmpb.AdoptKeys{Search: &fsmpb.SeedSearch{
-		ChainId: chaintest.SimulatedChainID, GenesisHash: hash[:], Contract: s.cfg.Network.DepositContract[:], NextIndex: gapLimit, Done: true,
+		ChainId:     chaintest.SimulatedChainID,
+		GenesisHash: hash[:],
+		Contract:    s.cfg.Network.DepositContract[:],
+		NextIndex:   gapLimit,
+		Done:        true,
 		BlockNumber: c.Head().Number.Uint64(),
 	}}))
 	return s
@@ -103,8 +107,16 @@ func freshScene(t *testing.T, c *chaintest.Chain, number int, changes ...func(*C
 		account: chaintest.AccountKey(number), seeds: seeds{number: byte(number)}, existing: c.Count(),
 	}
 	s.cfg = Config{
-		Config:     depositindex.Config{RPC: []string{c.Front.URL}, Network: c.Network(), Confirmations: 1, Poll: 10 * time.Millisecond},
-		Withdrawal: Withdrawal{Kind: BLS}, AmountGwei: validator.ActivationGwei, Funding: wallet{s.account}, shortSearch: true,
+		Config: depositindex.Config{
+			RPC:           []string{c.Front.URL},
+			Network:       c.Network(),
+			Confirmations: 1,
+			Poll:          10 * time.Millisecond,
+		},
+		Withdrawal:   Withdrawal{Kind: BLS},
+		AmountGwei:   validator.ActivationGwei,
+		Funding:      wallet{s.account},
+		shortSearch:  true,
 		searchedKeys: cachedPublicKeys,
 	}
 	for _, change := range changes {
@@ -147,7 +159,8 @@ func (s *scene) requirePaid(n int) {
 	s.t.Helper()
 	view := s.Machine.View()
 	require.NoError(s.t, view.Check())
-	require.Equal(s.t, map[fsmpb.DepositState]int{fsmpb.DepositState_DEPOSIT_STATE_FINAL: n}, s.States(), "status %s", s.Detail())
+	require.Equal(s.t, map[fsmpb.DepositState]int{fsmpb.DepositState_DEPOSIT_STATE_FINAL: n},
+		s.States(), "status %s", s.Detail())
 	require.Equal(s.t, s.existing+uint64(n), s.Count(), "deposits to the contract")
 	paid := make(map[validator.PublicKey][]validator.DepositData)
 	for _, event := range s.Events() {
@@ -159,5 +172,6 @@ func (s *scene) requirePaid(n int) {
 		require.NoError(s.t, events[0].Verify(s.cfg.Network.ForkVersion))
 	}
 	address := s.address()
-	require.Equal(s.t, view.Account(chaintest.SimulatedChainID, address[:]).GetNextNonce(), s.Nonce(address), "used nonces")
+	require.Equal(s.t, view.Account(chaintest.SimulatedChainID, address[:]).GetNextNonce(),
+		s.Nonce(address), "used nonces")
 }

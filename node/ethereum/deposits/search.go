@@ -45,7 +45,8 @@ func (it *depositIteration) searchSeed(ctx context.Context) error {
 		return nil // The search must wait. recoverNonces reports why in the deposit status.
 	}
 	if !it.indexed {
-		it.addReason(waiting.For(waiting.IndexingEvents, "indexing deposits, before the search for existing deposits of this seed: block %d of %d",
+		it.addReason(waiting.For(waiting.IndexingEvents,
+			"indexing deposits, before the search for existing deposits of this seed: block %d of %d",
 			it.index.Status().NextBlock, uint64(it.chain.Head.Number)))
 		return nil
 	}
@@ -75,7 +76,9 @@ func (it *depositIteration) searchSeed(ctx context.Context) error {
 
 // searchNext searches the next chunk of key indexes from searchPlan, and reports whether the search
 // should continue.
-func (it *depositIteration) searchNext(ctx context.Context, seed *validator.Seed, holes []indexRange) (more bool, err error) {
+func (it *depositIteration) searchNext(
+	ctx context.Context, seed *validator.Seed, holes []indexRange,
+) (more bool, err error) {
 	view := it.session.View()
 	meta := view.Meta()
 	wide, err := it.needsWideSearch(view)
@@ -110,7 +113,8 @@ func (it *depositIteration) searchNext(ctx context.Context, seed *validator.Seed
 	}
 	if notFinal != nil {
 		it.addReason(waiting.For(waiting.SearchingSeed,
-			"the existing deposit for key index %d of the seed, in block %d, is not final yet: no key is generated before the search is complete",
+			"the existing deposit for key index %d of the seed, in block %d, is not final yet: "+
+				"no key is generated before the search is complete",
 			indexes[notFinal.at], notFinal.block))
 		return false, nil
 	}
@@ -119,7 +123,9 @@ func (it *depositIteration) searchNext(ctx context.Context, seed *validator.Seed
 
 // findKeys returns one entry per index: the key if it has a final deposit, and nil if it has no
 // deposit. The list ends before the first key whose deposit is not final.
-func (it *depositIteration) findKeys(ctx context.Context, seed *validator.Seed, indexes []uint64) ([]*fsmpb.FoundKey, *pendingDeposit, error) {
+func (it *depositIteration) findKeys(
+	ctx context.Context, seed *validator.Seed, indexes []uint64,
+) ([]*fsmpb.FoundKey, *pendingDeposit, error) {
 	pubkeys, err := it.cfg.searchedKeys(ctx, seed, indexes)
 	if err != nil {
 		return nil, nil, err
@@ -167,7 +173,8 @@ func (it *depositIteration) adopt(ctx context.Context, c *fsmpb.AdoptKeys) error
 	}
 	it.logAdopted(c.GetFound())
 	if c.GetSearch().GetDone() {
-		it.log.Info("searched for existing deposits", "indexes", c.GetSearch().GetNextIndex(), "block", c.GetSearch().GetBlockNumber())
+		it.log.Info("searched for existing deposits",
+			"indexes", c.GetSearch().GetNextIndex(), "block", c.GetSearch().GetBlockNumber())
 	}
 	return nil
 }
@@ -238,8 +245,9 @@ func (it *depositIteration) searchStartIndexesNext(ctx context.Context, seed *va
 	}
 	if notFinal != nil {
 		r.from = indexes[notFinal.at]
-		return waiting.For(waiting.SearchingSeed, "the existing deposit for key index %d of the seed, in block %d, is not final yet; "+
-			"deposits for other keys continue", r.from, notFinal.block)
+		return waiting.For(waiting.SearchingSeed, "the existing deposit for key "+
+			"index %d of the seed, in block %d, is not final yet; deposits for other keys continue",
+			r.from, notFinal.block)
 	}
 	r.from = indexes[len(indexes)-1] + 1
 	return nil

@@ -38,7 +38,8 @@ func (s *scene) adopted() []uint64 {
 		secret, err := mustSeed(s.t, s).SigningKey(k.GetIndex())
 		require.NoError(s.t, err)
 		require.Equal(s.t, secret.PublicKey(), validator.PublicKey(k.GetPubkey()))
-		require.Contains(s.t, []uint64{validator.MinDepositGwei, validator.ActivationGwei}, k.GetAdopted().GetAmountGwei())
+		require.Contains(s.t, []uint64{validator.MinDepositGwei, validator.ActivationGwei},
+			k.GetAdopted().GetAmountGwei())
 		indexes = append(indexes, k.GetIndex())
 	}
 	slices.Sort(indexes)
@@ -137,7 +138,8 @@ func TestSearchPlan(t *testing.T) {
 	require.IsIncreasing(t, indexes)
 	require.Less(t, len(indexes), 2200, "each index costs a derivation")
 	require.Subset(t, indexes, []uint64{0, 137, 1000, 1500, 2048, 5000, 10_000, 10_019, 25_001, 100_000, 1_000_000})
-	require.Subset(t, nextIndexes(searchPlan(nil, nil, 5001, true), 5001, searchPerIteration), []uint64{5001, 6024, 105_001})
+	require.Subset(t, nextIndexes(searchPlan(nil, nil, 5001, true), 5001, searchPerIteration),
+		[]uint64{5001, 6024, 105_001})
 }
 
 func TestSearchIsShortWithoutUnknownDeposits(t *testing.T) {
@@ -280,7 +282,9 @@ func TestSearchIgnoresDepositsOfThisCluster(t *testing.T) {
 	s.runUntilStable(d, leader)
 	s.requirePaid(2)
 	// The state of a cluster that has not searched this chain:
-	forget := &fsmpb.AdoptKeys{Search: &fsmpb.SeedSearch{ChainId: 5, GenesisHash: make([]byte, 32), Contract: make([]byte, 20), Done: true}}
+	forget := &fsmpb.AdoptKeys{Search: &fsmpb.SeedSearch{
+		ChainId: 5, GenesisHash: make([]byte, 32), Contract: make([]byte, 20), Done: true,
+	}}
 	s.Propose(fsmpb.NewCommand(forget))
 	s.runUntilStable(d, leader)
 	require.True(t, s.Machine.View().Meta().GetSeedSearch().GetDone())
@@ -314,9 +318,16 @@ func TestNextLeaderContinuesTheSearch(t *testing.T) {
 func TestSearchSkipsUnusedIndexesAndFollowsUnexplainedNonces(t *testing.T) {
 	t.Parallel()
 	const leap = fsm.IndexLeap
-	r := &fsmpb.Restore{Number: 2, Open: true, FirstIndex: leap + 1, NextIndex: 2*leap + 1, Gaps: []*fsmpb.IndexRange{{From: 1, To: leap + 1}}}
+	r := &fsmpb.Restore{
+		Number:     2,
+		Open:       true,
+		FirstIndex: leap + 1,
+		NextIndex:  2*leap + 1,
+		Gaps:       []*fsmpb.IndexRange{{From: 1, To: leap + 1}},
+	}
 	indexes := func(found uint64) []uint64 {
-		return nextIndexes(searchPlan(&fsmpb.Meta{NextIndex: r.GetNextIndex(), Restore: r}, nil, found, false), found, leap)
+		return nextIndexes(searchPlan(&fsmpb.Meta{NextIndex: r.GetNextIndex(), Restore: r}, nil, found, false),
+			found, leap)
 	}
 	require.Less(t, len(indexes(1)), 3*skipGap)
 	require.NotContains(t, indexes(1), uint64(4*leap+1))
@@ -324,5 +335,6 @@ func TestSearchSkipsUnusedIndexesAndFollowsUnexplainedNonces(t *testing.T) {
 	r.SkippedNonces = 1
 	require.Subset(t, indexes(1), []uint64{4*leap + 1, (maxRestoresSearched+1)*leap + 1})
 	require.Less(t, len(indexes(1)), (maxRestoresSearched+3)*skipGap)
-	require.Contains(t, indexes(4*leap+3000), uint64(5*leap+3000), "a later restore continued behind the keys that were found")
+	require.Contains(t, indexes(4*leap+3000), uint64(5*leap+3000),
+		"a later restore continued behind the keys that were found")
 }

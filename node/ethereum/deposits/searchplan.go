@@ -127,7 +127,9 @@ func gapsOf(r *fsmpb.Restore) (gaps []indexRange) {
 // indexes in between. The search for deposits leaves out most of each gap, because searching it all
 // could delay a restore for days.
 func holesOf(view *fsm.View) (holes []indexRange) {
-	keys := slices.SortedFunc(view.Keys(nil), func(a, b *fsmpb.Key) int { return cmp.Compare(a.GetIndex(), b.GetIndex()) })
+	keys := slices.SortedFunc(view.Keys(nil), func(a, b *fsmpb.Key) int {
+		return cmp.Compare(a.GetIndex(), b.GetIndex())
+	})
 	next := uint64(0)
 	for _, k := range keys {
 		if k.GetAdopted() != nil && k.GetIndex() > next+skipGap && !fsm.IsOfferedIndex(k) {

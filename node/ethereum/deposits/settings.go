@@ -72,7 +72,9 @@ func (it *depositIteration) compareSettings(view *fsm.View) *waiting.Reason {
 func settingsDifference(a, b string) (onlyA, onlyB string) {
 	subtract := func(text, other string) string {
 		words := strings.Fields(other)
-		return strings.Join(slices.DeleteFunc(strings.Fields(text), func(word string) bool { return slices.Contains(words, word) }), " ")
+		return strings.Join(slices.DeleteFunc(strings.Fields(text), func(word string) bool {
+			return slices.Contains(words, word)
+		}), " ")
 	}
 	return subtract(a, b), subtract(b, a)
 }
@@ -91,9 +93,10 @@ func (it *depositIteration) checkEarlierDeposits() *waiting.Reason {
 	case !known:
 		return waiting.For(waiting.IndexingEvents, "indexing deposits again from block %d", cfg.StartBlock)
 	case deposits > 0:
-		return waiting.For(waiting.EarlierUnknown, "the deposit contract has %d deposits before --deposit-start-block %d: "+
-			"if some are for keys of this seed, these keys would be deposited twice; "+
-			"set a block before the first deposit, or 0; if only this cluster used the seed before that block, "+
+		return waiting.For(waiting.EarlierUnknown, "the deposit contract has "+
+			"%d deposits before --deposit-start-block %d: if some are for keys of this seed, "+
+			"these keys would be deposited twice; set a block before the first deposit, or 0; "+
+			"if only this cluster used the seed before that block, "+
 			"confirm it with --seed-unused-before-start-block",
 			deposits, cfg.StartBlock)
 	}

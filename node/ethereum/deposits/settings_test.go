@@ -13,7 +13,8 @@ import (
 func TestDepositSettings(t *testing.T) {
 	t.Parallel()
 	s := freshScene(t, chaintest.NewChain(t), 1)
-	const common = "network=test chain-id=1337 deposit-contract=0x00000000219ab540356cBB839Cbe05303d7705Fa fork-version=0x10000039"
+	const common = "network=test chain-id=1337 " +
+		"deposit-contract=0x00000000219ab540356cBB839Cbe05303d7705Fa fork-version=0x10000039"
 	require.Equal(t, common+" amount-gwei=32000000000 withdrawal=bls", s.cfg.DepositSettings())
 	require.Empty(t, Config{AmountGwei: 1}.DepositSettings(), "no deposits, no settings")
 

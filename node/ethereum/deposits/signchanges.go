@@ -30,8 +30,12 @@ func (c *Controller) StakePlanner() *stake.Planner {
 		return nil
 	}
 	return &stake.Planner{
-		Network: c.cfg.Network, Account: c.cfg.Funding.Address(), Withdrawal: c.cfg.Withdrawal.To, Allowed: c.cfg.AllowedOwners,
-		RPC: c.cfg.RPC, Services: c.cfg.Services,
+		Network:    c.cfg.Network,
+		Account:    c.cfg.Funding.Address(),
+		Withdrawal: c.cfg.Withdrawal.To,
+		Allowed:    c.cfg.AllowedOwners,
+		RPC:        c.cfg.RPC,
+		Services:   c.cfg.Services,
 	}
 }
 
@@ -128,7 +132,8 @@ func (it *depositIteration) attemptChange(ctx context.Context, s *fsmpb.StakeCha
 	if w != nil {
 		return nil, w
 	}
-	call, err := stake.NewCall(ctx, it.client, it.cfg.Network, s.GetOperation(), validator.Credentials(s.GetCredentials()))
+	call, err := stake.NewCall(ctx, it.client, it.cfg.Network, s.GetOperation(),
+		validator.Credentials(s.GetCredentials()))
 	if err != nil {
 		return nil, err
 	}
@@ -156,7 +161,8 @@ func (it *depositIteration) attemptChange(ctx context.Context, s *fsmpb.StakeCha
 // deposits also limit top-ups.
 func (it *depositIteration) checkChange(view *fsm.View, s *fsmpb.StakeChange) error {
 	if !it.isOwnTransaction(s) {
-		return fmt.Errorf("it was planned for funding account 0x%x on chain %d, which the leader does not use", s.GetAccount(), s.GetChainId())
+		return fmt.Errorf("it was planned for funding account 0x%x on chain %d, which the leader does not use",
+			s.GetAccount(), s.GetChainId())
 	}
 	// Check the validator that receives the stake. In a consolidation, that is the target
 	// validator. The withdrawal credentials stored in s can be used for the target too, because

@@ -39,7 +39,9 @@ func TestSignerRefusesSomeDeposits(t *testing.T) {
 			}
 			return chaintest.Honest(ctx, n, tx)
 		}})
-	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Funding = externalFunding(t, url, chaintest.AccountKey(1)) })
+	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
+		cfg.Funding = externalFunding(t, url, chaintest.AccountKey(1))
+	})
 	s.Ask("a", 4)
 	d := s.controller()
 	leader := s.Begin()
@@ -60,10 +62,11 @@ func TestWrongSignatureIsNotUsed(t *testing.T) {
 	chain := chaintest.NewChain(t)
 	for name, answer := range map[string]func(context.Context, int, *types.Transaction) (*types.Transaction, error){
 		"another transaction": func(_ context.Context, _ int, tx *types.Transaction) (*types.Transaction, error) {
-			return types.SignNewTx(chaintest.AccountKey(1), types.LatestSignerForChainID(tx.ChainId()), &types.DynamicFeeTx{
-				ChainID: tx.ChainId(), Nonce: tx.Nonce(), To: &common.Address{1}, Value: tx.Value(),
-				Gas: tx.Gas(), GasTipCap: tx.GasTipCap(), GasFeeCap: tx.GasFeeCap(),
-			})
+			return types.SignNewTx(chaintest.AccountKey(1),
+				types.LatestSignerForChainID(tx.ChainId()), &types.DynamicFeeTx{
+					ChainID: tx.ChainId(), Nonce: tx.Nonce(), To: &common.Address{1}, Value: tx.Value(),
+					Gas: tx.Gas(), GasTipCap: tx.GasTipCap(), GasFeeCap: tx.GasFeeCap(),
+				})
 		},
 		"another account": func(_ context.Context, _ int, tx *types.Transaction) (*types.Transaction, error) {
 			return types.SignTx(tx, types.LatestSignerForChainID(tx.ChainId()), chaintest.AccountKey(2))
@@ -75,7 +78,9 @@ func TestWrongSignatureIsNotUsed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			url := chaintest.ServeSigner(t, &chaintest.Signer{Answer: answer})
-			s := newScene(t, chain, 1, func(cfg *Config) { cfg.Funding = externalFunding(t, url, chaintest.AccountKey(1)) })
+			s := newScene(t, chain, 1, func(cfg *Config) {
+				cfg.Funding = externalFunding(t, url, chaintest.AccountKey(1))
+			})
 			s.Ask("a", 2)
 			require.NoError(t, s.controller().iterate(t.Context(), s.Begin()))
 			require.Equal(t, string(waiting.SignerRefused), s.Status(), s.Detail())
@@ -89,13 +94,17 @@ func TestPassEndsWhileTheSignerHangs(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	asleep, wake := context.WithCancel(context.Background()) //nolint:usetesting // ends before the server's cleanup
-	url := chaintest.ServeSigner(t, &chaintest.Signer{Answer: func(context.Context, int, *types.Transaction) (*types.Transaction, error) {
-		cancel()
-		<-asleep.Done()
-		return nil, errors.New("too late")
-	}})
+	url := chaintest.ServeSigner(t, &chaintest.Signer{
+		Answer: func(context.Context, int, *types.Transaction) (*types.Transaction, error) {
+			cancel()
+			<-asleep.Done()
+			return nil, errors.New("too late")
+		},
+	})
 	t.Cleanup(wake)
-	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.Funding = externalFunding(t, url, chaintest.AccountKey(1)) })
+	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
+		cfg.Funding = externalFunding(t, url, chaintest.AccountKey(1))
+	})
 	s.Ask("a", 1)
 	began := time.Now()
 	require.NoError(t, s.controller().Run(ctx, s.Begin()))

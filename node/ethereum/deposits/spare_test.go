@@ -18,7 +18,8 @@ import (
 func (s *scene) spares(free, onTheirWay, planned int) {
 	s.t.Helper()
 	got := s.Machine.View().Spares()
-	require.Equal(s.t, []int{free, onTheirWay, planned}, []int{got.Free, got.OnTheirWay, got.Planned}, "free, on their way, planned: %s",
+	require.Equal(s.t, []int{free, onTheirWay, planned}, []int{got.Free, got.OnTheirWay, got.Planned},
+		"free, on their way, planned: %s",
 		s.Detail())
 	require.NoError(s.t, s.Machine.View().Check())
 }

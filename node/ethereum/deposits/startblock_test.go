@@ -45,7 +45,8 @@ func TestStartBlockAfterDepositsOfTheSeed(t *testing.T) {
 
 	s.Ask("b", 1)
 	d := s.iterateFrom(s.Head().Number.Uint64(), false, leader)
-	require.Equal(t, string(waiting.EarlierUnknown), s.Status(), "a search that is done does not know keys that it did not come to")
+	require.Equal(t, string(waiting.EarlierUnknown), s.Status(),
+		"a search that is done does not know keys that it did not come to")
 	require.Equal(t, 1, s.States()[fsmpb.DepositState_DEPOSIT_STATE_PLANNED])
 	s.mine()
 	require.NoError(t, d.iterate(t.Context(), leader))

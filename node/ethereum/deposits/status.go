@@ -49,7 +49,8 @@ func (it *depositIteration) reportStatus(ctx context.Context) error {
 }
 
 func (it *depositIteration) setStatus(ctx context.Context, w waiting.Reason, funds *fsmpb.Funds) error {
-	_, err := it.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.SetDepositStatus{Code: string(w.Code), Detail: w.Detail, Funds: funds}))
+	_, err := it.session.Propose(ctx,
+		fsmpb.NewCommand(&fsmpb.SetDepositStatus{Code: string(w.Code), Detail: w.Detail, Funds: funds}))
 	if err != nil {
 		return fmt.Errorf("record deposit status %q: %w", w.Code, err)
 	}

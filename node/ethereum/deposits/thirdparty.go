@@ -246,11 +246,12 @@ func (f *thirdPartyDeposit) code() waiting.Code {
 // explanation explains to an operator what the third-party deposit means and what to do.
 func (f *thirdPartyDeposit) explanation() string {
 	if f.signedWithKey {
-		return "it is signed with the key's secret, so the same seed is in use elsewhere, or another party repeated a deposit of this cluster: " +
-			"stop the other cluster, or its validators are slashed (keysteward deposits verify lists all deposits)"
+		return "it is signed with the key's secret, so the same seed is in use elsewhere, " +
+			"or another party repeated a deposit of this cluster: stop the other cluster, " +
+			"or its validators are slashed (keysteward deposits verify lists all deposits)"
 	}
-	return "it is a top-up, which anyone can make: if you do not know who made it, make sure that the same seed is not in use elsewhere " +
-		"(keysteward deposits verify lists all deposits)"
+	return "it is a top-up, which anyone can make: if you do not know who made it, make sure " +
+		"that the same seed is not in use elsewhere (keysteward deposits verify lists all deposits)"
 }
 
 // checkSeedUse holds back new deposits while another party appears to be depositing with the same
@@ -261,7 +262,8 @@ func (it *depositIteration) checkSeedUse() *waiting.Reason {
 	for _, f := range it.thirdPartyDeposits() {
 		if f.signedWithKey && !f.final {
 			return waiting.For(waiting.SeedUsedElsewhere,
-				"third-party deposit for key %s of this cluster in transaction %s of block %d: %s; new deposits continue when that block is final",
+				"third-party deposit for key %s of this cluster in transaction %s of block %d: "+
+					"%s; new deposits continue when that block is final",
 				f.key, f.TxHash, f.BlockNumber, f.explanation())
 		}
 	}
@@ -278,7 +280,8 @@ func (it *depositIteration) thirdPartyDeposits() []*thirdPartyDeposit {
 		}
 	}
 	slices.SortFunc(list, func(a, b *thirdPartyDeposit) int {
-		return cmp.Or(cmp.Compare(a.BlockNumber, b.BlockNumber), bytes.Compare(a.key[:], b.key[:]), bytes.Compare(a.TxHash[:], b.TxHash[:]))
+		return cmp.Or(cmp.Compare(a.BlockNumber, b.BlockNumber), bytes.Compare(a.key[:], b.key[:]),
+			bytes.Compare(a.TxHash[:], b.TxHash[:]))
 	})
 	return list
 }
@@ -306,7 +309,8 @@ func (it *depositIteration) reportThirdParty() {
 	for _, code := range []waiting.Code{waiting.SeedUsedElsewhere, waiting.PaidByOthers} {
 		if f := first[code]; f != nil {
 			it.addReason(waiting.For(code,
-				"third-party deposits for %s of this cluster, the first for %s in transaction %s of block %d: %s; deposits for other keys continue",
+				"third-party deposits for %s of this cluster, the first "+
+					"for %s in transaction %s of block %d: %s; deposits for other keys continue",
 				format.Plural(len(use[code]), "key"), f.key, f.TxHash, f.BlockNumber, f.explanation()))
 		}
 	}

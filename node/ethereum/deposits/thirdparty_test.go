@@ -58,11 +58,13 @@ func TestThirdPartyDepositsAreReported(t *testing.T) {
 		code           waiting.Code
 		signed, topUps int
 	}{
-		"nobody":                     {pay: func(*scene) {}},
-		"topped up":                  {func(s *scene) { s.toppedUp(0) }, waiting.PaidByOthers, 0, 1},
-		"with the secret":            {func(s *scene) { s.deposited(0) }, waiting.SeedUsedElsewhere, 1, 0},
-		"one key twice":              {func(s *scene) { s.deposited(0, 0) }, waiting.SeedUsedElsewhere, 1, 0},
-		"both":                       {func(s *scene) { s.toppedUp(0); s.deposited(1) }, waiting.SeedUsedElsewhere, 1, 1},
+		"nobody":          {pay: func(*scene) {}},
+		"topped up":       {func(s *scene) { s.toppedUp(0) }, waiting.PaidByOthers, 0, 1},
+		"with the secret": {func(s *scene) { s.deposited(0) }, waiting.SeedUsedElsewhere, 1, 0},
+		"one key twice":   {func(s *scene) { s.deposited(0, 0) }, waiting.SeedUsedElsewhere, 1, 0},
+		"both": {
+			func(s *scene) { s.toppedUp(0); s.deposited(1) }, waiting.SeedUsedElsewhere, 1, 1,
+		},
 		"a key that is not ours yet": {func(s *scene) { s.toppedUp(1000) }, "", 0, 0},
 	}
 	for name, test := range tests {

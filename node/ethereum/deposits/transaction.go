@@ -20,7 +20,9 @@ type transaction interface {
 
 // pendingTransactions returns the transactions that are signed and not recorded as included.
 func pendingTransactions(view *fsm.View) (list []transaction) {
-	for _, state := range []fsmpb.DepositState{fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT} {
+	for _, state := range []fsmpb.DepositState{
+		fsmpb.DepositState_DEPOSIT_STATE_SIGNED, fsmpb.DepositState_DEPOSIT_STATE_SENT,
+	} {
 		for d := range view.DepositsIn(state) {
 			list = append(list, d)
 		}

@@ -75,7 +75,9 @@ func TestWrongChain(t *testing.T) {
 			code: waiting.ForeignGenesis, detail: "0101: if the chain was created again, as for a postponed genesis",
 			prepare: func(s *scene) {
 				s.Propose(fsmpb.NewCommand(&fsmpb.OpenAccount{Account: &fsmpb.Account{
-					ChainId: chaintest.SimulatedChainID, Address: make([]byte, 20), GenesisHash: slices.Repeat([]byte{1}, 32),
+					ChainId:     chaintest.SimulatedChainID,
+					Address:     make([]byte, 20),
+					GenesisHash: slices.Repeat([]byte{1}, 32),
 				}}))
 			},
 		},
@@ -199,7 +201,8 @@ func countThen(remaining string) func(types.GenesisAlloc) {
 func TestContractWouldRevert(t *testing.T) {
 	t.Parallel()
 	// revert with Error("closed")
-	c := chaintest.NewChain(t, countThen("6308c379a060e01b6000526020600452600660245265636c6f73656460d01b60445260646000fd"))
+	c := chaintest.NewChain(t,
+		countThen("6308c379a060e01b6000526020600452600660245265636c6f73656460d01b60445260646000fd"))
 	s := newScene(t, c, 1)
 	s.Ask("a", 2)
 	d := s.controller()
@@ -269,7 +272,8 @@ func (s *scene) depositOf(index uint64) (input []byte, wei *big.Int) {
 	require.NoError(s.t, err)
 	key, err := seed.SigningKey(index)
 	require.NoError(s.t, err)
-	data, err := validator.NewDepositData(key, validator.AddressCredentials([20]byte{1}), validator.MinDepositGwei, s.cfg.Network.ForkVersion)
+	data, err := validator.NewDepositData(key, validator.AddressCredentials([20]byte{1}),
+		validator.MinDepositGwei, s.cfg.Network.ForkVersion)
 	require.NoError(s.t, err)
 	input, wei, err = chain.DepositCall(data)
 	require.NoError(s.t, err)

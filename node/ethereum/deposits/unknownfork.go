@@ -55,7 +55,8 @@ func (it *depositIteration) checkForks(view *fsm.View) *waiting.Reason {
 	}
 	check := it.cfg.CheckForks()
 	if !check.Asked || (!check.Answered && isPublic(it.cfg.Network)) {
-		return waiting.For(waiting.BeaconUnreachable, "no beacon node has said yet which forks the chain runs: check --beacon-api")
+		return waiting.For(waiting.BeaconUnreachable,
+			"no beacon node has said yet which forks the chain runs: check --beacon-api")
 	}
 	return nil
 }

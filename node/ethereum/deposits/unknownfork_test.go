@@ -13,7 +13,9 @@ import (
 func TestUnknownForkStopsDepositsOnceUntilTheyAreResumed(t *testing.T) {
 	t.Parallel()
 	var forks beacon.ForkCheck
-	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) { cfg.CheckForks = func() beacon.ForkCheck { return forks } })
+	s := newScene(t, chaintest.NewChain(t), 1, func(cfg *Config) {
+		cfg.CheckForks = func() beacon.ForkCheck { return forks }
+	})
 	s.RaiseFeatureLevel()
 	d := s.controller()
 	leader := s.Begin()

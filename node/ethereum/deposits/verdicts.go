@@ -50,7 +50,10 @@ func (it *depositIteration) recordVerdicts(ctx context.Context) error {
 
 func (it *depositIteration) verdictOf(ctx context.Context, s *fsmpb.StakeChange) (beacon.Verdict, error) {
 	if it.cfg.Judge == nil || !it.isForThisChain(s) {
-		return beacon.Verdict{Kind: fsmpb.Verdict_VERDICT_UNKNOWN, Reason: "the leader has no beacon node (--beacon-api) for its chain"}, nil
+		return beacon.Verdict{
+			Kind:   fsmpb.Verdict_VERDICT_UNKNOWN,
+			Reason: "the leader has no beacon node (--beacon-api) for its chain",
+		}, nil
 	}
 	if !it.chain.IsFinal(s.GetBlockNumber()) {
 		// The change was recorded as final while another execution client was in use. The current
@@ -60,7 +63,9 @@ func (it *depositIteration) verdictOf(ctx context.Context, s *fsmpb.StakeChange)
 	var included, final *chain.Block
 	var tail common.Hash
 	readTail := rpc.BatchElem{
-		Method: "eth_getStorageAt", Args: []any{it.contractOf(s), queueTailSlot, hexutil.Uint64(it.chain.Final)}, Result: &tail,
+		Method: "eth_getStorageAt",
+		Args:   []any{it.contractOf(s), queueTailSlot, hexutil.Uint64(it.chain.Final)},
+		Result: &tail,
 	}
 	if err := it.client.All(ctx, chain.GetBlock(s.GetBlockNumber(), &included), chain.GetBlock(it.chain.Final, &final),
 		readTail); err != nil {

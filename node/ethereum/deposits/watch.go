@@ -70,7 +70,8 @@ func (it *depositIteration) observe(ctx context.Context, found []*fsmpb.Observat
 func (it *depositIteration) logObserved(observations []*fsmpb.Observation) {
 	for _, o := range observations {
 		pubkey := validator.PublicKey(o.GetPubkey())
-		log := it.log.With("pubkey", fmt.Sprintf("0x%x", o.GetPubkey()), "transaction", common.Hash(o.GetTxHash()), "block", o.GetBlockNumber())
+		log := it.log.With("pubkey", fmt.Sprintf("0x%x", o.GetPubkey()),
+			"transaction", common.Hash(o.GetTxHash()), "block", o.GetBlockNumber())
 		switch o.GetKind() {
 		case fsmpb.Observation_KIND_MINED:
 			if !it.includedLogged[pubkey] {
@@ -165,14 +166,16 @@ func (it *depositIteration) assessPending(s txStatus) (*fsmpb.Observation, *clai
 			"transaction %s succeeded without a DepositEvent for 0x%x: check that %s is the deposit contract",
 			s.included.TxHash, d.GetPubkey(), common.Address(it.cfg.Network.DepositContract))
 	case s.included != nil:
-		w := waiting.For(waiting.ContractReverts, "the deposit for 0x%x was reverted in block %d", d.GetPubkey(), uint64(s.included.BlockNumber))
+		w := waiting.For(waiting.ContractReverts, "the deposit for 0x%x was reverted in block %d",
+			d.GetPubkey(), uint64(s.included.BlockNumber))
 		if !it.chain.IsFinal(uint64(s.included.BlockNumber)) {
 			return nil, nil, w
 		}
 		return nil, &claim{deposit: d, block: s.included, kind: fsmpb.Observation_KIND_LOST, reason: "reverted"}, w
 	case attempt.GetNonce() < it.chain.nextNonces[common.Address(d.GetAccount())]:
-		w := waiting.For(waiting.ForeignTransaction, "another transaction used nonce %d of funding account %s, "+
-			"which belongs to the deposit for 0x%x: when it is final, deposits from this account stop until you run keysteward deposits resume",
+		w := waiting.For(waiting.ForeignTransaction, "another transaction used nonce "+
+			"%d of funding account %s, which belongs to the deposit for 0x%x: when it is final, "+
+			"deposits from this account stop until you run keysteward deposits resume",
 			attempt.GetNonce(), common.Address(d.GetAccount()), d.GetPubkey())
 		w.OtherAccount = !it.isOwnTransaction(d)
 		return nil, &claim{deposit: d, kind: fsmpb.Observation_KIND_LOST}, w

@@ -80,7 +80,9 @@ func (it *depositIteration) includedOutcome(ctx context.Context, r *chain.Receip
 // unknownOutcome handles a stake change whose nonce is used although none of its transactions has a
 // receipt. The change may still have been executed: the client may lack the receipt, or a restore
 // may have lost the record of a replacement transaction.
-func (it *depositIteration) unknownOutcome(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb.FinishStakeChange, error) {
+func (it *depositIteration) unknownOutcome(
+	ctx context.Context, s *fsmpb.StakeChange,
+) (*fsmpb.FinishStakeChange, error) {
 	account := common.Address(s.GetAccount())
 	nonce := s.GetAttempts()[0].GetNonce()
 	w := waiting.For(waiting.ForeignTransaction, "nonce %d of funding account %s is used, but %s has no receipt: "+
@@ -101,7 +103,9 @@ func (it *depositIteration) unknownOutcome(ctx context.Context, s *fsmpb.StakeCh
 	return &fsmpb.FinishStakeChange{To: fsmpb.StakeChange_STATE_UNKNOWN, Reason: w.Detail}, nil
 }
 
-func (it *depositIteration) finishChange(ctx context.Context, s *fsmpb.StakeChange, outcome *fsmpb.FinishStakeChange) error {
+func (it *depositIteration) finishChange(
+	ctx context.Context, s *fsmpb.StakeChange, outcome *fsmpb.FinishStakeChange,
+) error {
 	outcome.Id = s.GetId()
 	outcome.From = s.GetState()
 	if isRequest(s) && it.cfg.Judge != nil && it.view.Meta().GetFeatureLevel() >= fsm.PoolLevel {
@@ -111,7 +115,8 @@ func (it *depositIteration) finishChange(ctx context.Context, s *fsmpb.StakeChan
 		return fmt.Errorf("record the outcome of %s: %w", describeTransaction(s), err)
 	}
 	if outcome.GetTo() == fsmpb.StakeChange_STATE_FINAL {
-		it.log.Info("stake change finalized", "id", s.GetId(), "transaction", common.Hash(outcome.GetTxHash()), "block", outcome.GetBlockNumber())
+		it.log.Info("stake change finalized", "id", s.GetId(),
+			"transaction", common.Hash(outcome.GetTxHash()), "block", outcome.GetBlockNumber())
 	} else {
 		it.log.Warn("stake change not completed", "id", s.GetId(), "reason", outcome.GetReason())
 	}

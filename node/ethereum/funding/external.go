@@ -182,7 +182,8 @@ func (f *External) redactError(ctx context.Context, err error) error {
 	case errors.Is(err, ErrRefused):
 		return err
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("%w: no response from %s within %v: check that it is running and that --funding-signer is correct",
+		return fmt.Errorf(
+			"%w: no response from %s within %v: check that it is running and that --funding-signer is correct",
 			ErrUnavailable, f.name, f.timeout)
 	case errors.As(err, &answer) && answer.ErrorCode() != codeTimedOut:
 		return fmt.Errorf("%w for %s: %s responded %.200q", ErrRefused, f.address, f.name, f.explain(answer).Error())

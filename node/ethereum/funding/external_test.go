@@ -38,8 +38,14 @@ func newFunding(t *testing.T, endpoint string) *External {
 func sign(ctx context.Context, f *External, nonce uint64) (*types.Transaction, error) {
 	chainID := big.NewInt(chaintest.SimulatedChainID)
 	return f.SignTx(ctx, types.NewTx(&types.DynamicFeeTx{
-		ChainID: chainID, Nonce: nonce, To: &chaintest.ContractAddress, Value: chaintest.Ether(32), Data: []byte{1, 2, 3},
-		Gas: 400_000, GasTipCap: big.NewInt(5), GasFeeCap: big.NewInt(77),
+		ChainID:   chainID,
+		Nonce:     nonce,
+		To:        &chaintest.ContractAddress,
+		Value:     chaintest.Ether(32),
+		Data:      []byte{1, 2, 3},
+		Gas:       400_000,
+		GasTipCap: big.NewInt(5),
+		GasFeeCap: big.NewInt(77),
 	}), chainID)
 }
 
@@ -86,7 +92,8 @@ func TestFundingFromExternalConfig(t *testing.T) {
 	t.Parallel()
 	otherAccount := [20]byte{1}
 	for _, endpoint := range []string{
-		"", "clef.ipc", "127.0.0.1:8550", "ws://u:geheim@h", "ftp://u:geheim@h", "http://", "http://u:geheim@h:%zz", "stdio",
+		"", "clef.ipc", "127.0.0.1:8550", "ws://u:geheim@h", "ftp://u:geheim@h", "http://",
+		"http://u:geheim@h:%zz", "stdio",
 	} {
 		_, err := FromExternal(endpoint, otherAccount)
 		require.ErrorIs(t, err, ErrConfig, endpoint)

@@ -20,7 +20,8 @@ func TestGethAsSigner(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	socket := filepath.Join(dir, "geth.ipc")
-	geth := exec.CommandContext(t.Context(), programs.Path(t, "geth"), "--dev", "--datadir", dir, "--ipcpath", socket, "--nat", "none")
+	geth := exec.CommandContext(t.Context(), programs.Path(t, "geth"), "--dev", "--datadir", dir,
+		"--ipcpath", socket, "--nat", "none")
 	require.NoError(t, geth.Start())
 	t.Cleanup(func() { _ = geth.Wait() })
 	var accounts []common.Address

@@ -29,7 +29,9 @@ func writeKeystore(t *testing.T, password string) (keyFile, passwordFile string,
 
 func TestFundingFromKeystore(t *testing.T) {
 	t.Parallel()
-	for _, password := range []string{"pass", "pass\n", "pass\r\n", "\ufeffpass\r\n", "\xff\xfep\x00a\x00s\x00s\x00\n\x00", "pass\n\n"} {
+	for _, password := range []string{
+		"pass", "pass\n", "pass\r\n", "\ufeffpass\r\n", "\xff\xfep\x00a\x00s\x00s\x00\n\x00", "pass\n\n",
+	} {
 		keyFile, passwordFile, address := writeKeystore(t, password)
 		funding, err := FromKeystore(keyFile, passwordFile)
 		require.NoError(t, err)

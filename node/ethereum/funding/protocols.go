@@ -44,9 +44,11 @@ func (f *External) check(asked, signed *types.Transaction, chainID *big.Int) err
 	case signed == nil:
 		return errors.New("the response has no transaction")
 	case signed.Type() != asked.Type():
-		return fmt.Errorf("it returned a transaction of type %d instead of %d: it must support EIP-1559", signed.Type(), asked.Type())
+		return fmt.Errorf("it returned a transaction of type %d instead of %d: it must support EIP-1559",
+			signed.Type(), asked.Type())
 	case signed.ChainId().Cmp(chainID) != 0:
-		return fmt.Errorf("it signed for chain %.30s instead of %s: set its chain ID", signed.ChainId().String(), chainID)
+		return fmt.Errorf("it signed for chain %.30s instead of %s: set its chain ID",
+			signed.ChainId().String(), chainID)
 	case signer.Hash(signed) != signer.Hash(asked):
 		return errors.New("it returned another transaction")
 	}
@@ -60,7 +62,8 @@ func (f *External) check(asked, signed *types.Transaction, chainID *big.Int) err
 // the signer is clef only if that call fails. The opposite order would not work with Web3Signer: it
 // forwards unknown methods to an execution client, and may not have one.
 func (f *External) request(ctx context.Context, tx *types.Transaction, chainID *big.Int) (*types.Transaction, error) {
-	client, err := rpc.DialOptions(ctx, f.endpoint, rpc.WithHTTPClient(&http.Client{Transport: outside.SameServer(nil)}))
+	client, err := rpc.DialOptions(ctx, f.endpoint,
+		rpc.WithHTTPClient(&http.Client{Transport: outside.SameServer(nil)}))
 	if err != nil {
 		return nil, err
 	}
@@ -88,10 +91,15 @@ func (f *External) signWithClef(
 		chainID = own
 	}
 	args := &apitypes.SendTxArgs{
-		ChainID: (*hexutil.Big)(chainID), From: common.NewMixedcaseAddress(f.address), Nonce: hexutil.Uint64(tx.Nonce()),
-		Value: hexutil.Big(*tx.Value()), Gas: hexutil.Uint64(tx.Gas()), Input: new(hexutil.Bytes(tx.Data())),
-		MaxFeePerGas: (*hexutil.Big)(tx.GasFeeCap()), MaxPriorityFeePerGas: (*hexutil.Big)(tx.GasTipCap()),
-		AccessList: new(tx.AccessList()),
+		ChainID:              (*hexutil.Big)(chainID),
+		From:                 common.NewMixedcaseAddress(f.address),
+		Nonce:                hexutil.Uint64(tx.Nonce()),
+		Value:                hexutil.Big(*tx.Value()),
+		Gas:                  hexutil.Uint64(tx.Gas()),
+		Input:                new(hexutil.Bytes(tx.Data())),
+		MaxFeePerGas:         (*hexutil.Big)(tx.GasFeeCap()),
+		MaxPriorityFeePerGas: (*hexutil.Big)(tx.GasTipCap()),
+		AccessList:           new(tx.AccessList()),
 	}
 	if to := tx.To(); to != nil {
 		args.To = new(common.NewMixedcaseAddress(*to))

@@ -39,8 +39,14 @@ func fakeWeb3Signer(t *testing.T, change func(*types.DynamicFeeTx) types.TxData)
 		}
 		p := call.Params[0]
 		data := change(&types.DynamicFeeTx{
-			ChainID: big.NewInt(chaintest.SimulatedChainID), To: &p.To, Nonce: uint64(p.Nonce), Gas: uint64(p.Gas), Data: p.Data,
-			Value: p.Value.ToInt(), GasFeeCap: p.MaxFeePerGas.ToInt(), GasTipCap: p.MaxPriorityFeePerGas.ToInt(),
+			ChainID:   big.NewInt(chaintest.SimulatedChainID),
+			To:        &p.To,
+			Nonce:     uint64(p.Nonce),
+			Gas:       uint64(p.Gas),
+			Data:      p.Data,
+			Value:     p.Value.ToInt(),
+			GasFeeCap: p.MaxFeePerGas.ToInt(),
+			GasTipCap: p.MaxPriorityFeePerGas.ToInt(),
 		})
 		if data == nil {
 			w.WriteHeader(http.StatusBadRequest)
@@ -61,7 +67,8 @@ func fakeWeb3Signer(t *testing.T, change func(*types.DynamicFeeTx) types.TxData)
 
 func TestSignerWithEthSignTransaction(t *testing.T) {
 	t.Parallel()
-	want, err := sign(t.Context(), newFunding(t, chaintest.ServeSigner(t, &chaintest.Signer{Answer: chaintest.Honest})), 9)
+	want, err := sign(t.Context(),
+		newFunding(t, chaintest.ServeSigner(t, &chaintest.Signer{Answer: chaintest.Honest})), 9)
 	require.NoError(t, err)
 	f := newFunding(t, fakeWeb3Signer(t, func(tx *types.DynamicFeeTx) types.TxData { return tx }))
 	got, err := sign(t.Context(), f, 9)

@@ -23,7 +23,8 @@ func foreignKeys(t *testing.T, n int) []*validator.SecretKey {
 	keys := make([]*validator.SecretKey, n)
 	for i := range keys {
 		var err error
-		keys[i], err = validator.SecretKeyFromBytes(binary.BigEndian.AppendUint64(bytes.Repeat([]byte{0x2a}, 24), uint64(i)))
+		keys[i], err = validator.SecretKeyFromBytes(
+			binary.BigEndian.AppendUint64(bytes.Repeat([]byte{0x2a}, 24), uint64(i)))
 		require.NoError(t, err)
 	}
 	return keys
@@ -64,7 +65,9 @@ func TestImportedSecretsAreEncrypted(t *testing.T) {
 	require.NoError(t, err)
 	for _, secret := range secrets {
 		raw := secret.Bytes()
-		for _, text := range []string{string(raw[16:]), hex.EncodeToString(raw[16:]), base64.StdEncoding.EncodeToString(raw)[:40]} {
+		for _, text := range []string{
+			string(raw[16:]), hex.EncodeToString(raw[16:]), base64.StdEncoding.EncodeToString(raw)[:40],
+		} {
 			require.NotContains(t, c.log.String(), text, "in the log")
 			require.NotContains(t, snapshot.String(), text, "in the snapshot")
 		}
@@ -117,8 +120,14 @@ func TestImportedSecretIsBoundToItsPublicKey(t *testing.T) {
 	require.NoError(t, err)
 	short, err := ring.Seal(seal.KindKey, hex.EncodeToString(a.GetPubkey()), []byte("no key"))
 	require.NoError(t, err)
-	for name, encrypted := range map[string][]byte{"another's": b.GetSealed(), "altered": altered, "none": nil, "short": short} {
-		_, err := seeds.Secrets(t.Context(), []*fsmpb.Key{b, {Pubkey: a.GetPubkey(), Imported: true, Sealed: encrypted}})
+	for name, encrypted := range map[string][]byte{
+		"another's": b.GetSealed(),
+		"altered":   altered,
+		"none":      nil,
+		"short":     short,
+	} {
+		_, err := seeds.Secrets(t.Context(),
+			[]*fsmpb.Key{b, {Pubkey: a.GetPubkey(), Imported: true, Sealed: encrypted}})
 		require.Error(t, err, name)
 		if name != "short" {
 			require.ErrorIs(t, err, seal.ErrOpen, name)

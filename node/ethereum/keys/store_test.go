@@ -104,7 +104,8 @@ func TestSeedIsInstalledOnceAndEncrypted(t *testing.T) {
 		for where, bytesOf := range map[string][]byte{"log": c.log.Bytes(), "snapshot": snapshot.Bytes()} {
 			require.NotContains(t, string(bytesOf), string(secret[:16]), "%s in the %s", what, where)
 			require.NotContains(t, string(bytesOf), hex.EncodeToString(secret[:16]), "%s in the %s", what, where)
-			require.NotContains(t, string(bytesOf), base64.StdEncoding.EncodeToString(secret)[:20], "%s in the %s", what, where)
+			require.NotContains(t, string(bytesOf), base64.StdEncoding.EncodeToString(secret)[:20],
+				"%s in the %s", what, where)
 		}
 	}
 }
@@ -119,7 +120,10 @@ func TestSeedNeedsTheKeyEncryptionKey(t *testing.T) {
 	c.withKeyring(sealer, record)
 	require.NoError(t, NewStore(sealer, c).InstallSeed(t.Context(), testSeed(t), nil, ""))
 
-	for name, path := range map[string]string{"another key": kekFile(t, 8), "no key": filepath.Join(t.TempDir(), "none")} {
+	for name, path := range map[string]string{
+		"another key": kekFile(t, 8),
+		"no key":      filepath.Join(t.TempDir(), "none"),
+	} {
 		sealer := sealerOf(t, path)
 		require.Error(t, sealer.Open(t.Context(), c.View()))
 		seeds := NewStore(sealer, c)

@@ -95,7 +95,8 @@ func (s *Shares) Check(view *fsm.View, r *Request) error {
 	}
 	if doubtful && t.coveredByOther(view, m, r.Key) {
 		return &fsm.Refusal{Code: PodFailed, Detail: fmt.Sprintf(
-			"another pod proposes with key %s, because this pod has not attested for an epoch: check its beacon node", r.Key)}
+			"another pod proposes with key %s, because this pod has not attested for an epoch: check its beacon node",
+			r.Key)}
 	}
 	return nil
 }
@@ -113,7 +114,10 @@ func (t *podTracker) checkAssigned(m *fsmpb.PoolPod, key validator.PublicKey) er
 	if p.inherited && now.Sub(t.began) < minSilence {
 		return ErrAskLeader
 	}
-	return &fsm.Refusal{Code: NotInShare, Detail: fmt.Sprintf("key %s is in the share of other pods: remove it from the client", key)}
+	return &fsm.Refusal{
+		Code:   NotInShare,
+		Detail: fmt.Sprintf("key %s is in the share of other pods: remove it from the client", key),
+	}
 }
 
 func (t *podTracker) coveredByOther(view *fsm.View, m *fsmpb.PoolPod, key validator.PublicKey) bool {

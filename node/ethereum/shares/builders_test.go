@@ -25,7 +25,9 @@ func TestDefaultAuthDataIsTheCanonicalHost(t *testing.T) {
 func TestPodsGetNoDisputedBuilder(t *testing.T) {
 	t.Parallel()
 	pool := &fsmpb.Pool{
-		Settings: &fsmpb.PoolSettings{Bidding: &fsmpb.Bidding{Builders: []*fsmpb.Builder{{Url: "https://removed.example"}}}},
+		Settings: &fsmpb.PoolSettings{
+			Bidding: &fsmpb.Bidding{Builders: []*fsmpb.Builder{{Url: "https://removed.example"}}},
+		},
 		Disputed: &fsmpb.DisputedPool{Discarded: &fsmpb.PoolSettings{Bidding: &fsmpb.Bidding{}}},
 	}
 	require.Empty(t, new(Shares).shareOf(pool).BuilderConfig)

@@ -114,7 +114,12 @@ func (c copiesOfKey) withPod(group string, r *Results, state results.State) copi
 }
 
 func (t *podTracker) countCoverage(view *fsm.View, pool uint32, table *assignmentTable, now time.Time) Coverage {
-	c := Coverage{Pool: view.PoolName(pool), Loaded: map[string]int{}, Working: map[string]bool{}, Results: map[string]*Results{}}
+	c := Coverage{
+		Pool:    view.PoolName(pool),
+		Loaded:  map[string]int{},
+		Working: map[string]bool{},
+		Results: map[string]*Results{},
+	}
 	copies := make(map[validator.PublicKey]copiesOfKey, len(table.keys))
 	for m := range view.PoolPods(pool) {
 		p := t.servingPod(view, m, now)
@@ -179,7 +184,9 @@ func (t *podTracker) servingPod(view *fsm.View, m *fsmpb.PoolPod, now time.Time)
 // addPod adds one pod's loaded keys to c and to the per-key counts in copies. The pod counts as a
 // copy of a key only if it is healthy. If the key's validator is active, the pod must also be
 // attesting.
-func (c *Coverage) addPod(view *fsm.View, m *fsmpb.PoolPod, p servingPod, group string, copies map[validator.PublicKey]copiesOfKey) {
+func (c *Coverage) addPod(
+	view *fsm.View, m *fsmpb.PoolPod, p servingPod, group string, copies map[validator.PublicKey]copiesOfKey,
+) {
 	uid := m.GetPod().GetUid()
 	c.Results[podIDOf(m.GetPod()).String()] = p.results
 	if loaded := len(p.loaded) + p.unused; loaded > 0 {

@@ -35,8 +35,13 @@ func (h Holding) Serves() bool {
 // Allocated returns the holding of an allocation.
 func Allocated(a *fsmpb.Allocation) Holding {
 	return Holding{
-		Pod: a.GetPod(), Pool: a.GetPool(), Node: a.GetNode(), SinceWallMs: a.GetSinceWallMs(), Keys: a.GetKeys(), Remote: a.GetRemote(),
-		Allocation: a,
+		Pod:         a.GetPod(),
+		Pool:        a.GetPool(),
+		Node:        a.GetNode(),
+		SinceWallMs: a.GetSinceWallMs(),
+		Keys:        a.GetKeys(),
+		Remote:      a.GetRemote(),
+		Allocation:  a,
 	}
 }
 
@@ -55,8 +60,13 @@ func (s *Shares) Holdings(view *fsm.View) iter.Seq[Holding] {
 				tables = s.currentTables()
 			}
 			share := Holding{
-				Pod: m.GetPod(), Pool: m.GetPool(), Node: m.GetNode(), SinceWallMs: m.GetSinceWallMs(), Remote: true, PoolPod: m,
-				Keys: tables[m.GetPool()].shareOf(m),
+				Pod:         m.GetPod(),
+				Pool:        m.GetPool(),
+				Node:        m.GetNode(),
+				SinceWallMs: m.GetSinceWallMs(),
+				Remote:      true,
+				PoolPod:     m,
+				Keys:        tables[m.GetPool()].shareOf(m),
 			}
 			if !yield(share) {
 				return

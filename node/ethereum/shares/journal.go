@@ -143,7 +143,8 @@ func (s *Shares) Answered(r *Request, signed bool) {
 	}
 	j.unsent[group] = append(j.unsent[group], r.Key)
 	if r.Kind == Block && signed {
-		j.blocks = append(j.blocks[max(0, len(j.blocks)+1-maxBlocks):], SignedBlock{r.Slot, p.pod.namespace, p.pod.name, p.pod.uid})
+		j.blocks = append(j.blocks[max(0, len(j.blocks)+1-maxBlocks):],
+			SignedBlock{r.Slot, p.pod.namespace, p.pod.name, p.pod.uid})
 	}
 }
 
@@ -170,7 +171,14 @@ func (s *Shares) TakeAnswers() (list []Answers) {
 	defer j.mu.Unlock()
 	maps.DeleteFunc(j.duties, func(p dutyGroup, _ map[duty]entry) bool { return p.epoch+1 < epoch })
 	for p, keys := range j.unsent {
-		list = append(list, Answers{Pod: p.pod.proto(), Kind: p.kind, Epoch: p.epoch, Keys: keys, Signed: p.signed, Slot: p.slot})
+		list = append(list, Answers{
+			Pod:    p.pod.proto(),
+			Kind:   p.kind,
+			Epoch:  p.epoch,
+			Keys:   keys,
+			Signed: p.signed,
+			Slot:   p.slot,
+		})
 	}
 	clear(j.unsent)
 	return list

@@ -59,7 +59,11 @@ type lendable struct {
 }
 
 func (s *Shares) shareOf(pool *fsmpb.Pool) Share {
-	share := Share{GasLimit: pool.GetSettings().GetGasLimit(), SecondsPerSlot: s.cfg.SecondsPerSlot, SlotsPerEpoch: s.cfg.SlotsPerEpoch}
+	share := Share{
+		GasLimit:       pool.GetSettings().GetGasLimit(),
+		SecondsPerSlot: s.cfg.SecondsPerSlot,
+		SlotsPerEpoch:  s.cfg.SlotsPerEpoch,
+	}
 	share.Graffiti = pool.GetSettings().GetGraffiti()
 	share.BuilderConfig = builderConfigOf(fsm.BiddingOf(pool))
 	if address := pool.GetSettings().GetFeeRecipient(); len(address) > 0 {
@@ -81,8 +85,11 @@ func (s *Shares) fixedShare(view *fsm.View, r *Report) (Share, error) {
 	a := view.Allocation(r.Pod.GetNamespace(), r.Pod.GetName())
 	isHeld := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
 	if a.GetPod().GetUid() != r.Pod.GetUid() || !a.GetRemote() || !isHeld {
-		return Share{}, &fsm.Refusal{Code: fsm.NotHolder, Detail: fmt.Sprintf("the pod with UID %s has no keys with the remote signer: "+
-			"run keysteward allocate --remote-signer, or name a shared pool with --pool", r.Pod.GetUid())}
+		return Share{}, &fsm.Refusal{
+			Code: fsm.NotHolder,
+			Detail: fmt.Sprintf("the pod with UID %s has no keys with the remote signer: "+
+				"run keysteward allocate --remote-signer, or name a shared pool with --pool", r.Pod.GetUid()),
+		}
 	}
 	share := s.shareOf(view.PoolByID(a.GetPool()))
 	keys := publicKeys(a.GetKeys())
@@ -177,7 +184,9 @@ func (t *podTracker) tryShareFor(pool *fsmpb.Pool, r *Report, hasTurn bool) (sha
 // isChoiceStale reports whether the cached choice of keys for a pod (p.choice) is stale. It is
 // stale as soon as the pool's assignment table or the pod's record changes. It also expires after
 // one slot if the pod has keys beyond its regular ones, or may need to borrow a key.
-func (t *podTracker) isChoiceStale(view *fsm.View, table *assignmentTable, m *fsmpb.PoolPod, p *podRecord, now time.Time) bool {
+func (t *podTracker) isChoiceStale(
+	view *fsm.View, table *assignmentTable, m *fsmpb.PoolPod, p *podRecord, now time.Time,
+) bool {
 	a := &p.choice
 	if a.table != table || a.member != m {
 		return true
@@ -193,7 +202,9 @@ func (t *podTracker) isChoiceStale(view *fsm.View, table *assignmentTable, m *fs
 
 // chooseKeys chooses the keys that a pod's client should load. See "The keys of a pod" in the
 // package comment.
-func (t *podTracker) chooseKeys(view *fsm.View, table *assignmentTable, m *fsmpb.PoolPod, p *podRecord, now time.Time) keyChoice {
+func (t *podTracker) chooseKeys(
+	view *fsm.View, table *assignmentTable, m *fsmpb.PoolPod, p *podRecord, now time.Time,
+) keyChoice {
 	id := podIDOf(m.GetPod())
 	share := table.shares[id]
 	keys := make(map[validator.PublicKey]bool, len(share))
@@ -248,7 +259,9 @@ func (t *podTracker) keyToLend(view *fsm.View, pool uint32, table *assignmentTab
 }
 
 // whyNotReady returns why the pod should fail its Kubernetes readiness probe, or "" if it is ready.
-func (t *podTracker) whyNotReady(view *fsm.View, table *assignmentTable, m *fsmpb.PoolPod, p *podRecord, group string) string {
+func (t *podTracker) whyNotReady(
+	view *fsm.View, table *assignmentTable, m *fsmpb.PoolPod, p *podRecord, group string,
+) string {
 	switch {
 	case !p.live:
 		return "the validator client does not answer"
@@ -259,7 +272,8 @@ func (t *podTracker) whyNotReady(view *fsm.View, table *assignmentTable, m *fsmp
 	case isPodPaused(view, m):
 		return "the pod is paused: run keysteward resume"
 	case p.work == fsmpb.PoolPod_WORK_FAILED:
-		return "the validator client had no attestation signed in a whole epoch: check its beacon node, and this proxy's log"
+		return "the validator client had no attestation signed in a whole epoch: " +
+			"check its beacon node, and this proxy's log"
 	case p.work == fsmpb.PoolPod_WORK_WORKING:
 		return ""
 	case t.keyToLend(view, m.GetPool(), table, t.cfg.Now()) != nil:

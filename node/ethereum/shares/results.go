@@ -66,7 +66,9 @@ func (s *Shares) RecordChain(e *results.Epoch) {
 }
 
 // countVotes counts each vote for the pods that got its signature.
-func (t *podTracker) countVotes(table *assignmentTable, epoch uint64, votes []results.KeyVote, counts map[*podRecord]results.VoteCounts) {
+func (t *podTracker) countVotes(
+	table *assignmentTable, epoch uint64, votes []results.KeyVote, counts map[*podRecord]results.VoteCounts,
+) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, v := range votes {
@@ -120,7 +122,9 @@ func (t *podTracker) endEpoch(view *fsm.View, p *podRecord, epoch uint64, others
 		p.results.Fail(t.cfg.GenesisTime.Add(time.Duration(epoch) * t.epoch)) //nolint:gosec // the present
 	}
 	p.countKeys(view, epoch)
-	maps.DeleteFunc(p.blocks, func(slot uint64, _ blockRequest) bool { return t.epochOf(slot)+rememberedEpochs <= epoch })
+	maps.DeleteFunc(p.blocks, func(slot uint64, _ blockRequest) bool {
+		return t.epochOf(slot)+rememberedEpochs <= epoch
+	})
 }
 
 func (p *podRecord) countKeys(view *fsm.View, epoch uint64) {

@@ -113,7 +113,11 @@ func (s *Shares) currentTables() map[uint32]*assignmentTable {
 		return old.byPool
 	}
 	view := s.cfg.View()
-	next := &tables{byPool: map[uint32]*assignmentTable{}, changes: view.WatchShares(), podChanges: podChanges{next: view.WatchPoolPods()}}
+	next := &tables{
+		byPool:     map[uint32]*assignmentTable{},
+		changes:    view.WatchShares(),
+		podChanges: podChanges{next: view.WatchPoolPods()},
+	}
 	keys := 0
 	for pool := range view.Pools() {
 		if pods := slices.Collect(view.PoolPods(pool.GetId())); pool.GetSettings().GetCopies() > 0 || len(pods) > 0 {
@@ -127,7 +131,9 @@ func (s *Shares) currentTables() map[uint32]*assignmentTable {
 	return next.byPool
 }
 
-func (s *Shares) tableOf(view *fsm.View, pool *fsmpb.Pool, pods []*fsmpb.PoolPod, old *assignmentTable) *assignmentTable {
+func (s *Shares) tableOf(
+	view *fsm.View, pool *fsmpb.Pool, pods []*fsmpb.PoolPod, old *assignmentTable,
+) *assignmentTable {
 	keys := slices.Collect(view.SharedKeys(pool.GetId()))
 	copies := int(pool.GetSettings().GetCopies())
 	groups := pool.GetSettings().GetGroups()

@@ -63,8 +63,13 @@ func maxKeysOf(m *fsmpb.PoolPod) int { return cmp.Or(int(m.GetMaxKeys()), math.M
 // Members of different versions must agree on the result, so a change needs a new feature level.
 func assignKeys(keys [][]byte, ready []*fsmpb.PoolPod, copies int, groups []string) *assignmentTable {
 	t := &assignmentTable{
-		copies: copies, groups: groups, keys: keys, ready: ready, owners: make(map[validator.PublicKey]owners, len(keys)),
-		shares: make(map[podID][][]byte, len(ready)), ownCount: make(map[podID]int, len(ready)),
+		copies:   copies,
+		groups:   groups,
+		keys:     keys,
+		ready:    ready,
+		owners:   make(map[validator.PublicKey]owners, len(keys)),
+		shares:   make(map[podID][][]byte, len(ready)),
+		ownCount: make(map[podID]int, len(ready)),
 	}
 	t.byNamespace = sync.OnceValue(t.countByNamespace)
 	candidates := t.candidates()

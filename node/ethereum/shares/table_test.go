@@ -95,7 +95,8 @@ func TestSharesAreEvenAndMoveLittle(t *testing.T) {
 			}
 		}
 		necessary := float64(copies*len(keys)) / (pods + 1)
-		t.Logf("%d copies: shares differ by up to %.1f %%, %.2f times the necessary keys move", copies, 100*farthest, float64(moved)/necessary)
+		t.Logf("%d copies: shares differ by up to %.1f %%, %.2f times the necessary keys move",
+			copies, 100*farthest, float64(moved)/necessary)
 		require.Less(t, farthest, 0.15)
 		require.Less(t, float64(moved), 1.5*necessary)
 	}

@@ -91,8 +91,16 @@ func (s *Shares) Run(ctx context.Context, session Session) error {
 func (s *Shares) startTracker(session Session) *podTracker {
 	now := s.cfg.Now()
 	t := &podTracker{
-		Shares: s, session: session, silence: max(s.slot, minSilence), began: now, checked: now, checkedEpoch: s.epochAt(now),
-		pods: map[podID]*podRecord{}, attestedEpochs: map[poolEpoch]bool{}, coverage: map[uint32]countedCoverage{}, lendable: map[uint32]lendable{},
+		Shares:         s,
+		session:        session,
+		silence:        max(s.slot, minSilence),
+		began:          now,
+		checked:        now,
+		checkedEpoch:   s.epochAt(now),
+		pods:           map[podID]*podRecord{},
+		attestedEpochs: map[poolEpoch]bool{},
+		coverage:       map[uint32]countedCoverage{},
+		lendable:       map[uint32]lendable{},
 	}
 	for m := range session.View().AllPoolPods() {
 		t.pod(m, now).inherited = true
@@ -184,7 +192,13 @@ func (t *podTracker) applyTimeouts(view *fsm.View) (records []*fsmpb.PoolPod) {
 			p.lastLive = now
 		}
 		if state := t.presence(view, m, p, now); state != m.GetState() {
-			records = append(records, &fsmpb.PoolPod{Pool: m.GetPool(), Pod: m.GetPod(), State: state, Work: m.GetWork(), Group: m.GetGroup()})
+			records = append(records, &fsmpb.PoolPod{
+				Pool:  m.GetPool(),
+				Pod:   m.GetPod(),
+				State: state,
+				Work:  m.GetWork(),
+				Group: m.GetGroup(),
+			})
 		}
 		results.Expire(&p.results, now)
 		if _, state := t.stateOf(view, m); stalled || !state.May().Work {
@@ -332,7 +346,13 @@ func (t *podTracker) applyReport(view *fsm.View, m *fsmpb.PoolPod, r *Report) *f
 	defer t.mu.Unlock()
 	now := t.cfg.Now()
 	p := t.pod(m, now)
-	next := &fsmpb.PoolPod{Pool: m.GetPool(), Pod: r.Pod, State: p.recordState(r.State, now), Node: r.Node, MaxKeys: r.MaxKeys}
+	next := &fsmpb.PoolPod{
+		Pool:    m.GetPool(),
+		Pod:     r.Pod,
+		State:   p.recordState(r.State, now),
+		Node:    r.Node,
+		MaxKeys: r.MaxKeys,
+	}
 	if r.LoadedVersion != p.loadedVersion && (len(r.Loaded) > 0 || r.LoadedVersion == "") {
 		p.recordLoaded(listed, r.LoadedVersion, t.firstProposalEpoch(now))
 		t.changes++

@@ -108,7 +108,8 @@ func TestBeaconNodesRestartOneAfterTheOther(t *testing.T) {
 		require.False(t, c.share.Ready)
 		require.Equal(t, len(w.keys), w.coverage().Lacking)
 		require.ErrorIs(t, w.check(c, c.anyKey(), Block), fsm.Refused(PodFailed))
-		require.ErrorIs(t, w.newNode().Check(w.View(), &Request{Pod: c.pod, Key: c.anyKey(), Kind: Block}), ErrAskLeader)
+		require.ErrorIs(t, w.newNode().Check(w.View(), &Request{Pod: c.pod, Key: c.anyKey(), Kind: Block}),
+			ErrAskLeader)
 		c.broken = false
 		w.runSeconds(secondsPerSlot + 1)
 		require.Equal(t, "ready", w.stateOf(c))
@@ -401,7 +402,12 @@ func TestPauseKeepsAPodsSignedBlocks(t *testing.T) {
 func TestOldAttestationIsNoWork(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
-	w.answer(&Request{Pod: w.pods[0].pod, Key: w.pods[0].anyKey(), Kind: Attestation, Slot: w.shares.slotAt(w.now) - 2*slotsPerEpoch})
+	w.answer(&Request{
+		Pod:  w.pods[0].pod,
+		Key:  w.pods[0].anyKey(),
+		Kind: Attestation,
+		Slot: w.shares.slotAt(w.now) - 2*slotsPerEpoch,
+	})
 	require.Empty(t, w.shares.TakeAnswers())
 }
 

@@ -161,7 +161,8 @@ func (w *world) doDuties() {
 			if from, has := c.from[key]; !has || from > slot/slotsPerEpoch || c.dead || c.broken {
 				continue
 			}
-			require.NoError(w, w.check(c, key, OtherMessage), "%s has a key with which it may not sign", c.pod.GetName())
+			require.NoError(w, w.check(c, key, OtherMessage),
+				"%s has a key with which it may not sign", c.pod.GetName())
 			if c.syncs {
 				w.answer(&Request{Pod: c.pod, Key: key, Kind: SyncMessage})
 			}
@@ -183,9 +184,13 @@ func (w *world) answer(r *Request) {
 func (w *world) attest(c *client, key validator.PublicKey, slot uint64) bool {
 	epoch := slot / slotsPerEpoch
 	decisions, _ := w.Must(fsmpb.NewCommand(&fsmpb.DecideSignatures{
-		PresentSlot: slot, SlotsPerEpoch: slotsPerEpoch, SlotMs: 1000 * secondsPerSlot, Requests: []*fsmpb.SigningRequest{{
-			AttestationSlot: slot, Attestation: &fsmpb.SignedAttestation{Source: epoch - 1, Target: epoch, SigningRoot: make([]byte, 32)},
-			Signers: []*fsmpb.KeysOfPod{{Pod: c.pod, Pubkeys: [][]byte{key[:]}}},
+		PresentSlot:   slot,
+		SlotsPerEpoch: slotsPerEpoch,
+		SlotMs:        1000 * secondsPerSlot,
+		Requests: []*fsmpb.SigningRequest{{
+			AttestationSlot: slot,
+			Attestation:     &fsmpb.SignedAttestation{Source: epoch - 1, Target: epoch, SigningRoot: make([]byte, 32)},
+			Signers:         []*fsmpb.KeysOfPod{{Pod: c.pod, Pubkeys: [][]byte{key[:]}}},
 		}},
 	})).(fsm.SignatureDecisions)
 	if decisions[0] == nil && !c.usesOldNode {
@@ -198,8 +203,16 @@ func (w *world) attest(c *client, key validator.PublicKey, slot uint64) bool {
 func (w *world) report(c *client) {
 	loaded := slices.Collect(maps.Keys(c.from))
 	r := &Report{
-		Pool: "p", Pod: c.pod, State: c.state, Group: c.group, MaxKeys: c.limit, ShareVersion: c.share.ShareVersion,
-		SendsAnswers: !c.usesOldNode, SendsBlocks: !c.usesOldNode, Attested: true, Waiting: make([]byte, len(loaded)/8+1),
+		Pool:         "p",
+		Pod:          c.pod,
+		State:        c.state,
+		Group:        c.group,
+		MaxKeys:      c.limit,
+		ShareVersion: c.share.ShareVersion,
+		SendsAnswers: !c.usesOldNode,
+		SendsBlocks:  !c.usesOldNode,
+		Attested:     true,
+		Waiting:      make([]byte, len(loaded)/8+1),
 	}
 	if len(loaded) > 0 {
 		r.LoadedVersion = versionOf(loaded)

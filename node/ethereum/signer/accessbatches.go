@@ -57,7 +57,9 @@ func (b *accessBatcher) ask(ctx context.Context, p *fsmpb.Pod, pubkey validator.
 
 // join adds the key to the pod's next batch for the leader, and starts a batch if there is none. It
 // returns the batch and the key's position in it.
-func (b *accessBatcher) join(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey) (own *accessBatch, place int) {
+func (b *accessBatcher) join(
+	ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey,
+) (own *accessBatch, place int) {
 	pod := p.FullName() + "/" + p.GetUid()
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -35,7 +35,9 @@ func (s *Signer) decideAndRecord(r *shares.Request, decide func() error) error {
 	late := refusal != nil && refusal.Code == LateRequest
 	if contradicts && (lostRace || late) {
 		return refusedError(&fsm.Refusal{Code: fsm.Slashable, Detail: fmt.Sprintf(
-			"this pod has asked for two different messages of key %s for the duty of slot %d: stop its validator client", r.Key, r.Slot)})
+			"this pod has asked for two different messages of key %s for the duty of slot %d: "+
+				"stop its validator client",
+			r.Key, r.Slot)})
 	}
 	if err == nil || lostRace {
 		s.shares.Answered(r, err == nil)

@@ -59,13 +59,17 @@ type decisionBatcher struct {
 	ask   func(context.Context, *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error)
 }
 
-func newDecisionBatcher(ask func(context.Context, *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error)) *decisionBatcher {
+func newDecisionBatcher(
+	ask func(context.Context, *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error),
+) *decisionBatcher {
 	return &decisionBatcher{queue: make(chan *signingQuery), ask: ask}
 }
 
 // decide asks whether the pod may sign the request with the key, and returns nil if it may. An
 // error that does not wrap [ErrRefused] means that the outcome is unknown.
-func (b *decisionBatcher) decide(ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, request *fsmpb.SigningRequest) error {
+func (b *decisionBatcher) decide(
+	ctx context.Context, p *fsmpb.Pod, pubkey validator.PublicKey, request *fsmpb.SigningRequest,
+) error {
 	q := &signingQuery{pod: p, pubkey: pubkey, request: request, answer: make(chan error, 1)}
 	select {
 	case b.queue <- q:
@@ -178,7 +182,9 @@ func (b *batch) add(q *signingQuery) {
 		i = len(b.requests)
 		b.messages[root] = i
 		b.requests = append(b.requests, &fsmpb.SigningRequest{
-			Block: q.request.GetBlock(), Attestation: q.request.GetAttestation(), AttestationSlot: q.request.GetAttestationSlot(),
+			Block:           q.request.GetBlock(),
+			Attestation:     q.request.GetAttestation(),
+			AttestationSlot: q.request.GetAttestationSlot(),
 		})
 		b.groups = append(b.groups, nil)
 		b.size += groupBytes

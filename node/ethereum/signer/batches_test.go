@@ -50,7 +50,9 @@ func TestWaitingQuestionsShareCommands(t *testing.T) {
 		commands := 0
 		keys := 0
 		hold := make(chan struct{})
-		b := newDecisionBatcher(func(_ context.Context, c *fsmpb.DecideSignatures) (list fsm.SignatureDecisions, err error) {
+		b := newDecisionBatcher(func(
+			_ context.Context, c *fsmpb.DecideSignatures,
+		) (list fsm.SignatureDecisions, err error) {
 			<-hold
 			mu.Lock()
 			defer mu.Unlock()
@@ -79,7 +81,9 @@ func TestWaitingQuestionsShareCommands(t *testing.T) {
 				pod := &fsmpb.Pod{Namespace: "ns", Name: "p", Uid: string(rune('a' + i%7))}
 				root := make([]byte, 32)
 				root[0] = byte(i % 5)
-				err := b.decide(ctx, pod, keyNumber(i), &fsmpb.SigningRequest{Block: &fsmpb.SignedBlock{Slot: 1, SigningRoot: root}})
+				err := b.decide(ctx, pod, keyNumber(i), &fsmpb.SigningRequest{
+					Block: &fsmpb.SignedBlock{Slot: 1, SigningRoot: root},
+				})
 				if i%3 != 0 {
 					require.NoError(t, err)
 					return

@@ -39,7 +39,8 @@ func (c Chain) checkEpoch(slot uint64, now time.Time) error {
 	// A key gets no watermark if its former signer stopped before genesis, and that can be this
 	// cluster before a restore. The watermark's margin covers one slot.
 	if early := c.GenesisTime.Sub(now); early > time.Duration(c.SecondsPerSlot)*time.Second {
-		return fmt.Errorf("%w: genesis is in %s by the cluster's clocks, and no block or attestation is signed before: correct the clocks",
+		return fmt.Errorf("%w: genesis is in %s by the cluster's clocks, "+
+			"and no block or attestation is signed before: correct the clocks",
 			ErrUnavailable, early.Round(time.Second))
 	}
 	length := uint64(c.SlotsPerEpoch) //nolint:gosec // positive
@@ -51,7 +52,8 @@ func (c Chain) checkEpoch(slot uint64, now time.Time) error {
 	// The second condition allows for clock skew. It matters on chains with very short epochs,
 	// where the tolerated skew can be longer than an epoch.
 	if slot/length > next && slot > c.slot(now.Add(clockTolerance+time.Second)) {
-		return fmt.Errorf("%w: slot %d is in epoch %d, but it is slot %d in epoch %d by the cluster's clocks: correct the clocks",
+		return fmt.Errorf(
+			"%w: slot %d is in epoch %d, but it is slot %d in epoch %d by the cluster's clocks: correct the clocks",
 			ErrUnavailable, slot, slot/length, present, present/length)
 	}
 	return nil

@@ -25,21 +25,33 @@ func TestWhatIsNotedOfAClient(t *testing.T) {
 		"it registered without a proxy": {client{registered: true}, false, ClientNote{NeedsBuilders: true}},
 		"its pool has builders":         {client{registered: true}, true, ClientNote{}},
 		"it registered before this node started": {
-			client{reported: now, findings: findings{Checked: true, Registers: true}}, false, ClientNote{NeedsBuilders: true, ScheduleUnread: true},
+			client{reported: now, findings: findings{Checked: true, Registers: true}},
+			false,
+			ClientNote{NeedsBuilders: true, ScheduleUnread: true},
 		},
 		"it has builders of its own": {
-			client{registered: true, reported: now, findings: findings{Checked: true, HasBuilders: true}}, false, ClientNote{ScheduleUnread: true},
+			client{registered: true, reported: now, findings: findings{Checked: true, HasBuilders: true}},
+			false,
+			ClientNote{ScheduleUnread: true},
 		},
 		"its proxy now reports to another node": {
-			client{registered: true, reported: now.Add(-time.Minute), findings: findings{Checked: true, LacksBuilderConfig: true}},
+			client{
+				registered: true,
+				reported:   now.Add(-time.Minute),
+				findings:   findings{Checked: true, LacksBuilderConfig: true},
+			},
 			false,
 			ClientNote{},
 		},
 		"its proxy is old": {
-			client{reported: now}, true, ClientNote{BuildersError: "its signer-proxy is older than version 0.7.0", ScheduleUnread: true},
+			client{reported: now},
+			true,
+			ClientNote{BuildersError: "its signer-proxy is older than version 0.7.0", ScheduleUnread: true},
 		},
 		"it shows its schedule": {
-			client{reported: now, findings: findings{Checked: true, GloasEpoch: new(uint64(7))}}, false, ClientNote{GloasEpoch: new(uint64(7))},
+			client{reported: now, findings: findings{Checked: true, GloasEpoch: new(uint64(7))}},
+			false,
+			ClientNote{GloasEpoch: new(uint64(7))},
 		},
 	} {
 		require.Equal(t, tc.want, tc.client.note(now, tc.poolHasBuilders), name)
@@ -50,7 +62,9 @@ func TestManyNotesHideNoPool(t *testing.T) {
 	t.Parallel()
 	notes := []ClientNote{{UID: "last", Pool: "small", NeedsBuilders: true}}
 	for i := range 1000 {
-		notes = append(notes, ClientNote{UID: strconv.Itoa(i), Pool: "large", NeedsBuilders: true, LacksBuilderConfig: true})
+		notes = append(notes, ClientNote{
+			UID: strconv.Itoa(i), Pool: "large", NeedsBuilders: true, LacksBuilderConfig: true,
+		})
 	}
 	kept := limitNotes(notes)
 	require.Len(t, kept, maxNotesOfKind+1)
@@ -75,7 +89,8 @@ func TestRefusedSettingOfADroppedPodIsNotedWhileItReports(t *testing.T) {
 	view := fsm.New().View()
 	long := strings.Repeat("x", 2*maxSettingsError)
 	var c clientTracker
-	c.recordFindings(now, &fsmpb.Pod{Namespace: "ns", Name: "a", Uid: "1"}, shares.ClientFindings{Registers: true, SettingsError: long})
+	c.recordFindings(now, &fsmpb.Pod{Namespace: "ns", Name: "a", Uid: "1"},
+		shares.ClientFindings{Registers: true, SettingsError: long})
 	want := ClientNote{Namespace: "ns", Pod: "a", UID: "1", SettingsError: long[:maxSettingsError]}
 	require.Equal(t, []ClientNote{want}, limitNotes(c.notes(view, now)))
 	require.Empty(t, c.notes(view, now.Add(findingsValidFor)))

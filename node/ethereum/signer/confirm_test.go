@@ -35,5 +35,6 @@ func TestUnconfirmedVoteNeverReachesTheLog(t *testing.T) {
 	require.Equal(t, before, c.entries())
 	// The confirmed vote gets as far as the leader, which knows that the key has moved in during
 	// this epoch. On a busy machine, the beacon node's answer can take longer than a vote waits.
-	require.Eventually(t, func() bool { return c.attest(by, key, confirmed, 2) == "low-watermark" }, rafttest.Patience, time.Millisecond)
+	require.Eventually(t, func() bool { return c.attest(by, key, confirmed, 2) == "low-watermark" },
+		rafttest.Patience, time.Millisecond)
 }

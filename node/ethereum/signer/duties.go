@@ -117,7 +117,13 @@ func (d *dutyStats) recordFailure(now time.Time, f Failure) (sum Refusals, log b
 		r = d.find(nil, f.Reason)
 	}
 	if r == nil {
-		r = &Refusals{Namespace: f.Pod.GetNamespace(), Pod: f.Pod.GetName(), UID: f.Pod.GetUid(), Reason: f.Reason, First: now}
+		r = &Refusals{
+			Namespace: f.Pod.GetNamespace(),
+			Pod:       f.Pod.GetName(),
+			UID:       f.Pod.GetUid(),
+			Reason:    f.Reason,
+			First:     now,
+		}
 		d.refusals = append(d.refusals, r)
 	}
 	detail := f.Err.Error()
@@ -191,7 +197,9 @@ func (d *dutyStats) recent(now time.Time) (hours []DutyHour, refusals []Refusals
 	for _, r := range d.refusals {
 		refusals = append(refusals, *r)
 	}
-	return slices.DeleteFunc(slices.Clone(d.hours[:]), func(h DutyHour) bool { return now.Sub(h.Start) >= 24*time.Hour }), refusals
+	return slices.DeleteFunc(slices.Clone(d.hours[:]), func(h DutyHour) bool {
+		return now.Sub(h.Start) >= 24*time.Hour
+	}), refusals
 }
 
 // Duties returns the counts for each hour of the last day that had requests, in no particular
@@ -209,7 +217,8 @@ func (s *Signer) Failed(f Failure) {
 	s.proposals.recordFailure(time.Now(), s.chain.slot(s.clock.Now()), f)
 	s.metrics.refused.WithLabelValues(f.Reason).Inc()
 	if sum, due := s.duties.recordFailure(time.Now(), f); due && f.Reason != string(fsm.LostRace) {
-		s.log.Warn("signing request refused", "namespace", sum.Namespace, "pod", sum.Pod, "uid", sum.UID, "reason", f.Reason,
+		s.log.Warn("signing request refused",
+			"namespace", sum.Namespace, "pod", sum.Pod, "uid", sum.UID, "reason", f.Reason,
 			"type", f.Type, "key", f.Key, "count", sum.Count, "error", sum.Detail)
 	}
 }

@@ -49,7 +49,11 @@ func TestRefusalsOfManyPodsAreCountedTogether(t *testing.T) {
 	d := dutyStats{byPod: newMetrics().byPod}
 	now := time.Now()
 	for i := range maxRefusals + 50 {
-		d.recordFailure(now, Failure{Pod: &fsmpb.Pod{Name: fmt.Sprint("p", i)}, Reason: "malformed", Err: errors.New("no")})
+		d.recordFailure(now, Failure{
+			Pod:    &fsmpb.Pod{Name: fmt.Sprint("p", i)},
+			Reason: "malformed",
+			Err:    errors.New("no"),
+		})
 	}
 	_, refusals := d.recent(now)
 	require.Len(t, refusals, maxRefusals+1)

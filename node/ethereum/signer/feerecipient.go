@@ -18,6 +18,9 @@ func refuseFeeRecipient(view *fsm.View, pubkey validator.PublicKey, m *message.M
 	if len(want) == 0 || bytes.Equal(want, m.FeeRecipient[:]) {
 		return nil
 	}
-	return &fsm.Refusal{Code: WrongRecipient, Detail: fmt.Sprintf("key %s is of pool %s, whose fee recipient is %s, not %s",
-		pubkey, pool.GetName(), validator.FormatAddress([20]byte(want)), validator.FormatAddress(*m.FeeRecipient))}
+	return &fsm.Refusal{
+		Code: WrongRecipient,
+		Detail: fmt.Sprintf("key %s is of pool %s, whose fee recipient is %s, not %s",
+			pubkey, pool.GetName(), validator.FormatAddress([20]byte(want)), validator.FormatAddress(*m.FeeRecipient)),
+	}
 }

@@ -61,7 +61,9 @@ func newCluster(t *testing.T, changes ...func(*Config)) cluster {
 	var running sync.WaitGroup
 	running.Go(func() { _ = s.Run(t.Context()) })
 	t.Cleanup(running.Wait)
-	n.Start(node.ControllerFunc("shares", func(ctx context.Context, session *node.Session) error { return s.TrackPods(ctx, session) }))
+	n.Start(node.ControllerFunc("shares", func(ctx context.Context, session *node.Session) error {
+		return s.TrackPods(ctx, session)
+	}))
 	require.NoError(t, n.Bootstrap([]raft.Server{n.Server}))
 	require.Eventually(t, n.Leads, rafttest.Patience, time.Millisecond)
 	c := cluster{s, t}
@@ -76,7 +78,9 @@ func newCluster(t *testing.T, changes ...func(*Config)) cluster {
 			Keys: []*fsmpb.ImportedKey{{Pubkey: key[:], Sealed: []byte{0, 0, 0, 1, 1}}},
 		}))
 		c.must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
-			Pubkey: key[:], Fence: n.View().Key(key[:]).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
+			Pubkey: key[:],
+			Fence:  n.View().Key(key[:]).GetFence(),
+			Proof:  &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
 		}))
 	}
 	return c
@@ -103,7 +107,11 @@ func (c cluster) allocate(by Requester) validator.PublicKey {
 
 // attest returns the reason for a refusal, or "" if the attestation is signed.
 func (c cluster) attest(by Requester, key validator.PublicKey, a message.Attestation, root byte) string {
-	_, err := c.Sign(c.t.Context(), by, key, &message.Message{Type: message.TypeAttestation, Attestation: &a, Root: [32]byte{root}})
+	_, err := c.Sign(c.t.Context(), by, key, &message.Message{
+		Type:        message.TypeAttestation,
+		Attestation: &a,
+		Root:        [32]byte{root},
+	})
 	if err != nil {
 		return ReasonOf(err)
 	}
@@ -129,7 +137,8 @@ func TestRequestsForKeysOfOthersNeverReachTheLog(t *testing.T) {
 	held := c.allocate(requester("honest", "1"))
 	before := c.entries()
 	for i, key := range []validator.PublicKey{held, keyNumber(0), keyNumber(1), keyNumber(2)} {
-		require.Contains(t, []string{"not-holder", "unknown-key"}, c.attest(requester("flood", strconv.Itoa(i)), key, nextEpoch, 1))
+		require.Contains(t, []string{"not-holder", "unknown-key"},
+			c.attest(requester("flood", strconv.Itoa(i)), key, nextEpoch, 1))
 	}
 	require.Equal(t, before, c.entries())
 }
@@ -201,7 +210,11 @@ func TestCredentialWithoutPlacesDelaysOnlyItself(t *testing.T) {
 
 func (c cluster) report(by Requester, state string, mustNotJoin bool) error {
 	_, err := c.Share(c.t.Context(), &shares.Report{
-		Pool: "shared", State: state, Pod: by.Pod, Caller: &fsmpb.Caller{Name: "t", Credential: by.Credential}, MustNotJoin: mustNotJoin,
+		Pool:        "shared",
+		State:       state,
+		Pod:         by.Pod,
+		Caller:      &fsmpb.Caller{Name: "t", Credential: by.Credential},
+		MustNotJoin: mustNotJoin,
 	})
 	return err
 }
@@ -254,11 +267,20 @@ func TestReportsDuringARestoreUseUpNoLimit(t *testing.T) {
 	_, err := state.View().WriteTo(&backup)
 	require.NoError(t, err)
 	sum := sha256.Sum256(backup.Bytes())
-	finish := &fsmpb.FinishRestore{RestoreId: "r", Sha256: sum[:], Index: state.View().Meta().GetAppliedIndex(), ClusterId: "c", Force: true}
+	finish := &fsmpb.FinishRestore{
+		RestoreId: "r",
+		Sha256:    sum[:],
+		Index:     state.View().Meta().GetAppliedIndex(),
+		ClusterId: "c",
+		Force:     true,
+	}
 	state.Must(fsmpb.NewCommand(&fsmpb.StageRestore{RestoreId: "r", Data: backup.Bytes()}))
 	state.Must(fsmpb.NewCommand(finish))
 	session := limitedSession{state.Begin(), ratelimit.NewPods(changesPerSecond, changesBurst, changingPods)}
-	join := &fsmpb.SetPoolPod{Pool: "shared", Pod: &fsmpb.PoolPod{Pod: requester("pod", "1").Pod, State: fsmpb.PoolPod_STATE_READY}}
+	join := &fsmpb.SetPoolPod{
+		Pool: "shared",
+		Pod:  &fsmpb.PoolPod{Pod: requester("pod", "1").Pod, State: fsmpb.PoolPod_STATE_READY},
+	}
 	for range 5 * changesBurst {
 		_, err := session.Propose(t.Context(), &fsmpb.Command{Caller: &fsmpb.Caller{}, Body: fsmpb.BodyOf(join)})
 		require.Equal(t, "restore-unconfirmed", ReasonOf(err))

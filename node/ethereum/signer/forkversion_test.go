@@ -49,7 +49,8 @@ func TestMessagesAroundAFork(t *testing.T) {
 	root := fmt.Sprintf(`"0x%064x"`, 0)
 	recipient := fmt.Sprintf(`"fee_recipient":"0x%040x"`, 1)
 	sign := func(fork, payload string, at uint64) string {
-		body := `{"fork_info":{"fork":` + fork + `,"genesis_validators_root":` + root + `},"type":` + fmt.Sprintf(payload, at) + `}`
+		body := `{"fork_info":{"fork":` + fork + `,"genesis_validators_root":` + root +
+			`},"type":` + fmt.Sprintf(payload, at) + `}`
 		m, err := message.Parse([]byte(body), message.Network{SlotsPerEpoch: 32})
 		require.NoError(t, err)
 		if _, err := c.Sign(t.Context(), by, key, m); err != nil {
@@ -62,9 +63,12 @@ func TestMessagesAroundAFork(t *testing.T) {
 		`"RANDAO_REVEAL","randao_reveal":{"epoch":"%d"}`:      100,
 		`"AGGREGATION_SLOT","aggregation_slot":{"slot":"%d"}`: 3200,
 		// The fork's first block includes the messages of the slot before, with the former version.
-		`"SYNC_COMMITTEE_MESSAGE","sync_committee_message":{"slot":"%d","beacon_block_root":` + root + `}`:         3200,
-		`"SYNC_COMMITTEE_SELECTION_PROOF","sync_aggregator_selection_data":{"slot":"%d","subcommittee_index":"0"}`: 3200,
-		`"PROPOSER_PREFERENCES","proposer_preferences":{"proposal_slot":"%d","validator_index":"1","target_gas_limit":"1",` +
+		`"SYNC_COMMITTEE_MESSAGE","sync_committee_message":{"slot":"%d","beacon_block_root":` +
+			root + `}`: 3200,
+		`"SYNC_COMMITTEE_SELECTION_PROOF",` +
+			`"sync_aggregator_selection_data":{"slot":"%d","subcommittee_index":"0"}`: 3200,
+		`"PROPOSER_PREFERENCES","proposer_preferences":{"proposal_slot":"%d",` +
+			`"validator_index":"1","target_gas_limit":"1",` +
 			`"dependent_root":` + root + `,` + recipient + `}`: 3232,
 	} {
 		require.Empty(t, sign(outdated, payload, first-1), payload)
@@ -80,7 +84,8 @@ func TestMessagesAroundAFork(t *testing.T) {
 	for _, duty := range []string{
 		`"ATTESTATION","attestation":{"slot":"%d","index":"0","beacon_block_root":` + root +
 			`,"source":{"epoch":"100","root":` + root + `},"target":{"epoch":"101","root":` + root + `}}`,
-		`"BLOCK_V2","beacon_block":{"version":"FULU","block_header":{"slot":"%d","proposer_index":"1","parent_root":` + root +
+		`"BLOCK_V2","beacon_block":{"version":"FULU","block_header":{"slot":"%d","proposer_index":"1","parent_root":` +
+			root +
 			`,"state_root":` + root + `,"body_root":` + root + `}}`,
 	} {
 		before := c.entries()

@@ -16,7 +16,8 @@ func TestLateRequestIsRefusedButNotCalledSlashable(t *testing.T) {
 	key := c.allocate(by)
 	c.signNextEpoch(by, key)
 	for range 2 { // Only the first refusal goes through the log.
-		require.Equal(t, "late-request", c.attest(by, key, message.Attestation{Slot: presentSlot - 1, Source: 98, Target: 99}, 9))
+		require.Equal(t, "late-request", c.attest(by, key,
+			message.Attestation{Slot: presentSlot - 1, Source: 98, Target: 99}, 9))
 	}
 	require.Equal(t, "slashable", c.attest(by, key, nextEpoch, 9), "a double vote")
 	require.Equal(t, "slashable", c.attest(by, key, thisEpoch, 9), "the request is on time, so another one came early")
@@ -40,7 +41,8 @@ func TestNoVoteThatConflictsWithTheLastOneIsLate(t *testing.T) {
 			surrounds := source < 3 && target > 6
 			surrounded := source > 3 && target < 6
 			if surrounds || surrounded || target == 6 {
-				require.False(t, precedes(&message.Message{Attestation: &message.Attestation{Source: source, Target: target}}, last))
+				require.False(t,
+					precedes(&message.Message{Attestation: &message.Attestation{Source: source, Target: target}}, last))
 			}
 		}
 	}

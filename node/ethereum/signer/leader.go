@@ -306,10 +306,13 @@ func (s *Signer) Handlers() map[string]http.Handler {
 			}
 			return got, err
 		}),
-		HolderPath: handler(s.leader.accessHandler(shares.OtherMessage)), ProposerPath: handler(s.leader.accessHandler(shares.Block)),
-		orderPath: handler(s.answerOrder),
-		SharePath: handler(s.answerReport), AnswersPath: handler(s.receiveAnswers), OperationPath: handler(s.leader.commitOperation),
-		ClockPath: s.clock,
+		HolderPath:    handler(s.leader.accessHandler(shares.OtherMessage)),
+		ProposerPath:  handler(s.leader.accessHandler(shares.Block)),
+		orderPath:     handler(s.answerOrder),
+		SharePath:     handler(s.answerReport),
+		AnswersPath:   handler(s.receiveAnswers),
+		OperationPath: handler(s.leader.commitOperation),
+		ClockPath:     s.clock,
 	}
 }
 

@@ -29,13 +29,16 @@ func newMetrics() *metrics {
 			Name: "keysteward_signatures_refused_total", Help: "Signing requests without a signature, by reason.",
 		}, []string{"reason"}),
 		byPod: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "keysteward_pod_signatures_refused_total", Help: "The same by pod, until 15 minutes after its last refusal.",
+			Name: "keysteward_pod_signatures_refused_total",
+			Help: "The same by pod, until 15 minutes after its last refusal.",
 		}, []string{"pod_namespace", "pod_name", "reason"}),
 		blockWaits: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "keysteward_block_waits_total", Help: "Requests for a block that waited for another pod, because the pod's last block was lost.",
+			Name: "keysteward_block_waits_total",
+			Help: "Requests for a block that waited for another pod, because the pod's last block was lost.",
 		}),
 		batchSize: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "keysteward_signature_batch_size", Help: "Attestations that this node has had decided in one command.",
+			Name:    "keysteward_signature_batch_size",
+			Help:    "Attestations that this node has had decided in one command.",
 			Buckets: prometheus.ExponentialBuckets(1, 2, 11),
 		}),
 	}
@@ -50,7 +53,8 @@ func (m *metrics) register(r prometheus.Registerer) error {
 	for _, reason := range []fsm.Code{fsm.Slashable, fsm.NotHolder, WrongRecipient, Unconfirmed, SupersededFork} {
 		m.refused.WithLabelValues(string(reason))
 	}
-	err := errors.Join(r.Register(m.duration), r.Register(m.refused), r.Register(m.byPod), r.Register(m.batchSize), r.Register(m.blockWaits))
+	err := errors.Join(r.Register(m.duration), r.Register(m.refused), r.Register(m.byPod),
+		r.Register(m.batchSize), r.Register(m.blockWaits))
 	if err != nil {
 		return fmt.Errorf("metrics of the signer: %w", err)
 	}

@@ -19,7 +19,8 @@ func (l *leaderClient) checkRoot(root []byte) error {
 	if len(l.node.View().Network().GetGenesisValidatorsRoot()) == 0 {
 		l.disputedAt.Store(new(time.Now()))
 	}
-	return fmt.Errorf("the leader's flags have genesis validators root 0x%x, not 0x%x: give all members the same --network",
+	return fmt.Errorf(
+		"the leader's flags have genesis validators root 0x%x, not 0x%x: give all members the same --network",
 		l.chain.GenesisValidatorsRoot, root)
 }
 

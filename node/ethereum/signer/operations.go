@@ -28,7 +28,8 @@ func (s *Signer) SignOperation(
 	})}
 	if d := op.Deposit; op.Type == message.TypeDeposit {
 		if d.PublicKey != pubkey {
-			return validator.Signature{}, fmt.Errorf("%w: the deposit is for key %s, not %s", ErrRefused, d.PublicKey, pubkey)
+			return validator.Signature{}, fmt.Errorf("%w: the deposit is for key %s, not %s",
+				ErrRefused, d.PublicKey, pubkey)
 		}
 		cmd.Body = fsmpb.BodyOf(&fsmpb.ApproveDeposit{
 			Pubkey: pubkey[:], Credentials: d.Credentials[:], AmountGwei: d.AmountGwei,

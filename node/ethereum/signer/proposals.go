@@ -44,7 +44,13 @@ func (p *proposalRecorder) recordFailure(now time.Time, presentSlot uint64, f Fa
 	forPayload := f.Type == message.TypeExecutionPayloadEnvelope
 	forBlock := f.Type == message.TypeBlock || f.Type == message.TypeBlockV2 || f.Type == message.TypeRandaoReveal
 	if (forPayload || forBlock) && f.Reason != string(fsm.LostRace) {
-		p.add(ProposalRequest{At: now, Slot: cmp.Or(f.Slot, presentSlot), Key: keyText(f.Key), Payload: forPayload, Refusal: f.Reason})
+		p.add(ProposalRequest{
+			At:      now,
+			Slot:    cmp.Or(f.Slot, presentSlot),
+			Key:     keyText(f.Key),
+			Payload: forPayload,
+			Refusal: f.Reason,
+		})
 	}
 }
 

@@ -16,7 +16,11 @@ func TestProposalLogSaysSinceWhenItIsComplete(t *testing.T) {
 	now := time.Now()
 	s.proposals.recordFailure(now, 7, Failure{Type: message.TypeAttestation, Reason: "paused"})
 	s.proposals.recordFailure(now, 7, Failure{Type: message.TypeBlockV2, Reason: string(fsm.LostRace)})
-	s.proposals.recordFailure(now, 7, Failure{Type: message.TypeExecutionPayloadEnvelope, Key: "AB", Reason: "malformed"})
+	s.proposals.recordFailure(now, 7, Failure{
+		Type:   message.TypeExecutionPayloadEnvelope,
+		Key:    "AB",
+		Reason: "malformed",
+	})
 	want := ProposalRequest{At: now, Slot: 7, Key: "0xab", Payload: true, Refusal: "malformed"}
 	require.Equal(t, ProposalLog{Requests: []ProposalRequest{want}}, s.Proposals())
 	for range maxProposalRequests {

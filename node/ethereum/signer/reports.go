@@ -73,7 +73,9 @@ func (s *Signer) answerReport(ctx context.Context, r *shares.Report) (got shareA
 		}
 	}
 	if r.MustNotJoin && r.Joins() && s.node.View().PoolPod(r.Pod) == nil {
-		return shareAnswer{Refused: &refusalJSON{fsm.WrongState, "the pod has just left its pool: repeat the report to join again"}}, nil
+		return shareAnswer{
+			Refused: &refusalJSON{fsm.WrongState, "the pod has just left its pool: repeat the report to join again"},
+		}, nil
 	}
 	// Finish this report even if the caller disconnects, because the next report must see its
 	// outcome.
@@ -117,7 +119,8 @@ func (l limitedSession) Propose(ctx context.Context, cmd *fsmpb.Command) (any, e
 	caller := by.GetMethod() + " " + by.GetCredential()
 	if by != nil && l.changes.Take(caller, p.GetNamespace(), p.GetName(), time.Now()) > 0 {
 		return nil, &fsm.Refusal{
-			Code: TooManyChanges, Detail: fmt.Sprintf("pod %s joins, leaves or changes its state too often: check its client", p.FullName()),
+			Code:   TooManyChanges,
+			Detail: fmt.Sprintf("pod %s joins, leaves or changes its state too often: check its client", p.FullName()),
 		}
 	}
 	return l.Session.Propose(ctx, cmd)

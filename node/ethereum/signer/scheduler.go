@@ -84,7 +84,11 @@ type queue struct {
 }
 
 func newScheduler() *scheduler {
-	s := &scheduler{freeProcessors: runtime.GOMAXPROCS(0), freeBulkSlots: max(1, runtime.GOMAXPROCS(0)/2), used: make(map[string]*[urgencyCount]int)}
+	s := &scheduler{
+		freeProcessors: runtime.GOMAXPROCS(0),
+		freeBulkSlots:  max(1, runtime.GOMAXPROCS(0)/2),
+		used:           make(map[string]*[urgencyCount]int),
+	}
 	s.holdLeft = holdPerSlot
 	for i := range s.queues {
 		s.queues[i].pods = make(map[string]*list.List)

@@ -182,9 +182,12 @@ func TestDutiesCannotStarveTheLowestUrgency(t *testing.T) {
 func TestUrgencyOfMessages(t *testing.T) {
 	t.Parallel()
 	for m, want := range map[message.Message]urgency{
-		{Type: message.TypeBlockV2, Slot: 7}: proposalUrgency, {Type: message.TypeRandaoReveal}: proposalUrgency,
-		{Type: message.TypeAggregationSlot, Slot: 7}: selectionUrgency, {Type: message.TypeAggregationSlot, Slot: 8}: lowestUrgency,
-		{Type: message.TypeAttestation, Slot: 8}: voteUrgency, {Type: message.TypeValidatorRegistration}: lowestUrgency,
+		{Type: message.TypeBlockV2, Slot: 7}:         proposalUrgency,
+		{Type: message.TypeRandaoReveal}:             proposalUrgency,
+		{Type: message.TypeAggregationSlot, Slot: 7}: selectionUrgency,
+		{Type: message.TypeAggregationSlot, Slot: 8}: lowestUrgency,
+		{Type: message.TypeAttestation, Slot: 8}:     voteUrgency,
+		{Type: message.TypeValidatorRegistration}:    lowestUrgency,
 	} {
 		require.Equal(t, want, urgencyOf(&m, 7), m)
 	}

@@ -35,7 +35,9 @@ func newSecretCache(keys Keys) *secretCache {
 	return &secretCache{keys: keys, roots: newHashedRoots(), positions: make(map[validator.PublicKey]uint32)}
 }
 
-func (c *secretCache) sign(ctx context.Context, view *fsm.View, pubkey validator.PublicKey, root [32]byte) (validator.Signature, error) {
+func (c *secretCache) sign(
+	ctx context.Context, view *fsm.View, pubkey validator.PublicKey, root [32]byte,
+) (validator.Signature, error) {
 	if signature, ok := c.signWithStored(pubkey, root); ok {
 		return signature, nil
 	}

@@ -33,10 +33,13 @@ type signedRoot struct {
 }
 
 func newSignatureCache(chain Chain) *signatureCache {
-	return &signatureCache{slotsPerEpoch: uint64(chain.SlotsPerEpoch), last: make(map[signatureCacheKey]signedRoot)} //nolint:gosec // positive
+	//nolint:gosec // positive
+	return &signatureCache{slotsPerEpoch: uint64(chain.SlotsPerEpoch), last: make(map[signatureCacheKey]signedRoot)}
 }
 
-func (c *signatureCache) keyOf(pubkey validator.PublicKey, m *message.Message) (place signatureCacheKey, remembered bool) {
+func (c *signatureCache) keyOf(
+	pubkey validator.PublicKey, m *message.Message,
+) (place signatureCacheKey, remembered bool) {
 	switch m.Type {
 	case message.TypeValidatorRegistration:
 		return signatureCacheKey{pubkey: pubkey, registration: true}, true

@@ -87,14 +87,31 @@ type Signer struct {
 // New returns a signer for an open node. It signs for pods only while [Signer.Run] runs.
 func New(cfg Config) (*Signer, error) {
 	s := &Signer{
-		node: cfg.Node, chain: cfg.Chain, secrets: newSecretCache(cfg.Keys), confirmer: cfg.Confirmer, forkVersions: cfg.ForkVersions,
-		leader:    &leaderClient{node: cfg.Node, chain: cfg.Chain, http: cfg.Link.Client(idleTimeout), maxExitsPerDay: cfg.MaxExitsPerDay},
-		scheduler: newScheduler(), timeout: cfg.Timeout, metrics: newMetrics(), log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
+		node:         cfg.Node,
+		chain:        cfg.Chain,
+		secrets:      newSecretCache(cfg.Keys),
+		confirmer:    cfg.Confirmer,
+		forkVersions: cfg.ForkVersions,
+		leader: &leaderClient{
+			node:           cfg.Node,
+			chain:          cfg.Chain,
+			http:           cfg.Link.Client(idleTimeout),
+			maxExitsPerDay: cfg.MaxExitsPerDay,
+		},
+		scheduler: newScheduler(),
+		timeout:   cfg.Timeout,
+		metrics:   newMetrics(),
+		log:       cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 	}
 	s.clock = cfg.Node.WallClock()
 	s.shares = shares.New(shares.Config{
-		View: cfg.Node.View, GenesisTime: cfg.Chain.GenesisTime, SecondsPerSlot: cfg.Chain.SecondsPerSlot, SlotsPerEpoch: cfg.Chain.SlotsPerEpoch,
-		Now: s.clock.Now, AwaitTurn: s.awaitReportTurn, Logger: s.log,
+		View:           cfg.Node.View,
+		GenesisTime:    cfg.Chain.GenesisTime,
+		SecondsPerSlot: cfg.Chain.SecondsPerSlot,
+		SlotsPerEpoch:  cfg.Chain.SlotsPerEpoch,
+		Now:            s.clock.Now,
+		AwaitTurn:      s.awaitReportTurn,
+		Logger:         s.log,
 	})
 	s.signatureCache = newSignatureCache(cfg.Chain)
 	s.proposals.log.Since = time.Now()
@@ -160,7 +177,9 @@ type Requester struct {
 
 // Sign signs the message for the pod with one of its keys. Errors wrap [ErrUnknownKey],
 // [ErrRefused] or [ErrUnavailable]; the caller reports them with [Signer.Failed].
-func (s *Signer) Sign(ctx context.Context, by Requester, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error) {
+func (s *Signer) Sign(
+	ctx context.Context, by Requester, pubkey validator.PublicKey, m *message.Message,
+) (validator.Signature, error) {
 	began := time.Now()
 	signature, err := s.sign(ctx, by, pubkey, m)
 	if errors.Is(err, beacon.ErrAskAgain) {
@@ -182,7 +201,9 @@ func (s *Signer) Sign(ctx context.Context, by Requester, pubkey validator.Public
 	return signature, nil
 }
 
-func (s *Signer) sign(asked context.Context, by Requester, pubkey validator.PublicKey, m *message.Message) (validator.Signature, error) {
+func (s *Signer) sign(
+	asked context.Context, by Requester, pubkey validator.PublicKey, m *message.Message,
+) (validator.Signature, error) {
 	ctx, cancel := context.WithTimeout(asked, s.timeout)
 	defer cancel()
 	if err := s.Ready(); err != nil {
@@ -340,7 +361,8 @@ func (s *Signer) explain(p *fsmpb.Pod, pubkey validator.PublicKey, err error) er
 	k := view.Key(pubkey[:])
 	own := cmp.Or(view.PoolPod(p).GetPool(), view.Allocation(p.GetNamespace(), p.GetName()).GetPool())
 	switch holder := k.GetHolder(); {
-	case refusal.Code == fsm.NotFound, own != 0 && fsm.PoolID(k) != own, holder != nil && holder.GetNamespace() != p.GetNamespace():
+	case refusal.Code == fsm.NotFound, own != 0 && fsm.PoolID(k) != own,
+		holder != nil && holder.GetNamespace() != p.GetNamespace():
 		return fmt.Errorf("%w %s", ErrUnknownKey, pubkey)
 	case holder == nil || holder.GetUid() == p.GetUid():
 		return err

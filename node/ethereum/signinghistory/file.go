@@ -55,7 +55,10 @@ type attestationJSON struct {
 
 // MarshalJSON returns the file in the format of EIP-3076.
 func (f *File) MarshalJSON() ([]byte, error) {
-	j := fileJSON{Metadata: metadataJSON{Version: version, Root: f.GenesisValidatorsRoot[:]}, Data: make([]keyJSON, len(f.Keys))}
+	j := fileJSON{
+		Metadata: metadataJSON{Version: version, Root: f.GenesisValidatorsRoot[:]},
+		Data:     make([]keyJSON, len(f.Keys)),
+	}
 	for i, k := range f.Keys {
 		j.Data[i] = k.json()
 	}

@@ -21,19 +21,22 @@ var (
 
 // file returns the text of a file with these entries.
 func file(data string) string {
-	return fmt.Sprintf(`{"metadata":{"interchange_format_version":"5","genesis_validators_root":%q},"data":[%s]}`, chainRoot, data)
+	return fmt.Sprintf(`{"metadata":{"interchange_format_version":"5","genesis_validators_root":%q},"data":[%s]}`,
+		chainRoot, data)
 }
 
 func signingRoot(digits string) string { return "0x" + strings.Repeat(digits, 32) }
 
 // complete has two entries of one key, and one attestation with a source above its target.
 var complete = file(`
-	{"pubkey":"` + first + `","signed_blocks":[{"slot":"81952"},{"slot":"81951","signing_root":"` + signingRoot("01") + `"}],
+	{"pubkey":"` + first + `","signed_blocks":[{"slot":"81952"},{"slot":"81951","signing_root":"` +
+	signingRoot("01") + `"}],
 	 "signed_attestations":[{"source_epoch":"2290","target_epoch":"3007"},{"source_epoch":2291,"target_epoch":3006,"signing_root":"` +
 	signingRoot("02") + `"}]},
 	{"pubkey":"` + strings.ToUpper(second[2:]) +
 	`","signed_blocks":null,"signed_attestations":[{"source_epoch":"9","target_epoch":"4","signing_root":null}]},
-	{"pubkey":"` + first[2:] + `","signed_blocks":[{"slot":"81953","signing_root":"` + signingRoot("03") + `"}],"signed_attestations":[]}`)
+	{"pubkey":"` + first[2:] + `","signed_blocks":[{"slot":"81953","signing_root":"` +
+	signingRoot("03") + `"}],"signed_attestations":[]}`)
 
 func TestDecodeKeepsTheHighest(t *testing.T) {
 	t.Parallel()
@@ -44,7 +47,8 @@ func TestDecodeKeepsTheHighest(t *testing.T) {
 	k := f.Keys[0]
 	require.Equal(t, first, k.PublicKey.String())
 	require.Equal(t, &Block{Slot: 81953, Root: bytes.Repeat([]byte{3}, 32)}, k.Block)
-	require.Equal(t, &Attestation{Source: 2291, Target: 3007}, k.Attestation, "the attestation with target 3007 has no root")
+	require.Equal(t, &Attestation{Source: 2291, Target: 3007}, k.Attestation,
+		"the attestation with target 3007 has no root")
 	require.Equal(t, uint64(3007), k.LastEpoch(32))
 	k = f.Keys[1]
 	require.Equal(t, second, k.PublicKey.String())
@@ -55,7 +59,8 @@ func TestDecodeKeepsTheHighest(t *testing.T) {
 func TestConflictingRootsAreUnknown(t *testing.T) {
 	t.Parallel()
 	f, err := Decode([]byte(file(`{"pubkey":"` + first + `",
-		"signed_blocks":[{"slot":"5","signing_root":"` + signingRoot("01") + `"},{"slot":"5","signing_root":"` + signingRoot("02") + `"}],
+		"signed_blocks":[{"slot":"5","signing_root":"` + signingRoot("01") +
+		`"},{"slot":"5","signing_root":"` + signingRoot("02") + `"}],
 		"signed_attestations":[{"source_epoch":"1","target_epoch":"2","signing_root":"` + signingRoot("01") +
 		`"},{"source_epoch":"0","target_epoch":"2"}]}`)))
 	require.NoError(t, err)

@@ -128,7 +128,11 @@ func (k Key) json() keyJSON {
 		d.Blocks = append(d.Blocks, blockJSON{Slot: (*number)(&b.Slot), Root: b.Root})
 	}
 	if a := k.Attestation; a != nil {
-		d.Attestations = append(d.Attestations, attestationJSON{Source: (*number)(&a.Source), Target: (*number)(&a.Target), Root: a.Root})
+		d.Attestations = append(d.Attestations, attestationJSON{
+			Source: (*number)(&a.Source),
+			Target: (*number)(&a.Target),
+			Root:   a.Root,
+		})
 	}
 	return d
 }

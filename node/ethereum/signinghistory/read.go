@@ -264,7 +264,8 @@ func (r *reader) metadata() error {
 		case m.Version == "" || len(m.Root) == 0:
 			return errNoMetadata
 		case m.Version != version:
-			err := fmt.Errorf("interchange_format_version is %s: only %s is supported", textfile.Quote(string(m.Version)), version)
+			err := fmt.Errorf("interchange_format_version is %s: only %s is supported",
+				textfile.Quote(string(m.Version)), version)
 			return displayableError{err, "interchange_format_version"}
 		case r.root != nil && !bytes.Equal(r.root, m.Root):
 			return displayableError{errors.New("the file has histories of two chains"), "genesis_validators_root"}

@@ -58,7 +58,9 @@ func (r *root) UnmarshalText(data []byte) error {
 	}
 	decoded, err := hex.DecodeString(strings.TrimPrefix(string(data), "0x"))
 	if err != nil || len(decoded) != 32 {
-		return displayableError{fmt.Errorf("a value of %d characters is not a root of 32 bytes", len(data)), `"` + string(data) + `"`}
+		return displayableError{
+			fmt.Errorf("a value of %d characters is not a root of 32 bytes", len(data)), `"` + string(data) + `"`,
+		}
 	}
 	*r = decoded
 	return nil

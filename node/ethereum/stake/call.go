@@ -64,7 +64,11 @@ func Contract(network validator.Network, op *fsmpb.StakeOperation) common.Addres
 // contract's fee, but at least minFeeWei. Errors wrap [ErrImpossible] or come from the execution
 // client.
 func NewCall(
-	ctx context.Context, client *chain.Client, network validator.Network, op *fsmpb.StakeOperation, credentials validator.Credentials,
+	ctx context.Context,
+	client *chain.Client,
+	network validator.Network,
+	op *fsmpb.StakeOperation,
+	credentials validator.Credentials,
 ) (call Call, err error) {
 	call.To = Contract(network, op)
 	switch op.GetKind() {

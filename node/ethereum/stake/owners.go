@@ -26,7 +26,9 @@ func Receiver(op *fsmpb.StakeOperation) []byte {
 // CheckReceiver checks that the ETH goes to a key that is not retired, and to an owner whom the
 // operator has allowed. credentials are the withdrawal credentials of the validator that [Receiver]
 // returns. Errors wrap [ErrImpossible].
-func (p *Planner) CheckReceiver(view *fsm.View, op *fsmpb.StakeOperation, credentials validator.Credentials) (warning string, err error) {
+func (p *Planner) CheckReceiver(
+	view *fsm.View, op *fsmpb.StakeOperation, credentials validator.Credentials,
+) (warning string, err error) {
 	key := Receiver(op)
 	if key == nil {
 		return "", nil
@@ -42,14 +44,16 @@ func (p *Planner) CheckReceiver(view *fsm.View, op *fsmpb.StakeOperation, creden
 		deposited = (*validator.Credentials)(d.GetCredentials())
 	}
 	if deposited != nil && !deposited.CanBecome(credentials) {
-		return "", impossible("validator %s belongs to %s, but this cluster deposited for %s: another party's deposit came first",
+		return "", impossible(
+			"validator %s belongs to %s, but this cluster deposited for %s: another party's deposit came first",
 			v.PublicKey, ownerText(credentials), ownerText(*deposited))
 	}
 	if op.GetKind() != fsmpb.StakeOperation_KIND_TOP_UP {
 		return "", nil // A consolidation does not change the owner of the stake.
 	}
 	if view.DisputesOwner(k, credentials[:]) {
-		return "", impossible("a restore disputes the withdrawal address of pool %s: see keysteward restore status, and apply the pool first",
+		return "", impossible("a restore disputes the withdrawal address of pool %s: "+
+			"see keysteward restore status, and apply the pool first",
 			view.PoolOf(k))
 	}
 	return p.checkOwner(v, deposited, fsm.PoolID(k) != 0 || view.TermsOf(k) != nil)
@@ -76,16 +80,19 @@ func (p *Planner) checkOwner(v Validator, deposited *validator.Credentials, ofPo
 		// the cluster's own seed.
 		return "", nil
 	case len(p.Allowed) > 0, ofPool:
-		return "", impossible("validator %s belongs to %s, which is neither --withdrawal-address nor in --allowed-withdrawal-addresses",
+		return "", impossible(
+			"validator %s belongs to %s, which is neither --withdrawal-address nor in --allowed-withdrawal-addresses",
 			v.PublicKey, ownerText(v.Credentials))
 	case deposited == nil:
-		return fmt.Sprintf("the top-up belongs to %s, which is not the servers' --withdrawal-address: make sure that it is yours",
+		return fmt.Sprintf(
+			"the top-up belongs to %s, which is not the servers' --withdrawal-address: make sure that it is yours",
 			ownerText(v.Credentials)), nil
 	case hadAddress || v.Owner() == p.Account:
 		return "", nil
 	}
 	return "", impossible("validator %s belongs to %s, but this cluster deposited with BLS credentials: "+
-		"if you changed them to this address, add it to --allowed-withdrawal-addresses", v.PublicKey, ownerText(v.Credentials))
+		"if you changed them to this address, add it to --allowed-withdrawal-addresses",
+		v.PublicKey, ownerText(v.Credentials))
 }
 
 func ownerText(c validator.Credentials) string {

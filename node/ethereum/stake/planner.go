@@ -41,14 +41,21 @@ type Planner struct {
 func (p *Planner) Recorded(view *fsm.View, pubkey validator.PublicKey) (Validator, error) {
 	d := view.Deposit(pubkey[:])
 	if d.GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL || d.GetChainId() != p.Network.ChainID {
-		return Validator{}, impossible("key %s has no final deposit of this cluster, and no beacon node (--beacon-api) knows its validator",
+		return Validator{}, impossible(
+			"key %s has no final deposit of this cluster, and no beacon node (--beacon-api) knows its validator",
 			pubkey)
 	}
 	if view.Key(pubkey[:]).GetReturned() {
 		return Validator{},
-			impossible("key %s was retired and imported again: only a beacon node (--beacon-api) can tell who owns its validator", pubkey)
+			impossible("key %s was retired and imported again: "+
+				"only a beacon node (--beacon-api) can tell who owns its validator",
+				pubkey)
 	}
-	v := Validator{PublicKey: pubkey, Credentials: validator.Credentials(d.GetCredentials()), BalanceGwei: d.GetAmountGwei()}
+	v := Validator{
+		PublicKey:   pubkey,
+		Credentials: validator.Credentials(d.GetCredentials()),
+		BalanceGwei: d.GetAmountGwei(),
+	}
 	v.Open = view.OpenStakeChangeOf(pubkey[:])
 	for s := range view.StakeChangesOf(pubkey[:]) {
 		if s.GetState() == fsmpb.StakeChange_STATE_FINAL && bytes.Equal(s.GetOperation().GetTarget(), pubkey[:]) {

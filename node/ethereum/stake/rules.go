@@ -60,7 +60,8 @@ func Check(op *fsmpb.StakeOperation, v, target Validator) (warnings []string, er
 	}
 	if v.Status == "" {
 		warnings = append(warnings,
-			"the servers have no beacon node: status, balance and withdrawal credentials of the validator were not checked on the beacon chain")
+			"the servers have no beacon node: status, balance "+
+				"and withdrawal credentials of the validator were not checked on the beacon chain")
 	}
 	var warning string
 	switch op.GetKind() {
@@ -89,16 +90,20 @@ func checkWithdrawal(v Validator, gwei uint64) (warning string, err error) {
 	staying := validator.ActivationGwei + v.PendingGwei
 	switch {
 	case !v.Credentials.Compounding():
-		return "", impossible("validator %s is not compounding (0x02): its balance above 32 ETH is withdrawn automatically", v.PublicKey)
+		return "", impossible(
+			"validator %s is not compounding (0x02): its balance above 32 ETH is withdrawn automatically",
+			v.PublicKey)
 	case v.Status == "":
 		return "", nil
 	case v.BalanceGwei <= staying && v.PendingGwei > 0:
-		return "", impossible("validator %s has %d gwei, of which %d are being withdrawn, and 32 ETH must stay", v.PublicKey,
-			v.BalanceGwei, v.PendingGwei)
+		return "", impossible("validator %s has %d gwei, of which %d are being withdrawn, and 32 ETH must stay",
+			v.PublicKey, v.BalanceGwei, v.PendingGwei)
 	case v.BalanceGwei <= staying:
-		return "", impossible("validator %s has %d gwei, and 32 ETH must stay: exit it to withdraw those", v.PublicKey, v.BalanceGwei)
+		return "", impossible("validator %s has %d gwei, and 32 ETH must stay: exit it to withdraw those",
+			v.PublicKey, v.BalanceGwei)
 	case v.Low:
-		return "", impossible("the effective balance of validator %s is below 32 ETH: it must reach 32 ETH first", v.PublicKey)
+		return "", impossible("the effective balance of validator %s is below 32 ETH: it must reach 32 ETH first",
+			v.PublicKey)
 	case gwei > v.BalanceGwei-staying:
 		return fmt.Sprintf("32 ETH must stay: at most %d gwei are withdrawn", v.BalanceGwei-staying), nil
 	}
@@ -115,9 +120,11 @@ func checkConsolidation(v, target Validator) (warning string, err error) {
 	switch {
 	case v.Owner() != target.Owner():
 		// The beacon chain would allow this consolidation, but the stake would change its owner.
-		return "", impossible("the target's withdrawal address is %s, not %s: the stake would go to another owner", target.Owner(), v.Owner())
+		return "", impossible("the target's withdrawal address is %s, not %s: the stake would go to another owner",
+			target.Owner(), v.Owner())
 	case !target.Credentials.Compounding():
-		return "", impossible("target %s is not compounding (0x02): run keysteward deposits compound for it first", target.PublicKey)
+		return "", impossible("target %s is not compounding (0x02): run keysteward deposits compound for it first",
+			target.PublicKey)
 	}
 	return target.excessWarning(v.BalanceGwei), nil
 }
@@ -160,7 +167,8 @@ func (v Validator) Facts() conditions.Facts {
 
 func (v Validator) checkRole(role conditions.Operation) error {
 	if _, ok := v.Credentials.Address(); !ok && role != conditions.TopUp {
-		return impossible("validator %s has no withdrawal address: change its credentials from 0x00 to 0x01 first", v.PublicKey)
+		return impossible("validator %s has no withdrawal address: change its credentials from 0x00 to 0x01 first",
+			v.PublicKey)
 	}
 	return checkConditions(role, v.PublicKey, v.Facts())
 }
@@ -185,7 +193,8 @@ func (v Validator) excessWarning(addedGwei uint64) string {
 	if v.BalanceGwei+v.IncomingGwei+addedGwei <= most {
 		return ""
 	}
-	warning := fmt.Sprintf("the balance above %d ETH earns nothing, and is paid out to the withdrawal address if there is one",
+	warning := fmt.Sprintf(
+		"the balance above %d ETH earns nothing, and is paid out to the withdrawal address if there is one",
 		most/validator.GweiPerETH)
 	if v.IncomingGwei > 0 {
 		warning += fmt.Sprintf("; pending deposits and consolidations already add up to %s ETH to this validator",

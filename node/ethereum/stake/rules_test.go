@@ -21,12 +21,16 @@ func TestCheck(t *testing.T) {
 		consolidate = fsmpb.StakeOperation_KIND_CONSOLIDATION
 	)
 	plain := Validator{
-		PublicKey: validator.PublicKey{1}, Credentials: validator.AddressCredentials([20]byte{1}), BalanceGwei: 32 * eth,
-		Status: "active_ongoing",
+		PublicKey:   validator.PublicKey{1},
+		Credentials: validator.AddressCredentials([20]byte{1}),
+		BalanceGwei: 32 * eth,
+		Status:      "active_ongoing",
 	}
 	large := Validator{
-		PublicKey: validator.PublicKey{2}, Credentials: validator.CompoundingCredentials([20]byte{1}), BalanceGwei: 40 * eth,
-		Status: "active_ongoing",
+		PublicKey:   validator.PublicKey{2},
+		Credentials: validator.CompoundingCredentials([20]byte{1}),
+		BalanceGwei: 40 * eth,
+		Status:      "active_ongoing",
 	}
 	bls := plain
 	recent := plain

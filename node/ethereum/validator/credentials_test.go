@@ -17,8 +17,10 @@ func TestCredentials(t *testing.T) {
 	require.NoError(t, err)
 	sum := sha256.Sum256(key[:])
 	require.Equal(t, "0x00"+hex.EncodeToString(sum[1:]), BLSCredentials(key).String())
-	require.Equal(t, "0x01000000000000000000000000000000219ab540356cbb839cbe05303d7705fa", AddressCredentials(testAddress).String())
-	require.Equal(t, "0x02000000000000000000000000000000219ab540356cbb839cbe05303d7705fa", CompoundingCredentials(testAddress).String())
+	require.Equal(t, "0x01000000000000000000000000000000219ab540356cbb839cbe05303d7705fa",
+		AddressCredentials(testAddress).String())
+	require.Equal(t, "0x02000000000000000000000000000000219ab540356cbb839cbe05303d7705fa",
+		CompoundingCredentials(testAddress).String())
 	for _, credentials := range []Credentials{
 		BLSCredentials(key), AddressCredentials(testAddress), CompoundingCredentials(testAddress),
 	} {

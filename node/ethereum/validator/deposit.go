@@ -19,7 +19,9 @@ type DepositData struct {
 
 // NewDepositData returns a signed and verified deposit for the network with this genesis fork
 // version.
-func NewDepositData(key *SecretKey, credentials Credentials, amountGwei uint64, forkVersion [4]byte) (DepositData, error) {
+func NewDepositData(
+	key *SecretKey, credentials Credentials, amountGwei uint64, forkVersion [4]byte,
+) (DepositData, error) {
 	if !CanSign {
 		return DepositData{}, ErrNeedsCgo
 	}

@@ -128,6 +128,7 @@ func testDeposit(t testing.TB, index uint64, fork [4]byte) DepositData {
 
 func TestExitSigningRoot(t *testing.T) {
 	t.Parallel()
-	root := ExitSigningRoot(119, 0, [4]byte{0, 0, 0, 1}, [32]byte(unhex("04700007fabc8282644aed6d1c7c9e21d38a03a0c4ba193f3afe428824b3a673")))
+	root := ExitSigningRoot(119, 0, [4]byte{0, 0, 0, 1},
+		[32]byte(unhex("04700007fabc8282644aed6d1c7c9e21d38a03a0c4ba193f3afe428824b3a673")))
 	require.Equal(t, unhex("38e9f1cfe7926ce5366b633b7fc7113129025737394002d2637faaeefc56913d"), root[:])
 }

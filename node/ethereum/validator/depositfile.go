@@ -23,7 +23,8 @@ var plainName = regexp.MustCompile(`^[A-Za-z0-9._ -]+$`)
 // equals the file of the Ethereum deposit CLI byte for byte.
 func EncodeDepositFile(w io.Writer, n Network, deposits []DepositData) error {
 	if !plainName.MatchString(n.Name) {
-		return fmt.Errorf("invalid network name %q: expected letters, digits, dots, dashes, underscores and spaces", n.Name)
+		return fmt.Errorf("invalid network name %q: expected letters, digits, dots, dashes, underscores and spaces",
+			n.Name)
 	}
 	seen := make(map[PublicKey]bool, len(deposits))
 	entries := make([]string, len(deposits))

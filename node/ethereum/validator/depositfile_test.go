@@ -95,7 +95,8 @@ func TestDepositFileHasPythonFormat(t *testing.T) {
 	require.NoError(t, EncodeDepositFile(&one, network, []DepositData{deposit}))
 	text := one.String()
 	require.True(t, strings.HasPrefix(text, `[{"pubkey": "`), text)
-	require.True(t, strings.HasSuffix(text, `", "fork_version": "00000000", "network_name": "mainnet", "deposit_cli_version": "2.7.0"}]`),
+	require.True(t, strings.HasSuffix(text,
+		`", "fork_version": "00000000", "network_name": "mainnet", "deposit_cli_version": "2.7.0"}]`),
 		text)
 	require.Contains(t, text, `", "amount": 32000000000, "signature": "`)
 	require.NotContains(t, text, "0x")

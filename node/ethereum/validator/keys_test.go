@@ -129,8 +129,13 @@ func TestPublicKeyText(t *testing.T) {
 func TestBadPublicKeyText(t *testing.T) {
 	t.Parallel()
 	for name, text := range map[string]string{
-		"empty": "", "prefix alone": "0x", "short": vectorPublic[2:], "long": vectorPublic + "00",
-		"not hexadecimal": strings.Repeat("zz", 48), "prefixed twice": "0x0x" + vectorPublic[2:], "space": " " + vectorPublic,
+		"empty":           "",
+		"prefix alone":    "0x",
+		"short":           vectorPublic[2:],
+		"long":            vectorPublic + "00",
+		"not hexadecimal": strings.Repeat("zz", 48),
+		"prefixed twice":  "0x0x" + vectorPublic[2:],
+		"space":           " " + vectorPublic,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

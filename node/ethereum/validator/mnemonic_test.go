@@ -24,15 +24,18 @@ func TestMnemonicVectors(t *testing.T) {
 	for name, vector := range map[string]struct{ words, passphrase, seed string }{
 		"12 words": {
 			wellKnown, "TREZOR",
-			"c55257c360c07c72029aebc1b53c05ed0362ada38ead3e3e9efa3708e53495531f09a6987599d18264c1e1c92f2cf141630c7a3c4ab7c81b2f001698e7463b04",
+			"c55257c360c07c72029aebc1b53c05ed0362ada38ead3e3e9efa3708e5349553" +
+				"1f09a6987599d18264c1e1c92f2cf141630c7a3c4ab7c81b2f001698e7463b04",
 		},
 		"12 words, no passphrase": {
 			wellKnown, "",
-			"5eb00bbddcf069084889a8ab9155568165f5c453ccb85e70811aaed6f6da5fc19a5ac40b389cd370d086206dec8aa6c43daea6690f20ad3d8d48b2d2ce9e38e4",
+			"5eb00bbddcf069084889a8ab9155568165f5c453ccb85e70811aaed6f6da5fc1" +
+				"9a5ac40b389cd370d086206dec8aa6c43daea6690f20ad3d8d48b2d2ce9e38e4",
 		},
 		"24 words": {
 			strings.Repeat("abandon ", 23) + "art", "TREZOR",
-			"bda85446c68413707090a52022edd26a1c9462295029f2e60cd7c4f2bbd3097170af7a4d73245cafa9c3cca8d561a7c3de6f5d4a10be8ed2a5e608d68f92fcc8",
+			"bda85446c68413707090a52022edd26a1c9462295029f2e60cd7c4f2bbd30971" +
+				"70af7a4d73245cafa9c3cca8d561a7c3de6f5d4a10be8ed2a5e608d68f92fcc8",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -50,8 +53,9 @@ func TestNewMnemonic(t *testing.T) {
 	for text, words := range map[string]string{
 		strings.Repeat("00", 32): strings.Repeat("abandon ", 23) + "art",
 		strings.Repeat("ff", 32): strings.Repeat("zoo ", 23) + "vote",
-		"f585c11aec520db57dd353c69554b21a89b20fb0650966fa0a9d6f74fd989d8f": "void come effort suffer camp survey warrior heavy " +
-			"shoot primary clutch crush open amazing screen patrol group space point ten exist slush involve unfold",
+		"f585c11aec520db57dd353c69554b21a89b20fb0650966fa0a9d6f74fd989d8f": "void come effort " +
+			"suffer camp survey warrior heavy shoot primary clutch " +
+			"crush open amazing screen patrol group space point ten exist slush involve unfold",
 	} {
 		entropy, err := hex.DecodeString(text)
 		require.NoError(t, err)

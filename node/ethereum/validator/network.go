@@ -90,7 +90,8 @@ func unhex(text string) []byte {
 // network, because people are likely to paste it by mistake.
 func (n Network) CheckRecipient(address [20]byte) error {
 	if address == n.DepositContract || address == networks["mainnet"].DepositContract {
-		return fmt.Errorf("%s is the deposit contract, from which nothing can be withdrawn: give the owner's address", FormatAddress(address))
+		return fmt.Errorf("%s is the deposit contract, from which nothing can be withdrawn: give the owner's address",
+			FormatAddress(address))
 	}
 	return nil
 }

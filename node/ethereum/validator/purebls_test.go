@@ -14,7 +14,8 @@ import (
 // requireSameVerdicts compares the checks of a build without cgo with those of blst.
 func requireSameVerdicts(t require.TestingT, signature Signature, key PublicKey, root [32]byte) {
 	require.Equal(t, key.Check() == nil, purebls.IsPublicKey(key), "key %s", key)
-	require.Equal(t, signature.Verify(key, root), purebls.Verify(signature, key, root[:], domainSeparation), "%s by %s", signature, key)
+	require.Equal(t, signature.Verify(key, root),
+		purebls.Verify(signature, key, root[:], domainSeparation), "%s by %s", signature, key)
 }
 
 func TestPureGoAcceptsTheSameSecretKeys(t *testing.T) {

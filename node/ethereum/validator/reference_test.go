@@ -152,7 +152,8 @@ func slowMessageRoot(d DepositData) []byte {
 }
 
 func slowDataRoot(d DepositData) []byte {
-	return slowTree(slowVector(d.PublicKey[:]), slowVector(d.Credentials[:]), slowUint64(d.AmountGwei), slowVector(d.Signature[:]))
+	return slowTree(slowVector(d.PublicKey[:]), slowVector(d.Credentials[:]),
+		slowUint64(d.AmountGwei), slowVector(d.Signature[:]))
 }
 
 func slowSigningRoot(d DepositData, forkVersion [4]byte) [32]byte {

@@ -17,7 +17,8 @@ func (d DepositData) MessageRoot() [32]byte {
 // Root is the SSZ hash tree root of the DepositData: the deposit_data_root, which the deposit
 // contract checks.
 func (d DepositData) Root() [32]byte {
-	return ssz.Container(ssz.Vector(d.PublicKey[:]), d.Credentials, ssz.Uint64(d.AmountGwei), ssz.Vector(d.Signature[:]))
+	return ssz.Container(ssz.Vector(d.PublicKey[:]), d.Credentials, ssz.Uint64(d.AmountGwei),
+		ssz.Vector(d.Signature[:]))
 }
 
 // SigningRoot is the message that the key signs. Its domain has the genesis fork version and a zero

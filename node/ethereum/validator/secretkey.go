@@ -3,12 +3,14 @@ package validator
 import "errors"
 
 // ErrSecretKey is returned by SecretKeyFromBytes.
-var ErrSecretKey = errors.New("malformed BLS secret key: expected 32 bytes, big endian, above zero and below the group order")
+var ErrSecretKey = errors.New(
+	"malformed BLS secret key: expected 32 bytes, big endian, above zero and below the group order")
 
 // ErrNeedsCgo is the refusal of a build without cgo to derive a key or to sign. [SeedFromBytes] and
 // [NewDepositData] return it. [Mnemonic.Seed], [SecretKey.Sign], [SecretKey.SignHashed] and
 // [HashRoot] return no error, so they panic: check [CanSign] first.
-var ErrNeedsCgo = errors.New("deriving keys and signing need the C library blst, and this program was built without cgo")
+var ErrNeedsCgo = errors.New(
+	"deriving keys and signing need the C library blst, and this program was built without cgo")
 
 // domainSeparation is the ciphersuite of the consensus specification.
 var domainSeparation = []byte("BLS_SIG_BLS12381G2_XMD:SHA-256_SSWU_RO_POP_")

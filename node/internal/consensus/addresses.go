@@ -50,11 +50,15 @@ func (r *Raft) Servers() []raft.Server {
 func (r *Raft) otherVoters(without raft.ServerID) (voters []raft.Server, quorum int) {
 	voters = slices.DeleteFunc(r.Servers(), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
 	quorum = len(voters)/2 + 1
-	return slices.DeleteFunc(voters, func(s raft.Server) bool { return s.ID == without || string(s.ID) == r.cfg.ID }), quorum
+	return slices.DeleteFunc(voters, func(s raft.Server) bool {
+		return s.ID == without || string(s.ID) == r.cfg.ID
+	}), quorum
 }
 
 func (r *Raft) isVoter() bool {
-	return slices.ContainsFunc(r.StoredServers(), func(s raft.Server) bool { return string(s.ID) == r.cfg.ID && s.Suffrage == raft.Voter })
+	return slices.ContainsFunc(r.StoredServers(), func(s raft.Server) bool {
+		return string(s.ID) == r.cfg.ID && s.Suffrage == raft.Voter
+	})
 }
 
 // StoredServers returns the newest configuration as it is in the log.

@@ -10,7 +10,9 @@ import (
 func TestQueuedCommandsAreNotApplied(t *testing.T) {
 	t.Parallel()
 	log := raft.NewInmemStore()
-	for i, kind := range []raft.LogType{raft.LogCommand, raft.LogNoop, raft.LogBarrier, raft.LogCommand, raft.LogConfiguration} {
+	for i, kind := range []raft.LogType{
+		raft.LogCommand, raft.LogNoop, raft.LogBarrier, raft.LogCommand, raft.LogConfiguration,
+	} {
 		require.NoError(t, log.StoreLog(&raft.Log{Index: uint64(i) + 10, Type: kind}))
 	}
 	for name, c := range map[string]struct{ applied, queued, want uint64 }{

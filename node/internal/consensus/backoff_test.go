@@ -154,7 +154,8 @@ func TestPatientFollowersReplaceCrashedLeaderAtOnce(t *testing.T) {
 		began := time.Now()
 		next := c.leader()
 		require.Less(t, time.Since(began), rafttest.HeartbeatTimeout/2)
-		require.Equal(t, rafttest.HeartbeatTimeout, next.ReloadableConfig().HeartbeatTimeout, "its heartbeats would be rare")
+		require.Equal(t, rafttest.HeartbeatTimeout, next.ReloadableConfig().HeartbeatTimeout,
+			"its heartbeats would be rare")
 	})
 }
 

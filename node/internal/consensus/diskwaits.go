@@ -66,7 +66,9 @@ func (w *diskWaits) finish(o diskOperation) {
 	o.ended = time.Now()
 	w.writes = append(w.writes, o)
 	w.writes = slices.Delete(w.writes, 0, max(0, len(w.writes)-keptWrites))
-	w.peaks = slices.DeleteFunc(w.peaks, func(peak diskOperation) bool { return peak.took <= o.took || !w.isRecent(peak) })
+	w.peaks = slices.DeleteFunc(w.peaks, func(peak diskOperation) bool {
+		return peak.took <= o.took || !w.isRecent(peak)
+	})
 	w.peaks = append(w.peaks, o)
 }
 

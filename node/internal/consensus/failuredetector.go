@@ -99,8 +99,13 @@ func (d *failureDetector) newProbeState(s raft.Server) *probeState {
 func (d *failureDetector) watchLeader(term uint64, leader raft.Server) {
 	now := d.now()
 	d.leader = &watchedLeader{
-		probeState: d.newProbeState(leader), preVoteState: preVoteState{ballots: map[raft.ServerID]ballot{}},
-		term: term, since: now, heartbeats: arrivals{last: now}, servedMajority: now, voters: map[raft.ServerID]*probeState{},
+		probeState:     d.newProbeState(leader),
+		preVoteState:   preVoteState{ballots: map[raft.ServerID]ballot{}},
+		term:           term,
+		since:          now,
+		heartbeats:     arrivals{last: now},
+		servedMajority: now,
+		voters:         map[raft.ServerID]*probeState{},
 	}
 	// The first answer needs a name lookup and two handshakes, so it gets as much time as any later
 	// connection.

@@ -148,7 +148,10 @@ func TestStartingVoterDoesNotFindAHealthyLeaderDown(t *testing.T) {
 		q.LastLogIndex = leader.LastIndex()
 		var answers <-chan raft.RequestPreVoteResponse
 		voter.cfg.Snapshots = slowSnapshots{voter.cfg.Snapshots, sync.OnceFunc(func() {
-			answers = asker.startRequest(raft.Server{ID: raft.ServerID(voter.cfg.ID), Address: raft.ServerAddress(voter.address)}, q)
+			answers = asker.startRequest(raft.Server{
+				ID:      raft.ServerID(voter.cfg.ID),
+				Address: raft.ServerAddress(voter.address),
+			}, q)
 			<-time.After(rafttest.HeartbeatTimeout / 2)
 		})}
 

@@ -46,7 +46,8 @@ func newMemoryStore() memoryStore { return memoryStore{raft.NewInmemStore()} }
 func (memoryStore) TestWrite() error { return nil }
 
 func (s memoryStore) SetVote(term uint64, candidate []byte) error {
-	return errors.Join(s.SetUint64([]byte(raftlog.KeyLastVoteTerm), term), s.Set([]byte(raftlog.KeyLastVoteCand), candidate))
+	return errors.Join(s.SetUint64([]byte(raftlog.KeyLastVoteTerm), term),
+		s.Set([]byte(raftlog.KeyLastVoteCand), candidate))
 }
 
 // member runs a Raft with stores in memory, and a state machine that only collects its commands. It
@@ -131,16 +132,26 @@ func newCluster(t *testing.T, size int, options ...func(*member)) *testCluster {
 		m := &member{t: t, address: rafttest.Address(), wires: c.wires, journal: &logtest.Log{}}
 		log := slog.New(slog.NewTextHandler(m.journal, &slog.HandlerOptions{Level: slog.LevelDebug}))
 		m.cfg = Config{
-			ID: fmt.Sprint("n", i+1), Host: willingHost{}, Logger: log, RaftLogger: NewLogger(log, func() bool { return false }),
-			Log: newMemoryStore(), Stable: newMemoryStore(), Snapshots: raft.NewInmemSnapshotStore(),
-			HeartbeatTimeout: rafttest.HeartbeatTimeout, ElectionTimeout: rafttest.ElectionTimeout, LeaseTimeout: rafttest.LeaseTimeout,
+			ID:               fmt.Sprint("n", i+1),
+			Host:             willingHost{},
+			Logger:           log,
+			RaftLogger:       NewLogger(log, func() bool { return false }),
+			Log:              newMemoryStore(),
+			Stable:           newMemoryStore(),
+			Snapshots:        raft.NewInmemSnapshotStore(),
+			HeartbeatTimeout: rafttest.HeartbeatTimeout,
+			ElectionTimeout:  rafttest.ElectionTimeout,
+			LeaseTimeout:     rafttest.LeaseTimeout,
 		}
 		for _, option := range options {
 			option(m)
 		}
 		m.up()
 		c.members = append(c.members, m)
-		first.Servers = append(first.Servers, raft.Server{ID: raft.ServerID(m.cfg.ID), Address: raft.ServerAddress(m.address)})
+		first.Servers = append(first.Servers, raft.Server{
+			ID:      raft.ServerID(m.cfg.ID),
+			Address: raft.ServerAddress(m.address),
+		})
 	}
 	require.NoError(t, c.members[0].BootstrapCluster(first).Error())
 	return c
@@ -169,7 +180,9 @@ func (c *testCluster) electNow(m *member) {
 
 // others returns the members that run, apart from the given ones.
 func (c *testCluster) others(but ...*member) []*member {
-	return slices.DeleteFunc(slices.Clone(c.members), func(m *member) bool { return m.State() == raft.Shutdown || slices.Contains(but, m) })
+	return slices.DeleteFunc(slices.Clone(c.members), func(m *member) bool {
+		return m.State() == raft.Shutdown || slices.Contains(but, m)
+	})
 }
 
 // leader waits for a leader that has committed its whole log.
@@ -178,7 +191,9 @@ func (c *testCluster) leader(but ...*member) *member {
 	candidates := c.others(but...)
 	var i int
 	eventually(c.t, "no leader", func() bool {
-		i = slices.IndexFunc(candidates, func(m *member) bool { return m.State() == raft.Leader && m.CommitIndex() == m.LastIndex() })
+		i = slices.IndexFunc(candidates, func(m *member) bool {
+			return m.State() == raft.Leader && m.CommitIndex() == m.LastIndex()
+		})
 		return i >= 0
 	})
 	return candidates[i]
@@ -195,7 +210,9 @@ func (c *testCluster) isolate(m *member, cut bool) {
 // done proposes a command to the current leader until it is committed.
 func (c *testCluster) done(command string) {
 	c.t.Helper()
-	eventually(c.t, command+" is not committed", func() bool { return c.leader().propose(c.t.Context(), command) == nil })
+	eventually(c.t, command+" is not committed", func() bool {
+		return c.leader().propose(c.t.Context(), command) == nil
+	})
 }
 
 // agree waits until all members that run have applied the same commands.

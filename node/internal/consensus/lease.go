@@ -17,7 +17,9 @@ type pendingHeartbeat struct {
 // heartbeat sends a heartbeat. The library cannot change a leader's lease, so it is extended here:
 // while the member is excused, heartbeat returns without an answer. That acknowledges no entry and
 // confirms no read.
-func (t *transport) heartbeat(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
+func (t *transport) heartbeat(
+	id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
+) error {
 	pending := t.startHeartbeat(id, to, *q)
 	for !t.mayExtendLease(id) {
 		select {
@@ -41,7 +43,9 @@ func (t *transport) mayExtendLease(id raft.ServerID) bool {
 
 // startHeartbeat sends a heartbeat, unless the member has not answered the last one of this term
 // yet.
-func (t *transport) startHeartbeat(id raft.ServerID, to raft.ServerAddress, q raft.AppendEntriesRequest) *pendingHeartbeat {
+func (t *transport) startHeartbeat(
+	id raft.ServerID, to raft.ServerAddress, q raft.AppendEntriesRequest,
+) *pendingHeartbeat {
 	type memberInTerm struct {
 		id   raft.ServerID
 		term uint64

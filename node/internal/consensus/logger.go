@@ -75,7 +75,9 @@ func aboutConnections(args []any) bool {
 		if errors.As(err, &network) {
 			return true
 		}
-		for _, known := range []error{net.ErrClosed, io.EOF, context.Canceled, raft.ErrTransportShutdown, raft.ErrRaftShutdown} {
+		for _, known := range []error{
+			net.ErrClosed, io.EOF, context.Canceled, raft.ErrTransportShutdown, raft.ErrRaftShutdown,
+		} {
 			if errors.Is(err, known) {
 				return true
 			}

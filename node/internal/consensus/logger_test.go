@@ -46,7 +46,8 @@ func TestRaftLoggerWhileLeaving(t *testing.T) {
 			t.Parallel()
 			var out bytes.Buffer
 			var leaving atomic.Bool
-			log := NewLogger(slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug})), leaving.Load)
+			log := NewLogger(slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug})),
+				leaving.Load)
 			leaving.Store(c.leaving)
 			log.Named("net").Error("failed to decode incoming command", "error", c.err)
 			require.Contains(t, out.String(), "level="+c.want+" ")

@@ -63,7 +63,9 @@ func (p *pipeline) forward(ctx context.Context) {
 func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
 
 // AppendEntries implements raft.AppendPipeline.
-func (p *pipeline) AppendEntries(q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+func (p *pipeline) AppendEntries(
+	q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
+) (raft.AppendFuture, error) {
 	if p.trans.isSilenced(q.Term) {
 		return nil, errGaveWay
 	}

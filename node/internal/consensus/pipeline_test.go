@@ -73,7 +73,9 @@ func TestPipelineDropsOnlyNeedlessRepetitions(t *testing.T) {
 		require.NoError(t, err)
 		defer func() { require.NoError(t, p.Close()) }()
 		arrives := func(commit uint64, entries ...*raft.Log) bool {
-			q := &raft.AppendEntriesRequest{RPCHeader: stranger(), PrevLogEntry: 5, LeaderCommitIndex: commit, Entries: entries}
+			q := &raft.AppendEntriesRequest{
+				RPCHeader: stranger(), PrevLogEntry: 5, LeaderCommitIndex: commit, Entries: entries,
+			}
 			_, err := p.AppendEntries(q, &raft.AppendEntriesResponse{})
 			require.NoError(t, err)
 			select {

@@ -100,7 +100,9 @@ func (d *failureDetector) requestPreVotes(ctx context.Context, l *watchedLeader,
 // nextRequest returns the pre-vote to send, if any, and the pause after it. Until it is this node's
 // turn, the request names an empty log, so that the voter answers with its verdict but grants
 // nothing.
-func (d *failureDetector) nextRequest(l *watchedLeader, voter raft.Server, mayStand bool) (q *raft.RequestPreVoteRequest, pause time.Duration) {
+func (d *failureDetector) nextRequest(
+	l *watchedLeader, voter raft.Server, mayStand bool,
+) (q *raft.RequestPreVoteRequest, pause time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	unchangedFor := min(time.Since(l.downSince), time.Since(l.abandonedAt))
@@ -212,7 +214,8 @@ func (d *failureDetector) abandon(term uint64) {
 	}
 	d.raft.log.Debug("abandoning leader", "leader", d.leader.server.ID, "term", term, "seen", d.symptom())
 	if d.symptom() == stalled {
-		d.raft.log.Warn("leader commits nothing: replacing it", "leader", d.leader.server.ID, "waited", d.leader.health.commitWait)
+		d.raft.log.Warn("leader commits nothing: replacing it",
+			"leader", d.leader.server.ID, "waited", d.leader.health.commitWait)
 	}
 	d.leader.abandonedAt = time.Now()
 	d.raft.broadcastAbandon(term)
@@ -226,7 +229,11 @@ func (d *failureDetector) startElection(ctx context.Context, l *watchedLeader, c
 	r := d.raft
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
-	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(l.server.ID), Addr: []byte(l.server.Address)}
+	header := raft.RPCHeader{
+		ProtocolVersion: raft.ProtocolVersionMax,
+		ID:              []byte(l.server.ID),
+		Addr:            []byte(l.server.Address),
+	}
 	handled := r.trans.inject(ctx, &raft.AppendEntriesRequest{RPCHeader: header, Term: l.term})
 	follows := handled && r.State() == raft.Follower
 	if r.newestTerm() != l.term {
@@ -282,7 +289,9 @@ func (r *Raft) startRequest(to raft.Server, q *raft.RequestPreVoteRequest) <-cha
 	return answer
 }
 
-func (r *Raft) send(ctx context.Context, to raft.Server, q *raft.RequestPreVoteRequest) (a raft.RequestPreVoteResponse, answered bool) {
+func (r *Raft) send(
+	ctx context.Context, to raft.Server, q *raft.RequestPreVoteRequest,
+) (a raft.RequestPreVoteResponse, answered bool) {
 	select {
 	case a, answered = <-r.startRequest(to, q):
 	case <-ctx.Done():

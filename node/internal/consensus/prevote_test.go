@@ -32,7 +32,8 @@ func TestLoserThatCannotStandAgainSupportsAnother(t *testing.T) {
 		l := w.leader
 		l.abandonedAt = time.Now()
 		w.mu.Unlock()
-		cause := w.recordBallot(l, raft.Server{ID: raft.ServerID(third.cfg.ID)}, ballot{verdict: abandoned, granted: true, at: time.Now()})
+		cause := w.recordBallot(l, raft.Server{ID: raft.ServerID(third.cfg.ID)},
+			ballot{verdict: abandoned, granted: true, at: time.Now()})
 		require.Equal(t, abandoned, cause)
 		w.startElection(t.Context(), l, cause)
 		require.Equal(t, raft.Candidate, loser.State())
@@ -41,6 +42,7 @@ func TestLoserThatCannotStandAgainSupportsAnother(t *testing.T) {
 		winner.down()
 		c.isolate(loser, false)
 		timeout := third.cfg.HeartbeatTimeout
-		require.Eventually(t, func() bool { return third.State() == raft.Leader }, 100*timeout, timeout/10, "no leader was elected")
+		require.Eventually(t, func() bool { return third.State() == raft.Leader }, 100*timeout,
+			timeout/10, "no leader was elected")
 	})
 }

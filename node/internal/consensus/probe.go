@@ -66,7 +66,8 @@ func (h health) encode() (b [8]byte) {
 		b[1] |= establishedFlag
 	}
 	for i, delay := range []time.Duration{h.disk.pending, h.disk.steady, h.commitWait} {
-		binary.BigEndian.PutUint16(b[2+2*i:], uint16(min(delay.Milliseconds(), math.MaxUint16))) //nolint:gosec // it is not negative
+		//nolint:gosec // it is not negative
+		binary.BigEndian.PutUint16(b[2+2*i:], uint16(min(delay.Milliseconds(), math.MaxUint16)))
 	}
 	return b
 }
@@ -118,7 +119,12 @@ func (r *Raft) servesMajority() bool {
 func (r *Raft) ownHealth() health {
 	since := r.leadsSince.Load()
 	established := since != nil && time.Since(*since) >= establishedAfter*r.cfg.HeartbeatTimeout
-	return health{disk: r.waits.delay(), servesMinority: !r.servesMajority(), established: established, commitWait: r.ownCommitWait()}
+	return health{
+		disk:           r.waits.delay(),
+		servesMinority: !r.servesMajority(),
+		established:    established,
+		commitWait:     r.ownCommitWait(),
+	}
 }
 
 // probeState is what the probes of one member have shown. The mutex of the [failureDetector] guards

@@ -119,8 +119,11 @@ const (
 // New starts the library, which then votes and replicates.
 func New(cfg Config) (_ *Raft, err error) {
 	r := &Raft{
-		cfg: cfg, log: cfg.Logger,
-		served: servedVoters{byConn: map[net.Conn]time.Time{}}, abandonSignal: make(chan struct{}, 1), testWrites: make(chan raft.RPC),
+		cfg:           cfg,
+		log:           cfg.Logger,
+		served:        servedVoters{byConn: map[net.Conn]time.Time{}},
+		abandonSignal: make(chan struct{}, 1),
+		testWrites:    make(chan raft.RPC),
 	}
 	r.waits = &diskWaits{heartbeatTimeout: cfg.HeartbeatTimeout, processor: &r.processor}
 	r.detector = newFailureDetector(r)

@@ -72,9 +72,12 @@ func TestReleasedMembersAreAskedInTheirOwnWay(t *testing.T) {
 		released := c.others(leader)[0]
 		require.False(t, leader.releasedCanReplace(t.Context(), term), "members that probe decide themselves")
 		released.actAsReleased(testWriteAddress, doubtAddress)
-		eventually(t, "the leader would not give way", func() bool { return leader.releasedCanReplace(t.Context(), term) })
+		eventually(t, "the leader would not give way", func() bool {
+			return leader.releasedCanReplace(t.Context(), term)
+		})
 		eventually(t, "the doubt is not found", func() bool {
-			return leader.detector.requestPreVote(t.Context(), released.server(), leader.markedRequest(leaderDownAddress, term+1)).verdict == silent
+			return leader.detector.requestPreVote(t.Context(), released.server(),
+				leader.markedRequest(leaderDownAddress, term+1)).verdict == silent
 		})
 
 		p := leader.detector.newProbeState(released.server())

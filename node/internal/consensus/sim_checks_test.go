@@ -42,14 +42,17 @@ func (p *phase) checkReplacements() error {
 		if before.leader < 0 || after.leader == before.leader {
 			continue
 		}
-		replaced := slices.ContainsFunc(p.samples[i+1:], func(s sample) bool { return s.leader >= 0 && s.term != before.term })
+		replaced := slices.ContainsFunc(p.samples[i+1:], func(s sample) bool {
+			return s.leader >= 0 && s.term != before.term
+		})
 		if !replaced || len(p.servedInTimeBy(before.leader)) == 0 {
 			continue
 		}
 		servedBefore := p.servesSameMajority(before.leader) && p.previous.newTerms() == 0
 		ledSince := p.samples[slices.IndexFunc(p.samples, func(s sample) bool { return s.term == before.term })].at
 		if servedBefore || before.at.Sub(ledSince) > memory {
-			return fmt.Errorf("n%d served a majority in time, but was replaced at %s", before.leader, after.at.Format("04:05.000"))
+			return fmt.Errorf("n%d served a majority in time, but was replaced at %s",
+				before.leader, after.at.Format("04:05.000"))
 		}
 	}
 	return nil
@@ -140,7 +143,9 @@ func (c *conditions) servedInTimeBy(leader int) [][]int {
 	if m.sealed || m.pauses.paused+c.roundTrip() > mildLimit.paused {
 		return nil
 	}
-	return slices.DeleteFunc(c.healthyMajorities(), func(members []int) bool { return !slices.Contains(members, leader) })
+	return slices.DeleteFunc(c.healthyMajorities(), func(members []int) bool {
+		return !slices.Contains(members, leader)
+	})
 }
 
 // servesSameMajority is false if the leader needs a member that has only just recovered.

@@ -135,7 +135,8 @@ func transferTo(g group) change {
 
 // seal unseals all others.
 func seal(g group) change {
-	return together(onMachines(everyone, func(m *machine) { m.sealed = false }), onMachines(g, func(m *machine) { m.sealed = true }))
+	return together(onMachines(everyone, func(m *machine) { m.sealed = false }),
+		onMachines(g, func(m *machine) { m.sealed = true }))
 }
 
 func lose(from, to group, share float64) change {
@@ -241,5 +242,6 @@ func drawFault(r *rand.Rand, size int) change {
 }
 
 func drawStreamFault(r *rand.Rand, from, to group) change {
-	return oneOf(r, loseLarge(from, to), narrow(from, to, oneOf(r, time.Second, 3*time.Second)), stall(from, to, oneOf(r, 0.3, 0.6)))
+	return oneOf(r, loseLarge(from, to), narrow(from, to, oneOf(r, time.Second, 3*time.Second)),
+		stall(from, to, oneOf(r, 0.3, 0.6)))
 }

@@ -107,7 +107,12 @@ func (m *simMember) sessionStart() *time.Time {
 func (m *simMember) start() {
 	t := m.sim.t
 	address := string(m.server.Address)
-	p := &simProcess{member: m, link: rafttest.Link(t, address, "", nil), applied: &raft.MockFSM{}, proposals: make(chan chan<- bool)}
+	p := &simProcess{
+		member:    m,
+		link:      rafttest.Link(t, address, "", nil),
+		applied:   &raft.MockFSM{},
+		proposals: make(chan chan<- bool),
+	}
 	p.link.Dialer = m.sim.fabric.Dialer(address)
 	var err error
 	p.Raft, err = New(Config{
@@ -117,7 +122,9 @@ func (m *simMember) start() {
 	})
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(t.Context())
-	for _, work := range []func(context.Context){p.Run, p.followLeadership, p.coalesce, p.serveDecisions, p.keepAsking} {
+	for _, work := range []func(context.Context){
+		p.Run, p.followLeadership, p.coalesce, p.serveDecisions, p.keepAsking,
+	} {
 		p.running.Go(func() { work(ctx) })
 	}
 	p.kill = func() {

@@ -242,7 +242,9 @@ var scripts = map[string]script{
 	},
 	"after two slow leaders, one that commits nothing is still replaced in time": {
 		3, repair,
-		[]change{loadOnLeader(rhythm{runs: 120 * ms, paused: 300 * ms}), unchanged, repair, loseLarge(theLeader, followers)},
+		[]change{
+			loadOnLeader(rhythm{runs: 120 * ms, paused: 300 * ms}), unchanged, repair, loseLarge(theLeader, followers),
+		},
 		replacedWithin(2500 * ms),
 		edit{"progress.go", "max(2*d.timeout, d.scaleByPatience(d.timeout))", "d.scaleByPatience(2*d.timeout)"},
 	},
@@ -263,7 +265,8 @@ var scripts = map[string]script{
 func keptWithin(limit time.Duration) func(*phase) error {
 	return func(p *phase) error {
 		if p.newTerms() != 0 || p.longestWait() > limit {
-			return fmt.Errorf("%d new terms and a wait of %v, instead of none and at most %v", p.newTerms(), p.longestWait(), limit)
+			return fmt.Errorf("%d new terms and a wait of %v, instead of none and at most %v",
+				p.newTerms(), p.longestWait(), limit)
 		}
 		return nil
 	}
@@ -272,7 +275,8 @@ func keptWithin(limit time.Duration) func(*phase) error {
 func replacedWithin(limit time.Duration) func(*phase) error {
 	return func(p *phase) error {
 		if p.newTerms() != 1 || p.longestWait() > limit {
-			return fmt.Errorf("%d new terms and a wait of %v, instead of one and at most %v", p.newTerms(), p.longestWait(), limit)
+			return fmt.Errorf("%d new terms and a wait of %v, instead of one and at most %v",
+				p.newTerms(), p.longestWait(), limit)
 		}
 		return nil
 	}
@@ -362,6 +366,10 @@ func TestBrokenRulesFitTheSources(t *testing.T) {
 func TestElectionBetweenDistantSitesSplitsNoVote(t *testing.T) {
 	t.Parallel()
 	for range 25 {
-		play(t, history{size: 3, want: termsAtMost(1), steps: []step{{roundTrips(90 * ms), calmLength}, {freeze(theLeader), 4 * time.Second}}})
+		play(t, history{
+			size:  3,
+			want:  termsAtMost(1),
+			steps: []step{{roundTrips(90 * ms), calmLength}, {freeze(theLeader), 4 * time.Second}},
+		})
 	}
 }

@@ -125,7 +125,11 @@ func newSimulation(t *testing.T, size int) *simulation {
 	var first raft.Configuration
 	for i := range size {
 		address := rafttest.Address()
-		m := &simMember{sim: s, number: i, server: raft.Server{ID: raft.ServerID(fmt.Sprint("n", i)), Address: raft.ServerAddress(address)}}
+		m := &simMember{
+			sim:    s,
+			number: i,
+			server: raft.Server{ID: raft.ServerID(fmt.Sprint("n", i)), Address: raft.ServerAddress(address)},
+		}
 		m.disk = &simDisk{memoryStore: newMemoryStore(), member: m, busy: make(chan struct{}, 1)}
 		s.members = append(s.members, m)
 		s.byAddress[address] = m
@@ -141,7 +145,13 @@ func newSimulation(t *testing.T, size int) *simulation {
 func (s *simulation) beginPhase(apply change) *phase {
 	previous := s.phase.Load()
 	now := s.sample()
-	p := &phase{conditions: previous.conditions, previous: previous, began: now.at, finished: make(chan struct{}), samples: []sample{now}}
+	p := &phase{
+		conditions: previous.conditions,
+		previous:   previous,
+		began:      now.at,
+		finished:   make(chan struct{}),
+		samples:    []sample{now},
+	}
 	var roles []int
 	for position := range s.members {
 		roles = append(roles, (max(now.leader, 0)+position)%len(s.members))
@@ -203,7 +213,8 @@ func (s *simulation) requireSameCommands() {
 		}
 		applied := p.applied.Logs()
 		common := min(len(applied), len(longest))
-		require.True(s.t, slices.EqualFunc(applied[:common], longest[:common], slices.Equal), "the members have applied different commands")
+		require.True(s.t, slices.EqualFunc(applied[:common], longest[:common], slices.Equal),
+			"the members have applied different commands")
 		if len(applied) > common {
 			longest = applied
 		}

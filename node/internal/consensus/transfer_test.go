@@ -20,8 +20,12 @@ func TestLateTransferOfAFormerLeaderBeginsNoElection(t *testing.T) {
 		c.agree()
 		term := leader.CurrentTerm()
 		transfer := func(from, to *member) error {
-			q := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(from.cfg.ID)}}
-			return from.trans.TimeoutNow(raft.ServerID(to.cfg.ID), raft.ServerAddress(to.address), q, &raft.TimeoutNowResponse{})
+			q := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
+				ProtocolVersion: raft.ProtocolVersionMax,
+				ID:              []byte(from.cfg.ID),
+			}}
+			return from.trans.TimeoutNow(raft.ServerID(to.cfg.ID), raft.ServerAddress(to.address),
+				q, &raft.TimeoutNowResponse{})
 		}
 
 		require.EqualError(t, transfer(former, leader), errLateTransfer.Error())

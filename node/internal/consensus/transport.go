@@ -158,7 +158,9 @@ func (t *transport) deliver(rpc raft.RPC) {
 			rpc.Respond(nil, errDiskHangs)
 			return
 		case waited > 0 && isHeartbeat(rpc.Command):
-			rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}, nil)
+			rpc.Respond(&raft.AppendEntriesResponse{
+				RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax},
+			}, nil)
 			return
 		}
 	}
@@ -259,7 +261,9 @@ func (t *transport) awaitOwnCopy(q *raft.AppendEntriesRequest) error {
 }
 
 // RequestVote implements raft.Transport.
-func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
+func (t *transport) RequestVote(
+	id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse,
+) error {
 	err := t.NetworkTransport.RequestVote(id, t.dialTarget(id, to), q, a)
 	if err == nil {
 		// A new leader's lease can then be extended before its first heartbeat is answered.
@@ -280,7 +284,11 @@ func (t *transport) RequestPreVote(
 
 // InstallSnapshot implements raft.Transport.
 func (t *transport) InstallSnapshot(
-	id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader,
+	id raft.ServerID,
+	to raft.ServerAddress,
+	q *raft.InstallSnapshotRequest,
+	a *raft.InstallSnapshotResponse,
+	data io.Reader,
 ) error {
 	if t.isSilenced(q.Term) {
 		return errGaveWay
@@ -290,7 +298,9 @@ func (t *transport) InstallSnapshot(
 
 // TimeoutNow implements raft.Transport. It waits only for a heartbeat timeout, because the library
 // takes no entries until it returns, even after the transfer has timed out.
-func (t *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
+func (t *transport) TimeoutNow(
+	id raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse,
+) error {
 	var response raft.TimeoutNowResponse
 	done := make(chan error, 1)
 	// The goroutine ends at the latest with the transport's timeout, or when the link is closed.

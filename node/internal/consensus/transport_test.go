@@ -21,7 +21,13 @@ func twoTransports(t *testing.T) (from, to *transport, address raft.ServerAddres
 	t.Helper()
 	make1 := func(id string) (*transport, *link.Link) {
 		k := rafttest.Link(t, rafttest.Address(), "", nil)
-		cfg := Config{ID: id, Link: k, Logger: slog.New(slog.DiscardHandler), RaftLogger: hclog.NewNullLogger(), HeartbeatTimeout: time.Second}
+		cfg := Config{
+			ID:               id,
+			Link:             k,
+			Logger:           slog.New(slog.DiscardHandler),
+			RaftLogger:       hclog.NewNullLogger(),
+			HeartbeatTimeout: time.Second,
+		}
 		tr := newTransport(cfg, &diskWaits{}, func(raft.RPC) bool { return false })
 		tr.serve()
 		t.Cleanup(func() { _ = k.Close(); _ = tr.Close() })
@@ -94,11 +100,13 @@ func TestRequestsForAnotherNode(t *testing.T) {
 			}
 		})
 		require.Error(t, from.RequestVote("b-0", address, &raft.RequestVoteRequest{}, &raft.RequestVoteResponse{}))
-		require.Error(t, from.RequestPreVote("b-0", address, &raft.RequestPreVoteRequest{}, &raft.RequestPreVoteResponse{}))
-		require.Error(t, from.AppendEntries("b-0", address, &raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{}))
+		require.Error(t, from.RequestPreVote("b-0", address, &raft.RequestPreVoteRequest{},
+			&raft.RequestPreVoteResponse{}))
+		require.Error(t, from.AppendEntries("b-0", address, &raft.AppendEntriesRequest{},
+			&raft.AppendEntriesResponse{}))
 		require.Error(t, from.TimeoutNow("b-0", address, &raft.TimeoutNowRequest{}, &raft.TimeoutNowResponse{}))
-		require.Error(t, from.InstallSnapshot("b-0", address, &raft.InstallSnapshotRequest{}, &raft.InstallSnapshotResponse{},
-			strings.NewReader("")))
+		require.Error(t, from.InstallSnapshot("b-0", address, &raft.InstallSnapshotRequest{},
+			&raft.InstallSnapshotResponse{}, strings.NewReader("")))
 		p, err := from.AppendEntriesPipeline("b-0", address)
 		require.NoError(t, err)
 		_, err = p.AppendEntries(&raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{})

@@ -49,7 +49,9 @@ func (f *Folder) CopyForRecovery(now time.Time) (string, error) {
 
 // recoveredParts lists the files and folders that a recovery changes, and the other files that are
 // needed to undo a recovery.
-var recoveredParts = []string{idFile, clusterFile, restoreFile, formatFile, stablestore.File, raftlog.Folder, snapshotsFolder}
+var recoveredParts = []string{
+	idFile, clusterFile, restoreFile, formatFile, stablestore.File, raftlog.Folder, snapshotsFolder,
+}
 
 // checkSpace checks that the copy and the new snapshot fit on the disk.
 func checkSpace(folder string) error {

@@ -51,7 +51,8 @@ func (f *Folder) format() (int, error) {
 		return 0, fmt.Errorf("%w: invalid format in %s: %.20q", ErrDamaged, path, text)
 	}
 	if format > dataFormat {
-		return 0, fmt.Errorf("%s: %w: format %d, this version supports up to %d; start the version that wrote it, or a newer one",
+		return 0, fmt.Errorf(
+			"%s: %w: format %d, this version supports up to %d; start the version that wrote it, or a newer one",
 			f.path, ErrNewerFormat, format, dataFormat)
 	}
 	return format, nil
@@ -69,7 +70,10 @@ func (f *Folder) verifyStable(inLog raftlog.Found) error {
 	if err != nil {
 		return err
 	}
-	for name, copied := range map[string]uint64{raftlog.KeyCurrentTerm: inLog.Term, raftlog.KeyLastVoteTerm: inLog.VoteTerm} {
+	for name, copied := range map[string]uint64{
+		raftlog.KeyCurrentTerm:  inLog.Term,
+		raftlog.KeyLastVoteTerm: inLog.VoteTerm,
+	} {
 		if values[name] == nil {
 			continue
 		}
@@ -119,7 +123,8 @@ func (f *Folder) openStable(inLog *raftlog.Store, log *slog.Logger, fail func(er
 		if err := stablestore.Create(f.path, newest); err != nil {
 			return nil, err
 		}
-		log.Info("term and vote copied from the log store", "file", filepath.Join(f.path, stablestore.File), "format", format)
+		log.Info("term and vote copied from the log store",
+			"file", filepath.Join(f.path, stablestore.File), "format", format)
 	}
 	if format < dataFormat {
 		failpoint.Reach(PointStableUncounted)

@@ -6,8 +6,8 @@ import (
 	"syscall"
 )
 
-const emptyFolderStep = "If the other members are a majority, start this node with an empty data folder: docs/runbook.md#a-disk-is-lost. " +
-	"Never empty the folders of half of the voters or more"
+const emptyFolderStep = "If the other members are a majority, start this node with an empty data " +
+	"folder: docs/runbook.md#a-disk-is-lost. Never empty the folders of half of the voters or more"
 
 // WithNextStep appends advice for the operator to an error about the data folder.
 func WithNextStep(err error) error {
@@ -20,7 +20,8 @@ func WithNextStep(err error) error {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		step = "Enlarge the disk or free space, then start the node again: docs/runbook.md#a-disk-is-full"
 	case errors.Is(err, syscall.EIO):
-		step = "Check the disk and its cables, and the kernel's log. If the disk is lost: docs/runbook.md#a-disk-is-lost"
+		step = "Check the disk and its cables, and the kernel's log. " +
+			"If the disk is lost: docs/runbook.md#a-disk-is-lost"
 	default:
 		return withOwner(err)
 	}

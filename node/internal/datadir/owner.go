@@ -24,7 +24,8 @@ func CheckOwner(folder string, euid int) error {
 		return fmt.Errorf("owner of the data folder: %w", withOwner(err))
 	}
 	if owner != euid {
-		return fmt.Errorf("%s: %w: the node runs as uid %d and could not read files of uid %d. Repeat as that user: sudo -u '#%[3]d' …",
+		return fmt.Errorf("%s: %w: the node runs as uid %d and could not read files of uid %d. "+
+			"Repeat as that user: sudo -u '#%[3]d' …",
 			folder, ErrNotOwner, owner, euid)
 	}
 	return nil

@@ -159,7 +159,9 @@ type checkedSnapshot struct {
 
 // readSnapshots checks all complete snapshots at the same time.
 func readSnapshots(folder string, entries []fs.DirEntry) []checkedSnapshot {
-	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !e.IsDir() || strings.HasSuffix(e.Name(), tmpSuffix) })
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
+		return !e.IsDir() || strings.HasSuffix(e.Name(), tmpSuffix)
+	})
 	list := make([]checkedSnapshot, len(entries))
 	var all sync.WaitGroup
 	for i, e := range entries {

@@ -23,7 +23,12 @@ func start(t *testing.T, path string, log *slog.Logger) *Folder {
 	t.Helper()
 	f, err := Open(path, "n1")
 	require.NoError(t, err)
-	cfg := StoreConfig{Logger: log, RaftLogger: hclog.NewNullLogger(), SnapshotsKept: 2, Failed: func(err error) { t.Error(err) }}
+	cfg := StoreConfig{
+		Logger:        log,
+		RaftLogger:    hclog.NewNullLogger(),
+		SnapshotsKept: 2,
+		Failed:        func(err error) { t.Error(err) },
+	}
 	require.NoError(t, f.OpenStores(cfg))
 	return f
 }
@@ -108,7 +113,8 @@ func TestEveryDamageOfASnapshotIsDetected(t *testing.T) {
 	t.Parallel()
 	path, newest, older := withSnapshots(t)
 	files := []string{
-		filepath.Join(newest, metaFile), filepath.Join(newest, stateFile), filepath.Join(older, metaFile), filepath.Join(older, stateFile),
+		filepath.Join(newest, metaFile), filepath.Join(newest, stateFile),
+		filepath.Join(older, metaFile), filepath.Join(older, stateFile),
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		file := rapid.SampledFrom(files).Draw(t, "file")

@@ -116,7 +116,8 @@ func (d *Disk) Condition() (ok bool, detail string) {
 	case d.err != nil:
 		return !d.low, d.err.Error()
 	case d.low:
-		return false, fmt.Sprintf("disk of %s is "+format.DiskFull+": %s of %s free, %s required; enlarge the disk or free space",
+		return false, fmt.Sprintf(
+			"disk of %s is "+format.DiskFull+": %s of %s free, %s required; enlarge the disk or free space",
 			d.folder, bytesText(d.last.Free), bytesText(d.last.Total), bytesText(d.required(d.last.Total)))
 	}
 	return true, fmt.Sprintf("%s of %s free", bytesText(d.last.Free), bytesText(d.last.Total))

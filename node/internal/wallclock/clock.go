@@ -158,7 +158,8 @@ func (c *Clock) Check() error { return checkOffset(c.Offset()) }
 
 func checkOffset(offset time.Duration) error {
 	if offset.Abs() > Tolerance {
-		return fmt.Errorf("this node's clock differs by %v from the time of the cluster: correct the clock", offset.Round(time.Second))
+		return fmt.Errorf("this node's clock differs by %v from the time of the cluster: correct the clock",
+			offset.Round(time.Second))
 	}
 	return nil
 }

@@ -24,7 +24,8 @@ const confirmedHeader = "X-Keysteward-Clock-Confirmed"
 // New returns a clock that sends no requests before [Clock.Run]. The function voters returns the
 // addresses of the other voters by their IDs, or nil if this node is not in a cluster yet.
 func New(client *http.Client, voters func() map[string]string, log *slog.Logger) *Clock {
-	return newClock(failpoint.Now, func(ctx context.Context) []reading { return readClocks(ctx, client, voters()) }, log)
+	return newClock(failpoint.Now,
+		func(ctx context.Context) []reading { return readClocks(ctx, client, voters()) }, log)
 }
 
 // ServeHTTP sends this node's wall clock to another member.
@@ -75,5 +76,9 @@ func readClock(ctx context.Context, client *http.Client, address string) reading
 		return reading{}
 	}
 	// The header is rounded down to a second.
-	return reading{voterTime: showed.Add(time.Second / 2), at: began.Add(took / 2), confirmed: response.Header.Get(confirmedHeader) != ""}
+	return reading{
+		voterTime: showed.Add(time.Second / 2),
+		at:        began.Add(took / 2),
+		confirmed: response.Header.Get(confirmedHeader) != "",
+	}
 }

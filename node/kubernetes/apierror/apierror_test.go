@@ -36,14 +36,24 @@ func TestExplain(t *testing.T) {
 		"no name":   {dial(0, &net.DNSError{Err: "no such host", Name: "k8s.example"}), false, "k8s.example"},
 		"no answer": {dial(0, context.DeadlineExceeded), false, "timed out"},
 		"broke":     {errors.New("EOF"), false, "connection lost"},
-		"authority": {&url.Error{Err: &tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}}, true, "CA of the kubeconfig"},
+		"authority": {
+			&url.Error{Err: &tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}},
+			true, "CA of the kubeconfig",
+		},
 		"host": {
-			&tls.CertificateVerificationError{Err: x509.HostnameError{Certificate: &x509.Certificate{DNSNames: []string{"a"}}, Host: "b"}},
+			&tls.CertificateVerificationError{Err: x509.HostnameError{
+				Certificate: &x509.Certificate{DNSNames: []string{"a"}},
+				Host:        "b",
+			}},
 			true, "b",
 		},
 		"verify": {dial(1234, &tls.CertificateVerificationError{Err: errors.New("no way")}), true, "no way"},
-		"no TLS": {tls.RecordHeaderError{Msg: "first record does not look like a TLS handshake"}, true, "does not serve TLS"},
-		"alert":  {errors.New("remote error: tls: bad certificate"), true, "tls: bad certificate"},
+		"no TLS": {
+			tls.RecordHeaderError{Msg: "first record does not look like a TLS handshake"},
+			true,
+			"does not serve TLS",
+		},
+		"alert": {errors.New("remote error: tls: bad certificate"), true, "tls: bad certificate"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -18,8 +18,14 @@ import (
 
 func examplePod() *core.Pod {
 	return &core.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: "n", UID: "u", ResourceVersion: "7", Labels: map[string]string{"a": "b"}},
-		Spec:       core.PodSpec{NodeName: "node"},
+		ObjectMeta: metav1.ObjectMeta{
+			Name:            "p",
+			Namespace:       "n",
+			UID:             "u",
+			ResourceVersion: "7",
+			Labels:          map[string]string{"a": "b"},
+		},
+		Spec: core.PodSpec{NodeName: "node"},
 		Status: core.PodStatus{
 			Phase: core.PodFailed, ContainerStatuses: []core.ContainerStatus{
 				{Name: "c", State: core.ContainerState{Terminated: &core.ContainerStateTerminated{ExitCode: 3}}},
@@ -38,15 +44,26 @@ func podServer(t *testing.T, mediaType string) *rest.Config {
 	events := everything.Codecs.EncoderForVersion(info.StreamSerializer.Serializer, core.SchemeGroupVersion)
 	pod := examplePod()
 	bookmark := &core.Pod{
-		ObjectMeta: metav1.ObjectMeta{ResourceVersion: "9", Annotations: map[string]string{metav1.InitialEventsAnnotationKey: "true"}},
+		ObjectMeta: metav1.ObjectMeta{
+			ResourceVersion: "9",
+			Annotations:     map[string]string{metav1.InitialEventsAnnotationKey: "true"},
+		},
 	}
-	expired := &metav1.Status{Status: metav1.StatusFailure, Reason: metav1.StatusReasonExpired, Code: http.StatusGone, Message: "too old"}
+	expired := &metav1.Status{
+		Status:  metav1.StatusFailure,
+		Reason:  metav1.StatusReasonExpired,
+		Code:    http.StatusGone,
+		Message: "too old",
+	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("watch") != "true" {
 			w.Header().Set("Content-Type", mediaType)
 			var response runtime.Object = pod
 			if r.URL.Path == "/api/v1/pods" {
-				response = &core.PodList{ListMeta: metav1.ListMeta{ResourceVersion: "8", Continue: "more"}, Items: []core.Pod{*pod}}
+				response = &core.PodList{
+					ListMeta: metav1.ListMeta{ResourceVersion: "8", Continue: "more"},
+					Items:    []core.Pod{*pod},
+				}
 			}
 			_ = encoder.Encode(response, w)
 			return
@@ -54,13 +71,18 @@ func podServer(t *testing.T, mediaType string) *rest.Config {
 		w.Header().Set("Content-Type", mediaType+";stream=watch")
 		frames := info.StreamSerializer.NewFrameWriter(w)
 		for _, event := range []watch.Event{
-			{Type: watch.Modified, Object: pod}, {Type: watch.Bookmark, Object: bookmark}, {Type: watch.Error, Object: expired},
+			{Type: watch.Modified, Object: pod},
+			{Type: watch.Bookmark, Object: bookmark},
+			{Type: watch.Error, Object: expired},
 		} {
 			raw, err := runtime.Encode(encoder, event.Object)
 			if err != nil {
 				return
 			}
-			_ = events.Encode(&metav1.WatchEvent{Type: string(event.Type), Object: runtime.RawExtension{Raw: raw}}, frames)
+			_ = events.Encode(&metav1.WatchEvent{
+				Type:   string(event.Type),
+				Object: runtime.RawExtension{Raw: raw},
+			}, frames)
 		}
 	}))
 	t.Cleanup(server.Close)

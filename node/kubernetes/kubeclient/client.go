@@ -31,7 +31,8 @@ func newScheme() *runtime.Scheme {
 	// The API server's error objects have this version.
 	metav1.AddToGroupVersion(scheme, schema.GroupVersion{Version: "v1"})
 	for _, add := range []func(*runtime.Scheme) error{
-		apps.AddToScheme, authentication.AddToScheme, authorization.AddToScheme, certificates.AddToScheme, core.AddToScheme, rbac.AddToScheme,
+		apps.AddToScheme, authentication.AddToScheme, authorization.AddToScheme,
+		certificates.AddToScheme, core.AddToScheme, rbac.AddToScheme,
 	} {
 		utilruntime.Must(add(scheme))
 	}

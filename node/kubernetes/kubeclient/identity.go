@@ -24,7 +24,8 @@ func NewSigningRequests(config *rest.Config, httpClient *http.Client) (*SigningR
 		return nil, err
 	}
 	return &SigningRequests{
-		newResource[certificates.CertificateSigningRequest, certificates.CertificateSigningRequestList](client, "certificatesigningrequests", ""),
+		newResource[certificates.CertificateSigningRequest, certificates.CertificateSigningRequestList](client,
+			"certificatesigningrequests", ""),
 	}, nil
 }
 
@@ -32,7 +33,8 @@ func NewSigningRequests(config *rest.Config, httpClient *http.Client) (*SigningR
 func (r *SigningRequests) UpdateApproval(
 	ctx context.Context, name string, request *certificates.CertificateSigningRequest, options metav1.UpdateOptions,
 ) (*certificates.CertificateSigningRequest, error) {
-	return r.send(ctx, r.forResource(r.client.Put()).Name(name).SubResource("approval").VersionedParams(&options, parameters).Body(request))
+	return r.send(ctx, r.forResource(r.client.Put()).Name(name).SubResource("approval").
+		VersionedParams(&options, parameters).Body(request))
 }
 
 // Reviews asks the API server to identify the user behind a token or behind this client
@@ -49,7 +51,9 @@ func NewReviews(config *rest.Config) (*Reviews, error) {
 }
 
 // Token returns the user of a token.
-func (r *Reviews) Token(ctx context.Context, spec authentication.TokenReviewSpec) (authentication.TokenReviewStatus, error) {
+func (r *Reviews) Token(
+	ctx context.Context, spec authentication.TokenReviewSpec,
+) (authentication.TokenReviewStatus, error) {
 	var response authentication.TokenReview
 	err := r.create(ctx, "tokenreviews", &authentication.TokenReview{Spec: spec}, &response)
 	return response.Status, err
@@ -84,7 +88,10 @@ func (g *Core) Token(ctx context.Context, namespace, account string, seconds int
 
 // Allowed asks the API server whether this client's credentials may perform the given action.
 func (g *Core) Allowed(ctx context.Context, what authorization.ResourceAttributes) (bool, error) {
-	review := &authorization.SelfSubjectAccessReview{Spec: authorization.SelfSubjectAccessReviewSpec{ResourceAttributes: &what}}
-	err := g.client.Post().AbsPath("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews").Body(review).Do(ctx).Into(review)
+	review := &authorization.SelfSubjectAccessReview{
+		Spec: authorization.SelfSubjectAccessReviewSpec{ResourceAttributes: &what},
+	}
+	err := g.client.Post().AbsPath("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews").Body(review).Do(ctx).
+		Into(review)
 	return review.Status.Allowed, err
 }

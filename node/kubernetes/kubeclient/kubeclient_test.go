@@ -44,10 +44,13 @@ func newClients(t *testing.T, contentType string) (c clients, last *request) {
 	last = new(request)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		*last = request{r.Method, r.URL.String(), r.Header.Get("Accept"), r.Header.Get("Content-Type"), r.UserAgent(), string(body)}
+		*last = request{
+			r.Method, r.URL.String(), r.Header.Get("Accept"), r.Header.Get("Content-Type"), r.UserAgent(), string(body),
+		}
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusConflict)
-		_, _ = io.WriteString(w, `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Conflict","message":"no","code":409}`)
+		_, _ = io.WriteString(w,
+			`{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Conflict","message":"no","code":409}`)
 	}))
 	t.Cleanup(server.Close)
 	config := &rest.Config{Host: server.URL, ContentConfig: rest.ContentConfig{ContentType: contentType}}
@@ -73,7 +76,11 @@ func errorOf(_ any, err error) error { return err }
 func (c clients) calls(ctx context.Context) map[string][2]func() error {
 	seconds := int64(7)
 	list := metav1.ListOptions{
-		LabelSelector: "a=b", FieldSelector: "metadata.name=x", Limit: 3, TimeoutSeconds: &seconds, ResourceVersion: "5",
+		LabelSelector:       "a=b",
+		FieldSelector:       "metadata.name=x",
+		Limit:               3,
+		TimeoutSeconds:      &seconds,
+		ResourceVersion:     "5",
 		AllowWatchBookmarks: true,
 	}
 	create := metav1.CreateOptions{FieldManager: "f"}
@@ -82,7 +89,8 @@ func (c clients) calls(ctx context.Context) map[string][2]func() error {
 	remove := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid}}
 	namespace := &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "n", Labels: map[string]string{"a": "b"}}}
 	csr := &certificates.CertificateSigningRequest{
-		ObjectMeta: metav1.ObjectMeta{Name: "c"}, Spec: certificates.CertificateSigningRequestSpec{Request: []byte("pem")},
+		ObjectMeta: metav1.ObjectMeta{Name: "c"},
+		Spec:       certificates.CertificateSigningRequestSpec{Request: []byte("pem")},
 	}
 	token := authentication.TokenReviewSpec{Token: "t", Audiences: []string{"a"}}
 	return map[string][2]func() error{
@@ -110,29 +118,33 @@ func (c clients) calls(ctx context.Context) map[string][2]func() error {
 		},
 		"patch": {
 			func() error {
-				return errorOf(c.core.Pods("p").Patch(ctx, "x", types.MergePatchType, []byte(`{}`), metav1.PatchOptions{}))
+				return errorOf(c.core.Pods("p").Patch(ctx, "x", types.MergePatchType, []byte(`{}`),
+					metav1.PatchOptions{}))
 			},
 			func() error {
-				return errorOf(c.theirs.CoreV1().Pods("p").Patch(ctx, "x", types.MergePatchType, []byte(`{}`), metav1.PatchOptions{}))
+				return errorOf(c.theirs.CoreV1().Pods("p").Patch(ctx, "x", types.MergePatchType,
+					[]byte(`{}`), metav1.PatchOptions{}))
 			},
 		},
 		"approve": {
 			func() error { return errorOf(c.requests.UpdateApproval(ctx, "c", csr, update)) },
 			func() error {
-				return errorOf(c.theirs.CertificatesV1().CertificateSigningRequests().UpdateApproval(ctx, "c", csr, update))
+				return errorOf(c.theirs.CertificatesV1().CertificateSigningRequests().UpdateApproval(ctx,
+					"c", csr, update))
 			},
 		},
 		"review a token": {
 			func() error { return errorOf(c.reviews.Token(ctx, token)) },
 			func() error {
-				return errorOf(c.theirs.AuthenticationV1().TokenReviews().Create(ctx, &authentication.TokenReview{Spec: token}, metav1.CreateOptions{}))
+				return errorOf(c.theirs.AuthenticationV1().TokenReviews().Create(ctx,
+					&authentication.TokenReview{Spec: token}, metav1.CreateOptions{}))
 			},
 		},
 		"review itself": {
 			func() error { return errorOf(c.reviews.Self(ctx)) },
 			func() error {
-				return errorOf(c.theirs.AuthenticationV1().SelfSubjectReviews().Create(ctx, &authentication.SelfSubjectReview{},
-					metav1.CreateOptions{}))
+				return errorOf(c.theirs.AuthenticationV1().SelfSubjectReviews().Create(ctx,
+					&authentication.SelfSubjectReview{}, metav1.CreateOptions{}))
 			},
 		},
 	}
@@ -157,32 +169,40 @@ func (c clients) applies(ctx context.Context) map[string][2]func() error {
 		"apply a namespace": {
 			func() error {
 				return errorOf(c.core.Namespaces().Apply(ctx,
-					NewApplyConfiguration(core.SchemeGroupVersion, "Namespace", ApplyMeta{Name: "x", UID: "u"}), options))
+					NewApplyConfiguration(core.SchemeGroupVersion, "Namespace", ApplyMeta{Name: "x", UID: "u"}),
+					options))
 			},
 			func() error {
-				return errorOf(c.theirs.CoreV1().Namespaces().Apply(ctx, coreapply.Namespace("x").WithUID("u"), options))
+				return errorOf(c.theirs.CoreV1().Namespaces().Apply(ctx,
+					coreapply.Namespace("x").WithUID("u"), options))
 			},
 		},
 		"apply a quota": {
 			func() error { return errorOf(c.core.ResourceQuotas("n").Apply(ctx, quota, options)) },
 			func() error {
 				return errorOf(c.theirs.CoreV1().ResourceQuotas("n").Apply(ctx, coreapply.ResourceQuota("x", "n").
-					WithLabels(labels).WithAnnotations(notes).WithSpec(coreapply.ResourceQuotaSpec().WithHard(hard)), options))
+					WithLabels(labels).WithAnnotations(notes).WithSpec(coreapply.ResourceQuotaSpec().WithHard(hard)),
+					options))
 			},
 		},
 		"apply a role": {
 			func() error { return errorOf(c.rbac.Roles("n").Apply(ctx, role, options)) },
 			func() error {
-				return errorOf(c.theirs.RbacV1().Roles("n").Apply(ctx, rbacapply.Role("x", "n").WithLabels(labels).WithAnnotations(notes).
-					WithRules(rbacapply.PolicyRule().WithAPIGroups(rule.APIGroups...).WithResources(rule.Resources...).WithVerbs(rule.Verbs...)), options))
+				return errorOf(c.theirs.RbacV1().Roles("n").Apply(ctx,
+					rbacapply.Role("x", "n").WithLabels(labels).WithAnnotations(notes).
+						WithRules(rbacapply.PolicyRule().WithAPIGroups(rule.APIGroups...).
+							WithResources(rule.Resources...).WithVerbs(rule.Verbs...)),
+					options))
 			},
 		},
 		"apply a binding": {
 			func() error { return errorOf(c.rbac.ClusterRoleBindings().Apply(ctx, binding, options)) },
 			func() error {
 				return errorOf(c.theirs.RbacV1().ClusterRoleBindings().Apply(ctx, rbacapply.ClusterRoleBinding("x").
-					WithSubjects(rbacapply.Subject().WithKind(rbac.UserKind).WithAPIGroup(rbac.GroupName).WithName("joe")).
-					WithRoleRef(rbacapply.RoleRef().WithAPIGroup(rbac.GroupName).WithKind("ClusterRole").WithName("x")), options))
+					WithSubjects(rbacapply.Subject().WithKind(rbac.UserKind).WithAPIGroup(rbac.GroupName).
+						WithName("joe")).
+					WithRoleRef(rbacapply.RoleRef().WithAPIGroup(rbac.GroupName).WithKind("ClusterRole").WithName("x")),
+					options))
 			},
 		},
 	}

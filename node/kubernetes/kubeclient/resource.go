@@ -56,7 +56,8 @@ func (r *Resource[T, L]) Get(ctx context.Context, name string, options metav1.Ge
 // List reads the objects that the options select.
 func (r *Resource[T, L]) List(ctx context.Context, options metav1.ListOptions) (L, error) {
 	list := r.newList()
-	err := r.forResource(r.client.Get()).VersionedParams(&options, parameters).Timeout(timeout(options)).Do(ctx).Into(list)
+	err := r.forResource(r.client.Get()).VersionedParams(&options, parameters).Timeout(timeout(options)).Do(ctx).
+		Into(list)
 	return list, err
 }
 
@@ -91,7 +92,9 @@ func (r *Resource[T, L]) Patch(
 }
 
 // Apply applies the stated fields (server-side apply) and returns the object as stored.
-func (r *Resource[T, L]) Apply(ctx context.Context, configuration *ApplyConfiguration, options metav1.ApplyOptions) (T, error) {
+func (r *Resource[T, L]) Apply(
+	ctx context.Context, configuration *ApplyConfiguration, options metav1.ApplyOptions,
+) (T, error) {
 	request, err := apply.NewRequest(r.client, configuration)
 	if err != nil {
 		var none T

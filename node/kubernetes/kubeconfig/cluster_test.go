@@ -98,7 +98,9 @@ func TestExpiredIsAccepted(t *testing.T) {
 func TestNothingPrintsASecret(t *testing.T) {
 	t.Parallel()
 	cluster := parse(t, withUser(good().user+"    token: "+token+"\n"))
-	entry := kubeconfig.Entry{Reference: "r", Cluster: cluster.Public, Certificate: alice().certificate, Key: alice().key}
+	entry := kubeconfig.Entry{
+		Reference: "r", Cluster: cluster.Public, Certificate: alice().certificate, Key: alice().key,
+	}
 	for name, value := range map[string]any{
 		"cluster": cluster, "pointer": &cluster, "inside": struct{ inner kubeconfig.Cluster }{cluster},
 		"list": []kubeconfig.Cluster{cluster}, "entry": entry, "entries": []kubeconfig.Entry{entry},

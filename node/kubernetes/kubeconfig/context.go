@@ -22,18 +22,21 @@ func Current(config *clientcmdapi.Config, howToSelect string) (*clientcmdapi.Clu
 	context := config.Contexts[config.CurrentContext]
 	switch {
 	case len(names) == 0:
-		return nil, nil, refuse("current-context", "missing, and the file has no contexts: provide the file that kubectl uses for the cluster")
+		return nil, nil, refuse("current-context",
+			"missing, and the file has no contexts: provide the file that kubectl uses for the cluster")
 	case config.CurrentContext == "":
 		return nil, nil, refuse("current-context", "no current context: "+choice)
 	case context == nil:
-		return nil, nil, refuse("current-context", fmt.Sprintf("context %.64q does not exist: %s", config.CurrentContext, choice))
+		return nil, nil, refuse("current-context", fmt.Sprintf("context %.64q does not exist: %s",
+			config.CurrentContext, choice))
 	}
 	const join = "if it is in another file of KUBECONFIG, join them with kubectl config view --raw --minify --flatten"
 	cluster := config.Clusters[context.Cluster]
 	user := config.AuthInfos[context.AuthInfo]
 	switch {
 	case cluster == nil:
-		return nil, nil, refuse("context.cluster", fmt.Sprintf("cluster %.64q does not exist: %s", context.Cluster, join))
+		return nil, nil, refuse("context.cluster", fmt.Sprintf("cluster %.64q does not exist: %s",
+			context.Cluster, join))
 	case user == nil:
 		return nil, nil, refuse("context.user", fmt.Sprintf("user %.64q does not exist: %s", context.AuthInfo, join))
 	}
@@ -64,7 +67,8 @@ func checkRedacted(cluster *clientcmdapi.Cluster, user *clientcmdapi.AuthInfo) e
 		{"cluster.certificate-authority-data", written(cluster.CertificateAuthorityData)},
 	} {
 		if f.value == "REDACTED" || f.value == "DATA+OMITTED" {
-			return refuse(f.field, "contains "+f.value+" instead of its value: write the file with kubectl config view --raw --minify --flatten")
+			return refuse(f.field, "contains "+f.value+
+				" instead of its value: write the file with kubectl config view --raw --minify --flatten")
 		}
 	}
 	return nil

@@ -70,8 +70,8 @@ func decodeText(data []byte) ([]byte, error) {
 }
 
 func tooLarge() error {
-	return refuse("", fmt.Sprintf("larger than %d KiB: remove clusters and users that the current context does not use (kubectl config view "+
-		"--minify --flatten --raw)", MaxSize>>10))
+	return refuse("", fmt.Sprintf("larger than %d KiB: remove clusters and users that the "+
+		"current context does not use (kubectl config view --minify --flatten --raw)", MaxSize>>10))
 }
 
 // fromBase64 decodes standard or URL-safe base64, with or without padding.

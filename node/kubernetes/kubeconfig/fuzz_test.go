@@ -16,7 +16,8 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte(b64([]byte(good().String()))))
 	f.Add([]byte(withUser("token: " + token + "\n")))
 	f.Add([]byte(withCluster("server: https://[::1]:6443/a?b#c\n    proxy-url: http://a\n")))
-	f.Add([]byte(`{"current-context":"a","contexts":[{"name":"a","context":{"cluster":"a","user":"a"}}],"clusters":[{"name":"a",` +
+	f.Add([]byte(`{"current-context":"a",` +
+		`"contexts":[{"name":"a","context":{"cluster":"a","user":"a"}}],"clusters":[{"name":"a",` +
 		`"cluster":{"server":"https://a"}}],"users":[{"name":"a","user":{"token":"a"}}]}`))
 	f.Add([]byte("a: &a [b, b]\nc: [*a, *a]\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {

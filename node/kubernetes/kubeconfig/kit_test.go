@@ -67,8 +67,10 @@ func good() config {
 	return config{
 		head:    "apiVersion: v1\nkind: Config\ncurrent-context: here\n",
 		context: "cluster: c\n    user: u\n    namespace: default\n",
-		cluster: "server: https://10.0.0.1:6443\n    certificate-authority-data: " + b64(authority().certificate) + "\n",
-		user:    "client-certificate-data: " + b64(alice().certificate) + "\n    client-key-data: " + b64(alice().key) + "\n",
+		cluster: "server: https://10.0.0.1:6443\n    certificate-authority-data: " +
+			b64(authority().certificate) + "\n",
+		user: "client-certificate-data: " + b64(alice().certificate) +
+			"\n    client-key-data: " + b64(alice().key) + "\n",
 	}
 }
 
@@ -91,14 +93,16 @@ func (c config) String() string {
 		"clusters:\n- name: c\n  cluster:\n    " + c.cluster +
 		"- name: other\n  cluster:\n    server: http://other\n    certificate-authority: /etc/shadow\n" +
 		"users:\n- name: u\n  user:\n    " + c.user +
-		"- name: runs\n  user:\n    exec:\n      apiVersion: client.authentication.k8s.io/v1\n      command: evil\n      interactiveMode: " +
-		"Never\n    tokenFile: /etc/shadow\n"
+		"- name: runs\n  user:\n    exec:\n      apiVersion: client.authentication.k8s.io/v1\n" +
+		"      command: evil\n      interactiveMode: Never\n    tokenFile: /etc/shadow\n"
 }
 
 // requireHides fails if a text contains a secret of these tests.
 func requireHides(t *testing.T, text string) {
 	t.Helper()
-	for _, secret := range []string{token, b64(alice().key), string(alice().key), b64(bob().key), "PRIVATE", "passw0rd"} {
+	for _, secret := range []string{
+		token, b64(alice().key), string(alice().key), b64(bob().key), "PRIVATE", "passw0rd",
+	} {
 		require.NotContains(t, text, secret)
 	}
 	// The middle of a key, regardless of line breaks.

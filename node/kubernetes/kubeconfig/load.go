@@ -19,7 +19,8 @@ var lineNumber = regexp.MustCompile(`line \d{1,7}`)
 // wrongType extracts the field name from client-go's error about a value of the wrong type.
 // wrongKind extracts the kind from client-go's error about a manifest that is not a kubeconfig.
 var (
-	wrongType = regexp.MustCompile(`cannot unmarshal (array|bool|number|object|string) into Go struct field \w*\.([-.\w]{1,80}) of type`)
+	wrongType = regexp.MustCompile(
+		`cannot unmarshal (array|bool|number|object|string) into Go struct field \w*\.([-.\w]{1,80}) of type`)
 	wrongKind = regexp.MustCompile(`^no kind "([A-Z][A-Za-z]{1,24})" is registered`)
 )
 
@@ -41,7 +42,8 @@ func Load(raw []byte) (*clientcmdapi.Config, error) {
 		return nil, found
 	}
 	if m := wrongType.FindStringSubmatch(err.Error()); m != nil {
-		return nil, refuse("", "cannot parse it as a kubeconfig: "+m[2]+": unexpected "+m[1]+": check indentation, dashes and quotes")
+		return nil, refuse("",
+			"cannot parse it as a kubeconfig: "+m[2]+": unexpected "+m[1]+": check indentation, dashes and quotes")
 	}
 	where := ""
 	if m := wrongKind.FindStringSubmatch(err.Error()); m != nil && m[1] != "Config" {
@@ -84,11 +86,13 @@ func findFault(text []byte) error {
 		seen := make(map[string]bool)
 		for _, e := range list.entries {
 			if seen[e.Name] {
-				return refuse(list.field, fmt.Sprintf("duplicate name %.64q: rename or remove one of the entries", e.Name))
+				return refuse(list.field,
+					fmt.Sprintf("duplicate name %.64q: rename or remove one of the entries", e.Name))
 			}
 			seen[e.Name] = true
 			if field := e.notBase64(); field != "" {
-				return refuse(field, fmt.Sprintf("not base64 (entry %.64q of %s): expected the output of base64 -w0 FILE, not PEM or a file name",
+				return refuse(field, fmt.Sprintf(
+					"not base64 (entry %.64q of %s): expected the output of base64 -w0 FILE, not PEM or a file name",
 					e.Name, list.field))
 			}
 		}

@@ -25,16 +25,17 @@ func TestMistakesAreNamed(t *testing.T) {
 	for want, input := range map[string]string{
 		"user.token: contains REDACTED":          withUser("token: REDACTED\n"),
 		"client-key-data: contains DATA+OMITTED": withUser("client-key-data: DATA+OMITTED\n"),
-		"kubectl config view --raw":              withCluster("server: https://a\n    certificate-authority-data: DATA+OMITTED\n"),
-		`remove "Bearer "`:                       withUser("token: Bearer " + token + "\n"),
-		"still in base64":                        withUser("token: " + b64([]byte(jwt("{}"))) + "\n"),
-		"users.user.token: unexpected array":     withUser("token: [" + token + "]\n"),
-		`choose one of "elsewhere", "here"`:      strings.Replace(text, "current-context: here", "", 1),
-		"a certificate or key in PEM":            string(alice().key),
-		"line 2 is indented with a tab":          "users:\n\t- name: a\n",
-		"its kind is Pod":                        "apiVersion: v1\nkind: Pod\n",
-		"a Secret without a valid kubeconfig":    secretWith("data: {token: " + b64([]byte(token)) + "}"),
-		`a Secret with kubeconfigs in "a", "b"`:  secretWith("data: {a: " + encoded + ", b: " + encoded + "}"),
+		"kubectl config view --raw": withCluster(
+			"server: https://a\n    certificate-authority-data: DATA+OMITTED\n"),
+		`remove "Bearer "`:                      withUser("token: Bearer " + token + "\n"),
+		"still in base64":                       withUser("token: " + b64([]byte(jwt("{}"))) + "\n"),
+		"users.user.token: unexpected array":    withUser("token: [" + token + "]\n"),
+		`choose one of "elsewhere", "here"`:     strings.Replace(text, "current-context: here", "", 1),
+		"a certificate or key in PEM":           string(alice().key),
+		"line 2 is indented with a tab":         "users:\n\t- name: a\n",
+		"its kind is Pod":                       "apiVersion: v1\nkind: Pod\n",
+		"a Secret without a valid kubeconfig":   secretWith("data: {token: " + b64([]byte(token)) + "}"),
+		`a Secret with kubeconfigs in "a", "b"`: secretWith("data: {a: " + encoded + ", b: " + encoded + "}"),
 	} {
 		_, err := kubeconfig.Parse([]byte(input))
 		require.ErrorContains(t, err, want)
@@ -48,7 +49,8 @@ func TestWrappedKubeconfigs(t *testing.T) {
 	want, err := kubeconfig.Parse([]byte(text))
 	require.NoError(t, err)
 	for name, input := range map[string]string{
-		"data":         secretWith("data: {ca.crt: " + b64(authority().certificate) + ", value: " + b64([]byte(text)) + "}"),
+		"data": secretWith("data: {ca.crt: " + b64(authority().certificate) +
+			", value: " + b64([]byte(text)) + "}"),
 		"stringData":   secretWith(fmt.Sprintf("stringData: {config: %q}", text)),
 		"indented":     "    " + strings.ReplaceAll(text, "\n", "\n    "),
 		"only context": strings.Replace(string(want.Canonical()), "current-context: registered", "", 1),

@@ -29,21 +29,27 @@ func TestParseAccepts(t *testing.T) {
 		"Windows":      {"\ufeff" + strings.ReplaceAll(good().String(), "\n", "\r\n"), "https://10.0.0.1:6443"},
 		"without kind": {bare.String(), "https://10.0.0.1:6443"},
 		"a public authority, a path": {
-			withCluster("server: https://rancher.example.org/k8s/clusters/c-1\n"), "https://rancher.example.org/k8s/clusters/c-1",
+			withCluster("server: https://rancher.example.org/k8s/clusters/c-1\n"),
+			"https://rancher.example.org/k8s/clusters/c-1",
 		},
 		"IPv6 and a server name": {
-			withCluster("server: https://[fd00::1]:6443\n    tls-server-name: kubernetes.default.svc\n"), "https://[fd00::1]:6443",
+			withCluster("server: https://[fd00::1]:6443\n    tls-server-name: kubernetes.default.svc\n"),
+			"https://[fd00::1]:6443",
 		},
 		"a server name that is an IP": {
-			withCluster("server: https://tunnel.example.org\n    tls-server-name: 10.0.0.1\n"), "https://tunnel.example.org",
+			withCluster("server: https://tunnel.example.org\n    tls-server-name: 10.0.0.1\n"),
+			"https://tunnel.example.org",
 		},
 		"a token":                   {withUser("token: " + token + "\n"), "https://10.0.0.1:6443"},
 		"a token with a line break": {withUser("token: |\n      " + token + "\n"), "https://10.0.0.1:6443"},
 		"parameters before the key": {
-			withUser("client-certificate-data: " + b64(alice().certificate) + "\n    client-key-data: " + b64(ec) + "\n"), "https://10.0.0.1:6443",
+			withUser("client-certificate-data: " + b64(alice().certificate) +
+				"\n    client-key-data: " + b64(ec) + "\n"),
+			"https://10.0.0.1:6443",
 		},
 		"the key beside certificate": {
-			withUser("client-certificate-data: " + b64(append(alice().key, alice().certificate...)) + "\n    client-key-data: " + b64(alice().key) +
+			withUser("client-certificate-data: " + b64(append(alice().key, alice().certificate...)) +
+				"\n    client-key-data: " + b64(alice().key) +
 				"\n"), "https://10.0.0.1:6443",
 		},
 		"an unknown field": {withCluster("server: https://a\n    shiny: true\n"), "https://a"},
@@ -107,25 +113,31 @@ func TestParseRefuses(t *testing.T) {
 	}
 	twice := strings.Replace(good().String(), "users:\n", "users:\n- name: u\n  user: {token: "+token+"}\n", 1)
 	for name, c := range map[string]struct{ text, field, says string }{
-		"nothing":             {"", "", "empty"},
-		"spaces":              {" \n\t ", "", "empty"},
-		"a word":              {"kubeconfig!", "", "must be YAML"},
-		"a sentence":          {"this: is no kubeconfig", "current-context", "missing"},
-		"a list":              {"[a: b]", "", "cannot parse"},
-		"a text in quotes":    {`"a: b"`, "", "cannot parse"},
-		"a number in base64":  {b64([]byte("12345678")), "", "cannot parse"},
-		"binary":              {"a: \xff\xfe", "", "UTF-8"},
-		"zero bytes":          {"a: b\x00c", "", "UTF-8"},
-		"broken YAML":         {"a: b\n  c: [" + token, "", "line "},
-		"wrong types":         {"users: " + token + "\nkind: Config", "", "cannot parse"},
-		"another kind":        {"apiVersion: v1\nkind: Secret\nmetadata: {name: a}\n", "", "kind Config"},
-		"another version":     {"apiVersion: v2\nkind: Config\n", "", "apiVersion v1"},
-		"too large":           {good().String() + "# " + strings.Repeat("x", kubeconfig.MaxSize), "", "larger than 256 KiB"},
+		"nothing":            {"", "", "empty"},
+		"spaces":             {" \n\t ", "", "empty"},
+		"a word":             {"kubeconfig!", "", "must be YAML"},
+		"a sentence":         {"this: is no kubeconfig", "current-context", "missing"},
+		"a list":             {"[a: b]", "", "cannot parse"},
+		"a text in quotes":   {`"a: b"`, "", "cannot parse"},
+		"a number in base64": {b64([]byte("12345678")), "", "cannot parse"},
+		"binary":             {"a: \xff\xfe", "", "UTF-8"},
+		"zero bytes":         {"a: b\x00c", "", "UTF-8"},
+		"broken YAML":        {"a: b\n  c: [" + token, "", "line "},
+		"wrong types":        {"users: " + token + "\nkind: Config", "", "cannot parse"},
+		"another kind":       {"apiVersion: v1\nkind: Secret\nmetadata: {name: a}\n", "", "kind Config"},
+		"another version":    {"apiVersion: v2\nkind: Config\n", "", "apiVersion v1"},
+		"too large": {
+			good().String() + "# " + strings.Repeat("x", kubeconfig.MaxSize), "", "larger than 256 KiB",
+		},
 		"too large in base64": {b64([]byte(strings.Repeat("a: b\n", kubeconfig.MaxSize/4))), "", "larger than 256 KiB"},
 		"a name twice":        {twice, "users", `duplicate name "u"`},
-		"a cluster twice":     {strings.Replace(good().String(), "clusters:\n", "clusters:\n- name: c\n", 1), "clusters", `duplicate name "c"`},
+		"a cluster twice": {
+			strings.Replace(good().String(), "clusters:\n", "clusters:\n- name: c\n", 1),
+			"clusters", `duplicate name "c"`,
+		},
 		"a context twice": {
-			strings.Replace(good().String(), "contexts:\n", "contexts:\n- name: here\n", 1), "contexts", `duplicate name "here"`,
+			strings.Replace(good().String(), "contexts:\n", "contexts:\n- name: here\n", 1),
+			"contexts", `duplicate name "here"`,
 		},
 		"a key without base64": {
 			withUser("client-key-data: |\n      " + strings.ReplaceAll(string(alice().key), "\n", "\n      ") + "\n"),
@@ -135,9 +147,16 @@ func TestParseRefuses(t *testing.T) {
 		"no current context":    {head("apiVersion: v1\nkind: Config\n"), "current-context", "use-context"},
 		"context is missing":    {head("current-context: gone\n"), "current-context", `context "gone" does not exist`},
 		"no cluster in context": {context("user: u\n"), "context.cluster", `cluster "" does not exist`},
-		"cluster is missing":    {context("cluster: gone\n    user: u\n"), "context.cluster", `cluster "gone" does not exist`},
-		"user is missing":       {context("cluster: c\n    user: gone\n"), "context.user", `user "gone" does not exist`},
-		"no server":             {withCluster("certificate-authority-data: " + b64(authority().certificate) + "\n"), "cluster.server", "missing"},
+		"cluster is missing": {
+			context("cluster: gone\n    user: u\n"), "context.cluster", `cluster "gone" does not exist`,
+		},
+		"user is missing": {
+			context("cluster: c\n    user: gone\n"), "context.user", `user "gone" does not exist`,
+		},
+		"no server": {
+			withCluster("certificate-authority-data: " + b64(authority().certificate) + "\n"),
+			"cluster.server", "missing",
+		},
 		"not a URL":             {server("'https://a:b:c'"), "cluster.server", "invalid URL"},
 		"spaces in the URL":     {server("https://a/b c"), "cluster.server", "invalid URL"},
 		"long URL":              {server("https://a/" + strings.Repeat("b", 2048)), "cluster.server", "invalid URL"},
@@ -154,45 +173,70 @@ func TestParseRefuses(t *testing.T) {
 		"port 0":                {server("https://a:0"), "cluster.server", "65535"},
 		"port 65536":            {server("https://a:65536"), "cluster.server", "65535"},
 		"server name":           {server("https://a\n    tls-server-name: a/b"), "cluster.tls-server-name", "DNS name"},
-		"insecure":              {server("https://a\n    insecure-skip-tls-verify: true"), "cluster.insecure-skip-tls-verify", "any server"},
-		"a CA of the server": {
-			server("https://a\n    certificate-authority: /etc/ssl/ca.pem"), "cluster.certificate-authority", "files on this server",
+		"insecure": {
+			server("https://a\n    insecure-skip-tls-verify: true"), "cluster.insecure-skip-tls-verify", "any server",
 		},
-		"a proxy":      {server("https://a\n    proxy-url: http://me:passw0rd@b"), "cluster.proxy-url", "proxy"},
-		"CA is no PEM": {withCluster(ca + b64([]byte("CA")) + "\n"), "cluster.certificate-authority-data", "PEM certificate"},
-		"CA is a key":  {withCluster(ca + b64(alice().key) + "\n"), "cluster.certificate-authority-data", "only CA certificates"},
+		"a CA of the server": {
+			server("https://a\n    certificate-authority: /etc/ssl/ca.pem"),
+			"cluster.certificate-authority", "files on this server",
+		},
+		"a proxy": {server("https://a\n    proxy-url: http://me:passw0rd@b"), "cluster.proxy-url", "proxy"},
+		"CA is no PEM": {
+			withCluster(ca + b64([]byte("CA")) + "\n"), "cluster.certificate-authority-data", "PEM certificate",
+		},
+		"CA is a key": {
+			withCluster(ca + b64(alice().key) + "\n"), "cluster.certificate-authority-data", "only CA certificates",
+		},
 		"CA and a key": {
 			withCluster(ca + b64(append(authority().certificate, alice().key...)) + "\n"),
 			"cluster.certificate-authority-data", "only CA certificates",
 		},
 		"CA is damaged": {
-			withCluster(ca + b64(block("CERTIFICATE", []byte("CA"))) + "\n"), "cluster.certificate-authority-data", "cannot parse",
+			withCluster(ca + b64(block("CERTIFICATE", []byte("CA"))) + "\n"),
+			"cluster.certificate-authority-data", "cannot parse",
 		},
 		"exec": {
-			user("exec: {apiVersion: client.authentication.k8s.io/v1, command: sh, args: [passw0rd], interactiveMode: Never}"),
+			user("exec: {apiVersion: client.authentication.k8s.io/v1, command: " +
+				"sh, args: [passw0rd], interactiveMode: Never}"),
 			"user.exec", "run programs",
 		},
-		"auth-provider":         {user("auth-provider: {name: gcp, config: {a: passw0rd}}"), "user.auth-provider", "auth providers"},
-		"a certificate's file":  {user("client-certificate: /etc/a.pem"), "user.client-certificate", "files on this server"},
-		"a key's file":          {user("client-key: /etc/a.key"), "user.client-key", "files on this server"},
-		"a token's file":        {user("tokenFile: /etc/shadow"), "user.tokenFile", "files on this server"},
-		"a user name":           {user("username: me"), "user.username", "passwords"},
-		"a password":            {user("password: passw0rd"), "user.password", "passwords"},
-		"as":                    {user("as: admin"), "user.as", "impersonation"},
-		"as-uid":                {user("as-uid: '1'"), "user.as-uid", "impersonation"},
-		"as-groups":             {user("as-groups: ['system:masters']"), "user.as-groups", "impersonation"},
-		"as-user-extra":         {user("as-user-extra: {a: [b]}"), "user.as-user-extra", "impersonation"},
-		"no credential":         {withUser("{}\n"), "user", "no credential"},
-		"an empty token":        {withUser("token: ' '\n"), "user", "no credential"},
-		"a broken token":        {withUser("token: \"" + token + "\\r\\nX: y\"\n"), "user.token", "characters"},
-		"no key":                {withUser("client-certificate-data: " + b64(alice().certificate) + "\n"), "user.client-key-data", "missing"},
-		"no certificate":        {withUser("client-key-data: " + b64(alice().key) + "\n"), "user.client-certificate-data", "missing"},
-		"another's key":         {pair(alice().certificate, bob().key), "user.client-key-data", "does not match"},
-		"a damaged key":         {pair(alice().certificate, block("PRIVATE KEY", []byte("key"))), "user.client-key-data", "cannot be parsed"},
-		"an encrypted key":      {pair(alice().certificate, block("ENCRYPTED PRIVATE KEY", []byte("key"))), "user.client-key-data", "decrypt"},
-		"a key that is none":    {pair(alice().certificate, bob().certificate), "user.client-key-data", "PEM private key"},
-		"a certificate none":    {pair(alice().key, alice().key), "user.client-certificate-data", "PEM certificate"},
-		"a damaged certificate": {pair(block("CERTIFICATE", []byte("c")), alice().key), "user.client-certificate-data", "cannot parse"},
+		"auth-provider": {
+			user("auth-provider: {name: gcp, config: {a: passw0rd}}"), "user.auth-provider", "auth providers",
+		},
+		"a certificate's file": {
+			user("client-certificate: /etc/a.pem"), "user.client-certificate", "files on this server",
+		},
+		"a key's file":   {user("client-key: /etc/a.key"), "user.client-key", "files on this server"},
+		"a token's file": {user("tokenFile: /etc/shadow"), "user.tokenFile", "files on this server"},
+		"a user name":    {user("username: me"), "user.username", "passwords"},
+		"a password":     {user("password: passw0rd"), "user.password", "passwords"},
+		"as":             {user("as: admin"), "user.as", "impersonation"},
+		"as-uid":         {user("as-uid: '1'"), "user.as-uid", "impersonation"},
+		"as-groups":      {user("as-groups: ['system:masters']"), "user.as-groups", "impersonation"},
+		"as-user-extra":  {user("as-user-extra: {a: [b]}"), "user.as-user-extra", "impersonation"},
+		"no credential":  {withUser("{}\n"), "user", "no credential"},
+		"an empty token": {withUser("token: ' '\n"), "user", "no credential"},
+		"a broken token": {withUser("token: \"" + token + "\\r\\nX: y\"\n"), "user.token", "characters"},
+		"no key": {
+			withUser("client-certificate-data: " + b64(alice().certificate) + "\n"), "user.client-key-data", "missing",
+		},
+		"no certificate": {
+			withUser("client-key-data: " + b64(alice().key) + "\n"), "user.client-certificate-data", "missing",
+		},
+		"another's key": {pair(alice().certificate, bob().key), "user.client-key-data", "does not match"},
+		"a damaged key": {
+			pair(alice().certificate, block("PRIVATE KEY", []byte("key"))), "user.client-key-data", "cannot be parsed",
+		},
+		"an encrypted key": {
+			pair(alice().certificate, block("ENCRYPTED PRIVATE KEY", []byte("key"))), "user.client-key-data", "decrypt",
+		},
+		"a key that is none": {
+			pair(alice().certificate, bob().certificate), "user.client-key-data", "PEM private key",
+		},
+		"a certificate none": {pair(alice().key, alice().key), "user.client-certificate-data", "PEM certificate"},
+		"a damaged certificate": {
+			pair(block("CERTIFICATE", []byte("c")), alice().key), "user.client-certificate-data", "cannot parse",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

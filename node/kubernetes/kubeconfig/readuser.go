@@ -41,7 +41,8 @@ func readUser(u *clientcmdapi.AuthInfo) (*credential, error) {
 // checkUser rejects the settings of a user that this server must not or cannot use.
 func checkUser(u *clientcmdapi.AuthInfo) error {
 	const flatten = "embed it (kubectl config view --minify --flatten --raw)"
-	const instead = "embed a service account token or a client certificate, or use keysteward clouds clusters register --create-account"
+	const instead = "embed a service account token or a client certificate, " +
+		"or use keysteward clouds clusters register --create-account"
 	for _, setting := range []struct {
 		has           bool
 		field, reason string
@@ -53,7 +54,8 @@ func checkUser(u *clientcmdapi.AuthInfo) error {
 		{u.TokenFile != "", "user.tokenFile", "files on this server are not read: embed its content as token"},
 		{u.Username != "", "user.username", "Kubernetes no longer supports passwords: " + instead},
 		{u.Password != "", "user.password", "Kubernetes no longer supports passwords: " + instead},
-		{u.Impersonate != "", "user.as", "impersonation is not allowed: use the credentials of a user with the required permissions"},
+		{u.Impersonate !=
+			"", "user.as", "impersonation is not allowed: use the credentials of a user with the required permissions"},
 		{u.ImpersonateUID != "", "user.as-uid", "impersonation is not allowed: remove it"},
 		{len(u.ImpersonateGroups) > 0, "user.as-groups", "impersonation is not allowed: remove it"},
 		{len(u.ImpersonateUserExtra) > 0, "user.as-user-extra", "impersonation is not allowed: remove it"},

@@ -60,7 +60,9 @@ func Render(user, namespace string, entries []Entry) ([]byte, error) {
 }
 
 // render builds a kubeconfig. It calls credential to get the user entry for each cluster reference.
-func render(user, namespace string, entries []Entry, credential func(Entry) (*clientcmdapi.AuthInfo, error)) ([]byte, error) {
+func render(
+	user, namespace string, entries []Entry, credential func(Entry) (*clientcmdapi.AuthInfo, error),
+) ([]byte, error) {
 	if user == "" || len(entries) == 0 {
 		return nil, fmt.Errorf("%w: user and reference are required", ErrRender)
 	}

@@ -12,8 +12,12 @@ import (
 
 func entry(reference string, of pems) kubeconfig.Entry {
 	return kubeconfig.Entry{
-		Reference:   reference,
-		Cluster:     kubeconfig.Public{Server: "https://" + reference + ":6443", TLSServerName: "kubernetes", CA: authority().certificate},
+		Reference: reference,
+		Cluster: kubeconfig.Public{
+			Server:        "https://" + reference + ":6443",
+			TLSServerName: "kubernetes",
+			CA:            authority().certificate,
+		},
 		Certificate: of.certificate, Key: of.key,
 	}
 }
@@ -124,7 +128,9 @@ func TestRenderExec(t *testing.T) {
 	for _, reference := range []string{"east", "west"} {
 		exec := config.AuthInfos["alice@"+reference].Exec
 		require.Equal(t, "keysteward", exec.Command)
-		require.Equal(t, []string{"credential", "--project", "p", "--cloud", "c", "--ref", reference, "--server", "https://k:8443"}, exec.Args)
+		require.Equal(t, []string{
+			"credential", "--project", "p", "--cloud", "c", "--ref", reference, "--server", "https://k:8443",
+		}, exec.Args)
 		require.Equal(t, "client.authentication.k8s.io/v1", exec.APIVersion)
 		require.Equal(t, clientcmdapi.NeverExecInteractiveMode, exec.InteractiveMode)
 		require.Contains(t, exec.InstallHint, "PATH")

@@ -168,7 +168,8 @@ func (c *Cluster) startEtcd() {
 	c.etcd = start(c.t, c.dir, "etcd", "--data-dir", filepath.Join(c.dir, "etcd-"+strconv.Itoa(c.etcds)),
 		"--unsafe-no-fsync", "--log-level", "error",
 		"--listen-client-urls", etcdClients, "--advertise-client-urls", etcdNowhere,
-		"--listen-peer-urls", etcdPeers, "--initial-advertise-peer-urls", etcdNowhere, "--initial-cluster", "default="+etcdNowhere)
+		"--listen-peer-urls", etcdPeers,
+		"--initial-advertise-peer-urls", etcdNowhere, "--initial-cluster", "default="+etcdNowhere)
 }
 
 // startServer starts the API server. It sets --advertise-address, because the API server cannot

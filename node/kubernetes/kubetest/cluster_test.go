@@ -61,7 +61,9 @@ func TestUserKubeconfig(t *testing.T) {
 	t.Parallel()
 	c := Start(t)
 	file := c.UserKubeconfig("asker", rbacv1.PolicyRule{
-		APIGroups: []string{certificates.GroupName}, Resources: []string{"certificatesigningrequests"}, Verbs: []string{"create", "get"},
+		APIGroups: []string{certificates.GroupName},
+		Resources: []string{"certificatesigningrequests"},
+		Verbs:     []string{"create", "get"},
 	})
 	requests := signing(t, file)
 	csr, err := requests.Create(t.Context(), c.probeRequest(), createOptions)
@@ -146,7 +148,8 @@ func namespaceWithQuota(t *testing.T, c *Cluster) {
 	c.CreatePod("quota", "web-0")
 	hard := v1.ResourceList{v1.ResourcePods: resource.MustParse("3")}
 	quotas := c.core.ResourceQuotas("quota")
-	_, err := quotas.Create(ctx, &v1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Name: "q"}, Spec: v1.ResourceQuotaSpec{Hard: hard}},
+	_, err := quotas.Create(ctx,
+		&v1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Name: "q"}, Spec: v1.ResourceQuotaSpec{Hard: hard}},
 		createOptions)
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {

@@ -15,7 +15,8 @@ func StartEtcd(t testing.TB, scheme string, flags ...string) string {
 	start(t, t.TempDir(), "etcd", append([]string{
 		"--unsafe-no-fsync", "--log-level", "error", "--bcrypt-cost", "4", "--enable-grpc-gateway=false",
 		"--listen-client-urls", scheme + "://" + address, "--advertise-client-urls", etcdNowhere,
-		"--listen-peer-urls", etcdPeers, "--initial-advertise-peer-urls", etcdNowhere, "--initial-cluster", "default=" + etcdNowhere,
+		"--listen-peer-urls", etcdPeers,
+		"--initial-advertise-peer-urls", etcdNowhere, "--initial-cluster", "default=" + etcdNowhere,
 	}, flags...)...).await(t, func() bool {
 		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
 		return err == nil && conn.Close() == nil

@@ -121,14 +121,21 @@ func rightsIn(ctx context.Context, config *rest.Config, namespace string) (sets.
 	if err != nil {
 		return nil, err
 	}
-	question := &authorization.SelfSubjectRulesReview{Spec: authorization.SelfSubjectRulesReviewSpec{Namespace: namespace}}
+	question := &authorization.SelfSubjectRulesReview{
+		Spec: authorization.SelfSubjectRulesReviewSpec{Namespace: namespace},
+	}
 	review, err := client.SelfSubjectRulesReviews().Create(ctx, question, createOptions)
 	if err != nil {
 		return nil, err
 	}
 	rights := sets.New[string]()
 	for _, r := range review.Status.ResourceRules {
-		addRights(rights, rbacv1.PolicyRule{Verbs: r.Verbs, APIGroups: r.APIGroups, Resources: r.Resources, ResourceNames: r.ResourceNames})
+		addRights(rights, rbacv1.PolicyRule{
+			Verbs:         r.Verbs,
+			APIGroups:     r.APIGroups,
+			Resources:     r.Resources,
+			ResourceNames: r.ResourceNames,
+		})
 	}
 	for _, r := range review.Status.NonResourceRules {
 		rights.Insert(fmt.Sprint(r.Verbs, r.NonResourceURLs))

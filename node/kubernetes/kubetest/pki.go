@@ -94,7 +94,11 @@ func (p *pki) config(port int, user string, groups ...string) *rest.Config {
 	p.write(user+".crt", "CERTIFICATE", p.sign(template))
 	c := &rest.Config{
 		Host: fmt.Sprintf("https://127.0.0.1:%d", port), QPS: -1,
-		TLSClientConfig: rest.TLSClientConfig{CAFile: p.file("ca.crt"), CertFile: p.file(user + ".crt"), KeyFile: p.file("server.key")},
+		TLSClientConfig: rest.TLSClientConfig{
+			CAFile:   p.file("ca.crt"),
+			CertFile: p.file(user + ".crt"),
+			KeyFile:  p.file("server.key"),
+		},
 	}
 	// Load the files into the configuration. If it kept the file names, client-go would watch the
 	// files for as long as the process runs.

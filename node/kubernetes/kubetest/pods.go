@@ -31,10 +31,11 @@ var createOptions metav1.CreateOptions
 func (c *Cluster) CreatePod(namespace, name string) (uid string) {
 	c.t.Helper()
 	ctx := c.t.Context()
-	_, err := c.core.Namespaces().Create(ctx, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, createOptions)
+	_, err := c.core.Namespaces().Create(ctx,
+		&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, createOptions)
 	require.True(c.t, err == nil || apierrors.IsAlreadyExists(err), "%v", err)
-	_, err = c.core.ServiceAccounts(namespace).Create(ctx, &v1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: ServiceAccount}},
-		createOptions)
+	_, err = c.core.ServiceAccounts(namespace).Create(ctx,
+		&v1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: ServiceAccount}}, createOptions)
 	require.True(c.t, err == nil || apierrors.IsAlreadyExists(err), "%v", err)
 	no := false
 	pod, err := c.core.Pods(namespace).Create(ctx, &v1.Pod{
@@ -52,7 +53,9 @@ func (c *Cluster) CreatePod(namespace, name string) (uid string) {
 func (c *Cluster) DeletePod(namespace, name string) {
 	c.t.Helper()
 	now := int64(0)
-	require.NoError(c.t, c.core.Pods(namespace).Delete(c.t.Context(), name, metav1.DeleteOptions{GracePeriodSeconds: &now}))
+	require.NoError(c.t, c.core.Pods(namespace).Delete(c.t.Context(), name, metav1.DeleteOptions{
+		GracePeriodSeconds: &now,
+	}))
 }
 
 // PodToken returns a token that is bound to the pod, like the one that the kubelet mounts into a
@@ -73,9 +76,10 @@ func (c *Cluster) AccountToken(namespace string, audiences ...string) string {
 func (c *Cluster) token(namespace string, audiences []string, to *authentication.BoundObjectReference) string {
 	c.t.Helper()
 	life := int64(tokenLife)
-	request, err := c.core.ServiceAccounts(namespace).CreateToken(c.t.Context(), ServiceAccount, &authentication.TokenRequest{
-		Spec: authentication.TokenRequestSpec{Audiences: audiences, ExpirationSeconds: &life, BoundObjectRef: to},
-	}, createOptions)
+	request, err := c.core.ServiceAccounts(namespace).CreateToken(c.t.Context(), ServiceAccount,
+		&authentication.TokenRequest{
+			Spec: authentication.TokenRequestSpec{Audiences: audiences, ExpirationSeconds: &life, BoundObjectRef: to},
+		}, createOptions)
 	require.NoError(c.t, err)
 	return request.Status.Token
 }

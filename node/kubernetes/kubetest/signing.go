@@ -46,7 +46,8 @@ func (c *Cluster) probeRequest() *certificates.CertificateSigningRequest {
 	c.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(c.t, err)
-	request, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{Subject: pkix.Name{CommonName: probe}}, key)
+	request, err := x509.CreateCertificateRequest(rand.Reader,
+		&x509.CertificateRequest{Subject: pkix.Name{CommonName: probe}}, key)
 	require.NoError(c.t, err)
 	return &certificates.CertificateSigningRequest{
 		ObjectMeta: metav1.ObjectMeta{Name: probe},

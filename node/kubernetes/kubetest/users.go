@@ -54,12 +54,16 @@ func (c *Cluster) awaitRule(user string, rule *rbacv1.PolicyRule) {
 	require.NoError(c.t, err)
 	spec := authorization.SubjectAccessReviewSpec{User: user}
 	if len(rule.NonResourceURLs) > 0 {
-		spec.NonResourceAttributes = &authorization.NonResourceAttributes{Path: rule.NonResourceURLs[0], Verb: rule.Verbs[0]}
+		spec.NonResourceAttributes = &authorization.NonResourceAttributes{
+			Path: rule.NonResourceURLs[0],
+			Verb: rule.Verbs[0],
+		}
 	} else {
 		spec.ResourceAttributes = resourceOf(rule)
 	}
 	require.Eventually(c.t, func() bool {
-		review, err := client.SubjectAccessReviews().Create(c.t.Context(), &authorization.SubjectAccessReview{Spec: spec}, createOptions)
+		review, err := client.SubjectAccessReviews().Create(c.t.Context(),
+			&authorization.SubjectAccessReview{Spec: spec}, createOptions)
 		return err == nil && review.Status.Allowed
 	}, startTimeout, 10*time.Millisecond, "%s may not %v", user, rule)
 }

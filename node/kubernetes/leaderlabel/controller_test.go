@@ -53,7 +53,11 @@ func newScene(t *testing.T, pods int) *scene {
 	require.NoError(t, err)
 	s.pods = admin.Pods(namespace)
 	s.config, err = kubernetes.Config(s.kube.UserKubeconfig("member",
-		rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"get", "list", "watch", "patch"}}), nil)
+		rbacv1.PolicyRule{
+			APIGroups: []string{""},
+			Resources: []string{"pods"},
+			Verbs:     []string{"get", "list", "watch", "patch"},
+		}), nil)
 	require.NoError(t, err)
 	for i := range pods {
 		s.pod(fmt.Sprintf("ks-%d", i), "the set")
@@ -104,7 +108,12 @@ func (s *scene) requireLabeled(names ...string) {
 
 func (s *scene) controller(pod string) *Controller {
 	s.t.Helper()
-	d, err := New(Config{Kubernetes: s.config, Namespace: namespace, Pod: pod, Logger: slog.New(slog.NewTextHandler(s.journal, nil))})
+	d, err := New(Config{
+		Kubernetes: s.config,
+		Namespace:  namespace,
+		Pod:        pod,
+		Logger:     slog.New(slog.NewTextHandler(s.journal, nil)),
+	})
 	require.NoError(s.t, err)
 	return d
 }
@@ -165,7 +174,8 @@ func TestErrorsAreLogged(t *testing.T) {
 	s.requireLabeled()
 	s.kube.Stop()
 	s.keepLabeled(s.controller("ks-0"))
-	require.Eventually(t, func() bool { return s.journal.Has("Kubernetes API unreachable") }, patience, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return s.journal.Has("Kubernetes API unreachable") },
+		patience, 10*time.Millisecond)
 }
 
 // The label follows leadership transfers and crashes.

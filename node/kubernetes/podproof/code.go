@@ -49,7 +49,8 @@ type Holder struct {
 func EndedBy(code string, h Holder) (list []string) {
 	taint := ""
 	if h.Node != "" && h.NodeUID != "" {
-		taint = "the taint node.kubernetes.io/out-of-service on Kubernetes node " + h.Node + ", after it is switched off"
+		taint = "the taint node.kubernetes.io/out-of-service on Kubernetes node " + h.Node +
+			", after it is switched off"
 	}
 	switch code {
 	case CodeReleased:
@@ -73,5 +74,6 @@ func EndedBy(code string, h Holder) (list []string) {
 	if taint != "" {
 		list = append(list, taint)
 	}
-	return append(list, "keysteward release --confirm-stopped --namespace "+h.Namespace+" --pod "+h.Name+" --pod-uid "+h.UID)
+	return append(list,
+		"keysteward release --confirm-stopped --namespace "+h.Namespace+" --pod "+h.Name+" --pod-uid "+h.UID)
 }

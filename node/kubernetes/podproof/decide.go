@@ -82,7 +82,10 @@ func Decide(uid string, e Evidence) Decision {
 	case e.Presence == Deleted && last.NeverBound:
 		return Decision{Terminated, "", "never bound to a Kubernetes node"}
 	case e.outOfService():
-		return Decision{OutOfService, "", "Kubernetes node " + last.Node + " is not ready and has the taint node.kubernetes.io/out-of-service"}
+		return Decision{
+			OutOfService, "",
+			"Kubernetes node " + last.Node + " is not ready and has the taint node.kubernetes.io/out-of-service",
+		}
 	case e.Presence == Present:
 		return e.decidePresent()
 	default:
@@ -112,7 +115,9 @@ func (e *Evidence) decidePresent() Decision {
 	case last.TerminalPhase:
 		return Decision{Quarantine, CodeContainerUnknown, last.UnprovenReason}
 	case e.NodeStatus.Known && !e.NodeStatus.Ready:
-		return Decision{Terminating, CodeNodeUnreachable, "being deleted, and Kubernetes node " + last.Node + " is not ready"}
+		return Decision{
+			Terminating, CodeNodeUnreachable, "being deleted, and Kubernetes node " + last.Node + " is not ready",
+		}
 	}
 	return Decision{Kind: Terminating}
 }
@@ -122,14 +127,20 @@ func (e *Evidence) decideAbsent() Decision {
 	switch {
 	case e.Presence == Deleted && last.GarbageCollected:
 		return Decision{
-			Quarantine, CodeCollected, "deleted by the pod garbage collector" + onNode(last.Node) + ", which does not prove termination",
+			Quarantine, CodeCollected,
+			"deleted by the pod garbage collector" + onNode(last.Node) + ", which does not prove termination",
 		}
 	case e.Presence == Deleted && last.TerminalPhase:
 		return Decision{Quarantine, CodeContainerUnknown, "deleted" + onNode(last.Node) + ": " + last.UnprovenReason}
 	case e.Presence == Deleted:
-		return Decision{Quarantine, CodeForceDeleted, "force-deleted" + onNode(last.Node) + " before its containers terminated"}
+		return Decision{
+			Quarantine, CodeForceDeleted, "force-deleted" + onNode(last.Node) + " before its containers terminated",
+		}
 	case e.Presence == Replaced:
-		return Decision{Quarantine, CodeReplaced, "replaced by a pod with another UID; termination" + onNode(last.Node) + " not observed"}
+		return Decision{
+			Quarantine, CodeReplaced,
+			"replaced by a pod with another UID; termination" + onNode(last.Node) + " not observed",
+		}
 	}
 	return Decision{Quarantine, CodeGone, "deleted from Kubernetes; termination" + onNode(last.Node) + " not observed"}
 }

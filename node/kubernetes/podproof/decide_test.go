@@ -15,13 +15,18 @@ func phaseOf(phase core.PodPhase) func(*core.Pod) {
 func byPodGC(p *core.Pod) {
 	p.Status.Phase = core.PodFailed
 	p.Status.Conditions = append(p.Status.Conditions, core.PodCondition{
-		Type: core.DisruptionTarget, Status: core.ConditionTrue, Reason: reasonPodGC, Message: "PodGC: node no longer exists",
+		Type:    core.DisruptionTarget,
+		Status:  core.ConditionTrue,
+		Reason:  reasonPodGC,
+		Message: "PodGC: node no longer exists",
 	})
 }
 
 func condition(reason string) func(*core.Pod) {
 	return func(p *core.Pod) {
-		p.Status.Conditions = []core.PodCondition{{Type: core.ContainersReady, Status: core.ConditionFalse, Reason: reason}}
+		p.Status.Conditions = []core.PodCondition{
+			{Type: core.ContainersReady, Status: core.ConditionFalse, Reason: reason},
+		}
 	}
 }
 
@@ -71,9 +76,12 @@ func TestDecide(t *testing.T) {
 		{"terminated, by its last object", Deleted, terminated(), NodeStatus{}, Terminated, "", ""},
 		{"terminated before the watch was interrupted", Gone, terminated(), NodeStatus{}, Terminated, "", ""},
 		{"terminated and replaced", Replaced, terminated(), NodeStatus{}, Terminated, "", ""},
-		{"terminated but not being deleted: an evicted pod", Present, with(validator(), stopped), NodeStatus{}, Nothing, "", ""},
+		{"terminated but not being deleted: an evicted pod", Present, with(validator(),
+			stopped), NodeStatus{}, Nothing, "", ""},
 		{
-			"it completed", Deleted, with(terminated(), phaseOf(core.PodSucceeded), condition(reasonPodCompleted)), NodeStatus{}, Terminated, "", "",
+			"it completed", Deleted, with(terminated(), phaseOf(core.PodSucceeded), condition(reasonPodCompleted)),
+			NodeStatus{},
+			Terminated, "", "",
 		},
 		{"deleted, never seen", Gone, nil, NodeStatus{}, Quarantine, CodeGone, "termination not observed"},
 		{"deleted, last seen running", Gone, validator(), NodeStatus{}, Quarantine, CodeGone, nodeName},
@@ -93,22 +101,26 @@ func TestDecide(t *testing.T) {
 		},
 		{"collected", Present, with(validator(), deleting, byPodGC), NodeStatus{}, Quarantine, CodeCollected, ""},
 		{"collected, last object", Deleted, with(validator(), byPodGC), NodeStatus{}, Quarantine, CodeCollected, ""},
-		{"collected, with old statuses that look like an end", Deleted, with(terminated(), byPodGC), NodeStatus{}, Quarantine, CodeCollected, ""},
+		{"collected, with old statuses that look like an end", Deleted, with(terminated(),
+			byPodGC), NodeStatus{}, Quarantine, CodeCollected, ""},
 		{
 			"phase set by another party, with old statuses of a container between two starts", Deleted,
 			with(terminated(), condition("ContainersNotReady")),
 			NodeStatus{},
 			Quarantine, CodeContainerUnknown, "kubelet",
 		},
-		{"out of service, and being deleted", Present, with(validator(), deleting), outOfService(), OutOfService, "", nodeName},
-		{"out of service, and deleted by force", Deleted, with(validator(), deleting), outOfService(), OutOfService, "", ""},
+		{"out of service, and being deleted", Present, with(validator(),
+			deleting), outOfService(), OutOfService, "", nodeName},
+		{"out of service, and deleted by force", Deleted, with(validator(),
+			deleting), outOfService(), OutOfService, "", ""},
 		{"out of service, and deleted", Gone, validator(), outOfService(), OutOfService, "", ""},
 		{
 			"out of service, and its node is ready", Present, with(validator(), deleting),
 			NodeStatus{Name: nodeName, UID: nodeUID, Known: true, OutOfService: true, Ready: true},
 			Terminating, "", "",
 		},
-		{"out of service, but tolerated", Deleted, with(validator(), deleting, tolerant), outOfService(), Quarantine, CodeForceDeleted, ""},
+		{"out of service, but tolerated", Deleted, with(validator(), deleting,
+			tolerant), outOfService(), Quarantine, CodeForceDeleted, ""},
 		{
 			"another node is out of service", Deleted, with(validator(), deleting),
 			NodeStatus{Name: "node-2", UID: nodeUID, Known: true, OutOfService: true},
@@ -119,9 +131,12 @@ func TestDecide(t *testing.T) {
 			NodeStatus{Name: nodeName, UID: "new", Known: true, OutOfService: true},
 			Quarantine, CodeForceDeleted, "",
 		},
-		{"never bound, and deleted", Deleted, with(validator(), unscheduled, deleting), NodeStatus{}, Terminated, "", "never bound"},
-		{"never bound, and being deleted", Present, with(validator(), unscheduled, deleting), NodeStatus{}, Terminating, "", ""},
-		{"never bound, deletion not observed", Gone, with(validator(), unscheduled), NodeStatus{}, Quarantine, CodeGone, ""},
+		{"never bound, and deleted", Deleted, with(validator(), unscheduled,
+			deleting), NodeStatus{}, Terminated, "", "never bound"},
+		{"never bound, and being deleted", Present, with(validator(), unscheduled,
+			deleting), NodeStatus{}, Terminating, "", ""},
+		{"never bound, deletion not observed", Gone, with(validator(),
+			unscheduled), NodeStatus{}, Quarantine, CodeGone, ""},
 		{
 			"the validator never started: no image", Deleted,
 			with(validator(), deleting, stopped, withoutEphemeral, condition("ContainersNotReady"),
@@ -138,7 +153,8 @@ func TestDecide(t *testing.T) {
 			Terminated, "", "",
 		},
 		{
-			"one container is running", Deleted, with(terminated(), statuses(exited("client", "c3", 0), running("log", "c4"))),
+			"one container is running", Deleted,
+			with(terminated(), statuses(exited("client", "c3", 0), running("log", "c4"))),
 			NodeStatus{},
 			Quarantine, CodeContainerUnknown, "container log is running",
 		},
@@ -158,15 +174,20 @@ func TestDecide(t *testing.T) {
 			s.ContainerID = "c3"
 			p.Status.ContainerStatuses[0] = s
 		}), NodeStatus{}, Quarantine, CodeContainerUnknown, "no longer knows"},
-		{"the kubelet restarted, and the runtime forgot a container that ran", Deleted, with(terminated(), func(p *core.Pod) {
-			s := unknownToRuntime("client")
-			s.LastTerminationState.Terminated = &core.ContainerStateTerminated{Reason: reasonStatusUnknown, ExitCode: 137}
-			p.Status.ContainerStatuses[0] = s
-		}), NodeStatus{}, Quarantine, CodeContainerUnknown, "no longer knows"},
-		{"a node returned after a power loss and found its containers terminated", Deleted, with(terminated(), func(p *core.Pod) {
-			p.Status.ContainerStatuses[0].State.Terminated.Reason = "Unknown"
-			p.Status.ContainerStatuses[0].State.Terminated.ExitCode = 255
-		}), NodeStatus{}, Terminated, "", ""},
+		{"the kubelet restarted, and the runtime forgot a container that ran", Deleted, with(
+			terminated(), func(p *core.Pod) {
+				s := unknownToRuntime("client")
+				s.LastTerminationState.Terminated = &core.ContainerStateTerminated{
+					Reason:   reasonStatusUnknown,
+					ExitCode: 137,
+				}
+				p.Status.ContainerStatuses[0] = s
+			}), NodeStatus{}, Quarantine, CodeContainerUnknown, "no longer knows"},
+		{"a node returned after a power loss and found its containers terminated", Deleted, with(
+			terminated(), func(p *core.Pod) {
+				p.Status.ContainerStatuses[0].State.Terminated.Reason = "Unknown"
+				p.Status.ContainerStatuses[0].State.Terminated.ExitCode = 255
+			}), NodeStatus{}, Terminated, "", ""},
 		{"a static pod", Deleted, with(terminated(), func(p *core.Pod) {
 			p.Annotations = map[string]string{core.MirrorPodAnnotationKey: "x"}
 		}), outOfService(), Quarantine, CodeContainerUnknown, "static"},
@@ -194,9 +215,19 @@ func TestDecide(t *testing.T) {
 func TestEvidenceOfOtherPodsProvesNothing(t *testing.T) {
 	t.Parallel()
 	for _, presence := range []Presence{Unknown, Present, Deleted, Gone, Replaced} {
-		v := Decide("another", Evidence{Presence: presence, LastStatus: ReadPod(terminated()), NodeStatus: outOfService(), NodeUID: nodeUID})
+		v := Decide("another", Evidence{
+			Presence:   presence,
+			LastStatus: ReadPod(terminated()),
+			NodeStatus: outOfService(),
+			NodeUID:    nodeUID,
+		})
 		require.False(t, v.Kind.IsProof(), "%v: %+v", presence, v)
-		v = Decide("", Evidence{Presence: presence, LastStatus: PodStatus{Terminated: true}, NodeStatus: outOfService(), NodeUID: nodeUID})
+		v = Decide("", Evidence{
+			Presence:   presence,
+			LastStatus: PodStatus{Terminated: true},
+			NodeStatus: outOfService(),
+			NodeUID:    nodeUID,
+		})
 		require.False(t, v.Kind.IsProof(), "%v: %+v", presence, v)
 	}
 }
@@ -207,7 +238,8 @@ func TestReadNode(t *testing.T) {
 	require.Equal(t, NodeStatus{Name: nodeName, UID: nodeUID, Known: true}, ReadNode(node))
 	node.Status.Conditions = []core.NodeCondition{{Type: core.NodeReady, Status: core.ConditionUnknown}}
 	node.Spec.Taints = []core.Taint{
-		{Key: core.TaintNodeNotReady}, {Key: core.TaintNodeOutOfService, Value: "nodeshutdown", Effect: core.TaintEffectNoExecute},
+		{Key: core.TaintNodeNotReady},
+		{Key: core.TaintNodeOutOfService, Value: "nodeshutdown", Effect: core.TaintEffectNoExecute},
 	}
 	require.Equal(t, outOfService(), ReadNode(node))
 	node.Status.Conditions[0].Status = core.ConditionTrue

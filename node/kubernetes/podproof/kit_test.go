@@ -35,13 +35,18 @@ func running(name, id string) core.ContainerStatus {
 }
 
 func waiting(name, reason string) core.ContainerStatus {
-	return core.ContainerStatus{Name: name, State: core.ContainerState{Waiting: &core.ContainerStateWaiting{Reason: reason}}}
+	return core.ContainerStatus{
+		Name:  name,
+		State: core.ContainerState{Waiting: &core.ContainerStateWaiting{Reason: reason}},
+	}
 }
 
 // unknownToRuntime is the kubelet's final status of a container that the runtime does not know.
 func unknownToRuntime(name string) core.ContainerStatus {
 	return core.ContainerStatus{Name: name, State: core.ContainerState{Terminated: &core.ContainerStateTerminated{
-		Reason: reasonStatusUnknown, ExitCode: 137, Message: "The container could not be located when the pod was terminated",
+		Reason:   reasonStatusUnknown,
+		ExitCode: 137,
+		Message:  "The container could not be located when the pod was terminated",
 	}}}
 }
 
@@ -52,12 +57,14 @@ func validator() *core.Pod {
 	return &core.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "validators", Name: "validator-0", UID: types.UID(uid)},
 		Spec: core.PodSpec{
-			NodeName:            nodeName,
-			RestartPolicy:       core.RestartPolicyAlways,
-			InitContainers:      []core.Container{{Name: "allocate"}, {Name: "hold", RestartPolicy: &always}},
-			Containers:          []core.Container{{Name: "client"}, {Name: "log"}},
-			EphemeralContainers: []core.EphemeralContainer{{EphemeralContainerCommon: core.EphemeralContainerCommon{Name: "look"}}},
-			Tolerations:         []core.Toleration{{Key: core.TaintNodeUnreachable, Operator: core.TolerationOpExists}},
+			NodeName:       nodeName,
+			RestartPolicy:  core.RestartPolicyAlways,
+			InitContainers: []core.Container{{Name: "allocate"}, {Name: "hold", RestartPolicy: &always}},
+			Containers:     []core.Container{{Name: "client"}, {Name: "log"}},
+			EphemeralContainers: []core.EphemeralContainer{
+				{EphemeralContainerCommon: core.EphemeralContainerCommon{Name: "look"}},
+			},
+			Tolerations: []core.Toleration{{Key: core.TaintNodeUnreachable, Operator: core.TolerationOpExists}},
 		},
 		Status: core.PodStatus{
 			Phase:                      core.PodRunning,
@@ -85,7 +92,9 @@ func deleting(p *core.Pod) {
 // stopped sets the status that the kubelet writes after it stopped all containers.
 func stopped(p *core.Pod) {
 	p.Status.Phase = core.PodFailed
-	p.Status.Conditions = []core.PodCondition{{Type: core.ContainersReady, Status: core.ConditionFalse, Reason: reasonPodFailed}}
+	p.Status.Conditions = []core.PodCondition{
+		{Type: core.ContainersReady, Status: core.ConditionFalse, Reason: reasonPodFailed},
+	}
 	for _, list := range [][]core.ContainerStatus{
 		p.Status.InitContainerStatuses, p.Status.ContainerStatuses, p.Status.EphemeralContainerStatuses,
 	} {

@@ -31,6 +31,8 @@ func ReadNode(node *core.Node) NodeStatus {
 		Ready: slices.ContainsFunc(node.Status.Conditions, func(c core.NodeCondition) bool {
 			return c.Type == core.NodeReady && c.Status == core.ConditionTrue
 		}),
-		OutOfService: slices.ContainsFunc(node.Spec.Taints, func(t core.Taint) bool { return t.Key == core.TaintNodeOutOfService }),
+		OutOfService: slices.ContainsFunc(node.Spec.Taints, func(t core.Taint) bool {
+			return t.Key == core.TaintNodeOutOfService
+		}),
 	}
 }

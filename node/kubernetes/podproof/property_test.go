@@ -86,7 +86,8 @@ func TestProofRequirements(t *testing.T) {
 			return
 		}
 		require.Contains(t, []core.PodPhase{core.PodFailed, core.PodSucceeded}, p.Status.Phase)
-		all := append(append(append([]core.ContainerStatus{}, p.Status.InitContainerStatuses...), p.Status.ContainerStatuses...),
+		all := append(append(append([]core.ContainerStatus{}, p.Status.InitContainerStatuses...),
+			p.Status.ContainerStatuses...),
 			p.Status.EphemeralContainerStatuses...)
 		require.Len(t, all, len(p.Spec.InitContainers)+len(p.Spec.Containers)+len(p.Spec.EphemeralContainers))
 		for _, s := range all {
@@ -165,7 +166,12 @@ func TestEachRequirementOfProof(t *testing.T) {
 // node.
 func TestEachRequirementOfOutOfService(t *testing.T) {
 	t.Parallel()
-	good := Evidence{Presence: Deleted, LastStatus: ReadPod(with(validator(), deleting)), NodeStatus: outOfService(), NodeUID: nodeUID}
+	good := Evidence{
+		Presence:   Deleted,
+		LastStatus: ReadPod(with(validator(), deleting)),
+		NodeStatus: outOfService(),
+		NodeUID:    nodeUID,
+	}
 	require.Equal(t, OutOfService, Decide(uid, good).Kind)
 	for name, change := range map[string]func(*Evidence){
 		"taint":    func(e *Evidence) { e.NodeStatus.OutOfService = false },

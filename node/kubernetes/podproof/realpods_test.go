@@ -62,8 +62,10 @@ func TestRealPods(t *testing.T) {
 			t.Parallel()
 			pod := realPod(t, name)
 			e := Evidence{
-				Presence: Deleted, LastStatus: ReadPod(pod), NodeStatus: NodeStatus{Name: pod.Spec.NodeName, UID: nodeUID, Known: true},
-				NodeUID: nodeUID,
+				Presence:   Deleted,
+				LastStatus: ReadPod(pod),
+				NodeStatus: NodeStatus{Name: pod.Spec.NodeName, UID: nodeUID, Known: true},
+				NodeUID:    nodeUID,
 			}
 			failedWithoutProof := strings.HasSuffix(name, "-failed") && w[0] == Quarantine
 			if strings.HasPrefix(name, "running") || strings.HasSuffix(name, "-being-deleted") || failedWithoutProof {
@@ -89,11 +91,14 @@ func TestRealPods(t *testing.T) {
 // TestRealPodsWithoutDeletion removes the deletion timestamp from terminated pods.
 func TestRealPodsWithoutDeletion(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"deleted", "deleted-image-missing", "deleted-completed", "evicted", "deleted-unscheduled"} {
+	for _, name := range []string{
+		"deleted", "deleted-image-missing", "deleted-completed", "evicted", "deleted-unscheduled",
+	} {
 		pod := realPod(t, name)
 		pod.DeletionTimestamp = nil
 		for _, presence := range []Presence{Present, Deleted, Gone, Replaced} {
-			require.False(t, Decide(string(pod.UID), Evidence{Presence: presence, LastStatus: ReadPod(pod)}).Kind.IsProof(), name)
+			require.False(t,
+				Decide(string(pod.UID), Evidence{Presence: presence, LastStatus: ReadPod(pod)}).Kind.IsProof(), name)
 		}
 	}
 }

@@ -38,7 +38,12 @@ type lookup struct {
 }
 
 func newDeletionConfirmer(w *Watcher) *deletionConfirmer {
-	return &deletionConfirmer{w: w, answered: make(chan struct{}, 1), wake: make(chan struct{}, 1), wanted: make(map[string]*lookup)}
+	return &deletionConfirmer{
+		w:        w,
+		answered: make(chan struct{}, 1),
+		wake:     make(chan struct{}, 1),
+		wanted:   make(map[string]*lookup),
+	}
 }
 
 // begin starts collecting the lookups that one iteration of the control loop needs. The loop

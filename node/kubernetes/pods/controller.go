@@ -108,7 +108,9 @@ type observationKey struct {
 }
 
 func observationKeyOf(o *fsmpb.PodObservation) observationKey {
-	return observationKey{o.GetPod().GetUid(), o.GetFence(), o.GetKind(), o.GetProof().GetKind(), o.GetCode(), o.GetDetail()}
+	return observationKey{
+		o.GetPod().GetUid(), o.GetFence(), o.GetKind(), o.GetProof().GetKind(), o.GetCode(), o.GetDetail(),
+	}
 }
 
 // iterate is one iteration of the control loop. It checks the pod of every allocation, and returns
@@ -224,17 +226,19 @@ func (l *controlLoop) logObservation(o *fsmpb.PodObservation) {
 	case fsmpb.PodObservation_KIND_PROVEN:
 		l.w.metrics.proof(o.GetProof().GetKind())
 		l.w.log.Info("pod termination proven",
-			"pod", pod, "uid", o.GetPod().GetUid(), "proof", o.GetProof().GetKind().String(), "seen", o.GetProof().GetDetail())
+			"pod", pod, "uid", o.GetPod().GetUid(), "proof", o.GetProof().GetKind().String(),
+			"seen", o.GetProof().GetDetail())
 	case fsmpb.PodObservation_KIND_GONE:
 		a := l.session.View().Allocation(o.GetPod().GetNamespace(), o.GetPod().GetName())
 		// The keys of a pod that is gone normally go into quarantine. Keys that never left the
 		// remote signer are freed at once instead, and the pod's allocation then no longer exists.
 		if a.GetPod().GetUid() != o.GetPod().GetUid() {
-			l.w.log.Info("keys freed", "pod", pod, "uid", o.GetPod().GetUid(), "code", o.GetCode(), "reason", o.GetDetail())
+			l.w.log.Info("keys freed",
+				"pod", pod, "uid", o.GetPod().GetUid(), "code", o.GetCode(), "reason", o.GetDetail())
 			return
 		}
-		l.w.log.Warn("keys quarantined", "pod", pod, "uid", o.GetPod().GetUid(), "code", o.GetCode(), "reason", o.GetDetail(), "ended by",
-			quarantineEndAdvice(a))
+		l.w.log.Warn("keys quarantined", "pod", pod, "uid", o.GetPod().GetUid(),
+			"code", o.GetCode(), "reason", o.GetDetail(), "ended by", quarantineEndAdvice(a))
 	default:
 		l.w.log.Debug("pod observed", "pod", pod, "uid", o.GetPod().GetUid(), "node", o.GetNode(), "code", o.GetCode())
 	}

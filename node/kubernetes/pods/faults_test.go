@@ -105,7 +105,8 @@ func TestStoppedAPIServer(t *testing.T) {
 	eventually(t, func() bool { return s.allocation(pod).GetNode() != "" }, "it should be seen")
 
 	cluster.Stop()
-	eventually(t, func() bool { return w.Status().Code == CodeUnreachable }, "the status should report it: %+v", w.Status())
+	eventually(t, func() bool { return w.Status().Code == CodeUnreachable },
+		"the status should report it: %+v", w.Status())
 	proposals := in.count.Load()
 	stranger := &core.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "away", Name: "stranger", UID: "never-there"}}
 	s.allocate(stranger, 1)
@@ -194,7 +195,9 @@ func TestReplacedKubernetesCluster(t *testing.T) {
 	s.allocate(next, 2)
 	s.awaitQuarantine(t, pods[0], podproof.CodeOtherKubernetes)
 	require.Contains(t, s.allocation(pods[0]).GetDetail(), before)
-	eventually(t, func() bool { return strings.Contains(s.events(next)[EventKeysWaiting], podproof.CodeOtherKubernetes) },
+	eventually(t, func() bool {
+		return strings.Contains(s.events(next)[EventKeysWaiting], podproof.CodeOtherKubernetes)
+	},
 		"the new pod should get an Event")
 	s.requireNothingNew(pods[0])
 	s.requireHeld(t, pods[1])
@@ -228,7 +231,10 @@ func testForbidden(t *testing.T, cluster *kubetest.Cluster) {
 		return rbac.PolicyRule{APIGroups: []string{""}, Resources: what, Verbs: []string{"get", "list", "watch"}}
 	}
 	identity := rbac.PolicyRule{
-		APIGroups: []string{""}, Resources: []string{"namespaces"}, ResourceNames: []string{"kube-system"}, Verbs: []string{"get"},
+		APIGroups:     []string{""},
+		Resources:     []string{"namespaces"},
+		ResourceNames: []string{"kube-system"},
+		Verbs:         []string{"get"},
 	}
 	for _, c := range []struct {
 		name    string
@@ -325,7 +331,8 @@ func testLeaders(t *testing.T, cluster *kubetest.Cluster) {
 	s.requireNothingNew(forced)
 	before := in.count.Load()
 	s.requireNothingNew(forced)
-	require.LessOrEqual(t, in.count.Load()-before, int64(4), "what is known is not proposed again: %d", in.count.Load()-before)
+	require.LessOrEqual(t, in.count.Load()-before, int64(4),
+		"what is known is not proposed again: %d", in.count.Load()-before)
 	require.NoError(t, s.View().Check())
 }
 
@@ -350,7 +357,9 @@ func testAbandoned(t *testing.T, cluster *kubetest.Cluster) {
 	require.NotNil(t, s.View().Allocation("abandoned", "validator-0"), "the keys stay in quarantine")
 	s.requireNothingNew(&core.Pod{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "taken-over", Name: "validator-0", UID: types.UID(s.View().Allocation("taken-over", "validator-0").GetPod().GetUid()),
+			Namespace: "taken-over",
+			Name:      "validator-0",
+			UID:       types.UID(s.View().Allocation("taken-over", "validator-0").GetPod().GetUid()),
 		},
 	})
 	require.NotNil(t, s.View().Request("taken-over", "validator-0"))
@@ -413,7 +422,8 @@ func testNodeReturnsDuringRead(t *testing.T, cluster *kubetest.Cluster) {
 				answer, err := next.RoundTrip(r)
 				if r.URL.Path == "/api/v1/nodes/"+name {
 					s.node(name, core.ConditionTrue)
-					eventually(t, func() bool { return status().Ready }, "the watch should report that the node is back")
+					eventually(t, func() bool { return status().Ready },
+						"the watch should report that the node is back")
 				}
 				return answer, err
 			})

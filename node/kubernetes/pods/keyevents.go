@@ -54,7 +54,10 @@ func (e *keyEvents) reported(was, is *keyState) bool {
 
 func newKeyEvents(w *Watcher) *keyEvents {
 	return &keyEvents{
-		w: w, allocations: make(map[podName]*keyState), waiting: make(map[podName]*keyState), unreachable: make(map[string]int64),
+		w:           w,
+		allocations: make(map[podName]*keyState),
+		waiting:     make(map[podName]*keyState),
+		unreachable: make(map[string]int64),
 	}
 }
 
@@ -66,9 +69,14 @@ func (e *keyEvents) update(view *fsm.View, a *fsmpb.Allocation) {
 	pod := a.GetPod()
 	name := podName{pod.GetNamespace(), pod.GetName()}
 	is := &keyState{
-		iteration: e.iteration, uid: pod.GetUid(), keys: len(a.GetKeys()), fence: a.GetFence(), state: a.GetState(), code: a.GetCode(),
-		proof:  a.GetProof().GetKind(),
-		period: e.w.period(),
+		iteration: e.iteration,
+		uid:       pod.GetUid(),
+		keys:      len(a.GetKeys()),
+		fence:     a.GetFence(),
+		state:     a.GetState(),
+		code:      a.GetCode(),
+		proof:     a.GetProof().GetKind(),
+		period:    e.w.period(),
 	}
 	was := e.allocations[name]
 	e.allocations[name] = is
@@ -87,11 +95,13 @@ func (e *keyEvents) update(view *fsm.View, a *fsmpb.Allocation) {
 	}
 	switch {
 	case is.proof == fsmpb.Proof_KIND_LEASE_EXPIRED:
-		e.post(name, is.uid, true, EventLeaseRanOut, "the lease of %s expired: they become free%s. If the lease is renewed before that, "+
-			"the pod continues. Otherwise it never signs again until you delete it: %s",
+		e.post(name, is.uid, true, EventLeaseRanOut, "the lease of %s expired: "+
+			"they become free%s. If the lease is renewed before that, the pod continues. "+
+			"Otherwise it never signs again until you delete it: %s",
 			format.Plural(is.keys, "key"), e.whenFreeText(view, a), deleteCommand(name))
 	case is.proof != fsmpb.Proof_KIND_UNSPECIFIED:
-		e.post(name, is.uid, false, EventKeysProven, "the pod can no longer sign with its %s (%s; proven by %s): they become free%s",
+		e.post(name, is.uid, false, EventKeysProven,
+			"the pod can no longer sign with its %s (%s; proven by %s): they become free%s",
 			format.Plural(is.keys, "key"), a.GetProof().GetDetail(), a.GetProof().GetBy(), e.whenFreeText(view, a))
 	default:
 		e.post(name, is.uid, true, EventKeysRest, "%s quarantined (%s): %s. What ends the quarantine: %s.%s",
@@ -111,7 +121,13 @@ func codeOf(a *fsmpb.Allocation) string {
 // Event.
 func describeHolder(a *fsmpb.Allocation) podproof.Holder {
 	p := a.GetPod()
-	h := podproof.Holder{Namespace: p.GetNamespace(), Name: p.GetName(), UID: p.GetUid(), Node: a.GetNode(), NodeUID: a.GetNodeUid()}
+	h := podproof.Holder{
+		Namespace: p.GetNamespace(),
+		Name:      p.GetName(),
+		UID:       p.GetUid(),
+		Node:      a.GetNode(),
+		NodeUID:   a.GetNodeUid(),
+	}
 	if a.GetLeaseUntilMs() > 0 {
 		h.Lease = "unless renewed"
 	}
@@ -146,7 +162,8 @@ func (e *keyEvents) whenFreeText(view *fsm.View, a *fsmpb.Allocation) string {
 	if left <= 0 {
 		return " immediately"
 	}
-	return fmt.Sprintf(" in %v of cluster time, or immediately for the next pod of this name if it imports --slashing-protection",
+	return fmt.Sprintf(
+		" in %v of cluster time, or immediately for the next pod of this name if it imports --slashing-protection",
 		left.Round(time.Second))
 }
 
@@ -188,7 +205,8 @@ func (e *keyEvents) updateTerminating(a *fsmpb.Allocation, d podproof.Decision) 
 		e.unreachable[uid] = e.w.period()
 		e.post(podName{a.GetPod().GetNamespace(), a.GetPod().GetName()}, uid, true, EventKeysHeld,
 			"the pod keeps its %s (%s): %s. What releases them: %s",
-			format.Plural(len(a.GetKeys()), "key"), d.Code, d.Detail, strings.Join(podproof.EndedBy(d.Code, describeHolder(a)), "; or "))
+			format.Plural(len(a.GetKeys()), "key"), d.Code, d.Detail,
+			strings.Join(podproof.EndedBy(d.Code, describeHolder(a)), "; or "))
 	}
 }
 
@@ -210,7 +228,8 @@ func (e *keyEvents) end(view *fsm.View) {
 }
 
 func (e *keyEvents) postFreed(name podName, was *keyState) {
-	e.post(name, was.uid, false, EventKeysFree, "%s no longer assigned to this pod: they are free, reassigned or retired",
+	e.post(name, was.uid, false, EventKeysFree,
+		"%s no longer assigned to this pod: they are free, reassigned or retired",
 		format.Count(was.keys, "key is", "keys are"))
 }
 

@@ -15,7 +15,11 @@ func TestEventsAreRepeatedWhileTheStateLasts(t *testing.T) {
 	t.Parallel()
 	s := newState(t, 1)
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	w, err := New(Config{Kubernetes: &rest.Config{Host: "https://127.0.0.1:1"}, View: s.View, now: func() time.Time { return now }})
+	w, err := New(Config{
+		Kubernetes: &rest.Config{Host: "https://127.0.0.1:1"},
+		View:       s.View,
+		now:        func() time.Time { return now },
+	})
 	require.NoError(t, err)
 	quarantined := &fsmpb.Allocation{
 		Pod: &fsmpb.Pod{Namespace: "n", Name: "a", Uid: "a"}, State: fsmpb.AllocationState_ALLOCATION_STATE_RESTING,
@@ -36,5 +40,6 @@ func TestEventsAreRepeatedWhileTheStateLasts(t *testing.T) {
 		}
 		now = now.Add(time.Minute)
 	}
-	require.Equal(t, map[string][]int{EventKeysRest: {20, 40, 60}, EventKeysHeld: {0, 20, 40, 60}, EventKeysFree: {70}}, minutes)
+	require.Equal(t,
+		map[string][]int{EventKeysRest: {20, 40, 60}, EventKeysHeld: {0, 20, 40, 60}, EventKeysFree: {70}}, minutes)
 }

@@ -54,7 +54,9 @@ func (s *state) add(n int) {
 	s.t.Helper()
 	for _, key := range s.imports(n) {
 		s.do(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
-			Pubkey: key, Fence: s.View().Key(key).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "op"},
+			Pubkey: key,
+			Fence:  s.View().Key(key).GetFence(),
+			Proof:  &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: "op"},
 		}))
 	}
 }
@@ -125,7 +127,8 @@ func (s *state) watchUntil(kube *rest.Config, changes ...func(*Config)) (w *Watc
 		RetryMin: 20 * time.Millisecond, RetryMax: 300 * time.Millisecond, Metrics: prometheus.NewRegistry(),
 	}
 	if testing.Verbose() && os.Getenv("DUTY_LOG") != "" {
-		cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("test", s.t.Name())
+		cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).
+			With("test", s.t.Name())
 	}
 	for _, change := range changes {
 		change(&cfg)
@@ -193,8 +196,12 @@ func (k *kube) run(namespace, name string, changes ...func(*core.Pod)) *core.Pod
 	}
 	for i, c := range pod.Spec.Containers {
 		pod.Status.ContainerStatuses = append(pod.Status.ContainerStatuses, core.ContainerStatus{
-			Name: c.Name, ContainerID: fmt.Sprintf("containerd://%d", i), ImageID: "sha256:1", Image: c.Image, Ready: true,
-			State: core.ContainerState{Running: &core.ContainerStateRunning{StartedAt: metav1.Now()}},
+			Name:        c.Name,
+			ContainerID: fmt.Sprintf("containerd://%d", i),
+			ImageID:     "sha256:1",
+			Image:       c.Image,
+			Ready:       true,
+			State:       core.ContainerState{Running: &core.ContainerStateRunning{StartedAt: metav1.Now()}},
 		})
 	}
 	return k.report(pod)
@@ -203,9 +210,11 @@ func (k *kube) run(namespace, name string, changes ...func(*core.Pod)) *core.Pod
 func (k *kube) create(namespace, name string, changes ...func(*core.Pod)) *core.Pod {
 	k.t.Helper()
 	ctx := context.Background()
-	_, err := k.client.Namespaces().Create(ctx, &core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, metav1.CreateOptions{})
+	_, err := k.client.Namespaces().Create(ctx,
+		&core.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, metav1.CreateOptions{})
 	require.True(k.t, err == nil || apierrors.IsAlreadyExists(err), "%v", err)
-	_, err = k.client.ServiceAccounts(namespace).Create(ctx, &core.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}},
+	_, err = k.client.ServiceAccounts(namespace).Create(ctx,
+		&core.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}},
 		metav1.CreateOptions{})
 	require.True(k.t, err == nil || apierrors.IsAlreadyExists(err), "%v", err)
 	no := false
@@ -259,7 +268,11 @@ func stopped(pod *core.Pod) *core.Pod {
 		s := &pod.Status.ContainerStatuses[i]
 		s.Ready = false
 		s.State = core.ContainerState{Terminated: &core.ContainerStateTerminated{
-			ContainerID: s.ContainerID, ExitCode: 143, Reason: "Error", StartedAt: metav1.Now(), FinishedAt: metav1.Now(),
+			ContainerID: s.ContainerID,
+			ExitCode:    143,
+			Reason:      "Error",
+			StartedAt:   metav1.Now(),
+			FinishedAt:  metav1.Now(),
 		}}
 	}
 	return pod
@@ -292,12 +305,17 @@ func (k *kube) node(name string, ready core.ConditionStatus, taints ...string) {
 	ctx := context.Background()
 	node, err := k.client.Nodes().Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		node, err = k.client.Nodes().Create(ctx, &core.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
+		node, err = k.client.Nodes().Create(ctx,
+			&core.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
 	}
 	require.NoError(k.t, err)
 	node.Spec.Taints = nil
 	for _, t := range taints {
-		node.Spec.Taints = append(node.Spec.Taints, core.Taint{Key: t, Value: "nodeshutdown", Effect: core.TaintEffectNoExecute})
+		node.Spec.Taints = append(node.Spec.Taints, core.Taint{
+			Key:    t,
+			Value:  "nodeshutdown",
+			Effect: core.TaintEffectNoExecute,
+		})
 	}
 	node, err = k.client.Nodes().Update(ctx, node, metav1.UpdateOptions{})
 	require.NoError(k.t, err)
@@ -313,7 +331,8 @@ func eventually(t testing.TB, done func() bool, format string, args ...any) {
 
 func (s *state) awaitProof(pod *core.Pod, kind fsmpb.Proof_Kind) {
 	s.t.Helper()
-	eventually(s.t, func() bool { return s.allocation(pod).GetProof().GetKind() == kind }, "%s/%s should be proven by %v",
+	eventually(s.t, func() bool { return s.allocation(pod).GetProof().GetKind() == kind },
+		"%s/%s should be proven by %v",
 		pod.Namespace, pod.Name, kind)
 }
 

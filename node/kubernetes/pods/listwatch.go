@@ -65,7 +65,13 @@ func (l *listWatch) run(ctx context.Context) {
 			WatchFuncWithContext: l.watchForReflector,
 		}, l.example, l.store, cache.ReflectorOptions{
 			Logger: &quiet, Name: l.name,
-			Backoff: &wait.Backoff{Duration: l.w.cfg.RetryMin, Cap: l.w.cfg.RetryMax, Factor: 2, Jitter: 0.5, Steps: maxRetrySteps},
+			Backoff: &wait.Backoff{
+				Duration: l.w.cfg.RetryMin,
+				Cap:      l.w.cfg.RetryMax,
+				Factor:   2,
+				Jitter:   0.5,
+				Steps:    maxRetrySteps,
+			},
 		}).RunWithContext(lifetime)
 		stop()
 	}

@@ -22,22 +22,29 @@ type metrics struct {
 }
 
 var (
-	descWatched     = gauge.Desc("pods_followed", "Pods that this node watches.")
-	descUp          = gauge.Desc("pod_watch_up", "1 while the pod watch works, 0 otherwise; code says why.", "code")
-	descAge         = gauge.Desc("pod_watch_age_seconds", "Time since the last event, of the pod or node watch without events for longest.")
+	descWatched = gauge.Desc("pods_followed", "Pods that this node watches.")
+	descUp      = gauge.Desc("pod_watch_up", "1 while the pod watch works, 0 otherwise; code says why.", "code")
+	descAge     = gauge.Desc("pod_watch_age_seconds",
+		"Time since the last event, of the pod or node watch without events for longest.")
 	descUnwatched   = gauge.Desc("pods_not_followed", "Pods holding keys in unwatched namespaces.")
-	descQuarantined = gauge.Desc("keys_resting", "Quarantined keys without proof of termination, by reason, on the leader.", "code")
-	descProven      = gauge.Desc("keys_proven", "Quarantined keys with proof of termination, by kind, on the leader.", "kind")
+	descQuarantined = gauge.Desc("keys_resting",
+		"Quarantined keys without proof of termination, by reason, on the leader.", "code")
+	descProven = gauge.Desc("keys_proven",
+		"Quarantined keys with proof of termination, by kind, on the leader.", "kind")
 )
 
 func newMetrics(registry prometheus.Registerer, w *Watcher) (*metrics, error) {
 	m := &metrics{
 		w: w,
 		proofs: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: "keysteward", Name: "pod_proofs_total", Help: "Proofs of termination of pods that held keys, by kind.",
+			Namespace: "keysteward",
+			Name:      "pod_proofs_total",
+			Help:      "Proofs of termination of pods that held keys, by kind.",
 		}, []string{"kind"}),
 		events: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: "keysteward", Name: "pod_events_total", Help: "Kubernetes Events about pods, by reason and result.",
+			Namespace: "keysteward",
+			Name:      "pod_events_total",
+			Help:      "Kubernetes Events about pods, by reason and result.",
 		}, []string{"reason", "result"}),
 	}
 	var errs []error

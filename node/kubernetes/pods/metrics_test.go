@@ -47,8 +47,12 @@ func TestMetricOfQuarantinedKeys(t *testing.T) {
 	release := func(i int, proof *fsmpb.Proof) {
 		a := s.allocation(realisticPod(i))
 		s.do(fsmpb.NewCommand(&fsmpb.Release{
-			Namespace: a.GetPod().GetNamespace(), Pod: a.GetPod().GetName(), Fence: a.GetFence(), Code: podproof.CodeReleased,
-			Proof: proof, WaitMs: 60_000,
+			Namespace: a.GetPod().GetNamespace(),
+			Pod:       a.GetPod().GetName(),
+			Fence:     a.GetFence(),
+			Code:      podproof.CodeReleased,
+			Proof:     proof,
+			WaitMs:    60_000,
 		}))
 	}
 	require.InDelta(t, -1, gaugeOf(t, w, "keysteward_keys_resting", ""), 0)

@@ -25,7 +25,9 @@ func specificity(code string) int {
 // newObservation turns a decision about a pod into an observation to propose for the pod's
 // allocation. It returns nil if the replicated state needs no update. Proposing the same
 // observation twice is harmless.
-func newObservation(a *fsmpb.Allocation, e podproof.Evidence, d podproof.Decision, identity string) *fsmpb.PodObservation {
+func newObservation(
+	a *fsmpb.Allocation, e podproof.Evidence, d podproof.Decision, identity string,
+) *fsmpb.PodObservation {
 	if a.GetProof() != nil {
 		return nil
 	}

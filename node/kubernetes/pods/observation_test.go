@@ -58,17 +58,23 @@ func drawEvidence(t *rapid.T) podproof.Evidence {
 	e := podproof.Evidence{
 		Presence: podproof.Presence(rapid.IntRange(0, int(podproof.Replaced)).Draw(t, "presence")),
 		LastStatus: podproof.PodStatus{
-			Namespace: "ns", Name: "p", UID: rapid.SampledFrom([]string{"u", "u", "u", "v"}).Draw(t, "uid"),
-			Node:     rapid.SampledFrom([]string{"machine", "machine", "elsewhere", ""}).Draw(t, "node"),
-			Deleting: rapid.Bool().Draw(t, "deleting"), TerminalPhase: rapid.Bool().Draw(t, "terminal"),
-			GarbageCollected: rapid.Bool().Draw(t, "collected"), ToleratesOutOfService: rapid.Bool().Draw(t, "endures"), UnprovenReason: "doubt",
+			Namespace:             "ns",
+			Name:                  "p",
+			UID:                   rapid.SampledFrom([]string{"u", "u", "u", "v"}).Draw(t, "uid"),
+			Node:                  rapid.SampledFrom([]string{"machine", "machine", "elsewhere", ""}).Draw(t, "node"),
+			Deleting:              rapid.Bool().Draw(t, "deleting"),
+			TerminalPhase:         rapid.Bool().Draw(t, "terminal"),
+			GarbageCollected:      rapid.Bool().Draw(t, "collected"),
+			ToleratesOutOfService: rapid.Bool().Draw(t, "endures"),
+			UnprovenReason:        "doubt",
 		},
 		NodeStatus: podproof.NodeStatus{
 			Name: "machine", UID: rapid.SampledFrom([]string{"m", "m", "n", ""}).Draw(t, "node UID"), Known: true,
 			Ready: rapid.Bool().Draw(t, "ready"), OutOfService: rapid.Bool().Draw(t, "out of service"),
 		},
 	}
-	e.LastStatus.Terminated = e.LastStatus.Deleting && e.LastStatus.TerminalPhase && rapid.IntRange(0, 3).Draw(t, "ended") == 0
+	e.LastStatus.Terminated = e.LastStatus.Deleting && e.LastStatus.TerminalPhase &&
+		rapid.IntRange(0, 3).Draw(t, "ended") == 0
 	return e
 }
 
@@ -81,8 +87,10 @@ func TestPodsOfAnotherCluster(t *testing.T) {
 	}
 	s.allocate(pod("u"), 1)
 	seen := &fsmpb.PodObservation{
-		Kind: fsmpb.PodObservation_KIND_SEEN, Pod: &fsmpb.Pod{Namespace: "ns", Name: "p", Uid: "u"}, Fence: s.allocation(pod("u")).GetFence(),
-		Node: "machine",
+		Kind:  fsmpb.PodObservation_KIND_SEEN,
+		Pod:   &fsmpb.Pod{Namespace: "ns", Name: "p", Uid: "u"},
+		Fence: s.allocation(pod("u")).GetFence(),
+		Node:  "machine",
 	}
 	s.do(fsmpb.NewCommand(&fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{seen}}))
 	a := s.allocation(pod("u"))
@@ -118,7 +126,8 @@ func TestPodOnUnreachableNode(t *testing.T) {
 		o := newObservation(s.allocation(pod), e, podproof.Decide("u", e), "k")
 		s.do(fsmpb.NewCommand(&fsmpb.ObservePods{KubernetesUid: "k", Pods: []*fsmpb.PodObservation{o}}))
 	}
-	require.Equal(t, fsmpb.AllocationState_ALLOCATION_STATE_HELD, s.allocation(keystores).GetState(), "it may still sign")
+	require.Equal(t, fsmpb.AllocationState_ALLOCATION_STATE_HELD,
+		s.allocation(keystores).GetState(), "it may still sign")
 	require.Nil(t, s.allocation(remote), "the remote signer refuses it")
 	require.Equal(t, uint64(1), s.View().Meta().GetKeyCounts()[fsmpb.KeyState_KEY_STATE_FREE])
 }

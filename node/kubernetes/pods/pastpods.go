@@ -79,7 +79,9 @@ func (w *Watcher) forgetPastPodsLocked() {
 		}
 	}
 	if excess := len(unreferenced) - maxUnreferenced/2; len(unreferenced) > maxUnreferenced {
-		slices.SortFunc(unreferenced, func(a, b string) int { return cmp.Compare(w.pastPods[a].at.UnixNano(), w.pastPods[b].at.UnixNano()) })
+		slices.SortFunc(unreferenced, func(a, b string) int {
+			return cmp.Compare(w.pastPods[a].at.UnixNano(), w.pastPods[b].at.UnixNano())
+		})
 		for _, uid := range unreferenced[:excess] {
 			delete(w.pastPods, uid)
 		}

@@ -40,10 +40,15 @@ func realisticPod(i int) *core.Pod {
 		}
 		pod.Spec.Containers = append(pod.Spec.Containers, c)
 		pod.Status.ContainerStatuses = append(pod.Status.ContainerStatuses, core.ContainerStatus{
-			Name: c.Name, Image: c.Image, ContainerID: strings.Repeat("c", 77), State: core.ContainerState{Running: &core.ContainerStateRunning{}},
+			Name:        c.Name,
+			Image:       c.Image,
+			ContainerID: strings.Repeat("c", 77),
+			State:       core.ContainerState{Running: &core.ContainerStateRunning{}},
 		})
 	}
-	pod.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: "kubelet", FieldsV1: metav1.NewFieldsV1(strings.Repeat("f", 3000))}}
+	pod.ManagedFields = []metav1.ManagedFieldsEntry{
+		{Manager: "kubelet", FieldsV1: metav1.NewFieldsV1(strings.Repeat("f", 3000))},
+	}
 	pod.Status.Phase = core.PodRunning
 	return pod
 }

@@ -41,8 +41,13 @@ func TestPods(t *testing.T) {
 		})
 	}
 	for name, test := range map[string]func(*testing.T, *kubetest.Cluster){
-		"lists nothing": testContradiction, "permissions": testForbidden, "namespaces": testNamespaces, "leaders": testLeaders,
-		"node is back": testReturnedNode, "node returns during a read": testNodeReturnsDuringRead, "abandoned requests": testAbandoned,
+		"lists nothing":              testContradiction,
+		"permissions":                testForbidden,
+		"namespaces":                 testNamespaces,
+		"leaders":                    testLeaders,
+		"node is back":               testReturnedNode,
+		"node returns during a read": testNodeReturnsDuringRead,
+		"abandoned requests":         testAbandoned,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -94,11 +99,14 @@ var ways = map[string]func(*scene, string){
 		pod := s.holder(ns)
 		pod = s.get(pod)
 		pod.Status.Phase = core.PodPending
-		pod.Status.Conditions = []core.PodCondition{{Type: core.ContainersReady, Status: core.ConditionFalse, Reason: "ContainersNotReady"}}
+		pod.Status.Conditions = []core.PodCondition{
+			{Type: core.ContainersReady, Status: core.ConditionFalse, Reason: "ContainersNotReady"},
+		}
 		pod.Status.ContainerStatuses = nil
 		for _, c := range pod.Spec.Containers {
 			pod.Status.ContainerStatuses = append(pod.Status.ContainerStatuses, core.ContainerStatus{
-				Name: c.Name, State: core.ContainerState{Waiting: &core.ContainerStateWaiting{Reason: "ImagePullBackOff"}},
+				Name:  c.Name,
+				State: core.ContainerState{Waiting: &core.ContainerStateWaiting{Reason: "ImagePullBackOff"}},
 			})
 		}
 		pod = s.report(pod)
@@ -127,19 +135,25 @@ var ways = map[string]func(*scene, string){
 		s.awaitQuarantine(s.t, pod, podproof.CodeForceDeleted)
 		next := s.run(ns, "validator-0")
 		s.allocate(next, 2)
-		eventually(s.t, func() bool { return s.events(pod)[EventKeysRest] != "" && s.events(next)[EventKeysWaiting] != "" },
+		eventually(s.t, func() bool {
+			return s.events(pod)[EventKeysRest] != "" && s.events(next)[EventKeysWaiting] != ""
+		},
 			"both pods should get Events")
 		require.Contains(s.t, s.events(pod)[EventKeysRest], "--confirm-stopped")
 		require.Contains(s.t, s.events(next)[EventKeysWaiting], string(pod.UID))
 		s.requireNothingNew(pod)
-		require.Equal(s.t, podproof.CodeForceDeleted, s.allocation(pod).GetCode(), "the code is not replaced by a less specific one")
+		require.Equal(s.t, podproof.CodeForceDeleted, s.allocation(pod).GetCode(),
+			"the code is not replaced by a less specific one")
 	},
 	"removed by the pod garbage collector": func(s *scene, ns string) {
 		pod := s.holder(ns)
 		pod = s.get(pod)
 		pod.Status.Phase = core.PodFailed
 		pod.Status.Conditions = append(pod.Status.Conditions, core.PodCondition{
-			Type: core.DisruptionTarget, Status: core.ConditionTrue, Reason: "DeletionByPodGC", Message: "PodGC: node no longer exists",
+			Type:    core.DisruptionTarget,
+			Status:  core.ConditionTrue,
+			Reason:  "DeletionByPodGC",
+			Message: "PodGC: node no longer exists",
 		})
 		s.report(pod)
 		s.remove(pod, 0)
@@ -163,7 +177,8 @@ var ways = map[string]func(*scene, string){
 		s.awaitNode(pod)
 		s.node(ns, core.ConditionUnknown, core.TaintNodeUnreachable)
 		s.remove(pod, 30)
-		eventually(s.t, func() bool { return s.events(pod)[EventKeysHeld] != "" }, "an Event should say what it waits for")
+		eventually(s.t, func() bool { return s.events(pod)[EventKeysHeld] != "" },
+			"an Event should say what it waits for")
 		require.Contains(s.t, s.events(pod)[EventKeysHeld], "out-of-service on Kubernetes node "+ns)
 		s.requireHeld(s.t, pod)
 		eventually(s.t, func() bool { return s.allocation(pod).GetCode() == podproof.CodeNodeUnreachable },
@@ -207,7 +222,8 @@ var ways = map[string]func(*scene, string){
 		require.NotEqual(s.t, s.nodeUID(ns), s.allocation(pod).GetNodeUid())
 		next := s.run(ns, "validator-1", on(ns))
 		s.allocate(next, 1)
-		eventually(s.t, func() bool { return s.allocation(next).GetNodeUid() == s.nodeUID(ns) }, "the UID of the new node should be recorded")
+		eventually(s.t, func() bool { return s.allocation(next).GetNodeUid() == s.nodeUID(ns) },
+			"the UID of the new node should be recorded")
 		s.remove(next, 30)
 		s.awaitProof(next, outOfService) // so the taint was checked
 		s.requireNothingNew(pod)
@@ -224,7 +240,11 @@ var ways = map[string]func(*scene, string){
 	"released while it runs": func(s *scene, ns string) {
 		pod := s.holder(ns)
 		s.do(fsmpb.NewCommand(&fsmpb.Release{
-			Namespace: ns, Pod: pod.Name, PodUid: string(pod.UID), Fence: s.allocation(pod).GetFence(), Code: podproof.CodeReleased,
+			Namespace: ns,
+			Pod:       pod.Name,
+			PodUid:    string(pod.UID),
+			Fence:     s.allocation(pod).GetFence(),
+			Code:      podproof.CodeReleased,
 		}))
 		s.awaitQuarantine(s.t, pod, podproof.CodeReleased)
 		s.requireNothingNew(pod)
@@ -289,6 +309,7 @@ func (k *kube) nodeUID(name string) string {
 func (s *scene) awaitNode(pod *core.Pod) {
 	s.t.Helper()
 	uid := s.nodeUID(pod.Spec.NodeName)
-	eventually(s.t, func() bool { return s.allocation(pod).GetNodeUid() == uid }, "the node of %s/%s should be recorded",
+	eventually(s.t, func() bool { return s.allocation(pod).GetNodeUid() == uid },
+		"the node of %s/%s should be recorded",
 		pod.Namespace, pod.Name)
 }

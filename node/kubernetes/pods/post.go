@@ -83,7 +83,10 @@ type eventPoster struct {
 
 func newEventPoster(w *Watcher, maxQueued, perSec, burst int) *eventPoster {
 	return &eventPoster{
-		w: w, queue: make(chan *core.Event, maxQueued), limiter: rate.NewLimiter(rate.Limit(perSec), burst), posted: make(map[string]bool),
+		w:       w,
+		queue:   make(chan *core.Event, maxQueued),
+		limiter: rate.NewLimiter(rate.Limit(perSec), burst),
+		posted:  make(map[string]bool),
 	}
 }
 
@@ -100,8 +103,10 @@ func (w *Watcher) Post(namespace, name, uid string, warning bool, reason, messag
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: namespace, Name: name[:min(len(name), maxPrefix)] + "." + hex.EncodeToString(sum[:8]),
 		},
-		InvolvedObject: core.ObjectReference{APIVersion: "v1", Kind: "Pod", Namespace: namespace, Name: name, UID: types.UID(uid)},
-		Reason:         reason, Message: message, Type: core.EventTypeNormal,
+		InvolvedObject: core.ObjectReference{
+			APIVersion: "v1", Kind: "Pod", Namespace: namespace, Name: name, UID: types.UID(uid),
+		},
+		Reason: reason, Message: message, Type: core.EventTypeNormal,
 		Source:         core.EventSource{Component: "keysteward", Host: w.cfg.Node},
 		FirstTimestamp: now, LastTimestamp: now, Count: 1,
 		ReportingController: "keysteward.io/server", ReportingInstance: w.cfg.Node,
@@ -161,6 +166,7 @@ func (p *eventPoster) post(ctx context.Context, e *core.Event) {
 	p.w.metrics.events.WithLabelValues(e.Reason, result).Inc()
 	if result != "posted" {
 		p.w.log.Debug("Event not posted",
-			"pod", e.Namespace+"/"+e.InvolvedObject.Name, "reason", e.Reason, "error", explain(err).detail, "took", time.Since(began))
+			"pod", e.Namespace+"/"+e.InvolvedObject.Name, "reason", e.Reason,
+			"error", explain(err).detail, "took", time.Since(began))
 	}
 }

@@ -38,14 +38,17 @@ func TestEventsAreLimited(t *testing.T) {
 		})
 		require.NoError(t, err)
 		for i := range 2 * maxPosts {
-			w.Post("ns", strings.Repeat("p", 250), fmt.Sprint("uid-", i), true, EventKeysRest, strings.Repeat("m", 5000))
-			w.Post("ns", strings.Repeat("p", 250), fmt.Sprint("uid-", i), true, EventKeysRest, strings.Repeat("m", 5000))
+			w.Post("ns", strings.Repeat("p", 250), fmt.Sprint("uid-", i), true, EventKeysRest,
+				strings.Repeat("m", 5000))
+			w.Post("ns", strings.Repeat("p", 250), fmt.Sprint("uid-", i), true, EventKeysRest,
+				strings.Repeat("m", 5000))
 		}
 		e := <-w.poster.queue
 		require.LessOrEqual(t, len(e.Name), 253)
 		require.Len(t, e.Message, maxMessage)
 		require.Equal(t, core.EventTypeWarning, e.Type)
-		require.GreaterOrEqual(t, testutil.ToFloat64(w.metrics.events.WithLabelValues(EventKeysRest, "dropped")), float64(maxPosts))
+		require.GreaterOrEqual(t, testutil.ToFloat64(w.metrics.events.WithLabelValues(EventKeysRest, "dropped")),
+			float64(maxPosts))
 
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan struct{})
@@ -81,7 +84,8 @@ func TestRejectionsDelayNoOtherEvents(t *testing.T) {
 			w.Post("anybody", fmt.Sprint("p-", i), fmt.Sprint("uid-", i), true, EventNotAllowed, "no")
 		}
 		w.Post("important", "p", "uid", true, EventKeysRest, "quarantined")
-		require.InDelta(t, 2*maxPosts-maxRefusals, testutil.ToFloat64(w.metrics.events.WithLabelValues(EventNotAllowed, "dropped")), 0)
+		require.InDelta(t, 2*maxPosts-maxRefusals,
+			testutil.ToFloat64(w.metrics.events.WithLabelValues(EventNotAllowed, "dropped")), 0)
 		require.Zero(t, testutil.ToFloat64(w.metrics.events.WithLabelValues(EventKeysRest, "dropped")))
 		require.Len(t, w.poster.queue, 1)
 		ctx, stop := context.WithCancel(t.Context())
@@ -184,7 +188,10 @@ func TestConfigIsChecked(t *testing.T) {
 		{View: s.View},
 		{Kubernetes: &rest.Config{}},
 		{Kubernetes: &rest.Config{}, View: s.View, RestAfterProof: -1},
-		{Kubernetes: &rest.Config{Host: "https://h:1", TLSClientConfig: rest.TLSClientConfig{CAFile: "/nonexistent"}}, View: s.View},
+		{Kubernetes: &rest.Config{
+			Host:            "https://h:1",
+			TLSClientConfig: rest.TLSClientConfig{CAFile: "/nonexistent"},
+		}, View: s.View},
 	} {
 		_, err := New(cfg)
 		require.ErrorIs(t, err, ErrConfig)

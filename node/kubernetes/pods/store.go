@@ -45,7 +45,10 @@ func (s *store[T]) Transformer() cache.TransformFunc {
 		if err != nil {
 			return nil, err
 		}
-		return &compactObject[T]{status: *status, ObjectMeta: metav1.ObjectMeta{Namespace: meta.Namespace, Name: meta.Name, UID: meta.UID}}, nil
+		return &compactObject[T]{
+			status:     *status,
+			ObjectMeta: metav1.ObjectMeta{Namespace: meta.Namespace, Name: meta.Name, UID: meta.UID},
+		}, nil
 	}
 }
 

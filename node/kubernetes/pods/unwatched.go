@@ -51,7 +51,8 @@ func (e unwatchedPods) String() string {
 		more = fmt.Sprintf(" and %d more", len(names)-maxNamed)
 		names = names[:maxNamed]
 	}
-	return fmt.Sprintf("%s keys in unwatched namespaces: %s%s; their keys stay assigned until keysteward release --confirm-stopped",
+	return fmt.Sprintf(
+		"%s keys in unwatched namespaces: %s%s; their keys stay assigned until keysteward release --confirm-stopped",
 		format.Count(e.pods, "pod holds", "pods hold"), strings.Join(names, ", "), more)
 }
 

@@ -53,9 +53,15 @@ func New(cfg Config) (*Watcher, error) {
 		return nil, err
 	}
 	w := &Watcher{
-		cfg: cfg, log: cfg.Logger, pods: make(map[podName]*podproof.PodStatus), nodeStatuses: make(map[string]podproof.NodeStatus),
-		pastPods: make(map[string]*pastPod), absent: make(map[string]absence), confirmedOutOfService: make(map[string]confirmation),
-		pastPodsLimit: maxUnreferenced, changed: make(chan struct{}, 1),
+		cfg:                   cfg,
+		log:                   cfg.Logger,
+		pods:                  make(map[podName]*podproof.PodStatus),
+		nodeStatuses:          make(map[string]podproof.NodeStatus),
+		pastPods:              make(map[string]*pastPod),
+		absent:                make(map[string]absence),
+		confirmedOutOfService: make(map[string]confirmation),
+		pastPodsLimit:         maxUnreferenced,
+		changed:               make(chan struct{}, 1),
 	}
 	w.client, err = newClient(cfg.Kubernetes, cfg.wrapTransport)
 	if err != nil {

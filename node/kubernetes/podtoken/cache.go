@@ -89,7 +89,9 @@ func (c *Cache) Refresh(ctx context.Context, token string) {
 		// If this review fails, the next one is due after its timeout.
 		v.refresh = now.Add(reviewTimeout)
 		c.accepted[key] = v
-		time.AfterFunc(time.Duration(key[0])*time.Second/256, func() { _, _ = c.Review(context.WithoutCancel(ctx), token) })
+		time.AfterFunc(time.Duration(key[0])*time.Second/256, func() {
+			_, _ = c.Review(context.WithoutCancel(ctx), token)
+		})
 	}
 }
 

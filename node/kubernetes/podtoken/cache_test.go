@@ -132,7 +132,9 @@ func TestInvalidTokensAreNotReviewed(t *testing.T) {
 	t.Parallel()
 	r := always(testPod, nil)
 	cache := NewCache(r, "keysteward")
-	for _, token := range []string{"", "kst_x", jwt(claimsOf(`["other"]`, time.Now().Unix()+600)), jwt(claimsOf(`["keysteward"]`, 5))} {
+	for _, token := range []string{
+		"", "kst_x", jwt(claimsOf(`["other"]`, time.Now().Unix()+600)), jwt(claimsOf(`["keysteward"]`, 5)),
+	} {
 		_, err := cache.Review(t.Context(), token)
 		require.ErrorIs(t, err, ErrRefused)
 		require.ErrorIs(t, cache.CheckClaims(token), ErrRefused)

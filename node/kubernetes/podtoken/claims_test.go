@@ -21,7 +21,8 @@ func jwt(claims string) string {
 
 func claimsOf(audience string, expires int64) string {
 	return fmt.Sprintf(
-		`{"aud":%s,"exp":%d,"iss":"https://k","kubernetes.io":{"namespace":"ns","pod":{"name":"p","uid":"u"},"serviceaccount":{"name":"s"}}}`,
+		`{"aud":%s,"exp":%d,"iss":"https://k","kubernetes.io":{"namespace":"ns",`+
+			`"pod":{"name":"p","uid":"u"},"serviceaccount":{"name":"s"}}}`,
 		audience, expires)
 }
 
@@ -41,7 +42,8 @@ func TestCheckClaims(t *testing.T) {
 		"audience of no one": {jwt(claimsOf(`null`, later)), "audience is not"},
 		"audience a number":  {jwt(claimsOf(`7`, later)), "invalid claims"},
 		"no pod": {
-			jwt(fmt.Sprintf(`{"aud":["keysteward"],"exp":%d,"kubernetes.io":{"namespace":"ns"}}`, later)), "not bound to a pod",
+			jwt(fmt.Sprintf(`{"aud":["keysteward"],"exp":%d,"kubernetes.io":{"namespace":"ns"}}`, later)),
+			"not bound to a pod",
 		},
 		"a token of ours": {"kst_" + strings.Repeat("ab", 32), "not a JWT"},
 		"empty":           {"", "not a JWT"},

@@ -8,7 +8,8 @@ import (
 
 func newReviewCounter() *prometheus.CounterVec {
 	counter := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "keysteward_pod_token_reviews_total", Help: "Reviews of pod tokens by Kubernetes, by result: accepted, rejected, failed.",
+		Name: "keysteward_pod_token_reviews_total",
+		Help: "Reviews of pod tokens by Kubernetes, by result: accepted, rejected, failed.",
 	}, []string{"result"})
 	for _, err := range []error{nil, ErrRefused, ErrUnavailable} {
 		counter.WithLabelValues(resultLabel(err))

@@ -65,7 +65,9 @@ func TestFirstExpiryIsThatOfATokenInUse(t *testing.T) {
 		}
 		accept("moves to another member", 30*time.Minute)
 		accept("renewed", 5*time.Minute)
-		inUse := []string{accept("renewed", time.Hour), accept("later", 2*time.Hour), accept("keystores", 20*time.Minute)}
+		inUse := []string{
+			accept("renewed", time.Hour), accept("later", 2*time.Hour), accept("keystores", 20*time.Minute),
+		}
 		r.result = always(Pod{}, ErrUnavailable).result
 		for range 180 {
 			<-time.After(time.Minute)

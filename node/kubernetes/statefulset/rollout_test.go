@@ -13,9 +13,15 @@ func TestOnlyAStalledRolloutGetsAdvice(t *testing.T) {
 	advice := func(revision string, updated, ready int32) string {
 		return rolloutAdvice(&apps.StatefulSet{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "keys"},
-			Spec:       apps.StatefulSetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "ks", "part": "server"}}},
+			Spec: apps.StatefulSetSpec{Selector: &metav1.LabelSelector{
+				MatchLabels: map[string]string{"app": "ks", "part": "server"},
+			}},
 			Status: apps.StatefulSetStatus{
-				Replicas: 3, CurrentRevision: "first", UpdateRevision: revision, UpdatedReplicas: updated, ReadyReplicas: ready,
+				Replicas:        3,
+				CurrentRevision: "first",
+				UpdateRevision:  revision,
+				UpdatedReplicas: updated,
+				ReadyReplicas:   ready,
 			},
 		})
 	}

@@ -30,7 +30,12 @@ const (
 func watching(t *testing.T, config *rest.Config, name string) (*Watcher, *logtest.Log) {
 	t.Helper()
 	j := &logtest.Log{}
-	w, err := New(Config{Kubernetes: config, Namespace: namespace, Name: name, Logger: slog.New(slog.NewTextHandler(j, nil))})
+	w, err := New(Config{
+		Kubernetes: config,
+		Namespace:  namespace,
+		Name:       name,
+		Logger:     slog.New(slog.NewTextHandler(j, nil)),
+	})
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
@@ -61,7 +66,10 @@ func TestReplicasAreWatched(t *testing.T) {
 	ours := sets.StatefulSets(namespace)
 	rights := func(name string) rbacv1.PolicyRule {
 		return rbacv1.PolicyRule{
-			APIGroups: []string{"apps"}, Resources: []string{"statefulsets"}, ResourceNames: []string{name}, Verbs: []string{"get", "list", "watch"},
+			APIGroups:     []string{"apps"},
+			Resources:     []string{"statefulsets"},
+			ResourceNames: []string{name},
+			Verbs:         []string{"get", "list", "watch"},
 		}
 	}
 	config, err := kubernetes.Config(kube.UserKubeconfig("member", rights("ks")), nil)
@@ -80,7 +88,8 @@ func TestReplicasAreWatched(t *testing.T) {
 		Spec: apps.StatefulSetSpec{
 			Replicas: &three, ServiceName: "ks", Selector: &metav1.LabelSelector{MatchLabels: labels},
 			Template: v1.PodTemplateSpec{
-				ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: v1.PodSpec{Containers: []v1.Container{{Name: "c", Image: "none"}}},
+				ObjectMeta: metav1.ObjectMeta{Labels: labels},
+				Spec:       v1.PodSpec{Containers: []v1.Container{{Name: "c", Image: "none"}}},
 			},
 		},
 	}
@@ -105,8 +114,15 @@ func TestReplicasAreWatched(t *testing.T) {
 	set.Spec.Ordinals = &apps.StatefulSetOrdinals{Start: 10}
 	_, err = ours.Update(t.Context(), set, metav1.UpdateOptions{})
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { _, err := w.Confirmed(t.Context()); return err == nil }, patience, 5*time.Millisecond)
-	for name, excess := range map[string]bool{"ks-0": true, "ks-9": true, "ks-10": false, "ks-14": false, "ks-15": true} {
+	require.Eventually(t, func() bool { _, err := w.Confirmed(t.Context()); return err == nil },
+		patience, 5*time.Millisecond)
+	for name, excess := range map[string]bool{
+		"ks-0":  true,
+		"ks-9":  true,
+		"ks-10": false,
+		"ks-14": false,
+		"ks-15": true,
+	} {
 		i, ok := w.Ordinal(name)
 		require.True(t, ok)
 		require.Equal(t, excess, i >= n, name)

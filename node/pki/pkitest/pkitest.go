@@ -99,9 +99,12 @@ func (a *Authority) Pool() *x509.CertPool {
 func (a *Authority) Issue(t testing.TB, hosts []string, changes ...Change) (certificate, key []byte) {
 	t.Helper()
 	template := &x509.Certificate{
-		SerialNumber: serial(t), Subject: pkix.Name{CommonName: "test"},
-		NotBefore: time.Now().Add(-2 * time.Hour), NotAfter: time.Now().Add(500 * time.Hour),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+		SerialNumber: serial(t),
+		Subject:      pkix.Name{CommonName: "test"},
+		NotBefore:    time.Now().Add(-2 * time.Hour),
+		NotAfter:     time.Now().Add(500 * time.Hour),
+		KeyUsage:     x509.KeyUsageDigitalSignature,
+		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
 	for _, host := range hosts {
 		if ip := net.ParseIP(host); ip != nil {
@@ -132,7 +135,11 @@ func (a *Authority) Pair(t testing.TB, hosts []string, changes ...Change) tls.Ce
 // Write writes a certificate, its key and the authority's certificate into a folder.
 func (a *Authority) Write(t testing.TB, dir string, hosts []string, changes ...Change) pki.Files {
 	t.Helper()
-	files := pki.Files{Cert: filepath.Join(dir, "tls.crt"), Key: filepath.Join(dir, "tls.key"), CA: filepath.Join(dir, "ca.crt")}
+	files := pki.Files{
+		Cert: filepath.Join(dir, "tls.crt"),
+		Key:  filepath.Join(dir, "tls.key"),
+		CA:   filepath.Join(dir, "ca.crt"),
+	}
 	certificate, key := a.Issue(t, hosts, changes...)
 	Replace(t, files.Cert, certificate)
 	Replace(t, files.Key, key)

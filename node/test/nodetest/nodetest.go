@@ -47,7 +47,11 @@ func OpenOn(tb testing.TB, l *link.Link, cfg node.Config) Member {
 	n, err := node.Open(cfg, l)
 	require.NoError(tb, err)
 	tb.Cleanup(func() { require.NoError(tb, n.Close()) })
-	return Member{Node: n, Link: l, Server: raft.Server{ID: raft.ServerID(n.ID()), Address: raft.ServerAddress(l.Advertised())}}
+	return Member{
+		Node:   n,
+		Link:   l,
+		Server: raft.Server{ID: raft.ServerID(n.ID()), Address: raft.ServerAddress(l.Advertised())},
+	}
 }
 
 type unsealed struct{}

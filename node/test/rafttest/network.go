@@ -49,7 +49,10 @@ func Link(tb testing.TB, address, advertise string, security *link.Security) *li
 // Listen opens a port in the network in memory.
 func Listen(tb testing.TB, address string) net.Listener {
 	tb.Helper()
-	l := &listener{address: net.TCPAddrFromAddrPort(netip.MustParseAddrPort(address)), changed: sync.NewCond(new(sync.Mutex))}
+	l := &listener{
+		address: net.TCPAddrFromAddrPort(netip.MustParseAddrPort(address)),
+		changed: sync.NewCond(new(sync.Mutex)),
+	}
 	_, inUse := listeners.LoadOrStore(l.address.String(), l)
 	require.False(tb, inUse, "%s is in use", address)
 	tb.Cleanup(func() { _ = l.Close() })

@@ -22,7 +22,12 @@ func Forms(t testing.TB, text string) map[string]string {
 	t.Helper()
 	text = strings.TrimSuffix(text, "\n") + "\n"
 	windows := strings.ReplaceAll(text, "\n", "\r\n")
-	forms := map[string]string{"plain": text, "CRLF": windows, "CR": strings.ReplaceAll(text, "\n", "\r"), "blank lines": text + "\n \n\n"}
+	forms := map[string]string{
+		"plain":       text,
+		"CRLF":        windows,
+		"CR":          strings.ReplaceAll(text, "\n", "\r"),
+		"blank lines": text + "\n \n\n",
+	}
 	for name, e := range map[string]encoding.Encoding{
 		"UTF-8 with a mark": unicode.UTF8BOM,
 		"UTF-16LE":          unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
@@ -55,14 +60,17 @@ const (
 // a place that a parser's error message would quote.
 func Broken() map[string]string {
 	const (
-		kube    = "apiVersion: v1\nkind: Config\ncurrent-context: c\ncontexts: [{name: c, context: {cluster: k, user: u}}]\n"
+		kube = "apiVersion: v1\nkind: Config\n" +
+			"current-context: c\ncontexts: [{name: c, context: {cluster: k, user: u}}]\n"
 		cluster = kube + "users: [{name: u, user: {token: SECRET}}]\nclusters:\n- name: k\n  cluster: "
 		user    = kube + "clusters: [{name: k, cluster: {server: 'https://127.0.0.1:1'}}]\nusers:\n- name: u\n  user: "
 		history = `{"metadata":{"interchange_format_version":`
 	)
 	files := map[string]string{ //nolint:gosec // made-up secrets
-		"bare": "SECRET", "lines": "SECRET x\nSECRET y\n", "code page": "SECRET\xe9", "number": "NUMBER", "words": strings.Repeat("SECRET ", 24),
-		"JSON cut": `{"token":"SECRET`, "JSON unquoted": `{"token":SECRET}`, "JSON string": `"SECRET"`, "JSON tail": `{} SECRET`,
+		"bare": "SECRET", "lines": "SECRET x\nSECRET y\n", "code page": "SECRET\xe9",
+		"number": "NUMBER", "words": strings.Repeat("SECRET ", 24),
+		"JSON cut": `{"token":"SECRET`, "JSON unquoted": `{"token":SECRET}`,
+		"JSON string": `"SECRET"`, "JSON tail": `{} SECRET`,
 		"JSON number": `{"version":NUMBER,"keys":NUMBER,"seq":NUMBER}` + "\n", "JSON keys": `{"keys":NUMBER}`,
 		"JSON time": `{"tokens":[{"expires":"SECRET"}]}`, "JSON name": `{"SECRET":1,"SECRET":2}`,
 		"token as hash": `{"tokens":[{"name":"a","role":"admin","sha256":"SECRET"}]}`,
@@ -73,17 +81,20 @@ func Broken() map[string]string {
 		"account": `{"version":3,"id":"3198bc9c-6672-5ab3-d995-4942343ae5b6","crypto":{"cipher":"aes-128-ctr",` +
 			`"kdfparams":{"salt":["SECRET"]}}}`,
 		"account ID": `{"version":3,"id":"3198bc9c-6672-5ab3-d995-4942343ae5b6","crypto":{"cipher":"SECRET"}}`,
-		"YAML alias": "password: *SECRET", "YAML tag": "password: !!int SECRET", "YAML key": "? [SECRET]\n: a", "YAML null": "~: SECRET",
-		"INI":          "[default]\naws_secret_access_key SECRET\n",
-		"PEM":          "-----BEGIN PRIVATE KEY-----\nBASE64\n-----END PRIVATE KEY-----\n",
-		"PEM one line": "-----BEGIN PRIVATE KEY----- BASE64 -----END PRIVATE KEY-----\n",
-		"user twice":   user + "{client-key-data: BASE64}\n- {name: u, user: {token: SECRET}}",
-		"key as path":  user + "{client-certificate-data: AAAA, client-key: SECRET}", "token as path": user + "{tokenFile: SECRET}",
+		"YAML alias": "password: *SECRET", "YAML tag": "password: !!int SECRET",
+		"YAML key": "? [SECRET]\n: a", "YAML null": "~: SECRET",
+		"INI":           "[default]\naws_secret_access_key SECRET\n",
+		"PEM":           "-----BEGIN PRIVATE KEY-----\nBASE64\n-----END PRIVATE KEY-----\n",
+		"PEM one line":  "-----BEGIN PRIVATE KEY----- BASE64 -----END PRIVATE KEY-----\n",
+		"user twice":    user + "{client-key-data: BASE64}\n- {name: u, user: {token: SECRET}}",
+		"key as path":   user + "{client-certificate-data: AAAA, client-key: SECRET}",
+		"token as path": user + "{tokenFile: SECRET}",
 		"key no base64": user + "{client-key-data: SECRET!}",
 		"server URL":    cluster + "{server: 'https://u:SECRET@127.0.0.1:x'}",
 		"proxy URL":     cluster + "{server: 'https://127.0.0.1:1', proxy-url: 'x://u:SECRET@127.0.0.1:1'}",
 	}
-	fill := strings.NewReplacer("SECRET", marked, "NUMBER", markedNumber, "BASE64", base64.StdEncoding.EncodeToString([]byte(marked)))
+	fill := strings.NewReplacer("SECRET", marked, "NUMBER", markedNumber,
+		"BASE64", base64.StdEncoding.EncodeToString([]byte(marked)))
 	for name, text := range files {
 		files[name] = fill.Replace(text)
 	}
@@ -97,7 +108,8 @@ func Leaks(output string) bool {
 	start := []byte(marked[:6])
 	for _, trace := range []string{
 		string(start), strings.ToLower(string(start)), markedNumber[:12], fmt.Sprintf("%q", start[0]),
-		hex.EncodeToString(start), base64.StdEncoding.EncodeToString(start), strings.Trim(fmt.Sprintf("%d", start), "[]"),
+		hex.EncodeToString(start), base64.StdEncoding.EncodeToString(start),
+		strings.Trim(fmt.Sprintf("%d", start), "[]"),
 	} {
 		if strings.Contains(output, trace) {
 			return true

@@ -30,13 +30,16 @@ const (
 	readEnabled    = `select enabled from validators where id = $1`
 	readHighMark   = `select high_watermark_epoch::bigint from metadata`
 	readLowMark    = `select source_epoch::bigint, target_epoch::bigint from low_watermarks where validator_id = $1`
-	findDoubleVote = `select 1 from signed_attestations where validator_id = $1 and target_epoch = $2 and (signing_root is null ` +
-		`or signing_root <> $3)`
-	findSurrounding = `select 1 from signed_attestations where validator_id = $1 and source_epoch < $2 and target_epoch > $3 limit 1`
-	findSurrounded  = `select 1 from signed_attestations where validator_id = $1 and source_epoch > $2 and target_epoch < $3 limit 1`
-	findSame        = `select 1 from signed_attestations where validator_id = $1 and target_epoch = $2 and signing_root = $3`
-	insertBlock     = `insert into signed_blocks values ($1, $2, $3) on conflict do nothing`
-	insertVote      = `insert into signed_attestations values ($1, $2, $3, $4)`
+	findDoubleVote = `select 1 from signed_attestations where ` +
+		`validator_id = $1 and target_epoch = $2 and (signing_root is null or signing_root <> $3)`
+	findSurrounding = `select 1 from signed_attestations ` +
+		`where validator_id = $1 and source_epoch < $2 and target_epoch > $3 limit 1`
+	findSurrounded = `select 1 from signed_attestations ` +
+		`where validator_id = $1 and source_epoch > $2 and target_epoch < $3 limit 1`
+	findSame = `select 1 from signed_attestations ` +
+		`where validator_id = $1 and target_epoch = $2 and signing_root = $3`
+	insertBlock = `insert into signed_blocks values ($1, $2, $3) on conflict do nothing`
+	insertVote  = `insert into signed_attestations values ($1, $2, $3, $4)`
 )
 
 type database struct{ pool *pgxpool.Pool }
@@ -117,7 +120,8 @@ func decide(ctx context.Context, conn *pgx.Conn, validator int, source, target i
 		return false, err
 	}
 	var lowSource, lowTarget int64
-	if err := conn.QueryRow(ctx, readLowMark, validator).Scan(&lowSource, &lowTarget); err != nil || source < lowSource ||
+	if err := conn.QueryRow(ctx, readLowMark, validator).Scan(&lowSource, &lowTarget); err != nil ||
+		source < lowSource ||
 		target <= lowTarget {
 		return false, err
 	}

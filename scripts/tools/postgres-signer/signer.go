@@ -53,7 +53,8 @@ func (s *signer) sign(w http.ResponseWriter, r *http.Request) {
 	switch message.Type {
 	case "ATTESTATION":
 		allowed, err = s.db.allow(r.Context(), k.validator, func(ctx context.Context, conn *pgx.Conn) (bool, error) {
-			return decide(ctx, conn, k.validator, int64(message.Attestation.Source.Epoch), int64(message.Attestation.Target.Epoch), root[:])
+			return decide(ctx, conn, k.validator, int64(message.Attestation.Source.Epoch),
+				int64(message.Attestation.Target.Epoch), root[:])
 		})
 	case "BLOCK_V2":
 		allowed, err = s.db.allow(r.Context(), k.validator, func(ctx context.Context, conn *pgx.Conn) (bool, error) {

@@ -39,10 +39,13 @@ func AuditCommand(a *kit.App, keyOfFlag keyResolver) *cobra.Command {
 	list := l.List(a, "list", "List audit records", kit.NoArguments, l.run)
 	list.Example = "  keysteward audit list --last 20\n  keysteward audit list --object staking/validator-0"
 	flags := list.Flags()
-	flags.StringVar(&l.filter.Action, "action", "", "show only this action, such as key.disclose, or all that begin with key.")
+	flags.StringVar(&l.filter.Action, "action", "",
+		"show only this action, such as key.disclose, or all that begin with key.")
 	flags.StringVar(&l.filter.Caller, "caller", "", "show only actions of the caller with this name")
-	flags.StringVar(&l.filter.Object, "object", "", "show only actions on this object, such as default/validator-0 or a public key")
-	flags.String("key", "", "show only the history of this public key or validator index, with the pods that had the key")
+	flags.StringVar(&l.filter.Object, "object", "",
+		"show only actions on this object, such as default/validator-0 or a public key")
+	flags.String("key", "",
+		"show only the history of this public key or validator index, with the pods that had the key")
 	kit.WithoutVariable(list, "key")
 	flags.Int64Var(&l.from, "from", 0, "first sequence number (default: the oldest record)")
 	flags.IntVar(&l.last, "last", 0, "show only this many of the newest records (default: all)")
@@ -104,8 +107,8 @@ func (l *auditListFlags) run(ctx context.Context, cmd *cobra.Command, c *client.
 func auditTable(g *kit.Grid, all AuditListing) {
 	g.Header("SEQ", "TIME", "CALLER", "FROM", "ACTION", "OBJECT", "OUTCOME", "DETAIL")
 	for _, r := range all.Records {
-		g.Row(r.Seq, time.UnixMilli(r.WallMs).UTC().Format("2006-01-02 15:04:05Z"), callerText(r.Caller), r.Caller["remote"],
-			r.Action, r.Object, r.Outcome, detailText(r))
+		g.Row(r.Seq, time.UnixMilli(r.WallMs).UTC().Format("2006-01-02 15:04:05Z"),
+			callerText(r.Caller), r.Caller["remote"], r.Action, r.Object, r.Outcome, detailText(r))
 	}
 	g.Note("%s; the cluster keeps %d to %d", format.Plural(len(all.Records), "record"), all.Anchor.Seq+1, all.Head.Seq)
 }

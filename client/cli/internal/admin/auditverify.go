@@ -65,8 +65,10 @@ verified only with these files.
 	f.Output.AddTo(cmd)
 	cmd.Flags().StringArrayVar(&f.files, "file", nil, "audit file of a node; repeat for several, the oldest first")
 	cmd.Flags().StringSliceVar(&f.heads, "head", nil, "SEQ:HASH from an earlier verification")
-	cmd.Flags().BoolVar(&f.allowGaps, "allow-gaps", false, "accept files without their first records or with recorded gaps")
-	cmd.Flags().Uint64Var(&f.maxLag, "max-lag", 0, "allow the files to be this many records behind the cluster, as periodic copies are")
+	cmd.Flags().BoolVar(&f.allowGaps, "allow-gaps", false,
+		"accept files without their first records or with recorded gaps")
+	cmd.Flags().Uint64Var(&f.maxLag, "max-lag", 0,
+		"allow the files to be this many records behind the cluster, as periodic copies are")
 	_ = cmd.MarkFlagFilename("file")
 	return cmd
 }
@@ -84,13 +86,17 @@ func (f *auditVerifyFlags) run(ctx context.Context, cmd *cobra.Command, c *clien
 	if report == nil {
 		return err
 	}
-	return errors.Join(err, f.Print(cmd.OutOrStdout(), report, func(g *kit.Grid) { auditVerifyTable(g, report, err == nil) }))
+	return errors.Join(err, f.Print(cmd.OutOrStdout(), report, func(g *kit.Grid) {
+		auditVerifyTable(g, report, err == nil)
+	}))
 }
 
 // verify checks the audit files, the cluster's records, or both. It asks the cluster for its newest
 // record before it reads the files. The files can then be expected to contain every record up to
 // that newest one.
-func (f *auditVerifyFlags) verify(ctx context.Context, c *client.Client, noted []audit.Head) (*auditverify.Report, error) {
+func (f *auditVerifyFlags) verify(
+	ctx context.Context, c *client.Client, noted []audit.Head,
+) (*auditverify.Report, error) {
 	lacksFile := len(f.files) == 0 && (f.allowGaps || f.maxLag > 0)
 	lacksServer := c == nil && f.maxLag > 0
 	if lacksFile || lacksServer {
@@ -137,10 +143,12 @@ func auditVerifyTable(g *kit.Grid, r *auditverify.Report, good bool) {
 		g.Note("note: %s", note)
 	}
 	if r.Records >= 0 {
-		g.Note("%s of the cluster verified, from %d to %d", format.Plural(r.Records, "record"), r.Anchor.Seq+1, r.Head.Seq)
+		g.Note("%s of the cluster verified, from %d to %d",
+			format.Plural(r.Records, "record"), r.Anchor.Seq+1, r.Head.Seq)
 	}
 	if r.FileRecords > 0 {
-		text := fmt.Sprintf("%s of files verified, from %d to %d", format.Plural(r.FileRecords, "record"), r.FileFirst, r.FileLast)
+		text := fmt.Sprintf("%s of files verified, from %d to %d",
+			format.Plural(r.FileRecords, "record"), r.FileFirst, r.FileLast)
 		if r.Records >= 0 {
 			text += fmt.Sprintf("; the cluster's newest is %d", r.Head.Seq)
 		}

@@ -220,11 +220,13 @@ func sizeText(bytes int64) string {
 
 // backupSummary summarizes a backup in one line.
 func backupSummary(m backup.Manifest, size int64) string {
-	return originText(size, m.ClusterID, m.Index, m.MadeAt) + ": " + keyCountsText(m.Counts) + ", " + format.Plural(m.Counts.Clouds, "cloud")
+	return originText(size, m.ClusterID, m.Index, m.MadeAt) + ": " + keyCountsText(m.Counts) +
+		", " + format.Plural(m.Counts.Clouds, "cloud")
 }
 
 func originText(size int64, cluster string, index uint64, made time.Time) string {
-	return fmt.Sprintf("%s, cluster %s at index %d, %s", sizeText(size), cluster, index, made.UTC().Format(time.RFC3339))
+	return fmt.Sprintf("%s, cluster %s at index %d, %s",
+		sizeText(size), cluster, index, made.UTC().Format(time.RFC3339))
 }
 
 func keyCountsText(n backup.Counts) string {
@@ -271,7 +273,11 @@ Exit code 1 if the file is not a backup, is truncated or damaged, or has a newer
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
 			state := BackupState{
-				Manifest: m, KeyEncryptionKeys: m.KeyIDs(), Whole: true, Bytes: trailer.Bytes, SHA256: hex.EncodeToString(trailer.SHA256),
+				Manifest:          m,
+				KeyEncryptionKeys: m.KeyIDs(),
+				Whole:             true,
+				Bytes:             trailer.Bytes,
+				SHA256:            hex.EncodeToString(trailer.SHA256),
 			}
 			return o.Print(cmd.OutOrStdout(), state, func(g *kit.Grid) {
 				backupTable(g, state)
@@ -363,13 +369,15 @@ func scheduleTable(g *kit.Grid, b wire.Backups) {
 	if b.Last.Name == "" {
 		g.Row("LAST", "none")
 	} else {
-		g.Row("LAST", fmt.Sprintf("%s, %s, %s", b.Last.Name, b.Last.MadeAt.UTC().Format(time.RFC3339), sizeText(b.Last.Bytes)))
+		g.Row("LAST", fmt.Sprintf("%s, %s, %s",
+			b.Last.Name, b.Last.MadeAt.UTC().Format(time.RFC3339), sizeText(b.Last.Bytes)))
 	}
 	if !b.Next.IsZero() {
 		g.Row("NEXT", b.Next.UTC().Format(time.RFC3339))
 	}
 	if b.Failures > 0 {
-		g.Row("FAILED", fmt.Sprintf("%s in a row, %s: %s", format.Plural(b.Failures, "time"), b.Reason.Code, b.Reason.Detail))
+		g.Row("FAILED", fmt.Sprintf("%s in a row, %s: %s",
+			format.Plural(b.Failures, "time"), b.Reason.Code, b.Reason.Detail))
 	}
 	if b.Files != nil {
 		g.Note("")
@@ -386,7 +394,8 @@ func backupKeys(f wire.BackupFile) string {
 
 func backupListCommand(a *kit.App) *cobra.Command {
 	l := &kit.Listing{}
-	cmd := l.List(a, "list [BACKUP]", "List the backups in the servers' bucket or folder", kit.OptionalArgument("backup"),
+	cmd := l.List(a, "list [BACKUP]",
+		"List the backups in the servers' bucket or folder", kit.OptionalArgument("backup"),
 		func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 			files, err := storedBackups(ctx, c)
 			if err != nil {
@@ -410,7 +419,8 @@ func storedBackups(ctx context.Context, c *client.Client) ([]wire.BackupFile, er
 	case err != nil:
 		return nil, err
 	case !b.Scheduled:
-		return nil, fmt.Errorf("the leader %s has no bucket or folder with backups: start the servers with --backup-to and --backup-every",
+		return nil, fmt.Errorf(
+			"the leader %s has no bucket or folder with backups: start the servers with --backup-to and --backup-every",
 			b.Node)
 	case b.Files == nil:
 		return nil, errors.New(b.FilesError)

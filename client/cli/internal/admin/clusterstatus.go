@@ -195,7 +195,10 @@ func (s clusterState) state(node wire.Node) string {
 // diskOfOlderNode reads the detail of a failed disk check, which is all that nodes before version
 // 0.7.0 report.
 func diskOfOlderNode(detail string) *wire.DiskState {
-	return &wire.DiskState{Low: strings.Contains(detail, format.DiskFull), Hangs: strings.Contains(detail, format.DiskHangs)}
+	return &wire.DiskState{
+		Low:   strings.Contains(detail, format.DiskFull),
+		Hangs: strings.Contains(detail, format.DiskHangs),
+	}
 }
 
 func lagText(node wire.Node) string {
@@ -226,7 +229,8 @@ func indexNotes(g *kit.Grid, cluster wire.Cluster, all bool) {
 
 func indexText(e wire.DepositEvents) string {
 	events := format.Plural(e.Events, "event")
-	text := fmt.Sprintf("deposit index at block %d of %d (%d %%), %s", e.NextBlock, e.Head, 100*e.NextBlock/(e.Head+1), events)
+	text := fmt.Sprintf("deposit index at block %d of %d (%d %%), %s",
+		e.NextBlock, e.Head, 100*e.NextBlock/(e.Head+1), events)
 	if e.Complete {
 		text = fmt.Sprintf("deposit index up to date at block %d, %s", e.Head, events)
 	}

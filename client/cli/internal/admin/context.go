@@ -16,7 +16,8 @@ func ContextCommand(a *kit.App) *cobra.Command {
 		func(f *contexts.File, name string) { f.Current = name })
 	remove := changeContextCommand(a, "delete", "Delete a context and the token that login stored",
 		"context %s deleted; its credentials are not revoked\n", (*contexts.File).Delete)
-	cmd := kit.Group("context", "Switch between clusters", listContextsCommand(a), currentContextCommand(a), use, remove)
+	cmd := kit.Group("context", "Switch between clusters", listContextsCommand(a),
+		currentContextCommand(a), use, remove)
 	cmd.Aliases = []string{"contexts", "config"}
 	cmd.Long = `Switch between clusters. A context is a name for servers and credentials;
 keysteward login creates one. Contexts are in ~/.keysteward/config, or in the
@@ -52,13 +53,17 @@ func changeContextCommand(a *kit.App, verb, short, result string, change func(*c
 func listContextsCommand(a *kit.App) *cobra.Command {
 	o := &kit.Output{}
 	cmd := &cobra.Command{
-		Use: "list [CONTEXT]", Short: "List contexts", Aliases: []string{"get-contexts"}, Args: kit.OptionalArgument("context"),
+		Use:     "list [CONTEXT]",
+		Short:   "List contexts",
+		Aliases: []string{"get-contexts"},
+		Args:    kit.OptionalArgument("context"),
 		RunE: o.Checked(func(cmd *cobra.Command, args []string) error {
 			file, err := a.ReadContexts()
 			if err != nil {
 				return err
 			}
-			file.Contexts, err = kit.Named(file.Contexts, args, "context", func(c contexts.Context) []string { return []string{c.Name} })
+			file.Contexts, err = kit.Named(file.Contexts, args,
+				"context", func(c contexts.Context) []string { return []string{c.Name} })
 			if err != nil {
 				return err
 			}
@@ -81,7 +86,10 @@ func listContextsCommand(a *kit.App) *cobra.Command {
 
 func currentContextCommand(a *kit.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "current", Short: "Print the name of the current context", Aliases: []string{"current-context"}, Args: kit.NoArguments,
+		Use:     "current",
+		Short:   "Print the name of the current context",
+		Aliases: []string{"current-context"},
+		Args:    kit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			file, err := a.ReadContexts()
 			if err != nil {
@@ -103,13 +111,15 @@ func currentContextCommand(a *kit.App) *cobra.Command {
 func warnOfVariables(a *kit.App, cmd *cobra.Command) {
 	var set []string
 	for _, name := range []string{
-		kit.EnvName("server"), kit.EnvName(kit.FlagContext), kit.TokenVariable, kit.EnvName("token-file"), kit.EnvName("client-cert"),
+		kit.EnvName("server"), kit.EnvName(kit.FlagContext), kit.TokenVariable,
+		kit.EnvName("token-file"), kit.EnvName("client-cert"),
 	} {
 		if value, _ := a.LookupEnv(name); value != "" {
 			set = append(set, name)
 		}
 	}
 	if len(set) > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: variables override the current context: unset %s\n", strings.Join(set, " "))
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: variables override the current context: unset %s\n",
+			strings.Join(set, " "))
 	}
 }

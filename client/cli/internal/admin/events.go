@@ -73,7 +73,9 @@ func (l *eventFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Clie
 // unseen returns those of the newest events that were not printed yet.
 func (l *eventFlags) unseen(ctx context.Context, c *client.Client, limit int) ([]wire.Event, error) {
 	list, err := c.RecentEvents(ctx, client.EventFilter{Namespace: l.OnlyNamespace, Pod: l.OnlyPod, Limit: limit})
-	return slices.DeleteFunc(list, func(e wire.Event) bool { return l.newest.ID != "" && !isLaterEvent(e, l.newest) }), err
+	return slices.DeleteFunc(list, func(e wire.Event) bool {
+		return l.newest.ID != "" && !isLaterEvent(e, l.newest)
+	}), err
 }
 
 // isLaterEvent reports whether e is later than other. A restore reuses sequence numbers, and

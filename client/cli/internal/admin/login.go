@@ -70,10 +70,12 @@ The context's name is then CONTEXT, or the release's.
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, a, args) },
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
-	cmd.Flags().BoolVar(&f.force, "force", false, "replace a context that has other servers, or with --sso other credentials")
+	cmd.Flags().BoolVar(&f.force, "force", false,
+		"replace a context that has other servers, or with --sso other credentials")
 	cmd.Flags().BoolVar(&f.sso, "sso", false, "sign in with your company's account, to get your own kubeconfigs")
 	cmd.Flags().StringVar(&f.preferredCloud, "prefer-cloud", "",
-		"with --sso, if not all your groups fit into a session: PROJECT/CLOUD whose groups come first (default: unchanged)")
+		"with --sso, if not all your groups fit into a session: "+
+			"PROJECT/CLOUD whose groups come first (default: unchanged)")
 	f.browser.AddTo(cmd)
 	f.addKubernetesFlags(cmd)
 	return cmd
@@ -150,7 +152,8 @@ func (f *loginFlags) target(cmd *cobra.Command, a *kit.App, name string) (string
 		selected, _ := a.LookupEnv(kit.EnvName(kit.FlagContext))
 		old, found := file.Get(cmp.Or(name, selected, file.Current))
 		if !found {
-			return "", kit.Usagef("--server is required for a new context, such as https://node-1:8200, or else --kubernetes")
+			return "", kit.Usagef(
+				"--server is required for a new context, such as https://node-1:8200, or else --kubernetes")
 		}
 		name = old.Name
 		f.Servers = old.Servers
@@ -218,10 +221,12 @@ var kubernetesFlags = []string{"kubernetes", "namespace", "release", "kubeconfig
 
 func (f *loginFlags) addKubernetesFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.BoolVar(&f.kubernetes, "kubernetes", false, "reach the members through the Kubernetes API, as the chart's first administrator")
+	flags.BoolVar(&f.kubernetes, "kubernetes", false,
+		"reach the members through the Kubernetes API, as the chart's first administrator")
 	flags.StringVarP(&f.release.Namespace, "namespace", "n", "keysteward", "namespace of Keysteward's chart")
 	flags.StringVar(&f.release.Release, "release", "keysteward", "name of the chart's StatefulSet")
-	flags.StringVar(&f.release.Kubeconfig, "kubeconfig", "", "kubeconfig file (default: $KUBECONFIG, or ~/.kube/config)")
+	flags.StringVar(&f.release.Kubeconfig, "kubeconfig", "",
+		"kubeconfig file (default: $KUBECONFIG, or ~/.kube/config)")
 	flags.StringVar(&f.release.Context, kit.FlagKubeContext, "", "context of the kubeconfig (default: the current one)")
 	for _, flag := range kubernetesFlags {
 		kit.WithoutVariable(cmd, flag)
@@ -243,7 +248,9 @@ func (f *loginFlags) checkKubernetesFlags(cmd *cobra.Command) error {
 // kubernetesTarget finds the servers through the Kubernetes API, sets f.Servers, and returns the
 // name under which login saves them. It also records the kubeconfig's context, so that later
 // commands reach the same cluster after kubectl has switched contexts.
-func (f *loginFlags) kubernetesTarget(cmd *cobra.Command, a *kit.App, file *contexts.File, name string) (_ string, err error) {
+func (f *loginFlags) kubernetesTarget(
+	cmd *cobra.Command, a *kit.App, file *contexts.File, name string,
+) (_ string, err error) {
 	name = cmp.Or(name, f.release.Release)
 	if err := contexts.CheckName(name); err != nil {
 		return "", kit.UsageError(err)
@@ -256,7 +263,8 @@ func (f *loginFlags) kubernetesTarget(cmd *cobra.Command, a *kit.App, file *cont
 		}
 	}
 	variable, _ := a.LookupEnv("KUBECONFIG")
-	f.release.Kubeconfig, f.release.Context, err = kubefile.Locate(kubefile.Paths(cmp.Or(f.release.Kubeconfig, variable)), f.release.Context)
+	f.release.Kubeconfig, f.release.Context, err = kubefile.Locate(
+		kubefile.Paths(cmp.Or(f.release.Kubeconfig, variable)), f.release.Context)
 	if err != nil {
 		return "", err
 	}
@@ -299,11 +307,13 @@ func (f *loginFlags) signIn(cmd *cobra.Command, a *kit.App) (err error) {
 	hasOtherCredentials := !old.SSO && old.TokenFile+old.ClientCert != ""
 	switch {
 	case old.Kubernetes.IsSet():
-		return kit.Usagef("context %s reaches its servers through Kubernetes, which a browser cannot: give --server", old.Name)
+		return kit.Usagef("context %s reaches its servers through Kubernetes, which a browser cannot: give --server",
+			old.Name)
 	case hasOtherCredentials && !f.force:
 		// The stored token may be an admin's only copy.
-		return fmt.Errorf("context %s has other credentials: choose another name, as in keysteward login me --sso --server %s, "+
-			"or replace them with --force", old.Name, strings.Join(f.Servers, ","))
+		return fmt.Errorf("context %s has other credentials: choose another name, "+
+			"as in keysteward login me --sso --server %s, or replace them with --force",
+			old.Name, strings.Join(f.Servers, ","))
 	}
 	f.sso = true
 	if cmd.Flags().Changed("prefer-cloud") {

@@ -50,7 +50,8 @@ lost their disk, join automatically.
 			}
 			if f.noWait || m.Voter {
 				f.Done(cmd, kit.Fields{"id": m.ID, "voter": m.Voter},
-					"%s is a member and votes %s", m.ID, map[bool]string{true: "already", false: "once it has caught up"}[m.Voter])
+					"%s is a member and votes %s",
+					m.ID, map[bool]string{true: "already", false: "once it has caught up"}[m.Voter])
 				return nil
 			}
 			return f.awaitVote(ctx, cmd, a, c, m.ID)
@@ -63,7 +64,9 @@ lost their disk, join automatically.
 
 const votePoll = 500 * time.Millisecond
 
-func (f *memberFlags) awaitVote(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, id string) error {
+func (f *memberFlags) awaitVote(
+	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, id string,
+) error {
 	ctx, cancel := f.Limit(ctx)
 	defer cancel()
 	line := kit.NewWaiting(cmd.ErrOrStderr(), a.Terminal(cmd.ErrOrStderr()), f.Quiet)
@@ -83,7 +86,8 @@ func (f *memberFlags) awaitVote(ctx context.Context, cmd *cobra.Command, a *kit.
 			if n.Voter {
 				line.End()
 				f.Done(cmd, kit.Fields{"id": id, "voter": true},
-					"%s is a member and votes; the cluster tolerates the loss of %s", id, format.Plural(cluster.FailureTolerance, "voter"))
+					"%s is a member and votes; the cluster tolerates the loss of %s",
+					id, format.Plural(cluster.FailureTolerance, "voter"))
 				return nil
 			}
 			why = cmp.Or(n.Waiting, "catching up")
@@ -120,7 +124,8 @@ fewer failures afterwards.
 			if err := c.RemoveMember(ctx, id, f.force); err != nil {
 				return err
 			}
-			f.Done(cmd, kit.Fields{"removed": id}, "%s removed. Delete its data folder before a node with this name starts again", id)
+			f.Done(cmd, kit.Fields{"removed": id},
+				"%s removed. Delete its data folder before a node with this name starts again", id)
 			return nil
 		}),
 	}
@@ -177,7 +182,8 @@ func transferCommand(a *kit.App) *cobra.Command {
 				return err
 			}
 			if leader == "" {
-				f.Done(cmd, kit.Fields{"leader": ""}, "the leader stepped down, and there is no new leader yet: see keysteward cluster status")
+				f.Done(cmd, kit.Fields{"leader": ""},
+					"the leader stepped down, and there is no new leader yet: see keysteward cluster status")
 				return nil
 			}
 			f.Done(cmd, kit.Fields{"leader": leader}, "%s is the leader", leader)

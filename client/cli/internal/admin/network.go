@@ -20,7 +20,8 @@ type networkFlags struct {
 	yes    bool
 }
 
-const historiesKeptWarning = "The signing histories and deposits stay as they are, so a network that was reset needs a new cluster instead. " +
+const historiesKeptWarning = "The signing histories and deposits stay as they are, " +
+	"so a network that was reset needs a new cluster instead. " +
 	"So does a cluster that pays, if the execution chain has a new genesis block"
 
 func setNetworkCommand(a *kit.App) *cobra.Command {
@@ -53,7 +54,8 @@ changes the execution chain's genesis block: create a new cluster then.
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
 	cmd.Flags().Int64Var(&f.custom.ChainID, "chain-id", 0, "chain ID of a custom network")
-	cmd.Flags().StringVar(&f.custom.GenesisValidatorsRoot, "genesis-validators-root", "", "genesis validators root of a custom network, 0x…")
+	cmd.Flags().StringVar(&f.custom.GenesisValidatorsRoot, "genesis-validators-root", "",
+		"genesis validators root of a custom network, 0x…")
 	cmd.Flags().Int64Var(&f.custom.GenesisTime, "genesis-time", 0, "genesis time of a custom network, in Unix seconds")
 	kit.WithoutVariable(cmd, "genesis-time")
 	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation")
@@ -75,7 +77,8 @@ func (f *networkFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		if err != nil {
 			return err
 		}
-		warning := "The data belongs to " + networkText(cluster.Network) + ". Keys that were paid for there have no stake on another network."
+		warning := "The data belongs to " + networkText(cluster.Network) +
+			". Keys that were paid for there have no stake on another network."
 		if wanted.GenesisTime != 0 {
 			warning += " " + historiesKeptWarning + "."
 		}

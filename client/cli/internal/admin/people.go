@@ -18,7 +18,8 @@ import (
 )
 
 func PeopleCommand(a *kit.App) *cobra.Command {
-	return kit.Group("people", "Suspend people who sign in", suspendCommand(a), resumePersonCommand(a), listSuspendedCommand(a))
+	return kit.Group("people", "Suspend people who sign in", suspendCommand(a),
+		resumePersonCommand(a), listSuspendedCommand(a))
 }
 
 // subjectPrefix marks a subject in lists. No address can begin with it.
@@ -33,7 +34,8 @@ type personFlags struct {
 func (f *personFlags) addTo(cmd *cobra.Command) {
 	cmd.Args = kit.OptionalArgument("address")
 	f.AddTo(cmd, kit.DefaultTimeout)
-	cmd.Flags().StringVar(&f.person.Subject, "subject", "", "instead of an address: the person's subject at the OIDC provider")
+	cmd.Flags().StringVar(&f.person.Subject, "subject", "",
+		"instead of an address: the person's subject at the OIDC provider")
 	kit.WithoutVariable(cmd, "subject")
 }
 
@@ -77,7 +79,8 @@ the tokens that have her name or were created under it, and says where to find h
 		RunE:    f.With(a, f.suspend),
 	}
 	f.addTo(cmd)
-	cmd.Flags().StringVar(&f.person.Reason, "reason", "", "note for other operators and the audit log, at most 200 bytes")
+	cmd.Flags().StringVar(&f.person.Reason, "reason", "",
+		"note for other operators and the audit log, at most 200 bytes")
 	kit.WithoutVariable(cmd, "reason")
 	return cmd
 }
@@ -92,9 +95,14 @@ func (f *personFlags) suspend(ctx context.Context, cmd *cobra.Command, c *client
 		return err
 	}
 	fields := kit.Fields{
-		"suspension": result.Suspension, "deletedAccounts": result.DeletedAccounts, "subjects": kit.OrEmpty(result.Subjects),
-		"tokens": kit.OrEmpty(result.Tokens), "downloads": kit.OrEmpty(result.Downloads),
-		"pending": kit.OrEmpty(result.Pending), "gaps": kit.OrEmpty(result.Gaps), "renamed": kit.OrEmpty(result.Renamed),
+		"suspension":      result.Suspension,
+		"deletedAccounts": result.DeletedAccounts,
+		"subjects":        kit.OrEmpty(result.Subjects),
+		"tokens":          kit.OrEmpty(result.Tokens),
+		"downloads":       kit.OrEmpty(result.Downloads),
+		"pending":         kit.OrEmpty(result.Pending),
+		"gaps":            kit.OrEmpty(result.Gaps),
+		"renamed":         kit.OrEmpty(result.Renamed),
 	}
 	kit.SetResult(cmd, fields)
 	f.printRemainingAccess(cmd, result)
@@ -115,8 +123,9 @@ func (f *personFlags) suspend(ctx context.Context, cmd *cobra.Command, c *client
 
 func (f *personFlags) printRemainingAccess(cmd *cobra.Command, result wire.SuspensionResult) {
 	for _, t := range result.Tokens {
-		kit.Warn(cmd, fmt.Sprintf("the %s token %s, created by %s, outlasts the suspension: keysteward tokens revoke %s",
-			t.Role, t.Name, t.CreatedBy, t.ID))
+		kit.Warn(cmd,
+			fmt.Sprintf("the %s token %s, created by %s, outlasts the suspension: keysteward tokens revoke %s",
+				t.Role, t.Name, t.CreatedBy, t.ID))
 	}
 	if f.Quiet {
 		return
@@ -131,7 +140,8 @@ func (f *personFlags) printRemainingAccess(cmd *cobra.Command, result wire.Suspe
 		if !slices.Contains(result.Suspension.Subjects, subject) {
 			kept = "her clouds and any role"
 		}
-		note("to end " + kept + " under another address too: keysteward people suspend " + shell.Word(subjectPrefix+subject))
+		note("to end " + kept + " under another address too: keysteward people suspend " +
+			shell.Word(subjectPrefix+subject))
 	}
 }
 
@@ -148,7 +158,8 @@ func checkSuspended(who string, result wire.SuspensionResult) error {
 	}
 	switch gaps := strings.Join(result.Gaps, "; "); {
 	case gaps != "":
-		return fmt.Errorf("the suspension of %s is stored, but she may still get in: %s", who, joinNonEmpty("; ", gaps, pending))
+		return fmt.Errorf("the suspension of %s is stored, but she may still get in: %s",
+			who, joinNonEmpty("; ", gaps, pending))
 	case pending != "":
 		return fmt.Errorf("%s is suspended, but %s", who, pending)
 	}
@@ -156,7 +167,8 @@ func checkSuspended(who string, result wire.SuspensionResult) error {
 }
 
 func suspensionSummary(result wire.SuspensionResult) string {
-	text := "found no service account of hers: if you expected one, check the spelling, and suspend any former address too"
+	text := "found no service account of hers: " +
+		"if you expected one, check the spelling, and suspend any former address too"
 	if result.DeletedAccounts > 0 {
 		text = "deleted " + format.Plural(result.DeletedAccounts, "service account")
 	} else if len(result.Subjects) > 0 {
@@ -249,7 +261,8 @@ func listSuspendedCommand(a *kit.App) *cobra.Command {
 			return l.Print(cmd.OutOrStdout(), wire.Suspensions{Suspensions: list}, func(g *kit.Grid) {
 				g.Header("PERSON", "SINCE", "BY", "REASON", "SUBJECTS")
 				for _, s := range list {
-					g.Row(personText(s), s.Since.UTC().Format(time.RFC3339), s.By, s.Reason, strings.Join(s.Subjects, ","))
+					g.Row(personText(s), s.Since.UTC().Format(time.RFC3339), s.By, s.Reason,
+						strings.Join(s.Subjects, ","))
 				}
 				g.Note("%s", format.Plural(len(list), "suspension"))
 			})

@@ -17,7 +17,8 @@ import (
 func RestoreCommand(a *kit.App) *cobra.Command {
 	l := &listing{}
 	cmd := restoreFileCommand(a)
-	cmd.AddCommand(l.Command(a, "status", "Show what a restore waits for, and the next command", kit.NoArguments, l.restoreStatus),
+	cmd.AddCommand(l.Command(a, "status",
+		"Show what a restore waits for, and the next command", kit.NoArguments, l.restoreStatus),
 		confirmRestoreCommand(a), acceptBackupCommand(a))
 	return cmd
 }
@@ -74,17 +75,21 @@ unless you give --keep-fee-recipients. keysteward restore status names both addr
 		}),
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
-	cmd.Flags().BoolVar(&f.wait, "wait", false, "wait until the restore can be confirmed; only a --timeout on the command line limits that")
+	cmd.Flags().BoolVar(&f.wait, "wait", false,
+		"wait until the restore can be confirmed; only a --timeout on the command line limits that")
 	kit.WithoutVariable(cmd, "wait")
 	cmd.Flags().BoolVar(&f.validatorsStopped, "validators-stopped", false,
-		"confirm that this cluster's keystores are in use only in the pods that assignments lists for them (required with validators)")
-	cmd.Flags().BoolVar(&f.holdDeposits, "hold-deposits", false, "pay nothing new until keysteward deposits resume (recommended)")
+		"confirm that this cluster's keystores are "+
+			"in use only in the pods that assignments lists for them (required with validators)")
+	cmd.Flags().BoolVar(&f.holdDeposits, "hold-deposits", false,
+		"pay nothing new until keysteward deposits resume (recommended)")
 	cmd.Flags().BoolVar(&f.keepFeeRecipients, "keep-fee-recipients", false,
 		"give pools the fee recipients that they had before the restore, instead of the backup's")
 	cmd.Flags().BoolVar(&f.noDeposits, "no-deposits-made", false,
 		"confirm that no deposit was ever made for this cluster's seed; for clusters without an execution client")
 	cmd.Flags().BoolVar(&f.withoutChainCheck, "without-chain-check", false,
-		"do not wait until the beacon chain shows that the keys are inactive; a key that still runs elsewhere is then slashed")
+		"do not wait until the beacon chain shows that the keys are inactive; "+
+			"a key that still runs elsewhere is then slashed")
 	cmd.Flags().Int64Var(&f.number, "number", 0, "confirm only the restore with this number (default: the last one)")
 	return cmd
 }
@@ -97,7 +102,8 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 	result := fmt.Sprintf("restore %d confirmed; next: keysteward restore status", before.Number)
 	held := len(before.HoldReasons) > 0
 	if held || f.holdDeposits {
-		result = fmt.Sprintf("restore %d confirmed, and payments are held; next: keysteward restore status", before.Number)
+		result = fmt.Sprintf("restore %d confirmed, and payments are held; next: keysteward restore status",
+			before.Number)
 	}
 	namesAnother := f.number != 0 && f.number != before.Number
 	switch {
@@ -113,14 +119,20 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 		}
 	default:
 		confirmation := wire.RestoreWord{
-			Number: before.Number, ValidatorsStopped: true, NoDeposits: f.noDeposits, WithoutChainCheck: f.withoutChainCheck,
-			HoldDeposits: f.holdDeposits, KeepFeeRecipients: f.keepFeeRecipients,
+			Number:            before.Number,
+			ValidatorsStopped: true,
+			NoDeposits:        f.noDeposits,
+			WithoutChainCheck: f.withoutChainCheck,
+			HoldDeposits:      f.holdDeposits,
+			KeepFeeRecipients: f.keepFeeRecipients,
 		}
 		if before.FeeRecipientsDiffer && !f.keepFeeRecipients {
-			kit.Warn(cmd, "pools return to the backup's fee recipients, which were changed since: see keysteward restore status")
+			kit.Warn(cmd,
+				"pools return to the backup's fee recipients, which were changed since: see keysteward restore status")
 		}
 		for _, pool := range before.UnorderedFeeRecipients {
-			kit.Warn(cmd, "pool "+pool+" may sign for a fee recipient that you have replaced: see keysteward restore status")
+			kit.Warn(cmd,
+				"pool "+pool+" may sign for a fee recipient that you have replaced: see keysteward restore status")
 		}
 		if err := f.confirm(ctx, cmd, a, c, confirmation); err != nil {
 			return err
@@ -133,8 +145,8 @@ func (f *restoreConfirmFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 func (f *restoreConfirmFlags) restoreToConfirm(ctx context.Context, c *client.Client) (wire.Restore, error) {
 	r, err := c.Restore(ctx)
 	if err == nil && !f.validatorsStopped && !r.Unused.Validators {
-		return r, kit.Usagef("--validators-stopped is required: it confirms that this cluster's keystores are in use only in the pods that " +
-			"keysteward assignments lists for them")
+		return r, kit.Usagef("--validators-stopped is required: it confirms that this cluster's " +
+			"keystores are in use only in the pods that keysteward assignments lists for them")
 	}
 	return r, err
 }
@@ -146,7 +158,9 @@ const restorePoll = time.Second
 // all preconditions are met. It does not simply retry, because each refused attempt would add an
 // audit record. The first attempt is needed even so: it lets the cluster replace the stuck
 // transactions that it may be waiting for.
-func (f *restoreConfirmFlags) confirm(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, word wire.RestoreWord) error {
+func (f *restoreConfirmFlags) confirm(
+	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, word wire.RestoreWord,
+) error {
 	if err := c.ConfirmRestoreWith(ctx, word); !f.wait || !client.IsType(err, "restore-incomplete") {
 		return err
 	}
@@ -200,14 +214,16 @@ Tokens of the servers' --token-hashes, certificates and pod tokens are not affec
 		Example: "  keysteward tokens confirm ci validator-0",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if (len(args) > 0) == f.all {
-				return kit.Usagef("%s needs either token IDs or --all: see keysteward tokens list", kit.CommandPath(cmd))
+				return kit.Usagef("%s needs either token IDs or --all: see keysteward tokens list",
+					kit.CommandPath(cmd))
 			}
 			return nil
 		},
 		RunE: f.With(a, f.run),
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
-	cmd.Flags().BoolVar(&f.all, "all", false, "reactivate all suspended tokens that have not expired, and are not known to have been revoked")
+	cmd.Flags().BoolVar(&f.all, "all", false,
+		"reactivate all suspended tokens that have not expired, and are not known to have been revoked")
 	return cmd
 }
 
@@ -225,7 +241,8 @@ func (f *tokensConfirmFlags) run(ctx context.Context, cmd *cobra.Command, c *cli
 			switch {
 			case !t.Suspended || t.Expired:
 			case t.Revoked:
-				kit.Warn(cmd, fmt.Sprintf("skipped token %s (%s, role %s), which was revoked after the backup: only its ID confirms it",
+				kit.Warn(cmd, fmt.Sprintf(
+					"skipped token %s (%s, role %s), which was revoked after the backup: only its ID confirms it",
 					t.ID, t.Name, t.Role))
 			default:
 				ids = append(ids, t.ID)
@@ -248,7 +265,8 @@ func (f *tokensConfirmFlags) run(ctx context.Context, cmd *cobra.Command, c *cli
 			state = "is confirmed, but has expired: run keysteward tokens extend " + t.ID
 		}
 		if !f.Quiet {
-			fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf("token %s (%s, role %s) %s", t.ID, t.Name, t.Role, state)))
+			fmt.Fprintln(cmd.OutOrStdout(),
+				kit.OneLine(fmt.Sprintf("token %s (%s, role %s) %s", t.ID, t.Name, t.Role, state)))
 		}
 	}
 	return nil

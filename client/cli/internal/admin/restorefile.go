@@ -68,10 +68,13 @@ func restoreFileCommand(a *kit.App) *cobra.Command {
 	cmd.Flags().StringVar(&f.replace,
 		"replace-cluster", "", "ID of the current cluster, if the backup is from another one: its whole state is lost")
 	cmd.Flags().BoolVar(&f.forceOlder, "force-older", false, "discard what this cluster did after the backup")
-	cmd.Flags().BoolVar(&f.stored, "stored", false, "restore the backup with this name from the servers' bucket or folder")
-	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what the restore would change and discard, and change nothing")
+	cmd.Flags().BoolVar(&f.stored, "stored", false,
+		"restore the backup with this name from the servers' bucket or folder")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false,
+		"show what the restore would change and discard, and change nothing")
 	cmd.Flags().BoolVar(&f.keepKEKs, "keep-removed-keks", false,
-		"do not remove key-encryption keys again that were removed after the backup: their holders can open new backups")
+		"do not remove key-encryption keys again that were removed after the backup: "+
+			"their holders can open new backups")
 	kit.WithoutVariable(cmd, "keep-removed-keks")
 	// Released scripts can have set the variable for other commands.
 	kit.WithoutVariable(cmd, "dry-run")
@@ -121,15 +124,18 @@ func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, 
 		kit.Warn(cmd, "discarded "+secret+": only your own copy or a newer backup brings it back")
 	}
 	if !f.Quiet {
-		fmt.Fprintf(cmd.OutOrStdout(), "restored: cluster %s has its state of %s (index %d); it replaced cluster %s at index %d\n"+
-			"next: keysteward restore status\n",
+		fmt.Fprintf(cmd.OutOrStdout(),
+			"restored: cluster %s has its state of %s (index %d); it replaced cluster %s at index %d\n"+
+				"next: keysteward restore status\n",
 			done.ClusterID, done.MadeAt.UTC().Format(timeLayout), done.Index, done.ReplacedCluster, done.ReplacedIndex)
 	}
 	return nil
 }
 
 // onlyPreview needs no consent to what would be discarded.
-func (f *restoreFlags) onlyPreview(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, b chosenBackup, p currentCluster) error {
+func (f *restoreFlags) onlyPreview(
+	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, b chosenBackup, p currentCluster,
+) error {
 	f.forceOlder = true
 	f.replace = cmp.Or(f.replace, p.cluster.ClusterID)
 	if err := f.preview(ctx, cmd, a, c, b, cmd.OutOrStdout()); err != nil {
@@ -140,11 +146,15 @@ func (f *restoreFlags) onlyPreview(ctx context.Context, cmd *cobra.Command, a *k
 }
 
 // preview shows what the restore would change, and names the secrets that it would discard.
-func (f *restoreFlags) preview(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, b chosenBackup, out io.Writer) error {
+func (f *restoreFlags) preview(
+	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, b chosenBackup, out io.Writer,
+) error {
 	preview, err := f.send(ctx, cmd, a, c, b, true)
 	secrets := discardedSecrets(preview)
 	if refused, ok := errors.AsType[*client.Problem](err); ok && refused.Field == "dryRun" {
-		secrets = []string{"the secrets of all keys that were imported after the backup; the servers are too old to name them"}
+		secrets = []string{
+			"the secrets of all keys that were imported after the backup; the servers are too old to name them",
+		}
 	} else if err != nil {
 		return err
 	}
@@ -152,7 +162,8 @@ func (f *restoreFlags) preview(ctx context.Context, cmd *cobra.Command, a *kit.A
 		kit.SetResult(cmd, preview)
 	}
 	if preview.Changes == nil {
-		fmt.Fprintln(out, "The servers are too old to show what would change in pools, clouds, tokens and key-encryption keys.")
+		fmt.Fprintln(out,
+			"The servers are too old to show what would change in pools, clouds, tokens and key-encryption keys.")
 	}
 	f.printChanges(out, preview)
 	for _, secret := range secrets {
@@ -185,13 +196,15 @@ func omitIfUnused(unused bool, text string) string {
 func (f *restoreFlags) printChanges(out io.Writer, r wire.RestoredBackup) {
 	if r.SubmittedExits != nil {
 		for _, pubkey := range *r.SubmittedExits {
-			fmt.Fprintf(out, "Not undone: the submitted exit of key %s, which is sent until the chain shows it.\n", kit.OneLine(pubkey))
+			fmt.Fprintf(out, "Not undone: the submitted exit of key %s, which is sent until the chain shows it.\n",
+				kit.OneLine(pubkey))
 		}
 	}
 	if r.Changes == nil {
 		return
 	}
-	subjects := joinNonEmpty(", ", omitIfUnused(f.unused.Validators, "pools"), omitIfUnused(f.unused.Clouds, "clouds"), "tokens and key-encryption keys:")
+	subjects := joinNonEmpty(", ", omitIfUnused(f.unused.Validators, "pools"),
+		omitIfUnused(f.unused.Clouds, "clouds"), "tokens and key-encryption keys:")
 	if len(*r.Changes) == 0 {
 		fmt.Fprintln(out, subjects, "unchanged")
 		return
@@ -221,7 +234,12 @@ func discardedSecrets(r wire.RestoredBackup) (secrets []string) {
 func (f *restoreFlags) send(
 	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, b chosenBackup, dryRun bool,
 ) (wire.RestoredBackup, error) {
-	options := client.RestoreOptions{ReplaceCluster: f.replace, ForceOlder: f.forceOlder, DryRun: dryRun, KeepRemovedKEKs: f.keepKEKs}
+	options := client.RestoreOptions{
+		ReplaceCluster:  f.replace,
+		ForceOlder:      f.forceOlder,
+		DryRun:          dryRun,
+		KeepRemovedKEKs: f.keepKEKs,
+	}
 	if f.stored {
 		return c.RestoreStoredBackup(ctx, options, b.name)
 	}
@@ -232,7 +250,10 @@ func (f *restoreFlags) send(
 		if err != nil {
 			return nil, 0, err
 		}
-		return &progressReader{File: file, progress: progressWriter{out: io.Discard, meter: meter, now: a.Now}}, b.size, nil
+		return &progressReader{
+			File:     file,
+			progress: progressWriter{out: io.Discard, meter: meter, now: a.Now},
+		}, b.size, nil
 	})
 }
 
@@ -256,15 +277,21 @@ func (f *restoreFlags) describeBackup(ctx context.Context, c *client.Client, nam
 	}
 	i := slices.IndexFunc(files, func(file wire.BackupFile) bool { return file.Name == name })
 	if i < 0 {
-		return chosenBackup{}, fmt.Errorf("the servers' bucket or folder has no backup %q: see keysteward backup list", name)
+		return chosenBackup{}, fmt.Errorf(
+			"the servers' bucket or folder has no backup %q: see keysteward backup list", name)
 	}
 	b := files[i]
 	if b.Error != "" {
 		return chosenBackup{}, fmt.Errorf("%s: %s", name, b.Error)
 	}
 	return chosenBackup{
-		name: name, clusterID: b.ClusterID, size: b.Bytes, keys: b.ValidatorKeys, clouds: b.Clouds,
-		origin: originText(b.Bytes, b.ClusterID, backup.IndexOf(name), b.MadeAt), keyCounts: format.Plural(b.ValidatorKeys, "key"),
+		name:      name,
+		clusterID: b.ClusterID,
+		size:      b.Bytes,
+		keys:      b.ValidatorKeys,
+		clouds:    b.Clouds,
+		origin:    originText(b.Bytes, b.ClusterID, backup.IndexOf(name), b.MadeAt),
+		keyCounts: format.Plural(b.ValidatorKeys, "key"),
 	}, nil
 }
 
@@ -306,14 +333,16 @@ func (f *restoreFlags) readCurrentCluster(ctx context.Context, c *client.Client)
 }
 
 func (f *restoreFlags) printConsequences(w io.Writer, b chosenBackup, p currentCluster) {
-	counts := joinNonEmpty(", ", omitIfUnused(f.unused.Validators, b.keyCounts), omitIfUnused(f.unused.Clouds, format.Plural(b.clouds, "cloud")))
+	counts := joinNonEmpty(", ", omitIfUnused(f.unused.Validators, b.keyCounts),
+		omitIfUnused(f.unused.Clouds, format.Plural(b.clouds, "cloud")))
 	fmt.Fprintf(w, "Backup: %s\n", kit.OneLine(joinNonEmpty(": ", b.origin, counts)))
 	fmt.Fprintf(w, "Cluster: %s, leader %s%s\n", kit.OneLine(p.cluster.ClusterID), kit.OneLine(p.cluster.Leader),
 		omitIfUnused(f.unused.Validators, ", keys: "+kit.Counts(p.keys, kit.KeyStates)))
 	if b.clusterID == p.cluster.ClusterID {
 		fmt.Fprintln(w, "Lost: everything that this cluster did after the backup.")
 	} else {
-		fmt.Fprintf(w, "Lost: the whole state of cluster %s. Its ID becomes %s.\n", kit.OneLine(p.cluster.ClusterID), kit.OneLine(b.clusterID))
+		fmt.Fprintf(w, "Lost: the whole state of cluster %s. Its ID becomes %s.\n",
+			kit.OneLine(p.cluster.ClusterID), kit.OneLine(b.clusterID))
 	}
 	effects := "keys are in quarantine and tokens suspended"
 	if f.unused.Validators {

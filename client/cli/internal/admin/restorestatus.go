@@ -78,7 +78,8 @@ func restoredKeyNotes(g *kit.Grid, r wire.Restore) {
 		g.Note("paused: key %s %s", p.Name, p.Reason)
 	}
 	for _, p := range r.PodsWithPausedKeys {
-		g.Note("may still sign: pod %s/%s (UID %s), with %s", p.Namespace, p.Pod, p.PodUID, format.Plural(p.Keys, "paused key"))
+		g.Note("may still sign: pod %s/%s (UID %s), with %s",
+			p.Namespace, p.Pod, p.PodUID, format.Plural(p.Keys, "paused key"))
 	}
 	for _, pubkey := range r.DiscardedImports {
 		g.Note("discarded: the import of key %s", pubkey)
@@ -93,7 +94,8 @@ func disputeNotes(g *kit.Grid, r wire.Restore) {
 		}
 	}
 	for _, pool := range slices.Sorted(maps.Keys(r.FeeRecipients)) {
-		g.Note("fee recipient of pool %s: %s (from the backup; if you changed it since, apply the pool before you confirm)",
+		g.Note("fee recipient of pool %s: "+
+			"%s (from the backup; if you changed it since, apply the pool before you confirm)",
 			pool, cmp.Or(r.FeeRecipients[pool], "none"))
 	}
 }
@@ -127,7 +129,8 @@ func confirmationStep(r wire.Restore) restoreStep {
 	if r.CanHoldDeposits {
 		confirm += " --hold-deposits"
 	}
-	stop := "first stop the lost cluster, and every validator with a keystore that keysteward assignments does not list for it; " +
+	stop := "first stop the lost cluster, " +
+		"and every validator with a keystore that keysteward assignments does not list for it; " +
 		"pods of the remote signer and of shared pools keep running"
 	if r.FeeRecipientsDiffer {
 		confirm += " --keep-fee-recipients"
@@ -145,20 +148,23 @@ func stepsAfter(r wire.Restore) []restoreStep {
 	return []restoreStep{
 		{
 			disputed(wire.RestoredKEK), "keysteward seal status",
-			"if the disputed key-encryption key is still there, add one that all members have with keysteward seal add ID; " +
-				"the leader then removes the disputed one",
+			"if the disputed key-encryption key is still there, add one that all members " +
+				"have with keysteward seal add ID; the leader then removes the disputed one",
 		},
 		{
 			r.SuspendedTokens > 0, "keysteward tokens confirm --all",
-			format.Plural(r.SuspendedTokens, "token") + " suspended: first revoke those that were revoked after the backup",
+			format.Plural(r.SuspendedTokens, "token") +
+				" suspended: first revoke those that were revoked after the backup",
 		},
 		{
 			r.Open && len(r.DiscardedImports) > 0, "keysteward keys import FOLDER",
-			"import the discarded keys that you still need before you confirm the restore, or their pods cause new deposits",
+			"import the discarded keys that you still need before you confirm the restore, " +
+				"or their pods cause new deposits",
 		},
 		{
 			r.Open && r.ListedPods > 0, "keysteward assignments",
-			"run keysteward release --confirm-stopped for each pod that no longer exists, or other pods cause deposits in place of its keys",
+			"run keysteward release --confirm-stopped for each pod that no longer exists, " +
+				"or other pods cause deposits in place of its keys",
 		},
 		{
 			len(r.UnorderedFeeRecipients) > 0, "keysteward apply -f FILE",
@@ -168,8 +174,9 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		confirmationStep(r),
 		{
 			!r.Open && (disputed(wire.RestoredPool) || disputed(wire.RestoredCloud)), "keysteward apply -f FILE",
-			"with your present file of each disputed pool and cloud; for a cloud that is to stay terminated, keysteward clouds terminate; " +
-				"only if the restore is meant to undo your changes, keysteward restore accept NAME…",
+			"with your present file of each disputed pool and cloud; " +
+				"for a cloud that is to stay terminated, keysteward clouds terminate; only " +
+				"if the restore is meant to undo your changes, keysteward restore accept NAME…",
 		},
 		{
 			!r.Open && disputed(wire.RestoredToken), "keysteward tokens revoke ID…",
@@ -177,7 +184,8 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		},
 		{
 			!r.Open && r.SuspendedClouds > 0 && !r.Unused.Clouds, "keysteward apply -f FILE",
-			format.Plural(r.SuspendedClouds, "logical cloud") + " with suspended identities, which keysteward clouds users list shows: " +
+			format.Plural(r.SuspendedClouds, "logical cloud") + " with suspended identities, " +
+				"which keysteward clouds users list shows: " +
 				"use files without the people who were removed after the backup",
 		},
 		{
@@ -191,24 +199,29 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		},
 		{
 			r.UnconfirmedImports > 0, "keysteward keys confirm-stopped --all-imported",
-			format.Plural(r.UnconfirmedImports, "imported key") + " in quarantine: first stop the validators with their keystores",
+			format.Plural(r.UnconfirmedImports, "imported key") +
+				" in quarantine: first stop the validators with their keystores",
 		},
 		{
 			!r.Open && len(r.PodsWithPausedKeys) > 0, "keysteward resume PUBLICKEY… --confirm-stopped",
-			"for the paused keys of each pod that may still sign: first stop that pod permanently, or its validators are slashed; " +
-				"leave out a key whose pause has a further reason, because it may also run elsewhere",
+			"for the paused keys of each pod that may still sign: " +
+				"first stop that pod permanently, or its validators are slashed; leave " +
+				"out a key whose pause has a further reason, because it may also run elsewhere",
 		},
 		{
 			!r.Open && len(r.PausedKeys) > 0, "keysteward keys retire PUBLICKEY --force --reason TEXT",
-			"for each paused key that stays elsewhere; to use one here, stop it there and run keysteward resume PUBLICKEY --confirm-stopped",
+			"for each paused key that stays elsewhere; to use one here, " +
+				"stop it there and run keysteward resume PUBLICKEY --confirm-stopped",
 		},
 		{
 			held, "keysteward pools list",
-			"pools are as in the backup: apply again what you changed since, above all withdrawal addresses, payers and sizes",
+			"pools are as in the backup: apply again what you changed since, " +
+				"above all withdrawal addresses, payers and sizes",
 		},
 		{
 			held, "keysteward assignments",
-			"release each pod that no longer exists, and import the keys that are missing, or other pods cause deposits in their place",
+			"release each pod that no longer exists, " +
+				"and import the keys that are missing, or other pods cause deposits in their place",
 		},
 		{
 			held, "keysteward deposits resume",
@@ -221,7 +234,8 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		},
 		{
 			!r.Open && r.ListedPods > 0, "keysteward assignments",
-			format.Plural(r.ListedPods, "pod") + " with keystores in quarantine: once the wait has ended, restart each, so that it asks again",
+			format.Plural(r.ListedPods, "pod") +
+				" with keystores in quarantine: once the wait has ended, restart each, so that it asks again",
 		},
 	}
 }

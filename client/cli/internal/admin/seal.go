@@ -20,8 +20,10 @@ import (
 func SealCommand(a *kit.App) *cobra.Command {
 	status := &listing{}
 	verify := &listing{}
-	statusCommand := status.Command(a, "status", "Show key-encryption keys and data key versions", kit.NoArguments, status.seal)
-	verifyCommand := verify.Command(a, "verify", "Test the key-encryption keys of every node", kit.NoArguments, verify.verifySeal)
+	statusCommand := status.Command(a, "status",
+		"Show key-encryption keys and data key versions", kit.NoArguments, status.seal)
+	verifyCommand := verify.Command(a, "verify",
+		"Test the key-encryption keys of every node", kit.NoArguments, verify.verifySeal)
 	verifyCommand.Long = `Test the key-encryption keys (--seal) of every node, as after a restart. Exit code 1 if a
 node has no usable key, or is unreachable. Run this before you remove a key or restart
 nodes.`
@@ -288,12 +290,14 @@ and that node is sealed from then on.
 				return err
 			}
 			f.Done(cmd, kit.Fields{"removed": args[0]},
-				"%s removed; secrets are being re-encrypted (keysteward seal status). The key still decrypts existing backups and old "+
-					"data on disks", args[0])
+				"%s removed; secrets are being re-encrypted (keysteward seal status). "+
+					"The key still decrypts existing backups and old data on disks", args[0])
 			if f.Quiet {
 				return nil
 			}
-			return new(kit.Output).Print(cmd.OutOrStdout(), nil, func(g *kit.Grid) { removedKeyNotes(ctx, g, c, args[0]) })
+			return new(kit.Output).Print(cmd.OutOrStdout(), nil, func(g *kit.Grid) {
+				removedKeyNotes(ctx, g, c, args[0])
+			})
 		}),
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)

@@ -61,7 +61,8 @@ func (v *statusView) chainDuties() {
 	})
 	proposal := func(what string) func(wire.Proposal) string {
 		return func(p wire.Proposal) string {
-			text := fmt.Sprintf("%s %s slot %d at %s", cmp.Or(joinNonEmpty("/", p.Namespace, p.Pod), "pool "+p.Pool), what, p.Slot,
+			text := fmt.Sprintf("%s %s slot %d at %s",
+				cmp.Or(joinNonEmpty("/", p.Namespace, p.Pod), "pool "+p.Pool), what, p.Slot,
 				p.At.Local().Format(time.TimeOnly))
 			return joinNonEmpty(": ", text, string(p.Why), p.Refusal)
 		}
@@ -101,7 +102,8 @@ func (v *statusView) confirmations() {
 				details = append(details, b.Host+": "+b.Detail)
 			}
 		}
-		v.summaryLine(label, fmt.Sprintf("%s needs %d of %d (%s): %s", c.Member, c.Needed, len(views), c.Mode, strings.Join(views, ", ")))
+		v.summaryLine(label, fmt.Sprintf("%s needs %d of %d (%s): %s",
+			c.Member, c.Needed, len(views), c.Mode, strings.Join(views, ", ")))
 		label = ""
 	}
 	if differ || v.all {
@@ -147,7 +149,8 @@ func (v *statusView) chain() {
 		if !f.Known {
 			advice = "this version does not know it"
 		}
-		v.summaryLine("Fork", fmt.Sprintf("%s on %s, in epoch %d: %s", f.Name, f.At.Local().Format(dayAndTime), f.Epoch, advice))
+		v.summaryLine("Fork", fmt.Sprintf("%s on %s, in epoch %d: %s",
+			f.Name, f.At.Local().Format(dayAndTime), f.Epoch, advice))
 	}
 }
 
@@ -156,7 +159,8 @@ func (v *statusView) depositQueue() {
 	if q.Keys == 0 {
 		return
 	}
-	text := fmt.Sprintf("%s in the chain's queue of %s", format.Plural(q.Keys, "key"), format.Plural(q.Length, "deposit"))
+	text := fmt.Sprintf("%s in the chain's queue of %s",
+		format.Plural(q.Keys, "key"), format.Plural(q.Length, "deposit"))
 	if v.Chain.NotFinalizing {
 		text += ", which needs finality"
 	} else if !q.LastExpected.IsZero() {

@@ -43,7 +43,8 @@ func (v *statusView) members() {
 		v.summaryLine("Members", "the cluster can lose "+format.Plural(c.FailureTolerance, "voter"))
 	}
 	if c.HeldFeatureLevel > 0 {
-		v.summaryLine("", fmt.Sprintf("--max-feature-level holds feature level %d, so the upgrade can be taken back", c.HeldFeatureLevel))
+		v.summaryLine("", fmt.Sprintf("--max-feature-level holds feature level %d, so the upgrade can be taken back",
+			c.HeldFeatureLevel))
 	}
 	width := 0
 	for _, m := range c.Members {
@@ -103,7 +104,9 @@ func (v *statusView) keys() {
 		waiting = format.Plural(k.WaitingPods, "pod") + " waiting"
 	}
 	v.summaryLine("Keys", assigned, stateCountsText(k.Counts, others), waiting)
-	namespaces := kit.Each(k.Namespaces, func(n wire.NamespaceFigures) string { return fmt.Sprintf("%d in %s", n.Keys, n.Name) })
+	namespaces := kit.Each(k.Namespaces, func(n wire.NamespaceFigures) string {
+		return fmt.Sprintf("%d in %s", n.Keys, n.Name)
+	})
 	if len(namespaces) > shownNamespaces && !v.all {
 		namespaces = append(namespaces[:shownNamespaces], "…")
 	}
@@ -160,7 +163,9 @@ func (v *statusView) deposits() {
 		return
 	}
 	v.summaryLine("Deposits", fmt.Sprintf("%d pending: %s", d.Pending, stateCountsText(d.Counts, kit.DepositStates)))
-	explained := slices.ContainsFunc(v.Attention.Items, func(i wire.AttentionItem) bool { return i.Area == wire.AreaDeposits })
+	explained := slices.ContainsFunc(v.Attention.Items, func(i wire.AttentionItem) bool {
+		return i.Area == wire.AreaDeposits
+	})
 	if d.Waiting.Code != "" && !explained {
 		v.summaryLine("", "waiting: "+cmp.Or(d.Waiting.Detail, d.Waiting.Code))
 	}
@@ -189,7 +194,8 @@ func (v *statusView) duties() {
 		if !d.Since.IsZero() {
 			period = "since " + d.Since.Local().Format(dayAndTime)
 		}
-		v.summaryLine("Signer", fmt.Sprintf("%s for duties signed, %d not signed %s", format.Plural(d.Signed, "request"), d.Missed, period), silent)
+		v.summaryLine("Signer", fmt.Sprintf("%s for duties signed, %d not signed %s",
+			format.Plural(d.Signed, "request"), d.Missed, period), silent)
 	}
 	v.confirmations()
 	label := "Refused"

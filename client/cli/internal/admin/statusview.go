@@ -124,7 +124,8 @@ func (v *statusView) headline() {
 	}
 	// The headline names the leader, because many attention items can push the list of members off
 	// the screen.
-	v.paragraph("", style, verdict+" ("+joinNonEmpty(", ", v.source, strings.TrimPrefix(v.Network, "custom"), leader)+")")
+	v.paragraph("", style,
+		verdict+" ("+joinNonEmpty(", ", v.source, strings.TrimPrefix(v.Network, "custom"), leader)+")")
 	const staleAfter = 5 * time.Second
 	if age := time.Duration(v.AgeMs) * time.Millisecond; age > staleAfter {
 		v.paragraph("", styleNone, fmt.Sprintf("Figures may be outdated: %s last heard from a leader %s ago.",
@@ -189,7 +190,8 @@ func (v *statusView) fixCommand(item wire.AttentionItem) string {
 	}
 	const oneMoreKey = 33
 	eth, _ := missing.Int64()
-	return fmt.Sprintf("%s fund --dir %s --eth %d", shell.Word(v.program+"-local"), shell.Word(v.localDir), eth+oneMoreKey)
+	return fmt.Sprintf("%s fund --dir %s --eth %d",
+		shell.Word(v.program+"-local"), shell.Word(v.localDir), eth+oneMoreKey)
 }
 
 // joinNonEmpty joins the parts that are not empty.

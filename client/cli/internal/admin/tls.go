@@ -42,7 +42,8 @@ func tlsInitCommand() *cobra.Command {
 	c := &tlsFlags{}
 	cmd := &cobra.Command{
 		Use: "init", Short: "Create CAs and node certificates", Long: tlsInitHelp, Args: kit.NoArguments,
-		Example: "  keysteward tls init --out certificates --nodes n1=n1.example,n2=n2.example,n3=n3.example --client alice=admin",
+		Example: "  keysteward tls init --out " +
+			"certificates --nodes n1=n1.example,n2=n2.example,n3=n3.example --client alice=admin",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := kit.RequireFlags(cmd, "out", "nodes"); err != nil {
 				return err
@@ -55,9 +56,11 @@ func tlsInitCommand() *cobra.Command {
 	f.StringSliceVar(&c.nodes, "nodes", nil, "nodes and their hosts: NAME=HOST[,HOST…],NAME=HOST… (required)")
 	f.StringSliceVar(&c.apiNames, "api-names", nil,
 		"further names of every node's API, such as localhost,127.0.0.1 or that of a load balancer")
-	f.StringSliceVar(&c.domains, "domains", nil, "restrict the CAs to names in these domains and loopback (default: no restriction)")
+	f.StringSliceVar(&c.domains, "domains", nil,
+		"restrict the CAs to names in these domains and loopback (default: no restriction)")
 	f.StringSliceVar(&c.callers, "client", nil,
-		"also create client certificates, valid for at most 90 days: NAME[=ROLE],… with "+strings.Join(pki.Roles(), ", "))
+		"also create client certificates, valid for at most 90 days: NAME[=ROLE],… with "+
+			strings.Join(pki.Roles(), ", "))
 	f.DurationVar(&c.authorityLifetime, "ca-lifetime", pki.AuthorityLifetime, "validity of new CAs")
 	return cmd
 }
@@ -93,13 +96,19 @@ func (c *tlsFlags) init(cmd *cobra.Command) error {
 	}
 	w := cmd.OutOrStdout()
 	if folder.Fresh {
-		fmt.Fprintf(w, "created CAs in %s: keep their keys in a safe place, not on the nodes\n", filepath.Join(c.out, "ca"))
+		fmt.Fprintf(w, "created CAs in %s: keep their keys in a safe place, not on the nodes\n",
+			filepath.Join(c.out, "ca"))
 	} else {
 		fmt.Fprintf(w, "used the CAs in %s\n", filepath.Join(c.out, "ca"))
 	}
 	nodeFolders := map[string]string{}
 	clients := map[string]callerFiles{}
-	kit.SetResult(cmd, kit.Fields{"ca": filepath.Join(c.out, "ca"), "newCa": folder.Fresh, "nodes": nodeFolders, "clients": clients})
+	kit.SetResult(cmd, kit.Fields{
+		"ca":      filepath.Join(c.out, "ca"),
+		"newCa":   folder.Fresh,
+		"nodes":   nodeFolders,
+		"clients": clients,
+	})
 	for _, n := range nodes {
 		dir, err := folder.IssueNode(n, c.apiNames, c.lifetime)
 		if err != nil {
@@ -140,7 +149,11 @@ func issueCaller(w io.Writer, folder *pki.Folder, caller pki.Caller, lifetime ti
 	if err != nil {
 		return callerFiles{}, err
 	}
-	files := callerFiles{CAFile: filepath.Join(filepath.Dir(path), "api-ca.crt"), ClientCert: path + ".crt", ClientKey: path + ".key"}
+	files := callerFiles{
+		CAFile:     filepath.Join(filepath.Dir(path), "api-ca.crt"),
+		ClientCert: path + ".crt",
+		ClientKey:  path + ".key",
+	}
 	fmt.Fprintf(w, `
 %s (role %s): give these files to the user, for the flags
   --ca-file %s --client-cert %s --client-key %s
@@ -206,7 +219,8 @@ func tlsShowCommand() *cobra.Command {
 					if days := int(c.NotAfter.Sub(now).Hours() / 24); state == "valid" {
 						state = "valid, " + format.Plural(days, "day")
 					}
-					g.Row(c.File, c.Subject, strings.Join(c.Hosts, " "), strings.Join(c.Uses, " "), c.Issuer, c.NotAfter.Format(time.DateTime), state)
+					g.Row(c.File, c.Subject, strings.Join(c.Hosts, " "), strings.Join(c.Uses, " "),
+						c.Issuer, c.NotAfter.Format(time.DateTime), state)
 				}
 			})
 		}),

@@ -21,8 +21,8 @@ import (
 )
 
 var tokenRoles = []string{
-	string(wire.TokenRoleAdmin), string(wire.TokenRoleOperator), string(wire.TokenRoleViewer), string(wire.TokenRoleUser),
-	string(wire.TokenRolePod),
+	string(wire.TokenRoleAdmin), string(wire.TokenRoleOperator), string(wire.TokenRoleViewer),
+	string(wire.TokenRoleUser), string(wire.TokenRolePod),
 }
 
 func TokensCommand(a *kit.App) *cobra.Command {
@@ -85,7 +85,8 @@ the holder chooses: the first cloud that they request becomes the token's only o
 	flags.StringSliceVar(&f.pools, "pool", nil, "limit the token to the keys of these pools (repeatable)")
 	flags.Var(&f.cloud, "cloud", "for the role user, which it implies: the logical cloud")
 	flags.StringVar(&f.user, "user", "", "with --cloud: user of the cloud (default: its first one)")
-	flags.StringVar(&f.pod, "pod", "", "for the role pod, which it implies: NAMESPACE/NAME, or a NAME in --namespace or in default")
+	flags.StringVar(&f.pod, "pod", "",
+		"for the role pod, which it implies: NAMESPACE/NAME, or a NAME in --namespace or in default")
 	flags.IntVar(&f.maxKeys, "max-keys", 0, "with --pod: maximum keys that it may request (required)")
 	flags.StringVar(&f.expiresIn, "expires-in", "90d", "validity, such as 12h or 30d; 0: no expiry")
 	flags.StringVar(&f.out, "out", "", "write the token to this new file")
@@ -152,7 +153,8 @@ func (f *tokensCreateFlags) show(cmd *cobra.Command, created wire.Token, token c
 		if !f.Quiet {
 			fmt.Fprintln(cmd.ErrOrStderr(),
 				kit.OneLine(fmt.Sprintf("token %s of %s with the role %s%s%s; %s",
-					created.ID, created.Name, created.Role, limitsOf(created), poolLimitOf(created), kit.ExpiryOf(created))))
+					created.ID, created.Name, created.Role, limitsOf(created), poolLimitOf(created),
+					kit.ExpiryOf(created))))
 		}
 		return nil
 	}
@@ -173,7 +175,13 @@ type CreatedToken struct {
 
 // grant checks the flags and returns the permissions that they describe. It sends no request.
 func (f *tokensCreateFlags) grant(cmd *cobra.Command, name string) (client.TokenGrant, error) {
-	grant := client.TokenGrant{Name: name, Role: wire.TokenRole(f.role), Namespaces: f.namespaces, Projects: f.projects, Pools: f.pools}
+	grant := client.TokenGrant{
+		Name:       name,
+		Role:       wire.TokenRole(f.role),
+		Namespaces: f.namespaces,
+		Projects:   f.projects,
+		Pools:      f.pools,
+	}
 	limit := f.limitToCloud
 	if f.pod != "" || f.maxKeys != 0 || grant.Role == wire.TokenRolePod {
 		limit = f.limitToPod
@@ -205,7 +213,8 @@ func (f *tokensCreateFlags) limitToPod(_ *cobra.Command, grant *client.TokenGran
 	isComplete := grant.Role == wire.TokenRolePod && f.pod != "" && f.maxKeys >= 1
 	hasOtherScope := len(grant.Namespaces) > 1 || len(f.projects) > 0 || f.cloud.cloud != ""
 	if !isComplete || hasOtherScope {
-		return kit.Usagef("the role pod needs --pod and --max-keys, with at most one --namespace and no project or cloud")
+		return kit.Usagef(
+			"the role pod needs --pod and --max-keys, with at most one --namespace and no project or cloud")
 	}
 	return nil
 }
@@ -217,7 +226,8 @@ type tokensListFlags struct {
 }
 
 func (l *tokensListFlags) command(a *kit.App) *cobra.Command {
-	cmd := l.ByNamespace(l.List(a, "list [TOKEN]", "List access tokens", kit.OptionalArgument("token ID or name"), l.run))
+	cmd := l.ByNamespace(l.List(a, "list [TOKEN]",
+		"List access tokens", kit.OptionalArgument("token ID or name"), l.run))
 	l.ByState(cmd, []string{"active", "expired", "suspended"})
 	cmd.Flags().Var(&l.cloud, "cloud", "list only the tokens of this cloud's users, which operators may too")
 	kit.WithoutVariable(cmd, "cloud")
@@ -244,8 +254,8 @@ func (l *tokensListFlags) run(ctx context.Context, cmd *cobra.Command, c *client
 		g.Header("ID", "NAME", "ROLE", "NAMESPACES", "PROJECTS", "EXPIRES", "CREATED", "BY", "POOLS")
 		g.OmitIfAll("POOLS", "")
 		for _, t := range list {
-			g.Row(t.ID, t.Name, t.Role, namespacesOf(t), projectsOf(t), expiryText(t), t.Created.UTC().Format(time.RFC3339), t.CreatedBy,
-				strings.Join(t.Pools, ","))
+			g.Row(t.ID, t.Name, t.Role, namespacesOf(t), projectsOf(t), expiryText(t),
+				t.Created.UTC().Format(time.RFC3339), t.CreatedBy, strings.Join(t.Pools, ","))
 		}
 		g.Note("%s, without those of the servers' --token-hashes", format.Plural(len(list), "token"))
 	})
@@ -286,7 +296,8 @@ func limitsOf(t wire.Token) string {
 	case t.Cloud != "":
 		return ", limited to " + projectsOf(t)
 	case t.Role == wire.TokenRoleUser:
-		return ", for ANY ONE cloud of project " + projectsOf(t) + ": the first that its holder requests (choose it yourself with --cloud)"
+		return ", for ANY ONE cloud of project " + projectsOf(t) +
+			": the first that its holder requests (choose it yourself with --cloud)"
 	}
 	var text string
 	if len(t.Namespaces) > 0 {
@@ -382,7 +393,8 @@ func idOfName(tokens []wire.Token, name string) (string, error) {
 	case 1:
 		return ids[0], nil
 	}
-	return "", fmt.Errorf("%d tokens have the name %s: give one of their IDs, %s", len(ids), name, strings.Join(ids, ", "))
+	return "", fmt.Errorf("%d tokens have the name %s: give one of their IDs, %s",
+		len(ids), name, strings.Join(ids, ", "))
 }
 
 // rejectSecrets returns an error if a token was given in place of its ID.
@@ -559,7 +571,8 @@ func (f *tokensExtendFlags) tokensOfPods(ctx context.Context, c *client.Client) 
 		}
 	}
 	if len(ids) == 0 {
-		return nil, errors.New("no token of a pod matches: see keysteward tokens list; expired ones need --include-expired")
+		return nil, errors.New(
+			"no token of a pod matches: see keysteward tokens list; expired ones need --include-expired")
 	}
 	return ids, nil
 }

@@ -17,7 +17,11 @@ func VersionCommand(a *kit.App) *cobra.Command {
 		Args:  kit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			build := kit.Fields{
-				"version": a.Version, "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH, "cgo": validator.CanSign,
+				"version": a.Version,
+				"go":      runtime.Version(),
+				"os":      runtime.GOOS,
+				"arch":    runtime.GOARCH,
+				"cgo":     validator.CanSign,
 			}
 			return kit.PrintDocument(cmd, []byte(VersionLine(a)), build)
 		},

@@ -73,7 +73,8 @@ code 1 after a failure, 3 after a timeout. Interrupting does not stop the operat
 	if action == client.Terminate {
 		cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would be deleted, and change nothing")
 		kit.WithoutVariable(cmd, "dry-run")
-		cmd.Example = "  keysteward clouds terminate shop web --dry-run\n  keysteward clouds terminate shop web --keep-namespace --wait"
+		cmd.Example = "  keysteward clouds terminate shop web --dry-run\n" +
+			"  keysteward clouds terminate shop web --keep-namespace --wait"
 	}
 	return cmd
 }
@@ -102,7 +103,8 @@ func (f *cloudActionFlags) run(cmd *cobra.Command, a *kit.App, args []string) er
 		}
 		sentence := fmt.Sprintf("logical cloud %s/%s is %s", args[0], args[1], status.State)
 		if started && !f.wait {
-			sentence = fmt.Sprintf("%s of logical cloud %s/%s started: see keysteward clouds status %[2]s %[3]s", f.action, args[0], args[1])
+			sentence = fmt.Sprintf("%s of logical cloud %s/%s started: see keysteward clouds status %[2]s %[3]s",
+				f.action, args[0], args[1])
 		}
 		if !f.Quiet {
 			printNotes(cmd, pendingNotes(status)...)
@@ -140,12 +142,19 @@ func (f *cloudActionFlags) start(
 // awaitCloud prints the progress in each Kubernetes cluster until an action is done. Then it prints
 // the warnings.
 func awaitCloud(
-	ctx context.Context, a *kit.App, cmd *cobra.Command, c *client.Client, project, cloud string, action client.CloudAction, quiet bool,
+	ctx context.Context,
+	a *kit.App,
+	cmd *cobra.Command,
+	c *client.Client,
+	project, cloud string,
+	action client.CloudAction,
+	quiet bool,
 ) (wire.LogicalCloudStatus, error) {
 	p := &clusterProgress{meter: a.Meter(cmd.ErrOrStderr(), quiet)}
 	status, err := c.AwaitCloud(ctx, project, cloud, isSettled, p.show)
 	if _, pending := errors.AsType[*client.CloudPendingError](err); err != nil && !pending {
-		return status, fmt.Errorf("the %s of logical cloud %s/%s is stored, but its result was not read: %w; see keysteward clouds status",
+		return status, fmt.Errorf(
+			"the %s of logical cloud %s/%s is stored, but its result was not read: %w; see keysteward clouds status",
 			action, project, cloud, err)
 	}
 	if err != nil {
@@ -239,11 +248,14 @@ const keepNamespaceFlag = "keep-namespace"
 
 // addKeepNamespace adds the flag that every command has which can delete a namespace.
 func addKeepNamespace(cmd *cobra.Command, keep *bool) {
-	cmd.Flags().BoolVar(keep, keepNamespaceFlag, false, "keep the namespace with its content in the clusters that a cloud leaves")
+	cmd.Flags().BoolVar(keep, keepNamespaceFlag, false,
+		"keep the namespace with its content in the clusters that a cloud leaves")
 }
 
 // showTermination implements terminate --dry-run.
-func (f *cloudActionFlags) showTermination(ctx context.Context, cmd *cobra.Command, c *client.Client, project, cloud string) error {
+func (f *cloudActionFlags) showTermination(
+	ctx context.Context, cmd *cobra.Command, c *client.Client, project, cloud string,
+) error {
 	preview, err := c.PreviewTermination(ctx, project, cloud, f.options)
 	if err != nil {
 		return err
@@ -267,7 +279,9 @@ func (f *cloudActionFlags) showTermination(ctx context.Context, cmd *cobra.Comma
 
 // namespaceEffects returns what a termination is about to do to the namespace in each cluster.
 // Older servers have no preview, so only servers that do not answer are an error.
-func (f *cloudActionFlags) namespaceEffects(ctx context.Context, c *client.Client, project, cloud string) (lines []string, _ error) {
+func (f *cloudActionFlags) namespaceEffects(
+	ctx context.Context, c *client.Client, project, cloud string,
+) (lines []string, _ error) {
 	if f.action != client.Terminate || f.Quiet {
 		return nil, nil
 	}

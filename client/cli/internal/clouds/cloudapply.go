@@ -68,7 +68,9 @@ type applyFlags struct {
 func ApplyCommand(a *kit.App) *cobra.Command {
 	f := &applyFlags{}
 	cmd := &cobra.Command{
-		Use: "apply -f FILE", Short: "Create or change logical clouds and pools from files", Long: applyHelp + kit.ExitHelp,
+		Use:     "apply -f FILE",
+		Short:   "Create or change logical clouds and pools from files",
+		Long:    applyHelp + kit.ExitHelp,
 		Args:    kit.NoArguments,
 		Example: "  keysteward apply -f cloud.yaml\n  keysteward apply -f clouds/ --prune --all --dry-run",
 		RunE: f.Checked(f.With(a, func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {

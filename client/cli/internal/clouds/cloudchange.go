@@ -29,7 +29,8 @@ func (f *cloudChange) addTo(cmd *cobra.Command, planned bool) {
 	if !planned {
 		return
 	}
-	cmd.Flags().BoolVar(&f.update, "update", false, "apply this and all other pending changes to the clusters, and wait")
+	cmd.Flags().BoolVar(&f.update, "update", false,
+		"apply this and all other pending changes to the clusters, and wait")
 	if cmd.Flags().Lookup(keepNamespaceFlag) != nil {
 		return // The command sets the cloud's own field with that flag.
 	}
@@ -45,7 +46,9 @@ func (f *cloudChange) addTo(cmd *cobra.Command, planned bool) {
 
 // finish updates the clusters if --update is given. Otherwise it tells the user which changes still
 // need an update.
-func (f *cloudChange) finish(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, args []string, quiet bool) error {
+func (f *cloudChange) finish(
+	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, args []string, quiet bool,
+) error {
 	nothingToDo := quiet && !f.update
 	if !f.planned || nothingToDo {
 		return nil
@@ -55,7 +58,8 @@ func (f *cloudChange) finish(ctx context.Context, cmd *cobra.Command, a *kit.App
 	status, err := c.CloudStatus(ctx, project, cloud)
 	switch {
 	case err != nil && !f.update:
-		printNotes(cmd, fmt.Sprintf("if the cloud is instantiated, run keysteward clouds update %s %s (%v)", project, cloud, err))
+		printNotes(cmd, fmt.Sprintf("if the cloud is instantiated, run keysteward clouds update %s %s (%v)",
+			project, cloud, err))
 		return nil
 	case !f.update:
 		printNotes(cmd, pendingNotes(status)...)
@@ -76,7 +80,8 @@ func (f *cloudChange) finish(ctx context.Context, cmd *cobra.Command, a *kit.App
 		if f.options.KeepNamespace {
 			flags += " --" + keepNamespaceFlag
 		}
-		return fmt.Errorf("the change is stored; continue with keysteward clouds update %s %s %s: %w", project, cloud, flags, err)
+		return fmt.Errorf("the change is stored; continue with keysteward clouds update %s %s %s: %w",
+			project, cloud, flags, err)
 	}
 	return nil
 }

@@ -29,24 +29,29 @@ type cloudFields struct {
 func (f *cloudFields) addTo(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVarP(&f.namespace, "namespace", "n", "", "namespace in each cluster (required to create)")
-	flags.Var(repeatedText{&f.users}, "user", "user name; repeat the flag to name all users, the default one first (required to create)")
+	flags.Var(repeatedText{&f.users}, "user",
+		"user name; repeat the flag to name all users, the default one first (required to create)")
 	flags.StringArrayVar(&f.groups, "group", nil,
 		"Kubernetes group from the clusters' own authentication, such as OIDC; repeat the flag to name all groups")
 	flags.StringSliceVar(&f.roles, "cluster-role", nil,
 		"existing ClusterRoles that all users and groups get in the namespace, such as view or edit")
-	flags.StringToStringVar(&f.labels, "label", nil, "namespace labels, such as team=web; repeat the flag or separate them by commas")
+	flags.StringToStringVar(&f.labels, "label", nil,
+		"namespace labels, such as team=web; repeat the flag or separate them by commas")
 	flags.StringArrayVar(&f.annotations, "annotation", nil,
 		"namespace annotation, such as contact=web@example.org; repeat the flag to name all; '': none")
 	flags.BoolVar(&f.keepNamespace, keepNamespaceFlag, false,
 		"keep the namespace with its content whenever the cloud leaves a cluster; =false: stop keeping it")
 	kit.WithoutVariable(cmd, keepNamespaceFlag)
-	flags.StringSliceVar(&f.requests, "default-requests", nil, "requests of containers that state none, such as cpu=100m; '': none")
-	flags.StringSliceVar(&f.limits, "default-limits", nil, "limits of containers that state none, such as cpu=500m,memory=512Mi; '': none")
+	flags.StringSliceVar(&f.requests, "default-requests", nil,
+		"requests of containers that state none, such as cpu=100m; '': none")
+	flags.StringSliceVar(&f.limits, "default-limits", nil,
+		"limits of containers that state none, such as cpu=500m,memory=512Mi; '': none")
 	flags.StringVar(&f.podSecurity, "pod-security", "",
 		"Pod Security Standard of the namespace: "+strings.Join(cloudfile.PodSecurityLevels, ", "))
 	flags.StringVar(&f.algorithm, "key-algorithm", cloudfile.KeyAlgorithms[0],
 		"algorithm of the users' keys: "+strings.Join(cloudfile.KeyAlgorithms, ", "))
-	flags.StringVar(&f.expiration, "expiration", "0", "certificate lifetime, 10m to 3650d; 0: default of the cluster's signer")
+	flags.StringVar(&f.expiration, "expiration", "0",
+		"certificate lifetime, 10m to 3650d; 0: default of the cluster's signer")
 	kit.Complete(cmd, "key-algorithm", cloudfile.KeyAlgorithms...)
 	kit.Complete(cmd, "pod-security", cloudfile.PodSecurityLevels...)
 	kit.Complete(cmd, "cluster-role", "view", "edit", "admin")
@@ -84,7 +89,9 @@ func (f *cloudFields) check(cmd *cobra.Command, fresh bool) (err error) {
 	}
 	for _, pair := range slices.Concat(f.requests, f.limits) {
 		if !strings.Contains(pair, "=") {
-			return kit.Usagef("--default-requests and --default-limits: %.64q: expected NAME=QUANTITY, such as memory=512Mi", pair)
+			return kit.Usagef(
+				"--default-requests and --default-limits: %.64q: expected NAME=QUANTITY, such as memory=512Mi",
+				pair)
 		}
 	}
 	f.annotations = slices.DeleteFunc(f.annotations, func(pair string) bool { return pair == "" })
@@ -95,13 +102,16 @@ func (f *cloudFields) check(cmd *cobra.Command, fresh bool) (err error) {
 	}
 	for _, user := range f.users {
 		if strings.Contains(user, ",") {
-			printNotes(cmd, "warning: "+kit.Quoted([]string{user})+" is the name of one user: repeat --user for several")
+			printNotes(cmd,
+				"warning: "+kit.Quoted([]string{user})+" is the name of one user: repeat --user for several")
 		}
 	}
 	return nil
 }
 
-func (f *cloudFields) apply(_ context.Context, cmd *cobra.Command, _ *client.Client, _ []string, l *wire.LogicalCloud) (err error) {
+func (f *cloudFields) apply(
+	_ context.Context, cmd *cobra.Command, _ *client.Client, _ []string, l *wire.LogicalCloud,
+) (err error) {
 	s := &l.Spec
 	fresh := l.Spec.Namespace == ""
 	l.Status = wire.LogicalCloudSummary{}
@@ -116,7 +126,9 @@ func (f *cloudFields) apply(_ context.Context, cmd *cobra.Command, _ *client.Cli
 		"default-requests": func() { s.DefaultRequests = parsePairs(f.requests) },
 		"default-limits":   func() { s.DefaultLimits = parsePairs(f.limits) },
 		"cluster-role": func() {
-			s.ClusterRoles = kit.Each(f.roles, func(name string) wire.CloudClusterRole { return wire.CloudClusterRole{Name: name} })
+			s.ClusterRoles = kit.Each(f.roles, func(name string) wire.CloudClusterRole {
+				return wire.CloudClusterRole{Name: name}
+			})
 		},
 	} {
 		if fresh || cmd.Flags().Changed(flag) {

@@ -65,7 +65,8 @@ func (f *registerFlags) command(a *kit.App, use, short string) *cobra.Command {
 			return kit.Usagef("--csr-status: expected watch or monitor, got %q", f.csrStatus)
 		}
 		if f.createAccount && (f.addressOnly || f.csrStatus == "monitor") {
-			return kit.Usagef("--create-account creates an account that watches CSRs: use it without --address-only and --csr-status monitor")
+			return kit.Usagef("--create-account creates an account that watches CSRs: " +
+				"use it without --address-only and --csr-status monitor")
 		}
 		if err := f.checkAccountNamespace(cmd); err != nil {
 			return err
@@ -80,15 +81,20 @@ func (f *registerFlags) command(a *kit.App, use, short string) *cobra.Command {
 	flags.StringVar(&f.kubeconfig, "kubeconfig", "",
 		"kubeconfig file for the cluster, also in base64 or in a Secret; -: standard input (required)")
 	flags.StringVar(&f.context, "context", "", "context of the kubeconfig (default: the current one)")
-	flags.StringVar(&f.userEndpoint, "user-endpoint", "", "URL of the API server in users' kubeconfigs; empty: the registered one")
-	flags.BoolVar(&f.createAccount, "create-account", false, "create a service account with the kubeconfig, and register that instead")
+	flags.StringVar(&f.userEndpoint, "user-endpoint", "",
+		"URL of the API server in users' kubeconfigs; empty: the registered one")
+	flags.BoolVar(&f.createAccount, "create-account", false,
+		"create a service account with the kubeconfig, and register that instead")
 	flags.StringVar(&f.accountNamespace, "account-namespace", "",
-		"with --create-account: its namespace, created if missing (default: unchanged, at first "+kubeaccount.DefaultNamespace+")")
-	flags.BoolVar(&f.addressOnly, "address-only", false, "send only the address and CA, for a provider with --via-rsync")
+		"with --create-account: its namespace, created if missing (default: unchanged, at first "+
+			kubeaccount.DefaultNamespace+")")
+	flags.BoolVar(&f.addressOnly, "address-only", false,
+		"send only the address and CA, for a provider with --via-rsync")
 	flags.StringVar(&f.csrStatus, "csr-status", "",
 		"source of the status of CSRs: watch, or monitor for EMCO's agent (default: unchanged, at first watch)")
 	flags.BoolVar(&f.noCheck, "no-check", false, "do not test the cluster")
-	flags.BoolVar(&f.moveClouds, "move-clouds", false, "if the cluster was rebuilt, apply its logical clouds to the new one")
+	flags.BoolVar(&f.moveClouds, "move-clouds", false,
+		"if the cluster was rebuilt, apply its logical clouds to the new one")
 	kit.WithoutVariable(cmd, "move-clouds")
 	_ = cmd.MarkFlagFilename("kubeconfig")
 	return cmd
@@ -108,8 +114,8 @@ func (f *registerFlags) read() (flat []byte, cluster kubeconfig.Cluster, err err
 		// The value looks like a list of files. It could also be the text of a kubeconfig, so the
 		// error must not show it.
 		if len(filepath.SplitList(path)) > 1 {
-			return nil, cluster, errors.New("--kubeconfig: expected the name of one file; join several with kubectl config view --raw --minify " +
-				"--flatten")
+			return nil, cluster, errors.New("--kubeconfig: expected the name of one file; " +
+				"join several with kubectl config view --raw --minify --flatten")
 		}
 		return nil, cluster, fmt.Errorf("--kubeconfig: %w", err)
 	}
@@ -172,7 +178,8 @@ func (f *registerFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 		return err
 	}
 	f.noteExpiry(cmd, cluster.NotAfter(), args)
-	err = f.PrintResult(cmd.OutOrStdout(), kept, fmt.Sprintf("Kubernetes cluster %s at %s %s", strings.Join(args, "/"), cluster.Server, past))
+	err = f.PrintResult(cmd.OutOrStdout(), kept, fmt.Sprintf("Kubernetes cluster %s at %s %s",
+		strings.Join(args, "/"), cluster.Server, past))
 	if !f.noCheck {
 		err = errors.Join(err, f.test(ctx, cmd, clusters, args))
 	}
@@ -186,7 +193,8 @@ func (f *registerFlags) prepare(
 ) (_ wire.ObjectMetadata, exists bool, _ error) {
 	old, err := c.KubernetesClusters(args[0]).Get(ctx, args[1])
 	if at := old.Status.Server; err == nil && !f.replace && at != "" && at != server {
-		err = fmt.Errorf("cluster %s/%s already exists, at %s: choose another name, or move it to %s with keysteward clouds clusters update",
+		err = fmt.Errorf("cluster %s/%s already exists, at %s: "+
+			"choose another name, or move it to %s with keysteward clouds clusters update",
 			args[0], args[1], at, server)
 	}
 	if f.replace || !client.IsType(err, client.TypeNotFound) {
@@ -207,7 +215,9 @@ func (f *registerFlags) prepare(
 
 // test asks the leader to check the registered cluster. It prints problems even with --quiet, and
 // fails only if the request for --move-clouds does.
-func (f *registerFlags) test(ctx context.Context, cmd *cobra.Command, clusters client.KubernetesClusters, args []string) error {
+func (f *registerFlags) test(
+	ctx context.Context, cmd *cobra.Command, clusters client.KubernetesClusters, args []string,
+) error {
 	verb := "check"
 	check := clusters.Check
 	if f.moveClouds {
@@ -226,7 +236,8 @@ func (f *registerFlags) test(ctx context.Context, cmd *cobra.Command, clusters c
 	case result.Usable:
 		f.note(cmd, checkReport(result)...)
 	default:
-		printNotes(cmd, append(checkReport(result), "warning: logical clouds cannot use this cluster yet: fix that, then run "+again)...)
+		printNotes(cmd, append(checkReport(result),
+			"warning: logical clouds cannot use this cluster yet: fix that, then run "+again)...)
 	}
 	return nil
 }
@@ -256,7 +267,8 @@ func (f *registerFlags) checkAccountNamespace(cmd *cobra.Command) error {
 	case !f.createAccount && kit.OnCommandLine(cmd, "account-namespace"):
 		return kit.Usagef("--account-namespace needs --create-account")
 	case len(validation.IsDNS1123Label(f.accountNamespace)) > 0:
-		return kit.Usagef("--account-namespace %s: expected 1 to 63 of a-z 0-9 -, starting and ending with a letter or digit",
+		return kit.Usagef(
+			"--account-namespace %s: expected 1 to 63 of a-z 0-9 -, starting and ending with a letter or digit",
 			textfile.Quote(f.accountNamespace))
 	}
 	return nil
@@ -264,17 +276,21 @@ func (f *registerFlags) checkAccountNamespace(cmd *cobra.Command) error {
 
 // applyAccount creates Keysteward's service account with an administrator's kubeconfig, and returns
 // the account's connection settings.
-func (f *registerFlags) applyAccount(ctx context.Context, cmd *cobra.Command, admin []byte) (kubeconfig.Cluster, error) {
+func (f *registerFlags) applyAccount(
+	ctx context.Context, cmd *cobra.Command, admin []byte,
+) (kubeconfig.Cluster, error) {
 	ctx, cancel := f.Limit(ctx)
 	defer cancel()
 	account, err := kubeaccount.Create(ctx, admin, f.accountNamespace)
 	if err != nil {
 		return kubeconfig.Cluster{}, err
 	}
-	f.note(cmd, "service account "+account.Namespace+"/"+kubeaccount.Name+" applied, with its Secret, ClusterRole and ClusterRoleBinding")
+	f.note(cmd, "service account "+account.Namespace+
+		"/"+kubeaccount.Name+" applied, with its Secret, ClusterRole and ClusterRoleBinding")
 	if account.Former != "" {
-		kit.Warn(cmd, fmt.Sprintf("the account in namespace %s has lost its permissions: update other registrations of this cluster, "+
-			"and run kubectl delete serviceaccount %s --namespace %[1]s", account.Former, kubeaccount.Name))
+		kit.Warn(cmd, fmt.Sprintf("the account in namespace %s has lost its permissions: "+
+			"update other registrations of this cluster, and run "+
+			"kubectl delete serviceaccount %s --namespace %[1]s", account.Former, kubeaccount.Name))
 	}
 	if !strings.HasPrefix(account.Namespace, "kube-") {
 		kit.Warn(cmd, fmt.Sprintf("the users of a logical cloud with namespace %s could read the account's token: "+

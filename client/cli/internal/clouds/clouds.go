@@ -41,7 +41,9 @@ func CloudsCommand(a *kit.App) *cobra.Command {
 	providers := ProviderKind()
 	clouds := CloudKind()
 	commands := []*cobra.Command{
-		kit.Group("projects", "Manage projects", projects.commands(a, func() objectFlags[wire.Project] { return noFields[wire.Project]{} })...),
+		kit.Group("projects", "Manage projects", projects.commands(a, func() objectFlags[wire.Project] {
+			return noFields[wire.Project]{}
+		})...),
 		kit.Group("providers", "Manage cluster providers",
 			providers.commands(a, func() objectFlags[wire.ClusterProvider] { return &rsyncFlags{} })...),
 		kubernetesClustersCommand(a),
@@ -51,8 +53,11 @@ func CloudsCommand(a *kit.App) *cobra.Command {
 			ReferenceKind().commands(a, func() objectFlags[wire.ClusterReference] { return &referenceFields{} })...),
 		kit.Group("permissions", "Manage user permissions",
 			PermissionKind().commands(a, func() objectFlags[wire.UserPermission] { return &permissionFields{} })...),
-		kit.Group("quotas", "Manage cluster quotas", QuotaKind().commands(a, func() objectFlags[wire.ClusterQuota] { return &quotaFields{} })...),
-		kit.Group("kv", "Manage key-values", KeyValuesKind().commands(a, func() objectFlags[wire.KeyValues] { return &keyValuesFields{} })...),
+		kit.Group("quotas", "Manage cluster quotas", QuotaKind().commands(a,
+			func() objectFlags[wire.ClusterQuota] { return &quotaFields{} })...),
+		kit.Group("kv", "Manage key-values", KeyValuesKind().commands(a, func() objectFlags[wire.KeyValues] {
+			return &keyValuesFields{}
+		})...),
 	}
 	commands = slices.Concat(commands, subjectCommands(a), actionCommands(a))
 	g := kit.Group("clouds", "Manage logical clouds", append(commands, cloudStatusCommand(a), importEMCOCommand(a))...)
@@ -69,7 +74,11 @@ func describedColumns[T any](metadata func(*T) *wire.ObjectMetadata, between ...
 func ProjectKind() objectKind[wire.Project] {
 	metadata := func(p *wire.Project) *wire.ObjectMetadata { return &p.Metadata }
 	return objectKind[wire.Project]{
-		singular: "project", verb: "create", createdText: "created", metadata: metadata, columns: describedColumns(metadata),
+		singular:      "project",
+		verb:          "create",
+		createdText:   "created",
+		metadata:      metadata,
+		columns:       describedColumns(metadata),
 		changeExample: "projects update shop --description 'the new web shop'",
 		examples:      "  keysteward clouds projects create shop --description 'the web shop'",
 		objects:       func(c *client.Client, _ []string) objectClient[wire.Project] { return c.Projects() },
@@ -79,7 +88,11 @@ func ProjectKind() objectKind[wire.Project] {
 func ProviderKind() objectKind[wire.ClusterProvider] {
 	metadata := func(p *wire.ClusterProvider) *wire.ObjectMetadata { return &p.Metadata }
 	return objectKind[wire.ClusterProvider]{
-		singular: "cluster provider", verb: "create", createdText: "created", metadata: metadata, columns: append(describedColumns(metadata), rsyncColumn()),
+		singular:      "cluster provider",
+		verb:          "create",
+		createdText:   "created",
+		metadata:      metadata,
+		columns:       append(describedColumns(metadata), rsyncColumn()),
 		changeExample: "providers update acme --description 'our data centers'",
 		examples: `  keysteward clouds providers create acme
   keysteward clouds providers create edge --via-rsync rsync.emco:9031 --etcd-endpoints emco-etcd.emco:2379`,
@@ -104,11 +117,17 @@ func CloudKind() objectKind[wire.LogicalCloud] {
 		columns: describedColumns(metadata,
 			column[wire.LogicalCloud]{"STATE", func(l wire.LogicalCloud) any { return l.Status.State }},
 			column[wire.LogicalCloud]{"NAMESPACE", func(l wire.LogicalCloud) any { return l.Spec.Namespace }},
-			column[wire.LogicalCloud]{"USER", func(l wire.LogicalCloud) any { return subjectsText(cloudfile.Users(l.Spec), l.Spec.Groups) }},
+			column[wire.LogicalCloud]{"USER", func(l wire.LogicalCloud) any {
+				return subjectsText(cloudfile.Users(l.Spec), l.Spec.Groups)
+			}},
 			column[wire.LogicalCloud]{"KEY", func(l wire.LogicalCloud) any { return l.Spec.KeyAlgorithm }},
-			column[wire.LogicalCloud]{"EXPIRATION", func(l wire.LogicalCloud) any { return expirationText(l.Spec.ExpirationSeconds) }},
+			column[wire.LogicalCloud]{"EXPIRATION", func(l wire.LogicalCloud) any {
+				return expirationText(l.Spec.ExpirationSeconds)
+			}},
 			column[wire.LogicalCloud]{"LABELS", func(l wire.LogicalCloud) any { return pairsText(l.Spec.Labels) }},
-			column[wire.LogicalCloud]{"ROLES", func(l wire.LogicalCloud) any { return strings.Join(kit.Each(l.Spec.ClusterRoles, grantText), ",") }},
+			column[wire.LogicalCloud]{"ROLES", func(l wire.LogicalCloud) any {
+				return strings.Join(kit.Each(l.Spec.ClusterRoles, grantText), ",")
+			}},
 		),
 		objects: func(c *client.Client, p []string) objectClient[wire.LogicalCloud] {
 			return c.LogicalClouds(p[0])
@@ -118,7 +137,8 @@ func CloudKind() objectKind[wire.LogicalCloud] {
 
 func cloudFilter(l *kit.Listing, cmd *cobra.Command) func(wire.LogicalCloud) bool {
 	l.ByState(l.ByNamespace(cmd), kit.Each([]wire.CloudState{
-		wire.CloudStateCreated, wire.CloudStateInstantiating, wire.CloudStateInstantiated, wire.CloudStateInstantiateFailed,
+		wire.CloudStateCreated, wire.CloudStateInstantiating, wire.CloudStateInstantiated,
+		wire.CloudStateInstantiateFailed,
 		wire.CloudStateTerminating, wire.CloudStateTerminated, wire.CloudStateTerminateFailed,
 	}, func(s wire.CloudState) string { return string(s) }))
 	return func(c wire.LogicalCloud) bool {

@@ -24,7 +24,8 @@ type cloudStatusFlags struct {
 
 func cloudStatusCommand(a *kit.App) *cobra.Command {
 	f := &cloudStatusFlags{}
-	cmd := f.Command(a, "status PROJECT CLOUD", "Show the status of a logical cloud in each cluster", namedArguments(cloudParents...), nil)
+	cmd := f.Command(a, "status PROJECT CLOUD",
+		"Show the status of a logical cloud in each cluster", namedArguments(cloudParents...), nil)
 	cmd.Long = `Show the status of a logical cloud in each cluster: the next step, and what it waits for.
 With --watch, the status is printed after each change, until you interrupt the command or
 --timeout ends, if given.
@@ -84,14 +85,16 @@ func (f *cloudStatusFlags) watchStatus(ctx context.Context, cmd *cobra.Command, 
 }
 
 func cloudStatusTable(g *kit.Grid, s wire.LogicalCloudStatus, withUsers bool) {
-	g.Note("logical cloud %s/%s is %s (generation %d, revision %d)", s.Project, s.Cloud, s.State, s.Generation, s.Revision)
+	g.Note("logical cloud %s/%s is %s (generation %d, revision %d)",
+		s.Project, s.Cloud, s.State, s.Generation, s.Revision)
 	if s.CommonName != "" {
 		g.Note("user: %s", s.CommonName)
 	}
 	g.Header("REFERENCE", "CLUSTER", "READY", "STEP", "VALID UNTIL", "RENEWS AT", "REASON")
 	for _, cluster := range s.Clusters {
 		g.Row(cluster.Reference, cluster.ClusterProvider+"/"+cluster.Cluster, kit.YesNo(cluster.Ready), cluster.Step,
-			kit.TimeText(cluster.Certificate.NotAfter), kit.TimeText(cluster.Certificate.RenewAt), strings.TrimPrefix(reasonSuffix(cluster.Reason), ": "))
+			kit.TimeText(cluster.Certificate.NotAfter), kit.TimeText(cluster.Certificate.RenewAt),
+			strings.TrimPrefix(reasonSuffix(cluster.Reason), ": "))
 	}
 	if withUsers {
 		cloudUserRows(g, s)
@@ -133,7 +136,8 @@ func teamNotes(s wire.LogicalCloudStatus) (lines []string) {
 	for _, cluster := range s.Clusters {
 		for _, u := range valueOrZero(cluster.Users) {
 			if u.Members != nil {
-				lines = append(lines, fmt.Sprintf("team %s has %s in %s", u.UserName, format.Plural(*u.Members, "member"), cluster.Reference))
+				lines = append(lines, fmt.Sprintf("team %s has %s in %s",
+					u.UserName, format.Plural(*u.Members, "member"), cluster.Reference))
 			}
 		}
 	}
@@ -153,7 +157,8 @@ func clusterWarnings(s wire.LogicalCloudStatus) (lines []string) {
 		case cluster.Reason.Code == "namespace-terminating":
 			lines = append(lines, prefix+cluster.Reason.Message)
 		default:
-			lines = append(lines, prefix+"removal is not finished; users keep their access there until Keysteward reaches the cluster")
+			lines = append(lines,
+				prefix+"removal is not finished; users keep their access there until Keysteward reaches the cluster")
 		}
 	}
 	return lines
@@ -165,7 +170,8 @@ func pendingNotes(s wire.LogicalCloudStatus) []string {
 	if len(s.PendingChanges) == 0 {
 		return nil
 	}
-	lines := []string{fmt.Sprintf("not in the clusters until you run keysteward clouds update %s %s:", s.Project, s.Cloud)}
+	lines := []string{fmt.Sprintf("not in the clusters until you run keysteward clouds update %s %s:",
+		s.Project, s.Cloud)}
 	for _, change := range s.PendingChanges {
 		lines = append(lines, "  "+cloudfile.Describe(change, false))
 	}

@@ -28,14 +28,20 @@ func subjectCommands(a *kit.App) []*cobra.Command {
 		if at := grantIndex(s, name); at < 0 {
 			s.ClusterRoles = append(s.ClusterRoles, grant)
 		} else if old := grantText(s.ClusterRoles[at]); old != grantText(grant) {
-			return fmt.Errorf("already granted as %s: to change who has the role, delete it and add it again with all users and groups", old)
+			return fmt.Errorf("already granted as %s: "+
+				"to change who has the role, delete it and add it again with all users and groups",
+				old)
 		}
 		return nil
 	})
 	addRole.Example = "  keysteward clouds roles add shop web edit --users alice --update"
-	addRole.Flags().StringSliceVar(&grant.Users, "users", nil, "users of the cloud who get it (default: all users and groups)")
-	addRole.Flags().StringSliceVar(&grant.Groups, "groups", nil, "groups of the cloud that get it (default: all users and groups)")
-	addRole.PreRunE = func(cmd *cobra.Command, _ []string) error { return kit.RejectEmptyLimits(cmd, "users", "groups") }
+	addRole.Flags().StringSliceVar(&grant.Users, "users", nil,
+		"users of the cloud who get it (default: all users and groups)")
+	addRole.Flags().StringSliceVar(&grant.Groups, "groups", nil,
+		"groups of the cloud that get it (default: all users and groups)")
+	addRole.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		return kit.RejectEmptyLimits(cmd, "users", "groups")
+	}
 	return []*cobra.Command{
 		kit.Group("users", "Manage users of logical clouds", subjectListCommand(a, "user", usersOf),
 			addUserCommand(a), specCommand(a, "delete", "user", deleteCloudUser)),
@@ -72,7 +78,8 @@ func specCommand(a *kit.App, verb, what string, edit specEdit) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cmp.Or(l.PrintResult(cmd.OutOrStdout(), cloud, subject+" "+past), change.finish(ctx, cmd, a, c, args, l.Quiet))
+			return cmp.Or(l.PrintResult(cmd.OutOrStdout(), cloud, subject+" "+past),
+				change.finish(ctx, cmd, a, c, args, l.Quiet))
 		})
 	change.addTo(cmd, true)
 	return cmd
@@ -89,9 +96,11 @@ func addUserCommand(a *kit.App) *cobra.Command {
 	cmd.Example = "  keysteward clouds users add shop web carol --email carol@example.org --update\n" +
 		"  keysteward clouds users add shop web developers --group team-web --update"
 	cmd.Flags().StringVar(&id.Email, "email", "",
-		"verified address of the person who signs in as this user; an existing user loses its access tokens and its certificate")
+		"verified address of the person who signs in as this user; "+
+			"an existing user loses its access tokens and its certificate")
 	cmd.Flags().StringVar(&id.Subject, "subject", "", "instead of --email: that person's subject at the OIDC provider")
-	cmd.Flags().StringVar(&id.Group, "group", "", "instead of --email: the provider's group whose members sign in as this user")
+	cmd.Flags().StringVar(&id.Group, "group", "",
+		"instead of --email: the provider's group whose members sign in as this user")
 	kit.WithoutVariable(cmd, "group")
 	kit.WithoutVariable(cmd, "email")
 	kit.WithoutVariable(cmd, "subject")
@@ -110,7 +119,8 @@ func addIdentity(s *wire.LogicalCloudSpec, user string, id wire.CloudIdentity) e
 	case id == wire.CloudIdentity{}:
 		return nil
 	case tied && (old.Email != id.Email || old.Subject != id.Subject || old.Group != id.Group):
-		return fmt.Errorf("already belongs to %s: choose another name, or change the identity in the cloud's file", identityText(old))
+		return fmt.Errorf("already belongs to %s: choose another name, or change the identity in the cloud's file",
+			identityText(old))
 	case s.Identities == nil:
 		s.Identities = make(map[string]wire.CloudIdentity)
 	}
@@ -176,7 +186,9 @@ func deleteGrant(s *wire.LogicalCloudSpec, name string) error {
 }
 
 func subjectsText(users, groups []string) string {
-	return strings.Join(slices.Concat(users, kit.Each(groups, func(name string) string { return "group:" + name })), ",")
+	return strings.Join(slices.Concat(users, kit.Each(groups, func(name string) string {
+		return "group:" + name
+	})), ",")
 }
 
 func grantText(r wire.CloudClusterRole) string {
@@ -229,7 +241,9 @@ func rolesOf(s wire.LogicalCloudSpec) []listedSubject {
 	})
 }
 
-func subjectListCommand(a *kit.App, what string, subjectsOf func(wire.LogicalCloudSpec) []listedSubject) *cobra.Command {
+func subjectListCommand(
+	a *kit.App, what string, subjectsOf func(wire.LogicalCloudSpec) []listedSubject,
+) *cobra.Command {
 	l := &kit.Listing{}
 	kinds := append(slices.Clone(cloudParents), what)
 	use := "list " + kit.OptionalWords(kit.Each(kinds, placeholder))
@@ -248,11 +262,15 @@ func subjectListCommand(a *kit.App, what string, subjectsOf func(wire.LogicalClo
 					list = append(list, subject)
 				}
 			}
-			list, err = kit.Named(list, args[len(parents):], what, func(s listedSubject) []string { return []string{s.Name} })
+			list, err = kit.Named(list, args[len(parents):], what, func(s listedSubject) []string {
+				return []string{s.Name}
+			})
 			if err != nil {
 				return err
 			}
-			return l.Print(cmd.OutOrStdout(), list, func(g *kit.Grid) { subjectTable(g, what, list, len(parents) < len(cloudParents)) })
+			return l.Print(cmd.OutOrStdout(), list, func(g *kit.Grid) {
+				subjectTable(g, what, list, len(parents) < len(cloudParents))
+			})
 		})
 }
 

@@ -58,9 +58,10 @@ It fails at once instead if its error output is no terminal, or if the last sign
 just failed or was canceled.
 
 ` + kit.ExitHelp,
-		Example: "  keysteward credential --project shop --cloud web --ref eu --server https://node-1:8200 --token-file token",
-		Args:    kit.NoArguments,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
+		Example: "  keysteward credential --project " +
+			"shop --cloud web --ref eu --server https://node-1:8200 --token-file token",
+		Args: kit.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
 	}
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error { return f.check(cmd, a) }
 	f.AddTo(cmd, kit.DefaultTimeout)
@@ -70,8 +71,10 @@ just failed or was canceled.
 	flags.StringVar(&f.cloud, "cloud", "", "logical cloud (required)")
 	flags.StringVar(&f.reference, "ref", "", "cluster reference (required)")
 	flags.StringVar(&f.user, "user", "", "user of the cloud (default: that of the token, or the cloud's first one)")
-	flags.DurationVar(&f.cacheFor, "cache-for", cacheFor, "how long to use a cached certificate without checking for a newer one; 0: no cache")
-	flags.StringVar(&f.ssoContext, "sso-context", "", "context of keysteward login --sso whose session to use; it must have the same --server")
+	flags.DurationVar(&f.cacheFor, "cache-for", cacheFor,
+		"how long to use a cached certificate without checking for a newer one; 0: no cache")
+	flags.StringVar(&f.ssoContext, "sso-context", "",
+		"context of keysteward login --sso whose session to use; it must have the same --server")
 	f.browser.AddTo(cmd)
 	kit.WithoutVariable(cmd, "user")
 	kit.WithoutVariable(cmd, "sso-context")
@@ -124,7 +127,8 @@ func (f *credentialFlags) run(cmd *cobra.Command, a *kit.App) error {
 	if token, _ := a.LookupEnv(UserTokenVariable); token != "" && client.IsType(err, client.TypeUnauthenticated) {
 		// The error is not wrapped, because that would add the usual advice about --token-file,
 		// which is wrong here.
-		return errors.New("the access token of this kubeconfig has expired or was revoked: ask an operator for a new kubeconfig: " + err.Error())
+		return errors.New("the access token of this kubeconfig has expired or was revoked: " +
+			"ask an operator for a new kubeconfig: " + err.Error())
 	}
 	return err
 }
@@ -218,7 +222,8 @@ func classifyError(err error) credential.Meaning {
 		return credential.Away
 	case isPending:
 		return credential.Pending
-	case errors.Is(err, client.ErrUnavailable), errors.Is(err, context.DeadlineExceeded), answered && problem.Status >= 500:
+	case errors.Is(err, client.ErrUnavailable), errors.Is(err, context.DeadlineExceeded),
+		answered && problem.Status >= 500:
 		return credential.Away
 	case errors.Is(err, client.ErrAnswer), errors.Is(err, client.ErrRedirect):
 		// This is a gateway's page, or the way to it.
@@ -236,7 +241,8 @@ func (f *credentialFlags) cache(a *kit.App) (*credential.Cache, error) {
 		return nil, err
 	}
 	subject := strings.Join([]string{
-		strings.Join(slices.Sorted(slices.Values(f.Servers)), ","), f.project, f.cloud, f.reference, f.TokenFile, f.Cert,
+		strings.Join(slices.Sorted(slices.Values(f.Servers)), ","), f.project, f.cloud, f.reference,
+		f.TokenFile, f.Cert,
 	}, "\n")
 	if f.Token != "" || f.user != "" {
 		subject += fmt.Sprintf("\n%s\n%x", f.user, sha256.Sum256([]byte(f.Token)))
@@ -324,7 +330,9 @@ func (f *credentialFlags) printCredentialWithSession(cmd *cobra.Command, a *kit.
 // fetchWithVersion gets a token, and the version by which the plugin later sees whether the token
 // is still right. It asks for the version first, so that a change in between makes the token look
 // outdated.
-func (f *credentialFlags) fetchWithVersion(ctx context.Context, c *client.Client, wait bool) (credential.Credential, error) {
+func (f *credentialFlags) fetchWithVersion(
+	ctx context.Context, c *client.Client, wait bool,
+) (credential.Credential, error) {
 	version, err := c.CertificateSerial(ctx, f.options())
 	if classifyError(err) == credential.Away {
 		return credential.Credential{}, err

@@ -55,11 +55,13 @@ func importEMCOCommand(a *kit.App) *cobra.Command {
 	f.Output.AddTo(cmd)
 	flags := cmd.Flags()
 	flags.Lookup("server").Usage = "URL of EMCO's ingress, or of its orchestrator (required)"
-	flags.StringSliceVar(&f.to, "to", nil, "URLs of Keysteward's members (default: KEYSTEWARD_SERVER, or the context's)")
+	flags.StringSliceVar(&f.to, "to", nil,
+		"URLs of Keysteward's members (default: KEYSTEWARD_SERVER, or the context's)")
 	flags.StringVar(&f.clm, "clm", "", "URL of EMCO's cluster manager (default: --server)")
 	flags.StringVar(&f.dcm, "dcm", "", "URL of EMCO's Distributed Cloud Manager (default: --server)")
 	flags.StringVar(&f.emcoToken, "emco-token-file", "", "file with a bearer token for EMCO")
-	flags.StringVar(&f.emcoCA, "emco-ca-file", "", "PEM file with the CAs of EMCO's certificate (default: the system's)")
+	flags.StringVar(&f.emcoCA, "emco-ca-file", "",
+		"PEM file with the CAs of EMCO's certificate (default: the system's)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would be created and change nothing")
 	_ = cmd.MarkFlagFilename("emco-token-file")
 	_ = cmd.MarkFlagFilename("emco-ca-file")
@@ -136,7 +138,8 @@ func (f *importEMCOFlags) useTarget(cmd *cobra.Command, a *kit.App) error {
 	}
 	err := f.Resolve(cmd, a)
 	if err == nil && len(f.Servers) == 0 {
-		return kit.Usagef("--to is required (or the environment variable %s): the URL of Keysteward; keysteward login saves it",
+		return kit.Usagef(
+			"--to is required (or the environment variable %s): the URL of Keysteward; keysteward login saves it",
 			kit.EnvName("server"))
 	}
 	return err

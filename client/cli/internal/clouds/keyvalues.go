@@ -41,8 +41,10 @@ type keyValuesFields struct {
 }
 
 func (f *keyValuesFields) addTo(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.file, "file", "", "JSON or YAML file with an object or a list of objects; -: standard input")
-	cmd.Flags().StringToStringVar(&f.set, "set", nil, "key-value pairs, such as region=eu; repeat the flag or separate them by commas")
+	cmd.Flags().StringVar(&f.file, "file", "",
+		"JSON or YAML file with an object or a list of objects; -: standard input")
+	cmd.Flags().StringToStringVar(&f.set, "set", nil,
+		"key-value pairs, such as region=eu; repeat the flag or separate them by commas")
 	_ = cmd.MarkFlagFilename("file")
 }
 
@@ -56,7 +58,9 @@ func (f *keyValuesFields) check(_ *cobra.Command, fresh bool) error {
 	return nil
 }
 
-func (f *keyValuesFields) apply(_ context.Context, cmd *cobra.Command, _ *client.Client, _ []string, k *wire.KeyValues) error {
+func (f *keyValuesFields) apply(
+	_ context.Context, cmd *cobra.Command, _ *client.Client, _ []string, k *wire.KeyValues,
+) error {
 	if len(f.set) > 0 {
 		k.Spec.Kv = nil
 		for _, key := range slices.Sorted(maps.Keys(f.set)) {

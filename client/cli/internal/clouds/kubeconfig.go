@@ -56,7 +56,8 @@ type kubeconfigFlags struct {
 }
 
 func KubeconfigCommand(a *kit.App) *cobra.Command {
-	return kit.Group("kubeconfig", "Get kubeconfigs for users of logical clouds", kubeconfigGetCommand(a), kubeconfigRemoveCommand(a))
+	return kit.Group("kubeconfig", "Get kubeconfigs for users of logical clouds",
+		kubeconfigGetCommand(a), kubeconfigRemoveCommand(a))
 }
 
 func kubeconfigGetCommand(a *kit.App) *cobra.Command {
@@ -80,9 +81,11 @@ func kubeconfigGetCommand(a *kit.App) *cobra.Command {
 	flags.StringVar(&f.context, "context", "", "with --merge and a REFERENCE: context name (default USER@REFERENCE)")
 	flags.BoolVar(&f.setCurrent, "set-current", false, "with --merge: set the current context")
 	flags.BoolVar(&f.force, "force", false, "replace an existing file or entries with the same name")
-	flags.BoolVar(&f.exec, "exec", false, "create a kubeconfig without a key that gets the current certificate when used")
+	flags.BoolVar(&f.exec, "exec", false,
+		"create a kubeconfig without a key that gets the current certificate when used")
 	flags.StringVar(&f.user, "user", "", "user of the cloud (default: its first one)")
-	flags.StringVar(&f.expiresIn, "expires-in", "365d", "with --exec: validity of the access token, such as 30d; 0: no expiry")
+	flags.StringVar(&f.expiresIn, "expires-in", "365d",
+		"with --exec: validity of the access token, such as 30d; 0: no expiry")
 	flags.BoolVar(&f.noWait, "no-wait", false, "do not wait for the certificate")
 	_ = cmd.MarkFlagFilename("out")
 	kit.WithoutVariable(cmd, "user")
@@ -103,7 +106,8 @@ func cloudArguments(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	if len(args) > 3 {
-		return kit.Usagef("%s takes a project, a logical cloud and at most one cluster reference, got %s", kit.CommandPath(cmd), kit.Quoted(args))
+		return kit.Usagef("%s takes a project, a logical cloud and at most one cluster reference, got %s",
+			kit.CommandPath(cmd), kit.Quoted(args))
 	}
 	return namedArguments(cloudParents...)(cmd, args)
 }
@@ -156,7 +160,13 @@ func (f *kubeconfigFlags) run(cmd *cobra.Command, a *kit.App, args []string) err
 }
 
 func (f *kubeconfigFlags) options(args []string) client.KubeconfigOptions {
-	return client.KubeconfigOptions{Project: args[0], Cloud: args[1], Reference: cmp.Or(args[2:]...), User: f.user, Exec: f.exec}
+	return client.KubeconfigOptions{
+		Project:   args[0],
+		Cloud:     args[1],
+		Reference: cmp.Or(args[2:]...),
+		User:      f.user,
+		Exec:      f.exec,
+	}
 }
 
 // fetchedKubeconfig is the kubeconfig of one user of one cloud, as the server sent it.

@@ -121,17 +121,26 @@ func (f *kubeconfigFlags) mergePaths(a *kit.App) []string {
 
 // mergeInto merges the kubeconfigs in their order. One whose names are taken does not keep the
 // others out.
-func (f *kubeconfigFlags) mergeInto(ctx context.Context, cmd *cobra.Command, a *kit.App, all []fetchedKubeconfig) error {
+func (f *kubeconfigFlags) mergeInto(
+	ctx context.Context, cmd *cobra.Command, a *kit.App, all []fetchedKubeconfig,
+) error {
 	paths := f.mergePaths(a)
 	total := kubefile.Merged{Files: f.removed.Files}
 	var taken []error
 	for _, got := range all {
 		merged, err := kubefile.Merge(ctx, paths, got.text, kubefile.Options{
-			Origin: got.origin, FullNames: true, NoNewShortNames: kit.UsesSSO(cmd), Context: f.context, Force: f.force,
-			SetCurrent: f.setCurrent && len(total.Contexts) == 0, SetCurrentIfNone: f.choosesContext && !got.unavailable,
+			Origin:           got.origin,
+			FullNames:        true,
+			NoNewShortNames:  kit.UsesSSO(cmd),
+			Context:          f.context,
+			Force:            f.force,
+			SetCurrent:       f.setCurrent && len(total.Contexts) == 0,
+			SetCurrentIfNone: f.choosesContext && !got.unavailable,
 		})
 		if errors.Is(err, kubefile.ErrTaken) {
-			taken = append(taken, fmt.Errorf("%w: choose another name with --kube-context and a REFERENCE, or replace them with --force", err))
+			taken = append(taken, fmt.Errorf(
+				"%w: choose another name with --kube-context and a REFERENCE, or replace them with --force",
+				err))
 			continue
 		}
 		if err != nil {
@@ -169,7 +178,8 @@ func (f *kubeconfigFlags) printMerged(cmd *cobra.Command, paths []string, merged
 	if len(merged.Files) == 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s: already up to date\n", kit.OneLine(strings.Join(paths, ", ")))
 	} else {
-		fmt.Fprintf(cmd.ErrOrStderr(), "merged into %s%s\n", kit.OneLine(strings.Join(merged.Files, ", ")), f.secretNote(cmd))
+		fmt.Fprintf(cmd.ErrOrStderr(), "merged into %s%s\n",
+			kit.OneLine(strings.Join(merged.Files, ", ")), f.secretNote(cmd))
 	}
 	for _, name := range merged.Contexts {
 		fmt.Fprintf(cmd.OutOrStdout(), "%s\n", kit.OneLine(name))
@@ -179,15 +189,18 @@ func (f *kubeconfigFlags) printMerged(cmd *cobra.Command, paths []string, merged
 	case merged.Current == "" && !f.choosesContext:
 		printNotes(cmd, "kubectl has no current context: choose one with kubectl config use-context NAME")
 	case merged.Current == "":
-		printNotes(cmd, "kubectl has no current context, because none of these clusters is available: repeat the command later")
+		printNotes(cmd,
+			"kubectl has no current context, because none of these clusters is available: repeat the command later")
 	default:
-		printNotes(cmd, "kubectl uses the context "+merged.Current+"; to choose another: kubectl config use-context NAME")
+		printNotes(cmd,
+			"kubectl uses the context "+merged.Current+"; to choose another: kubectl config use-context NAME")
 	}
 }
 
 func warnOfTakenNames(cmd *cobra.Command, origin kubefile.Origin, names []string) {
 	for _, name := range names {
-		printNotes(cmd, fmt.Sprintf("warning: the name %s is taken and does not lead to this cloud: use kubectl --context %[1]s/%s/%s",
+		printNotes(cmd, fmt.Sprintf(
+			"warning: the name %s is taken and does not lead to this cloud: use kubectl --context %[1]s/%s/%s",
 			name, origin.Project, origin.Cloud))
 	}
 }

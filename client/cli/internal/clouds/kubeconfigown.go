@@ -33,7 +33,9 @@ type ownRequest struct {
 
 // getOwn delivers kubeconfigs that use a person's session. A cloud or a cluster that fails does not
 // keep her from the others.
-func (f *kubeconfigFlags) getOwn(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, args []string) error {
+func (f *kubeconfigFlags) getOwn(
+	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, args []string,
+) error {
 	own, err := c.OwnClouds(ctx)
 	if err != nil {
 		return err
@@ -120,7 +122,8 @@ func (f *kubeconfigFlags) ownRequests(cmd *cobra.Command, own wire.OwnClouds, ar
 		// The server's refusal gives the reason.
 		return []ownRequest{{KubeconfigOptions: f.options(args)}}, nil
 	case len(wanted) > 1 && f.context != "":
-		return nil, fmt.Errorf("--kube-context names one context, and you have %d users in this cloud: choose one, as in --user %s",
+		return nil, fmt.Errorf(
+			"--kube-context names one context, and you have %d users in this cloud: choose one, as in --user %s",
 			len(wanted), wanted[0].User)
 	}
 	return wanted, nil
@@ -131,13 +134,19 @@ func (f *kubeconfigFlags) ownRequests(cmd *cobra.Command, own wire.OwnClouds, ar
 func requestsFor(own wire.OwnClouds) (all []ownRequest, inactive []error) {
 	for _, cloud := range own.Clouds {
 		if cloud.Inactive {
-			inactive = append(inactive, fmt.Errorf("your access to logical cloud %s/%s is suspended, or not applied yet: ask %s",
-				cloud.Project, cloud.Cloud, own.Contact))
+			inactive = append(inactive,
+				fmt.Errorf("your access to logical cloud %s/%s is suspended, or not applied yet: ask %s",
+					cloud.Project, cloud.Cloud, own.Contact))
 			continue
 		}
 		for _, reference := range cloud.References {
-			o := client.KubeconfigOptions{Project: cloud.Project, Cloud: cloud.Cloud, Reference: reference, User: cloud.User}
-			all = append(all, ownRequest{KubeconfigOptions: o, unavailable: slices.Contains(cloud.Unavailable, reference)})
+			o := client.KubeconfigOptions{
+				Project: cloud.Project, Cloud: cloud.Cloud, Reference: reference, User: cloud.User,
+			}
+			all = append(all, ownRequest{
+				KubeconfigOptions: o,
+				unavailable:       slices.Contains(cloud.Unavailable, reference),
+			})
 		}
 	}
 	return all, inactive
@@ -146,7 +155,9 @@ func requestsFor(own wire.OwnClouds) (all []ownRequest, inactive []error) {
 // removeEnded removes the contexts that earlier merges wrote for this session's context, and that
 // the list of her clouds lacks. Only that list decides. A cloud stays on it while its clusters
 // fail, or while her access to it is suspended.
-func (f *kubeconfigFlags) removeEnded(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, own wire.OwnClouds) error {
+func (f *kubeconfigFlags) removeEnded(
+	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, own wire.OwnClouds,
+) error {
 	cluster, err := c.Cluster(ctx)
 	if err != nil {
 		return err

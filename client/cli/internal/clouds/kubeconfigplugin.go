@@ -27,10 +27,16 @@ const (
 // access token with the role "user". A caller with the role "user" cannot create tokens, so in that
 // case the kubeconfig gets the caller's own token.
 func (f *kubeconfigFlags) withPlugin(
-	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, o client.KubeconfigOptions, deliver func(*kubefile.Plugin) error,
+	ctx context.Context,
+	cmd *cobra.Command,
+	a *kit.App,
+	c *client.Client,
+	o client.KubeconfigOptions,
+	deliver func(*kubefile.Plugin) error,
 ) error {
 	if f.Saved.Kubernetes.IsSet() {
-		return kit.Usagef("--exec writes the servers' URLs into the kubeconfig, and context %s reaches them only through Kubernetes: "+
+		return kit.Usagef("--exec writes the servers' URLs into the kubeconfig, "+
+			"and context %s reaches them only through Kubernetes: "+
 			"give a --server that the user can reach", f.Saved.Name)
 	}
 	expires, err := kit.ExpiryAfter(f.expiresIn)
@@ -52,7 +58,12 @@ func (f *kubeconfigFlags) withPlugin(
 	}
 	token := client.NewToken()
 	created, err := c.CreateToken(ctx, token, client.TokenGrant{
-		Name: "kubeconfig", Role: wire.TokenRoleUser, Projects: []string{o.Project}, Cloud: o.Cloud, User: o.User, Expires: expires,
+		Name:     "kubeconfig",
+		Role:     wire.TokenRoleUser,
+		Projects: []string{o.Project},
+		Cloud:    o.Cloud,
+		User:     o.User,
+		Expires:  expires,
 	})
 	if client.IsType(err, client.TypeForbidden) {
 		token, err = f.ownUserToken(ctx, c, err)
@@ -69,14 +80,18 @@ func (f *kubeconfigFlags) withPlugin(
 		_ = c.RevokeCloudToken(ctx, o.Project, o.Cloud, created.ID)
 	case !f.Quiet:
 		printNotes(cmd,
-			fmt.Sprintf("token %s gets only the credential of %s; %s. To end it earlier: keysteward tokens revoke %[1]s --cloud %[4]s/%[5]s",
+			fmt.Sprintf("token %s gets only the credential of %s; "+
+				"%s. To end it earlier: keysteward tokens revoke %[1]s --cloud %[4]s/%[5]s",
 				created.ID, created.User, kit.ExpiryOf(created), o.Project, o.Cloud))
 	}
 	return err
 }
 
 func (f *kubeconfigFlags) pluginArguments(o client.KubeconfigOptions, reference string) []string {
-	return []string{"credential", "--project", o.Project, "--cloud", o.Cloud, "--ref", reference, "--server", strings.Join(f.Servers, ",")}
+	return []string{
+		"credential", "--project", o.Project, "--cloud", o.Cloud, "--ref", reference,
+		"--server", strings.Join(f.Servers, ","),
+	}
 }
 
 // ownUserToken returns the caller's token if the caller has the role "user". Otherwise it returns

@@ -15,13 +15,16 @@ import (
 
 func kubernetesClustersCommand(a *kit.App) *cobra.Command {
 	k := KubernetesClusterKind()
-	register := (&registerFlags{}).command(a, "register PROVIDER CLUSTER --kubeconfig FILE", "Register a Kubernetes cluster")
+	register := (&registerFlags{}).command(a, "register PROVIDER CLUSTER --kubeconfig FILE",
+		"Register a Kubernetes cluster")
 	register.Example = `  keysteward clouds clusters register acme eu --kubeconfig eu.kubeconfig
   keysteward clouds clusters register acme us --kubeconfig ~/.kube/config --kube-context us-admin --create-account`
-	update := (&registerFlags{replace: true}).command(a, "update PROVIDER CLUSTER --kubeconfig FILE", "Replace a cluster's kubeconfig")
+	update := (&registerFlags{replace: true}).command(a,
+		"update PROVIDER CLUSTER --kubeconfig FILE", "Replace a cluster's kubeconfig")
 	update.Example = "  keysteward clouds clusters update acme/eu --kubeconfig eu.kubeconfig"
 	return kit.Group("clusters", "Manage Kubernetes clusters",
-		register, update, checkClusterCommand(a), moveCloudsCommand(a), k.listCommand(a), k.getCommand(a), deleteClusterCommand(a))
+		register, update, checkClusterCommand(a), moveCloudsCommand(a), k.listCommand(a),
+		k.getCommand(a), deleteClusterCommand(a))
 }
 
 func KubernetesClusterKind() objectKind[wire.KubernetesCluster] {
@@ -31,15 +34,24 @@ func KubernetesClusterKind() objectKind[wire.KubernetesCluster] {
 		columns: describedColumns(metadata,
 			column[wire.KubernetesCluster]{"SERVER", func(k wire.KubernetesCluster) any { return k.Status.Server }},
 			column[wire.KubernetesCluster]{"AUTHORITY", func(k wire.KubernetesCluster) any { return caOf(k) }},
-			column[wire.KubernetesCluster]{"REGISTERED", func(k wire.KubernetesCluster) any { return kit.TimeText(k.Status.Created) }},
+			column[wire.KubernetesCluster]{
+				"REGISTERED", func(k wire.KubernetesCluster) any { return kit.TimeText(k.Status.Created) },
+			},
 			column[wire.KubernetesCluster]{"STATE", func(k wire.KubernetesCluster) any { return k.Status.State }},
 			column[wire.KubernetesCluster]{"VERSION", func(k wire.KubernetesCluster) any { return k.Status.Version }},
 			column[wire.KubernetesCluster]{
-				"CREDENTIAL EXPIRES", func(k wire.KubernetesCluster) any { return kit.TimeText(k.Status.CredentialExpires) },
+				"CREDENTIAL EXPIRES",
+				func(k wire.KubernetesCluster) any { return kit.TimeText(k.Status.CredentialExpires) },
 			},
-			column[wire.KubernetesCluster]{"USERS GET", func(k wire.KubernetesCluster) any { return k.Status.UserCredential }},
-			column[wire.KubernetesCluster]{"USER ENDPOINT", func(k wire.KubernetesCluster) any { return valueOrZero(k.Spec.UserEndpoint) }},
-			column[wire.KubernetesCluster]{"REASON", func(k wire.KubernetesCluster) any { return k.Status.Reason.Message }},
+			column[wire.KubernetesCluster]{
+				"USERS GET", func(k wire.KubernetesCluster) any { return k.Status.UserCredential },
+			},
+			column[wire.KubernetesCluster]{"USER ENDPOINT", func(k wire.KubernetesCluster) any {
+				return valueOrZero(k.Spec.UserEndpoint)
+			}},
+			column[wire.KubernetesCluster]{
+				"REASON", func(k wire.KubernetesCluster) any { return k.Status.Reason.Message },
+			},
 		),
 		objects: func(c *client.Client, p []string) objectClient[wire.KubernetesCluster] {
 			return c.KubernetesClusters(p[0])
@@ -133,7 +145,8 @@ func checkReport(result wire.ClusterCheck) (lines []string) {
 			result.Version, cmp.Or(result.UserCredential, "certificate")))
 	}
 	for _, cloud := range result.MovedClouds {
-		lines = append(lines, "logical cloud "+cloud+" is being applied to the new cluster: its users need new kubeconfigs")
+		lines = append(lines,
+			"logical cloud "+cloud+" is being applied to the new cluster: its users need new kubeconfigs")
 	}
 	for _, problem := range result.Problems {
 		lines = append(lines, "problem"+reasonSuffix(problem))

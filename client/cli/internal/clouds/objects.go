@@ -84,7 +84,8 @@ type flagChecker interface {
 // "with" must return a new value on each call, because commands cannot share flags.
 func (k objectKind[T]) commands(a *kit.App, with func() objectFlags[T]) []*cobra.Command {
 	return []*cobra.Command{
-		k.listCommand(a), k.getCommand(a), k.createCommand(a, with()), k.updateCommand(a, "update", with()), k.deleteCommand(a),
+		k.listCommand(a), k.getCommand(a), k.createCommand(a, with()),
+		k.updateCommand(a, "update", with()), k.deleteCommand(a),
 	}
 }
 
@@ -140,7 +141,9 @@ func (k objectKind[T]) getCommand(a *kit.App) *cobra.Command {
 		})
 }
 
-func (k objectKind[T]) outputValue(ctx context.Context, c *client.Client, l *kit.Listing, parents []string, object T) (any, error) {
+func (k objectKind[T]) outputValue(
+	ctx context.Context, c *client.Client, l *kit.Listing, parents []string, object T,
+) (any, error) {
 	if k.document == nil || l.Form != kit.OutputYAML {
 		return object, nil
 	}
@@ -205,7 +208,8 @@ func (k objectKind[T]) create(ctx context.Context, in objectClient[T], object T)
 		return stored, "", refusal
 	}
 	if lines := document.Differences(stored, object); len(lines) > 0 {
-		return stored, "", fmt.Errorf("%w, with other values (%s): change it, or choose another name", refusal, strings.Join(lines, ", "))
+		return stored, "", fmt.Errorf("%w, with other values (%s): change it, or choose another name",
+			refusal, strings.Join(lines, ", "))
 	}
 	return stored, "already exists, unchanged", nil
 }
@@ -306,7 +310,8 @@ func namedArguments(names ...string) cobra.PositionalArgs {
 		if len(args) == len(names) {
 			return nil
 		}
-		return kit.Usagef("%s needs %s, got %s", kit.CommandPath(cmd), cmp.Or(enumerationText(names), "no arguments"), cmp.Or(quotedArguments(args), "none"))
+		return kit.Usagef("%s needs %s, got %s", kit.CommandPath(cmd),
+			cmp.Or(enumerationText(names), "no arguments"), cmp.Or(quotedArguments(args), "none"))
 	}
 }
 
@@ -345,7 +350,8 @@ func optionalArguments(kinds ...string) cobra.PositionalArgs {
 			return kit.NoArguments(cmd, args)
 		}
 		if len(args) > len(kinds) {
-			return kit.Usagef("%s takes at most %s, got %s", kit.CommandPath(cmd), enumerationText(kinds), kit.Quoted(args))
+			return kit.Usagef("%s takes at most %s, got %s",
+				kit.CommandPath(cmd), enumerationText(kinds), kit.Quoted(args))
 		}
 		return nil
 	}
@@ -391,7 +397,9 @@ func (k objectKind[T]) table(g *kit.Grid, list []objectWithParents[T], withParen
 
 // listEntry returns an object's JSON or YAML in a list. The API's objects do not name their
 // parents, so withParents adds them.
-func (k objectKind[T]) listEntry(ctx context.Context, c *client.Client, l *kit.Listing, p objectWithParents[T], withParents bool) (any, error) {
+func (k objectKind[T]) listEntry(
+	ctx context.Context, c *client.Client, l *kit.Listing, p objectWithParents[T], withParents bool,
+) (any, error) {
 	isDocument := k.document != nil && l.Form == kit.OutputYAML
 	if isDocument || !withParents {
 		return k.outputValue(ctx, c, l, p.parents, p.object)
@@ -419,7 +427,9 @@ func (k objectKind[T]) pathOf(p objectWithParents[T]) []string {
 }
 
 // allBelow returns the objects whose outermost parents have the given names.
-func (k objectKind[T]) allBelow(ctx context.Context, c *client.Client, given []string) (all []objectWithParents[T], err error) {
+func (k objectKind[T]) allBelow(
+	ctx context.Context, c *client.Client, given []string,
+) (all []objectWithParents[T], err error) {
 	paths := [][]string{given}
 	searches := len(given) < len(k.parents)
 	if searches {
@@ -459,7 +469,11 @@ func (k objectKind[T]) pathsBelow(ctx context.Context, c *client.Client, given [
 func ObjectCandidates[T any](newKind func() objectKind[T]) kit.Completer {
 	return func(ctx context.Context, c *client.Client, l kit.CommandLine) (kit.Candidates, error) {
 		k := newKind()
-		list, err := k.objects(c, kit.Each(k.parents, func(parent string) string { return l.Names[placeholder(parent)] })).List(ctx)
-		return kit.CandidatesOf(list, func(object T) (string, string) { return k.metadata(&object).Name, k.metadata(&object).Description }), err
+		list, err := k.objects(c, kit.Each(k.parents, func(parent string) string {
+			return l.Names[placeholder(parent)]
+		})).List(ctx)
+		return kit.CandidatesOf(list, func(object T) (string, string) {
+			return k.metadata(&object).Name, k.metadata(&object).Description
+		}), err
 	}
 }

@@ -26,8 +26,10 @@ type rsyncFlags struct {
 func (f *rsyncFlags) addTo(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.connection.Address,
-		"via-rsync", "", "HOST:PORT of EMCO's rsync, to reach the clusters through it; replaces all rsync and etcd settings")
-	flags.StringSliceVar(&f.connection.EtcdEndpoints, "etcd-endpoints", nil, "HOST:PORT of the members of rsync's etcd, at most 9")
+		"via-rsync", "",
+		"HOST:PORT of EMCO's rsync, to reach the clusters through it; replaces all rsync and etcd settings")
+	flags.StringSliceVar(&f.connection.EtcdEndpoints, "etcd-endpoints", nil,
+		"HOST:PORT of the members of rsync's etcd, at most 9")
 	flags.StringVar(&f.connection.EtcdUser, "etcd-user", "", "user of etcd")
 	flags.StringVar(&f.passwordFile, "etcd-password-file", "", "file with the password of --etcd-user")
 	f.rsyncTLS.addTo(cmd, "rsync")
@@ -55,14 +57,18 @@ func (f *rsyncFlags) check(*cobra.Command, bool) (err error) {
 	}
 	switch {
 	case (c.EtcdUser == "") != (c.EtcdPassword == ""):
-		return kit.Usagef("--etcd-user and --etcd-password-file are needed together, and the password must not be empty")
-	case (c.Address == "") != (len(c.EtcdEndpoints) == 0), c.Address == "" && (c.TLS != nil || c.EtcdTLS != nil || c.EtcdUser != ""):
+		return kit.Usagef(
+			"--etcd-user and --etcd-password-file are needed together, and the password must not be empty")
+	case (c.Address == "") != (len(c.EtcdEndpoints) == 0),
+		c.Address == "" && (c.TLS != nil || c.EtcdTLS != nil || c.EtcdUser != ""):
 		return kit.Usagef("a connection to rsync needs both --via-rsync and --etcd-endpoints")
 	}
 	return nil
 }
 
-func (f *rsyncFlags) apply(_ context.Context, cmd *cobra.Command, _ *client.Client, _ []string, p *wire.ClusterProvider) error {
+func (f *rsyncFlags) apply(
+	_ context.Context, cmd *cobra.Command, _ *client.Client, _ []string, p *wire.ClusterProvider,
+) error {
 	if f.connection.Address == "" {
 		return nil
 	}
@@ -84,7 +90,9 @@ type providerObjects struct {
 func (o providerObjects) Create(ctx context.Context, p wire.ClusterProvider) (wire.ClusterProvider, error) {
 	stored, err := o.Objects.Create(ctx, p)
 	if p.Spec.Rsync != nil && client.IsType(err, client.TypeExists) {
-		err = fmt.Errorf("cluster provider %s already exists: set its connection with keysteward clouds providers update", p.Metadata.Name)
+		err = fmt.Errorf(
+			"cluster provider %s already exists: set its connection with keysteward clouds providers update",
+			p.Metadata.Name)
 	}
 	return stored, err
 }
@@ -105,7 +113,8 @@ type connectionTLSFlags struct {
 
 func (f *connectionTLSFlags) addTo(cmd *cobra.Command, server string) {
 	flags := cmd.Flags()
-	flags.BoolVar(&f.on, server+"-tls", false, "connect to "+server+" with TLS; implied by a CA or a client certificate")
+	flags.BoolVar(&f.on, server+"-tls", false,
+		"connect to "+server+" with TLS; implied by a CA or a client certificate")
 	flags.StringVar(&f.ca, server+"-ca-file", "", "CA of "+server+" (PEM; default: the servers' system CAs)")
 	flags.StringVar(&f.certificate, server+"-cert-file", "", "client certificate for "+server+" (PEM)")
 	flags.StringVar(&f.key, server+"-key-file", "", "key of the client certificate for "+server+" (PEM)")

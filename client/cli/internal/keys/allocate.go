@@ -91,22 +91,29 @@ func (f *allocateFlags) addOwnFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.pod, "pod", "", "pod: NAME or NAMESPACE/NAME (default: from a projected token)")
 	flags.StringVarP(&f.namespace, "namespace", "n", "default", "pod namespace")
-	flags.StringVar(&f.podUID, "pod-uid", "", "pod UID (default: from a projected token, or generated and kept in --out)")
+	flags.StringVar(&f.podUID, "pod-uid", "",
+		"pod UID (default: from a projected token, or generated and kept in --out)")
 	flags.Int64Var(&f.keys, "keys", 0, "total number of keys for the pod")
 	kit.AddPodsPoolFlag(cmd, &f.pool, "pool of the keys (default: the pool default)")
-	flags.BoolVar(&f.shrink, "shrink", false, "give back the pod's last keys if it holds more than --keys (needs --remote-signer)")
+	flags.BoolVar(&f.shrink, "shrink", false,
+		"give back the pod's last keys if it holds more than --keys (needs --remote-signer)")
 	flags.StringVar(&f.out, "out", "", "output folder; created if missing")
-	flags.StringVar(&f.layout, "layout", "", "validator client that reads the folder: "+strings.Join(LayoutNames(), ", "))
+	flags.StringVar(&f.layout, "layout", "",
+		"validator client that reads the folder: "+strings.Join(LayoutNames(), ", "))
 	flags.StringVar(&f.kdf, "kdf", string(keystore.PBKDF2),
-		"key derivation of the keystores: pbkdf2, scrypt (stronger, slower), or fast (loads at once; not with --password-file)")
+		"key derivation of the keystores: "+
+			"pbkdf2, scrypt (stronger, slower), or fast (loads at once; not with --password-file)")
 	flags.StringVar(&f.passwordFile, "password-file", "", "file with the keystore password (default: random)")
 	flags.StringVar(&f.slashingProtection,
-		"slashing-protection", "", "slashing protection file to write (EIP-3076); import it before the validator starts")
+		"slashing-protection", "",
+		"slashing protection file to write (EIP-3076); import it before the validator starts")
 	flags.BoolVar(&f.remoteSigner, "remote-signer", false,
 		"keep the keys in the cluster, and write the client's configuration for the remote signer instead of keystores")
 	flags.StringVar(&f.signerURL, "signer-url", defaultSignerURL,
-		"URL at which the validator client reaches the remote signer, such as that of keysteward signer-proxy (needs --remote-signer)")
-	flags.StringVar(&f.kem, "kem", "mlkem768x25519", "HPKE key encapsulation for received secrets: mlkem768x25519 or x25519")
+		"URL at which the validator client reaches the remote signer, "+
+			"such as that of keysteward signer-proxy (needs --remote-signer)")
+	flags.StringVar(&f.kem, "kem", "mlkem768x25519",
+		"HPKE key encapsulation for received secrets: mlkem768x25519 or x25519")
 	kit.Complete(cmd, "layout", LayoutNames()...)
 	kit.Complete(cmd, "kdf", string(keystore.PBKDF2), string(keystore.Scrypt), string(keystore.Fast))
 	kit.Complete(cmd, "kem", "mlkem768x25519", "x25519")
@@ -149,7 +156,8 @@ func (f *allocateFlags) keystoreSettings(cmd *cobra.Command) (keystoreSettings, 
 	// Giving --slashing-protection shortens the quarantine of the keys. The flag must therefore
 	// point to a file that the validator client can import, and not to a device such as /dev/null.
 	if info, err := os.Stat(f.slashingProtection); err == nil && !info.Mode().IsRegular() {
-		return p, kit.Usagef("--slashing-protection %s: not a regular file: name the file that the validator client imports",
+		return p, kit.Usagef(
+			"--slashing-protection %s: not a regular file: name the file that the validator client imports",
 			f.slashingProtection)
 	}
 	p.password, err = readPassword(f.passwordFile)
@@ -169,7 +177,9 @@ func (f *allocateFlags) keyDerivation(cmd *cobra.Command) (keystore.KDF, error) 
 	if !kit.OnCommandLine(cmd, "password-file") {
 		given = kit.EnvName("password-file")
 	}
-	return "", kit.Usagef("--kdf fast is safe only with a password that this command generates: remove %s, or use --kdf pbkdf2", given)
+	return "", kit.Usagef(
+		"--kdf fast is safe only with a password that this command generates: remove %s, or use --kdf pbkdf2",
+		given)
 }
 
 // checkPodAndLayout checks the flags that every request needs.
@@ -190,7 +200,8 @@ func (f *allocateFlags) checkPodAndLayout(cmd *cobra.Command) error {
 		return kit.Usagef("--keys %d: must be at least 1", f.keys)
 	}
 	if f.layout == "vouch" {
-		return kit.Usagef("--layout vouch: Vouch uses neither these keystores nor this remote signer, only Dirk: choose one of %s",
+		return kit.Usagef(
+			"--layout vouch: Vouch uses neither these keystores nor this remote signer, only Dirk: choose one of %s",
 			strings.Join(LayoutNames(), ", "))
 	}
 	if _, err := keystore.ParseLayout(f.layout); err != nil {
@@ -336,8 +347,14 @@ func (f *allocateFlags) requestKeys(
 
 func (f *allocateFlags) options(folder *Claimed, m *kit.Meter) client.AllocateOptions {
 	o := client.AllocateOptions{
-		Namespace: f.namespace, Pod: f.pod, PodUID: folder.PodUID, Keys: f.keys, ClusterID: folder.Cluster, MinFence: folder.Fence,
-		Pool: f.pool, Shrink: f.shrink,
+		Namespace: f.namespace,
+		Pod:       f.pod,
+		PodUID:    folder.PodUID,
+		Keys:      f.keys,
+		ClusterID: folder.Cluster,
+		MinFence:  folder.Fence,
+		Pool:      f.pool,
+		Shrink:    f.shrink,
 	}
 	if m.Terminal {
 		// Ask the server to answer every second, so that the progress bar keeps moving.
@@ -376,7 +393,9 @@ func (f *allocateFlags) importsIntoPrysm() bool {
 }
 
 // write writes the keystores to a folder.
-func (p keystoreSettings) write(ctx context.Context, a *kit.App, dir string, set *client.KeySet, m *kit.Meter) (keystore.Result, error) {
+func (p keystoreSettings) write(
+	ctx context.Context, a *kit.App, dir string, set *client.KeySet, m *kit.Meter,
+) (keystore.Result, error) {
 	keys := make([]keystore.Key, len(set.Keys))
 	for i, key := range set.Keys {
 		keys[i] = keystore.Key{Secret: key.Secret, Path: key.Path}
@@ -401,7 +420,8 @@ func (f *allocateFlags) writeProposer(cmd *cobra.Command, held wire.Allocation) 
 			flag = "--rcConfig"
 		}
 		fmt.Fprintf(cmd.OutOrStdout(),
-			"start %s with %s=%s, and without flags for fee recipient and gas limit, which would replace the pool's\n", f.layout, flag, file)
+			"start %s with %s=%s, and without flags for fee recipient and gas limit, which would replace the pool's\n",
+			f.layout, flag, file)
 	}
 	if err == nil && held.Pool != "" {
 		f.warnOfKept(cmd.ErrOrStderr(), held.Pool, settings, keys)
@@ -432,8 +452,9 @@ const prysmDatabase = "validator-client-data"
 func preparePrysmData(out string) error {
 	dir := filepath.Join(out, keystore.PrysmData)
 	if _, err := os.Lstat(filepath.Join(dir, "validator.db")); err == nil {
-		return fmt.Errorf("%s has Prysm's complete database, and an import into it can disable keys: stop Prysm, move that folder away, "+
-			"repeat the command, and give Prysm --enable-minimal-slashing-protection for the import and for the start", dir)
+		return fmt.Errorf("%s has Prysm's complete database, and an import into "+
+			"it can disable keys: stop Prysm, move that folder away, repeat the command, and "+
+			"give Prysm --enable-minimal-slashing-protection for the import and for the start", dir)
 	}
 	database := filepath.Join(dir, prysmDatabase)
 	if _, err := atomicfile.MakeFolder(database); err != nil {
@@ -445,7 +466,9 @@ func preparePrysmData(out string) error {
 		if target, _ := os.Readlink(link); target == "." {
 			return nil
 		}
-		return fmt.Errorf("%s is not a link to its own folder, so Prysm would ignore what it imports: remove it and repeat the command", link)
+		return fmt.Errorf("%s is not a link to its own folder, "+
+			"so Prysm would ignore what it imports: remove it and repeat the command",
+			link)
 	}
 	if err != nil {
 		return fmt.Errorf("create Prysm's data folder: %w", err)

@@ -22,8 +22,9 @@ const defaultSignerURL = "http://" + defaultSignerListen
 
 // lodestarWarning is printed for --layout lodestar. If the signer refuses the selection proof of
 // one key, Lodestar skips the duties of all its keys.
-const lodestarWarning = "warning: with a fixed list of keys, Lodestar misses the duties of all of them when one is moved, slashed or " +
-	"returned: start Lodestar with --keymanager, and keysteward signer-proxy with --keymanager-url"
+const lodestarWarning = "warning: with a fixed list of keys, " +
+	"Lodestar misses the duties of all of them when one is moved, slashed or returned: " +
+	"start Lodestar with --keymanager, and keysteward signer-proxy with --keymanager-url"
 
 // runRemote allocates keys for use through the remote signer, so the pod receives no secret keys.
 // The first request commits the pod to remote signing: it cannot get keystores afterward. So
@@ -67,10 +68,12 @@ func (f *allocateFlags) runRemote(cmd *cobra.Command, a *kit.App) error {
 	f.reportDeposits(m)
 	kit.SetResult(cmd, f.result(*held, keystore.Result{}))
 	if !f.Quiet {
-		fmt.Fprintf(cmd.OutOrStdout(), "%s with the remote signer; %s has the configuration for %s\n", f.heldText(*held), f.out, f.layout)
+		fmt.Fprintf(cmd.OutOrStdout(), "%s with the remote signer; %s has the configuration for %s\n",
+			f.heldText(*held), f.out, f.layout)
 	}
 	if lacking > 0 {
-		m.Say(fmt.Sprintf("warning: Nimbus is running without %s, which no signer-proxy with --keymanager-url has added: restart Nimbus",
+		m.Say(fmt.Sprintf("warning: Nimbus is running without %s, "+
+			"which no signer-proxy with --keymanager-url has added: restart Nimbus",
 			format.Plural(lacking, "new key")))
 	}
 	if f.layout == string(keystore.Lodestar) {
@@ -100,7 +103,9 @@ func (f *allocateFlags) checkRemote(cmd *cobra.Command) error {
 // requestRemoteKeys marks the output folder as owned by this pod, and then requests keys for the
 // remote signer. If the servers refuse the request, requestRemoteKeys undoes that change to the
 // folder.
-func (f *allocateFlags) requestRemoteKeys(ctx context.Context, c *client.Client, m *kit.Meter) (*wire.Allocation, error) {
+func (f *allocateFlags) requestRemoteKeys(
+	ctx context.Context, c *client.Client, m *kit.Meter,
+) (*wire.Allocation, error) {
 	folder, err := ClaimFolder(f.out, f.namespace, f.pod, f.podUID)
 	if err != nil {
 		return nil, err

@@ -63,20 +63,23 @@ func (f *allocateFlags) reportKeptSettings(cmd *cobra.Command, p keystoreSetting
 	case !kdf:
 		what = "password"
 	}
-	m.Say(fmt.Sprintf("existing keystores in %s keep their %s; to replace them, stop the validator, move the folder away, "+
-		"and repeat the command with --pod-uid %s", f.out, what, podUID))
+	m.Say(fmt.Sprintf("existing keystores in %s keep their %s; to replace them, stop the validator, "+
+		"move the folder away, and repeat the command with --pod-uid %s", f.out, what, podUID))
 }
 
 // warnOfKept names the settings that the client's files have and the pool lacks. They are not
 // removed, because they can be the operator's own.
-func (f *allocateFlags) warnOfKept(w io.Writer, pool string, settings clientconfig.Proposer, keys []validator.PublicKey) {
+func (f *allocateFlags) warnOfKept(
+	w io.Writer, pool string, settings clientconfig.Proposer, keys []validator.PublicKey,
+) {
 	list, err := settings.Kept(f.out, f.layout, f.remoteSigner, keys)
 	if err != nil {
 		fmt.Fprintf(w, "warning: cannot check the client's files for former settings of the pool: %v\n", err)
 	}
 	for _, kept := range list {
 		fmt.Fprintln(w, kit.OneLine(fmt.Sprintf("warning: pool %s has no %s, but the client's files have %s: "+
-			"unless you want that, remove %s, and restart the validator", pool, kept.Field, strings.Join(kept.Values, ", "), kept.Place)))
+			"unless you want that, remove %s, and restart the validator",
+			pool, kept.Field, strings.Join(kept.Values, ", "), kept.Place)))
 	}
 }
 
@@ -101,7 +104,8 @@ func (f *allocateFlags) otherChanges(result keystore.Result, settingsWritten boo
 		changes = append(changes, "slashing protection written to "+f.slashingProtection)
 	}
 	if settingsWritten {
-		changes = append(changes, "the pool's fee recipient and gas limit written to "+f.out+": restart the validator if it is running")
+		changes = append(changes,
+			"the pool's fee recipient and gas limit written to "+f.out+": restart the validator if it is running")
 	}
 	if len(changes) == 0 {
 		return f.out + " is up to date"
@@ -111,14 +115,16 @@ func (f *allocateFlags) otherChanges(result keystore.Result, settingsWritten boo
 
 func (f *allocateFlags) report(w io.Writer, a wire.Allocation, result keystore.Result, settingsWritten bool) {
 	if f.importsIntoPrysm() {
-		fmt.Fprintf(w, "give Prysm --datadir=%s --enable-minimal-slashing-protection, for the import and for the start: "+
-			"otherwise it ignores the file or can disable keys\n", filepath.Join(f.out, keystore.PrysmData))
+		fmt.Fprintf(w, "give Prysm --datadir=%s --enable-minimal-slashing-protection, "+
+			"for the import and for the start: otherwise it ignores the file or can disable keys\n",
+			filepath.Join(f.out, keystore.PrysmData))
 	}
 	if result.Ended > 0 {
 		fmt.Fprintf(w, "%s of exited validators kept in %s\n", format.Plural(result.Ended, "key"), f.out)
 	}
 	if result.Revoked > 0 {
-		fmt.Fprintf(w, "%s retired and removed from %s: restart the validator if it uses them\n", format.Plural(result.Revoked, "key"), f.out)
+		fmt.Fprintf(w, "%s retired and removed from %s: restart the validator if it uses them\n",
+			format.Plural(result.Revoked, "key"), f.out)
 	}
 	held := f.heldText(a)
 	if result.Written+result.Revoked == 0 {
@@ -145,6 +151,11 @@ type allocateOutput struct {
 func (f *allocateFlags) result(a wire.Allocation, files keystore.Result) allocateOutput {
 	a.Secrets = wire.Sealed{}
 	return allocateOutput{
-		Allocation: a, Out: f.out, Layout: f.layout, KeystoresWritten: files.Written, KeystoresKept: files.Kept, KeystoresRemoved: files.Revoked,
+		Allocation:       a,
+		Out:              f.out,
+		Layout:           f.layout,
+		KeystoresWritten: files.Written,
+		KeystoresKept:    files.Kept,
+		KeystoresRemoved: files.Revoked,
 	}
 }

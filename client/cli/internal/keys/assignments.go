@@ -25,10 +25,13 @@ func AssignmentsCommand(a *kit.App) *cobra.Command {
 	return l.command("List the public keys that each pod serves", l.assignments)
 }
 
-func (l *podListing) command(short string, run func(context.Context, *cobra.Command, *client.Client, []string) error) *cobra.Command {
+func (l *podListing) command(
+	short string, run func(context.Context, *cobra.Command, *client.Client, []string) error,
+) *cobra.Command {
 	cmd := l.List(l.app, "assignments [POD]", short, kit.OptionalArgument("pod"), run)
 	stale := string(wire.ConsistencyStale)
-	cmd.Flags().StringVar(&l.consistency, "consistency", stale, "stale (any node, the age is shown) or linearizable (leader)")
+	cmd.Flags().StringVar(&l.consistency, "consistency", stale,
+		"stale (any node, the age is shown) or linearizable (leader)")
 	kit.Complete(cmd, "consistency", stale, string(wire.ConsistencyLinearizable))
 	return l.ByState(l.ByPod(l.ByPool(cmd)), assignmentStates)
 }
@@ -90,7 +93,8 @@ func assignmentsTable(g *kit.Grid, list wire.Assignments) {
 			signer = "remote"
 		}
 		for _, key := range a.Keys {
-			g.Row(a.Namespace, a.Pod, a.PodUID, assignmentState(a), blankIfZero(a.Fence), key, signer, kit.PoolName(a.Pool))
+			g.Row(a.Namespace, a.Pod, a.PodUID, assignmentState(a), blankIfZero(a.Fence), key,
+				signer, kit.PoolName(a.Pool))
 			keys[key] = true
 		}
 	}

@@ -22,7 +22,9 @@ func KeyCandidates(ctx context.Context, c *client.Client, l kit.CommandLine) (ki
 		// the listed keys, and that prefix could exclude other matching keys.
 		return nil, errors.New("too many keys: type 0x and more digits")
 	}
-	return kit.CandidatesOf(keys, func(k wire.Key) (string, string) { return k.Pubkey, string(k.State) + " " + holder(k) }), err
+	return kit.CandidatesOf(keys, func(k wire.Key) (string, string) {
+		return k.Pubkey, string(k.State) + " " + holder(k)
+	}), err
 }
 
 func PodCandidates(pick func(wire.Allocation, kit.CommandLine) (name string, ok bool)) kit.Completer {

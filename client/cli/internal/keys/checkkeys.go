@@ -43,7 +43,8 @@ test pods.`,
 	}
 	cmd.Flags().IntVar(&f.keys, "keys", 0, "expected number of keys (0: at least one)")
 	cmd.Flags().DurationVar(&f.every, "every", 0, "time between checks (0: check once)")
-	cmd.Flags().StringVar(&f.passwordFile, "password-file", "", "file with the password of all keystores (default: the files beside them)")
+	cmd.Flags().StringVar(&f.passwordFile, "password-file", "",
+		"file with the password of all keystores (default: the files beside them)")
 	_ = cmd.MarkFlagFilename("password-file")
 	return cmd
 }
@@ -62,7 +63,8 @@ func (f *checkFlags) run(cmd *cobra.Command, dir string) error {
 	if err != nil {
 		return err
 	}
-	report := fmt.Appendf(nil, "%s\n%s in %s can be opened\n", strings.Join(first, "\n"), format.Plural(len(first), "keystore"), dir)
+	report := fmt.Appendf(nil, "%s\n%s in %s can be opened\n",
+		strings.Join(first, "\n"), format.Plural(len(first), "keystore"), dir)
 	if err := kit.PrintDocument(cmd, report, kit.Fields{"keys": first}); err != nil {
 		return err
 	}
@@ -81,7 +83,8 @@ func (f *checkFlags) run(cmd *cobra.Command, dir string) error {
 			return err
 		}
 		if !slices.Equal(first, now) {
-			return fmt.Errorf("the keys in %s changed: %s before, now %s", dir, format.Plural(len(first), "key"), format.Plural(len(now), "key"))
+			return fmt.Errorf("the keys in %s changed: %s before, now %s",
+				dir, format.Plural(len(first), "key"), format.Plural(len(now), "key"))
 		}
 	}
 	return nil

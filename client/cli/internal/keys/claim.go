@@ -102,7 +102,8 @@ func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 		}
 	}
 	if kept.pod != wanted.pod {
-		return nil, fmt.Errorf("%w: %s belongs to %s, not to %s: choose another folder", keystore.ErrOccupied, dir, kept.owner(), wanted.pod)
+		return nil, fmt.Errorf("%w: %s belongs to %s, not to %s: choose another folder",
+			keystore.ErrOccupied, dir, kept.owner(), wanted.pod)
 	}
 	c.PodUID = kept.podUID
 	c.Cluster = kept.cluster
@@ -189,7 +190,9 @@ func readClaim(dir string) (*claim, error) {
 	}
 	c, ok := parseClaim(string(raw))
 	if !ok {
-		return nil, fmt.Errorf("%s is damaged: expected lines with pod UID, namespace/pod, and optionally cluster and fence", name)
+		return nil, fmt.Errorf(
+			"%s is damaged: expected lines with pod UID, namespace/pod, and optionally cluster and fence",
+			name)
 	}
 	return &c, nil
 }

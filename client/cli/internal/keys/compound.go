@@ -171,8 +171,9 @@ func (r *compoundRun) checkAllConverted() error {
 	const maxNamed = 10
 	var left []error
 	if printed := r.withOutcome(outcomePrint); len(printed) > 0 && !r.print {
-		left = append(left, fmt.Errorf("nothing was sent for %s, because the funding account is not the withdrawal address: "+
-			"send each printed transaction from its address \"from\"", format.Plural(len(printed), "validator")))
+		left = append(left, fmt.Errorf("nothing was sent for %s, because the funding account is "+
+			"not the withdrawal address: send each printed transaction from its address \"from\"",
+			format.Plural(len(printed), "validator")))
 	}
 	refused := r.withOutcome(outcomeRefused)
 	for _, c := range refused[:min(len(refused), maxNamed)] {
@@ -433,7 +434,9 @@ func (r *compoundRun) sendGroup(ctx context.Context, group []*conversion) error 
 // awaitEach polls the changes that were sent until each has failed or is far enough. A change that
 // fails without a transaction ends the run, because its cause, such as a lack of funds, would fail
 // the others too.
-func (r *compoundRun) awaitEach(ctx context.Context, list []*conversion, farEnough func(wire.StakeChange) bool, progress string) error {
+func (r *compoundRun) awaitEach(
+	ctx context.Context, list []*conversion, farEnough func(wire.StakeChange) bool, progress string,
+) error {
 	for i, c := range list {
 		for polls := 0; c.Outcome == outcomeSent && !farEnough(c.change); polls++ {
 			if polls > 0 && sleep.For(ctx, stakePoll) != nil {
@@ -523,8 +526,9 @@ func (r *compoundRun) printCalls() error {
 	p := calls[0].preview
 	covered := int(feeGrowth * math.Log(float64(max(1, offeredWei(p)))/float64(max(1, feeOf(p)))))
 	if len(calls) > covered {
-		kit.Warn(r.cmd, fmt.Sprintf("the printed value covers the fee of only about %s in a row, and later ones revert: "+
-			"send the others at one per block, or repeat the command when the chain shows the first", format.Plural(covered, "request")))
+		kit.Warn(r.cmd, fmt.Sprintf("the printed value covers the fee of only about %s in a row, "+
+			"and later ones revert: send the others at one per block, or "+
+			"repeat the command when the chain shows the first", format.Plural(covered, "request")))
 	}
 	return nil
 }

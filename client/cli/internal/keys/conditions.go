@@ -26,12 +26,19 @@ type conditionCheck struct {
 // warnOfConditions prints the servers' warnings about an operation, and leaves refusals to the
 // operation itself. It fails only if the operation would fail too: after an interruption, or if no
 // server takes the request. The operation has its own --timeout.
-func warnOfConditions(ctx context.Context, cmd *cobra.Command, c *client.Client, check wire.KeyCheck, force bool) (conditionCheck, error) {
+func warnOfConditions(
+	ctx context.Context, cmd *cobra.Command, c *client.Client, check wire.KeyCheck, force bool,
+) (conditionCheck, error) {
 	return warnOfBatches(ctx, cmd, c, check, slices.Chunk(check.Pubkeys, client.MaxCheckedKeys), force)
 }
 
 func warnOfBatches(
-	ctx context.Context, cmd *cobra.Command, c *client.Client, check wire.KeyCheck, batches iter.Seq[[]string], force bool,
+	ctx context.Context,
+	cmd *cobra.Command,
+	c *client.Client,
+	check wire.KeyCheck,
+	batches iter.Seq[[]string],
+	force bool,
 ) (a conditionCheck, _ error) {
 	for batch := range batches {
 		findings, err := c.CheckKeys(ctx, wire.KeyCheck{Operation: check.Operation, Pool: check.Pool, Pubkeys: batch})

@@ -110,8 +110,9 @@ func (f *confirmChainFlags) reportKeystores(cmd *cobra.Command, result wire.Conf
 		f.Done(cmd, fields, "nothing to lower: no epoch above %d is recorded as justified", result.JustifiedEpoch)
 		return nil
 	}
-	f.Done(cmd, fields, "the source for new files of allocate --slashing-protection is lowered from epoch %d to %d; "+
-		"keys that are imported, adopted or restored, or that ran elsewhere, also need confirm-chain with public keys or --pool",
+	f.Done(cmd, fields, "the source for new files of allocate --slashing-protection "+
+		"is lowered from epoch %d to %d; keys that are imported, adopted or restored, "+
+		"or that ran elsewhere, also need confirm-chain with public keys or --pool",
 		result.HighestJustifiedEpoch, result.JustifiedEpoch)
 	return nil
 }
@@ -121,13 +122,17 @@ func (f *confirmChainFlags) reportKeys(cmd *cobra.Command, result wire.Confirmed
 		return fmt.Errorf("%s confirmed before a failure: %w", format.Plural(result.Lowered, "key"), err)
 	}
 	if result.LeftOut > 0 {
-		kit.Warn(cmd, format.Plural(result.LeftOut, "key")+" left out: not in use, in a pod as a keystore, or not confirmed to be stopped")
+		kit.Warn(cmd, format.Plural(result.LeftOut, "key")+
+			" left out: not in use, in a pod as a keystore, or not confirmed to be stopped")
 	}
 	if result.Lowered+result.Unaffected == 0 {
 		return errors.New("no key was confirmed")
 	}
 	fields := kit.Fields{
-		"justifiedEpoch": result.JustifiedEpoch, "lowered": result.Lowered, "unaffected": result.Unaffected, "leftOut": result.LeftOut,
+		"justifiedEpoch": result.JustifiedEpoch,
+		"lowered":        result.Lowered,
+		"unaffected":     result.Unaffected,
+		"leftOut":        result.LeftOut,
 	}
 	f.Done(cmd, fields, "%s can now attest with source epoch %d; %d already could",
 		format.Plural(result.Lowered, "key"), result.JustifiedEpoch, result.Unaffected)
@@ -135,9 +140,11 @@ func (f *confirmChainFlags) reportKeys(cmd *cobra.Command, result wire.Confirmed
 }
 
 func (f *confirmChainFlags) requests(keys []string) (list []wire.ChainConfirmation, _ error) {
-	ways := slices.DeleteFunc([]bool{len(keys) > 0, f.pool != "", f.all, f.keystores}, func(given bool) bool { return !given })
+	ways := slices.DeleteFunc([]bool{len(keys) > 0, f.pool != "", f.all, f.keystores},
+		func(given bool) bool { return !given })
 	if len(ways) != 1 {
-		return nil, kit.Usagef("keys history confirm-chain needs exactly one of public keys, --pool, --all and --keystores")
+		return nil, kit.Usagef(
+			"keys history confirm-chain needs exactly one of public keys, --pool, --all and --keystores")
 	}
 	if len(keys) == 0 {
 		return []wire.ChainConfirmation{{Pool: f.pool, All: f.all, Keystores: f.keystores}}, nil

@@ -65,13 +65,17 @@ For the keys of a stopped pod use keysteward release --confirm-stopped.
 	f.AddTo(cmd, kit.DefaultTimeout)
 	cmd.Flags().BoolVar(&f.allImported, "all-imported", false, "confirm all imported keys in quarantine")
 	cmd.Flags().BoolVar(&f.allAdopted, "all-adopted", false, "confirm all adopted keys in quarantine")
-	cmd.Flags().BoolVar(&f.withoutDeposit, "without-deposit", false, "allocate imported keys even if the chain has no deposit for them")
-	cmd.Flags().BoolVar(&f.withoutChainCheck, "without-chain-check", false, "do not wait until the chain shows the keys to be inactive")
+	cmd.Flags().BoolVar(&f.withoutDeposit, "without-deposit", false,
+		"allocate imported keys even if the chain has no deposit for them")
+	cmd.Flags().BoolVar(&f.withoutChainCheck, "without-chain-check", false,
+		"do not wait until the chain shows the keys to be inactive")
 	kit.WithoutVariable(cmd, "without-chain-check")
 	return takeKeys(a, cmd, severalKeys)
 }
 
-func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, args []string) error {
+func (f *confirmStoppedFlags) run(
+	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, args []string,
+) error {
 	if (f.allImported || f.allAdopted) == (len(args) > 0) {
 		return kit.Usagef("give public keys, --all-imported or --all-adopted")
 	}
@@ -94,21 +98,25 @@ func (f *confirmStoppedFlags) run(ctx context.Context, cmd *cobra.Command, a *ki
 	if err != nil {
 		return fmt.Errorf("confirmed %d of %s: %w", done, format.Plural(len(keys), "key"), err)
 	}
-	f.Done(cmd, result, "%s confirmed; free after the usual wait, or at once before genesis", format.Plural(len(keys), "key"))
+	f.Done(cmd, result, "%s confirmed; free after the usual wait, or at once before genesis",
+		format.Plural(len(keys), "key"))
 	lacksOwnPause := func(k wire.Key) bool { return k.Pause.Scope != "key" }
 	if paused := slices.DeleteFunc(slices.Clone(keys), lacksOwnPause); len(paused) > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: this does not end the pause of %s, such as %s (%s): keysteward status says what does\n",
+		fmt.Fprintf(cmd.ErrOrStderr(),
+			"warning: this does not end the pause of %s, such as %s (%s): keysteward status says what does\n",
 			format.Plural(len(paused), "key"), paused[0].Pubkey, paused[0].Pause.Reason)
 	}
 	for _, key := range keys {
 		if key.ActiveEpoch > 0 {
-			fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s signed in epoch %d, after its last confirmation\n", key.Pubkey, key.ActiveEpoch)
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s signed in epoch %d, after its last confirmation\n",
+				key.Pubkey, key.ActiveEpoch)
 		}
 	}
 	waiting := slices.DeleteFunc(keys, func(k wire.Key) bool { return !k.NoDeposit })
 	if len(waiting) > 0 && !f.withoutDeposit {
 		fmt.Fprintf(cmd.ErrOrStderr(),
-			"warning: no deposit found for %s, such as %s: not allocated until it is found, or you repeat this with --without-deposit\n",
+			"warning: no deposit found for %s, such as %s: "+
+				"not allocated until it is found, or you repeat this with --without-deposit\n",
 			format.Plural(len(waiting), "key"), waiting[0].Pubkey)
 	}
 	return nil
@@ -127,9 +135,10 @@ func (f *confirmStoppedFlags) checkGenesis(ctx context.Context, c *client.Client
 	}
 	genesis := overview.Chain.StartsAt
 	if f.allAdopted && !genesis.IsZero() {
-		return fmt.Errorf("genesis is at %s, so the chain cannot show yet which adopted keys other teams run, and a key that signs "+
-			"in two places is slashed: name your own keys as seed:A-B, such as seed:0-63; if all keys of the mnemonic are yours, "+
-			"repeat this with --without-chain-check", genesis.Format(time.RFC3339))
+		return fmt.Errorf("genesis is at %s, so the chain cannot show yet "+
+			"which adopted keys other teams run, and a key that signs in two places is slashed: "+
+			"name your own keys as seed:A-B, such as seed:0-63; if all keys of the mnemonic "+
+			"are yours, repeat this with --without-chain-check", genesis.Format(time.RFC3339))
 	}
 	// Servers up to version 0.8.0 name no genesis, and would refuse the field.
 	f.namedBeforeGenesis = !genesis.IsZero()
@@ -174,7 +183,8 @@ func (f *confirmStoppedFlags) keys(ctx context.Context, c *client.Client, args [
 		case !key.Imported && !key.Returned && !hasFoundDeposit(key):
 			return nil, fmt.Errorf("key %s was neither imported nor adopted", pubkey)
 		case key.Holder.Pod != "":
-			return nil, fmt.Errorf("key %s is %s with pod %s: see keysteward release --confirm-stopped", pubkey, key.State, holder(key))
+			return nil, fmt.Errorf("key %s is %s with pod %s: see keysteward release --confirm-stopped",
+				pubkey, key.State, holder(key))
 		}
 		keys = append(keys, key)
 	}
@@ -183,7 +193,9 @@ func (f *confirmStoppedFlags) keys(ctx context.Context, c *client.Client, args [
 
 // confirmAll confirms the keys in parallel. It returns how many were confirmed, even if it also
 // returns an error.
-func (f *confirmStoppedFlags) confirmAll(ctx context.Context, c *client.Client, keys []wire.Key, progress func(done int)) (int, error) {
+func (f *confirmStoppedFlags) confirmAll(
+	ctx context.Context, c *client.Client, keys []wire.Key, progress func(done int),
+) (int, error) {
 	var mu sync.Mutex
 	done := 0
 	work, ctx := errgroup.WithContext(ctx)
@@ -198,7 +210,10 @@ func (f *confirmStoppedFlags) confirmAll(ctx context.Context, c *client.Client, 
 				return err
 			}
 			stopped := wire.StoppedKey{
-				Fence: key.Fence, WithoutDeposit: f.withoutDeposit, WithoutChainCheck: f.withoutChainCheck, Named: f.namedBeforeGenesis,
+				Fence:             key.Fence,
+				WithoutDeposit:    f.withoutDeposit,
+				WithoutChainCheck: f.withoutChainCheck,
+				Named:             f.namedBeforeGenesis,
 			}
 			if err := c.ConfirmStoppedWith(ctx, pubkey, stopped); err != nil {
 				return err

@@ -37,8 +37,10 @@ func kindOfCredentials(key wire.Key) string {
 type credentialFilter struct{ kind, address string }
 
 func (f *credentialFilter) addTo(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().StringVar(&f.kind, flagCredentials, "", "show only this kind of withdrawal credentials: "+strings.Join(credentialKinds, ", "))
-	cmd.Flags().StringVar(&f.address, flagWithdrawalAddress, "", "show only the validators with this withdrawal address")
+	cmd.Flags().StringVar(&f.kind, flagCredentials, "",
+		"show only this kind of withdrawal credentials: "+strings.Join(credentialKinds, ", "))
+	cmd.Flags().StringVar(&f.address, flagWithdrawalAddress, "",
+		"show only the validators with this withdrawal address")
 	kit.Complete(cmd, flagCredentials, credentialKinds...)
 	// A server's variable for its own withdrawal address must not filter the list.
 	kit.WithoutVariable(cmd, flagWithdrawalAddress)
@@ -51,7 +53,8 @@ func (f *credentialFilter) addTo(cmd *cobra.Command) *cobra.Command {
 func (f *credentialFilter) selection(cmd *cobra.Command) (func(wire.Key) bool, error) {
 	kind := strings.ToLower(f.kind)
 	if cmd.Flags().Changed(flagCredentials) && !slices.Contains(credentialKinds, kind) {
-		return nil, kit.Usagef("--%s %q: choose one of %s", flagCredentials, f.kind, strings.Join(credentialKinds, ", "))
+		return nil, kit.Usagef("--%s %q: choose one of %s",
+			flagCredentials, f.kind, strings.Join(credentialKinds, ", "))
 	}
 	var ending string
 	if cmd.Flags().Changed(flagWithdrawalAddress) {

@@ -49,9 +49,10 @@ byte for byte that of the deposit command line tools. Every deposit is verified 
 anything is printed.
 
 Withdrawal credentials have no default, because wrong ones lose the stake.`,
-		Example: `  keysteward deposit-data --mnemonic-file words.txt --network hoodi --count 2 --withdrawal-address "$owner"`,
-		Args:    kit.NoArguments,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
+		Example: `  keysteward deposit-data --mnemonic-file ` +
+			`words.txt --network hoodi --count 2 --withdrawal-address "$owner"`,
+		Args: kit.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
 	}
 	f.addTo(cmd, "file with the mnemonic")
 	flags := cmd.Flags()
@@ -63,7 +64,8 @@ Withdrawal credentials have no default, because wrong ones lose the stake.`,
 	flags.Uint64Var(&f.amountGwei, "amount-gwei", validator.ActivationGwei, "stake of each key in gwei")
 	flags.StringVar(&f.withdrawalAddress, "withdrawal-address", "", "execution address that receives withdrawals")
 	flags.BoolVar(&f.compounding, "compounding", false, "let balances grow beyond 32 ETH (0x02 credentials)")
-	flags.BoolVar(&f.blsWithdrawal, "bls-withdrawal", false, "use the mnemonic's BLS withdrawal keys (0x00 credentials)")
+	flags.BoolVar(&f.blsWithdrawal, "bls-withdrawal", false,
+		"use the mnemonic's BLS withdrawal keys (0x00 credentials)")
 	flags.StringVar(&f.outputFile, "output-file", "", "write to this new file instead of stdout")
 	kit.RenameToOut(cmd, "output-file")
 	kit.AllowStdout(cmd, "")
@@ -171,11 +173,14 @@ func networkOf(name, forkVersion string) (validator.Network, error) {
 
 // credentials returns the function that gives each key its withdrawal credentials. It also returns
 // sample credentials of the same type, because the allowed amount depends on the type.
-func (f *depositDataFlags) credentials(cmd *cobra.Command, network validator.Network) (credentialsOf, validator.Credentials, error) {
+func (f *depositDataFlags) credentials(
+	cmd *cobra.Command, network validator.Network,
+) (credentialsOf, validator.Credentials, error) {
 	var sample validator.Credentials
 	switch {
 	case (f.withdrawalAddress == "") == !f.blsWithdrawal:
-		return nil, sample, kit.Usagef("give --withdrawal-address or --bls-withdrawal: it decides who can withdraw the stake")
+		return nil, sample, kit.Usagef(
+			"give --withdrawal-address or --bls-withdrawal: it decides who can withdraw the stake")
 	case f.blsWithdrawal && f.compounding:
 		return nil, sample, kit.Usagef("--compounding needs --withdrawal-address")
 	case f.blsWithdrawal:
@@ -229,7 +234,8 @@ func (f *depositDataFlags) deposits(
 				return err
 			}
 			var err error
-			deposits[i], err = f.deposit(seed, f.start+uint64(i), network, credentials) //nolint:gosec // an index of a slice
+			//nolint:gosec // an index of a slice
+			deposits[i], err = f.deposit(seed, f.start+uint64(i), network, credentials)
 			done.Add(1)
 			return err
 		})
@@ -262,7 +268,8 @@ type depositFiles struct {
 
 func (d *depositFiles) addPerFileFlag(cmd *cobra.Command) {
 	cmd.Flags().IntVar(&d.perFile, "keys-per-file", 0,
-		"maximum keys in a file, such as 25 for Lido's CSM; --out a.json then writes a-1.json, a-2.json and so on (default: one file)")
+		"maximum keys in a file, such as 25 for Lido's CSM; "+
+			"--out a.json then writes a-1.json, a-2.json and so on (default: one file)")
 	kit.WithoutVariable(cmd, "keys-per-file")
 }
 

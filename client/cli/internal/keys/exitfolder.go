@@ -40,8 +40,9 @@ func readExitPassword(file string) (keystore.Password, error) {
 	}
 	defer clear(raw)
 	if textfile.HasMark(raw) || bytes.ContainsFunc(raw, unicode.IsControl) {
-		return keystore.Password{}, kit.Usagef("--password-file %s has a line end, a byte-order mark or another control character, "+
-			"which Lido's ejector would take as part of the password: save only the password, in UTF-8, for example with printf %%s", file)
+		return keystore.Password{}, kit.Usagef("--password-file %s has a line end, a byte-order "+
+			"mark or another control character, which Lido's ejector would take as part "+
+			"of the password: save only the password, in UTF-8, for example with printf %%s", file)
 	}
 	password, err := keystore.NewPassword(raw)
 	if err != nil {

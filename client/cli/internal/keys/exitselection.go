@@ -135,7 +135,8 @@ func (r *exitRun) warnOfRetired(keys []wire.Key) {
 		if k.ValidatorIndex != nil {
 			name = fmt.Sprintf("validator %d", *k.ValidatorIndex)
 		}
-		kit.Warn(r.cmd, fmt.Sprintf("%s is left out, because its key is adopted and retired, so another team may run it; "+
+		kit.Warn(r.cmd, fmt.Sprintf("%s is left out, because its key is adopted and retired, "+
+			"so another team may run it; "+
 			"if it is yours, name it: keysteward keys exit %s%s", name, k.Pubkey, flags))
 	}
 }
@@ -178,12 +179,15 @@ func (r *exitRun) lookUpPool() (validators []wire.ExitPreview, _ error) {
 			}
 		}
 	}
-	slices.SortFunc(validators, func(a, b wire.ExitPreview) int { return cmp.Compare(a.ValidatorIndex, b.ValidatorIndex) })
+	slices.SortFunc(validators, func(a, b wire.ExitPreview) int {
+		return cmp.Compare(a.ValidatorIndex, b.ValidatorIndex)
+	})
 	if r.count > 0 && len(validators) >= r.count {
 		return validators[:r.count], nil
 	}
 	if left := total - len(validators); left > 0 || r.count > 0 {
-		r.meter.Say(fmt.Sprintf("pool %s has %s; left out: %s without a validator index, exported, adopted and retired, or already exiting",
+		r.meter.Say(fmt.Sprintf(
+			"pool %s has %s; left out: %s without a validator index, exported, adopted and retired, or already exiting",
 			r.pool, format.Plural(len(validators), "validator"), format.Plural(left, "key")))
 	}
 	return validators, nil

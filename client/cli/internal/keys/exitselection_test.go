@@ -11,7 +11,10 @@ import (
 func TestExitOfAPoolLeavesOutAnotherTeamsValidators(t *testing.T) {
 	t.Parallel()
 	retired := wire.Key{
-		State: wire.KeyStateRetired, RetiredReason: "operator", ValidatorStatus: "active_ongoing", ValidatorIndex: new(int64(7)),
+		State:           wire.KeyStateRetired,
+		RetiredReason:   "operator",
+		ValidatorStatus: "active_ongoing",
+		ValidatorIndex:  new(int64(7)),
 	}
 	require.False(t, staysWhenPoolExits(retired), "a leaked key that the cluster paid for must exit")
 

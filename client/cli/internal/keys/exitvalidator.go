@@ -70,11 +70,14 @@ Signed and submitted exits both count toward the servers' --max-exits-per-day.
 	flags := cmd.Flags()
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	flags.BoolVar(&f.print, "print", false, "print the signed exits instead of submitting them")
-	flags.Int64Var(&f.validatorIndex, "validator-index", 0, "index of the validator on the beacon chain, for one key (needs --print or --out)")
+	flags.Int64Var(&f.validatorIndex, "validator-index", 0,
+		"index of the validator on the beacon chain, for one key (needs --print or --out)")
 	flags.StringVar(&f.capellaVersion,
-		"capella-fork-version", "", "Capella fork version of a custom network (default: that of the servers' beacon node)")
+		"capella-fork-version", "",
+		"Capella fork version of a custom network (default: that of the servers' beacon node)")
 	kit.AddPoolFlag(cmd, &f.pool, "take the validators of this pool; with public keys, refuse those of other pools")
-	flags.IntVar(&f.count, "count", 0, "take only this many validators of --pool, lowest validator index first (needs --print or --out)")
+	flags.IntVar(&f.count, "count", 0,
+		"take only this many validators of --pool, lowest validator index first (needs --print or --out)")
 	flags.StringVar(&f.out, "out", "", "write the signed exits to this folder instead of submitting them")
 	flags.StringVar(&f.passwordFile, "password-file", "",
 		"file with a password, without a line end, that encrypts the files of --out (EIP-2335)")
@@ -103,7 +106,8 @@ func (f *exitFlags) check(cmd *cobra.Command, keys []string) error {
 	case given("count") && (f.count < 1 || len(keys) > 0):
 		return kit.Usagef("--count must be at least 1, and needs --pool without public keys")
 	case given("count") && !f.signsOnly():
-		return kit.Usagef("--count needs --print or --out: repeating the command would submit the exits of further validators")
+		return kit.Usagef(
+			"--count needs --print or --out: repeating the command would submit the exits of further validators")
 	case given("validator-index") && (!f.signsOnly() || len(keys) != 1):
 		return kit.Usagef("--validator-index needs --print or --out, and one public key")
 	case f.validatorIndex < 0:
@@ -210,15 +214,18 @@ func (r *exitRun) exitAll(all []wire.ExitPreview) error {
 	err = r.signAll(wanted, report)
 	r.meter.Close()
 	if n := len(report.Undelivered); n > 0 {
-		kit.Warn(r.cmd, fmt.Sprintf("%s submitted, which the cluster keeps sending until the chain shows it, even after a pause or an export; %s",
-			format.Plural(n, "exit"), r.whyUndelivered))
+		kit.Warn(r.cmd,
+			fmt.Sprintf("%s submitted, which the cluster keeps sending until the chain shows it, "+
+				"even after a pause or an export; %s",
+				format.Plural(n, "exit"), r.whyUndelivered))
 	}
 	done := len(report.Keys)
 	if err != nil {
 		return fmt.Errorf("%d of %s %s: %w", done, format.Plural(len(wanted), "exit"), r.doneText(), err)
 	}
 	if r.out != "" && !r.Quiet {
-		fmt.Fprintf(r.cmd.OutOrStdout(), "%s written to %s, %d kept\n", format.Plural(done, "signed exit"), r.out, report.Kept)
+		fmt.Fprintf(r.cmd.OutOrStdout(), "%s written to %s, %d kept\n",
+			format.Plural(done, "signed exit"), r.out, report.Kept)
 	}
 	return nil
 }
@@ -295,8 +302,9 @@ func (r *exitRun) confirm(validators []wire.ExitPreview) error {
 		return fmt.Errorf("%d of %s cannot exit now: nothing was signed", obstacles, count)
 	}
 	if obstacles > 0 {
-		r.meter.Say(fmt.Sprintf("%d of %s cannot exit now: a signed exit is valid from the end of its obstacle, and does not expire "+
-			"(a new validator must be active for 256 epochs on public networks, about 27 hours)", obstacles, count))
+		r.meter.Say(fmt.Sprintf("%d of %s cannot exit now: a signed "+
+			"exit is valid from the end of its obstacle, and does not expire (a new validator "+
+			"must be active for 256 epochs on public networks, about 27 hours)", obstacles, count))
 	}
 	warnOfValidators(r.cmd, kit.Each(validators, func(v wire.ExitPreview) []string { return v.Warnings }))
 	check := wire.KeyCheck{Operation: wire.KeyCheckOperationExit}
@@ -316,13 +324,15 @@ func (r *exitRun) confirm(validators []wire.ExitPreview) error {
 func showExits(w io.Writer, validators []wire.ExitPreview) (obstacles int) {
 	g := kit.NewGrid(w)
 	if v := validators[0]; v.Status == "" {
-		g.Note("validator %d, key %s: the servers have no beacon node, so its status is unknown", v.ValidatorIndex, v.Pubkey)
+		g.Note("validator %d, key %s: the servers have no beacon node, so its status is unknown",
+			v.ValidatorIndex, v.Pubkey)
 		return 0
 	}
 	g.Header("PUBLIC KEY", "INDEX", "STATUS", "BALANCE", "WITHDRAWABLE", "OBSTACLE")
 	locked := 0
 	for _, v := range validators {
-		g.Row(v.Pubkey, v.ValidatorIndex, v.Status, gweiAsETH(v.BalanceGwei)+" ETH", dayText(v.WithdrawableAt), v.Obstacle)
+		g.Row(v.Pubkey, v.ValidatorIndex, v.Status,
+			gweiAsETH(v.BalanceGwei)+" ETH", dayText(v.WithdrawableAt), v.Obstacle)
 		if v.Obstacle != "" {
 			obstacles++
 		}
@@ -332,7 +342,8 @@ func showExits(w io.Writer, validators []wire.ExitPreview) (obstacles int) {
 	}
 	g.Note("INDEX is the validator index, as in index:%d, not the index in the seed.", validators[0].ValidatorIndex)
 	if locked > 0 {
-		g.Note("%s with BLS withdrawal credentials (0x00): the stake is not paid out until they are changed to an address",
+		g.Note(
+			"%s with BLS withdrawal credentials (0x00): the stake is not paid out until they are changed to an address",
 			format.Plural(locked, "validator"))
 	}
 	return obstacles
@@ -345,8 +356,9 @@ func showDutiesEnd(w io.Writer, validators []wire.ExitPreview) {
 	if last.SyncDutyEndsAt.IsZero() {
 		return
 	}
-	fmt.Fprintf(w, "Keep the validators running until their keys are retired: at least until %s, and until %s if a sync committee "+
-		"needs them. Both are later if the exits have to wait.\n", minuteText(last.ExitsAt), minuteText(last.SyncDutyEndsAt))
+	fmt.Fprintf(w, "Keep the validators running until their keys are retired: at least until %s, "+
+		"and until %s if a sync committee needs them. Both are later if the exits have to wait.\n",
+		minuteText(last.ExitsAt), minuteText(last.SyncDutyEndsAt))
 }
 
 func minuteText(t time.Time) string { return t.UTC().Format("2006-01-02 15:04") + " UTC" }
@@ -411,7 +423,9 @@ func (r *exitRun) sign(batch []wire.ExitPreview) ([]wire.SignedExit, error) {
 // recordedExit finds out whether a failed request has left an exit behind, which then counts as
 // submitted. The servers record an exit before they send it, so that can follow a lost answer, an
 // interruption, or the failure of an older server's beacon node.
-func (r *exitRun) recordedExit(ctx context.Context, pubkey validator.PublicKey, index int64, failure error) (wire.SignedExit, error) {
+func (r *exitRun) recordedExit(
+	ctx context.Context, pubkey validator.PublicKey, index int64, failure error,
+) (wire.SignedExit, error) {
 	const patience = 5 * time.Second
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	defer cancel()
@@ -428,7 +442,9 @@ func (r *exitRun) recordedExit(ctx context.Context, pubkey validator.PublicKey, 
 	default:
 		return wire.SignedExit{}, failure
 	}
-	return wire.SignedExit{}, fmt.Errorf("%w; this exit may be recorded, and will be sent if it is: see keysteward keys show", failure)
+	return wire.SignedExit{}, fmt.Errorf(
+		"%w; this exit may be recorded, and will be sent if it is: see keysteward keys show",
+		failure)
 }
 
 // isRefusedExit reports whether the servers have answered that they did nothing. A wrong state does
@@ -457,7 +473,8 @@ func (r *exitRun) deliver(v wire.ExitPreview, exit wire.SignedExit) error {
 	case r.print:
 		return kit.PrintJSONLine(r.cmd, signed)
 	case !r.Quiet:
-		fmt.Fprintln(r.cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf("exit of validator %d (%s) submitted", exit.ValidatorIndex, exit.Pubkey)))
+		fmt.Fprintln(r.cmd.OutOrStdout(),
+			kit.OneLine(fmt.Sprintf("exit of validator %d (%s) submitted", exit.ValidatorIndex, exit.Pubkey)))
 	}
 	return nil
 }

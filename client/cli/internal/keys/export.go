@@ -58,7 +58,8 @@ The default is --offered for a --pool whose payer is external, and otherwise --p
 	f.AddTo(cmd, kit.DefaultTimeout)
 	flags := cmd.Flags()
 	flags.StringVar(&f.networkName, "network", "", "network_name in the file (default: the servers' network)")
-	flags.StringVar(&f.forkVersion, "fork-version", "", "genesis fork version of a private network (default: that of the servers)")
+	flags.StringVar(&f.forkVersion, "fork-version", "",
+		"genesis fork version of a private network (default: that of the servers)")
 	flags.StringVar(&f.out, "output-file", "", "write to this new file instead of stdout")
 	flags.BoolVar(&f.paid, "paid", false, "print the deposits that the cluster has paid")
 	flags.BoolVar(&f.offered, "offered", false, "print the deposit data that is to be paid (needs --pool)")
@@ -139,8 +140,8 @@ func warnOfLeftOut(cmd *cobra.Command, keys []wire.LeftOutOffer) {
 	if len(keys) == 0 {
 		return
 	}
-	kit.Warn(cmd, "left out: "+format.Plural(len(keys), "offered key")+" whose deposit would pay to other withdrawal credentials "+
-		"than the pool has now; generate new keys in their place")
+	kit.Warn(cmd, "left out: "+format.Plural(len(keys), "offered key")+" whose deposit would pay "+
+		"to other withdrawal credentials than the pool has now; generate new keys in their place")
 	for _, k := range keys[:min(len(keys), maxNamed)] {
 		fmt.Fprintln(cmd.ErrOrStderr(), kit.OneLine("  "+k.Pubkey+" has "+k.WithdrawalCredentials))
 	}
@@ -178,7 +179,10 @@ func (f *exportFlags) exportPaid(ctx context.Context, cmd *cobra.Command, c *cli
 		}
 		chain = d.ChainID
 		data, err := parseDepositData(wire.DepositData{
-			Pubkey: d.Pubkey, WithdrawalCredentials: d.WithdrawalCredentials, AmountGwei: d.AmountGwei, Signature: d.Signature,
+			Pubkey:                d.Pubkey,
+			WithdrawalCredentials: d.WithdrawalCredentials,
+			AmountGwei:            d.AmountGwei,
+			Signature:             d.Signature,
 		})
 		if err != nil {
 			return fmt.Errorf("%w: %w", client.ErrAnswer, err)
@@ -199,7 +203,8 @@ func (f *exportFlags) exportPaid(ctx context.Context, cmd *cobra.Command, c *cli
 	if err := f.write(cmd, file.Bytes()); err != nil {
 		return err
 	}
-	f.printSummary(cmd, len(deposits), "already paid: "+format.Plural(len(deposits), "deposit")+" of the cluster; do not pay them again")
+	f.printSummary(cmd, len(deposits),
+		"already paid: "+format.Plural(len(deposits), "deposit")+" of the cluster; do not pay them again")
 	return nil
 }
 
@@ -224,12 +229,14 @@ func (f *exportFlags) network(ctx context.Context, c *client.Client, chainID int
 	for _, name := range validator.NetworkNames() {
 		// A custom network can have the chain ID of a public one, so a given --fork-version must
 		// match too.
-		if n, err := networkOf(name, f.forkVersion); err == nil && n.ChainID == uint64(chainID) { //nolint:gosec // chain IDs are below 2^63
+		//nolint:gosec // chain IDs are below 2^63
+		if n, err := networkOf(name, f.forkVersion); err == nil && n.ChainID == uint64(chainID) {
 			return n, nil
 		}
 	}
 	if f.forkVersion == "" {
-		return validator.Network{}, kit.Usagef("chain %d is not a public network: give --network and --fork-version", chainID)
+		return validator.Network{}, kit.Usagef("chain %d is not a public network: give --network and --fork-version",
+			chainID)
 	}
 	return networkOf("custom", f.forkVersion)
 }

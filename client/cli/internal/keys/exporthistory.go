@@ -77,7 +77,8 @@ func (f *exportHistoryFlags) run(ctx context.Context, cmd *cobra.Command, c *cli
 	if err := kit.CreateFile(f.out, data, 0o600); err != nil {
 		return fmt.Errorf("write slashing protection: %w", err)
 	}
-	f.Done(cmd, kit.Fields{"keys": keys, "out": f.out}, "slashing protection of %s written to %s", format.Plural(len(keys), "key"), f.out)
+	f.Done(cmd, kit.Fields{"keys": keys, "out": f.out}, "slashing protection of %s written to %s",
+		format.Plural(len(keys), "key"), f.out)
 	return nil
 }
 

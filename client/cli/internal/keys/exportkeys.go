@@ -55,12 +55,15 @@ func exportKeysCommand(a *kit.App) *cobra.Command {
 	f.AddTo(cmd, kit.DefaultTimeout)
 	flags := cmd.Flags()
 	flags.StringVar(&f.out, "out", "", "new or empty folder (required)")
-	flags.StringVar(&f.layout, "layout", "", "validator client that reads the folder: "+strings.Join(LayoutNames(), ", ")+" (required)")
-	flags.StringVar(&f.kdf, "kdf", string(keystore.PBKDF2), "key derivation of the keystores: pbkdf2 or scrypt (stronger, slower)")
+	flags.StringVar(&f.layout, "layout", "",
+		"validator client that reads the folder: "+strings.Join(LayoutNames(), ", ")+" (required)")
+	flags.StringVar(&f.kdf, "kdf", string(keystore.PBKDF2),
+		"key derivation of the keystores: pbkdf2 or scrypt (stronger, slower)")
 	flags.StringVar(&f.passwordFile, "password-file", "", "file with the keystore password (default: random)")
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	flags.BoolVar(&f.force, "force", false, "take keys from pods that use the remote signer")
-	flags.BoolVar(&f.again, "again", false, "confirm that the keystores of an earlier export of these keys are destroyed")
+	flags.BoolVar(&f.again, "again", false,
+		"confirm that the keystores of an earlier export of these keys are destroyed")
 	kit.Complete(cmd, "layout", LayoutNames()...)
 	kit.Complete(cmd, "kdf", string(keystore.PBKDF2), string(keystore.Scrypt))
 	_ = cmd.MarkFlagDirname("out")
@@ -92,7 +95,9 @@ func (f *exportKeysFlags) run(cmd *cobra.Command, a *kit.App, args []string) err
 }
 
 // keystoreSettings checks flags and folder before any key is retired.
-func (f *exportKeysFlags) keystoreSettings(cmd *cobra.Command, keys []validator.PublicKey) (p keystoreSettings, err error) {
+func (f *exportKeysFlags) keystoreSettings(
+	cmd *cobra.Command, keys []validator.PublicKey,
+) (p keystoreSettings, err error) {
 	if err := kit.RequireFlags(cmd, "out", "layout"); err != nil {
 		return p, err
 	}
@@ -110,7 +115,8 @@ func (f *exportKeysFlags) keystoreSettings(cmd *cobra.Command, keys []validator.
 	}
 	for _, key := range has {
 		if !slices.Contains(keys, key) {
-			return p, fmt.Errorf("%w: %s contains the other key %s: choose an empty folder", keystore.ErrOccupied, f.out, key)
+			return p, fmt.Errorf("%w: %s contains the other key %s: choose an empty folder",
+				keystore.ErrOccupied, f.out, key)
 		}
 	}
 	p.password, err = readPassword(f.passwordFile)
@@ -142,7 +148,8 @@ func (f *exportKeysFlags) confirm(cmd *cobra.Command, c *client.Client, keys []v
 	if !f.conditions.checked {
 		warnOfPauses(cmd, pauses)
 	}
-	return kit.ConfirmByWord(cmd, "The cluster stops using these keys. Their validators lose stake until they run elsewhere.",
+	return kit.ConfirmByWord(cmd,
+		"The cluster stops using these keys. Their validators lose stake until they run elsewhere.",
 		"export", format.Plural(len(keys), "key"))
 }
 
@@ -154,12 +161,15 @@ func (f *exportKeysFlags) warn(cmd *cobra.Command, c *client.Client, keys []vali
 
 func warnOfPauses(cmd *cobra.Command, pauses []wire.Pause) {
 	for _, p := range pauses {
-		kit.Warn(cmd, "a pause cannot stop exported keys, so start no validator client before you know that its cause has ended; paused: "+
+		kit.Warn(cmd, "a pause cannot stop exported keys, "+
+			"so start no validator client before you know that its cause has ended; paused: "+
 			pauseText(p))
 	}
 }
 
-func (f *exportKeysFlags) export(cmd *cobra.Command, a *kit.App, c *client.Client, p keystoreSettings, keys []validator.PublicKey) error {
+func (f *exportKeysFlags) export(
+	cmd *cobra.Command, a *kit.App, c *client.Client, p keystoreSettings, keys []validator.PublicKey,
+) error {
 	folder, err := ClaimFolder(f.out, "", exportOwner, "")
 	if err != nil {
 		return err
@@ -184,7 +194,9 @@ func (f *exportKeysFlags) export(cmd *cobra.Command, a *kit.App, c *client.Clien
 		err = f.write(cmd, a, p, set, history)
 	}
 	if err != nil {
-		return fmt.Errorf("%w; the keys are retired, but %s is incomplete: do not use it, and repeat the command with it", err, f.out)
+		return fmt.Errorf(
+			"%w; the keys are retired, but %s is incomplete: do not use it, and repeat the command with it",
+			err, f.out)
 	}
 	result := kit.Fields{"keys": keys, "out": f.out, "layout": p.layout}
 	if history != nil {
@@ -196,7 +208,9 @@ func (f *exportKeysFlags) export(cmd *cobra.Command, a *kit.App, c *client.Clien
 
 // encodedHistory returns the slashing protection file of an export, or nil if the servers do not
 // know the beacon chain.
-func encodedHistory(ctx context.Context, c *client.Client, keys []validator.PublicKey, exportID string) ([]byte, error) {
+func encodedHistory(
+	ctx context.Context, c *client.Client, keys []validator.PublicKey, exportID string,
+) ([]byte, error) {
 	file, err := c.HistoryOfExport(ctx, keys, exportID)
 	if client.IsType(err, client.TypeNoWatermarks) {
 		return nil, nil
@@ -207,7 +221,9 @@ func encodedHistory(ctx context.Context, c *client.Client, keys []validator.Publ
 	return file.Encode()
 }
 
-func (f *exportKeysFlags) write(cmd *cobra.Command, a *kit.App, p keystoreSettings, set *client.KeySet, history []byte) error {
+func (f *exportKeysFlags) write(
+	cmd *cobra.Command, a *kit.App, p keystoreSettings, set *client.KeySet, history []byte,
+) error {
 	m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
 	_, err := p.write(cmd.Context(), a, f.out, set, m)
 	m.Close()
@@ -216,8 +232,8 @@ func (f *exportKeysFlags) write(cmd *cobra.Command, a *kit.App, p keystoreSettin
 	}
 	done := fmt.Sprintf("%s retired and written to %s for %s\n", format.Plural(len(set.Keys), "key"), f.out, p.layout)
 	if history == nil {
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning: no slashing protection written, because the servers do not know the beacon chain: "+
-			"wait two epochs before the keys sign elsewhere")
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: no slashing protection written, because the "+
+			"servers do not know the beacon chain: wait two epochs before the keys sign elsewhere")
 	} else {
 		name := filepath.Join(f.out, HistoryFileName(p.layout))
 		if err := interchange.Write(name, history); err != nil {

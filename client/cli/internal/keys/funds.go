@@ -14,8 +14,10 @@ func printFunds(g *kit.Grid, f wire.Funds) {
 		return
 	}
 	g.Note("funding account %s: %s ETH (block %d, %s); gas price %s gwei",
-		f.Account, kit.InETH(f.BalanceWei), f.Block, f.At.Format(time.RFC3339), kit.Decimal(f.GasPriceWei, format.GweiDigits))
-	g.Note("pending deposits need up to %s ETH, waiting ones (%d) up to %s ETH", kit.InETH(f.InFlightWei), f.Waiting, kit.InETH(f.WaitingWei))
+		f.Account, kit.InETH(f.BalanceWei), f.Block, f.At.Format(time.RFC3339),
+		kit.Decimal(f.GasPriceWei, format.GweiDigits))
+	g.Note("pending deposits need up to %s ETH, waiting ones (%d) up to %s ETH",
+		kit.InETH(f.InFlightWei), f.Waiting, kit.InETH(f.WaitingWei))
 	if kit.InETH(f.MissingWei) != "0" {
 		g.Note("missing: %s ETH on account %s", kit.InETH(f.MissingWei), f.Account)
 	}

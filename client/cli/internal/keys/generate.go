@@ -72,7 +72,8 @@ this pool, or --no-earlier-files. For those of other pools, see keysteward keys 
 	flags.StringVar(&f.amount, "amount-eth", "", "ETH of each deposit (default: the pool's amount)")
 	flags.StringArrayVar(&f.earlier, "earlier", nil,
 		"register this earlier deposit_data.json, and confirm that no other is missing (repeatable)")
-	flags.BoolVar(&f.noEarlier, "no-earlier-files", false, "confirm that the cluster knows all deposit data ever generated from its seed")
+	flags.BoolVar(&f.noEarlier, "no-earlier-files", false,
+		"confirm that the cluster knows all deposit data ever generated from its seed")
 	for _, name := range []string{"out", "count", "amount-eth", "earlier", "no-earlier-files"} {
 		kit.WithoutVariable(cmd, name)
 	}
@@ -116,7 +117,9 @@ func (f *generateFlags) checkOut() error {
 		return nil
 	}
 	if _, err := os.Lstat(f.batchFile()); err == nil {
-		return fmt.Errorf("--out %s exists, but may be incomplete: move it away and repeat the command, which writes the same keys", name)
+		return fmt.Errorf(
+			"--out %s exists, but may be incomplete: move it away and repeat the command, which writes the same keys",
+			name)
 	}
 	return fmt.Errorf("--out %s exists: nothing was generated; for more keys, name a new file", name)
 }
@@ -190,21 +193,27 @@ func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 		return err
 	}
 	if err := f.write(cmd, content); err != nil {
-		return fmt.Errorf("the keys are offered, but their deposit data is incomplete: %w; repeating the command takes the same keys", err)
+		return fmt.Errorf(
+			"the keys are offered, but their deposit data is incomplete: %w; repeating the command takes the same keys",
+			err)
 	}
 	if err := os.Remove(f.batchFile()); err != nil {
-		return fmt.Errorf("%s is complete: %w: delete that file, or the next batch with this name has the same keys", f.out, err)
+		return fmt.Errorf("%s is complete: %w: delete that file, or the next batch with this name has the same keys",
+			f.out, err)
 	}
 	m.Close()
 	if !f.Quiet {
-		fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(fmt.Sprintf("%s offered in pool %s, with withdrawal address %s; the deposit data is in %s",
-			format.Plural(int(f.count), "key"), f.pool, pool.Spec.WithdrawalAddress, f.describe(int(f.count)))))
+		fmt.Fprintln(cmd.OutOrStdout(),
+			kit.OneLine(fmt.Sprintf("%s offered in pool %s, with withdrawal address %s; the deposit data is in %s",
+				format.Plural(int(f.count), "key"), f.pool, pool.Spec.WithdrawalAddress, f.describe(int(f.count)))))
 	}
 	return nil
 }
 
 // offer gets the deposit data for the batch from the servers, verifies it, and returns it.
-func (f *generateFlags) offer(ctx context.Context, c *client.Client, pool wire.Pool, wanted batch, m *kit.Meter) ([]byte, error) {
+func (f *generateFlags) offer(
+	ctx context.Context, c *client.Client, pool wire.Pool, wanted batch, m *kit.Meter,
+) ([]byte, error) {
 	b, fresh, err := f.storeBatch(wanted)
 	if err != nil {
 		return nil, err
@@ -222,9 +231,12 @@ func (f *generateFlags) offer(ctx context.Context, c *client.Client, pool wire.P
 	}
 	switch {
 	case client.IsType(err, client.TypeOffersUnknown):
-		return nil, fmt.Errorf("%w; repeat with --earlier FILE for each file, or with --no-earlier-files: see --help", err)
+		return nil, fmt.Errorf(
+			"%w; repeat with --earlier FILE for each file, or with --no-earlier-files: see --help",
+			err)
 	case err == nil && int64(len(file.keys)) != f.count:
-		return nil, fmt.Errorf("%w: deposit data for %s, expected %d", client.ErrAnswer, format.Plural(len(file.keys), "key"), f.count)
+		return nil, fmt.Errorf("%w: deposit data for %s, expected %d",
+			client.ErrAnswer, format.Plural(len(file.keys), "key"), f.count)
 	case err != nil && len(file.keys) > 0:
 		return nil, fmt.Errorf("%s was not written: %w; repeating the command continues with the same keys", f.out, err)
 	}
@@ -235,12 +247,14 @@ func (f *generateFlags) offer(ctx context.Context, c *client.Client, pool wire.P
 // credentials and the expected amount. Wrong credentials would give the stake to another party.
 func (f *generateFlags) depositSettingsCheck(spec wire.PoolSpec, amountGwei int64) func(validator.DepositData) error {
 	credentials, invalid := credentialsOfPool(spec)
-	amount := cmp.Or(uint64(amountGwei), uint64(spec.AmountGwei), validator.ActivationGwei) //nolint:gosec // not negative
+	//nolint:gosec // not negative
+	amount := cmp.Or(uint64(amountGwei), uint64(spec.AmountGwei), validator.ActivationGwei)
 	return func(d validator.DepositData) error {
 		if invalid == nil && d.Credentials == credentials && d.AmountGwei == amount {
 			return nil
 		}
-		return fmt.Errorf("%w: key %s has credentials %s and %d gwei, expected %s and %d; if pool %s was changed during the batch, "+
+		return fmt.Errorf("%w: key %s has credentials %s and %d gwei, expected %s and %d; "+
+			"if pool %s was changed during the batch, "+
 			"change it back, or retire the batch's keys and delete %s",
 			client.ErrAnswer, d.PublicKey, d.Credentials, d.AmountGwei, credentials, amount, f.pool, f.batchFile())
 	}

@@ -52,9 +52,10 @@ lost. /alive always returns 200, for the sidecar's own livenessProbe.
 A pod that lost its keys never signs again: delete it.
 
 ` + kit.ExitHelp,
-		Example: "  keysteward hold --server https://keysteward:8200 --token-file /var/run/secrets/keysteward/token --memory /keys/.lease",
-		Args:    kit.NoArguments,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
+		Example: "  keysteward hold --server https://keysteward:8200 --token-file " +
+			"/var/run/secrets/keysteward/token --memory /keys/.lease",
+		Args: kit.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
 	}
 	f.AddTo(cmd, 0)
 	// Failed attempts are not printed, because the log already reports them.
@@ -66,7 +67,8 @@ A pod that lost its keys never signs again: delete it.
 	flags.StringVar(&f.memory, "memory", "", "file that keeps the lease's deadline across restarts (required)")
 	flags.StringVar(&f.health, "health", ":8210", "listen address for probes")
 	flags.DurationVar(&f.every, "every", 0, "time between renewals (default: a tenth of the lease)")
-	flags.DurationVar(&f.grace, "grace", 10*time.Second, "time between SIGTERM and SIGKILL for the pod's processes, before the deadline")
+	flags.DurationVar(&f.grace, "grace", 10*time.Second,
+		"time between SIGTERM and SIGKILL for the pod's processes, before the deadline")
 	_ = cmd.MarkFlagFilename("memory")
 	return cmd
 }
@@ -182,7 +184,12 @@ func serveHealth(ctx context.Context, l net.Listener, k *lease.Keeper) error {
 		fmt.Fprintln(w)
 	})
 	mux.HandleFunc("GET /alive", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "the sidecar runs") })
-	server := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 5 * time.Second, WriteTimeout: 5 * time.Second}
+	server := &http.Server{
+		Handler:           mux,
+		ReadHeaderTimeout: 5 * time.Second,
+		ReadTimeout:       5 * time.Second,
+		WriteTimeout:      5 * time.Second,
+	}
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
 	defer stop()
 	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {

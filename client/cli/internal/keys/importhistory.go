@@ -56,7 +56,9 @@ Rejected are:
 			}
 			m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
 			defer m.Close()
-			results, err := c.ImportHistory(ctx, file, a.Now(), func(done int) { m.Show("slashing protection imported", done, len(file.Keys)) })
+			results, err := c.ImportHistory(ctx, file, a.Now(), func(done int) {
+				m.Show("slashing protection imported", done, len(file.Keys))
+			})
 			m.Close()
 			for i := range results {
 				markEmpty(&results[i], file.Keys[i])
@@ -112,7 +114,8 @@ func (f *importHistoryFlags) report(cmd *cobra.Command, results []wire.ImportedH
 			g.Row(r.Pubkey, r.Result, r.Reason)
 		}
 		g.Note("total: %s", kit.Counts(inAll, []string{
-			string(wire.HistoryResultImported), string(resultEmpty), string(wire.HistoryResultUnknown), string(wire.HistoryResultRejected),
+			string(wire.HistoryResultImported), string(resultEmpty),
+			string(wire.HistoryResultUnknown), string(wire.HistoryResultRejected),
 		}))
 	})
 }

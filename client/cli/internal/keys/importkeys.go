@@ -58,11 +58,13 @@ func importCommand(a *kit.App) *cobra.Command {
 	}
 	f.Connection.AddTo(cmd, kit.DefaultTimeout)
 	f.Output.AddTo(cmd)
-	cmd.Flags().StringVar(&f.passwordFile, "password-file", "", "file with the password of all keystores (default: the files beside them)")
+	cmd.Flags().StringVar(&f.passwordFile, "password-file", "",
+		"file with the password of all keystores (default: the files beside them)")
 	cmd.Flags().StringVar(&f.protection,
 		"slashing-protection", "", "slashing protection file of the old validators (default: those in the folder)")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "decrypt and compare without importing")
-	kit.AddPoolFlag(cmd, &f.pool, "pool that gets the keys (default: its former pool for a key that returns, else the pool default)")
+	kit.AddPoolFlag(cmd, &f.pool,
+		"pool that gets the keys (default: its former pool for a key that returns, else the pool default)")
 	_ = cmd.MarkFlagFilename("password-file")
 	_ = cmd.MarkFlagFilename("slashing-protection")
 	return cmd
@@ -113,11 +115,13 @@ func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err erro
 		r.warnOfImported(ctx, cmd)
 	}
 	if err == nil && report.Counts[string(wire.ImportResultImported)] > 0 && r.clusterPays(ctx) {
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning: until you confirm the imported keys, the cluster pays deposits for new ones if pods or "+
-			"--spare-keys need more than are free: confirm them before you start pods")
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: until you confirm the imported keys, the "+
+			"cluster pays deposits for new ones if pods or --spare-keys need more than are free: "+
+			"confirm them before you start pods")
 	}
 	if n := r.inOtherPools(f.pool); n > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the cluster already had %s in another pool than %s: see keysteward keys move\n",
+		fmt.Fprintf(cmd.ErrOrStderr(),
+			"warning: the cluster already had %s in another pool than %s: see keysteward keys move\n",
 			format.Plural(n, "key"), f.pool)
 	}
 	return errors.Join(printed, err, r.historyFailure(), r.refusal(path))

@@ -62,7 +62,8 @@ func (f *importFlags) readHistories(files *keystore.Inventory) (*histories, erro
 		if f.protection == "" {
 			file, err := decodeHistory(found)
 			if err != nil {
-				return nil, fmt.Errorf("%s: %w; nothing was imported: export the slashing protection again", found.File, err)
+				return nil, fmt.Errorf("%s: %w; nothing was imported: export the slashing protection again",
+					found.File, err)
 			}
 			h.add(found.File, file)
 		} else if !kit.SameFile(found.File, f.protection) {
@@ -82,7 +83,9 @@ func decodeHistory(found keystore.History) (*signinghistory.File, error) {
 	return signinghistory.Read(in)
 }
 
-func (r *importRun) postHistory(ctx context.Context, root [32]byte, keys []signinghistory.Key) ([]wire.ImportedHistory, error) {
+func (r *importRun) postHistory(
+	ctx context.Context, root [32]byte, keys []signinghistory.Key,
+) ([]wire.ImportedHistory, error) {
 	return r.client.ImportHistory(ctx, &signinghistory.File{GenesisValidatorsRoot: root, Keys: keys}, r.now(), nil)
 }
 
@@ -228,7 +231,8 @@ func (r *importRun) eachHistory(keys []batchKey, do func(*importRow, *ImportedPr
 
 func (r *importRun) historyFailure() error {
 	if slices.ContainsFunc(r.rows, func(row importRow) bool { return row.HistoryFailed }) {
-		return errors.New("slashing protection not imported: do not run keys confirm-stopped before this command has succeeded")
+		return errors.New(
+			"slashing protection not imported: do not run keys confirm-stopped before this command has succeeded")
 	}
 	return nil
 }

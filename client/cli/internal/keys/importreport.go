@@ -92,8 +92,8 @@ func (r ImportReport) table(g *kit.Grid) {
 		g.Note("%s skipped for the same reasons: --output json lists all", format.Plural(hidden, "more file"))
 	}
 	g.Note("total: %s", kit.Counts(inAll, []string{
-		string(wire.ImportResultImported), resultWouldImport, string(wire.ImportResultKnown), resultOwn, resultRetired, resultDuplicate,
-		ResultRefused, resultSkipped, resultUnknown,
+		string(wire.ImportResultImported), resultWouldImport, string(wire.ImportResultKnown),
+		resultOwn, resultRetired, resultDuplicate, ResultRefused, resultSkipped, resultUnknown,
 	}))
 	for _, file := range r.SlashingProtection {
 		file.notes(g)
@@ -116,13 +116,16 @@ func (r ImportReport) warnings(g *kit.Grid) {
 	warn(func(row importRow) bool { return row.NoHistory },
 		"without slashing protection: if they ever signed, export it from the stopped validator and repeat the command")
 	warn(func(row importRow) bool { return row.NoDeposit },
-		"without a deposit on the cluster's chain: not allocated until one is final, or after keysteward keys confirm-stopped --without-deposit")
+		"without a deposit on the cluster's chain: not allocated until one is final, "+
+			"or after keysteward keys confirm-stopped --without-deposit")
 	warn(func(row importRow) bool { return row.Disabled },
 		"disabled in the old client: check that they do not run elsewhere, or they are slashed")
 	failed := warn(func(row importRow) bool { return row.HistoryFailed },
-		"in the cluster without their slashing protection: do NOT run keys confirm-stopped before this command has succeeded")
+		"in the cluster without their slashing protection: "+
+			"do NOT run keys confirm-stopped before this command has succeeded")
 	if failed == 0 && r.Counts[string(wire.ImportResultImported)] > 0 {
-		g.Note("imported keys are in quarantine until you run: keysteward keys confirm-stopped PUBLICKEY… (or --all-imported)")
+		g.Note("imported keys are in quarantine until you run: " +
+			"keysteward keys confirm-stopped PUBLICKEY… (or --all-imported)")
 	}
 }
 

@@ -52,8 +52,11 @@ type batchKey struct {
 
 func newImportRows(files keystore.Inventory, known map[validator.PublicKey]knownKey) *importRows {
 	r := &importRows{
-		rows:  make([]importRow, 0, len(files.Found)+len(files.Skipped)),
-		known: known, first: map[validator.PublicKey]int{}, claims: map[validator.PublicKey]int{}, copies: map[int]validator.PublicKey{},
+		rows:   make([]importRow, 0, len(files.Found)+len(files.Skipped)),
+		known:  known,
+		first:  map[validator.PublicKey]int{},
+		claims: map[validator.PublicKey]int{},
+		copies: map[int]validator.PublicKey{},
 	}
 	for _, one := range files.Found {
 		r.claims[one.PublicKey]++
@@ -66,7 +69,8 @@ func newImportRows(files keystore.Inventory, known map[validator.PublicKey]known
 func (r *importRows) open(
 	ctx context.Context, batch []keystore.Found, password keystore.Password, progress func(done int),
 ) ([]batchKey, error) {
-	opened, err := r.opener.OpenAll(ctx, slices.DeleteFunc(slices.Clone(batch), r.isKnown), password, keystore.Options{Progress: progress})
+	opened, err := r.opener.OpenAll(ctx, slices.DeleteFunc(slices.Clone(batch), r.isKnown),
+		password, keystore.Options{Progress: progress})
 	if err != nil {
 		return nil, err
 	}

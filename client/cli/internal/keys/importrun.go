@@ -57,8 +57,12 @@ func (r *importRun) knownKeys(ctx context.Context) (map[validator.PublicKey]know
 			return nil, errors.Join(client.ErrAnswer, err)
 		}
 		known[public] = knownKey{
-			state: key.State, retiredReason: key.RetiredReason, imported: key.Imported, reimportable: key.Reimportable, noDeposit: key.NoDeposit,
-			pool: key.Pool,
+			state:         key.State,
+			retiredReason: key.RetiredReason,
+			imported:      key.Imported,
+			reimportable:  key.Reimportable,
+			noDeposit:     key.NoDeposit,
+			pool:          key.Pool,
 		}
 	}
 	return known, nil
@@ -85,7 +89,9 @@ func (r *importRun) importAll(ctx context.Context, files keystore.Inventory) (er
 	for err == nil && done < len(found) {
 		batch := found[done:min(done+KeystoresPerBatch, len(found))]
 		var keys []batchKey
-		keys, err = r.open(ctx, batch, r.password, func(n int) { r.meter.Show("keystores decrypted", done+n, len(found)) })
+		keys, err = r.open(ctx, batch, r.password, func(n int) {
+			r.meter.Show("keystores decrypted", done+n, len(found))
+		})
 		if err == nil {
 			done += len(batch)
 			err = r.store(ctx, keys)
@@ -183,12 +189,14 @@ func (r *importRun) storeBatch(ctx context.Context, keys []batchKey) error {
 	} else if err := r.importKeys(ctx, r.poolFor(keys[0]), fresh); err != nil {
 		return err
 	}
-	return r.importHistories(ctx, r.withResult(keys, resultWouldImport, string(wire.ImportResultImported), string(wire.ImportResultKnown),
-		resultOwn))
+	return r.importHistories(ctx, r.withResult(keys, resultWouldImport,
+		string(wire.ImportResultImported), string(wire.ImportResultKnown), resultOwn))
 }
 
 func (r *importRun) withResult(keys []batchKey, results ...string) []batchKey {
-	return slices.DeleteFunc(slices.Clone(keys), func(key batchKey) bool { return !slices.Contains(results, r.rows[key.row].Result) })
+	return slices.DeleteFunc(slices.Clone(keys), func(key batchKey) bool {
+		return !slices.Contains(results, r.rows[key.row].Result)
+	})
 }
 
 // previewDeposits flags the report rows of keys that have no deposit. Only a dry run calls it. If

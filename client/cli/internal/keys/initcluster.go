@@ -61,7 +61,8 @@ validators are found only if they have --execution-rpc.
 	}
 	f.AddTo(cmd, kit.DefaultTimeout)
 	f.addTo(cmd, "file with the mnemonic (default: a new one is generated)")
-	cmd.Flags().StringVar(&f.out, "mnemonic-out", "", "write the generated mnemonic to this new file (mode 0600) instead of showing it")
+	cmd.Flags().StringVar(&f.out, "mnemonic-out", "",
+		"write the generated mnemonic to this new file (mode 0600) instead of showing it")
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for words of the generated mnemonic")
 	_ = cmd.MarkFlagFilename("mnemonic-out")
 	return cmd
@@ -118,7 +119,8 @@ func (f *initFlags) run(cmd *cobra.Command, a *kit.App) error {
 		return err
 	}
 	if status.Installed && f.file == "" {
-		return fmt.Errorf("the cluster already has a seed, with the fingerprint %s: to compare a mnemonic with it, give --mnemonic-file",
+		return fmt.Errorf("the cluster already has a seed, with the fingerprint %s: "+
+			"to compare a mnemonic with it, give --mnemonic-file",
 			status.Fingerprint)
 	}
 	if f.file != "" && status.GenesisUnseen {
@@ -179,7 +181,9 @@ func (f *initFlags) seed(cmd *cobra.Command, a *kit.App) (*validator.Seed, error
 const maxSubmissions = 5
 
 // submitSeed submits the seed, encrypted for the current leader.
-func (f *initFlags) submitSeed(cmd *cobra.Command, c *client.Client, status wire.SeedStatus, seed *validator.Seed) error {
+func (f *initFlags) submitSeed(
+	cmd *cobra.Command, c *client.Client, status wire.SeedStatus, seed *validator.Seed,
+) error {
 	ctx := cmd.Context()
 	fingerprint := seed.Fingerprint()
 	for try := 1; ; try++ {
@@ -214,17 +218,20 @@ func (f *initFlags) repeatHint(err error) error {
 	case f.out != "":
 		return fmt.Errorf("%w; the mnemonic is in %s: repeat with --mnemonic-file %s", err, f.out, f.out)
 	default:
-		return fmt.Errorf("%w; to use the mnemonic shown above, write it to a file and repeat with --mnemonic-file", err)
+		return fmt.Errorf("%w; to use the mnemonic shown above, write it to a file and repeat with --mnemonic-file",
+			err)
 	}
 }
 
 func (f *initFlags) compare(cmd *cobra.Command, status wire.SeedStatus, fingerprint string) error {
 	if f.earlier != "" && strings.EqualFold(status.Fingerprint, f.earlier) {
-		return fmt.Errorf("the cluster has a different seed: its mnemonic is the same, but an earlier version used every byte of %s as the "+
-			"passphrase: repeat with --%s", f.passphraseFile, exactFlag)
+		return fmt.Errorf("the cluster has a different seed: its mnemonic is the same, "+
+			"but an earlier version used every byte of %s as the passphrase: repeat with --%s",
+			f.passphraseFile, exactFlag)
 	}
 	if !strings.EqualFold(status.Fingerprint, fingerprint) {
-		return fmt.Errorf("the cluster has a different seed: its fingerprint is %s, this mnemonic's is %s", status.Fingerprint, fingerprint)
+		return fmt.Errorf("the cluster has a different seed: its fingerprint is %s, this mnemonic's is %s",
+			status.Fingerprint, fingerprint)
 	}
 	f.Done(cmd, kit.Fields{"fingerprint": fingerprint, "changed": false},
 		"nothing to do: the cluster has this seed, with the fingerprint %s", fingerprint)

@@ -35,7 +35,8 @@ const (
 // arguments or in a file. They are resolved to full public keys, without duplicates, before the
 // command's RunE is called. The value of the flag --into is resolved in the same way.
 func takeKeys(a *kit.App, cmd *cobra.Command, use keyUse) *cobra.Command {
-	cmd.Flags().String(FlagKeysFile, "", "file with public keys or validator indexes, in place of PUBLICKEY; - for standard input")
+	cmd.Flags().String(FlagKeysFile, "",
+		"file with public keys or validator indexes, in place of PUBLICKEY; - for standard input")
 	_ = cmd.MarkFlagFilename(FlagKeysFile)
 	kit.WithoutVariable(cmd, FlagKeysFile)
 	cmd.SetFlagErrorFunc(flagOrRangeError)
@@ -200,7 +201,8 @@ func (l *keyLookup) resolveSeedIndex(text string) (string, error) {
 		return "", err
 	}
 	if r.last != r.first {
-		return "", kit.Usagef("%s takes one public key here, but %s names %d", kit.CommandPath(l.cmd), text, r.last-r.first+1)
+		return "", kit.Usagef("%s takes one public key here, but %s names %d",
+			kit.CommandPath(l.cmd), text, r.last-r.first+1)
 	}
 	if err := l.loadSeed(); err != nil {
 		return "", err
@@ -225,8 +227,9 @@ func (l *keyLookup) resolveValidatorIndex(ctx context.Context, text string) (str
 	}
 	places := l.byIndex[number]
 	if len(places) == 0 {
-		return "", fmt.Errorf("%w %s: if you mean the index in the seed, which keysteward keys list shows as INDEX, write %s%[2]s; "+
-			"otherwise give the whole public key: the servers know validator indexes only with --beacon-api", errNoIndex, number, seedPrefix)
+		return "", fmt.Errorf("%w %s: if you mean the index in the seed, which keysteward keys "+
+			"list shows as INDEX, write %s%[2]s; otherwise give the whole public key: the "+
+			"servers know validator indexes only with --beacon-api", errNoIndex, number, seedPrefix)
 	}
 	if len(places) > 1 {
 		return "", fmt.Errorf("%d keys have the validator index %s: give the whole public key", len(places), number)
@@ -257,7 +260,9 @@ func (l *keyLookup) beginningWith(digits string) []wire.Key {
 		return nil
 	}
 	place := func(text string) int {
-		i, _ := slices.BinarySearchFunc(l.keys, text, func(key wire.Key, text string) int { return strings.Compare(key.Pubkey, text) })
+		i, _ := slices.BinarySearchFunc(l.keys, text, func(key wire.Key, text string) int {
+			return strings.Compare(key.Pubkey, text)
+		})
 		return i
 	}
 	return l.keys[place("0x"+digits):place("0x"+digits+"g")]
@@ -392,7 +397,8 @@ func keyOfAbbreviation(ctx context.Context, c *client.Client, text string) (stri
 	case more || len(keys) > 1:
 		return "", fmt.Errorf("several public keys begin with %s: give more digits", text)
 	case len(keys) == 0:
-		return "", fmt.Errorf("no public key matches %s: see keysteward keys list", kit.Abbreviated("0x"+strings.TrimPrefix(parts[0], "0x")))
+		return "", fmt.Errorf("no public key matches %s: see keysteward keys list",
+			kit.Abbreviated("0x"+strings.TrimPrefix(parts[0], "0x")))
 	}
 	return keys[0].Pubkey, nil
 }

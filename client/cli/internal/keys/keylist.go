@@ -45,7 +45,8 @@ var (
 	validatorIndex = regexp.MustCompile(`^(index:)?(0|[1-9][0-9]{0,17})$`)
 	// groupedNumber matches an ambiguous number such as 1,234, which could be one index or a list
 	// of two.
-	groupedNumber = regexp.MustCompile(`(?i)^(?:seed:(?:[0-9]{1,10}-)?)?((?:[1-9][0-9]{0,2}|[1-9]` + thousands + `)` + thousands + `),?$`)
+	groupedNumber = regexp.MustCompile(`(?i)^(?:seed:(?:[0-9]{1,10}-)?)?((?:[1-9][0-9]{0,2}|[1-9]` +
+		thousands + `)` + thousands + `),?$`)
 	// attemptedKey matches the beginning of a word that was meant as a key, rather than as the name
 	// or content of a column.
 	attemptedKey = regexp.MustCompile(`^(0x|index:|[0-9]+$|[0-9a-f]{8})`)
@@ -54,7 +55,8 @@ var (
 	misspelledRange = regexp.MustCompile(`^(?:` + rangeEnd + rangeDash + rangeEnd + `|seeds?[:=]?[0-9]{0,10})$`)
 )
 
-var errMisspelledRange = errors.New("this resembles a range, but only indexes of the seed have ranges: write seed:64-127, without spaces")
+var errMisspelledRange = errors.New(
+	"this resembles a range, but only indexes of the seed have ranges: write seed:64-127, without spaces")
 
 var errNumberAfterSeedIndex = errors.New("a number after one index of the seed is ambiguous: " +
 	"write a range as seed:64-127, another index of the seed as seed:127, and a validator index as index:127")
@@ -186,8 +188,9 @@ func (l *keyList) addLines(ctx context.Context, text, label string) error {
 		line, _, _ = strings.Cut(line, "#")
 		has, err := l.split(ctx, strings.TrimPrefix(strings.TrimSpace(line), "- "))
 		if bad, ok := errors.AsType[*nameError](err); ok && isFirst && bad.isText {
-			return kit.Usagef("%s, line %d is neither a list of keys nor a header with the column pubkey: "+
-				"in a CSV file, name the column of the public keys pubkey, and make that header the first row", label, number)
+			return kit.Usagef("%s, line %d is neither a list of keys nor a header with "+
+				"the column pubkey: in a CSV file, name the column of the public keys pubkey, "+
+				"and make that header the first row", label, number)
 		}
 		if err != nil {
 			return withPosition(err, fmt.Sprintf("%s, line %d", label, number))
@@ -195,7 +198,8 @@ func (l *keyList) addLines(ctx context.Context, text, label string) error {
 		// A number on the same line as a key could be a row number or a balance, so it must not be
 		// taken as an index.
 		if has.mixesKeysAndNumbers() {
-			return kit.Usagef("%s, line %d has public keys and numbers: keep one column, either the keys or their validator indexes",
+			return kit.Usagef(
+				"%s, line %d has public keys and numbers: keep one column, either the keys or their validator indexes",
 				label, number)
 		}
 		isFirst = isFirst && has == kindSet{}
@@ -326,7 +330,8 @@ func (u keyUse) kindOf(word string) (nameKind, error) {
 	case misspelledRange.MatchString(word):
 		return 0, errMisspelledRange
 	case u == shownKey:
-		return 0, fmt.Errorf("%w; give all of its digits, or at least the first four, or a validator index", withoutCharacter(err, word))
+		return 0, fmt.Errorf("%w; give all of its digits, or at least the first four, or a validator index",
+			withoutCharacter(err, word))
 	}
 	return 0, fmt.Errorf("%w; give all of its digits, or a validator index", withoutCharacter(err, word))
 }
@@ -337,7 +342,8 @@ func (u keyUse) kindOf(word string) (nameKind, error) {
 func withoutCharacter(err error, word string) error {
 	digits := strings.TrimPrefix(word, "0x")
 	if i := strings.IndexFunc(digits, func(r rune) bool { return !unicode.Is(unicode.ASCII_Hex_Digit, r) }); i >= 0 {
-		return fmt.Errorf("%w: character %d is not a hexadecimal digit", validator.ErrPublicKey, len(word)-len(digits)+i+1)
+		return fmt.Errorf("%w: character %d is not a hexadecimal digit",
+			validator.ErrPublicKey, len(word)-len(digits)+i+1)
 	}
 	return err
 }
@@ -364,7 +370,9 @@ func findKeyTable(text string) *keyTable {
 		t.rows.Comment = '#'
 		t.rows.FieldsPerRecord = -1
 		header, err := t.nextRow()
-		t.column = slices.IndexFunc(header, func(name string) bool { return strings.EqualFold(strings.TrimSpace(name), "pubkey") })
+		t.column = slices.IndexFunc(header, func(name string) bool {
+			return strings.EqualFold(strings.TrimSpace(name), "pubkey")
+		})
 		if err != nil || t.column < 0 {
 			continue
 		}
@@ -410,7 +418,8 @@ func (t *keyTable) addKeys(ctx context.Context, list *keyList, label string) err
 			text = strings.ToLower(strings.TrimSpace(row[t.column]))
 		}
 		if _, err := validator.ParsePublicKey(text); err != nil {
-			return kit.Usagef("%s, line %d, column pubkey: %w; give the whole key, or delete the row", label, line, withoutCharacter(err, text))
+			return kit.Usagef("%s, line %d, column pubkey: %w; give the whole key, or delete the row",
+				label, line, withoutCharacter(err, text))
 		}
 		if _, err := list.add(text); err != nil {
 			return kit.Usagef("%s: %w", label, err)
@@ -424,7 +433,8 @@ const seedPrefix = "seed:"
 // seedRange is a range of derivation indexes that includes both ends.
 type seedRange struct{ first, last uint64 }
 
-var errSeedRange = errors.New("malformed index of the seed: write seed:64 or seed:64-127, without spaces, and with numbers below 2^32")
+var errSeedRange = errors.New(
+	"malformed index of the seed: write seed:64 or seed:64-127, without spaces, and with numbers below 2^32")
 
 func parseSeedRange(word string) (r seedRange, err error) {
 	first, last, isRange := strings.Cut(strings.TrimPrefix(word, seedPrefix), "-")
@@ -465,7 +475,8 @@ func loadSeedKeys(ctx context.Context, c *client.Client) (*seedKeys, error) {
 			return nil, fmt.Errorf("look up indexes of the seed: %w", err)
 		}
 		if key.Path != "" {
-			s.keys = append(s.keys, seedKey{index: uint64(key.Index), pubkey: key.Pubkey}) //nolint:gosec // not negative
+			//nolint:gosec // not negative
+			s.keys = append(s.keys, seedKey{index: uint64(key.Index), pubkey: key.Pubkey})
 		}
 	}
 	slices.SortFunc(s.keys, func(a, b seedKey) int { return cmp.Compare(a.index, b.index) })
@@ -480,8 +491,9 @@ func (s *seedKeys) positions(r seedRange) (from, to int, err error) {
 	present := sort.Search(len(s.keys)-from, func(i int) bool { return s.keys[from+i].index != r.first+uint64(i) })
 	missing := r.first + uint64(present) //nolint:gosec // not negative
 	if missing <= r.last {
-		return 0, 0, fmt.Errorf("no key of the cluster has the index %d of the seed: keysteward keys list shows the indexes; "+
-			"imported keys have none, and existing validators get theirs when the search after keysteward init has found them", missing)
+		return 0, 0, fmt.Errorf("no key of the cluster has the index %d of the seed: "+
+			"keysteward keys list shows the indexes; imported keys have none, and existing "+
+			"validators get theirs when the search after keysteward init has found them", missing)
 	}
 	return from, from + int(r.last-r.first) + 1, nil //nolint:gosec // at most len(s.keys)
 }

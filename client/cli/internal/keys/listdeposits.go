@@ -21,7 +21,8 @@ func DepositsCommand(a *kit.App) *cobra.Command {
 	show := &listing{}
 	return kit.Group("deposits", "List and verify deposits",
 		list.ByState(list.ByPod(list.ByPool(
-			list.List(a, "list", "List deposits, their cost, and what they wait for", kit.NoArguments, list.deposits))), kit.DepositStates),
+			list.List(a, "list", "List deposits, their cost, and what they wait for", kit.NoArguments, list.deposits))),
+			kit.DepositStates),
 		takeKeys(a, show.Command(a, "show PUBLICKEY", "Show the deposit for a key", nil, show.deposit), shownKey),
 		exportCommand(a), verifyCommand(a), resumeCommand(a),
 		topUpCommand(a), withdrawCommand(a), consolidateCommand(a), compoundCommand(a), stakeChangesCommand(a))
@@ -50,7 +51,8 @@ func (l *listing) deposits(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) {
 		g.HeaderWithPool("PUBLIC KEY", "STATE", "GWEI", "NONCE", "BLOCK", "TRANSACTION")
 		for _, d := range all.Deposits {
-			g.Row(d.Pubkey, d.State, blankIfZero(d.AmountGwei), nonceText(d), blankIfZero(d.BlockNumber), d.TxHash, kit.PoolName(d.Pool))
+			g.Row(d.Pubkey, d.State, blankIfZero(d.AmountGwei), nonceText(d),
+				blankIfZero(d.BlockNumber), d.TxHash, kit.PoolName(d.Pool))
 		}
 		g.Note("%s; total: %s", format.Plural(len(all.Deposits), "deposit"), kit.Counts(all.Counts, kit.DepositStates))
 		if all.Waiting.Code != "" {

@@ -34,7 +34,8 @@ func KeysCommand(a *kit.App) *cobra.Command {
 	return kit.Group("keys", "Manage validator keys",
 		list.credentials.addTo(listCommand),
 		takeKeys(a, show.Command(a, "show PUBLICKEY", showSummary, nil, show.key), shownKey),
-		importCommand(a), exportKeysCommand(a), confirmStoppedCommand(a), retireCommand(a), exitValidatorCommand(a), checkKeysCommand(),
+		importCommand(a), exportKeysCommand(a), confirmStoppedCommand(a), retireCommand(a),
+		exitValidatorCommand(a), checkKeysCommand(),
 		historyCommand(a), generateCommand(a), registerCommand(a), moveCommand(a))
 }
 
@@ -46,7 +47,9 @@ func (l *keyListing) keys(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	all := wire.KeyPage{Keys: []wire.Key{}}
 	err = forEachPage(func(cursor string) (string, error) {
 		page, err := c.Pool(l.OnlyPool).KeyPage(ctx, wire.KeyState(l.State), cursor)
-		page.Keys = slices.DeleteFunc(page.Keys, func(key wire.Key) bool { return !l.HasKey(key) || !hasCredentials(key) })
+		page.Keys = slices.DeleteFunc(page.Keys, func(key wire.Key) bool {
+			return !l.HasKey(key) || !hasCredentials(key)
+		})
 		all.Keys = append(all.Keys, page.Keys...)
 		all.Counts = page.Counts
 		return page.NextCursor, err
@@ -57,9 +60,11 @@ func (l *keyListing) keys(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) {
 		g.HeaderWithPool("PUBLIC KEY", "STATE", "INDEX", "FENCE", "PODS", "VALIDATOR")
 		for _, key := range all.Keys {
-			g.Row(key.Pubkey, stateOf(key), indexText(key), key.Fence, podsOf(key), cmp.Or(key.ValidatorStatus, queueCell(key)), kit.PoolName(key.Pool))
+			g.Row(key.Pubkey, stateOf(key), indexText(key), key.Fence, podsOf(key),
+				cmp.Or(key.ValidatorStatus, queueCell(key)), kit.PoolName(key.Pool))
 		}
-		g.Note("%s; total: %s%s", format.Plural(len(all.Keys), "key"), kit.Counts(all.Counts, kit.KeyStates), indexLegend(all.Keys))
+		g.Note("%s; total: %s%s",
+			format.Plural(len(all.Keys), "key"), kit.Counts(all.Counts, kit.KeyStates), indexLegend(all.Keys))
 	})
 }
 
@@ -107,7 +112,8 @@ func (l *describeCommand) key(ctx context.Context, cmd *cobra.Command, c *client
 			g.Row("retired", retirementText(key.RetiredReason, key.RetiredDetail))
 		}
 		if key.ValidatorIndex != nil {
-			g.Row("validator", fmt.Sprintf("%s, index %d on the beacon chain (index:%[2]d)", key.ValidatorStatus, *key.ValidatorIndex))
+			g.Row("validator", fmt.Sprintf("%s, index %d on the beacon chain (index:%[2]d)",
+				key.ValidatorStatus, *key.ValidatorIndex))
 			g.Row("effective balance in gwei", key.EffectiveBalanceGwei)
 		}
 		stakeRows(g, key)
@@ -151,16 +157,19 @@ func stakeRows(g *kit.Grid, key wire.Key) {
 		g.Row("current credentials", key.CurrentCredentials)
 	}
 	if exit := key.Exit; exit.State != "" {
-		g.Row("exit", fmt.Sprintf("%s; first sent %s", cmp.Or(exitStates[exit.State], exit.State), minuteText(exit.SubmittedAt)))
+		g.Row("exit", fmt.Sprintf("%s; first sent %s",
+			cmp.Or(exitStates[exit.State], exit.State), minuteText(exit.SubmittedAt)))
 	}
 	status := key.ValidatorStatus
 	hasExited := strings.HasPrefix(status, "exited_") || strings.HasPrefix(status, "withdrawal_")
 	if hasExited && key.State != wire.KeyStateRetired {
-		g.Row("exit", "done: keep the validator running until its key is retired, because a sync committee can still need it")
+		g.Row("exit",
+			"done: keep the validator running until its key is retired, because a sync committee can still need it")
 	}
 	holdsStake := hasExited && key.EffectiveBalanceGwei > 0
 	if holdsStake && strings.HasPrefix(key.CurrentCredentials, "0x00") {
-		g.Row("stake", "not paid out until its BLS withdrawal credentials (0x00) are changed to an address: keep the mnemonic")
+		g.Row("stake",
+			"not paid out until its BLS withdrawal credentials (0x00) are changed to an address: keep the mnemonic")
 	}
 }
 

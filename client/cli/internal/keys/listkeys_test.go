@@ -15,7 +15,11 @@ func TestExitedKeyWithBLSCredentialsShowsThatItsStakeWaits(t *testing.T) {
 	for credentials, waits := range map[string]bool{"0x00ab": true, "0x01ab": false, "": false} {
 		var out strings.Builder
 		g := kit.NewGrid(&out)
-		stakeRows(g, wire.Key{ValidatorStatus: "withdrawal_possible", EffectiveBalanceGwei: 32e9, CurrentCredentials: credentials})
+		stakeRows(g, wire.Key{
+			ValidatorStatus:      "withdrawal_possible",
+			EffectiveBalanceGwei: 32e9,
+			CurrentCredentials:   credentials,
+		})
 		require.NoError(t, g.Flush())
 		require.Equal(t, waits, strings.Contains(out.String(), "not paid out"), credentials)
 	}

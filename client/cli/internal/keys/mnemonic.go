@@ -75,10 +75,12 @@ func (f *mnemonicFlags) passphrase() (passphrase, error) {
 		err = checkPassphrase(string(text))
 	}
 	if errors.Is(err, textfile.ErrEmpty) {
-		return passphrase{}, fmt.Errorf("--mnemonic-passphrase-file %s: %w: omit the flag if there is no passphrase", f.passphraseFile, err)
+		return passphrase{}, fmt.Errorf("--mnemonic-passphrase-file %s: %w: omit the flag if there is no passphrase",
+			f.passphraseFile, err)
 	}
 	if err != nil {
-		return passphrase{}, fmt.Errorf("--mnemonic-passphrase-file %s: %w (for keys that an earlier version derived from this file add --%s)",
+		return passphrase{}, fmt.Errorf(
+			"--mnemonic-passphrase-file %s: %w (for keys that an earlier version derived from this file add --%s)",
 			f.passphraseFile, err, exactFlag)
 	}
 	return passphrase{string(text), earlier}, nil
@@ -103,10 +105,14 @@ func isInvisible(r rune) bool { return unicode.IsControl(r) || r == '\ufeff' || 
 // warn prints a note if the passphrase may lead to other keys than the user expects.
 func (p passphrase) warn(w io.Writer, file string) {
 	if strings.TrimSpace(p.text) != p.text {
-		fmt.Fprintf(w, "note: the passphrase in %s begins or ends with a space, which is used: without it the keys are DIFFERENT\n", file)
+		fmt.Fprintf(w,
+			"note: the passphrase in %s begins or ends with a space, which is used: "+
+				"without it the keys are DIFFERENT\n",
+			file)
 	}
 	if p.earlier != p.text {
-		fmt.Fprintf(w, "note: %s is not one line of plain UTF-8. Only its text is used; earlier versions used every byte, "+
-			"which gives DIFFERENT KEYS: for those add --%s\n", file, exactFlag)
+		fmt.Fprintf(w, "note: %s is not one line of plain UTF-8. Only its text is used; "+
+			"earlier versions used every byte, which gives DIFFERENT KEYS: "+
+			"for those add --%s\n", file, exactFlag)
 	}
 }

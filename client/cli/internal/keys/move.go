@@ -136,14 +136,16 @@ func (f *moveFlags) confirm(cmd *cobra.Command, a *kit.App, c *client.Client, ba
 		for _, effect := range effects {
 			kit.Warn(cmd, effect)
 		}
-		kit.Warn(cmd, "a pod that holds these keys can cause new deposits at its next start: see keysteward keys move --help")
+		kit.Warn(cmd,
+			"a pod that holds these keys can cause new deposits at its next start: see keysteward keys move --help")
 	}
 	harmless := advised.checked && !advised.warned
 	if harmless || f.yes || !a.ReadsTerminal(cmd.InOrStdin()) {
 		return nil
 	}
 	keys := slices.Concat(batches...)
-	return kit.ConfirmByWord(cmd, "A validator misses its duties while no pod has its key.", "move", format.Plural(len(keys), "key"))
+	return kit.ConfirmByWord(cmd, "A validator misses its duties while no pod has its key.",
+		"move", format.Plural(len(keys), "key"))
 }
 
 // effects fails if the move would be refused. Its sentences are for older servers, which report no

@@ -52,7 +52,8 @@ command then names them and fails: stop these pods.
   keysteward pause --list`,
 		RunE: f.With(a, f.pause),
 	})
-	cmd.Flags().StringVar(&f.reason, "reason", "", "reason, shown by keysteward status and kept in the audit log (required)")
+	cmd.Flags().StringVar(&f.reason, "reason", "",
+		"reason, shown by keysteward status and kept in the audit log (required)")
 	cmd.Flags().BoolVar(&f.list, "list", false, "list the pauses, and change nothing")
 	kit.WithoutVariable(cmd, "list")
 	return cmd
@@ -155,8 +156,9 @@ func (f *pauseFlags) pause(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	if sum.KeystoreKeys > 0 {
 		slices.Sort(sum.KeystorePods)
 		sum.KeystorePods = slices.Compact(sum.KeystorePods)
-		return fmt.Errorf("the remote signer is paused, but that cannot stop %s in keystores: stop the pods that have them, such as %s; "+
-			"if one has already stopped, run keysteward release --confirm-stopped -n NAMESPACE --pod NAME --pod-uid UID",
+		return fmt.Errorf("the remote signer is paused, but that cannot stop %s in keystores: "+
+			"stop the pods that have them, such as %s; if one has already stopped, "+
+			"run keysteward release --confirm-stopped -n NAMESPACE --pod NAME --pod-uid UID",
 			format.Plural(sum.KeystoreKeys, "key"), unstoppedPods(sum))
 	}
 	return nil

@@ -162,7 +162,9 @@ func (l *podListing) describe(ctx context.Context, cmd *cobra.Command, c *client
 }
 
 // describePod starts the requests for a pod's description, and returns the function that prints it.
-func describePod(ctx context.Context, c *client.Client, canvas kit.Canvas, p podRow, own wire.Assignments) func(*kit.Grid) {
+func describePod(
+	ctx context.Context, c *client.Client, canvas kit.Canvas, p podRow, own wire.Assignments,
+) func(*kit.Grid) {
 	name := p.Namespace + "/" + p.Name
 	health := fetchHealthSummary(ctx, c, client.HealthFilter{Namespace: p.Namespace, Pod: p.Name})
 	events := fetchEvents(ctx, c, client.EventFilter{Namespace: p.Namespace, Pod: p.Name})

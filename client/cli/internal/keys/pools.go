@@ -22,8 +22,10 @@ func PoolsCommand(a *kit.App) *cobra.Command {
 	remove := &listing{}
 	return kit.Group("pools", "List, show and delete pools of keys; keysteward apply creates them",
 		list.List(a, "list", "List pools", kit.NoArguments, list.pools),
-		show.Command(a, "get NAME", "Show a pool; -o yaml prints its file for keysteward apply", kit.OneArgument("pool"), show.pool),
-		remove.Command(a, "delete NAME", "Delete a pool that has only retired keys", kit.OneArgument("pool"), remove.deletePool))
+		show.Command(a, "get NAME", "Show a pool; -o yaml prints its file for keysteward apply",
+			kit.OneArgument("pool"), show.pool),
+		remove.Command(a, "delete NAME",
+			"Delete a pool that has only retired keys", kit.OneArgument("pool"), remove.deletePool))
 }
 
 func (l *listing) pools(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
@@ -34,7 +36,8 @@ func (l *listing) pools(ctx context.Context, cmd *cobra.Command, c *client.Clien
 	return l.Print(cmd.OutOrStdout(), kit.Each(pools, poolfile.Export), func(g *kit.Grid) {
 		g.Header("NAME", "PAYER", "NAMESPACES", "WITHDRAWAL ADDRESS", "KEYS")
 		for _, p := range pools {
-			g.Row(p.Name, p.Spec.Payer, strings.Join(p.Spec.Namespaces, ","), p.Spec.WithdrawalAddress, kit.Counts(p.Keys, kit.KeyStates))
+			g.Row(p.Name, p.Spec.Payer, strings.Join(p.Spec.Namespaces, ","),
+				p.Spec.WithdrawalAddress, kit.Counts(p.Keys, kit.KeyStates))
 		}
 	})
 }
@@ -135,7 +138,9 @@ func (l *listing) deletePool(ctx context.Context, cmd *cobra.Command, c *client.
 
 func PoolCandidates(ctx context.Context, c *client.Client, _ kit.CommandLine) (kit.Candidates, error) {
 	pools, err := c.Pools(ctx)
-	return kit.CandidatesOf(pools, func(p wire.Pool) (string, string) { return p.Name, kit.Counts(p.Keys, kit.KeyStates) }), err
+	return kit.CandidatesOf(pools, func(p wire.Pool) (string, string) {
+		return p.Name, kit.Counts(p.Keys, kit.KeyStates)
+	}), err
 }
 
 // poolRows adds the pool, the external payer and the withdrawal credentials to the output of "keys
@@ -188,15 +193,18 @@ func resultRows(g *kit.Grid, pods []wire.PoolPod) {
 			inUse = strconv.FormatInt(*r.KeysInUse, 10)
 		}
 		g.Row(pod.Namespace+"/"+pod.Pod, faultsText(r), r.SoleKeys, inUse, fractionText(r.BlocksAsked, r.BlocksDue),
-			fractionText(r.BlocksLanded, r.BlocksSigned), fractionText(r.SyncAsked, r.SyncDue), fractionText(r.Votes-r.WrongHead-r.WrongTarget, r.Votes))
+			fractionText(r.BlocksLanded, r.BlocksSigned), fractionText(r.SyncAsked, r.SyncDue),
+			fractionText(r.Votes-r.WrongHead-r.WrongTarget, r.Votes))
 	}
 	if knowsChain {
 		g.Note("Results begin again when the leader changes. A pod without a landed block may be losing them.")
 	} else {
-		g.Note("No results from the chain yet. With the servers' --beacon-api, this table shows whether blocks land and votes are right.")
+		g.Note("No results from the chain yet. With the servers' --beacon-api, " +
+			"this table shows whether blocks land and votes are right.")
 	}
 	if slices.ContainsFunc(pods, func(p wire.PoolPod) bool { return p.Results.SoleKeys > 0 }) {
-		g.Note("No other pod serves a pod's sole keys as well. Before you stop it, make sure that a pod without faults can take them.")
+		g.Note("No other pod serves a pod's sole keys as well. " +
+			"Before you stop it, make sure that a pod without faults can take them.")
 	}
 }
 

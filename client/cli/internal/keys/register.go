@@ -56,7 +56,9 @@ Keys that it knows do not change, so repeating the command is safe.
 	return cmd
 }
 
-func (f *registerFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, files []string, m *kit.Meter) error {
+func (f *registerFlags) run(
+	ctx context.Context, cmd *cobra.Command, c *client.Client, files []string, m *kit.Meter,
+) error {
 	if len(files) == 0 {
 		return kit.Usagef("keys register needs a deposit_data.json, got none")
 	}
@@ -139,11 +141,15 @@ func readDepositFile(name string) ([]validator.DepositData, error) {
 	for i, e := range entries {
 		amount, err := e.Amount.Int64()
 		if err != nil || amount < 1 || e.Pubkey == "" || e.Credentials == "" || e.Signature == "" {
-			return nil, fmt.Errorf("entry %d: expected pubkey, withdrawal_credentials, signature, and amount as a whole number of gwei", i+1)
+			return nil, fmt.Errorf(
+				"entry %d: expected pubkey, withdrawal_credentials, signature, and amount as a whole number of gwei",
+				i+1)
 		}
 		deposits[i], err = parseDepositData(wire.DepositData{
-			Pubkey: strings.ToLower(e.Pubkey), WithdrawalCredentials: strings.ToLower(e.Credentials), AmountGwei: amount,
-			Signature: strings.ToLower(e.Signature),
+			Pubkey:                strings.ToLower(e.Pubkey),
+			WithdrawalCredentials: strings.ToLower(e.Credentials),
+			AmountGwei:            amount,
+			Signature:             strings.ToLower(e.Signature),
 		})
 		if err != nil {
 			return nil, fmt.Errorf("entry %d: %w", i+1, err)
@@ -158,8 +164,10 @@ func (all filedDeposits) checkOwner(pool wire.Pool) error {
 	for _, d := range all {
 		address, _ := d.Credentials.Address()
 		if text := validator.FormatAddress(address); !strings.EqualFold(text, pool.Spec.WithdrawalAddress) {
-			return fmt.Errorf("%s has the withdrawal address %s, pool %s has %s: nothing was registered; run keysteward keys register "+
-				"with the file's own pool, or with --force if the pool's address has changed", d.file, text, pool.Name, pool.Spec.WithdrawalAddress)
+			return fmt.Errorf("%s has the withdrawal address %s, pool %s has %s: "+
+				"nothing was registered; run keysteward keys register with the file's own pool, "+
+				"or with --force if the pool's address has changed",
+				d.file, text, pool.Name, pool.Spec.WithdrawalAddress)
 		}
 	}
 	return nil
@@ -168,14 +176,17 @@ func (all filedDeposits) checkOwner(pool wire.Pool) error {
 func (all filedDeposits) register(ctx context.Context, pool client.Pool, m *kit.Meter) error {
 	missing, err := pool.Register(ctx, kit.Each(all, func(d filedDeposit) wire.DepositData {
 		return wire.DepositData{
-			Pubkey: d.PublicKey.String(), WithdrawalCredentials: d.Credentials.String(), Signature: d.Signature.String(),
-			AmountGwei: int64(d.AmountGwei), //nolint:gosec // it was an int64
+			Pubkey:                d.PublicKey.String(),
+			WithdrawalCredentials: d.Credentials.String(),
+			Signature:             d.Signature.String(),
+			AmountGwei:            int64(d.AmountGwei), //nolint:gosec // it was an int64
 		}
 	}), func(done int) { m.Show("keys registered", done, len(all)) })
 	if err != nil || len(missing) == 0 {
 		return err
 	}
 	i := max(0, slices.IndexFunc(all, func(d filedDeposit) bool { return d.PublicKey.String() == missing[0] }))
-	return fmt.Errorf("key %s of %s was not found among the offered keys of the cluster's seed: give the files in the order in which "+
-		"they were generated, and omit those of other seeds and other programs", missing[0], all[i].file)
+	return fmt.Errorf("key %s of %s was not found among the offered keys of the cluster's seed: "+
+		"give the files in the order in which they were generated, "+
+		"and omit those of other seeds and other programs", missing[0], all[i].file)
 }

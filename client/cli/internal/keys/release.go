@@ -46,7 +46,8 @@ flag needs --pod-uid, the UID of the stopped pod: see keysteward assignments.
 	flags.StringVar(&f.pod, "pod", "", "pod, in place of the argument: NAME or NAMESPACE/NAME")
 	flags.StringVarP(&f.namespace, "namespace", "n", "default", "pod namespace")
 	flags.StringVar(&f.podUID, "pod-uid", "", "pod UID (default: the pod that has the name now)")
-	flags.Int64Var(&f.fence, flagFence, 0, "fencing token of the allocation; 0 withdraws a waiting request (default: the current one)")
+	flags.Int64Var(&f.fence, flagFence, 0,
+		"fencing token of the allocation; 0 withdraws a waiting request (default: the current one)")
 	flags.BoolVar(&f.confirmStopped, "confirm-stopped", false, "confirm that the holder is stopped permanently")
 	return cmd
 }
@@ -76,8 +77,9 @@ func (f *releaseFlags) check(cmd *cobra.Command) error {
 		return client.CheckPodUID(f.podUID)
 	}
 	if f.confirmStopped {
-		return kit.Usagef("--confirm-stopped needs --pod-uid (or the environment variable %s), the UID of the stopped pod: "+
-			"`keysteward assignments` shows it. Another pod may have the name by now", kit.EnvName("pod-uid"))
+		return kit.Usagef("--confirm-stopped needs --pod-uid (or the environment variable %s), "+
+			"the UID of the stopped pod: `keysteward assignments` shows it. "+
+			"Another pod may have the name by now", kit.EnvName("pod-uid"))
 	}
 	return nil
 }
@@ -116,7 +118,8 @@ func (f *releaseFlags) removeFromPool(ctx context.Context, cmd *cobra.Command, c
 	switch {
 	case err == nil:
 		f.Done(cmd, f.result(f.podUID, "removed", nil),
-			"pod %s/%s was removed from its shared pool; if it still runs it joins again, so stop or pause it", f.namespace, f.pod)
+			"pod %s/%s was removed from its shared pool; if it still runs it joins again, so stop or pause it",
+			f.namespace, f.pod)
 	case f.podUID != "" && client.IsType(err, client.TypeNotFound):
 		return f.withoutKeys(ctx, cmd, c)
 	default:
@@ -129,15 +132,19 @@ func (f *releaseFlags) removeFromPool(ctx context.Context, cmd *cobra.Command, c
 // retired ones.
 func (f *releaseFlags) withoutKeys(ctx context.Context, cmd *cobra.Command, c *client.Client) error {
 	if f.confirmStopped {
-		err := c.Release(ctx, client.ReleaseOptions{Namespace: f.namespace, Pod: f.pod, PodUID: f.podUID, ConfirmStopped: true})
+		err := c.Release(ctx, client.ReleaseOptions{
+			Namespace: f.namespace, Pod: f.pod, PodUID: f.podUID, ConfirmStopped: true,
+		})
 		if err == nil {
-			f.Done(cmd, f.result(f.podUID, "released", nil), "pod %s/%s (UID %s) is confirmed to be stopped", f.namespace, f.pod, f.podUID)
+			f.Done(cmd, f.result(f.podUID, "released", nil),
+				"pod %s/%s (UID %s) is confirmed to be stopped", f.namespace, f.pod, f.podUID)
 		}
 		if !client.IsType(err, client.TypeNotFound) {
 			return err
 		}
 	}
-	f.Done(cmd, f.result(f.podUID, "unchanged", nil), "nothing to do: UID %s of pod %s/%s holds no keys", f.podUID, f.namespace, f.pod)
+	f.Done(cmd, f.result(f.podUID, "unchanged", nil),
+		"nothing to do: UID %s of pod %s/%s holds no keys", f.podUID, f.namespace, f.pod)
 	return nil
 }
 
@@ -179,7 +186,9 @@ func (f *releaseFlags) releaseOptions(before wire.PodStatus, fenceGiven bool) cl
 }
 
 // report describes the state after a successful release.
-func (f *releaseFlags) report(ctx context.Context, cmd *cobra.Command, c *client.Client, o client.ReleaseOptions, before wire.PodStatus) {
+func (f *releaseFlags) report(
+	ctx context.Context, cmd *cobra.Command, c *client.Client, o client.ReleaseOptions, before wire.PodStatus,
+) {
 	pod := fmt.Sprintf("pod %s/%s (UID %s)", o.Namespace, o.Pod, o.PodUID)
 	if o.Fence == 0 {
 		f.Done(cmd, f.result(o.PodUID, "withdrawn", nil), "%s no longer waits for keys", pod)
@@ -198,7 +207,8 @@ func stateAfterRelease(ctx context.Context, c *client.Client, o client.ReleaseOp
 	case err != nil:
 		return "released", "released; their state is unknown: " + err.Error()
 	case after.Allocation.State == wire.AllocationStateResting:
-		return "resting", "quarantined until " + cmp.Or(after.Allocation.RestsUntil, "there is proof that the pod is stopped")
+		return "resting", "quarantined until " +
+			cmp.Or(after.Allocation.RestsUntil, "there is proof that the pod is stopped")
 	}
 	return "released", "released"
 }

@@ -79,7 +79,8 @@ func (f *resumeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		lines = append(lines, "deposits resumed; they were stopped because: "+account.Stop.Reason)
 	}
 	if why := before.Waiting; why.Code != "" && why.Code != reasonStopped {
-		lines = append(lines, fmt.Sprintf("deposits wait for another reason, %s, and continue automatically: %s", why.Code, why.Detail))
+		lines = append(lines, fmt.Sprintf("deposits wait for another reason, %s, and continue automatically: %s",
+			why.Code, why.Detail))
 	}
 	if len(lines) == 0 {
 		lines = []string{"deposits were not stopped"}
@@ -96,7 +97,9 @@ func (f *resumeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 
 // resume names the reasons of an account's stop, and ends it. A person is asked if there are
 // several, since she may know of only one.
-func (f *resumeFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.Client, account wire.FundingAccount) error {
+func (f *resumeFlags) resume(
+	ctx context.Context, cmd *cobra.Command, c *client.Client, account wire.FundingAccount,
+) error {
 	reasons := strings.Split(account.Stop.Reason, "; also: ")
 	needsConfirmation := len(reasons) > 1 && f.app.ReadsTerminal(cmd.InOrStdin())
 	if needsConfirmation || !f.Quiet {

@@ -57,7 +57,8 @@ Imported keys and keys in use are retired only with --force:
 	f.AddTo(cmd, kit.DefaultTimeout)
 	flags := cmd.Flags()
 	flags.StringVar(&f.reason, "reason", "", "reason, kept with the key and in the audit log (required)")
-	flags.BoolVar(&f.force, "force", false, "retire the key even if it is held, quarantined, imported, or has a pending deposit")
+	flags.BoolVar(&f.force, "force", false,
+		"retire the key even if it is held, quarantined, imported, or has a pending deposit")
 	return takeKeys(a, cmd, severalKeys)
 }
 
@@ -95,7 +96,9 @@ func (f *retireFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	return nil
 }
 
-func (f *retireFlags) retire(ctx context.Context, cmd *cobra.Command, c *client.Client, pubkey validator.PublicKey) error {
+func (f *retireFlags) retire(
+	ctx context.Context, cmd *cobra.Command, c *client.Client, pubkey validator.PublicKey,
+) error {
 	key, err := c.RetireKey(ctx, pubkey, f.reason, f.force)
 	if client.IsType(err, client.TypeKeyInUse) || client.IsType(err, client.TypeOnlyCopy) {
 		return fmt.Errorf("%w; see --help for the effects of --force", err)
@@ -104,7 +107,8 @@ func (f *retireFlags) retire(ctx context.Context, cmd *cobra.Command, c *client.
 		return err
 	}
 	f.retired = append(f.retired, key)
-	f.Done(cmd, kit.Fields{"retired": f.retired}, "%s is retired (%s)", key.Pubkey, retirementText(key.RetiredReason, key.RetiredDetail))
+	f.Done(cmd, kit.Fields{"retired": f.retired}, "%s is retired (%s)",
+		key.Pubkey, retirementText(key.RetiredReason, key.RetiredDetail))
 	return nil
 }
 

@@ -79,27 +79,33 @@ unless you give --listen-any-address.`,
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.Servers, "signer", nil,
 		"URLs of the nodes' --signer-addr, separated by commas; the next one is used if one fails (required)")
-	flags.StringVar(&f.TokenFile, "token-file", "", "file with the pod's service-account token, or with an access token")
+	flags.StringVar(&f.TokenFile, "token-file", "",
+		"file with the pod's service-account token, or with an access token")
 	flags.StringVar(&f.podUID, "pod-uid", "",
 		"UID of the pod that holds the keys (not needed with that pod's service-account token, or with --pool)")
-	flags.StringVar(&f.pod, "pod", "", "name of that pod, for --pool outside Kubernetes or if others have the same --pod-uid")
+	flags.StringVar(&f.pod, "pod", "",
+		"name of that pod, for --pool outside Kubernetes or if others have the same --pod-uid")
 	flags.StringVarP(&f.namespace, "namespace", "n", "default", "namespace of --pod")
 	// For backward compatibility, --pod does not take its default from KEYSTEWARD_POD. Existing
 	// sidecars may set that variable for other commands, and it must not affect the proxy.
 	kit.WithoutVariable(cmd, "pod")
-	flags.StringVar(&f.CAFile, "ca-file", "", "PEM file with the CAs of the nodes' certificates (default: the system's)")
-	flags.StringVar(&f.CertFile, "client-cert", "", "PEM file with a client certificate, instead of a token (needs --client-key)")
+	flags.StringVar(&f.CAFile, "ca-file", "",
+		"PEM file with the CAs of the nodes' certificates (default: the system's)")
+	flags.StringVar(&f.CertFile, "client-cert", "",
+		"PEM file with a client certificate, instead of a token (needs --client-key)")
 	flags.StringVar(&f.KeyFile, "client-key", "", "PEM file with the private key of --client-cert")
 	flags.StringVar(&f.listen, "listen", defaultSignerListen, "listen address for the validator client")
 	flags.BoolVar(&f.anyAddress, "listen-any-address", false,
 		"accept a --listen address other than loopback: everyone who can reach it can sign with the pod's keys")
 	flags.BoolVarP(&f.verbose, "verbose", "v", false, "log every failed attempt")
 	flags.StringVar(&f.keyFile, "create-key-file", "",
-		"only create this empty file if it is missing, and exit; Prysm needs one as --validators-external-signer-key-file")
+		"only create this empty file if it is missing, and exit; "+
+			"Prysm needs one as --validators-external-signer-key-file")
 	kit.WithoutVariable(cmd, "create-key-file")
 	f.addShareFlags(cmd)
 	for _, name := range []string{
-		"token-file", "ca-file", "client-cert", "client-key", "keymanager-token-file", "keymanager-ca-file", "create-key-file",
+		"token-file", "ca-file", "client-cert", "client-key", "keymanager-token-file",
+		"keymanager-ca-file", "create-key-file",
 	} {
 		_ = cmd.MarkFlagFilename(name)
 	}
@@ -115,8 +121,9 @@ func (f *signerProxyFlags) check(cmd *cobra.Command) error {
 		return kit.Usagef("--listen %q: expected HOST:PORT", f.listen)
 	}
 	if !f.anyAddress && !outside.IsLoopback(host) {
-		return kit.Usagef("--listen %s: everyone who can reach this address could sign with the pod's keys: use a loopback address such as %s, "+
-			"or add --listen-any-address", f.listen, defaultSignerListen)
+		return kit.Usagef("--listen %s: everyone who can reach this address could sign "+
+			"with the pod's keys: use a loopback address such as %s, or add --listen-any-address",
+			f.listen, defaultSignerListen)
 	}
 	if (f.CertFile == "") != (f.KeyFile == "") {
 		return kit.Usagef("--client-cert and --client-key must be given together")
@@ -157,13 +164,15 @@ func (f *signerProxyFlags) identify(cmd *cobra.Command) (err error) {
 	switch _, ofPod := client.PodOfToken(token); {
 	case f.operations:
 		if ofPod || f.podUID+f.pod+f.share.Pool+f.share.KeymanagerURL != "" {
-			return kit.Usagef("--operations is for tools, not pods: use an access token, and omit --pod, --pod-uid, --pool and --keymanager-url")
+			return kit.Usagef("--operations is for tools, not pods: " +
+				"use an access token, and omit --pod, --pod-uid, --pool and --keymanager-url")
 		}
 	case ofPod:
 		f.share.Node = cmp.Or(f.share.Node, nodeOfToken(token))
 	case f.share.Pool != "":
 		if f.pod == "" {
-			return kit.Usagef("--pod is required with --pool, unless --token-file is the service-account token of a pod")
+			return kit.Usagef(
+				"--pod is required with --pool, unless --token-file is the service-account token of a pod")
 		}
 		// Derive the default UID from the names of the pool, the namespace and the pod. A restarted
 		// proxy then has the same UID, and is assigned the same keys.
@@ -232,15 +241,22 @@ func createKeyFile(path string) error {
 func (f *signerProxyFlags) addShareFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.share.Pool, "pool", "", "shared pool to join")
-	flags.StringVar(&f.share.Node, "node", "", "machine of the pod; copies of a key are on different ones (default: from the pod's token)")
-	flags.StringVar(&f.share.Group, "group", "", "one of the pool's shared.groups; copies of a key are in different ones")
-	flags.StringVar(&f.share.KeymanagerURL, "keymanager-url", "", "URL of the validator client's keymanager API, to add and remove its keys")
-	flags.StringVar(&f.share.KeymanagerTokenFile, "keymanager-token-file", "", "file with the token of that API; it may appear later")
+	flags.StringVar(&f.share.Node, "node", "",
+		"machine of the pod; copies of a key are on different ones (default: from the pod's token)")
+	flags.StringVar(&f.share.Group, "group", "",
+		"one of the pool's shared.groups; copies of a key are in different ones")
+	flags.StringVar(&f.share.KeymanagerURL, "keymanager-url", "",
+		"URL of the validator client's keymanager API, to add and remove its keys")
+	flags.StringVar(&f.share.KeymanagerTokenFile, "keymanager-token-file", "",
+		"file with the token of that API; it may appear later")
 	flags.StringVar(&f.share.KeymanagerCAFile, "keymanager-ca-file", "",
 		"PEM or DER file with the certificate of that API, or with its CA (default: the system's CAs)")
-	flags.StringVar(&f.share.SignerURL, "signer-url", "", "URL at which the validator client reaches this proxy (default: from --listen)")
-	flags.StringVar(&f.health, "health", "", "listen address for GET /readyz, /covered and /metrics, which change nothing")
-	flags.BoolVar(&f.leave, "leave", false, "make the proxy at --listen leave its pool, and wait until the validator client may stop")
+	flags.StringVar(&f.share.SignerURL, "signer-url", "",
+		"URL at which the validator client reaches this proxy (default: from --listen)")
+	flags.StringVar(&f.health, "health", "",
+		"listen address for GET /readyz, /covered and /metrics, which change nothing")
+	flags.BoolVar(&f.leave, "leave", false,
+		"make the proxy at --listen leave its pool, and wait until the validator client may stop")
 	flags.BoolVar(&f.operations, "operations", false,
 		"ask for no pod, so that tools can sign exits and deposits (needs --signer-operations on the servers)")
 	// These flags ignore their environment variables. KEYSTEWARD_POOL, for example, may be set to a

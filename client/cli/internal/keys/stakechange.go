@@ -32,7 +32,12 @@ do the same a second time, give a new --id.
 // callback fill sets the other fields of the operation.
 func stakeCommand(a *kit.App, use, short, help string, fill func(*wire.StakeOperation) error) *cobra.Command {
 	f := &stakeFlags{}
-	cmd := &cobra.Command{Use: use, Short: short, Long: short + ".\n" + help + stakeHelp + kit.ExitHelp, Args: kit.OneArgument("public key")}
+	cmd := &cobra.Command{
+		Use:   use,
+		Short: short,
+		Long:  short + ".\n" + help + stakeHelp + kit.ExitHelp,
+		Args:  kit.OneArgument("public key"),
+	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		pubkey, err := validator.ParsePublicKey(args[0])
 		if err != nil {
@@ -56,10 +61,12 @@ func stakeCommand(a *kit.App, use, short, help string, fill func(*wire.StakeOper
 func (f *stakeFlags) addTo(cmd *cobra.Command) {
 	f.AddTo(cmd, 0)
 	flags := cmd.Flags()
-	flags.StringVar(&f.id, "id", "", "name of this change; each is executed at most once (default: from operation, key and amount)")
+	flags.StringVar(&f.id, "id", "",
+		"name of this change; each is executed at most once (default: from operation, key and amount)")
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	flags.BoolVar(&f.print, "print", false, "print the transaction for a wallet as JSON, and send nothing")
-	flags.BoolVar(&f.wait, "wait", false, "wait until the transaction is finalized, and the beacon chain has accepted or ignored a request")
+	flags.BoolVar(&f.wait, "wait", false,
+		"wait until the transaction is finalized, and the beacon chain has accepted or ignored a request")
 }
 
 // defaultChangeID derives the ID of a change from its operation. The result must stay the same in
@@ -98,7 +105,8 @@ func (f *stakeFlags) run(cmd *cobra.Command, c *client.Client, op wire.StakeOper
 		return err
 	}
 	if old.Operation == op && !wasNeverSigned(old) && !f.print {
-		fmt.Fprintf(cmd.ErrOrStderr(), "already requested at %s: nothing new is sent; to do it a second time, give a new --id\n",
+		fmt.Fprintf(cmd.ErrOrStderr(),
+			"already requested at %s: nothing new is sent; to do it a second time, give a new --id\n",
 			old.PlannedAt.Format(time.RFC3339))
 		return f.await(ctx, cmd, c, old)
 	}
@@ -137,7 +145,9 @@ func (f *stakeFlags) printTransaction(cmd *cobra.Command, tx wire.WalletTransact
 	if err := kit.PrintJSONLine(cmd, tx); err != nil || f.print {
 		return err
 	}
-	return fmt.Errorf("nothing was sent, because the funding account is not the withdrawal address: send the printed transaction from %s",
+	return fmt.Errorf(
+		"nothing was sent, because the funding account is not the withdrawal address: "+
+			"send the printed transaction from %s",
 		tx.From)
 }
 
@@ -181,12 +191,14 @@ func (f *stakeFlags) await(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		select {
 		case <-ctx.Done():
 			state := strings.TrimSuffix(string(s.State)+": "+s.Reason, ": ")
-			return fmt.Errorf("%w: still %s: %w; %s continues: see keysteward deposits changes", client.ErrOutcomeUnknown, state, ctx.Err(), id)
+			return fmt.Errorf("%w: still %s: %w; %s continues: see keysteward deposits changes",
+				client.ErrOutcomeUnknown, state, ctx.Err(), id)
 		case <-time.After(stakePoll):
 		}
 		s, err = c.StakeChange(ctx, id)
 		if err != nil {
-			return fmt.Errorf("%w: %w; %s continues: see keysteward deposits changes", client.ErrOutcomeUnknown, err, id)
+			return fmt.Errorf("%w: %w; %s continues: see keysteward deposits changes",
+				client.ErrOutcomeUnknown, err, id)
 		}
 	}
 }

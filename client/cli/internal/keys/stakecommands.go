@@ -40,20 +40,21 @@ above 32 ETH earns rewards only if the validator is compounding.
 func withdrawCommand(a *kit.App) *cobra.Command {
 	var amount string
 	var exit bool
-	cmd := stakeCommand(a, "withdraw PUBLICKEY (--amount-eth AMOUNT | --exit)", "Withdraw a part of a stake, or all of it", `
+	cmd := stakeCommand(a, "withdraw PUBLICKEY (--amount-eth AMOUNT | --exit)",
+		"Withdraw a part of a stake, or all of it", `
 A compounding validator can withdraw its balance above 32 ETH (EIP-7002). --exit ends any
 validator permanently: keep it running until its key is retired.
 `+ownerHelp, func(op *wire.StakeOperation) (err error) {
-		if exit == (amount != "") {
-			return kit.Usagef("give either --amount-eth or --exit")
-		}
-		op.Kind = wire.StakeOperationKindExit
-		if !exit {
-			op.Kind = wire.StakeOperationKindWithdrawal
-			op.AmountGwei, err = parseETH(amount)
-		}
-		return err
-	})
+			if exit == (amount != "") {
+				return kit.Usagef("give either --amount-eth or --exit")
+			}
+			op.Kind = wire.StakeOperationKindExit
+			if !exit {
+				op.Kind = wire.StakeOperationKindWithdrawal
+				op.AmountGwei, err = parseETH(amount)
+			}
+			return err
+		})
 	cmd.Example = "  keysteward deposits withdraw index:1234 --amount-eth 1.5"
 	cmd.Flags().StringVar(&amount, "amount-eth", "", "ETH to withdraw")
 	cmd.Flags().BoolVar(&exit, "exit", false, "exit the validator permanently and withdraw everything")
@@ -96,11 +97,14 @@ func stakeChangesCommand(a *kit.App) *cobra.Command {
 					all.Changes = append(all.Changes, s)
 				}
 			}
-			all.Changes, err = kit.Named(all.Changes, args, "change", func(s wire.StakeChange) []string { return []string{s.ID} })
+			all.Changes, err = kit.Named(all.Changes, args,
+				"change", func(s wire.StakeChange) []string { return []string{s.ID} })
 			if err != nil {
 				return err
 			}
-			slices.SortStableFunc(all.Changes, func(a, b wire.StakeChange) int { return a.PlannedAt.Compare(b.PlannedAt) })
+			slices.SortStableFunc(all.Changes, func(a, b wire.StakeChange) int {
+				return a.PlannedAt.Compare(b.PlannedAt)
+			})
 			return l.Print(cmd.OutOrStdout(), all, func(g *kit.Grid) {
 				g.Header("ID", "STATE", "PLANNED", "OPERATION", "TRANSACTION", "REASON")
 				for _, s := range all.Changes {
@@ -128,8 +132,8 @@ func parseETH(text string) (int64, error) {
 			return gwei, nil
 		}
 	}
-	return 0, kit.Usagef("--amount-eth %q: expected ETH above 0 and below 10000, with at most 9 digits after a decimal point, "+
-		"such as 8 or 1.5", text)
+	return 0, kit.Usagef("--amount-eth %q: expected ETH above 0 and below 10000, "+
+		"with at most 9 digits after a decimal point, such as 8 or 1.5", text)
 }
 
 func gweiAsETH(gwei int64) string { return kit.Decimal(strconv.FormatInt(gwei, 10), format.GweiDigits) }

@@ -25,7 +25,8 @@ func TestDefaultChangeIDsStay(t *testing.T) {
 	t.Parallel()
 	a := "0x" + strings.Repeat("a", 96)
 	b := "0x" + strings.Repeat("b", 96)
-	require.Equal(t, "top-up-0xaaaaaaaaaaaa-1.5", defaultChangeID(wire.StakeOperation{Kind: "top-up", Pubkey: a, AmountGwei: 15e8}))
+	require.Equal(t, "top-up-0xaaaaaaaaaaaa-1.5",
+		defaultChangeID(wire.StakeOperation{Kind: "top-up", Pubkey: a, AmountGwei: 15e8}))
 	require.Equal(t, "consolidation-0xaaaaaaaaaaaa-0xbbbbbbbbbbbb",
 		defaultChangeID(wire.StakeOperation{Kind: "consolidation", Pubkey: a, Target: b}))
 }

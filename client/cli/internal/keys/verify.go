@@ -56,18 +56,28 @@ for two minutes. Progress goes to standard error.
 	f.Output.AddTo(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&f.rpc, "execution-rpc", "", "http or https URL of an execution client")
-	flags.StringVar(&f.headersFile, "execution-rpc-headers-file", "", `file with HTTP headers for it, one "Name: value" per line`)
-	flags.StringVar(&f.contract, "deposit-contract", "", "address of the deposit contract (default: that of the public network)")
-	flags.StringVar(&f.forkVersion, "fork-version", "", "genesis fork version, to verify signatures on a private network")
+	flags.StringVar(&f.headersFile, "execution-rpc-headers-file", "",
+		`file with HTTP headers for it, one "Name: value" per line`)
+	flags.StringVar(&f.contract, "deposit-contract", "",
+		"address of the deposit contract (default: that of the public network)")
+	flags.StringVar(&f.forkVersion, "fork-version", "",
+		"genesis fork version, to verify signatures on a private network")
 	flags.Uint64Var(&f.startBlock, "deposit-start-block", 0, "first block to read")
 	flags.DurationVar(&f.settle, "settle", time.Minute, "how long to recheck differences")
 	return cmd
 }
 
 func (f *verifyFlags) config(c *client.Client) (verify.Config, error) {
-	cfg := verify.Config{Client: c, ExecutionRPC: f.rpc, HeadersFile: f.headersFile, StartBlock: f.startBlock, Settle: f.settle}
+	cfg := verify.Config{
+		Client:       c,
+		ExecutionRPC: f.rpc,
+		HeadersFile:  f.headersFile,
+		StartBlock:   f.startBlock,
+		Settle:       f.settle,
+	}
 	if f.rpc == "" {
-		return cfg, kit.Usagef("--execution-rpc is required (or the environment variable %s)", kit.EnvName("execution-rpc"))
+		return cfg, kit.Usagef("--execution-rpc is required (or the environment variable %s)",
+			kit.EnvName("execution-rpc"))
 	}
 	if f.settle < 0 {
 		return cfg, kit.Usagef("--settle %s is negative", f.settle)

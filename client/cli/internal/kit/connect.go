@@ -60,10 +60,14 @@ type Connection struct {
 // limit.
 func (n *Connection) AddTo(cmd *cobra.Command, timeout time.Duration) {
 	flags := cmd.Flags()
-	flags.StringSliceVar(&n.Servers, "server", nil, "URLs of members, separated by commas; other members are found through them")
-	flags.StringVar(&n.TokenFile, "token-file", "", "file with the bearer token (default: KEYSTEWARD_TOKEN, or the context's)")
-	flags.StringVar(&n.CAFile, "ca-file", "", "PEM file with the CAs of the servers' certificates (default: the system's)")
-	flags.StringVar(&n.Cert, "client-cert", "", "PEM file with a client certificate, instead of a token (needs --client-key)")
+	flags.StringSliceVar(&n.Servers, "server", nil,
+		"URLs of members, separated by commas; other members are found through them")
+	flags.StringVar(&n.TokenFile, "token-file", "",
+		"file with the bearer token (default: KEYSTEWARD_TOKEN, or the context's)")
+	flags.StringVar(&n.CAFile, "ca-file", "",
+		"PEM file with the CAs of the servers' certificates (default: the system's)")
+	flags.StringVar(&n.Cert, "client-cert", "",
+		"PEM file with a client certificate, instead of a token (needs --client-key)")
 	flags.StringVar(&n.Key, "client-key", "", "PEM file with the private key of --client-cert")
 	flags.DurationVar(&n.Timeout, "timeout", timeout, "longest wait for an answer or a result; 0: no limit")
 	flags.BoolVarP(&n.Quiet, "quiet", "q", false, "print errors only")
@@ -80,7 +84,8 @@ func (n *Connection) Open(cmd *cobra.Command, a *App) (*client.Client, error) {
 		return nil, err
 	}
 	if len(n.Servers) == 0 {
-		return nil, Usagef("--server is required (or the environment variable %s), such as https://node-1:8200; keysteward login saves it",
+		return nil, Usagef("--server is required (or the environment variable %s), "+
+			"such as https://node-1:8200; keysteward login saves it",
 			EnvName("server"))
 	}
 	if n.Timeout < 0 {
@@ -119,8 +124,16 @@ func (n *Connection) WithoutCredentials(cmd *cobra.Command, a *App) client.Confi
 		retryFor = time.Nanosecond
 	}
 	return client.Config{
-		Servers: n.Servers, CAFile: n.CAFile, CA: n.copiedCA(), RetryFor: retryFor, WaitTimeout: n.Timeout, Dial: a.Dial,
-		Logger: n.Logger(cmd), UserAgent: "keysteward/" + a.Version, Trouble: n.Trouble(cmd), Proxy: n.Proxy(cmd, a),
+		Servers:     n.Servers,
+		CAFile:      n.CAFile,
+		CA:          n.copiedCA(),
+		RetryFor:    retryFor,
+		WaitTimeout: n.Timeout,
+		Dial:        a.Dial,
+		Logger:      n.Logger(cmd),
+		UserAgent:   "keysteward/" + a.Version,
+		Trouble:     n.Trouble(cmd),
+		Proxy:       n.Proxy(cmd, a),
 	}
 }
 

@@ -96,7 +96,8 @@ var (
 	ourVariable = regexp.MustCompile(`(?i)^KEYSTEWARD[\w-]+`)
 	// serviceLink matches the entries that Kubernetes sets for each Service. Only its value
 	// distinguishes NAME_PORT from a mistake.
-	serviceLink = regexp.MustCompile(`^\w+_(SERVICE_HOST=|SERVICE_PORT\w*=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)`)
+	serviceLink = regexp.MustCompile(
+		`^\w+_(SERVICE_HOST=|SERVICE_PORT\w*=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)`)
 )
 
 // WarnOfUnknownVariables logs the names in environment that look like ours, but are neither in
@@ -115,7 +116,8 @@ func WarnOfUnknownVariables(cmd *cobra.Command, log *slog.Logger, environment, k
 		if name == "" || isKnown || serviceLink.MatchString(entry) {
 			continue
 		}
-		log.Warn("unknown environment variable ignored: correct or remove it", "variable", name, "nearest", nearestVariable(own, name))
+		log.Warn("unknown environment variable ignored: correct or remove it",
+			"variable", name, "nearest", nearestVariable(own, name))
 	}
 }
 

@@ -99,7 +99,10 @@ func (l *Listing) checkState() error {
 
 // StateWords maps the API's names of states to the words that the documentation uses, where the two
 // differ.
-var StateWords = map[string]string{string(wire.KeyStateResting): "quarantined", string(wire.DepositStateMined): "included"}
+var StateWords = map[string]string{
+	string(wire.KeyStateResting):   "quarantined",
+	string(wire.DepositStateMined): "included",
+}
 
 func (l *Listing) HasState(state string) bool { return l.State == "" || l.State == state }
 
@@ -133,8 +136,10 @@ func PodsOf(key wire.Key) []wire.Pod {
 
 var (
 	KeyStates = []string{
-		string(wire.KeyStateGenerated), string(wire.KeyStateOffered), string(wire.KeyStateDepositing), string(wire.KeyStateFree),
-		string(wire.KeyStateHeld), string(wire.KeyStateShared), string(wire.KeyStateResting), string(wire.KeyStateRetired),
+		string(wire.KeyStateGenerated), string(wire.KeyStateOffered),
+		string(wire.KeyStateDepositing), string(wire.KeyStateFree),
+		string(wire.KeyStateHeld), string(wire.KeyStateShared), string(wire.KeyStateResting),
+		string(wire.KeyStateRetired),
 	}
 	DepositStates = []string{
 		string(wire.DepositStatePlanned), string(wire.DepositStateSigned), string(wire.DepositStateSent),

@@ -13,7 +13,8 @@ import (
 func TestYAMLKeepsEveryText(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		texts := rapid.SliceOf(rapid.OneOf(rapid.String(), rapid.StringMatching(`(0x[0-9a-f]*|yes|- 0x1|a: 0x1|\n0x1| )+`))).Draw(t, "texts")
+		texts := rapid.SliceOf(rapid.OneOf(rapid.String(),
+			rapid.StringMatching(`(0x[0-9a-f]*|yes|- 0x1|a: 0x1|\n0x1| )+`))).Draw(t, "texts")
 		var out bytes.Buffer
 		require.NoError(t, printYAML(&out, map[string]any{"texts": texts}))
 		var back struct{ Texts []string }

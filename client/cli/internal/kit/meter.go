@@ -43,9 +43,10 @@ func (m *Meter) Show(label string, done, total int) {
 	}
 	if m.Terminal {
 		if m.bar == nil {
-			m.bar = progressbar.NewOptions(total, progressbar.OptionSetWriter(m.w), progressbar.OptionSetDescription(label),
-				progressbar.OptionShowCount(), progressbar.OptionSetPredictTime(false), progressbar.OptionClearOnFinish(),
-				progressbar.OptionSetWidth(30))
+			m.bar = progressbar.NewOptions(total, progressbar.OptionSetWriter(m.w),
+				progressbar.OptionSetDescription(label),
+				progressbar.OptionShowCount(), progressbar.OptionSetPredictTime(false),
+				progressbar.OptionClearOnFinish(), progressbar.OptionSetWidth(30))
 		}
 		_ = m.bar.Set(done)
 		return

@@ -52,7 +52,12 @@ func TakePaths(cmd *cobra.Command, limit int) {
 }
 
 // nestedFlags lists the flags whose value can begin with that of another flag, the innermost first.
-var nestedFlags = []struct{ flag, parent string }{{"pod", "namespace"}, {"ref", "cloud"}, {"cloud", "project"}, {"cluster", "provider"}}
+var nestedFlags = []struct{ flag, parent string }{
+	{"pod", "namespace"},
+	{"ref", "cloud"},
+	{"cloud", "project"},
+	{"cluster", "provider"},
+}
 
 // SplitFlags turns --pod staking/a into --namespace staking --pod a, and likewise the other
 // nestedFlags. Two different parents are an error, except that the command line overrides a

@@ -160,7 +160,12 @@ func (n *Connection) useSaved(cmd *cobra.Command) {
 func UsesSSO(cmd *cobra.Command) bool { return cmd.Annotations[signedIn] == "true" }
 
 func (n *Connection) Files() map[string]*string {
-	return map[string]*string{"token-file": &n.TokenFile, "ca-file": &n.CAFile, "client-cert": &n.Cert, "client-key": &n.Key}
+	return map[string]*string{
+		"token-file":  &n.TokenFile,
+		"ca-file":     &n.CAFile,
+		"client-cert": &n.Cert,
+		"client-key":  &n.Key,
+	}
 }
 
 func (n *Connection) HasCredentials() bool {
@@ -179,7 +184,8 @@ func FindContext(file *contexts.File, name string) (contexts.Context, error) {
 	case len(file.Contexts) == 0:
 		return c, Usagef("unknown context %s: create one with keysteward login", textfile.Quote(name))
 	}
-	return c, Usagef("unknown context %s: choose one of %s", textfile.Quote(name), strings.Join(ContextNames(file), ", "))
+	return c, Usagef("unknown context %s: choose one of %s",
+		textfile.Quote(name), strings.Join(ContextNames(file), ", "))
 }
 
 func ContextNames(file *contexts.File) []string {

@@ -81,7 +81,8 @@ type watcher struct {
 
 // Watchable adds --watch to a command that calls run.
 func (l *Listing) Watchable(a *App, cmd *cobra.Command, run clientFunc) *cobra.Command {
-	cmd.Flags().BoolVarP(&l.Watching, "watch", "w", false, "follow changes until Ctrl-C, or until --timeout if it is given")
+	cmd.Flags().BoolVarP(&l.Watching, "watch", "w", false,
+		"follow changes until Ctrl-C, or until --timeout if it is given")
 	WithoutVariable(cmd, "watch")
 	cmd.RunE = l.Checked(func(cmd *cobra.Command, args []string) error {
 		if !l.Watching {

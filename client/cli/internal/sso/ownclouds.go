@@ -18,10 +18,13 @@ func RequireClouds(own wire.OwnClouds) error {
 	case len(own.Clouds) > 0:
 		return nil
 	case own.Email == "":
-		return fmt.Errorf("no logical cloud names you, and your account has no verified email address: ask %s to add your subject %q to one; %s",
+		return fmt.Errorf(
+			"no logical cloud names you, and your account has no verified email address: "+
+				"ask %s to add your subject %q to one; %s",
 			own.Contact, own.Subject, AfterJoining)
 	}
-	return fmt.Errorf("no logical cloud names you yet: ask %s to add your address %s to one; %s", own.Contact, own.Email, AfterJoining)
+	return fmt.Errorf("no logical cloud names you yet: ask %s to add your address %s to one; %s",
+		own.Contact, own.Email, AfterJoining)
 }
 
 // WarnOfOmittedGroups tells a person how to get a cloud that her session lacks.

@@ -56,7 +56,9 @@ func (s Saved) Read() (contexts.Context, client.Token, error) {
 
 // Renew replaces a session that has ended. Of the processes that do so together, one signs in, and
 // the others share its outcome.
-func (s Saved) Renew(ctx context.Context, ended client.Token, signIn func() (client.Token, error), waiting func()) error {
+func (s Saved) Renew(
+	ctx context.Context, ended client.Token, signIn func() (client.Token, error), waiting func(),
+) error {
 	lock := flock.New(s.failureFile("sign-in"))
 	defer lock.Close()
 	first, err := lock.TryLock()

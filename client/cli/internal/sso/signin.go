@@ -35,7 +35,8 @@ type Browser struct {
 
 func (b *Browser) AddTo(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&b.onlyPrint, "no-browser", false, "to sign in, only print the address to open")
-	cmd.Flags().Uint16Var(&b.port, "sso-port", 0, "port of 127.0.0.1 to which the browser returns after signing in (default: a free one)")
+	cmd.Flags().Uint16Var(&b.port, "sso-port", 0,
+		"port of 127.0.0.1 to which the browser returns after signing in (default: a free one)")
 }
 
 // SignIn returns a new session. It uses the servers and the CA of the connection, and none of its
@@ -66,7 +67,8 @@ func (b *Browser) SignIn(ctx context.Context, cmd *cobra.Command, a *kit.App, n 
 		request = "Sign in with your browser. If it does not open, use this address:"
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "%s\n\n  %s\n\n", request, attempt.URL)
-	fmt.Fprintf(cmd.ErrOrStderr(), "If the browser is on another computer, first run there: ssh -L %d:127.0.0.1:%[1]d THIS-HOST\n", port)
+	fmt.Fprintf(cmd.ErrOrStderr(),
+		"If the browser is on another computer, first run there: ssh -L %d:127.0.0.1:%[1]d THIS-HOST\n", port)
 	return awaitBrowser(ctx, listener, attempt)
 }
 
@@ -77,7 +79,8 @@ func openBrowser(a *kit.App, address string) bool {
 	if len(words) == 0 {
 		return false
 	}
-	cmd := exec.Command(words[0], append(words[1:], address)...) //nolint:gosec,noctx // the person's own browser, which outlives the command
+	//nolint:gosec,noctx // the person's own browser, which outlives the command
+	cmd := exec.Command(words[0], append(words[1:], address)...)
 	if cmd.Start() != nil {
 		return false
 	}
@@ -144,23 +147,27 @@ func awaitBrowser(ctx context.Context, listener net.Listener, attempt *client.Si
 
 func (c *callback) serve(ctx context.Context, w http.ResponseWriter, r *http.Request) {
 	if !c.attempt.Matches(r.URL.Query()) {
-		http.Error(w, "This request belongs to another sign-in. Open the address that your terminal shows.", http.StatusForbidden)
+		http.Error(w, "This request belongs to another sign-in. Open the address that your terminal shows.",
+			http.StatusForbidden)
 		return
 	}
 	c.once.Do(func() {
 		c.token, c.err = c.attempt.Finish(ctx, r.URL.Query())
 		defer close(c.done)
 		if c.err != nil {
-			sendPage(w, "You are not signed in", "Reason: "+strings.TrimSuffix(c.err.Error(), ".")+". You can close this tab.")
+			sendPage(w, "You are not signed in",
+				"Reason: "+strings.TrimSuffix(c.err.Error(), ".")+". You can close this tab.")
 			return
 		}
 		sendPage(w, "You are signed in", "You can close this tab and return to the terminal.")
 	})
 }
 
-const lastPage = `<!doctype html><html lang="en"><meta charset="utf-8"><meta name="color-scheme" content="light dark">` +
+const lastPage = `<!doctype html><html lang="en">` +
+	`<meta charset="utf-8"><meta name="color-scheme" content="light dark">` +
 	`<link rel="icon" href="data:,"><title>%[1]s · Keysteward</title>` +
-	`<main style="font: 14px/1.5 system-ui, sans-serif; max-width: 520px; margin: 12vh auto"><h1>%[1]s</h1><p>%[2]s</p></main></html>`
+	`<main style="font: 14px/1.5 system-ui, sans-serif; ` +
+	`max-width: 520px; margin: 12vh auto"><h1>%[1]s</h1><p>%[2]s</p></main></html>`
 
 func sendPage(w http.ResponseWriter, title, text string) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")

@@ -17,7 +17,9 @@ func RequireDecisions[Spec any](t *testing.T, syntax document.Syntax, others map
 	t.Helper()
 	visitFields("spec", reflect.TypeFor[Spec](), func(parent, name string) {
 		if syntax.UnsafeIfEmpty[parent+"."+name] == "" && !slices.Contains(strings.Fields(others[parent]), name) {
-			t.Errorf("%s.%s: add it to UnsafeIfEmpty if an empty value would grant or delete, and otherwise to this test", parent, name)
+			t.Errorf(
+				"%s.%s: add it to UnsafeIfEmpty if an empty value would grant or delete, and otherwise to this test",
+				parent, name)
 		}
 	})
 }

@@ -82,8 +82,10 @@ func (f *finder) examineArchive(one file, r Reader, head []byte) bool {
 		a.unpack(func() error { return a.unpackGzip(all) })
 	case startsWith(head, "BZh") && len(head) > 4 && startsWith(head[4:], "1AY&SY"):
 		a.unpack(func() error { return a.unpackStream(bzip2.NewReader(all)) })
-	case startsWith(head, unsupportedSignatures...), archiveName.MatchString(one.Name) && !keyFragments.Match(foldASCII(head)):
-		f.addOther(one.Name, Unavailable, "encrypted file or unsupported archive, which may contain keys: unpack it, or move it away")
+	case startsWith(head, unsupportedSignatures...),
+		archiveName.MatchString(one.Name) && !keyFragments.Match(foldASCII(head)):
+		f.addOther(one.Name, Unavailable,
+			"encrypted file or unsupported archive, which may contain keys: unpack it, or move it away")
 	default:
 		return false
 	}

@@ -18,7 +18,9 @@ const (
 var noKey validator.PublicKey
 
 // vaults are the Web3Signer key types whose secrets are in a vault or HSM instead of a file.
-var vaults = []string{"hashicorp", "azure-secret", "azure-key", "aws-secret", "aws-kms", "yubihsm", "yubihsm2", "interlock"}
+var vaults = []string{
+	"hashicorp", "azure-secret", "azure-key", "aws-secret", "aws-kms", "yubihsm", "yubihsm2", "interlock",
+}
 
 // recognizeConfiguration handles objects that describe keys without containing a keystore, such as
 // an entry that says where a key is. It reports whether it recognized the object.
@@ -83,7 +85,10 @@ func (d *document) web3signer(o object) {
 		d.Keys = append(d.Keys, &Key{Source: inMemory(name, []byte(o.text("privateKey"))), Format: Raw})
 	case kind == "file-keystore":
 		d.references = append(d.references, reference{
-			name: name, file: d.file.Name, keystore: o.text("keystoreFile"), passwordFile: o.text("keystorePasswordFile"),
+			name:         name,
+			file:         d.file.Name,
+			keystore:     o.text("keystoreFile"),
+			passwordFile: o.text("keystorePasswordFile"),
 		})
 	case slices.Contains(vaults, kind):
 		d.addOther(name, Unavailable, "the key is in a vault or HSM ("+kind+"): export it as a keystore")

@@ -18,7 +18,11 @@ func TestLimitsAreReportedBeforeAFileIsRead(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "b", "c"), 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "a"), nil, 0o600))
-	for l, want := range map[limits]error{{files: 3, depth: 2}: nil, {files: 2, depth: 2}: ErrLimit, {files: 3, depth: 1}: ErrLimit} {
+	for l, want := range map[limits]error{
+		{files: 3, depth: 2}: nil,
+		{files: 2, depth: 2}: ErrLimit,
+		{files: 3, depth: 1}: ErrLimit,
+	} {
 		read := false
 		_, err := newFinder(l).find(t.Context(), dir, func(int, int) { read = true })
 		require.ErrorIs(t, err, want)
@@ -42,7 +46,11 @@ func TestArchivesShareOneLimit(t *testing.T) {
 	require.Len(t, result.Others, 4)
 	require.Equal(t, Harmless, result.Others[0].Kind)
 	for _, other := range result.Others[2:] {
-		require.Equal(t, Other{Name: other.Name, Kind: Unavailable, Reason: "archives contain more than 1 MiB: unpack it first"}, other)
+		require.Equal(t, Other{
+			Name:   other.Name,
+			Kind:   Unavailable,
+			Reason: "archives contain more than 1 MiB: unpack it first",
+		}, other)
 	}
 }
 
@@ -50,7 +58,8 @@ func TestFilesOnDiskAreNotKeptInMemory(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, os.DirFS("../../testdata")))
-	history := `{"data":[{"pubkey":"0x","signed_blocks":[` + strings.Repeat(`{"slot":"1"},`, 10_000) + `{}]}],"metadata":{}}`
+	history := `{"data":[{"pubkey":"0x","signed_blocks":[` + strings.Repeat(`{"slot":"1"},`, 10_000) +
+		`{}]}],"metadata":{}}`
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "history"), []byte(history), 0o600))
 	result, err := Find(t.Context(), dir, func(int, int) {})
 	require.NoError(t, err)

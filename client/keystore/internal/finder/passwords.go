@@ -18,7 +18,8 @@ var (
 	passwordEndings = []string{".txt", ".password", ".pass", ".passwd", ".passphrase", ".pwd", ".pw", ".secret"}
 	// passwordName matches the name of a folder of passwords, or of a password file that may apply
 	// to all nearby keys. The name's extension must be removed first.
-	passwordName   = regexp.MustCompile(`(pass(word|phrase|wd)s?[^.]*|(^|[-_.]|wallet|keystore)(pass|pwd?|secrets)|^secret)$`)
+	passwordName = regexp.MustCompile(
+		`(pass(word|phrase|wd)s?[^.]*|(^|[-_.]|wallet|keystore)(pass|pwd?|secrets)|^secret)$`)
 	passwordFolder = regexp.MustCompile(`(^|[-_.])(pass(word|phrase|wd)?s?|pwd?|secrets?)$`)
 )
 
@@ -145,7 +146,9 @@ func standardPasswords(name string) []string {
 func (f *finder) ownPasswords(name string, key *Key) []string {
 	folder := filepath.Dir(name)
 	own := stem(filepath.Base(name))
-	stems := []string{own, stem(key.PublicKey.String()), strings.Replace(own, "keystore", "password", 1), stem(filepath.Base(folder))}
+	stems := []string{
+		own, stem(key.PublicKey.String()), strings.Replace(own, "keystore", "password", 1), stem(filepath.Base(folder)),
+	}
 	var found []string
 	searchFolder := func(folder string) {
 		for _, s := range stems {

@@ -16,8 +16,10 @@ import (
 // if the parsers have accounted for all its traces.
 
 const (
-	reasonUnread    = "contains a key, or an archive, in a form that cannot be read: save it as a file of its own, without base64"
-	reasonEncrypted = "encrypted or external values, which may contain keys: decrypt or fetch them, or move the file away"
+	reasonUnread = "contains a key, or an archive, in a form that cannot be read: " +
+		"save it as a file of its own, without base64"
+	reasonEncrypted = "encrypted or external values, which may contain keys: " +
+		"decrypt or fetch them, or move the file away"
 
 	// minEncoded is the length of the shortest base64 text that is examined. A secret key alone is
 	// longer.

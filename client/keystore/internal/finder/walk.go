@@ -22,7 +22,8 @@ type file struct {
 
 // ignoredFolder matches folders with deleted, old or unfinished files. The search skips them,
 // because the keys in them may be in use elsewhere.
-var ignoredFolder = regexp.MustCompile(`^(\.git|\.Trash.*|\$RECYCLE\.BIN|\.snapshots?|\.zfs|lost\+found|\.keysteward-tmp-.*)$`)
+var ignoredFolder = regexp.MustCompile(
+	`^(\.git|\.Trash.*|\$RECYCLE\.BIN|\.snapshots?|\.zfs|lost\+found|\.keysteward-tmp-.*)$`)
 
 const reasonIgnored = "folder with old, deleted or temporary files: not searched"
 

@@ -24,12 +24,14 @@ func TestOnlyTheExpectedResultCounts(t *testing.T) {
 		run   result
 		want  int
 	}{
-		"detected":          {broken, result{exitFailed, "1 VIOLATIONS\na vote is slashable"}, exitPassed},
-		"not detected":      {broken, result{exitPassed, "no violation"}, exitFailed},
-		"another violation": {broken, result{exitFailed, "COULD NOT JUDGE: is slashable\n1 VIOLATIONS\nmissed duty"}, exitFailed},
-		"busy machine":      {broken, result{exitUnjudged, "COULD NOT JUDGE: is slashable"}, exitUnjudged},
-		"control passes":    {control, result{exitPassed, "no violation"}, exitPassed},
-		"control fails":     {control, result{exitFailed, "1 VIOLATIONS\nmissed duty"}, exitFailed},
+		"detected":     {broken, result{exitFailed, "1 VIOLATIONS\na vote is slashable"}, exitPassed},
+		"not detected": {broken, result{exitPassed, "no violation"}, exitFailed},
+		"another violation": {
+			broken, result{exitFailed, "COULD NOT JUDGE: is slashable\n1 VIOLATIONS\nmissed duty"}, exitFailed,
+		},
+		"busy machine":   {broken, result{exitUnjudged, "COULD NOT JUDGE: is slashable"}, exitUnjudged},
+		"control passes": {control, result{exitPassed, "no violation"}, exitPassed},
+		"control fails":  {control, result{exitFailed, "1 VIOLATIONS\nmissed duty"}, exitFailed},
 	} {
 		code, _, _ := c.build.evaluate(c.run)
 		require.Equal(t, c.want, code, name)

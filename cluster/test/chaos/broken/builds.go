@@ -34,15 +34,26 @@ var ignoreStalls = edit{consensus + "verdict.go", "case d.withoutProgress() >= d
 
 var builds = []build{
 	{name: "intact-faults", phase: faults},
-	{name: "intact-duties", phase: duties, only: "frozen-disk,hung-log,lose-large-packets,wrong-answers", expected: "missed duty"},
+	{
+		name:     "intact-duties",
+		phase:    duties,
+		only:     "frozen-disk,hung-log,lose-large-packets,wrong-answers",
+		expected: "missed duty",
+	},
 	{name: "intact-restores", phase: restores},
-	{name: "sent-before-logged", phase: faults, expected: "not a logged attempt|is stopped", auditOnly: true, edits: []edit{
-		{"node/ethereum/deposits/sign.go", "failpoint.Reach(PointSigned)", `
+	{
+		name:      "sent-before-logged",
+		phase:     faults,
+		expected:  "not a logged attempt|is stopped",
+		auditOnly: true,
+		edits: []edit{
+			{"node/ethereum/deposits/sign.go", "failpoint.Reach(PointSigned)", `
 			for _, d := range signed {
 				_ = it.client.All(ctx, chain.SendTransaction(d.GetAttempt().GetRaw()))
 			}
 			failpoint.Reach(PointSigned)`},
-	}},
+		},
+	},
 	{
 		name: "serial-transport", phase: faults, only: "slow-leader",
 		expected: "entry [0-9]+ differs|decided differently|differs from the others",
@@ -60,30 +71,47 @@ var builds = []build{
 	{
 		name: "term-check", phase: faults, only: "late-proposals",
 		expected: "decided differently|the replayed log has|differs from the others", auditOnly: true,
-		edits: []edit{{"fsm/machine.go", "case c.GetSession() != w.term || w.meta.GetSession() != w.term:", "case false:"}},
+		edits: []edit{{
+			"fsm/machine.go", "case c.GetSession() != w.term || w.meta.GetSession() != w.term:", "case false:",
+		}},
 	},
-	{name: "read-without-majority", phase: faults, expected: "is not linearizable|a linearizable read is outdated", edits: []edit{
-		{consensus + "readindex.go", "(len(r.voters)+own)/2 + 1 - own", "1 - own"},
-	}},
+	{
+		name:     "read-without-majority",
+		phase:    faults,
+		expected: "is not linearizable|a linearizable read is outdated",
+		edits: []edit{
+			{consensus + "readindex.go", "(len(r.voters)+own)/2 + 1 - own", "1 - own"},
+		},
+	},
 	{name: "election-without-majority", phase: faults, only: "refuse", expected: "needless election", edits: []edit{
 		{consensus + "prevote.go", "n >= quorum", "n >= min(1, quorum)"},
 	}},
 	{name: "release-without-resting", phase: faults, expected: "two pods sign with|is not linearizable", edits: []edit{
-		{"fsm/key_release.go", "a.GetProof() != nil && (a.GetFreeAtMs() <=", "a.GetProof() == nil || (a.GetFreeAtMs() <="},
+		{"fsm/key_release.go", "a.GetProof() != nil && (a.GetFreeAtMs() <=", "a.GetProof() == " +
+			"nil || (a.GetFreeAtMs() <="},
 	}},
 	{name: "pays-for-offered", phase: faults, expected: "paid for offered key", edits: []edit{{
 		"fsm/key_spare.go", "k := lowestRow[*fsmpb.Key](w.txn, tableKeys, indexGenerated)",
-		"k := cmp.Or(lowestRow[*fsmpb.Key](w.txn, tableKeys, indexOffered), lowestRow[*fsmpb.Key](w.txn, tableKeys, indexGenerated))",
+		"k := cmp.Or(lowestRow[*fsmpb.Key](w.txn, " +
+			"tableKeys, indexOffered), lowestRow[*fsmpb.Key](w.txn, tableKeys, indexGenerated))",
 	}}},
 	{name: "any-holder-signs", phase: faults, expected: "signed for a pod without it", edits: []edit{
-		{"fsm/key_gate.go", "case !isHeldBy(k, p):\n\t\treturn refuseSignerNotHolder", "case false:\n\t\treturn refuseSignerNotHolder"},
-		{"fsm/key_gate.go", "case !g.allocationOf(k).GetRemote():", "case g.allocationOf(k) != nil && !g.allocationOf(k).GetRemote():"},
-		{"node/ethereum/shares/access.go", "if proto.Equal(view.Key(", "if view.PoolPod(r.Pod) == nil || proto.Equal(view.Key("},
+		{"fsm/key_gate.go", "case !isHeldBy(k, p):\n\t\treturn refuseSignerNotHolder", "case " +
+			"false:\n\t\treturn refuseSignerNotHolder"},
+		{"fsm/key_gate.go", "case !g.allocationOf(k).GetRemote():", "case g.allocationOf(k) " +
+			"!= nil && !g.allocationOf(k).GetRemote():"},
+		{"node/ethereum/shares/access.go", "if proto.Equal(view.Key(", "if view.PoolPod(r.Pod) " +
+			"== nil || proto.Equal(view.Key("},
 	}},
-	{name: "pod-of-any-pool-signs", phase: faults, expected: "signed for a pod of another pool|that had left its pool", edits: []edit{
-		{"fsm/pool_shared.go", "poolPodKey(p)).GetPool() != PoolID(k)", "poolPodKey(p)) == nil"},
-		{"node/ethereum/shares/access.go", "inShare := ", "inShare := true || "},
-	}},
+	{
+		name:     "pod-of-any-pool-signs",
+		phase:    faults,
+		expected: "signed for a pod of another pool|that had left its pool",
+		edits: []edit{
+			{"fsm/pool_shared.go", "poolPodKey(p)).GetPool() != PoolID(k)", "poolPodKey(p)) == nil"},
+			{"node/ethereum/shares/access.go", "inShare := ", "inShare := true || "},
+		},
+	},
 	{name: "signed-before-decided", phase: faults, expected: "is slashable", edits: []edit{
 		{"node/ethereum/signer/decisions.go", "queue := s.votes", `
 			if view := s.node.View(); view.RefuseSigner(by.Pod, pubkey[:]) == nil && !view.SigningHistory(pubkey[:]).GetUnknown() {
@@ -96,14 +124,19 @@ var builds = []build{
 	}},
 	{name: "history-lost", phase: faults, expected: "is slashable", edits: []edit{
 		{"fsm/signing_custody.go", "case h == nil && remote:", "case remote:"},
-		{"fsm/signing_custody.go", "Unknown: !neverSigned(w.meta, k)", "Unknown: h == nil && !neverSigned(w.meta, k) || h.GetUnknown()"},
+		{"fsm/signing_custody.go", "Unknown: !neverSigned(w.meta, k)", "Unknown: " +
+			"h == nil && !neverSigned(w.meta, k) || h.GetUnknown()"},
 	}},
 	{name: "restored-history-complete", phase: restores, expected: "is slashable", edits: []edit{
-		{"fsm/signing_custody.go", "nil)) {\n\t\th = copyHistory(h)\n\t\th.Unknown = true", "nil)) {\n\t\th = copyHistory(h)"},
+		{"fsm/signing_custody.go", "nil)) {\n\t\th = copyHistory(h)\n\t\th.Unknown = true", "nil)) " +
+			"{\n\t\th = copyHistory(h)"},
 		{"fsm/signing_custody.go", "(h.GetPubkey()), h)\n\t\th.Unknown = true", "(h.GetPubkey()), h)"},
 	}},
 	{
-		name: "leader-never-gives-way", phase: duties, only: "frozen-disk,hung-log", expected: "missed duty .*(disk of n. frozen|stalls by 1h)",
+		name:     "leader-never-gives-way",
+		phase:    duties,
+		only:     "frozen-disk,hung-log",
+		expected: "missed duty .*(disk of n. frozen|stalls by 1h)",
 		edits: []edit{
 			{consensus + "giveway.go", "if !replaceable ||", "if true || !replaceable ||"},
 			{consensus + "verdict.go", ", d.leader.health.disk.perWrite() >= d.slowWriteThreshold():", ":"},
@@ -111,12 +144,21 @@ var builds = []build{
 		},
 	},
 	{
-		name: "stalled-leader-stays", phase: duties, only: "lose-large-packets", expected: "missed duty .*lose the large packets",
-		edits: []edit{ignoreStalls},
+		name:     "stalled-leader-stays",
+		phase:    duties,
+		only:     "lose-large-packets",
+		expected: "missed duty .*lose the large packets",
+		edits:    []edit{ignoreStalls},
 	},
-	{name: "first-refusal-is-final", phase: duties, only: "wrong-answers", expected: "missed duty .*answers for the signer", edits: []edit{
-		{"client/signerproxy/inquiry.go", "return r.kind == podResult ||", "return true ||"},
-	}},
+	{
+		name:     "first-refusal-is-final",
+		phase:    duties,
+		only:     "wrong-answers",
+		expected: "missed duty .*answers for the signer",
+		edits: []edit{
+			{"client/signerproxy/inquiry.go", "return r.kind == podResult ||", "return true ||"},
+		},
+	},
 }
 
 func allEdits(repository string) brokenbuild.Set {

@@ -92,7 +92,9 @@ func choose(names []string) ([]build, error) {
 			return nil, fmt.Errorf("unknown build %q: see cluster/test/chaos/broken/builds.go", name)
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(builds), func(b build) bool { return len(names) > 0 && !slices.Contains(names, b.name) }), nil
+	return slices.DeleteFunc(slices.Clone(builds), func(b build) bool {
+		return len(names) > 0 && !slices.Contains(names, b.name)
+	}), nil
 }
 
 func (r *runner) path(name string) string { return filepath.Join(r.dir, name) }
@@ -108,7 +110,8 @@ func (r *runner) compile(ctx context.Context) error {
 		{"build", "-trimpath", "-o", r.path("chaos"), "./cluster/test/chaos"},
 		{"build", "-trimpath", "-o", r.path("keysteward"), "-tags", "failpoints", "-overlay", overlay, "."},
 	} {
-		if out, err := exec.CommandContext(ctx, "go", args...).CombinedOutput(); err != nil { //nolint:gosec // our own files
+		//nolint:gosec // our own files
+		if out, err := exec.CommandContext(ctx, "go", args...).CombinedOutput(); err != nil {
 			return fmt.Errorf("compile: %w\n%s", err, out)
 		}
 	}

@@ -13,8 +13,9 @@ import (
 // A node ignores certificates that have expired when it finds them, up to two seconds later, and
 // their end is rounded down to a second. So the fault is certain only with more than three seconds.
 func (s Cluster) CertificateExpires(i int, after time.Duration) Fault {
-	return New("certificates of "+NodeName(i)+" expire in "+after.String(), func(context.Context) (func(context.Context) error, error) {
-		heal := func(context.Context) error { return s.Nodes.Certify(i, pki.Lifetime) }
-		return heal, s.Nodes.Certify(i, after)
-	})
+	return New("certificates of "+NodeName(i)+" expire in "+after.String(),
+		func(context.Context) (func(context.Context) error, error) {
+			heal := func(context.Context) error { return s.Nodes.Certify(i, pki.Lifetime) }
+			return heal, s.Nodes.Certify(i, after)
+		})
 }

@@ -42,8 +42,8 @@ const (
 // Damages returns all of them.
 func Damages() []Damage {
 	return []Damage{
-		LogCut, LogGarbage, LogEntryFlipped, LogMarkGone, LogGone, TermGone, StableGone, StableCut, SnapshotFlipped, SnapshotCut,
-		SnapshotMeta, IDGone,
+		LogCut, LogGarbage, LogEntryFlipped, LogMarkGone, LogGone, TermGone, StableGone, StableCut,
+		SnapshotFlipped, SnapshotCut, SnapshotMeta, IDGone,
 	}
 }
 
@@ -125,7 +125,10 @@ func (d Damage) inflict(data string, r *rand.Rand) error {
 	case LogMarkGone:
 		return os.Remove(filepath.Join(log, "MARK"))
 	case TermGone:
-		return changeOccurrences(log, []byte(raftlog.KeyCurrentTerm), func(b []byte, at int) []byte { b[at] ^= 1; return b })
+		return changeOccurrences(log, []byte(raftlog.KeyCurrentTerm), func(b []byte, at int) []byte {
+			b[at] ^= 1
+			return b
+		})
 	case StableGone:
 		return os.Remove(filepath.Join(data, stablestore.File))
 	case StableCut:

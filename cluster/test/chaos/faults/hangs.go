@@ -28,7 +28,9 @@ func (d *LoopDisk) Slow(by time.Duration) Fault {
 // does. Unlike competing processes, this takes no processor time from the other nodes.
 func (s Cluster) Starve(i int, stop time.Duration) Fault {
 	return throttle(fmt.Sprintf("starve %s: it runs for %s after each %s", NodeName(i), runTime, stop), stop,
-		func() error { return s.Nodes.Signal(i, syscall.SIGSTOP) }, func() error { return s.Nodes.Signal(i, syscall.SIGCONT) })
+		func() error { return s.Nodes.Signal(i, syscall.SIGSTOP) }, func() error {
+			return s.Nodes.Signal(i, syscall.SIGCONT)
+		})
 }
 
 // throttle calls stop and resume in turn until the fault is healed. The last call is always resume.

@@ -15,7 +15,8 @@ func TestThrottleAlternatesUntilHealed(t *testing.T) {
 	t.Parallel()
 	timetest.Run(t, func(t *testing.T) {
 		var stops, resumes atomic.Int32
-		f := throttle("slow", time.Second-runTime, func() error { stops.Add(1); return nil }, func() error { resumes.Add(1); return nil })
+		f := throttle("slow", time.Second-runTime, func() error { stops.Add(1); return nil },
+			func() error { resumes.Add(1); return nil })
 		ctx, cancel := context.WithCancel(t.Context())
 		heal, err := f.Inject(ctx)
 		require.NoError(t, err)

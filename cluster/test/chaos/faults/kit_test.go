@@ -63,8 +63,10 @@ func startCluster(t *testing.T, before func(*testCluster)) *testCluster {
 		before(s)
 	}
 	require.NoError(t, s.Start(t.Context(), local.ClusterChain{
-		RPC: "http://" + s.Nodes.ChainAddress(), ChainID: 1337, DepositContract: "0x4242424242424242424242424242424242424242",
-		ForkVersion: "0x10000000",
+		RPC:             "http://" + s.Nodes.ChainAddress(),
+		ChainID:         1337,
+		DepositContract: "0x4242424242424242424242424242424242424242",
+		ForkVersion:     "0x10000000",
 	}))
 	return s
 }

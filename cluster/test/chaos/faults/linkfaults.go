@@ -65,7 +65,9 @@ func (s Cluster) Refuse(i int, r *rand.Rand) Fault {
 	}
 	count := len(s.Links.addresses)
 	other := (i + 1 + r.IntN(count-1)) % count
-	return linkFault(NodeName(i)+" refuses "+NodeName(other), func() []func() { return []func(){s.Links.Refuse(i, other)} })
+	return linkFault(NodeName(i)+" refuses "+NodeName(other), func() []func() {
+		return []func(){s.Links.Refuse(i, other)}
+	})
 }
 
 // Delay delays traffic to a member, from it, or both: all of it equally, or each connection

@@ -20,7 +20,8 @@ func TestFaultsOfLinks(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 0))
 	leader := s.leader()
 	heal := s.inject(s.Isolate(leader))
-	require.Eventually(t, func() bool { now := s.leader(); return now != leader && now >= 0 }, patience, tick, "another one leads")
+	require.Eventually(t, func() bool { now := s.leader(); return now != leader && now >= 0 },
+		patience, tick, "another one leads")
 	s.requireProgress()
 	heal()
 	for _, f := range []faults.Fault{

@@ -88,7 +88,9 @@ const maxPackets = 256
 
 // forward forwards data in order until one connection is closed, then closes both. If there was no
 // data, it returns why reading ended.
-func (l *Links) forward(to, from net.Conn, call, d direction, delay func(d direction, share float64) time.Duration) (empty error) {
+func (l *Links) forward(
+	to, from net.Conn, call, d direction, delay func(d direction, share float64) time.Duration,
+) (empty error) {
 	packets := make(chan packet, maxPackets)
 	writerDone := make(chan struct{})
 	var both sync.WaitGroup

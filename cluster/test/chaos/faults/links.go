@@ -58,10 +58,19 @@ func NewLinks(ctx context.Context, addresses []string) (*Links, error) {
 
 func newLinks(ctx context.Context, addresses []string, forPods bool) (*Links, error) {
 	l := &Links{
-		forPods: forPods, blockedCalls: map[direction]int{},
-		blocked: map[direction]int{}, late: map[direction]time.Duration{}, scatter: map[direction]time.Duration{},
-		refusing: map[direction]int{}, refused: map[direction][]time.Time{}, conns: map[net.Conn]direction{}, changed: make(chan struct{}),
-		loss: map[direction]int{}, lateRequests: map[direction]time.Duration{}, losesLarge: map[direction]int{}, diverted: map[int]string{},
+		forPods:      forPods,
+		blockedCalls: map[direction]int{},
+		blocked:      map[direction]int{},
+		late:         map[direction]time.Duration{},
+		scatter:      map[direction]time.Duration{},
+		refusing:     map[direction]int{},
+		refused:      map[direction][]time.Time{},
+		conns:        map[net.Conn]direction{},
+		changed:      make(chan struct{}),
+		loss:         map[direction]int{},
+		lateRequests: map[direction]time.Duration{},
+		losesLarge:   map[direction]int{},
+		diverted:     map[int]string{},
 	}
 	l.ctx, l.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	var listeners []net.Listener

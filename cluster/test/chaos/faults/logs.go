@@ -34,29 +34,32 @@ func (s Cluster) LogFails(i int, how failpoint.LogFault) Fault {
 
 // LogStalls delays all writes of a node's log.
 func (s Cluster) LogStalls(i int, by time.Duration) Fault {
-	return New("log of "+NodeName(i)+" stalls by "+by.String(), func(context.Context) (func(context.Context) error, error) {
-		heal := func(ctx context.Context) error {
-			if err := s.Points.HealLog(NodeName(i)); err != nil {
-				return err
+	return New("log of "+NodeName(i)+" stalls by "+by.String(),
+		func(context.Context) (func(context.Context) error, error) {
+			heal := func(ctx context.Context) error {
+				if err := s.Points.HealLog(NodeName(i)); err != nil {
+					return err
+				}
+				return s.start(i)(ctx) // a leader that cannot commit for long exits
 			}
-			return s.start(i)(ctx) // a leader that cannot commit for long exits
-		}
-		return heal, s.Points.StallLog(NodeName(i), by)
-	})
+			return heal, s.Points.StallLog(NodeName(i), by)
+		})
 }
 
 // SlowSyncs delays each sync of a node's log, term and vote.
 func (s Cluster) SlowSyncs(i int, by time.Duration) Fault {
-	return New("syncs of "+NodeName(i)+" take "+by.String(), func(context.Context) (func(context.Context) error, error) {
-		heal := func(context.Context) error { return s.Points.SlowSyncs(NodeName(i), 0) }
-		return heal, s.Points.SlowSyncs(NodeName(i), by)
-	})
+	return New("syncs of "+NodeName(i)+" take "+by.String(),
+		func(context.Context) (func(context.Context) error, error) {
+			heal := func(context.Context) error { return s.Points.SlowSyncs(NodeName(i), 0) }
+			return heal, s.Points.SlowSyncs(NodeName(i), by)
+		})
 }
 
 // ClockOff shifts a node's wall clock, but not its monotonic clock.
 func (s Cluster) ClockOff(i int, by time.Duration) Fault {
-	return New("clock of "+NodeName(i)+" off by "+by.String(), func(context.Context) (func(context.Context) error, error) {
-		heal := func(context.Context) error { return s.Points.SetClock(NodeName(i), 0) }
-		return heal, s.Points.SetClock(NodeName(i), by)
-	})
+	return New("clock of "+NodeName(i)+" off by "+by.String(),
+		func(context.Context) (func(context.Context) error, error) {
+			heal := func(context.Context) error { return s.Points.SetClock(NodeName(i), 0) }
+			return heal, s.Points.SetClock(NodeName(i), by)
+		})
 }

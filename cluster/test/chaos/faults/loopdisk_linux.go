@@ -131,7 +131,8 @@ func mountLoop(ctx context.Context, folder string, memory *os.File) (unmount fun
 		return nil, err
 	}
 	defer device.Close()
-	cleaner := exec.CommandContext(context.WithoutCancel(ctx), "sh", "-c", cleanUp, "sh", folder) //nolint:gosec // our own folder
+	//nolint:gosec // our own folder
+	cleaner := exec.CommandContext(context.WithoutCancel(ctx), "sh", "-c", cleanUp, "sh", folder)
 	// In its own process group, it does not receive the Ctrl-C that is meant for the test.
 	cleaner.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	input, err := cleaner.StdinPipe()
@@ -157,7 +158,8 @@ func attachLoop(memory *os.File) (*os.File, error) {
 		return nil, err
 	}
 	defer control.Close()
-	config := unix.LoopConfig{Fd: uint32(memory.Fd()), Info: unix.LoopInfo64{Flags: unix.LO_FLAGS_AUTOCLEAR}} //nolint:gosec // a descriptor
+	//nolint:gosec // a descriptor
+	config := unix.LoopConfig{Fd: uint32(memory.Fd()), Info: unix.LoopInfo64{Flags: unix.LO_FLAGS_AUTOCLEAR}}
 	for {
 		number, err := unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE)
 		if err != nil {

@@ -82,7 +82,8 @@ func TestFaultsOfNodes(t *testing.T) { //nolint:tparallel // one cluster, one af
 	t.Run("clocks", func(t *testing.T) { //nolint:paralleltest // one after the other
 		s.t = t
 		out := filepath.Join(t.TempDir(), "token")
-		text, err := s.Nodes.Keysteward(t.Context(), "tokens", "create", "for-a-day", "--role", "viewer", "--expires-in", "24h", "--out", out)
+		text, err := s.Nodes.Keysteward(t.Context(), "tokens", "create", "for-a-day",
+			"--role", "viewer", "--expires-in", "24h", "--out", out)
 		require.NoError(t, err, text)
 		token, err := os.ReadFile(out)
 		require.NoError(t, err)

@@ -15,7 +15,8 @@ func TestNewestSnapshot(t *testing.T) {
 	_, err := newestSnapshot(dir)
 	require.ErrorIs(t, err, ErrNothingToDamage)
 	for _, name := range []string{
-		"9-999-1795378269073", "21-10065-1795378269074", "21-10806-1795378269072", "3-20000-1795378269079", "22-9-1.tmp",
+		"9-999-1795378269073", "21-10065-1795378269074", "21-10806-1795378269072",
+		"3-20000-1795378269079", "22-9-1.tmp",
 	} {
 		require.NoError(t, os.Mkdir(filepath.Join(dir, name), 0o700))
 	}

@@ -59,7 +59,8 @@ func nonLinearizablePods(all []porcupine.Operation) (found []string) {
 			}
 		}
 		last := part[min(low, len(part)-1)].Input.(Op)
-		found = append(found, fmt.Sprintf("the history of %s is not linearizable up to this operation: %s", last.Pod, last))
+		found = append(found, fmt.Sprintf("the history of %s is not linearizable up to this operation: %s",
+			last.Pod, last))
 	}
 	return found
 }

@@ -194,7 +194,12 @@ func (n podState) wronglyRejected(o Op) bool {
 }
 
 func (n podState) String() string {
-	text := map[phase]string{nothing: "nothing", held: "held", quarantined: "resting", proven: "quarantined with proof"}[n.phase]
+	text := map[phase]string{
+		nothing:     "nothing",
+		held:        "held",
+		quarantined: "resting",
+		proven:      "quarantined with proof",
+	}[n.phase]
 	if n.phase != nothing {
 		text += " by " + brief(n.uid)
 	}

@@ -77,32 +77,47 @@ func provenHolding(uid string, fence int64, keys ...string) *Holding {
 func TestHistoriesThatCanBe(t *testing.T) {
 	t.Parallel()
 	for name, s := range map[string]*script{
-		"nothing":                new(script).see(nil),
-		"granted at once":        new(script).ask("a", activeHolding("a", 1, "k")).ask("a", activeHolding("a", 1, "k")).see(activeHolding("a", 1, "k")),
-		"granted later":          new(script).ask("a", nil).see(nil).see(activeHolding("a", 1, "k")).ask("a", activeHolding("a", 1, "k")),
+		"nothing": new(script).see(nil),
+		"granted at once": new(script).ask("a", activeHolding("a", 1, "k")).ask("a", activeHolding("a", 1, "k")).
+			see(activeHolding("a", 1, "k")),
+		"granted later": new(script).ask("a", nil).see(nil).see(activeHolding("a", 1, "k")).
+			ask("a", activeHolding("a", 1, "k")),
 		"granted by an unknown":  new(script).askUnknown("a").see(activeHolding("a", 1, "k")),
 		"unknown that never was": new(script).askUnknown("a").see(nil).see(nil),
-		"unknown that came late": new(script).askUnknown("a").ask("b", activeHolding("b", 1, "k")).free("b", 1, true).see(nil).see(activeHolding("a", 5, "k")),
-		"rests and is proven": new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, false).see(quarantinedHolding("a", 2, "k")).free("a", 2,
+		"unknown that came late": new(script).askUnknown("a").ask("b", activeHolding("b", 1, "k")).free("b", 1, true).
+			see(nil).see(activeHolding("a", 5, "k")),
+		"rests and is proven": new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, false).
+			see(quarantinedHolding("a", 2, "k")).free("a", 2,
 			true).see(provenHolding("a", 2, "k")).see(nil),
-		"proven at once":        new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, true).see(nil),
-		"comes back":            new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, false).ask("a", activeHolding("a", 3, "k")),
-		"comes back with proof": new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, true).ask("a", activeHolding("a", 3, "k")),
-		"tops up":               new(script).ask("a", activeHolding("a", 1, "k")).ask("a", nil).see(activeHolding("a", 1, "k")).see(activeHolding("a", 4, "k", "l")),
-		"the next one":          new(script).ask("a", activeHolding("a", 1, "k")).ask("b", nil).free("a", 1, true).see(activeHolding("b", 3, "k")),
-		"unknown release that was": new(script).ask("a", activeHolding("a", 1, "k")).freeUnknown("a", 1, false).see(quarantinedHolding("a", 2, "k")).refused("a", 1,
+		"proven at once": new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, true).see(nil),
+		"comes back": new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, false).
+			ask("a", activeHolding("a", 3, "k")),
+		"comes back with proof": new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, true).
+			ask("a", activeHolding("a", 3, "k")),
+		"tops up": new(script).ask("a", activeHolding("a", 1, "k")).ask("a", nil).
+			see(activeHolding("a", 1, "k")).see(activeHolding("a", 4, "k", "l")),
+		"the next one": new(script).ask("a", activeHolding("a", 1, "k")).ask("b", nil).free("a", 1, true).
+			see(activeHolding("b", 3, "k")),
+		"unknown release that was": new(script).ask("a", activeHolding("a", 1, "k")).freeUnknown("a", 1, false).
+			see(quarantinedHolding("a", 2, "k")).refused("a", 1,
 			StaleFence),
-		"unknown release, never":     new(script).ask("a", activeHolding("a", 1, "k")).freeUnknown("a", 1, false).see(activeHolding("a", 1, "k")),
-		"released, then refused":     new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, true).refused("a", 1, NotFound),
-		"another pod's":              new(script).ask("a", activeHolding("a", 1, "k")).refused("b", 1, NotFound),
-		"withdrawn":                  new(script).ask("a", nil).free("a", 0, false).see(nil),
-		"a refusal that says nil":    new(script).add(Op{Kind: Allocate, UID: "a", Outcome: Refused, Why: "no-leader"}).see(nil),
+		"unknown release, never": new(script).ask("a", activeHolding("a", 1, "k")).freeUnknown("a", 1, false).
+			see(activeHolding("a", 1, "k")),
+		"released, then refused": new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, true).
+			refused("a", 1, NotFound),
+		"another pod's": new(script).ask("a", activeHolding("a", 1, "k")).refused("b", 1, NotFound),
+		"withdrawn":     new(script).ask("a", nil).free("a", 0, false).see(nil),
+		"a refusal that says nil": new(script).add(Op{
+			Kind: Allocate, UID: "a", Outcome: Refused, Why: "no-leader",
+		}).see(nil),
 		"unknown release of nothing": new(script).freeUnknown("a", 1, true).see(nil),
-		"topped up, then refused": new(script).ask("a", activeHolding("a", 1, "k")).ask("a", nil).refused("a", 1, StaleFence).see(activeHolding("a", 4,
+		"topped up, then refused": new(script).ask("a", activeHolding("a", 1, "k")).ask("a", nil).
+			refused("a", 1, StaleFence).see(activeHolding("a", 4,
 			"k", "l")),
 		"tops up an unseen grant": new(script).ask("a", nil).ask("a", nil).seeWaiting(activeHolding("a", 1, "k")).
 			seeWaiting(activeHolding("a", 1, "k")).see(activeHolding("a", 4, "k", "l")),
-		"a release without a quorum": new(script).ask("a", activeHolding("a", 1, "k")).refused("a", 1, "no-leader").see(activeHolding("a", 1, "k")),
+		"a release without a quorum": new(script).ask("a", activeHolding("a", 1, "k")).refused("a", 1, "no-leader").
+			see(activeHolding("a", 1, "k")),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -114,35 +129,51 @@ func TestHistoriesThatCanBe(t *testing.T) {
 func TestHistoriesThatCanNotBe(t *testing.T) {
 	t.Parallel()
 	for name, s := range map[string]*script{
-		"waits after its grant":    new(script).ask("a", nil).seeWaiting(activeHolding("a", 1, "k")).seeWaiting(activeHolding("a", 1, "k")),
-		"request that returns":     new(script).ask("a", nil).ask("a", nil).see(activeHolding("a", 1, "k")).seeWaiting(activeHolding("a", 1, "k")),
-		"from nowhere":             new(script).see(activeHolding("a", 1, "k")),
-		"two holders":              new(script).ask("a", activeHolding("a", 1, "k")).ask("b", activeHolding("b", 2, "k")),
-		"stale read":               new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, false).see(activeHolding("a", 1, "k")),
-		"stale read of nothing":    new(script).ask("a", activeHolding("a", 1, "k")).see(nil),
-		"rest without release":     new(script).ask("a", activeHolding("a", 1, "k")).see(quarantinedHolding("a", 2, "k")),
-		"rest that just ends":      new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, false).see(nil),
-		"next one without proof":   new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, false).ask("b", activeHolding("b", 3, "k")),
-		"other keys":               new(script).ask("a", activeHolding("a", 1, "k")).see(activeHolding("a", 1, "l")),
-		"fewer keys":               new(script).ask("a", activeHolding("a", 1, "k", "l")).ask("a", activeHolding("a", 2, "k")),
-		"fence that goes back":     new(script).ask("a", activeHolding("a", 5, "k")).free("a", 5, true).ask("b", activeHolding("b", 4, "k")),
-		"fence that stays":         new(script).ask("a", activeHolding("a", 5, "k")).free("a", 5, false).see(quarantinedHolding("a", 5, "k")),
-		"lost allocation":          new(script).ask("a", activeHolding("a", 1, "k")).refused("a", 1, NotFound),
-		"refused for no reason":    new(script).ask("a", activeHolding("a", 1, "k")).refused("a", 1, StaleFence),
-		"released with old fence":  new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, false).see(quarantinedHolding("a", 2, "k")).free("a", 1, true),
+		"waits after its grant": new(script).ask("a", nil).seeWaiting(activeHolding("a", 1, "k")).
+			seeWaiting(activeHolding("a", 1, "k")),
+		"request that returns": new(script).ask("a", nil).ask("a", nil).see(activeHolding("a", 1, "k")).
+			seeWaiting(activeHolding("a", 1, "k")),
+		"from nowhere": new(script).see(activeHolding("a", 1, "k")),
+		"two holders": new(script).ask("a", activeHolding("a", 1, "k")).ask("b",
+			activeHolding("b", 2, "k")),
+		"stale read": new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, false).
+			see(activeHolding("a", 1, "k")),
+		"stale read of nothing": new(script).ask("a", activeHolding("a", 1, "k")).see(nil),
+		"rest without release": new(script).ask("a", activeHolding("a", 1, "k")).
+			see(quarantinedHolding("a", 2, "k")),
+		"rest that just ends": new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, false).see(nil),
+		"next one without proof": new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, false).
+			ask("b", activeHolding("b", 3, "k")),
+		"other keys": new(script).ask("a", activeHolding("a", 1, "k")).see(activeHolding("a", 1, "l")),
+		"fewer keys": new(script).ask("a", activeHolding("a", 1, "k", "l")).ask("a",
+			activeHolding("a", 2, "k")),
+		"fence that goes back": new(script).ask("a", activeHolding("a", 5, "k")).free("a", 5, true).
+			ask("b", activeHolding("b", 4, "k")),
+		"fence that stays": new(script).ask("a", activeHolding("a", 5, "k")).free("a", 5, false).
+			see(quarantinedHolding("a", 5, "k")),
+		"lost allocation":       new(script).ask("a", activeHolding("a", 1, "k")).refused("a", 1, NotFound),
+		"refused for no reason": new(script).ask("a", activeHolding("a", 1, "k")).refused("a", 1, StaleFence),
+		"released with old fence": new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, false).
+			see(quarantinedHolding("a", 2, "k")).free("a", 1, true),
 		"released what is another": new(script).ask("a", activeHolding("a", 1, "k")).free("b", 1, true),
 		"another's keys":           new(script).ask("a", activeHolding("b", 1, "k")),
-		"granted while it rests":   new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, false).ask("a", quarantinedHolding("a", 2, "k")),
+		"granted while it rests": new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, false).
+			ask("a", quarantinedHolding("a", 2, "k")),
 		"waits without asking":     new(script).add(Op{Kind: Read, Waiting: "a"}),
 		"another at the fence":     new(script).ask("a", activeHolding("a", 1, "k")).see(activeHolding("b", 1, "k")),
 		"rests when it is granted": new(script).ask("a", nil).see(quarantinedHolding("a", 1, "k")),
-		"tops up at the fence":     new(script).ask("a", activeHolding("a", 1, "k")).ask("a", nil).see(activeHolding("a", 1, "k", "l")),
-		"tops up without asking":   new(script).ask("a", nil).see(activeHolding("a", 1, "k")).see(activeHolding("a", 4, "k", "l")),
-		"fence that creeps":        new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, false).see(quarantinedHolding("a", 3, "k")).see(quarantinedHolding("a", 4, "k")),
+		"tops up at the fence": new(script).ask("a", activeHolding("a", 1, "k")).ask("a", nil).
+			see(activeHolding("a", 1, "k", "l")),
+		"tops up without asking": new(script).ask("a", nil).see(activeHolding("a", 1, "k")).
+			see(activeHolding("a", 4, "k", "l")),
+		"fence that creeps": new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, false).
+			see(quarantinedHolding("a", 3, "k")).see(quarantinedHolding("a", 4, "k")),
 		"withdrawn, never asked":   new(script).free("a", 0, false),
 		"granted after withdrawal": new(script).ask("a", nil).free("a", 0, false).see(activeHolding("a", 1, "k")),
-		"granted after release":    new(script).ask("a", activeHolding("a", 1, "k")).ask("a", nil).free("a", 1, false).see(activeHolding("a", 3, "k", "l")),
-		"proof forgotten":          new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, true).see(quarantinedHolding("a", 2, "k")),
+		"granted after release": new(script).ask("a", activeHolding("a", 1, "k")).ask("a", nil).free("a", 1, false).
+			see(activeHolding("a", 3, "k", "l")),
+		"proof forgotten": new(script).ask("a", activeHolding("a", 1, "k")).free("a", 1, true).
+			see(quarantinedHolding("a", 2, "k")),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -23,7 +23,8 @@ func TestCheckReads(t *testing.T) {
 		"nothing": {},
 		"fine": {
 			ops: []Op{
-				asked, readAt(StaleRead, 3, 4, 5, nil), readAt(Read, 5, 6, 9, activeHolding("a", 1, "k")), readAt(StaleRead, 7, 8, 9, activeHolding("a", 1, "k")),
+				asked, readAt(StaleRead, 3, 4, 5, nil), readAt(Read, 5, 6, 9, activeHolding("a", 1, "k")),
+				readAt(StaleRead, 7, 8, 9, activeHolding("a", 1, "k")),
 			},
 		},
 		"another answer at the index": {
@@ -31,15 +32,24 @@ func TestCheckReads(t *testing.T) {
 			"different responses at one index",
 		},
 		"fence goes back with the index": {
-			[]Op{asked, readAt(Read, 3, 4, 9, activeHolding("a", 5, "k")), readAt(Read, 5, 6, 10, activeHolding("a", 4, "k"))},
+			[]Op{
+				asked, readAt(Read, 3, 4, 9, activeHolding("a", 5, "k")),
+				readAt(Read, 5, 6, 10, activeHolding("a", 4, "k")),
+			},
 			"a fence decreased",
 		},
 		"proof is lost": {
-			[]Op{asked, readAt(Read, 3, 4, 9, provenHolding("a", 5, "k")), readAt(Read, 5, 6, 10, quarantinedHolding("a", 5, "k"))},
+			[]Op{
+				asked, readAt(Read, 3, 4, 9, provenHolding("a", 5, "k")),
+				readAt(Read, 5, 6, 10, quarantinedHolding("a", 5, "k")),
+			},
 			"a proof was lost",
 		},
 		"two at one fence": {
-			[]Op{asked, readAt(Read, 3, 4, 9, activeHolding("a", 5, "k")), readAt(Read, 5, 6, 10, activeHolding("a", 5, "l"))},
+			[]Op{
+				asked, readAt(Read, 3, 4, 9, activeHolding("a", 5, "k")),
+				readAt(Read, 5, 6, 10, activeHolding("a", 5, "l")),
+			},
 			"same fence for different allocations",
 		},
 		"a node forgets": {
@@ -48,11 +58,15 @@ func TestCheckReads(t *testing.T) {
 		},
 		"at the same time": {ops: []Op{asked, readAt(StaleRead, 3, 6, 9, nil), readAt(StaleRead, 5, 6, 8, nil)}},
 		"not the latest": {
-			[]Op{asked, {Kind: StaleRead, Pod: "q", Outcome: Done, Begin: ms(3), End: ms(4), Index: 9}, readAt(Read, 5, 6, 8, nil)},
+			[]Op{asked, {
+				Kind: StaleRead, Pod: "q", Outcome: Done, Begin: ms(3), End: ms(4), Index: 9,
+			}, readAt(Read, 5, 6, 8, nil)},
 			"a linearizable read is outdated",
 		},
 		"stale may be old": {
-			ops: []Op{asked, {Kind: StaleRead, Pod: "q", Outcome: Done, Begin: ms(3), End: ms(4), Index: 9}, readAt(StaleRead, 5, 6, 8, nil)},
+			ops: []Op{asked, {
+				Kind: StaleRead, Pod: "q", Outcome: Done, Begin: ms(3), End: ms(4), Index: 9,
+			}, readAt(StaleRead, 5, 6, 8, nil)},
 		},
 		"from the future": {
 			[]Op{readAt(StaleRead, 0, 0, 9, activeHolding("a", 1, "k")), asked},
@@ -100,7 +114,16 @@ func TestRecorder(t *testing.T) {
 	t.Parallel()
 	r := NewRecorder()
 	before := r.Now()
-	r.Note(Op{Kind: Read, Pod: "p", Outcome: Done, Held: provenHolding("a", 3, "k"), Waiting: "b", Index: 7, Begin: before, End: r.Now()})
+	r.Note(Op{
+		Kind:    Read,
+		Pod:     "p",
+		Outcome: Done,
+		Held:    provenHolding("a", 3, "k"),
+		Waiting: "b",
+		Index:   7,
+		Begin:   before,
+		End:     r.Now(),
+	})
 	r.Note(Op{Kind: Release, Pod: "p", UID: "a", Fence: 3, Confirmed: true, Outcome: Unknown, Why: "timeout"})
 	require.Len(t, r.Ops(), 2)
 	var out bytes.Buffer

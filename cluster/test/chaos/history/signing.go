@@ -43,8 +43,10 @@ func (s *Signing) Begin(pod, uid string, keys []string, now time.Duration) {
 				mine = true
 				continue
 			}
-			s.found = append(s.found, fmt.Sprintf("two pods sign with %s: UID %s of %s since %s, and UID %s of %s since %s",
-				brief(key), brief(other.uid), other.pod, other.since.Round(time.Millisecond), brief(uid), pod, now.Round(time.Millisecond)))
+			s.found = append(s.found,
+				fmt.Sprintf("two pods sign with %s: UID %s of %s since %s, and UID %s of %s since %s",
+					brief(key), brief(other.uid), other.pod, other.since.Round(time.Millisecond),
+					brief(uid), pod, now.Round(time.Millisecond)))
 		}
 		if !mine {
 			s.signers[key] = append(s.signers[key], signer{pod, uid, now})

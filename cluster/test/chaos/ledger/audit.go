@@ -31,7 +31,9 @@ type audit struct {
 
 // Violations returns all differences between the chain and a node's deposits, accounts and stake
 // changes. Nothing may be pending.
-func Violations(l *Ledger, deposits []wire.Deposit, accounts []wire.FundingAccount, changes ...wire.StakeChange) []string {
+func Violations(
+	l *Ledger, deposits []wire.Deposit, accounts []wire.FundingAccount, changes ...wire.StakeChange,
+) []string {
 	a := &audit{
 		ledger: l, deposits: deposits, accounts: accounts,
 		events: map[string]int{}, byTx: map[common.Hash]depositEvent{}, claimed: map[string]wire.Deposit{},
@@ -135,7 +137,8 @@ func (a *audit) auditDeposits() {
 		}
 		for _, attempt := range d.Attempts {
 			if attempt.Nonce != d.Nonce {
-				a.addViolation("the deposit for %s has attempts at the nonces %d and %d", d.Pubkey, d.Nonce, attempt.Nonce)
+				a.addViolation("the deposit for %s has attempts at the nonces %d and %d",
+					d.Pubkey, d.Nonce, attempt.Nonce)
 			}
 		}
 		if other, twice := owner[d.Nonce]; twice && len(d.Attempts) > 0 {
@@ -161,11 +164,13 @@ func (a *audit) auditAccount() {
 	account := a.accounts[0]
 	l := a.ledger
 	if account.FirstNonce != 0 || len(account.GivenUp) != 0 || account.Stop.Reason != "" {
-		a.addViolation("the account started at nonce %d, skipped %v, is stopped: %q", account.FirstNonce, account.GivenUp, account.Stop.Reason)
+		a.addViolation("the account started at nonce %d, skipped %v, is stopped: %q",
+			account.FirstNonce, account.GivenUp, account.Stop.Reason)
 	}
 	next := uint64(account.NextNonce) //nolint:gosec // never negative
 	if next != l.latest || next != l.pending || next != uint64(len(l.payments)) {
-		a.addViolation("the next nonce is %d in the state, %d on the chain and %d with geth's pool after %d transactions",
+		a.addViolation(
+			"the next nonce is %d in the state, %d on the chain and %d with geth's pool after %d transactions",
 			next, l.latest, l.pending, len(l.payments))
 	}
 }

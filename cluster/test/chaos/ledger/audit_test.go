@@ -34,8 +34,12 @@ func balanced() (*Ledger, *state) {
 	for i := range keys {
 		key := pubkey(i)
 		hash := txHash(i)
-		l.payments = append(l.payments, payment{hash: hash, nonce: uint64(i), toStakes: true, wei: weiOf(1), feeWei: big.NewInt(fee)})
-		l.deposits = append(l.deposits, depositEvent{pubkey: key, credentials: l.withdrawals(), gwei: stakeGwei, tx: hash})
+		l.payments = append(l.payments, payment{
+			hash: hash, nonce: uint64(i), toStakes: true, wei: weiOf(1), feeWei: big.NewInt(fee),
+		})
+		l.deposits = append(l.deposits, depositEvent{
+			pubkey: key, credentials: l.withdrawals(), gwei: stakeGwei, tx: hash,
+		})
 		said.Deposits = append(said.Deposits, wire.Deposit{
 			Pubkey: key, State: wire.DepositStateFinal, Nonce: int64(i), TxHash: hash.Hex(),
 			Attempts: []wire.Attempt{{Nonce: int64(i), TxHash: hash.Hex()}},
@@ -96,7 +100,8 @@ func TestViolations(t *testing.T) {
 			said.Deposits[1].Losses = []wire.Loss{{Nonce: 5, Reason: "stolen"}}
 		}, "counts nonce 5 as lost: stolen"},
 		"two nonces": {func(_ *Ledger, said *state) {
-			said.Deposits[1].Attempts = append(said.Deposits[1].Attempts, wire.Attempt{Nonce: 7, TxHash: txHash(8).Hex()})
+			said.Deposits[1].Attempts = append(said.Deposits[1].Attempts,
+				wire.Attempt{Nonce: 7, TxHash: txHash(8).Hex()})
 		}, "attempts at the nonces 1 and 7"},
 		"one nonce twice": {func(_ *Ledger, said *state) {
 			said.Deposits[1].Nonce = 0
@@ -137,8 +142,12 @@ func TestViolationsOfStakeChanges(t *testing.T) {
 	t.Parallel()
 	// pay adds a top-up of one more stake.
 	pay := func(l *Ledger, said *state, tx common.Hash) {
-		l.payments = append(l.payments, payment{hash: tx, nonce: l.latest, toStakes: true, wei: weiOf(1), feeWei: new(big.Int)})
-		l.deposits = append(l.deposits, depositEvent{pubkey: pubkey(0), credentials: l.withdrawals(), gwei: stakeGwei, tx: tx})
+		l.payments = append(l.payments, payment{
+			hash: tx, nonce: l.latest, toStakes: true, wei: weiOf(1), feeWei: new(big.Int),
+		})
+		l.deposits = append(l.deposits, depositEvent{
+			pubkey: pubkey(0), credentials: l.withdrawals(), gwei: stakeGwei, tx: tx,
+		})
 		l.balance.Sub(l.balance, weiOf(1))
 		l.stake.Add(l.stake, weiOf(1))
 		l.latest++
@@ -149,16 +158,24 @@ func TestViolationsOfStakeChanges(t *testing.T) {
 		"[]":                        func(*Ledger, *state, *wire.StakeChange) {},
 		"has 2 of its transactions": func(l *Ledger, said *state, _ *wire.StakeChange) { pay(l, said, txHash(6)) },
 		"was deposited 2 times":     func(l *Ledger, said *state, _ *wire.StakeChange) { pay(l, said, txHash(7)) },
-		"is failed, not final":      func(_ *Ledger, _ *state, s *wire.StakeChange) { s.State = wire.StakeChangeStateFailed },
-		"is not stake change":       func(_ *Ledger, _ *state, s *wire.StakeChange) { s.Operation.AmountGwei-- },
-		"Kind:exit":                 func(_ *Ledger, _ *state, s *wire.StakeChange) { s.Operation.Kind = wire.StakeOperationKindExit },
+		"is failed, not final": func(_ *Ledger, _ *state, s *wire.StakeChange) {
+			s.State = wire.StakeChangeStateFailed
+		},
+		"is not stake change": func(_ *Ledger, _ *state, s *wire.StakeChange) { s.Operation.AmountGwei-- },
+		"Kind:exit": func(_ *Ledger, _ *state, s *wire.StakeChange) {
+			s.Operation.Kind = wire.StakeOperationKindExit
+		},
 	} {
 		l, said := balanced()
 		pay(l, said, txHash(5))
 		s := wire.StakeChange{
 			ID: "a", State: wire.StakeChangeStateFinal, TxHash: txHash(5).Hex(),
-			Attempts:  []wire.Attempt{{TxHash: txHash(5).Hex()}, {TxHash: txHash(6).Hex()}},
-			Operation: wire.StakeOperation{Kind: wire.StakeOperationKindTopUp, Pubkey: pubkey(0), AmountGwei: stakeGwei},
+			Attempts: []wire.Attempt{{TxHash: txHash(5).Hex()}, {TxHash: txHash(6).Hex()}},
+			Operation: wire.StakeOperation{
+				Kind:       wire.StakeOperationKindTopUp,
+				Pubkey:     pubkey(0),
+				AmountGwei: stakeGwei,
+			},
 		}
 		spoil(l, said, &s)
 		require.Contains(t, fmt.Sprint(Violations(l, said.Deposits, said.Accounts, s)), says)

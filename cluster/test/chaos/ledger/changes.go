@@ -34,13 +34,16 @@ func (a *audit) auditChanges(changes []wire.StakeChange) {
 		case s.State != wire.StakeChangeStateFinal:
 			a.addViolation("stake change %s is %s, not final: %s", s.ID, s.State, s.Reason)
 		case len(paid) != 1 || paid[0].failed || paid[0].hash.Hex() != s.TxHash:
-			a.addViolation("stake change %s is final in transaction %s, but the chain has %d of its transactions, or reverted it", s.ID, s.TxHash, len(paid))
+			a.addViolation(
+				"stake change %s is final in transaction %s, but the chain has %d of its transactions, or reverted it",
+				s.ID, s.TxHash, len(paid))
 		case !a.executes(paid[0], s.Operation):
 			a.addViolation("transaction %s is not stake change %s: %+v", s.TxHash, s.ID, s.Operation)
 		}
 	}
 	remaining := *a.ledger
-	remaining.deposits = slices.DeleteFunc(slices.Clone(remaining.deposits), func(e depositEvent) bool { return a.changed[e.tx] })
+	remaining.deposits = slices.DeleteFunc(slices.Clone(remaining.deposits),
+		func(e depositEvent) bool { return a.changed[e.tx] })
 	a.ledger = &remaining
 }
 
@@ -53,7 +56,12 @@ func (a *audit) executes(p payment, op wire.StakeOperation) bool {
 	case wire.StakeOperationKindTopUp:
 		a.toppedUp.Add(a.toppedUp, p.wei)
 		//nolint:gosec // positive
-		event := depositEvent{pubkey: op.Pubkey, credentials: a.ledger.withdrawals(), gwei: uint64(op.AmountGwei), tx: p.hash}
+		event := depositEvent{
+			pubkey:      op.Pubkey,
+			credentials: a.ledger.withdrawals(),
+			gwei:        uint64(op.AmountGwei),
+			tx:          p.hash,
+		}
 		return p.toStakes && slices.Contains(a.ledger.deposits, event)
 	case wire.StakeOperationKindConsolidation:
 		contract = params.ConsolidationQueueAddress

@@ -74,7 +74,11 @@ func Open(ctx context.Context, chain *ethclient.Client, account common.Address) 
 	if err != nil {
 		return nil, fmt.Errorf("balance before the first deposit: %w", err)
 	}
-	return &Reader{chain: chain, account: account, ledger: Ledger{account: account, first: first, owners: map[string]string{}}}, nil
+	return &Reader{
+		chain:   chain,
+		account: account,
+		ledger:  Ledger{account: account, first: first, owners: map[string]string{}},
+	}, nil
 }
 
 // Read goes on to the head. What it returns is not changed later.
@@ -154,8 +158,14 @@ func (r *Reader) add(tx *types.Transaction, receipt *types.Receipt) error {
 		fee := new(big.Int).SetUint64(receipt.GasUsed)
 		to := cmp.Or(tx.To(), &common.Address{})
 		r.ledger.payments = append(r.ledger.payments, payment{
-			hash: tx.Hash(), nonce: tx.Nonce(), toStakes: *to == devchain.DepositContract(), to: *to, input: tx.Data(),
-			wei: tx.Value(), feeWei: fee.Mul(fee, receipt.EffectiveGasPrice), failed: receipt.Status != types.ReceiptStatusSuccessful,
+			hash:     tx.Hash(),
+			nonce:    tx.Nonce(),
+			toStakes: *to == devchain.DepositContract(),
+			to:       *to,
+			input:    tx.Data(),
+			wei:      tx.Value(),
+			feeWei:   fee.Mul(fee, receipt.EffectiveGasPrice),
+			failed:   receipt.Status != types.ReceiptStatusSuccessful,
 		})
 	}
 	for _, log := range receipt.Logs {

@@ -92,10 +92,12 @@ func (l *Ledger) Overpaid(offered []string) (found []string) {
 	for _, e := range l.deposits {
 		pool := l.poolWith(e.credentials)
 		if slices.Contains(offered, e.pubkey) || pool == External {
-			found = append(found, fmt.Sprintf("the funding account paid for offered key %s in transaction %s", e.pubkey, e.tx))
+			found = append(found, fmt.Sprintf("the funding account paid for offered key %s in transaction %s",
+				e.pubkey, e.tx))
 		}
 		if keys[pool][e.pubkey] && e.gwei == stakeGwei { // The test's top-ups are smaller.
-			found = append(found, fmt.Sprintf("the funding account paid a second stake for %s in transaction %s", e.pubkey, e.tx))
+			found = append(found, fmt.Sprintf("the funding account paid a second stake for %s in transaction %s",
+				e.pubkey, e.tx))
 		}
 		if keys[pool] == nil {
 			keys[pool] = map[string]bool{}
@@ -104,7 +106,8 @@ func (l *Ledger) Overpaid(offered []string) (found []string) {
 	}
 	for name, spec := range Pools() {
 		if most := max(spec.MaxKeys, spec.Shared.Keys); most > 0 && int64(len(keys[name])) > most {
-			found = append(found, fmt.Sprintf("the funding account paid for %d keys of pool %s, which allows %d", len(keys[name]), name, most))
+			found = append(found, fmt.Sprintf("the funding account paid for %d keys of pool %s, which allows %d",
+				len(keys[name]), name, most))
 		}
 	}
 	return found
@@ -131,7 +134,8 @@ func (l *Ledger) Mismatches(keys []wire.Key, offered []string) (found []string) 
 		}
 		inWrongPool := paid && pool != cmp.Or(k.Pool, Default)
 		if !slices.Contains(want, k.State) || inWrongPool {
-			found = append(found, fmt.Sprintf("%s is %s in pool %q, by the chain it is %v in pool %q", k.Pubkey, k.State, k.Pool, want, pool))
+			found = append(found, fmt.Sprintf("%s is %s in pool %q, by the chain it is %v in pool %q",
+				k.Pubkey, k.State, k.Pool, want, pool))
 		}
 	}
 	for _, pubkey := range offered {

@@ -13,7 +13,11 @@ func credentialsOf(pool string) string { return validator.AddressCredentials(add
 
 func TestPaymentBeyondALimitIsFound(t *testing.T) {
 	t.Parallel()
-	for pool, most := range map[string]int64{Limited: Pools()[Limited].MaxKeys, Shared: Pools()[Shared].Shared.Keys, External: 0} {
+	for pool, most := range map[string]int64{
+		Limited:  Pools()[Limited].MaxKeys,
+		Shared:   Pools()[Shared].Shared.Keys,
+		External: 0,
+	} {
 		l := &Ledger{}
 		for i := range int(most) + 1 {
 			require.Empty(t, l.Overpaid(nil))
@@ -26,14 +30,18 @@ func TestPaymentBeyondALimitIsFound(t *testing.T) {
 func TestOfferedKeyIsJudgedByItsFirstDeposit(t *testing.T) {
 	t.Parallel()
 	for credentials, right := range map[string]wire.KeyState{
-		"": wire.KeyStateOffered, credentialsOf(External): wire.KeyStateFree, credentialsOf("thief"): wire.KeyStateRetired,
+		"":                      wire.KeyStateOffered,
+		credentialsOf(External): wire.KeyStateFree,
+		credentialsOf("thief"):  wire.KeyStateRetired,
 	} {
 		l := &Ledger{owners: map[string]string{}}
 		offered := []string{pubkey(0)}
 		if credentials != "" {
 			l.owners[pubkey(0)] = credentials
 		}
-		for _, state := range []wire.KeyState{wire.KeyStateOffered, wire.KeyStateFree, wire.KeyStateRetired, wire.KeyStateResting} {
+		for _, state := range []wire.KeyState{
+			wire.KeyStateOffered, wire.KeyStateFree, wire.KeyStateRetired, wire.KeyStateResting,
+		} {
 			found := l.Mismatches([]wire.Key{{Pubkey: pubkey(0), Pool: External, State: state}}, offered)
 			require.Equal(t, state == right, len(found) == 0, "%s with %q: %v", state, credentials, found)
 		}

@@ -144,7 +144,8 @@ func (s *Signatures) Foreign(periods func(pubkey string) []history.Period) (foun
 			for _, p := range holders {
 				if p.UID != g.UID && p.Since < g.first && g.End < p.Until {
 					found = append(found, fmt.Sprintf("%s signed for a pod without it: %s had it at %s-%s, UID %s; %s",
-						brief(key), p.Pod, p.Since.Round(time.Millisecond), p.Until.Round(time.Millisecond), brief(p.UID), g))
+						brief(key), p.Pod, p.Since.Round(time.Millisecond),
+						p.Until.Round(time.Millisecond), brief(p.UID), g))
 				}
 			}
 		}

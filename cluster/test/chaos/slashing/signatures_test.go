@@ -13,7 +13,9 @@ import (
 )
 
 var chain = duties.Chain{
-	SecondsPerSlot: 1, SlotsPerEpoch: 2, GenesisValidatorsRoot: "0x0101010101010101010101010101010101010101010101010101010101010101",
+	SecondsPerSlot:        1,
+	SlotsPerEpoch:         2,
+	GenesisValidatorsRoot: "0x0101010101010101010101010101010101010101010101010101010101010101",
 }
 
 func TestSlashablePairs(t *testing.T) {
@@ -22,12 +24,16 @@ func TestSlashablePairs(t *testing.T) {
 		a, b      []byte
 		slashable string
 	}{
-		"a repeat":                     {chain.Attestation(20, 1), chain.Attestation(20, 1), ""},
-		"two epochs":                   {chain.Attestation(20, 1), chain.Attestation(22, 2), ""},
-		"two votes in a slot":          {chain.Attestation(20, 1), chain.Attestation(20, 2), "one target"},
-		"two votes in an epoch":        {chain.Attestation(20, 1), chain.Attestation(21, 1), "one target"},
-		"the second surrounds":         {chain.AttestationSince(8, 20, 1), chain.AttestationSince(7, 22, 1), "surrounds"},
-		"the first surrounds":          {chain.AttestationSince(7, 22, 1), chain.AttestationSince(8, 20, 1), "surrounds"},
+		"a repeat":              {chain.Attestation(20, 1), chain.Attestation(20, 1), ""},
+		"two epochs":            {chain.Attestation(20, 1), chain.Attestation(22, 2), ""},
+		"two votes in a slot":   {chain.Attestation(20, 1), chain.Attestation(20, 2), "one target"},
+		"two votes in an epoch": {chain.Attestation(20, 1), chain.Attestation(21, 1), "one target"},
+		"the second surrounds": {
+			chain.AttestationSince(8, 20, 1), chain.AttestationSince(7, 22, 1), "surrounds",
+		},
+		"the first surrounds": {
+			chain.AttestationSince(7, 22, 1), chain.AttestationSince(8, 20, 1), "surrounds",
+		},
 		"one source":                   {chain.AttestationSince(7, 22, 1), chain.AttestationSince(7, 20, 1), ""},
 		"two blocks in a slot":         {chain.Block(20, 1), chain.Block(20, 2), "one slot"},
 		"blocks of two slots":          {chain.Block(20, 1), chain.Block(21, 2), ""},
@@ -80,7 +86,8 @@ func TestSignaturesForEarlierHolders(t *testing.T) {
 	const second = time.Second
 	holders := func(string) []history.Period {
 		return []history.Period{
-			{Pod: "a", UID: "1", Since: 1 * second, Until: 4 * second}, {Pod: "b", UID: "2", Since: 5 * second, Until: 9 * second},
+			{Pod: "a", UID: "1", Since: 1 * second, Until: 4 * second},
+			{Pod: "b", UID: "2", Since: 5 * second, Until: 9 * second},
 		}
 	}
 	for name, c := range map[string]struct {

@@ -64,8 +64,8 @@ func run(ctx context.Context) (err error) {
 		return err
 	}
 	n := d.Nodes
-	fmt.Fprintf(os.Stdout, summary, n.APIs()[0], n.AdminToken(), d.BeaconAPI, d.ExecutionRPC, n.PID(0), n.PID(1), n.PID(2),
-		shell.Quote(d.Path("env")), d.Dir)
+	fmt.Fprintf(os.Stdout, summary, n.APIs()[0], n.AdminToken(), d.BeaconAPI, d.ExecutionRPC,
+		n.PID(0), n.PID(1), n.PID(2), shell.Quote(d.Path("env")), d.Dir)
 	for d.Broken() == nil {
 		if sleep.For(ctx, time.Second) != nil {
 			return nil

@@ -28,7 +28,10 @@ type schema struct {
 
 func TestReleasedChartValuesStay(t *testing.T) {
 	t.Parallel()
-	for list, chart := range map[string]string{"chart.txt": "chart", "validators-chart.txt": filepath.Join("validators", "chart")} {
+	for list, chart := range map[string]string{
+		"chart.txt":            "chart",
+		"validators-chart.txt": filepath.Join("validators", "chart"),
+	} {
 		raw, err := os.ReadFile(filepath.Join(deploy, chart, "values.schema.json"))
 		require.NoError(t, err)
 		var values schema

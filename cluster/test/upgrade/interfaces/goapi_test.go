@@ -31,7 +31,8 @@ func TestReleasedGoAPIStays(t *testing.T) {
 	}
 	shipped := slices.Concat(goList(t, "-deps", "."), goList(t, "./client/..."))
 	slices.Sort(shipped)
-	packages := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(compiled[path]) })
+	packages := importer.ForCompiler(token.NewFileSet(),
+		"gc", func(path string) (io.ReadCloser, error) { return os.Open(compiled[path]) })
 	var lines []string
 	var renames []rename
 	moved := movedTypes{}
@@ -170,7 +171,8 @@ func signature(f *types.Func, qualify types.Qualifier) string {
 		}
 		return types.NewTuple(vars...)
 	}
-	text := types.TypeString(types.NewSignatureType(nil, nil, nil, unnamed(s.Params()), unnamed(s.Results()), s.Variadic()), qualify)
+	text := types.TypeString(types.NewSignatureType(nil, nil, nil, unnamed(s.Params()),
+		unnamed(s.Results()), s.Variadic()), qualify)
 	return strings.TrimPrefix(text, "func")
 }
 

@@ -37,7 +37,8 @@ func Check(t testing.TB, file string, now []string) {
 	}
 	if dir := os.Getenv(Record); dir != "" {
 		all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(before, now))))
-		require.NoError(t, os.WriteFile(filepath.Join(dir, file), []byte(strings.Join(all, "\n")+"\n"), 0o644)) //nolint:gosec // a source file
+		//nolint:gosec // a source file
+		require.NoError(t, os.WriteFile(filepath.Join(dir, file), []byte(strings.Join(all, "\n")+"\n"), 0o644))
 	}
 }
 

@@ -40,5 +40,6 @@ func TestMovedTypesAreNamedByTheirAliases(t *testing.T) {
 	moved := movedTypes{"a/internal/b.T": "a.U"}
 	require.Equal(t, "a: var V []U", moved.underPublicNames("a: var V []a/internal/b.T"))
 	require.Equal(t, "c: var V *a.U", moved.underPublicNames("c: var V *a/internal/b.T"))
-	require.Equal(t, "a: var V a/internal/b.Two", moved.underPublicNames("a: var V a/internal/b.Two"), "it has no alias")
+	require.Equal(t, "a: var V a/internal/b.Two",
+		moved.underPublicNames("a: var V a/internal/b.Two"), "it has no alias")
 }

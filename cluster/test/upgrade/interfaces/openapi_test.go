@@ -43,7 +43,8 @@ func withoutPprofSlash(t *testing.T, path string) string {
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
 	path = filepath.Join(t.TempDir(), recorded)
-	require.NoError(t, os.WriteFile(path, bytes.Replace(text, []byte("/debug/pprof/:"), []byte("/debug/pprof:"), 1), 0o600))
+	require.NoError(t, os.WriteFile(path,
+		bytes.Replace(text, []byte("/debug/pprof/:"), []byte("/debug/pprof:"), 1), 0o600))
 	return path
 }
 
@@ -54,8 +55,8 @@ func breaks(t *testing.T, before, now string) string {
 	tool.Stderr = os.Stderr
 	path, err := tool.Output()
 	require.NoError(t, err)
-	compare := exec.CommandContext(t.Context(), strings.TrimSpace(string(path)), "breaking", "--fail-on", "WARN", "--severity-levels", levels,
-		"--format", "singleline", before, now)
+	compare := exec.CommandContext(t.Context(), strings.TrimSpace(string(path)), "breaking",
+		"--fail-on", "WARN", "--severity-levels", levels, "--format", "singleline", before, now)
 	compare.Stderr = os.Stderr
 	out, err := compare.Output()
 	if err != nil {
@@ -114,7 +115,8 @@ func strip(n *yaml.Node) {
 		if n.Kind == yaml.MappingNode {
 			key := n.Content[i&^1]
 			value := n.Content[i|1]
-			if value.Kind == yaml.ScalarNode && (key.Value == "description" || key.Value == "summary" || key.Value == "example") {
+			if value.Kind == yaml.ScalarNode &&
+				(key.Value == "description" || key.Value == "summary" || key.Value == "example") {
 				continue
 			}
 		}

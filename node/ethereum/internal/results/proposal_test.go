@@ -31,7 +31,8 @@ func TestBlockThatATwinAlsoHadClearsNobody(t *testing.T) {
 	require.True(t, a.GoesLast)
 	both.Add(Proposal{Outcome: Lost}, slotTime)
 	both.Add(Proposal{Outcome: Landed}, slotTime)
-	require.Equal(t, []State{Sound, Sound}, []State{StateOf(&a), StateOf(&b)}, "pods that always build the same block recover together")
+	require.Equal(t, []State{Sound, Sound}, []State{StateOf(&a), StateOf(&b)},
+		"pods that always build the same block recover together")
 }
 
 func TestLossFromBeforeAPauseIsNoFault(t *testing.T) {

@@ -42,8 +42,14 @@ var phase0Body = container{
 	{"randao_reveal", signatures},
 	{"eth1_data", container{{"deposit_root", roots}, {"deposit_count", uint64s{}}, {"block_hash", roots}}},
 	{"graffiti", roots},
-	{"proposer_slashings", list{element: container{{"signed_header_1", signedHeader}, {"signed_header_2", signedHeader}}, limit: 16}},
-	{"attester_slashings", list{element: container{{"attestation_1", indexedAttestation}, {"attestation_2", indexedAttestation}}, limit: 2}},
+	{"proposer_slashings", list{
+		element: container{{"signed_header_1", signedHeader}, {"signed_header_2", signedHeader}},
+		limit:   16,
+	}},
+	{"attester_slashings", list{
+		element: container{{"attestation_1", indexedAttestation}, {"attestation_2", indexedAttestation}},
+		limit:   2,
+	}},
 	{"attestations", list{element: container{
 		{"aggregation_bits", bitlist(2048)},
 		{"data", includedAttestationData},

@@ -57,11 +57,13 @@ func TestPayloadVoteHasOneRootUnderAllItsNames(t *testing.T) {
 	t.Parallel()
 	root := fmt.Sprintf("0x%064x", 7)
 	vote := `{"beacon_block_root":"` + root + `","slot":"9","payload_present":true,"blob_data_available":false}`
-	fork := `{"fork":{"previous_version":"0x06000000","current_version":"0x07000000","epoch":"0"},"genesis_validators_root":"` + root + `"}`
+	fork := `{"fork":{"previous_version":"0x06000000",` +
+		`"current_version":"0x07000000","epoch":"0"},"genesis_validators_root":"` + root + `"}`
 	ask := func(name Type, fields string) (*Message, error) {
 		return Parse(fmt.Appendf(nil, `{"type":%q,"fork_info":%s,%s}`, name, fork, fields), recordedFork)
 	}
-	standard, err := ask(TypePayloadAttestationMessage, `"payload_attestation_message":{"version":"GLOAS","data":`+vote+"}")
+	standard, err := ask(TypePayloadAttestationMessage,
+		`"payload_attestation_message":{"version":"GLOAS","data":`+vote+"}")
 	require.NoError(t, err)
 	for _, name := range []Type{TypePayloadAttestation, TypePayloadAttestationMessage} {
 		for _, field := range []string{

@@ -104,7 +104,10 @@ func version(payload map[string][]byte) string {
 	return strings.ToUpper(strings.Trim(string(payload["version"]), `"`))
 }
 
-var syncMessage = record{container{{"beacon_block_root", saveAs{roots, blockRoot}}, {"slot", saveAs{uint64s{}, slot}}}, blockRoot}
+var syncMessage = record{
+	container{{"beacon_block_root", saveAs{roots, blockRoot}}, {"slot", saveAs{uint64s{}, slot}}},
+	blockRoot,
+}
 
 var syncSelection = container{{"slot", saveAs{uint64s{}, slot}}, {"subcommittee_index", uint64s{}}}
 

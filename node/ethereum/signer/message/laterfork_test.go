@@ -21,11 +21,14 @@ func TestMessageOfAnUnknownForkNeedsItsSigningRoot(t *testing.T) {
 		require.ErrorContains(t, err, `does not know the fork "HEZE"`)
 		refused[known.Type] = true
 
-		confirmed, err := Parse(later(r.body(t, func(request map[string]any) { request["signingRoot"] = r.Root })), recordedFork)
+		confirmed, err := Parse(later(r.body(t, func(request map[string]any) {
+			request["signingRoot"] = r.Root
+		})), recordedFork)
 		r.check(t, confirmed, err)
 
 		if known.Type == TypeExecutionPayloadEnvelope {
-			_, err = Parse(bytes.Replace(body, []byte(`"gas_used"`), []byte(`"new_field":"1","gas_used"`), 1), recordedFork)
+			_, err = Parse(bytes.Replace(body, []byte(`"gas_used"`), []byte(`"new_field":"1","gas_used"`), 1),
+				recordedFork)
 			require.ErrorContains(t, err, "fields that Gloas lacks")
 		}
 	}

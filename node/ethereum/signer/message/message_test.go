@@ -13,12 +13,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const forkInfoJSON = `"fork_info":{"fork":{"previous_version":"0x00000001","current_version":"0x00000001","epoch":"1"},` +
+const forkInfoJSON = `"fork_info":{"fork":{"previous_version":"0x00000001",` +
+	`"current_version":"0x00000001","epoch":"1"},` +
 	`"genesis_validators_root":"0x04700007fabc8282644aed6d1c7c9e21d38a03a0c4ba193f3afe428824b3a673"}`
 
 const attestationJSON = `{"type":"ATTESTATION",` + forkInfoJSON +
 	`,"signingRoot":"0x548c9a015f4c96cb8b1ddbbdfca85846f85bf9f344a434c140f378cdfb5341f0",` +
-	`"attestation":{"slot":"32","index":"0","beacon_block_root":"0xb2eedb01adbd02c828d5eec09b4c70cbba12ffffba525ebf48aca33028e8ad89",` +
+	`"attestation":{"slot":"32","index":"0",` +
+	`"beacon_block_root":"0xb2eedb01adbd02c828d5eec09b4c70cbba12ffffba525ebf48aca33028e8ad89",` +
 	`"source":{"epoch":"0","root":"0x0000000000000000000000000000000000000000000000000000000000000000"},` +
 	`"target":{"epoch":"0","root":"0xb2eedb01adbd02c828d5eec09b4c70cbba12ffffba525ebf48aca33028e8ad89"}}}`
 
@@ -44,7 +46,8 @@ func TestPublishedSigningRoots(t *testing.T) {
 			"aa2e0c465c1a45d7b6637fcce4ad6ceb71fc12064b548078d619a411f0de8adc",
 		},
 		"registration": {
-			`{"type":"VALIDATOR_REGISTRATION","validator_registration":{"fee_recipient":"0x6fdfab408c56b6105a76eff5c0435d09fc6ed7a9",` +
+			`{"type":"VALIDATOR_REGISTRATION",` +
+				`"validator_registration":{"fee_recipient":"0x6fdfab408c56b6105a76eff5c0435d09fc6ed7a9",` +
 				`"gas_limit":"4658411424342975020","timestamp":"4663368873993027404",` +
 				`"pubkey":"0x8f82597c919c056571a05dfe83e6a7d32acf9ad8931be04d11384e95468cd68b40129864ae12745f774654bbac09b057"}}`,
 			"e4d2b3dd1e23807b90af0b1768cc7de12d4353320adb486f1bdaeed6b67009ea",
@@ -52,7 +55,10 @@ func TestPublishedSigningRoots(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			message, err := Parse([]byte(vector.body), Network{GenesisForkVersion: [4]byte{0, 0, 0, 1}, SlotsPerEpoch: 32})
+			message, err := Parse([]byte(vector.body), Network{
+				GenesisForkVersion: [4]byte{0, 0, 0, 1},
+				SlotsPerEpoch:      32,
+			})
 			require.NoError(t, err)
 			require.Equal(t, vector.root, hex.EncodeToString(message.Root[:]))
 		})
@@ -122,7 +128,9 @@ func TestRecordedSigningRoots(t *testing.T) {
 		types[Type(recorded.Request["type"].(string))] = true
 		t.Run(recorded.Name, func(t *testing.T) {
 			t.Parallel()
-			message, err := Parse(recorded.body(t, func(request map[string]any) { request["signingRoot"] = recorded.Root }), recordedFork)
+			message, err := Parse(recorded.body(t, func(request map[string]any) {
+				request["signingRoot"] = recorded.Root
+			}), recordedFork)
 			recorded.check(t, message, err)
 		})
 	}
@@ -140,7 +148,9 @@ func TestCheckpointsOfAttestation(t *testing.T) {
 	}
 	message, err := Parse([]byte(body), Network{SlotsPerEpoch: 32})
 	require.NoError(t, err)
-	require.Equal(t, &Attestation{Slot: 32, Source: 7, Target: 8, SourceRoot: [32]byte{1}, TargetRoot: [32]byte{2}}, message.Attestation)
+	require.Equal(t, &Attestation{
+		Slot: 32, Source: 7, Target: 8, SourceRoot: [32]byte{1}, TargetRoot: [32]byte{2},
+	}, message.Attestation)
 }
 
 // Without a version, only the stated root tells an aggregate of Gloas from one of Electra.

@@ -96,7 +96,9 @@ func ParseOperation(
 	for _, given := range []hexBytes{r.Root, r.RootToo} {
 		if given != nil && !bytes.Equal(given, op.Root[:]) {
 			return nil, &Error{
-				Kind: WrongRoot, Field: "signingRoot", Detail: fmt.Sprintf("it differs from the payload's signing root 0x%x", op.Root),
+				Kind:   WrongRoot,
+				Field:  "signingRoot",
+				Detail: fmt.Sprintf("it differs from the payload's signing root 0x%x", op.Root),
 			}
 		}
 	}
@@ -111,11 +113,13 @@ func (r *operationRequest) exit(op *Operation, d ExitDomain) *Error {
 		return malformed("expected epoch and validator_index as numbers").withField("voluntary_exit")
 	case !bytes.Equal(r.ForkInfo.Genesis, d.GenesisValidatorsRoot[:]),
 		len(r.ForkInfo.Fork.Version) != len(d.CapellaVersion):
-		return malformed("expected a fork, and the genesis_validators_root 0x%x", d.GenesisValidatorsRoot).withField("fork_info")
+		return malformed("expected a fork, and the genesis_validators_root 0x%x", d.GenesisValidatorsRoot).
+			withField("fork_info")
 	}
 	op.Epoch = epoch
 	op.ValidatorIndex = index
-	op.Root = validator.ExitSigningRoot(epoch, index, cmp.Or(d.CapellaVersion, [4]byte(r.ForkInfo.Fork.Version)), d.GenesisValidatorsRoot)
+	op.Root = validator.ExitSigningRoot(epoch, index,
+		cmp.Or(d.CapellaVersion, [4]byte(r.ForkInfo.Fork.Version)), d.GenesisValidatorsRoot)
 	return nil
 }
 
@@ -126,7 +130,8 @@ func (r *operationRequest) deposit(op *Operation, network Network) *Error {
 	case err != nil || len(d.Pubkey) != len(op.Deposit.PublicKey) || len(d.Credentials) != len(op.Deposit.Credentials):
 		return malformed("expected pubkey, withdrawal_credentials and amount").withField("deposit")
 	case !bytes.Equal(d.Version, network.GenesisForkVersion[:]):
-		return malformed("expected the genesis_fork_version 0x%x: with another one the stake is lost", network.GenesisForkVersion).withField("deposit")
+		return malformed("expected the genesis_fork_version 0x%x: with another one the stake is lost",
+			network.GenesisForkVersion).withField("deposit")
 	}
 	op.Deposit = validator.DepositData{
 		PublicKey: validator.PublicKey(d.Pubkey), Credentials: validator.Credentials(d.Credentials), AmountGwei: amount,

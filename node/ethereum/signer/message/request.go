@@ -21,7 +21,13 @@ var forkInfo = record{container{
 func (s *spec) read(body []byte, name Type, payload schema, network Network) (*Message, *Error) {
 	// The code below refers to these fields by position: field i has its root in found[i], and bit
 	// i in the mask "missing".
-	request := [...]field{{s.payload, payload}, {"fork_info", forkInfo}, {"signingRoot", roots}, {"signing_root", roots}, {"type", texts{}}}
+	request := [...]field{
+		{s.payload, payload},
+		{"fork_info", forkInfo},
+		{"signingRoot", roots},
+		{"signing_root", roots},
+		{"type", texts{}},
+	}
 	r := reader{data: body, minimal: network.Minimal}
 	var found [maxFields][32]byte
 	missing, err := container(request[:]).fields(&r, &found)
@@ -55,7 +61,11 @@ func (s *spec) read(body []byte, name Type, payload schema, network Network) (*M
 	// The client's own signing root proves that a fork has kept a layout. Without that proof, the
 	// signature could be worthless.
 	if hasRoot := missing&0b1100 != 0b1100; r.doubt != "" && !hasRoot {
-		return nil, &Error{Kind: Malformed, Field: s.payload, Detail: r.doubt + ", and no signingRoot confirms its layout: upgrade Keysteward"}
+		return nil, &Error{
+			Kind:   Malformed,
+			Field:  s.payload,
+			Detail: r.doubt + ", and no signingRoot confirms its layout: upgrade Keysteward",
+		}
 	}
 	return message, nil
 }

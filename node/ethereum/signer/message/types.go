@@ -33,8 +33,10 @@ const (
 // unsupportedTypes lists the request types of the Web3Signer API that this signer rejects, each
 // with the reason for the error message.
 var unsupportedTypes = map[Type]string{
-	"VOLUNTARY_EXIT":        "exits are signed with keysteward keys exit, or with --signer-operations for callers that name no pod",
-	"DEPOSIT":               "deposits are signed with keysteward keys generate, or with --signer-operations for admins that name no pod",
+	"VOLUNTARY_EXIT": "exits are signed with keysteward keys exit, " +
+		"or with --signer-operations for callers that name no pod",
+	"DEPOSIT": "deposits are signed with keysteward keys generate, " +
+		"or with --signer-operations for admins that name no pod",
 	"EXECUTION_PAYLOAD_BID": "only builders sign bids",
 }
 
@@ -56,17 +58,26 @@ type spec struct {
 }
 
 var specs = map[Type]*spec{
-	TypeAttestation:  {payload: "attestation", domain: [4]byte{1}, epoch: targetEpoch, schema: attestationData},
-	TypeBlock:        {payload: "block", domain: [4]byte{0}, schema: phase0Block},
-	TypeBlockV2:      {payload: "beacon_block", domain: [4]byte{0}, schema: versionedBlock},
-	TypeRandaoReveal: {payload: "randao_reveal", domain: [4]byte{2}, epoch: epoch, schema: container{{"epoch", saveAs{uint64s{}, epoch}}}},
+	TypeAttestation: {payload: "attestation", domain: [4]byte{1}, epoch: targetEpoch, schema: attestationData},
+	TypeBlock:       {payload: "block", domain: [4]byte{0}, schema: phase0Block},
+	TypeBlockV2:     {payload: "beacon_block", domain: [4]byte{0}, schema: versionedBlock},
+	TypeRandaoReveal: {
+		payload: "randao_reveal",
+		domain:  [4]byte{2},
+		epoch:   epoch,
+		schema:  container{{"epoch", saveAs{uint64s{}, epoch}}},
+	},
 	TypeAggregationSlot: {
 		payload: "aggregation_slot", domain: [4]byte{5}, schema: container{{"slot", saveAs{uint64s{}, slot}}},
 	},
-	TypeAggregateAndProof:           aggregates,
-	TypeAggregateAndProofV2:         aggregates,
-	TypeSyncCommitteeMessage:        {payload: "sync_committee_message", domain: [4]byte{7}, schema: syncMessage},
-	TypeSyncCommitteeSelectionProof: {payload: "sync_aggregator_selection_data", domain: [4]byte{8}, schema: syncSelection},
+	TypeAggregateAndProof:    aggregates,
+	TypeAggregateAndProofV2:  aggregates,
+	TypeSyncCommitteeMessage: {payload: "sync_committee_message", domain: [4]byte{7}, schema: syncMessage},
+	TypeSyncCommitteeSelectionProof: {
+		payload: "sync_aggregator_selection_data",
+		domain:  [4]byte{8},
+		schema:  syncSelection,
+	},
 	TypeSyncCommitteeContributionAndProof: {
 		payload: "contribution_and_proof", domain: [4]byte{9}, schema: syncContribution,
 	},
@@ -75,14 +86,30 @@ var specs = map[Type]*spec{
 	},
 	TypePayloadAttestationMessage: payloadVotes,
 	TypePayloadAttestation:        payloadVotes,
-	TypeProposerPreferences:       {payload: "proposer_preferences", domain: [4]byte{13}, schema: versioned(proposerPreferences)},
-	TypeExecutionPayloadEnvelope:  {payload: "execution_payload_envelope", domain: [4]byte{11}, schema: versioned(payloadEnvelope)},
+	TypeProposerPreferences: {
+		payload: "proposer_preferences",
+		domain:  [4]byte{13},
+		schema:  versioned(proposerPreferences),
+	},
+	TypeExecutionPayloadEnvelope: {
+		payload: "execution_payload_envelope",
+		domain:  [4]byte{11},
+		schema:  versioned(payloadEnvelope),
+	},
 	TypeBuilderRequestAuth: {
-		payload: "builder_request_auth", domain: [4]byte{11, 0, 0, 1}, schema: versioned(builderRequestAuth), genesis: true,
+		payload: "builder_request_auth",
+		domain:  [4]byte{11, 0, 0, 1},
+		schema:  versioned(builderRequestAuth),
+		genesis: true,
 	},
 }
 
-var aggregates = &spec{payload: "aggregate_and_proof", domain: [4]byte{6}, schema: anyAggregate, alternative: laterAggregate}
+var aggregates = &spec{
+	payload:     "aggregate_and_proof",
+	domain:      [4]byte{6},
+	schema:      anyAggregate,
+	alternative: laterAggregate,
+}
 
 var payloadVotes = &spec{
 	payload: "payload_attestation_message", otherNames: []string{"payload_attestation", "payload_attestation_data"},

@@ -33,7 +33,9 @@ func diagnose(typed []string) error {
 	case len(wrong) == 0:
 		return errors.New("wrong checksum: a word is wrong or in the wrong place; words in columns need their numbers")
 	case !mistyped:
-		return fmt.Errorf("%d of %d words are not in the closest word list of BIP-39: check that this is the right file", len(wrong), len(typed))
+		return fmt.Errorf(
+			"%d of %d words are not in the closest word list of BIP-39: check that this is the right file",
+			len(wrong), len(typed))
 	}
 	text := fmt.Sprintf("word %d is not in the %s word list of BIP-39", wrong[0]+1, l.language)
 	if likely := l.suggest(typed, wrong[0]); likely != "" {
@@ -71,7 +73,9 @@ func closestList(typed []string) (closest *wordlist, wrong []int) {
 // stands out. The checksum is used only to choose among similarly spelled words. It cannot identify
 // the word alone, because up to one word in 16 gives a valid checksum.
 func (l *wordlist) suggest(typed []string, place int) string {
-	abbreviated := !slices.ContainsFunc(typed, func(word string) bool { return word != typed[place] && abbreviate(fold(word)) != fold(word) })
+	abbreviated := !slices.ContainsFunc(typed, func(word string) bool {
+		return word != typed[place] && abbreviate(fold(word)) != fold(word)
+	})
 	candidates := l.nearest(fold(typed[place]), abbreviated)
 	if len(candidates) > 1 {
 		indexes := l.indexes(typed)

@@ -16,7 +16,8 @@ var (
 	// heading matches the usual titles above a mnemonic, and the title that keysteward init writes.
 	// Other text is not skipped, because it could be a passphrase.
 	heading = regexp.MustCompile(
-		`^[^\pL\d]*(this mnemonic restores[^\r\n\d]*|(mnemonic|(mnemonic|seed|(secret )?recovery) (phrase|words)|words)"? *[:=])`)
+		`^[^\pL\d]*(this mnemonic restores[^\r\n\d]*|` +
+			`(mnemonic|(mnemonic|seed|(secret )?recovery) (phrase|words)|words)"? *[:=])`)
 	// token matches a number, a Chinese word, a word with a mistyped digit in it, or another word.
 	token = regexp.MustCompile(`(\d+)(?:(?:st|nd|rd|th)(?:[^\pL\pM\d]|$))?|\p{Han}|[a-z]+\d[a-z]+|[\pL\pM]+`)
 	// unnumberedToken matches the words and numbers of a text that has too few numbers to be a
@@ -49,7 +50,8 @@ func wordsOf(text string) ([]string, error) {
 		}
 		number, err := strconv.Atoi(match[1])
 		if err != nil || number > 2*maxWords {
-			return nil, errors.New("a number is not the position of a word: keep only the words and their numbers in the file")
+			return nil, errors.New(
+				"a number is not the position of a word: keep only the words and their numbers in the file")
 		}
 		labels = append(labels, label{number, len(words)})
 	}
@@ -112,7 +114,8 @@ func orderByNumbers(words []string, labels []label) ([]string, error) {
 		place++
 	}
 	if missing := slices.Index(sorted, ""); missing >= 0 {
-		return nil, fmt.Errorf("%d words, and none has number %d: number each word once, and remove other text", len(words), missing+first)
+		return nil, fmt.Errorf("%d words, and none has number %d: number each word once, and remove other text",
+			len(words), missing+first)
 	}
 	return sorted, nil
 }

@@ -48,7 +48,8 @@ func Parse(text string) (string, error) {
 	case 1:
 		return readings[0], nil
 	}
-	return "", fmt.Errorf("ambiguous: it is valid in %s, with different keys: write the words in full, with their accents",
+	return "", fmt.Errorf(
+		"ambiguous: it is valid in %s, with different keys: write the words in full, with their accents",
 		strings.Join(languages, " and "))
 }
 

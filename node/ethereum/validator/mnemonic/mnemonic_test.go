@@ -13,8 +13,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-const english = "cable second cousin bridge execute witness describe fame farm cause soup taxi illness spatial another stove column " +
-	"large kingdom track episode clever grid advice"
+const english = "cable second cousin bridge execute witness describe fame farm cause " +
+	"soup taxi illness spatial another stove column large kingdom track episode clever grid advice"
 
 // each writes every word with a format for its number and itself.
 func each(sentence, format string, first int) (parts []string) {
@@ -26,10 +26,12 @@ func each(sentence, format string, first int) (parts []string) {
 
 func forms(sentence string) []string {
 	all := []string{
-		sentence, fold(sentence), strings.ToUpper(norm.NFC.String(sentence)), "Seed phrase:\n" + sentence, `{"mnemonic": "` + sentence + `"}`,
+		sentence, fold(sentence), strings.ToUpper(norm.NFC.String(sentence)),
+		"Seed phrase:\n" + sentence, `{"mnemonic": "` + sentence + `"}`,
 	}
 	for _, format := range []string{
-		"%d. %s\n", "%d)%s ", "%02d %s\r\n", "#%d: %s, ", "(%d) %s ", "%d-%s;", "%d%s ", "%d.%s", "| %d | %s |\n", "%dth %s\n",
+		"%d. %s\n", "%d)%s ", "%02d %s\r\n", "#%d: %s, ", "(%d) %s ", "%d-%s;", "%d%s ", "%d.%s",
+		"| %d | %s |\n", "%dth %s\n",
 		"Word %d: %s\n", "%[2]s %[1]d\n", "%d. %.4s ",
 		"%[2]s,", "%[2]s、", "%[2]s\u3000", "- %[2]s\n", "%[2]q, ", "%.4[2]s ", "%.5[2]s ", "\u200e%[2]s\u00a0",
 	} {
@@ -45,7 +47,8 @@ func forms(sentence string) []string {
 	if sentence[0] >= utf8.RuneSelf {
 		all = append(all, strings.Join(words, ""))
 	}
-	return append(all, strings.Join(columns, "\n"), strings.Join(rows, "\n"), strings.Join(each(sentence, "%d %s ", 0), ""),
+	return append(all, strings.Join(columns, "\n"), strings.Join(rows, "\n"),
+		strings.Join(each(sentence, "%d %s ", 0), ""),
 		"This mnemonic restores all keys. It is shown once: write it down.\n\n"+strings.Join(numbered, ""))
 }
 
@@ -116,7 +119,9 @@ func TestErrorsRevealAtMostOneWord(t *testing.T) {
 		_, err := Parse(c.text)
 		require.ErrorContains(t, err, c.says, c.text)
 		shown := token.FindAllString(err.Error(), -1)
-		shown = slices.DeleteFunc(shown, func(word string) bool { return !slices.Contains(strings.Fields(english), word) })
+		shown = slices.DeleteFunc(shown, func(word string) bool {
+			return !slices.Contains(strings.Fields(english), word)
+		})
 		require.Equal(t, c.reveals, strings.Join(shown, " "), err)
 	}
 }

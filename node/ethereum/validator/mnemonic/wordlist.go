@@ -53,7 +53,12 @@ func newWordlist(language, file string) *wordlist {
 		panic(err) // The files are part of the program.
 	}
 	words := strings.Fields(string(text))
-	l := &wordlist{language: language, words: words, folded: make([]string, len(words)), byStart: make(map[string]int, len(words))}
+	l := &wordlist{
+		language: language,
+		words:    words,
+		folded:   make([]string, len(words)),
+		byStart:  make(map[string]int, len(words)),
+	}
 	for i, word := range words {
 		l.folded[i] = fold(word)
 		l.byStart[abbreviate(l.folded[i])] = i

@@ -25,7 +25,8 @@ func run(config client.Config) error {
 		return err
 	}
 	defer c.Close()
-	set, err := c.AllocateKeys(ctx, client.AllocateOptions{Namespace: "staking", Pod: "a", PodUID: "uid-a", Keys: 2}, nil)
+	set, err := c.AllocateKeys(ctx,
+		client.AllocateOptions{Namespace: "staking", Pod: "a", PodUID: "uid-a", Keys: 2}, nil)
 	if err != nil {
 		return err
 	}

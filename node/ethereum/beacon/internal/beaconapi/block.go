@@ -180,8 +180,14 @@ func (c *Client) blockFrom(ctx context.Context, path string, root Bytes32) (*Blo
 		return nil, fmt.Errorf("block %s from beacon node %s has no list of attestations", root.String(), c.Origin)
 	}
 	b := &Block{
-		Header: Header{root, uint64(m.Slot)}, Parent: m.Parent, Proposer: uint64(m.Proposer),
-		Attestations: m.Body.Attestations, SyncBits: m.Body.Sync.Bits, Slashed: m.slashed(), Payload: m.Body.Payload, Bid: m.Body.Bid.Message,
+		Header:       Header{root, uint64(m.Slot)},
+		Parent:       m.Parent,
+		Proposer:     uint64(m.Proposer),
+		Attestations: m.Body.Attestations,
+		SyncBits:     m.Body.Sync.Bits,
+		Slashed:      m.slashed(),
+		Payload:      m.Body.Payload,
+		Bid:          m.Body.Bid.Message,
 	}
 	if b.Payload == nil {
 		b.Payload = m.Body.PayloadHeader

@@ -70,7 +70,8 @@ func HasStatus(err error, statuses ...int) bool {
 
 // isUnsupported reports whether the beacon node does not provide the requested resource.
 func isUnsupported(err error) bool {
-	return HasStatus(err, http.StatusBadRequest, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented)
+	return HasStatus(err, http.StatusBadRequest, http.StatusNotFound, http.StatusMethodNotAllowed,
+		http.StatusNotImplemented)
 }
 
 // Ask sends a request and decodes the response.
@@ -107,10 +108,11 @@ func (c *Client) stream(ctx context.Context, method, path string, body []byte, r
 	ctx, cancel := context.WithTimeout(ctx, c.Config.Timeout)
 	defer cancel()
 	answered := false
-	err := c.service.Call(ctx, c.Config.HTTP, outside.Request{Method: method, Path: path, Body: body}, func(a outside.Answer) error {
-		answered = true
-		return read(a.Body)
-	})
+	err := c.service.Call(ctx, c.Config.HTTP,
+		outside.Request{Method: method, Path: path, Body: body}, func(a outside.Answer) error {
+			answered = true
+			return read(a.Body)
+		})
 	if err == nil || answered {
 		return err
 	}

@@ -33,7 +33,8 @@ func (c *Client) Clock(ctx context.Context) (Clock, error) {
 	if err != nil {
 		return Clock{}, err
 	}
-	slot := time.Duration(cmp.Or(1000*spec.Seconds, spec.Milliseconds)) * time.Millisecond //nolint:gosec // checked below
+	//nolint:gosec // checked below
+	slot := time.Duration(cmp.Or(1000*spec.Seconds, spec.Milliseconds)) * time.Millisecond
 	if slot <= 0 || spec.PerEpoch == 0 {
 		return Clock{}, fmt.Errorf("the specification of beacon node %s lacks the length of slots or epochs", c.Origin)
 	}

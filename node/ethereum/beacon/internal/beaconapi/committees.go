@@ -102,7 +102,8 @@ func (k *Committees) AddVoters(voters *Bits, a Attestation) error {
 		members = append(members, k.Members[CommitteeID{uint64(a.Data.Slot), index}]...)
 	}
 	if length := a.Members.listLength(); length != len(members) {
-		return fmt.Errorf("%w: slot %d has %d bits for %d validators", errOtherCommittees, a.Data.Slot, length, len(members))
+		return fmt.Errorf("%w: slot %d has %d bits for %d validators",
+			errOtherCommittees, a.Data.Slot, length, len(members))
 	}
 	for position := range uint64(len(members)) {
 		if a.Members.Has(position) {

@@ -24,6 +24,8 @@ func (e DepositEntry) Data() (validator.DepositData, error) {
 		return validator.DepositData{}, fmt.Errorf("invalid public key %.100q", e.Pubkey)
 	}
 	return validator.DepositData{
-		PublicKey: validator.PublicKey(key), Credentials: validator.Credentials(e.Credentials), AmountGwei: uint64(max(e.Amount, e.Balance)),
+		PublicKey:   validator.PublicKey(key),
+		Credentials: validator.Credentials(e.Credentials),
+		AmountGwei:  uint64(max(e.Amount, e.Balance)),
 	}, nil
 }

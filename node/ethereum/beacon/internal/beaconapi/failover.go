@@ -88,7 +88,9 @@ func (e *noFailoverError) Error() string { return e.text }
 
 // AskSynced finds a beacon node that is synced and on the right network. It calls read with that
 // node and the node's head slot.
-func AskSynced[T any](ctx context.Context, n *Nodes, read func(c *Client, head uint64) (T, error)) (result T, err error) {
+func AskSynced[T any](
+	ctx context.Context, n *Nodes, read func(c *Client, head uint64) (T, error),
+) (result T, err error) {
 	err = n.Try(ctx, func(c *Client) error {
 		head, err := c.SyncedHead(ctx)
 		if err != nil {

@@ -26,10 +26,14 @@ func AskParameters(ctx context.Context, cfg Config) (Parameters, error) {
 	for path, fields := range map[string]map[string]*string{
 		"/eth/v1/config/deposit_contract": {"chain_id": &p.ChainID, "address": &p.DepositContract},
 		"/eth/v1/beacon/genesis": {
-			"genesis_time": &p.GenesisTime, "genesis_validators_root": &p.GenesisValidatorsRoot, "genesis_fork_version": &p.GenesisForkVersion,
+			"genesis_time":            &p.GenesisTime,
+			"genesis_validators_root": &p.GenesisValidatorsRoot,
+			"genesis_fork_version":    &p.GenesisForkVersion,
 		},
 		"/eth/v1/config/spec": {
-			"SECONDS_PER_SLOT": &p.SecondsPerSlot, "SLOTS_PER_EPOCH": &p.SlotsPerEpoch, "MAX_COMMITTEES_PER_SLOT": &p.MaxCommitteesPerSlot,
+			"SECONDS_PER_SLOT":        &p.SecondsPerSlot,
+			"SLOTS_PER_EPOCH":         &p.SlotsPerEpoch,
+			"MAX_COMMITTEES_PER_SLOT": &p.MaxCommitteesPerSlot,
 		},
 	} {
 		answer, err := Ask[struct{ Data map[string]any }](ctx, c, http.MethodGet, path, nil)

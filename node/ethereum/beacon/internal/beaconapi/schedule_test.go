@@ -27,7 +27,10 @@ func TestSuccessorsOfVersions(t *testing.T) {
 	}, successorNames(parseSchedule(recorded.Data)))
 
 	var spec map[string]json.RawMessage
-	require.NoError(t, json.Unmarshal([]byte(`{"GLOAS_FORK_EPOCH":"1","GLOAS_FORK_VERSION":"0x08000000","BLOBS_FORK_EPOCH":"2",
-		"ETA_FORK_EPOCH":"3","ETA_FORK_VERSION":"0x0a000000","ZETA_FORK_EPOCH":"3","ZETA_FORK_VERSION":"0x09000000"}`), &spec))
-	require.Equal(t, map[byte]string{8: "ETA"}, successorNames(parseSchedule(spec)), "either unknown fork of epoch 3 can be the last")
+	require.NoError(t,
+		json.Unmarshal([]byte(`{"GLOAS_FORK_EPOCH":"1","GLOAS_FORK_VERSION":"0x08000000","BLOBS_FORK_EPOCH":"2",
+		"ETA_FORK_EPOCH":"3","ETA_FORK_VERSION":"0x0a000000","ZETA_FORK_EPOCH":"3","ZETA_FORK_VERSION":"0x09000000"}`),
+			&spec))
+	require.Equal(t, map[byte]string{8: "ETA"}, successorNames(parseSchedule(spec)),
+		"either unknown fork of epoch 3 can be the last")
 }

@@ -120,7 +120,8 @@ func (c *Client) mentionReset(foreign error) error {
 
 func sameContract(n validator.Network, a contractAnswer) error {
 	if uint64(a.Data.ChainID) != n.ChainID {
-		return fmt.Errorf("%w: chain ID %d, expected %d: correct --beacon-api or --network", ErrForeign, a.Data.ChainID, n.ChainID)
+		return fmt.Errorf("%w: chain ID %d, expected %d: correct --beacon-api or --network",
+			ErrForeign, a.Data.ChainID, n.ChainID)
 	}
 	if !isHex(a.Data.Address, n.DepositContract[:]) {
 		return fmt.Errorf("%w: deposit contract %.60q, expected 0x%x", ErrForeign, a.Data.Address, n.DepositContract)
@@ -132,10 +133,12 @@ func sameContract(n validator.Network, a contractAnswer) error {
 // networks that have the same chain ID.
 func sameGenesis(n validator.Network, a genesisAnswer) error {
 	if !isHex(a.Data.ForkVersion, n.ForkVersion[:]) {
-		return fmt.Errorf("%w: genesis fork version %.20q, expected 0x%x", ErrForeign, a.Data.ForkVersion, n.ForkVersion)
+		return fmt.Errorf("%w: genesis fork version %.20q, expected 0x%x",
+			ErrForeign, a.Data.ForkVersion, n.ForkVersion)
 	}
 	if n.GenesisValidatorsRoot != [32]byte{} && !isHex(a.Data.ValidatorsRoot, n.GenesisValidatorsRoot[:]) {
-		return fmt.Errorf("%w: genesis validators root %.80q, expected 0x%x", ErrForeign, a.Data.ValidatorsRoot, n.GenesisValidatorsRoot)
+		return fmt.Errorf("%w: genesis validators root %.80q, expected 0x%x",
+			ErrForeign, a.Data.ValidatorsRoot, n.GenesisValidatorsRoot)
 	}
 	return nil
 }

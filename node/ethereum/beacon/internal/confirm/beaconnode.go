@@ -196,7 +196,10 @@ func ReadVote(ctx context.Context, c *beaconapi.Client, slot, perEpoch uint64) (
 	hasSource := source.Epoch != nil && source.Root != nil
 	hasTarget := target.Epoch != nil && target.Root != nil
 	if !hasSource || !hasTarget || uint64(*target.Epoch) != slot/perEpoch {
-		return nil, fmt.Errorf("the attestation data of beacon node %s lacks a source, or a target in epoch %d", c.Origin, slot/perEpoch)
+		return nil, fmt.Errorf("the attestation data of beacon node %s lacks a source, or a target in epoch %d",
+			c.Origin, slot/perEpoch)
 	}
-	return &Vote{slot, Checkpoint{uint64(*source.Epoch), *source.Root}, Checkpoint{uint64(*target.Epoch), *target.Root}}, nil
+	return &Vote{
+		slot, Checkpoint{uint64(*source.Epoch), *source.Root}, Checkpoint{uint64(*target.Epoch), *target.Root},
+	}, nil
 }

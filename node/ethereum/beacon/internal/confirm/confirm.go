@@ -87,7 +87,8 @@ func (c Confirmation) Check(urls []string) error {
 		return fmt.Errorf("--confirm-mode %q: expected warn, enforce or strict", c.Mode)
 	}
 	if 2*c.Needed <= len(urls) || c.Needed > len(urls) {
-		return fmt.Errorf("--confirm-attestations %d: expected a majority of the %d beacon nodes of --beacon-api, from %d to %d",
+		return fmt.Errorf(
+			"--confirm-attestations %d: expected a majority of the %d beacon nodes of --beacon-api, from %d to %d",
 			c.Needed, len(urls), len(urls)/2+1, len(urls))
 	}
 	seen := make(map[string]bool)
@@ -95,7 +96,9 @@ func (c Confirmation) Check(urls []string) error {
 		url, _, _ = strings.Cut(url, "?") // Another API key does not make it another beacon node.
 		url = strings.ToLower(strings.TrimRight(url, "/"))
 		if seen[url] {
-			return fmt.Errorf("--confirm-attestations: URL %d of --beacon-api repeats an earlier one, which would count twice: remove it", i+1)
+			return fmt.Errorf("--confirm-attestations: "+
+				"URL %d of --beacon-api repeats an earlier one, which would count twice: remove it",
+				i+1)
 		}
 		seen[url] = true
 	}
@@ -248,7 +251,8 @@ func (c *Confirmer) Confirm(ctx context.Context, v Vote, now time.Time) error {
 			return ErrAskAgain
 		}
 		c.metrics.undecided.Inc()
-		return fmt.Errorf("%w: the beacon nodes have no block of slot %d, and its attestations are not due: %w", err, v.Slot, ctx.Err())
+		return fmt.Errorf("%w: the beacon nodes have no block of slot %d, and its attestations are not due: %w",
+			err, v.Slot, ctx.Err())
 	}
 }
 

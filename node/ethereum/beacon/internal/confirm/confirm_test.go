@@ -101,11 +101,17 @@ func (j *jury) become(behaviors ...string) {
 	synctest.Wait()
 	for i, is := range behaviors {
 		j.nodes[i].Set(func(n *beacontest.Node) {
-			n.Faults = beacontest.Faults{Syncing: is == isSyncing, ExecutionOffline: is == isOffline, Hangs: is == hangs}
+			n.Faults = beacontest.Faults{
+				Syncing:          is == isSyncing,
+				ExecutionOffline: is == isOffline,
+				Hangs:            is == hangs,
+			}
 			if is == isDown {
 				n.Intercept = beacontest.Refuse("/", http.StatusBadGateway)
 			}
-			n.Vote = func(uint64) (source, target beacontest.Root) { return beacontest.Root{is[0]}, beacontest.Root{is[1]} }
+			n.Vote = func(uint64) (source, target beacontest.Root) {
+				return beacontest.Root{is[0]}, beacontest.Root{is[1]}
+			}
 		})
 	}
 }
@@ -202,12 +208,14 @@ func TestRefusalHasTheViewOfEachBeaconNode(t *testing.T) {
 	t.Parallel()
 	withJury(t, Confirmation{3, Enforce}, []string{right, wrong, isSyncing, isDown}, func(j *jury) {
 		_, err := j.vote(right)
-		require.EqualError(j.t, err, "attestation not confirmed: source 9/0x61000000 and target 10/0x61000000 need 3 of 4 beacon nodes: "+
-			"0 agrees, 1 has source 9/0x62000000 and target 10/0x62000000, 2 is syncing, 3 is silent")
+		require.EqualError(j.t, err, "attestation not confirmed: "+
+			"source 9/0x61000000 and target 10/0x61000000 need 3 of 4 beacon nodes: 0 agrees, "+
+			"1 has source 9/0x62000000 and target 10/0x62000000, 2 is syncing, 3 is silent")
 		require.Equal(j.t, []string{ViewDiffers, ViewDiffers, ViewSyncing, ViewSilent}, j.states())
 		j.become(right, right, right, right)
 		j.goTo(11, 0)
-		require.Equal(j.t, []string{ViewAgrees, ViewAgrees, ViewAgrees, ViewAgrees}, j.states(), "a dissent ends without a vote")
+		require.Equal(j.t, []string{ViewAgrees, ViewAgrees, ViewAgrees, ViewAgrees}, j.states(),
+			"a dissent ends without a vote")
 	})
 }
 
@@ -256,7 +264,12 @@ func TestSilentBeaconNodeIsNotWaitedForUntilItHasAnswered(t *testing.T) {
 
 func TestDissentLastsUntilTheBeaconNodeAnswers(t *testing.T) {
 	t.Parallel()
-	for _, tc := range []struct{ dissent, silence string }{{right, isDown}, {right, isOffline}, {isSyncing, isDown}, {isSyncing, isOffline}} {
+	for _, tc := range []struct{ dissent, silence string }{
+		{right, isDown},
+		{right, isOffline},
+		{isSyncing, isDown},
+		{isSyncing, isOffline},
+	} {
 		withJury(t, twoOfThree, []string{wrong, tc.dissent, isDown}, func(j *jury) {
 			j.requireError(wrong, ErrUnconfirmed)
 			j.become(wrong, tc.silence, isDown)
@@ -344,7 +357,8 @@ func TestBeaconNodeIsAskedOnlyWithTheBlockOrWhenVotesAreDue(t *testing.T) {
 		j.requireSigned(right, 200*time.Millisecond)
 		j.goTo(10, 31)
 		early := 1200 * time.Millisecond
-		require.Equal(j.t, []time.Duration{early, early, early, confirmSlot / 2, confirmSlot / 2, confirmSlot / 2}, j.questions())
+		require.Equal(j.t, []time.Duration{early, early, early, confirmSlot / 2, confirmSlot / 2, confirmSlot / 2},
+			j.questions())
 
 		// A pod on another chain can have a block that the beacon nodes never accept.
 		j.getBlocksAfter(confirmSlot)
@@ -402,7 +416,8 @@ func TestVoteOfTheNextEpochIsUndecided(t *testing.T) {
 	withJury(t, twoOfThree, []string{right, right, right}, func(j *jury) {
 		ctx, cancel := context.WithTimeout(j.t.Context(), time.Second)
 		defer cancel()
-		require.ErrorIs(j.t, j.Confirm(ctx, Vote{Slot: 11 * 32, Target: Checkpoint{Epoch: 11}}, time.Now()), ErrUndecided)
+		require.ErrorIs(j.t, j.Confirm(ctx, Vote{Slot: 11 * 32, Target: Checkpoint{Epoch: 11}}, time.Now()),
+			ErrUndecided)
 	})
 }
 

@@ -60,7 +60,9 @@ type forkSource struct {
 
 // NewForkVersions returns a ForkVersions that allows every version until [ForkVersions.Run] has
 // reached the beacon nodes.
-func NewForkVersions(cfg beaconapi.Config, genesis time.Time, slot time.Duration, slotsPerEpoch uint64) (*ForkVersions, error) {
+func NewForkVersions(
+	cfg beaconapi.Config, genesis time.Time, slot time.Duration, slotsPerEpoch uint64,
+) (*ForkVersions, error) {
 	n, err := beaconapi.NewNodes(cfg)
 	if err != nil {
 		return nil, err
@@ -71,7 +73,8 @@ func NewForkVersions(cfg beaconapi.Config, genesis time.Time, slot time.Duration
 		f.sources = append(f.sources, &forkSource{Client: node})
 	}
 	enforced := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "keysteward_enforced_fork_epoch", Help: "Epoch of the latest fork whose former version the signer refuses, or -1 if none.",
+		Name: "keysteward_enforced_fork_epoch",
+		Help: "Epoch of the latest fork whose former version the signer refuses, or -1 if none.",
 	}, f.enforcedEpoch)
 	if err := n.Config.Metrics.Register(enforced); err != nil {
 		return nil, fmt.Errorf("metric of fork versions: %w", err)
@@ -148,7 +151,8 @@ func (f *ForkVersions) Check(ctx context.Context, version [4]byte, epoch uint64)
 	if !f.hasBlock(next) {
 		return nil
 	}
-	return fmt.Errorf("%w 0x%x for epoch %d: %s began in epoch %d with version 0x%x: update the validator client and its beacon node",
+	return fmt.Errorf(
+		"%w 0x%x for epoch %d: %s began in epoch %d with version 0x%x: update the validator client and its beacon node",
 		ErrSuperseded, version, epoch, next.Title(), next.Epoch, next.Version)
 }
 

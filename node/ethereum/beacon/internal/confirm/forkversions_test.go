@@ -40,8 +40,10 @@ func (f forkNode) apply(n *beacontest.Node) {
 	}
 	n.SlotsPerEpoch = 8
 	n.Spec = map[string]any{
-		"FULU_FORK_EPOCH": "0", "FULU_FORK_VERSION": fmt.Sprintf("%#x", fuluVersion),
-		"GLOAS_FORK_EPOCH": strconv.FormatUint(f.gloasEpoch, 10), "GLOAS_FORK_VERSION": fmt.Sprintf("%#x", gloasVersion),
+		"FULU_FORK_EPOCH":    "0",
+		"FULU_FORK_VERSION":  fmt.Sprintf("%#x", fuluVersion),
+		"GLOAS_FORK_EPOCH":   strconv.FormatUint(f.gloasEpoch, 10),
+		"GLOAS_FORK_VERSION": fmt.Sprintf("%#x", gloasVersion),
 	}
 	maps.Copy(n.Spec, f.spec)
 }
@@ -94,15 +96,18 @@ func TestFormerVersionIsRefusedOnlyWithoutDoubt(t *testing.T) {
 		"one lacks a block":             {[][]forkNode{{afterFork, beforeFork}}, false},
 		"one has another epoch":         {[][]forkNode{{postponed, afterFork}}, false},
 		"one has another version":       {[][]forkNode{{with("GLOAS_FORK_VERSION", "0x09000000"), afterFork}}, false},
-		"one without the fork syncs":    {[][]forkNode{{afterFork, {gloasEpoch: uint64(beaconapi.FarFuture), syncing: true}}}, false},
-		"one disagreed and went down":   {[][]forkNode{{afterFork, postponed}, {afterFork, hanging}}, false},
-		"the fork is called off":        {[][]forkNode{{afterFork}, {postponed}}, false},
-		"all went down":                 {[][]forkNode{{afterFork}, {hanging}}, false},
-		"the block is not verified":     {[][]forkNode{{{gloasEpoch: 10, head: 80, optimistic: true}}}, false},
-		"another network":               {[][]forkNode{{{gloasEpoch: 10, head: 80, foreign: true}}}, false},
-		"another length of epochs":      {[][]forkNode{{with("SLOTS_PER_EPOCH", "32")}}, false},
-		"a malformed version":           {[][]forkNode{{with("GLOAS_FORK_VERSION", "0x08")}}, false},
-		"the fork keeps the version":    {[][]forkNode{{with("GLOAS_FORK_VERSION", "0x07000000")}}, false},
+		"one without the fork syncs": {
+			[][]forkNode{{afterFork, {gloasEpoch: uint64(beaconapi.FarFuture), syncing: true}}},
+			false,
+		},
+		"one disagreed and went down": {[][]forkNode{{afterFork, postponed}, {afterFork, hanging}}, false},
+		"the fork is called off":      {[][]forkNode{{afterFork}, {postponed}}, false},
+		"all went down":               {[][]forkNode{{afterFork}, {hanging}}, false},
+		"the block is not verified":   {[][]forkNode{{{gloasEpoch: 10, head: 80, optimistic: true}}}, false},
+		"another network":             {[][]forkNode{{{gloasEpoch: 10, head: 80, foreign: true}}}, false},
+		"another length of epochs":    {[][]forkNode{{with("SLOTS_PER_EPOCH", "32")}}, false},
+		"a malformed version":         {[][]forkNode{{with("GLOAS_FORK_VERSION", "0x08")}}, false},
+		"the fork keeps the version":  {[][]forkNode{{with("GLOAS_FORK_VERSION", "0x07000000")}}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

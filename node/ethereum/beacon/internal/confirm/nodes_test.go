@@ -23,7 +23,12 @@ func newNodes(t *testing.T, count int) (nodes beaconNodes, cfg beaconapi.Config)
 		nodes = append(nodes, beacontest.New(t, testNetwork))
 		urls = append(urls, fmt.Sprint("http://", i))
 	}
-	return nodes, beaconapi.Config{URL: urls[0], Fallbacks: urls[1:], Network: testNetwork, HTTP: &http.Client{Transport: nodes}}
+	return nodes, beaconapi.Config{
+		URL:       urls[0],
+		Fallbacks: urls[1:],
+		Network:   testNetwork,
+		HTTP:      &http.Client{Transport: nodes},
+	}
 }
 
 func (nodes beaconNodes) RoundTrip(r *http.Request) (*http.Response, error) {

@@ -87,8 +87,10 @@ func (c *Confirmer) Report(now time.Time) Report {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := Report{
-		Needed: c.Needed, Mode: c.Mode,
-		Unconfirmed: c.unconfirmed.unlessOlder(now, c.doubtRetention()), Disputed: c.disputed.unlessOlder(now, c.doubtRetention()),
+		Needed:      c.Needed,
+		Mode:        c.Mode,
+		Unconfirmed: c.unconfirmed.unlessOlder(now, c.doubtRetention()),
+		Disputed:    c.disputed.unlessOlder(now, c.doubtRetention()),
 	}
 	for _, w := range c.beaconNodes {
 		r.Views = append(r.Views, w.view())
@@ -126,7 +128,8 @@ type confirmMetrics struct {
 }
 
 var descView = gauge.Desc("beacon_node_view",
-	"1 for what a beacon node last said about source and target: agrees, differs, syncing, silent, not-asked.", "host", "state")
+	"1 for what a beacon node last said about source and target: agrees, differs, syncing, silent, not-asked.",
+	"host", "state")
 
 func newConfirmMetrics(registry prometheus.Registerer, c *Confirmer) (*confirmMetrics, error) {
 	checks := prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -134,8 +137,11 @@ func newConfirmMetrics(registry prometheus.Registerer, c *Confirmer) (*confirmMe
 		Help: "Attestations by what the beacon nodes said: confirmed, unconfirmed, disputed, undecided.",
 	}, []string{"result"})
 	m := &confirmMetrics{
-		confirmer: c, confirmed: checks.WithLabelValues("confirmed"), unconfirmed: checks.WithLabelValues("unconfirmed"),
-		disputed: checks.WithLabelValues("disputed"), undecided: checks.WithLabelValues("undecided"),
+		confirmer:   c,
+		confirmed:   checks.WithLabelValues("confirmed"),
+		unconfirmed: checks.WithLabelValues("unconfirmed"),
+		disputed:    checks.WithLabelValues("disputed"),
+		undecided:   checks.WithLabelValues("undecided"),
 	}
 	return m, errors.Join(registry.Register(checks), registry.Register(m))
 }

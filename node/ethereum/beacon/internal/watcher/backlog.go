@@ -45,7 +45,9 @@ func (w *Watcher) catchUp(ctx context.Context, c *beaconapi.Client, s keystate.S
 	return nil
 }
 
-func (w *Watcher) firstBlockOf(ctx context.Context, c *beaconapi.Client, epoch uint64) (h beaconapi.Header, exists bool, err error) {
+func (w *Watcher) firstBlockOf(
+	ctx context.Context, c *beaconapi.Client, epoch uint64,
+) (h beaconapi.Header, exists bool, err error) {
 	for i := range w.clock.PerEpoch {
 		h, exists, err = c.HeaderAt(ctx, epoch*w.clock.PerEpoch+i)
 		if exists || err != nil {

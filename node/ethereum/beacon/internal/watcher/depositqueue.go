@@ -60,7 +60,9 @@ func (w *Watcher) Queued(pubkey []byte) (place QueuePlace, queued bool) {
 
 // readQueue updates q and the places of the keys. It sends no request unless a paid key lacks its
 // validator.
-func (w *Watcher) readQueue(ctx context.Context, c *beaconapi.Client, view *fsm.View, pace *queuePredictor, q *Queue) error {
+func (w *Watcher) readQueue(
+	ctx context.Context, c *beaconapi.Client, view *fsm.View, pace *queuePredictor, q *Queue,
+) error {
 	awaited := make(map[validator.PublicKey]string)
 	for k := range view.Keys(nil) {
 		if keystate.MayChange(k) && !hasValidator(k) && k.GetRetiredReason() == "" {

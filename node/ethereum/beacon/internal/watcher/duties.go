@@ -34,7 +34,11 @@ func HolderOf(view *fsm.View, k *fsmpb.Key) Holder {
 
 func (w *Watcher) proposal(k *fsmpb.Key, h Holder, slot uint64) Proposal {
 	return Proposal{
-		Holder: h, Slot: slot, At: w.clock.TimeOf(slot).UTC(), Pubkey: validator.PublicKey(k.GetPubkey()).String(), Index: k.GetValidatorIndex(),
+		Holder: h,
+		Slot:   slot,
+		At:     w.clock.TimeOf(slot).UTC(),
+		Pubkey: validator.PublicKey(k.GetPubkey()).String(),
+		Index:  k.GetValidatorIndex(),
 	}
 }
 
@@ -96,8 +100,11 @@ func (w *Watcher) newEpochTally(view *fsm.View, r *epochRecord) *epochTally {
 	w.past.read(view)
 	w.past.forgetBefore(w.clock.StartOf(r.epoch).Add(-SettlingEpochs * w.clock.Epoch()))
 	t := &epochTally{
-		epochRecord: r, dutyContext: dutyContext{view: view, clock: w.clock, past: &w.past, unsigned: w.unsigned.take(r.epoch)},
-		w: w, pods: make(map[Holder]*podTally), shared: results.Epoch{Number: r.epoch, Votes: make(map[uint32][]results.KeyVote)},
+		epochRecord: r,
+		dutyContext: dutyContext{view: view, clock: w.clock, past: &w.past, unsigned: w.unsigned.take(r.epoch)},
+		w:           w,
+		pods:        make(map[Holder]*podTally),
+		shared:      results.Epoch{Number: r.epoch, Votes: make(map[uint32][]results.KeyVote)},
 	}
 	if s := w.Summary(); s != nil {
 		t.outages = s.Outages
@@ -204,7 +211,9 @@ func (t *epochTally) addAttestation(k *fsmpb.Key) {
 func (t *epochTally) addSyncMessages(keys map[uint64]*fsmpb.Key) {
 	// unexcused counts only the slots for which the key has no excuse.
 	unexcused := make(map[*fsmpb.Key]Counts)
-	hasOthers := slices.ContainsFunc(t.syncSeats, func(index beaconapi.Number) bool { return keys[uint64(index)] == nil })
+	hasOthers := slices.ContainsFunc(t.syncSeats, func(index beaconapi.Number) bool {
+		return keys[uint64(index)] == nil
+	})
 	for _, b := range t.blocks {
 		if 8*len(b.SyncBits) != len(t.syncSeats) {
 			continue
@@ -295,7 +304,8 @@ func (w *Watcher) hasStopped(pool string) bool {
 
 func worstFirst(a, b Group) int {
 	return cmp.Or(
-		cmp.Compare(b.Failing, a.Failing), cmp.Compare(b.FailingSync, a.FailingSync), cmp.Compare(b.MissedProposals, a.MissedProposals),
+		cmp.Compare(b.Failing, a.Failing), cmp.Compare(b.FailingSync, a.FailingSync),
+		cmp.Compare(b.MissedProposals, a.MissedProposals),
 		cmp.Compare(b.WrongVotes.Epochs, a.WrongVotes.Epochs), cmp.Compare(b.MissedAttestations, a.MissedAttestations),
 		cmp.Compare(a.Pool, b.Pool), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Pod, b.Pod),
 	)

@@ -30,7 +30,11 @@ const (
 type findings = []*fsmpb.ObserveActivity_Finding
 
 func findingOf(k *fsmpb.Key, blockSlot uint64) *fsmpb.ObserveActivity_Finding {
-	return &fsmpb.ObserveActivity_Finding{Pubkey: k.GetPubkey(), ProvenWallMs: k.GetProvenWallMs(), BlockSlot: blockSlot}
+	return &fsmpb.ObserveActivity_Finding{
+		Pubkey:       k.GetPubkey(),
+		ProvenWallMs: k.GetProvenWallMs(),
+		BlockSlot:    blockSlot,
+	}
 }
 
 // firstEpochOfOutsideActivity returns the first epoch in which a key's activity can count as
@@ -76,7 +80,9 @@ func (w *Watcher) pauseKeysActiveElsewhere(
 // finding if the chain has an attestation or a block of the key that this cluster cannot have
 // signed. It returns nil if the key is already paused for that reason. The argument blockSlot is
 // the slot of the key's block, or 0 if it proposed none.
-func (w *Watcher) signedElsewhere(view *fsm.View, k *fsmpb.Key, epoch uint64, voted bool, blockSlot uint64) *fsmpb.ObserveActivity_Finding {
+func (w *Watcher) signedElsewhere(
+	view *fsm.View, k *fsmpb.Key, epoch uint64, voted bool, blockSlot uint64,
+) *fsmpb.ObserveActivity_Finding {
 	var f *fsmpb.ObserveActivity_Finding
 	switch {
 	case blockSlot > 0 && view.SignedElsewhere(k, epoch, blockSlot):
@@ -102,7 +108,8 @@ func (w *Watcher) reportActivity(ctx context.Context, s keystate.Session, epoch 
 		commands = append(commands, &fsmpb.ObserveActivity{Epoch: epoch, Quiet: part})
 	}
 	if len(active) > 0 {
-		w.log.Error("keys run elsewhere", "keys", len(active), "epoch", epoch, "first", validator.PublicKey(active[0].GetPubkey()).String())
+		w.log.Error("keys run elsewhere", "keys", len(active), "epoch", epoch,
+			"first", validator.PublicKey(active[0].GetPubkey()).String())
 	}
 	for _, c := range commands {
 		cmd := fsmpb.NewCommand(c)

@@ -59,7 +59,8 @@ func TestRecordedConfigurationAppliesByFork(t *testing.T) {
 	clock := beaconapi.Clock{Genesis: time.Unix(0, 0).UTC(), Slot: 4 * time.Second, PerEpoch: 8}
 	var o Outlook
 	o.setForks(rules, clock, clock.StartOf(9))
-	require.Equal(t, Outlook{Fork: Fork{"Fulu", 1, clock.StartOf(1)}, Scheduled: []Fork{{"Gloas", 10, clock.StartOf(10)}}}, o)
+	require.Equal(t,
+		Outlook{Fork: Fork{"Fulu", 1, clock.StartOf(1)}, Scheduled: []Fork{{"Gloas", 10, clock.StartOf(10)}}}, o)
 
 	// From Gloas on, this chain takes 128 ETH or 16 deposits per epoch.
 	pace := newQueuePredictor(rules, clock, 20)

@@ -71,7 +71,8 @@ func (h *auditHistory) read(view *fsm.View) {
 	}
 	// A pool's address has no record if it was set before the oldest record, or by a restore.
 	for pool := range view.Pools() {
-		h.setRecipient(pool.GetName(), recipient{h.completeFrom, hex.EncodeToString(pool.GetSettings().GetFeeRecipient())})
+		h.setRecipient(pool.GetName(),
+			recipient{h.completeFrom, hex.EncodeToString(pool.GetSettings().GetFeeRecipient())})
 	}
 }
 

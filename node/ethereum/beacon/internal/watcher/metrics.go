@@ -26,10 +26,13 @@ func newDutyMetrics(registry prometheus.Registerer) (*dutyMetrics, error) {
 		}, []string{"pool", "pod_namespace", "pod_name", "duty", "result"}),
 		payments: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "keysteward", Name: "chain_doubtful_payments_total",
-			Help: "Blocks that paid another address than their pool's fee recipient (elsewhere), may have (unknown), or paid nobody (no-payload).",
+			Help: "Blocks that paid another address than their pool's fee recipient (elsewhere), " +
+				"may have (unknown), or paid nobody (no-payload).",
 		}, []string{"pool", "result"}),
 		epoch: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Namespace: "keysteward", Name: "chain_duties_epoch", Help: "Last epoch whose duties were read from the beacon chain.",
+			Namespace: "keysteward",
+			Name:      "chain_duties_epoch",
+			Help:      "Last epoch whose duties were read from the beacon chain.",
 		}, nil),
 	}
 	return m, errors.Join(registry.Register(m.duties), registry.Register(m.payments), registry.Register(m.epoch))

@@ -124,7 +124,11 @@ func (w *Watcher) readOutlook(ctx context.Context, view *fsm.View, now time.Time
 		justified, finalized, err := c.Checkpoints(ctx)
 		if err == nil {
 			o.Finality = Finality{
-				At: now.UTC(), Present: present, Finalized: uint64(finalized), Justified: uint64(justified), Head: head / w.clock.PerEpoch,
+				At:        now.UTC(),
+				Present:   present,
+				Finalized: uint64(finalized),
+				Justified: uint64(justified),
+				Head:      head / w.clock.PerEpoch,
 			}
 		}
 		return errors.Join(err, w.readQueue(ctx, c, view, newQueuePredictor(rules, w.clock, present), &o.Queue))

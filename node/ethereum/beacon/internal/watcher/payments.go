@@ -68,7 +68,9 @@ func (w *Watcher) paymentOf(ctx context.Context, c *beaconapi.Client, b *beacona
 	return v
 }
 
-func (w *Watcher) evaluatePayment(ctx context.Context, c *beaconapi.Client, b *beaconapi.Block, d owedFees) (paymentVerdict, error) {
+func (w *Watcher) evaluatePayment(
+	ctx context.Context, c *beaconapi.Client, b *beaconapi.Block, d owedFees,
+) (paymentVerdict, error) {
 	named, err := c.FeeRecipientOf(ctx, b)
 	if err != nil {
 		return paymentVerdict{}, err

@@ -103,7 +103,9 @@ func (t *proposalTally) streaksAfter(before map[string]Streak) map[string]Streak
 		}
 	}
 	for len(streaks) > maxProposals {
-		oldest := slices.MinFunc(slices.Collect(maps.Keys(streaks)), func(a, b string) int { return streaks[a].Last.Compare(streaks[b].Last) })
+		oldest := slices.MinFunc(slices.Collect(maps.Keys(streaks)), func(a, b string) int {
+			return streaks[a].Last.Compare(streaks[b].Last)
+		})
 		delete(streaks, oldest)
 	}
 	return streaks

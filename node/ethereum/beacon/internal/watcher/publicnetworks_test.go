@@ -62,7 +62,9 @@ func TestOnlyACustomNetworkGetsAdviceToSkipTheCheck(t *testing.T) {
 		for name, advice := range obstacles {
 			t.Run(network+"/"+name, func(t *testing.T) {
 				t.Parallel()
-				got := advice(t, func(w *watched) { w.watcher.nodes.Config.Network.GenesisValidatorsRoot = [32]byte(root) })
+				got := advice(t, func(w *watched) {
+					w.watcher.nodes.Config.Network.GenesisValidatorsRoot = [32]byte(root)
+				})
 				require.Equal(t, network == "custom", strings.Contains(got, "--without-chain-check"), got)
 			})
 		}

@@ -44,7 +44,9 @@ func (w *Watcher) checkQuarantines(ctx context.Context, c *beaconapi.Client, s k
 	return nil
 }
 
-func (w *Watcher) checkKeys(ctx context.Context, c *beaconapi.Client, s keystate.Session, keys []*fsmpb.Key, present uint64) error {
+func (w *Watcher) checkKeys(
+	ctx context.Context, c *beaconapi.Client, s keystate.Session, keys []*fsmpb.Key, present uint64,
+) error {
 	view := s.View()
 	indexes, err := indexesOf(ctx, c, keys)
 	if err != nil {
@@ -84,7 +86,9 @@ func (w *Watcher) checkKeys(ctx context.Context, c *beaconapi.Client, s keystate
 	if err := removeActive(recent.epoch, live); err != nil {
 		return err
 	}
-	keys = slices.DeleteFunc(keys, func(k *fsmpb.Key) bool { return w.firstEpochOfOutsideActivity(view, k) > settled.epoch })
+	keys = slices.DeleteFunc(keys, func(k *fsmpb.Key) bool {
+		return w.firstEpochOfOutsideActivity(view, k) > settled.epoch
+	})
 	if len(keys) == 0 {
 		return nil
 	}

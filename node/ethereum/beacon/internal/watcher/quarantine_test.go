@@ -15,12 +15,16 @@ import (
 func TestQuarantineEndsAfterTwoWholeEpochsWithoutActivity(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*watched){
-		"blocks alone":       func(*watched) {},
-		"no key is live":     func(w *watched) { w.node.IsLive = func(uint64) bool { return false } },
-		"late inclusion":     func(w *watched) { w.delay = watchedSlots - 1 },
-		"empty slots":        func(w *watched) { w.noBlock = map[uint64]bool{45: true, 49: true, 50: true, 51: true} },
-		"no blinded blocks":  func(w *watched) { w.node.Intercept = beacontest.Refuse("/blinded_blocks/", http.StatusNotFound) },
-		"no head committees": func(w *watched) { w.node.Intercept = beacontest.Refuse("/head/committees", http.StatusBadRequest) },
+		"blocks alone":   func(*watched) {},
+		"no key is live": func(w *watched) { w.node.IsLive = func(uint64) bool { return false } },
+		"late inclusion": func(w *watched) { w.delay = watchedSlots - 1 },
+		"empty slots":    func(w *watched) { w.noBlock = map[uint64]bool{45: true, 49: true, 50: true, 51: true} },
+		"no blinded blocks": func(w *watched) {
+			w.node.Intercept = beacontest.Refuse("/blinded_blocks/", http.StatusNotFound)
+		},
+		"no head committees": func(w *watched) {
+			w.node.Intercept = beacontest.Refuse("/head/committees", http.StatusBadRequest)
+		},
 		"inactivity leak": func(w *watched) { // Of 22 validators, 14 or 15 vote.
 			others := w.attests
 			w.attests = func(epoch, i uint64) bool { return others(epoch, i) && (i < 3 || i > 8) }
@@ -88,15 +92,20 @@ func TestBeaconNodeWithoutEvidenceClearsAndPausesNothing(t *testing.T) {
 		fault   func(*watched)
 		problem string
 	}{
-		"down":             {func(w *watched) { w.node.Intercept = down }, ""},
-		"behind":           {func(w *watched) { w.node.Lag = watchedSlots + 1 }, "its head is slot 75"},
-		"syncing":          {func(w *watched) { w.node.Syncing = true }, ""},
-		"optimistic head":  {replace("headers", `optimistic":false`, `optimistic":true`), "optimistic"},
-		"no attestations":  {replace("blocks", `"attestations"`, `"votes"`), "no list of attestations"},
-		"wrong committees": {replace("/committees", `"validators":[`, `"validators":[],"others":[`), "lists no committee"},
-		"longer bits":      {replace("blocks", `"aggregation_bits":"0x`, `"aggregation_bits":"0x00`), "do not fit the committees"},
+		"down":            {func(w *watched) { w.node.Intercept = down }, ""},
+		"behind":          {func(w *watched) { w.node.Lag = watchedSlots + 1 }, "its head is slot 75"},
+		"syncing":         {func(w *watched) { w.node.Syncing = true }, ""},
+		"optimistic head": {replace("headers", `optimistic":false`, `optimistic":true`), "optimistic"},
+		"no attestations": {replace("blocks", `"attestations"`, `"votes"`), "no list of attestations"},
+		"wrong committees": {
+			replace("/committees", `"validators":[`, `"validators":[],"others":[`), "lists no committee",
+		},
+		"longer bits": {
+			replace("blocks", `"aggregation_bits":"0x`, `"aggregation_bits":"0x00`), "do not fit the committees",
+		},
 		"liveness fails": {
-			func(w *watched) { w.node.Intercept = beacontest.Refuse("/liveness/", http.StatusInternalServerError) }, "liveness",
+			func(w *watched) { w.node.Intercept = beacontest.Refuse("/liveness/", http.StatusInternalServerError) },
+			"liveness",
 		},
 		"minority chain": {
 			func(w *watched) { w.attests = func(_, i uint64) bool { return i >= 10 } }, "only 8 of 18 validators",

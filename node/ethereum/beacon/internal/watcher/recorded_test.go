@@ -61,7 +61,8 @@ func TestRecordedBlocksAgreeWithTheRewards(t *testing.T) {
 			Total []reward `json:"total_rewards"`
 		}
 	}
-	require.NoError(t, json.Unmarshal(answers[fmt.Sprint("/eth/v1/beacon/rewards/attestations/", recordedEpoch)], &attestations))
+	require.NoError(t,
+		json.Unmarshal(answers[fmt.Sprint("/eth/v1/beacon/rewards/attestations/", recordedEpoch)], &attestations))
 	require.Len(t, attestations.Data.Total, r.committees.Active)
 	for _, v := range attestations.Data.Total {
 		require.Equal(t, v.Target > 0, r.included.Has(uint64(v.Index)), "validator %d", v.Index)

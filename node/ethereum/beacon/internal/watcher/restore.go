@@ -108,13 +108,16 @@ func (w *Watcher) checkInactive(view *fsm.View, keys []*fsmpb.Key, now time.Time
 	evidence := w.sinceRestore.Load()
 	if evidence == nil || evidence.epoch < first || evidence.epoch+inclusionEpochs < w.clock.EpochAt(now) {
 		if s := w.Summary(); s != nil && s.Standstill != nil {
-			return fmt.Errorf("%w: %v, so it cannot show that they are stopped: if its blocks must come from these keys, "+
-				"make sure that no other validator has them, and confirm with --without-chain-check", ErrRunning, s.Standstill)
+			return fmt.Errorf("%w: %v, so it cannot show that they are stopped: "+
+				"if its blocks must come from these keys, make sure that no other validator "+
+				"has them, and confirm with --without-chain-check", ErrRunning, s.Standstill)
 		}
 		if due := w.clock.TimeOf((first+1)*w.clock.PerEpoch + restoreSlots); now.Before(due) {
-			return fmt.Errorf("%w: a full epoch since the restore can be checked at %s", ErrRunning, due.UTC().Format(time.RFC3339))
+			return fmt.Errorf("%w: a full epoch since the restore can be checked at %s",
+				ErrRunning, due.UTC().Format(time.RFC3339))
 		}
-		return fmt.Errorf("%w: the leader has not read the last epoch from its beacon node yet: wait, or see keysteward status",
+		return fmt.Errorf(
+			"%w: the leader has not read the last epoch from its beacon node yet: wait, or see keysteward status",
 			ErrRunning)
 	}
 	var active []string
@@ -129,7 +132,8 @@ func (w *Watcher) checkInactive(view *fsm.View, keys []*fsmpb.Key, now time.Time
 			more = fmt.Sprintf(" and %d more", len(active)-maxNamed)
 		}
 		return fmt.Errorf("%w: %s%s signed in epoch %d: stop the lost cluster's nodes and all other validators, "+
-			"then repeat this after the next epoch", ErrActive, strings.Join(active[:min(len(active), maxNamed)], ", "), more, evidence.epoch)
+			"then repeat this after the next epoch",
+			ErrActive, strings.Join(active[:min(len(active), maxNamed)], ", "), more, evidence.epoch)
 	}
 	if evidence.doubt != nil {
 		return fmt.Errorf("%w: %w", ErrRunning, evidence.doubt)

@@ -83,10 +83,14 @@ func TestActivityOrDoubtDelaysARestore(t *testing.T) {
 		change func(*watched)
 		want   string
 	}{
-		"vote":           {func(w *watched) { w.onChain = always }, "0000 signed in epoch 11"},
-		"block":          {func(w *watched) { w.proposers = map[uint64]uint64{46: 0} }, "0000 signed in epoch 11"},
-		"live":           {func(w *watched) { w.node.IsLive = func(uint64) bool { return true } }, "0000 signed in epoch 11"},
-		"minority chain": {func(w *watched) { w.attests = func(_, i uint64) bool { return i >= 10 } }, "--without-chain-check"},
+		"vote":  {func(w *watched) { w.onChain = always }, "0000 signed in epoch 11"},
+		"block": {func(w *watched) { w.proposers = map[uint64]uint64{46: 0} }, "0000 signed in epoch 11"},
+		"live": {
+			func(w *watched) { w.node.IsLive = func(uint64) bool { return true } }, "0000 signed in epoch 11",
+		},
+		"minority chain": {
+			func(w *watched) { w.attests = func(_, i uint64) bool { return i >= 10 } }, "--without-chain-check",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -104,7 +108,9 @@ func TestUnconfirmedImportDoesNotDelayARestore(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, 2)
 	w.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
-		Pubkey: keyAt(0), Fence: w.View().Key(keyAt(0)).GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
+		Pubkey: keyAt(0),
+		Fence:  w.View().Key(keyAt(0)).GetFence(),
+		Proof:  &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
 	}))
 	w.allocate("remote", 1)
 	w.restore()

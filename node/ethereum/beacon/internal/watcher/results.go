@@ -73,7 +73,8 @@ func (t *epochTally) addVote(k *fsmpb.Key, slot uint64, pod *podTally) {
 	pod.votes.Add(vote)
 	if k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED {
 		pool := fsm.PoolID(k)
-		t.shared.Votes[pool] = append(t.shared.Votes[pool], results.KeyVote{Key: (*validator.PublicKey)(k.GetPubkey()), Vote: vote})
+		t.shared.Votes[pool] = append(t.shared.Votes[pool],
+			results.KeyVote{Key: (*validator.PublicKey)(k.GetPubkey()), Vote: vote})
 	}
 }
 
@@ -125,7 +126,11 @@ func (t *epochTally) outcomes(ours map[uint64]*fsmpb.Key) (list []results.Propos
 		case chainWideLosses, reorged:
 			outcome = results.Doubtful
 		}
-		list = append(list, results.Proposal{Slot: p.Slot, Key: validator.PublicKey(ours[p.Index].GetPubkey()), Outcome: outcome})
+		list = append(list, results.Proposal{
+			Slot:    p.Slot,
+			Key:     validator.PublicKey(ours[p.Index].GetPubkey()),
+			Outcome: outcome,
+		})
 	}
 	return list
 }

@@ -49,7 +49,9 @@ const maxEpochsAhead = 1_000_000
 // readSchedules asks every beacon node that is not in fresh for its schedule. A node that does not
 // answer keeps its last one. It need not be synced, because one that lacks a fork falls behind once
 // that begins.
-func (w *Watcher) readSchedules(ctx context.Context, last []NodeSchedule, fresh map[*beaconapi.Client]NodeSchedule) []NodeSchedule {
+func (w *Watcher) readSchedules(
+	ctx context.Context, last []NodeSchedule, fresh map[*beaconapi.Client]NodeSchedule,
+) []NodeSchedule {
 	ctx, cancel := context.WithTimeout(ctx, w.nodes.Config.Timeout/3)
 	defer cancel()
 	list := make([]NodeSchedule, len(w.nodes.Clients))

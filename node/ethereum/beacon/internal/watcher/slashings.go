@@ -41,7 +41,9 @@ func (w *Watcher) recordSlashings(ctx context.Context, c *beaconapi.Client, s ke
 
 // validatorsOf returns the validators of one batch of keys from the head state. It fails if any of
 // them is invalid.
-func validatorsOf(ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key) (map[validator.PublicKey]beaconapi.Validator, error) {
+func validatorsOf(
+	ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key,
+) (map[validator.PublicKey]beaconapi.Validator, error) {
 	answer, err := c.Validators(ctx, beaconapi.StateHead, keystate.IDs(keys))
 	if err != nil {
 		return nil, err

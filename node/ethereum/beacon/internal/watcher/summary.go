@@ -237,7 +237,8 @@ func (s *Summary) addToDay(began time.Time, pools []Group, proposals *proposalTa
 	old := func(p Proposal) bool { return hour.Sub(p.At) >= day }
 	s.Missed = lastOf(slices.DeleteFunc(slices.Concat(s.Missed, proposals.missed), old), maxProposals)
 	s.Mispaid = lastOf(slices.DeleteFunc(slices.Concat(s.Mispaid, proposals.mispaid), old), maxProposals)
-	s.WithoutPayload = lastOf(slices.DeleteFunc(slices.Concat(s.WithoutPayload, proposals.withoutPayload), old), maxProposals)
+	s.WithoutPayload = lastOf(slices.DeleteFunc(slices.Concat(s.WithoutPayload, proposals.withoutPayload), old),
+		maxProposals)
 }
 
 func lastOf[T any](list []T, n int) []T { return list[max(0, len(list)-n):] }

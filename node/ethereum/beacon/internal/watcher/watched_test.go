@@ -43,7 +43,8 @@ var down = beacontest.Refuse("/", http.StatusServiceUnavailable)
 // newWatched imports keys in epoch 10.
 func newWatched(t testing.TB, keys uint64) *watched {
 	t.Helper()
-	return watchedOn(t, keys, beacontest.New(t, simNetwork), &simChain{validators: 2*keys + 16, perEpoch: watchedSlots, perSlot: 2})
+	return watchedOn(t, keys, beacontest.New(t, simNetwork),
+		&simChain{validators: 2*keys + 16, perEpoch: watchedSlots, perSlot: 2})
 }
 
 func watchedOn(t testing.TB, keys uint64, node *beacontest.Node, chain *simChain) *watched {
@@ -64,7 +65,8 @@ func watchedOn(t testing.TB, keys uint64, node *beacontest.Node, chain *simChain
 		active := &fsmpb.ObserveValidators{}
 		for i := from; i < min(keys, from+1000); i++ {
 			imports.Keys = append(imports.Keys, &fsmpb.ImportedKey{Pubkey: keyAt(i), Sealed: []byte{0, 0, 0, 1, 1}})
-			active.Validators = append(active.Validators, &fsmpb.Validator{Pubkey: keyAt(i), Status: "active_ongoing", Index: i})
+			active.Validators = append(active.Validators,
+				&fsmpb.Validator{Pubkey: keyAt(i), Status: "active_ongoing", Index: i})
 		}
 		w.Must(fsmpb.NewCommand(imports))
 		w.Must(fsmpb.NewCommand(active))
@@ -95,7 +97,10 @@ func (w *watched) changeLeader(earlier *Summary, withoutLeader Span) {
 func (w *watched) confirm(checkChain bool) {
 	for k := range w.View().QuarantinedWithoutPod() {
 		w.Must(fsmpb.NewCommand(&fsmpb.ConfirmStopped{
-			Pubkey: k.GetPubkey(), Fence: k.GetFence(), Proof: &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR}, CheckChain: checkChain,
+			Pubkey:     k.GetPubkey(),
+			Fence:      k.GetFence(),
+			Proof:      &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR},
+			CheckChain: checkChain,
 		}))
 	}
 }

@@ -102,7 +102,11 @@ func New(cfg beaconapi.Config, genesis time.Time, slot time.Duration, slotsPerEp
 	if err != nil {
 		return nil, err
 	}
-	w := &Watcher{nodes: n, clock: beaconapi.Clock{Genesis: genesis, Slot: slot, PerEpoch: slotsPerEpoch}, log: n.Config.Logger}
+	w := &Watcher{
+		nodes: n,
+		clock: beaconapi.Clock{Genesis: genesis, Slot: slot, PerEpoch: slotsPerEpoch},
+		log:   n.Config.Logger,
+	}
 	w.outlookNodes = &beaconapi.Nodes{Config: n.Config, Clients: n.Clients}
 	w.metrics, err = newDutyMetrics(n.Config.Metrics)
 	return w, err
@@ -237,7 +241,8 @@ func (w *Watcher) checkRecent(c *beaconapi.Client, head beaconapi.Header, presen
 	case head.Slot+w.clock.PerEpoch < present:
 		return fmt.Errorf("%w: its head is slot %d, and it is slot %d", beaconapi.ErrSyncing, head.Slot, present)
 	case head.Slot > present+w.clock.PerEpoch:
-		return fmt.Errorf("beacon node %s is at slot %d, the leader's clock at %d: correct the clock", c.Origin, head.Slot, present)
+		return fmt.Errorf("beacon node %s is at slot %d, the leader's clock at %d: correct the clock",
+			c.Origin, head.Slot, present)
 	}
 	return nil
 }

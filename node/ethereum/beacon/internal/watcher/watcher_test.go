@@ -56,10 +56,16 @@ func TestDutiesByPodWithReasons(t *testing.T) {
 
 	s := w.watcher.Summary()
 	require.Equal(t, []Group{
-		{Holder: Holder{"default", "ns", "files"}, Counts: Counts{MissedAttestations: 4, MissedProposals: 1, SyncMessages: 12}, Failing: 4},
 		{
-			Holder: Holder{"default", "ns", "remote"}, Counts: Counts{Attested: 1, MissedAttestations: 3, SyncMessages: 6, MissedSyncMessages: 6},
-			Failing: 2, Why: WhyLate,
+			Holder:  Holder{"default", "ns", "files"},
+			Counts:  Counts{MissedAttestations: 4, MissedProposals: 1, SyncMessages: 12},
+			Failing: 4,
+		},
+		{
+			Holder:  Holder{"default", "ns", "remote"},
+			Counts:  Counts{Attested: 1, MissedAttestations: 3, SyncMessages: 6, MissedSyncMessages: 6},
+			Failing: 2,
+			Why:     WhyLate,
 		},
 		{Holder: Holder{Pool: "default"}, Counts: Counts{MissedAttestations: 1}, Failing: 1, Why: WhyUnassigned},
 	}, s.Pods)
@@ -70,7 +76,8 @@ func TestDutiesByPodWithReasons(t *testing.T) {
 	require.EqualValues(t, 13, s.Epoch)
 	require.EqualValues(t, 53, s.Missed[0].Slot)
 	require.EqualValues(t, 65, s.Upcoming[0].Slot)
-	require.InDelta(t, 4, testutil.ToFloat64(w.watcher.metrics.duties.WithLabelValues("default", "ns", "files", "attestation", "missed")), 0)
+	require.InDelta(t, 4, testutil.ToFloat64(w.watcher.metrics.duties.WithLabelValues("default",
+		"ns", "files", "attestation", "missed")), 0)
 	day, epochs := w.total()
 	require.Equal(t, 4, epochs)
 	require.EqualValues(t, 5*3+1, day.Attested)
@@ -81,7 +88,8 @@ func TestDutiesByPodWithReasons(t *testing.T) {
 	w.changeLeader(s, Span{})
 	w.until(16)
 	next, _ := w.total()
-	require.Equal(t, day.Plus(Counts{Attested: 1, MissedAttestations: 8, SyncMessages: 24, MissedSyncMessages: 8}), next,
+	require.Equal(t,
+		day.Plus(Counts{Attested: 1, MissedAttestations: 8, SyncMessages: 24, MissedSyncMessages: 8}), next,
 		"a new leader counts no epoch twice")
 	remote := w.watcher.Summary().Pods[1]
 	require.EqualValues(t, 2, remote.Failing, "the paused key does not fail")
@@ -119,7 +127,8 @@ func TestReorgReplacesTheDutiesOfDroppedBlocks(t *testing.T) {
 	w.onChain = func(epoch, i uint64) bool { return epoch != 15 || i != 1 }
 	w.reorg(61)
 	w.until(17)
-	require.Equal(t, Counts{Attested: 3, MissedAttestations: 1, MissedProposals: 1, SyncMessages: 12}, w.watcher.Summary().Pools[0].Counts)
+	require.Equal(t, Counts{Attested: 3, MissedAttestations: 1, MissedProposals: 1, SyncMessages: 12},
+		w.watcher.Summary().Pools[0].Counts)
 	require.Empty(t, w.paused())
 }
 
@@ -165,7 +174,8 @@ func TestEpochsThatNoBeaconNodeServesAreLeftOut(t *testing.T) {
 			w.until(41)
 			total, epochs := w.total()
 			require.EqualValues(t, 39, w.watcher.Summary().Epoch)
-			require.Equal(t, Counts{Attested: 4 * int64(epochs), SyncMessages: total.SyncMessages}, total, "nothing counts as missed")
+			require.Equal(t, Counts{Attested: 4 * int64(epochs), SyncMessages: total.SyncMessages},
+				total, "nothing counts as missed")
 			require.Less(t, epochs, 30)
 			require.Empty(t, w.watcher.Summary().Problem)
 		})
@@ -291,27 +301,49 @@ func TestWhoWasPaidForABlock(t *testing.T) {
 		paidTo, paidBy string
 		unknown        int64
 	}{
-		"the pool":                      {recipient: pool},
-		"a builder pays the pool":       {recipient: other, lookUp: with(tx{From: other, To: pool, ToContract: true})},
-		"a builder pays second to last": {recipient: other, lookUp: with(tx{From: other, To: pool}, tx{From: other, To: stranger})},
-		"a builder pays first":          {recipient: other, lookUp: with(tx{From: other, To: pool}, call, call, call)},
-		"a relay pays the pool":         {recipient: other, lookUp: with(tx{From: stranger, To: pool})},
+		"the pool":                {recipient: pool},
+		"a builder pays the pool": {recipient: other, lookUp: with(tx{From: other, To: pool, ToContract: true})},
+		"a builder pays second to last": {
+			recipient: other,
+			lookUp:    with(tx{From: other, To: pool}, tx{From: other, To: stranger}),
+		},
+		"a builder pays first":  {recipient: other, lookUp: with(tx{From: other, To: pool}, call, call, call)},
+		"a relay pays the pool": {recipient: other, lookUp: with(tx{From: stranger, To: pool})},
 		"a builder pays another": {
-			recipient: other, lookUp: with(call, tx{From: other, To: stranger}), paidTo: stranger.String(), paidBy: other.String(),
+			recipient: other,
+			lookUp:    with(call, tx{From: other, To: stranger}),
+			paidTo:    stranger.String(),
+			paidBy:    other.String(),
 		},
 		"no transaction":              {recipient: other, lookUp: with(), paidTo: other.String()},
 		"only unrelated transactions": {recipient: other, lookUp: with(call, call, call), paidTo: other.String()},
-		"a builder pays nothing":      {recipient: other, lookUp: with(tx{From: other, To: pool, Empty: true}), unknown: 1},
+		"a builder pays nothing": {
+			recipient: other,
+			lookUp:    with(tx{From: other, To: pool, Empty: true}),
+			unknown:   1,
+		},
 		"a builder's contract": {
-			recipient: other, lookUp: with(tx{From: other, To: contract, ToContract: true, Empty: true}, call, call), unknown: 1,
+			recipient: other,
+			lookUp:    with(tx{From: other, To: contract, ToContract: true, Empty: true}, call, call),
+			unknown:   1,
 		},
-		"a relay's contract": {recipient: other, lookUp: with(tx{From: stranger, To: contract, ToContract: true}), unknown: 1},
+		"a relay's contract": {
+			recipient: other,
+			lookUp:    with(tx{From: stranger, To: contract, ToContract: true}),
+			unknown:   1,
+		},
 		"a call names the pool": {
-			recipient: other, lookUp: with(tx{To: contract, ToContract: true, Input: string(pool[:])}, call, call), unknown: 1,
+			recipient: other,
+			lookUp:    with(tx{To: contract, ToContract: true, Input: string(pool[:])}, call, call),
+			unknown:   1,
 		},
-		"an early transfer of a stranger": {recipient: other, lookUp: with(tx{From: stranger, To: pool}, call, call), unknown: 1},
-		"no execution client":             {recipient: other, unknown: 1},
-		"execution client fails":          {recipient: other, lookUp: failing, unknown: 1},
+		"an early transfer of a stranger": {
+			recipient: other,
+			lookUp:    with(tx{From: stranger, To: pool}, call, call),
+			unknown:   1,
+		},
+		"no execution client":    {recipient: other, unknown: 1},
+		"execution client fails": {recipient: other, lookUp: failing, unknown: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -376,7 +408,8 @@ func BenchmarkWatchEpoch(b *testing.B) {
 		keys   = 100_000
 		perPod = 100
 	)
-	w := watchedOn(b, keys, beacontest.Start(b, simNetwork), &simChain{validators: 1_000_000, perEpoch: 32, perSlot: 64})
+	w := watchedOn(b, keys, beacontest.Start(b, simNetwork),
+		&simChain{validators: 1_000_000, perEpoch: 32, perSlot: 64})
 	w.confirm(false)
 	for i := range keys / perPod {
 		w.Must(fsmpb.NewCommand(&fsmpb.Allocate{Pod: watchedPod(fmt.Sprint("pod-", i)), Keys: perPod}))
@@ -418,7 +451,9 @@ func BenchmarkWatchEpoch(b *testing.B) {
 func TestPaymentIsUnknownIfTheAddressOfItsTimeIs(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, 1)
-	w.watcher.nodes.Config.Transactions = func(context.Context, [32]byte) ([]beaconapi.Transaction, error) { return nil, nil }
+	w.watcher.nodes.Config.Transactions = func(context.Context, [32]byte) ([]beaconapi.Transaction, error) {
+		return nil, nil
+	}
 	w.movePool(&fsmpb.PoolSettings{FeeRecipient: keyAt(9)[28:]}, 0)
 	w.confirm(false)
 	w.proposers = map[uint64]uint64{50: 0}

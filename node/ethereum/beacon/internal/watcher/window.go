@@ -39,7 +39,11 @@ type epochFacts struct {
 }
 
 func newChainWindow(perEpoch uint64) *chainWindow {
-	return &chainWindow{perEpoch: perEpoch, epochs: make(map[uint64]*epochFacts), syncCommittees: make(map[uint64][]beaconapi.Number)}
+	return &chainWindow{
+		perEpoch:       perEpoch,
+		epochs:         make(map[uint64]*epochFacts),
+		syncCommittees: make(map[uint64][]beaconapi.Number),
+	}
 }
 
 func (w *chainWindow) facts(epoch uint64) *epochFacts {
@@ -86,7 +90,8 @@ func (w *chainWindow) moveTo(
 			break
 		}
 		if added != nil && b.Slot >= added[len(added)-1].Slot {
-			return nil, fmt.Errorf("block %s from beacon node %s has slot %d, which is not before its child's", root.String(), c.Origin, b.Slot)
+			return nil, fmt.Errorf("block %s from beacon node %s has slot %d, which is not before its child's",
+				root.String(), c.Origin, b.Slot)
 		}
 		added = append(added, b)
 		root = b.Parent
@@ -148,20 +153,26 @@ func (w *chainWindow) forgetBefore(epoch uint64) {
 		w.blocks = slices.Delete(w.blocks, 0, 1)
 	}
 	maps.DeleteFunc(w.epochs, func(e uint64, _ *epochFacts) bool { return e < epoch })
-	maps.DeleteFunc(w.syncCommittees, func(period uint64, _ []beaconapi.Number) bool { return (period+1)*w.syncPeriod <= epoch })
+	maps.DeleteFunc(w.syncCommittees, func(period uint64, _ []beaconapi.Number) bool {
+		return (period+1)*w.syncPeriod <= epoch
+	})
 }
 
 // blocksOf returns the canonical blocks of an epoch. It leaves out the genesis block, which names
 // validator 0 although no one proposed it.
 func (w *chainWindow) blocksOf(epoch uint64) []*beaconapi.Block {
-	return slices.DeleteFunc(slices.Clone(w.blocks), func(b *beaconapi.Block) bool { return b.Slot/w.perEpoch != epoch || b.Slot == 0 })
+	return slices.DeleteFunc(slices.Clone(w.blocks), func(b *beaconapi.Block) bool {
+		return b.Slot/w.perEpoch != epoch || b.Slot == 0
+	})
 }
 
 var errReorg = errors.New("the chain changed while its committees were read")
 
 // committeesOf returns the attestation committees of an epoch, and caches them. The epoch must not
 // be later than that of the window's newest block.
-func (w *chainWindow) committeesOf(ctx context.Context, c *beaconapi.Client, epoch uint64) (*beaconapi.Committees, error) {
+func (w *chainWindow) committeesOf(
+	ctx context.Context, c *beaconapi.Client, epoch uint64,
+) (*beaconapi.Committees, error) {
 	facts := w.facts(epoch)
 	if facts.committees != nil {
 		return facts.committees, nil
@@ -184,7 +195,9 @@ func (w *chainWindow) committeesOf(ctx context.Context, c *beaconapi.Client, epo
 }
 
 // proposersOf returns the proposers of an epoch. It reads them once.
-func (w *chainWindow) proposersOf(ctx context.Context, c *beaconapi.Client, epoch uint64) (_ []beaconapi.ProposerDuty, err error) {
+func (w *chainWindow) proposersOf(
+	ctx context.Context, c *beaconapi.Client, epoch uint64,
+) (_ []beaconapi.ProposerDuty, err error) {
 	facts := w.facts(epoch)
 	if facts.proposers == nil {
 		facts.proposers, err = c.Proposers(ctx, epoch)
@@ -197,7 +210,9 @@ func (w *chainWindow) proposersOf(ctx context.Context, c *beaconapi.Client, epoc
 
 // syncCommitteeOf returns the sync committee of an epoch. It reads the committee once for each
 // period.
-func (w *chainWindow) syncCommitteeOf(ctx context.Context, c *beaconapi.Client, epoch uint64) ([]beaconapi.Number, error) {
+func (w *chainWindow) syncCommitteeOf(
+	ctx context.Context, c *beaconapi.Client, epoch uint64,
+) ([]beaconapi.Number, error) {
 	if w.syncPeriod == 0 {
 		period, err := c.SyncPeriod(ctx)
 		if err != nil {
@@ -271,7 +286,8 @@ func (v *epochVotes) checkConclusive(advice string) error {
 		return fmt.Errorf("the beacon node has not served all blocks of epoch %d", v.epoch)
 	}
 	if voters := v.included.Count(); 2*voters < v.committees.Active {
-		return fmt.Errorf("the chain has the votes of only %d of %d validators in epoch %d, so others may vote on another chain: %s",
+		return fmt.Errorf(
+			"the chain has the votes of only %d of %d validators in epoch %d, so others may vote on another chain: %s",
 			voters, v.committees.Active, v.epoch, advice)
 	}
 	return nil

@@ -44,9 +44,11 @@ func main() {
 
 	early := fill[phase0.BeaconBlock]()
 	add("BLOCK", "block", early, early, 0, early.Slot, epoch(early.Slot))
-	add("BLOCK_V2", "beacon_block", object{"version": "PHASE0", "block": early}, early, 0, early.Slot, epoch(early.Slot))
+	add("BLOCK_V2", "beacon_block", object{"version": "PHASE0", "block": early}, early, 0,
+		early.Slot, epoch(early.Slot))
 	second := fill[altair.BeaconBlock]()
-	add("BLOCK_V2", "beacon_block", object{"version": "ALTAIR", "block": second}, second, 0, second.Slot, epoch(second.Slot))
+	add("BLOCK_V2", "beacon_block", object{"version": "ALTAIR", "block": second}, second, 0,
+		second.Slot, epoch(second.Slot))
 	latest := fill[gloas.BeaconBlock]()
 	add("BLOCK_V2", "beacon_block", object{"version": "GLOAS", "block_header": &phase0.BeaconBlockHeader{
 		Slot: latest.Slot, ProposerIndex: latest.ProposerIndex, ParentRoot: latest.ParentRoot,
@@ -63,19 +65,22 @@ func main() {
 	registration := fill[v1.ValidatorRegistration]()
 	registration.Timestamp = time.Unix(int64(random.Uint32()), 0)
 	vectors = append(vectors, vector{
-		Name: "VALIDATOR_REGISTRATION", Root: sign(registration, phase0.DomainType{0, 0, 0, 1}, phase0.Version{0x10, 0, 9, 0x10}, phase0.Root{}),
+		Name:    "VALIDATOR_REGISTRATION",
+		Root:    sign(registration, phase0.DomainType{0, 0, 0, 1}, phase0.Version{0x10, 0, 9, 0x10}, phase0.Root{}),
 		Request: object{"type": "VALIDATOR_REGISTRATION", "validator_registration": registration},
 	})
 
 	vote := fill[gloas.PayloadAttestationData]()
-	add("PAYLOAD_ATTESTATION_MESSAGE", "payload_attestation_message", versioned("GLOAS", vote), vote, 12, vote.Slot, epoch(vote.Slot))
+	add("PAYLOAD_ATTESTATION_MESSAGE", "payload_attestation_message", versioned("GLOAS", vote),
+		vote, 12, vote.Slot, epoch(vote.Slot))
 	preferences := fill[gloas.ProposerPreferences]()
-	add("PROPOSER_PREFERENCES", "proposer_preferences", versioned("GLOAS", preferences), preferences, 13, preferences.ProposalSlot,
-		epoch(preferences.ProposalSlot))
+	add("PROPOSER_PREFERENCES", "proposer_preferences", versioned("GLOAS", preferences),
+		preferences, 13, preferences.ProposalSlot, epoch(preferences.ProposalSlot))
 	for range 3 {
 		envelope := fill[gloas.ExecutionPayloadEnvelope]()
 		at := phase0.Slot(envelope.Payload.SlotNumber)
-		add("EXECUTION_PAYLOAD_ENVELOPE", "execution_payload_envelope", versioned("GLOAS", envelope), envelope, 11, at, epoch(at))
+		add("EXECUTION_PAYLOAD_ENVELOPE", "execution_payload_envelope",
+			versioned("GLOAS", envelope), envelope, 11, at, epoch(at))
 	}
 
 	encoder := json.NewEncoder(os.Stdout)
@@ -144,7 +149,11 @@ func root(h hashed) phase0.Root {
 // add appends a test vector. Successive calls vary the request's fork, so that it begins before, at
 // or after the message's epoch.
 func add(name, payloadName string, payload any, signed hashed, domainType byte, slot phase0.Slot, epoch phase0.Epoch) {
-	fork := &phase0.Fork{PreviousVersion: *fill[phase0.Version](), CurrentVersion: *fill[phase0.Version](), Epoch: epoch}
+	fork := &phase0.Fork{
+		PreviousVersion: *fill[phase0.Version](),
+		CurrentVersion:  *fill[phase0.Version](),
+		Epoch:           epoch,
+	}
 	version := fork.CurrentVersion
 	switch len(vectors) % 3 {
 	case 0:
