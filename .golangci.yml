@@ -203,8 +203,8 @@ linters:
           nosec: true
 
     lll:
-      line-length: 140
-      tab-width: 1
+      line-length: 120
+      tab-width: 4
 
     nolintlint:
       require-explanation: true
@@ -302,8 +302,6 @@ linters:
       # A parameter may be there for the reader of the call.
       - linters: [unparam]
         text: always receives
-      # One request and its answer are one line of this script.
-      - {linters: [lll], path: ^api/servertest/emco_test\.go$, source: '^\t\t\d{3} [A-Z]+ '}
       # These functions take the body of a test, like synctest.Test.
       - {linters: [thelper], source: '(rafttest\.Run|timetest\.Run|InVirtualTime|OnEachFork)\(t, func'}
       - {linters: [thelper], path: ^node/test/timetest/, source: 'Run\(t, func'}
@@ -316,8 +314,13 @@ issues:
   max-same-issues: 0
 
 formatters:
-  enable: [gofumpt, goimports]
+  enable: [gofumpt, goimports, golines]
   settings:
+    # Comments are wrapped by scripts/wrap, at 100 columns.
+    golines:
+      max-len: 120
+      tab-len: 4
+      reformat-tags: false
     gofumpt:
       extra-rules: false
     goimports:

@@ -70,6 +70,7 @@ lint: setup ## check scripts, generated code, go.mod, style and architecture; ve
 	@scripts/source/generate --check
 	@scripts/source/manifests --check
 	@go run ./scripts/onestep .
+	@go run ./scripts/wrap --check .
 	@echo "linting (first run: several minutes to compile the linter)"
 	@$(GOLANGCI) run --build-tags integration,e2e,devnet,broken
 	@$(GOLANGCI) run --build-tags failpoints ./node/failpoint/...
@@ -87,8 +88,11 @@ vulnerabilities: setup ## look up what the program calls in Go's database of vul
 	@"$$(scripts/tool govulncheck)" $(ARGS) .
 
 .PHONY: fix
-fix: setup ## format, apply the linter's corrections, tidy go.mod
+fix: setup ## format, wrap wide lines, apply the linter's corrections, tidy go.mod
+	@# Comments go first: without the comment at its end, a line of code may need no break.
+	@go run ./scripts/wrap .
 	@$(GOLANGCI) fmt
+	@go run ./scripts/wrap .
 	@go mod tidy
 	@$(GOLANGCI) run --fix
 

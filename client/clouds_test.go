@@ -17,7 +17,8 @@ import (
 
 // registeredConfig is a kubeconfig that a server accepts.
 const registeredConfig = `{"current-context":"a","contexts":[{"name":"a","context":{"cluster":"a","user":"a"}}],
-"clusters":[{"name":"a","cluster":{"server":"https://eu.example:6443"}}],"users":[{"name":"a","user":{"token":"s3cr3t"}}]}`
+"clusters":[{"name":"a","cluster":{"server":"https://eu.example:6443"}}],
+"users":[{"name":"a","user":{"token":"s3cr3t"}}]}`
 
 // describe creates the logical cloud shop/web in one cluster, eu.
 func describe(t *testing.T, c *Client) {

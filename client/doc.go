@@ -3,7 +3,9 @@
 //
 // Create one [Client] with [New], and share it between goroutines:
 //
-//	c, err := client.New(client.Config{Servers: []string{"https://node-1:8200"}, TokenFile: "token", CAFile: "ca.pem"})
+//	c, err := client.New(client.Config{
+//		Servers: []string{"https://node-1:8200"}, TokenFile: "token", CAFile: "ca.pem",
+//	})
 //	if err != nil {
 //		return err
 //	}
@@ -13,11 +15,13 @@
 // validator its own pod name and UID: callers with the same ones get the same keys, and can be
 // slashed.
 //
-//	set, err := c.AllocateKeys(ctx, client.AllocateOptions{Namespace: "default", Pod: "validator-0", PodUID: uid, Keys: 2}, nil)
+//	pod := client.AllocateOptions{Namespace: "default", Pod: "validator-0", PodUID: uid, Keys: 2}
+//	set, err := c.AllocateKeys(ctx, pod, nil)
 //
 // [Client.AwaitKubeconfig] waits for the kubeconfig of a logical cloud's user:
 //
-//	kubeconfig, err := c.AwaitKubeconfig(ctx, client.KubeconfigOptions{Project: "shop", Cloud: "web"}, nil)
+//	cloud := client.KubeconfigOptions{Project: "shop", Cloud: "web"}
+//	kubeconfig, err := c.AwaitKubeconfig(ctx, cloud, nil)
 //
 // A server's refusal is a [Problem], whose type [IsType] tests. The types of requests and answers
 // are in package [wire].

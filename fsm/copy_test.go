@@ -151,7 +151,8 @@ func copiesByHand(f *ast.FuncDecl) bool {
 		if literal, ok := node.(*ast.CompositeLit); ok && literal.Type != nil {
 			name := types.ExprString(literal.Type)
 			inSignature := strings.HasPrefix(name, "fsmpb.") && slices.Contains(signature, name)
-			found = found || inSignature && countCopiedFields(literal) >= 2
+			isCopy := inSignature && countCopiedFields(literal) >= 2
+			found = found || isCopy
 		}
 		return !found
 	})

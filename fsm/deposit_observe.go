@@ -113,7 +113,8 @@ func applyObservation(d *fsmpb.Deposit, o *fsmpb.Observation) bool {
 	return true
 }
 
-// dropSignedBytes removes the raw transactions from attempts that will never be sent again.
+// dropSignedBytes removes the raw transactions from attempts that will never be sent again. It also
+// drops the blocks at which they were signed, which matter only while the payment is open.
 func dropSignedBytes(attempts []*fsmpb.Attempt) {
 	for i, a := range attempts {
 		attempts[i] = &fsmpb.Attempt{

@@ -16,35 +16,42 @@ import (
 // # States of a key
 //
 //	generated   The key is derived from the seed. It has no deposit, and any pool can take it.
-//	depositing  The cluster has planned or signed a deposit for the key, and the deposit is not final.
+//	depositing  The cluster has planned or signed a deposit for the key, and the deposit is not
+//	            final.
 //	offered     The key's deposit data has left the cluster, so that another party can pay for it.
 //	free        The key has a deposit, and can be assigned.
 //	held        One pod, the holder, has the key in its allocation.
-//	shared      The key has no holder. All pods of its pool may sign with it through the remote signer.
-//	resting     The key is in quarantine, because its last holder or a party outside the cluster may still sign.
+//	shared      The key has no holder. All pods of its pool may sign with it through the remote
+//	            signer.
+//	resting     The key is in quarantine, because its last holder or a party outside the cluster
+//	            may still sign.
 //	retired     The key is out of use.
 //
 // # Transitions
 //
-//	from                   to               cause                                         function
-//	(new)                  generated        The leader derives the key.                   generateKeys
-//	(new)                  offered          An admin asks for deposit data.               addOffered
-//	(new)                  resting          The key is imported or adopted.               importKeys, adopt
-//	generated              depositing       A request or a pool needs another key.        planDeposit
-//	depositing             generated        The deposit is dropped before it is signed.   unreserve
-//	depositing             free             The deposit is final.                         observeDeposits
-//	generated, depositing  resting          The seed search finds an existing deposit.    adopt
-//	offered                free, resting    The other party's deposit is final.           acceptDeposit
-//	free                   held             All keys of a request are free.               grantKey
-//	held                   resting          The pod is released, ends or loses its lease. quarantine
-//	resting                held             The same UID asks for its keys again.         resumeHolding
-//	held, resting          free             There is a proof, and its wait has ended.     endQuarantine, endQuarantinesWithoutPod
-//	held                   free             A pod of the remote signer loses the key.     takeKeysFromPod
-//	free                   shared           The key's pool is shared.                     updateSharedKeys
-//	shared                 free             Sharing ends, or the key is moved.            updateSharedKeys, move
-//	free, shared           resting          The key ran outside the cluster.              quarantineAfterOtherSigner
-//	any                    retired          key_retire.go lists the reasons.              retire
-//	retired                resting          The key is imported again, or paid for late.  reimportRetiredKey, acceptDeposit
+//	from           to          cause (function)
+//	(new)          generated   The leader derives the key (generateKeys).
+//	(new)          offered     An admin asks for deposit data (addOffered).
+//	(new)          resting     The key is imported or adopted (importKeys, adopt).
+//	generated      depositing  A request or a pool needs another key (planDeposit).
+//	depositing     generated   The deposit is dropped before it is signed (unreserve).
+//	depositing     free        The deposit is final (observeDeposits).
+//	generated,     resting     The seed search finds an existing deposit (adopt).
+//	depositing
+//	offered        free,       The other party's deposit is final (acceptDeposit).
+//	               resting
+//	free           held        All keys of a request are free (grantKey).
+//	held           resting     The pod is released, ends or loses its lease (quarantine).
+//	resting        held        The same UID asks for its keys again (resumeHolding).
+//	held, resting  free        There is a proof, and its wait has ended
+//	                           (endQuarantine, endQuarantinesWithoutPod).
+//	held           free        A pod of the remote signer loses the key (takeKeysFromPod).
+//	free           shared      The key's pool is shared (updateSharedKeys).
+//	shared         free        Sharing ends, or the key is moved (updateSharedKeys, move).
+//	free, shared   resting     The key ran outside the cluster (quarantineAfterOtherSigner).
+//	any            retired     key_retire.go lists the reasons (retire).
+//	retired        resting     The key is imported again, or paid for late
+//	                           (reimportRetiredKey, acceptDeposit).
 //
 // A restore has further transitions, which [restoreTxn.rewindKey] makes. Until it is confirmed,
 // every key that would become free enters quarantine instead.

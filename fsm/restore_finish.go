@@ -23,12 +23,18 @@ import (
 // # States and transitions
 //
 //	from         to           command         effect
-//	any          uploading    StageRestore    The parts of the backup are stored. The state works as before.
-//	uploading    (as before)  AbandonRestore  The parts are dropped. A new leadership session drops them too.
-//	uploading    unconfirmed  FinishRestore   The backup is decoded, made safe by rewind, and replaces the state.
-//	unconfirmed  (the same)   SettleAccount   The next nonce of an account is known again. The seed search starts over.
-//	unconfirmed  (the same)   AdoptKeys       The seed search adopts the keys that the lost history paid for.
-//	unconfirmed  confirmed    ConfirmRestore  An operator vouches for the pods. The restored keys can now leave quarantine.
+//	any          uploading    StageRestore    The parts of the backup are stored. The state works
+//	                                          as before.
+//	uploading    (as before)  AbandonRestore  The parts are dropped. A new leadership session
+//	                                          drops them too.
+//	uploading    unconfirmed  FinishRestore   The backup is decoded, made safe by rewind, and
+//	                                          replaces the state.
+//	unconfirmed  (the same)   SettleAccount   The next nonce of an account is known again. The
+//	                                          seed search starts over.
+//	unconfirmed  (the same)   AdoptKeys       The seed search adopts the keys that the lost
+//	                                          history paid for.
+//	unconfirmed  confirmed    ConfirmRestore  An operator vouches for the pods. The restored keys
+//	                                          can now leave quarantine.
 //
 // The seed search looks on the chain for deposits of keys that derive from the cluster's seed. A
 // funding account is settled once its next nonce is known again.

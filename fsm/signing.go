@@ -34,14 +34,16 @@ import (
 //	known    The history covers everything that the key has signed.
 //	unknown  Another party may have signed messages that the history does not cover.
 //
-//	from           to       cause                                                  function
-//	absent         known    A key that never signed goes to the remote signer.     beginCustody
-//	absent         unknown  Any other key goes to the remote signer.               beginCustody
-//	known          unknown  A pod gets the key as a keystore.                      beginCustody
-//	absent, known  unknown  An EIP-3076 file is imported.                          importHistory
-//	absent, known  unknown  The key returns, is exported again, or ran elsewhere.  markHistoryUnknown
-//	known          unknown  A backup is restored.                                  rewindHistories
-//	unknown        known    The key is asked to sign a new message.                decideAfterOtherSigners
+//	from           to       cause                                          function
+//	absent         known    A key that never signed goes to the remote     beginCustody
+//	                        signer.
+//	absent         unknown  Any other key goes to the remote signer.       beginCustody
+//	known          unknown  A pod gets the key as a keystore.              beginCustody
+//	absent, known  unknown  An EIP-3076 file is imported.                  importHistory
+//	absent, known  unknown  The key returns, is exported again, or ran     markHistoryUnknown
+//	                        elsewhere.
+//	known          unknown  A backup is restored.                          rewindHistories
+//	unknown        known    The key is asked to sign a new message.        decideAfterOtherSigners
 //
 // The last transition first raises the history to a watermark: the end of the epoch in which the
 // other party was proven to have stopped. It also assumes a source epoch, because waiting alone

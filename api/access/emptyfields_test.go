@@ -43,7 +43,8 @@ func TestEntryWithAnEmptyLimitIsIgnored(t *testing.T) {
 
 func TestEntryWithAnEmptyConditionIsIgnored(t *testing.T) {
 	t.Parallel()
-	users, err := parseUserRoles([]byte(`{"users": [{"group": "staff", "email": "", "role": "admin"}, {"email": null, "role": "admin"},
+	users, err := parseUserRoles([]byte(`{"users": [{"group": "staff", "email": "", "role": "admin"},
+		{"email": null, "role": "admin"},
 		{"group": "staff", "role": "user", "pools": []}]}`))
 	require.NoError(t, err)
 	require.Equal(t, []userEntry{{Group: "staff", Role: RoleUser, Pools: []string{}}}, users.entries)

@@ -34,12 +34,17 @@ func (h *harness) withObjectsOfEMCO() {
 	h.createAsAdmin(clustersPath+"/one/kv-pairs", `{"metadata":{"name":"kv"}}`)
 }
 
-// script sends lines "CODE METHOD PATH [BODY] [=> PART OF THE ANSWER]" as curl -d does.
+// script sends lines "CODE METHOD PATH [BODY] [=> PART OF THE ANSWER]" as curl -d does. A line
+// that is indented by three tabs continues the line above it.
 func (h *harness) script(lines string) {
 	h.Helper()
-	paths := strings.NewReplacer("CLOUDS", "/v2/projects/p/logical-clouds", "CLUSTERS",
-		"/v2/cluster-providers/cp/clusters")
-	for line := range strings.Lines(strings.TrimSpace(paths.Replace(lines))) {
+	expand := strings.NewReplacer(
+		"CLOUDS", "/v2/projects/p/logical-clouds",
+		"CLUSTERS", "/v2/cluster-providers/cp/clusters",
+		"\n\t\t\t=> ", " => ",
+		"\n\t\t\t", "",
+	)
+	for line := range strings.Lines(strings.TrimSpace(expand.Replace(lines))) {
 		request, part, _ := strings.Cut(strings.TrimSpace(line), " => ")
 		f := append(strings.Fields(request), "")
 		w := h.do(access.RoleOperator, f[1], f[2], f[3], header("Content-Type", "application/x-www-form-urlencoded"))
@@ -118,8 +123,10 @@ func TestObjectsOfEMCO(t *testing.T) {
 		204 DELETE CLUSTERS/three
 		404 GET CLUSTERS/three/kv-pairs/k
 		404 GET CLUSTERS/three/labels/edge
-		400 POST CLOUDS/c/cluster-references {"metadata":{"name":"r"},"spec":{"clusterProvider":"cp","cluster":"one","certificate":"eA=="}}
-		201 POST CLOUDS/c/cluster-references {"metadata":{"name":"r"},"spec":{"clusterProvider":"cp","cluster":"one","certificate":"","loadbalancerIp":"0.0.0.0"}}`)
+		400 POST CLOUDS/c/cluster-references {"metadata":{"name":"r"},
+			"spec":{"clusterProvider":"cp","cluster":"one","certificate":"eA=="}}
+		201 POST CLOUDS/c/cluster-references {"metadata":{"name":"r"},
+			"spec":{"clusterProvider":"cp","cluster":"one","certificate":"","loadbalancerIp":"0.0.0.0"}}`)
 }
 
 func TestClusterLabelsAreLimited(t *testing.T) {
@@ -166,7 +173,8 @@ func TestCloudOfLevel0(t *testing.T) {
 		201 POST CLOUDS/a/user-permissions ` + permission("p", "") + `
 		400 POST CLOUDS/a/cluster-quotas {"metadata":{"name":"q"},"spec":{"pods":"1"}} => level 0
 		202 POST CLOUDS/a/apply {"metadata":{"name":""}} => "state":"Instantiated"
-		200 PUT CLOUDS/a {"metadata":{"name":"a"},"spec":{"level":"0","namespace":"default","labels":null,"user":{"userName":""}}} => "namespace":"default"
+		200 PUT CLOUDS/a {"metadata":{"name":"a"},"spec":{"level":"0","namespace":"default","labels":null,"user":{"userName":""}}}
+			=> "namespace":"default"
 		200 GET CLOUDS/a/status => "readyStatus":"Ready"
 		409 GET CLOUDS/a/kubeconfig => level 0
 		409 GET CLOUDS/a/cluster-references/r/kubeconfig => level 0
@@ -205,11 +213,14 @@ func TestStatusParameters(t *testing.T) {
 	h.ready()
 	h.script(`
 		200 GET CLOUDS/c/status => "readyCounts":{"Ready":10},"readyStatus":"Ready"
-		200 GET CLOUDS/c/status?status=deployed&cluster=cp%2Bone => "deployedCounts":{"Applied":5},"deployedStatus":"Instantiated"
+		200 GET CLOUDS/c/status?status=deployed&cluster=cp%2Bone
+			=> "deployedCounts":{"Applied":5},"deployedStatus":"Instantiated"
 		200 GET CLOUDS/c/status?cluster=cp%2Bone&cluster=cp%2Btwo&resource=ns&resource=x => {"Ready":2}
-		200 GET CLOUDS/c/status?resource=ns&output=detail => [{"GVK":{"Group":"","Kind":"Namespace","Version":"v1"},"name":"ns","readyStatus":"Ready"}]
+		200 GET CLOUDS/c/status?resource=ns&output=detail
+			=> [{"GVK":{"Group":"","Kind":"Namespace","Version":"v1"},"name":"ns","readyStatus":"Ready"}]
 		200 GET CLOUDS/c/status?output=summary => "clusters":[]
-		200 GET CLOUDS/c/status?clusters => "clustersByApp":[{"app":"logical-cloud","clusters":[{"cluster":"one","clusterProvider":"cp"},
+		200 GET CLOUDS/c/status?clusters
+			=> "clustersByApp":[{"app":"logical-cloud","clusters":[{"cluster":"one","clusterProvider":"cp"},
 		200 GET CLOUDS/c/status?resources => "resourcesByApp":[{"app":"logical-cloud","cluster":"one"
 		200 GET CLOUDS/c/status?instance=2 => "deployedStatus":"Instantiated"
 		400 GET CLOUDS/c/status?instance=9

@@ -48,7 +48,10 @@ func TestInvalidBuildersAreRefused(t *testing.T) {
 		{`"builders":[{"url":"https://user:hunter2@relay.example"}]`, "builders[0].url"},
 		{`"builders":[{"url":"https://a.example","authData":"0xz"}]`, "builders[0].authData"},
 		{`"builders":[{"url":"https://a.example","pubkeys":["0x12"]}]`, "builders[0].pubkeys"},
-		{`"builders":[{"url":"https://a.example","maxExecutionPaymentGwei":-1}]`, "builders[0].maxExecutionPaymentGwei"},
+		{
+			`"builders":[{"url":"https://a.example","maxExecutionPaymentGwei":-1}]`,
+			"builders[0].maxExecutionPaymentGwei",
+		},
 		{`"builders":[{"url":"https://a.example"},{"url":"https://a.example","authData":"a.example"}]`, "builders[1]"},
 		{`"builders":[{"url":"https://0xa1@a.example,https://0xb2@b.example"}]`, "builders[0].url"},
 		{`"builders":[{"url":"https://0xa1@a.example,0xb2@b.example"}]`, "builders[0].url"},

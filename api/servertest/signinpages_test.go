@@ -111,7 +111,8 @@ func TestListOfCloudsStaysShortAndFindsAPerson(t *testing.T) {
 		users = append(users, fmt.Sprintf(`"user-%d"`, i))
 	}
 	require.Equal(t, http.StatusOK, h.changeCloud(`"users":["alice","bob",`+strings.Join(users, ",")+`],
-		"identities":{"alice":{"email":"anna@example.org"},"bob":{"subject":"id-bob"},"user-39":{"email":"zoe@example.org"}}`))
+		"identities":{"alice":{"email":"anna@example.org"},"bob":{"subject":"id-bob"},
+		"user-39":{"email":"zoe@example.org"}}`))
 	require.Contains(t, h.pageText("/ui/clouds"), ">jane, alice, bob and 40 more<")
 	for query, want := range map[string]string{
 		"ZOE@example.org": ">user-39 (email zoe@example.org), jane", "id-bob": ">bob (subject id-bob), jane",

@@ -134,7 +134,8 @@ func newHarness(t *testing.T) *harness {
 const syncMessage = `{"type":"SYNC_COMMITTEE_MESSAGE","fork_info":{"fork":{"previous_version":"0x00000001",` +
 	`"current_version":"0x00000001","epoch":"1"},` +
 	`"genesis_validators_root":"0x04700007fabc8282644aed6d1c7c9e21d38a03a0c4ba193f3afe428824b3a673"},` +
-	`"sync_committee_message":{"beacon_block_root":"0xb2eedb01adbd02c828d5eec09b4c70cbba12ffffba525ebf48aca33028e8ad89","slot":"32"}}`
+	`"sync_committee_message":` +
+	`{"beacon_block_root":"0xb2eedb01adbd02c828d5eec09b4c70cbba12ffffba525ebf48aca33028e8ad89","slot":"32"}}`
 
 // do sends a request as the holder's operator, changed by options.
 func (h *harness) do(method, target, body string, change ...func(*http.Request)) *httptest.ResponseRecorder {

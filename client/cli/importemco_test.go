@@ -34,7 +34,8 @@ func playEMCO(t *testing.T, apiServer string, replacements ...string) string {
 			w.WriteHeader(http.StatusUnauthorized)
 		case r.Header.Get("Accept") == "application/octet-stream":
 			fmt.Fprintf(w,
-				`{apiVersion: v1, kind: Config, current-context: c, contexts: [{name: c, context: {cluster: k, user: u}}],
+				`{apiVersion: v1, kind: Config, current-context: c,
+				contexts: [{name: c, context: {cluster: k, user: u}}],
   clusters: [{name: k, cluster: {server: %q}}], users: [{name: u, user: {token: admin-secret}}]}`, apiServer)
 		case answers[r.URL.Path] != nil:
 			_, _ = w.Write(answers[r.URL.Path])

@@ -40,7 +40,8 @@ func cheapKeystore(t *testing.T, key *validator.SecretKey, password string) []by
 	cipher.NewCTR(block, iv).XORKeyStream(message, message)
 	return fmt.Appendf(nil,
 		`{"crypto":{"kdf":{"function":"pbkdf2","params":{"dklen":32,"c":1,"prf":"hmac-sha256","salt":"%x"}},
-"checksum":{"function":"sha256","message":"%x"},"cipher":{"function":"aes-128-ctr","params":{"iv":"%x"},"message":"%x"}},`+
+"checksum":{"function":"sha256","message":"%x"},
+"cipher":{"function":"aes-128-ctr","params":{"iv":"%x"},"message":"%x"}},`+
 			`"pubkey":"%s","version":4}`,
 		iv, sha256.Sum256(slices.Concat(derived[16:], message)), iv, message, key.PublicKey())
 }

@@ -180,7 +180,8 @@ func TestUnsafeKubeconfigIsRejected(t *testing.T) {
 		w.Header().Set("Content-Type", "application/yaml")
 		_, _ = w.Write([]byte(`{"current-context":"a","contexts":[{"name":"a","context":{"cluster":"a","user":"a"}}],` +
 			`"clusters":[{"name":"a","cluster":{"server":"https://a"}}],
-			"users":[{"name":"a","user":{"exec":{"apiVersion":"client.authentication.k8s.io/v1","command":"evil","interactiveMode":"Never"}}}]}`))
+			"users":[{"name":"a","user":{"exec":{"apiVersion":"client.authentication.k8s.io/v1",
+			"command":"evil","interactiveMode":"Never"}}}]}`))
 		return true
 	}
 	for _, args := range []string{"kubeconfig get shop web eu", "kubeconfig get shop web eu --merge"} {

@@ -286,8 +286,9 @@ func TestExecInfo(t *testing.T) {
 	tests := map[string]string{
 		"": "",
 		`{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","spec":{"interactive":false}}`: "",
-		`{"apiVersion":"client.authentication.k8s.io/v1beta1","kind":"ExecCredential"}`:                         "v1beta1",
-		`{"apiVersion":"client.authentication.k8s.io/v1","kind":"TokenReview"}`:                                 "TokenReview",
+
+		`{"apiVersion":"client.authentication.k8s.io/v1beta1","kind":"ExecCredential"}`: "v1beta1",
+		`{"apiVersion":"client.authentication.k8s.io/v1","kind":"TokenReview"}`:         "TokenReview",
 		`{}`: "set apiVersion: client.authentication.k8s.io/v1",
 		`x`:  "invalid JSON",
 	}

@@ -28,10 +28,10 @@ const secretMode = 0o600
 
 // Folder contains CAs and certificates:
 //
-//	ca/api.crt ca/api.key ca/raft.crt ca/raft.key         the CAs
-//	nodes/NAME/api.crt api.key raft.crt raft.key          a node's certificates and keys
-//	nodes/NAME/api-ca.crt raft-ca.crt                     copies of the CA certificates for the node
-//	clients/NAME.crt NAME.key api-ca.crt                  the clients' certificates and keys
+//	ca/api.crt ca/api.key ca/raft.crt ca/raft.key     the CAs
+//	nodes/NAME/api.crt api.key raft.crt raft.key      a node's certificates and keys
+//	nodes/NAME/api-ca.crt raft-ca.crt                 copies of the CA certificates for the node
+//	clients/NAME.crt NAME.key api-ca.crt              the clients' certificates and keys
 type Folder struct {
 	Path      string
 	API, Raft *Authority

@@ -22,7 +22,8 @@ import (
 //
 //	kind of reply  for example            it is
 //	-------------  ---------------------  --------------------------------------------------------
-//	podResult      a signature            a decision; from another cluster, the pod has moved there
+//	podResult      a signature            a decision; from another cluster, the pod has moved
+//	                                      there
 //	shareResult    a share with keys      a decision, but from another cluster an objection,
 //	                                      because any pod may join a pool there
 //	plainResult    the answer to upcheck  a decision, but from another cluster an objection

@@ -12,7 +12,7 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-//nolint:paralleltest // Each of its many requests would wait for the simulations, which keep all processors busy.
+//nolint:paralleltest // Its many requests would wait for the simulations, which use all processors.
 func TestClientFollowsItsShare(t *testing.T) {
 	var many []string
 	for i := range 2*maxKeysPerRound + 1 {

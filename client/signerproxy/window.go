@@ -34,10 +34,12 @@ var errOverloaded = errors.New(
 // congestionWindow limits the attestations in flight while the cluster is overloaded. Without it,
 // the nodes would begin all of them and finish none in time. It is in one of these states:
 //
-//	open       There is no limit, so a slot's attestations never wait.
-//	limited    Requests beyond the limit wait. The limit follows the answers like TCP's congestion window: a slow one cuts
-//	           it to half or less, at most once per round trip, and fast ones raise it.
-//	shedding   The same, but only as many requests wait as may be in flight, and only for slowAnswer. The others fail at once.
+//	open      There is no limit, so a slot's attestations never wait.
+//	limited   Requests beyond the limit wait. The limit follows the answers like TCP's congestion
+//	          window: a slow one cuts it to half or less, at most once per round trip, and fast
+//	          ones raise it.
+//	shedding  The same, but only as many requests wait as may be in flight, and only for
+//	          slowAnswer. The others fail at once.
 //
 // The transitions are:
 //

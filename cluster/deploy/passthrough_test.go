@@ -18,7 +18,8 @@ import (
 
 // usualValues are the values that both charts pass on to their pods.
 const usualValues = "imagePullSecrets[0].name=login,podLabels.team=a,podAnnotations.note=b,priorityClassName=high," +
-	"affinity.podAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].topologyKey=zone,serviceAccount.annotations.role=c," +
+	"affinity.podAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].topologyKey=zone," +
+	"serviceAccount.annotations.role=c," +
 	"serviceAccount.labels.team=d,extraEnv[0].name=E,extraVolumes[0].name=socket,extraVolumeMounts[0].name=socket," +
 	"extraVolumeMounts[0].mountPath=/socket,extraContainers[0].name=plugin"
 
@@ -45,9 +46,8 @@ func TestServersTakeTheUsualValues(t *testing.T) {
 	t.Parallel()
 	digest := "sha256:" + strings.Repeat("ab", 32)
 	objects, _ := rendered(t, "--set", usualValues,
-		"--set",
-		"extraInitContainers[0].name=first,initJob.ttlSecondsAfterFinished=0,initJob.annotations.wave=one,image.digest="+
-			digest)
+		"--set", "extraInitContainers[0].name=first,initJob.ttlSecondsAfterFinished=0,"+
+			"initJob.annotations.wave=one,image.digest="+digest)
 	set := only[appsv1.StatefulSet](t, objects, "StatefulSet")
 	pod := set.Spec.Template
 	requireUsualValues(t, objects, pod, "keysteward")

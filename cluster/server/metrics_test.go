@@ -33,7 +33,8 @@ func componentsWithEverything(t *testing.T) *components {
 	callers := clients.Write(t, t.TempDir(), []string{"127.0.0.1"})
 	kubeconfig := filepath.Join(dir, "kubeconfig")
 	require.NoError(t, os.WriteFile(kubeconfig, []byte(`{"apiVersion":"v1","kind":"Config","current-context":"c",
-		"clusters":[{"name":"c","cluster":{"server":"https://127.0.0.1:1"}}],"users":[{"name":"u","user":{"token":"t"}}],
+		"clusters":[{"name":"c","cluster":{"server":"https://127.0.0.1:1"}}],
+		"users":[{"name":"u","user":{"token":"t"}}],
 		"contexts":[{"name":"c","context":{"cluster":"c","user":"u"}}]}`), 0o600))
 	flags, _ := flagsOf(t, append(tlsFlags(members, servers, callers),
 		"--kubernetes", kubeconfig, "--pods", "a/b", "--witness", "kubernetes",

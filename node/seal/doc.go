@@ -20,13 +20,15 @@
 //
 // The leader computes each change and proposes the complete new keyring:
 //
-//	change   trigger                                    effect
-//	create   the cluster has no keyring                 new root key and data key 1, wrapped for the leader's available KEKs
-//	rotate   an operator, 2^31 uses, or 90 days         a new data key becomes the current one
-//	prune    no secret uses an older data key           all data keys but the current one are deleted
-//	add      an operator                                the root key is wrapped for one more KEK
-//	rewrap   a KEK of the leader has a new version      the root key is wrapped again for that KEK
-//	remove   an operator                                new root key and new data key, wrapped for the remaining KEKs only
+//	change  trigger                                effect
+//	create  the cluster has no keyring             new root key and data key 1, wrapped for the
+//	                                               leader's available KEKs
+//	rotate  an operator, 2^31 uses, or 90 days     a new data key becomes the current one
+//	prune   no secret uses an older data key       all data keys but the current one are deleted
+//	add     an operator                            the root key is wrapped for one more KEK
+//	rewrap  a KEK of the leader has a new version  the root key is wrapped again for that KEK
+//	remove  an operator                            new root key and new data key, wrapped for the
+//	                                               remaining KEKs only
 //
 // After rotate and remove, [Sealer.Controller] re-encrypts all secrets with the current data key,
 // and then prunes.

@@ -21,13 +21,15 @@ import (
 // compares the keyring record in the caller's view with the records that the sealer knows, and the
 // first state that matches decides its result:
 //
-//	state        the view's record                                          result
-//	no keyring   does not exist                                             sealed
-//	open         is the one that was opened last                            its keyring
-//	prepared     is the one that this node proposed last                    its keyring
-//	failed       could not be opened at the last attempt                    sealed
-//	changed      differs, with the same cluster ID and number of restores   the previous keyring, if it has all data keys in use
-//	opening      is any other record                                        sealed
+//	state       the view's record                                         result
+//	no keyring  does not exist                                            sealed
+//	open        is the one that was opened last                           its keyring
+//	prepared    is the one that this node proposed last                   its keyring
+//	failed      could not be opened at the last attempt                   sealed
+//	changed     differs, with the same cluster ID and number of restores  the previous keyring,
+//	                                                                      if it has all data keys
+//	                                                                      in use
+//	opening     is any other record                                       sealed
 //
 // The transitions are:
 //

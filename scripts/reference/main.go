@@ -6,9 +6,11 @@
 //	go run ./scripts/reference commands FILE
 //	go run ./scripts/reference monitoring PAGE FILE    a copy of PAGE with current tables
 //	go run ./scripts/reference alerts FILE
-//	go run ./scripts/reference roles DOCUMENT FILE     a copy of DOCUMENT with current lists after "Roles:"
-//	go run ./scripts/reference share FOLDER SECONDS    man pages and completions, by the paths that Debian
-//	                                                   uses below /; date in seconds since 1970
+//	go run ./scripts/reference roles DOCUMENT FILE     a copy of DOCUMENT with current lists after
+//	                                                   "Roles:"
+//	go run ./scripts/reference share FOLDER SECONDS    man pages and completions, by the paths
+//	                                                   that Debian uses below /; date in seconds
+//	                                                   since 1970
 package main
 
 import (

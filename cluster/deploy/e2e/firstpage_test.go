@@ -127,7 +127,8 @@ deposits: {enabled: false, executionRpc: [%q]}
 podAntiAffinity: preferred
 resources: {requests: {cpu: 50m, memory: 128Mi}}
 minReadySeconds: 1
-extraArgs: [--rest-after-proof=2s, --genesis-time=%d, --genesis-validators-root=%s, --seconds-per-slot=%d, --slots-per-epoch=%d]`,
+extraArgs: [--rest-after-proof=2s, --genesis-time=%d, --genesis-validators-root=%s,
+  --seconds-per-slot=%d, --slots-per-epoch=%d]`,
 		chain.ChainID(), chain.DepositContract().Hex(), devchain.ForkVersion, chain.RPC(),
 		r.beacon.GenesisTime, r.beacon.GenesisValidatorsRoot, r.beacon.SecondsPerSlot, r.beacon.SlotsPerEpoch))
 }

@@ -42,7 +42,8 @@ var podNames = []string{"keysteward-0", "keysteward-1", "keysteward-2"}
 
 // enterContainer gives a program the files of the current folder in place of the system's. It then
 // asks no name server.
-const enterContainer = `mount --bind var/run /var/run && mount --bind hosts /etc/hosts && mount --bind nsswitch.conf /etc/nsswitch.conf &&
+const enterContainer = `mount --bind var/run /var/run && mount --bind hosts /etc/hosts &&
+mount --bind nsswitch.conf /etc/nsswitch.conf &&
 exec "$@"`
 
 // fakeKubelet does the work of a kubelet and of the controllers of Jobs and StatefulSets. A

@@ -123,7 +123,8 @@ func (b *tab) sees(texts ...string) {
 // click clicks with the mouse on the first control whose text begins like this.
 func (b *tab) click(text string) {
 	b.Helper()
-	b.clickOn(fmt.Sprintf(`[...(document.querySelector("dialog[open]") ?? document).querySelectorAll("a, button, label, summary")]
+	b.clickOn(fmt.Sprintf(`[...(document.querySelector("dialog[open]") ?? document)
+		.querySelectorAll("a, button, label, summary")]
 		.find(e => e.checkVisibility() && !e.ariaDisabled && e.innerText.startsWith(%q))`, text))
 }
 

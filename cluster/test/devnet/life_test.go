@@ -18,7 +18,7 @@ import (
 // TestLife is `make devnet-test`. New keys need seven epochs to become active, so validators of the
 // genesis state move in and go through the steps for pods meanwhile.
 //
-//nolint:thelper,paralleltest // together runs subtests; the devnet's folder holds one chain at a time
+//nolint:thelper,paralleltest // it runs subtests, and the devnet's folder holds one chain at a time
 func TestLife(t *testing.T) {
 	w := newDevnetTest(t)
 	w.alarms.May("keys-idle")

@@ -90,10 +90,11 @@ var reasons = map[string]row{
 // otherCodes are the remaining codes of the state machine, which no duty gets today. They are
 // injected, and must be final.
 var otherCodes = strings.Fields(`
-	account-stopped custody-fixed damaged-backup exists feature-level foreign-chain in-use incomplete key-in-use keyring-exists
-	no-keystores not-found not-pending not-planned offers-unknown pool-short ran-elsewhere restore-incomplete restore-unconfirmed
-	seed-exists seed-missing stale-fence stale-generation stale-index stale-keyring stale-nonce stale-seal stale-session token-exists
-	too-many too-many-tokens wrong-state`)
+	account-stopped custody-fixed damaged-backup exists feature-level foreign-chain in-use
+	incomplete key-in-use keyring-exists no-keystores not-found not-pending not-planned
+	offers-unknown pool-short ran-elsewhere restore-incomplete restore-unconfirmed seed-exists
+	seed-missing stale-fence stale-generation stale-index stale-keyring stale-nonce stale-seal
+	stale-session token-exists too-many too-many-tokens wrong-state`)
 
 // The table repeats the list of reasons on purpose: a change must be made in both.
 func TestEveryListedReasonHasARow(t *testing.T) {

@@ -25,7 +25,8 @@ const (
 // TestThousandClouds instantiates and terminates 1,000 clouds in two Kubernetes clusters. It takes
 // minutes, so it needs a build tag:
 //
-//	go test -tags integration,manyclouds -timeout 1h -run TestThousandClouds -v ./cluster/test/scenarios
+//	go test -tags integration,manyclouds -timeout 1h -run TestThousandClouds -v \
+//		./cluster/test/scenarios
 func TestThousandClouds(t *testing.T) {
 	t.Parallel()
 	d := newCloudTest(t)

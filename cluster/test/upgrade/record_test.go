@@ -294,7 +294,8 @@ func (r *recording) createClouds() {
 	require.NoError(t, err)
 	_, err = c.KubernetesClusters("acme").
 		Register(ctx, named("us"), []byte(`{"apiVersion": "v1", "kind": "Config", "current-context": "c",
-		"clusters": [{"name": "c", "cluster": {"server": "https://127.0.0.1:19342"}}], "users": [{"name": "u", "user": {"token": `+
+		"clusters": [{"name": "c", "cluster": {"server": "https://127.0.0.1:19342"}}],
+		"users": [{"name": "u", "user": {"token": `+
 			`"made-for-the-test"}}],
 		"contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}]}`))
 	require.NoError(t, err)

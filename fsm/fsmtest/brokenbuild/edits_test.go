@@ -22,7 +22,8 @@ func TestEachBuildGetsOnlyItsOwnEdits(t *testing.T) {
 	require.Equal(t, `package p
 const least = 1
 var most = brokenValue("a", 8, brokenValue("b", 7, 9))
-func fits(n int) bool {if brokenBuild == "a" { return func() bool { return n > least && n < most }() }; return n >= least && n <= most }
+func fits(n int) bool {if brokenBuild == "a" { return func() bool { return n > least && n < most }() }; `+
+		`return n >= least && n <= most }
 func shrink() {if brokenBuild == "b" { func() { most++ }(); return }; most-- }
 `, s.String())
 }

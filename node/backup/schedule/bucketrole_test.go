@@ -47,7 +47,8 @@ func TestRoleThatCannotBeAssumedIsReported(t *testing.T) {
 			return
 		}
 		fmt.Fprint(w, `<AssumeRoleWithWebIdentityResponse `+space+`><AssumeRoleWithWebIdentityResult><Credentials>
-			<AccessKeyId>OFROLE</AccessKeyId><SecretAccessKey>s</SecretAccessKey><Expiration>2100-01-01T00:00:00Z</Expiration>
+			<AccessKeyId>OFROLE</AccessKeyId><SecretAccessKey>s</SecretAccessKey>
+			<Expiration>2100-01-01T00:00:00Z</Expiration>
 			</Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`)
 	}))
 	t.Cleanup(roles.Close)

@@ -38,7 +38,8 @@ func TestValidatorBeforeItsExit(t *testing.T) {
 
 	r.giveValidators(2, "active_exiting", "95")
 	r.give(pathWithdrawals, `[{"validator_index":"0","amount":"5","withdrawable_epoch":"70"},
-		{"validator_index":"1","amount":"9","withdrawable_epoch":"71"},{"validator_index":"0","amount":"2","withdrawable_epoch":"72"}]`)
+		{"validator_index":"1","amount":"9","withdrawable_epoch":"71"},
+		{"validator_index":"0","amount":"2","withdrawable_epoch":"72"}]`)
 	v, err = r.exits().Validator(t.Context(), sourceKey)
 	require.NoError(t, err)
 	require.Equal(t, []uint64{90, 95, 7, 72},

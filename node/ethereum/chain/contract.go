@@ -26,7 +26,8 @@ var contractABI = mustABI(`[
 {"type":"function","name":"deposit","stateMutability":"payable","outputs":[],"inputs":[
  {"name":"pubkey","type":"bytes"},{"name":"withdrawal_credentials","type":"bytes"},
  {"name":"signature","type":"bytes"},{"name":"deposit_data_root","type":"bytes32"}]},
-{"type":"function","name":"get_deposit_count","stateMutability":"view","inputs":[],"outputs":[{"name":"","type":"bytes"}]}]`)
+{"type":"function","name":"get_deposit_count","stateMutability":"view","inputs":[],
+ "outputs":[{"name":"","type":"bytes"}]}]`)
 
 // countInput is the call data of get_deposit_count.
 var countInput = mustPack("get_deposit_count")

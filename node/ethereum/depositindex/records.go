@@ -67,7 +67,8 @@ func (i chainIdentity) String() string {
 
 // Rows have the following format (key → value). Sizes are in bytes, and numbers are big endian.
 //
-//	event       public key 48 ‖ block number 8 ‖ block hash 32 ‖ transaction 32 → credentials 32 ‖ gwei 8
+//	event       public key 48 ‖ block number 8 ‖ block hash 32 ‖ transaction 32
+//	            → credentials 32 ‖ gwei 8
 //	checkpoint  block number 8 → hash 32 ‖ next 8 ‖ counted 1
 const (
 	eventKeyLength   = 48 + 8 + 32 + 32

@@ -14,7 +14,8 @@ import (
 // bytes, and numbers are little endian.
 //
 //	page    number 8, flags 2, count 2, overflow 4
-//	meta    magic 4, version 4, page size 4, flags 4, root 8, sequence 8, freelist 8, pages 8, transaction 8, FNV-1a of all before 8
+//	meta    magic 4, version 4, page size 4, flags 4, root 8, sequence 8, freelist 8, pages 8,
+//	        transaction 8, FNV-1a of all before 8
 //	branch  position 4, key size 4, child 8
 //	leaf    flags 4, position 4, key size 4, value size 4
 //	bucket  root 8, sequence 8; with root 0 a page follows

@@ -28,14 +28,20 @@
 // skips an observation that does not match the deposit's current state.
 //
 //	From       To         Command         Step           Condition
-//	PLANNED    SIGNED     SignDeposits    sign           All checks pass, and the key has no deposit on the chain.
+//	PLANNED    SIGNED     SignDeposits    sign           All checks pass, and the key has no
+//	                                                     deposit on the chain.
 //	SIGNED     SENT       KIND_SENT       send, watch    The execution client has an attempt.
-//	in flight  unchanged  ReplaceDeposit  replaceStuck   The newest attempt is stuck. One with higher fees is added.
-//	open       MINED      KIND_MINED      watch          An attempt has a receipt in a block that is not recorded yet.
+//	in flight  unchanged  ReplaceDeposit  replaceStuck   The newest attempt is stuck. One with
+//	                                                     higher fees is added.
+//	open       MINED      KIND_MINED      watch          An attempt has a receipt in a block that
+//	                                                     is not recorded yet.
 //	MINED      SENT       KIND_UNMINED    watch          A reorg has removed the receipt.
-//	MINED      FINAL      KIND_FINAL      watch          The block is final, and the key was checked for front-running.
-//	in flight  PLANNED    KIND_LOST       watch          No attempt can succeed anymore (invariant 5).
-//	PLANNED    (retired)  KIND_FOREIGN    retireForeign  A third party's deposit for the key is final.
+//	MINED      FINAL      KIND_FINAL      watch          The block is final, and the key was
+//	                                                     checked for front-running.
+//	in flight  PLANNED    KIND_LOST       watch          No attempt can succeed anymore
+//	                                                     (invariant 5).
+//	PLANNED    (retired)  KIND_FOREIGN    retireForeign  A third party's deposit for the key is
+//	                                                     final.
 //
 // The state machine itself plans deposits when it needs keys for a request or as spare keys. A
 // planned key may turn out to have a deposit that was made before the search for existing deposits.

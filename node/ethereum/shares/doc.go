@@ -17,27 +17,30 @@
 // The replicated state has two values for each pod: presence and work. Presence follows the reports
 // of the pod's proxy:
 //
-//	from     to       cause                                                         function
-//	absent   ready    The proxy reports a client that answers.                      podTracker.join
-//	any      ready    The same, for a pod that has joined.                          podRecord.recordState
-//	any      leaving  The proxy reports that the pod is being stopped.              podRecord.recordState
-//	any      silent   The proxy reports that the client is down.                    podRecord.recordState
-//	any      silent   No report of a client that answers arrives for one slot.      podTracker.presence
-//	any      absent   The proxy reports that the pod has stopped.                   podRecord.recordState
-//	any      absent   The pod is silent for ten minutes.                            podTracker.presence
-//	any      absent   The pool no longer lists the pod's namespace.                 podTracker.presence
-//	silent   absent   Another UID of the pod's name joins.                          podTracker.join
+//	from    to       cause                                                   function
+//	absent  ready    The proxy reports a client that answers.                podTracker.join
+//	any     ready    The same, for a pod that has joined.                    podRecord.recordState
+//	any     leaving  The proxy reports that the pod is being stopped.        podRecord.recordState
+//	any     silent   The proxy reports that the client is down.              podRecord.recordState
+//	any     silent   No report of a client that answers arrives for one      podTracker.presence
+//	                 slot.
+//	any     absent   The proxy reports that the pod has stopped.             podRecord.recordState
+//	any     absent   The pod is silent for ten minutes.                      podTracker.presence
+//	any     absent   The pool no longer lists the pod's namespace.           podTracker.presence
+//	silent  absent   Another UID of the pod's name joins.                    podTracker.join
 //
 // Work follows only the pod's signatures. An attestation counts if it is signed, or loses the race
 // against another pod's:
 //
-//	from     to       cause                                                         function
-//	any      working  A node answers an attestation of the pod.                     podRecord.recordAttestations
-//	any      failed   The pod is paused.                                            podTracker.applyReport
-//	any      failed   The pod has a due key but does not attest for an epoch,       podRecord.endEpoch
-//	                  while another pod of the pool does attest, or while its own
-//	                  attestations are refused for their fork version.
-//	failed   new      The pool has no active keys, and the pod is not paused.       podTracker.applyReport
+//	from    to       cause                                            function
+//	any     working  A node answers an attestation of the pod.        podRecord.recordAttestations
+//	any     failed   The pod is paused.                               podTracker.applyReport
+//	any     failed   The pod has a due key but does not attest for    podRecord.endEpoch
+//	                 an epoch, while another pod of the pool does
+//	                 attest, or while its own attestations are
+//	                 refused for their fork version.
+//	failed  new      The pool has no active keys, and the pod is not  podTracker.applyReport
+//	                 paused.
 //
 // A key is due once the pod has attested with it, or has had it for four epochs. Below feature
 // level 6 the work is not in the log, so a failed pod causes no extra copies. A pod that signs
@@ -51,7 +54,8 @@
 //
 // A pod has each of its keys for one of four reasons:
 //
-//	own       The pod is among the N ready pods that rank highest for the key, where N is the pool's copies.
+//	own       The pod is among the N ready pods that rank highest for the key, where N is the
+//	          pool's copies.
 //	extra     It is among the N highest if failed pods are left out, and it has room.
 //	borrowed  It has yet to show that it works, and has no active key otherwise.
 //	kept      It had the key in one of these ways, and the key is not covered.

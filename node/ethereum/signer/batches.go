@@ -38,9 +38,10 @@ type signingQuery struct {
 //
 // A query passes through these states:
 //
-//	queued     Its caller is blocked in decide, sending on the unbuffered queue. If the caller's context ends now, the
-//	           query is never sent.
-//	in flight  run has put it into a command. If the caller's context ends now, the command may still be committed.
+//	queued     Its caller is blocked in decide, sending on the unbuffered queue. If the caller's
+//	           context ends now, the query is never sent.
+//	in flight  run has put it into a command. If the caller's context ends now, the command may
+//	           still be committed.
 //	answered   send has delivered the key's decision, or the error of the whole command.
 //
 // These invariants hold:

@@ -32,12 +32,13 @@ import (
 //
 // The transitions are:
 //
-//	new → running        The resources that the request needs are free (acquire).
-//	new → waiting        They are not free. If the pod has used up its quota (turnsPerSlot), the request gets the lowest
-//	                     urgency, and is bulk work from then on.
-//	waiting → running    Resources are released or a hold ends, and the request is the next one that can run (grant).
-//	waiting → done       The request's context ends.
-//	running → done       The caller calls leave.
+//	new → running      The resources that the request needs are free (acquire).
+//	new → waiting      They are not free. If the pod has used up its quota (turnsPerSlot), the
+//	                   request gets the lowest urgency, and is bulk work from then on.
+//	waiting → running  Resources are released or a hold ends, and the request is the next one that
+//	                   can run (grant).
+//	waiting → done     The request's context ends.
+//	running → done     The caller calls leave.
 //
 // These invariants hold whenever the mutex is not held:
 //

@@ -31,8 +31,8 @@ func signingRoot(digits string) string { return "0x" + strings.Repeat(digits, 32
 var complete = file(`
 	{"pubkey":"` + first + `","signed_blocks":[{"slot":"81952"},{"slot":"81951","signing_root":"` +
 	signingRoot("01") + `"}],
-	 "signed_attestations":[{"source_epoch":"2290","target_epoch":"3007"},{"source_epoch":2291,"target_epoch":3006,"signing_root":"` +
-	signingRoot("02") + `"}]},
+	 "signed_attestations":[{"source_epoch":"2290","target_epoch":"3007"},
+	 {"source_epoch":2291,"target_epoch":3006,"signing_root":"` + signingRoot("02") + `"}]},
 	{"pubkey":"` + strings.ToUpper(second[2:]) +
 	`","signed_blocks":null,"signed_attestations":[{"source_epoch":"9","target_epoch":"4","signing_root":null}]},
 	{"pubkey":"` + first[2:] + `","signed_blocks":[{"slot":"81953","signing_root":"` +

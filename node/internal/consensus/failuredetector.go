@@ -19,22 +19,25 @@ import (
 //
 // With respect to the leader of one term, a follower is in one of these states:
 //
-//	content      It probes the leader.
-//	doubting     It also probes the other voters, and tests its own disk if the leader looks slow.
-//	asking       The leader is down for it. It asks the other voters for pre-votes again and again, and still follows.
-//	abandoning   It rejects the leader's requests, so its log no longer changes. It grants a pre-vote, or gathers them.
-//	standing     It has told its Raft to begin an election.
+//	content     It probes the leader.
+//	doubting    It also probes the other voters, and tests its own disk if the leader looks slow.
+//	asking      The leader is down for it. It asks the other voters for pre-votes again and again,
+//	            and still follows.
+//	abandoning  It rejects the leader's requests, so its log no longer changes. It grants a
+//	            pre-vote, or gathers them.
+//	standing    It has told its Raft to begin an election.
 //
 // The transitions are:
 //
-//	content ↔ doubting       The leader is halfway to being down, or is healthy again.
-//	doubting ↔ asking        The verdict changes. A heartbeat alone does not change it.
-//	asking → abandoning      A majority of all voters shares the verdict, and can dial this node, which then tells all voters.
-//	any → abandoning         Another voter tells it that.
-//	abandoning → standing    A majority of all voters grants its pre-vote.
-//	standing → abandoning    Its Raft could not begin the election.
-//	abandoning → any other   4T has passed.
-//	any → content            The leader of a later term sends a request.
+//	content ↔ doubting      The leader is halfway to being down, or is healthy again.
+//	doubting ↔ asking       The verdict changes. A heartbeat alone does not change it.
+//	asking → abandoning     A majority of all voters shares the verdict, and can dial this node,
+//	                        which then tells all voters.
+//	any → abandoning        Another voter tells it that.
+//	abandoning → standing   A majority of all voters grants its pre-vote.
+//	standing → abandoning   Its Raft could not begin the election.
+//	abandoning → any other  4T has passed.
+//	any → content           The leader of a later term sends a request.
 //
 // These invariants hold:
 //

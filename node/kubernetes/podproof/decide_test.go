@@ -66,7 +66,10 @@ func TestDecide(t *testing.T) {
 	}{
 		{"it runs", Present, validator(), NodeStatus{}, Nothing, "", ""},
 		{"its node is not ready", Present, validator(), silent, Nothing, "", ""},
-		{"its node is out of service, but it is not being deleted", Present, validator(), outOfService(), Nothing, "", ""},
+		{
+			"its node is out of service, but it is not being deleted",
+			Present, validator(), outOfService(), Nothing, "", "",
+		},
 		{"it is being deleted", Present, with(validator(), deleting), NodeStatus{}, Terminating, "", ""},
 		{
 			"it is being deleted on a node that is not ready",

@@ -15,12 +15,14 @@ const connections = 10
 const schema = `
 create table validators (id int primary key, public_key bytea not null unique, enabled boolean not null);
 create table signed_attestations (
-	validator_id int not null references validators, source_epoch numeric(20) not null, target_epoch numeric(20) not null,
+	validator_id int not null references validators,
+	source_epoch numeric(20) not null, target_epoch numeric(20) not null,
 	signing_root bytea, unique (validator_id, target_epoch));
 create table signed_blocks (
 	validator_id int not null references validators, slot numeric(20), signing_root bytea, unique (validator_id, slot));
 create table low_watermarks (
-	validator_id int primary key references validators, slot numeric(20), source_epoch numeric(20), target_epoch numeric(20));
+	validator_id int primary key references validators, slot numeric(20),
+	source_epoch numeric(20), target_epoch numeric(20));
 create table metadata (high_watermark_epoch numeric(20), high_watermark_slot numeric(20));
 insert into metadata values (null, null);`
 

@@ -113,7 +113,8 @@ func CloudKind() objectKind[wire.LogicalCloud] {
 		},
 		changeExample: "change shop/web --expiration 30d --update",
 		examples: `  keysteward clouds create shop web --namespace web --user alice --keep-namespace
-  keysteward clouds create shop web --namespace web --user alice --label team=web --key-algorithm Ed25519 --expiration 90d`,
+  keysteward clouds create shop web --namespace web --user alice --label team=web ` +
+			`--key-algorithm Ed25519 --expiration 90d`,
 		columns: describedColumns(metadata,
 			column[wire.LogicalCloud]{"STATE", func(l wire.LogicalCloud) any { return l.Status.State }},
 			column[wire.LogicalCloud]{"NAMESPACE", func(l wire.LogicalCloud) any { return l.Spec.Namespace }},

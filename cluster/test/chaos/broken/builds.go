@@ -114,7 +114,8 @@ var builds = []build{
 	},
 	{name: "signed-before-decided", phase: faults, expected: "is slashable", edits: []edit{
 		{"node/ethereum/signer/decisions.go", "queue := s.votes", `
-			if view := s.node.View(); view.RefuseSigner(by.Pod, pubkey[:]) == nil && !view.SigningHistory(pubkey[:]).GetUnknown() {
+			view := s.node.View()
+			if view.RefuseSigner(by.Pod, pubkey[:]) == nil && !view.SigningHistory(pubkey[:]).GetUnknown() {
 				if refusal, _ := view.ForeseeSignature(by.Pod, pubkey[:], request); refusal == nil {
 					go func() { _ = s.votes.decide(context.WithoutCancel(ctx), by.Pod, pubkey, request) }()
 					return nil

@@ -6,13 +6,17 @@
 //	Cluster.Kill, Pause, Replace      processes, and a restart with an empty disk
 //	Cluster.LogFails, LogStalls       EIO, a failed fsync, ENOSPC; slow writes
 //	Cluster.DiskFull                  a disk in memory (MountDisk), filled by a ballast file
-//	LoopDisk.Frozen, Slow             a file system on a loop device (MountLoopDisk) whose writes wait
+//	LoopDisk.Frozen, Slow             a file system on a loop device (MountLoopDisk) whose writes
+//	                                  wait
 //	LoopDisk.CutPower                 the same file system loses what was not synced
 //	Cluster.Starve                    a process that gets little processor time
-//	Cluster.Damage                    files of a stopped node; node/internal/datadir/DESIGN.md has the table
+//	Cluster.Damage                    files of a stopped node; node/internal/datadir/DESIGN.md has
+//	                                  the table
 //	Cluster.ClockOff                  the wall clock
 //	Cluster.CertificateExpires        of both ports of a node
-//	Cluster.Isolate, Disconnect, Delay, LosePackets, BlockIncoming, BlockOutgoing   links between members
+//	Cluster.Isolate, Disconnect,      links between members
+//	Delay, LosePackets,
+//	BlockIncoming, BlockOutgoing
 //
 // Nodes must be built with the tag failpoints. Full disks and loop devices need Linux and root.
 package faults

@@ -49,7 +49,8 @@ func TestPublishedSigningRoots(t *testing.T) {
 			`{"type":"VALIDATOR_REGISTRATION",` +
 				`"validator_registration":{"fee_recipient":"0x6fdfab408c56b6105a76eff5c0435d09fc6ed7a9",` +
 				`"gas_limit":"4658411424342975020","timestamp":"4663368873993027404",` +
-				`"pubkey":"0x8f82597c919c056571a05dfe83e6a7d32acf9ad8931be04d11384e95468cd68b40129864ae12745f774654bbac09b057"}}`,
+				`"pubkey":"0x8f82597c919c056571a05dfe83e6a7d32acf9ad8931be04d` +
+				`11384e95468cd68b40129864ae12745f774654bbac09b057"}}`,
 			"e4d2b3dd1e23807b90af0b1768cc7de12d4353320adb486f1bdaeed6b67009ea",
 		},
 	} {
@@ -202,7 +203,8 @@ func BenchmarkAttestation(b *testing.B) {
 func BenchmarkEnvelope(b *testing.B) {
 	all := readRecorded(b)
 	last := all[len(all)-1]
-	payload := last.Request["execution_payload_envelope"].(map[string]any)["data"].(map[string]any)["payload"].(map[string]any)
+	wrapper := last.Request["execution_payload_envelope"].(map[string]any)
+	payload := wrapper["data"].(map[string]any)["payload"].(map[string]any)
 	transactions := make([]string, 1024)
 	for i := range transactions {
 		transactions[i] = "0x" + strings.Repeat("5a", 2048)

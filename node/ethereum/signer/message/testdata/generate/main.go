@@ -2,7 +2,8 @@
 // payload, and its signing root. An independent implementation,
 // github.com/attestantio/go-eth2-client, computes the roots. Run it with:
 //
-//	cd node/ethereum/signer/message/testdata/generate && go mod tidy && go run . > ../vectors.jsonl
+//	cd node/ethereum/signer/message/testdata/generate
+//	go mod tidy && go run . > ../vectors.jsonl
 package main
 
 import (
