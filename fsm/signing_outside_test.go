@@ -1,0 +1,65 @@
+package fsm
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+)
+
+// lowerJustified records epoch 20 as justified, and then confirms epoch 5 for the keystores.
+func (r *replica) lowerJustified() {
+	r.t.Helper()
+	r.ok(justifiedAt(20))
+	r.ok(keystoresAt(5, 30))
+}
+
+func TestFormerRecordHoldsForAnOwnKeyOnlyIfItMayHaveSignedOutside(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		then func(*replica, []byte)
+		want uint64
+	}{
+		"it has stayed in the cluster": {func(*replica, []byte) {}, 0},
+		"a history was imported": {func(r *replica, key []byte) {
+			h := &fsmpb.SigningHistory{Pubkey: key, Block: &fsmpb.SignedBlock{Slot: 1}}
+			r.ok(&fsmpb.ImportHistory{Histories: []*fsmpb.SigningHistory{h}})
+		}, 20},
+		"it is free again after a restore": {func(r *replica, key []byte) {
+			r.restoreBackup("a", snapshot(r.t, r.View()), 1000)
+			r.ok(&fsmpb.BeginSession{NodeId: "n1"})
+			r.settled(firstNonce+1, 0)
+			r.ok(&fsmpb.ConfirmRestore{Number: 1, Proof: proof()})
+			require.Equal(r.t, fsmpb.KeyState_KEY_STATE_FREE, r.View().Key(key).GetState())
+		}, 20},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newReplica(t)
+			key := r.unused(1)[0]
+			r.lowerJustified()
+			test.then(r, key)
+			require.Equal(t, test.want, r.View().OutsideSource(key))
+		})
+	}
+}
+
+func TestFormerRecordIsLoweredOnlyForAKeyWhoseOutsideSignerHasStopped(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	stopped, running := pubkey(101), pubkey(102)
+	r.importStopped(stopped, false)
+	r.ok(importOf(running))
+	r.lowerJustified()
+	r.ok(confirmationOf(stopped, running))
+	require.EqualValues(t, 5, r.View().OutsideSource(stopped))
+	require.EqualValues(t, 20, r.View().OutsideSource(running))
+}
+
+func TestConfirmationForKeystoresThatLowersNothingAcceptsAnOldHead(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t)
+	r.ok(justifiedAt(20))
+	require.Equal(t, ChainConfirmed{HighestJustified: 20}, r.ok(keystoresAt(20, 29)))
+}
