@@ -112,10 +112,8 @@ func (w signingTxn) confirmChain(c *fsmpb.ConfirmChain) Result {
 		mustInsert(w.txn, tableSigningHistory, h)
 		pubkeys[i] = h.GetPubkey()
 	}
-	if len(pubkeys) > 0 {
-		w.recordKeys(auditaction.KeyConfirmChain, "", pubkeys,
-			audit.ConfirmedChain(c.GetJustifiedEpoch(), c.GetHeadSlot()))
-	}
+	detail := audit.ConfirmedChain(c.GetJustifiedEpoch(), c.GetHeadSlot())
+	w.recordKeys(auditaction.KeyConfirmChain, "", pubkeys, detail)
 	return Result{Value: counts}
 }
 
