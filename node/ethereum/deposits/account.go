@@ -93,7 +93,7 @@ func (it *depositIteration) checkNonces() *waiting.Reason {
 			address, it.chain.pending-1, next)
 	}
 	// Detect a chain that was reset. The cluster has signed transactions for the nonces from
-	// p.chain.latest up to next-1, but the chain has not used these nonces. So each of them must
+	// it.chain.latest up to next-1, but the chain has not used these nonces. So each of them must
 	// belong to a transaction that is not final yet. If one does not, the chain has lost a
 	// transaction that the cluster recorded as final.
 	open := make(map[uint64]bool)

@@ -9,19 +9,19 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// laterForkMemory is how long a scheduled fork is remembered. Its absence is never remembered,
-// because it allows a payment.
+// laterForkMemory is how long a scheduled fork is remembered. The answer that no fork is scheduled
+// is never remembered, because that answer allows a payment.
 const laterForkMemory = time.Minute
 
-// laterFork is the last fork after Gloas that a beacon node has named.
+// laterFork is a beacon node's latest answer to which fork is scheduled after the Gloas fork.
 type laterFork struct {
 	name   string
 	readAt time.Time
 }
 
 // checkCredentials holds back a deposit with BLS credentials once any fork after Gloas is
-// scheduled. Heze burns such deposits when they leave the queue (EIP-8365), which can take weeks,
-// so no distance to the fork is safe.
+// scheduled. The Heze fork burns such deposits when they leave the deposit queue (EIP-8365). A
+// deposit can wait in that queue for weeks, so it is unsafe however far away the fork is.
 func (it *depositIteration) checkCredentials(ctx context.Context, view *fsm.View, k *fsmpb.Key) *waiting.Reason {
 	hasBLS := it.cfg.Withdrawal.Kind == BLS && view.TermsOf(k) == nil
 	if !hasBLS || it.cfg.ForkAfterGloas == nil {

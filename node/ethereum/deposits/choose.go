@@ -84,7 +84,8 @@ func (it *depositIteration) chooseKeys(ctx context.Context, view *fsm.View) ([]*
 // checkPoolSettings holds back a deposit if the key's pool has set a withdrawal address or an
 // amount that this leader's command-line flags forbid. It returns the reason, or nil. The flags
 // override the pool's settings, so that an admin's API credential alone is not enough to redirect
-// the funding account's ETH. A disputed address is held back too.
+// the funding account's ETH. The deposit is also held back if a restore disputes the pool's
+// withdrawal address.
 func (it *depositIteration) checkPoolSettings(view *fsm.View, k *fsmpb.Key, counts int) *waiting.Reason {
 	t := view.TermsOf(k)
 	switch {

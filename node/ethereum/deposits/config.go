@@ -48,8 +48,8 @@ const (
 	pollPublic = 4 * time.Second
 )
 
-// PollFor returns the poll interval for a custom network whose slots are known. A slot has at most
-// one block.
+// PollFor returns the poll interval for a custom network with the given slot duration. A slot has
+// at most one block.
 func PollFor(slot time.Duration) time.Duration {
 	const pollsPerSlot = 4
 	return min(max(slot/pollsPerSlot, pollCustom), pollPublic)
@@ -71,10 +71,11 @@ type Config struct {
 	// Judge reports what the beacon chain did with a withdrawal, exit or consolidation request. It
 	// is nil without a beacon node.
 	Judge func(context.Context, beacon.Request) (beacon.Verdict, error)
-	// ForkAfterGloas returns the name of such a fork if one is scheduled, and "" otherwise. It is
-	// nil without a beacon node.
+	// ForkAfterGloas returns the name of a fork that is scheduled after the Gloas fork, or "" if
+	// there is none. It is nil without a beacon node.
 	ForkAfterGloas func(context.Context) (string, error)
-	// CheckForks reports which unknown forks the chain runs. It may be nil, and must not block.
+	// CheckForks reports which of the chain's forks this program does not know. It may be nil, and
+	// must not block.
 	CheckForks func() beacon.ForkCheck
 	// AmountGwei is the stake per key in gwei; validator.CheckAmount must accept it.
 	AmountGwei uint64

@@ -218,8 +218,8 @@ func (c *Controller) iterate(ctx context.Context, s Session) error {
 			if ctx.Err() != nil {
 				return fmt.Errorf("deposit pass interrupted: %w", ctx.Err())
 			}
-			// A cluster with only imported keys never gets a seed. That must not hide why the
-			// iteration has ended.
+			// A cluster with only imported keys never gets a seed. The missing seed must not hide
+			// the reason why the iteration has ended.
 			p.reasons = slices.DeleteFunc(p.reasons, func(r *waiting.Reason) bool {
 				return r.Code == waiting.SeedMissing
 			})
@@ -246,8 +246,8 @@ func (c *Controller) iterate(ctx context.Context, s Session) error {
 // lacks the cluster's latest actions, so an unexpected transaction on the chain may be the
 // cluster's own. Therefore no deposit is planned, declared lost or attributed to a third party.
 // Deposits that are already signed are still sent, because the funding account's next nonce can be
-// determined only after they are final. They are replaced only once an operator has asked for the
-// confirmation.
+// determined only after they are final. They are replaced with higher fees only after an operator
+// has run "keysteward restore confirm".
 func (it *depositIteration) steps() []func(context.Context) error {
 	if it.view.RestoreOpen() {
 		return []func(context.Context) error{
@@ -270,7 +270,7 @@ func (it *depositIteration) steps() []func(context.Context) error {
 const failuresToReport = 3
 
 // reportFailure handles an unexpected error that ends an iteration. It records the error in the
-// deposit status once failuresToReport passes have failed in a row.
+// deposit status once failuresToReport iterations have failed in a row.
 func (it *depositIteration) reportFailure(ctx context.Context, err error) error {
 	if ctx.Err() != nil || it.failures < failuresToReport-1 {
 		return err

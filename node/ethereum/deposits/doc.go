@@ -43,9 +43,10 @@
 //	PLANNED    (retired)  KIND_FOREIGN    retireForeign  A third party's deposit for the key is
 //	                                                     final.
 //
-// The state machine itself plans deposits when it needs keys for a request or as spare keys. A
-// planned key may turn out to have a deposit that was made before the search for existing deposits.
-// Such a key is not retired but adopted: the cluster takes it over with that deposit.
+// The state machine itself plans deposits when it needs keys for a request or as spare keys. Before
+// the first deposit, the controller searches the chain for existing deposits of the seed's keys. A
+// planned key may still turn out to have a deposit that is older than that search. Such a key is
+// not retired but adopted: the cluster takes it over with that deposit.
 //
 // # Invariants
 //
@@ -67,8 +68,8 @@
 //     attempt reverted in that block, or another transaction used the nonce and no attempt has a
 //     receipt or a DepositEvent. In the second case the account also stops until an operator
 //     resumes it. Timeouts, missing responses and "unknown transaction" prove nothing.
-//  6. While a restore is open, no deposit gets a nonce, is declared lost or is attributed to a
-//     third party.
+//  6. While a restore is open (not confirmed yet), no deposit gets a nonce, is declared lost or is
+//     attributed to a third party.
 //
 // # Order of reads
 //

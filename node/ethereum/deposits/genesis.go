@@ -11,19 +11,23 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
+// This file handles genesis validators. They exist from the chain's start and have no DepositEvent,
+// so only the beacon state shows that their keys need no deposit.
+
 // genesisSearch is the progress of searchGenesis. It outlasts a leadership session, because
 // deriving the keys takes seconds.
 type genesisSearch struct {
-	// restore is the ID of the state's last restore, which may have removed keys that were found.
+	// restore is the ID of the state's last restore. The search starts again after another restore,
+	// which may have removed the keys that were found.
 	restore string
 	next    uint64 // next is the first key index that was not searched yet.
 	found   uint64 // found is the highest index with a genesis validator, plus 1.
 	done    bool
 }
 
-// watchGenesis finds the stakes that are in the genesis state. A chain can have no blocks until
-// those keys sign. So this step needs only a beacon node, and also runs if there is no execution
-// client or the other steps have to wait.
+// watchGenesis finds the stakes that are in the genesis state. A chain may produce no blocks until
+// its genesis validators sign. So this step needs only a beacon node, and also runs if there is no
+// execution client or the other steps have to wait.
 func (it *depositIteration) watchGenesis(ctx context.Context) error {
 	if !it.index.SeesGenesis() || it.index.Anchor() > 0 {
 		return nil
@@ -37,8 +41,9 @@ func (it *depositIteration) watchGenesis(ctx context.Context) error {
 	return it.searchGenesis(ctx)
 }
 
-// observeGenesisOffers records the stakes of those offered keys that are in the genesis state.
-// Their block is 0, so they are older than any search, and the keys go into quarantine.
+// observeGenesisOffers records the stakes of the offered keys (keys that an external party pays
+// for) that are in the genesis state. These stakes have the block number 0, so they count as older
+// than any search for existing deposits, and the keys go into quarantine.
 func (it *depositIteration) observeGenesisOffers(ctx context.Context, list []*fsmpb.FoundKey) error {
 	found, err := it.genesisValidators(ctx, list, it.stakeInState)
 	if err != nil {
@@ -52,8 +57,8 @@ func (it *depositIteration) observeGenesisOffers(ctx context.Context, list []*fs
 	return nil
 }
 
-// observeGenesisImports ends the wait for a deposit of those imported keys that are in the genesis
-// state.
+// observeGenesisImports records that the imported keys in the genesis state have a stake, so that
+// they no longer wait for a deposit.
 func (it *depositIteration) observeGenesisImports(ctx context.Context) error {
 	view := it.session.View()
 	var list []*fsmpb.FoundKey
@@ -81,8 +86,9 @@ func (it *depositIteration) observeGenesisImports(ctx context.Context) error {
 	return nil
 }
 
-// searchGenesis adopts the seed's genesis validators while searchSeed cannot run. It does not
-// replace that search, which also reads the events, and for which deposits still wait.
+// searchGenesis adopts (takes over without paying) the seed's genesis validators while searchSeed
+// cannot run. It does not replace searchSeed, which also reads the DepositEvents. New deposits
+// still wait for searchSeed.
 func (it *depositIteration) searchGenesis(ctx context.Context) error {
 	view := it.session.View()
 	if restore := view.Meta().GetRestore().GetId(); restore != it.genesis.restore {
@@ -131,8 +137,8 @@ func (it *depositIteration) searchGenesisNext(ctx context.Context, seed *validat
 		s.next = indexes[len(indexes)-1] + 1
 		return nil
 	}
-	// Do not skip ahead after finding a key: the next call must first search the indexes that the
-	// plan has left out after it.
+	// Do not skip ahead after finding a key: the next call must first search the indexes right
+	// after that key, which the plan has left out so far.
 	next := firstMissingIndex(indexes, found[0].GetIndex())
 	found = slices.DeleteFunc(found, func(f *fsmpb.FoundKey) bool { return f.GetIndex() >= next })
 	if err := it.adoptMore(ctx, withoutAdopted(it.session.View(), found)); err != nil {
@@ -143,7 +149,7 @@ func (it *depositIteration) searchGenesisNext(ctx context.Context, seed *validat
 	return nil
 }
 
-// firstMissingIndex returns the first index after from that the sorted indexes lack.
+// firstMissingIndex returns the lowest index, starting at from, that is not in the sorted list.
 func firstMissingIndex(indexes []uint64, from uint64) uint64 {
 	for _, index := range indexes {
 		if index == from {
@@ -161,7 +167,7 @@ func withoutAdopted(view *fsm.View, found []*fsmpb.FoundKey) []*fsmpb.FoundKey {
 	})
 }
 
-// genesisValidators returns those keys of the list that are genesis validators, in the same order
+// genesisValidators returns the keys in list that are genesis validators, in the same order
 // and with their stakes.
 func (it *depositIteration) genesisValidators(
 	ctx context.Context, list []*fsmpb.FoundKey, toStake func(depositindex.Event) *fsmpb.Stake,

@@ -12,8 +12,9 @@ import (
 // With Config.Off, an idle cluster reads the chain rarely, because providers charge for every call.
 // These intervals keep five nodes below 20,000 calls a day.
 //
-// A cluster that makes deposits never slows down. It would miss blocks that a reorg removes, and a
-// third-party deposit in such a block can be included again: see checkKey.
+// A cluster that makes deposits never slows down. If it did, it would miss blocks that a reorg
+// removes. It must see them, because a third-party deposit in such a block can be included again
+// (see checkKey).
 const (
 	idleIterationInterval = 3 * time.Minute
 	idleIndexInterval     = 15 * time.Minute
@@ -22,7 +23,7 @@ const (
 )
 
 // waitWhileIdle extends the pause after an iteration, for as long as the cluster is idle. The
-// iteration began with the state before.
+// parameter before is the state with which that iteration began.
 func (c *Controller) waitWhileIdle(ctx context.Context, s Session, before *fsm.View) {
 	if !c.cfg.Off || !c.cfg.Configured() || !c.isIdle(before) {
 		return
@@ -46,19 +47,19 @@ func (c *Controller) waitWhileIdle(ctx context.Context, s Session, before *fsm.V
 	}
 }
 
-// noteCaughtUp is the last step of an iteration.
+// noteCaughtUp sets Controller.caughtUp. It must be the last step of an iteration.
 func (it *depositIteration) noteCaughtUp(context.Context) error {
 	it.caughtUp = it.indexed && it.chain.headAge < stalledAfter
 	return nil
 }
 
-// isIdle reports whether nothing waits for the next iteration.
+// isIdle reports whether the next iteration has no work to do.
 func (c *Controller) isIdle(view *fsm.View) bool {
 	if hasWorkOnChain(view) || view.RestoreOpen() || c.isSearching(view) {
 		return false
 	}
-	// A public network finalizes blocks less often than an idle cluster reads them. A custom one
-	// can do so at any time.
+	// A public network finalizes blocks less often than an idle cluster reads the chain, so the
+	// long pause delays little. A custom network can finalize a block at any time.
 	return isPublic(c.cfg.Network) || !awaitsFinalBlock(view)
 }
 

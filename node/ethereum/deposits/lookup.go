@@ -108,8 +108,9 @@ func stakeOf(e depositindex.Event) *fsmpb.Stake {
 	}
 }
 
-// inBeaconState reports whether the beacon state has a deposit for the key. Without an anchor, only
-// a genesis validator counts.
+// inBeaconState reports whether the beacon state has a deposit for the key. If the index has no
+// anchor (a block up to which the beacon state stands in for the events), only a genesis validator
+// counts.
 func (it *depositIteration) inBeaconState(ctx context.Context, pubkey []byte) (bool, error) {
 	earlier, err := it.index.Earlier(ctx, it.client, validator.PublicKey(pubkey))
 	return len(earlier) > 0, err

@@ -103,7 +103,7 @@ func (it *depositIteration) searchOffered(ctx context.Context, view *fsm.View) e
 }
 
 // offerSearchGap returns how many indexes to search after the last known offer. It is 0 if the
-// chain has no unknown stake.
+// cluster knows the key of every stake on the chain.
 func (it *depositIteration) offerSearchGap(view *fsm.View) (uint64, error) {
 	switch unknown, err := it.hasUnknownDeposits(view); {
 	case err != nil:
@@ -111,7 +111,8 @@ func (it *depositIteration) offerSearchGap(view *fsm.View) (uint64, error) {
 	case unknown:
 		return offerGap, nil
 	case it.index.SeesGenesis():
-		// Only the genesis state can have such keys, and the first offer waits for this search.
+		// Only the genesis state can have unknown keys. Use the smaller gap, because the first
+		// offer waits for this search.
 		return wideGap, nil
 	}
 	return 0, nil

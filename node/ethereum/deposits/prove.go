@@ -162,8 +162,9 @@ func (it *depositIteration) isProven(ctx context.Context, c claim, e evidence) (
 	anchor := it.index.Anchor()
 	first := c.deposit.GetAttempts()[0]
 	if anchor > first.GetFinalBlock() {
-		// The index has only the events after the anchor block, but this deposit may have been
-		// included earlier. So look for it in the beacon state, which covers the earlier blocks.
+		// The index has only the events after a certain block, its anchor, but this deposit may
+		// have been included earlier. So look for it in the beacon state, which covers the earlier
+		// blocks.
 		switch exists, err := it.inBeaconState(ctx, c.deposit.GetPubkey()); {
 		case err != nil:
 			return false, nil, it.addIfReason(err)

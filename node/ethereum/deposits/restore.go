@@ -13,11 +13,14 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
+// A restore is "open" from the time when a backup is restored until an operator has confirmed it.
+// An account is "unsettled" while a restore leaves its next nonce unknown.
+
 // noncesUncertain reports whether the next nonce of a funding account was unknown when this
 // iteration began. That happens after a restore, because transactions that were signed after the
 // backup may still be pending. [depositIteration.searchSeed] could miss the deposits in those
-// transactions. So it waits for an iteration that has read the deposit events after all of them
-// became final.
+// transactions. So the search waits for an iteration that has read the deposit events after all
+// those transactions became final.
 func (it *depositIteration) noncesUncertain() bool {
 	if !it.view.RestoreOpen() {
 		return false
@@ -86,7 +89,7 @@ func (it *depositIteration) recoverNonces(ctx context.Context) error {
 
 const replacementHint = "; fees rise up to --max-fee-gwei once you run keysteward restore confirm"
 
-// waitReason returns why the next nonce is not known, nil if it is.
+// waitReason returns why the next nonce is not known yet, or nil if it is known.
 func (n *nonces) waitReason() *waiting.Reason {
 	address := common.Address(n.account.GetAddress())
 	next := n.account.GetNextNonce()

@@ -20,8 +20,8 @@ const (
 	// backup. It is large because those keys can have long gaps: if a pod was deleted before its
 	// deposits were made, all the keys that it requested are left without a deposit.
 	skipGap = 2048
-	// maxRestoresSearched is how many restores in a row the search looks beyond, while skipped
-	// nonces suggest that keys are missing.
+	// maxRestoresSearched is how many consecutive unknown restores the search allows for (see
+	// unknownRestores). It applies while unexplained nonces suggest that keys are missing.
 	maxRestoresSearched = 8
 	// lastUsualStart is the highest key index that usualStarts suggests as the start of a range.
 	lastUsualStart = 1_000_000
@@ -99,9 +99,9 @@ func earlierRestores(r *fsmpb.Restore, found uint64) (ranges []indexRange) {
 	return ranges
 }
 
-// unknownRestores returns the ranges in which keys would be if the lost history had restores that
-// no state remembers. They can follow the backup's keys, or the start of a gap if the backup itself
-// comes from a restore that missed them.
+// unknownRestores returns extra ranges of key indexes to search, in case restores happened that no
+// surviving state has recorded. The keys of such restores can follow the backup's keys. They can
+// also follow the start of a gap, if the backup itself comes from a restore that missed those keys.
 func unknownRestores(r *fsmpb.Restore, found uint64) (ranges []indexRange) {
 	for _, space := range append(gapsOf(r), indexRange{r.GetFirstIndex(), fsm.FirstOfferedIndex}) {
 		beyond := max(found, space.from) - space.from
@@ -113,8 +113,8 @@ func unknownRestores(r *fsmpb.Restore, found uint64) (ranges []indexRange) {
 	return ranges
 }
 
-// gapsOf returns the long ranges in which the restored backup had no key, such as those that
-// earlier restores skipped.
+// gapsOf returns the long ranges of key indexes in which the restored backup had no key, such as
+// the ranges that earlier restores skipped.
 func gapsOf(r *fsmpb.Restore) (gaps []indexRange) {
 	for _, gap := range r.GetGaps() {
 		gaps = append(gaps, indexRange{gap.GetFrom(), gap.GetTo()})
@@ -122,10 +122,10 @@ func gapsOf(r *fsmpb.Restore) (gaps []indexRange) {
 	return gaps
 }
 
-// holesOf returns the long gaps that adopted keys leave in the key indexes. For example, a cluster
-// with the keys 0 to 99 may find an existing deposit at index 500,000, adopt that key, and skip the
-// indexes in between. The search for deposits leaves out most of each gap, because searching it all
-// could delay a restore for days.
+// holesOf returns the long gaps that adopted keys (keys found with an existing deposit) leave in
+// the key indexes. For example, a cluster with the keys 0 to 99 may find an existing deposit at
+// index 500,000, adopt that key, and skip the indexes in between. The search for deposits leaves
+// out most of each gap, because searching it all could delay a restore for days.
 func holesOf(view *fsm.View) (holes []indexRange) {
 	keys := slices.SortedFunc(view.Keys(nil), func(a, b *fsmpb.Key) int {
 		return cmp.Compare(a.GetIndex(), b.GetIndex())
@@ -174,7 +174,7 @@ func (it *depositIteration) needsWideSearch(view *fsm.View) (bool, error) {
 		return false, nil
 	}
 	if it.index.SeesGenesis() {
-		return true, nil // No event shows how many genesis validators there are.
+		return true, nil // Genesis validators have no events, so their number is unknown.
 	}
 	return it.hasUnknownDeposits(view)
 }

@@ -103,9 +103,10 @@ func (it *depositIteration) sign(ctx context.Context) error {
 	return nil
 }
 
-// retireCanceled retires the keys whose lost deposits had other withdrawal credentials or another
-// amount than they would get now, and reports whether there were any. That happens when the
-// servers' flags have changed. The state machine retires such keys of named pools by itself.
+// retireCanceled retires each key whose deposit was lost and would now be signed with different
+// withdrawal credentials or a different amount. That happens when the servers' flags have changed.
+// It reports whether it retired any key. For named pools, the state machine itself retires such
+// keys.
 func (it *depositIteration) retireCanceled(
 	ctx context.Context,
 	view *fsm.View,

@@ -14,14 +14,18 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
+// A stake change is an operation on an existing validator: a top-up, a withdrawal, an exit or a
+// consolidation. All but top-ups are "requests", which go to a system contract (EIP-7002,
+// EIP-7251).
+
 // plannedForMS is how long a stake change may wait for its signature, in milliseconds of cluster
 // time. After that, the checks of the validator would be outdated, and the operator would no longer
 // expect the payment.
 const plannedForMS = 10 * 60 * 1000
 
 // maxRequestsInFlight limits the withdrawals, exits and consolidations that are signed but not
-// included. Each one raises its contract's fee by up to 6%, so twelve would outgrow the double fee
-// that a request offers, and the next would revert.
+// included. Each one raises its contract's fee by up to 6%, and a request offers twice the current
+// fee. After twelve requests the fee could have doubled, and the next request would revert.
 const maxRequestsInFlight = 8
 
 // StakePlanner returns a planner for the funding account, nil without an execution client.

@@ -44,7 +44,7 @@ type thirdPartyDeposit struct {
 }
 
 // thirdPartySearch is the search for third-party deposits. Each leader looks up all keys once,
-// and then only those with new events.
+// and then only the keys with new events.
 type thirdPartySearch struct {
 	next       []byte // next is the public key at which the scan of all keys continues.
 	scannedAll bool

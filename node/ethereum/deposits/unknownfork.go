@@ -43,8 +43,9 @@ func (it *depositIteration) unconfirmedForks(view *fsm.View) (forks []string) {
 	return forks
 }
 
-// checkForks returns a reason to wait while an unknown fork may run that no operator has heard of.
-// A custom network does not wait for a beacon node that is down, because its deposits need none.
+// checkForks returns a reason to wait while the chain may run an unknown fork that has not been
+// reported to an operator. On a custom network, deposits need no beacon node, so they do not wait
+// for a beacon node that is down.
 func (it *depositIteration) checkForks(view *fsm.View) *waiting.Reason {
 	if it.cfg.CheckForks == nil {
 		return nil

@@ -14,8 +14,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/waiting"
 )
 
-// watchChanges records the outcome of each stake change once that outcome is final. Until then the
-// change stays pending, so its transaction is sent again after a reorg.
+// watchChanges records the outcome of each stake change (a top-up, withdrawal, exit or
+// consolidation) once that outcome is final. Until then the change stays pending, so its
+// transaction is sent again after a reorg.
 func (it *depositIteration) watchChanges(ctx context.Context) error {
 	for _, s := range changesIn(it.view, fsmpb.StakeChange_STATE_PENDING) {
 		if !it.isForThisChain(s) {
@@ -36,7 +37,7 @@ func (it *depositIteration) watchChanges(ctx context.Context) error {
 	return nil
 }
 
-// outcomeOf returns the outcome of a stake change, such as a top-up or a withdrawal, or nil if the
+// outcomeOf returns the outcome of a stake change, or nil if the
 // outcome is not final yet. It is called once the chain has included some transaction with the
 // change's nonce.
 func (it *depositIteration) outcomeOf(ctx context.Context, s *fsmpb.StakeChange) (*fsmpb.FinishStakeChange, error) {

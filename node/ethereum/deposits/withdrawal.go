@@ -45,8 +45,8 @@ func (w Withdrawal) check() error {
 	}
 }
 
-// example returns credentials of this kind. For BLS they are only a placeholder, because real ones
-// differ for each key.
+// example returns credentials of this kind. For BLS they are only a placeholder, because real BLS
+// credentials differ for each key.
 func (w Withdrawal) example() validator.Credentials {
 	switch w.Kind {
 	case Address:

@@ -12,6 +12,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
+// A pod's share is the set of keys that its shared pool assigns to it. This file checks that a pod
+// asks for signatures only within its share.
+
 // These refusal codes do not come from the state machine, because they play no part in slashing
 // protection.
 const (
@@ -20,7 +23,7 @@ const (
 )
 
 // slotsAhead is how many slots in advance a pod of a shared pool may have a block or an attestation
-// signed. After a signature for a future slot, slashing protection refuses earlier ones. Without
+// signed. After a signature for a future slot, slashing protection refuses earlier slots. Without
 // this limit, one pod could thus keep all other pods from using the key until a distant slot.
 const slotsAhead = 2
 
@@ -39,8 +42,8 @@ const (
 	Attestation
 	Block
 	SyncMessage
-	// outdatedAttestation occurs only in [Answers], without keys. Leaders of earlier versions
-	// ignore it.
+	// outdatedAttestation is an attestation that was refused for its fork version. It occurs only
+	// in [Answers], without keys. Leaders of earlier versions ignore it.
 	outdatedAttestation
 	// firstBlock occurs only in the journal, where it marks the slots for which a pod has asked for
 	// a block with any key.

@@ -13,8 +13,8 @@ import (
 )
 
 // builderConfig is the body of /eth/v1/validator/{pubkey}/builder_config in the keymanager API. No
-// value is left to a client's default, because these differ: two copies of a key would ask other
-// builders, or choose other bids.
+// value is left to a client's default, because the clients' defaults differ: two pods with the same
+// key would ask different builders, or choose different bids.
 type builderConfig struct {
 	MinBid      uint64         `json:"min_bid,string"`
 	BoostFactor uint64         `json:"builder_boost_factor,string"`

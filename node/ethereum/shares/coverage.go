@@ -27,7 +27,8 @@ type Coverage struct {
 	// has the UIDs of the pods that are healthy and attest.
 	Loaded  map[string]int  `json:"loaded,omitempty"`
 	Working map[string]bool `json:"working,omitempty"`
-	// Results has the record of each pod, by NAMESPACE/NAME/UID. Callers must not change them.
+	// Results has the record of each pod, by NAMESPACE/NAME/UID. Callers must not change the
+	// records.
 	Results map[string]*Results `json:"results,omitempty"`
 }
 
@@ -91,8 +92,9 @@ type copiesOfKey struct {
 	pods       int
 	firstGroup string
 	twoGroups  bool
-	// hasFaultless is true if one of the pods has no fault. best is the only such pod, or else the
-	// only pod. It is nil if there are several.
+	// hasFaultless is true if one of the pods has no fault. best is the record of the only
+	// faultless pod. If no pod is faultless, it is the record of the only pod. It is nil if several
+	// pods qualify.
 	hasFaultless bool
 	best         *Results
 }
@@ -153,11 +155,11 @@ func (t *podTracker) countCoverage(view *fsm.View, pool uint32, table *assignmen
 	return c
 }
 
-// servingPod is a copy of what the leader knows of a pod. With it, counting a large pool blocks no
-// report and no duty.
+// servingPod is a copy of what the leader knows about a pod. Counting works on the copy without the
+// tracker's lock, so that a large pool blocks no report and no duty.
 type servingPod struct {
 	state results.State
-	// loaded lacks the keys that the pod has loaded but does not use, which unused counts.
+	// loaded lists the keys that the pod has loaded and uses. unused counts its other loaded keys.
 	loaded  []validator.PublicKey
 	unused  int
 	results *Results

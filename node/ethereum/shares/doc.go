@@ -1,16 +1,18 @@
 // Package shares divides the keys of shared pools among their pods. A pod's share is the set of
 // keys assigned to it. A pool's setting "copies" is the number of pods that should have each key.
+// Pods that have the same key are twins.
 //
 // Slashing protection does not depend on shares: if two pods send conflicting requests for a key,
 // the key's signing history lets only one through. Shares only save needless work, and stop a
 // compromised pod from blocking all keys. An extra copy of a key is therefore harmless. A pod that
 // seems to have failed keeps its keys, and other pods get them as well.
 //
-// Every node computes the same shares from the state (table.go, shares.go), decides who may ask for
-// a signature (access.go), and tells the leader what it has answered (journal.go). The leader
-// tracks the pods (tracker.go, pod.go), tells each one which keys its client is to have
-// (keychoice.go), and counts the copies that work (coverage.go). It compares each pod's requests
-// with the chain (results.go), and lets a pod whose last block was lost go last (order.go).
+// Every node computes the same shares from the state (table.go, shares.go), decides which pod may
+// ask for a signature (access.go), and tells the leader which requests it has answered
+// (journal.go). The leader tracks the pods (tracker.go, pod.go), tells each one which keys its
+// validator client should load (keychoice.go), and counts the copies that work (coverage.go). It
+// compares each pod's requests with the chain (results.go), and makes a pod whose last block was
+// lost wait for its twins (order.go).
 //
 // # States of a pod
 //
@@ -29,8 +31,8 @@
 //	any     absent   The pool no longer lists the pod's namespace.           podTracker.presence
 //	silent  absent   Another UID of the pod's name joins.                    podTracker.join
 //
-// Work follows only the pod's signatures. An attestation counts if it is signed, or loses the race
-// against another pod's:
+// Work follows only the pod's signatures. An attestation counts if it is signed, or if it is
+// refused because a twin was faster:
 //
 //	from    to       cause                                            function
 //	any     working  A node answers an attestation of the pod.        podRecord.recordAttestations
@@ -47,8 +49,9 @@
 // through a node of version 9b7ab5f5 then counts as working if its proxy reports signed
 // attestations, but it covers no key.
 //
-// From both values and the pod's results, podTracker.stateOf derives one [results.State]. Its table
-// of rights is all that access, handover, order and coverage know of the quality of another pod.
+// From both values and the pod's results, podTracker.stateOf derives one [results.State]. The code
+// for access, handover, order and coverage judges another pod only by the rights of that state
+// ([results.State.May]).
 //
 // # The keys of a pod
 //

@@ -48,8 +48,8 @@ func (t *podTracker) newHandover(view *fsm.View, table *assignmentTable, m *fsmp
 	return h
 }
 
-// firstProposalEpoch returns the first epoch that begins after a client has looked up a key that it
-// has just loaded.
+// firstProposalEpoch returns the first epoch that begins after a client has looked up the validator
+// of a key that it loaded at the given time.
 func (t *podTracker) firstProposalEpoch(loaded time.Time) uint64 {
 	return t.epochAt(loaded.Add(lookupSlots*t.slot)) + 1
 }

@@ -22,8 +22,8 @@ type Answers struct {
 	Kind  Kind                  `json:"kind"`
 	Epoch uint64                `json:"epoch"`
 	Keys  []validator.PublicKey `json:"keys"`
-	// Signed is false if the requests lost a race. Slot is set for blocks. Version 0.7.0 sets
-	// neither, and reports no blocks.
+	// Signed is false if the requests were refused because another pod was faster. Slot is set for
+	// blocks. Version 0.7.0 sets neither, and reports no blocks.
 	Signed bool   `json:"signed,omitempty"`
 	Slot   uint64 `json:"slot,omitempty"`
 }
@@ -103,14 +103,15 @@ func (s *Shares) Asked(r *Request) (contradicts bool) {
 	return known && first.root != root
 }
 
-// isFirstOfSlot reports whether this is the pod's first request to this node for a block of its
-// slot.
+// isFirstOfSlot reports whether this is the pod's first request to this node for a block of the
+// request's slot.
 func (s *Shares) isFirstOfSlot(r *Request) bool {
 	_, known := s.journal.add(dutyGroup{podIDOf(r.Pod), firstBlock, s.epochOf(r.Slot)}, duty{slot: r.Slot}, 0)
 	return !known
 }
 
-// add records the first request for a duty. If there was one before, it returns that.
+// add records the first request for a duty. If the duty already has a request, add returns that
+// earlier entry and true.
 func (j *journal) add(p dutyGroup, d duty, root uint64) (entry, bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -148,8 +149,8 @@ func (s *Shares) Answered(r *Request, signed bool) {
 	}
 }
 
-// RefusedAsOutdated records that a request was refused for its fork version. Unlike silence, that
-// shows a fault of the pod itself.
+// RefusedAsOutdated records that a request was refused for its fork version. Missing requests can
+// have many causes, but such a refusal shows a fault of the pod itself.
 func (s *Shares) RefusedAsOutdated(r *Request) {
 	p, _, counts := s.journalKeys(r)
 	if !counts || r.Kind != Attestation || s.cfg.View().PoolPod(r.Pod) == nil {

@@ -120,13 +120,14 @@ func versionOf(keys []validator.PublicKey) string {
 	return strconv.FormatUint(sum, 16)
 }
 
-// turnWait is how long a report waits for a processor to choose the pod's keys. It is shorter than
-// the second after which a proxy sends its report to another node too.
+// turnWait is how long a report waits for its turn on a processor, to choose the pod's keys. It is
+// shorter than one second, because after a second the pod's proxy sends the report to another node
+// too.
 const turnWait = 500 * time.Millisecond
 
 // shareFor returns the pod's share. Choosing its keys takes time in proportion to their number, so
-// that waits behind all duties. If its turn does not come, the pod keeps its keys until a later
-// report.
+// this work waits behind all signing duties. If it gets no turn within turnWait, the pod keeps its
+// current keys until a later report.
 func (t *podTracker) shareFor(ctx context.Context, pool *fsmpb.Pool, r *Report) Share {
 	share, needsTurn := t.tryShareFor(pool, r, false)
 	if !needsTurn {
@@ -246,8 +247,8 @@ func (t *podTracker) keyToLend(view *fsm.View, pool uint32, table *assignmentTab
 		return l.key
 	}
 	pause := scanPause(len(table.keys))
-	// A search in vain reads all keys. It is repeated rarely, until a pod's attestation shows that
-	// a key is active.
+	// A search that finds nothing reads all keys. So it is repeated only rarely, until a pod's
+	// attestation shows that a key is active.
 	if l.key == nil && !t.attestedEpochs[poolEpoch{pool, t.epochAt(now)}] {
 		pause *= stableCacheFactor
 	}

@@ -7,16 +7,17 @@ import (
 )
 
 const (
-	// twinWait is the longest time for which a request for a block waits for another pod's.
+	// twinWait is the longest time that a pod's request for a block waits for the request of a
+	// twin, which is another pod with the same key.
 	twinWait = 500 * time.Millisecond
-	// waitDeadlineInSlot is the time into the slot at which all waiting ends. From Gloas on,
-	// attesters need the block after 3 seconds.
+	// waitDeadlineInSlot is the time into the slot at which all waiting ends. From the Gloas fork
+	// on, attesters need the block after 3 seconds.
 	waitDeadlineInSlot = 2 * time.Second
 )
 
-// TimeToSpare returns how long a request could wait for the block of another pod. If that is
-// positive, the caller asks [Shares.LetsTwinGoFirst] on the leader. That happens once for each pod
-// and slot, so that no pod can flood the leader.
+// TimeToSpare returns how long a request could wait for the block of another pod. If the result is
+// positive, the caller asks [Shares.LetsTwinGoFirst] on the leader. The result is positive at most
+// once for each pod and slot, so that no pod can flood the leader.
 func (s *Shares) TimeToSpare(r *Request) time.Duration {
 	if r.Kind != Block {
 		return 0

@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	// startEpochs is how long a client may take to use a new key. A running Teku needs three
+	// startEpochs is how long a client may take to use a new key. A running Teku client needs three
 	// epochs.
 	startEpochs = 4
 	// graceEpochs is how long a pod may still sign with a key after being told to remove it. A
 	// client may poll only once an epoch.
 	graceEpochs = 3
-	// lookupSlots is how long Nimbus takes to look up the validator of a new key.
+	// lookupSlots is how long the Nimbus client takes to look up the validator of a new key.
 	lookupSlots = 3
 )
 
@@ -46,11 +46,11 @@ type podRecord struct {
 	choice        keyChoice
 
 	results Results
-	// steadyFrom is the epoch since which the pod has worked without a break, through nodes that
-	// report all its requests.
+	// steadyFrom is the epoch since which the pod has worked without a break, and has used only
+	// nodes that report all its requests to the leader.
 	steadyFrom uint64
-	// blocks has the requests of the last rememberedEpochs, by slot. waitedIn is the last slot in
-	// which one could wait for a twin.
+	// blocks has the pod's requests for blocks in the last rememberedEpochs, by slot. waitedIn is
+	// the last slot in which such a request could wait for a twin (another pod with the same key).
 	blocks   map[uint64]blockRequest
 	waitedIn uint64
 }
@@ -60,8 +60,8 @@ type podRecord struct {
 type podKey struct {
 	assigned, loaded bool
 	// signedVotes has a bit for each epoch in which the pod got the key's attestation signed. The
-	// lowest is for its latest request. unusedEpochs counts the epochs since then in which another
-	// pod attested. Both fit into the padding of this struct.
+	// lowest bit is for the epoch of the pod's latest request. unusedEpochs counts the epochs since
+	// that request in which another pod attested. Both fields fit into the padding of this struct.
 	signedVotes, unusedEpochs uint8
 	// dueFrom is the first epoch in which the pod must attest with the key. After the key is taken
 	// away, allowedUntil is the first epoch in which the pod may no longer sign with it.
@@ -70,8 +70,8 @@ type podKey struct {
 	// evidence that the pod uses the key. syncsUntil is the same for sync committee messages.
 	attestsUntil, syncsUntil uint64
 	// proposesFrom is the first epoch whose proposals the client fetches with the key. An
-	// attestation does not show that: Nimbus attests with a new key within slots, but keeps the
-	// list of proposals that it had for the epoch.
+	// attestation does not prove that the client knows the key's proposals: Nimbus attests with a
+	// new key within slots, but keeps the list of proposals that it had for the epoch.
 	proposesFrom uint64
 }
 
@@ -79,8 +79,8 @@ func (k *podKey) isLoaded() bool              { return k != nil && k.loaded }
 func (k *podKey) attestsIn(epoch uint64) bool { return k.isLoaded() && epoch < k.attestsUntil }
 func (k *podKey) syncsIn(epoch uint64) bool   { return k.isLoaded() && epoch < k.syncsUntil }
 
-// isUnused reports whether the pod leaves the key to others for longer than any client needs to
-// notice an activation.
+// isUnused reports whether the pod has left the key's attestations to other pods for longer than
+// any client needs to notice that the validator is active.
 func (k *podKey) isUnused() bool { return k.unusedEpochs >= startEpochs }
 
 // voteBit returns the bit of signedVotes for an epoch, or 0 if there is none.
@@ -142,8 +142,8 @@ func (p *podRecord) recordState(state string, now time.Time) fsmpb.PoolPod_State
 	}
 }
 
-// recordLoaded records which keys the pod's client has. The new ones propose from the given epoch
-// on. To a new leader, all are new.
+// recordLoaded records which keys the pod's client has. Newly loaded keys can propose from the
+// epoch proposesFrom on. A new leader regards all keys as newly loaded.
 func (p *podRecord) recordLoaded(listed map[validator.PublicKey]bool, version string, proposesFrom uint64) {
 	for key := range listed {
 		if k := p.key(key); !k.loaded {
@@ -163,7 +163,7 @@ func (p *podRecord) recordLoaded(listed map[validator.PublicKey]bool, version st
 // rebuildAssignment rebuilds a pod's key assignment after a leader change. It assumes that the
 // previous leader assigned the keys that the pod reports as loaded. A compromised pod could abuse
 // that to claim the whole pool. So beyond the keys that this leader's assignment table gives to the
-// pod, adopt accepts only as many as the pod's key limit.
+// pod, rebuildAssignment accepts only as many as the pod's key limit.
 func (p *podRecord) rebuildAssignment(view *fsm.View, table *assignmentTable, m *fsmpb.PoolPod, epoch uint64) {
 	p.inherited = false
 	worked := p.work == fsmpb.PoolPod_WORK_WORKING || !recordsWork(view)

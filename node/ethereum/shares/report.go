@@ -51,7 +51,8 @@ type Report struct {
 	SendsBlocks bool `json:"sendsBlocks,omitempty"`
 }
 
-// ClientFindings is what a proxy has found out about its validator client, as in openapi.yaml.
+// ClientFindings is what a pod's signer-proxy has found out about its validator client, as in
+// openapi.yaml.
 type ClientFindings struct {
 	Checked            bool    `json:"checked"`
 	Registers          bool    `json:"registers,omitempty"`

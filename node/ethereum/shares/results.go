@@ -10,19 +10,21 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// Results is the leader's record of what one pod has asked for, and of what reached the chain.
+// Results is the leader's record of which signatures one pod has asked for, and of which of these
+// messages reached the chain.
 type Results = results.Record
 
 const (
 	// rememberedEpochs is how long a pod's requests wait to be compared with the chain. It is the
-	// size of podKey.signedVotes.
+	// number of bits in podKey.signedVotes.
 	rememberedEpochs = 8
-	// votesPerLock is how many votes are counted before reports and duties get the tracker's lock
-	// again.
+	// votesPerLock is how many votes (attestations) are counted before reports and duties get the
+	// tracker's lock again.
 	votesPerLock = 1000
 )
 
-// blockRequest is a request for a block that was signed, or lost the race.
+// blockRequest is a request for a block that was either signed, or refused because another pod was
+// faster.
 type blockRequest struct {
 	key    validator.PublicKey
 	signed bool
@@ -97,7 +99,7 @@ func (t *podTracker) copiesOf(proposal results.Proposal) (c results.Copies) {
 }
 
 // owesDuties reports whether the pod had to do all duties of the key in an epoch, and the leader
-// would have heard of them.
+// would have learned of the pod's requests for them.
 func (p *podRecord) owesDuties(k *podKey, epoch uint64) bool {
 	return k != nil && k.assigned && max(p.steadyFrom, k.dueFrom, k.proposesFrom) <= epoch
 }
@@ -116,7 +118,8 @@ func (p *podRecord) countSync(e *results.Epoch) (due, asked int64) {
 	return due, asked
 }
 
-// endEpoch evaluates an epoch that has just ended by the pod's requests alone.
+// endEpoch evaluates the pod's work in an epoch that has just ended. It uses only the pod's
+// requests, not the chain.
 func (t *podTracker) endEpoch(view *fsm.View, p *podRecord, epoch uint64, othersWorked bool) {
 	if p.endEpoch(view, epoch, othersWorked) {
 		p.results.Fail(t.cfg.GenesisTime.Add(time.Duration(epoch) * t.epoch)) //nolint:gosec // the present

@@ -23,8 +23,9 @@ type Config struct {
 	SecondsPerSlot, SlotsPerEpoch int64
 	// Now is the clock; nil is the real one.
 	Now func() time.Time
-	// AwaitTurn waits until more urgent work leaves a processor for choosing a pod's keys. After a
-	// success, the caller calls leave. If it is nil, nothing waits.
+	// AwaitTurn waits until a processor is free of more urgent work, so that it can choose a pod's
+	// keys. If AwaitTurn succeeds, the caller must call leave to release the processor. If
+	// AwaitTurn is nil, nothing waits.
 	AwaitTurn func(ctx context.Context, pod *fsmpb.Pod) (leave func(), err error)
 	// Logger may be nil.
 	Logger *slog.Logger
@@ -47,7 +48,8 @@ type tables struct {
 	// changes signals any state change that affects the assignment of keys.
 	changes    fsm.Changes
 	podChanges podChanges
-	// pause is the scanPause of all keys. reusedUntil is that long after the tables were computed.
+	// pause is the scanPause of all keys. reusedUntil is the time at which the tables were
+	// computed, plus pause.
 	pause       time.Duration
 	reusedUntil time.Time
 }
@@ -199,7 +201,7 @@ func (s *Shares) isOrWasInShare(m *fsmpb.PoolPod, key validator.PublicKey) bool 
 }
 
 // Of returns the keys that a shared pool assigns to the pod. Callers must not change them. In a
-// large pool they can be a few seconds old; those of [Shares.Holdings] are current.
+// large pool they can be a few seconds old; the keys from [Shares.Holdings] are current.
 func (s *Shares) Of(m *fsmpb.PoolPod) [][]byte {
 	if s == nil || m == nil {
 		return nil
@@ -219,8 +221,8 @@ func (s *Shares) epochOf(slot uint64) uint64 { return slot / uint64(s.cfg.SlotsP
 
 func (s *Shares) epochAt(now time.Time) uint64 { return s.epochOf(s.slotAt(now)) }
 
-// settleTime is how long no pod must have changed before a large pool is divided again. It is
-// shorter than the time between two reports, so a pod that joins alone gets its keys with its
+// settleTime is how long the pods must stay unchanged before a large pool's keys are divided again.
+// It is shorter than the time between two reports, so a pod that joins alone gets its keys with its
 // second report.
 const settleTime = 750 * time.Millisecond
 

@@ -164,7 +164,7 @@ const (
 
 // chooseCandidate picks the pod that gets the next copy of a key. It returns an index into
 // candidates, or -1 if no pod can take the key. taken lists the pods that already have the key, and
-// choose prefers a pod in another group and on another Kubernetes node than those. The highest
+// chooseCandidate prefers a pod whose group and Kubernetes node differ from theirs. The highest
 // rendezvous hash score breaks ties.
 func chooseCandidate(candidates []candidate, key uint64, taken []*candidate) int {
 	best := -1

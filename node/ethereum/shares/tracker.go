@@ -52,8 +52,9 @@ type podTracker struct {
 	counting sync.Mutex
 	coverage map[uint32]countedCoverage
 
-	// goingLast includes all pods that let a twin go first, so that the blocks of the others never
-	// wait for mu.
+	// goingLast includes all pods whose requests for blocks wait for a twin (another pod with the
+	// same key). It is read without mu, so that the blocks of all other pods never wait for that
+	// lock.
 	goingLast atomic.Pointer[map[podID]bool]
 
 	mu      sync.Mutex
@@ -121,8 +122,8 @@ func (t *podTracker) pod(m *fsmpb.PoolPod, now time.Time) *podRecord {
 	return t.pods[id]
 }
 
-// stateOf returns the leader's in-memory record of a pod, and its state. Only a pod that is out can
-// lack a record.
+// stateOf returns the leader's in-memory record of a pod, and its state. The record can be nil only
+// if the state is [results.Out].
 func (t *podTracker) stateOf(view *fsm.View, m *fsmpb.PoolPod) (*podRecord, results.State) {
 	switch p := t.pods[podIDOf(m.GetPod())]; {
 	case p == nil, !p.live, p.work == fsmpb.PoolPod_WORK_FAILED, isPodPaused(view, m):
@@ -276,8 +277,8 @@ func (s *Shares) RecordAnswers(list []Answers) error {
 }
 
 // Report records a pod's status report, and returns the keys that the pod should use. If the pod is
-// not entitled to keys, the error wraps an [*fsm.Refusal]. The caller passes one report at a time
-// for each pod name.
+// not entitled to keys, the error wraps an [*fsm.Refusal]. The caller must pass only one report at
+// a time for each pod name.
 func (s *Shares) Report(ctx context.Context, r *Report) (Share, error) {
 	t := s.tracker.Load()
 	if t == nil {

@@ -118,8 +118,8 @@ func (b *decisionBatcher) run(ctx context.Context) {
 
 // gather returns a batch with the queries that are waiting now, as many as fit into one command.
 func (b *decisionBatcher) gather(first *signingQuery) *batch {
-	// Let the other requests of a proxy's batch reach the queue. They would otherwise need a log
-	// entry of their own.
+	// A pod's proxy sends requests in batches. Yield, so that the rest of such a batch can reach
+	// the queue. Those requests would otherwise need a log entry of their own.
 	runtime.Gosched()
 	list := newBatch()
 	list.add(first)
@@ -205,8 +205,8 @@ func (b *batch) add(q *signingQuery) {
 	b.size += keyBytes
 }
 
-// flatten flattens the batch into the order in which the command lists the keys. The leader answers
-// in the same order, so its i-th decision belongs to the i-th element of the result.
+// flatten returns the batch's queries in the order in which the command lists the keys. The leader
+// answers in the same order, so its i-th decision belongs to the i-th element of the result.
 func (b *batch) flatten() (list []*signingQuery) {
 	for _, pods := range b.groups {
 		for _, queries := range pods {

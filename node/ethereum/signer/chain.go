@@ -36,8 +36,9 @@ func (c Chain) check(m *message.Message, now time.Time) error {
 }
 
 func (c Chain) checkEpoch(slot uint64, now time.Time) error {
-	// A key gets no watermark if its former signer stopped before genesis, and that can be this
-	// cluster before a restore. The watermark's margin covers one slot.
+	// Sign nothing earlier than one slot before genesis. A key gets no low watermark for slashing
+	// protection if its former signer stopped before genesis, and after a restore that former
+	// signer can be this cluster. The watermark's margin covers one slot.
 	if early := c.GenesisTime.Sub(now); early > time.Duration(c.SecondsPerSlot)*time.Second {
 		return fmt.Errorf("%w: genesis is in %s by the cluster's clocks, "+
 			"and no block or attestation is signed before: correct the clocks",
@@ -47,7 +48,7 @@ func (c Chain) checkEpoch(slot uint64, now time.Time) error {
 	present := c.slot(now)
 	next := present/length + 1
 	if now.Before(c.GenesisTime) {
-		next = 0 // A restore at this time covers no later epoch.
+		next = 0 // The watermark of a restore at this time covers no epoch after epoch 0.
 	}
 	// The second condition allows for clock skew. It matters on chains with very short epochs,
 	// where the tolerated skew can be longer than an epoch.

@@ -15,12 +15,13 @@ import (
 )
 
 const (
-	// findingsValidFor is how long a proxy's findings count. It reports every few seconds, unless
-	// it has turned to another node.
+	// findingsValidFor is how long the findings of a pod's signer-proxy about its validator client
+	// stay valid. The proxy reports them every few seconds, unless it has switched to another node.
 	findingsValidFor = 30 * time.Second
 	// maxNotesOfKind limits the pods that are reported for one reason.
 	maxNotesOfKind = 50
-	// maxSettingsError has room for the errors of all settings, in bytes.
+	// maxSettingsError is the maximum length of ClientNote.SettingsError, in bytes. It has room for
+	// the errors of all settings.
 	maxSettingsError = 2048
 )
 
@@ -31,20 +32,22 @@ type ClientNote struct {
 	Pod       string `json:"pod"`
 	UID       string `json:"uid"`
 	Pool      string `json:"pool"`
-	// NeedsBuilders is true if the client registers with relays, and neither it nor its pool is
-	// known to have builders for Gloas.
+	// NeedsBuilders is true if the client registers with relays, and neither the client nor its
+	// pool is known to have builders for the Gloas fork.
 	NeedsBuilders bool `json:"needsBuilders,omitempty"`
-	// LacksBuilderConfig is true if its keymanager API lacks that route, which came with Gloas.
+	// LacksBuilderConfig is true if the client's keymanager API lacks the route builder_config,
+	// which came with Gloas.
 	LacksBuilderConfig bool `json:"lacksBuilderConfig,omitempty"`
-	// BuildersError says why it does not have its pool's builders.
+	// BuildersError says why the client does not have its pool's builders.
 	BuildersError string `json:"buildersError,omitempty"`
-	// SettingsError says why its other settings differ from its pool's.
+	// SettingsError says why the client's other settings differ from the pool's settings.
 	SettingsError string `json:"settingsError,omitempty"`
-	// GloasEpoch is the epoch of that fork in the client's own schedule. ScheduleUnread is true if
-	// its proxy reports none.
+	// GloasEpoch is the epoch of the Gloas fork in the client's own schedule. ScheduleUnread is
+	// true if the proxy reports no such epoch.
 	GloasEpoch     *uint64 `json:"gloasEpoch,omitempty"`
 	ScheduleUnread bool    `json:"scheduleUnread,omitempty"`
-	// NamedRecipient is when it last had a registration or its preferences signed.
+	// NamedRecipient is when the client last had a message signed that names a fee recipient: a
+	// validator registration or proposer preferences.
 	NamedRecipient time.Time `json:"namedRecipient,omitzero"`
 }
 
@@ -106,7 +109,7 @@ func (c *client) note(now time.Time, poolHasBuilders bool) (n ClientNote) {
 	}
 	reports := now.Sub(c.reported) < findingsValidFor
 	if c.findings.Checked && !reports {
-		return n // The node to which the proxy reports now knows better.
+		return n // The proxy now reports to another node, which has newer findings.
 	}
 	n.NeedsBuilders = (c.registered || c.findings.Registers) && !c.findings.HasBuilders && !poolHasBuilders
 	n.LacksBuilderConfig = c.findings.LacksBuilderConfig
@@ -122,8 +125,8 @@ func (c *client) note(now time.Time, poolHasBuilders bool) (n ClientNote) {
 	return n
 }
 
-// notes returns a note for each pod of which something is to be said. It forgets the pods that have
-// left.
+// notes returns a note for each pod about which there is something to report. It forgets the pods
+// that have left.
 func (c *clientTracker) notes(view *fsm.View, now time.Time) (notes []ClientNote) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -151,8 +154,8 @@ func (c *clientTracker) notes(view *fsm.View, now time.Time) (notes []ClientNote
 	return notes
 }
 
-// limitNotes bounds a list of notes. It keeps some of each kind, and one for each pool that needs
-// builders.
+// limitNotes limits the length of a list of notes. It keeps up to maxNotesOfKind notes of each
+// kind, and one note for each pool that needs builders.
 func limitNotes(notes []ClientNote) []ClientNote {
 	slices.SortFunc(notes, func(a, b ClientNote) int {
 		return cmp.Or(b.NamedRecipient.Compare(a.NamedRecipient), cmp.Compare(a.UID, b.UID))
@@ -173,8 +176,8 @@ func limitNotes(notes []ClientNote) []ClientNote {
 			fits(n.SettingsError != "", "settings", maxNotesOfKind),
 			fits(!n.NamedRecipient.IsZero(), "recipient", maxNotesOfKind),
 			fits(n.ScheduleUnread, "unread", maxNotesOfKind),
-			// Each date is a kind of its own, so that updated clients cannot displace an outdated
-			// one.
+			// Each Gloas epoch counts as a separate kind, so that the notes of updated clients
+			// cannot displace the note of an outdated client.
 			n.GloasEpoch != nil && fits(true, fmt.Sprint("epoch ", *n.GloasEpoch), maxNotesOfKind),
 		}
 		if slices.Contains(reasons, true) {
@@ -184,7 +187,7 @@ func limitNotes(notes []ClientNote) []ClientNote {
 	return kept
 }
 
-// Clients returns what this node has to say of the pods' validator clients.
+// Clients returns this node's notes about the pods' validator clients.
 func (s *Signer) Clients() []ClientNote {
 	return limitNotes(s.clients.notes(s.node.View(), time.Now()))
 }

@@ -12,13 +12,14 @@ import (
 )
 
 // decisionTime is the part of a request's time that is not spent waiting for beacon nodes. It is
-// left for the leader's decision, or for the reason of a failure to reach the caller before that
-// gives up.
+// reserved for the leader's decision. After a failure, it lets the reason reach the caller before
+// the caller gives up.
 const decisionTime = 100 * time.Millisecond
 
-// holdTime is how long a vote waits for beacon nodes if its caller repeats it. The caller thus
-// learns that this node works, before it would turn to one that may have no beacon nodes. In
-// signer-proxy, a vote can queue behind another for as long again.
+// holdTime is how long a vote (an attestation) waits for beacon nodes if its caller will repeat the
+// request. The early answer shows the caller that this node works. Otherwise the caller would
+// switch to another node, which may have no beacon nodes. In signer-proxy, a vote can wait for
+// another holdTime behind an earlier vote.
 const holdTime = 200 * time.Millisecond
 
 // confirm checks an attestation's source and target against the beacon nodes, and returns an error
@@ -52,7 +53,7 @@ func (s *Signer) limitWait(ctx context.Context, by Requester) (context.Context, 
 	deadline, _ := ctx.Deadline()
 	switch {
 	case by.RepeatsUntil.IsZero(), s.confirmer.Mode == beacon.Warn:
-		// In that mode, a vote is signed when its wait ends.
+		// Keep the request's deadline. In the mode Warn, a vote is signed when its wait ends.
 	case time.Until(by.RepeatsUntil) > holdTime+2*decisionTime:
 		return context.WithTimeoutCause(ctx, holdTime, beacon.ErrAskAgain)
 	case by.RepeatsUntil.Before(deadline):
@@ -61,7 +62,7 @@ func (s *Signer) limitWait(ctx context.Context, by Requester) (context.Context, 
 	return context.WithDeadline(ctx, deadline.Add(-decisionTime))
 }
 
-// unconfirmedError gives the confirmer's error its reason.
+// unconfirmedError adds the refusal code [Unconfirmed] to the confirmer's error.
 type unconfirmedError struct{ error }
 
 func (e unconfirmedError) Unwrap() []error {

@@ -54,8 +54,8 @@ type Refusals struct {
 	Namespace, Pod, UID, Reason string
 	Key, Detail                 string
 	Count                       int64
-	// Unverified counts the votes among them that failed only because this node's beacon nodes were
-	// silent or lacked the block.
+	// Unverified counts the attestations among these failures that failed only because this node's
+	// beacon nodes did not answer or lacked the block.
 	Unverified int64
 	// Duty is true if one of the failed requests was for a block or an attestation.
 	Duty        bool
@@ -72,8 +72,8 @@ type dutyStats struct {
 	mu       sync.Mutex
 	hours    [24]DutyHour
 	refusals []*Refusals
-	// wrongKeys has, for the refusals of a fee recipient, the keys that have not named the right
-	// one since.
+	// wrongKeys has, for each summary of refusals for a wrong fee recipient, the keys for which the
+	// pod has not named the right recipient since.
 	wrongKeys map[*Refusals]map[string]bool
 	byPod     *prometheus.CounterVec
 }
@@ -209,8 +209,8 @@ func (s *Signer) Duties() ([]DutyHour, []Refusals) { return s.duties.recent(time
 // Failed counts and logs a failed request. The failure may come from [Signer.Sign] or from its
 // caller. The log matters because some validator clients do not show the reason to their operator.
 func (s *Signer) Failed(f Failure) {
-	// A proxy that has asked several nodes for a vote cancels the other requests once one is
-	// answered.
+	// This is no failure: a proxy that has asked several nodes to sign an attestation cancels the
+	// other requests once one node has answered.
 	if errors.Is(f.Err, beacon.ErrUndecided) && errors.Is(f.Err, context.Canceled) {
 		return
 	}

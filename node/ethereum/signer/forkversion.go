@@ -9,16 +9,16 @@ import (
 )
 
 // checkForkVersion refuses a message whose signature the chain would reject for its fork version.
-// It must run before the signing history is touched, or the worthless signature would take the
-// key's duty from a client that knows the fork.
+// It must run before the signing history is updated. Otherwise the worthless signature would enter
+// the history, and a client that knows the fork could no longer do the key's duty.
 func (s *Signer) checkForkVersion(ctx context.Context, r *shares.Request, m *message.Message) error {
 	if s.forkVersions == nil || !m.HasFork {
 		return nil
 	}
 	epoch := m.Epoch
-	// Gossip verifies preferences with the state of the epoch before the proposal
-	// (specs/gloas/p2p-interface.md of the consensus specifications). For a fork's first epoch,
-	// that state has the former version.
+	// The gossip network verifies proposer preferences with the state of the epoch before the
+	// proposal (specs/gloas/p2p-interface.md of the consensus specifications). For a fork's first
+	// epoch, that state has the former version.
 	if m.Type == message.TypeProposerPreferences {
 		epoch = max(epoch, 1) - 1
 	}

@@ -11,9 +11,9 @@ import (
 )
 
 // explainLate changes the reason of a refusal from fsm.Slashable to [LateRequest] if the request is
-// for a past duty, and its only fault is that the key has signed a later one. That happens when
-// requests wait during an outage, and arrive out of order. The request stays refused, because the
-// history does not say what else was signed for that duty.
+// for a past duty, and was refused only because the key has already signed for a later duty. That
+// happens when requests wait during an outage, and arrive out of order. The request stays refused,
+// because the history does not say what else was signed for that duty.
 func (s *Signer) explainLate(ctx context.Context, pubkey validator.PublicKey, m *message.Message, err error) error {
 	refusal := finalRefusal(err)
 	if refusal == nil || refusal.Code != fsm.Slashable || !s.isPast(m) {
@@ -39,8 +39,8 @@ func (s *Signer) isPast(m *message.Message) bool {
 	return slotOf(m) < present
 }
 
-// precedes reports whether a correct client can have made the message before the last one of the
-// history.
+// precedes reports whether a correct validator client could have created m before the last message
+// in the key's signing history.
 func precedes(m *message.Message, h *fsmpb.SigningHistory) bool {
 	a := m.Attestation
 	if a == nil {

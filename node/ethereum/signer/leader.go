@@ -52,8 +52,8 @@ type leaderClient struct {
 	clock  *wallclock.Clock
 
 	maxExitsPerDay uint32
-	// disputedAt is when a member last asked for signatures on another chain, before the state had
-	// recorded one.
+	// disputedAt is when a member last asked for signatures on another chain than this node's,
+	// while the state had no chain recorded yet.
 	disputedAt atomic.Pointer[time.Time]
 }
 
@@ -89,7 +89,7 @@ func (l *leaderClient) attemptContext(ctx context.Context) (context.Context, con
 func (l *leaderClient) decide(ctx context.Context, c *fsmpb.DecideSignatures) (fsm.SignatureDecisions, error) {
 	ctx, cancel := l.attemptContext(ctx)
 	defer cancel()
-	// Chain.check has compared it with each request's.
+	// Chain.check has verified that each request has this genesis validators root.
 	c.GenesisValidatorsRoot = l.chain.GenesisValidatorsRoot[:]
 	if l.node.Leads() {
 		return l.propose(ctx, c)
@@ -196,7 +196,7 @@ func (a *leaderResponse) firstError() error {
 	return nil
 }
 
-// catchUpPause is how often update checks this node's applied index.
+// catchUpPause is how often catchUp checks this node's applied index.
 const catchUpPause = 5 * time.Millisecond
 
 // catchUp returns once this node has applied everything that was committed before the call.

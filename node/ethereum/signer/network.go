@@ -6,12 +6,13 @@ import (
 	"time"
 )
 
-// disputeFor is how long a leader prefers another one after a request for another chain. It covers
-// two checks of its fitness.
+// disputeFor is how long the leader prefers that another node leads, after it has received a
+// request for another chain. It spans two of the periodic checks of whether the leader is fit to
+// lead.
 const disputeFor = 5 * time.Second
 
-// checkRoot fails if a member asks for signatures on another chain than the leader's, whose slots
-// would not fit. Members of version 0.6.0 and older name no chain.
+// checkRoot fails if a member asks for signatures on a different chain than the leader's. The
+// leader's slots would be wrong for that chain. Members of version 0.6.0 and older name no chain.
 func (l *leaderClient) checkRoot(root []byte) error {
 	if len(root) == 0 || bytes.Equal(root, l.chain.GenesisValidatorsRoot[:]) {
 		return nil
@@ -24,9 +25,9 @@ func (l *leaderClient) checkRoot(root []byte) error {
 		l.chain.GenesisValidatorsRoot, root)
 }
 
-// Disputed returns why another node should lead, or "" if there is no reason. Before the first
-// signature has recorded the network, a pod and a member that agree on it weigh more than the
-// leader's flags.
+// Disputed returns why another node should lead, or "" if there is no reason. The first signature
+// records the network in the state. Until then, if a pod and a member agree on another network, the
+// leader's flags are presumed to be wrong.
 func (s *Signer) Disputed() string {
 	if at := s.leader.disputedAt.Load(); at != nil && time.Since(*at) < disputeFor {
 		return "a member and its validator client use another network than this node's flags name"

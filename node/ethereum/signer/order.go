@@ -9,15 +9,16 @@ import (
 )
 
 // orderPath is where a member asks the leader whether a request for a block should wait. Leaders of
-// 0.7.0 answer 404.
+// version 0.7.0 answer 404.
 const orderPath = "/peer/v1/signatures/order"
 
-// orderTimeout limits that question, since a block is worth more than the answer.
+// orderTimeout limits the wait for the leader's answer, because signing the block in time matters
+// more than that answer.
 const orderTimeout = 200 * time.Millisecond
 
-// awaitTwin delays a request for a block if the pod's last block was lost, until another pod has
-// the signature or the time to spare is over. It cannot fail, and the request holds no place in any
-// queue meanwhile.
+// awaitTwin delays a request for a block if the pod's last block was lost. The delay ends when a
+// twin (another pod with the same key) has got the signature, or when the slot has no more time to
+// spare. It cannot fail, and the request holds no place in any queue meanwhile.
 func (s *Signer) awaitTwin(ctx context.Context, r *shares.Request) (waited bool) {
 	spare := s.shares.TimeToSpare(r)
 	if spare <= 0 {
@@ -41,7 +42,8 @@ func (s *Signer) isBlockSigned(r *shares.Request) bool {
 	return s.node.View().SigningHistory(r.Key[:]).GetBlock().GetSlot() >= r.Slot
 }
 
-// letsTwinGoFirst asks the leader. Without an answer in time, the request does not wait.
+// letsTwinGoFirst asks the leader whether the request should wait for a twin. Without an answer in
+// time, the request does not wait.
 func (s *Signer) letsTwinGoFirst(ctx context.Context, r *shares.Request) bool {
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()

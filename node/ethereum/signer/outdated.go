@@ -12,11 +12,13 @@ import (
 )
 
 const (
-	// overdueVotes is how many votes on payloads a pod's validators must have had on average before
-	// their absence counts. The voters are drawn at random and by balance. Even with half of the
-	// average balance, bad luck has a chance of e^-16.
+	// overdueVotes is how many payload votes (a duty that the Gloas fork adds) a pod's validators
+	// must be expected to have had, before a pod without any counts as outdated. The voters are
+	// drawn at random, weighted by balance. Even validators with half of the average balance get no
+	// vote by bad luck only with a probability of e^-16.
 	overdueVotes = 32
-	// maxOutdated limits the pods that are reported, and maxWatchedPods those that are counted.
+	// maxOutdated limits the pods that are reported, and maxWatchedPods limits the pods that are
+	// tracked.
 	maxOutdated    = 20
 	maxWatchedPods = 10_000
 )
@@ -27,12 +29,13 @@ type OutdatedPod struct {
 	Namespace string `json:"namespace"`
 	Pod       string `json:"pod"`
 	UID       string `json:"uid"`
-	// Attestations counts those since the pod's last such message. Last is the time of the latest.
+	// Attestations counts the pod's attestations since its last Gloas message. Last is the time of
+	// the latest attestation.
 	Attestations uint64    `json:"attestations"`
 	Last         time.Time `json:"last"`
 }
 
-// forkWatch finds the outdated pods among those that ask this node.
+// forkWatch finds the outdated pods among the pods that send requests to this node.
 type forkWatch struct {
 	mu sync.Mutex
 	// pods is keyed by namespace, name and UID. It is nil before the fork.
@@ -46,8 +49,8 @@ func isOfGloas(t message.Type) bool {
 	}, t)
 }
 
-// recordRequest records a request. An attestation counts only if it was signed, and a message of
-// Gloas also if it was not.
+// recordRequest records a request. An attestation counts only if it was signed, but a Gloas message
+// counts even if it was refused.
 func (w *forkWatch) recordRequest(now time.Time, p *fsmpb.Pod, t message.Type, signed bool) {
 	attested := signed && t == message.TypeAttestation
 	if !attested && !isOfGloas(t) {
@@ -67,9 +70,9 @@ func (w *forkWatch) recordRequest(now time.Time, p *fsmpb.Pod, t message.Type, s
 	}
 }
 
-// OutdatedPods returns the pods whose validator client seems not to know Gloas. The argument is how
-// often an average validator attests for each of its votes on a payload, or 0 before the fork.
-// Counting begins with the first call after the fork.
+// OutdatedPods returns the pods whose validator client seems not to know Gloas. The argument is an
+// average validator's number of attestations per payload vote, or 0 before the fork. Counting
+// begins with the first call after the fork.
 func (s *Signer) OutdatedPods(attestationsPerVote uint64) (outdated []OutdatedPod) {
 	if attestationsPerVote == 0 {
 		return nil

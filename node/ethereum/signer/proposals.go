@@ -13,11 +13,11 @@ import (
 // maxProposalRequests is how many requests a [ProposalLog] keeps.
 const maxProposalRequests = 48
 
-// ProposalLog has a node's latest requests that explain a failed proposal: all for payloads, and
-// the refused ones for blocks. The signing history has the signed blocks. Members of different
-// versions exchange the log.
+// ProposalLog has a node's latest signing requests that can explain a failed proposal: all requests
+// for execution payloads, and the refused requests for blocks. The signing history has the signed
+// blocks. Members of different versions exchange the log.
 type ProposalLog struct {
-	// Since is the time from which on the log is complete.
+	// Since is the time since which the log is complete.
 	Since    time.Time         `json:"since"`
 	Requests []ProposalRequest `json:"requests,omitempty"`
 }
@@ -39,7 +39,7 @@ type proposalRecorder struct {
 }
 
 // recordFailure records a failure if it belongs to a proposal. A request without a readable slot
-// counts for the present one.
+// is recorded for the present slot.
 func (p *proposalRecorder) recordFailure(now time.Time, presentSlot uint64, f Failure) {
 	forPayload := f.Type == message.TypeExecutionPayloadEnvelope
 	forBlock := f.Type == message.TypeBlock || f.Type == message.TypeBlockV2 || f.Type == message.TypeRandaoReveal

@@ -111,8 +111,8 @@ type limitedSession struct {
 func (l limitedSession) Propose(ctx context.Context, cmd *fsmpb.Command) (any, error) {
 	by := cmd.GetCaller()
 	p := cmd.GetSetPoolPod().GetPod().GetPod()
-	// The state machine would refuse the command, and the proxy repeats its report every second.
-	// That must not use up the limit.
+	// While a restore is unconfirmed, the state machine would refuse the command, and the proxy
+	// would repeat its report every second. These repeats must not use up the rate limit.
 	if l.View().RestoreOpen() {
 		return nil, &fsm.Refusal{Code: fsm.RestoreUnconfirmed, Detail: restoreIsOpen}
 	}

@@ -101,8 +101,8 @@ func newScheduler() *scheduler {
 // is the current beacon chain slot. After a success, the caller must call leave exactly once to
 // release the processor.
 //
-// pod is the pod's full name. It has no UID, because a caller can claim any UID, even that of
-// another pod.
+// pod is the pod's full name. It has no UID, because a caller can claim any UID, even another pod's
+// UID.
 func (s *scheduler) acquire(ctx context.Context, pod string, u urgency, slot uint64) (leave func(), err error) {
 	// The closure deliberately reads u when it is called. chargeQuota below may lower the urgency,
 	// and the final urgency determines which resources the request takes and must release.
@@ -113,9 +113,10 @@ func (s *scheduler) acquire(ctx context.Context, pod string, u urgency, slot uin
 		s.freeProcessors--
 		s.mu.Unlock()
 		if u == voteUrgency {
-			// Let the other requests of a decided batch queue here. Otherwise each would find a
-			// free processor when Go runs it, and all their signatures would come before Raft's
-			// next heartbeat.
+			// The leader's decision wakes a whole batch of requests at once. Yield, so that the
+			// other requests enter the scheduler's queue. Otherwise each would find a free
+			// processor when Go runs it, and Raft's next heartbeat would have to wait for all their
+			// signatures.
 			runtime.Gosched()
 		}
 		return leave, nil
@@ -267,7 +268,7 @@ const (
 	selectionUrgency
 	// voteUrgency is the urgency of an attestation, an aggregate or a committee message.
 	voteUrgency
-	// lowestUrgency is the lowest urgency. It applies to messages that are not needed in the
+	// lowestUrgency applies to messages that are not needed in the
 	// current slot.
 	lowestUrgency
 	urgencyCount

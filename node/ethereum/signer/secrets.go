@@ -153,8 +153,8 @@ func (m *lockedMemory) free() {
 const preloadEvery = 200 * time.Millisecond
 
 // preloadSecrets runs in the background until the context ends. It loads the secrets of all keys
-// that pods use through the signer. A request does not wait for prepare: it loads a missing secret
-// itself.
+// that pods use through the signer. A request does not wait for preloadSecrets: it loads a missing
+// secret itself.
 func (s *Signer) preloadSecrets(ctx context.Context) {
 	for {
 		view := s.node.View()

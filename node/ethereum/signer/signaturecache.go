@@ -20,7 +20,8 @@ type signatureCache struct {
 	last map[signatureCacheKey]signedRoot
 }
 
-// signatureCacheKey has room for one signature. A key has three places.
+// signatureCacheKey identifies one entry of the cache. A validator key has up to three entries: its
+// registration, and a selection proof each for an even and an odd epoch.
 type signatureCacheKey struct {
 	pubkey       validator.PublicKey
 	registration bool

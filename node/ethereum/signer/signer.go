@@ -163,15 +163,16 @@ func (s *Signer) Run(ctx context.Context) error {
 	return nil
 }
 
-// Requester says who asks for a signature.
+// Requester identifies the caller that asks for a signature.
 type Requester struct {
 	Pod *fsmpb.Pod
 	// Credential identifies the token or certificate, for the limits that apply to each credential.
 	Credential string
-	// RepeatsUntil is when the caller gives up, if it repeats a request after [beacon.ErrAskAgain].
-	// Otherwise it is zero.
+	// RepeatsUntil is set for a caller that repeats its request after [beacon.ErrAskAgain]. It is
+	// the time at which that caller gives up. For other callers it is zero.
 	RepeatsUntil time.Time
-	// InBatch is true if the answers to other requests wait for this one.
+	// InBatch is true if the request is part of a batch, so that the answers to the other requests
+	// wait for it.
 	InBatch bool
 }
 

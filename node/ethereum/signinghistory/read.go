@@ -68,6 +68,7 @@ func read(in io.Reader, limit int64) (*File, error) {
 	return &File{GenesisValidatorsRoot: [32]byte(all.root), Keys: all.keys}, nil
 }
 
+// withoutContent returns err in a form that quotes no secret from the input.
 func withoutContent(err error) error {
 	if _, ours := errors.AsType[displayableError](err); ours || errors.Is(err, validator.ErrPublicKey) {
 		return err

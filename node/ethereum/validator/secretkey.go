@@ -6,9 +6,9 @@ import "errors"
 var ErrSecretKey = errors.New(
 	"malformed BLS secret key: expected 32 bytes, big endian, above zero and below the group order")
 
-// ErrNeedsCgo is the refusal of a build without cgo to derive a key or to sign. [SeedFromBytes] and
-// [NewDepositData] return it. [Mnemonic.Seed], [SecretKey.Sign], [SecretKey.SignHashed] and
-// [HashRoot] return no error, so they panic: check [CanSign] first.
+// ErrNeedsCgo means that a build without cgo was asked to derive a key or to sign. [SeedFromBytes]
+// and [NewDepositData] return it. [Mnemonic.Seed], [SecretKey.Sign], [SecretKey.SignHashed] and
+// [HashRoot] have no error result, so they panic instead: check [CanSign] first.
 var ErrNeedsCgo = errors.New(
 	"deriving keys and signing need the C library blst, and this program was built without cgo")
 

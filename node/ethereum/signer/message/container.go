@@ -98,7 +98,7 @@ func (p progressive) read(r *reader) ([32]byte, *Error) {
 	return ssz.Pair(tree.Root(), ssz.Uint64(1<<len(p)-1)), nil
 }
 
-// record is the schema of a JSON object that is not hashed as a whole. Its root is that of one
+// record is the schema of a JSON object that is not hashed as a whole. Its root is the root of one
 // value inside the object. That value is saved in reader.saved while the object is read, and the
 // field root is its index there.
 type record struct {
@@ -136,7 +136,7 @@ func (c choice) read(r *reader) ([32]byte, *Error) {
 	return c(members).read(r)
 }
 
-// unknownForkSchema is the schema of the latest known fork, for a message that names a later one.
+// unknownForkSchema is the schema of the latest known fork, for a message that names a later fork.
 type unknownForkSchema struct {
 	schema schema
 	fork   string

@@ -9,8 +9,8 @@ type Message struct {
 	// zero for those types.
 	HasFork               bool
 	GenesisValidatorsRoot [32]byte
-	// ForkVersion is the version in Root, and Epoch is the message's epoch, which has selected it.
-	// They are set if HasFork is.
+	// ForkVersion is the fork version with which Root was computed. Epoch is the message's epoch,
+	// which determines that version. Both are set only if HasFork is true.
 	ForkVersion [4]byte
 	Epoch       uint64
 	// Slot is 0 for messages without a slot.

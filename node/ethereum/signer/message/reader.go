@@ -12,9 +12,9 @@ type reader struct {
 	offset  int
 	minimal bool // minimal selects the minimal preset.
 	saved   [savedFieldCount][32]byte
-	// ignored counts the members that no schema names.
+	// ignored counts the members of JSON objects that no schema names.
 	ignored int
-	// doubt says why the schema may not be the one of the message's fork. It is empty if there is
+	// doubt says why the schema may not match the message's fork. It is empty if there is
 	// no such reason.
 	doubt string
 }

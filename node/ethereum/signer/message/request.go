@@ -58,8 +58,8 @@ func (s *spec) read(body []byte, name Type, payload schema, network Network) (*M
 			}
 		}
 	}
-	// The client's own signing root proves that a fork has kept a layout. Without that proof, the
-	// signature could be worthless.
+	// If the schema is in doubt, a matching signing root from the client proves that the message's
+	// fork has kept the known layout. Without that proof, the signature could be worthless.
 	if hasRoot := missing&0b1100 != 0b1100; r.doubt != "" && !hasRoot {
 		return nil, &Error{
 			Kind:   Malformed,

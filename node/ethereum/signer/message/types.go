@@ -116,8 +116,8 @@ var payloadVotes = &spec{
 	domain: [4]byte{12}, schema: versioned(payloadVote),
 }
 
-// namedAsIn returns the spec with the name that the payload has in a request. Of several names, the
-// request's first counts.
+// namedAsIn returns the spec with the name that the payload has in a request. If the request has
+// several of the possible names, the first one counts.
 func (s *spec) namedAsIn(body []byte) *spec {
 	if len(s.otherNames) == 0 {
 		return s

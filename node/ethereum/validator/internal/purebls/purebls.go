@@ -1,7 +1,8 @@
 // Package purebls checks BLS12-381 keys and signatures without C, by means of gnark-crypto. It
 // accepts exactly what blst accepts.
 //
-// It cannot sign, because the time of gnark-crypto's multiplication depends on the scalar.
+// It cannot sign, because the duration of gnark-crypto's multiplication depends on the scalar,
+// which would leak the secret key.
 package purebls
 
 import (
@@ -20,7 +21,7 @@ func IsSecretKey(secret []byte) bool {
 }
 
 // PublicKey returns the compressed public key of a secret key. It splits the secret into two random
-// summands and multiplies each, so that repeated measurements of the time never see the same
+// summands and multiplies each, so that repeated timing measurements never see the same
 // scalar.
 func PublicKey(secret *[32]byte) [48]byte {
 	var mask, rest fr.Element
