@@ -158,15 +158,15 @@ func (it *depositIteration) recordFinal(ctx context.Context) error {
 	if sameChain && final < old.GetNumber()+finalInterval {
 		return nil
 	}
-	var now *chain.Block
-	if err := it.client.All(ctx, chain.GetBlock(final, &now)); err != nil {
+	var block *chain.Block
+	if err := it.client.All(ctx, chain.GetBlock(final, &block)); err != nil {
 		return err
 	}
-	if now == nil {
+	if block == nil {
 		return it.client.MissingBlock(final)
 	}
 	_, err := it.session.Propose(ctx, fsmpb.NewCommand(&fsmpb.SeeFinal{Block: &fsmpb.FinalBlock{
-		ChainId: it.cfg.Network.ChainID, GenesisHash: genesis[:], Number: final, Hash: now.Hash[:],
+		ChainId: it.cfg.Network.ChainID, GenesisHash: genesis[:], Number: final, Hash: block.Hash[:],
 	}}))
 	if errors.Is(err, fsm.Refused(fsm.ForeignChain)) {
 		return waiting.For(waiting.ForeignGenesis, "record final block %d: %v", final, err)

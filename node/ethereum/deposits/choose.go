@@ -54,12 +54,12 @@ func (it *depositIteration) chooseKeys(ctx context.Context, view *fsm.View) ([]*
 			break
 		}
 		k := view.Key(d.GetPubkey())
-		counts := it.toDepositCount(it.amountOf(k))
-		if w := cmp.Or(it.checkPoolSettings(view, k, counts), it.checkCredentials(ctx, view, k)); w != nil {
+		depositCount := it.toDepositCount(it.amountOf(k))
+		if w := cmp.Or(it.checkPoolSettings(view, k, depositCount), it.checkCredentials(ctx, view, k)); w != nil {
 			it.addReason(w)
 			continue
 		}
-		if counts > left {
+		if depositCount > left {
 			it.addReason(limitReached)
 			break
 		}
@@ -76,7 +76,7 @@ func (it *depositIteration) chooseKeys(ctx context.Context, view *fsm.View) ([]*
 			continue
 		}
 		keys = append(keys, k)
-		left -= counts
+		left -= depositCount
 	}
 	return keys, nil
 }
@@ -86,7 +86,7 @@ func (it *depositIteration) chooseKeys(ctx context.Context, view *fsm.View) ([]*
 // override the pool's settings, so that an admin's API credential alone is not enough to redirect
 // the funding account's ETH. The deposit is also held back if a restore disputes the pool's
 // withdrawal address.
-func (it *depositIteration) checkPoolSettings(view *fsm.View, k *fsmpb.Key, counts int) *waiting.Reason {
+func (it *depositIteration) checkPoolSettings(view *fsm.View, k *fsmpb.Key, depositCount int) *waiting.Reason {
 	t := view.TermsOf(k)
 	switch {
 	case t == nil:
@@ -97,10 +97,10 @@ func (it *depositIteration) checkPoolSettings(view *fsm.View, k *fsmpb.Key, coun
 		return waiting.For(waiting.OwnerNotAllowed, "keys of pool %s have the withdrawal address %s: "+
 			"add it to the servers' --allowed-withdrawal-addresses",
 			view.PoolOf(k), common.BytesToAddress(t.GetCredentials()))
-	case it.cfg.MaxPerDay > 0 && counts > it.cfg.MaxPerDay:
+	case it.cfg.MaxPerDay > 0 && depositCount > it.cfg.MaxPerDay:
 		return waiting.For(waiting.DailyLimit,
 			"a deposit of pool %s counts as %d of --amount-gwei: raise --max-deposits-per-day %d",
-			view.PoolOf(k), counts, it.cfg.MaxPerDay)
+			view.PoolOf(k), depositCount, it.cfg.MaxPerDay)
 	}
 	return nil
 }
@@ -189,11 +189,11 @@ func (it *depositIteration) isReorged(ctx context.Context, at depositindex.Place
 	if !it.chain.IsFinal(at.BlockNumber) {
 		return false, nil
 	}
-	var now *chain.Block
-	if err := it.client.AllButPruned(ctx, chain.GetBlock(at.BlockNumber, &now)); err != nil {
+	var current *chain.Block
+	if err := it.client.AllButPruned(ctx, chain.GetBlock(at.BlockNumber, &current)); err != nil {
 		return false, fmt.Errorf("block %d: %w", at.BlockNumber, err)
 	}
-	return now != nil && now.Hash != at.BlockHash, nil
+	return current != nil && current.Hash != at.BlockHash, nil
 }
 
 // simulate estimates the gas of the deposits and drops those that would fail.

@@ -195,21 +195,21 @@ type depositIteration struct {
 // *waiting.Reason is an expected obstacle, and appears in the deposit status at once. Any other
 // error appears there only after failuresToReport iterations have failed in a row.
 func (c *Controller) iterate(ctx context.Context, s Session) error {
-	p := &depositIteration{
+	it := &depositIteration{
 		Controller: c,
 		session:    s,
 		view:       s.View(),
 		skipSend:   make(map[common.Hash]bool),
 		blocks:     make(map[common.Hash]chain.Logs),
 	}
-	if w := p.disabledReason(p.view); w != nil {
-		p.addReason(w)
+	if w := it.disabledReason(it.view); w != nil {
+		it.addReason(w)
 	}
-	steps := []func(context.Context) error{p.expireChanges, p.generate}
+	steps := []func(context.Context) error{it.expireChanges, it.generate}
 	if c.cfg.Configured() {
-		steps = append(steps, p.steps()...)
+		steps = append(steps, it.steps()...)
 	} else if !c.cfg.Off {
-		p.addReason(waiting.For(waiting.Unconfigured, "no execution client configured: set --execution-rpc"))
+		it.addReason(waiting.For(waiting.Unconfigured, "no execution client configured: set --execution-rpc"))
 	}
 	c.caughtUp = false
 	for _, step := range steps {
@@ -220,24 +220,24 @@ func (c *Controller) iterate(ctx context.Context, s Session) error {
 			}
 			// A cluster with only imported keys never gets a seed. The missing seed must not hide
 			// the reason why the iteration has ended.
-			p.reasons = slices.DeleteFunc(p.reasons, func(r *waiting.Reason) bool {
+			it.reasons = slices.DeleteFunc(it.reasons, func(r *waiting.Reason) bool {
 				return r.Code == waiting.SeedMissing
 			})
-			p.addReason(w)
+			it.addReason(w)
 			break
 		}
 		if err != nil {
-			return p.reportFailure(ctx, err)
+			return it.reportFailure(ctx, err)
 		}
 	}
-	if err := p.watchGenesis(ctx); err != nil && (ctx.Err() != nil || p.addIfReason(err) != nil) {
-		return p.reportFailure(ctx, err)
+	if err := it.watchGenesis(ctx); err != nil && (ctx.Err() != nil || it.addIfReason(err) != nil) {
+		return it.reportFailure(ctx, err)
 	}
-	p.reportThirdParty()
+	it.reportThirdParty()
 	if c.client != nil {
-		c.clients.SwitchClient(p.reasons...)
+		c.clients.SwitchClient(it.reasons...)
 	}
-	return p.reportStatus(ctx)
+	return it.reportStatus(ctx)
 }
 
 // steps returns the steps of the control loop that need an execution client.

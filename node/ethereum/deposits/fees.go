@@ -41,22 +41,22 @@ type fees struct {
 // feesNow returns the fees for a new transaction. They are high enough even if the base fee
 // doubles, but are capped at maxWei per gas. It returns a reason to wait if maxWei does not cover
 // the current base fee and tip.
-func feesNow(w chainView, maxWei uint64) (fees, *waiting.Reason) {
+func feesNow(onChain chainView, maxWei uint64) (fees, *waiting.Reason) {
 	limit := new(big.Int).SetUint64(maxWei)
-	tip := maxBig(w.tip, big.NewInt(minTip))
-	if need := new(big.Int).Add(tip, w.Head.BaseFee.ToInt()); need.Cmp(limit) > 0 {
+	tip := maxBig(onChain.tip, big.NewInt(minTip))
+	if need := new(big.Int).Add(tip, onChain.Head.BaseFee.ToInt()); need.Cmp(limit) > 0 {
 		return fees{}, waiting.For(waiting.FeeCapReached,
 			"a deposit needs %s gwei per gas, more than --max-fee-gwei %s: wait for lower fees or raise the limit",
 			format.Gwei(need), format.Gwei(limit))
 	}
-	return feesOf(w, maxWei), nil
+	return feesOf(onChain, maxWei), nil
 }
 
 // feesOf returns the fees for a new transaction. The fee cap is twice the base fee plus the tip,
 // but at most maxWei, even if that is too low for inclusion.
-func feesOf(w chainView, maxWei uint64) fees {
-	tip := maxBig(w.tip, big.NewInt(minTip))
-	capWei := new(big.Int).Lsh(w.Head.BaseFee.ToInt(), 1)
+func feesOf(onChain chainView, maxWei uint64) fees {
+	tip := maxBig(onChain.tip, big.NewInt(minTip))
+	capWei := new(big.Int).Lsh(onChain.Head.BaseFee.ToInt(), 1)
 	return fees{capWei: minBig(capWei.Add(capWei, tip), new(big.Int).SetUint64(maxWei)), tipWei: tip}
 }
 

@@ -24,11 +24,11 @@ type handledDeposit struct {
 func (it *depositIteration) logRequests(
 	ctx context.Context, step string, kind trace.SpanKind, began time.Time, list []handledDeposit,
 ) {
-	type share struct {
+	type request struct {
 		pod      string
 		deposits int
 	}
-	shares := make(map[string]*share)
+	requests := make(map[string]*request)
 	order := []string(nil)
 	view := it.session.View()
 	for _, f := range list {
@@ -40,11 +40,11 @@ func (it *depositIteration) logRequests(
 		if origin.RequestID == "" {
 			continue
 		}
-		if shares[origin.RequestID] == nil {
-			shares[origin.RequestID] = &share{pod: pod}
+		if requests[origin.RequestID] == nil {
+			requests[origin.RequestID] = &request{pod: pod}
 			order = append(order, origin.RequestID)
 		}
-		shares[origin.RequestID].deposits++
+		requests[origin.RequestID].deposits++
 		_, span := tracing.Continue(origin.Context(ctx), it.cfg.Tracer, step,
 			trace.WithTimestamp(began), trace.WithSpanKind(kind))
 		if !span.IsRecording() {
@@ -60,6 +60,6 @@ func (it *depositIteration) logRequests(
 	}
 	for _, id := range order {
 		it.log.Info(step+" for request", //nolint:sloglint // the steps are constants
-			"request_id", id, "pod", shares[id].pod, "deposits", shares[id].deposits)
+			"request_id", id, "pod", requests[id].pod, "deposits", requests[id].deposits)
 	}
 }

@@ -24,8 +24,8 @@ type claim struct {
 	deposit *fsmpb.Deposit
 	kind    fsmpb.Observation_Kind
 	reason  string
-	// block is the deposit's receipt. It is nil if another transaction used the nonce.
-	block *chain.Receipt
+	// receipt is the deposit's receipt. It is nil if another transaction used the nonce.
+	receipt *chain.Receipt
 }
 
 // evidence is the data from the chain that isProven needs to check claims.
@@ -33,8 +33,8 @@ type evidence struct {
 	blocks map[uint64]*chain.Block // blocks has the chain's current blocks by number.
 	// nonces has each account's nonce in the newest final block.
 	nonces map[common.Address]*hexutil.Uint64
-	// events is set if the index is complete up to the head.
-	events bool
+	// indexComplete is set if the index is complete up to the head.
+	indexComplete bool
 }
 
 // prove checks suspected outcomes of deposits (claims) against the finalized chain. For each
@@ -65,7 +65,7 @@ func (it *depositIteration) prove(ctx context.Context, claims []claim) ([]*fsmpb
 			it.reasons = append([]*waiting.Reason{w}, it.reasons...)
 			continue
 		}
-		if c.block == nil {
+		if c.receipt == nil {
 			c.reason = lostReason(c)
 			it.log.Error("deposit lost: operator must resume deposits", "reason", c.reason)
 		}
@@ -80,8 +80,8 @@ func (it *depositIteration) prove(ctx context.Context, claims []claim) ([]*fsmpb
 func (it *depositIteration) readEvidence(ctx context.Context, claims []claim) (evidence, error) {
 	e := evidence{blocks: make(map[uint64]*chain.Block), nonces: make(map[common.Address]*hexutil.Uint64)}
 	for _, c := range claims {
-		if c.block != nil {
-			e.blocks[uint64(c.block.BlockNumber)] = nil
+		if c.receipt != nil {
+			e.blocks[uint64(c.receipt.BlockNumber)] = nil
 		} else {
 			e.nonces[common.Address(c.deposit.GetAccount())] = new(hexutil.Uint64)
 		}
@@ -107,7 +107,7 @@ func (it *depositIteration) readEvidence(ctx context.Context, claims []claim) (e
 		} else if err != nil {
 			return e, err
 		}
-		e.events = err == nil && it.indexed
+		e.indexComplete = err == nil && it.indexed
 	}
 	for i, number := range numbers {
 		e.blocks[number] = blocks[i]
@@ -140,13 +140,13 @@ func (it *depositIteration) checkOtherClients(ctx context.Context, c claim) *wai
 // isProven reports whether the final chain confirms the claim. If it does not, isProven may also
 // return a reason to wait.
 func (it *depositIteration) isProven(ctx context.Context, c claim, e evidence) (bool, *waiting.Reason, error) {
-	if c.block != nil {
-		now := e.blocks[uint64(c.block.BlockNumber)]
-		final := now != nil && now.Hash == c.block.BlockHash
+	if c.receipt != nil {
+		current := e.blocks[uint64(c.receipt.BlockNumber)]
+		final := current != nil && current.Hash == c.receipt.BlockHash
 		if !final || c.kind != fsmpb.Observation_KIND_FINAL {
 			return final, nil, nil
 		}
-		if !e.events {
+		if !e.indexComplete {
 			return false, nil, nil
 		}
 		// Check whether the deposit was front-run, and retire the key if so. This must happen
@@ -156,7 +156,7 @@ func (it *depositIteration) isProven(ctx context.Context, c claim, e evidence) (
 		return err == nil, nil, it.addIfReason(err)
 	}
 	used := uint64(*e.nonces[common.Address(c.deposit.GetAccount())]) > c.deposit.GetAttempts()[0].GetNonce()
-	if !used || !e.events {
+	if !used || !e.indexComplete {
 		return false, nil, nil
 	}
 	anchor := it.index.Anchor()
@@ -234,12 +234,12 @@ func lostReason(c claim) string {
 func (c claim) observation() *fsmpb.Observation {
 	o := &fsmpb.Observation{
 		Pubkey: c.deposit.GetPubkey(), Kind: c.kind, TxHash: c.deposit.GetAttempts()[0].GetTxHash(), Reason: c.reason,
-		ForeignTransaction: c.block == nil,
+		ForeignTransaction: c.receipt == nil,
 	}
-	if c.block != nil {
-		o.TxHash = c.block.TxHash[:]
-		o.BlockNumber = uint64(c.block.BlockNumber)
-		o.BlockHash = bytes.Clone(c.block.BlockHash[:])
+	if c.receipt != nil {
+		o.TxHash = c.receipt.TxHash[:]
+		o.BlockNumber = uint64(c.receipt.BlockNumber)
+		o.BlockHash = bytes.Clone(c.receipt.BlockHash[:])
 		if c.reason != "" {
 			o.Reason = fmt.Sprintf("%s in block %d", c.reason, o.GetBlockNumber())
 		}

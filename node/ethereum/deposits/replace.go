@@ -34,15 +34,15 @@ func (it *depositIteration) replaceStuck(ctx context.Context) error {
 			it.addReason(w)
 			continue
 		}
-		more := new(big.Int).Sub(bumped.capWei, new(big.Int).SetUint64(last.GetFeeCapWei()))
-		more.Mul(more, new(big.Int).SetUint64(gasLimitOf(d)))
-		if more.Add(more, reserved).Cmp(it.chain.balance) > 0 {
+		need := new(big.Int).Sub(bumped.capWei, new(big.Int).SetUint64(last.GetFeeCapWei()))
+		need.Mul(need, new(big.Int).SetUint64(gasLimitOf(d)))
+		if need.Add(need, reserved).Cmp(it.chain.balance) > 0 {
 			it.addReason(waiting.For(waiting.InsufficientFunds,
 				"funding account %s has %s ETH: with higher fees for %s, the deposits in flight need %s ETH: add ETH",
-				it.cfg.Funding.Address(), format.ETH(it.chain.balance), describeTransaction(d), format.ETH(more)))
+				it.cfg.Funding.Address(), format.ETH(it.chain.balance), describeTransaction(d), format.ETH(need)))
 			continue
 		}
-		reserved = more
+		reserved = need
 		if err := it.replaceOne(ctx, d, bumped); err != nil {
 			// A reason to wait is only recorded, so that transactions signed earlier are still
 			// sent.

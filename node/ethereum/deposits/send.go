@@ -51,7 +51,7 @@ func (it *depositIteration) send(ctx context.Context) error {
 
 	it.clients.SendToOthers(ctx, raw)
 	var found []*fsmpb.Observation
-	var taken []handledDeposit
+	var accepted []handledDeposit
 	for i, o := range out {
 		// A rejected transaction is not sent again before the next iteration.
 		it.skipSend[common.Hash(o.attempt.GetTxHash())] = true
@@ -59,7 +59,7 @@ func (it *depositIteration) send(ctx context.Context) error {
 		case err == nil || isKnownTxError(err):
 			if d, ok := o.tx.(*fsmpb.Deposit); ok {
 				found = append(found, sentObservation(d.GetPubkey(), o.attempt))
-				taken = append(taken, handledDeposit{pubkey: d.GetPubkey(), attempt: o.attempt})
+				accepted = append(accepted, handledDeposit{pubkey: d.GetPubkey(), attempt: o.attempt})
 			}
 		case !isUsedNonceError(err):
 			it.addReason(waiting.For(waiting.SendRefused,
@@ -67,7 +67,7 @@ func (it *depositIteration) send(ctx context.Context) error {
 				it.client.URL, describeTransaction(o.tx), o.attempt.GetNonce(), err))
 		}
 	}
-	it.logRequests(ctx, "deposit sent", trace.SpanKindClient, began, taken)
+	it.logRequests(ctx, "deposit sent", trace.SpanKindClient, began, accepted)
 	reachSent(found)
 	return it.observe(ctx, found)
 }

@@ -181,10 +181,10 @@ func (it *depositIteration) checkChange(view *fsm.View, s *fsmpb.StakeChange) er
 	if it.cfg.Off {
 		return errors.New("deposits are disabled on the leader (--deposits off)")
 	}
-	counts := it.toDepositCount(s.GetOperation().GetAmountGwei())
-	if left, _ := it.depositsLeftToday(view); counts > left {
+	depositCount := it.toDepositCount(s.GetOperation().GetAmountGwei())
+	if left, _ := it.depositsLeftToday(view); depositCount > left {
 		return fmt.Errorf("it counts as %s, and --max-deposits-per-day %d leaves %d: top up less, or later",
-			format.Plural(counts, "deposit"), it.cfg.MaxPerDay, left)
+			format.Plural(depositCount, "deposit"), it.cfg.MaxPerDay, left)
 	}
 	return nil
 }

@@ -292,7 +292,7 @@ func (it *depositIteration) thirdPartyDeposits() []*thirdPartyDeposit {
 func (it *depositIteration) reportThirdParty() {
 	view := it.session.View()
 	all := map[waiting.Code]map[validator.PublicKey]bool{waiting.PaidByOthers: {}, waiting.SeedUsedElsewhere: {}}
-	use := map[waiting.Code]map[validator.PublicKey]bool{
+	unretired := map[waiting.Code]map[validator.PublicKey]bool{
 		waiting.PaidByOthers: {}, waiting.SeedUsedElsewhere: {},
 	}
 	first := map[waiting.Code]*thirdPartyDeposit{}
@@ -301,7 +301,7 @@ func (it *depositIteration) reportThirdParty() {
 		if view.Key(f.key[:]).GetState() == fsmpb.KeyState_KEY_STATE_RETIRED {
 			continue
 		}
-		use[f.code()][f.key] = true
+		unretired[f.code()][f.key] = true
 		if first[f.code()] == nil {
 			first[f.code()] = f
 		}
@@ -311,7 +311,7 @@ func (it *depositIteration) reportThirdParty() {
 			it.addReason(waiting.For(code,
 				"third-party deposits for %s of this cluster, the first "+
 					"for %s in transaction %s of block %d: %s; deposits for other keys continue",
-				format.Plural(len(use[code]), "key"), f.key, f.TxHash, f.BlockNumber, f.explanation()))
+				format.Plural(len(unretired[code]), "key"), f.key, f.TxHash, f.BlockNumber, f.explanation()))
 		}
 	}
 	it.metrics.setThirdParty(len(all[waiting.SeedUsedElsewhere]), len(all[waiting.PaidByOthers]))

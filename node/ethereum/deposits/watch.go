@@ -150,7 +150,7 @@ func (it *depositIteration) assessIncluded(s txStatus) (*fsmpb.Observation, *cla
 	case s.included.BlockHash != common.Hash(d.GetBlockHash()):
 		return includedObservation(d, s.included), nil, nil
 	case it.chain.IsFinal(d.GetBlockNumber()):
-		return nil, &claim{deposit: d, block: s.included, kind: fsmpb.Observation_KIND_FINAL}, nil
+		return nil, &claim{deposit: d, receipt: s.included, kind: fsmpb.Observation_KIND_FINAL}, nil
 	}
 	return nil, nil, nil
 }
@@ -171,7 +171,7 @@ func (it *depositIteration) assessPending(s txStatus) (*fsmpb.Observation, *clai
 		if !it.chain.IsFinal(uint64(s.included.BlockNumber)) {
 			return nil, nil, w
 		}
-		return nil, &claim{deposit: d, block: s.included, kind: fsmpb.Observation_KIND_LOST, reason: "reverted"}, w
+		return nil, &claim{deposit: d, receipt: s.included, kind: fsmpb.Observation_KIND_LOST, reason: "reverted"}, w
 	case attempt.GetNonce() < it.chain.nextNonces[common.Address(d.GetAccount())]:
 		w := waiting.For(waiting.ForeignTransaction, "another transaction used nonce "+
 			"%d of funding account %s, which belongs to the deposit for 0x%x: when it is final, "+

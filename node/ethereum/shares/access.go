@@ -132,8 +132,8 @@ func (t *podTracker) coveredByOther(view *fsm.View, m *fsmpb.PoolPod, key valida
 		// The pod has recovered since its last report.
 		return false
 	}
-	for _, seat := range table.responsiblePods(key) {
-		other, state := t.stateOf(view, table.ready[seat])
+	for _, position := range table.responsiblePods(key) {
+		other, state := t.stateOf(view, table.ready[position])
 		if state.May().Replace && other.keys[key].servesIn(epoch) {
 			return true
 		}

@@ -76,8 +76,8 @@ func (h *handover) mustKeep(key validator.PublicKey, own *podKey) bool {
 func (h *handover) covered(key validator.PublicKey, withSync bool) bool {
 	responsible := h.table.responsiblePods(key)
 	covering := 0
-	for _, seat := range responsible {
-		if other := h.healthy[seat]; other != nil && h.covers(other.keys[key], key, withSync) {
+	for _, position := range responsible {
+		if other := h.healthy[position]; other != nil && h.covers(other.keys[key], key, withSync) {
 			covering++
 		}
 	}

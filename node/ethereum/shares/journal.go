@@ -94,8 +94,8 @@ func (s *Shares) journalKeys(r *Request) (dutyGroup, duty, bool) {
 // It returns true if this pod has already sent this node a different message for the same duty.
 // That lets the caller tell a pod that contradicts itself from two pods that compete for one duty.
 func (s *Shares) Asked(r *Request) (contradicts bool) {
-	p, d, counts := s.journalKeys(r)
-	if !counts {
+	p, d, tracked := s.journalKeys(r)
+	if !tracked {
 		return false
 	}
 	root := binary.BigEndian.Uint64(r.Root[:])
@@ -152,8 +152,8 @@ func (s *Shares) Answered(r *Request, signed bool) {
 // RefusedAsOutdated records that a request was refused for its fork version. Missing requests can
 // have many causes, but such a refusal shows a fault of the pod itself.
 func (s *Shares) RefusedAsOutdated(r *Request) {
-	p, _, counts := s.journalKeys(r)
-	if !counts || r.Kind != Attestation || s.cfg.View().PoolPod(r.Pod) == nil {
+	p, _, tracked := s.journalKeys(r)
+	if !tracked || r.Kind != Attestation || s.cfg.View().PoolPod(r.Pod) == nil {
 		return
 	}
 	p.kind = outdatedAttestation

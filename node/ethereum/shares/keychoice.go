@@ -188,14 +188,14 @@ func (t *podTracker) tryShareFor(pool *fsmpb.Pool, r *Report, hasTurn bool) (sha
 func (t *podTracker) isChoiceStale(
 	view *fsm.View, table *assignmentTable, m *fsmpb.PoolPod, p *podRecord, now time.Time,
 ) bool {
-	a := &p.choice
-	if a.table != table || a.member != m {
+	choice := &p.choice
+	if choice.table != table || choice.member != m {
 		return true
 	}
-	if now.Sub(a.at) < t.slot {
+	if now.Sub(choice.at) < t.slot {
 		return false
 	}
-	if !a.onlyOwn {
+	if !choice.onlyOwn {
 		return true
 	}
 	return p.work != fsmpb.PoolPod_WORK_WORKING && t.keyToLend(view, m.GetPool(), table, now) != nil
@@ -219,11 +219,11 @@ func (t *podTracker) chooseKeys(
 		}
 	}
 	h := t.newHandover(view, table, m, now)
-	a := keyChoice{at: now, table: table, member: m, covered: true}
+	choice := keyChoice{at: now, table: table, member: m, covered: true}
 	for key, k := range p.keys {
 		if k.assigned && !keys[key] && (table.assigns(id, key) || h.mustKeep(key, k)) {
 			keys[key] = true
-			a.covered = false
+			choice.covered = false
 		}
 	}
 	for _, key := range share[table.ownCount[id]:] {
@@ -232,10 +232,10 @@ func (t *podTracker) chooseKeys(
 		}
 	}
 	p.assign(keys, h.epoch, t.firstProposalEpoch(now))
-	a.keys = slices.AppendSeq(make([]validator.PublicKey, 0, len(keys)), maps.Keys(keys))
-	a.version = versionOf(a.keys)
-	a.onlyOwn = len(keys) == table.ownCount[id] && len(share) == table.ownCount[id]
-	return a
+	choice.keys = slices.AppendSeq(make([]validator.PublicKey, 0, len(keys)), maps.Keys(keys))
+	choice.version = versionOf(choice.keys)
+	choice.onlyOwn = len(keys) == table.ownCount[id] && len(share) == table.ownCount[id]
+	return choice
 }
 
 // keyToLend returns the key of an active validator in the pool, or nil if there is none. A pod

@@ -171,15 +171,15 @@ func chooseCandidate(candidates []candidate, key uint64, taken []*candidate) int
 	bestDistance := -1
 	bestScore := uint64(0)
 	for i := range candidates {
-		s := &candidates[i]
+		c := &candidates[i]
 		// All versions must compute the same score. Feature level 5 defines it without the hash's
 		// highest and lowest bit.
-		score := mix(key^s.hash)&^(1<<63) | 1
+		score := mix(key^c.hash)&^(1<<63) | 1
 		cannotWin := bestDistance == otherGroup+otherNode && score <= bestScore
-		if cannotWin || s.capacityLeft == 0 || s.ignored || slices.Contains(taken, s) {
+		if cannotWin || c.capacityLeft == 0 || c.ignored || slices.Contains(taken, c) {
 			continue
 		}
-		distance := s.distanceFrom(taken)
+		distance := c.distanceFrom(taken)
 		winsTie := distance == bestDistance && score > bestScore
 		if distance > bestDistance || winsTie {
 			best = i
@@ -190,13 +190,13 @@ func chooseCandidate(candidates []candidate, key uint64, taken []*candidate) int
 	return best
 }
 
-func (s *candidate) distanceFrom(taken []*candidate) int {
+func (c *candidate) distanceFrom(taken []*candidate) int {
 	distance := otherGroup + otherNode
 	for _, other := range taken {
-		if other.group == s.group {
+		if other.group == c.group {
 			distance &^= otherGroup
 		}
-		if other.node == s.node {
+		if other.node == c.node {
 			distance &^= otherNode
 		}
 	}
@@ -227,10 +227,10 @@ func (t *assignmentTable) shareOf(m *fsmpb.PoolPod) [][]byte {
 // isCurrentFor reports whether the table was computed with the pod in its present state.
 func (t *assignmentTable) isCurrentFor(m *fsmpb.PoolPod) bool {
 	if isReady(m) {
-		return slices.ContainsFunc(t.ready, func(seated *fsmpb.PoolPod) bool { return sameAssignmentInputs(seated, m) })
+		return slices.ContainsFunc(t.ready, func(listed *fsmpb.PoolPod) bool { return sameAssignmentInputs(listed, m) })
 	}
-	_, seated := t.ownCount[podIDOf(m.GetPod())]
-	return !seated
+	_, listed := t.ownCount[podIDOf(m.GetPod())]
+	return !listed
 }
 
 // ownersOf returns the pods to which the key is assigned.
@@ -244,14 +244,14 @@ func (t *assignmentTable) ownersOf(key validator.PublicKey) (pods []*fsmpb.PoolP
 
 // responsiblePods returns the pods that should have the key and have not failed, as indexes into
 // t.ready.
-func (t *assignmentTable) responsiblePods(key validator.PublicKey) (candidates []int) {
+func (t *assignmentTable) responsiblePods(key validator.PublicKey) (positions []int) {
 	o := t.owners[key]
 	for _, owner := range o.list() {
 		if !hasFailed(t.ready[owner-1]) {
-			candidates = append(candidates, int(owner)-1)
+			positions = append(positions, int(owner)-1)
 		}
 	}
-	return candidates
+	return positions
 }
 
 // assigns reports whether the table assigns the key to the pod. The table can be nil.

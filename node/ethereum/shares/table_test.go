@@ -135,8 +135,8 @@ func TestExtraCopiesAndGroups(t *testing.T) {
 		for _, key := range keys {
 			seats := after.responsiblePods(validator.PublicKey(key))
 			inGroups := map[string]bool{}
-			for _, seat := range seats {
-				inGroups[pods[seat].GetGroup()] = true
+			for _, position := range seats {
+				inGroups[pods[position].GetGroup()] = true
 			}
 			if limit == 0 {
 				require.Len(t, seats, min(copies, healthy))

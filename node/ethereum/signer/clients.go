@@ -107,19 +107,19 @@ func (c *client) note(now time.Time, poolHasBuilders bool) (n ClientNote) {
 	if now.Sub(c.namedRecipient) < refusalMemory {
 		n.NamedRecipient = c.namedRecipient
 	}
-	reports := now.Sub(c.reported) < findingsValidFor
-	if c.findings.Checked && !reports {
+	stillReports := now.Sub(c.reported) < findingsValidFor
+	if c.findings.Checked && !stillReports {
 		return n // The proxy now reports to another node, which has newer findings.
 	}
 	n.NeedsBuilders = (c.registered || c.findings.Registers) && !c.findings.HasBuilders && !poolHasBuilders
 	n.LacksBuilderConfig = c.findings.LacksBuilderConfig
 	n.BuildersError = c.findings.BuildersError
-	if reports {
+	if stillReports {
 		n.SettingsError = c.findings.SettingsError
 	}
 	n.GloasEpoch = c.findings.GloasEpoch
-	n.ScheduleUnread = reports && n.GloasEpoch == nil
-	if poolHasBuilders && reports && !c.findings.Checked {
+	n.ScheduleUnread = stillReports && n.GloasEpoch == nil
+	if poolHasBuilders && stillReports && !c.findings.Checked {
 		n.BuildersError = "its signer-proxy is older than version 0.7.0"
 	}
 	return n

@@ -203,9 +203,9 @@ func (s *Signer) Sign(
 }
 
 func (s *Signer) sign(
-	asked context.Context, by Requester, pubkey validator.PublicKey, m *message.Message,
+	callerCtx context.Context, by Requester, pubkey validator.PublicKey, m *message.Message,
 ) (validator.Signature, error) {
-	ctx, cancel := context.WithTimeout(asked, s.timeout)
+	ctx, cancel := context.WithTimeout(callerCtx, s.timeout)
 	defer cancel()
 	if err := s.Ready(); err != nil {
 		return validator.Signature{}, err
@@ -230,7 +230,7 @@ func (s *Signer) sign(
 	}
 	if !by.InBatch && s.awaitTwin(ctx, access) {
 		// The wait must not shorten the time for the decision.
-		ctx, cancel = context.WithTimeout(asked, s.timeout)
+		ctx, cancel = context.WithTimeout(callerCtx, s.timeout)
 		defer cancel()
 	}
 	slot := s.chain.slot(s.clock.Now())
@@ -251,7 +251,7 @@ func (s *Signer) sign(
 		return signature, nil
 	}
 	if u == lowestUrgency {
-		ctx, cancel = context.WithTimeout(asked, maxLowestUrgencyWait)
+		ctx, cancel = context.WithTimeout(callerCtx, maxLowestUrgencyWait)
 		defer cancel()
 	}
 	leave, err := s.scheduler.acquire(ctx, p.FullName(), u, s.chain.slot(s.clock.Now()))
