@@ -275,8 +275,8 @@ func (it *depositIteration) reportFailure(ctx context.Context, err error) error 
 	if ctx.Err() != nil || it.failures < failuresToReport-1 {
 		return err
 	}
-	it.reasons = append([]*waiting.Reason{waiting.For(waiting.Failing, "deposits fail repeatedly: %v", err)},
-		it.reasons...)
+	w := waiting.For(waiting.Failing, "deposits fail repeatedly: %v", err)
+	it.reasons = append([]*waiting.Reason{w}, it.reasons...)
 	return errors.Join(err, it.reportStatus(ctx))
 }
 

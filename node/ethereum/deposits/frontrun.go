@@ -45,8 +45,8 @@ func (it *depositIteration) retireFrontRun(ctx context.Context, d *fsmpb.Deposit
 		return fmt.Errorf("retire front-run key %s: %w", key, err)
 	}
 	it.log.Error("deposit was front-run: key retired",
-		"pubkey", key.String(), "credentials", first.Credentials.String(), "transaction",
-		first.TxHash)
+		"pubkey", key.String(), "credentials", first.Credentials.String(),
+		"transaction", first.TxHash)
 	return nil
 }
 

@@ -96,8 +96,9 @@ func fundsChanged(old, now *fsmpb.Funds, since time.Duration) bool {
 	// without the usual long delay.
 	settled := is.GetInFlightWei() == "0" && was.GetInFlightWei() != "0"
 	countIsDue := (settled || was.GetWaiting() != is.GetWaiting()) && since >= countInterval
-	if was.GetMaxPerDay() != is.GetMaxPerDay() || was.GetDepositsOff() != is.GetDepositsOff() || since >= gasInterval ||
-		countIsDue {
+	flagsChanged := was.GetMaxPerDay() != is.GetMaxPerDay() ||
+		was.GetDepositsOff() != is.GetDepositsOff()
+	if flagsChanged || since >= gasInterval || countIsDue {
 		return true
 	}
 	for _, f := range []*fsmpb.Funds{was, is} {

@@ -170,16 +170,18 @@ func (it *depositIteration) isProven(ctx context.Context, c claim, e evidence) (
 			return false, nil, it.addIfReason(err)
 		case exists:
 			return false, waiting.For(waiting.ReceiptsMissing,
-				"the beacon state has a deposit for 0x%x, but execution client "+
-					"%s has no receipt: use a client that has the receipts from block %d on; "+
+				"the beacon state has a deposit for 0x%x, "+
+					"but execution client %s has no receipt: "+
+					"use a client that has the receipts from block %d on; "+
 					"if another party made the deposit, also set --index-all-deposits",
 				c.deposit.GetPubkey(), it.client.URL, first.GetFinalBlock()), nil
 		}
 	}
 	if anchor == 0 && it.cfg.StartBlock > first.GetFinalBlock()+1 {
-		return false, waiting.For(waiting.EventsIncomplete, "--deposit-start-block "+
-			"%d is too late: the deposit for 0x%x was signed "+
-			"after block %d and may be included before the start block: set it to %[3]d or earlier",
+		return false, waiting.For(waiting.EventsIncomplete,
+			"--deposit-start-block %d is too late: "+
+				"the deposit for 0x%x was signed after block %d "+
+				"and may be included before the start block: set it to %[3]d or earlier",
 			it.cfg.StartBlock, c.deposit.GetPubkey(), first.GetFinalBlock()), nil
 	}
 	return it.neverIncluded(ctx, c.deposit)

@@ -95,16 +95,19 @@ func (n *nonces) waitReason() *waiting.Reason {
 	next := n.account.GetNextNonce()
 	switch {
 	case n.pending != n.latest:
-		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce "+
-			"of funding account %s after a restore: transactions with nonces %d to %d are pending"+replacementHint,
+		return waiting.For(waiting.RestoreUnsettled,
+			"recovering the next nonce of funding account %s after a restore: "+
+				"transactions with nonces %d to %d are pending"+replacementHint,
 			address, n.latest, n.pending-1)
 	case uint64(n.latest) < next:
-		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce of "+
-			"funding account %s after a restore: the deposit with nonce %d is not included yet; "+
-			"it is sent again"+replacementHint, address, n.latest)
+		return waiting.For(waiting.RestoreUnsettled,
+			"recovering the next nonce of funding account %s after a restore: "+
+				"the deposit with nonce %d is not included yet; it is sent again"+replacementHint,
+			address, n.latest)
 	case n.final != n.latest:
-		return waiting.For(waiting.RestoreUnsettled, "recovering the next nonce of funding "+
-			"account %s after a restore: transactions with nonces %d to %d are not final yet",
+		return waiting.For(waiting.RestoreUnsettled,
+			"recovering the next nonce of funding account %s after a restore: "+
+				"transactions with nonces %d to %d are not final yet",
 			address, n.final, n.latest-1)
 	}
 	return nil

@@ -245,8 +245,9 @@ func (it *depositIteration) searchStartIndexesNext(ctx context.Context, seed *va
 	}
 	if notFinal != nil {
 		r.from = indexes[notFinal.at]
-		return waiting.For(waiting.SearchingSeed, "the existing deposit for key "+
-			"index %d of the seed, in block %d, is not final yet; deposits for other keys continue",
+		return waiting.For(waiting.SearchingSeed,
+			"the existing deposit for key index %d of the seed, in block %d, is not final yet; "+
+				"deposits for other keys continue",
 			r.from, notFinal.block)
 	}
 	r.from = indexes[len(indexes)-1] + 1

@@ -291,7 +291,9 @@ func (it *depositIteration) thirdPartyDeposits() []*thirdPartyDeposit {
 // continue. Third-party deposits for retired keys appear only in the metrics.
 func (it *depositIteration) reportThirdParty() {
 	view := it.session.View()
-	all := map[waiting.Code]map[validator.PublicKey]bool{waiting.PaidByOthers: {}, waiting.SeedUsedElsewhere: {}}
+	all := map[waiting.Code]map[validator.PublicKey]bool{
+		waiting.PaidByOthers: {}, waiting.SeedUsedElsewhere: {},
+	}
 	unretired := map[waiting.Code]map[validator.PublicKey]bool{
 		waiting.PaidByOthers: {}, waiting.SeedUsedElsewhere: {},
 	}

@@ -37,10 +37,10 @@ func (it *depositIteration) recordVerdicts(ctx context.Context) error {
 		if verdict.Kind == fsmpb.Verdict_VERDICT_AWAITED {
 			continue
 		}
-		if _, err := it.session.Propose(ctx,
-			fsmpb.NewCommand(&fsmpb.FinishStakeChange{
-				Id: s.GetId(), From: s.GetState(), Verdict: verdict.Kind, Reason: verdict.Reason,
-			})); err != nil {
+		command := fsmpb.NewCommand(&fsmpb.FinishStakeChange{
+			Id: s.GetId(), From: s.GetState(), Verdict: verdict.Kind, Reason: verdict.Reason,
+		})
+		if _, err := it.session.Propose(ctx, command); err != nil {
 			return fmt.Errorf("record what the beacon chain did with %s: %w", describeTransaction(s), err)
 		}
 		it.log.Info("stake change checked on the beacon chain", "id", s.GetId(), "result", verdict.Reason)
@@ -67,8 +67,9 @@ func (it *depositIteration) verdictOf(ctx context.Context, s *fsmpb.StakeChange)
 		Args:   []any{it.contractOf(s), queueTailSlot, hexutil.Uint64(it.chain.Final)},
 		Result: &tail,
 	}
-	if err := it.client.All(ctx, chain.GetBlock(s.GetBlockNumber(), &included), chain.GetBlock(it.chain.Final, &final),
-		readTail); err != nil {
+	readIncluded := chain.GetBlock(s.GetBlockNumber(), &included)
+	readFinal := chain.GetBlock(it.chain.Final, &final)
+	if err := it.client.All(ctx, readIncluded, readFinal, readTail); err != nil {
 		return beacon.Verdict{}, err
 	}
 	if included == nil || final == nil {

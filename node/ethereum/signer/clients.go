@@ -93,10 +93,11 @@ func (c *clientTracker) recordFeeRecipient(now time.Time, p *fsmpb.Pod, t messag
 }
 
 func (c *clientTracker) recordFindings(now time.Time, p *fsmpb.Pod, findings shares.ClientFindings) {
-	findings.BuildersError = strings.ToValidUTF8(
-		findings.BuildersError[:min(len(findings.BuildersError), maxDetail)], "")
-	findings.SettingsError = strings.ToValidUTF8(
-		findings.SettingsError[:min(len(findings.SettingsError), maxSettingsError)], "")
+	truncate := func(text string, limit int) string {
+		return strings.ToValidUTF8(text[:min(len(text), limit)], "")
+	}
+	findings.BuildersError = truncate(findings.BuildersError, maxDetail)
+	findings.SettingsError = truncate(findings.SettingsError, maxSettingsError)
 	c.update(p, func(known *client) {
 		known.reported = now
 		known.findings = findings

@@ -35,7 +35,7 @@ func (s *Signer) SignOperation(
 			Pubkey: pubkey[:], Credentials: d.Credentials[:], AmountGwei: d.AmountGwei,
 		})
 	}
-	if err := s.retry(ctx, func(ctx context.Context) (err error) {
+	askLeader := func(ctx context.Context) (err error) {
 		ctx, cancel := s.leader.attemptContext(ctx)
 		defer cancel()
 		var got leaderResponse
@@ -45,7 +45,8 @@ func (s *Signer) SignOperation(
 			err = s.leader.ask(ctx, OperationPath, cmd, &got)
 		}
 		return cmp.Or(err, got.firstError())
-	}); err != nil {
+	}
+	if err := s.retry(ctx, askLeader); err != nil {
 		return validator.Signature{}, err
 	}
 	return s.secrets.sign(ctx, s.node.View(), pubkey, op.Root)

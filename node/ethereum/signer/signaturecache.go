@@ -34,8 +34,10 @@ type signedRoot struct {
 }
 
 func newSignatureCache(chain Chain) *signatureCache {
-	//nolint:gosec // positive
-	return &signatureCache{slotsPerEpoch: uint64(chain.SlotsPerEpoch), last: make(map[signatureCacheKey]signedRoot)}
+	return &signatureCache{
+		slotsPerEpoch: uint64(chain.SlotsPerEpoch), //nolint:gosec // positive
+		last:          make(map[signatureCacheKey]signedRoot),
+	}
 }
 
 func (c *signatureCache) keyOf(
