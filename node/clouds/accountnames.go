@@ -10,9 +10,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Kubernetes' audit log knows a caller only by the name of her service account, and is read after
-// that account was deleted. So the name begins with words for people, and ends with the object name
-// that makes it unique:
+// Kubernetes' audit log knows a caller only by the name of her service account, and the log may be
+// read after that account was deleted. So the name begins with a part that people can read, and
+// ends with the object name that makes it unique:
 //
 //	alice.keysteward-…-g3-…                          the user alice
 //	web.bob-at-example.org.HASH.keysteward-…-g4-…    a member of the team web
@@ -34,8 +34,8 @@ func AccountName(view *fsm.View, row *fsmpb.Certificate) string {
 	return toDNSSubdomain(user, maxReadableUser) + "." + unique
 }
 
-// memberAccountName returns the name of a person's account in a team. A new address is a new
-// account, so that the name stays true.
+// memberAccountName returns the name of a person's account in a team. The name contains the
+// person's verified email address, so a person whose address changes gets a new account.
 func memberAccountName(user, team string, p Person) string {
 	who := "id-" + p.Subject
 	email := ""
@@ -50,7 +50,7 @@ func memberAccountName(user, team string, p Person) string {
 
 var separators = regexp.MustCompile(`[^a-z0-9]+`)
 
-// toDNSSubdomain turns a text into a DNS subdomain of at most this length.
+// toDNSSubdomain turns text into a DNS subdomain of at most length characters.
 func toDNSSubdomain(text string, length int) string {
 	name := separators.ReplaceAllStringFunc(strings.ToLower(text), func(found string) string {
 		if found == "." {

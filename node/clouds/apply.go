@@ -77,25 +77,29 @@ func (t *cloudTask) applyAll(
 	// Always follow up with a drift check. If an attempt is interrupted, one of its requests may
 	// still reach the cluster later. The drift check corrects whatever such a request changes.
 	defer t.worker.checkDriftSoon()
-	left := t.newObsoleteAccounts(ctx, c, accounts)
+	obsolete := t.newObsoleteAccounts(ctx, c, accounts)
 	// Skip the search for obsolete roles and bindings when a cloud is instantiated for the first
 	// time, because it has none yet. A deleted cloud of the same name may have left objects behind,
 	// but the drift check finds those.
 	if _, row, _, _ := t.current(); len(cloud.GetActions()) <= 1 && row.GetApplied() == 0 {
-		return t.applyNamespaceAndObjects(ctx, c, list, cloud, left)
+		return t.applyNamespaceAndObjects(ctx, c, list, cloud, obsolete)
 	}
-	remaining, err := t.withdraw(ctx, c, list, cloud, left)
+	remaining, err := t.withdraw(ctx, c, list, cloud, obsolete)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	return joinErrors([]error{
-		t.applyNamespaceAndObjects(ctx, c, remaining, cloud, left), err, t.deleteObsoleteQuotas(ctx, c, list),
+		t.applyNamespaceAndObjects(ctx, c, remaining, cloud, obsolete), err, t.deleteObsoleteQuotas(ctx, c, list),
 	})
 }
 
 // applyNamespaceAndObjects applies the namespace and the objects.
 func (t *cloudTask) applyNamespaceAndObjects(
-	ctx context.Context, c *clusterConnection, list []policyObject, cloud *fsmpb.LogicalCloud, left *obsoleteAccounts,
+	ctx context.Context,
+	c *clusterConnection,
+	list []policyObject,
+	cloud *fsmpb.LogicalCloud,
+	obsolete *obsoleteAccounts,
 ) error {
 	t.waitForCertificates(ctx)
 	release, err := acquire(ctx, t.worker.applySlots)
@@ -111,7 +115,7 @@ func (t *cloudTask) applyNamespaceAndObjects(
 	// objects from being applied.
 	errs := []error{err}
 	for i := range list {
-		errs = append(errs, t.applyObject(ctx, c, &list[i], cloud, left))
+		errs = append(errs, t.applyObject(ctx, c, &list[i], cloud, obsolete))
 	}
 	return joinErrors(errs)
 }
@@ -137,14 +141,15 @@ func (t *cloudTask) waitForCertificates(ctx context.Context) {
 	}
 }
 
-// applyObject applies one object. A slow task reports a failure at once, because a webhook that
-// hangs can make the attempt last minutes.
+// applyObject applies one object. If the task has already run for longer than reportPause, a
+// failure is reported at once instead of after the attempt, because a webhook that hangs can make
+// the attempt last minutes.
 func (t *cloudTask) applyObject(
-	ctx context.Context, c *clusterConnection, p *policyObject, cloud *fsmpb.LogicalCloud, left *obsoleteAccounts,
+	ctx context.Context, c *clusterConnection, p *policyObject, cloud *fsmpb.LogicalCloud, obsolete *obsoleteAccounts,
 ) error {
 	err := p.apply(ctx, c)
 	if err != nil {
-		err = c.handleFailedApply(ctx, p, left, err)
+		err = c.handleFailedApply(ctx, p, obsolete, err)
 	}
 	err = explainApply(p, cloud, err)
 	if err != nil && ctx.Err() == nil && time.Since(t.began) > reportPause {

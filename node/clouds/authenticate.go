@@ -24,8 +24,8 @@ import (
 var errNotAuthenticated = errors.New("the API server does not authenticate the user")
 
 const (
-	// endpointTimeout is short, because the leader may have no route to the address that users
-	// have.
+	// endpointTimeout is short, because the leader may have no route to the address in users'
+	// kubeconfigs.
 	endpointTimeout = 2 * time.Second
 	// tokenIssuer takes the place of a certificate's issuer for all service-account tokens.
 	tokenIssuer = "service accounts"
@@ -37,14 +37,14 @@ type credential struct {
 	chain, key  []byte
 }
 
-func (l credential) issuer() string {
-	if l.token != "" {
+func (c credential) issuer() string {
+	if c.token != "" {
 		return tokenIssuer
 	}
-	return issuerOf(string(l.chain))
+	return issuerOf(string(c.chain))
 }
 
-// loginResults is what the logins on one connection have shown.
+// loginResults holds the results of the test logins on one connection.
 type loginResults struct {
 	// accepted has the issuers whose last credential was accepted.
 	accepted sync.Map
@@ -52,8 +52,8 @@ type loginResults struct {
 	acceptsCertificates atomic.Bool
 	// endpointProblem says why the users' endpoint could not be reached.
 	endpointProblem atomic.Pointer[string]
-	// failure is nil before the first login. Then it has CodeLoginFailed or no code, depending on
-	// the last login.
+	// failure is nil before the first login. Afterwards it has CodeLoginFailed if the last login
+	// was neither accepted nor refused, and no code otherwise.
 	failure atomic.Pointer[reason]
 }
 
@@ -92,13 +92,14 @@ func (c *clusterConnection) authenticate(ctx context.Context, l credential) erro
 	return nil
 }
 
-// authenticateAtUserEndpoint tries the address in users' kubeconfigs. Without a verdict from there,
-// the registered address checks the credential, so that certificates are still renewed if the name
-// leads the leader to another server than users. That never makes up for a bad answer, which is
-// returned as endpointFailure.
+// authenticateAtUserEndpoint logs in at the user endpoint, which is the address in users'
+// kubeconfigs. If the login is neither accepted nor refused there, it is repeated at the registered
+// address. That way, certificates are still renewed if the endpoint's name resolves to one server
+// for the leader and to another for users. A bad answer from the endpoint is returned as
+// endpointFailure even if the second login succeeds.
 //
-// A refusal at the registered address counts only if other certificates are accepted, because it
-// may be a gateway that users do not pass.
+// A refusal at the registered address counts only if that address has accepted a user's certificate
+// before, because the address may belong to a gateway that users do not go through.
 func (c *clusterConnection) authenticateAtUserEndpoint(
 	ctx context.Context, l credential,
 ) (endpointFailure reason, err error) {
@@ -127,8 +128,8 @@ func (c *clusterConnection) authenticateAtUserEndpoint(
 // isAcceptedOrRefused reports whether a login was accepted or refused.
 func isAcceptedOrRefused(err error) bool { return err == nil || errors.Is(err, errNotAuthenticated) }
 
-// hasNoRoute reports whether an address could not be reached at all. A failed request for another
-// URL follows a redirect, which is an answer.
+// hasNoRoute reports whether an address could not be reached at all. If the failed request was for
+// another URL, the address was reached and has answered with a redirect.
 func hasNoRoute(address string, err error) bool {
 	var request *url.Error
 	if !errors.As(err, &request) || !strings.HasPrefix(request.URL, address) {
@@ -139,7 +140,7 @@ func hasNoRoute(address string, err error) bool {
 	return dialFailed || request.Timeout()
 }
 
-// loginFailedAt explains an error of a login that is no verdict.
+// loginFailedAt explains the error of a login that was neither accepted nor refused.
 func loginFailedAt(address string, err error) reason {
 	var status apierrors.APIStatus
 	var request *url.Error
@@ -187,8 +188,8 @@ func (c *clusterConnection) authenticateAt(
 	case apierrors.IsUnauthorized(err):
 		return fmt.Errorf("%w: 401", errNotAuthenticated)
 	case apierrors.IsNotFound(err) && !c.servesSelfReviews(ctx):
-		// Kubernetes before 1.28 lacks the resource, and says so only after it has authenticated
-		// the user.
+		// Kubernetes before 1.28 has no SelfSubjectReview, and responds with 404 only after it has
+		// authenticated the user.
 		return nil
 	case apierrors.IsNotFound(err):
 		return fmt.Errorf("%w: 404", errNotAuthenticated)

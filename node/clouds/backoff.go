@@ -7,7 +7,7 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// backoffAfter returns the backoff after this many consecutive failures, counted from 1.
+// backoffAfter returns the backoff after the given number of consecutive failures, counted from 1.
 func (c *Config) backoffAfter(failures int) time.Duration {
 	backoff := sleep.Backoff{First: c.RetryMin, Max: c.RetryMax}
 	return sleep.Jitter(backoff.After(failures))

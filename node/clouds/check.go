@@ -101,8 +101,9 @@ func (w directRoute) check(ctx context.Context, r *Report, mover *fsmpb.Caller) 
 	return err
 }
 
-// recordCheck records the health that the logins of a check have shown. The worker's own connection
-// gets their result too, because its older one would otherwise be recorded again.
+// recordCheck records the cluster's health after the test logins of a check. It also copies the
+// result of the logins to the worker's own connection, because the worker would otherwise record
+// its older result again.
 func (w directRoute) recordCheck(ctx context.Context, checked *clusterConnection, version string, why reason) {
 	if c, _ := w.connection(); c != nil {
 		c.logins.failure.Store(checked.logins.failure.Load())
@@ -110,8 +111,8 @@ func (w directRoute) recordCheck(ctx context.Context, checked *clusterConnection
 	w.recordHealth(ctx, version, why)
 }
 
-// checkUsable tests our permissions and the logins of users, and records nothing. before is what
-// users have got in this cluster.
+// checkUsable tests our permissions and the logins of users, and records nothing. before is the
+// kind of credential that users have been given in this cluster so far.
 func (w *clusterWorker) checkUsable(
 	ctx context.Context, c *clusterConnection, r *Report, before fsmpb.UserCredential,
 ) (err error) {

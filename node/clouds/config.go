@@ -64,7 +64,7 @@ func (c Config) complete() (Config, error) {
 	if c.Now == nil {
 		c.Now = failpoint.Now
 	}
-	for value, standard := range map[*time.Duration]time.Duration{
+	for value, defaultValue := range map[*time.Duration]time.Duration{
 		&c.DriftCheckEvery: 20 * time.Second,
 		&c.FailAfter:       2 * time.Minute,
 		&c.StuckAfter:      time.Minute,
@@ -73,7 +73,7 @@ func (c Config) complete() (Config, error) {
 		&c.RetryMax:        time.Minute,
 	} {
 		if *value <= 0 {
-			*value = standard
+			*value = defaultValue
 		}
 	}
 	return c, nil

@@ -42,7 +42,8 @@ type clusterConnection struct {
 	core     *kubeclient.Core
 	rbac     *kubeclient.RBAC
 	metadata metadata.Interface
-	monitor  *monitor.Client // monitor is nil if CSRs are watched directly.
+	// monitor reads CSRs through EMCO's in-cluster agent. It is nil if CSRs are watched directly.
+	monitor *monitor.Client
 
 	// csrWatches has no timeout, because it is used for watches.
 	csrWatches *kubeclient.SigningRequests

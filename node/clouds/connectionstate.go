@@ -31,22 +31,22 @@ func newConnectionState() connectionState {
 }
 
 // wakeAll wakes every goroutine that waits for the connection or backs off after a failure.
-func (l *connectionState) wakeAll() {
-	close(l.changed)
-	l.changed = make(chan struct{})
+func (s *connectionState) wakeAll() {
+	close(s.changed)
+	s.changed = make(chan struct{})
 }
 
-func (l *connectionState) signalReconnect() {
-	close(l.reconnect)
-	l.reconnect = make(chan struct{})
+func (s *connectionState) signalReconnect() {
+	close(s.reconnect)
+	s.reconnect = make(chan struct{})
 }
 
 // reconnectIfReplaced makes the worker reconnect if the kubeconfig was replaced since the last
 // attempt to connect. The argument is the encrypted kubeconfig that is registered now.
-func (l *connectionState) reconnectIfReplaced(encrypted []byte) {
-	if l.latestKubeconfig != nil && !bytes.Equal(encrypted, l.latestKubeconfig) {
-		l.latestKubeconfig = nil
-		l.signalReconnect()
+func (s *connectionState) reconnectIfReplaced(encrypted []byte) {
+	if s.latestKubeconfig != nil && !bytes.Equal(encrypted, s.latestKubeconfig) {
+		s.latestKubeconfig = nil
+		s.signalReconnect()
 	}
 }
 
@@ -203,7 +203,7 @@ func (w *clusterWorker) reconnectIfUnreachable() {
 	}
 }
 
-// reconnect ends the present connection, and the attempts of all tasks that use it.
+// reconnect ends the current connection, and the attempts of all tasks that use it.
 func (w *clusterWorker) reconnect() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -245,8 +245,8 @@ func (w directRoute) connection() (*clusterConnection, reason) {
 	return nil, w.connState.unreachable
 }
 
-// linkChanged returns a channel that is closed by the next call of connectionState.wakeAll.
-func (w *clusterWorker) linkChanged() <-chan struct{} {
+// connectionChanged returns a channel that is closed by the next call of connectionState.wakeAll.
+func (w *clusterWorker) connectionChanged() <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.connState.changed

@@ -122,7 +122,7 @@ func (l *controlLoop) iterate(ctx context.Context, view *fsm.View) time.Duration
 		registered[key] = true
 		w := c.workers[key]
 		// Replace the worker if the cluster was registered again and has switched between direct
-		// access and EMCO's rsync service.
+		// access and access through rsync, the deployment service of the EMCO orchestrator.
 		if w != nil && w.route != w.routeIn(view) {
 			w.cancel()
 			w = nil

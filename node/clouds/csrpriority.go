@@ -9,15 +9,15 @@ import (
 // signed.
 const priorityFor = time.Second
 
-// csrPriority puts a CSR before other work in its Kubernetes cluster. While it lasts, tasks put off
-// creating other objects (see [cloudTask.waitForCertificates]).
+// csrPriority gives a CSR priority over other work in its Kubernetes cluster. While the priority
+// lasts, tasks postpone creating other objects (see [cloudTask.waitForCertificates]).
 type csrPriority struct {
 	release func()
 	limit   *time.Timer
 }
 
-// prioritize begins a priority. Unless its countdown has begun by then, it ends after
-// [maxObjectDelay].
+// prioritize gives a CSR priority. The priority expires after [maxObjectDelay], unless
+// [csrPriority.resetExpiry] sets another time.
 func (w *clusterWorker) prioritize() *csrPriority {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -36,9 +36,10 @@ func (w *clusterWorker) prioritize() *csrPriority {
 	return &csrPriority{release: release, limit: time.AfterFunc(maxObjectDelay, release)}
 }
 
-// beginCountdown lets the priority end after [priorityFor]. It is called once the CSR has its turn,
-// so that the CSR does not lose its priority while it waits behind other CSRs.
-func (p *csrPriority) beginCountdown() { p.limit.Reset(priorityFor) }
+// resetExpiry makes the priority expire [priorityFor] from now. It is called only when the CSR is
+// about to be submitted, so that the CSR does not lose its priority while it waits behind other
+// CSRs.
+func (p *csrPriority) resetExpiry() { p.limit.Reset(priorityFor) }
 
 func (p *csrPriority) end() {
 	p.limit.Stop()

@@ -31,12 +31,17 @@ import (
 //   - A CSR is approved only after [certificate.Approve] has compared it with the committed
 //     request.
 
-// csrState is how far a [csrTask] has got. The task goes through the states in this order, and ends
-// in any of them as soon as the CSR is issued, denied, failed, deleted or replaced (see
-// [csrTask.checkFinished]). If an earlier attempt has recorded the approval, the task skips
-// csrApproved. The last two states are alternatives.
+// csrState is the progress of a [csrTask]. The states follow each other like this:
 //
-// Where EMCO reports the CSR, the task polls and needs no states: see monitor.go and rsynccsr.go.
+//	csrRecorded → csrApproved → csrAwaited → csrOverdue or csrRenewalOverdue
+//
+// If an earlier attempt has recorded the approval, the task skips csrApproved. In every state, the
+// task ends as soon as the CSR is issued, denied, failed, deleted or replaced (see
+// [csrTask.checkFinished]).
+//
+// Some clusters report their CSRs through the EMCO orchestrator: through its in-cluster agent (the
+// monitor) or its deployment service (rsync). There the task polls and needs no states: see
+// monitor.go and rsynccsr.go.
 type csrState int
 
 const (
@@ -106,7 +111,7 @@ func (t *cloudTask) recordCSRName(ctx context.Context, view *fsm.View, row *fsmp
 }
 
 // csrTask holds the state of a task while it gets one CSR signed. The CSR's name is already in the
-// replicated state.
+// replicated state, in row, which is the record of this user's certificate in this cluster.
 type csrTask struct {
 	*cloudTask
 	c        *clusterConnection // c is nil if the cluster is reached through rsync.
@@ -182,7 +187,7 @@ func (r *csrTask) submit(ctx context.Context) (*certificates.CertificateSigningR
 		return nil, err
 	}
 	defer release()
-	r.priority.beginCountdown()
+	r.priority.resetExpiry()
 	got, err := r.createOrGet(ctx)
 	for range maxApprovalAttempts {
 		if err != nil {
@@ -204,14 +209,14 @@ func (r *csrTask) submit(ctx context.Context) (*certificates.CertificateSigningR
 }
 
 // createOrGet creates the CSR in Kubernetes, or reads it if it already exists. If the replicated
-// state has a UID for the CSR, the CSR was created earlier, and find never creates it again.
+// state has a UID for the CSR, the CSR was created earlier, and it is never created again.
 func (r *csrTask) createOrGet(ctx context.Context) (*certificates.CertificateSigningRequest, error) {
 	if r.wanted.UID != "" {
 		return r.latest(ctx)
 	}
-	asking, span := r.startSpan(ctx, "certificate request created")
+	spanCtx, span := r.startSpan(ctx, "certificate request created")
 	options := metav1.CreateOptions{FieldManager: certificate.FieldManager}
-	got, err := r.c.requests.Create(asking, certificate.Object(r.wanted), options)
+	got, err := r.c.requests.Create(spanCtx, certificate.Object(r.wanted), options)
 	tracing.End(span, err, "not created")
 	if apierrors.IsAlreadyExists(err) {
 		return r.get(ctx)
@@ -234,7 +239,7 @@ func (r *csrTask) latest(ctx context.Context) (*certificates.CertificateSigningR
 func (r *csrTask) get(ctx context.Context) (*certificates.CertificateSigningRequest, error) {
 	got, err := r.c.requests.Get(ctx, r.wanted.Name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		return nil, r.fail(ctx, reason{
+		return nil, r.recordLost(ctx, reason{
 			CodeRequestGone,
 			"CSR " + r.wanted.Name + " was deleted: creating another one",
 		})
@@ -251,12 +256,12 @@ func (r *csrTask) approve(
 	ctx context.Context, got *certificates.CertificateSigningRequest,
 ) (*certificates.CertificateSigningRequest, error) {
 	if err := certificate.Approve(r.wanted, got); err != nil {
-		return nil, r.fail(ctx, reason{CodeForeignRequest, err.Error()})
+		return nil, r.recordLost(ctx, reason{CodeForeignRequest, err.Error()})
 	}
 	next := certificate.Approval(got, r.worker.cfg.Now())
-	asking, span := r.startSpan(ctx, "certificate request approved")
+	spanCtx, span := r.startSpan(ctx, "certificate request approved")
 	options := metav1.UpdateOptions{FieldManager: certificate.FieldManager}
-	done, err := r.c.requests.UpdateApproval(asking, next.Name, next, options)
+	done, err := r.c.requests.UpdateApproval(spanCtx, next.Name, next, options)
 	tracing.End(span, err, "not approved")
 	switch {
 	case apierrors.IsConflict(err):
@@ -314,8 +319,8 @@ func (r *csrTask) awaitResult(
 	return err
 }
 
-// timeLeft returns how long the task still waits in its state, when it has waited so long since the
-// approval.
+// timeLeft returns how much longer the task may stay in its current state. waited is the time since
+// the approval.
 func (r *csrTask) timeLeft(waited time.Duration) time.Duration {
 	switch r.state {
 	case csrApproved:
@@ -329,8 +334,9 @@ func (r *csrTask) timeLeft(waited time.Duration) time.Duration {
 	}
 }
 
-// advance leaves a state whose time is up. An overdue CSR is read from the API server instead, in
-// case the watch has missed it.
+// advance moves to the next state when the time for the current state is up. The overdue states
+// have no next state. In those, advance reads the CSR from the API server, in case the watch has
+// missed a change.
 func (r *csrTask) advance(
 	ctx context.Context, got *certificates.CertificateSigningRequest,
 ) (*certificates.CertificateSigningRequest, error) {
@@ -373,7 +379,7 @@ func (r *csrTask) checkFinished(
 		failed := reason{CodeFailed, why}
 		return true, r.report(ctx, got, fsmpb.CertificateObservation_KIND_FAILED, failed)
 	case certificate.StateForeign:
-		return true, r.fail(ctx, reason{CodeForeignRequest, why})
+		return true, r.recordLost(ctx, reason{CodeForeignRequest, why})
 	case certificate.StatePending, certificate.StateApproved:
 		// Keep waiting. An approved CSR can still appear as pending, because the watch may lag
 		// behind the last read.
@@ -404,9 +410,11 @@ func (r *csrTask) report(
 	return r.worker.observer.observe(ctx, o)
 }
 
-// fail records that the CSR cannot succeed. It returns an error, so that the task backs off and
-// then creates another CSR.
-func (r *csrTask) fail(ctx context.Context, why reason) error {
+// recordLost records that the CSR can yield no usable certificate, for example because it was
+// deleted or another party's ("foreign") CSR has its name. Unlike a denied or failed CSR, a lost
+// one is replaced automatically: recordLost returns an error, so that the task backs off and then
+// creates another CSR.
+func (r *csrTask) recordLost(ctx context.Context, why reason) error {
 	r.worker.log.Warn("CSR failed",
 		r.logAttrs("request", r.wanted.Name, "code", why.code, "reason", why.detail)...)
 	if why.code == CodeForeignRequest {

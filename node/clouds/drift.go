@@ -20,9 +20,8 @@ import (
 )
 
 const (
-	// earlyCheckDivisor is a divisor: an early drift check runs after Config.DriftCheckEvery /
-	// earlyCheckDivisor. Such a check is scheduled when a leadership session begins, and after a
-	// cloud was changed or removed.
+	// An early drift check runs after Config.DriftCheckEvery / earlyCheckDivisor. Such a check is
+	// scheduled when a leadership session begins, and after a cloud was changed or removed.
 	earlyCheckDivisor = 4
 	// keepRequestsFor is how long finished CSRs are kept for inspection.
 	keepRequestsFor = 5 * time.Minute
@@ -70,7 +69,7 @@ func (w *clusterWorker) checkDrift(ctx context.Context, c *clusterConnection) er
 		return err
 	}
 	view := w.session.View()
-	s := &driftCheck{
+	d := &driftCheck{
 		worker:         w,
 		c:              c,
 		before:         before,
@@ -83,13 +82,13 @@ func (w *clusterWorker) checkDrift(ctx context.Context, c *clusterConnection) er
 		accounts:       found.accountsByCloud(),
 		members:        make(map[string]bool),
 	}
-	w.rowsInCluster(view, func(row *fsmpb.Certificate, _ clusterMatch) { s.addExpected(view, row) })
-	s.reapplyDrifted(found)
-	s.checkClouds(ctx, view, found)
+	w.rowsInCluster(view, func(row *fsmpb.Certificate, _ clusterMatch) { d.addExpected(view, row) })
+	d.reapplyDrifted(found)
+	d.checkClouds(ctx, view, found)
 	// Controller.Check creates test CSRs that belong to no cloud and have generation 0. Mark that
 	// generation as in use, so that these CSRs are not deleted at once.
-	s.live[generationID(ownerOf(view, nil).CloudID(), 0)] = true
-	return errors.Join(s.deleteUnused(ctx, view, found), s.deleteRequests(ctx, found), s.releaseNamespaces(ctx, found))
+	d.live[generationID(ownerOf(view, nil).CloudID(), 0)] = true
+	return errors.Join(d.deleteUnused(ctx, view, found), d.deleteRequests(ctx, found), d.releaseNamespaces(ctx, found))
 }
 
 // driftCheck holds what one drift check expects to find in a cluster.
@@ -110,7 +109,7 @@ type driftCheck struct {
 	usedNamespaces map[string]bool
 	// accounts has the service accounts that were found, by the ID of their cloud.
 	accounts map[string][]metav1.Object
-	// members has the names of those that belong to a team.
+	// members has the names of the accounts that belong to members of a team.
 	members map[string]bool
 }
 
@@ -118,6 +117,8 @@ func generationID(cloudID string, generation uint64) string {
 	return fmt.Sprint(cloudID, " ", generation)
 }
 
+// addExpected adds the namespace, generation, CSR and objects that a progress record (row) calls
+// for.
 func (d *driftCheck) addExpected(view *fsm.View, row *fsmpb.Certificate) {
 	cloud := cloudOf(view, row)
 	if wantsRemoval(row) {
@@ -259,9 +260,9 @@ func (d *driftCheck) delete(ctx context.Context, id objectID, o metav1.Object) e
 func (d *driftCheck) deleteUnused(ctx context.Context, view *fsm.View, found *inventory) error {
 	var errs []error
 	// The objects that grant access are deleted first.
-	for _, of := range resources {
+	for _, kind := range resources {
 		for id, o := range found.policyObjects {
-			if id.resource == of && !d.keepsAccount(view, id, o) {
+			if id.resource == kind && !d.keepsObject(view, id, o) {
 				errs = append(errs, d.delete(ctx, id, o))
 			}
 		}
@@ -269,9 +270,11 @@ func (d *driftCheck) deleteUnused(ctx context.Context, view *fsm.View, found *in
 	return mainError(errs)
 }
 
-// keepsAccount is false for an account of the plan if a suspended person has a token for it. The
-// plan then creates it again, and the old tokens do not fit the new account.
-func (d *driftCheck) keepsAccount(view *fsm.View, id objectID, o metav1.Object) bool {
+// keepsObject reports whether an object stays in the cluster. Planned objects and the service
+// accounts of team members stay. The exception is a planned service account for which a suspended
+// person has a token. That account is deleted and then created again from the plan, because the old
+// tokens are not valid for the new account.
+func (d *driftCheck) keepsObject(view *fsm.View, id objectID, o metav1.Object) bool {
 	_, planned := d.policyObjects[id]
 	if id.resource != serviceAccounts {
 		return planned
@@ -308,9 +311,10 @@ func (d *driftCheck) releaseNamespaces(ctx context.Context, found *inventory) er
 	return mainError(errs)
 }
 
-// mayHaveBeenKept reports whether we created a namespace, and the state cannot tell whether anybody
-// wanted it deleted. A registration knows that only about its own namespaces: another one may have
-// been deleted, or moved to another cluster.
+// mayHaveBeenKept reports whether we created a namespace, but the state cannot rule out that an
+// operator asked to keep it. Such a request is stored with a cluster's registration, so each
+// registration knows only about its own namespaces. The registration that created this namespace
+// may since have been deleted, or moved to another cluster.
 func (d *driftCheck) mayHaveBeenKept(n *core.Namespace) bool {
 	view := d.worker.session.View()
 	cluster := view.KubernetesCluster(d.worker.key.provider, d.worker.key.name)

@@ -28,12 +28,12 @@ const (
 // reportHealth probes the cluster and records its health when that changes. The watch of CSRs
 // cannot replace the probe, because a watch stays open after its credentials were revoked.
 func (w directRoute) reportHealth(ctx context.Context) {
-	// tested is the connection on which testUsers last ran. A failed probe resets it, so that
-	// it runs again after an outage.
+	// tested is the connection on which testUsers last ran. A failed probe resets tested, so that
+	// testUsers runs again after an outage.
 	var tested *clusterConnection
 	var testedAt time.Time
 	for ctx.Err() == nil {
-		wake := w.linkChanged()
+		wake := w.connectionChanged()
 		pause := healthEvery
 		encrypted := w.registration().GetSealed()
 		c, why := w.connection()
@@ -90,8 +90,9 @@ func (w *clusterWorker) testUsers(ctx context.Context, c *clusterConnection) rea
 	return cmp.Or(w.loginRefusal(), w.loginFailure(c))
 }
 
-// reliesOnTokens reports whether a token must show that users can log in. That is also so in a
-// cluster that signs certificates, if its users have only service accounts.
+// reliesOnTokens reports whether users' logins must be tested with a token. This is the case if the
+// cluster gives its users tokens. It is also the case if the cluster signs certificates, but its
+// users have only service accounts.
 func (w *clusterWorker) reliesOnTokens() bool {
 	if w.registration().GetUserCredential() == fsmpb.UserCredential_USER_CREDENTIAL_TOKEN {
 		return true
@@ -106,8 +107,8 @@ func (w *clusterWorker) reliesOnTokens() bool {
 	return hasAccounts
 }
 
-// loginFailure returns a reason with CodeLoginFailed if the last login has failed. Until there was
-// a login on this connection, the recorded health says so.
+// loginFailure returns a reason with CodeLoginFailed if the last login has failed. Before the first
+// login on this connection, it takes the result from the cluster's recorded health.
 func (w *clusterWorker) loginFailure(c *clusterConnection) reason {
 	if h := w.registration().GetHealth(); c.logins.failure.Load() == nil && h.GetCode() == CodeLoginFailed {
 		return reason{h.GetCode(), h.GetDetail()}
@@ -123,8 +124,8 @@ func (w *clusterWorker) recordLoginFailure(ctx context.Context, c *clusterConnec
 	}
 }
 
-// loginRefusal returns the recorded health if that is CodeLoginRefused. Only a login ends this
-// state, and a probe does not.
+// loginRefusal returns the recorded health if its code is CodeLoginRefused. A successful probe does
+// not clear this code. Only a login does.
 func (w *clusterWorker) loginRefusal() reason {
 	if h := w.registration().GetHealth(); h.GetCode() == CodeLoginRefused {
 		return reason{h.GetCode(), h.GetDetail()}

@@ -95,8 +95,9 @@ func (w *clusterWorker) moveClouds(ctx context.Context, c *clusterConnection, r 
 type clusterMatch int
 
 const (
-	possiblySameCluster clusterMatch = iota + 1 // The UID of one of the two clusters is unknown.
-	// It is the same cluster, possibly under another name.
+	// possiblySameCluster means that the UID of one of the two clusters is unknown.
+	possiblySameCluster clusterMatch = iota + 1
+	// sameCluster means that both refer to one cluster, possibly under different names.
 	sameCluster
 )
 
@@ -112,9 +113,9 @@ func (w *clusterWorker) matchingClusters(view *fsm.View) map[clusterKey]clusterM
 		switch {
 		case key == w.key, ownUID != "" && ownUID == c.GetUid():
 			found[key] = sameCluster
-		// We never learn the UID of a cluster that is reached through rsync. Such a cluster counts
-		// as a different one, unless it has an address or a CA in common with this worker's
-		// cluster.
+		// We never learn the UID of a cluster that is reached through rsync, EMCO's deployment
+		// service. Such a cluster counts as a different one, unless it has an address or a CA in
+		// common with this worker's cluster.
 		case rsyncOf(view, key) != nil && !sharesAddressOrCA(registered, c):
 		case ownUID == "" || c.GetUid() == "":
 			found[key] = possiblySameCluster
@@ -146,9 +147,9 @@ func addressesAndCAs(c *fsmpb.KubernetesCluster) (list []string) {
 // cluster. It includes the rows of other registrations that refer, or may refer, to the same
 // cluster.
 func (w *clusterWorker) rowsInCluster(view *fsm.View, do func(*fsmpb.Certificate, clusterMatch)) {
-	for key, k := range w.matchingClusters(view) {
+	for key, match := range w.matchingClusters(view) {
 		for row := range view.CertificatesOn(key.provider, key.name) {
-			do(row, k)
+			do(row, match)
 		}
 	}
 }

@@ -51,11 +51,11 @@ func listAll(what string, selector string, list func(metav1.ListOptions) (next s
 // inventory lists all objects with our labels.
 func (c *clusterConnection) inventory(ctx context.Context, clusterID string) (*inventory, error) {
 	found := &inventory{policyObjects: make(map[objectID]metav1.Object)}
-	for _, of := range resources {
-		err := listAll(of.Resource, c.selector, func(o metav1.ListOptions) (string, error) {
-			return c.listPage(ctx, of, o, found)
+	for _, kind := range resources {
+		err := listAll(kind.Resource, c.selector, func(o metav1.ListOptions) (string, error) {
+			return c.listPage(ctx, kind, o, found)
 		})
-		if err != nil && !lacksOptionalRight(of, err) {
+		if err != nil && !lacksOptionalRight(kind, err) {
 			return nil, err
 		}
 	}
@@ -88,43 +88,45 @@ func (c *clusterConnection) inventory(ctx context.Context, clusterID string) (*i
 
 // listPage lists one page of a resource.
 func (c *clusterConnection) listPage(
-	ctx context.Context, of schema.GroupVersionResource, o metav1.ListOptions, found *inventory,
+	ctx context.Context, kind schema.GroupVersionResource, o metav1.ListOptions, found *inventory,
 ) (next string, err error) {
-	switch of {
+	switch kind {
 	case clusterRoleBindings:
 		list, err := c.rbac.ClusterRoleBindings().List(ctx, o)
-		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
+		return addPage(kind, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
 			func() int { return len(list.Items) })
 	case roleBindings:
 		list, err := c.rbac.RoleBindings("").List(ctx, o)
-		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
+		return addPage(kind, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
 			func() int { return len(list.Items) })
 	case clusterRoles:
 		list, err := c.rbac.ClusterRoles().List(ctx, o)
-		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
+		return addPage(kind, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
 			func() int { return len(list.Items) })
 	case roles:
 		list, err := c.rbac.Roles("").List(ctx, o)
-		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
+		return addPage(kind, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
 			func() int { return len(list.Items) })
 	case serviceAccounts:
 		list, err := c.core.ServiceAccounts(AccountNamespace).List(ctx, o)
-		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
+		return addPage(kind, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
 			func() int { return len(list.Items) })
 	case limitRanges:
 		list, err := c.core.LimitRanges("").List(ctx, o)
-		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
+		return addPage(kind, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
 			func() int { return len(list.Items) })
 	default:
 		list, err := c.core.ResourceQuotas("").List(ctx, o)
-		return addPage(of, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
+		return addPage(kind, list, err, found, func(i int) metav1.Object { return &list.Items[i] },
 			func() int { return len(list.Items) })
 	}
 }
 
-// addPage adds the objects of a page to the inventory.
+// addPage adds the objects of a page to the inventory, and returns the token for the next page.
+// list and err are the results of the list request. item returns one object of the page, and n
+// their number.
 func addPage(
-	of schema.GroupVersionResource,
+	kind schema.GroupVersionResource,
 	list metav1.ListInterface,
 	err error,
 	found *inventory,
@@ -136,7 +138,7 @@ func addPage(
 	}
 	for i := range n() {
 		o := item(i)
-		found.policyObjects[objectID{of, o.GetNamespace(), o.GetName()}] = o
+		found.policyObjects[objectID{kind, o.GetNamespace(), o.GetName()}] = o
 	}
 	return list.GetContinue(), nil
 }

@@ -28,23 +28,23 @@ func (r *csrTask) store(ctx context.Context, got *certificates.CertificateSignin
 	}
 	switch {
 	case errors.Is(err, certificate.ErrExpired), errors.Is(err, certificate.ErrNotYetValid):
-		return r.fail(ctx, reason{
+		return r.recordLost(ctx, reason{
 			CodeClock, fmt.Sprintf("the certificate from the signer of %s is not valid at this leader's time, %s: %v",
 				r.worker.key, r.worker.cfg.Now().UTC().Format("2006-01-02 15:04 UTC"), err),
 		})
 	case errors.Is(err, certificate.ErrOtherAuthority):
-		return r.fail(ctx, reason{
+		return r.recordLost(ctx, reason{
 			CodeRefused,
 			err.Error() +
 				": if the cluster has a separate CA for clients, add it to the CA in the registered kubeconfig",
 		})
 	case errors.Is(err, errNotAuthenticated):
-		return r.fail(ctx, reason{
+		return r.recordLost(ctx, reason{
 			CodeRefused, fmt.Sprintf("the certificate does not log in (%v): run keysteward clouds clusters check %s %s",
 				err, r.worker.key.provider, r.worker.key.name),
 		})
 	case err != nil && isCheckError(err):
-		return r.fail(ctx, reason{CodeRefused, err.Error()})
+		return r.recordLost(ctx, reason{CodeRefused, err.Error()})
 	case err != nil:
 		return err
 	}

@@ -13,10 +13,11 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/certificate"
 )
 
-// These are the server-side apply field managers of the namespace labels that EMCO had set.
-// Keysteward leaves them as co-owners when it applies the same labels, so Kubernetes keeps the
-// labels when a cloud is terminated. That matters because the labels may enforce the namespace's
-// pod security.
+// These are the server-side apply field managers of the namespace labels that EMCO had set. EMCO is
+// the multi-cluster orchestrator from which logical clouds can be imported, and rsync is its
+// deployment service. Keysteward leaves these managers as co-owners when it applies the same
+// labels, so Kubernetes keeps the labels when a cloud is terminated. That matters because the
+// labels may enforce the namespace's pod security.
 const (
 	managerRsync    = "rsync"
 	managerImported = certificate.FieldManager + "-imported"
@@ -33,6 +34,7 @@ func isNamespaceRemark(remark string) bool {
 	return strings.HasPrefix(remark, labelRemark) || strings.HasPrefix(remark, annotationRemark)
 }
 
+// imported reports whether a label has owners besides Keysteward, and all of them stand for EMCO.
 func (o fieldOwners) imported() bool {
 	isThirdParty := func(m string) bool { return m != managerRsync && m != managerImported }
 	return len(o.others) > 0 && !slices.ContainsFunc(o.others, isThirdParty)
@@ -56,6 +58,7 @@ func (w *clusterWorker) takeOverLabels(
 				changes[name] = value
 			}
 		case !owners.ours || len(owners.others) == 0:
+			// The label is not ours, or it is only ours and the caller's apply removes it.
 		case owners.imported() && !w.hasPendingRemoval(view, n.Name):
 			changes[name] = nil
 		default:
@@ -71,12 +74,12 @@ func (w *clusterWorker) takeOverLabels(
 // hasPendingRemoval reports whether any logical cloud is being removed from the namespace. The
 // caller must then keep the labels that EMCO had set. They can be missing from the desired labels
 // merely because their cloud is going away, and not because an operator asked to remove them.
-func (w *clusterWorker) hasPendingRemoval(view *fsm.View, namespace string) (is bool) {
+func (w *clusterWorker) hasPendingRemoval(view *fsm.View, namespace string) (pending bool) {
 	w.rowsInCluster(view, func(row *fsmpb.Certificate, _ clusterMatch) {
 		leaves := wantsRemoval(row) && view.Cloud(row.GetProject(), row.GetCloud()).GetNamespace() == namespace
-		is = is || leaves
+		pending = pending || leaves
 	})
-	return is
+	return pending
 }
 
 // labelRemarks returns notes for the operator on how the labels of a namespace still differ from

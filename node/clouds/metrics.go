@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/gauge"
 )
 
-// metrics exports the controller's metrics. Those that are derived from the state are exported only
-// on the leader.
+// metrics exports the controller's metrics. The metrics that are derived from the state are
+// exported only on the leader.
 type metrics struct {
 	session      atomic.Pointer[Session]
 	up           *prometheus.GaugeVec

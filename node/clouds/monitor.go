@@ -16,6 +16,10 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
+// This file gets CSRs signed in clusters where Keysteward does not read CSRs directly. There, the
+// monitor, which is an agent of the EMCO orchestrator, copies each CSR into a custom resource
+// called ResourceBundleState.
+
 // pollPause returns the time until the next poll. It grows with the time since the last activity,
 // up to healthEvery.
 func pollPause(since time.Time) time.Duration {
@@ -30,11 +34,11 @@ func (r *csrTask) obtainFromMonitor(ctx context.Context) error {
 			return err
 		}
 	}
-	r.priority.beginCountdown()
+	r.priority.resetExpiry()
 	for began := time.Now(); sleep.UnlessCalled(ctx, pollPause(began), nil); {
 		status, err := r.c.monitor.Status(ctx, r.wanted.Name)
 		if apierrors.IsNotFound(err) {
-			return r.fail(ctx,
+			return r.recordLost(ctx,
 				reason{CodeRequestGone, "CSR " + r.wanted.Name + " has no ResourceBundleState: creating another one"})
 		}
 		if err != nil {
@@ -60,13 +64,13 @@ func (r *csrTask) submitForMonitor(ctx context.Context) error {
 	got, err := r.c.createApproved(ctx, r.wanted, r.worker.cfg.Now())
 	switch {
 	case apierrors.IsAlreadyExists(err), apierrors.IsConflict(err):
-		return r.fail(ctx, reason{
+		return r.recordLost(ctx, reason{
 			CodePendingApproval, "CSR " + r.wanted.Name + " cannot be read before its approval: creating another one",
 		})
 	case errors.Is(err, certificate.ErrForeign), errors.Is(err, certificate.ErrRequest):
-		return r.fail(ctx, reason{CodeForeignRequest, err.Error()})
+		return r.recordLost(ctx, reason{CodeForeignRequest, err.Error()})
 	case apierrors.IsForbidden(err):
-		return r.fail(ctx, explain(err))
+		return r.recordLost(ctx, explain(err))
 	case err != nil:
 		return err
 	}
@@ -107,7 +111,7 @@ func (r *csrTask) handleUnsigned(
 	ctx context.Context, got *certificates.CertificateSigningRequest, waited time.Duration,
 ) error {
 	if waited > r.worker.cfg.FailAfter {
-		return r.fail(ctx, unsignedReason(r.wanted, got))
+		return r.recordLost(ctx, unsignedReason(r.wanted, got))
 	}
 	if waited > r.worker.cfg.SilentAfter {
 		r.setReason(unsignedReason(r.wanted, got))

@@ -29,7 +29,7 @@ const annotationCreatedBy = "keysteward.io/created-by"
 
 // annotationRegistration names the registration through which a namespace was created, as
 // PROVIDER/CLUSTER. It is removed when another registration of the same Kubernetes cluster uses the
-// namespace. Only the drift check of the named one may delete it.
+// namespace. A drift check may delete the namespace only if it runs for the named registration.
 const annotationRegistration = "keysteward.io/registration"
 
 // lockNamespace locks a namespace, so that only one goroutine of this worker at a time creates,
@@ -74,12 +74,12 @@ func (w *clusterWorker) mergedNamespaceMeta(
 	view *fsm.View, namespace string, ignored ...cloudName,
 ) (wanted namespaceMeta, usedBy string) {
 	wanted = newNamespaceMeta()
-	w.rowsInCluster(view, func(row *fsmpb.Certificate, k clusterMatch) {
+	w.rowsInCluster(view, func(row *fsmpb.Certificate, match clusterMatch) {
 		cloud := view.Cloud(row.GetProject(), row.GetCloud())
 		switch {
 		case row.GetRemoving() || cloud.GetNamespace() != namespace || !fsm.IsUp(cloud):
 		case slices.Contains(ignored, cloudName{row.GetProject(), row.GetCloud()}):
-		case k == sameCluster:
+		case match == sameCluster:
 			usedBy = "another logical cloud uses it"
 			wanted.add(plannedMeta(cloud))
 		case usedBy == "":
@@ -94,20 +94,20 @@ func (w *clusterWorker) mergedNamespaceMeta(
 // it. It reads first and writes only what is missing, because an admission policy also refuses
 // requests that would change nothing.
 //
-// The namespace is returned if access to it may be granted. That can be so despite an error: if we
-// have labeled the namespace before, a change that fails must not lock its users out.
+// The namespace is returned if access to it may be granted, which can be the case even with an
+// error: if we have labeled the namespace before, a failed change must not lock its users out.
 func (w *clusterWorker) prepareNamespace(
 	ctx context.Context, c *clusterConnection, cloud *fsmpb.LogicalCloud,
 ) (*core.Namespace, error) {
 	name := cloud.GetNamespace()
 	defer w.lockNamespace(name)()
 	view := w.session.View()
-	id := view.Meta().GetClusterId()
+	clusterID := view.Meta().GetClusterId()
 	wanted, _ := w.mergedNamespaceMeta(view, name)
-	found, err := c.getUnshared(ctx, name, id)
+	found, err := c.getUnshared(ctx, name, clusterID)
 	switch {
 	case apierrors.IsNotFound(err):
-		return c.createNamespace(ctx, cloud, id, w.key, wanted)
+		return c.createNamespace(ctx, cloud, clusterID, w.key, wanted)
 	case err != nil:
 		return nil, err
 	case found.DeletionTimestamp != nil:
@@ -115,19 +115,20 @@ func (w *clusterWorker) prepareNamespace(
 	}
 	changed, err := w.takeOverLabels(ctx, c, view, found, wanted.labels)
 	if err == nil {
-		changed, err = c.changeNamespace(ctx, changed, id, wanted)
+		changed, err = c.changeNamespace(ctx, changed, clusterID, wanted)
 	}
 	if err == nil {
 		changed, err = w.removeOtherRegistration(ctx, c, changed)
 	}
-	if err != nil && found.Labels[certificate.LabelClusterID] == id {
+	if err != nil && found.Labels[certificate.LabelClusterID] == clusterID {
 		return found, err
 	}
 	return changed, err
 }
 
-// removeOtherRegistration removes annotationRegistration if it names another registration. The
-// drift check of that one could otherwise delete the namespace after this one was moved or deleted.
+// removeOtherRegistration removes annotationRegistration if it names another registration.
+// Otherwise, the drift check of the other registration could delete the namespace after this
+// worker's registration was moved or deleted.
 func (w *clusterWorker) removeOtherRegistration(
 	ctx context.Context, c *clusterConnection, n *core.Namespace,
 ) (*core.Namespace, error) {
@@ -139,9 +140,10 @@ func (w *clusterWorker) removeOtherRegistration(
 }
 
 // createNamespace creates a namespace with all its labels and annotations. It cannot use
-// server-side apply, which would mark a namespace as ours that another party has just created.
+// server-side apply, because if another party had just created the namespace, the apply would mark
+// it as ours.
 func (c *clusterConnection) createNamespace(
-	ctx context.Context, cloud *fsmpb.LogicalCloud, id string, through clusterKey, wanted namespaceMeta,
+	ctx context.Context, cloud *fsmpb.LogicalCloud, clusterID string, through clusterKey, wanted namespaceMeta,
 ) (*core.Namespace, error) {
 	meta := metav1.ObjectMeta{
 		Name:        cloud.GetNamespace(),
@@ -149,9 +151,9 @@ func (c *clusterConnection) createNamespace(
 		Annotations: maps.Clone(wanted.annotations),
 	}
 	meta.Labels[certificate.LabelManagedBy] = certificate.ManagedBy
-	meta.Labels[certificate.LabelClusterID] = id
+	meta.Labels[certificate.LabelClusterID] = clusterID
 	meta.Labels[certificate.LabelGeneration] = strconv.FormatUint(cloud.GetGeneration(), 10)
-	meta.Annotations[annotationCreatedBy] = id
+	meta.Annotations[annotationCreatedBy] = clusterID
 	meta.Annotations[annotationRegistration] = through.String()
 	options := metav1.CreateOptions{FieldManager: certificate.FieldManager}
 	created, err := c.core.Namespaces().Create(ctx, &core.Namespace{ObjectMeta: meta}, options)
@@ -169,9 +171,9 @@ func namespaceConfiguration(meta kubeclient.ApplyMeta) *kubeclient.ApplyConfigur
 // overwrites the values of other parties only in a namespace that we created. It does not set the
 // managed-by label, because another party may manage the namespace.
 func (c *clusterConnection) changeNamespace(
-	ctx context.Context, n *core.Namespace, id string, wanted namespaceMeta,
+	ctx context.Context, n *core.Namespace, clusterID string, wanted namespaceMeta,
 ) (*core.Namespace, error) {
-	if n.Labels[certificate.LabelClusterID] == id && wanted.isSetOn(n) && ownsExactly(n, wanted) {
+	if n.Labels[certificate.LabelClusterID] == clusterID && wanted.isSetOn(n) && ownsExactly(n, wanted) {
 		return n, nil
 	}
 	if err := c.removeCreatedFields(ctx, n, wanted); err != nil {
@@ -183,9 +185,9 @@ func (c *clusterConnection) changeNamespace(
 		Labels:      maps.Clone(wanted.labels),
 		Annotations: wanted.annotations,
 	}
-	meta.Labels[certificate.LabelClusterID] = id
+	meta.Labels[certificate.LabelClusterID] = clusterID
 	options := applyOptions
-	options.Force = n.Annotations[annotationCreatedBy] == id
+	options.Force = n.Annotations[annotationCreatedBy] == clusterID
 	changed, err := c.core.Namespaces().Apply(ctx, namespaceConfiguration(meta), options)
 	switch {
 	case apierrors.HasStatusCause(err, metav1.CauseTypeFieldManagerConflict):
@@ -219,12 +221,12 @@ func (c *clusterConnection) patchNamespace(
 // getUnshared reads a namespace. It returns an error if another Keysteward cluster has clouds in
 // the namespace, because the two Keysteward clusters would remove each other's labels, and one of
 // them could delete the namespace.
-func (c *clusterConnection) getUnshared(ctx context.Context, name, id string) (*core.Namespace, error) {
+func (c *clusterConnection) getUnshared(ctx context.Context, name, clusterID string) (*core.Namespace, error) {
 	found, err := c.core.Namespaces().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("get namespace %s: %w", name, err)
 	}
-	if by := found.Labels[certificate.LabelClusterID]; by != "" && by != id {
+	if by := found.Labels[certificate.LabelClusterID]; by != "" && by != clusterID {
 		return nil, reasonErrorf(CodeLabelTaken, "namespace %s is used by a logical cloud "+
 			"of another Keysteward cluster, %s: use another namespace, or find that cloud and %s",
 			name, by, refusaltext.TerminateFirst)
@@ -254,7 +256,7 @@ var nonCloudFields = map[string][]string{
 
 // fieldOwners says who has set a label or an annotation of a namespace.
 type fieldOwners struct {
-	ours bool // ours is set if Keysteward has set it.
+	ours bool // ours is true if Keysteward is an owner.
 	// byCreation is set if Keysteward owns it through a creation or a patch, and not only through
 	// an apply.
 	byCreation bool
@@ -293,8 +295,8 @@ func (m namespaceMeta) bySection() map[string]map[string]string {
 	return map[string]map[string]string{labelFields: m.labels, annotationFields: m.annotations}
 }
 
-// ownsExactly reports whether, of the labels and annotations that have an owner, we own the wanted
-// ones and no others.
+// ownsExactly reports whether we own the wanted labels and annotations, and no others. It ignores
+// labels and annotations that have no owner.
 func ownsExactly(n *core.Namespace, wanted namespaceMeta) bool {
 	for section, values := range wanted.bySection() {
 		for name, owners := range ownersOf(n, section) {
@@ -308,8 +310,8 @@ func ownsExactly(n *core.Namespace, wanted namespaceMeta) bool {
 
 // removeCreatedFields removes the unwanted labels and annotations with which we created a
 // namespace. Kubernetes counts a creation as a separate owner, whose fields a server-side apply
-// never removes. The request makes the whole change, because an admission policy may refuse a part
-// of it.
+// never removes. The same patch also sets the wanted values, because an admission policy may refuse
+// a change that is only partial.
 func (c *clusterConnection) removeCreatedFields(ctx context.Context, n *core.Namespace, wanted namespaceMeta) error {
 	needed := false
 	meta := make(map[string]any)

@@ -26,9 +26,9 @@ const (
 func (w *clusterWorker) reasonToKeep(
 	ctx context.Context, c *clusterConnection, view *fsm.View, n *core.Namespace, usedBy string,
 ) (string, error) {
-	id := view.Meta().GetClusterId()
+	clusterID := view.Meta().GetClusterId()
 	switch {
-	case n.Annotations[annotationCreatedBy] != id:
+	case n.Annotations[annotationCreatedBy] != clusterID:
 		return keptAsForeign, nil
 	case n.DeletionTimestamp != nil:
 		return "", nil
@@ -39,7 +39,7 @@ func (w *clusterWorker) reasonToKeep(
 	case view.IsAfterBackup(generationOf(n)):
 		return "it was created after the backup that was restored", nil
 	}
-	others, err := c.usedByOthers(ctx, n, id)
+	others, err := c.usedByOthers(ctx, n, clusterID)
 	if err != nil || !others {
 		return "", err
 	}
@@ -59,11 +59,12 @@ func (w *clusterWorker) isKept(view *fsm.View, n *core.Namespace) bool {
 
 // usedByOthers reports whether another Keysteward cluster has labeled a namespace or has role
 // bindings in it.
-func (c *clusterConnection) usedByOthers(ctx context.Context, found *core.Namespace, id string) (bool, error) {
-	if by := found.Labels[certificate.LabelClusterID]; by != "" && by != id {
+func (c *clusterConnection) usedByOthers(ctx context.Context, found *core.Namespace, clusterID string) (bool, error) {
+	if by := found.Labels[certificate.LabelClusterID]; by != "" && by != clusterID {
 		return true, nil
 	}
-	others := certificate.LabelManagedBy + "=" + certificate.ManagedBy + "," + certificate.LabelClusterID + "!=" + id
+	others := certificate.LabelManagedBy + "=" + certificate.ManagedBy +
+		"," + certificate.LabelClusterID + "!=" + clusterID
 	list, err := c.rbac.RoleBindings(found.Name).List(ctx, metav1.ListOptions{LabelSelector: others, Limit: 1})
 	if err != nil {
 		return false, fmt.Errorf("list role bindings of namespace %s: %w", found.Name, err)
@@ -73,7 +74,7 @@ func (c *clusterConnection) usedByOthers(ctx context.Context, found *core.Namesp
 
 // releaseNamespace deletes a namespace that a cloud has left, or removes what the cloud had set on
 // it. While Kubernetes is still deleting the namespace, it returns an error. kept says why the
-// namespace stays, unless that goes without saying.
+// namespace stays. It is empty if the only reason is that Keysteward did not create the namespace.
 func (w *clusterWorker) releaseNamespace(
 	ctx context.Context, c *clusterConnection, name string,
 ) (kept string, err error) {
@@ -97,8 +98,8 @@ func (w *clusterWorker) releaseNamespace(
 	err = w.leaveNamespace(ctx, c, view, found)
 	switch {
 	case isDenial(err):
-		// An admission policy may demand the labels. They grant nothing, so the removal does not
-		// wait for it.
+		// An admission policy may require the labels. They grant no access, so the cloud's removal
+		// finishes although they stay.
 		return kept + "; its labels and annotations stay: " + explain(err).detail, nil
 	case kept == keptAsForeign:
 		return "", err
@@ -121,18 +122,19 @@ func (w *clusterWorker) deleteNamespace(ctx context.Context, c *clusterConnectio
 func (w *clusterWorker) leaveNamespace(
 	ctx context.Context, c *clusterConnection, view *fsm.View, n *core.Namespace,
 ) (err error) {
-	id := view.Meta().GetClusterId()
+	clusterID := view.Meta().GetClusterId()
 	wanted, usedBy := w.mergedNamespaceMeta(view, n.Name)
 	switch {
-	case n.Labels[certificate.LabelClusterID] != id:
+	case n.Labels[certificate.LabelClusterID] != clusterID:
 	case usedBy != "":
-		_, err = c.changeNamespace(ctx, n, id, wanted)
+		_, err = c.changeNamespace(ctx, n, clusterID, wanted)
 	case w.isKept(view, n):
-		// Its workloads go on, so their pod security and nodes must stay as they are. Only our
-		// claim ends.
+		// The namespace's workloads keep running, so the labels and annotations that control their
+		// pod security and their Kubernetes nodes must stay. Only the label with our cluster ID is
+		// removed.
 		claim := map[string]any{certificate.LabelClusterID: nil}
 		_, err = c.patchNamespace(ctx, n, certificate.FieldManager, map[string]any{"labels": claim})
-	case n.Annotations[annotationCreatedBy] != id:
+	case n.Annotations[annotationCreatedBy] != clusterID:
 		_, err = c.core.Namespaces().Apply(ctx,
 			namespaceConfiguration(kubeclient.ApplyMeta{Name: n.Name, UID: n.UID}), applyOptions)
 	}

@@ -70,25 +70,25 @@ func generateKey(
 func nextGeneration(
 	view *fsm.View, project, name string, action fsmpb.ActOnCloud_Action,
 ) (*fsmpb.LogicalCloud, []*fsmpb.Certificate) {
-	now := view.Cloud(project, name)
+	current := view.Cloud(project, name)
 	var references []string
-	user := now.GetUser()
+	user := current.GetUser()
 	switch {
-	case now == nil:
+	case current == nil:
 		return nil, nil
-	case action == fsmpb.ActOnCloud_ACTION_INSTANTIATE && !fsm.IsUp(now):
+	case action == fsmpb.ActOnCloud_ACTION_INSTANTIATE && !fsm.IsUp(current):
 		for r := range view.ClusterReferences(project, name) {
 			references = append(references, r.GetMetadata().GetName())
 		}
-	case action == fsmpb.ActOnCloud_ACTION_ROTATE_KEY && fsm.IsUp(now):
-		user = fsm.PlannedSettings(now).GetUsers()[0].GetName()
-		references = now.GetPlan().GetReferences()
+	case action == fsmpb.ActOnCloud_ACTION_ROTATE_KEY && fsm.IsUp(current):
+		user = fsm.PlannedSettings(current).GetUsers()[0].GetName()
+		references = current.GetPlan().GetReferences()
 	}
 	if len(references) == 0 {
 		return nil, nil
 	}
 	next := &fsmpb.LogicalCloud{
-		Project: project, Metadata: now.GetMetadata(), User: user, Algorithm: now.GetAlgorithm(),
+		Project: project, Metadata: current.GetMetadata(), User: user, Algorithm: current.GetAlgorithm(),
 		Generation: fsm.NextGeneration(view.Meta()),
 	}
 	rows := make([]*fsmpb.Certificate, len(references))

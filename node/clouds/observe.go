@@ -16,9 +16,9 @@ import (
 const auditName = "clouds"
 
 const (
-	maxObservations     = 1024      // This many observations fit into one command.
-	maxObservationBytes = 512 << 10 // This many bytes of observations fit into one command.
-	concurrentProposals = 2         // This many commands are proposed concurrently.
+	maxObservations     = 1024      // per command
+	maxObservationBytes = 512 << 10 // per command
+	concurrentProposals = 2
 )
 
 // observer writes observations (progress reports about certificates and objects) to the replicated

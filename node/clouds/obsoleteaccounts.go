@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// obsoleteAccounts are the service accounts that one attempt to apply a cloud must remove. Both
-// functions do their work only once.
+// obsoleteAccounts are the service accounts that one attempt to apply a cloud must remove. The two
+// function fields do their work only on the first call.
 type obsoleteAccounts struct {
 	// staying has the accounts that the attempt binds, whether or not they exist yet.
 	staying        map[string]bool
@@ -33,9 +33,10 @@ func (t *cloudTask) newObsoleteAccounts(
 	}
 }
 
-// haveAccess deletes the obsolete accounts, and reports whether one of a binding's surplus subjects
-// can still log in. After a transient failure it reports false and leaves the question to the next
-// attempt, because true costs all users their binding.
+// haveAccess deletes the obsolete accounts, and reports whether one of a binding's surplus
+// subjects, which are no longer in the plan, can still log in. If it reports true, the caller
+// deletes the binding, which takes the access of all its users. So after a transient failure it
+// reports false, and the next attempt decides.
 func (o *obsoleteAccounts) haveAccess(surplus []rbac.Subject) bool {
 	isNotObsolete := func(s rbac.Subject) bool {
 		return s.Kind != rbac.ServiceAccountKind || s.Namespace != AccountNamespace || o.staying[s.Name]
@@ -55,15 +56,15 @@ func (o *obsoleteAccounts) haveAccess(surplus []rbac.Subject) bool {
 	return slices.ContainsFunc(surplus, func(s rbac.Subject) bool { return existing[s.Name] })
 }
 
-// isTransient reports whether a request has failed without the API server's refusal, so that a
-// repetition may succeed.
+// isTransient reports whether a request has failed without being refused by the API server, so that
+// a retry may succeed.
 func isTransient(err error) bool {
 	unanswered := explain(err).isUnreachable() && !apierrors.IsInternalError(err)
 	return unanswered || apierrors.IsConflict(err)
 }
 
-// currentRoster compares accounts with the latest state, because a person can have been resumed
-// since the attempt began.
+// currentRoster returns the cloud's accounts according to the latest state, because a person's
+// suspension may have been lifted since the attempt began.
 func (t *cloudTask) currentRoster() *accountRoster {
 	view, row, _, ok := t.current()
 	if !ok {
@@ -92,14 +93,15 @@ func (t *cloudTask) deleteAccounts(ctx context.Context, c *clusterConnection, st
 	return mainError(errs)
 }
 
-// nonMembers uses no selector, because an account that has lost our labels still has its tokens.
+// nonMembers implements obsoleteAccounts.nonMembers. It lists accounts without a label selector,
+// because the tokens of an account that has lost our labels still work.
 func (t *cloudTask) nonMembers(ctx context.Context, c *clusterConnection) (map[string]bool, error) {
 	accounts, err := c.selectAccounts(ctx, "")
 	teams := t.currentRoster()
 	names := make(map[string]bool)
 	for _, account := range accounts {
-		// Kubernetes rejects the tokens of an account that a finalizer holds, a minute after its
-		// deletion.
+		// An account that is being deleted does not count. Even if a finalizer holds it, Kubernetes
+		// rejects its tokens a minute after the deletion.
 		names[account.GetName()] = account.GetDeletionTimestamp() == nil && teams.teamOf(account) == ""
 	}
 	return names, err

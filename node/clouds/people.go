@@ -18,19 +18,22 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// A person's account is annotated before she gets a token for it, so that a suspension finds every
-// account with a token of hers.
+// This file gives service-account tokens to people who have signed in with OIDC. A cloud's user can
+// stand for one person or for a team. Each member of a team has her own service account.
 //
-// A member's request creates only her account. The cloud's task is the one writer of its bindings,
-// so a request that began before a right was withdrawn cannot bring it back. If the leader dies in
-// between, her next request or a drift check binds the account.
+// A person's account is annotated with her identity before she gets a token for it, so that a
+// suspension finds every account for which she has a token.
+//
+// A member's request creates only her account. Only the cloud's task writes the role bindings, so a
+// request that began before a right was withdrawn cannot restore that right. If the leader dies
+// between the two steps, her next request or a drift check binds the account.
 
 // MaxMembers is how many members of teams a cloud can have in one cluster. It keeps a binding far
-// below Kubernetes' limit of size.
+// below Kubernetes' size limit for objects.
 const MaxMembers = 2000
 
-// maxApplyAttempts is how often a request has its cloud applied. The first attempt may have read
-// the accounts before hers was there.
+// maxApplyAttempts is how many attempts to apply the cloud a person's request waits for. One is not
+// enough, because it may have listed the accounts before her account was created.
 const maxApplyAttempts = 3
 
 // Person is a user who has signed in at the OIDC provider.
@@ -47,16 +50,17 @@ func (p Person) annotations(now time.Time) map[string]string {
 	}
 }
 
-// lastTokenHolder returns the person who has last got a token of an account. Her address does not
-// count as verified.
+// lastTokenHolder returns the person who most recently got a token for an account. Her address does
+// not count as verified.
 func lastTokenHolder(account metav1.Object) Person {
-	about := account.GetAnnotations()
-	return Person{Subject: about[certificate.AnnotationSubject], Email: about[certificate.AnnotationEmail]}
+	annotations := account.GetAnnotations()
+	return Person{Subject: annotations[certificate.AnnotationSubject], Email: annotations[certificate.AnnotationEmail]}
 }
 
-// PersonToken is [Controller.Token] for a person whom the identity of the row's user names. A
-// member of a team gets a token of her own account. The caller must check afterwards that she may
-// still have it. The error is a [*Problem].
+// PersonToken is [Controller.Token] for a person who has signed in. She must match the identity of
+// the cloud's user whose progress record is row. A member of a team gets a token for her own
+// account. The caller must check afterwards that she is still allowed to have the token. The error
+// is a [*Problem].
 func (c *Controller) PersonToken(ctx context.Context, row *fsmpb.Certificate, p Person) (string, error) {
 	conn, view, err := c.connection(ctx, clusterOf(row))
 	if err != nil {
@@ -79,8 +83,8 @@ func (c *Controller) PersonToken(ctx context.Context, row *fsmpb.Certificate, p 
 	return token, err
 }
 
-// accountRequest is a person's request for the account of the user of row, in the cloud that main
-// tracks.
+// accountRequest is a person's request for a service account. row is the progress record of the
+// user as whom she acts, and main is the cloud's main record for the same cluster.
 type accountRequest struct {
 	worker    *clusterWorker
 	c         *clusterConnection
@@ -89,7 +93,7 @@ type accountRequest struct {
 	person    Person
 }
 
-// prepare returns the name of the person's account, once that has her rights.
+// prepare returns the name of the person's account, once the account has her rights.
 func (r accountRequest) prepare(ctx context.Context) (string, error) {
 	cloud := cloudOf(r.view, r.row)
 	account := AccountName(r.view, r.row)
@@ -111,8 +115,8 @@ func (r accountRequest) prepare(ctx context.Context) (string, error) {
 	}
 }
 
-// annotate reports whether the account of a plan exists. A suspension that was lifted can have
-// deleted it.
+// annotate records the person on an account of the cloud's plan, and reports whether that account
+// exists. It may be missing because an earlier suspension deleted it.
 func (r accountRequest) annotate(ctx context.Context, account string) (bool, error) {
 	patch, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{"annotations": r.person.annotations(r.worker.cfg.Now())},
@@ -120,7 +124,7 @@ func (r accountRequest) annotate(ctx context.Context, account string) (bool, err
 	if err != nil {
 		return false, fmt.Errorf("annotate service account %s: %w", account, err)
 	}
-	// The manager differs from that of the plan, whose next apply would otherwise remove the
+	// Use a separate field manager. Otherwise the next apply of the plan would remove the
 	// annotations.
 	options := metav1.PatchOptions{FieldManager: certificate.FieldManager + "-sign-in"}
 	_, err = r.c.metadata.Resource(serviceAccounts).Namespace(AccountNamespace).Patch(ctx, account,
@@ -155,7 +159,8 @@ func (r accountRequest) applyMember(ctx context.Context, account string) error {
 	return nil
 }
 
-// lastAttempt is what the requests of people need to know of the attempts to apply a cloud.
+// lastAttempt tells people's requests the result of the latest attempt to apply a cloud, and lets
+// them wait for the next attempt.
 type lastAttempt struct {
 	// members has the accounts that the attempt has put into the bindings. It is never changed.
 	members map[string]bool
@@ -169,8 +174,9 @@ func (w *clusterWorker) boundMembers(main *fsmpb.Certificate) map[string]bool {
 	return w.attempts[rowKeyOf(main)].members
 }
 
-// noteAttempt also counts an attempt in which some object failed. As for other users, that is
-// reported in the cloud's status, and does not withhold the rights that could be applied.
+// noteAttempt remembers which members an attempt has bound, and wakes the waiting requests. It is
+// also called if some object failed to apply. As for other users, such a failure is reported in the
+// cloud's status, and does not withhold the rights that could be applied.
 func (w *clusterWorker) noteAttempt(main *fsmpb.Certificate, members map[string]bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -183,8 +189,8 @@ func (w *clusterWorker) noteAttempt(main *fsmpb.Certificate, members map[string]
 	}
 }
 
-// reapplyAndWait has a cloud applied without a backoff, and reports whether an attempt has ended
-// before ctx.
+// reapplyAndWait makes the cloud's task apply the plan again, without a backoff, and waits until an
+// attempt has ended. It returns false if ctx ends first.
 func (w *clusterWorker) reapplyAndWait(ctx context.Context, main *fsmpb.Certificate) bool {
 	w.mu.Lock()
 	last := w.attempts[rowKeyOf(main)]

@@ -18,7 +18,8 @@ import (
 
 // policyObjects returns the Kubernetes objects that implement a logical cloud's limits and
 // permissions. Quotas come first and role bindings last, so that limits apply before access is
-// granted. The service accounts of members are bound, but are no objects of the plan.
+// granted. The service accounts of team members appear in the bindings, but are not among the
+// returned objects.
 func policyObjects(who certificate.Owner, cloud *fsmpb.LogicalCloud, accounts *accountRoster) ([]policyObject, error) {
 	list, err := limitObjects(who, cloud)
 	if err != nil {

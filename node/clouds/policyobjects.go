@@ -101,31 +101,31 @@ func (p *policyObject) configuration() *kubeclient.ApplyConfiguration {
 		Labels:      p.owner.Labels(),
 		Annotations: p.owner.Annotations(),
 	}
-	of := func(kind string) *kubeclient.ApplyConfiguration {
+	newObject := func(kind string) *kubeclient.ApplyConfiguration {
 		return kubeclient.NewApplyConfiguration(p.resource.GroupVersion(), kind, meta)
 	}
 	allow := func(kind string) *kubeclient.ApplyConfiguration {
-		role := of(kind)
+		role := newObject(kind)
 		role.Rules = []rbac.PolicyRule{p.rule}
 		return role
 	}
 	bind := func(kind string) *kubeclient.ApplyConfiguration {
-		binding := of(kind)
+		binding := newObject(kind)
 		binding.Subjects = p.subjects
 		binding.RoleRef = &p.role
 		return binding
 	}
 	switch p.resource {
 	case quotas:
-		quota := of(kindResourceQuota)
+		quota := newObject(kindResourceQuota)
 		quota.Spec = &kubeclient.ApplyLimits{Hard: p.hard}
 		return quota
 	case limitRanges:
-		limits := of(kindLimitRange)
+		limits := newObject(kindLimitRange)
 		limits.Spec = &kubeclient.ApplyLimits{Limits: []core.LimitRangeItem{p.defaults}}
 		return limits
 	case serviceAccounts:
-		return of("ServiceAccount")
+		return newObject("ServiceAccount")
 	case roles:
 		return allow("Role")
 	case clusterRoles:

@@ -13,7 +13,8 @@ import (
 
 var volumeClaims = core.SchemeGroupVersion.WithResource("persistentvolumeclaims")
 
-// These are the reasons for a fate that no termination can change.
+// These are the values of NamespaceFate.Reason if a termination can make no difference to the
+// namespace.
 const (
 	alreadyDeleting = "Kubernetes is already deleting it, so it cannot be kept"
 	doesNotExist    = "it does not exist"
@@ -30,8 +31,8 @@ type NamespaceFate struct {
 	VolumeClaims []string
 }
 
-// NamespaceFate previews a termination for one main row of a cloud. keep is set if the termination
-// asks to keep the namespace.
+// NamespaceFate previews the termination of a cloud in one cluster. row is the cloud's main
+// progress record for that cluster. keep is set if the termination asks to keep the namespace.
 func (c *Controller) NamespaceFate(
 	ctx context.Context, view *fsm.View, row *fsmpb.Certificate, keep bool,
 ) NamespaceFate {

@@ -9,8 +9,8 @@ import (
 )
 
 // IsReady reports whether the kubeconfigs of all users of a cloud work in one Kubernetes cluster,
-// as far as the leader has seen. main is the cloud's main row for that cluster. Everything that
-// calls a cloud ready asks this function.
+// as far as the leader has seen. main is the cloud's main progress record (row) for that cluster.
+// All code that reports a cloud as ready uses this function.
 func IsReady(view *fsm.View, main *fsmpb.Certificate, now time.Time) bool {
 	cluster := view.KubernetesCluster(main.GetProvider(), main.GetCluster())
 	if !HasObjects(main) || !AdmitsUsers(cluster) {
@@ -28,8 +28,9 @@ func IsReady(view *fsm.View, main *fsmpb.Certificate, now time.Time) bool {
 	return true
 }
 
-// objectCodes are the reasons for which a cluster does not get a cloud's objects. They include
-// every answer of an API server that accepts Keysteward's credentials, and the lack of an answer.
+// objectCodes are the reasons for which a cluster does not get a cloud's objects. They cover every
+// error that an API server returns once it has accepted Keysteward's credentials, and also a
+// missing response.
 var objectCodes = []string{
 	CodeApplyFailed, CodeForbidden, CodeUnreachable, CodeLabelTaken, CodeNamespaceMissing, CodeNamespaceTerminating,
 }
@@ -63,7 +64,7 @@ func RefusesUsers(k *fsmpb.KubernetesCluster) bool {
 }
 
 // IsUntried reports whether a cluster's address or CA has changed since the leader first reached
-// it, and the leader has yet to try the present kubeconfig.
+// it, and the leader has yet to try the current kubeconfig.
 func IsUntried(k *fsmpb.KubernetesCluster) bool {
 	return k.GetUid() != "" && k.GetMovedWallMs() != 0 && k.GetHealth() == nil
 }

@@ -65,9 +65,11 @@ const (
 	CodeDenied = "denied"
 	// CodeFailed means that the signer rejected the CSR, which is final.
 	CodeFailed = "failed"
-	// CodeRsync means that EMCO's rsync or its etcd cannot be used.
+	// CodeRsync means that rsync, the deployment service of the EMCO orchestrator, or its etcd
+	// cannot be used.
 	CodeRsync = "rsync-unavailable"
-	// CodeMonitorSilent means that EMCO's monitor does not report the CSR.
+	// CodeMonitorSilent means that the monitor, EMCO's agent in the cluster, does not report the
+	// CSR.
 	CodeMonitorSilent = "monitor-silent"
 	// CodeLoginRefused means that the address in users' kubeconfigs does not accept their
 	// credentials.
@@ -80,6 +82,8 @@ const (
 // maxDetail is the maximum length of a reason's detail text in the replicated state, in bytes.
 const maxDetail = 1024
 
+// reason says why something does not work: one of the Code constants, and a text for operators. The
+// zero value means that there is no problem.
 type reason struct{ code, detail string }
 
 // Problem says why something does not work in a Kubernetes cluster. Code is one of the Code

@@ -17,14 +17,15 @@ import (
 const keepUnusedMembersFor = 31 * 24 * time.Hour
 
 // accountRoster has the service accounts of one cloud's users in one Kubernetes cluster. Each user
-// who logs in with tokens has an account in the plan. A team also has one for each member, and only
-// Kubernetes knows those. A nil roster has no accounts.
+// who logs in with tokens has an account in the cloud's plan (its desired objects). A team, which
+// is a user that stands for an OIDC group, also has an account for each member. The members'
+// accounts are recorded only in Kubernetes. A nil roster has no accounts.
 type accountRoster struct {
 	view *fsm.View
 	now  time.Time
-	// planned has the account of each user who logs in with tokens, and barred those of them whose
-	// person is suspended.
-	planned   map[string]string
+	// planned has the account of each user who logs in with tokens.
+	planned map[string]string
+	// suspended marks the planned accounts whose person is suspended.
 	suspended map[string]bool
 	// teams has the user for each value of certificate.LabelTeam.
 	teams map[string]string
@@ -33,8 +34,8 @@ type accountRoster struct {
 	members map[string][]string
 }
 
-// newAccountRoster needs the row that tracks the cloud's objects (the main row), and not that of an
-// additional user.
+// newAccountRoster returns a roster that has no team members yet. main must be the progress record
+// that tracks the cloud's objects (the main row), not the record of an additional user.
 func newAccountRoster(view *fsm.View, main *fsmpb.Certificate, now time.Time) *accountRoster {
 	r := &accountRoster{
 		view: view, now: now, planned: make(map[string]string), suspended: make(map[string]bool),
@@ -61,8 +62,8 @@ func teamLabel(view *fsm.View, row *fsmpb.Certificate) string {
 	return ownerOf(view, row).ObjectName(kindUser, cloudOf(view, row).GetUser())
 }
 
-// accountsOf reports whether a user logs in with tokens, and returns its account in the plan and
-// those of its members.
+// accountsOf reports whether a user logs in with tokens, and returns the user's planned account
+// and, for a team, the accounts of its members.
 func (r *accountRoster) accountsOf(user string) (planned, members []string, withTokens bool) {
 	if r == nil {
 		return nil, nil, false
@@ -86,9 +87,9 @@ func (r *accountRoster) names() map[string]bool {
 	return names
 }
 
-// teamOf returns the user whose rights an account must have as a member, or "". The name must agree
-// with the label, because a name cannot be changed: a user who may label accounts cannot move her
-// own into another team.
+// teamOf returns the name of the team (a user of the cloud) whose rights an account must have, or
+// "" if there is none. The account's name must agree with its team label. Names cannot be changed,
+// so a user who may label accounts cannot move her own account into another team.
 func (r *accountRoster) teamOf(account metav1.Object) string {
 	team := account.GetLabels()[certificate.LabelTeam]
 	if r.teams[team] == "" || !strings.HasSuffix(account.GetName(), "."+team) || isOfSuspendedPerson(r.view, account) {
@@ -106,7 +107,7 @@ func isOfSuspendedPerson(view *fsm.View, account metav1.Object) bool {
 	return view.IsSuspended(holder.Email, holder.Subject)
 }
 
-// addMembers adds those of the accounts that are members, and returns their names.
+// addMembers adds the accounts that belong to members of a team, and returns their names.
 func (r *accountRoster) addMembers(accounts []metav1.Object) map[string]bool {
 	added := make(map[string]bool)
 	for _, account := range accounts {
@@ -121,8 +122,8 @@ func (r *accountRoster) addMembers(accounts []metav1.Object) map[string]bool {
 	return added
 }
 
-// listAccounts returns our service accounts that match the requirements for labels, each of which
-// begins with a comma.
+// listAccounts returns our service accounts that match requirements, which is appended to the label
+// selector. So requirements must be empty or begin with a comma.
 func (c *clusterConnection) listAccounts(ctx context.Context, requirements string) ([]metav1.Object, error) {
 	return c.selectAccounts(ctx, c.selector+requirements)
 }
@@ -142,8 +143,9 @@ func (c *clusterConnection) selectAccounts(ctx context.Context, selector string)
 	return accounts, err
 }
 
-// readMembers fills in a cloud's members from Kubernetes, and returns their names. If the right to
-// list them was lost, the cloud has none, so that other access can still be withdrawn.
+// readMembers fills in a cloud's members from Kubernetes, and returns their names. If we are no
+// longer allowed to list service accounts, the cloud counts as having no members, so that other
+// access can still be withdrawn.
 func (c *clusterConnection) readMembers(
 	ctx context.Context, r *accountRoster, who certificate.Owner,
 ) (map[string]bool, error) {

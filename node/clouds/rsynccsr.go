@@ -10,11 +10,14 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/rsync"
 )
 
+// This file gets CSRs signed through rsync, the deployment service of the EMCO orchestrator. Each
+// CSR is passed to rsync in an AppContext, which is a set of Kubernetes objects in EMCO's etcd.
+
 // rsyncRequest is what a task remembers about its CSRs from one iteration of the rsync loop to the
 // next.
 type rsyncRequest struct {
 	name     string
-	since    time.Time // since is when rsync was last seen working on the CSR's context.
+	since    time.Time // since is when rsync was last seen working on the CSR's AppContext.
 	failures int
 	next     time.Time // next is the earliest time of the next attempt.
 }
@@ -49,7 +52,7 @@ func (it *rsyncIteration) submitCSR(ctx context.Context, t *cloudTask, row *fsmp
 	// report the real UID.
 	r.wanted.UID = types.UID("appcontext-" + c.ID)
 	if err := c.AddRequest(r.wanted); err != nil {
-		return r.fail(ctx, reason{CodeForeignRequest, err.Error()})
+		return r.recordLost(ctx, reason{CodeForeignRequest, err.Error()})
 	}
 	progress, err := it.cluster.Install(ctx, c)
 	installed := it.recordProgress(progress, err)
@@ -72,7 +75,7 @@ func (it *rsyncIteration) submitCSR(ctx context.Context, t *cloudTask, row *fsmp
 		// certificate still arrives, so wait for it.
 		t.setReason(installed.why)
 		if waited > it.worker.cfg.SilentAfter {
-			return r.fail(ctx, installed.why)
+			return r.recordLost(ctx, installed.why)
 		}
 	case row.GetState() == fsmpb.CertificateState_CERTIFICATE_STATE_REQUESTED:
 		return r.report(ctx, got, fsmpb.CertificateObservation_KIND_APPROVED, reason{})

@@ -45,6 +45,7 @@ type rsyncIteration struct {
 	// requests has, for each cloud, the progress of deleting its CSRs.
 	requests map[cloudName]combinedProgress
 
+	// waiting is set if there is unfinished work, so that the next iteration should follow soon.
 	waiting bool
 	health  reason
 	// err is the first error that occurred. Once it is set, this iteration takes no further steps.
@@ -64,10 +65,11 @@ func (s combinedProgress) merge(other combinedProgress) combinedProgress {
 	return combinedProgress{s.unfinished || other.unfinished, cmp.Or(s.why, other.why)}
 }
 
+// pending reports whether work is still in progress, and none of it has failed.
 func (s combinedProgress) pending() bool { return s.unfinished && s.why.code == "" }
 
 func newRsyncIteration(w rsyncRoute, cluster *rsync.Cluster) *rsyncIteration {
-	p := &rsyncIteration{
+	it := &rsyncIteration{
 		worker:         w,
 		cluster:        cluster,
 		view:           w.session.View(),
@@ -82,10 +84,10 @@ func newRsyncIteration(w rsyncRoute, cluster *rsync.Cluster) *rsyncIteration {
 	}
 	for _, r := range cluster.Records() {
 		if isLimit(&r) && r.Version != "" && !r.Retired && !r.Emptied {
-			p.replaced[r.Version] = r
+			it.replaced[r.Version] = r
 		}
 	}
-	return p
+	return it
 }
 
 func (it *rsyncIteration) run(ctx context.Context) {
@@ -176,10 +178,11 @@ func (it *rsyncIteration) removeObsolete(ctx context.Context) {
 		name := cloudName{r.Project, r.Cloud}
 		switch {
 		case it.err != nil, it.wanted[r.ID], it.replacing[r.Slot], isLimit(&r) && it.awaitingLimits[name]:
-		case r.Created: // A namespace that we created stays, and may be used again.
-		// A generation ahead of the state's counter means that an older backup was restored. The
-		// AppContext may be in use, so keep it.
+		case r.Created:
+			// A namespace that we created stays, and may be used again.
 		case r.Generation > it.view.Meta().GetGeneration():
+			// A generation ahead of the state's counter means that an older backup was restored.
+			// The AppContext may be in use, so keep it.
 		case r.Has(rsync.KindRequest):
 			it.requests[name] = it.requests[name].merge(it.recordProgress(it.cluster.Remove(ctx, r.ID)))
 		default:

@@ -13,6 +13,9 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
+// This file turns a cloud's plan (its desired objects) into AppContexts. These are the sets of
+// Kubernetes objects that rsync, the deployment service of the EMCO orchestrator, applies.
+
 const (
 	// managedThroughRsync is the value of the managed-by label on objects that EMCO's rsync applies
 	// for us. One Kubernetes cluster can be registered twice: through rsync and for direct access.
@@ -33,7 +36,7 @@ func (it *rsyncIteration) newContext(row *fsmpb.Certificate, slot string, conten
 // installNamespace takes the next step toward creating a namespace through EMCO's rsync. The
 // argument rows has the records of the logical clouds that share the namespace.
 //
-// The namespace's AppContext (the bundle of objects that rsync applies) keeps its ID across
+// The namespace's AppContext keeps its ID across
 // revisions. Whether we created the namespace is stored under that ID, and a new ID would lose this
 // fact.
 func (it *rsyncIteration) installNamespace(
@@ -48,7 +51,8 @@ func (it *rsyncIteration) installNamespace(
 	r := it.newContext(nil, "namespace "+name).Record
 	r.Version = rsync.ID(wanted.labels, revision)
 	if len(wanted.annotations) > 0 {
-		// Other namespaces keep the version that earlier releases gave them.
+		// Annotations enter the version only if there are any, so that a namespace without
+		// annotations keeps the version that earlier releases gave it.
 		r.Version = rsync.ID(r.Version, wanted.annotations)
 	}
 	it.wanted[r.ID] = true
@@ -70,8 +74,9 @@ func (it *rsyncIteration) installNamespace(
 	return r.ID, it.recordProgress(progress, err)
 }
 
-// rsyncRemarks compares the labels or annotations of one cloud with those of all clouds in its
-// namespace, and with those that were set. verb is kubectl's command for them.
+// rsyncRemarks returns notes for the operator about labels, or annotations, that differ from what a
+// cloud wants. own is what this cloud wants, all is what all clouds in its namespace want together,
+// and set is what was set on the namespace. verb is the kubectl command that changes them.
 func rsyncRemarks(
 	remark func(string, map[string]string) []string, verb string, own, all, set map[string]string,
 ) []string {

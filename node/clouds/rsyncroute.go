@@ -16,9 +16,14 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
+// This file implements the route to clusters that Keysteward does not connect to itself. They are
+// reached through rsync, the deployment service of the EMCO orchestrator (not the Unix tool).
+
 // rsyncVersion is a placeholder for the cluster's Kubernetes version, which rsync does not report.
 const rsyncVersion = "(through rsync)"
 
+// rsyncOf returns the rsync settings of a cluster's provider, or nil if the cluster is reached
+// directly.
 func rsyncOf(view *fsm.View, key clusterKey) *fsmpb.Rsync {
 	return view.ClusterProvider(key.provider).GetRsync()
 }
@@ -31,8 +36,8 @@ func (w rsyncRoute) run(ctx context.Context) {
 	defer owned.Wait()
 	owned.Go(func() { w.reportReasons(ctx) })
 	for failures := 1; ctx.Err() == nil; failures++ {
-		via := rsyncOf(w.session.View(), w.key)
-		worked, err := w.useRsync(ctx, via)
+		settings := rsyncOf(w.session.View(), w.key)
+		worked, err := w.useRsync(ctx, settings)
 		// If the connection worked for a long time, reconnect without a backoff. For example,
 		// etcd's token may have expired.
 		if err == nil || ctx.Err() != nil || worked > w.cfg.RetryMax {
@@ -40,21 +45,22 @@ func (w rsyncRoute) run(ctx context.Context) {
 			continue
 		}
 		w.noteRsync(ctx, explain(err))
-		for until := time.Now().Add(w.cfg.backoffAfter(failures)); w.usesRsync(ctx, via) && time.Now().Before(until); {
+		for until := time.Now().Add(w.cfg.backoffAfter(failures)); w.usesRsync(ctx, settings) &&
+			time.Now().Before(until); {
 			w.syncTasks(w.session.View())
 			sleep.UnlessCalled(ctx, time.Until(until), w.wake)
 		}
 	}
 }
 
-func (w rsyncRoute) usesRsync(ctx context.Context, via *fsmpb.Rsync) bool {
-	return ctx.Err() == nil && bytes.Equal(via.GetSealed(), rsyncOf(w.session.View(), w.key).GetSealed())
+func (w rsyncRoute) usesRsync(ctx context.Context, settings *fsmpb.Rsync) bool {
+	return ctx.Err() == nil && bytes.Equal(settings.GetSealed(), rsyncOf(w.session.View(), w.key).GetSealed())
 }
 
 // useRsync connects to rsync and runs the tasks until an error occurs or the connection settings
 // are replaced. worked is how long the connection was in use.
-func (w rsyncRoute) useRsync(ctx context.Context, via *fsmpb.Rsync) (worked time.Duration, err error) {
-	client, err := w.dialRsync(ctx, via)
+func (w rsyncRoute) useRsync(ctx context.Context, settings *fsmpb.Rsync) (worked time.Duration, err error) {
+	client, err := w.dialRsync(ctx, settings)
 	if err != nil {
 		return 0, err
 	}
@@ -68,20 +74,20 @@ func (w rsyncRoute) useRsync(ctx context.Context, via *fsmpb.Rsync) (worked time
 		return 0, rsyncError(err)
 	}
 	cluster.Pause = w.cfg.backoffAfter
-	for claimed, checked := time.Now(), time.Now(); w.usesRsync(ctx, via); worked = time.Since(claimed) {
+	for claimed, checked := time.Now(), time.Now(); w.usesRsync(ctx, settings); worked = time.Since(claimed) {
 		began := time.Now()
-		p := newRsyncIteration(w, cluster)
+		it := newRsyncIteration(w, cluster)
 		if began.Sub(checked) >= healthEvery {
 			checked = began
-			p.err = cluster.Check(ctx)
+			it.err = cluster.Check(ctx)
 		}
-		p.run(ctx)
-		if p.err != nil {
-			return worked, rsyncError(p.err)
+		it.run(ctx)
+		if it.err != nil {
+			return worked, rsyncError(it.err)
 		}
-		w.noteRsync(ctx, p.health)
+		w.noteRsync(ctx, it.health)
 		pause := healthEvery
-		if p.waiting {
+		if it.waiting {
 			pause = pollPause(cluster.LastWrite)
 		}
 		sleep.UnlessCalled(ctx, min(time.Since(began), time.Second), nil)
@@ -90,8 +96,8 @@ func (w rsyncRoute) useRsync(ctx context.Context, via *fsmpb.Rsync) (worked time
 	return worked, nil
 }
 
-func (w rsyncRoute) dialRsync(ctx context.Context, via *fsmpb.Rsync) (*rsync.Client, error) {
-	text, err := w.cfg.Secrets.decrypt(seal.KindRsync, w.key.provider, via.GetSealed())
+func (w rsyncRoute) dialRsync(ctx context.Context, settings *fsmpb.Rsync) (*rsync.Client, error) {
+	text, err := w.cfg.Secrets.decrypt(seal.KindRsync, w.key.provider, settings.GetSealed())
 	if err != nil {
 		return nil, err
 	}

@@ -15,24 +15,30 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// unbindTimeout limits the wait for the bindings after accounts were deleted. Without that step, a
-// token would keep working for the 10 seconds for which an API server caches its check.
+// This file ends the Kubernetes access of suspended people by deleting their service accounts.
+
+// unbindTimeout limits the wait for deleted service accounts to be removed from their role
+// bindings. Deleting an account is not enough to end its access at once, because an API server
+// caches an accepted token for 10 seconds.
 const unbindTimeout = 2 * time.Second
 
-// Sweep is the result of [Controller.SweepSuspended] in one Kubernetes cluster. A sweep is a
-// drift check that runs at once to delete the accounts of suspended people.
+// Sweep is the result of [Controller.SweepSuspended] in one Kubernetes cluster. A sweep is a drift
+// check (a comparison of the cluster's objects with the desired ones) that runs at once to delete
+// the accounts of suspended people.
 type Sweep struct {
 	Provider, Cluster string
-	// Deleted counts the service accounts.
+	// Deleted is the number of service accounts that were deleted.
 	Deleted int
-	// Holders are the people who last had a token of each account that was found.
+	// Holders has, for each suspended account that was found, the person who most recently got a
+	// token for it.
 	Holders []Person
 	// Problem is nil if no suspended person has an account there any more.
 	Problem *Problem
 }
 
-// NoteHolders gets all people who have an account in one cluster. It is called concurrently, and
-// can suspend more of them.
+// NoteHolders is a callback that receives all people who have a service account in one cluster,
+// whether or not they are suspended. It is called concurrently for different clusters. It may
+// suspend some of these people, and the same sweep then deletes their accounts too.
 type NoteHolders func([]Person) error
 
 // SweepSuspended deletes the service accounts of suspended people in each cluster that can have
@@ -42,7 +48,8 @@ func (c *Controller) SweepSuspended(ctx context.Context, view *fsm.View) []Sweep
 }
 
 // SweepSuspendedAfter is [Controller.SweepSuspended], but deletes nothing in a cluster until note
-// has succeeded. So what the accounts say about a person is not lost with a leader that dies.
+// has succeeded. An account's annotations link a person's email address to her OIDC subject. note
+// can store that link first, so that it is not lost if the leader dies after deleting the account.
 func (c *Controller) SweepSuspendedAfter(ctx context.Context, view *fsm.View, note NoteHolders) []Sweep {
 	var results []Sweep
 	history := newIdentityHistory(view)
@@ -126,17 +133,19 @@ func (w *clusterWorker) allAccounts(ctx context.Context, c *clusterConnection) (
 
 func (w *clusterWorker) onlySuspended(accounts []metav1.Object) []metav1.Object {
 	view := w.session.View()
-	barred := make(map[string]bool)
+	suspended := make(map[string]bool)
 	for row := range view.CertificatesOn(w.key.provider, w.key.name) {
-		if !row.GetUserOnly() {
-			maps.Copy(barred, newAccountRoster(view, row, w.cfg.Now()).suspended)
+		if !row.GetUserOnly() { // The cloud's main record covers all its users.
+			maps.Copy(suspended, newAccountRoster(view, row, w.cfg.Now()).suspended)
 		}
 	}
 	return slices.DeleteFunc(accounts, func(a metav1.Object) bool {
-		return !barred[a.GetName()] && !isOfSuspendedPerson(view, a)
+		return !suspended[a.GetName()] && !isOfSuspendedPerson(view, a)
 	})
 }
 
+// awaitReapplied waits until all drifted clouds have been applied again, which updates their role
+// bindings. It waits no longer than unbindTimeout.
 func (w *clusterWorker) awaitReapplied(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, unbindTimeout)
 	defer cancel()

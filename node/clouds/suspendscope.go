@@ -9,13 +9,14 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// identityHistory says in which clusters people can have tokens. A cluster that has not confirmed a
-// cloud's plan can still have an earlier one, and only the audit log knows whether that had
-// identities.
+// identityHistory says in which clusters people can have tokens. Only a cloud's users with an
+// identity (an OIDC login) give people tokens. Until a cloud's current plan has been applied to a
+// cluster, an earlier plan can still be in force there. Only the audit log shows whether an earlier
+// plan had such users.
 type identityHistory struct {
 	view *fsm.View
-	// neverHad is true for each PROJECT/CLOUD that had no identity since the record of its
-	// creation.
+	// neverHad is true for each PROJECT/CLOUD whose creation is in the audit log, and that has
+	// never had a user with an identity.
 	neverHad map[string]bool
 }
 
@@ -45,7 +46,7 @@ func (h identityHistory) mayHaveTokens(row *fsmpb.Certificate) bool {
 	case row.GetUserOnly(), row.GetRemoved():
 		return false
 	case row.GetApplied() == 0 && h.view.Meta().GetRestore() != nil:
-		return true // The cluster can have a plan of the discarded state.
+		return true // The cluster may still have a plan from the state that a restore discarded.
 	case row.GetApplied() == 0 && len(cloud.GetActions()) == 1:
 		return false // No person gets a token before the first plan is applied.
 	case slices.ContainsFunc(fsm.PlannedSettings(cloud).GetUsers(), hasIdentity):

@@ -58,7 +58,7 @@ func (t *cloudTask) run(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		wake := w.linkChanged()
+		wake := w.connectionChanged()
 		attempt, done := context.WithCancel(ctx)
 		w.mu.Lock()
 		t.interrupt = done
@@ -103,7 +103,7 @@ func (t *cloudTask) backoffAfter(failures int) time.Duration {
 
 // pause sleeps for d. It ends early if wake is ready, the plan changes or ctx ends, and reports
 // whether the full time passed.
-func (t *cloudTask) pause(ctx context.Context, d time.Duration, wake <-chan struct{}) (byTime bool) {
+func (t *cloudTask) pause(ctx context.Context, d time.Duration, wake <-chan struct{}) (fullTime bool) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {

@@ -8,14 +8,15 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Members are no rows of the state, so only the leader knows their number. That a cloud is full is
-// replicated, as a remark.
+// A team is a cloud's user that stands for an OIDC group. Its members are not in the replicated
+// state, so only the leader knows their number. Only the fact that a cloud is full is replicated,
+// as a note for the operator (a remark).
 
 // CodeTooManyMembers is the [Problem] of a person who cannot join a cloud that has [MaxMembers].
 // Waiting does not help her.
 const CodeTooManyMembers = "too-many-members"
 
-// teamFullRemark begins a remark that is stored in the state, so it must not change.
+// teamFullRemark is the prefix of that remark. It is stored in the state, so it must not change.
 const teamFullRemark = "new members are refused: "
 
 func isTeamFullRemark(remark string) bool { return strings.HasPrefix(remark, teamFullRemark) }
@@ -26,8 +27,8 @@ func IsFull(main *fsmpb.Certificate) bool {
 }
 
 // TeamSizes returns how many members of each team have an account in the cluster of a cloud's main
-// row, by the team's user. It returns nil unless this node leads and has counted them. The caller
-// must not change the map.
+// row. The map's key is the team's user name. It returns nil unless this node is the leader and has
+// counted the members. The caller must not change the map.
 func (c *Controller) TeamSizes(main *fsmpb.Certificate) map[string]int {
 	c.mu.Lock()
 	w := c.workers[clusterOf(main)]

@@ -18,12 +18,14 @@ import (
 )
 
 // AccountNamespace is the namespace for users' service accounts. Users need such accounts if they
-// have an identity, and in clusters that do not sign client certificates. If the accounts were in
-// the cloud's own namespace, a user who may create pods could act as any other user.
+// have an identity (they sign in with OIDC), and in clusters that do not sign client certificates.
+// If the accounts were in the cloud's own namespace, a user who may create pods could act as any
+// other user.
 const AccountNamespace = "keysteward-users"
 
-// tokenSeconds is the lifetime of tokens if the cloud sets no expiration. It is also the longest
-// one for a user with an identity, whose access must end soon after her account.
+// tokenSeconds is the lifetime of tokens if the cloud sets no expiration. It is also the maximum
+// lifetime for a user with an identity, whose access must end soon after she loses her account at
+// the identity provider.
 const tokenSeconds = 3600
 
 // Token returns a new service-account token for the user that row belongs to. The token is not

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	reportEvery = 500 * time.Millisecond // This is the time between two checks for changed reasons.
+	// reportEvery is the time between two checks for changed reasons.
+	reportEvery = 500 * time.Millisecond
 	// A cloud's wait reason in one cluster is updated at most this often.
 	reportPause = 3 * time.Second
 	// A new task gets this long to fail before the old wait reason is cleared.
@@ -110,10 +111,10 @@ func (w *clusterWorker) otherClusterRowsLocked(view *fsm.View, add func(*fsmpb.C
 	if !w.otherClusterSeen {
 		return
 	}
-	is := w.connState.unreachable.code == CodeOtherCluster
-	w.otherClusterSeen = is || !w.connState.ready
+	isOtherCluster := w.connState.unreachable.code == CodeOtherCluster
+	w.otherClusterSeen = isOtherCluster || !w.connState.ready
 	for row := range view.CertificatesOn(w.key.provider, w.key.name) {
-		if is || row.GetCode() == CodeOtherCluster {
+		if isOtherCluster || row.GetCode() == CodeOtherCluster {
 			w.otherClusterSeen = true
 			add(row)
 		}
@@ -138,7 +139,8 @@ func (w *clusterWorker) waitReasonLocked(
 		why = noKey
 	}
 	if _, repairing := w.drifted[rowKeyOf(row)]; repairing && why.code == "" && repairFails(row) {
-		// Only its success ends a failure that a former leader has recorded.
+		// A former leader may have recorded that this repair fails. Keep that reason until the
+		// repair succeeds.
 		return kind, why, false
 	}
 	clusterIsBack := w.connState.ready && row.GetCode() == CodeOtherCluster

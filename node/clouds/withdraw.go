@@ -27,16 +27,20 @@ const parallelWithdrawals = 8
 // Those that are in list and already exist are updated, because their old content may allow too
 // much. withdraw returns the objects that remain to be applied.
 func (t *cloudTask) withdraw(
-	ctx context.Context, c *clusterConnection, list []policyObject, cloud *fsmpb.LogicalCloud, left *obsoleteAccounts,
+	ctx context.Context,
+	c *clusterConnection,
+	list []policyObject,
+	cloud *fsmpb.LogicalCloud,
+	obsolete *obsoleteAccounts,
 ) ([]policyObject, error) {
 	release, err := acquire(ctx, t.worker.withdrawalSlots)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	// One change of a binding ends the access of a whole team at once, so accounts come last,
-	// unless that change hangs.
-	overdue := time.AfterFunc(unbindTimeout, func() { _ = left.deleteAccounts() })
+	// One change of a binding ends the access of a whole team at once, so service accounts are
+	// deleted last. If that change hangs, the timer deletes them earlier.
+	overdue := time.AfterFunc(unbindTimeout, func() { _ = obsolete.deleteAccounts() })
 	defer overdue.Stop()
 	existing := make(map[objectID]bool)
 	errs := []error{t.deleteObsolete(ctx, c, rbacResources, list, existing)}
@@ -46,15 +50,16 @@ func (t *cloudTask) withdraw(
 		ofKind := slices.DeleteFunc(slices.Clone(list), func(p policyObject) bool {
 			return p.resource != kind || !existing[p.objectID]
 		})
-		failures := inParallel(ofKind, func(p policyObject) error { return t.applyObject(ctx, c, &p, cloud, left) })
+		failures := inParallel(ofKind, func(p policyObject) error { return t.applyObject(ctx, c, &p, cloud, obsolete) })
 		errs = append(errs, failures...)
 	}
-	errs = append(errs, left.deleteAccounts())
+	errs = append(errs, obsolete.deleteAccounts())
 	remaining := slices.DeleteFunc(slices.Clone(list), func(p policyObject) bool { return existing[p.objectID] })
 	return remaining, joinErrors(errs)
 }
 
-// inParallel returns the result of do for each element.
+// inParallel calls do concurrently for the elements of list, and returns the results in the same
+// order.
 func inParallel[T any](list []T, do func(T) error) []error {
 	errs := make([]error, len(list))
 	var group errgroup.Group
@@ -71,10 +76,10 @@ func inParallel[T any](list []T, do func(T) error) []error {
 
 // handleFailedApply handles a role or binding that could not be applied, and returns the error that
 // remains. An existing object stays if it allows nothing more than p, because an admission policy
-// that refuses its change may also refuse its creation. Any other is deleted and created again,
-// which is also the only way to change the role of a binding.
+// that refuses its change may also refuse its creation. Any other object is deleted and created
+// again, which is also the only way to change the role of a binding.
 func (c *clusterConnection) handleFailedApply(
-	ctx context.Context, p *policyObject, left *obsoleteAccounts, failure error,
+	ctx context.Context, p *policyObject, obsolete *obsoleteAccounts, failure error,
 ) error {
 	var found metav1.Object
 	var err error
@@ -97,7 +102,7 @@ func (c *clusterConnection) handleFailedApply(
 		return failure
 	case p.matches(found):
 		return nil
-	case p.coversRights(found) && !left.haveAccess(p.surplusSubjects(found)):
+	case p.coversRights(found) && !obsolete.haveAccess(p.surplusSubjects(found)):
 		return explainFailedWrite(p, failure)
 	}
 	if err := c.deleteObject(ctx, p.objectID, found); err != nil {
@@ -167,14 +172,14 @@ func (t *cloudTask) eachObject(
 	}
 	selector := c.selector + "," + certificate.LabelCloud + "=" + ownerOf(view, row).CloudID()
 	var errs []error
-	for _, of := range kinds {
-		list, err := c.metadata.Resource(of).Namespace(namespaceOf(of)).List(ctx,
+	for _, kind := range kinds {
+		list, err := c.metadata.Resource(kind).Namespace(namespaceOf(kind)).List(ctx,
 			metav1.ListOptions{LabelSelector: selector})
-		if lacksOptionalRight(of, err) {
+		if lacksOptionalRight(kind, err) {
 			continue
 		}
 		if err != nil {
-			errs = append(errs, fmt.Errorf("list %s: %w", of.Resource, err))
+			errs = append(errs, fmt.Errorf("list %s: %w", kind.Resource, err))
 			if isConnectionError(err) {
 				break
 			}
@@ -182,7 +187,7 @@ func (t *cloudTask) eachObject(
 		}
 		for i := range list.Items {
 			found := &list.Items[i]
-			errs = append(errs, do(objectID{of, found.Namespace, found.Name}, found, generationOf(found)))
+			errs = append(errs, do(objectID{kind, found.Namespace, found.Name}, found, generationOf(found)))
 		}
 	}
 	return joinErrors(errs)

@@ -13,8 +13,10 @@ import (
 
 // These constants limit the concurrent work in one Kubernetes cluster.
 const (
-	requestSlots = 16 // This many CSRs are submitted at a time.
-	// This many logical clouds have their Roles, quotas and similar objects applied at a time.
+	// requestSlots is how many CSRs are submitted at a time.
+	requestSlots = 16
+	// objectSlots is how many logical clouds have their Roles, quotas and similar objects applied
+	// at a time.
 	objectSlots = 8
 )
 
@@ -44,7 +46,7 @@ type clusterWorker struct {
 	connState connectionState
 	// expectedCertificates counts the certificates that are about to be issued.
 	expectedCertificates int
-	idle                 chan struct{} // idle is closed while expected is 0.
+	idle                 chan struct{} // idle is closed while expectedCertificates is 0.
 	namespaceLocks       map[string]*sync.Mutex
 	reportedAt           map[rowKey]time.Time
 	// rowsWithWaitReason marks the progress records (rows) that may say why their work is waiting.
@@ -57,9 +59,10 @@ type clusterWorker struct {
 	// drifted marks the progress records whose objects have drifted in Kubernetes and must be
 	// applied again. The value is the record's generation when the drift was found.
 	drifted map[rowKey]uint64
-	// attempts has the clouds that have members, or for which a person waits.
+	// attempts has the latest attempt to apply each cloud that has team members, or for which a
+	// person's request waits.
 	attempts map[rowKey]lastAttempt
-	// teamSizes has the clouds that have teams.
+	// teamSizes has the number of members of each team, for the clouds that have teams.
 	teamSizes map[rowKey]map[string]int
 }
 

@@ -93,8 +93,8 @@ func Config(source string, log *slog.Logger) (*rest.Config, error) {
 	}, nil
 }
 
-// tokenTransport is a transport with the token that it last loaded. That is empty for a client
-// certificate or a credential plugin.
+// tokenTransport is a transport with the token that it last loaded. The token is empty if the node
+// uses a client certificate or a credential plugin.
 type tokenTransport struct {
 	reload.Transport
 
@@ -120,8 +120,9 @@ func readConfig(source string, files *reload.Files) (config *rest.Config, err er
 	return config, requireTLS(config)
 }
 
-// configFromPod returns the settings that load finds in the pod. They ignore HTTPS_PROXY: the
-// address is internal, and as an IP address it matches no name in NO_PROXY.
+// configFromPod returns the settings that load finds in the pod. The settings ignore HTTPS_PROXY.
+// The API server's address is internal, but NO_PROXY would not exempt it, because an IP address
+// matches none of the names there.
 func configFromPod(load func() (*rest.Config, error), files *reload.Files) (*rest.Config, error) {
 	config, err := load()
 	if err != nil {
@@ -212,11 +213,12 @@ func (r *Reviewer) ask(ctx context.Context, token string) (authentication.TokenR
 }
 
 // probe checks that reviews work. The API server passes each token that it cannot verify to its
-// webhooks, which can hang while the tokens of pods are reviewed at once. So the probe sends this
-// node's own token, for the API server's audience.
+// authentication webhooks. A made-up token could therefore hang in a webhook, although the tokens
+// of pods are still reviewed without delay. So the probe sends this node's own token, for the API
+// server's audience.
 //
-// A node without a token sends none. The API server calls that a bad request, after it has checked
-// credential and permission.
+// A node without a token sends an empty one. The API server rejects that as a bad request, but only
+// after it has checked the node's credential and permission, so the probe counts as a success.
 func (r *Reviewer) probe(ctx context.Context) error {
 	token := strings.TrimSpace(ownToken(r.config)) // A token file can end in a newline.
 	_, err := r.probes.Token(ctx, authentication.TokenReviewSpec{Token: token})

@@ -16,6 +16,7 @@ var verbs = []string{
 	"use", "bind", "escalate", "impersonate", "approve", "sign", "attest", "proxy",
 }
 
+// commonVerbs is how many of the first entries in verbs an error message suggests.
 const commonVerbs = 9
 
 // CheckGroup returns an error if the name cannot be an API group in any cluster.

@@ -147,19 +147,19 @@ func checkChain(i Issued, chain []*x509.Certificate) error {
 		return nil
 	}
 	roots := x509.NewCertPool()
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(i.Authority) {
 		return fmt.Errorf("%w: cannot parse the CA", ErrOtherAuthority)
 	}
 	for _, link := range chain[1:] {
-		between.AddCert(link)
+		intermediates.AddCert(link)
 	}
 	now := i.Now
 	if now.Before(chain[0].NotBefore) {
 		now = chain[0].NotBefore // checkLeaf has verified that NotBefore is at most Skew ahead.
 	}
 	_, err := chain[0].Verify(x509.VerifyOptions{
-		Roots: roots, Intermediates: between, CurrentTime: now,
+		Roots: roots, Intermediates: intermediates, CurrentTime: now,
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	})
 	if err != nil {

@@ -132,8 +132,8 @@ func (k Key) data() *keyBytes {
 	return *k.inner
 }
 
-// Zero overwrites the private key, and can be called repeatedly. The public key is kept. It cannot
-// overwrite copies that the standard library made.
+// Zero overwrites the private key, and can be called repeatedly. The public key is kept. Zero
+// cannot overwrite copies that the standard library made.
 func (k Key) Zero() {
 	data := k.data()
 	clear(data.pkcs8)

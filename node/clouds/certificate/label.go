@@ -18,8 +18,8 @@ const (
 	LabelCloud = "keysteward.io/cloud"
 	// LabelGeneration is the generation of the logical cloud, in decimal.
 	LabelGeneration = "keysteward.io/generation"
-	// LabelTeam is on the service account of a team's member. It is the [ObjectName] of the team's
-	// user, which has its generation.
+	// LabelTeam is on the service account of a team's member. It is the [ObjectName] of the cloud's
+	// user that stands for the team. That name contains the user's generation.
 	LabelTeam = "keysteward.io/team"
 )
 
@@ -33,13 +33,13 @@ const (
 	AnnotationReference = "keysteward.io/reference"
 )
 
-// These annotations of a service account say which person has last got a token for it.
+// These annotations of a service account say which person most recently got a token for it.
 const (
 	// AnnotationSubject is her subject at the OIDC provider.
 	AnnotationSubject = "keysteward.io/subject"
-	// AnnotationEmail is her address, which the provider may not have verified.
+	// AnnotationEmail is her email address, which the provider may not have verified.
 	AnnotationEmail = "keysteward.io/email"
-	// AnnotationLastUsed is the day in UTC, such as 2006-01-02.
+	// AnnotationLastUsed is the day on which she got the token, in UTC, such as 2006-01-02.
 	AnnotationLastUsed = "keysteward.io/last-used"
 )
 

@@ -1,5 +1,6 @@
-// Package monitor reads the status of CSRs through EMCO's monitor. The monitor is an agent in the
-// Kubernetes cluster that copies labeled objects into custom resources called ResourceBundleStates.
+// Package monitor reads the status of CSRs through the monitor of EMCO, the Edge Multi-Cluster
+// Orchestrator. The monitor is an agent in the Kubernetes cluster that copies labeled objects into
+// custom resources called ResourceBundleStates.
 package monitor
 
 import (

@@ -31,8 +31,9 @@ const (
 // errRejected means that rsync responded, but refused to queue an AppContext.
 var errRejected = errors.New("rsync rejects it")
 
-// Client is a connection to rsync and to one member of its etcd. After an error, the caller should
-// dial again, which finds a working member and renews etcd's token.
+// Client is a connection to rsync, EMCO's deployment service, and to one member of the etcd from
+// which rsync reads its work (AppContexts). After an error, the caller should dial again, which
+// finds a working member and renews etcd's token.
 type Client struct {
 	rsync, etcd *grpc.ClientConn
 	token       string

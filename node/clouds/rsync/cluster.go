@@ -23,7 +23,7 @@ var (
 // cluster. An AppContext is a set of Kubernetes objects that is stored in etcd for EMCO's rsync to
 // apply. A Cluster is not safe for concurrent use, and must not be used after an error.
 type Cluster struct {
-	// Pause returns the backoff before a call is repeated after this many attempts.
+	// Pause returns the backoff before a call is repeated, given the number of attempts so far.
 	Pause func(attempts int) time.Duration
 	// LastWrite is when an AppContext was last written to etcd, marked for removal or deleted.
 	LastWrite time.Time
@@ -76,14 +76,14 @@ func (c *Cluster) backoffHasPassed(a *attempts) bool {
 func (c *Client) Claim(
 	ctx context.Context, clusterID, provider, cluster string, confirm func() error,
 ) (*Cluster, error) {
-	k := &Cluster{
+	claimed := &Cluster{
 		client:    c,
 		name:      provider + "+" + cluster,
 		contexts:  make(map[string]*trackedContext),
 		LastWrite: time.Now(),
 	}
-	k.prefix = ownKeys + clusterID + "/" + k.name + "/"
-	before, err := c.read(ctx, getOp(k.prefix))
+	claimed.prefix = ownKeys + clusterID + "/" + claimed.name + "/"
+	before, err := c.read(ctx, getOp(claimed.prefix))
 	if err != nil {
 		return nil, err
 	}
@@ -91,20 +91,20 @@ func (c *Client) Claim(
 		return nil, err
 	}
 	response, err := c.txn(ctx, &etcd.TxnRequest{
-		Compare: []*etcd.Compare{unchanged(k.prefix, before.revision(k.prefix))},
-		Success: []*etcd.RequestOp{putOp(k.prefix, "claimed"), getPrefixOp(k.prefix)},
+		Compare: []*etcd.Compare{unchanged(claimed.prefix, before.revision(claimed.prefix))},
+		Success: []*etcd.RequestOp{putOp(claimed.prefix, "claimed"), getPrefixOp(claimed.prefix)},
 	})
 	if err != nil || !response.GetSucceeded() {
 		return nil, cmp.Or(err, ErrFenced)
 	}
 	found := entriesOf(response)
-	k.claim = found.revision(k.prefix)
+	claimed.claim = found.revision(claimed.prefix)
 	for key := range found {
-		if r := decodeValue[Record](found, key); key == k.prefix+r.ID && len(r.Resources) > 0 {
-			k.contexts[r.ID] = &trackedContext{Record: r}
+		if r := decodeValue[Record](found, key); key == claimed.prefix+r.ID && len(r.Resources) > 0 {
+			claimed.contexts[r.ID] = &trackedContext{Record: r}
 		}
 	}
-	return k, nil
+	return claimed, nil
 }
 
 // Check returns an error unless rsync and etcd respond and no later call of [Client.Claim] has

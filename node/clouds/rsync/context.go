@@ -14,6 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
+// app is the name of the one EMCO application in each of our AppContexts.
 const app = "logical-cloud"
 
 // AppContexts that contain objects of these kinds are treated specially.

@@ -9,7 +9,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// These are the prefixes of the etcd keys that this package uses.
+// These are the prefixes of the etcd keys that this package uses. An AppContext is a set of
+// Kubernetes objects that rsync, EMCO's deployment service, reads from etcd and applies.
 const (
 	ownKeys     = "/keysteward/"
 	contextKeys = "/context/"

@@ -13,6 +13,9 @@ import (
 	"github.com/keysteward/keysteward/node/clouds/monitor"
 )
 
+// This file gets an AppContext (a set of Kubernetes objects in etcd) applied by rsync, the
+// deployment service of the EMCO orchestrator.
+
 // rereadAfter is how long we assume that an applied AppContext is still applied before we read it
 // from etcd again.
 const rereadAfter = time.Minute
@@ -29,7 +32,7 @@ type Progress struct {
 	// Labels is set only for an AppContext that applies a namespace. It has the labels that
 	// Keysteward has set on that namespace.
 	Labels map[string]string
-	// Annotations is like Labels.
+	// Annotations is like Labels, but has the annotations.
 	Annotations map[string]string
 }
 
@@ -40,9 +43,9 @@ func (c *Cluster) Install(ctx context.Context, want *Context) (Progress, error) 
 	switch {
 	case t == nil:
 		t = &trackedContext{}
-	// The AppContext is being removed but is wanted again, for example after a backup was restored.
-	// The removal must finish before it can be installed again.
 	case t.Retired || t.Emptied:
+		// The AppContext is being removed but is wanted again, for example after a backup was
+		// restored. The removal must finish before it can be installed again.
 		p, err := c.Remove(ctx, want.ID)
 		p.Done = false
 		return p, err

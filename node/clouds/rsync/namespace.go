@@ -11,10 +11,12 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// These are the steps in which rsync installs a namespace. They ensure that we patch only a
-// namespace that we created, because rsync's patch removes whatever kubectl applied earlier. We
-// cannot look up who created a namespace, since rsync cannot read objects for us. So every change
-// first tries stepCreate, and goes on to stepLabel only if we created the namespace earlier.
+// These are the steps in which rsync, EMCO's deployment service, installs a namespace. Each step is
+// an AppContext: a set of objects that we write to etcd for rsync to apply. The steps ensure that
+// we patch only a namespace that we created, because rsync's patch removes whatever kubectl applied
+// earlier. We cannot look up who created a namespace, since rsync cannot read objects for us. So
+// every change first tries stepCreate, and goes on to stepLabel only if we created the namespace
+// earlier.
 const (
 	// stepCreate creates the namespace, and then a marker object in it. The marker is a RoleBinding
 	// without subjects. If the namespace already exists, this step fails and leaves the namespace

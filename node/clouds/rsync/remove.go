@@ -5,6 +5,9 @@ import (
 	"context"
 )
 
+// This file removes an AppContext: a set of Kubernetes objects in etcd that rsync, the deployment
+// service of the EMCO orchestrator, has applied.
+
 // Remove takes the next step toward deleting the objects of an AppContext, and then the AppContext
 // itself.
 //
@@ -44,7 +47,7 @@ func (t *trackedContext) finished(s *contextState) bool {
 	return nothingInstalled || allRemoved
 }
 
-// patches reports whether the AppContext (EMCO's bundle of objects for rsync to apply) may update
+// patches reports whether the AppContext may update
 // existing objects instead of creating new ones. If so, there can be objects to delete even if
 // rsync has never applied this AppContext.
 func (r *Record) patches() bool { return r.Emptied || r.Version != "" }
@@ -85,7 +88,7 @@ func (c *Cluster) uninstall(ctx context.Context, s *contextState, t *trackedCont
 }
 
 // markRemoving records in etcd that the AppContext is being removed, so that every later leader
-// finishes the removal. A removal can never be called off, because an UninstallApp call of a former
+// finishes the removal. A removal can never be canceled, because an UninstallApp call of a former
 // leader may still reach rsync at any time.
 func (c *Cluster) markRemoving(ctx context.Context, s *contextState, t *trackedContext) error {
 	if t.Retired {

@@ -7,8 +7,9 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeclient"
 )
 
-// rsync writes these statuses to etcd. The first group describes AppContexts, and the second group
-// describes their objects.
+// rsync, EMCO's deployment service, writes these statuses to etcd. The first group describes
+// AppContexts (sets of Kubernetes objects that rsync applies), and the second group describes their
+// objects.
 const (
 	created           = "Created"
 	instantiating     = "Instantiating"
@@ -61,7 +62,7 @@ func (s *contextState) firstWithoutStatus(status string, r *Record) string {
 }
 
 // mayHaveTakenEffect reports whether the AppContext may have taken effect in Kubernetes. Only its
-// last object grants access or sets a limit, so complete checks whether rsync has applied that
+// last object grants access or sets a limit, so the method checks whether rsync has applied that
 // object or still lists it as pending.
 func (s *contextState) mayHaveTakenEffect(r *Record) bool {
 	status := s.statusOf(s.resource(r.Resources[len(r.Resources)-1]))
@@ -79,7 +80,8 @@ func (s *contextState) removed(r *Record) bool {
 	return neverCompleted || r.Has(KindRequest)
 }
 
-// bundleStatus returns the status that rsync copied from the context's ResourceBundleState.
+// bundleStatus returns the status of the AppContext's CSRs. EMCO's in-cluster monitor reports it in
+// a ResourceBundleState, from which rsync copies it to etcd.
 func (s *contextState) bundleStatus() (status monitor.Status) {
 	// An invalid status counts as missing.
 	_ = json.Unmarshal([]byte(decodeValue[string](s.entries, s.cluster+"status/")), &status)

@@ -64,27 +64,27 @@ func (g *Core) Nodes() *Nodes {
 	return newResource[core.Node, core.NodeList](g.client, "nodes", "")
 }
 
-// Pods returns the client of pods in a namespace, or in all if it is empty.
+// Pods returns the client of pods in a namespace. "" means all namespaces.
 func (g *Core) Pods(namespace string) *Pods {
 	return newResource[core.Pod, core.PodList](g.client, "pods", namespace)
 }
 
-// Events returns the client of events in a namespace, or in all if it is empty.
+// Events returns the client of events in a namespace. "" means all namespaces.
 func (g *Core) Events(namespace string) *Events {
 	return newResource[core.Event, core.EventList](g.client, "events", namespace)
 }
 
-// Secrets returns the client of secrets in a namespace, or in all if it is empty.
+// Secrets returns the client of secrets in a namespace. "" means all namespaces.
 func (g *Core) Secrets(namespace string) *Secrets {
 	return newResource[core.Secret, core.SecretList](g.client, "secrets", namespace)
 }
 
-// ConfigMaps returns the client of configmaps in a namespace, or in all if it is empty.
+// ConfigMaps returns the client of configmaps in a namespace. "" means all namespaces.
 func (g *Core) ConfigMaps(namespace string) *ConfigMaps {
 	return newResource[core.ConfigMap, core.ConfigMapList](g.client, "configmaps", namespace)
 }
 
-// ServiceAccounts returns the client of serviceaccounts in a namespace, or in all if it is empty.
+// ServiceAccounts returns the client of serviceaccounts in a namespace. "" means all namespaces.
 func (g *Core) ServiceAccounts(namespace string) *ServiceAccounts {
 	return newResource[core.ServiceAccount, core.ServiceAccountList](g.client, "serviceaccounts", namespace)
 }
@@ -98,12 +98,12 @@ func (g *Core) Read(ctx context.Context, path, accept string) ([]byte, error) {
 // REST returns the client for requests with absolute paths.
 func (g *Core) REST() rest.Interface { return g.client }
 
-// ResourceQuotas returns the client of resourcequotas in a namespace, or in all if it is empty.
+// ResourceQuotas returns the client of resourcequotas in a namespace. "" means all namespaces.
 func (g *Core) ResourceQuotas(namespace string) *ResourceQuotas {
 	return newResource[core.ResourceQuota, core.ResourceQuotaList](g.client, "resourcequotas", namespace)
 }
 
-// LimitRanges returns the client of limitranges in a namespace, or in all if it is empty.
+// LimitRanges returns the client of limitranges in a namespace. "" means all namespaces.
 func (g *Core) LimitRanges(namespace string) *LimitRanges {
 	return newResource[core.LimitRange, core.LimitRangeList](g.client, "limitranges", namespace)
 }
@@ -121,7 +121,7 @@ func NewApps(config *rest.Config, httpClient *http.Client) (*Apps, error) {
 	return &Apps{client}, nil
 }
 
-// StatefulSets returns the client of statefulsets in a namespace, or in all if it is empty.
+// StatefulSets returns the client of statefulsets in a namespace. "" means all namespaces.
 func (g *Apps) StatefulSets(namespace string) *StatefulSets {
 	return newResource[apps.StatefulSet, apps.StatefulSetList](g.client, "statefulsets", namespace)
 }
@@ -139,12 +139,12 @@ func NewRBAC(config *rest.Config, httpClient *http.Client) (*RBAC, error) {
 	return &RBAC{client}, nil
 }
 
-// Roles returns the client of roles in a namespace, or in all if it is empty.
+// Roles returns the client of roles in a namespace. "" means all namespaces.
 func (g *RBAC) Roles(namespace string) *Roles {
 	return newResource[rbac.Role, rbac.RoleList](g.client, "roles", namespace)
 }
 
-// RoleBindings returns the client of rolebindings in a namespace, or in all if it is empty.
+// RoleBindings returns the client of rolebindings in a namespace. "" means all namespaces.
 func (g *RBAC) RoleBindings(namespace string) *RoleBindings {
 	return newResource[rbac.RoleBinding, rbac.RoleBindingList](g.client, "rolebindings", namespace)
 }

@@ -75,8 +75,9 @@ func (c Cluster) NotAfter() time.Time {
 // not on files or on the environment (such as proxy settings). The caller sets rate limits,
 // timeouts and the user agent. The only error is [ErrEmpty].
 //
-// The configuration has a proxy function, which stops client-go from sharing connections between
-// clients. So keep one client per cluster.
+// The configuration disables proxies, and does not follow redirects to another server. It disables
+// proxies with a Proxy function that returns none. As a side effect of that function, client-go
+// does not share connections between clients. So keep one client per cluster.
 func (c Cluster) Config() (*rest.Config, error) {
 	if c.secret == nil {
 		return nil, ErrEmpty

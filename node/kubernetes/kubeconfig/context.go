@@ -45,13 +45,13 @@ func Current(config *clientcmdapi.Config, howToSelect string) (*clientcmdapi.Clu
 
 // formatNames formats up to ten names for an error message.
 func formatNames(names []string) string {
-	const most = 10
+	const maxNames = 10
 	var quoted []string
-	for _, name := range names[:min(len(names), most)] {
+	for _, name := range names[:min(len(names), maxNames)] {
 		quoted = append(quoted, fmt.Sprintf("%.128q", name))
 	}
-	if len(names) > most {
-		quoted = append(quoted, fmt.Sprintf("%d more", len(names)-most))
+	if len(names) > maxNames {
+		quoted = append(quoted, fmt.Sprintf("%d more", len(names)-maxNames))
 	}
 	return strings.Join(quoted, ", ")
 }
@@ -59,12 +59,12 @@ func formatNames(names []string) string {
 // checkRedacted rejects the placeholders that "kubectl config view" prints without --raw. They are
 // valid base64, so kubectl itself loads such a file. The error is a [*Refused].
 func checkRedacted(cluster *clientcmdapi.Cluster, user *clientcmdapi.AuthInfo) error {
-	written := base64.StdEncoding.EncodeToString
+	toBase64 := base64.StdEncoding.EncodeToString
 	for _, f := range []struct{ field, value string }{
 		{"user.token", user.Token},
-		{"user.client-key-data", written(user.ClientKeyData)},
-		{"user.client-certificate-data", written(user.ClientCertificateData)},
-		{"cluster.certificate-authority-data", written(cluster.CertificateAuthorityData)},
+		{"user.client-key-data", toBase64(user.ClientKeyData)},
+		{"user.client-certificate-data", toBase64(user.ClientCertificateData)},
+		{"cluster.certificate-authority-data", toBase64(cluster.CertificateAuthorityData)},
 	} {
 		if f.value == "REDACTED" || f.value == "DATA+OMITTED" {
 			return refuse(f.field, "contains "+f.value+

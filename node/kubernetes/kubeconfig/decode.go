@@ -19,8 +19,9 @@ const MaxSize = 256 << 10
 // Decode returns the text of a kubeconfig in UTF-8, from any format that [Unwrap] accepts. It
 // rejects a kubeconfig that is larger than [MaxSize].
 func Decode(data []byte) ([]byte, error) {
-	const widest = 4 // A character has this many bytes in UTF-32.
-	if len(data) > widest*MaxSize*3/2 {
+	const maxCharBytes = 4 // A character has 4 bytes in UTF-32.
+	// The factor 3/2 leaves room for base64 and its line breaks.
+	if len(data) > maxCharBytes*MaxSize*3/2 {
 		return nil, tooLarge()
 	}
 	text, err := Unwrap(data)

@@ -38,7 +38,7 @@ func Load(raw []byte) (*clientcmdapi.Config, error) {
 	if err == nil {
 		return config, nil
 	}
-	if found := findFault(text); found != nil {
+	if found := findInvalidEntry(text); found != nil {
 		return nil, found
 	}
 	if m := wrongType.FindStringSubmatch(err.Error()); m != nil {
@@ -56,7 +56,7 @@ func Load(raw []byte) (*clientcmdapi.Config, error) {
 		": check it with kubectl --kubeconfig FILE config view"+textfile.PasteHint(text))
 }
 
-// entry has the fields of a cluster, context or user that findFault checks.
+// entry has the fields of a cluster, context or user that findInvalidEntry checks.
 type entry struct {
 	Name    string `json:"name"`
 	Cluster struct {
@@ -68,16 +68,16 @@ type entry struct {
 	} `json:"user"`
 }
 
-// findFault looks for the entry that made client-go reject a kubeconfig, and returns an error that
-// describes it. It returns nil if it finds no such entry.
-func findFault(text []byte) error {
+// findInvalidEntry looks for the entry that made client-go reject a kubeconfig, and returns an
+// error that describes it. It returns nil if it finds no such entry.
+func findInvalidEntry(text []byte) error {
 	var file struct {
 		Clusters []entry `json:"clusters"`
 		Contexts []entry `json:"contexts"`
 		Users    []entry `json:"users"`
 	}
 	if yaml.Unmarshal(text, &file) != nil {
-		return nil //nolint:nilerr // client-go names the fault of the syntax
+		return nil //nolint:nilerr // Load reports the syntax error from client-go
 	}
 	for _, list := range []struct {
 		field   string

@@ -136,12 +136,12 @@ func refuse(field, reason string) error { return &Refused{Field: field, Reason: 
 const certificateBlock = "CERTIFICATE"
 
 // certificates extracts the certificates from a PEM field. Any other PEM block is an error, unless
-// the parameter others is true. Pass true for a field in which some programs store the key together
+// skipOtherBlocks is true. Pass true for a field in which some programs store the key together
 // with the certificate.
-func certificates(field string, data []byte, others bool) (text []byte, first *x509.Certificate, err error) {
+func certificates(field string, data []byte, skipOtherBlocks bool) (text []byte, first *x509.Certificate, err error) {
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != certificateBlock {
-			if others {
+			if skipOtherBlocks {
 				continue
 			}
 			return nil, nil, refuse(field, "must contain only CA certificates")

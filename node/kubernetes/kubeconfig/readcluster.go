@@ -51,21 +51,21 @@ func CheckServer(server string) error {
 	if server == "" {
 		return refuse(field, "missing: set the URL of the API server, such as https://10.0.0.1:6443")
 	}
-	at, err := url.Parse(server)
+	parsed, err := url.Parse(server)
 	isUnprintable := func(r rune) bool { return r <= ' ' || r > '~' }
 	switch {
 	case err != nil || len(server) > maxServer || strings.ContainsFunc(server, isUnprintable):
 		return refuse(field, "invalid URL: use one such as https://10.0.0.1:6443")
-	case at.Scheme != "https":
+	case parsed.Scheme != "https":
 		return refuse(field, "must be https: client certificates require it")
-	case at.User != nil:
+	case parsed.User != nil:
 		return refuse(field, "must not contain a user or password: put a token or certificate into the user entry")
 	case strings.ContainsAny(server, "?#"):
 		return refuse(field, "must not have a query or fragment: remove what follows ? or #")
-	case at.Hostname() == "":
+	case parsed.Hostname() == "":
 		return refuse(field, "no host: use a URL such as https://10.0.0.1:6443")
 	}
-	if port := at.Port(); port != "" {
+	if port := parsed.Port(); port != "" {
 		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 			return refuse(field, "port must be 1 to 65535")
 		}

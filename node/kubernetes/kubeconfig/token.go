@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// lastSecond is the end of the year 9999, the last time that RFC 3339 can express.
+// lastSecond is the end of the year 9999, the latest time that RFC 3339 can express.
 const lastSecond = 253402300799
 
 // TokenValidity returns the claims iat and exp of a JWT (RFC 7519) in UTC, without verifying it.

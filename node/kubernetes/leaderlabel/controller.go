@@ -72,11 +72,15 @@ func New(cfg Config) (*Controller, error) {
 	}
 	watchConfig := rest.CopyConfig(cfg.Kubernetes)
 	watchConfig.Timeout = 0 // Watches are long-lived.
-	long, err := kubeclient.NewCore(watchConfig, nil)
+	watchClient, err := kubeclient.NewCore(watchConfig, nil)
 	if err != nil {
 		return nil, fmt.Errorf("leader label: %w", err)
 	}
-	return &Controller{cfg: cfg, pods: timedClient.Pods(cfg.Namespace), podWatches: long.Pods(cfg.Namespace)}, nil
+	return &Controller{
+		cfg:        cfg,
+		pods:       timedClient.Pods(cfg.Namespace),
+		podWatches: watchClient.Pods(cfg.Namespace),
+	}, nil
 }
 
 // Name implements [node.Controller].
@@ -129,14 +133,14 @@ func (c *Controller) keepLabeled(ctx context.Context) error {
 }
 
 func (c *Controller) lister() *cache.ListWatch {
-	const only = Label + "=" + Leader
+	const selector = Label + "=" + Leader
 	return &cache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
-			o.LabelSelector = only
+			o.LabelSelector = selector
 			return c.pods.List(ctx, o)
 		},
 		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
-			o.LabelSelector = only
+			o.LabelSelector = selector
 			return c.podWatches.Watch(ctx, o)
 		},
 	}

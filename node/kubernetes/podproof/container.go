@@ -30,8 +30,8 @@ func runningReason(pod *core.Pod) string {
 		{"ephemeral container ", ephemeralNames(pod.Spec.EphemeralContainers), pod.Status.EphemeralContainerStatuses},
 	} {
 		for _, name := range kind.names {
-			of := func(s core.ContainerStatus) bool { return s.Name == name }
-			i := slices.IndexFunc(kind.statuses, of)
+			hasName := func(s core.ContainerStatus) bool { return s.Name == name }
+			i := slices.IndexFunc(kind.statuses, hasName)
 			if i < 0 {
 				return kind.word + name + " has no status"
 			}

@@ -95,7 +95,7 @@ func Decide(uid string, e Evidence) Decision {
 
 // outOfService reports whether the out-of-service taint proves that the pod has stopped. Two things
 // must hold: an operator has confirmed with the taint that the pod's Kubernetes node is switched
-// off, and the node will not restart the pod when it comes back. The taint must be on the very node
+// off, and the node will not restart the pod when it comes back. The taint must be on the same node
 // that was recorded for the pod, not on a new node with the same name.
 func (e *Evidence) outOfService() bool {
 	last := e.LastStatus

@@ -25,7 +25,7 @@ type Session interface {
 }
 
 const (
-	maxObservations = 500 // This many observations fit into one command.
+	maxObservations = 500 // per command
 	// coalesceFor is how long the control loop waits after a change, so that it can handle further
 	// changes in the same iteration.
 	coalesceFor = 20 * time.Millisecond
@@ -150,8 +150,8 @@ func (l *controlLoop) checkPod(view *fsm.View, a *fsmpb.Allocation, identity str
 	if o := otherClusterObservation(view, a, identity); o != nil {
 		return o
 	}
-	e, ask := l.w.evidence(a, identity)
-	if ask {
+	e, needsRead := l.w.evidence(a, identity)
+	if needsRead {
 		if a.GetKubernetesUid() == "" || a.GetKubernetesUid() == identity {
 			l.confirmer.want(a.GetPod())
 		}
@@ -167,8 +167,8 @@ func (l *controlLoop) checkPod(view *fsm.View, a *fsmpb.Allocation, identity str
 	if o.GetKind() == fsmpb.PodObservation_KIND_SEEN && a.GetNode() == "" && o.GetNode() != "" {
 		// The pod's Kubernetes node is recorded only once, so wait until the UID of that node is
 		// known.
-		if known, ask := l.w.isNodeKnown(e); !known {
-			if ask {
+		if known, needsRead := l.w.isNodeKnown(e); !known {
+			if needsRead {
 				l.confirmer.wantNode(o.GetNode())
 			}
 			return nil
@@ -182,6 +182,7 @@ func (l *controlLoop) checkPod(view *fsm.View, a *fsmpb.Allocation, identity str
 func (w *Watcher) listedIdentity() string {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
+	// The last entry is left out, because it watches Kubernetes nodes.
 	for _, l := range w.listWatches[:len(w.listWatches)-1] {
 		if l.synced {
 			return w.identity
@@ -262,7 +263,7 @@ func (l *controlLoop) wait(ctx context.Context, changed fsm.Changes) {
 	watching.Wait()
 }
 
-// backoffAfter returns the backoff after this many consecutive failures, counted from 1.
+// backoffAfter returns the backoff after the given number of consecutive failures, counted from 1.
 func (c *Config) backoffAfter(failures int) time.Duration {
 	backoff := sleep.Backoff{First: c.RetryMin, Max: c.RetryMax}
 	return sleep.Jitter(backoff.After(failures))

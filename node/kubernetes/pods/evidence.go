@@ -24,10 +24,10 @@ type absence struct {
 }
 
 // evidence returns what the watcher knows about the allocation's pod. identity names the Kubernetes
-// cluster that the evidence must come from. The result ask is true if the pod is missing from the
+// cluster that the evidence must come from. needsRead is true if the pod is missing from the
 // watcher's list although no deletion was observed. The caller must then schedule a read of the pod
 // with Watcher.confirm.
-func (w *Watcher) evidence(a *fsmpb.Allocation, identity string) (e podproof.Evidence, ask bool) {
+func (w *Watcher) evidence(a *fsmpb.Allocation, identity string) (e podproof.Evidence, needsRead bool) {
 	pod := a.GetPod()
 	w.mu.RLock()
 	defer w.mu.RUnlock()
@@ -84,10 +84,10 @@ func (w *Watcher) confirm(ctx context.Context, pod *fsmpb.Pod) (deleted bool, er
 	before := w.identity
 	w.mu.RUnlock()
 	found, err := w.client.pod(ctx, pod.GetNamespace(), pod.GetName())
-	is := podproof.Replaced
+	presence := podproof.Replaced
 	switch {
 	case apierrors.IsNotFound(err):
-		is = podproof.Gone
+		presence = podproof.Gone
 	case err != nil:
 		return false, fmt.Errorf("read pod %s: %w", pod.FullName(), err)
 	case string(found.UID) == pod.GetUid():
@@ -95,16 +95,16 @@ func (w *Watcher) confirm(ctx context.Context, pod *fsmpb.Pod) (deleted bool, er
 	}
 	// Check the cluster's identity again, because the response may have come from a different
 	// Kubernetes cluster than the list of pods did.
-	now, err := w.client.identity(ctx)
+	after, err := w.client.identity(ctx)
 	if err != nil {
 		return false, err
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if now != before || now != w.identity {
-		return false, fmt.Errorf("connected to another Kubernetes cluster: %s, not %s", now, before)
+	if after != before || after != w.identity {
+		return false, fmt.Errorf("connected to another Kubernetes cluster: %s, not %s", after, before)
 	}
-	w.absent[pod.GetUid()] = absence{podName{pod.GetNamespace(), pod.GetName()}, is}
+	w.absent[pod.GetUid()] = absence{podName{pod.GetNamespace(), pod.GetName()}, presence}
 	return true, nil
 }
 
@@ -127,11 +127,11 @@ func (w *Watcher) isConfirmedOutOfService(status podproof.NodeStatus) bool {
 // isNodeKnown reports whether the caller can stop waiting for information about the pod's
 // Kubernetes node.
 //
-// The result known is true once the node has been looked up, even if it does not exist. It is also
+// known is true once the node has been looked up, even if it does not exist. It is also
 // true if Keysteward lacks permission to read nodes, because the caller would otherwise wait
-// forever. The result ask is true if a direct read of the node may help, since the node watch can
+// forever. canRead is true if a direct read of the node may help, since the node watch can
 // lag slightly behind the pod watch.
-func (w *Watcher) isNodeKnown(e podproof.Evidence) (known, ask bool) {
+func (w *Watcher) isNodeKnown(e podproof.Evidence) (known, canRead bool) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	nodes := w.nodes()
@@ -153,15 +153,15 @@ func (w *Watcher) confirmNode(ctx context.Context, name string) error {
 	} else if !apierrors.IsNotFound(err) {
 		return fmt.Errorf("read Kubernetes node %s: %w", name, err)
 	}
-	now, err := w.client.identity(ctx)
+	after, err := w.client.identity(ctx)
 	if err != nil {
 		return err
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
-	case now != before || now != w.identity:
-		return fmt.Errorf("connected to another Kubernetes cluster: %s, not %s", now, before)
+	case after != before || after != w.identity:
+		return fmt.Errorf("connected to another Kubernetes cluster: %s, not %s", after, before)
 	case w.nodeStatuses[name] != watched:
 		// The watch reported a change during the read, and that may be newer than the answer. The
 		// control loop asks for another read if it still needs one.
@@ -229,8 +229,8 @@ func (w *Watcher) Check() node.Check {
 	if s.Code != "" {
 		return node.Check{Name: "pods", Detail: s.Code + ": " + s.Detail}
 	}
-	if missed := w.unwatchedPods(w.cfg.View()).String(); missed != "" {
-		return node.Check{Name: "pods", Detail: CodeNotFollowed + ": " + missed}
+	if unwatched := w.unwatchedPods(w.cfg.View()).String(); unwatched != "" {
+		return node.Check{Name: "pods", Detail: CodeNotFollowed + ": " + unwatched}
 	}
 	return node.Check{Name: "pods", OK: true, Detail: fmt.Sprintf("%d watched", s.Pods)}
 }

@@ -16,8 +16,8 @@ import (
 // previous iteration.
 //
 // A new leader has no previous iteration to compare with. At first it posts only why pods are
-// waiting for keys or still hold them, and assumes that the old leader has posted the rest. If a
-// change fell between the two leaders, it shows up later, because Events about ongoing states are
+// waiting for keys or still hold them, and assumes that the old leader has posted the rest. A
+// change that neither leader has posted shows up later, because Events about ongoing states are
 // repeated once per eventPeriod.
 type keyEvents struct {
 	w           *Watcher
@@ -44,12 +44,12 @@ type keyState struct {
 
 // reported returns true if an earlier Event still covers the current state: the state has not
 // changed, and the Event is not yet due to be repeated.
-func (e *keyEvents) reported(was, is *keyState) bool {
-	if was == nil || was.uid != is.uid {
+func (e *keyEvents) reported(previous, current *keyState) bool {
+	if previous == nil || previous.uid != current.uid {
 		return false
 	}
-	unchanged := was.state == is.state && was.code == is.code && was.proof == is.proof
-	return unchanged && !e.w.isRepeatDue(was.period)
+	unchanged := previous.state == current.state && previous.code == current.code && previous.proof == current.proof
+	return unchanged && !e.w.isRepeatDue(previous.period)
 }
 
 func newKeyEvents(w *Watcher) *keyEvents {
@@ -68,7 +68,7 @@ func (e *keyEvents) begin() { e.iteration++ }
 func (e *keyEvents) update(view *fsm.View, a *fsmpb.Allocation) {
 	pod := a.GetPod()
 	name := podName{pod.GetNamespace(), pod.GetName()}
-	is := &keyState{
+	current := &keyState{
 		iteration: e.iteration,
 		uid:       pod.GetUid(),
 		keys:      len(a.GetKeys()),
@@ -78,34 +78,35 @@ func (e *keyEvents) update(view *fsm.View, a *fsmpb.Allocation) {
 		proof:     a.GetProof().GetKind(),
 		period:    e.w.period(),
 	}
-	was := e.allocations[name]
-	e.allocations[name] = is
-	if was != nil && was.uid != is.uid {
-		e.postFreed(name, was)
+	previous := e.allocations[name]
+	e.allocations[name] = current
+	if previous != nil && previous.uid != current.uid {
+		e.postFreed(name, previous)
 	}
-	if is.state == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
-		e.postWaiting(view, name, is, a)
+	if current.state == fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
+		e.postWaiting(view, name, current, a)
 	}
-	if e.iteration == 1 || is.state != fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
+	if e.iteration == 1 || current.state != fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		return
 	}
-	if e.reported(was, is) {
-		is.period = was.period
+	if e.reported(previous, current) {
+		current.period = previous.period
 		return
 	}
 	switch {
-	case is.proof == fsmpb.Proof_KIND_LEASE_EXPIRED:
-		e.post(name, is.uid, true, EventLeaseRanOut, "the lease of %s expired: "+
+	case current.proof == fsmpb.Proof_KIND_LEASE_EXPIRED:
+		e.post(name, current.uid, true, EventLeaseRanOut, "the lease of %s expired: "+
 			"they become free%s. If the lease is renewed before that, the pod continues. "+
 			"Otherwise it never signs again until you delete it: %s",
-			format.Plural(is.keys, "key"), e.whenFreeText(view, a), deleteCommand(name))
-	case is.proof != fsmpb.Proof_KIND_UNSPECIFIED:
-		e.post(name, is.uid, false, EventKeysProven,
+			format.Plural(current.keys, "key"), e.whenFreeText(view, a), deleteCommand(name))
+	case current.proof != fsmpb.Proof_KIND_UNSPECIFIED:
+		e.post(name, current.uid, false, EventKeysProven,
 			"the pod can no longer sign with its %s (%s; proven by %s): they become free%s",
-			format.Plural(is.keys, "key"), a.GetProof().GetDetail(), a.GetProof().GetBy(), e.whenFreeText(view, a))
+			format.Plural(current.keys, "key"), a.GetProof().GetDetail(), a.GetProof().GetBy(), e.whenFreeText(view, a))
 	default:
-		e.post(name, is.uid, true, EventKeysRest, "%s quarantined (%s): %s. What ends the quarantine: %s.%s",
-			format.Plural(is.keys, "key"), codeOf(a), a.GetDetail(), quarantineEndAdvice(a), recoveryAdvice(name, a))
+		e.post(name, current.uid, true, EventKeysRest, "%s quarantined (%s): %s. What ends the quarantine: %s.%s",
+			format.Plural(current.keys, "key"), codeOf(a), a.GetDetail(), quarantineEndAdvice(a),
+			recoveryAdvice(name, a))
 	}
 }
 
@@ -169,28 +170,28 @@ func (e *keyEvents) whenFreeText(view *fsm.View, a *fsmpb.Allocation) string {
 
 // postWaiting posts an Event on a new pod that is waiting for the keys of an earlier pod with the
 // same name.
-func (e *keyEvents) postWaiting(view *fsm.View, name podName, is *keyState, a *fsmpb.Allocation) {
+func (e *keyEvents) postWaiting(view *fsm.View, name podName, current *keyState, a *fsmpb.Allocation) {
 	r := view.Request(name.namespace, name.name)
-	if !r.GetBlocked() || r.GetPod().GetUid() == is.uid {
+	if !r.GetBlocked() || r.GetPod().GetUid() == current.uid {
 		return
 	}
-	now := *is
-	now.uid = r.GetPod().GetUid()
-	was := e.waiting[name]
-	e.waiting[name] = &now
-	if e.reported(was, &now) {
-		now.period = was.period
+	waiter := *current
+	waiter.uid = r.GetPod().GetUid()
+	previous := e.waiting[name]
+	e.waiting[name] = &waiter
+	if e.reported(previous, &waiter) {
+		waiter.period = previous.period
 		return
 	}
-	if now.proof != fsmpb.Proof_KIND_UNSPECIFIED {
-		e.post(name, now.uid, false, EventKeysWaiting,
+	if waiter.proof != fsmpb.Proof_KIND_UNSPECIFIED {
+		e.post(name, waiter.uid, false, EventKeysWaiting,
 			"waiting for %s of the previous pod (UID %s), which can no longer sign: they become free%s",
-			format.Plural(now.keys, "key"), is.uid, e.whenFreeText(view, a))
+			format.Plural(waiter.keys, "key"), current.uid, e.whenFreeText(view, a))
 		return
 	}
-	e.post(name, now.uid, true, EventKeysWaiting,
+	e.post(name, waiter.uid, true, EventKeysWaiting,
 		"waiting for %d quarantined keys of the previous pod (UID %s; %s): %s. What ends the quarantine: %s",
-		now.keys, is.uid, codeOf(a), a.GetDetail(), quarantineEndAdvice(a))
+		waiter.keys, current.uid, codeOf(a), a.GetDetail(), quarantineEndAdvice(a))
 }
 
 // updateTerminating posts an Event if a pod cannot terminate because its Kubernetes node is
@@ -213,11 +214,11 @@ func (e *keyEvents) updateTerminating(a *fsmpb.Allocation, d podproof.Decision) 
 // end is called after each iteration of the control loop. It posts an Event for each allocation
 // that no longer exists.
 func (e *keyEvents) end(view *fsm.View) {
-	for name, was := range e.allocations {
-		if was.iteration != e.iteration {
-			e.postFreed(name, was)
+	for name, previous := range e.allocations {
+		if previous.iteration != e.iteration {
+			e.postFreed(name, previous)
 			delete(e.allocations, name)
-			delete(e.unreachable, was.uid)
+			delete(e.unreachable, previous.uid)
 		}
 	}
 	for name := range e.waiting {
@@ -227,10 +228,10 @@ func (e *keyEvents) end(view *fsm.View) {
 	}
 }
 
-func (e *keyEvents) postFreed(name podName, was *keyState) {
-	e.post(name, was.uid, false, EventKeysFree,
+func (e *keyEvents) postFreed(name podName, previous *keyState) {
+	e.post(name, previous.uid, false, EventKeysFree,
 		"%s no longer assigned to this pod: they are free, reassigned or retired",
-		format.Count(was.keys, "key is", "keys are"))
+		format.Count(previous.keys, "key is", "keys are"))
 }
 
 func (e *keyEvents) post(name podName, uid string, warning bool, reason, format string, args ...any) {

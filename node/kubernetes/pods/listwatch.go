@@ -54,10 +54,10 @@ type listWatch struct {
 // run lists and watches until ctx ends.
 func (l *listWatch) run(ctx context.Context) {
 	quiet := klog.Logger{} // The zero Logger discards everything.
-	for again := 0; ctx.Err() == nil; again++ {
+	for restarts := 0; ctx.Err() == nil; restarts++ {
 		// Back off after a restart, so that repeated restarts do not become a busy loop.
-		if again > 0 {
-			sleep.UnlessCalled(ctx, l.w.cfg.backoffAfter(min(again, maxRestartBackoffSteps)), nil)
+		if restarts > 0 {
+			sleep.UnlessCalled(ctx, l.w.cfg.backoffAfter(min(restarts, maxRestartBackoffSteps)), nil)
 		}
 		lifetime, stop := l.begin(klog.NewContext(ctx, quiet))
 		cache.NewReflectorWithOptions(&cache.ListWatch{
@@ -105,10 +105,10 @@ func (l *listWatch) listForReflector(ctx context.Context, o metav1.ListOptions) 
 // succeeds, or until the API server no longer has those events.
 func (l *listWatch) watchForReflector(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 	sendsAll := o.SendInitialEvents != nil && *o.SendInitialEvents
-	begins := o.ResourceVersion == "" || sendsAll
+	fromStart := o.ResourceVersion == "" || sendsAll
 	for failures := 1; ; failures++ {
-		w, err := l.open(ctx, o, begins)
-		if err == nil || begins || ctx.Err() != nil || apierrors.IsResourceExpired(err) || apierrors.IsGone(err) {
+		w, err := l.open(ctx, o, fromStart)
+		if err == nil || fromStart || ctx.Err() != nil || apierrors.IsResourceExpired(err) || apierrors.IsGone(err) {
 			return w, err
 		}
 		sleep.UnlessCalled(ctx, l.w.cfg.backoffAfter(failures), nil)
@@ -117,12 +117,12 @@ func (l *listWatch) watchForReflector(ctx context.Context, o metav1.ListOptions)
 
 // open opens a watch. It refuses to resume a watch if the stored list came from another Kubernetes
 // cluster.
-func (l *listWatch) open(ctx context.Context, o metav1.ListOptions, begins bool) (watch.Interface, error) {
+func (l *listWatch) open(ctx context.Context, o metav1.ListOptions, fromStart bool) (watch.Interface, error) {
 	listed, err := l.identify(ctx)
 	if err != nil {
 		return nil, l.noteError(ctx, err)
 	}
-	if !listed && !begins {
+	if !listed && !fromStart {
 		return nil, apierrors.NewResourceExpired("the list is from another Kubernetes cluster")
 	}
 	w, err := l.watch(ctx, o)
@@ -140,37 +140,37 @@ func (l *listWatch) open(ctx context.Context, o metav1.ListOptions, begins bool)
 // watcher discards everything it knows. identify reports whether the stored list came from the
 // connected cluster.
 func (l *listWatch) identify(ctx context.Context) (listed bool, err error) {
-	is, err := l.w.client.identity(ctx)
+	identity, err := l.w.client.identity(ctx)
 	if err != nil {
 		return false, err
 	}
-	l.w.setIdentity(is)
+	l.w.setIdentity(identity)
 	l.w.mu.RLock()
 	defer l.w.mu.RUnlock()
-	return l.synced && l.identity == is, nil
+	return l.synced && l.identity == identity, nil
 }
 
-// acceptList stores a list that was just read, by running the callback take. It returns an error
+// acceptList stores a list that was just read, by running the callback save. It returns an error
 // instead if the identity of the Kubernetes cluster changed while the list was being read.
-func (l *listWatch) acceptList(take func()) error {
+func (l *listWatch) acceptList(save func()) error {
 	l.w.mu.RLock()
 	before := l.w.identity
 	ctx := l.lifetime
 	l.w.mu.RUnlock()
-	is, err := l.w.client.identity(ctx)
+	identity, err := l.w.client.identity(ctx)
 	if err != nil {
 		return l.noteError(ctx, err)
 	}
-	l.w.setIdentity(is)
+	l.w.setIdentity(identity)
 	l.w.mu.Lock()
 	defer l.w.mu.Unlock()
-	if is != before || is != l.w.identity || ctx.Err() != nil {
+	if identity != before || identity != l.w.identity || ctx.Err() != nil {
 		return errors.New("the Kubernetes cluster changed during the list")
 	}
-	take()
+	save()
 	l.lastEvent = l.w.cfg.now()
 	l.synced = true
-	l.identity = is
+	l.identity = identity
 	l.problem = reason{}
 	l.w.notifyLocked()
 	return nil

@@ -63,12 +63,12 @@ func (w *Watcher) removePodLocked(meta *metav1.ObjectMeta) {
 // replacePodsLocked replaces the stored pods of a namespace with a new list. If a stored pod is not
 // in the new list, we do not know how it ended, so it is treated as missing and not as deleted.
 func (w *Watcher) replacePodsLocked(namespace string, all []*podproof.PodStatus) {
-	is := make(map[podName]string, len(all))
+	listedUIDs := make(map[podName]string, len(all))
 	for _, s := range all {
-		is[podNameOf(s)] = s.UID
+		listedUIDs[podNameOf(s)] = s.UID
 	}
 	for name, s := range w.pods {
-		if (namespace == "" || name.namespace == namespace) && is[name] != s.UID {
+		if (namespace == "" || name.namespace == namespace) && listedUIDs[name] != s.UID {
 			w.rememberMissingLocked(s)
 			delete(w.pods, name)
 		}

@@ -40,10 +40,10 @@ const (
 )
 
 const (
-	maxPosts    = 512  // This many Events can be queued.
-	maxPosted   = 2048 // This many posted Events are remembered to avoid duplicates.
-	maxMessage  = 1000 // A message is cut to this many bytes. Kubernetes allows 1,024.
-	maxPrefix   = 200  // An Event's name contains at most this many bytes of the pod's name.
+	maxPosts    = 512  // the size of the queue of Events
+	maxPosted   = 2048 // how many posted Events are remembered to avoid duplicates
+	maxMessage  = 1000 // in bytes; Kubernetes allows 1,024
+	maxPrefix   = 200  // how many bytes of the pod's name go into an Event's name
 	postsPerSec = 10
 	postsBurst  = 50
 

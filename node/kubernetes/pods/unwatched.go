@@ -59,9 +59,9 @@ func (e unwatchedPods) String() string {
 // logUnwatchedPods logs a warning about pods in unwatched namespaces, unless the warning is the
 // same as last time.
 func (l *controlLoop) logUnwatchedPods(view *fsm.View) {
-	is := l.w.unwatchedPods(view).String()
-	if is != l.unwatchedPods && is != "" {
-		l.w.log.Warn("pods hold keys in unwatched namespaces", "code", CodeNotFollowed, "reason", is)
+	warning := l.w.unwatchedPods(view).String()
+	if warning != l.unwatchedPods && warning != "" {
+		l.w.log.Warn("pods hold keys in unwatched namespaces", "code", CodeNotFollowed, "reason", warning)
 	}
-	l.unwatchedPods = is
+	l.unwatchedPods = warning
 }

@@ -107,17 +107,17 @@ func (w *Watcher) Run(ctx context.Context) error {
 // setIdentity records the identity of the connected Kubernetes cluster. If the identity has
 // changed, the watcher discards all that it knows about pods and Kubernetes nodes, and lists them
 // again.
-func (w *Watcher) setIdentity(is string) {
+func (w *Watcher) setIdentity(identity string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.identity == is {
+	if w.identity == identity {
 		return
 	}
-	was := w.identity
-	if was != "" {
-		w.log.Error("API server of another cluster: cached pods discarded", "was", was, "is", is)
+	previous := w.identity
+	if previous != "" {
+		w.log.Error("API server of another cluster: cached pods discarded", "was", previous, "is", identity)
 	}
-	w.identity = is
+	w.identity = identity
 	clear(w.pods)
 	clear(w.nodeStatuses)
 	clear(w.pastPods)
@@ -125,7 +125,7 @@ func (w *Watcher) setIdentity(is string) {
 	clear(w.confirmedOutOfService)
 	for _, l := range w.listWatches {
 		l.synced = false
-		if was != "" && l.restart != nil {
+		if previous != "" && l.restart != nil {
 			// Working watches are restarted too, because they may still be connected to the
 			// previous Kubernetes cluster.
 			l.restart()

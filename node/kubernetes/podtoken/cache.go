@@ -58,7 +58,7 @@ type acceptedPod struct {
 	expires time.Time
 	refresh time.Time // refresh is when the next review is due.
 	// used is when the token's last review ended, even without an answer. Every token in use is
-	// reviewed regularly.
+	// reviewed regularly, so this approximates the token's last use.
 	used time.Time
 	// rejected is true if Kubernetes has rejected the token although its signature is valid.
 	// Without this mark, [Cache.Presume] would accept the token on its signature alone while
@@ -122,8 +122,8 @@ func (c *Cache) remember(key [sha256.Size]byte, entry acceptedPod) {
 	c.accepted[key] = entry
 }
 
-// shrinkAccepted drops the expired entries of c.accepted. If that frees less than a tenth, it also
-// drops arbitrary entries, so that the next scan is not due at once.
+// shrinkAccepted drops the expired entries of c.accepted. If that leaves the map more than 90%
+// full, it also drops arbitrary entries, so that the next scan is not needed at once.
 func (c *Cache) shrinkAccepted() {
 	now := failpoint.Now()
 	maps.DeleteFunc(c.accepted, func(_ [sha256.Size]byte, v acceptedPod) bool { return !now.Before(v.expires) })

@@ -53,9 +53,9 @@ func IsJWT(token string) bool {
 }
 
 // CheckClaims reads a token's claims without verifying its signature, and returns its expiry. It
-// rejects tokens for other audiences, expired tokens, and tokens that are not bound to a pod. A
-// review would reject these tokens anyway. Rejecting them here keeps a flood of them from causing
-// requests to Kubernetes. Errors wrap [ErrRefused].
+// rejects tokens for other audiences, expired tokens, and tokens that are not bound to a pod.
+// Kubernetes' TokenReview would reject these tokens anyway. Rejecting them here keeps a flood of
+// them from causing requests to Kubernetes. Errors wrap [ErrRefused].
 func CheckClaims(token, audience string, now time.Time) (expires time.Time, err error) {
 	if !IsJWT(token) {
 		return expires, fmt.Errorf("%w: not a JWT", ErrRefused)

@@ -10,14 +10,19 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
+// This file detects periods in which Kubernetes does not answer token reviews. A probe is a review
+// that is sent only to find out whether reviews work.
+
 const (
-	// A probe is sent if no review has ended for probeAfter, or during an outage for
-	// probeAgainAfter.
+	// A probe is sent if no review has ended for probeAfter. During an outage, probeAgainAfter
+	// applies instead.
 	probeAfter      = 20 * time.Second
 	probeAgainAfter = 2 * time.Second
-	// maxFailures is how many answered reviews in a row end any outage.
+	// maxFailures caps health.failures. So an outage ends after at most that many answered reviews
+	// in a row.
 	maxFailures = 5
-	// unusedAfter is longer than an epoch, in which every validator signs.
+	// A token counts as unused if it was not reviewed for unusedAfter. That is longer than an
+	// Ethereum epoch, and every validator signs once per epoch.
 	unusedAfter = 10 * time.Minute
 )
 
@@ -30,16 +35,18 @@ type health struct {
 	reason            string
 }
 
-// Outage describes a period in which most reviews fail. Members exchange it, so its JSON must stay
-// compatible.
+// Outage describes a period in which most reviews fail. The members of the cluster send it to each
+// other, so its JSON must stay compatible.
 type Outage struct {
 	Reason string `json:"reason"`
-	// Lasted is a duration, because the clocks of members can differ.
+	// Lasted is how long the outage has lasted. It is a duration and not a start time, because the
+	// clocks of members can differ.
 	Lasted time.Duration `json:"lasted"`
 	// FirstExpiry is the earliest time at which a pod has no valid token left. It is zero if no
 	// token is in use.
 	FirstExpiry time.Time `json:"firstExpiry,omitzero"`
-	// NoKeys means that [Cache.Presume] lacks the public keys, as after a start during the outage.
+	// NoKeys means that [Cache.Presume] lacks the public keys, for example because the node started
+	// during the outage.
 	NoKeys bool `json:"noKeys,omitempty"`
 }
 
@@ -59,8 +66,8 @@ func (c *Cache) noteReview(err error) {
 	h.reason = strings.TrimPrefix(err.Error(), ErrUnavailable.Error()+": ")
 }
 
-// Probe keeps [Cache.Outage] current while pods cause no reviews, until the context ends. They
-// cause none at a member that they do not use, or once their tokens have expired.
+// Probe sends probes until the context ends, so that [Cache.Outage] stays current while pods cause
+// no reviews. That happens if the pods use other members, or if their tokens have expired.
 func (c *Cache) Probe(ctx context.Context) {
 	for pause := probeAfter; sleep.For(ctx, pause) == nil; pause = probeAgainAfter {
 		if c.probeIsDue() {
@@ -97,8 +104,9 @@ func (c *Cache) Outage(needsToken func(Pod) bool) *Outage {
 	return outage
 }
 
-// newestTokens returns when the newest token of each pod expires. It omits a token that went out of
-// use while it was valid, because its pod may send a newer one to another member.
+// newestTokens returns when the newest token of each pod expires. It omits a token that its pod
+// stopped sending before it expired, because the pod may now be sending a newer token to another
+// member.
 func (c *Cache) newestTokens() map[Pod]time.Time {
 	now := failpoint.Now()
 	c.mu.Lock()

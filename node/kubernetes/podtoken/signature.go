@@ -21,7 +21,7 @@ const (
 	keysRetry    = 15 * time.Second
 )
 
-// algorithms are those with which Kubernetes signs tokens.
+// algorithms lists the algorithms with which Kubernetes signs tokens.
 var algorithms = []jose.SignatureAlgorithm{jose.RS256, jose.ES256, jose.ES384, jose.ES512}
 
 // KeySource returns the public keys with which Kubernetes signs tokens, as a JWK Set (RFC 7517).

@@ -8,11 +8,12 @@ import (
 )
 
 // RolloutAdvice tells the operator how to continue a rolling update that has stalled. It is empty
-// if there is none.
+// if no update has stalled.
 //
 // Kubernetes replaces the next pod only when the previous one is ready, and a member is ready only
-// with a quorum. So an update never ends if it corrects a mistake that keeps all pods from
-// starting, such as a wrong image tag.
+// with a quorum. Suppose that a mistake, such as a wrong image tag, keeps all pods from starting.
+// The update that corrects it replaces one pod, which cannot become ready alone, so the update
+// never finishes.
 func (w *Watcher) RolloutAdvice() string { return rolloutAdvice(w.cached()) }
 
 func rolloutAdvice(set *apps.StatefulSet) string {

@@ -58,12 +58,12 @@ func New(cfg Config) (*Watcher, error) {
 	}
 	watchConfig := rest.CopyConfig(cfg.Kubernetes)
 	watchConfig.Timeout = 0 // Watches are long-lived.
-	long, err := kubeclient.NewApps(watchConfig, nil)
+	watchClient, err := kubeclient.NewApps(watchConfig, nil)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", w, err)
 	}
 	w.sets = timedClient.StatefulSets(cfg.Namespace)
-	w.setWatches = long.StatefulSets(cfg.Namespace)
+	w.setWatches = watchClient.StatefulSets(cfg.Namespace)
 	w.informer = cache.NewSharedInformer(w.lister(), &apps.StatefulSet{}, 0)
 	return w, nil
 }
@@ -82,11 +82,11 @@ func (w *Watcher) lister() *cache.ListWatch {
 		},
 		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 			o.FieldSelector = byName
-			seen, err := w.setWatches.Watch(ctx, o)
+			events, err := w.setWatches.Watch(ctx, o)
 			if !apierror.NoStreamingList(o, err) {
 				w.logProblem(ctx, err)
 			}
-			return seen, err
+			return events, err
 		},
 	}
 }
