@@ -72,18 +72,17 @@ func (c *clusterConnection) inventory(ctx context.Context, clusterID string) (*i
 	if err != nil {
 		return nil, err
 	}
-	return found, listAll(
-		"namespaces",
-		certificate.LabelClusterID+"="+clusterID, func(o metav1.ListOptions) (string, error) {
-			list, err := c.core.Namespaces().List(ctx, o)
-			if err != nil {
-				return "", err
-			}
-			for i := range list.Items {
-				found.namespaces = append(found.namespaces, &list.Items[i])
-			}
-			return list.Continue, nil
-		})
+	ourNamespaces := certificate.LabelClusterID + "=" + clusterID
+	return found, listAll("namespaces", ourNamespaces, func(o metav1.ListOptions) (string, error) {
+		list, err := c.core.Namespaces().List(ctx, o)
+		if err != nil {
+			return "", err
+		}
+		for i := range list.Items {
+			found.namespaces = append(found.namespaces, &list.Items[i])
+		}
+		return list.Continue, nil
+	})
 }
 
 // listPage lists one page of a resource.

@@ -29,7 +29,8 @@ func (r *csrTask) store(ctx context.Context, got *certificates.CertificateSignin
 	switch {
 	case errors.Is(err, certificate.ErrExpired), errors.Is(err, certificate.ErrNotYetValid):
 		return r.recordLost(ctx, reason{
-			CodeClock, fmt.Sprintf("the certificate from the signer of %s is not valid at this leader's time, %s: %v",
+			CodeClock,
+			fmt.Sprintf("the certificate from the signer of %s is not valid at this leader's time, %s: %v",
 				r.worker.key, r.worker.cfg.Now().UTC().Format("2006-01-02 15:04 UTC"), err),
 		})
 	case errors.Is(err, certificate.ErrOtherAuthority):
@@ -40,7 +41,8 @@ func (r *csrTask) store(ctx context.Context, got *certificates.CertificateSignin
 		})
 	case errors.Is(err, errNotAuthenticated):
 		return r.recordLost(ctx, reason{
-			CodeRefused, fmt.Sprintf("the certificate does not log in (%v): run keysteward clouds clusters check %s %s",
+			CodeRefused,
+			fmt.Sprintf("the certificate does not log in (%v): run keysteward clouds clusters check %s %s",
 				err, r.worker.key.provider, r.worker.key.name),
 		})
 	case err != nil && isCheckError(err):

@@ -192,8 +192,8 @@ func (c *clusterConnection) changeNamespace(
 	switch {
 	case apierrors.HasStatusCause(err, metav1.CauseTypeFieldManagerConflict):
 		return nil, reasonErrorf(CodeLabelTaken, "namespace %s was not created by this cluster, "+
-			"and another party manages a label or "+
-			"annotation that the logical cloud sets differently: %s", n.Name, explain(err).detail)
+			"and another party manages a label or annotation that the logical cloud sets differently: %s",
+			n.Name, explain(err).detail)
 	case err != nil:
 		return nil, fmt.Errorf("apply namespace %s: %w", n.Name, err)
 	}

@@ -29,12 +29,12 @@ func (t *cloudTask) startSpan(ctx context.Context, name string) (context.Context
 	if !trace.SpanContextFromContext(ctx).IsValid() {
 		ctx = origin.Context(ctx)
 	}
-	return tracing.Continue(ctx, t.worker.cfg.Tracer, name,
-		trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(
-			attribute.String("keysteward.request_id", origin.RequestID),
-			attribute.String("keysteward.certificate", t.key.String()),
-			attribute.String("keysteward.cluster", t.worker.key.String()),
-		))
+	attributes := trace.WithAttributes(
+		attribute.String("keysteward.request_id", origin.RequestID),
+		attribute.String("keysteward.certificate", t.key.String()),
+		attribute.String("keysteward.cluster", t.worker.key.String()),
+	)
+	return tracing.Continue(ctx, t.worker.cfg.Tracer, name, trace.WithSpanKind(trace.SpanKindClient), attributes)
 }
 
 // logAttrs returns the task's log attributes, including the ID of the API request that caused the

@@ -80,8 +80,8 @@ func (it *rsyncIteration) installNamespace(
 func rsyncRemarks(
 	remark func(string, map[string]string) []string, verb string, own, all, set map[string]string,
 ) []string {
-	why := ", because through rsync Keysteward " +
-		"changes only a namespace that it is known to have created (use kubectl " + verb + ")"
+	why := ", because through rsync Keysteward changes only a namespace that it is known to have created " +
+		"(use kubectl " + verb + ")"
 	others := differingLabels(own, all)
 	return slices.Concat(
 		remark("are not set"+why, withoutKeysOf(differingLabels(own, set), others)),

@@ -92,9 +92,10 @@ func (c *clusterConnection) tryToken(ctx context.Context) error {
 		token: token,
 	})
 	if errors.Is(err, errNotAuthenticated) {
-		return reasonErrorf(CodeLoginRefused, "users cannot log in at %s, with neither "+
-			"certificates nor tokens of service accounts (%v): if this is a gateway or proxy, "+
-			"such as Rancher, give keysteward clouds clusters update the API server's own address",
+		return reasonErrorf(CodeLoginRefused, "users cannot log in at %s, "+
+			"with neither certificates nor tokens of service accounts (%v): "+
+			"if this is a gateway or proxy, such as Rancher, "+
+			"give keysteward clouds clusters update the API server's own address",
 			cmp.Or(c.userEndpoint, c.cluster.Server), err)
 	}
 	return err

@@ -57,8 +57,8 @@ func (c *Catalog) match(groups []string, name string, namespaced bool) (text str
 	text = fmt.Sprintf("API group %s has no resource %q", groupsText(groups...), base)
 	if i := slices.IndexFunc(c.resources, func(r servedResource) bool { return r.hasName(base) }); i >= 0 {
 		r := c.resources[i]
-		return fmt.Sprintf("%s: use %q in API group %s",
-			text, r.Resource, groupsText(r.group)), permanent || inGroups(r)
+		text = fmt.Sprintf("%s: use %q in API group %s", text, r.Resource, groupsText(r.group))
+		return text, permanent || inGroups(r)
 	}
 	return text + ": see kubectl api-resources", permanent
 }

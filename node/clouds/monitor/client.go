@@ -102,8 +102,9 @@ func (c *Client) List(ctx context.Context, o metav1.ListOptions) (*certificates.
 	list := &certificates.CertificateSigningRequestList{ListMeta: bundles.ListMeta}
 	for _, b := range bundles.Items {
 		// The caller deletes the CSRs in this list, so include only names that are ours.
-		if name := b.Annotations[annotationRequest]; b.Name == bundleName(name) &&
-			strings.HasPrefix(name, "keysteward-"+b.Labels[certificate.LabelCloud]+"-") {
+		name := b.Annotations[annotationRequest]
+		ourPrefix := "keysteward-" + b.Labels[certificate.LabelCloud] + "-"
+		if b.Name == bundleName(name) && strings.HasPrefix(name, ourPrefix) {
 			list.Items = append(list.Items, certificates.CertificateSigningRequest{
 				ObjectMeta: metav1.ObjectMeta{Name: name, Labels: b.Labels, CreationTimestamp: b.CreationTimestamp},
 			})

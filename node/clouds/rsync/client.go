@@ -81,9 +81,12 @@ func dial(address string, t *TLS, options []grpc.DialOption) (*grpc.ClientConn, 
 	tcp := func(ctx context.Context, _ string) (net.Conn, error) {
 		return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
 	}
-	return grpc.NewClient(scheme+address,
-		append(slices.Clone(options), grpc.WithTransportCredentials(transport), grpc.WithContextDialer(tcp),
-			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponse)))...)
+	options = append(slices.Clone(options),
+		grpc.WithTransportCredentials(transport),
+		grpc.WithContextDialer(tcp),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponse)),
+	)
+	return grpc.NewClient(scheme+address, options...)
 }
 
 const scheme = "passthrough:///"

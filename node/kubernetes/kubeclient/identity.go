@@ -73,16 +73,17 @@ func (r *Reviews) Self(ctx context.Context) (authentication.UserInfo, error) {
 }
 
 func (r *Reviews) create(ctx context.Context, name string, body, response object) error {
-	return r.client.Post().UseProtobufAsDefault().Resource(name).VersionedParams(&metav1.CreateOptions{},
-		parameters).Body(body).Do(ctx).Into(response)
+	return r.client.Post().UseProtobufAsDefault().Resource(name).
+		VersionedParams(&metav1.CreateOptions{}, parameters).
+		Body(body).Do(ctx).Into(response)
 }
 
 // Token returns a token of a service account, which is valid while the account exists. The API
 // server may shorten its lifetime.
 func (g *Core) Token(ctx context.Context, namespace, account string, seconds int64) (string, error) {
 	request := &authentication.TokenRequest{Spec: authentication.TokenRequestSpec{ExpirationSeconds: &seconds}}
-	err := g.client.Post().Namespace(namespace).Resource("serviceaccounts").Name(account).SubResource(
-		"token").Body(request).Do(ctx).Into(request)
+	err := g.client.Post().Namespace(namespace).Resource("serviceaccounts").Name(account).SubResource("token").
+		Body(request).Do(ctx).Into(request)
 	return request.Status.Token, err
 }
 
@@ -91,7 +92,7 @@ func (g *Core) Allowed(ctx context.Context, what authorization.ResourceAttribute
 	review := &authorization.SelfSubjectAccessReview{
 		Spec: authorization.SelfSubjectAccessReviewSpec{ResourceAttributes: &what},
 	}
-	err := g.client.Post().AbsPath("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews").Body(review).Do(ctx).
-		Into(review)
+	err := g.client.Post().AbsPath("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews").
+		Body(review).Do(ctx).Into(review)
 	return review.Status.Allowed, err
 }

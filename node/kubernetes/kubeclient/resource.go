@@ -56,8 +56,8 @@ func (r *Resource[T, L]) Get(ctx context.Context, name string, options metav1.Ge
 // List reads the objects that the options select.
 func (r *Resource[T, L]) List(ctx context.Context, options metav1.ListOptions) (L, error) {
 	list := r.newList()
-	err := r.forResource(r.client.Get()).VersionedParams(&options, parameters).Timeout(timeout(options)).Do(ctx).
-		Into(list)
+	err := r.forResource(r.client.Get()).VersionedParams(&options, parameters).Timeout(timeout(options)).
+		Do(ctx).Into(list)
 	return list, err
 }
 

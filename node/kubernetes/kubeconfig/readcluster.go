@@ -21,8 +21,8 @@ func readCluster(c *clientcmdapi.Cluster) (Public, error) {
 			"it would trust any server: embed the cluster's CA as certificate-authority-data")
 	case c.CertificateAuthority != "":
 		return Public{}, refuse("cluster.certificate-authority",
-			"files on this server are not read: embed the "+
-				"file as certificate-authority-data (kubectl config view --minify --flatten --raw)")
+			"files on this server are not read: embed the file as certificate-authority-data "+
+				"(kubectl config view --minify --flatten --raw)")
 	case c.ProxyURL != "":
 		return Public{}, refuse("cluster.proxy-url",
 			"proxies are not supported: use an address that this server reaches directly")

@@ -54,8 +54,10 @@ func checkUser(u *clientcmdapi.AuthInfo) error {
 		{u.TokenFile != "", "user.tokenFile", "files on this server are not read: embed its content as token"},
 		{u.Username != "", "user.username", "Kubernetes no longer supports passwords: " + instead},
 		{u.Password != "", "user.password", "Kubernetes no longer supports passwords: " + instead},
-		{u.Impersonate !=
-			"", "user.as", "impersonation is not allowed: use the credentials of a user with the required permissions"},
+		{
+			u.Impersonate != "", "user.as",
+			"impersonation is not allowed: use the credentials of a user with the required permissions",
+		},
 		{u.ImpersonateUID != "", "user.as-uid", "impersonation is not allowed: remove it"},
 		{len(u.ImpersonateGroups) > 0, "user.as-groups", "impersonation is not allowed: remove it"},
 		{len(u.ImpersonateUserExtra) > 0, "user.as-user-extra", "impersonation is not allowed: remove it"},
