@@ -36,9 +36,8 @@ func (it *rsyncIteration) newContext(row *fsmpb.Certificate, slot string, conten
 // installNamespace takes the next step toward creating a namespace through EMCO's rsync. The
 // argument rows has the records of the logical clouds that share the namespace.
 //
-// The namespace's AppContext keeps its ID across
-// revisions. Whether we created the namespace is stored under that ID, and a new ID would lose this
-// fact.
+// The namespace's AppContext keeps its ID across revisions. Whether we created the namespace is
+// stored under that ID, and a new ID would lose this fact.
 func (it *rsyncIteration) installNamespace(
 	ctx context.Context, name string, rows []*fsmpb.Certificate,
 ) (id string, result combinedProgress) {

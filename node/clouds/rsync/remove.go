@@ -47,9 +47,8 @@ func (t *trackedContext) finished(s *contextState) bool {
 	return nothingInstalled || allRemoved
 }
 
-// patches reports whether the AppContext may update
-// existing objects instead of creating new ones. If so, there can be objects to delete even if
-// rsync has never applied this AppContext.
+// patches reports whether the AppContext may update existing objects instead of creating new ones.
+// If so, there can be objects to delete even if rsync has never applied this AppContext.
 func (r *Record) patches() bool { return r.Emptied || r.Version != "" }
 
 func (t *trackedContext) notDeletedReason() string {

@@ -127,10 +127,10 @@ func (w *Watcher) isConfirmedOutOfService(status podproof.NodeStatus) bool {
 // isNodeKnown reports whether the caller can stop waiting for information about the pod's
 // Kubernetes node.
 //
-// known is true once the node has been looked up, even if it does not exist. It is also
-// true if Keysteward lacks permission to read nodes, because the caller would otherwise wait
-// forever. canRead is true if a direct read of the node may help, since the node watch can
-// lag slightly behind the pod watch.
+// known is true once the node has been looked up, even if it does not exist. It is also true if
+// Keysteward lacks permission to read nodes, because the caller would otherwise wait forever.
+// canRead is true if a direct read of the node may help, since the node watch can lag slightly
+// behind the pod watch.
 func (w *Watcher) isNodeKnown(e podproof.Evidence) (known, canRead bool) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
