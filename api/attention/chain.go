@@ -37,7 +37,7 @@ var (
 		notes: []string{"The item ends after an hour, " +
 			"with a good block of the pod or a new leader, or when the pod is paused or leaves."},
 	})
-	// BlockMissed fires no alert, because one missed block can be bad luck. Repeated ones are
+	// BlockMissed fires no alert, because one missed block can be bad luck. Repeated misses raise
 	// [ProposalsFailing].
 	BlockMissed = declare(Kind{
 		code: "block-missed", severity: warning, area: wire.AreaKeys,

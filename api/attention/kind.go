@@ -29,7 +29,8 @@ const (
 	// generalAlert fires for every code that belongs to no other alert of the Helm chart.
 	generalAlert = "KeystewardNeedsAttention"
 	noAlert      = ""
-	// remedyTable is the runbook's table of short remedies. A kind that names it needs a row there.
+	// remedyTable is the runbook's table of short remedies. A kind with this runbook needs a row in
+	// that table.
 	remedyTable = "by-alert"
 )
 
@@ -54,7 +55,7 @@ func Of(item wire.AttentionItem) *Kind {
 	return nil
 }
 
-// Code returns the name in the API and in metrics, which never changes.
+// Code returns the kind's name in the API and in metrics. The name never changes.
 func (k *Kind) Code() string { return k.code }
 
 // Severity returns how urgent the items are.
@@ -63,8 +64,8 @@ func (k *Kind) Severity() wire.Severity { return k.severity }
 // Area returns the view of the web page that lists the items.
 func (k *Kind) Area() wire.Area { return k.area }
 
-// Alert returns the alert of the Helm chart that reports the items or their cause, or "" if they
-// fire none.
+// Alert returns the alert of the Helm chart that reports the items or their cause, or "" if the
+// items fire no alert.
 func (k *Kind) Alert() string { return k.alert }
 
 // Runbook returns the anchor of the section in docs/runbook.md that says what to do.

@@ -49,12 +49,13 @@ var proofPhrases = map[string]string{
 }
 
 // searchedDetail does the part of [detailOf] that is cheap enough for a search through all records.
-// It removes the ordinals of keys, which would show a caller with limits how many keys others have.
+// It removes the ordinals of keys, which would show a limited caller how many keys other callers
+// have.
 func searchedDetail(a *fsmpb.Audit) string {
 	detail, _ := audit.CutKeyList(a.GetAction(), a.GetDetail())
 	action := auditaction.Named(a.GetAction())
 	if action == auditaction.KeysGenerate || action == auditaction.KeysOffer {
-		// A validator has an index too.
+		// A plain "index" could be mistaken for the validator index.
 		return strings.Replace(detail, " from index ", " from seed index ", 1)
 	}
 	if !strings.HasSuffix(a.GetAction(), ".proof") {
@@ -70,7 +71,7 @@ func readableTime(t audit.Time) string {
 	return time.UnixMilli(int64(t)).UTC().Format("2006-01-02 15:04 UTC")
 }
 
-// poolSentences describes the settings that are set.
+// poolSentences describes a pool's settings, and omits those that are unset.
 func poolSentences(p audit.Pool) string {
 	payer := "The cluster"
 	if p.External {

@@ -66,7 +66,7 @@ func topicOf(a *fsmpb.Audit) (wire.Area, audience) {
 	switch action {
 	case auditaction.KeyDisclose, auditaction.PoolPod, auditaction.PoolLeave:
 		return wire.AreaKeys, podViewers
-	case auditaction.AllocationDrop: // Callers with limits see no events of retired keys.
+	case auditaction.AllocationDrop: // Limited callers see no events of retired keys.
 		return wire.AreaKeys, unlimitedCallers
 	case auditaction.KeysOffer:
 		return wire.AreaKeys, poolViewers
@@ -110,7 +110,8 @@ func hidesDetail(c *access.Caller, a *fsmpb.Audit) bool {
 }
 
 // namesPoolOf reports whether the record says that it is about one of the caller's pools. Records
-// of allocations name no pool, so they can be about an earlier pod of the same name in another.
+// of allocations name no pool, so they can be about an earlier pod that had the same name but
+// belonged to another pool.
 func namesPoolOf(c *access.Caller, a *fsmpb.Audit) bool {
 	action := auditaction.Named(a.GetAction())
 	if action != auditaction.PoolPod && action != auditaction.PoolLeave {
@@ -122,7 +123,8 @@ func namesPoolOf(c *access.Caller, a *fsmpb.Audit) bool {
 
 func titleOf(a *fsmpb.Audit) string {
 	action := auditaction.Named(a.GetAction())
-	// Only refused signatures are recorded, so their title already says so.
+	// Signing requests are recorded only if they were refused, so their title already says
+	// "refused".
 	if refusalOf(a) != "" && action != auditaction.KeySign {
 		return "Request rejected"
 	}
@@ -136,8 +138,8 @@ func refusalOf(a *fsmpb.Audit) string {
 	return ""
 }
 
-// authorOf returns the name of the record's caller. A leader that acts on its own can have none,
-// and has its node ID in place of an address.
+// authorOf returns the name of the record's caller. If the leader acted on its own, the record can
+// lack a name, and holds the leader's node ID in place of the caller's address.
 func authorOf(view *fsm.View, a *fsmpb.Audit) string {
 	if name := a.GetCaller().GetName(); name != "" {
 		return name

@@ -61,15 +61,15 @@ func OfKey(view *fsm.View, k *fsmpb.Key) wire.KeyEvents {
 		if n := len(group); n > 1 {
 			e.Detail += fmt.Sprintf(" (%d times until %s)", n, recordTime(group[n-1]))
 		}
-		// The note keeps the UID, which alone says which pod of a name had the key.
+		// The note keeps the UID, because only the UID tells apart pods that had the same name.
 		e.Note = record{Audit: group[0]}.withoutCount(e.Detail)
 		answer.Events = append(answer.Events, e)
 	}
 	return answer
 }
 
-// groupRepeats groups consecutive records that say the same, such as the downloads of a pod that
-// keeps restarting.
+// groupRepeats groups consecutive records with the same content, such as the downloads of a pod
+// that keeps restarting.
 func groupRepeats(records []*fsmpb.Audit) (groups [][]*fsmpb.Audit) {
 	content := func(a *fsmpb.Audit) [5]string {
 		return [...]string{
@@ -86,7 +86,7 @@ func groupRepeats(records []*fsmpb.Audit) (groups [][]*fsmpb.Audit) {
 	return groups
 }
 
-// historyGaps says what the records cannot show.
+// historyGaps returns notes about the parts of a key's history that the records cannot show.
 func historyGaps(view *fsm.View, found fsm.KeyRecords) []string {
 	oldest := view.AuditBy(view.AuditAnchor().Seq + 1)
 	notes := []string{fmt.Sprintf("The audit records begin at %s, with record %d.",

@@ -23,7 +23,7 @@ type Filter struct {
 	// Search is a text that must occur in the summary, title, action, object, detail or caller.
 	// Letter case is ignored.
 	Search string
-	// Namespace selects the events of its pods. Pod narrows that to one pod.
+	// Namespace selects the events of the pods in that namespace. Pod narrows that to one pod.
 	Namespace, Pod string
 	// Limit is the maximum number of events to return. 0 means 100.
 	Limit int
@@ -90,8 +90,8 @@ func (r record) mentions(view *fsm.View, lowerCase string) bool {
 	if !r.detailHidden && anyContains(lowerCase, searchedDetail(r.Audit), authorOf(view, r.Audit)) {
 		return true
 	}
-	// A summary has no key that the record lacks, so the frequent search for a key need not build
-	// it.
+	// Every key in a summary also occurs in its record. A search for a key, which is frequent, can
+	// therefore skip building the summary.
 	return !strings.HasPrefix(lowerCase, "0x") && anyContains(lowerCase, r.summary(view))
 }
 

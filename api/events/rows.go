@@ -14,12 +14,15 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// maxRowEvents limits the events that a row lists. Its heading counts all of them.
+// maxRowEvents limits the events that a row lists. The row's heading still counts all of its
+// events.
 const maxRowEvents = 25
 
-// Row is one event, or several neighboring events of one kind.
+// Row is a line in the web page's list of events. It stands for one event, or for several
+// neighboring events of one kind.
 type Row struct {
-	// Events are the newest of the row's events, newest first. Count is the number of all.
+	// Events are the newest of the row's events, newest first. Count also includes the events that
+	// are not listed.
 	Events []wire.Event
 	Count  int
 	// First is the sequence number of the oldest event. It identifies the row while the row grows.
@@ -31,7 +34,7 @@ type Row struct {
 }
 
 // Story is [List] with neighboring events of one kind folded into one row. Filter.Limit counts
-// rows, and a page never ends within one.
+// rows, and a page never ends within a row.
 func Story(view *fsm.View, caller access.Caller, f Filter) (rows []Row, nextBefore uint64) {
 	history := headOf(view).history
 	var open *rowBuilder
@@ -55,7 +58,8 @@ func Story(view *fsm.View, caller access.Caller, f Filter) (rows []Row, nextBefo
 	return rows, 0
 }
 
-// rowKind is equal for the records that can share a row. Trouble never shares one with progress.
+// rowKind is equal for the records that can share a row. A refusal or failure never shares a row
+// with a success.
 type rowKind struct{ sentence, pool, refusal string }
 
 var depositRowKind = rowKind{sentence: "the steps of deposits"}
@@ -87,7 +91,8 @@ func (r record) kind() rowKind {
 	return k
 }
 
-// pluralHeadings has the headings of rows that are about several objects, by the sentence of one.
+// pluralHeadings has the headings of rows that are about several objects. The map key is the
+// sentence for a single object.
 var pluralHeadings = map[string]string{
 	sentences[auditaction.MemberSet]:         "%d members announced their addresses and settings",
 	sentences[auditaction.KeyImport]:         "%d keys were imported",
@@ -109,7 +114,8 @@ type rowBuilder struct {
 	kind rowKind
 	// steps counts the deposits that took each step.
 	steps map[auditaction.Action]int
-	// objects has each object of the row, and whether its newest record says that it attests.
+	// objects has each object of the row. The value is true if the object is a pod whose newest
+	// record says that it attests.
 	objects map[string]bool
 }
 
@@ -130,8 +136,8 @@ func (b *rowBuilder) add(view *fsm.View, history string, r record) {
 	}
 }
 
-// depositCount returns how many deposits took the record's step. A record without an object is of a
-// batch.
+// depositCount returns how many deposits took the record's step. A record without an object is
+// about a batch, and its detail begins with the number of deposits.
 func (r record) depositCount() int {
 	number, _, _ := strings.Cut(r.detail(), " ")
 	if r.GetObject() != "" {

@@ -128,7 +128,7 @@ var sentences = map[auditaction.Action]string{
 	auditaction.KubeconfigDisclose:   "A kubeconfig of {object} was downloaded",
 }
 
-// These sentences replace that of [auditaction.PoolPod] if the pod's state is known.
+// These sentences replace the sentence for [auditaction.PoolPod] if the pod's state is known.
 const (
 	podIsReady = "{object} became ready in {pool}"
 	podAttests = "{object} began to attest for {pool}"

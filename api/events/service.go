@@ -67,7 +67,7 @@ func (s *Service) openStream(c *httpserver.Call) (httpserver.Answer, error) {
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	// X-Accel keeps nginx from buffering the events.
+	// X-Accel-Buffering keeps nginx from buffering the events.
 	answer := httpserver.Answer{Status: http.StatusOK, Header: http.Header{
 		"Content-Type": {"text/event-stream"}, "Cache-Control": {"no-store"}, "X-Accel-Buffering": {"no"},
 	}}

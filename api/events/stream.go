@@ -74,8 +74,9 @@ func waitForChanges(ctx context.Context, changes fsm.Changes, until time.Time) {
 }
 
 // addChanges buffers events for the audit records that the client has not seen yet, which are those
-// after s.at. It returns false if the buffer filled up before the newest record. A client that
-// reconnects from another node can be ahead of this node. In that case s.at is left unchanged.
+// after s.position. It returns false if the buffer filled up before the newest record. A client
+// that reconnects from another node can be ahead of this node. In that case s.position is left
+// unchanged.
 func (s *stream) addChanges(view *fsm.View) (complete bool) {
 	head := headOf(view)
 	oldest := view.AuditAnchor().Seq

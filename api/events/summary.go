@@ -20,7 +20,8 @@ type record struct {
 
 func (r record) action() auditaction.Action { return auditaction.Named(r.GetAction()) }
 
-// detail is the only way in which sentences read the detail, so they cannot reveal a hidden one.
+// detail returns the record's detail, or "" if it is hidden. Sentences read the detail only through
+// this method, so they cannot reveal a hidden detail.
 func (r record) detail() string {
 	if r.detailHidden {
 		return ""
@@ -59,7 +60,8 @@ func (r record) withObject(text, separator string) string {
 	return text + separator + markObject
 }
 
-// summary returns the sentence with the record's parts. Marks inside those parts stay text.
+// summary returns the sentence with its marks replaced by the record's parts. A mark that occurs
+// inside such a part is not replaced.
 func (r record) summary(view *fsm.View) string {
 	var text strings.Builder
 	for remainder := r.sentence(); ; {
@@ -126,7 +128,7 @@ func (r record) extraDetail(detail string) string {
 	return r.withoutCount(detail)
 }
 
-// withoutCount removes the number of keys from a detail if the summary has it.
+// withoutCount removes the number of keys from a detail if the summary already shows that number.
 func (r record) withoutCount(detail string) string {
 	if !strings.Contains(r.sentence(), markKeys) {
 		return detail

@@ -35,7 +35,8 @@ type item struct {
 	// summedUpFor hides the item from the callers who see another item that includes it. It may be
 	// nil.
 	summedUpFor func(*access.Caller) bool
-	// standIns are the items of causes that account for all of this one.
+	// standIns are the items of causes that fully explain this item. A caller who sees one of them
+	// does not see this item.
 	standIns []*item
 	// reason tells apart the items of one kind, if a cause explains only some of them.
 	reason string

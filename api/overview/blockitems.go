@@ -15,8 +15,8 @@ import (
 // blockRetention is how long a lost or wrongly paid block stays on the attention list.
 const blockRetention = time.Hour
 
-// signaturesOf says which pods of shared pools got the block of a slot signed, as far as the
-// members remember.
+// signaturesOf returns the pods of shared pools for which the slot's block was signed, as far as
+// the members' reports still list them.
 func (ov *fullOverview) signaturesOf(slot uint64) (signed []shares.SignedBlock) {
 	for _, member := range ov.cluster.Members {
 		for _, b := range ov.reports[member.ID].Blocks {

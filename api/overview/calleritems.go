@@ -38,7 +38,7 @@ func (ov *fullOverview) certificateItems(callers []access.CallerCertificate) []i
 	return append(items, ofValidators...)
 }
 
-// ignoredEntryItems returns one item for each file of this node that has such entries.
+// ignoredEntryItems returns one item for each file of this node that has ignored entries.
 func ignoredEntryItems(entries []access.IgnoredEntry) (items []item) {
 	for _, e := range entries {
 		if n := len(items); n == 0 || items[n-1].object != e.File {

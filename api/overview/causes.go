@@ -13,15 +13,15 @@ import (
 )
 
 // One fault often causes others: without a leader no pod attests, and the operator must not be sent
-// to the pods. But an explanation for some keys must never silence an alert about others. A true
-// alert with a poor explanation costs minutes, while a missing one costs duties until someone
-// looks.
+// to the pods. The causes in this file therefore drop, hide or explain such secondary items. But an
+// explanation for some keys must never silence an alert about other keys. A true alert with a poor
+// explanation costs minutes, while a missing alert costs duties until someone looks.
 
 // cause is a circumstance that can explain items. It has either rulesOut or find.
 type cause struct {
 	name     string
 	explains []*attention.Kind
-	// rulesOut reports whether such faults cannot exist at present.
+	// rulesOut reports whether the faults in explains are impossible at present.
 	rulesOut func(*causeFacts) bool
 	// find returns nil while the cause is absent.
 	find func(*causeFacts) explainer
@@ -33,7 +33,7 @@ type explainer func(*item) explanation
 type explanation struct {
 	// sentence comes before the item's advice. command is for an item that has none.
 	sentence, command string
-	// began is when the cause began. It explains no earlier item.
+	// began is when the cause began. The cause explains no item that began earlier.
 	began time.Time
 	// standIn is the cause's own item, if the cause accounts for every key of the item's object.
 	standIn *item
@@ -53,7 +53,8 @@ var notAttesting = []*attention.Kind{
 	attention.DutiesMissed, attention.PoolStopped, attention.KeysUnserved, attention.KeysLackCopies,
 }
 
-// causes lists all that may remove, hide or explain an item. Sentences appear in this order.
+// causes lists every cause that may remove, hide or explain an item. Their sentences appear in this
+// order.
 var causes = []cause{
 	{name: "clouds turned off", rulesOut: cloudsAreOff, explains: kindsOf(wire.AreaClouds)},
 	{
@@ -96,8 +97,8 @@ func kindsOf(area wire.Area) []*attention.Kind {
 	return slices.DeleteFunc(attention.All(), func(k *attention.Kind) bool { return k.Area() != area })
 }
 
-// dropImpossibleItems drops the items whose fault cannot exist. It comes before
-// [Service.itemsPastGrace], so that their grace periods have not begun.
+// dropImpossibleItems drops the items whose fault cannot exist. It must run before
+// [Service.itemsPastGrace], so that the grace periods of those items do not start.
 func (f *causeFacts) dropImpossibleItems(items []item) []item {
 	for _, c := range causes {
 		if c.rulesOut != nil && c.rulesOut(f) {
@@ -107,8 +108,8 @@ func (f *causeFacts) dropImpossibleItems(items []item) []item {
 	return items
 }
 
-// applyCauses explains the items that are due. It removes none: an item is only hidden from the
-// callers who see a critical one that stands for it.
+// applyCauses explains the items that are due. It removes no item. An item is only hidden from the
+// callers who see its stand-in, which is the critical item of its cause.
 func (f *causeFacts) applyCauses() {
 	sentences := make(map[*item][]string)
 	for _, c := range causes {
@@ -138,8 +139,9 @@ func (f *causeFacts) applyCauses() {
 	f.unfoldHiddenPools()
 }
 
-// unfoldHiddenPools lists the pods that a stopped pool sums up, once that item has a stand-in. A
-// pod that failed before the cause would otherwise be hidden with it.
+// unfoldHiddenPools shows the items of single pods again if the item of a stopped pool, which
+// normally replaces them, is itself hidden by a stand-in. Otherwise a pod that failed before the
+// cause began would be hidden too.
 func (ov *fullOverview) unfoldHiddenPools() {
 	isHiddenPool := func(it item) bool { return it.kind == attention.PoolStopped && len(it.standIns) > 0 }
 	if !slices.ContainsFunc(ov.items, isHiddenPool) {

@@ -141,9 +141,10 @@ func findSilentKeys(view *fsm.View, paused recentPauses, epoch uint64, since tim
 	return found
 }
 
-// addShared adds the keys of shared pools that have attested and then stopped, by the rule of their
-// health. It does not matter which pod signs, so a handover raises nothing. A pool without a ready
-// pod and an unconfirmed restore have items of their own.
+// addShared adds the keys of shared pools that have attested and then stopped. It applies the same
+// rule as the evaluation of a key's health. It does not matter which pod signs, so moving a key
+// between pods raises no item. A pool without a ready pod and an unconfirmed restore have items of
+// their own.
 func (s *silentKeyScan) addShared(j *healthEvaluator, dueBefore map[string]uint64) {
 	s.dueEpochs = make(map[string]uint64)
 	if j.view.RestoreOpen() {
@@ -172,8 +173,9 @@ func (s *silentKeyScan) addShared(j *healthEvaluator, dueBefore map[string]uint6
 	}
 }
 
-// markSilent reports whether a silent key is due. A key that stopped long ago may only just have
-// come into the pool, which the state does not date, so it gets as much time as a new pod.
+// markSilent records from which epoch a silent key is reported, and returns whether that epoch has
+// come. The state does not record when a key joined its pool, so a key that stopped long ago may
+// have joined only just now. Such a key gets as much time as a new pod.
 func (s *silentKeyScan) markSilent(j *healthEvaluator, k *fsmpb.Key, r keyResults, dueBefore map[string]uint64) bool {
 	due := s.epoch + silentEpochs
 	if j.isRecent(r.firstMiss) {

@@ -96,7 +96,9 @@ func (ov *fullOverview) dutyItems(view *fsm.View) (items []item) {
 	for _, g := range ov.chain.Pods {
 		switch why := ov.missReason(g, refusals); {
 		case g.Pod == "" && stopped[g.Pool]:
+			// The item of the stopped pool covers these keys.
 		case g.Pod != "" && !isHeld(view.Allocation(g.Namespace, g.Pod)):
+			// The pod no longer holds keys.
 		case g.Failing == 0 && g.FailingSync > 0:
 			items = append(items, ov.syncItem(view, g))
 		case g.Failing == 0, why == wire.MissReasonPaused:

@@ -10,8 +10,9 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// clockItems also uses what other members see, because an older member without the signer does not
-// check its own clock.
+// clockItems returns an item if the member's clock differs. It also uses the other members'
+// measurements, because a member of an older version does not check its own clock unless it runs
+// the signer.
 func (ov *fullOverview) clockItems(m wire.MemberFigures) []item {
 	var differences []string
 	for _, other := range ov.cluster.Members {

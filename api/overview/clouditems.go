@@ -24,7 +24,8 @@ const (
 )
 
 // checkClouds adds items for the logical clouds that have a problem in one Kubernetes cluster. It
-// lists such a problem once, even if several users of the cloud are affected.
+// lists such a problem once, even if several users of the cloud are affected. A row is the record
+// of one user's certificate in one Kubernetes cluster.
 func (sc *stateScan) checkClouds(rows iter.Seq[*fsmpb.Certificate]) {
 	listed := make(map[string]bool)
 	for row := range rows {
@@ -82,8 +83,8 @@ func (sc *stateScan) cloudItem(row *fsmpb.Certificate) (_ item, due bool) {
 	return it, true
 }
 
-// checkIdentities adds one item for each project, because a restore suspends the identities of all
-// clouds together.
+// checkIdentities adds the items about suspended identities. It adds only one per project, because
+// a restore suspends the identities of all clouds together.
 func (sc *stateScan) checkIdentities(view *fsm.View) {
 	listed := make(map[string]bool)
 	for cloud := range view.AllClouds() {
@@ -92,7 +93,8 @@ func (sc *stateScan) checkIdentities(view *fsm.View) {
 			continue
 		}
 		listed[project] = true
-		lastAction := cloud.GetActions()[len(cloud.GetActions())-1] // A restore is one, too.
+		// A restore counts as an action.
+		lastAction := cloud.GetActions()[len(cloud.GetActions())-1]
 		sc.scanItems = append(sc.scanItems, item{
 			kind:   attention.IdentitiesSuspended,
 			object: project,
@@ -155,7 +157,7 @@ func (sc *stateScan) checkKubernetesClusters(view *fsm.View) {
 	}
 }
 
-// refusesUsersItem is listed without a grace period, because its cause does not pass.
+// refusesUsersItem returns an item without a grace period, because its cause is never temporary.
 func refusesUsersItem(k *fsmpb.KubernetesCluster) item {
 	h := k.GetHealth()
 	name := k.GetProvider() + "/" + k.GetMetadata().GetName()

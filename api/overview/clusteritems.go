@@ -104,8 +104,8 @@ func (ov *fullOverview) memberItems() (items []item) {
 	return items
 }
 
-// reportedElsewhere reports whether a failing check is part of another item than that of
-// [checkItem].
+// reportedElsewhere reports whether a failing check is already covered by another item, so that
+// [checkItem] need not report it.
 func (r receivedReport) reportedElsewhere(check string) bool {
 	switch check {
 	case node.CommitsCheck, clockCheck:
@@ -151,8 +151,8 @@ func (ov *fullOverview) unreachableItem(m wire.MemberFigures) item {
 // are unsafe or unusable.
 const AuthoritiesCheck = "authorities"
 
-// ChainCheck names the check in a member's report that fails if what its beacon nodes have answered
-// contradicts the data. The member stays ready.
+// ChainCheck names the check in a member's report that fails if the answers of its beacon nodes
+// contradict the network that the cluster has recorded. The member stays ready.
 const ChainCheck = "chain"
 
 func checkItem(m wire.MemberFigures, name, detail string) item {

@@ -8,9 +8,9 @@ import (
 	"github.com/keysteward/keysteward/node"
 )
 
-// commitStallReason returns why writes do not commit, or "" if they do. The member that is furthest
-// ahead decides, and so does the leader: one that is behind them may only lack a commit that has
-// happened.
+// commitStallReason returns why writes do not commit, or "" if they do. Only the reports of the
+// leader and of the members that are furthest ahead count. A member that is behind them may simply
+// not have received a commit that did happen.
 func (ov *fullOverview) commitStallReason(status node.Status) (detail string) {
 	var newest uint64
 	for _, r := range ov.reports {
@@ -31,8 +31,9 @@ func (ov *fullOverview) commitStallReason(status node.Status) (detail string) {
 	return detail
 }
 
-// commitItems needs no grace, because the check has one. Without an elected leader, the item for
-// that says the same.
+// commitItems returns the items about writes that do not commit. They have no grace period of their
+// own if all writes stall, because the readiness check already waits. Without an elected leader it
+// returns nothing, because the item "No leader" covers that case.
 func (ov *fullOverview) commitItems(status node.Status) (items []item) {
 	if status.ElectedID == "" {
 		return nil

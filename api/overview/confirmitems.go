@@ -95,7 +95,8 @@ func (ov *fullOverview) confirmationItems() (items []item) {
 }
 
 // adviceOnSyncing continues the action of an item about refused attestations. It is empty unless a
-// beacon node is syncing, or has fallen silent while it was against.
+// beacon node is syncing, or stopped answering while it disputed the attestations. Both count as
+// votes against signing.
 func (ov *fullOverview) adviceOnSyncing() string {
 	for _, r := range ov.signers() {
 		for _, v := range r.Views {
@@ -144,8 +145,8 @@ func unconfirmedVoteItems(member string, r beacon.ConfirmReport) (items []item) 
 	return items
 }
 
-// unverifiedItems names the members that fail votes because their beacon nodes say nothing about
-// them.
+// unverifiedItems returns an item for each member that refuses attestations because its beacon
+// nodes neither confirm nor dispute them.
 func (ov *fullOverview) unverifiedItems(view *fsm.View, epoch time.Duration) (items []item) {
 	isSignificant := func(r wire.SigningRefusals) bool {
 		isOneLateBlock := r.Reason == string(signerreason.Unavailable) && r.Last.Sub(r.First) < conflictGrace
@@ -171,7 +172,8 @@ func (ov *fullOverview) unverifiedItems(view *fsm.View, epoch time.Duration) (it
 }
 
 // wentToAnotherMember reports whether only members without beacon nodes have refused a pod's votes,
-// and only briefly, while another member can confirm them. The proxy then takes them there.
+// and only briefly, while another member can confirm them. The pod's signer proxy then sends the
+// votes to that other member.
 func (ov *fullOverview) wentToAnotherMember(r wire.SigningRefusals) bool {
 	if !allUnverified(r) || r.Last.Sub(r.First) >= conflictGrace {
 		return false

@@ -11,8 +11,8 @@ import (
 )
 
 // blsDepositItems warns if the cluster creates validators with BLS credentials on a chain that will
-// burn such deposits. A custom network may never get that fork, so there the item needs evidence of
-// one.
+// burn such deposits. A custom network may never get that fork, so on a custom network the item
+// appears only if there is evidence of a coming fork.
 func (ov *fullOverview) blsDepositItems(view *fsm.View, cfg Config) []item {
 	isUnknown := func(f beacon.Fork) bool { return f.Name != "" && !f.IsKnown() }
 	held := waiting.Code(view.DepositStatus().GetCode()) == waiting.BLSCredentials

@@ -113,11 +113,11 @@ var stopAdvice = map[fsm.StopKind]struct{ text, action string }{
 	},
 }
 
-// searchGrace lets the search for genesis validators find its first key.
+// searchGrace gives the search for genesis validators time to find its first key.
 const searchGrace = 30 * time.Second
 
-// cannotSearch reports whether the seed was never searched for deposits, and the leader cannot do
-// so.
+// cannotSearch reports whether the seed was never searched for deposits, and the leader has no
+// execution client to search with.
 func (ov *fullOverview) cannotSearch(view *fsm.View) bool {
 	return ov.reports[ov.cluster.Leader].WithoutExecution && !view.Meta().GetSeedSearch().GetDone()
 }
@@ -152,11 +152,13 @@ func (sc *stateScan) paymentItems(view *fsm.View, network string) (items []item)
 	seeded := view.Secret(fsm.SecretSeed) != nil
 	switch code := waiting.Code(status.GetCode()); {
 	case view.RestoreOpen(), code == waiting.Stopped:
+		// Restores and stops have items of their own.
 	case !seeded && view.Shortfall() > 0:
 		items = append(items, sc.seedItem("Pods wait for keys, which are derived from the seed."))
 	case !seeded && awaitsSetup(view, network):
 		items = append(items, sc.seedItem("It has no validator keys, and cannot generate any."))
 	case code == "", code == waiting.SeedMissing, depositAdvice[code].intended && !podsWait:
+		// Nothing waits, or the wait needs no attention.
 	default:
 		items = append(items, sc.waitingItem(status))
 	}

@@ -15,8 +15,9 @@ import (
 const adviceChooseVersion = "Apply your present file. " +
 	"If the restore is meant to undo the change, run keysteward restore accept."
 
-// disputeItems reports what restores would have brought back although it was taken back. A revoked
-// token raises none, because it stays without effect.
+// disputeItems returns the items about disputes. A dispute is something that a restored backup
+// contains, but that was removed or changed after the backup was made. A revoked token raises no
+// item, because it stays unusable after the restore.
 func disputeItems(view *fsm.View) (items []item) {
 	restore := view.Meta().GetRestore()
 	if restore == nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// overdueExits are those of one pool. The key and the time belong to the oldest.
+// overdueExits counts the overdue exits of one pool. key and submitted describe the oldest exit.
 type overdueExits struct {
 	count     int
 	key       []byte

@@ -114,7 +114,7 @@ func (g tokenGroup) action() string {
 		"Extend them: their holders need no change. Revoke those that are no longer needed.")
 }
 
-// command returns the CLI command that extends the group's tokens. It returns "" if they are
+// command returns the CLI command that extends the group's tokens. It returns "" if the tokens are
 // defined in the token file. The command names up to maxNamedTokens tokens individually. For a
 // larger group it selects all pod tokens of a namespace. That covers the group, because a larger
 // group contains only tokens of pods in one namespace.

@@ -15,7 +15,8 @@ import (
 
 const forkTimeLayout = "2 January 2006 15:04 MST"
 
-// outlookItems returns the items about the chain as a whole.
+// outlookItems returns the items about the chain as a whole. They come from the outlook, which is
+// what the leader last read from its beacon nodes about forks, finality and queued deposits.
 func (ov *fullOverview) outlookItems(epoch time.Duration) (items []item) {
 	o := ov.outlook
 	for _, f := range o.UnknownForks(ov.at.Add(beacon.ForkNotice)) {

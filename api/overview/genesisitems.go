@@ -32,7 +32,8 @@ func awaitsFirstBlock(f *causeFacts) bool {
 	return stalled && f.at.Before(f.genesis.Add(firstBlockGrace))
 }
 
-// findStandstill is only a guess: beacon nodes that are all stuck look like a chain without blocks.
+// findStandstill explains items by a chain that produces no blocks. That is only a guess, because
+// beacon nodes that are all stuck look the same.
 func findStandstill(f *causeFacts) explainer {
 	if f.firstItem(attention.ChainWithoutBlocks) == nil {
 		return nil
@@ -45,10 +46,12 @@ func findStandstill(f *causeFacts) explainer {
 	}
 }
 
-// resetDelay is how long a reset can have effects before the members have reported it.
+// resetDelay is how long a reset of the network (a new genesis) can have effects before the members
+// have reported it.
 const resetDelay = 30 * time.Second
 
-// findReset finds a reset that has stopped the leader.
+// findReset explains items by a reset of the network, if the reset has made the leader stop signing
+// and paying.
 func findReset(f *causeFacts) explainer {
 	own := f.firstItem(attention.NetworkReset)
 	leader := f.reports[f.cluster.Leader].OtherGenesis
@@ -100,7 +103,8 @@ func (ov *fullOverview) standstillItems(view *fsm.View, epoch time.Duration) []i
 	return []item{it}
 }
 
-// resetItems returns one item for all members, because they usually share their beacon nodes.
+// resetItems reports beacon nodes that have another genesis time. It returns one item for all
+// members, because they usually share their beacon nodes.
 func (ov *fullOverview) resetItems() []item {
 	var answers []string
 	var expected uint64

@@ -13,7 +13,7 @@ import (
 )
 
 // gloasDate returns the latest date of Gloas that this version or a beacon node knows, because a
-// fork is only ever postponed. It is zero if none knows one.
+// fork is only ever postponed. It returns the zero value if no date is known.
 func (s *Service) gloasDate(o beacon.Outlook) (latest beacon.Fork) {
 	if !s.cfg.Gloas.IsZero() && s.cfg.Epoch > 0 {
 		epoch := uint64(max(0, s.cfg.Gloas.Sub(s.cfg.Genesis)/s.cfg.Epoch))
@@ -27,14 +27,14 @@ func (s *Service) gloasDate(o beacon.Outlook) (latest beacon.Fork) {
 	return latest
 }
 
-// isGloasNear reports whether the fork is at most two weeks away, or as old. A chain that begins
-// with it has nothing to prepare.
+// isGloasNear reports whether the fork is at most two weeks in the future or in the past. A chain
+// that starts with Gloas at genesis has nothing to prepare.
 func (ov *fullOverview) isGloasNear() bool {
 	return ov.gloas.Epoch > 0 && ov.gloas.At.Sub(ov.at).Abs() <= beacon.ForkNotice
 }
 
-// clientNotes returns what the reachable members say of validator clients. A pod can have several
-// notes.
+// clientNotes returns what the reachable members report about validator clients. A pod can have
+// several notes.
 func (ov *fullOverview) clientNotes() (notes []signer.ClientNote) {
 	for _, m := range ov.cluster.Members {
 		if r := ov.reports[m.ID]; !r.unreachable {
@@ -100,7 +100,8 @@ func (ov *fullOverview) gloasCauses(view *fsm.View) []forkCause {
 	})
 }
 
-// scheduledGasLimit returns 0 if no beacon node with the fork knows one.
+// scheduledGasLimit returns the gas limit that the network has scheduled. It returns 0 if no beacon
+// node with the right date for the fork knows that limit.
 func (ov *fullOverview) scheduledGasLimit() (gas uint64) {
 	for _, n := range ov.outlook.Nodes {
 		if n.Gloas.Epoch == ov.gloas.Epoch {
@@ -119,7 +120,7 @@ func poolsWithOtherGasLimit(view *fsm.View, gas uint64) (names []string) {
 	return names
 }
 
-// uncheckedForGloas says what the cluster cannot see.
+// uncheckedForGloas returns a sentence that lists the preparations that the cluster cannot check.
 func (ov *fullOverview) uncheckedForGloas(view *fsm.View) string {
 	unchecked := []string{
 		"execution clients", "beacon nodes that are not in --beacon-api", "pods without the proxy's --keymanager-url",
@@ -141,7 +142,7 @@ func (ov *fullOverview) uncheckedForGloas(view *fsm.View) string {
 	return "Not checked: " + strings.Join(unchecked, "; ") + "."
 }
 
-// firstNames lists the first of some names, each once.
+// firstNames sorts the names, removes duplicates and joins the first five.
 func firstNames(names []string) string {
 	const listed = 5
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
@@ -151,7 +152,7 @@ func firstNames(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// gloasItems returns one item with all that the fork would break.
+// gloasItems returns one item that lists everything that the fork would break.
 func (ov *fullOverview) gloasItems(view *fsm.View) []item {
 	if !ov.isGloasNear() {
 		return nil

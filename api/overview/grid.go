@@ -17,6 +17,9 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
+// The grid is a table of duties, with one row for each pod, shared pool or key, and one cell for
+// each recent epoch.
+
 // These are the numbers of rows on the overview, and in an answer of the API.
 const (
 	overviewRows = 12
@@ -86,8 +89,8 @@ func (s *Service) Grid(c access.Caller, f Filter, limit int) wire.EpochGrid {
 	return grid
 }
 
-// rowObjects returns what can have a row. A pod of a shared pool stands for its pool, because its
-// twin's votes would make it look healthy.
+// rowObjects returns the objects that can have a row. A pod of a shared pool is replaced by its
+// pool, because the votes of other pods with the same keys would make a failed pod look healthy.
 func (s *Service) rowObjects(c access.Caller, f Filter) (list []wire.ObjectHealth) {
 	hasRow := make(map[string]bool)
 	for _, o := range s.Health(c, f) {
@@ -171,7 +174,8 @@ func describeRow(r *wire.EpochRow, first int64) {
 	}
 }
 
-// leaderSpans returns the leaders since a time, the oldest first. The first can have begun earlier.
+// leaderSpans returns the periods of all leaders since the time from, oldest first. The first
+// period can have begun before that time.
 func (s *Service) leaderSpans(from, now time.Time) (spans []wire.LeaderSpan) {
 	for _, l := range s.currentOverview(time.Second).cluster.Leaders {
 		spans = append(spans, wire.LeaderSpan{Name: l.Name, Since: l.Since})

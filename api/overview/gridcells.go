@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/epochs"
 )
 
-// gridBuilder has the facts from which the cells of one grid are made. What the cluster has signed
-// comes first, and what has reached the chain overrides it.
+// gridBuilder has the facts from which the cells of one grid are made. A cell is first filled from
+// what the cluster has signed. Results from the chain then override it.
 type gridBuilder struct {
 	*Service
 
@@ -24,7 +24,8 @@ type gridBuilder struct {
 	chain          chainEpochs
 }
 
-// signedCells converts the ledger's cells, which can be nil.
+// signedCells converts cells of the ledger, which is this node's record of what was signed in each
+// epoch. signed can be nil.
 func (b *gridBuilder) signedCells(signed []epochs.Cell) []wire.EpochCell {
 	cells := make([]wire.EpochCell, b.present+1-b.first)
 	for i := range cells {
@@ -50,11 +51,11 @@ func (b *gridBuilder) cellsOfRow(h epochs.Holder) []wire.EpochCell {
 	return cells
 }
 
-// chainDelay is how many epochs after its own the chain's result of an epoch normally arrives.
+// chainDelay is the number of epochs after which the chain's result for an epoch normally arrives.
 const chainDelay = 2
 
 // awaitChain marks the latest epochs as running if the chain is about to give their results. In a
-// row that shows the chain, a signature alone does not make an epoch done.
+// row that has results from the chain, a signature alone does not make an epoch done.
 func (b *gridBuilder) awaitChain(cells []wire.EpochCell) {
 	isFromChain := func(c wire.EpochCell) bool { return c.Source == wire.EpochSourceChain }
 	if !slices.ContainsFunc(cells, isFromChain) {

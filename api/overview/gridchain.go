@@ -16,17 +16,17 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/epochs"
 )
 
-// chainEpochs has what the leaders' latest summaries say about each pool and pod, by epoch. It is
-// replaced, and never modified.
+// chainEpochs has what the leaders' latest summaries say about each pool and pod, by epoch. A value
+// is never modified; an update creates a new one.
 type chainEpochs map[int64]map[epochs.Holder]chainResult
 
-// chainResult is what the chain has recorded of some keys in one epoch.
+// chainResult is what the chain has recorded for a group of keys in one epoch.
 type chainResult struct {
 	attested, missed, blocks, lostBlocks int32
 }
 
-// rememberChain keeps the summaries of all members, since a former leader can have an epoch that
-// this node has not seen.
+// rememberChain keeps the summaries of all members, since a former leader can have the summary of
+// an epoch that this node has not seen.
 func (r *Reports) rememberChain(reports map[string]receivedReport) {
 	for _, report := range reports {
 		s := report.Chain
@@ -73,7 +73,8 @@ func resultOfGroup(g beacon.Group) chainResult {
 	}
 }
 
-// perKey returns what a pod's result says about each of its keys: nothing, unless all fared alike.
+// perKey derives the result of a single key from its pod's result. That is possible only if all
+// keys attested or all missed. Otherwise it returns the zero value.
 func (r chainResult) perKey(keys int) chainResult {
 	switch {
 	case r.missed == 0 && int(r.attested) >= keys:
@@ -84,7 +85,8 @@ func (r chainResult) perKey(keys int) chainResult {
 	return chainResult{}
 }
 
-// override replaces what was signed. Only the ledger knows that all keys were paused.
+// override replaces a cell that shows what was signed with the chain's result. A paused cell stays
+// paused if nothing was attested, because the chain does not know about pauses.
 func (r chainResult) override(cell *wire.EpochCell) {
 	attested := int(r.attested)
 	expected := attested + int(r.missed)
@@ -101,17 +103,18 @@ func (r chainResult) override(cell *wire.EpochCell) {
 	}
 }
 
-// KeyEpochsPath is the URL path on the Raft port where the leader tells a validator's results.
+// KeyEpochsPath is the URL path on the Raft port at which the leader serves a validator's results.
 const KeyEpochsPath = "/peer/v1/key-epochs"
 
 const (
-	// keyEpochsTimeout is short, because a page waits, and can do without the answer.
+	// keyEpochsTimeout is short, because a web page is waiting for the answer and can be shown
+	// without it.
 	keyEpochsTimeout  = 500 * time.Millisecond
 	maxKeyEpochsBytes = 1 << 10
 )
 
-// KeyEpochs returns the latest results of the validator with an index, as this node has read them
-// from the chain.
+// KeyEpochs returns the latest results of the validator with the given index, as this node has read
+// them from the chain.
 type KeyEpochs func(index uint64) beacon.RecentDuties
 
 // ServeHTTP answers another member.
@@ -124,7 +127,8 @@ func (f KeyEpochs) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(f(index)) //nolint:errchkjson // the member disconnected
 }
 
-// keyOnChain asks the leader. It returns no results if that fails, as with a leader of 0.9.0.
+// keyOnChain asks the leader for the key's recent results on the chain. It returns no results if
+// the request fails, for example because the leader runs version 0.9.0.
 func (s *Service) keyOnChain(k *fsmpb.Key) beacon.RecentDuties {
 	if len(s.cfg.Reports.chainEpochs()) == 0 || k.GetValidatorStatus() == "" {
 		return beacon.RecentDuties{}

@@ -13,8 +13,8 @@ import (
 )
 
 // Health has two sources: the results of an object's keys (healthresults.go), and the attention
-// items that concern it (healthitems.go). [healthEvaluator.worsenByItems] joins them for all kinds
-// of objects.
+// items that concern it (healthitems.go). [healthEvaluator.worsenByItems] combines the two for all
+// kinds of objects.
 
 // Filter selects pools, pods or a key. The zero value selects all pools and pods.
 type Filter struct {
@@ -35,9 +35,10 @@ type healthEvaluator struct {
 	stateLags bool
 	// lastLeaderContact is when this node last heard from a leader, or zero.
 	lastLeaderContact time.Time
-	// asksLeader is set if a single key is judged. A list would cost one request for each key.
+	// asksLeader allows asking the leader for a key's own results. It is set only if a single key
+	// is evaluated, because a list would cost one request for each key.
 	asksLeader bool
-	// hasPauses saves a search for each key while nothing is paused.
+	// hasPauses is false while nothing is paused, which saves a lookup for each key.
 	hasPauses bool
 }
 
@@ -58,7 +59,8 @@ func (s *Service) newHealthEvaluator(c *access.Caller, view *fsm.View) *healthEv
 }
 
 // Health returns the health of the selected objects that the caller sees: pools first, then pods,
-// each by name. Its items can be up to a second old. A visitor without sign-in sees no object.
+// each sorted by name. The attention items in the result can be up to a second old. A visitor
+// without sign-in sees no object.
 func (s *Service) Health(c access.Caller, f Filter) []wire.ObjectHealth {
 	if c.Role == "" {
 		return nil
@@ -98,7 +100,8 @@ func (e *healthEvaluator) keyObjects(pubkey []byte) []wire.ObjectHealth {
 	return []wire.ObjectHealth{o}
 }
 
-// listsKey has the rule of [httpserver.Call.Lists].
+// listsKey reports whether the caller may list the key, by the same rule as
+// [httpserver.Call.Lists].
 func (e *healthEvaluator) listsKey(k *fsmpb.Key) bool {
 	if e.caller.SeesKey(k) {
 		return true
@@ -117,7 +120,8 @@ func poolField(name string) string {
 	return name
 }
 
-// worsenByItems makes a state worse by the items that the caller sees. It never makes one better.
+// worsenByItems adds the items that the caller sees to h, and lowers its state to the worst state
+// that they imply. It never improves the state.
 func (e *healthEvaluator) worsenByItems(h wire.Health, items []*item) wire.Health {
 	items = e.visibleItems(items)
 	stateFromResults := h.State

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// reusePerKey is how much longer counted results are reused for each key in use beyond
-	// rowsWithoutReuse. With 100,000 keys that makes about ten seconds. Pauses and items do not
-	// wait for it.
+	// reusePerKey sets how long results are cached: this long for each key in use beyond the first
+	// rowsWithoutReuse keys. With 100,000 keys that makes about ten seconds. Pauses and attention
+	// items are not delayed by this cache.
 	reusePerKey = 100 * time.Microsecond
 	// unwatchedFactor is how much more rarely results are counted while no request needs them.
 	unwatchedFactor = 6
@@ -36,7 +36,8 @@ type resultsCache struct {
 	byID  map[resultsID]keyResults
 }
 
-// resultsID changes when a pod is replaced or gets another number of keys. A pool has no pod.
+// resultsID is the key of the cache. It changes when a pod is replaced or its number of keys
+// changes. For a pool, the field pod is empty.
 type resultsID struct {
 	pool     uint32
 	pod, uid string
@@ -44,7 +45,7 @@ type resultsID struct {
 	remote   bool
 }
 
-// resultsOfKeys sums up the keys, which all have one user.
+// resultsOfKeys sums up the results of the keys, which must all have the user u.
 func (e *healthEvaluator) resultsOfKeys(id resultsID, keys iter.Seq[[]byte], u *keyUser) keyResults {
 	c := &e.service.resultsCache
 	c.mu.Lock()
@@ -67,8 +68,8 @@ func (e *healthEvaluator) resultsOfKeys(id resultsID, keys iter.Seq[[]byte], u *
 	return r
 }
 
-// recentPauses says when each pause of the last epochs was last seen, by the name of its target. A
-// resumed key gets as much time to attest as a new one.
+// recentPauses says when each pause of the last few epochs was last seen, by the name of its
+// target. This gives a resumed key as much time to attest as a new key.
 type recentPauses map[string]time.Time
 
 // lastPauseOf returns when one of the targets was last paused, or the zero time.
@@ -92,8 +93,8 @@ func (p recentPauses) updated(view *fsm.View, now time.Time, epoch time.Duration
 	return seen
 }
 
-// stateChanges remembers when this node saw pools and pods change their state. That dates the
-// states whose beginning is not recorded, such as working.
+// stateChanges remembers when this node saw pools and pods change their state. It provides the
+// start time of states for which none is stored, such as "working".
 type stateChanges struct {
 	mu         sync.Mutex
 	recordedAt time.Time
@@ -110,7 +111,8 @@ type stateChange struct {
 	since time.Time
 }
 
-// fillInSince fills in missing times. If the list is complete, it first notes the changes.
+// fillInSince fills in the missing start times of the objects' states. If the list has all pools
+// and pods, it first records which states have changed.
 func (c *stateChanges) fillInSince(list []wire.ObjectHealth, now time.Time, isComplete bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -133,7 +135,8 @@ func (c *stateChanges) record(list []wire.ObjectHealth, now time.Time) {
 	for _, o := range list {
 		id := objectID{o.Kind, o.Namespace, o.Name}
 		last, known := before[id]
-		// An object whose state was not known can have had the new one for long.
+		// If the previous state was unknown, the new state may have begun long ago, so it gets no
+		// start time.
 		if known && last.state != o.Health.State && last.state != wire.HealthStateUnknown {
 			last.since = now.UTC()
 		} else if last.state != o.Health.State {
@@ -144,7 +147,8 @@ func (c *stateChanges) record(list []wire.ObjectHealth, now time.Time) {
 	}
 }
 
-// watchHealth notices changes between requests.
+// watchHealth evaluates health in the background, so that changes of state are noticed between
+// requests.
 func (s *Service) watchHealth(last *fullOverview) {
 	s.healthChanges.mu.Lock()
 	isDue := last.at.Sub(s.healthChanges.recordedAt) >= unwatchedFactor*last.resultsReuse

@@ -13,7 +13,7 @@ import (
 )
 
 // poolItemKinds has the kinds whose object can be the name of a pool. Other kinds name members,
-// hosts or forks, which may be called like a pool.
+// hosts or forks, which may have the same name as a pool.
 var poolItemKinds = notAttestingAnd(
 	attention.KeysIdle, attention.VotesWrong, attention.SourceNotJustified, attention.BlockMissed,
 	attention.PayloadLost, attention.ProposalsFailing, attention.BlockPaidElsewhere,
@@ -22,7 +22,7 @@ var poolItemKinds = notAttestingAnd(
 )
 
 // itemIndex finds the items of an object, including those that are summed up or have a stand-in.
-// It lacks pauses of more than a key, which are read from the present state.
+// It omits pauses that cover more than a single key, because those are read from the current state.
 type itemIndex struct {
 	// ofPool is by name, ofPod by NAMESPACE/NAME or UID, and ofKey by the raw public key.
 	ofPool, ofPod, ofKey map[string][]*item
@@ -76,7 +76,8 @@ func (x itemIndex) aboutPool(pool string, kinds ...*attention.Kind) (items []*it
 	return items
 }
 
-// pauseItemsOf returns an item for each of the targets that is paused. None may be a key.
+// pauseItemsOf returns an item for each of the targets that is paused. The targets must not be
+// keys.
 func (e *healthEvaluator) pauseItemsOf(targets []*fsmpb.PauseTarget) (items []*item) {
 	for _, t := range targets {
 		if p := e.view.Pause(t); p != nil {
@@ -86,7 +87,8 @@ func (e *healthEvaluator) pauseItemsOf(targets []*fsmpb.PauseTarget) (items []*i
 	return items
 }
 
-// pausedHealth describes a pause. Who paused and why is told only to callers who see its item.
+// pausedHealth describes a pause. Only callers who see the pause's item learn who paused signing
+// and why.
 func (e *healthEvaluator) pausedHealth(p *fsmpb.Pause) wire.Health {
 	it := widePauseItem(p)
 	if k := e.view.PausedKey(p.GetTarget()); k != nil {
@@ -99,8 +101,8 @@ func (e *healthEvaluator) pausedHealth(p *fsmpb.Pause) wire.Health {
 	return h
 }
 
-// signerOutageItems returns the item which says that the remote signer signs nothing, if the object
-// needs it.
+// signerOutageItems returns the item which says that the remote signer signs nothing, if some of
+// the keys in r need the remote signer.
 func (e *healthEvaluator) signerOutageItems(r keyResults) []*item {
 	if it := e.outageItem(); it != nil && r.remote > 0 {
 		return []*item{it}
@@ -108,8 +110,8 @@ func (e *healthEvaluator) signerOutageItems(r keyResults) []*item {
 	return nil
 }
 
-// visibleItems adds the stand-ins, and keeps each item that the caller sees once, the most urgent
-// first.
+// visibleItems returns those of the items and their stand-ins that the caller sees, without
+// duplicates and the most urgent first.
 func (e *healthEvaluator) visibleItems(items []*item) (shown []*item) {
 	seen := make(map[itemKey]bool, len(items))
 	for _, own := range items {

@@ -27,7 +27,8 @@ var unusedKeys = map[fsmpb.KeyState]wire.Health{
 
 func (e *healthEvaluator) keyHealth(k *fsmpb.Key) wire.Health {
 	items := slices.Clone(e.itemsByObject.ofKey[string(k.GetPubkey())])
-	// The overview's item can be outdated, or summed up with others.
+	// Rebuild the item about the key's pause from the current state. The overview's item can be
+	// outdated, or summed up with others.
 	items = slices.DeleteFunc(items, func(it *item) bool { return strings.HasPrefix(it.object, "key ") })
 	if p := e.view.Pause(fsm.KeyTarget(k.GetPubkey())); p != nil && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
 		items = append(items, new(keyPauseItem(p, k)))
@@ -56,8 +57,8 @@ func (e *healthEvaluator) keyHealth(k *fsmpb.Key) wire.Health {
 		slices.Concat(items, e.itemsAffectingKey(k, u, r), e.signerOutageItems(r)))
 }
 
-// narrowToKey replaces the results of a pod or pool that misses duties with those of one key, if
-// the leader knows them.
+// narrowToKey replaces the results of a pod or pool that misses duties with the results of the
+// single key, if the leader knows them.
 func (e *healthEvaluator) narrowToKey(u *keyUser, k *fsmpb.Key) {
 	if !e.asksLeader || u.onChain.Failing == 0 {
 		return
@@ -90,7 +91,7 @@ func (e *healthEvaluator) itemsAffectingUnusedKey(k *fsmpb.Key) []*item {
 	return nil
 }
 
-// itemsAffectingKey returns the items about a key's pod or pool that can be about the key.
+// itemsAffectingKey returns the items about a key's pod or pool that may affect the key.
 func (e *healthEvaluator) itemsAffectingKey(k *fsmpb.Key, u *keyUser, r keyResults) []*item {
 	pool := e.view.PoolOf(k)
 	var items []*item
@@ -111,8 +112,8 @@ func (e *healthEvaluator) itemsAffectingKey(k *fsmpb.Key, u *keyUser, r keyResul
 	if k.GetState() != keyStateHeld {
 		items = append(items, e.lackingCopiesItems(k)...)
 	}
-	// A key that has just attested is not among those that miss duties, unless signing is not
-	// enough.
+	// A key that has just signed an attestation is not one of the keys that miss duties, unless
+	// signed attestations reach the chain late or not at all.
 	isCleared := u.remote && e.at.Sub(r.lastSigned) < silentEpochs*e.epoch && u.onChain.Why != beacon.WhyLate
 	if u.isOfKey {
 		isCleared = r.count[outcomeAttesting] > 0

@@ -15,8 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/shares"
 )
 
-// podPart is what a pod does in one pool. A name has several parts if the pod serves several pools,
-// waits for more keys, or has a successor.
+// podPart is what a pod does in one pool. A pod name has several parts if the pod serves several
+// pools, waits for more keys, or has a successor.
 type podPart struct {
 	wire.ObjectHealth
 
@@ -28,7 +28,7 @@ type podPart struct {
 	items []*item
 }
 
-// podParts returns the selected parts that the caller sees, by name.
+// podParts returns the selected parts that the caller sees, sorted by pod name.
 func (e *healthEvaluator) podParts(f Filter) (parts []podPart) {
 	selects := func(p *fsmpb.Pod, pool uint32) bool {
 		return cmp.Or(f.Namespace, p.GetNamespace()) == p.GetNamespace() && cmp.Or(f.Pod, p.GetName()) == p.GetName() &&
@@ -103,7 +103,7 @@ func (e *healthEvaluator) holderPart(h shares.Holding) podPart {
 	case h.Allocation.GetCode() != "":
 		own.Reason += " The pod is terminating."
 	}
-	// The history of a shared key does not say who asked.
+	// The signing history of a shared key does not say which pod asked for the signature.
 	if !part.Shared || own.State == wire.HealthStateWorking {
 		part.LastSigned = r.lastSigned
 	}
@@ -115,7 +115,8 @@ func (e *healthEvaluator) holderPart(h shares.Holding) podPart {
 	return part
 }
 
-// pauseOf returns the pause that covers all keys of a pod, or nil. No pause stops keystores.
+// pauseOf returns the pause that covers all keys of a pod, or nil. It returns nil for a pod with
+// keystores, which signs locally and so cannot be paused.
 func (e *healthEvaluator) pauseOf(h shares.Holding) *fsmpb.Pause {
 	if !h.Remote || !e.hasPauses {
 		return nil
@@ -166,8 +167,9 @@ func (e *healthEvaluator) itemsAffectingPod(h shares.Holding, r keyResults, own 
 	return items
 }
 
-// sharingPodHealth judges a pod of a shared pool by its own work, because its twin's signatures
-// would make it look healthy. A new leader has no record yet, so the replicated state comes first.
+// sharingPodHealth judges a pod of a shared pool by its own work, because the signatures of other
+// pods with the same keys would make it look healthy. A new leader has not collected results of
+// pods yet, so the pod's replicated state is checked first.
 func (e *healthEvaluator) sharingPodHealth(m *fsmpb.PoolPod, ofKeys wire.Health) wire.Health {
 	pool := e.view.PoolName(m.GetPool())
 	changed := httpserver.Time(m.GetSinceWallMs())
@@ -207,8 +209,8 @@ func (e *healthEvaluator) sharingPodHealth(m *fsmpb.PoolPod, ofKeys wire.Health)
 	return wire.Health{State: wire.HealthStateUnknown, Reason: "It is ready, but no attestation of it is known."}
 }
 
-// podObjects returns one object for each name. The worst part stands for it, but a part that serves
-// keys goes before one that does not.
+// podObjects returns one object for each pod name. The part with the worst health represents the
+// pod, except that a part that serves keys takes precedence over one that does not.
 func podObjects(parts []podPart) (list []wire.ObjectHealth) {
 	var chosen podPart
 	for i, part := range parts {

@@ -12,7 +12,7 @@ import (
 )
 
 // poolObjects returns the selected pools to which the caller has access as a whole. The default
-// pool is listed only while something is to be said about it.
+// pool is listed only if it has pods or attention items, or if the filter names it.
 func (e *healthEvaluator) poolObjects(f Filter, parts []podPart) (list []wire.ObjectHealth) {
 	if f.Namespace != "" || f.Pod != "" {
 		return nil
@@ -68,8 +68,8 @@ func poolTargets(name string) []*fsmpb.PauseTarget {
 	return []*fsmpb.PauseTarget{fsm.PoolTarget(name), fsm.AllTarget()}
 }
 
-// sharedPoolUser describes the pods of a shared pool as one user. It returns a pause if none may
-// sign.
+// sharedPoolUser describes the pods of a shared pool as one [keyUser]. It also returns a pause if
+// the pool or all of its pods are paused.
 func (e *healthEvaluator) sharedPoolUser(pool *fsmpb.Pool) (*keyUser, *fsmpb.Pause) {
 	name := pool.GetName()
 	u := &keyUser{remote: true, onChain: e.chainDutiesOf(beacon.Holder{Pool: name})}

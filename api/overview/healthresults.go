@@ -13,8 +13,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// silentEpochs is the number of whole epochs without an attestation after which a key misses its
-// duties. [findSilentKeys] waits as long.
+// silentEpochs is the number of whole epochs without an attestation after which a key counts as
+// missing its duties. [findSilentKeys] uses the same period.
 const silentEpochs = 2
 
 // keyOutcome is what is known about the attestations of one key.
@@ -24,7 +24,7 @@ const (
 	outcomeAttesting keyOutcome = iota
 	outcomeMissing
 	outcomePaused
-	// outcomeNeverSigned and outcomeUnseen are the ways of not knowing.
+	// outcomeNeverSigned and outcomeUnseen both mean that the key's health is unknown.
 	outcomeNeverSigned
 	outcomeUnseen
 	outcomeStarting
@@ -38,7 +38,8 @@ type keyResults struct {
 	count [numOutcomes]int
 	// remote counts the keys that need the remote signer now.
 	remote int
-	// firstMiss and lastMiss are when the first and the last of the missing keys stopped, if known.
+	// firstMiss and lastMiss are when the first and the last of the keys that miss duties stopped
+	// attesting, if known.
 	firstMiss, lastMiss time.Time
 	lastSigned          time.Time
 	// pause is the latest pause of the paused keys.
@@ -68,7 +69,8 @@ func (r keyResults) plus(other keyResults) keyResults {
 	return r
 }
 
-// pausedBy returns the results while a pause, which may be nil, covers all keys.
+// pausedBy returns the results with all keys counted as paused by p. If p is nil, it returns r
+// unchanged.
 func (r keyResults) pausedBy(p *fsmpb.Pause) keyResults {
 	if p == nil {
 		return r
@@ -85,12 +87,13 @@ func laterOf(a, b time.Time) time.Time {
 	return a
 }
 
-// keyUser describes who signs with some keys.
+// keyUser describes who signs with a group of keys: a pod, or all pods of a shared pool together.
 type keyUser struct {
 	remote bool
-	// since is when it got the keys, or was last paused.
+	// since is when the user got the keys, or was last paused.
 	since time.Time
-	// onChain has its duties in the last epoch that was read. It is zero if they are not known.
+	// onChain has the user's duties in the last epoch that was read. It is zero if they are not
+	// known.
 	onChain beacon.Group
 	// isOfKey is set if onChain has the duties of the one key that is judged.
 	isOfKey bool
@@ -112,7 +115,8 @@ func (e *healthEvaluator) readsChain() bool {
 	return e.chain != nil && e.at.Sub(e.chain.Ended) < summaryMaxAgeEpochs*e.epoch
 }
 
-// lastAttested returns the start of the epoch of a key's last attestation. A watermark is none.
+// lastAttested returns the start of the epoch of a key's last attestation. A watermark, which has
+// no signing root, does not count as an attestation.
 func (e *healthEvaluator) lastAttested(pubkey []byte) time.Time {
 	a := e.view.SigningHistory(pubkey).GetAttestation()
 	if len(a.GetSigningRoot()) == 0 || e.epoch == 0 {
@@ -131,7 +135,8 @@ func (e *healthEvaluator) wasRecent(t, at time.Time) bool {
 	return at.Sub(e.genesis)/e.epoch-t.Sub(e.genesis)/e.epoch <= silentEpochs
 }
 
-// resultOf checks one key. It ignores pauses of more than that key.
+// resultOf checks one key. It considers only a pause of that single key, not pauses of its pod, its
+// pool or all keys.
 func (e *healthEvaluator) resultOf(k *fsmpb.Key, u *keyUser) (r keyResults) {
 	if u.remote {
 		r.lastSigned = e.lastAttested(k.GetPubkey())
@@ -167,7 +172,7 @@ func (e *healthEvaluator) outcomeOf(k *fsmpb.Key, u *keyUser, signed time.Time, 
 	case e.at.Before(e.genesis):
 		return outcomeNotActive
 	case g.Failing > 0 && g.Attested == 0 && g.Why != beacon.WhyPaused && strings.HasPrefix(status, "active"):
-		return outcomeMissing // The chain overrides a signature.
+		return outcomeMissing // Even if it signed, the chain lacks the attestations.
 	case e.isRecent(signed):
 		return outcomeAttesting
 	case strings.HasPrefix(status, "pending"), status == "" && signed.IsZero() && e.readsChain():
@@ -177,7 +182,7 @@ func (e *healthEvaluator) outcomeOf(k *fsmpb.Key, u *keyUser, signed time.Time, 
 	case isNew, signed.IsZero() && e.readsChain():
 		return outcomeStarting
 	case !signed.IsZero() && !e.lastLeaderContact.IsZero() && !e.wasRecent(signed, e.lastLeaderContact):
-		return outcomeMissing // It had stopped while this node was still up to date.
+		return outcomeMissing // The key had stopped while this node was still up to date.
 	case e.stateLags, e.epoch == 0:
 		return outcomeUnseen
 	case signed.IsZero():
@@ -186,8 +191,8 @@ func (e *healthEvaluator) outcomeOf(k *fsmpb.Key, u *keyUser, signed time.Time, 
 	return outcomeMissing
 }
 
-// outcomeInKeystore judges a key by its pod, because only the leader knows the results of single
-// keys.
+// outcomeInKeystore judges a key in a keystore by the results of its pod, because only the leader
+// knows the results of single keys.
 func (e *healthEvaluator) outcomeInKeystore(g beacon.Group, isNew bool) keyOutcome {
 	switch {
 	case g.Attested > 0 && g.Failing == 0:

@@ -13,7 +13,13 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// justifyingEpochs is how far the justified epoch can be behind the head while a chain justifies.
+// The cluster does not see what a pod signs with a keystore, so it records the highest epoch that
+// any beacon node has reported as justified. The slashing protection file for keystores never has a
+// lower source epoch. If the chain's justified epoch is now below that record, as after a chain
+// split, a pod that restarts and imports the file cannot attest. fsm/signing_justified.go has the
+// rules.
+
+// justifyingEpochs is how far the justified epoch can be behind the head on a healthy chain.
 const justifyingEpochs = 2
 
 // keystoreSourceItems warns that pods with keystores could not attest after a restart, because a
@@ -21,8 +27,9 @@ const justifyingEpochs = 2
 func (ov *fullOverview) keystoreSourceItems(view *fsm.View, epoch time.Duration) []item {
 	chain := ov.outlook.Finality
 	highest := view.EverJustified()
-	// The outlook is read less often than the record, and from one beacon node, which may lag. So a
-	// higher record means something only if that node's chain has stopped justifying.
+	// The recorded epoch can be ahead of chain.Justified for harmless reasons: the latter is
+	// refreshed less often, and comes from a single beacon node, which may lag. A higher record
+	// therefore matters only if that node's chain has stopped justifying.
 	if highest <= chain.Justified || chain.Head <= chain.Justified+justifyingEpochs {
 		return nil
 	}
@@ -30,6 +37,8 @@ func (ov *fullOverview) keystoreSourceItems(view *fsm.View, epoch time.Duration)
 	signers := "all of them followed, including those that have ended"
 	command := assumed.Command + " --keystores"
 	if view.HighestJustified() <= chain.Justified {
+		// An operator has already confirmed the chain for the cluster's own pods. Only keys that
+		// may have had a signer outside the cluster still wait.
 		var pool string
 		pool, holders = waitForOutsideSigners(view, holders, chain.Justified)
 		signers = "the former signers of all keys of pool " + pool + " followed, " +
@@ -61,8 +70,10 @@ func (ov *fullOverview) keystoreSourceItems(view *fsm.View, epoch time.Duration)
 	}}
 }
 
-// waitForOutsideSigners returns the first pool whose keystores keep the former record, and those of
-// its pods that hold them. The command of an item never covers more than one pool.
+// waitForOutsideSigners finds keys in keystores that still need the higher source epoch, because a
+// signer outside the cluster may have voted with it. It returns the first pool with such keys, and
+// the allocations that hold them. It returns only one pool, because an item's command never covers
+// more than one.
 func waitForOutsideSigners(
 	view *fsm.View, holders []*fsmpb.Allocation, justified uint64,
 ) (pool string, waiting []*fsmpb.Allocation) {

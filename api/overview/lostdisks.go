@@ -18,8 +18,8 @@ func hasLostDisk(member, answering string) bool {
 	return name != "" && answering != member && node.NameOf(answering) == name
 }
 
-// notBootstrapped begins the readiness check of a bootstrapping node as long as no node that it
-// reaches has data.
+// notBootstrapped is the prefix of a readiness check's detail while a node bootstraps and none of
+// the nodes that it reaches has data.
 const notBootstrapped = "cluster not bootstrapped yet: "
 
 // explainEmptyNode rewrites the item about a missing leader on a node that has no data.

@@ -12,7 +12,7 @@ import (
 // A note says what an operator should know, but may have chosen or cannot change. Unlike an item,
 // it raises no alert.
 
-// poolNotes is about the pools that the caller sees.
+// poolNotes returns the notes about the pools that the caller sees.
 func (ov *fullOverview) poolNotes(pools []wire.Pool) (notes []string) {
 	note := func(applies func(wire.Pool) bool, subject, advice string) {
 		var names []string

@@ -9,7 +9,7 @@ import (
 )
 
 // AttentionOf lists the items about the given objects that the caller sees. Unlike
-// [Service.Attention], it omits none of them because many other objects have the same problem. Its
+// [Service.Attention], it lists an item even if many other objects have the same problem. Its
 // result can be up to a second old.
 func (s *Service) AttentionOf(c access.Caller, objects ...string) wire.Attention {
 	own := &fullOverview{stateScan: &stateScan{}}

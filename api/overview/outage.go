@@ -11,7 +11,7 @@ func (ov *fullOverview) outageItem() *item {
 }
 
 // outageHeadline returns the headline of a cluster that cannot work. It is empty unless an item
-// reports that.
+// reports an outage.
 func (ov *fullOverview) outageHeadline() string {
 	it := ov.outageItem()
 	switch {

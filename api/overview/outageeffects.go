@@ -9,11 +9,11 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// recoveryEpochs is how long the effects of an outage can show: a client needs that long to sign
-// with all its keys again, and the chain is read an epoch later.
+// recoveryEpochs is how long the effects of an outage can show: a validator client needs
+// SettlingEpochs to sign with all its keys again, and the chain is read an epoch later.
 const recoveryEpochs = beacon.SettlingEpochs + 1
 
-// outageGap is the longest time between two sightings of one outage.
+// outageGap is the longest time between two observations that still count as the same outage.
 const outageGap = 3 * reportInterval
 
 // lastOutage is the last period in which this node had no working leader. The node may only have
@@ -24,7 +24,7 @@ func (o *lastOutage) isRecent(now time.Time, epoch time.Duration) bool {
 	return now.Before(o.to.Add(recoveryEpochs * epoch))
 }
 
-// record records a sighting of the item about an outage, which may be nil.
+// record starts or extends the period if it, the item about an outage, is not nil.
 func (o *lastOutage) record(it *item, now time.Time) {
 	if it == nil {
 		return
@@ -57,8 +57,9 @@ func findEndedOutage(f *causeFacts) explainer {
 	})
 }
 
-// exceptKeystores limits a cause that stops the remote signer. A pod with keystores signs without
-// the cluster, unless it must renew a lease.
+// exceptKeystores returns an explainer for a cause that stops the remote signer. The explanation
+// does not cover keys in keystores, because a pod with keystores signs without the cluster, unless
+// it must renew a lease.
 func (f *causeFacts) exceptKeystores(e explanation) explainer {
 	return func(it *item) explanation {
 		inKeystores := f.inKeystores[it.object]

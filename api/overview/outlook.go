@@ -10,8 +10,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
 
-// outlookAt brings the leader's last reading up to a time: forks begin on schedule, and an old
-// finality says nothing.
+// outlookAt advances the outlook to the time now. The outlook is what the leader last read about
+// forks, finality and queued deposits. Scheduled forks whose time has come take effect, and
+// outdated data about finality is dropped.
 func outlookAt(o beacon.Outlook, now time.Time, epoch time.Duration) beacon.Outlook {
 	for len(o.Scheduled) > 0 && !o.Scheduled[0].At.After(now) {
 		o.Fork = o.Scheduled[0]

@@ -53,8 +53,8 @@ type Config struct {
 	// chain.
 	Epochs    *epochs.Ledger
 	KeyEpochs KeyEpochs
-	// Gloas is the published time of that fork on a public network. An outdated beacon node does
-	// not know it.
+	// Gloas is the published time of the Gloas fork on a public network. It is configured here
+	// because an outdated beacon node does not know that time.
 	Gloas time.Time
 }
 
@@ -88,7 +88,7 @@ type fullOverview struct {
 	cluster wire.ClusterFigures
 	reports map[string]receivedReport
 	chain   *beacon.Summary // chain is nil if no leader has read the duties from the chain.
-	outlook beacon.Outlook
+	outlook beacon.Outlook  // outlook has the chain's forks, finality and deposit queue.
 	gloas   beacon.Fork
 	// genesis is zero if it is unknown.
 	genesis time.Time
@@ -105,7 +105,8 @@ type fullOverview struct {
 	items         []item
 	itemsByObject itemIndex
 	lastPaused    recentPauses
-	// resultsReuse is how long counted results stay valid. It is not positive in a small cluster.
+	// resultsReuse is how long the cached results of pods and pools stay valid. In a small cluster
+	// it is zero or negative, so nothing is cached.
 	resultsReuse time.Duration
 }
 

@@ -24,6 +24,7 @@ func pauseItems(view *fsm.View) (items []item) {
 		case p.GetTarget().GetScope() != fsmpb.PauseTarget_SCOPE_KEY:
 			items = append(items, widePauseItem(p))
 		case k == nil, k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED:
+			// An unknown or retired key has no duties to miss.
 		case p.GetCause() == fsmpb.Pause_CAUSE_OPERATOR:
 			keysByPool[view.PoolOf(k)] = append(keysByPool[view.PoolOf(k)], p)
 		default:
@@ -54,6 +55,7 @@ func pauseItem(p *fsmpb.Pause) item {
 	}
 }
 
+// widePauseItem returns the item for a pause of a pod, of a pool or of all keys.
 func widePauseItem(p *fsmpb.Pause) item {
 	it := pauseItem(p)
 	switch t := p.GetTarget(); t.GetScope() {

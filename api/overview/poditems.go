@@ -16,8 +16,8 @@ import (
 
 const adviceKeepOtherPods = " Do not stop the pool's other pods until then."
 
-// resultsOf returns the leader's record of a pod. It returns nil if there is none, or if the pod is
-// paused, which has its own item.
+// resultsOf returns the results that the leader has collected for a pod of a shared pool. It
+// returns nil if there are none, or if the pod is paused, because a pause has its own item.
 func (ov *fullOverview) resultsOf(view *fsm.View, pool string, m *fsmpb.PoolPod) *shares.Results {
 	i := slices.IndexFunc(ov.coverage(), func(c shares.Coverage) bool { return c.Pool == pool })
 	if i < 0 || m == nil || view.FirstPause(fsm.TargetsOfPod(m.GetPod(), pool)) != nil {
@@ -124,7 +124,8 @@ func lostBlockItem(p *fsmpb.Pod, r *shares.Results) item {
 	return it
 }
 
-// isInLostBlockItem reports whether the item of a pod includes a missed block of the last hour.
+// isInLostBlockItem reports whether a missed block of the last hour is already covered by a pod's
+// [lostBlockItem].
 func (ov *fullOverview) isInLostBlockItem(view *fsm.View, missed beacon.Proposal) bool {
 	return slices.ContainsFunc(ov.signaturesOf(missed.Slot), func(b shares.SignedBlock) bool {
 		m := view.PoolPod(&fsmpb.Pod{Namespace: b.Namespace, Name: b.Pod, Uid: b.UID})

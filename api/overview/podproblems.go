@@ -8,8 +8,8 @@ import (
 )
 
 // PodProblems returns the codes of the attention items about keys that the caller sees, by their
-// object, such as NAMESPACE/POD. Unlike [Service.Attention], it omits none when many pods have the
-// same problem. Its result can be up to a second old.
+// object, such as NAMESPACE/POD. Unlike [Service.Attention], it omits no item when many pods have
+// the same problem. Its result can be up to a second old.
 //
 // Deprecated: use [Service.Health], which has the items of each pod.
 func (s *Service) PodProblems(c access.Caller) map[string][]string {

@@ -26,10 +26,10 @@ func hasPool(name string) func(*access.Caller) bool {
 	return func(c *access.Caller) bool { return c.HasPool(name) }
 }
 
+// coverage returns the leader's report of how well pods serve the keys of each shared pool.
 func (ov *fullOverview) coverage() []shares.Coverage { return ov.reports[ov.cluster.Leader].Coverage }
 
-// isStarting reports whether a pool has no broken pod, but one that has yet to attest for the first
-// time.
+// isStarting reports whether a pool has a pod that has not attested yet, and no broken pod.
 func isStarting(view *fsm.View, pool string) (starting bool) {
 	for m := range view.AllPoolPods() {
 		if view.PoolName(m.GetPool()) != pool {
@@ -85,8 +85,9 @@ func (ov *fullOverview) poolItems(view *fsm.View, epoch time.Duration) (items []
 			it.text += " Failed or silent: " + firstNames(names) + "."
 		}
 		if isStarting(view, c.Pool) {
-			// With its own title, this wait does not count toward the shorter grace that follows
-			// it.
+			// Grace periods are tracked by kind, object and title (see itemKey). Changing the title
+			// gives the start a timer of its own, so the normal, shorter grace period begins anew
+			// once the pods have started.
 			it.title += " yet"
 			it.grace += beacon.SettlingEpochs * epoch
 		}
@@ -105,6 +106,7 @@ func (ov *fullOverview) poolItems(view *fsm.View, epoch time.Duration) (items []
 				"or register their deposit data with keysteward keys generate --earlier.",
 		})
 	}
+	// A deposit moves a retired key into quarantine, which keys confirm-stopped ends.
 	for _, k := range ov.paidAfterRetirement {
 		key := httpserver.Hex(k.GetPubkey())
 		items = append(items, item{

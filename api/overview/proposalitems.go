@@ -42,8 +42,9 @@ const (
 	adviceCheckPublishing = "Check that the beacon node is synced and has peers, and that the builder delivers."
 )
 
-// reasonsWithoutItem has the reasons for which a failed proposal is only counted. A start needs no
-// action. Each of the others has an item of its own while it lasts, and needs no action afterwards.
+// reasonsWithoutItem has the reasons for which a failed proposal is counted, but raises no item. A
+// pod that is starting needs no action. Each of the other reasons has an item of its own while it
+// lasts, and needs no action afterwards.
 var reasonsWithoutItem = []wire.MissReason{
 	wire.MissReasonStarting, wire.MissReasonUnassigned, wire.MissReasonPaused, wire.MissReasonRestore,
 }
@@ -75,7 +76,7 @@ func proposalOf(p beacon.Proposal) wire.Proposal {
 }
 
 // explainProposal finds the reason of a failed proposal. The leader's reason is based on the
-// replicated state, and the members add what they were asked for.
+// replicated state, and is refined with the signing requests that the members have logged.
 func (ov *fullOverview) explainProposal(view *fsm.View, p beacon.Proposal, lacks proposalFailure) wire.Proposal {
 	explained := proposalOf(p)
 	explained.Why = cmp.Or(wire.MissReason(p.Why), wire.MissReasonUnknown)
@@ -114,8 +115,9 @@ func (ov *fullOverview) requestsFor(p beacon.Proposal, lacks proposalFailure) (r
 	return requests
 }
 
-// knowsRequestsAt reports whether a request of that time would be in the members' logs. It would
-// not after a restart, or if it was refused before it was read.
+// knowsRequestsAt reports whether a signing request made at that time would be in the members'
+// logs. It would be missing if a member has restarted since, or if the request was refused before
+// its body was read.
 func (ov *fullOverview) knowsRequestsAt(at time.Time) bool {
 	for _, m := range ov.cluster.Members {
 		r := ov.reports[m.ID]
@@ -176,7 +178,8 @@ func (ov *fullOverview) proposalItems(view *fsm.View) (items []item) {
 }
 
 // hasRecoveredFrom reports whether enough good blocks have followed a failed proposal. After the
-// next failure it counts again, or a pool could lose every sixth block without an alarm.
+// pool's next failure, the earlier failure counts again. Otherwise a pool could lose every sixth
+// block without an alarm.
 func hasRecoveredFrom(chain *beacon.Summary, p beacon.Proposal) bool {
 	_, failing := chain.Streaks[p.Pool]
 	return !failing && p.At.Before(chain.Ended)
@@ -230,8 +233,8 @@ func (ov *fullOverview) withRefusedPayloads(view *fsm.View, lost []beacon.Propos
 	return lost
 }
 
-// holderItem returns an item about a pod, or about a pool if the holder names no pod. Its title
-// continues after that name.
+// holderItem returns an item about a pod, or about a pool if the holder names no pod. The title is
+// the name of the pod or pool, followed by predicate.
 func holderItem(kind *attention.Kind, h beacon.Holder, since time.Time, predicate string) item {
 	it := item{
 		kind: kind, object: h.Pool, since: since, title: "Pool " + h.Pool + " " + predicate,
@@ -244,8 +247,8 @@ func holderItem(kind *attention.Kind, h beacon.Holder, since time.Time, predicat
 	return it
 }
 
-// proposalItem sums up the failed proposals of one cause, which come newest first. It names their
-// pod if they have only one.
+// proposalItem sums up the failed proposals of one cause, which come newest first. It names the pod
+// if all of them belong to the same pod.
 func (ov *fullOverview) proposalItem(c lossCause, failed []beacon.Proposal) item {
 	last := failed[0]
 	holder := last.Holder

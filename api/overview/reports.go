@@ -41,8 +41,8 @@ type Report struct {
 	Snapshot           time.Time `json:"snapshot,omitzero"`
 	CertificateExpires time.Time `json:"certificateExpires,omitzero"`
 	CertificateWarning string    `json:"certificateWarning,omitempty"`
-	// CannotDial has the IDs of the members that reach this one, but that it cannot reach.
-	// [Reports] fills it in.
+	// CannotDial has the IDs of the members that can reach this member, but that this member cannot
+	// reach. [Reports] fills it in.
 	CannotDial []string `json:"cannotDial,omitempty"`
 	// SuspectClocks has the IDs of the voters whose clocks may be wrong, and how far each is ahead
 	// of this member's clock.
@@ -62,16 +62,16 @@ type Report struct {
 	Duties    []wire.DutyHour        `json:"duties,omitempty"`
 	Conflicts []Conflict             `json:"conflicts,omitempty"`
 	Refusals  []wire.SigningRefusals `json:"refusals,omitempty"`
-	// Runs has the counts of Duties for this process and all others that it has heard of. [Reports]
-	// fills it in.
+	// Runs has the counts of Duties for this process, and for every other process of a member that
+	// this one has heard of. [Reports] fills it in.
 	Runs      []SignerRun          `json:"runs,omitempty"`
 	Proposals signer.ProposalLog   `json:"proposals,omitzero"`
 	Outdated  []signer.OutdatedPod `json:"outdated,omitempty"`
 	Clients   []signer.ClientNote  `json:"clients,omitempty"`
 	// RefusedExits lists the refused requests to the webhook for Lido's validator ejector.
 	RefusedExits []RefusedExit `json:"refusedExits,omitempty"`
-	// BeaconProblems and BeaconUsable are reported only by the leader, because only it checks its
-	// beacon nodes.
+	// BeaconProblems and BeaconUsable are reported only by the leader, because no other member
+	// checks its beacon nodes.
 	BeaconProblems []BeaconProblem `json:"beaconProblems,omitempty"`
 	BeaconUsable   int             `json:"beaconUsable,omitempty"`
 	// OtherGenesis is nil unless a beacon node of this member has another genesis time than the
@@ -85,7 +85,8 @@ type Report struct {
 	// Confirmation describes how the member checks attestations against beacon nodes before
 	// signing. It is zero if that check is off.
 	Confirmation beacon.ConfirmReport `json:"confirmation,omitzero"`
-	// TokenReviews is nil while Kubernetes reviews the tokens of pods for this member.
+	// TokenReviews describes an outage of this member's TokenReview requests for pod tokens. It is
+	// nil while they work.
 	TokenReviews *podtoken.Outage `json:"tokenReviews,omitempty"`
 	// Uses lists the recently used credentials that may need an expiry warning. [Reports] fills it
 	// in.

@@ -11,7 +11,7 @@ import (
 // reviewGrace lets an API server restart without raising an item.
 const reviewGrace = 45 * time.Second
 
-// reviewOutage sums up the members for which Kubernetes does not review the tokens of pods.
+// reviewOutage sums up the members whose TokenReview requests for pod tokens fail.
 type reviewOutage struct {
 	// failures has one text for each such member.
 	failures    []string
@@ -52,8 +52,8 @@ func (o reviewOutage) hasExpired(now time.Time) bool {
 	return !o.firstExpiry.IsZero() && !now.Before(o.firstExpiry)
 }
 
-// consequence has a condition, because a member cannot see whether kubelets still reach the API
-// server.
+// consequence says what the outage means for pods. The sentence begins with "If", because a member
+// cannot see whether kubelets still reach the API server.
 func (o reviewOutage) consequence(now time.Time) string {
 	const condition = "If Kubernetes cannot renew tokens either, "
 	switch {
@@ -65,7 +65,8 @@ func (o reviewOutage) consequence(now time.Time) string {
 	return condition + "the first pod stops signing at " + timeText(o.firstExpiry) + ", when its token expires."
 }
 
-// reviewItems names no pod, because all callers see the item.
+// reviewItems returns the item about failing token reviews. It names no pod, because all callers
+// see the item.
 func (ov *fullOverview) reviewItems() []item {
 	o := ov.reviewOutage()
 	if o.lasted < reviewGrace {
@@ -91,8 +92,8 @@ func (ov *fullOverview) reviewItems() []item {
 	}}
 }
 
-// findFailingReviews finds an outage of Kubernetes that locks pods out. Its item stands for none,
-// because pods with other credentials or newer tokens still sign.
+// findFailingReviews finds an outage of Kubernetes that locks pods out. The outage's item hides no
+// other item, because pods with other credentials or newer tokens still sign.
 func findFailingReviews(f *causeFacts) explainer {
 	o := f.reviewOutage()
 	locksOut := o.hasExpired(f.at) || len(o.withoutKeys) == o.reachable

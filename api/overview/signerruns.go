@@ -9,11 +9,12 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// maxRuns limits the runs that members pass on. The newest are kept.
+// maxRuns limits the runs that members relay to each other. The newest are kept.
 const maxRuns = 48
 
-// SignerRun has the requests for duties that one process of a member has counted. Members pass on
-// each other's runs, so that the counts survive a restart unless all members restart together.
+// SignerRun has the signing requests that a member has counted during one run of its process.
+// Members relay each other's runs, so that the counts survive a restart unless all members restart
+// together.
 type SignerRun struct {
 	Member  string    `json:"member"`
 	Started time.Time `json:"started"`

@@ -50,8 +50,9 @@ func (ov *fullOverview) refusals() []wire.SigningRefusals {
 }
 
 // correctedElsewhere reports whether a pod whose fee recipient one member has refused has since
-// named the right one to another. That member does not know the refused keys. But a client repeats
-// a refused request, and it would refuse that too.
+// named the right recipient to another member. The other member does not know which keys were
+// refused, so it cannot check that those were corrected. But a client repeats a refused request, so
+// a recipient that is still wrong would be refused again.
 func (ov *fullOverview) correctedElsewhere(r wire.SigningRefusals, refusedBy string) bool {
 	if r.Reason != string(signer.WrongRecipient) {
 		return false
@@ -116,7 +117,7 @@ func (ov *fullOverview) refusalsEnded(view *fsm.View, r wire.SigningRefusals, ep
 }
 
 // followsRecipientChange reports whether all refusals in r came so soon after a change of the
-// pool's fee recipient that a working client can still have had the old one.
+// pool's fee recipient that a working client may still have been using the old address.
 func (ov *fullOverview) followsRecipientChange(view *fsm.View, r wire.SigningRefusals, epoch time.Duration) bool {
 	pool, _ := shares.PoolOfPod(view, &fsmpb.Pod{Namespace: r.Namespace, Name: r.Pod, Uid: r.PodUID})
 	changed := ov.recipientChanged[pool]

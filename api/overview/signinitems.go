@@ -18,7 +18,7 @@ type signInService interface {
 	Health() *signinhealth.Record
 }
 
-// watchSignIn keeps this node's failures of sign-ins up to date, until the context ends.
+// watchSignIn keeps this node's record of sign-in failures up to date, until the context ends.
 func (s *Service) watchSignIn(ctx context.Context) {
 	for {
 		for _, r := range s.cfg.Reports.all() {
@@ -31,7 +31,7 @@ func (s *Service) watchSignIn(ctx context.Context) {
 	}
 }
 
-// signInCause has the words for one cause.
+// signInCause has the texts of the attention item for one cause.
 type signInCause struct {
 	cause                  signinhealth.Cause
 	title, action, command string
@@ -73,7 +73,8 @@ var signInCauses = []signInCause{
 	},
 }
 
-// signInItems returns one item, for the first cause that a sign-in meets.
+// signInItems returns at most one item. If several causes are present, it reports the one that a
+// sign-in meets first.
 func (ov *fullOverview) signInItems(own signInService) []item {
 	if own == nil {
 		return nil

@@ -16,8 +16,9 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// sourceWait describes the keys that cannot attest, because the chain stays below their assumed
-// source.
+// sourceWait describes the keys that cannot attest, because the chain's justified epoch stays below
+// their assumed source. That is the source epoch with which a key's former signer may have voted
+// (see package assumed).
 type sourceWait struct {
 	pools map[string]*assumed.Pool
 	// pods has the pods with waiting keys, by pool.
@@ -34,7 +35,8 @@ type waitCount struct {
 	first, last uint64
 }
 
-// withKey adds a key. Its history is nil if it does not wait.
+// withKey returns the count with one more key. h is the key's history, or nil if the key does not
+// wait.
 func (n waitCount) withKey(pool string, h *fsmpb.SigningHistory) waitCount {
 	n.all++
 	if h == nil {
@@ -50,12 +52,14 @@ func (n waitCount) withKey(pool string, h *fsmpb.SigningHistory) waitCount {
 	return n
 }
 
-// mayHaveDuties has the states of the keys about which an item of their pool can be.
+// mayHaveDuties has the states in which a key may have duties, and so can be affected by an item
+// about its pool.
 var mayHaveDuties = []fsmpb.KeyState{
 	fsmpb.KeyState_KEY_STATE_FREE, keyStateHeld, fsmpb.KeyState_KEY_STATE_SHARED, fsmpb.KeyState_KEY_STATE_RESTING,
 }
 
-// countWaitingKeys visits all keys if one waits, so its result is reused with the state scan.
+// countWaitingKeys fills in sc.sourceWait. It has to visit all keys if any key waits, so it is part
+// of the state scan, whose result is cached.
 func (sc *stateScan) countWaitingKeys(view *fsm.View, all *shares.Shares, chain beacon.Finality) {
 	if chain.At.IsZero() {
 		return
@@ -118,7 +122,7 @@ func findSourceWait(f *causeFacts) explainer {
 	startOf := func(epoch uint64) time.Time { return f.genesis.Add(time.Duration(epoch) * f.epoch) }
 	return func(it *item) explanation {
 		n := f.sourceWait.counts[it.object]
-		if n.waiting == 0 || it.reason == reasonSync { // A waiting key signs all but attestations.
+		if n.waiting == 0 || it.reason == reasonSync { // Only attestations are blocked.
 			return explanation{}
 		}
 		e := explanation{sentence: n.sentence(it.object), began: startOf(n.first)}

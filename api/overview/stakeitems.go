@@ -74,7 +74,8 @@ func retirementItems(view *fsm.View, a *fsmpb.Audit) []item {
 // seesRetirement returns a filter for the callers with access to the key's pool, or to the
 // namespace of its last holder.
 func seesRetirement(r audit.Retirement, k *fsmpb.Key, pool string) func(*access.Caller) bool {
-	// If the texts differ, what looks like a holder may be a part of an operator's text.
+	// The holder is parsed from the record's detail. If the remaining text differs from the key's
+	// stored reason, the supposed holder may really be part of a text that an operator wrote.
 	if r.Holder == nil || r.Text != k.GetRetiredDetail() {
 		return hasPool(pool)
 	}

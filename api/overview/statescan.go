@@ -43,7 +43,7 @@ type stateScan struct {
 	// unconfirmedKeys counts the keys from outside the cluster (imported or adopted) that still
 	// wait for an operator to confirm that no other validator uses them.
 	unconfirmedKeys int
-	// genesisKeys counts those of them that were found in the genesis state.
+	// genesisKeys counts the unconfirmed keys that were found in the genesis state.
 	genesisKeys int
 	// uncheckedKeys counts the confirmed keys that wait until the chain shows them to be inactive.
 	uncheckedKeys int

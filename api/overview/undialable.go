@@ -22,10 +22,11 @@ type oneWayLinks struct {
 	requests map[string]requestTimes
 }
 
-// requestTimes are those of a member's first and last request since it became unreachable.
+// requestTimes has the times of a member's first and last request since it became unreachable.
 type requestTimes struct{ first, last time.Time }
 
-// isRecent allows for a member that waits for answers, and so asks only every two intervals.
+// isRecent reports whether the member is still asking. It allows three intervals, because a member
+// whose requests time out asks only once in two intervals.
 func (t requestTimes) isRecent() bool { return time.Since(t.last) < 3*reportInterval }
 
 func (l *oneWayLinks) recordRequest(member string) {
@@ -40,7 +41,8 @@ func (l *oneWayLinks) recordRequest(member string) {
 	}
 }
 
-// recordAnswers also counts the leader's status polls, which open new connections more often than
+// recordAnswers updates the set of unreachable members. It also includes the members that fail the
+// leader's status polls, because those polls open new connections more often than requests for
 // reports do.
 func (l *oneWayLinks) recordAnswers(peers []node.Peer, answers map[string]receivedReport) {
 	l.mu.Lock()
@@ -58,7 +60,8 @@ func (l *oneWayLinks) members() (ids []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for id, times := range l.requests {
-		// A node that starts asks the others a moment before they find it again.
+		// A starting node asks the others shortly before they can reach it again, so a brief
+		// one-way link is normal.
 		isPersistent := times.last.Sub(times.first) >= 3*reportInterval
 		if isPersistent && times.isRecent() {
 			ids = append(ids, id)
@@ -68,7 +71,8 @@ func (l *oneWayLinks) members() (ids []string) {
 	return ids
 }
 
-// cannotDial returns the names of the members that report a one-way link to this one.
+// cannotDial returns the names of the members that report that they cannot dial the member id,
+// although it reaches them.
 func (ov *fullOverview) cannotDial(id string) (names []string) {
 	for _, m := range ov.cluster.Members {
 		if r := ov.reports[m.ID]; !r.unreachable && slices.Contains(r.CannotDial, id) {

@@ -41,8 +41,8 @@ func (l activityList) Rows() []events.Row {
 	return rows
 }
 
-// Rest returns the address of the events that a row counts but does not list, or "" if it lists
-// all.
+// Rest returns the address of the events that a row counts but does not list, or "" if the row
+// lists all its events.
 func (l activityList) Rest(row events.Row) string {
 	if row.Count == len(row.Events) {
 		return ""
@@ -95,7 +95,8 @@ func (v *viewRequest) Areas() []string {
 	return slices.DeleteFunc(all, func(area string) bool { return !v.Uses(wire.Area(area)) })
 }
 
-// keyHistory ignores the selected area, so that no filter hides a pod or a gap.
+// keyHistory returns all events of a key. It ignores the selected area, so that no filter hides a
+// former holder or a gap in the history.
 func (v *viewRequest) keyHistory(k *fsmpb.Key) activityList {
 	history := events.OfKey(v.state, k)
 	slices.Reverse(history.Events)

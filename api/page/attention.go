@@ -42,7 +42,8 @@ func (v *viewRequest) Needs() attentionRows {
 	return attentionRows{First: all[:unfolded], Rest: all[unfolded:], Omitted: omitted}
 }
 
-// attentionRowsOf returns the items of a key's or pod's page, without links that lead back to it.
+// attentionRowsOf returns the items of a key's or pod's page, without links that lead back to that
+// page.
 func (v *viewRequest) attentionRowsOf(items []wire.AttentionItem) (rows attentionRows) {
 	for _, item := range items {
 		row := v.attentionRowOf(item)
@@ -76,6 +77,7 @@ func (v *viewRequest) attentionRowOf(item wire.AttentionItem) attentionRow {
 		n.Link = keyLink(strings.TrimPrefix(item.Object, "key "))
 		n.Label = "Show key"
 	case isPause:
+	// The caller may not resume, so there is no button.
 	case v.May(d.action):
 		n.Dialog = "/actions/" + d.action + "?object=" + url.QueryEscape(item.Object)
 		n.Label = d.label
@@ -86,6 +88,7 @@ func (v *viewRequest) attentionRowOf(item wire.AttentionItem) attentionRow {
 		n.Link = "/ui/clouds?open=" + url.QueryEscape(item.Object)
 		n.Label = "Show cloud"
 	case item.Area == v.View.Area:
+	// A link would lead to the current view.
 	case item.Area == wire.AreaKeys:
 		n.Label = "Show keys"
 		n.Link = "/assignments?by=key"

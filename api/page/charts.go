@@ -25,7 +25,7 @@ func missedChart(times, missed []float64) (string, error) {
 	return chartData(times, missed)
 }
 
-// HasDuties reports whether the overview's card of duties has more to say than one line.
+// HasDuties reports whether the overview's card of duties has more than one line to show.
 func (v *viewRequest) HasDuties() bool {
 	day := v.ChainDuties.Day
 	counted := v.Duties.Signed+v.Duties.Missed > 0 || day.Attested+day.MissedAttestations > 0

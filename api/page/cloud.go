@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// cloudPage is the page of one logical cloud. For a live cloud it shows the plan, so pending
-// changes appear only as such.
+// cloudPage is the page of one logical cloud. For a live cloud it shows the plan, which is the
+// configuration that was last applied. Later edits appear only as pending changes.
 type cloudPage struct {
 	cloudRow
 
@@ -24,7 +24,8 @@ type cloudPage struct {
 	Quotas   []*fsmpb.ClusterQuota
 	Members  []cloudMember
 	Clusters []cloudCluster
-	// TeamSizes has a text for each cluster, by the team's user.
+	// TeamSizes maps the user name of each team to texts such as "3 members in CLUSTER", one for
+	// each cluster.
 	TeamSizes map[string][]string
 }
 
@@ -33,7 +34,7 @@ type cloudMember struct {
 	Name     string
 	Identity string
 	// IsGroup is set for a group of Kubernetes, and IsTeam for a user whose identity is a group of
-	// the provider.
+	// the OIDC provider.
 	IsGroup, IsTeam bool
 	Suspended       bool
 	Roles           []string
@@ -88,8 +89,8 @@ func (v *viewRequest) cloud() (any, error) {
 	return p, nil
 }
 
-// teamSizes asks the leader, which alone counts members. Without a leader, the page is shown
-// without them.
+// teamSizes asks the leader, because only the leader counts the members of teams. If there is no
+// leader, the page is shown without these counts.
 func (v *viewRequest) teamSizes(cloudPath string) map[string][]string {
 	if contact := v.call.Node().LastContact(); contact < 0 || contact > time.Second {
 		return nil
@@ -110,7 +111,7 @@ func (v *viewRequest) teamSizes(cloudPath string) map[string][]string {
 	return sizes
 }
 
-// grants are the rights in a cloud. For a live cloud they are those of its plan.
+// grants are the rights in a cloud. For a live cloud they come from its plan.
 type grants struct {
 	namespace   string
 	roles       []*fsmpb.ClusterRoleGrant
@@ -142,8 +143,8 @@ func (g grants) memberWithRights(m cloudMember) cloudMember {
 	return m
 }
 
-// isAmong reports whether a grant to these users and groups includes the member. A grant without
-// names is for all.
+// isAmong reports whether a grant to these users and groups includes the member. A grant that names
+// no user or group applies to all members.
 func (m cloudMember) isAmong(users, groups []string) bool {
 	switch {
 	case len(users)+len(groups) == 0:

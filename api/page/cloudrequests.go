@@ -46,7 +46,7 @@ func requestRows(c wire.CloudClusterStatus) (rows []requestRow) {
 			row.addSteps()
 		}
 		if row.Waits == c.Reason.Message {
-			row.Waits = "" // The cluster's own line says it.
+			row.Waits = "" // The cluster's line already shows this reason.
 		}
 		rows = append(rows, row)
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// listedUsers is how many users a row of the list of clouds names. The cloud's own page has all.
+// listedUsers is how many users a row of the list of clouds names. The cloud's own page lists all
+// users.
 const listedUsers = 3
 
 // listedUser is a user of a cloud in the list of clouds.

@@ -21,8 +21,9 @@ var (
 	randomText        = regexp.MustCompile(`^[\w-]{22,128}$`)
 )
 
-// commandLineAttempt is a command line that waits for its code. A link chooses only the port, so a
-// code never leaves the browser's computer.
+// commandLineAttempt is a run of keysteward login --sso that waits for its authorization code on a
+// loopback port. The sign-in link can choose only the port, not the host, so the code never leaves
+// the computer on which the browser runs.
 type commandLineAttempt struct{ loopback, state, challenge string }
 
 func readAttempt(query url.Values) (commandLineAttempt, error) {
@@ -44,7 +45,8 @@ func (a commandLineAttempt) callback(query url.Values) string {
 	return a.loopback + "/?" + query.Encode()
 }
 
-// waitingAttempt returns the command line that waits for a sign-in with the destination next.
+// waitingAttempt returns the waiting command line if next, the destination of a sign-in, is the
+// page at commandLinePath.
 func waitingAttempt(next string) (_ commandLineAttempt, waits bool) {
 	to, err := url.Parse(next)
 	if err != nil || to.Path != commandLinePath {

@@ -18,8 +18,8 @@ type finalPage struct {
 
 // finalQuery is the cache key for a page of finalized deposits. Only callers with access to the
 // whole cluster use the cache. The list of finalized deposits only grows, unless a backup is
-// restored. So a cached page is valid as long as their number (finals) and the time of the last
-// restore (restoredMs) stay the same.
+// restored. So a cached page is valid as long as the number of finalized deposits (finals) and the
+// time of the last restore (restoredMs) stay the same.
 type finalQuery struct {
 	before, finals uint64
 	restoredMs     int64

@@ -45,8 +45,8 @@ var templateFuncs = template.FuncMap{
 	"parts":       splitCopyable,
 }
 
-// statusLabel is a label with an icon. Shape is "" for healthy, off for what is not in use, or
-// wait, paused, unknown, lead, warn or bad.
+// statusLabel is a label with an icon. Shape selects the icon: "" for healthy, "off" for not in
+// use, or one of "wait", "paused", "unknown", "lead", "warn" and "bad".
 type statusLabel struct{ Shape, Word string }
 
 // groupDigits formats a non-negative integer with thousands separators.
@@ -98,7 +98,7 @@ func formatBytes(n int64) string {
 	return fmt.Sprintf("%.1f %s", value, units[0])
 }
 
-// abbreviate abbreviates a public key, hash or address.
+// abbreviate keeps only the start and the end of a public key, hash or address.
 func abbreviate(value string) string {
 	if len(value) < 20 {
 		return value

@@ -15,18 +15,19 @@ import (
 )
 
 const (
-	// gridRows limits a grid that shares its view with other things.
+	// gridRows limits the rows of a grid that is only one part of a view.
 	gridRows = 12
-	// phoneEpochs is the number of cells that style.css leaves on a narrow screen.
+	// phoneEpochs is the number of cells that style.css shows on a narrow screen.
 	phoneEpochs = 24
 
 	epochsPath = "/ui/epochs"
 )
 
-// grid is a [wire.EpochGrid] as the page draws it.
+// grid is a [wire.EpochGrid] as the page draws it: a table of duties, with one row for each pod,
+// pool or key, and one cell for each recent epoch.
 type grid struct {
 	Rows []gridRow
-	// Wide and Narrow are the leader's row and the axis for the two widths of the screen.
+	// Wide and Narrow are the row of leaders with the time axis, for wide and for narrow screens.
 	Wide, Narrow timeline
 	// Leader is the latest leader's name, and LeaderSummary the row's text for screen readers.
 	Leader, LeaderSummary string
@@ -129,18 +130,18 @@ func cellText(c wire.EpochCell) string {
 	return text
 }
 
-// timeline is the leader's row over the latest epochs.
+// timeline is the row that shows which member was the leader during the latest epochs.
 type timeline struct {
 	Epochs int
 	Start  time.Time
 	Terms  []leaderSpan
 }
 
-// leaderSpan is the time of one leader, or a time without one. Its place is given in percent for an
+// leaderSpan is a period with one leader, or without any. Its position is given in percent for an
 // SVG element, because the Content-Security-Policy forbids inline styles.
 type leaderSpan struct {
 	Name, Title, X, Width string
-	// Change is set if another leader, or none, came before it within the timeline.
+	// Change is set if another span comes before this one in the timeline.
 	Change bool
 }
 

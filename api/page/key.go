@@ -17,8 +17,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// keyPage is the page of one key. Key is what the API gives this caller, and so what `keysteward
-// keys show` prints.
+// keyPage is the page of one key. Key is what the API gives this caller, which is also what
+// `keysteward keys show` prints.
 type keyPage struct {
 	Key    wire.Key
 	Row    keyRow
@@ -27,7 +27,8 @@ type keyPage struct {
 	// WithoutLeader is set if the facts that only the leader knows are missing.
 	WithoutLeader bool
 	Needs         attentionRows
-	// MayResume offers to end the key's own pause. It is false if an item has that button.
+	// MayResume offers to end the key's own pause. It is false if an attention item already shows
+	// that button.
 	MayResume bool
 	Deposit   *depositRow
 	Timeline  activityList
@@ -44,7 +45,7 @@ func (v *viewRequest) key() (any, error) {
 	}
 	page := &keyPage{Row: v.keyRow(k), Timeline: v.timelineOf(k)}
 	for _, h := range v.healthOf(overview.Filter{Key: k.GetPubkey()}) {
-		page.Row.Health = h // Unlike a list's, it has the key's own results on the chain.
+		page.Row.Health = h // Unlike in lists, this includes the key's own results on the chain.
 	}
 	if err := v.describeKey(page); err != nil {
 		return nil, err
@@ -70,7 +71,7 @@ func (v *viewRequest) key() (any, error) {
 const leaderTimeout = time.Second
 
 // describeKey reads the key from the API. Only the leader follows the chain, so a follower with a
-// beacon node asks it first.
+// beacon node asks the leader first.
 func (v *viewRequest) describeKey(page *keyPage) error {
 	path := "/v1/keys/" + page.Row.Pubkey
 	if v.cfg.Validators.KeyDuties != nil && v.Cluster.Leader != v.Node {
@@ -85,8 +86,8 @@ func (v *viewRequest) describeKey(page *keyPage) error {
 	return v.call.Invoke(http.MethodGet, path+"?consistency=stale", nil, &page.Key)
 }
 
-// timelineOf gives callers who cannot read audit records only the events that Activity finds for
-// them.
+// timelineOf returns a key's events. A caller who cannot read audit records gets only the events
+// that a search in the view Activity would show to that caller.
 func (v *viewRequest) timelineOf(k *fsmpb.Key) activityList {
 	if v.call.Caller.ReadsAudit() {
 		return v.keyHistory(k)
@@ -104,7 +105,8 @@ func (v *viewRequest) timelineOf(k *fsmpb.Key) activityList {
 // make.
 func (p *keyPage) HasFoundDeposit() bool { return p.Key.Adopted != wire.Stake{} }
 
-// FoundTransaction returns "" for a deposit that was found only in the beacon state.
+// FoundTransaction returns the hash of that deposit's transaction. It returns "" for a deposit that
+// was found only in the beacon state.
 func (p *keyPage) FoundTransaction() string {
 	if strings.Trim(p.Key.Adopted.TxHash, "0x") == "" {
 		return ""

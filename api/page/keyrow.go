@@ -39,8 +39,9 @@ var keyStates = [...]struct {
 	fsmpb.KeyState_KEY_STATE_SHARED:     {"shared", wire.KeyStateShared},
 }
 
-// stateLabel returns the word of `keysteward status` for a value of the parameter state. Released
-// links and CSV files have the value "assigned".
+// stateLabel converts a value of the parameter state to the label that `keysteward status` uses.
+// The value for held keys stays "assigned", because links and CSV files of released versions use
+// it.
 func stateLabel(filter string) string {
 	if filter == "assigned" {
 		return "Held"

@@ -23,7 +23,7 @@ func keyLink(value string) string {
 }
 
 // podLink returns the address of the pod that is the object of an item or event, or "" if the
-// object is no pod. A logical cloud's name looks the same, but is in another area.
+// object is not a pod. A logical cloud's name looks the same, but is in another area.
 func podLink(area wire.Area, object string) string {
 	if t := fsm.ParseTarget(object); podNamePattern.MatchString(t.GetName()) {
 		return address.OfTarget(t)

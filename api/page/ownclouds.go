@@ -12,8 +12,8 @@ import (
 	"github.com/keysteward/keysteward/node/shell"
 )
 
-// ownCloudsPath is the only page of the role user. It is no view, because those come with figures
-// about the whole cluster.
+// ownCloudsPath is the only page for people with the role "user". It is not a [view], because views
+// come with figures about the whole cluster.
 const ownCloudsPath = "/my-clouds"
 
 const releasesURL = "https://github.com/keysteward/keysteward/releases"
@@ -26,7 +26,7 @@ type ownCloudsPage struct {
 	Server, Download string
 }
 
-// ownCloudRow is one of a person's users, with its rights.
+// ownCloudRow is one of the cloud users that a person signs in as, with that user's rights.
 type ownCloudRow struct {
 	wire.OwnCloud
 
@@ -54,7 +54,7 @@ func (s *Service) showOwnClouds(c *httpserver.Call) (httpserver.Answer, error) {
 func newOwnCloudRow(v *fsm.View, own wire.OwnCloud) ownCloudRow {
 	row := ownCloudRow{OwnCloud: own}
 	if own.Inactive {
-		return row // The user's rights can still be those of another person.
+		return row // The rights may still belong to another person, so omit them.
 	}
 	row.Rights = grantsOf(v, v.Cloud(own.Project, own.Cloud)).memberWithRights(cloudMember{Name: own.User})
 	for _, reference := range own.References {

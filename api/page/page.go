@@ -33,7 +33,8 @@ type Config struct {
 	TokenHint string
 	// WithoutClouds hides logical clouds.
 	WithoutClouds bool
-	// OneAddress is set if browsers reach all nodes at one address, and none at its own.
+	// OneAddress is set if browsers reach all nodes through one shared address, and cannot reach a
+	// node at its own address.
 	OneAddress bool
 }
 

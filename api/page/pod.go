@@ -9,8 +9,8 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// podPage is the page of the pods with one name. A pod that the caller may not see looks like one
-// without keys.
+// podPage is the page of the pods with one name. A pod that the caller may not see is shown like a
+// pod without keys.
 type podPage struct {
 	FullName string
 	// Health is zero for a pod without keys and requests.

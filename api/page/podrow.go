@@ -20,8 +20,8 @@ type podRow struct {
 	// pod.
 	Group                                   *namespaceTotals
 	Name, FullName, UID, Node, Pool, Toggle string
-	// State is that of the allocation, such as "Held". Health is zero for a visitor without
-	// sign-in.
+	// State is the state of the pod's allocation, such as "Held". Health is zero for a visitor
+	// without sign-in.
 	State                              string
 	Health                             wire.Health
 	Validators, Balance, Signed, Signs string
@@ -65,8 +65,8 @@ func (v *viewRequest) podRow(s *search, p listedPod, open bool) podRow {
 	}
 	row.Validators = validatorCounts(statuses)
 	row.Balance = formatBillions(balance)
-	// The history of a shared key does not say who asked. If this pod does not work, the last
-	// signature is another pod's.
+	// The signing history of a shared key does not say which pod asked. If this pod does not work,
+	// the last signature was made for another pod.
 	if h.PoolPod == nil || v.poolPod(p).Working {
 		row.Signed = v.epochText(epoch)
 	}
@@ -77,8 +77,8 @@ func (v *viewRequest) podRow(s *search, p listedPod, open bool) podRow {
 	return row
 }
 
-// poolPod returns a pod of a shared pool as the view Pools has it. For a caller who does not see
-// the pool, it uses the replicated state, which notices later that a pod no longer works.
+// poolPod returns a pod of a shared pool as the view Pools shows it. For a caller who does not see
+// the pool, it uses the replicated state, which is slower to show that a pod has stopped working.
 func (v *viewRequest) poolPod(p listedPod) wire.PoolPod {
 	for _, pool := range v.Keys.Pools {
 		for _, listed := range pool.Pods {

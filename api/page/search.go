@@ -35,8 +35,8 @@ type search struct {
 // because a shorter text is more likely part of a name or a validator index.
 var pubkeyPrefixPattern = regexp.MustCompile(`^(?:0x([0-9a-f]{1,96})|([0-9a-f]{8,96}))(?:….*)?$`)
 
-// silentFilter is the value of the parameter state for the keys that the overview counts as without
-// an attestation.
+// silentFilter is the value of the parameter state for the keys that the overview counts as silent,
+// because they have not attested recently.
 const silentFilter = "silent"
 
 var searchParameters = []string{"q", "ns", "pool", "state"}
@@ -211,8 +211,8 @@ func (s *search) pods(visible []listedPod, named []*fsmpb.Key) []listedPod {
 	})
 }
 
-// holdings selects the pods that match with all their keys, and other pods with only their matching
-// keys.
+// holdings filters the pods by the search. A pod that matches the text keeps all its keys. Any
+// other pod keeps only its matching keys, and is dropped if it has none.
 func (s *search) holdings(all iter.Seq[shares.Holding]) iter.Seq[shares.Holding] {
 	named := make(map[string]bool)
 	for _, k := range s.matchingKeys() {

@@ -18,7 +18,8 @@ type signInForm struct {
 	// Error says why the last sign-in or session has ended, and TokenError why a token was not
 	// accepted.
 	Error, TokenError string
-	// Terminal is the address that ends the wait of a command line. It is empty if none waits.
+	// Terminal is the callback URL of a waiting keysteward login --sso. Opening it tells the
+	// command that the sign-in failed or was canceled. It is empty if no command waits.
 	Terminal          string
 	OIDC, Certificate bool
 }

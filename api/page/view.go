@@ -51,7 +51,8 @@ var objectViews = []view{
 	{"epochs", "Epochs", epochsPath, wire.AreaKeys, "keys deposits cluster", (*viewRequest).epochs},
 }
 
-// Views returns the entries of the navigation, which has none for a product that is not in use.
+// Views returns the entries of the navigation. It omits those of a product (validators or logical
+// clouds) that is not in use.
 func (v *viewRequest) Views() []view {
 	return slices.DeleteFunc(slices.Clone(allViews), func(entry view) bool { return !v.Uses(entry.Area) })
 }
@@ -195,7 +196,7 @@ func (v *viewRequest) HasBeaconNode() bool {
 // KeysInUse counts the keys that are assigned to a pod or shared.
 func (v *viewRequest) KeysInUse() int64 { return v.Keys.Counts["held"] + v.Keys.Counts["shared"] }
 
-// IdleKeys counts the keys that no pod uses, such as "2 free". It omits the states without a key.
+// IdleKeys counts the keys that no pod uses, such as "2 free". It omits states that no key is in.
 func (v *viewRequest) IdleKeys() (counts []string) {
 	for _, state := range keyStates {
 		inUse := state.inAPI == wire.KeyStateHeld || state.inAPI == wire.KeyStateShared

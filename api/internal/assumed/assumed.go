@@ -1,6 +1,11 @@
-// Package assumed decides when a key waits for a source epoch that its watermark has assumed
-// (fsm/signing_source.go), and has the words for that, so that the attention list and the answer
-// for one key agree.
+// Package assumed finds the keys that cannot attest because of their assumed source, and provides
+// the texts that explain it. The attention list and the answer for a single key both use this
+// package, so they agree.
+//
+// A key that was moved or restored may have signed votes that the cluster has not seen. The cluster
+// therefore assumes a source epoch for those votes, and refuses attestations with a lower source
+// (see fsm/signing_source.go). The key waits until the chain has justified that epoch, or until an
+// operator confirms the chain.
 package assumed
 
 import (
@@ -13,20 +18,22 @@ import (
 	"github.com/keysteward/keysteward/node/shell"
 )
 
-// graceEpochs is how long the chain may stay below an assumed source.
+// graceEpochs is how long the chain's justified epoch may stay below an assumed source before the
+// key counts as waiting.
 const graceEpochs = 2
 
 // Command ends the wait. It needs the keys as its arguments.
 const Command = "keysteward keys history confirm-chain"
 
-// Advice precedes [Command].
+// Advice is the warning that must be shown before [Command].
 const Advice = "Find out which chain the former signers followed, which includes this " +
 	"cluster before a restore. Only if it was that of the servers' beacon nodes, confirm it: " +
 	"a key that has voted on another chain can be slashed."
 
-// Waits reports whether a pod cannot attest with a key, because the chain of the servers' beacon
-// nodes has stayed below the key's assumed source. A head before the watermark says nothing about
-// the chain: the beacon node may lag.
+// Waits reports whether a pod cannot attest with a key, because the justified epoch at the servers'
+// beacon nodes has stayed below the key's assumed source. It returns false while the beacon node's
+// head is before the key's watermark (its highest target epoch), because the beacon node may only
+// be lagging.
 func Waits(view *fsm.View, h *fsmpb.SigningHistory, chain beacon.Finality) bool {
 	watermark := h.GetAttestation().GetTarget()
 	staysBelow := h.GetAssumedSource() > chain.Justified && chain.Present >= watermark+graceEpochs
@@ -45,9 +52,10 @@ type Pool struct {
 	Name string
 	// Histories has one entry for each waiting key.
 	Histories []*fsmpb.SigningHistory
-	// assumed is the highest of their sources.
+	// assumed is the highest assumed source of these keys. justified is the chain's justified
+	// epoch.
 	assumed, justified uint64
-	// recorded is the highest epoch that a beacon node has called justified.
+	// recorded is the highest epoch that a beacon node has ever reported as justified.
 	recorded uint64
 }
 
@@ -81,12 +89,12 @@ func (p *Pool) Text() string {
 	return text
 }
 
-// Advice precedes [Pool.Command].
+// Advice returns the warning that must be shown before [Pool.Command].
 func (p *Pool) Advice() string {
 	return Advice + " The command covers every key of pool " + p.Name + ", also those that do not wait yet. " +
 		"To confirm only some, name them instead of the pool."
 }
 
-// Command ends the wait. It never covers another pool, whose former signers the advice does not
-// name.
+// Command returns the command that ends the wait. The command covers only this pool, because the
+// advice does not ask the operator to check the former signers of other pools.
 func (p *Pool) Command() string { return Command + " --pool " + shell.Join(p.Name) }

@@ -20,7 +20,7 @@ const (
 	// maxAddresses limits the answer for a pool in which each validator has its own withdrawal
 	// address.
 	maxAddresses = 20
-	// A scan of more than fewKeys keys is reused for reuse times as long as it took.
+	// A scan of more than fewKeys keys is reused for reuseFactor times as long as it took.
 	fewKeys     = 5000
 	reuseFactor = 50
 )

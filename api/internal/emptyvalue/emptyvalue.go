@@ -1,6 +1,6 @@
-// Package emptyvalue keeps empty values from granting or deleting. It has the rules for request
-// bodies that are decoded into the types of package wire. The readers of logical clouds have their
-// own.
+// Package emptyvalue refuses empty fields that would widen access, remove a safeguard or delete
+// data. It has the rules for request bodies that are decoded into the types of package wire. The
+// code that decodes logical clouds has its own rules.
 package emptyvalue
 
 import (

@@ -19,7 +19,8 @@ const (
 	ExchangeFails  Cause = "exchange-fails"
 	InvalidToken   Cause = "invalid-token"
 	UserInfoFails  Cause = "userinfo-fails"
-	// AddressSuspended means that UserInfo gave no address to compare with the suspended ones.
+	// AddressSuspended means that UserInfo gave no email address to compare with those of suspended
+	// people.
 	AddressSuspended Cause = "address-suspended"
 )
 
@@ -29,8 +30,8 @@ type Failure struct {
 	Detail string    `json:"detail"`
 	Since  time.Time `json:"since"`
 	Last   time.Time `json:"last"`
-	// Checked is set if the node can reproduce the failure, and so notices its end. Any other needs
-	// a person's sign-in.
+	// Checked is set if the node can reproduce the failure, and so notices when it ends. Any other
+	// failure ends only when a person's sign-in gets past it.
 	Checked bool `json:"checked,omitempty"`
 }
 
@@ -42,7 +43,7 @@ type Report struct {
 	Passed map[Cause]time.Time `json:"passed,omitempty"`
 }
 
-// Record is safe for concurrent use.
+// Record holds one node's failures. It is safe for concurrent use.
 type Record struct {
 	mu     sync.Mutex
 	report Report
@@ -84,8 +85,9 @@ func (r *Record) End(causes ...Cause) {
 	}
 }
 
-// Learn ends the unchecked failures that a later sign-in at another member has got past. Behind a
-// load balancer, an operator cannot choose the node at which she signs in.
+// Learn ends each failure that is not Checked if a later sign-in at another member got past its
+// cause. This is needed because, behind a load balancer, an operator cannot choose the node at
+// which she signs in.
 func (r *Record) Learn(other Report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

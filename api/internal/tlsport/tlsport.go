@@ -18,7 +18,7 @@ import (
 	"github.com/keysteward/keysteward/node/outside"
 )
 
-// The log takes logBurst refused handshakes at once, and then one in each logInterval.
+// Up to logBurst refused handshakes are logged in a burst, and after that one per logInterval.
 const (
 	logBurst    = 6
 	logInterval = 10 * time.Second
@@ -53,8 +53,8 @@ func withTLS12(config *tls.Config, suites []uint16) *tls.Config {
 	return config
 }
 
-// logRefusals returns a ConnState hook. The server's ErrorLog has the same errors, but only as
-// text.
+// logRefusals returns a ConnState hook that logs failed handshakes. The server's ErrorLog has the
+// same errors, but only as text.
 func logRefusals(log *slog.Logger) func(net.Conn, http.ConnState) {
 	limit := rate.NewLimiter(rate.Every(logInterval), logBurst)
 	return func(conn net.Conn, state http.ConnState) {

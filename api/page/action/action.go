@@ -44,8 +44,8 @@ type Dialog struct {
 	Back string
 
 	run func(form url.Values) error
-	// outcome selects one of the [confirmations], and object is what it names. They begin as the
-	// request's action and object, and run can change them.
+	// outcome selects one of the [confirmations], and object is the name that this message shows.
+	// They start as the request's action and object, and run can change them.
 	outcome, object string
 }
 
@@ -71,7 +71,8 @@ var actions = map[string]struct {
 	// would fail.
 	who          access.Rule
 	wholeCluster bool
-	// back is for dialogs that do not lead back to the page of their key or pod.
+	// back is the default for Dialog.Back. It is for dialogs that do not lead back to the page of
+	// their key or pod.
 	back string
 }{
 	"release":  {releaseDialog, access.Changers, false, ""},

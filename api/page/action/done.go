@@ -9,7 +9,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// confirmations has the message for each outcome, and the words for an object that cannot be named.
+// confirmations has the message for each outcome, and the text that replaces the object if its name
+// cannot be shown.
 var confirmations = map[string]struct{ text, unnamed string }{
 	"release":    {"The keys were released from %s.", "the pod"},
 	"quarantine": {"The keys of %s were released into quarantine.", "the pod"},
@@ -23,8 +24,8 @@ var confirmations = map[string]struct{ text, unnamed string }{
 	"restore":    {"The restore %s was confirmed.", "of the backup"},
 }
 
-// objectNamePattern matches the objects that a message repeats. They arrive in the address, so a
-// link could otherwise make the page say any sentence.
+// objectNamePattern matches the objects that a message repeats. The object arrives in the URL, so
+// without this check a crafted link could make the page show any sentence.
 var objectNamePattern = regexp.MustCompile(`^(all|((key|pod|pool|number) )?[\w./-]{1,320}( in pool [\w.-]{1,64})?)$`)
 
 // Outcome returns what the submitted dialog has done, as the argument for [Done].

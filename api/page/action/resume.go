@@ -60,8 +60,8 @@ func resumeDialog(r Request) (*Dialog, error) {
 	return nil, problem.New(problem.NotFound, "deposits from this account are not stopped")
 }
 
-// addHeldOrders shows what the end of a restore's hold would pay. The form is rejected if that
-// changes while it is open.
+// addHeldOrders adds to the dialog the deposits that would be paid once the hold on payments after
+// a restore ends. The form is rejected if that list changes while the dialog is open.
 func addHeldOrders(r Request, d *Dialog) error {
 	var restore wire.Restore
 	if err := r.Invoke(http.MethodGet, "/v1/restore", nil, &restore); err != nil {

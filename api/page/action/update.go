@@ -43,8 +43,8 @@ func updateDialog(r Request) (*Dialog, error) {
 	return d, nil
 }
 
-// referencesBeingLeft returns the cluster references whose present cluster the cloud leaves with
-// its next update.
+// referencesBeingLeft returns the cluster references that the next update removes or changes, so
+// that the cloud leaves their current Kubernetes cluster.
 func referencesBeingLeft(status wire.LogicalCloudStatus) (names []string) {
 	for _, change := range status.PendingChanges {
 		if change.Kind == "reference" && change.Change != "added" {
