@@ -37,23 +37,23 @@ type Row struct {
 // rows, and a page never ends within a row.
 func Story(view *fsm.View, caller access.Caller, f Filter) (rows []Row, nextBefore uint64) {
 	history := headOf(view).history
-	var open *rowBuilder
+	var current *rowBuilder
 	for r := range selectRecords(view, caller, f) {
 		kind := r.kind()
-		if open != nil && open.kind != kind {
-			rows = append(rows, open.finish())
-			open = nil
+		if current != nil && current.kind != kind {
+			rows = append(rows, current.finish())
+			current = nil
 		}
 		if len(rows) == cmp.Or(f.Limit, defaultLimit) {
 			return rows, r.GetSeq() + 1
 		}
-		if open == nil {
-			open = &rowBuilder{kind: kind, steps: map[auditaction.Action]int{}, objects: map[string]bool{}}
+		if current == nil {
+			current = &rowBuilder{kind: kind, steps: map[auditaction.Action]int{}, objects: map[string]bool{}}
 		}
-		open.add(view, history, r)
+		current.add(view, history, r)
 	}
-	if open != nil {
-		rows = append(rows, open.finish())
+	if current != nil {
+		rows = append(rows, current.finish())
 	}
 	return rows, 0
 }

@@ -145,24 +145,24 @@ func findSilentKeys(view *fsm.View, paused recentPauses, epoch uint64, since tim
 // rule as the evaluation of a key's health. It does not matter which pod signs, so moving a key
 // between pods raises no item. A pool without a ready pod and an unconfirmed restore have items of
 // their own.
-func (s *silentKeyScan) addShared(j *healthEvaluator, dueBefore map[string]uint64) {
+func (s *silentKeyScan) addShared(e *healthEvaluator, dueBefore map[string]uint64) {
 	s.dueEpochs = make(map[string]uint64)
-	if j.view.RestoreOpen() {
+	if e.view.RestoreOpen() {
 		return
 	}
-	for pool := range j.view.Pools() {
-		u, pause := j.sharedPoolUser(pool)
+	for pool := range e.view.Pools() {
+		u, pause := e.sharedPoolUser(pool)
 		if pause != nil || u.since.IsZero() {
 			continue
 		}
 		var keys, stopped int
-		for pubkey := range j.view.SharedKeys(pool.GetId()) {
-			k := j.view.Key(pubkey)
+		for pubkey := range e.view.SharedKeys(pool.GetId()) {
+			k := e.view.Key(pubkey)
 			if k.GetState() != fsmpb.KeyState_KEY_STATE_SHARED {
 				continue
 			}
 			keys++
-			if r := j.resultOf(k, u); r.count[outcomeMissing] > 0 && s.markSilent(j, k, r, dueBefore) {
+			if r := e.resultOf(k, u); r.count[outcomeMissing] > 0 && s.markSilent(e, k, r, dueBefore) {
 				s.keys[string(pubkey)] = true
 				stopped++
 			}
@@ -176,9 +176,9 @@ func (s *silentKeyScan) addShared(j *healthEvaluator, dueBefore map[string]uint6
 // markSilent records from which epoch a silent key is reported, and returns whether that epoch has
 // come. The state does not record when a key joined its pool, so a key that stopped long ago may
 // have joined only just now. Such a key gets as much time as a new pod.
-func (s *silentKeyScan) markSilent(j *healthEvaluator, k *fsmpb.Key, r keyResults, dueBefore map[string]uint64) bool {
+func (s *silentKeyScan) markSilent(e *healthEvaluator, k *fsmpb.Key, r keyResults, dueBefore map[string]uint64) bool {
 	due := s.epoch + silentEpochs
-	if j.isRecent(r.firstMiss) {
+	if e.isRecent(r.firstMiss) {
 		due = s.epoch
 	}
 	due = cmp.Or(dueBefore[string(k.GetPubkey())], due)

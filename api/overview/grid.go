@@ -57,7 +57,7 @@ func (s *Service) Grid(c access.Caller, f Filter, limit int) wire.EpochGrid {
 		return wire.EpochGrid{}
 	}
 	present := clock.At(now)
-	w := gridBuilder{
+	b := gridBuilder{
 		Service: s, view: s.node.View(), clock: clock, now: now,
 		first: max(0, present+1-epochs.Kept), present: present, chain: s.cfg.Reports.chainEpochs(),
 	}
@@ -65,9 +65,9 @@ func (s *Service) Grid(c access.Caller, f Filter, limit int) wire.EpochGrid {
 	for _, o := range s.rowObjects(c, f) {
 		row := wire.EpochRow{Object: o}
 		if o.Kind == wire.ObjectKindKey {
-			row.Cells = w.cellsOfKey(&c, w.view.Key(f.Key))
+			row.Cells = b.cellsOfKey(&c, b.view.Key(f.Key))
 		} else {
-			row.Cells = w.cellsOfRow(holderOfObject(o))
+			row.Cells = b.cellsOfRow(holderOfObject(o))
 		}
 		if o.Keys > 0 || slices.ContainsFunc(row.Cells, hasResult) {
 			rows = append(rows, row)
@@ -77,14 +77,14 @@ func (s *Service) Grid(c access.Caller, f Filter, limit int) wire.EpochGrid {
 		return wire.EpochGrid{}
 	}
 	grid := wire.EpochGrid{
-		FirstEpoch: w.first, Start: clock.Start(w.first).UTC(), TotalRows: len(rows),
+		FirstEpoch: b.first, Start: clock.Start(b.first).UTC(), TotalRows: len(rows),
 		EpochSeconds: int64(clock.Epoch / time.Second),
 	}
 	grid.Leaders = s.leaderSpans(grid.Start, now)
 	slices.SortStableFunc(rows, worstRowFirst)
 	grid.Rows = rows[:min(len(rows), cmp.Or(limit, len(rows)))]
 	for i := range grid.Rows {
-		describeRow(&grid.Rows[i], w.first)
+		describeRow(&grid.Rows[i], b.first)
 	}
 	return grid
 }

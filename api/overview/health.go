@@ -44,18 +44,18 @@ type healthEvaluator struct {
 
 func (s *Service) newHealthEvaluator(c *access.Caller, view *fsm.View) *healthEvaluator {
 	age := httpserver.AgeMs(s.node)
-	j := &healthEvaluator{
+	e := &healthEvaluator{
 		fullOverview: s.currentOverview(time.Second), service: s, view: view, caller: c, epoch: s.cfg.Epoch,
 		stateLags: age < 0 || age > max(s.cfg.Epoch, electionGrace).Milliseconds(),
 	}
 	if age >= 0 {
-		j.lastLeaderContact = j.at.Add(-time.Duration(age) * time.Millisecond)
+		e.lastLeaderContact = e.at.Add(-time.Duration(age) * time.Millisecond)
 	}
 	for range view.Pauses() {
-		j.hasPauses = true
+		e.hasPauses = true
 		break
 	}
-	return j
+	return e
 }
 
 // Health returns the health of the selected objects that the caller sees: pools first, then pods,
@@ -65,15 +65,15 @@ func (s *Service) Health(c access.Caller, f Filter) []wire.ObjectHealth {
 	if c.Role == "" {
 		return nil
 	}
-	j := s.newHealthEvaluator(&c, s.node.View())
+	e := s.newHealthEvaluator(&c, s.node.View())
 	if f.Key != nil {
-		j.asksLeader = true
-		return j.keyObjects(f.Key)
+		e.asksLeader = true
+		return e.keyObjects(f.Key)
 	}
-	parts := j.podParts(f)
-	list := slices.Concat(j.poolObjects(f, parts), podObjects(parts))
+	parts := e.podParts(f)
+	list := slices.Concat(e.poolObjects(f, parts), podObjects(parts))
 	isAll := f.Pool == "" && f.Namespace == "" && f.Pod == ""
-	s.healthChanges.fillInSince(list, j.at, isAll && !c.Limited())
+	s.healthChanges.fillInSince(list, e.at, isAll && !c.Limited())
 	return list
 }
 

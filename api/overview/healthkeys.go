@@ -70,10 +70,10 @@ func (e *healthEvaluator) narrowToKey(u *keyUser, k *fsmpb.Key) {
 	case d.Epoch < e.chain.Epoch:
 	case d.Attested&1 != 0:
 		u.onChain = beacon.Group{Counts: beacon.Counts{Attested: 1}}
-		u.isOfKey = true
+		u.isSingleKey = true
 	case d.Missed&lastTwo == lastTwo && !isNew:
 		u.onChain = beacon.Group{Failing: 1, Why: u.onChain.Why}
-		u.isOfKey = true
+		u.isSingleKey = true
 	}
 }
 
@@ -115,7 +115,7 @@ func (e *healthEvaluator) itemsAffectingKey(k *fsmpb.Key, u *keyUser, r keyResul
 	// A key that has just signed an attestation is not one of the keys that miss duties, unless
 	// signed attestations reach the chain late or not at all.
 	isCleared := u.remote && e.at.Sub(r.lastSigned) < silentEpochs*e.epoch && u.onChain.Why != beacon.WhyLate
-	if u.isOfKey {
+	if u.isSingleKey {
 		isCleared = r.count[outcomeAttesting] > 0
 	}
 	return slices.DeleteFunc(items, func(it *item) bool {

@@ -25,10 +25,10 @@ func (e *healthEvaluator) poolObjects(f Filter, parts []podPart) (list []wire.Ob
 	for pool := range e.view.Pools() {
 		names = append(names, pool.GetName())
 	}
-	const standard = fsm.DefaultPool
-	hasItems := len(e.itemsByObject.ofPool[standard])+len(e.itemsByObject.inPool[standard]) > 0
-	if f.Pool == standard || len(byPool[standard]) > 0 || hasItems {
-		names = append(names, standard)
+	const defaultPool = fsm.DefaultPool
+	hasItems := len(e.itemsByObject.ofPool[defaultPool])+len(e.itemsByObject.inPool[defaultPool]) > 0
+	if f.Pool == defaultPool || len(byPool[defaultPool]) > 0 || hasItems {
+		names = append(names, defaultPool)
 	}
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {

@@ -95,8 +95,8 @@ type keyUser struct {
 	// onChain has the user's duties in the last epoch that was read. It is zero if they are not
 	// known.
 	onChain beacon.Group
-	// isOfKey is set if onChain has the duties of the one key that is judged.
-	isOfKey bool
+	// isSingleKey is set if onChain has the duties of the one key that is judged.
+	isSingleKey bool
 }
 
 func (e *healthEvaluator) chainDutiesOf(h beacon.Holder) beacon.Group {

@@ -40,7 +40,7 @@ func (ov *fullOverview) keystoreSourceItems(view *fsm.View, epoch time.Duration)
 		// An operator has already confirmed the chain for the cluster's own pods. Only keys that
 		// may have had a signer outside the cluster still wait.
 		var pool string
-		pool, holders = waitForOutsideSigners(view, holders, chain.Justified)
+		pool, holders = poolWithOutsideSigners(view, holders, chain.Justified)
 		signers = "the former signers of all keys of pool " + pool + " followed, " +
 			"also outside this cluster and before a restore"
 		command = (&assumed.Pool{Name: pool}).Command()
@@ -48,7 +48,7 @@ func (ov *fullOverview) keystoreSourceItems(view *fsm.View, epoch time.Duration)
 	if len(holders) == 0 {
 		return nil
 	}
-	concerns := func(c *access.Caller) bool {
+	visibleToLimited := func(c *access.Caller) bool {
 		return slices.ContainsFunc(holders, func(a *fsmpb.Allocation) bool {
 			pool := view.PoolName(a.GetPool())
 			sees := c.InPool(pool) && c.Sees(a.GetPod().GetNamespace(), a.GetPod().GetName())
@@ -56,7 +56,7 @@ func (ov *fullOverview) keystoreSourceItems(view *fsm.View, epoch time.Duration)
 		})
 	}
 	return []item{{
-		kind: attention.SourceNotJustified, grace: 2 * epoch, visibleToLimited: concerns,
+		kind: attention.SourceNotJustified, grace: 2 * epoch, visibleToLimited: visibleToLimited,
 		title: "Pods with keystores cannot attest after a restart",
 		text: fmt.Sprintf("A beacon node has called epoch %d justified, but the chain has justified "+
 			"only epoch %d. A signer may have voted with the higher source, so the file of allocate "+
@@ -70,11 +70,11 @@ func (ov *fullOverview) keystoreSourceItems(view *fsm.View, epoch time.Duration)
 	}}
 }
 
-// waitForOutsideSigners finds keys in keystores that still need the higher source epoch, because a
+// poolWithOutsideSigners finds keys in keystores that still need the higher source epoch, because a
 // signer outside the cluster may have voted with it. It returns the first pool with such keys, and
 // the allocations that hold them. It returns only one pool, because an item's command never covers
 // more than one.
-func waitForOutsideSigners(
+func poolWithOutsideSigners(
 	view *fsm.View, holders []*fsmpb.Allocation, justified uint64,
 ) (pool string, waiting []*fsmpb.Allocation) {
 	waits := func(pubkey []byte) bool { return view.OutsideSource(pubkey) > justified }

@@ -13,8 +13,8 @@ import (
 // SettlingEpochs to sign with all its keys again, and the chain is read an epoch later.
 const recoveryEpochs = beacon.SettlingEpochs + 1
 
-// outageGap is the longest time between two observations that still count as the same outage.
-const outageGap = 3 * reportInterval
+// maxOutageGap is the longest time between two observations that still count as the same outage.
+const maxOutageGap = 3 * reportInterval
 
 // lastOutage is the last period in which this node had no working leader. The node may only have
 // been cut off, or have just started.
@@ -29,7 +29,7 @@ func (o *lastOutage) record(it *item, now time.Time) {
 	if it == nil {
 		return
 	}
-	if now.Sub(o.to) > outageGap {
+	if now.Sub(o.to) > maxOutageGap {
 		o.from = it.since
 	}
 	o.to = now

@@ -170,10 +170,10 @@ func (s *Service) currentOverview(maxAge time.Duration) *fullOverview {
 	next.unused = s.Unused(view)
 	next.lastPaused = s.last.lastPaused.updated(view, now, s.cfg.Epoch)
 	chainItems := s.addChainSummary(next, view)
-	known := &causeFacts{fullOverview: next, view: view, epoch: s.cfg.Epoch, lastOutage: &s.outage}
+	facts := &causeFacts{fullOverview: next, view: view, epoch: s.cfg.Epoch, lastOutage: &s.outage}
 	if next.isOutdated(view, now) {
 		next.stateScan = scanState(view, s.shares, next.outlook.Finality, now)
-		next.scanItems = known.dropImpossibleItems(next.scanItems)
+		next.scanItems = facts.dropImpossibleItems(next.scanItems)
 	}
 	s.history.read(view, now)
 	next.recipientChanged = s.recipients.Latest(view, now)
@@ -198,9 +198,9 @@ func (s *Service) currentOverview(maxAge time.Duration) *fullOverview {
 		next.standstillItems(view, s.cfg.Epoch), next.sourceWait.items(), next.resetItems(),
 		next.keystoreSourceItems(view, s.cfg.Epoch),
 	)
-	next.items = s.itemsPastGrace(now, known.dropImpossibleItems(items))
+	next.items = s.itemsPastGrace(now, facts.dropImpossibleItems(items))
 	s.outage.record(next.outageItem(), now)
-	known.applyCauses()
+	facts.applyCauses()
 	next.itemsByObject = next.indexItems(view)
 	next.resultsReuse = next.resultsLifetime()
 	s.last = next

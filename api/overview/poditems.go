@@ -28,13 +28,13 @@ func (ov *fullOverview) resultsOf(view *fsm.View, pool string, m *fsmpb.PoolPod)
 
 // podItems returns an item for each fault of a pod.
 func (ov *fullOverview) podItems(view *fsm.View) (items []item) {
-	namesVoter := make(map[string]bool)
+	hasWrongVoter := make(map[string]bool)
 	for _, c := range ov.coverage() {
 		for m := range view.PoolPods(view.Pool(c.Pool).GetId()) {
 			items = append(items, ov.faultItems(c.Pool, m, ov.resultsOf(view, c.Pool, m))...)
 		}
 		for _, r := range c.Results {
-			namesVoter[c.Pool] = namesVoter[c.Pool] || r.WrongVotes.IsFault()
+			hasWrongVoter[c.Pool] = hasWrongVoter[c.Pool] || r.WrongVotes.IsFault()
 		}
 	}
 	if ov.chain == nil {
@@ -42,7 +42,7 @@ func (ov *fullOverview) podItems(view *fsm.View) (items []item) {
 	}
 	for _, g := range ov.chain.Pods {
 		holds := view.Allocation(g.Namespace, g.Pod).GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
-		podUnknown := g.Pod == "" && !namesVoter[g.Pool]
+		podUnknown := g.Pod == "" && !hasWrongVoter[g.Pool]
 		if g.WrongVotes.IsFault() && (holds || podUnknown) {
 			items = append(items, wrongVotesItem(g))
 		}

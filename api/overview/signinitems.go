@@ -86,17 +86,17 @@ func (ov *fullOverview) signInItems(own signInService) []item {
 		}
 	}
 	failures[ov.nodeID] = own.Health().Report().Failures
-	for _, words := range signInCauses {
+	for _, cause := range signInCauses {
 		var names []string
 		var found []signinhealth.Failure
 		for _, m := range ov.cluster.Members {
-			if f, fails := failures[m.ID][words.cause]; fails {
+			if f, fails := failures[m.ID][cause.cause]; fails {
 				names = append(names, m.Name)
 				found = append(found, f)
 			}
 		}
 		if len(found) > 0 {
-			return []item{words.item(names, found)}
+			return []item{cause.item(names, found)}
 		}
 	}
 	return nil

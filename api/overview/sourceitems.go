@@ -98,12 +98,12 @@ func (sc *stateScan) countWaitingKeys(view *fsm.View, all *shares.Shares, chain 
 func (w sourceWait) items() (items []item) {
 	for _, name := range slices.Sorted(maps.Keys(w.pools)) {
 		p := w.pools[name]
-		concerns := func(c *access.Caller) bool {
+		visibleToLimited := func(c *access.Caller) bool {
 			sees := func(pod *fsmpb.Pod) bool { return c.InPool(name) && c.Sees(pod.GetNamespace(), pod.GetName()) }
 			return c.HasPool(name) || slices.ContainsFunc(w.pods[name], sees)
 		}
 		items = append(items, item{
-			kind: attention.SourceNotJustified, object: name, visibleToLimited: concerns,
+			kind: attention.SourceNotJustified, object: name, visibleToLimited: visibleToLimited,
 			title: "Keys of pool " + name + " cannot attest while the chain justifies nothing",
 			text:  p.Text(), action: p.Advice(), command: p.Command(),
 		})

@@ -86,25 +86,25 @@ func (sc *stateScan) isOutdated(view *fsm.View, now time.Time) bool {
 }
 
 func scanState(view *fsm.View, all *shares.Shares, chain beacon.Finality, now time.Time) *stateScan {
-	c := &stateScan{
+	sc := &stateScan{
 		scannedAt: now, appliedIndex: view.Meta().GetAppliedIndex(), signedInQuarantine: make(map[uint32][]*fsmpb.Key),
 		namespaces: make(map[string]*namespaceCounts), projects: make(map[string]*wire.CloudFigures),
 		inKeystores: make(map[string]int),
 	}
-	c.countAllocations(view)
-	c.countShares(view, all)
-	c.countRequests(view)
-	c.countClouds(view)
-	c.countUnconfirmedKeys(view)
-	c.countWaitingKeys(view, all, chain)
-	c.checkKubernetesClusters(view)
-	c.checkIdentities(view)
-	c.largestNamespaces = slices.SortedFunc(maps.Values(c.namespaces), func(a, b *namespaceCounts) int {
+	sc.countAllocations(view)
+	sc.countShares(view, all)
+	sc.countRequests(view)
+	sc.countClouds(view)
+	sc.countUnconfirmedKeys(view)
+	sc.countWaitingKeys(view, all, chain)
+	sc.checkKubernetesClusters(view)
+	sc.checkIdentities(view)
+	sc.largestNamespaces = slices.SortedFunc(maps.Values(sc.namespaces), func(a, b *namespaceCounts) int {
 		return cmp.Or(cmp.Compare(b.served, a.served), cmp.Compare(a.name, b.name))
 	})
-	slices.SortStableFunc(c.scanItems, func(a, b item) int { return a.since.Compare(b.since) })
-	c.rows += rowsPerItem * len(c.scanItems)
-	return c
+	slices.SortStableFunc(sc.scanItems, func(a, b item) int { return a.since.Compare(b.since) })
+	sc.rows += rowsPerItem * len(sc.scanItems)
+	return sc
 }
 
 func (sc *stateScan) countsOfNamespace(name string) *namespaceCounts {

@@ -26,10 +26,10 @@ type activityList struct {
 	Key   string
 	Notes []string
 
-	visit *viewRequest
+	request *viewRequest
 }
 
-func (l activityList) NodeName(id string) string { return l.visit.NodeName(id) }
+func (l activityList) NodeName(id string) string { return l.request.NodeName(id) }
 
 // Rows returns the rows of the table.
 func (l activityList) Rows() []events.Row {
@@ -47,7 +47,7 @@ func (l activityList) Rest(row events.Row) string {
 	if row.Count == len(row.Events) {
 		return ""
 	}
-	return l.visit.Link("by", "event", "after", strconv.FormatInt(row.Events[len(row.Events)-1].Seq, 10))
+	return l.request.Link("by", "event", "after", strconv.FormatInt(row.Events[len(row.Events)-1].Seq, 10))
 }
 
 // eventLine is an event whose summary is cut around the name of its pod, which becomes a link.
@@ -76,7 +76,7 @@ func (v *viewRequest) activity() (any, error) {
 	if k, err := events.FindKey(v.state, "q", search); err == nil && v.call.Caller.ReadsAudit() {
 		return v.keyHistory(k), nil
 	}
-	list := activityList{visit: v}
+	list := activityList{request: v}
 	filter := events.Filter{Before: before, Area: wire.Area(v.Param("area")), Search: search, Limit: pageRows}
 	if v.Param("by") == "event" {
 		list.Events, list.Next = events.List(v.state, v.call.Caller, filter)
@@ -106,6 +106,6 @@ func (v *viewRequest) keyHistory(k *fsmpb.Key) activityList {
 		Key:     pubkey,
 		Notes:   history.Notes,
 		Records: "/v1/audit?limit=10000&key=" + pubkey,
-		visit:   v,
+		request: v,
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-const cloudRows = 25
+const pageClouds = 25
 
 type cloudList struct {
 	// Columns are the clusters of the listed clouds, as PROVIDER/CLUSTER.
@@ -83,8 +83,8 @@ func (v *viewRequest) clouds() (any, error) {
 		if matches <= skip {
 			continue
 		}
-		if len(list.Rows) == cloudRows {
-			list.Next = skip + cloudRows
+		if len(list.Rows) == pageClouds {
+			list.Next = skip + pageClouds
 			break
 		}
 		row, err := v.cloudRow(k)

@@ -8,7 +8,7 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-const finalRows = 20
+const pageFinalDeposits = 20
 
 // finalPage has the validator keys for one page of the list of finalized deposits.
 type finalPage struct {
@@ -38,7 +38,7 @@ func (v *viewRequest) listFinal(list *depositList, before uint64) {
 		v.lastFinal.Store(page)
 	}
 	for i, k := range page.keys {
-		if i == finalRows {
+		if i == pageFinalDeposits {
 			list.NextFinal = uint64(page.keys[i-1].GetOrdinal())
 			break
 		}
@@ -62,9 +62,9 @@ func (v *viewRequest) newestFinal(before uint64) (newest []*fsmpb.Key) {
 			return cmp.Compare(b.GetOrdinal(), a.GetOrdinal())
 		})
 		newest = slices.Insert(newest, i, k)
-		if len(newest) > finalRows {
-			newest = newest[:finalRows+1]
-			oldest = uint64(newest[finalRows].GetOrdinal())
+		if len(newest) > pageFinalDeposits {
+			newest = newest[:pageFinalDeposits+1]
+			oldest = uint64(newest[pageFinalDeposits].GetOrdinal())
 		}
 	}
 	return newest

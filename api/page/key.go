@@ -93,8 +93,8 @@ func (v *viewRequest) timelineOf(k *fsmpb.Key) activityList {
 		return v.keyHistory(k)
 	}
 	list := activityList{
-		Notes: []string{"Only admins without limits see the whole timeline, with the pods that had this key."},
-		visit: v,
+		Notes:   []string{"Only admins without limits see the whole timeline, with the pods that had this key."},
+		request: v,
 	}
 	list.Events, list.Next = events.List(v.state, v.call.Caller,
 		events.Filter{Search: httpserver.Hex(k.GetPubkey()), Limit: pageRows})

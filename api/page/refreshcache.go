@@ -40,7 +40,7 @@ func (s *Service) cacheKey(c *httpserver.Call) refreshKey {
 }
 
 func (c *refreshCache) get(key refreshKey, render func() ([]byte, error)) (static.File, error) {
-	own := func() (static.File, error) {
+	renderUncached := func() (static.File, error) {
 		main, err := render()
 		return static.NewFile(httpserver.HTMLType, main), err
 	}
@@ -51,12 +51,13 @@ func (c *refreshCache) get(key refreshKey, render func() ([]byte, error)) (stati
 	}
 	once := c.views[key]
 	if once == nil {
-		once = sync.OnceValues(own)
+		once = sync.OnceValues(renderUncached)
 		c.views[key] = once
 	}
 	c.mu.Unlock()
 	if f, err := once(); err == nil {
 		return f, nil
 	}
-	return own() // The cached error may apply only to another caller, so render the view again.
+	// The cached error may apply only to another caller, so render the view again.
+	return renderUncached()
 }

@@ -32,7 +32,7 @@ func (v *viewRequest) suspendedPeople(text string) (list suspendedList) {
 		}
 		switch {
 		case text != "" && !matchesSearch(text, s.GetEmail()+s.GetSubject()+" "+found):
-		case len(list.Rows) == cloudRows:
+		case len(list.Rows) == pageClouds:
 			list.More++
 		default:
 			list.Rows = append(list.Rows, suspendedRow{
