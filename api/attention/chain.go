@@ -26,8 +26,8 @@ var (
 	BlockPaidElsewhere = declare(Kind{
 		code: "block-paid-elsewhere", severity: critical, area: wire.AreaKeys,
 		alert: generalAlert, runbook: "fees-go-to-another-address",
-		when: "a block of the last hour [paid " +
-			"another address](../validators/duties.md#who-was-paid) than its pool's fee recipient",
+		when: "a block of the last hour [paid another address](../validators/duties.md#who-was-paid) " +
+			"than its pool's fee recipient",
 	})
 	BlockLost = declare(Kind{
 		code: "block-lost", severity: warning, area: wire.AreaKeys,

@@ -7,9 +7,9 @@ var (
 	DepositsStopped = declare(Kind{
 		code: "deposits-stopped", severity: critical, area: wire.AreaDeposits,
 		alert: generalAlert, runbook: "deposits-are-stopped",
-		when: "another program used the funding account, a deposit was front-run, the chain runs an [unknown " +
-			"fork](../validators/forks.md#later-forks), or a restore [holds " +
-			"payments](restores.md#resume-payments) or found no key for a transaction",
+		when: "another program used the funding account, a deposit was front-run, " +
+			"the chain runs an [unknown fork](../validators/forks.md#later-forks), " +
+			"or a restore [holds payments](restores.md#resume-payments) or found no key for a transaction",
 	})
 	SeedMissing = declare(Kind{
 		code: "seed-missing", severity: warning, area: wire.AreaDeposits,

@@ -35,8 +35,8 @@ var (
 	FeeRecipient = declare(Kind{
 		code: "fee-recipient", severity: critical, area: wire.AreaKeys,
 		alert: generalAlert, runbook: "fees-go-to-another-address",
-		when: "a pod has asked for a " +
-			"signature with another [fee recipient](../validators/pools.md#fee-recipient) " +
+		when: "a pod has asked for a signature with another " +
+			"[fee recipient](../validators/pools.md#fee-recipient) " +
 			"than its pool's within 15 minutes, and has not named the right one since",
 		notes: []string{
 			"A pod of a shared pool has one epoch to do so.",
@@ -46,21 +46,21 @@ var (
 	KeysUnserved = declare(Kind{
 		code: "keys-unserved", severity: critical, area: wire.AreaKeys,
 		alert: "KeystewardKeysUnserved", runbook: "shared-keys-lack-clients",
-		when: "for 30 seconds some keys of a [shared " +
-			"pool](../validators/shared-pools.md#when-pods-change) have been in no working pod",
+		when: "for 30 seconds some keys of a [shared pool](../validators/shared-pools.md#when-pods-change) " +
+			"have been in no working pod",
 		notes: []string{"The item waits two epochs longer while a pod has yet to attest and none is broken."},
 	})
 	AttestationRefused = declare(Kind{
 		code: "attestation-refused", severity: critical, area: wire.AreaKeys,
 		alert: "KeystewardAttestationsUnconfirmed", runbook: "attestations-are-not-confirmed",
-		when: "a pod asks for attestations that the [beacon nodes do " +
-			"not confirm](../validators/confirmation.md); until two epochs after the last refusal",
+		when: "a pod asks for attestations that the " +
+			"[beacon nodes do not confirm](../validators/confirmation.md); until two epochs after the last refusal",
 	})
 	AttestationUnconfirmed = declare(Kind{
 		code: "attestation-unconfirmed", severity: warning, area: wire.AreaKeys,
 		alert: "KeystewardAttestationsUnconfirmed", runbook: "attestations-are-not-confirmed",
-		when: "a member has signed attestations for 30 seconds while too " +
-			"few beacon nodes answered, or has signed disputed ones with `--confirm-mode warn`, " +
+		when: "a member has signed attestations for 30 seconds while too few beacon nodes answered, " +
+			"or has signed disputed ones with `--confirm-mode warn`, " +
 			"or fails votes because its beacon nodes are silent or repeatedly lack the block",
 	})
 	BeaconNodeDiffers = declare(Kind{
@@ -82,21 +82,21 @@ var (
 	PodSkipsDuties = declare(Kind{
 		code: "pod-skips-duties", severity: warning, area: wire.AreaKeys,
 		alert: "KeystewardKeysUnserved", runbook: "shared-keys-lack-clients",
-		when: "a pod of a shared pool [leaves blocks, " +
-			"keys or sync duties to others](../validators/shared-pools.md#results-of-a-pod)",
+		when: "a pod of a shared pool " +
+			"[leaves blocks, keys or sync duties to others](../validators/shared-pools.md#results-of-a-pod)",
 	})
 	ClientOutdated = declare(Kind{
 		code: "client-outdated", severity: warning, area: wire.AreaKeys,
 		alert: "KeystewardProposalsFailing", runbook: "blocks-are-lost",
 		when: "a pod asks with a [superseded fork version](../validators/forks.md#a-client-that-misses-a-fork), " +
-			"or attests but asks for none of [the " +
-			"messages of Gloas](../validators/forks.md#clients-that-sign-gloas-blocks-remotely)",
+			"or attests but asks for none of " +
+			"[the messages of Gloas](../validators/forks.md#clients-that-sign-gloas-blocks-remotely)",
 	})
 	BuildersNotSet = declare(Kind{
 		code: "builders-not-set", severity: warning, area: wire.AreaKeys,
 		alert: generalAlert, runbook: "prepare-for-a-fork",
-		when: "for a minute, a pod's validator " +
-			"client has not accepted its pool's [builders](../validators/pools.md#builders)",
+		when: "for a minute, a pod's validator client has not accepted its pool's " +
+			"[builders](../validators/pools.md#builders)",
 	})
 	SettingRefused = declare(Kind{
 		code: "setting-refused", severity: warning, area: wire.AreaKeys,

@@ -98,9 +98,8 @@ func (s *Service) addChainSummary(next *fullOverview, view *fsm.View) (items []i
 		due := s.silentScan.dueEpochs
 		since := s.cfg.Genesis.Add(time.Duration(epoch-2) * s.cfg.Epoch) //nolint:gosec // the present
 		s.silentScan = findSilentKeys(view, next.lastPaused, epoch, since)
-		s.silentScan.addShared(&healthEvaluator{
-			fullOverview: next, service: s, view: view, epoch: s.cfg.Epoch, hasPauses: true,
-		}, due)
+		e := &healthEvaluator{fullOverview: next, service: s, view: view, epoch: s.cfg.Epoch, hasPauses: true}
+		s.silentScan.addShared(e, due)
 		s.silentScan.scannedAt = next.at
 	}
 	next.silentKeys = s.silentScan.keys
@@ -189,15 +188,16 @@ func (s *silentKeyScan) markSilent(e *healthEvaluator, k *fsmpb.Key, r keyResult
 // missReason returns why a group of keys missed duties. If the keys did not sign, it uses the
 // members' reports to tell whether the remote signer refused the pod's requests or was never asked.
 func (ov *fullOverview) missReason(g beacon.Group, refusals []wire.SigningRefusals) wire.MissReason {
+	refusedInEpoch := func(r wire.SigningRefusals) bool {
+		isOfPod := r.Namespace == g.Namespace && r.Pod == g.Pod
+		return isOfPod && r.First.Before(ov.chain.Ended) && r.Last.After(ov.chain.Began)
+	}
 	switch {
 	case g.Why != beacon.WhyNotSigned:
 		return wire.MissReason(g.Why)
 	case g.Pod == "":
 		return wire.MissReasonNotSigned
-	case slices.ContainsFunc(refusals, func(r wire.SigningRefusals) bool {
-		isOfPod := r.Namespace == g.Namespace && r.Pod == g.Pod
-		return isOfPod && r.First.Before(ov.chain.Ended) && r.Last.After(ov.chain.Began)
-	}):
+	case slices.ContainsFunc(refusals, refusedInEpoch):
 		return wire.MissReasonRefused
 	}
 	return wire.MissReasonNotAsked

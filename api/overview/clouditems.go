@@ -75,8 +75,7 @@ func (sc *stateScan) cloudItem(row *fsmpb.Certificate) (_ item, due bool) {
 	if failed {
 		it.kind = attention.CloudFailed
 		it.title = "Cloud " + name + " has failed in " + row.GetCluster()
-		it.text = withReason("The Kubernetes cluster issued no certificate",
-			row.GetDetail())
+		it.text = withReason("The Kubernetes cluster issued no certificate", row.GetDetail())
 		it.action = "Remove the cause, then request another one."
 		it.command = "keysteward clouds update " + shell.Join(row.GetProject(), row.GetCloud())
 	}

@@ -245,8 +245,8 @@ func (ov *fullOverview) backupItems() (items []item) {
 			text: "Its own backup " + b.Ahead + " was ahead of its state, " +
 				"so the data folders were rolled back, as by volume snapshots. " +
 				"It can sign twice and give one keystore to two pods.",
-			action: "Restore that backup now. Only " +
-				"keysteward cluster recover is a safe way to start from a copy of a data folder.",
+			action: "Restore that backup now. " +
+				"Only keysteward cluster recover is a safe way to start from a copy of a data folder.",
 			command: "keysteward restore --stored " + b.Ahead + " --force-older",
 		})
 	}

@@ -23,8 +23,8 @@ func (ov *fullOverview) blsDepositItems(view *fsm.View, cfg Config) []item {
 	}
 	return []item{{
 		kind: attention.BLSDeposits, title: "New validators get BLS withdrawal credentials (0x00)",
-		text: "From the Heze fork on, " +
-			"such a deposit is burned, even if it was made earlier and still waits in the queue. " +
+		text: "From the Heze fork on, such a deposit is burned, " +
+			"even if it was made earlier and still waits in the queue. " +
 			"None is paid once a beacon node knows of a fork after Gloas.",
 		action: "Replace --bls-withdrawal by --withdrawal-address on all servers.",
 	}}

@@ -48,8 +48,8 @@ func overdueExitItems(view *fsm.View, now time.Time, epoch time.Duration) (items
 				format.Plural(overdue.count, "submitted exit"), key),
 			action: "Sign each exit with keysteward keys exit PUBLICKEY --print, " +
 				"and submit it elsewhere, such as to another beacon node. " +
-				"The leader keeps sending the exits, but Lighthouse does not pass on a repeated " +
-				"one. Also check that the beacon nodes have peers, and read the leader's log.",
+				"The leader keeps sending the exits, but Lighthouse does not pass on a repeated one. " +
+				"Also check that the beacon nodes have peers, and read the leader's log.",
 			command: "keysteward keys show " + key,
 		})
 	}

@@ -82,8 +82,8 @@ func (ov *fullOverview) outdatedItems(view *fsm.View, epoch time.Duration) (item
 		named[it.object] = true
 		it.title = it.object + " " + predicate
 		it.text = text
-		it.action = "Update its validator client " +
-			"to a version that signs this fork's messages remotely (docs/validators/forks.md)."
+		it.action = "Update its validator client to a version that signs this fork's messages remotely " +
+			"(docs/validators/forks.md)."
 		items = append(items, it)
 	}
 	for _, r := range ov.refusals() {

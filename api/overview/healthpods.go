@@ -31,8 +31,9 @@ type podPart struct {
 // podParts returns the selected parts that the caller sees, sorted by pod name.
 func (e *healthEvaluator) podParts(f Filter) (parts []podPart) {
 	selects := func(p *fsmpb.Pod, pool uint32) bool {
-		return cmp.Or(f.Namespace, p.GetNamespace()) == p.GetNamespace() && cmp.Or(f.Pod, p.GetName()) == p.GetName() &&
-			(f.Pool == "" || f.Pool == e.view.PoolName(pool)) &&
+		inNamespace := f.Namespace == "" || f.Namespace == p.GetNamespace()
+		hasName := f.Pod == "" || f.Pod == p.GetName()
+		return inNamespace && hasName && (f.Pool == "" || f.Pool == e.view.PoolName(pool)) &&
 			e.caller.SeesInPool(p.GetNamespace(), p.GetName(), e.view.PoolName(pool))
 	}
 	for h := range e.service.shares.Holdings(e.view) {

@@ -38,8 +38,8 @@ func podItem(kind *attention.Kind, p *fsmpb.Pod, since time.Time) item {
 }
 
 func (sc *stateScan) checkQuarantine(a *fsmpb.Allocation) {
-	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_RESTING || a.GetProof() != nil ||
-		!sc.hasLasted(a.GetSinceWallMs(), quarantineGrace) {
+	lacksProof := a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_RESTING && a.GetProof() == nil
+	if !lacksProof || !sc.hasLasted(a.GetSinceWallMs(), quarantineGrace) {
 		return
 	}
 	p := a.GetPod()
@@ -54,8 +54,7 @@ func (sc *stateScan) checkQuarantine(a *fsmpb.Allocation) {
 	} else {
 		it.action = "Stop the validator permanently, then confirm it. If it still runs, its keys are slashed."
 		it.command = "keysteward release --confirm-stopped " +
-			shell.Join("--namespace", p.GetNamespace(), "--pod", p.GetName(),
-				"--pod-uid", p.GetUid())
+			shell.Join("--namespace", p.GetNamespace(), "--pod", p.GetName(), "--pod-uid", p.GetUid())
 	}
 	sc.scanItems = append(sc.scanItems, it)
 }

@@ -58,9 +58,9 @@ func (ov *fullOverview) keystoreSourceItems(view *fsm.View, epoch time.Duration)
 	return []item{{
 		kind: attention.SourceNotJustified, grace: 2 * epoch, visibleToLimited: visibleToLimited,
 		title: "Pods with keystores cannot attest after a restart",
-		text: fmt.Sprintf("A beacon node has called epoch %d justified, but the chain has justified "+
-			"only epoch %d. A signer may have voted with the higher source, so the file of allocate "+
-			"--slashing-protection forbids attestations until the chain justifies it.",
+		text: fmt.Sprintf("A beacon node has called epoch %d justified, but the chain has justified only epoch %d. "+
+			"A signer may have voted with the higher source, "+
+			"so the file of allocate --slashing-protection forbids attestations until the chain justifies it.",
 			highest, chain.Justified),
 		action: "Do not restart pods with keystores, and never start one without that file. " +
 			"Find out which chain " + signers + ". " +

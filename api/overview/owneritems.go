@@ -62,8 +62,8 @@ func keystoresAllowedItem(pool *fsmpb.Pool) item {
 		title:            "The ban on keystores of pool " + pool.GetName() + " was lifted",
 		text: pool.GetKeystoresAllowedBy() +
 			" changed spec.keystores from false, so secrets can leave the cluster.",
-		action: "If that was not intended, apply the pool with keystores: " +
-			"false, and check the audit log. This item ends after a day.",
+		action: "If that was not intended, apply the pool with keystores: false, and check the audit log. " +
+			"This item ends after a day.",
 		command: "keysteward audit list",
 	}
 	if pool.GetSettings().GetNoKeystores() {

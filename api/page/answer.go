@@ -27,8 +27,8 @@ var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(templateFuncs).ParseFS(templateFiles, "templates/*.html"))
 })
 
-const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src " +
-	"'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; " +
+	"img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
 func executeTemplate(name string, data any) ([]byte, error) {
 	var out bytes.Buffer

@@ -124,8 +124,8 @@ func (v *viewRequest) listPods(list *assignmentList, s *search, pods []listedPod
 	list.Matches = len(pods)
 	groups := totalsByNamespace(pods)
 	namespace, name, _ := strings.Cut(v.Param("after"), "/")
-	first, _ := slices.BinarySearchFunc(pods,
-		listedPod{Pod: &fsmpb.Pod{Namespace: namespace, Name: name}}, listedPod.compare)
+	start := listedPod{Pod: &fsmpb.Pod{Namespace: namespace, Name: name}}
+	first, _ := slices.BinarySearchFunc(pods, start, listedPod.compare)
 	pods = pods[first:]
 	keys := 0
 	for i, p := range pods {

@@ -54,8 +54,11 @@ func (v *viewRequest) newestFinal(before uint64) (newest []*fsmpb.Key) {
 	before = cmp.Or(before, math.MaxUint64)
 	for k := range v.state.Keys(nil) {
 		ordinal := uint64(k.GetOrdinal())
-		if ordinal < oldest || ordinal >= before || k.GetImported() || !v.call.Caller.SeesKey(k) ||
-			v.state.Deposit(k.GetPubkey()).GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL {
+		inRange := ordinal >= oldest && ordinal < before
+		if !inRange || k.GetImported() || !v.call.Caller.SeesKey(k) {
+			continue
+		}
+		if v.state.Deposit(k.GetPubkey()).GetState() != fsmpb.DepositState_DEPOSIT_STATE_FINAL {
 			continue
 		}
 		i, _ := slices.BinarySearchFunc(newest, k, func(a, b *fsmpb.Key) int {

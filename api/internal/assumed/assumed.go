@@ -26,8 +26,9 @@ const graceEpochs = 2
 const Command = "keysteward keys history confirm-chain"
 
 // Advice is the warning that must be shown before [Command].
-const Advice = "Find out which chain the former signers followed, which includes this " +
-	"cluster before a restore. Only if it was that of the servers' beacon nodes, confirm it: " +
+const Advice = "Find out which chain the former signers followed, " +
+	"which includes this cluster before a restore. " +
+	"Only if it was that of the servers' beacon nodes, confirm it: " +
 	"a key that has voted on another chain can be slashed."
 
 // Waits reports whether a pod cannot attest with a key, because the justified epoch at the servers'
@@ -83,8 +84,8 @@ func (p *Pool) Text() string {
 	keys := format.Plural(len(p.Histories), "key")
 	text := keys + " of pool " + p.Name + " cannot attest. " + Cause(p.assumed, p.justified)
 	if p.recorded > p.justified {
-		text += fmt.Sprintf(" A beacon node of the servers has called epoch %d justified, which speaks "+
-			"against confirming: a signer that followed it has voted on another chain.", p.recorded)
+		text += fmt.Sprintf(" A beacon node of the servers has called epoch %d justified, "+
+			"which speaks against confirming: a signer that followed it has voted on another chain.", p.recorded)
 	}
 	return text
 }

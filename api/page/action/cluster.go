@@ -53,9 +53,9 @@ func restoreDialog(r Request) (*Dialog, error) {
 	}
 	for pool := range r.View.Pools() {
 		if fsm.FeeRecipientReverted(pool) {
-			return nil, problem.New(problem.WrongState, "pool %s had another fee "+
-				"recipient before the restore than in the backup: choose "+
-				"one with the commands that keysteward restore status prints", pool.GetName())
+			return nil, problem.New(problem.WrongState,
+				"pool %s had another fee recipient before the restore than in the backup: "+
+					"choose one with the commands that keysteward restore status prints", pool.GetName())
 		}
 	}
 	resumed := "it assigns keys, signs duties and changes logical clouds again. "
