@@ -106,7 +106,8 @@ func (ov *fullOverview) poolItems(view *fsm.View, epoch time.Duration) (items []
 				"or register their deposit data with keysteward keys generate --earlier.",
 		})
 	}
-	// A deposit moves a retired key into quarantine, which keys confirm-stopped ends.
+	// The deposit has moved each of these retired keys into quarantine. Confirming that no
+	// validator uses the key ends the quarantine.
 	for _, k := range ov.paidAfterRetirement {
 		key := httpserver.Hex(k.GetPubkey())
 		items = append(items, item{
