@@ -38,8 +38,8 @@ func projectOfBody(c *httpserver.Call) (access.Object, error) {
 	return access.Object{Clouds: true, Project: name}, body.Finish(false)
 }
 
-// kubeconfigReaders is the access rule for getting kubeconfigs. Admins and operators get all in
-// their projects, and others only their own.
+// kubeconfigReaders is the access rule for getting kubeconfigs. Admins and operators get every
+// kubeconfig in their projects. Other callers get only their own.
 var kubeconfigReaders = httpserver.Access{
 	Rule:   access.Rule{Roles: []access.Role{access.RoleAdmin, access.RoleOperator, access.RoleUser}, People: true},
 	Object: ownKubeconfig,
@@ -61,8 +61,8 @@ func ownerOnly(c *httpserver.Call) *access.User {
 	return c.Caller.Person
 }
 
-// kubeconfigOfPerson restricts a person to the users that name her. The refusal does not say
-// whether the cloud exists.
+// kubeconfigOfPerson restricts a signed-in person to those users of the cloud whose identity (an
+// email address, subject or group) matches her. The refusal does not say whether the cloud exists.
 func kubeconfigOfPerson(c *httpserver.Call) (access.Object, error) {
 	names, err := pathNames(c, cloudParams...)
 	if err != nil {

@@ -23,10 +23,10 @@ func (s *Service) actionHandler(action fsmpb.ActOnCloud_Action) handler {
 		if err != nil {
 			return httpserver.Answer{}, err
 		}
-		idle, err := findCloudIf(c, func(k *fsmpb.LogicalCloud) bool {
+		unaffected, err := findCloudIf(c, func(k *fsmpb.LogicalCloud) bool {
 			return slices.Contains(noOpStates[action], cloudState(k))
 		})
-		if err == nil && idle == nil {
+		if err == nil && unaffected == nil {
 			_, err = c.Propose(fsmpb.NewCommand(&fsmpb.ActOnCloud{
 				Project:       names[0],
 				Cloud:         names[1],
@@ -53,12 +53,12 @@ var noOpStates = map[fsmpb.ActOnCloud_Action][]wire.CloudState{
 	fsmpb.ActOnCloud_ACTION_UPDATE:    {wire.CloudStateCreated, wire.CloudStateTerminated},
 }
 
-// findCloudIf returns the cloud named in the request path if holds is true for that cloud, and nil
-// otherwise. A former leader may have outdated state, so findCloudIf confirms this node's
-// leadership and calls holds again before it returns a cloud.
-func findCloudIf(c *httpserver.Call, holds func(*fsmpb.LogicalCloud) bool) (*fsmpb.LogicalCloud, error) {
+// findCloudIf returns the cloud named in the request path if matches is true for that cloud, and
+// nil otherwise. A former leader may have outdated state, so findCloudIf confirms this node's
+// leadership and calls matches again before it returns a cloud.
+func findCloudIf(c *httpserver.Call, matches func(*fsmpb.LogicalCloud) bool) (*fsmpb.LogicalCloud, error) {
 	find := func() *fsmpb.LogicalCloud {
-		if k := c.Node().View().Cloud(c.Param(projectParam), c.Param(cloudParam)); holds(k) {
+		if k := c.Node().View().Cloud(c.Param(projectParam), c.Param(cloudParam)); matches(k) {
 			return k
 		}
 		return nil

@@ -8,9 +8,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// readAdminCloud reads the spec of an admin cloud, which EMCO calls level 0. Such a cloud is only a
-// list of the clusters that a project uses. As in EMCO, the namespace, the user and the labels are
-// ignored.
+// readAdminCloud reads the spec of an admin cloud, which EMCO (the orchestrator whose API this
+// package implements) calls level 0. Such a cloud is only a list of the clusters that a project
+// uses. As in EMCO, the namespace, the user and the labels are ignored.
 func readAdminCloud(spec *jsonbody.Object, k *fsmpb.LogicalCloud) error {
 	k.Admin = true
 	spec.Text("namespace")

@@ -55,8 +55,9 @@ func checkAnnotation(name string) error {
 	return nil
 }
 
-// mayAnnotate keeps a caller with restricted access from changing annotations. They can choose the
-// Kubernetes nodes of a namespace, or the roles that its pods get from a cloud provider.
+// mayAnnotate keeps a caller with restricted access from changing annotations. Annotations can
+// determine on which Kubernetes nodes a namespace's pods run, and which roles those pods get from a
+// cloud provider.
 func mayAnnotate(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
 	old := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName())
 	if !c.Caller.Limited() || maps.Equal(k.GetAnnotations(), old.GetAnnotations()) {

@@ -15,13 +15,14 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// addressRetention is how long an audit record ties an address to a subject. Addresses pass to
-// other people.
+// addressRetention is how long an audit record ties an email address to an OIDC subject. The time
+// is limited, because an address can be reassigned to another person.
 const addressRetention = access.AddressMemory
 
 func ageOf(a *fsmpb.Audit) time.Duration { return failpoint.Now().Sub(time.UnixMilli(a.GetWallMs())) }
 
-// recordedSubjects returns the subjects that the audit log has recently shown under an address.
+// recordedSubjects returns the subjects that appear with this email address in recent audit
+// records.
 func recordedSubjects(v *fsm.View, email string) (subjects []string) {
 	for a := range v.Audit(0) {
 		subject := access.SubjectOf(a.GetCaller())
@@ -34,11 +35,12 @@ func recordedSubjects(v *fsm.View, email string) (subjects []string) {
 
 // auditTrail is what the audit log says about a suspended person.
 type auditTrail struct {
-	// names are all that she had as a caller, in lower case.
+	// names contains every caller name that the person has used, in lower case.
 	names     map[string]bool
 	downloads []wire.PersonDownloads
-	// renamed has her subjects that can have a session which no suspension names. keepsRole has
-	// those that are more than a user there.
+	// renamed contains the person's subjects that may still have a session in which neither the
+	// name nor the subject is suspended. keepsRole is true for a subject whose role in such a
+	// session is not "user".
 	renamed, keepsRole map[string]bool
 }
 
@@ -75,8 +77,8 @@ func (t *auditTrail) addDownloads(d wire.PersonDownloads) {
 	}
 }
 
-// tokens returns the access tokens that have one of her names, or that a caller with such a name
-// has created. A token can create tokens, so its name counts too.
+// tokens returns the access tokens that have one of the person's names, or that a caller with such
+// a name has created. A token can create further tokens, which are returned too.
 func (t *auditTrail) tokens(v *fsm.View) (list []wire.PersonToken) {
 	created := make(map[string][]string)
 	for token := range v.Tokens("") {

@@ -31,9 +31,9 @@ type Secrets interface {
 	PutCluster(
 		ctx context.Context, put *fsmpb.PutObject, kubeconfig []byte, caller *fsmpb.Caller, requestID string,
 	) (*fsmpb.Object, error)
-	// PutProvider encrypts config, the settings for connecting to EMCO's rsync service, and adds it
-	// to the cluster provider in put. It then proposes put on behalf of the caller, and returns the
-	// stored object.
+	// PutProvider encrypts config, the settings for connecting to rsync (EMCO's deployment service,
+	// not the Unix tool), and adds it to the cluster provider in put. It then proposes put on
+	// behalf of the caller, and returns the stored object.
 	PutProvider(
 		ctx context.Context, put *fsmpb.PutObject, config []byte, caller *fsmpb.Caller, requestID string,
 	) (*fsmpb.Object, error)
@@ -52,15 +52,15 @@ type Clusters interface {
 	// certificate signer.
 	Check(ctx context.Context, provider, cluster string) controller.Report
 	// Catalog returns the API resources and ClusterRoles of a cluster, or nil if the cluster does
-	// not answer.
+	// not answer. Unless fresh is set, the result may come from a cache.
 	Catalog(ctx context.Context, provider, cluster string, fresh bool) *apiresources.Catalog
 	// Token requests a service-account token for a user of a cloud. row is the record that
 	// identifies the user and the Kubernetes cluster.
 	Token(ctx context.Context, row *fsmpb.Certificate) (string, error)
 }
 
-// liveClusters has the methods that came after [Clusters] was released. Their routes answer 404 if
-// an implementation lacks them.
+// liveClusters is an optional extension of [Clusters], which is a released interface and cannot
+// gain methods. The routes that need these methods answer 404 if an implementation lacks them.
 type liveClusters interface {
 	MoveClouds(ctx context.Context, provider, cluster string, caller *fsmpb.Caller) controller.Report
 	NamespaceFate(ctx context.Context, view *fsm.View, row *fsmpb.Certificate, keep bool) controller.NamespaceFate
@@ -161,7 +161,8 @@ func readCloud(c *httpserver.Call, body *jsonbody.Object, k *fsmpb.LogicalCloud)
 	stored := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName())
 	k.Labels = readLabels(spec, stored)
 	k.Annotations = readAnnotations(spec)
-	// A client that does not know the field must not end the namespace's protection.
+	// If keepNamespace is omitted, the stored value is kept. Otherwise a client that does not know
+	// the field would end the namespace's protection.
 	if stored == nil {
 		spec.RefuseEmpty("keepNamespace", "the namespace would be deleted with the cloud")
 	}

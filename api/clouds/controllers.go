@@ -11,8 +11,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// controllerHandlers returns the handlers for a collection of EMCO controllers. EMCO's setup files
-// begin by registering such controllers. Keysteward stores them but never connects to them.
+// controllerHandlers returns the handlers for a collection of EMCO controllers, which are
+// microservices of the Edge Multi-Cluster Orchestrator. EMCO's setup files begin by registering
+// such controllers. Keysteward stores them but never connects to them.
 func controllerHandlers(collection string) objectHandlers[*fsmpb.Controller, wire.Controller] {
 	return objectHandlers[*fsmpb.Controller, wire.Controller]{
 		kindName: "controller", nameParam: "controller", putCreates: true,

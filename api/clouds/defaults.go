@@ -65,7 +65,8 @@ func exampleQuantities(name string) string {
 	return "4, 512Mi or 16Gi"
 }
 
-// amountRemarks warns about quantities in the cloud's plan that cannot be meant.
+// amountRemarks warns about quantities in the cloud's plan (its rolled-out settings) that are
+// probably mistakes.
 func amountRemarks(k *fsmpb.LogicalCloud) []string {
 	s := fsm.PlannedSettings(k)
 	list := wire.AmountWarnings("defaultRequests", s.GetDefaultRequests())

@@ -21,8 +21,9 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
-// These constants limit how often a caller can get the same kubeconfig. Each disclosure creates an
-// audit record, so a client in a loop would push all other records out of the audit log.
+// These constants limit how often a caller can get the same kubeconfig. Each disclosure (a download
+// that contains a key or token) creates an audit record, so a client in a loop would push all other
+// records out of the audit log.
 const (
 	disclosuresPerSecond = 1
 	disclosuresBurst     = 300
@@ -31,12 +32,12 @@ const (
 // tokenTimeout limits the total time to request the tokens of one kubeconfig.
 const tokenTimeout = 10 * time.Second
 
-// answerKubeconfig answers with the kubeconfig. If held is true, the request has been waiting, so
+// answerKubeconfig answers with the kubeconfig. If waited is true, the request has been waiting, so
 // the caller's access is checked again first.
 func (s *Service) answerKubeconfig(
-	c *httpserver.Call, want kubeconfigRequest, got kubeconfigState, held bool,
+	c *httpserver.Call, want kubeconfigRequest, got kubeconfigState, waited bool,
 ) (httpserver.Answer, error) {
-	if held {
+	if waited {
 		if err := c.AdmitAgain(); err != nil {
 			return httpserver.Answer{}, err
 		}
@@ -59,7 +60,7 @@ func (s *Service) discloseKubeconfig(
 	if err := s.limitDisclosures(c, want, got); err != nil {
 		return httpserver.Answer{}, err
 	}
-	now, err := s.recordOnce(c, want, got)
+	latest, err := s.recordOnce(c, want, got)
 	if isStale(err) {
 		_, got, err = findKubeconfig(c, want)
 		if err != nil {
@@ -68,12 +69,12 @@ func (s *Service) discloseKubeconfig(
 		if got.pending != nil {
 			return answerPending(got.pending), nil
 		}
-		now, err = s.recordOnce(c, want, got)
+		latest, err = s.recordOnce(c, want, got)
 	}
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	text, err := s.renderKubeconfig(c.Context(), now, want.owner)
+	text, err := s.renderKubeconfig(c.Context(), latest, want.owner)
 	if p := (*pendingTokenError)(nil); errors.As(err, &p) {
 		return answerPending(&p.PendingKubeconfig), nil
 	}
@@ -84,7 +85,7 @@ func (s *Service) discloseKubeconfig(
 		clear(text)
 		return httpserver.Answer{}, err
 	}
-	return now.withWarnings(yamlAnswer(text)), nil
+	return latest.withWarnings(yamlAnswer(text)), nil
 }
 
 // recordKubeconfig records the disclosure in the Raft log. It then looks the kubeconfig up again
@@ -97,12 +98,12 @@ func recordKubeconfig(c *httpserver.Call, want kubeconfigRequest, got kubeconfig
 	if _, err := c.Propose(fsmpb.NewCommand(d)); err != nil {
 		return kubeconfigState{}, err
 	}
-	now, err := decideKubeconfig(c.Node().View(), want, failpoint.Now())
-	isReady := err == nil && now.pending == nil
-	if !isReady || now.cloud.GetGeneration() != d.GetGeneration() || len(now.rows) != len(d.GetReferences()) {
+	latest, err := decideKubeconfig(c.Node().View(), want, failpoint.Now())
+	isReady := err == nil && latest.pending == nil
+	if !isReady || latest.cloud.GetGeneration() != d.GetGeneration() || len(latest.rows) != len(d.GetReferences()) {
 		return kubeconfigState{}, fsm.Refused(fsm.StaleGeneration)
 	}
-	return now, nil
+	return latest, nil
 }
 
 // renderKubeconfig builds the kubeconfig from the decrypted key or from new tokens. It zeroes the
@@ -220,7 +221,8 @@ func answerWithoutKey(c *httpserver.Call, want kubeconfigRequest, got kubeconfig
 
 // credentialVersion identifies the credential of a kubeconfig for one cluster: a certificate by its
 // serial number, and the tokens of a user with an identity by their service account. A suspension
-// that was lifted may have replaced that account under the same name.
+// deletes that account, and after the suspension is lifted, a new account may get the same name.
+// The version therefore includes the number of lifted suspensions.
 func (got kubeconfigState) credentialVersion(v *fsm.View) string {
 	switch {
 	case len(got.rows) != 1:
@@ -228,7 +230,8 @@ func (got kubeconfigState) credentialVersion(v *fsm.View) string {
 	case !fsm.HasIdentity(got.cloud, got.cloud.GetGeneration()):
 		return got.rows[0].GetSerial()
 	case v.Meta().GetLiftedSuspensions() == 0:
-		// Version 0.6.0 keeps a token only if this is its account's name.
+		// The exec plugin of release 0.6.0 keeps a cached token only if this value equals the name
+		// of the token's service account.
 		return controller.AccountName(v, got.rows[0])
 	}
 	return fmt.Sprint(controller.AccountName(v, got.rows[0]), "-", v.Meta().GetLiftedSuspensions())

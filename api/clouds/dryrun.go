@@ -18,7 +18,7 @@ import (
 // A dry run has no checks of its own. It runs the handlers of the real requests, and the state
 // machine, on a copy of the state.
 
-// dryRunMatchTimeout limits all waits of a dry run for Kubernetes clusters together; see
+// dryRunMatchTimeout limits the total time that a dry run waits for Kubernetes clusters; see
 // [matchTimeout].
 const dryRunMatchTimeout = 5 * time.Second
 
@@ -101,8 +101,8 @@ func (r dryRun) checkRequest(body wire.DryRun) error {
 	return nil
 }
 
-// tryCloud returns the refusals for one cloud, without those that could be mere consequences of
-// others.
+// tryCloud returns the refusals for one cloud, but leaves out any that could merely result from an
+// earlier refusal.
 func (r dryRun) tryCloud(ctx context.Context, cloud wire.DryRunCloud) (refusals []string) {
 	if err := r.prepare(cloud); err != nil {
 		return []string{r.call.ProblemOf(err).Detail}
@@ -128,8 +128,8 @@ func (r dryRun) tryCloud(ctx context.Context, cloud wire.DryRunCloud) (refusals 
 	return nil
 }
 
-// prepare creates a missing project and finishes a termination, because "keysteward apply" does the
-// one and waits for the other.
+// prepare creates a missing project and finishes a pending termination in the sandbox, because
+// "keysteward apply" would create the project and wait for the termination.
 func (r dryRun) prepare(cloud wire.DryRunCloud) error {
 	view := r.sandbox.View()
 	if view.Project(cloud.Project) == nil {
@@ -159,7 +159,8 @@ func (r dryRun) applyChange(ctx context.Context, cloud wire.DryRunCloud, change 
 	params[cloudParam] = cloud.Name
 	c := r.call.InSandbox(ctx, r.sandbox, method, params, change.Body)
 	if !slices.Contains(access.Changers.Roles, c.Caller.Role) {
-		// A viewer checks what another caller will apply, whose limits are unknown.
+		// A viewer checks changes that another caller will apply. That caller's access limits are
+		// unknown, so the dry run assumes none.
 		c.Caller = access.Caller{Name: c.Caller.Name, Role: c.Caller.Role}
 	}
 	_, err := kind.handlers[method](c)

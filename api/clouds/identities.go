@@ -14,9 +14,12 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
+// An identity ties a user of a logical cloud to people who sign in with OpenID Connect. It names
+// one person by email address or subject, or a team by its group.
+
 var (
-	// emailPattern excludes what comes along when an address is copied: a name, "mailto:", a second
-	// address, or an invisible character.
+	// emailPattern excludes text that is often copied along with an address: a name, "mailto:", a
+	// second address, or an invisible character.
 	emailPattern = regexp.MustCompile(`^[^@<>,;:*\pZ\pC]+@[\pL\pN._-]+$`)
 	// subjectPattern follows OpenID Connect Core, section 2: at most 255 characters of ASCII.
 	subjectPattern  = regexp.MustCompile(`^[!-~]([ -~]{0,253}[!-~])?$`)
@@ -59,7 +62,7 @@ func readIdentities(c *httpserver.Call, spec *jsonbody.Object, k *fsmpb.LogicalC
 		}
 	}
 	if len(users) == 0 && c.Node().View().Meta().GetFeatureLevel() < fsm.HoldLevel {
-		return nil // There are none to remove, and older members do not know the field.
+		return nil // No identities exist at this level, and older members do not know the field.
 	}
 	return &fsmpb.Identities{Users: users}
 }
@@ -90,7 +93,7 @@ func readIdentity(o *jsonbody.Object) *fsmpb.Identity {
 	return id
 }
 
-// checkPerson returns the field that is wrong and why, or empty texts.
+// checkPerson returns the invalid field and the reason, or two empty strings if all is valid.
 func checkPerson(email, subject string) (field, fault string) {
 	switch {
 	case (email == "") == (subject == ""):
@@ -103,8 +106,8 @@ func checkPerson(email, subject string) (field, fault string) {
 	return "", ""
 }
 
-// isEmailAddress checks the lengths itself. In the pattern, each permitted character would take a
-// copy of the Unicode tables.
+// isEmailAddress checks the lengths outside of emailPattern. A counted repetition such as {1,64}
+// would make the compiled pattern contain one copy of the Unicode tables for each position.
 func isEmailAddress(text string) bool {
 	const (
 		maxName   = 64

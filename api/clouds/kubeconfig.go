@@ -26,8 +26,9 @@ type kubeconfigRequest struct {
 	reference string
 	// user selects a user of the cloud. If it is empty, the default user is meant.
 	user string
-	// owner is set if the user must name this person. It is checked with each state from which an
-	// answer can come, because the user can pass to another person while the request runs.
+	// owner is the signed-in person, if she may get only her own kubeconfigs. The user's identity
+	// must then match her. This is checked on every lookup, because the user can be reassigned to
+	// another person while the request runs.
 	owner *access.User
 	// exec is set if the kubeconfig uses the exec plugin instead of a key.
 	exec bool
@@ -40,7 +41,9 @@ type kubeconfigRequest struct {
 type kubeconfigState struct {
 	// cloud is the logical cloud with the requested user's name, generation and key. See
 	// [fsm.View.CloudFor].
-	cloud    *fsmpb.LogicalCloud
+	cloud *fsmpb.LogicalCloud
+	// rows has the user's certificate record for each cluster reference, even if the user gets
+	// tokens instead. clusters has the Kubernetes clusters in the same order.
 	rows     []*fsmpb.Certificate
 	clusters []*fsmpb.KubernetesCluster
 	pending  *wire.PendingKubeconfig
@@ -67,13 +70,13 @@ func (s *Service) kubeconfig(c *httpserver.Call, params []string) (httpserver.An
 	}
 	slot := c.HoldSlot()
 	defer slot.Leave()
-	for deadline, held, expired := time.Now().Add(wait), false, false; ; held = true {
+	for deadline, waited, expired := time.Now().Add(wait), false, false; ; waited = true {
 		view, got, err := findKubeconfig(c, want)
 		if err != nil {
 			return httpserver.Answer{}, err
 		}
 		if got.pending == nil {
-			return s.answerKubeconfig(c, want, got, held)
+			return s.answerKubeconfig(c, want, got, waited)
 		}
 		left := time.Until(deadline)
 		if left <= 0 || expired || slot.Stopping() {
@@ -110,9 +113,9 @@ func readKubeconfigRequest(c *httpserver.Call, params []string) (want kubeconfig
 func requestedUser(c *httpserver.Call) string { return c.Query.Get("user") }
 
 // findKubeconfig looks the kubeconfig up in this node's state. A former leader may have old state,
-// so the lookup is repeated after a Barrier. The Barrier is skipped if the answer will contain a
-// secret. Such an answer needs a committed audit record, and that commit proves that this node is
-// the leader.
+// so the lookup is repeated after a Barrier, which confirms this node's leadership. The Barrier is
+// skipped if the answer will contain a secret. Such an answer needs a committed audit record, and
+// that commit proves that this node is the leader.
 func findKubeconfig(c *httpserver.Call, want kubeconfigRequest) (*fsm.View, kubeconfigState, error) {
 	view := c.Node().View()
 	got, err := decideKubeconfig(view, want, failpoint.Now())

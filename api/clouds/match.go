@@ -24,6 +24,7 @@ const (
 	sampledClusters = 3
 )
 
+// matcher returns the names in an object that one Kubernetes cluster does not know.
 type matcher func(*apiresources.Catalog) []apiresources.Mismatch
 
 func (s *Service) clouds() objectHandlers[*fsmpb.LogicalCloud, wire.LogicalCloud] {
@@ -82,7 +83,7 @@ func (s *Service) matchClusterRoles(c *httpserver.Call, k *fsmpb.LogicalCloud) e
 // rejectUnknownNames rejects resource or role names that none of the cloud's reachable Kubernetes
 // clusters knows. The function find looks the names up in one cluster's catalog of API resources
 // and ClusterRoles. A name is accepted if a later installation could make it valid. The catalogs
-// are cached, so match fetches them again before it rejects a name.
+// are cached, so they are fetched again before a name is rejected.
 func (s *Service) rejectUnknownNames(c *httpserver.Call, project, cloud, field string, find matcher) error {
 	ctx, cancel := context.WithTimeout(c.Context(), matchTimeout)
 	defer cancel()

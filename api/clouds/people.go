@@ -14,15 +14,16 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// People fetch several tokens an hour for each cluster, which would push all else out of the audit
-// log. So only the first one of a person, a cloud's user and a session is recorded. The leader
-// remembers that in memory, and another leader records it again.
+// People fetch several tokens an hour for each cluster, and recording each one would push all other
+// records out of the audit log. Therefore only the first token is recorded for each combination of
+// person, cloud user and session. The leader tracks this in memory, so a new leader records the
+// next token again.
 
 // longestSession is the highest value of --session-duration.
 const longestSession = 24 * time.Hour
 
-// peopleClusters has the methods for people, which came after [Clusters] was released. Without them
-// there are no teams.
+// peopleClusters is an optional extension of the released interface [Clusters] for signed-in
+// people. Teams (cloud users whose identity is a group) do not work without it.
 type peopleClusters interface {
 	PersonToken(ctx context.Context, row *fsmpb.Certificate, p controller.Person) (string, error)
 	SweepSuspendedAfter(ctx context.Context, view *fsm.View, note controller.NoteHolders) []controller.Sweep
@@ -30,8 +31,8 @@ type peopleClusters interface {
 
 var _ peopleClusters = (*controller.Controller)(nil)
 
-// token returns a token of the row's user. owner is nil unless the caller has that user through an
-// identity.
+// token returns a token for the user of the certificate record row. owner is nil unless the caller
+// is a person who gets access through that user's identity.
 func (s *Service) token(
 	ctx context.Context, cloud *fsmpb.LogicalCloud, row *fsmpb.Certificate, owner *access.User,
 ) (string, error) {
@@ -46,7 +47,8 @@ func (s *Service) token(
 	return s.clusters.Token(ctx, row)
 }
 
-// recordOnce is [recordKubeconfig], unless the audit log already has this person's token.
+// recordOnce calls [recordKubeconfig], unless a disclosure was already recorded for this person,
+// user and session.
 func (s *Service) recordOnce(c *httpserver.Call, want kubeconfigRequest, got kubeconfigState) (kubeconfigState, error) {
 	if want.owner == nil {
 		return recordKubeconfig(c, want, got)
@@ -55,16 +57,17 @@ func (s *Service) recordOnce(c *httpserver.Call, want kubeconfigRequest, got kub
 	if s.recorded.Used(key, failpoint.Now()) {
 		return got, nil
 	}
-	now, err := recordKubeconfig(c, want, got)
+	latest, err := recordKubeconfig(c, want, got)
 	if err == nil {
 		s.recorded.Take(key, failpoint.Now())
 	}
-	return now, err
+	return latest, err
 }
 
-// confirmOwner runs after a person's tokens were issued. It proves that this node still leads, and
-// that she was neither suspended nor removed meanwhile. So a suspension either withholds the
-// tokens, or comes later and finds their accounts.
+// confirmOwner runs after a person's tokens were issued. It confirms that this node is still the
+// leader, and that the person was neither suspended nor removed meanwhile. A suspension before this
+// check makes the request fail. A later suspension finds the service accounts of the tokens,
+// because they already exist.
 func confirmOwner(c *httpserver.Call, want kubeconfigRequest) error {
 	want.discloses = false
 	if _, _, err := findKubeconfig(c, want); err != nil {
@@ -73,8 +76,8 @@ func confirmOwner(c *httpserver.Call, want kubeconfigRequest) error {
 	return c.AdmitAgain()
 }
 
-// teamHint tells a person why her session may lack a group. It does not depend on the cloud, whose
-// existence she must not learn.
+// teamHint tells a person why her session may lack a group. The hint does not depend on the cloud's
+// state, because she must not learn whether the cloud exists.
 func teamHint(person *access.User, project, cloud string) string {
 	if person.Incomplete {
 		return "the identity provider did not give your groups or your address: sign in again with keysteward login, " +

@@ -100,14 +100,15 @@ func checkRule(spec *jsonbody.Object, p *fsmpb.UserPermission) {
 	}
 }
 
-// checkEntries rejects lists that Kubernetes would reject in a rule.
-func checkEntries(o *jsonbody.Object, field string, entries []string, empty bool) {
+// checkEntries rejects lists that Kubernetes would reject in a rule. allowEmpty permits "" as an
+// entry.
+func checkEntries(o *jsonbody.Object, field string, entries []string, allowEmpty bool) {
 	if n := len(entries); n == 0 || n > maxRuleEntries {
 		o.Fail(field, "expected 1 to %d entries", maxRuleEntries)
 	}
 	for _, e := range entries {
 		isInvalid := func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }
-		wronglyEmpty := e == "" && !empty
+		wronglyEmpty := e == "" && !allowEmpty
 		if wronglyEmpty || len(e) > maxRuleEntry || strings.ContainsFunc(e, isInvalid) {
 			o.Fail(field, "invalid value %s: expected 1 to %d characters without spaces",
 				problem.Quote(e), maxRuleEntry)

@@ -40,7 +40,8 @@ type Service struct {
 	clusters Clusters
 	// disclosures limits how often a caller can get the same kubeconfig.
 	disclosures *ratelimit.Buckets
-	// recorded remembers whose tokens the audit log has.
+	// recorded remembers for which people a token was already recorded in the audit log; see
+	// recordOnce.
 	recorded *ratelimit.Buckets
 }
 
@@ -53,7 +54,8 @@ func New(secrets Secrets, clusters Clusters) *Service {
 }
 
 // Routes returns the operations under /v2. A browser session can download kubeconfigs, so it may
-// not change what they give access to: that could be the namespace in which Keysteward itself runs.
+// not change what kubeconfigs give access to. Otherwise a session could grant itself access to the
+// namespace in which Keysteward runs.
 func (s *Service) Routes() []httpserver.Route {
 	const (
 		get  = http.MethodGet

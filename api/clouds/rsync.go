@@ -14,6 +14,11 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
+// A cluster provider can reach its Kubernetes clusters through rsync. That is not the Unix tool,
+// but the deployment service of EMCO, the Edge Multi-Cluster Orchestrator.
+
+// statusFromMonitor means that the status of CSRs comes from the monitor, which is EMCO's agent in
+// the Kubernetes cluster.
 const statusFromMonitor = "monitor"
 
 func showProvider(c *httpserver.Call, p *fsmpb.ClusterProvider) wire.ClusterProvider {

@@ -34,7 +34,8 @@ func (s *Service) getCloudStatus(c *httpserver.Call) (httpserver.Answer, error) 
 	return httpserver.OK(status), err
 }
 
-// teamCounter came after [Clusters] was released.
+// teamCounter is an optional extension of the released interface [Clusters]. It counts the people
+// in each team, which is a cloud user whose identity is a group.
 type teamCounter interface {
 	TeamSizes(main *fsmpb.Certificate) map[string]int
 }
@@ -105,9 +106,10 @@ func clusterStatuses(v *fsm.View, k *fsmpb.LogicalCloud) []wire.CloudClusterStat
 	return list
 }
 
-// clusterStatus returns the status of a cloud in one cluster. Its Step and Reason come from the
-// first user whose credential is not ready. If all users are ready, they describe the rollout of
-// the cloud's Kubernetes objects.
+// clusterStatus returns the status of a cloud in one cluster. main is the cloud's main certificate
+// record for that cluster, which also tracks the rollout. The status's Step and Reason come from
+// the first user whose credential is not ready. If all users are ready, they describe the rollout
+// of the cloud's Kubernetes objects.
 func clusterStatus(v *fsm.View, k *fsmpb.LogicalCloud, main *fsmpb.Certificate, now time.Time) wire.CloudClusterStatus {
 	w := wire.CloudClusterStatus{
 		Reference: main.GetReference(), ClusterProvider: main.GetProvider(), Cluster: main.GetCluster(),

@@ -14,7 +14,8 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// statusQuery holds the query parameters that EMCO defines for a cloud's status.
+// statusQuery holds the query parameters that EMCO, the orchestrator whose API this package
+// implements, defines for a cloud's status.
 type statusQuery struct {
 	deployed, summary           bool
 	listClusters, listResources bool

@@ -49,8 +49,8 @@ func (q statusQuery) addResources(v *fsm.View, w *wire.LogicalCloudStatus) {
 // leaving or has left, and the clusters that will not be used before the cloud's next update.
 func readyStatus(w *wire.LogicalCloudStatus) string {
 	waits := func(c wire.CloudClusterStatus) bool {
-		isLeft := c.Step == wire.CloudStepRemove || c.Step == wire.CloudStepRemoved
-		return !c.Ready && c.Step != wire.CloudStepUpdate && !isLeft
+		isRemoval := c.Step == wire.CloudStepRemove || c.Step == wire.CloudStepRemoved
+		return !c.Ready && c.Step != wire.CloudStepUpdate && !isRemoval
 	}
 	switch {
 	case w.State == wire.CloudStateTerminated:

@@ -18,18 +18,20 @@ import (
 
 const deleteAccountsTimeout = 10 * time.Second
 
-// suspender carries out one request to suspend a person. Her address can have been another, so it
-// looks for her subjects: in the audit log, which also knows of clusters that are down, and on her
-// service accounts.
+// suspender carries out one request to suspend a person. She may have used other email addresses,
+// so the suspender also looks for her OIDC subjects, which do not change. It searches her service
+// accounts in the Kubernetes clusters, and the audit log, which helps even if a cluster is down.
 type suspender struct {
 	call   *httpserver.Call
 	person wire.Person
 
 	mu     sync.Mutex
 	stored *fsmpb.Suspension
-	// subjects have used her address. Not all of them need be stored.
+	// subjects lists the subjects that have used her address. The stored suspension may lack some
+	// of them.
 	subjects []string
-	// holders has everybody who has an account in a cluster that has answered.
+	// holders contains everybody who has a service account in one of the clusters that have
+	// answered.
 	holders map[controller.Person]bool
 }
 
@@ -106,18 +108,18 @@ func (s *suspender) recordHolders(holders []controller.Person) error {
 	return s.store(found)
 }
 
-// renamedSubjects returns her subjects that can have a session under an address which is not
-// suspended.
+// renamedSubjects returns those of the person's subjects that may have a session under an address
+// that is not suspended.
 func (s *suspender) renamedSubjects(v *fsm.View, t *auditTrail) (subjects []string) {
 	for _, subject := range s.subjects {
-		if t.renamed[subject] || s.holdsUnderAnotherAddress(v, subject) {
+		if t.renamed[subject] || s.hasAccountUnderAnotherAddress(v, subject) {
 			subjects = append(subjects, subject)
 		}
 	}
 	return subjects
 }
 
-// remainingAccess returns the ways in which the person may still get in, each with its remedy.
+// remainingAccess returns the ways in which the person may still have access, each with its remedy.
 func (s *suspender) remainingAccess(v *fsm.View, t *auditTrail, renamed []string) (gaps []string) {
 	if s.person.Email != "" && len(s.subjects) == 0 && s.anyPersonLacksAnAddress(v) {
 		return []string{"no person is known by this address, and the provider gives no address for some people: " +
@@ -128,6 +130,7 @@ func (s *suspender) remainingAccess(v *fsm.View, t *auditTrail, renamed []string
 		keepsClouds := !v.IsSuspended("", subject)
 		switch {
 		case v.SuspensionNames("", subject):
+			// The subject itself is suspended, so no access remains.
 		case t.keepsRole[subject]:
 			gaps = append(gaps, fmt.Sprintf(
 				"the subject %q has used a role under another name: if it is hers, suspend that --subject",
@@ -150,7 +153,7 @@ func (s *suspender) anyPersonLacksAnAddress(v *fsm.View) bool {
 	return failpoint.Now().Sub(s.call.LastWithoutAddress()) < longestSession
 }
 
-func (s *suspender) holdsUnderAnotherAddress(v *fsm.View, subject string) bool {
+func (s *suspender) hasAccountUnderAnotherAddress(v *fsm.View, subject string) bool {
 	for holder := range s.holders {
 		if holder.Subject == subject && !v.SuspensionNames(holder.Email, subject) {
 			return true
@@ -159,15 +162,16 @@ func (s *suspender) holdsUnderAnotherAddress(v *fsm.View, subject string) bool {
 	return false
 }
 
-// sameAddress compares as a suspension does. Unicode case folding would match more.
+// sameAddress compares email addresses in lower case, as a suspension does. Unicode case folding
+// would match more addresses.
 func sameAddress(a, b string) bool {
 	a = strings.ToLower(a)
 	b = strings.ToLower(b)
 	return a != "" && a == b
 }
 
-// withSubject adds a valid subject to a set. The set gets one more than a suspension stores, so
-// that an overflow is reported.
+// withSubject adds a valid subject to a set. The set can hold one more subject than a suspension
+// can store, so that an overflow is noticed and reported.
 func withSubject(set []string, subject string) []string {
 	if len(set) > fsm.MaxFoundSubjects || slices.Contains(set, subject) || !subjectPattern.MatchString(subject) {
 		return set

@@ -16,15 +16,18 @@ import (
 	"github.com/keysteward/keysteward/node/failpoint"
 )
 
-// While any address is suspended, a person cannot sign in if UserInfo fails to give hers (package
-// signin). With a provider that never gives addresses, such a suspension bars everybody. But a
-// suspension is urgent, so any sign of an address lets it through. So does an address that is known
-// as a subject, which needs no UserInfo.
+// While any email address is suspended, a person whose address is unknown cannot sign in if the
+// identity provider's UserInfo endpoint fails (see package signin). With a provider that never
+// supplies addresses, such a suspension could lock everybody out, so this file refuses it.
+//
+// A suspension is urgent, however, so it is allowed if there is any sign that the provider supplies
+// addresses. It is also allowed if the address is known to be the person's subject, because
+// matching a subject needs no UserInfo.
 
 // holdersTimeout limits the wait for the clusters, because it delays the suspension.
 const holdersTimeout = 3 * time.Second
 
-// refuseLockout refuses a new suspension of an address that would bar the other people.
+// refuseLockout refuses a new suspension of an address if that would lock other people out.
 func (s *Service) refuseLockout(c *httpserver.Call, p wire.Person) error {
 	view := c.Node().View()
 	_, invalid := checkPerson(p.Email, p.Subject)
@@ -53,13 +56,13 @@ func (s *Service) givesNoAddresses(c *httpserver.Call, view *fsm.View) bool {
 	case isRecent(seen.Lacking):
 		return isRecent(seen.Unknown)
 	}
-	// No member has served a person since they all started. Audit records lack unverified
-	// addresses, but service accounts have them.
+	// No member has served a person since the members last started. Audit records omit unverified
+	// addresses, so check the service accounts too, which include them.
 	return hasPeople && s.holdersLackAddresses(c.Context(), view)
 }
 
-// recordedPeople reports whether recent audit records have people as callers, and whether some of
-// those have an address.
+// recordedPeople reports whether recent audit records have people as callers, and whether any of
+// these people has an email address.
 func recordedPeople(v *fsm.View) (hasPeople, hasAddresses bool) {
 	for a := range v.Audit(0) {
 		subject := access.SubjectOf(a.GetCaller())
@@ -75,8 +78,8 @@ func recordedPeople(v *fsm.View) (hasPeople, hasAddresses bool) {
 	return hasPeople, false
 }
 
-// holdersLackAddresses reports whether people have service accounts, and none of those has an
-// address.
+// holdersLackAddresses reports whether some people have service accounts, and none of these people
+// has an email address.
 func (s *Service) holdersLackAddresses(ctx context.Context, view *fsm.View) bool {
 	people, knowsPeople := s.clusters.(peopleClusters)
 	if !knowsPeople {

@@ -16,8 +16,9 @@ import (
 const maxReasonBytes = 200
 
 // SuspensionRoutes returns the operations that suspend people. They also work while logical clouds
-// are turned off, because a suspension bars a person from the page as well. A stolen cookie must
-// not be able to lock everybody out, or to use up the limit.
+// are turned off, because a suspension also bars a person from the web page. Browser sessions
+// cannot change suspensions, so that a stolen cookie can neither lock everybody out nor use up the
+// maximum number of suspensions.
 func (s *Service) SuspensionRoutes() []httpserver.Route {
 	const path = "/v1/suspensions"
 	op := httpserver.NewRoute

@@ -41,6 +41,8 @@ func awaitTermination(c *httpserver.Call) error {
 	return nil
 }
 
+// terminatesSoon reports whether the cloud is terminating, and no unhealthy cluster or other
+// problem holds the termination up.
 func terminatesSoon(v *fsm.View, project, cloud string) bool {
 	for row := range v.Certificates(project, cloud) {
 		health := v.KubernetesCluster(row.GetProvider(), row.GetCluster()).GetHealth()

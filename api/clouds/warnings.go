@@ -19,8 +19,8 @@ const (
 	maxWarningBytes = 1000
 )
 
-// kubeconfigWarning returns why the kubeconfig of the row's user may not work in the row's cluster,
-// or "" if nothing is known.
+// kubeconfigWarning returns why a user's kubeconfig may not work in a cluster, or "" if no problem
+// is known. row is the certificate record that identifies the user and the cluster.
 func kubeconfigWarning(v *fsm.View, row *fsmpb.Certificate, now time.Time) string {
 	main := v.Certificate(row.GetProject(), row.GetCloud(), row.GetReference())
 	cluster := v.KubernetesCluster(row.GetProvider(), row.GetCluster())

@@ -54,8 +54,8 @@ func (s *Service) listAudit(c *httpserver.Call) (httpserver.Answer, error) {
 	return httpserver.OK(page), nil
 }
 
-// recordsFrom returns the records from a sequence number on. The query parameter "key" selects
-// those of one key.
+// recordsFrom returns the records from a sequence number on. The query parameter "key" selects the
+// records of one validator key.
 func recordsFrom(c *httpserver.Call, from uint64) (iter.Seq[*fsmpb.Audit], error) {
 	if !c.Query.Has("key") {
 		return c.View.Audit(from), nil

@@ -22,8 +22,8 @@ func (s *Service) getCluster(c *httpserver.Call) (httpserver.Answer, error) {
 		Nodes:            make([]wire.Node, 0, len(status.Peers)),
 	}
 	if c.Caller.Role == access.RoleUser && c.Caller.Person != nil {
-		// That can be everyone in a company. They need the cluster's ID, and no members, because
-		// followers forward for them.
+		// Everyone in a company may have this role. These people need the cluster's ID, but not the
+		// list of members, because followers forward their requests to the leader.
 		return httpserver.OK(w), nil
 	}
 	w.Network = networkOf(c.View)

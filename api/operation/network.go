@@ -57,14 +57,16 @@ func (s *Service) setNetwork(c *httpserver.Call, body wire.Network) (httpserver.
 	return httpserver.OK(networkOf(c.Node().View())), nil
 }
 
-// knowsGenesisTime also accepts the answer of a beacon node, because the leader may have started
-// with the time that is to be corrected.
+// knowsGenesisTime reports whether this node's flags or one of its beacon nodes have the given
+// genesis time. Beacon nodes count too, because the leader may have been started with the wrong
+// time that the request is meant to correct.
 func (s *Service) knowsGenesisTime(seconds uint64) bool {
 	answered := s.cfg.GenesisAnswers != nil && s.cfg.GenesisAnswers(seconds) > 0
 	return answered || s.cfg.Network.GetGenesisTime() == seconds
 }
 
-// networksDiffer compares the chain IDs and the roots, if both sides know them.
+// networksDiffer compares the chain IDs and the genesis validators roots. It skips a value that
+// either side lacks.
 func networksDiffer(a, b *fsmpb.Network) bool {
 	if a.GetChainId() != 0 && b.GetChainId() != 0 && a.GetChainId() != b.GetChainId() {
 		return true

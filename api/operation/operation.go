@@ -32,7 +32,7 @@ type Config struct {
 	// Backups reports the status of scheduled backups; it can be nil.
 	Backups func() schedule.Status
 	// CheckRestored is called before a restore is confirmed. It returns an error if validators from
-	// before the restore may still be running. It reports quiet if it saw a whole epoch without
+	// before the restore may still be running. It sets quiet if it saw a whole epoch without
 	// their signatures. It is nil without a beacon node.
 	CheckRestored func(view *fsm.View, now time.Time) (quiet bool, err error)
 	// DefaultPool has the amount and withdrawal address that the status of a restore shows for the
@@ -40,9 +40,11 @@ type Config struct {
 	DefaultPool wire.PoolSpec
 	// Network is what this node's flags say about the network. It is nil if they say nothing.
 	Network *fsmpb.Network
-	// GenesisAnswers counts this node's beacon nodes that have a genesis time. It can be nil.
+	// GenesisAnswers counts this node's beacon nodes that report the given genesis time. It can be
+	// nil.
 	GenesisAnswers func(seconds uint64) int
-	// Unused returns the products that the cluster does not use. It can be nil.
+	// Unused reports whether the cluster does not use validator keys, or logical clouds. It can be
+	// nil.
 	Unused func(*fsm.View) wire.Unused
 	// Notes returns informational lines for /readyz. They do not affect readiness.
 	Notes func() []node.Check
@@ -108,8 +110,9 @@ func New(cfg Config, server httpserver.Config, quarantineAfterProof time.Duratio
 // metricsReaders admits every role that can read. Requests from this computer need no credentials.
 var metricsReaders = httpserver.Access{Rule: access.Rule{Roles: access.Readers.Roles, Open: isFromThisComputer}}
 
-// isFromThisComputer accepts only the usual loopback addresses, because proxies use the others for
-// the connections that they pass on: Istio's sidecar has 127.0.0.6, and cannot add a header to TLS.
+// isFromThisComputer accepts only the usual loopback addresses, because proxies use other loopback
+// addresses for forwarded connections. For example, Istio's sidecar connects from 127.0.0.6, and
+// cannot add a Forwarded header inside TLS.
 func isFromThisComputer(r *http.Request) bool {
 	host, _, _ := net.SplitHostPort(r.RemoteAddr)
 	isForwarded := r.Header.Get("X-Forwarded-For") != "" || r.Header.Get("Forwarded") != ""

@@ -18,10 +18,12 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// fieldTexts describes one thing by the texts of its values. Fields without a value are absent.
+// fieldTexts maps the field names of one object to their values as text. Fields without a value are
+// absent.
 type fieldTexts = map[string]string
 
-// restoreChanges lists how a restored state differs from the running one, followed by its disputes.
+// restoreChanges lists how a restored state differs from the running one, followed by the disputes,
+// which are the differences that an operator must decide.
 func restoreChanges(running, restored *fsm.View) []wire.RestoreChange {
 	list := []wire.RestoreChange{}
 	for _, kind := range []struct {
@@ -39,8 +41,9 @@ func restoreChanges(running, restored *fsm.View) []wire.RestoreChange {
 	return append(list, listDisputes(restored)...)
 }
 
-// submittedExits names the exits that outlast a restore, or returns nil. One whose key the backup
-// lacks is sent when the key is back.
+// submittedExits returns the public keys whose submitted exits remain pending after a restore, or
+// nil if there are none. If the backup lacks such a key, its exit is sent once the cluster has the
+// key again.
 func submittedExits(running, restored *fsm.View) *[]string {
 	keys := make(map[string]bool)
 	for k := range running.AwaitedExits() {
@@ -115,8 +118,8 @@ func clustersOf(view *fsm.View) map[string]fieldTexts {
 	return all
 }
 
-// cloudsOf describes the clouds as an operator has written them. Their disputes say what of that is
-// not in force.
+// cloudsOf describes the clouds as an operator has written them. A cloud's dispute says which of
+// these settings are not in force.
 func cloudsOf(view *fsm.View) map[string]fieldTexts {
 	all := make(map[string]fieldTexts)
 	for c := range view.AllClouds() {
@@ -138,7 +141,7 @@ func cloudsOf(view *fsm.View) map[string]fieldTexts {
 	return all
 }
 
-// tokensOf leaves out the revoked tokens, which are disputes.
+// tokensOf leaves out the revoked tokens, because they are listed as disputes.
 func tokensOf(view *fsm.View) map[string]fieldTexts {
 	all := make(map[string]fieldTexts)
 	for t := range view.Tokens("") {
@@ -154,7 +157,8 @@ func tokensOf(view *fsm.View) map[string]fieldTexts {
 	return all
 }
 
-// keksOf leaves out the keys that are to be removed again, which are disputes.
+// keksOf leaves out the key-encryption keys that are to be removed again, because they are listed
+// as disputes.
 func keksOf(view *fsm.View) map[string]fieldTexts {
 	all := make(map[string]fieldTexts)
 	for _, k := range seal.Wrapping(view) {

@@ -28,13 +28,15 @@ func (s *Service) confirmRestore(c *httpserver.Call, body wire.RestoreWord) (htt
 		WaitMs:            uint64(s.quarantineAfterProof.Milliseconds()), //nolint:gosec // not negative
 	}
 	cmd := fsmpb.NewCommand(confirmation)
-	// A feature level that is too low must not show only after the wait for the chain.
+	// Check the feature level first, so that the operator does not wait for the chain check only to
+	// learn that the level is too low.
 	if err := c.Node().View().Accepts(cmd); err != nil {
 		return httpserver.Answer{}, err
 	}
 	if !c.Node().View().MayReplace() {
-		// Asking counts even if the confirmation is refused, because it may be waiting for a stuck
-		// transaction.
+		// The attempt to confirm shows that this restore is no rehearsal, so stuck transactions may
+		// now be replaced. This applies even if the confirmation is refused below, because a stuck
+		// transaction may be what blocks the confirmation.
 		allow := &fsmpb.AllowReplacements{Number: uint64(body.Number)}
 		if _, err := c.Propose(fsmpb.NewCommand(allow)); err != nil {
 			return httpserver.Answer{}, err

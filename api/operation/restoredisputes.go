@@ -15,8 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/seal"
 )
 
-// listDisputes lists what restores would have brought back although it was taken back, as long as
-// an operator has not decided.
+// listDisputes lists the disputes that no operator has decided yet. A dispute arises if a restore
+// would bring back something that was revoked, removed or changed after the backup.
 func listDisputes(view *fsm.View) (list []wire.RestoreChange) {
 	add := func(kind, name string, details ...string) {
 		list = append(list, wire.RestoreChange{
@@ -90,6 +90,7 @@ func cloudDispute(c *fsmpb.LogicalCloud) (details []string) {
 	return append(details, "keeps namespace "+c.GetNamespace())
 }
 
+// actionForBackup returns the action that settles a cloud's dispute in favor of the backup.
 func actionForBackup(c *fsmpb.LogicalCloud) string {
 	switch {
 	case fsm.IsUp(c):
@@ -104,8 +105,8 @@ func cloudName(c *fsmpb.LogicalCloud) string { return c.GetProject() + "/" + c.G
 
 func orNone(value string) string { return cmp.Or(value, "(none)") }
 
-// addFeeRecipients adds what the operator needs to know about fee recipients before the
-// confirmation lets pools sign for them.
+// addFeeRecipients adds what the operator needs to know about fee recipients before confirming the
+// restore. After the confirmation, pools sign with these fee recipients.
 func addFeeRecipients(w *wire.Restore, view *fsm.View) {
 	uncompared := w.ReplacedCluster != view.Meta().GetClusterId() || view.Meta().GetRestore().GetUncompared()
 	if uncompared {

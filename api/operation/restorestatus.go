@@ -83,11 +83,14 @@ func (s *Service) restoreOf(view *fsm.View) wire.Restore {
 	return w
 }
 
+// isAdoptedInQuarantine reports whether a key was adopted, which means that its deposit was found
+// on the chain without a record of it, and has been in quarantine since.
 func isAdoptedInQuarantine(k *fsmpb.Key) bool {
 	return k.GetAdopted() != nil && !k.GetReturned() && fsm.IsQuarantinedSinceImport(k)
 }
 
-// addKeysOfRestore names the keys that the restore has paused or discarded, as long as that lasts.
+// addKeysOfRestore lists the keys that the restore has paused and that are still paused, and the
+// imported keys that it has discarded and that are still missing.
 func addKeysOfRestore(w *wire.Restore, view *fsm.View) {
 	r := view.Meta().GetRestore()
 	for p := range view.Pauses() {
@@ -108,8 +111,9 @@ func addKeysOfRestore(w *wire.Restore, view *fsm.View) {
 	}
 }
 
-// pauseMatters reports whether a pause has kept a key out of use since the restore. The search for
-// deposits can still bring an absent key.
+// pauseMatters reports whether a pause has kept a key out of use since the restore. While the
+// restore is unconfirmed, this includes a key that the state lacks, because the search for deposits
+// can still add it.
 func pauseMatters(view *fsm.View, p *fsmpb.Pause) bool {
 	k := view.PausedKey(p.GetTarget())
 	carried := p.GetBlock() != fsmpb.Pause_BLOCK_UNSPECIFIED && p.GetBlock() != fsmpb.Pause_BLOCK_RETIRED_IN_POD
@@ -118,7 +122,8 @@ func pauseMatters(view *fsm.View, p *fsmpb.Pause) bool {
 	return (carried || sinceRestore) && k.GetRetiredReason() == "" && (k != nil || view.RestoreOpen())
 }
 
-// podsWithPausedKeys names all such pods, even if there are too many keys to list.
+// podsWithPausedKeys lists every pod with keys that have been paused since the restore, even if
+// there are too many keys to list.
 func podsWithPausedKeys(view *fsm.View) (pods []wire.PodWithPausedKeys) {
 	counts := make(map[wire.PodWithPausedKeys]int)
 	for p := range view.Pauses() {

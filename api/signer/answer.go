@@ -46,6 +46,7 @@ func (s *Server) keysOf(holder access.Holder) ([]string, error) {
 
 func (s *Server) upcheck(w http.ResponseWriter, r *http.Request) {
 	if r.URL.RawQuery == wire.SignerGreeting {
+		// Verify the token now, so that the first signing request need not wait for that.
 		_, _ = s.cfg.Holders.Authenticate(r)
 	}
 	answerText(w, http.StatusOK, "OK")

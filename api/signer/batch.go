@@ -33,7 +33,7 @@ func (s *Server) signBatch(w http.ResponseWriter, r *http.Request, holder access
 	answers := make([]wire.BatchedAnswer, len(requests))
 	var all sync.WaitGroup
 	for i, q := range requests {
-		if q.Body == nil && i > 0 {
+		if q.Body == nil && i > 0 { // A request without a body repeats the previous body.
 			q.Body = requests[i-1].Body
 			requests[i] = q
 		}

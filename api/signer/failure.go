@@ -58,8 +58,8 @@ func (s *Server) authenticate(r *http.Request) (access.Holder, error) {
 }
 
 // authenticateByCurrentState catches up with the leader unless the state is known to be current:
-// the token may have been revoked, or the keys may have moved. Even a current state can lack the
-// last moment's change, so it also catches up before it rejects a token.
+// the token may have been revoked, or the keys may have moved. Even a current state can lack a very
+// recent change, so the node also catches up before it rejects a token.
 func (s *Server) authenticateByCurrentState(r *http.Request) (access.Holder, error) {
 	current := s.cfg.Holders.StateIsCurrent() && !s.cfg.Signer.Stale()
 	if current || !hasCredentials(r) {
@@ -70,7 +70,7 @@ func (s *Server) authenticateByCurrentState(r *http.Request) (access.Holder, err
 	}
 	if err := s.cfg.Signer.Update(r.Context()); err != nil {
 		if cause := s.cfg.Signer.Healthy(); errors.Is(cause, node.ErrMissedRestore) {
-			err = cause // It says why the node cannot catch up, and what to do.
+			err = cause // This error says why the node cannot catch up, and what to do.
 		}
 		return access.Holder{}, err
 	}
@@ -83,7 +83,8 @@ func hasCredentials(r *http.Request) bool {
 }
 
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, holder access.Holder, f signer.Failure, err error) {
-	if errors.Is(err, beacon.ErrAskAgain) { // The vote can still be signed, so it is not counted.
+	if errors.Is(err, beacon.ErrAskAgain) {
+		// The caller repeats the request, so no failure is counted.
 		answerFailure(w, http.StatusAccepted, "", err)
 		return
 	}

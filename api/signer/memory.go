@@ -9,9 +9,9 @@ import (
 	"github.com/keysteward/keysteward/api/access"
 )
 
-// smallBody is the size in bytes of the largest request body that [Server.parse] caches. Only
+// maxCachedBody is the size in bytes of the largest request body that [Server.parse] caches. Only
 // requests with an execution payload or a long list of keys are larger.
-const smallBody = 64 << 10
+const maxCachedBody = 64 << 10
 
 // These estimates in bytes are charged to the caller's credential; see [access.Gate.Reserve].
 const (

@@ -90,8 +90,9 @@ type Server struct {
 	cfg     Config
 	handler http.Handler
 
+	// attestation caches the last parsed attestation request.
 	attestation atomic.Pointer[parsedRequest]
-	// longReportLock and longReportQueue admit the reports that list many keys.
+	// longReportLock and longReportQueue serialize the status reports that list many keys.
 	longReportLock  *semaphore.Weighted
 	longReportQueue *ratelimit.Slots
 }

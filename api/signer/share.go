@@ -14,11 +14,14 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/signer/message"
 )
 
+// Each pod of a shared pool runs a signer-proxy, which regularly sends a status report. The answer
+// is the pod's share: the keys of the pool that the pod should load.
+
 // shareRequest is the request type that is recorded when the status report of a signer-proxy fails.
 const shareRequest = "SHARE"
 
-// shortReportBytes is the length in bytes up to which a report waits for no other. It has room for
-// about 160 keys.
+// shortReportBytes is the maximum length in bytes of a report that is handled without queueing. It
+// is enough for about 160 keys.
 const shortReportBytes = 16 << 10
 
 // handleShareReport handles the status report of a signer-proxy, and answers with the keys that the
@@ -42,9 +45,10 @@ func (s *Server) handleShareReport(
 	return answerKeys(w, holder, len(share.Keys), share)
 }
 
-// forwardReport parses a report and gives it to the leader. Reports with a long list of keys pass
-// one at a time, so each waits until the leader has handled the last. All pods send their lists at
-// once after an election, and parsing them concurrently would leave no processor for Raft.
+// forwardReport parses a report and gives it to the leader. Reports with a long list of keys are
+// forwarded one at a time: each waits until the leader has handled the previous one. All pods send
+// their lists at once after an election, and parsing them concurrently would leave no processor for
+// Raft.
 func (s *Server) forwardReport(
 	r *http.Request, holder access.Holder, f *signer.Failure, body []byte,
 ) (none shares.Share, err error) {

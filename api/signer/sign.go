@@ -65,7 +65,8 @@ func (s *Server) signWith(
 	return nil
 }
 
-// repeatsUntil returns the zero time for a caller that does not offer to repeat its request.
+// repeatsUntil returns until when the caller is willing to repeat its request, or the zero time if
+// the caller will not repeat it.
 func repeatsUntil(r *http.Request) time.Time {
 	ms, err := strconv.ParseInt(r.Header.Get(wire.SignerRepeatHeader), 10, 32)
 	if err != nil {
@@ -88,7 +89,7 @@ func (s *Server) parse(body []byte) (*message.Message, error) {
 		return last.message, nil
 	}
 	m, err := message.Parse(body, s.cfg.Network)
-	if err == nil && m.Attestation != nil && len(body) <= smallBody {
+	if err == nil && m.Attestation != nil && len(body) <= maxCachedBody {
 		s.attestation.Store(&parsedRequest{body, m})
 	}
 	return m, err

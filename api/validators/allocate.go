@@ -13,7 +13,7 @@ import (
 // Repeating a pending request adds no Raft log entry. Once the keys are ready, a single command
 // grants them and records their disclosure.
 //
-// The loop has the checks that precede each such command, in their order. Secrets leave only in
+// The loop lists, in order, the checks that precede each such command. Secrets are sent only by
 // [Service.answerGranted].
 func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.Answer, error) {
 	wait, err := c.Wait()
@@ -117,8 +117,9 @@ func (s *Service) answerGranted(c *httpserver.Call, body allocationBody, got fsm
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	// Ask the gate again. A pause may have begun after the command was applied, and the state
-	// machine does not ask at feature levels below fsm.SafeguardLevel.
+	// Check again whether the keystores must be withheld. A pause of signing may have begun after
+	// the command was applied, and the state machine skips this check at feature levels below
+	// fsm.SafeguardLevel.
 	latest := c.Node().View()
 	if refusal := latest.WithholdsKeystores(a); refusal != nil {
 		return answerWithheld(latest, body, refusal)

@@ -13,8 +13,8 @@ type pollStep int
 const (
 	// pollArrived is the first step. The caller has just been authorized.
 	pollArrived pollStep = iota
-	// pollProposed follows a command that granted no keys. The view is up to date, and no other
-	// command comes before a wait.
+	// pollProposed follows a command that granted no keys. The view is up to date, and the poll
+	// must wait before the next command.
 	pollProposed
 	// pollWaited follows a wait. Meanwhile the caller may have lost its access, and this node its
 	// leadership.
@@ -47,8 +47,9 @@ func beginPoll(c *httpserver.Call, body allocationBody, wait time.Duration) *all
 	}
 }
 
-// waitUntilCommandIsDue returns true once the state has no such pending request, because it is new,
-// was withdrawn, or has its keys ready. It returns false if the poll ends before that.
+// waitUntilCommandIsDue returns true once the state does not list this request as pending. That is
+// the case if the request is new, was withdrawn, or has its keys ready. The result is false if the
+// poll ends first.
 func (p *allocationPoll) waitUntilCommandIsDue() bool {
 	for p.last == pollProposed || isPending(p.view, p.body) {
 		if !p.waitForChange() {
@@ -58,8 +59,9 @@ func (p *allocationPoll) waitUntilCommandIsDue() bool {
 	return true
 }
 
-// waitForChange returns false if the time is up, if the caller should learn of a new reason, or if
-// the request cannot be held.
+// waitForChange waits until the state of the request changes. It returns false if the time is up,
+// if the caller should learn of a new reason for the wait, or if the server cannot keep the request
+// open.
 func (p *allocationPoll) waitForChange() (changed bool) {
 	left := time.Until(p.deadline)
 	if left <= 0 || p.reasonChanged() {
@@ -77,13 +79,13 @@ func (p *allocationPoll) waitForChange() (changed bool) {
 // reasonChanged reports whether the request now waits for a different reason than at the previous
 // call. It ignores the reason's text. Generating keys and depositing count as the same reason.
 func (p *allocationPoll) reasonChanged() bool {
-	now := reasonCode(p.view, p.view.Request(p.body.Namespace, p.body.Pod))
-	if now == reasonGenerating {
-		now = reasonDepositing
+	current := reasonCode(p.view, p.view.Request(p.body.Namespace, p.body.Pod))
+	if current == reasonGenerating {
+		current = reasonDepositing
 	}
 	old := p.reason
-	p.reason = now
-	return old != "" && old != now
+	p.reason = current
+	return old != "" && old != current
 }
 
 // admitAgain authorizes the caller again, unless the request has only just arrived.

@@ -13,8 +13,8 @@ import (
 // This file serves /assignments, the list of which pod has which public keys. It only reads. These
 // rules apply:
 //
-//  1. The caller sees only the pods that it may read ([visibleState.holdings]). A search gets no
-//     others to select from.
+//  1. The caller sees only the pods that it may read ([visibleState.holdings]). A search selects
+//     only among these pods.
 //  2. The plain text lists the keys that a pod holds, or that it has as its share of a shared pool.
 //     It leaves out keys in quarantine.
 //  3. The format depends on the Accept header, and a cache must revalidate the answer.

@@ -15,12 +15,16 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon"
 )
 
-// agreedChainTimeout limits the wait for all beacon nodes. One that hangs is given up after a third
-// of its own timeout.
+// If a key's signing history is unknown, its watermark assumes a conservative source epoch. The key
+// cannot attest while this assumed source exceeds the chain's justified epoch. An admin's
+// confirmation of the chain can lower the assumed source.
+
+// agreedChainTimeout limits the wait for all beacon nodes. The request to a beacon node that hangs
+// is abandoned after a third of that node's own timeout.
 const agreedChainTimeout = 10 * time.Second
 
-// confirmChain handles an admin's confirmation that the former signers of keys followed the chain
-// of the beacon nodes.
+// confirmChain handles an admin's confirmation that the former signers of keys followed the same
+// chain that the servers' beacon nodes follow now.
 func (s *Service) confirmChain(c *httpserver.Call, body wire.ChainConfirmation) (httpserver.Answer, error) {
 	dryRun, err := c.Flag("dryRun")
 	if err != nil {
@@ -58,7 +62,7 @@ func keysToConfirm(view *fsm.View, body wire.ChainConfirmation) (_ *fsmpb.Confir
 	hasPool := body.Pool != ""
 	isWide := body.All || body.Keystores
 	switch {
-	case body.All != body.Keystores && !hasPool && !hasKeys:
+	case body.All != body.Keystores && !hasPool && !hasKeys: // Only all or only keystores is set.
 	case hasPool && !isWide && !hasKeys:
 		err = checkPool(view, body.Pool)
 	case hasKeys && !isWide && !hasPool:
@@ -111,7 +115,7 @@ func previewConfirmation(c *httpserver.Call, command *fsmpb.ConfirmChain) (fsm.C
 	return counts, nil
 }
 
-// assumedSourceOf describes the source that the key's watermark has assumed, if any.
+// assumedSourceOf describes the source epoch that the key's watermark has assumed, if any.
 func (s *Service) assumedSourceOf(view *fsm.View, k *fsmpb.Key) wire.AssumedSource {
 	h := view.SigningHistory(k.GetPubkey())
 	source := wire.AssumedSource{Epoch: httpserver.Int(h.GetAssumedSource())}

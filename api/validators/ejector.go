@@ -85,9 +85,10 @@ func subjectOfExit(c *httpserver.Call) RefusedExit {
 
 const (
 	// A refused exit request is remembered until the validator exits, or until refusedExitRetention
-	// has passed since the last request. If the validator's key is unknown, there is no way to tell
-	// that the problem is solved. Such a refusal expires after unknownRefusalRetention instead.
-	// That is about three of the ejector's rounds, which take 384 seconds each.
+	// has passed since the last request. If the refusal is not tied to a key of this cluster, there
+	// is no way to tell that the problem is solved. Such a refusal expires after
+	// unknownRefusalRetention instead. Its 20 minutes are about three of the ejector's polling
+	// rounds of 384 seconds.
 	refusedExitRetention    = 24 * time.Hour
 	unknownRefusalRetention = 20 * time.Minute
 	// These constants bound the list of refused exit requests. Once a pool has maxRefusedOfPool
@@ -141,43 +142,45 @@ func (r *RefusedExit) hasEnded(view *fsm.View, now time.Time) bool {
 func (r *RefusedExits) add(refused RefusedExit, now time.Time) (log bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	sum := r.sumFor(refused.Key, refused.Pool)
-	sum.Detail = strings.ToValidUTF8(refused.Detail[:min(len(refused.Detail), maxRefusalDetail)], "")
-	sum.First = cmp.Or(sum.First, now)
-	sum.Last = now
-	sum.Count++
+	entry := r.entryFor(refused.Key, refused.Pool)
+	entry.Detail = strings.ToValidUTF8(refused.Detail[:min(len(refused.Detail), maxRefusalDetail)], "")
+	entry.First = cmp.Or(entry.First, now)
+	entry.Last = now
+	entry.Count++
 	if refused.Key != "" {
 		return true
 	}
 	// Even unauthenticated callers can cause refusals that have no validator key, so these log
 	// messages are rate-limited.
-	if sum.Count > 1 && now.Sub(r.logged) < refusalLogInterval {
+	if entry.Count > 1 && now.Sub(r.logged) < refusalLogInterval {
 		return false
 	}
 	r.logged = now
 	return true
 }
 
-func (r *RefusedExits) sumFor(key, pool string) *RefusedExit {
+// entryFor returns the entry that counts the refusals for a key and its pool, and creates it if
+// necessary. If a limit is reached, it returns a shared entry instead.
+func (r *RefusedExits) entryFor(key, pool string) *RefusedExit {
 	ofPool := 0
-	for _, sum := range r.list {
-		if sum.Key == key && sum.Pool == pool {
-			return sum
+	for _, entry := range r.list {
+		if entry.Key == key && entry.Pool == pool {
+			return entry
 		}
-		if sum.Pool == pool {
+		if entry.Pool == pool {
 			ofPool++
 		}
 	}
 	full := len(r.list) >= maxRefusedExits
 	switch {
 	case key != "" && (full || ofPool >= maxRefusedOfPool):
-		return r.sumFor("", pool)
+		return r.entryFor("", pool)
 	case pool != "" && full:
-		return r.sumFor("", "")
+		return r.entryFor("", "")
 	}
-	sum := &RefusedExit{Key: key, Pool: pool}
-	r.list = append(r.list, sum)
-	return sum
+	entry := &RefusedExit{Key: key, Pool: pool}
+	r.list = append(r.list, entry)
+	return entry
 }
 
 // forget removes the refusals of a key whose exit was submitted.

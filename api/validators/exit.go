@@ -74,8 +74,8 @@ func (s *Service) exitingKey(c *httpserver.Call, text string) (*Chain, *fsmpb.Ke
 type exitParams struct {
 	epoch, index uint64
 	version      [4]byte // version is the fork version.
-	obstacle     string
-	exiting      bool
+	obstacle     string  // obstacle says why the validator cannot exit now, if it cannot.
+	exiting      bool    // exiting is set if the chain has already scheduled the exit.
 }
 
 // exitEpoch returns the epoch to put into a voluntary exit, normally the current one. During the
@@ -102,8 +102,8 @@ func (s *Service) planExit(
 	if err != nil {
 		return wire.ExitPreview{}, exitParams{}, beaconProblem(err)
 	}
-	preview, terms := chain.predictExit(c.Node().View(), pubkey, v, rules)
-	return preview, terms, nil
+	preview, params := chain.predictExit(c.Node().View(), pubkey, v, rules)
+	return preview, params, nil
 }
 
 func errNoValidator(pubkey string) error {
@@ -123,12 +123,12 @@ func (c Chain) predictExit(
 		WithdrawalCredentials: httpserver.Hex(v.WithdrawalCredentials[:]),
 	}
 	now := time.Now()
-	terms := exitParams{epoch: c.exitEpoch(now), index: v.Index, version: rules.CapellaForkVersion}
+	params := exitParams{epoch: c.exitEpoch(now), index: v.Index, version: rules.CapellaForkVersion}
 	present := c.epochAt(now)
 	reached := c.epochAt(now)
 	if v.HeadSlot > 0 {
 		reached = min(reached, v.HeadSlot/uint64(c.SlotsPerEpoch)) //nolint:gosec // positive
-		terms.epoch = min(terms.epoch, reached)
+		params.epoch = min(params.epoch, reached)
 	}
 	exit := v.ExitEpoch
 	withdrawable := v.WithdrawableEpoch
@@ -139,7 +139,7 @@ func (c Chain) predictExit(
 	switch {
 	case exit != beacon.NotScheduled:
 		facts.Phase = conditions.Ending
-		terms.exiting = true
+		params.exiting = true
 	case v.ActivationEpoch == beacon.NotScheduled:
 		facts.Phase = conditions.Pending
 	default:
@@ -158,8 +158,8 @@ func (c Chain) predictExit(
 	p.WithdrawableAt = c.startOf(withdrawable)
 	p.Obstacle = conditions.Refusal(conditions.Exit, facts)
 	p.Warnings = conditions.Warnings(conditions.Exit, conditions.Facts{WithdrawalsUnknown: v.PendingUnknown})
-	terms.obstacle = p.Obstacle
-	return p, terms
+	params.obstacle = p.Obstacle
+	return p, params
 }
 
 // startOf returns when an epoch begins. It returns the zero time for an epoch in the far future,
@@ -185,8 +185,8 @@ func (s *Service) exitValidator(c *httpserver.Call, body wire.ExitRequest) (http
 
 var errExiting = errors.New("the validator already exits, or has exited")
 
-// exitRejectionTimeout is how long a request for an exit can wait for a rejection. Older clients
-// repeat it after 10 seconds.
+// exitRejectionTimeout is how long a request for an exit waits to learn whether the beacon nodes
+// reject the exit. Older clients repeat the request after 10 seconds.
 const exitRejectionTimeout = 9500 * time.Millisecond
 
 // signExit signs one voluntary exit, and submits it if the request says so.
@@ -202,11 +202,11 @@ func (s *Service) signExit(c *httpserver.Call, pubkey string, body wire.ExitRequ
 	if c.Node().View().RestoreOpen() {
 		return httpserver.Answer{}, errRestoreOpen()
 	}
-	terms, err := s.resolveExitParams(c, chain, validator.PublicKey(key.GetPubkey()), body)
+	params, err := s.resolveExitParams(c, chain, validator.PublicKey(key.GetPubkey()), body)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	exits := []plannedExit{{key: key, exitParams: terms, submit: body.Submit}}
+	exits := []plannedExit{{key: key, exitParams: params, submit: body.Submit}}
 	if err := s.recordAndSignExits(c, chain, exits); err != nil {
 		return httpserver.Answer{}, err
 	}
@@ -259,7 +259,7 @@ func (x plannedExit) signed() wire.SignedExit {
 
 // recordAndSignExits signs the exits and stores the signatures in the slice. It first records the
 // exits in the Raft log, so that no exit is signed without an audit record or beyond the daily
-// limit, and so that the next leader submits what this one may not.
+// limit. The record also lets the next leader submit an exit if this leader fails to do so.
 func (s *Service) recordAndSignExits(c *httpserver.Call, chain *Chain, exits []plannedExit) error {
 	view := c.Node().View()
 	allow := &fsmpb.AllowExits{MaxPerDay: s.cfg.MaxExitsPerDay}
@@ -294,9 +294,9 @@ func (s *Service) recordAndSignExits(c *httpserver.Call, chain *Chain, exits []p
 	})
 }
 
-// submitExit sends a recorded exit to the beacon nodes. As long as the cluster keeps sending it,
-// their failure is only a warning. A rejected exit is not sent again, unless an earlier request for
-// it still stands.
+// submitExit sends a recorded exit to the beacon nodes. If no beacon node accepts it, that is only
+// a warning as long as the cluster keeps retrying. A rejected exit is not retried, unless an
+// earlier request for the same exit is still pending.
 func (s *Service) submitExit(c *httpserver.Call, exit plannedExit, timeout time.Duration) (warning string, _ error) {
 	isTracked := func() bool { return c.Node().View().SubmittedExit(exit.key.GetPubkey()) != nil }
 	ctx, cancel := context.WithTimeout(c.Context(), timeout)
@@ -361,42 +361,42 @@ func recordFailedExit(c *httpserver.Call, exit plannedExit, reason error) {
 // the beacon node if there is one.
 func (s *Service) resolveExitParams(
 	c *httpserver.Call, chain *Chain, pubkey validator.PublicKey, body wire.ExitRequest,
-) (terms exitParams, err error) {
+) (params exitParams, err error) {
 	given, err := givenForkVersion(chain, body.CapellaForkVersion)
 	if err != nil {
-		return terms, err
+		return params, err
 	}
 	if body.ValidatorIndex != nil && *body.ValidatorIndex < 0 {
-		return terms, problem.BadField("validatorIndex", "%d is negative", *body.ValidatorIndex)
+		return params, problem.BadField("validatorIndex", "%d is negative", *body.ValidatorIndex)
 	}
 	if s.cfg.Beacon == nil {
 		switch {
 		case body.Submit, body.ValidatorIndex == nil:
-			return terms, errNoBeaconNode()
+			return params, errNoBeaconNode()
 		case given == [4]byte{}:
-			return terms, problem.BadField("capellaForkVersion", "required on a custom network without a beacon node")
+			return params, problem.BadField("capellaForkVersion", "required on a custom network without a beacon node")
 		}
 		//nolint:gosec // not negative
 		return exitParams{epoch: chain.exitEpoch(time.Now()), index: uint64(*body.ValidatorIndex), version: given}, nil
 	}
-	preview, terms, err := s.planExit(c, chain, pubkey, beacon.RecallQueue)
+	preview, params, err := s.planExit(c, chain, pubkey, beacon.RecallQueue)
 	switch {
 	case err != nil:
-		return terms, err
+		return params, err
 	case body.ValidatorIndex != nil && *body.ValidatorIndex != preview.ValidatorIndex:
-		return terms, problem.BadField("validatorIndex", "key %s has index %d, not %d", pubkey, preview.ValidatorIndex,
+		return params, problem.BadField("validatorIndex", "key %s has index %d, not %d", pubkey, preview.ValidatorIndex,
 			*body.ValidatorIndex)
 	// If the validator cannot exit yet, refuse only to submit the exit, not to sign it. A signed
 	// exit never expires (EIP-7044), so it can be submitted later.
 	case preview.Obstacle != "" && body.Submit:
 		err = problem.New(problem.WrongState, "key %s cannot exit now: %s", pubkey, preview.Obstacle)
-		if terms.exiting {
+		if params.exiting {
 			err = errors.Join(err, errExiting)
 		}
-		return terms, err
+		return params, err
 	}
-	terms.version = cmp.Or(given, terms.version)
-	return terms, nil
+	params.version = cmp.Or(given, params.version)
+	return params, nil
 }
 
 // givenForkVersion returns the Capella fork version from the request or the network's

@@ -82,10 +82,10 @@ func (s *Service) planExits(
 			previews.KeysWithoutValidator = append(previews.KeysWithoutValidator, pubkey.String())
 			continue
 		}
-		preview, terms := chain.predictExit(view, pubkey, found[pubkey], rules)
-		terms.version = cmp.Or(version, terms.version)
+		preview, params := chain.predictExit(view, pubkey, found[pubkey], rules)
+		params.version = cmp.Or(version, params.version)
 		previews.Validators = append(previews.Validators, preview)
-		exits = append(exits, plannedExit{key: key, exitParams: terms})
+		exits = append(exits, plannedExit{key: key, exitParams: params})
 	}
 	return previews, exits, nil
 }

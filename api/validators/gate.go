@@ -11,8 +11,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/conditions"
 )
 
-// usesOf asks the state machine's gate what a key may be used for now: by its holder, or else by a
-// pod that would get it.
+// usesOf reports whether a key may be used now for remote signing, for a keystore and for an
+// export. The state machine's gate (its central check for every use of a key) decides. If a pod
+// holds the key, the answer applies to that pod, and otherwise to any pod that would get the key.
 func usesOf(view *fsm.View, k *fsmpb.Key) wire.KeyUses {
 	ask := func(purpose fsm.Purpose) wire.KeyUse {
 		refusal := view.RefuseUse(k.GetPubkey(), fsm.Use{

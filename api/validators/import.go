@@ -46,12 +46,12 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 	if c.Node().View().Meta().GetFeatureLevel() < fsm.PoolLevel {
 		pool = wirePoolName(pool)
 	}
-	fresh, err := s.cfg.Sealer.ImportKeys(c.Context(), pool, secrets, c.Caller.Proto(), c.RequestID())
+	isNew, err := s.cfg.Sealer.ImportKeys(c.Context(), pool, secrets, c.Caller.Proto(), c.RequestID())
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
-	if len(fresh) != len(pubkeys) {
-		return httpserver.Answer{}, fmt.Errorf("import of %d keys returned %d results", len(pubkeys), len(fresh))
+	if len(isNew) != len(pubkeys) {
+		return httpserver.Answer{}, fmt.Errorf("import of %d keys returned %d results", len(pubkeys), len(isNew))
 	}
 	view := awaitDepositCheck(c, pubkeys)
 	list := wire.ImportedKeys{Keys: make([]wire.ImportedKey, len(pubkeys))}
@@ -61,7 +61,7 @@ func (s *Service) importKeys(c *httpserver.Call, body wire.SealedKeys) (httpserv
 			Result:    wire.ImportResultKnown,
 			NoDeposit: hasNoDeposit(view.Key(public[:])),
 		}
-		if fresh[i] {
+		if isNew[i] {
 			list.Keys[i].Result = wire.ImportResultImported
 		}
 	}
@@ -138,12 +138,14 @@ func (s *Service) confirmStopped(c *httpserver.Call, body wire.StoppedKey) (http
 }
 
 // cannotHaveSigned reports whether a confirmed key needs neither the check for activity nor the
-// wait, because the chain has yet to begin. The state gets no mark of this, which a wrong clock
-// could set and a restore would keep.
+// wait, because the chain has yet to begin. This fact is not stored in the state, because a wrong
+// clock could set such a mark, and a restore would keep it.
 func (s *Service) cannotHaveSigned(c *httpserver.Call, pubkey []byte, body wire.StoppedKey) bool {
 	view := c.Node().View()
 	k := view.Key(pubkey)
-	// Only the check protects the adopted keys of other teams that share the mnemonic.
+	// An adopted key may belong to another team that shares the mnemonic, and only the check for
+	// activity protects that team. Such a key therefore skips the check only if the operator names
+	// the key or waives the check.
 	chosen := k.GetImported() || k.GetReturned() || body.Named || body.WithoutChainCheck
 	h := view.SigningHistory(pubkey)
 	hasSigned := h.GetAttestation().GetTarget() > 0 || h.GetBlock().GetSlot() > 0 || fsm.IsContradicted(k)

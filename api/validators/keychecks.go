@@ -16,7 +16,7 @@ import (
 // maxCheckedKeys is about as many public keys as fit into the body of a request.
 const maxCheckedKeys = 10_000
 
-// checkedOperations lacks the stake changes, whose conditions are in their preview.
+// checkedOperations omits the stake changes, because their own preview reports their conditions.
 var checkedOperations = map[wire.KeyCheckOperation]conditions.Operation{
 	wire.KeyCheckOperationExit:   conditions.Exit,
 	wire.KeyCheckOperationExport: conditions.Export,
@@ -25,7 +25,9 @@ var checkedOperations = map[wire.KeyCheckOperation]conditions.Operation{
 	wire.KeyCheckOperationRetire: conditions.Retire,
 }
 
-// checkKeys answers what an operation makes of the conditions of keys.
+// checkKeys reports the conditions of the given keys that matter for an operation, such as being in
+// use or imported. For each condition it says whether the operation would warn, need force, or be
+// refused.
 func (s *Service) checkKeys(c *httpserver.Call, body wire.KeyCheck) (httpserver.Answer, error) {
 	op, known := checkedOperations[body.Operation]
 	switch {
@@ -63,8 +65,8 @@ func (s *Service) checkKeys(c *httpserver.Call, body wire.KeyCheck) (httpserver.
 	return httpserver.OK(wire.KeyFindings{Findings: findingsOf(op, facts)}), nil
 }
 
-// recordedFacts leaves out repeated and unknown keys, and those in pools that the caller has no
-// access to.
+// recordedFacts returns what the state records about each key. It leaves out repeated and unknown
+// keys, and keys in pools that the caller has no access to.
 func recordedFacts(c *httpserver.Call, view *fsm.View, pubkeys [][]byte) []conditions.Facts {
 	facts := make([]conditions.Facts, 0, len(pubkeys))
 	seen := make(map[string]bool, len(pubkeys))
@@ -78,8 +80,8 @@ func recordedFacts(c *httpserver.Call, view *fsm.View, pubkeys [][]byte) []condi
 	return facts
 }
 
-// movingFacts returns the facts of the keys that would change their pool, if each maxMove of them
-// moved together.
+// movingFacts returns the facts of the keys that would change their pool. It assumes that the keys
+// are moved in batches of maxMove.
 func movingFacts(view *fsm.View, facts []conditions.Facts, pool string) (moving []conditions.Facts, _ error) {
 	for batch := range slices.Chunk(facts, maxMove) {
 		move := &fsmpb.MoveKeys{Pool: wirePoolName(pool)}

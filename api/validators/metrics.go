@@ -83,11 +83,11 @@ func (c *keyCollector) Collect(ch chan<- prometheus.Metric) {
 		send(descExits, float64(view.ExitsToday(pool.GetId())), pool.GetName())
 	}
 	send(descAwaited, awaitedExits(view))
-	now := c.count(view, time.Now())
-	send(descAllocated, float64(now.held), "held")
-	send(descAllocated, float64(now.quarantined), "resting")
-	send(descRequests, float64(now.waiting))
-	send(descOldest, now.oldestRequestAge(time.Now()))
+	allocations := c.count(view, time.Now())
+	send(descAllocated, float64(allocations.held), "held")
+	send(descAllocated, float64(allocations.quarantined), "resting")
+	send(descRequests, float64(allocations.waiting))
+	send(descOldest, allocations.oldestRequestAge(time.Now()))
 	for pool, counts := range c.pools.current(view) {
 		for state, n := range counts {
 			send(descPoolKeys, float64(n), view.PoolName(pool), state)

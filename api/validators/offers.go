@@ -20,6 +20,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
+// To offer a key is to issue its deposit data, so that another party can pay the deposit.
+
 const (
 	// offerPage is the number of keys in one page. Deriving and signing that many takes less than a
 	// second.
@@ -35,10 +37,9 @@ const (
 
 var batchID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,100}$`)
 
-// offeredKeys serializes the requests that offer keys. To offer a key is to issue its deposit data,
-// so that another party can pay the deposit. The requests must run one at a time, because each
-// takes its derivation indexes from the current state. offeredKeys also caches the index of each
-// public key that findIndexes has derived.
+// offeredKeys serializes the requests that offer keys. The requests must run one at a time, because
+// each takes its derivation indexes from the current state. offeredKeys also caches the index of
+// each public key that findIndexes has derived.
 type offeredKeys struct {
 	sync.Mutex
 

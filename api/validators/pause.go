@@ -163,7 +163,7 @@ func targetsToResume(c *httpserver.Call, named []*fsmpb.PauseTarget) (targets []
 		switch {
 		case MayResume(c.Caller, view, t):
 			targets = append(targets, t)
-		case len(inPools[t.GetName()]) > 0:
+		case len(inPools[t.GetName()]) > 0: // Only the pod's pauses in the caller's pools end.
 		case !MayPause(c.Caller, view, t), view.Pause(t) != nil:
 			return nil, denyPause(c, t)
 		}
@@ -196,7 +196,7 @@ func pauseSigning(c *httpserver.Call, body wire.PauseRequest) (httpserver.Answer
 
 // Unstoppable is like [PodsWithKeystores], but returns only the names of the pods.
 //
-// Deprecated: Use [PodsWithKeystores], because a name also fits the pod's successor.
+// Deprecated: Use [PodsWithKeystores], because a later pod can have the same name.
 func Unstoppable(view *fsm.View, targets ...*fsmpb.PauseTarget) (keys int, pods []string) {
 	keys, withUIDs := PodsWithKeystores(view, targets...)
 	return keys, namesOfPods(withUIDs)

@@ -20,7 +20,11 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// neutralBoost compares a bid with the proposer's own payload at face value.
+// A pool's bidding settings say which block builders its validators ask for bids, and how they
+// weigh those bids.
+
+// neutralBoost is the builder boost factor, in percent, with which a bid and the proposer's own
+// payload are compared at face value.
 const neutralBoost = 100
 
 // These are limits of the keymanager API.
@@ -140,15 +144,15 @@ func builderOf(entry wire.Builder, field string) (*fsmpb.Builder, error) {
 	return builder, nil
 }
 
-// urlList matches a list of URLs, or a piece of one, which a parser can take for one URL. Before
-// the query, any separator, quote or second scheme counts. Within it, a separator counts only
-// before the start of another URL or at the end.
+// urlList matches a list of URLs, or a piece of one, that a parser could mistake for a single URL.
+// Before the query, any separator, quote or second scheme matches. Within the query, a separator
+// matches only before the start of another URL or at the end.
 var urlList = regexp.MustCompile(`^[^?]*([,;|"']|://[^?]*://)|[,;|](\w+://|\w+@|$)`)
 
 const urlListAdvice = "it looks like a list of URLs: give each relay its own entry, without separators or quotes"
 
-// checkSingleURLs accepts a list of URLs only if the pool has it already, so that the pool's other
-// settings can still be changed.
+// checkSingleURLs rejects a builder URL that looks like a list of URLs. A value that the pool
+// already has is accepted, so that the pool's other settings can still be changed.
 func checkSingleURLs(spec wire.PoolSpec, pool *fsmpb.Pool) error {
 	if spec.Builders == nil {
 		return nil
@@ -165,7 +169,8 @@ func checkSingleURLs(spec wire.PoolSpec, pool *fsmpb.Pool) error {
 	return nil
 }
 
-// checkBuilderURL never repeats the URL, because a refused one can contain a password.
+// checkBuilderURL validates a builder's URL. Its errors never quote the URL, because a rejected URL
+// can contain a password.
 func checkBuilderURL(text, field string) error {
 	u, err := url.Parse(text)
 	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != ""

@@ -106,18 +106,19 @@ func (s *Service) poolOf(
 		return w
 	}
 	w.Warnings = settingWarnings(pool.GetSettings())
-	var known shares.Coverage
+	var poolCoverage shares.Coverage
 	if i := slices.IndexFunc(coverage, func(c shares.Coverage) bool { return c.Pool == w.Name }); i >= 0 {
-		known = coverage[i]
+		poolCoverage = coverage[i]
 	}
 	w.Spec = specOf(pool.GetSettings())
 	if dispute := pool.GetDisputed(); dispute != nil {
 		w.BackupSpec = new(specOf(dispute.GetBackup()))
-		w.Spec.Namespaces = append([]string{}, w.Spec.Namespaces...) // A restore can leave none.
+		// After a restore, the list can be empty.
+		w.Spec.Namespaces = append([]string{}, w.Spec.Namespaces...)
 	}
-	w.UnservedKeys = int64(known.Unserved)
-	w.KeysLackingCopies = int64(known.Lacking)
-	w.KeysInOneGroup = int64(known.OneGroup)
+	w.UnservedKeys = int64(poolCoverage.Unserved)
+	w.KeysLackingCopies = int64(poolCoverage.Lacking)
+	w.KeysInOneGroup = int64(poolCoverage.OneGroup)
 	for m := range view.PoolPods(pool.GetId()) {
 		p := m.GetPod()
 		w.Pods = append(w.Pods, wire.PoolPod{
@@ -127,10 +128,10 @@ func (s *Service) poolOf(
 			Node:      m.GetNode(),
 			State:     fsm.PoolPodState(m),
 			Share:     int64(len(all.Of(m))),
-			Loaded:    int64(known.Loaded[p.GetUid()]),
+			Loaded:    int64(poolCoverage.Loaded[p.GetUid()]),
 			Group:     m.GetGroup(),
-			Working:   known.Working[p.GetUid()],
-			Results:   podResultsOf(known.ResultsOf(p)),
+			Working:   poolCoverage.Working[p.GetUid()],
+			Results:   podResultsOf(poolCoverage.ResultsOf(p)),
 		})
 	}
 	slices.SortFunc(w.Pods, func(a, b wire.PoolPod) int {
@@ -174,7 +175,7 @@ func (p *poolCounts) current(view *fsm.View) keysByPool {
 		if p.counts[poolAndState[0]] == nil {
 			p.counts[poolAndState[0]] = map[string]int64{}
 		}
-		p.counts[poolAndState[0]][keyState(fsmpb.KeyState(poolAndState[1]))] = n //nolint:gosec // it was one
+		p.counts[poolAndState[0]][keyState(fsmpb.KeyState(poolAndState[1]))] = n //nolint:gosec // a KeyState
 	}
 	if keys > fewKeys {
 		p.until = began.Add(scanReuseFactor * time.Since(began))

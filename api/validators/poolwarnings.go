@@ -16,7 +16,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// Outside these bounds, in gwei, an amount was probably meant in another unit.
+// These bounds are in gwei. An amount outside them was probably meant in another unit. "Cap" is a
+// builder's maxExecutionPaymentGwei.
 const (
 	highestUsualMinBid = 10 * validator.GweiPerETH
 	highestUsualCap    = 100_000 * validator.GweiPerETH
@@ -139,8 +140,8 @@ func podWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warni
 	return warnings
 }
 
-// formerCredentialsWarnings names the keys that can still be paid with other withdrawal credentials
-// than those of s.
+// formerCredentialsWarnings warns about the keys whose deposits can still be paid with withdrawal
+// credentials that differ from the settings s.
 func formerCredentialsWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSettings) (warnings []string) {
 	if keys, former := otherCredentials(view, view.OfferedKeys(pool.GetId(), 0), s); keys > 0 {
 		warnings = append(warnings, fmt.Sprintf("the withdrawal credentials of %s stay %s: "+
@@ -155,8 +156,8 @@ func formerCredentialsWarnings(view *fsm.View, pool *fsmpb.Pool, s *fsmpb.PoolSe
 	return warnings
 }
 
-// otherCredentials counts the keys whose withdrawal credentials are not those of s, and lists these
-// credentials.
+// otherCredentials counts the keys whose withdrawal credentials differ from the settings s, and
+// lists these credentials.
 func otherCredentials(view *fsm.View, keys iter.Seq[*fsmpb.Key], s *fsmpb.PoolSettings) (count int, list string) {
 	others := make(map[string]bool)
 	for k := range keys {

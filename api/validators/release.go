@@ -11,30 +11,32 @@ import (
 // release releases a pod's keys. [Service.terminationProof] decides whether the release also counts
 // as proof that the pod has stopped.
 func (s *Service) release(c *httpserver.Call) (httpserver.Answer, error) {
-	body, confirmed, err := releaseBody(c)
+	command, confirmed, err := releaseCommand(c)
 	if err != nil {
 		return httpserver.Answer{}, err
 	}
 	view := c.Node().View()
-	if m := poolPodToRelease(view, body); m != nil {
+	if m := poolPodToRelease(view, command); m != nil {
 		removal := &fsmpb.SetPoolPod{Pool: view.PoolName(m.GetPool()), Pod: &fsmpb.PoolPod{Pod: m.GetPod()}}
 		return c.Change(fsmpb.NewCommand(removal))
 	}
-	if confirmed && hasKeystoreOfOthers(c.Caller, view, body.GetPodUid()) {
+	if confirmed && hasKeystoreOfOthers(c.Caller, view, command.GetPodUid()) {
 		return httpserver.Answer{}, c.DenyAccess("this pod, which has a keystore of another pool")
 	}
-	body.Proof = s.terminationProof(c.Caller, confirmed)
-	body.Code = codeReleased
-	body.Detail = "by " + c.Caller.Name
-	body.WaitMs = uint64(s.cfg.RestAfterProof.Milliseconds()) //nolint:gosec // not negative
-	return c.Change(fsmpb.NewCommand(body))
+	command.Proof = s.terminationProof(c.Caller, confirmed)
+	command.Code = codeReleased
+	command.Detail = "by " + c.Caller.Name
+	command.WaitMs = uint64(s.cfg.RestAfterProof.Milliseconds()) //nolint:gosec // not negative
+	return c.Change(fsmpb.NewCommand(command))
 }
 
 // hasKeystoreOfOthers reports whether a key outside the caller's pools waits for this pod to stop.
-// The pod's name does not show that, because the key has left its allocation.
+// The access check by the pod's name misses such a key, because the key is no longer in the pod's
+// allocation.
 func hasKeystoreOfOthers(c access.Caller, view *fsm.View, podUID string) bool {
 	for k, pod := range view.FormerHolders() {
-		// The pool of a key that a restore has discarded is unknown, and no release ends its pause.
+		// Skip a key that a restore has discarded: its pool is unknown, and a release cannot end
+		// its pause anyway.
 		isKnown := view.Key(k.GetPubkey()) != nil
 		if isKnown && pod.GetUid() == podUID && !c.InPool(view.PoolOf(k)) {
 			return true
@@ -60,28 +62,28 @@ func poolPodToRelease(view *fsm.View, r *fsmpb.Release) *fsmpb.PoolPod {
 	return nil
 }
 
-// releaseBody builds the command from the request. A confirmation that the pod is stopped must
+// releaseCommand builds the command from the request. A confirmation that the pod is stopped must
 // include the pod's UID. Otherwise a client that retries with a newer fencing token could wrongly
 // confirm that a later pod with the same name has stopped.
-func releaseBody(c *httpserver.Call) (body *fsmpb.Release, confirmed bool, err error) {
-	body = &fsmpb.Release{}
-	body.Namespace = c.Object.Namespace
-	body.Pod = c.Object.Pod
-	body.PodUid = c.Object.UID
+func releaseCommand(c *httpserver.Call) (command *fsmpb.Release, confirmed bool, err error) {
+	command = &fsmpb.Release{}
+	command.Namespace = c.Object.Namespace
+	command.Pod = c.Object.Pod
+	command.PodUid = c.Object.UID
 	confirmed = c.Object.ConfirmsStop
-	body.Fence, err = queryFence(c)
+	command.Fence, err = queryFence(c)
 	if err != nil {
 		return nil, false, err
 	}
-	if confirmed && body.GetPodUid() == "" {
+	if confirmed && command.GetPodUid() == "" {
 		return nil, false, problem.BadField("podUid", "required with confirmStopped=true: the UID of the stopped pod")
 	}
-	return body, confirmed, nil
+	return command, confirmed, nil
 }
 
 // terminationProof returns the proof of termination to record with a release. A release counts as
 // proof if an operator confirms that the pod has stopped, or if the servers require no independent
-// proof ([WitnessNone]). Otherwise proof returns nil.
+// proof ([WitnessNone]). Otherwise the result is nil.
 func (s *Service) terminationProof(by access.Caller, confirmed bool) *fsmpb.Proof {
 	switch {
 	case confirmed:

@@ -26,7 +26,7 @@ func retireKey(c *httpserver.Call, body wire.Retirement) (httpserver.Answer, err
 		return httpserver.Answer{}, problem.BadField("reason", "expected a reason of 1 to %d bytes", maxReason)
 	}
 	if !body.Force {
-		if err := checkCopies(c, pubkey); err != nil {
+		if err := refuseRetiringOnlyCopy(c, pubkey); err != nil {
 			return httpserver.Answer{}, err
 		}
 	}
@@ -38,13 +38,13 @@ func retireKey(c *httpserver.Call, body wire.Retirement) (httpserver.Answer, err
 	return httpserver.OK(keyOf(c, c.Node().View(), c.Node().View().Key(pubkey))), nil
 }
 
-// checkCopies refuses to retire an imported key. The cluster may have the only copy of its secret,
-// and the mnemonic cannot restore it.
+// refuseRetiringOnlyCopy refuses to retire an imported key. The cluster may have the only copy of
+// its secret, and the mnemonic cannot restore it.
 //
 // The check cannot run in the state machine: members with an older version would still retire the
 // key, and their state would diverge. Checking before the command is proposed causes no race,
 // because a key is marked as imported when it is first stored.
-func checkCopies(c *httpserver.Call, pubkey []byte) error {
+func refuseRetiringOnlyCopy(c *httpserver.Call, pubkey []byte) error {
 	if err := c.Barrier(); err != nil {
 		return err
 	}

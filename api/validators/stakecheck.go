@@ -102,8 +102,8 @@ func parseOperation(body wire.StakeOperation) (op *fsmpb.StakeOperation, err err
 	return op, err
 }
 
-// These values say whether the caller of checkStake shows the warnings. One of them needs the long
-// queue of deposits.
+// These values say whether the caller of checkStake shows the warnings. One warning requires
+// reading the beacon chain's long queue of deposits, which is skipped otherwise.
 const (
 	withWarnings    = true
 	withoutWarnings = false
@@ -188,8 +188,8 @@ func (s *Service) stakeOf(
 	}
 	use := beacon.SkipQueue
 	if role.NeedsWithdrawals() {
-		// The contract keeps the fee of a request that the chain ignores, so a slow queue does not
-		// skip this check.
+		// The contract keeps the fee even if the chain ignores the request. So the queue of partial
+		// withdrawals must be checked, even if reading it is slow.
 		use = beacon.RequireQueue
 	}
 	all, err := s.lookUpValidator(c, use, pubkey)

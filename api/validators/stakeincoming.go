@@ -75,8 +75,9 @@ func changesByReceiver(view *fsm.View) map[string][]*fsmpb.StakeOperation {
 	return byReceiver
 }
 
-// queuedFirstDeposit returns the amount that already counts as the balance of a key, although it is
-// in the queue too.
+// queuedFirstDeposit returns the amount of a key's first deposit while that deposit waits in the
+// chain's queue, and otherwise 0. The amount already counts as the key's balance, so it must not
+// count as incoming too.
 func queuedFirstDeposit(f conditions.Facts) uint64 {
 	if f.Status != stake.StatusQueued {
 		return 0
@@ -84,8 +85,9 @@ func queuedFirstDeposit(f conditions.Facts) uint64 {
 	return f.View.Deposit(f.Key.GetPubkey()).GetAmountGwei()
 }
 
-// incomingGwei counts a top-up twice while it is in a block that is not finalized, because the
-// queue does not name transactions.
+// incomingGwei adds up the stake that a validator will receive. It counts a top-up twice while the
+// top-up is in a block that is not finalized, because entries of the chain's queue do not identify
+// their transactions.
 func incomingGwei(view *fsm.View, own []*fsmpb.StakeOperation, queued beacon.Incoming, firstDeposit uint64) uint64 {
 	sum := queued.DepositsGwei - min(queued.DepositsGwei, firstDeposit)
 	sources := make(map[validator.PublicKey]uint64)

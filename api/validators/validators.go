@@ -111,15 +111,15 @@ type Config struct {
 	// QueueObstacle returns why the beacon chain currently ignores all operations of the given
 	// kind, or "" if the chain accepts them. The function is nil without a beacon node.
 	QueueObstacle func(context.Context, *fsmpb.StakeOperation) (string, error)
-	// Lookup, if set, replaces the lookups of Beacon, which wait for the queue of partial
-	// withdrawals.
+	// Lookup, if set, is used instead of Beacon to look validators up. Beacon always waits for the
+	// queue of partial withdrawals, whereas Lookup lets the caller choose.
 	Lookup func(
 		context.Context, []validator.PublicKey, beacon.QueueUse,
 	) (map[validator.PublicKey]*beacon.Validator, error)
 	// IncomingOf returns the stake that waits for validators in the beacon chain's queues. It is
 	// nil without a beacon node.
 	IncomingOf func(context.Context, []*fsmpb.Key) (map[validator.PublicKey]beacon.Incoming, error)
-	// Incoming is asked for each key if IncomingOf is nil.
+	// Incoming is called for each key if IncomingOf is nil.
 	Incoming func(context.Context, validator.PublicKey) (beacon.Incoming, error)
 	// JustifiedEpoch returns the justified epoch that attestations use as their source. firstSlot
 	// is the first slot of the epoch in which they are made. The function is nil without a beacon
@@ -128,8 +128,8 @@ type Config struct {
 	// AgreedChain returns the head and the justified epoch, if the beacon nodes agree. It is nil
 	// without a beacon node.
 	AgreedChain func(context.Context) (beacon.Justified, error)
-	// ChainSummary returns what this node has last read from the beacon chain, or nil. It is nil
-	// without a beacon node.
+	// ChainSummary returns what this node has last read from the beacon chain, or nil. The function
+	// is nil without a beacon node.
 	ChainSummary func() *beacon.Summary
 	// MissingDeposits returns the given keys that have no deposit on the chain. It is nil without
 	// an execution client.
@@ -137,8 +137,8 @@ type Config struct {
 	// GenesisUnseen is set if the network can have genesis validators without a deposit event, and
 	// there is no beacon node.
 	GenesisUnseen bool
-	// DepositsUnseen is set if there is no execution client, so that the seed is not searched for
-	// deposits.
+	// DepositsUnseen is set if there is no execution client, so that the chain is not searched for
+	// deposits of the seed's keys.
 	DepositsUnseen bool
 	// Stakes checks top-ups, withdrawals and consolidations. It is nil without an execution client.
 	Stakes *stake.Planner

@@ -102,8 +102,8 @@ func (s *Service) watermarks(ctx context.Context, view *fsm.View, a *fsmpb.Alloc
 const justifiedTimeout = 2 * time.Second
 
 // addSourceEpoch sets the source epoch for the low watermarks. It is an upper bound for the source
-// of every attestation that the keys' previous holders can have signed on a chain that a beacon
-// node of the servers has followed.
+// of every attestation that the keys' previous holders may have signed, on any chain that one of
+// the servers' beacon nodes has followed.
 //
 // It sets none if the justified epoch is unknown. The pod that receives the keys then assumes the
 // highest possible source epoch. That is safe, but the pod cannot attest while the chain fails to
