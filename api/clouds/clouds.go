@@ -218,8 +218,8 @@ func mayHaveNamespace(c *httpserver.Call, k *fsmpb.LogicalCloud) error {
 	}
 	old := c.Node().View().Cloud(k.GetProject(), k.GetMetadata().GetName())
 	if old != nil && old.GetNamespace() != k.GetNamespace() && c.Request().Method == http.MethodPut {
-		return c.Deny("limits", problem.New(problem.Forbidden, "%s is limited %s and cannot "+
-			"move a cloud out of namespace %s: delete and create it again",
+		return c.Deny("limits", problem.New(problem.Forbidden,
+			"%s is limited %s and cannot move a cloud out of namespace %s: delete and create it again",
 			c.Caller.Name, c.Caller.Limits(), old.GetNamespace()))
 	}
 	return nil

@@ -89,11 +89,10 @@ func exceeds(amount, limit string) bool {
 // without its own resource requests and limits.
 func defaultsRemarks(k *fsmpb.LogicalCloud) (list []string) {
 	s := fsm.PlannedSettings(k)
+	computeQuotas := []string{"cpu", "memory", "requests.cpu", "requests.memory", "limits.cpu", "limits.memory"}
 	for _, q := range k.GetPlan().GetQuotas() {
 		var missing []string
-		for _, name := range []string{
-			"cpu", "memory", "requests.cpu", "requests.memory", "limits.cpu", "limits.memory",
-		} {
+		for _, name := range computeQuotas {
 			resourceName := name[strings.Index(name, ".")+1:]
 			value := s.GetDefaultLimits()[resourceName]
 			if request, ok := s.GetDefaultRequests()[resourceName]; ok && !strings.HasPrefix(name, "limits.") {

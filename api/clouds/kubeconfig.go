@@ -70,7 +70,9 @@ func (s *Service) kubeconfig(c *httpserver.Call, params []string) (httpserver.An
 	}
 	slot := c.HoldSlot()
 	defer slot.Leave()
-	for deadline, waited, expired := time.Now().Add(wait), false, false; ; waited = true {
+	deadline := time.Now().Add(wait)
+	expired := false
+	for waited := false; ; waited = true {
 		view, got, err := findKubeconfig(c, want)
 		if err != nil {
 			return httpserver.Answer{}, err
@@ -157,8 +159,8 @@ func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubec
 			want.project, want.cloud, cloudState(k))
 	case want.reference != "" && !slices.Contains(k.GetPlan().GetReferences(), want.reference):
 		return kubeconfigState{}, problem.New(problem.WrongState,
-			"cluster reference %s is newer than the instantiation of logical cloud "+
-				"%s/%s: update the cloud first", want.reference, want.project, want.cloud)
+			"cluster reference %s is newer than the instantiation of logical cloud %s/%s: update the cloud first",
+			want.reference, want.project, want.cloud)
 	}
 	wanted := k.GetPlan().GetReferences()
 	if want.reference != "" {
@@ -168,13 +170,13 @@ func decideKubeconfig(v *fsm.View, want kubeconfigRequest, now time.Time) (kubec
 	i := slices.IndexFunc(users, func(u *fsmpb.CloudUser) bool { return want.user == "" || u.GetName() == want.user })
 	if i < 0 {
 		return kubeconfigState{}, problem.New(problem.NotFound,
-			"logical cloud %s/%s has no user %s in its clusters: add the user, "+
-				"then update the cloud", want.project, want.cloud, problem.Quote(want.user))
+			"logical cloud %s/%s has no user %s in its clusters: add the user, then update the cloud",
+			want.project, want.cloud, problem.Quote(want.user))
 	}
 	if id := users[i].GetIdentity(); v.IsSuspended(id.GetEmail(), id.GetSubject()) {
 		return kubeconfigState{}, problem.New(problem.WrongState,
-			"user %s of logical cloud %s/%s has no service account, "+
-				"because its person is suspended", problem.Quote(users[i].GetName()), want.project, want.cloud)
+			"user %s of logical cloud %s/%s has no service account, because its person is suspended",
+			problem.Quote(users[i].GetName()), want.project, want.cloud)
 	}
 	got := kubeconfigState{cloud: v.CloudFor(want.project, want.cloud, users[i].GetGeneration())}
 	for _, reference := range wanted {

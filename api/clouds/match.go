@@ -40,22 +40,22 @@ func (s *Service) quotas() objectHandlers[*fsmpb.ClusterQuota, wire.ClusterQuota
 }
 
 func (s *Service) matchPermission(c *httpserver.Call, p *fsmpb.UserPermission) error {
-	return s.rejectUnknownNames(c, p.GetProject(), p.GetCloud(),
-		"spec.resources", func(in *apiresources.Catalog) []apiresources.Mismatch {
-			return in.Rule(p.GetApiGroups(), p.GetResources(), p.GetNamespace() != "")
-		})
+	find := func(in *apiresources.Catalog) []apiresources.Mismatch {
+		return in.Rule(p.GetApiGroups(), p.GetResources(), p.GetNamespace() != "")
+	}
+	return s.rejectUnknownNames(c, p.GetProject(), p.GetCloud(), "spec.resources", find)
 }
 
 // matchQuota checks that the Kubernetes clusters know the resources that a quota names. Names in
 // the removed API group "extensions", such as count/deployments.extensions, are accepted because
 // EMCO's examples use them. They only cause a remark in the cloud's status.
 func (s *Service) matchQuota(c *httpserver.Call, q *fsmpb.ClusterQuota) error {
-	return s.rejectUnknownNames(c, q.GetProject(), q.GetCloud(),
-		"spec", func(in *apiresources.Catalog) []apiresources.Mismatch {
-			return slices.DeleteFunc(in.Quota(q.GetHard()), func(m apiresources.Mismatch) bool {
-				return strings.HasSuffix(m.Name, ".extensions")
-			})
+	find := func(in *apiresources.Catalog) []apiresources.Mismatch {
+		return slices.DeleteFunc(in.Quota(q.GetHard()), func(m apiresources.Mismatch) bool {
+			return strings.HasSuffix(m.Name, ".extensions")
 		})
+	}
+	return s.rejectUnknownNames(c, q.GetProject(), q.GetCloud(), "spec", find)
 }
 
 // matchClusterRoles checks that newly granted ClusterRoles exist. Earlier grants are not checked,
@@ -69,15 +69,15 @@ func (s *Service) matchClusterRoles(c *httpserver.Call, k *fsmpb.LogicalCloud) e
 	if len(k.GetClusterRoles()) == 0 || len(referencedClusters(c.Node().View(), project, name)) == 0 {
 		return nil
 	}
-	return s.rejectUnknownNames(c, project, name,
-		"spec.clusterRoles", func(in *apiresources.Catalog) (list []apiresources.Mismatch) {
-			for _, r := range k.GetClusterRoles() {
-				if old[r.GetName()] == nil {
-					list = append(list, in.ClusterRole(r.GetName())...)
-				}
+	find := func(in *apiresources.Catalog) (list []apiresources.Mismatch) {
+		for _, r := range k.GetClusterRoles() {
+			if old[r.GetName()] == nil {
+				list = append(list, in.ClusterRole(r.GetName())...)
 			}
-			return list
-		})
+		}
+		return list
+	}
+	return s.rejectUnknownNames(c, project, name, "spec.clusterRoles", find)
 }
 
 // rejectUnknownNames rejects resource or role names that none of the cloud's reachable Kubernetes

@@ -29,16 +29,14 @@ func readMetadata(o *jsonbody.Object) *fsmpb.Metadata {
 	}
 	_ = o.Finish(true)
 	checkName(o, "name", m.GetName())
-	for _, t := range []struct {
-		field, text string
-		most        int
-	}{{"description", m.GetDescription(), maxDescription}, {"userData1", m.GetUserData1(), maxUserData}, {
-		"userData2", m.GetUserData2(), maxUserData,
-	}} {
-		if n := utf8.RuneCountInString(t.text); n > t.most {
-			o.Fail(t.field, "%d characters: expected at most %d", n, t.most)
+	checkLength := func(field, text string, maxLength int) {
+		if n := utf8.RuneCountInString(text); n > maxLength {
+			o.Fail(field, "%d characters: expected at most %d", n, maxLength)
 		}
 	}
+	checkLength("description", m.GetDescription(), maxDescription)
+	checkLength("userData1", m.GetUserData1(), maxUserData)
+	checkLength("userData2", m.GetUserData2(), maxUserData)
 	return m
 }
 

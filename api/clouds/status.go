@@ -65,11 +65,11 @@ func cloudStatus(v *fsm.View, project, name string) (wire.LogicalCloudStatus, er
 		return wire.LogicalCloudStatus{}, problem.New(problem.NotFound,
 			"logical cloud %s/%s does not exist", project, name)
 	}
+	defaultUser := fsm.PlannedSettings(k).GetUsers()[0]
 	w := wire.LogicalCloudStatus{
 		Project: project, Cloud: name, State: cloudState(k),
 		Generation: httpserver.Int(k.GetGeneration()), Revision: httpserver.Int(k.GetPlan().GetRevision()),
-		CommonName: v.CloudFor(project, name, fsm.PlannedSettings(k).GetUsers()[0].GetGeneration()).
-			GetKey().GetCommonName(),
+		CommonName:     v.CloudFor(project, name, defaultUser.GetGeneration()).GetKey().GetCommonName(),
 		PendingChanges: pendingChanges(v, k),
 		Actions:        make([]wire.CloudAction, 0, len(k.GetActions())), Clusters: clusterStatuses(v, k),
 	}

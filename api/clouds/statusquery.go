@@ -87,13 +87,12 @@ func (q statusQuery) addLists(w *wire.LogicalCloudStatus) {
 	for _, c := range w.Clusters {
 		all.Clusters = append(all.Clusters, wire.AppCluster{ClusterProvider: c.ClusterProvider, Cluster: c.Cluster})
 		if q.listResources && c.Resources != nil {
-			w.ResourcesByApp = append(w.ResourcesByApp,
-				wire.AppResources{
-					App:             emcoApp,
-					ClusterProvider: c.ClusterProvider,
-					Cluster:         c.Cluster,
-					Resources:       *c.Resources,
-				})
+			w.ResourcesByApp = append(w.ResourcesByApp, wire.AppResources{
+				App:             emcoApp,
+				ClusterProvider: c.ClusterProvider,
+				Cluster:         c.Cluster,
+				Resources:       *c.Resources,
+			})
 		}
 	}
 	if q.listClusters {

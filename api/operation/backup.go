@@ -77,11 +77,13 @@ func recordBackup(c *httpserver.Call, m *backup.Manifest) error {
 	if !c.Node().Status().IsLeader {
 		return nil
 	}
-	if _, err := c.Propose(fsmpb.NewCommand(&fsmpb.RecordAct{
+	record := &fsmpb.RecordAct{
 		Action: auditaction.BackupMake.Name(),
 		Object: m.FileID,
 		Detail: fmt.Sprintf("the state of index %d, with %d keys", m.Index, m.Counts.Keys),
-	})); err != nil && !errors.Is(err, fsm.Refused(fsm.FeatureRefused)) {
+	}
+	_, err := c.Propose(fsmpb.NewCommand(record))
+	if err != nil && !errors.Is(err, fsm.Refused(fsm.FeatureRefused)) {
 		return err
 	}
 	return nil

@@ -133,16 +133,20 @@ func restoreProblem(err error) error {
 		{restore.ErrNewerState, problem.NewerBackup, ": restore it with the version that created it, or a newer one"},
 		{backup.ErrTruncated, problem.DamagedBackup, ": use another backup"},
 		{backup.ErrDamaged, problem.DamagedBackup, ": use another backup"},
-		{backup.ErrForeign, problem.ForeignBackup, ": add the key-encryption " +
-			"key of the backup's cluster to the servers with --seal"},
+		{
+			backup.ErrForeign, problem.ForeignBackup,
+			": add the key-encryption key of the backup's cluster to the servers with --seal",
+		},
 		{restore.ErrInvalidState, problem.DamagedBackup, ": use another backup"},
 		{restore.ErrNoMemory, problem.NoMemory, ""},
 		{
 			restore.ErrOtherCluster, problem.OtherCluster,
 			": to discard the state of this cluster, repeat with --replace-cluster ID (?replaceCluster=ID)",
 		},
-		{restore.ErrOlder, problem.OlderBackup, ": to discard these changes, " +
-			"repeat with --force-older (?forceOlder=true)"},
+		{
+			restore.ErrOlder, problem.OlderBackup,
+			": to discard these changes, repeat with --force-older (?forceOlder=true)",
+		},
 		{restore.ErrNoSpace, problem.NoSpace, ""},
 		{restore.ErrTooLarge, problem.BodyTooLarge, ""},
 		{restore.ErrStaging, problem.NoLeader, ": the state is unchanged"},

@@ -25,8 +25,8 @@ func (s *Service) allocate(c *httpserver.Call, body allocationBody) (httpserver.
 	}
 	body.Pool = wirePoolName(body.Pool)
 	if !c.Caller.InPool(body.Pool) {
-		return httpserver.Answer{}, c.DenyAccess("pool " +
-			problem.Quote(cmp.Or(body.Pool, fsm.DefaultPool)) + "; name a pool with --pool")
+		pool := problem.Quote(cmp.Or(body.Pool, fsm.DefaultPool))
+		return httpserver.Answer{}, c.DenyAccess("pool " + pool + "; name a pool with --pool")
 	}
 	if err := checkPool(c.Node().View(), body.Pool); err != nil {
 		return httpserver.Answer{}, err
@@ -79,12 +79,11 @@ func (s *Service) proposeAllocation(c *httpserver.Call, body allocationBody) (fs
 		if refusal := c.Node().View().RefuseSharedUID(body.pod(), sees); refusal != nil {
 			return fsm.Allocated{}, refusal
 		}
-		return httpserver.ProposeFor[fsm.Allocated](c,
-			fsmpb.NewCommand(&fsmpb.AllocateToSigner{
-				Pod:      body.pod(),
-				Keys:     uint32(body.Keys), //nolint:gosec // checked against MaxKeysPerPod
-				PoolOnly: s.cfg.PoolOnly, Pool: body.Pool, Shrink: body.Shrink,
-			}))
+		return httpserver.ProposeFor[fsm.Allocated](c, fsmpb.NewCommand(&fsmpb.AllocateToSigner{
+			Pod:      body.pod(),
+			Keys:     uint32(body.Keys), //nolint:gosec // checked against MaxKeysPerPod
+			PoolOnly: s.cfg.PoolOnly, Pool: body.Pool, Shrink: body.Shrink,
+		}))
 	}
 	return httpserver.ProposeFor[fsm.Allocated](c, fsmpb.NewCommand(&fsmpb.Allocate{
 		Pod:      body.pod(),

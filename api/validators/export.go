@@ -25,9 +25,8 @@ func (s *Service) exportKeys(c *httpserver.Call, body wire.KeyExport) (httpserve
 	if err := c.RequireUnsealed(); err != nil {
 		return httpserver.Answer{}, err
 	}
-	if _, err := c.Propose(fsmpb.NewCommand(&fsmpb.ExportKeys{
-		Pubkeys: pubkeys, ExportId: body.ExportID, Force: body.Force, Again: body.Again,
-	})); err != nil {
+	export := &fsmpb.ExportKeys{Pubkeys: pubkeys, ExportId: body.ExportID, Force: body.Force, Again: body.Again}
+	if _, err := c.Propose(fsmpb.NewCommand(export)); err != nil {
 		return httpserver.Answer{}, err
 	}
 	view := c.Node().View()

@@ -120,11 +120,14 @@ func (s *Service) confirmStopped(c *httpserver.Call, body wire.StoppedKey) (http
 			"%d is not the fencing token of a key: expected a number from 1", body.Fence)
 	}
 	fence := uint64(body.Fence)
+	checkChain := s.cfg.KeyDuties != nil && !body.WithoutChainCheck &&
+		c.Node().View().Meta().GetFeatureLevel() >= fsm.PoolLevel
 	confirm := &fsmpb.ConfirmStopped{
-		Pubkey: pubkey, Fence: fence, CheckChain: s.cfg.KeyDuties != nil && !body.WithoutChainCheck &&
-			c.Node().View().Meta().GetFeatureLevel() >= fsm.PoolLevel,
-		Proof:  &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: c.Caller.Name},
-		WaitMs: uint64(s.cfg.RestAfterProof.Milliseconds()), //nolint:gosec // not negative
+		Pubkey:     pubkey,
+		Fence:      fence,
+		CheckChain: checkChain,
+		Proof:      &fsmpb.Proof{Kind: fsmpb.Proof_KIND_OPERATOR, By: c.Caller.Name},
+		WaitMs:     uint64(s.cfg.RestAfterProof.Milliseconds()), //nolint:gosec // not negative
 	}
 	if s.cannotHaveSigned(c, pubkey, body) {
 		confirm.CheckChain = false

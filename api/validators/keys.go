@@ -28,12 +28,14 @@ func (s *Service) listKeys(c *httpserver.Call) (httpserver.Answer, error) {
 	if byIndex && err != nil {
 		return httpserver.Answer{}, problem.BadField("validatorIndex", "expected a number from 0")
 	}
-	keys, next := paginate(visibleState{c}.keys(from), limit, (*fsmpb.Key).GetPubkey, func(k *fsmpb.Key) bool {
+	matches := func(k *fsmpb.Key) bool {
 		if byIndex && (k.GetValidatorIndex() != index || k.GetValidatorStatus() == "") {
 			return false
 		}
 		return state == "" || string(state) == keyState(k.GetState())
-	}, func(k *fsmpb.Key) wire.Key { return s.keyWithQueuePosition(c, k) })
+	}
+	show := func(k *fsmpb.Key) wire.Key { return s.keyWithQueuePosition(c, k) }
+	keys, next := paginate(visibleState{c}.keys(from), limit, (*fsmpb.Key).GetPubkey, matches, show)
 	return httpserver.OK(wire.KeyPage{Keys: keys, Counts: visibleState{c}.keyCounts(), NextCursor: next}), nil
 }
 
@@ -86,10 +88,11 @@ func (s *Service) listDeposits(c *httpserver.Call) (httpserver.Answer, error) {
 		return httpserver.Answer{}, err
 	}
 	view := c.View
-	deposits, next := paginate(visibleState{c}.deposits(from), limit, (*fsmpb.Deposit).GetPubkey,
-		func(d *fsmpb.Deposit) bool {
-			return state == "" || string(state) == depositState(d.GetState())
-		}, func(d *fsmpb.Deposit) wire.Deposit { return depositOf(view, d) })
+	matches := func(d *fsmpb.Deposit) bool {
+		return state == "" || string(state) == depositState(d.GetState())
+	}
+	show := func(d *fsmpb.Deposit) wire.Deposit { return depositOf(view, d) }
+	deposits, next := paginate(visibleState{c}.deposits(from), limit, (*fsmpb.Deposit).GetPubkey, matches, show)
 	answered := wire.DepositPage{
 		Deposits: deposits, Counts: visibleState{c}.depositCounts(), NextCursor: next,
 		Waiting: waitingOf(view.DepositStatus()),

@@ -41,8 +41,8 @@ func (s *Service) renewLease(c *httpserver.Call) (httpserver.Answer, error) {
 	// Raft command. This read needs no barrier: at worst, a former leader's outdated answer makes
 	// the client repeat the call.
 	a := c.Node().View().Allocation(pod.GetNamespace(), pod.GetName())
-	if !begin && a.GetPod().GetUid() == pod.GetUid() && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD &&
-		a.GetLeaseUntilMs() == 0 {
+	holdsKeys := a.GetPod().GetUid() == pod.GetUid() && a.GetState() == fsmpb.AllocationState_ALLOCATION_STATE_HELD
+	if !begin && holdsKeys && a.GetLeaseUntilMs() == 0 {
 		return httpserver.OK(s.leaseOf(c, pod)), nil
 	}
 	if _, err := c.Propose(fsmpb.NewCommand(renewal)); err != nil {

@@ -207,9 +207,8 @@ func (s *Service) putPool(c *httpserver.Call, body wire.PoolSpec) (httpserver.An
 	cmd := fsmpb.NewCommand(&fsmpb.PutPool{Name: name, Settings: settings})
 	if dryRun {
 		warnings = append(settingWarnings(settings), warnings...)
-		return httpserver.OK(wire.Pool{
-			Name: name, Spec: specOf(settings), Keys: map[string]int64{}, Warnings: warnings,
-		}), view.Accepts(cmd)
+		preview := wire.Pool{Name: name, Spec: specOf(settings), Keys: map[string]int64{}, Warnings: warnings}
+		return httpserver.OK(preview), view.Accepts(cmd)
 	}
 	if _, err := c.Propose(cmd); err != nil {
 		return httpserver.Answer{}, err

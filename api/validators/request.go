@@ -1,6 +1,7 @@
 package validators
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -40,14 +41,9 @@ func podOfBody(c *httpserver.Call) (access.Object, error) {
 		return access.Object{}, err
 	}
 	if own := c.Caller.Pod; own != nil {
-		for _, f := range []struct {
-			given *string
-			own   string
-		}{{&body.Namespace, own.Namespace}, {&body.Pod, own.Name}, {&body.PodUID, own.UID}} {
-			if *f.given == "" {
-				*f.given = f.own
-			}
-		}
+		body.Namespace = cmp.Or(body.Namespace, own.Namespace)
+		body.Pod = cmp.Or(body.Pod, own.Name)
+		body.PodUID = cmp.Or(body.PodUID, own.UID)
 	}
 	if err := naming.CheckPod(body.Namespace, body.Pod); err != nil {
 		return access.Object{}, err

@@ -30,9 +30,10 @@ func retireKey(c *httpserver.Call, body wire.Retirement) (httpserver.Answer, err
 			return httpserver.Answer{}, err
 		}
 	}
-	if _, err := c.Propose(fsmpb.NewCommand(&fsmpb.RetireKeys{
+	retire := &fsmpb.RetireKeys{
 		Pubkeys: [][]byte{pubkey}, Reason: fsm.RetiredOperator, Detail: body.Reason, Force: body.Force,
-	})); err != nil {
+	}
+	if _, err := c.Propose(fsmpb.NewCommand(retire)); err != nil {
 		return httpserver.Answer{}, err
 	}
 	return httpserver.OK(keyOf(c, c.Node().View(), c.Node().View().Key(pubkey))), nil
