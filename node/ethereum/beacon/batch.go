@@ -65,7 +65,7 @@ func (c *Controller) checkBatch(ctx context.Context, s Session, keys []*fsmpb.Ke
 // only a finalized deposit creates a validator. A key that an operator has imported again is not
 // retired.
 func (c *Controller) retireFrontRun(
-	ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validator,
+	ctx context.Context, s Session, keys []*fsmpb.Key, byKey map[validator.PublicKey]beaconapi.Validator,
 ) error {
 	view := s.View()
 	for _, k := range keys {
@@ -78,7 +78,7 @@ func (c *Controller) retireFrontRun(
 		if !isFinal || !onThisChain || k.GetReturned() || isRetired {
 			continue
 		}
-		if actual.UnmarshalText([]byte(of[pubkey].Validator.WithdrawalCredentials)) != nil {
+		if actual.UnmarshalText([]byte(byKey[pubkey].Validator.WithdrawalCredentials)) != nil {
 			continue
 		}
 		ours := validator.Credentials(d.GetCredentials())
@@ -102,44 +102,44 @@ var errNotFinal = beaconapi.NoFailover("the beacon node's finalized state is ahe
 // validator's exit epoch is not after the finalized checkpoint. The key of a slashed validator is
 // always retired: the validator exits later, but no reorg can undo its offense.
 func (c *Controller) retireByCheckpoint(
-	ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validator,
+	ctx context.Context, s Session, keys []*fsmpb.Key, byKey map[validator.PublicKey]beaconapi.Validator,
 ) error {
 	_, finalized, err := c.client.Checkpoints(ctx)
 	if err != nil {
 		return err
 	}
 	final := slices.DeleteFunc(slices.Clone(keys), func(k *fsmpb.Key) bool {
-		v := of[validator.PublicKey(k.GetPubkey())].Validator
+		v := byKey[validator.PublicKey(k.GetPubkey())].Validator
 		return !*v.Slashed && *v.ExitEpoch > finalized
 	})
-	if err := c.retire(ctx, s, final, of); err != nil || len(final) == len(keys) {
+	if err := c.retire(ctx, s, final, byKey); err != nil || len(final) == len(keys) {
 		return err
 	}
 	return fmt.Errorf("%w: %d keys cannot be retired yet", errNotFinal, len(keys)-len(final))
 }
 
 // keysToRetire returns the keys that are not retired yet although their validator has exited or was
-// slashed. They may be retired only if that information is finalized.
-func keysToRetire(keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validator) []*fsmpb.Key {
+// slashed. The keys may be retired only if the exit or the slashing is finalized.
+func keysToRetire(keys []*fsmpb.Key, byKey map[validator.PublicKey]beaconapi.Validator) []*fsmpb.Key {
 	return slices.DeleteFunc(slices.Clone(keys), func(k *fsmpb.Key) bool {
-		v, found := of[validator.PublicKey(k.GetPubkey())]
+		v, found := byKey[validator.PublicKey(k.GetPubkey())]
 		return !found || retireReason(v) == "" || k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED
 	})
 }
 
 // recordStatus records the validators that have changed. If a key's validator is no longer on the
 // chain, its status is cleared.
-func (c *Controller) recordStatus(ctx context.Context, s Session, keys []*fsmpb.Key, a batchResponse) error {
+func (c *Controller) recordStatus(ctx context.Context, s Session, keys []*fsmpb.Key, response batchResponse) error {
 	cmd := &fsmpb.ObserveValidators{}
 	view := s.View()
 	for _, k := range keys {
 		observed := &fsmpb.Validator{Pubkey: k.GetPubkey()}
-		switch v, found := a.byKey[validator.PublicKey(k.GetPubkey())]; {
+		switch v, found := response.byKey[validator.PublicKey(k.GetPubkey())]; {
 		case found:
 			observed = keystate.Record(v, k.GetPubkey())
 			observed.Credentials = changedCredentials(view, k, v)
 			c.metrics.count(v.Status)
-		case a.unknown[validator.PublicKey(k.GetPubkey())]:
+		case response.unknown[validator.PublicKey(k.GetPubkey())]:
 			continue
 		}
 		if hasChanged(k, observed) {
@@ -155,14 +155,14 @@ func (c *Controller) recordStatus(ctx context.Context, s Session, keys []*fsmpb.
 // retire retires keys based on a finalized response, with one command per reason and status. A key
 // that a sync committee still needs is left to a later scan.
 func (c *Controller) retire(
-	ctx context.Context, s Session, keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validator,
+	ctx context.Context, s Session, keys []*fsmpb.Key, byKey map[validator.PublicKey]beaconapi.Validator,
 ) error {
 	type ending struct{ reason, status string }
 	var order []ending
 	ended := make(map[ending][][]byte)
-	keys, unread := c.withoutSyncDuty(ctx, keysToRetire(keys, of), of)
+	keys, syncDutyErr := c.withoutSyncDuty(ctx, keysToRetire(keys, byKey), byKey)
 	for _, k := range keys {
-		v := of[validator.PublicKey(k.GetPubkey())]
+		v := byKey[validator.PublicKey(k.GetPubkey())]
 		e := ending{retireReason(v), v.Status}
 		if ended[e] == nil {
 			order = append(order, e)
@@ -178,7 +178,7 @@ func (c *Controller) retire(
 			return err
 		}
 	}
-	return unread
+	return syncDutyErr
 }
 
 // sessionError means that the outcome of a proposal is unknown or the session has ended.

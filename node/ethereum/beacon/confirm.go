@@ -23,7 +23,7 @@ type (
 	View = confirm.View
 	// Doubt summarizes the attestations that were signed without confirmation.
 	Doubt = confirm.Doubt
-	// ForkVersions knows which fork versions the chain has left behind.
+	// ForkVersions knows which fork versions a later fork has superseded.
 	ForkVersions = confirm.ForkVersions
 )
 
@@ -43,8 +43,8 @@ const (
 	ViewNotAsked = confirm.ViewNotAsked
 )
 
-// These errors mean that a message must not be signed. Only after ErrUndecided is it useful to
-// repeat the request at this node.
+// These errors mean that a message must not be signed. Repeating the request at this node is useful
+// only after ErrUndecided.
 var (
 	ErrUnconfirmed = confirm.ErrUnconfirmed
 	ErrUnopposed   = confirm.ErrUnopposed

@@ -140,7 +140,8 @@ func (d *Deposits) Validators(ctx context.Context, keys []validator.PublicKey) (
 	return found, nil
 }
 
-// readValidators fails if the answer has no list, which must not be taken for an empty one.
+// readValidators fails if the response has no list, because a missing list must not be mistaken for
+// an empty list.
 func readValidators(
 	ctx context.Context, c *beaconapi.Client, state string, keys []validator.PublicKey,
 ) (beaconapi.ValidatorsAnswer, error) {
@@ -177,9 +178,9 @@ func (d *Deposits) validators(ctx context.Context, keys []validator.PublicKey) (
 }
 
 // HeadValidators looks the keys up in the head state. It returns the validators that have been
-// active since genesis, and the keys of all others. Every state of a network has its genesis
-// validators, so the beacon node need not be synced, and nothing need be final. Unlike the other
-// methods, it is safe for concurrent use, and needs no call of FinalBlock.
+// active since genesis, and the keys of all others. The genesis validators are in every state of a
+// network, so the beacon node need not be synced, and the state need not be finalized. Unlike the
+// other methods, it is safe for concurrent use, and needs no call of FinalBlock.
 func (d *Deposits) HeadValidators(
 	ctx context.Context, keys []validator.PublicKey,
 ) (genesis []validator.DepositData, others []validator.PublicKey, err error) {

@@ -14,10 +14,10 @@
 //
 // An invalid key does not affect others: validators are decoded one by one, and a batch that the
 // beacon node rejects is halved until only the rejected keys are left. A batch that fails is
-// skipped. After several consecutive failures the scan ends, and the next one continues after
-// the failed batches. A scan of all keys keeps only one batch in memory.
+// skipped. After several consecutive failures the scan ends, and the next scan continues after the
+// failed batches. A scan of all keys keeps only one batch in memory.
 //
-// After each scan, the controller sends the submitted exits again that the chain still lacks
+// After each scan, the controller resends any submitted exit that the chain still lacks
 // (resend.go).
 //
 // The state records the effective balance instead of the actual balance, which changes for every
@@ -27,7 +27,7 @@
 // used for voluntary exits and stake changes. [Genesis] notices that a custom network has yet to
 // begin, or was reset.
 //
-// The other names are aliases for the internal packages, which have their documentation: [Watcher]
+// The other names are aliases for the internal packages, and are documented there: [Watcher]
 // for package watcher, [Confirmer] and [ForkVersions] for package confirm, and [Config] for the
 // client in package beaconapi.
 package beacon

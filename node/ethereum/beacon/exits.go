@@ -29,7 +29,8 @@ type Exits struct {
 	nodes *beaconapi.Nodes
 	// rules caches the chain's rules, which never change.
 	rules atomic.Pointer[Rules]
-	// withdrawals is the last read for [TryQueue] or [RecallQueue].
+	// withdrawals caches the queue of partial withdrawals, as last read for [TryQueue] or
+	// [RecallQueue].
 	withdrawals atomic.Pointer[withdrawalQueue]
 }
 
@@ -257,49 +258,49 @@ func (e *Exits) JustifiedEpoch(ctx context.Context, firstSlot uint64) (uint64, e
 }
 
 // submitGrace is how long the other beacon nodes may take once one has accepted an exit. A slower
-// one gets the exit when it is sent again.
+// node gets the exit when the controller resends it.
 const submitGrace = time.Second
 
 // Submit sends an exit to all beacon nodes, and succeeds if one accepts it. Repeating is safe. The
-// error wraps ErrExitRejected only if no node can have the exit, because each one that it was sent
-// to has called it invalid.
+// error wraps ErrExitRejected only if every node that was sent the exit has rejected it as invalid,
+// so that no node can have it.
 func (e *Exits) Submit(ctx context.Context, x Exit) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	giveUp := time.AfterFunc(e.nodes.Config.Timeout, cancel)
 	defer giveUp.Stop()
 	var accepted sync.Once
-	unsent := make([]error, len(e.nodes.Clients))
-	answers := make([]error, len(e.nodes.Clients))
+	networkErrs := make([]error, len(e.nodes.Clients))
+	postErrs := make([]error, len(e.nodes.Clients))
 	var sending sync.WaitGroup
 	for i, c := range e.nodes.Clients {
 		sending.Go(func() {
-			unsent[i] = c.CheckNetwork(ctx)
-			if unsent[i] != nil {
+			networkErrs[i] = c.CheckNetwork(ctx)
+			if networkErrs[i] != nil {
 				return
 			}
-			answers[i] = postExit(ctx, c, x)
-			if answers[i] == nil {
+			postErrs[i] = postExit(ctx, c, x)
+			if postErrs[i] == nil {
 				accepted.Do(func() { giveUp.Reset(submitGrace) })
 			}
 		})
 	}
 	sending.Wait()
-	for i := range answers {
-		if unsent[i] == nil && answers[i] == nil {
+	for i := range postErrs {
+		if networkErrs[i] == nil && postErrs[i] == nil {
 			return nil
 		}
 	}
-	all := errors.Join(slices.Concat(answers, unsent)...)
+	all := errors.Join(slices.Concat(postErrs, networkErrs)...)
 	mayHaveArrived := func(err error) bool { return err != nil && !errors.Is(err, ErrExitRejected) }
-	if slices.ContainsFunc(answers, mayHaveArrived) {
+	if slices.ContainsFunc(postErrs, mayHaveArrived) {
 		// Not wrapped, because the rejection by another node does not decide the outcome.
 		return errors.New(all.Error())
 	}
 	return all
 }
 
-// postExit puts an exit into the pool of one beacon node.
+// postExit puts an exit into the operation pool of one beacon node.
 func postExit(ctx context.Context, c *beaconapi.Client, x Exit) error {
 	body, err := json.Marshal(x)
 	if err != nil {

@@ -17,19 +17,21 @@ import (
 )
 
 const (
-	// genesisInterval is the time between two questions to a beacon node for its genesis time.
+	// genesisInterval is the time between two requests for a beacon node's genesis time.
 	genesisInterval = 4 * time.Second
 	// recordInterval is the time between two attempts to record the genesis time.
 	recordInterval = 250 * time.Millisecond
 )
 
-// Genesis follows the genesis times of a member's beacon nodes on a custom network. If such a
-// network is started again from the same mnemonic, nothing else tells the two chains apart.
+// Genesis watches the genesis times of a member's beacon nodes on a custom network. If such a
+// network is reset and started again from the same mnemonic, only the genesis time distinguishes
+// the new chain from the old chain.
 type Genesis struct {
 	nodes *beaconapi.Nodes
-	// answers has the last answer of each beacon node, or nil before its first. Silence changes
-	// nothing, so that an outage neither stops the cluster nor lets it continue after a reset. An
-	// answer for another network counts as silence, because it says nothing about this one.
+	// answers has the last answer of each beacon node, or nil until the node has answered. A failed
+	// request leaves the last answer in place, so that an outage neither stops the cluster nor lets
+	// it continue after a reset. An answer for another network is treated like no answer, because
+	// it says nothing about our network.
 	answers []atomic.Pointer[beaconapi.Genesis]
 	start   startCheck
 }
@@ -85,9 +87,10 @@ func (g *Genesis) Record(ctx context.Context, s Session) error {
 
 func recordedGenesis(view *fsm.View) uint64 { return view.Meta().GetNetwork().GetGenesisTime() }
 
-// recordableTime returns the answer that may be recorded, or 0. One odd beacon node must not
-// decide, since its time would stop all members. So the answer must be the time with which this
-// member runs, or without one, that of most beacon nodes.
+// recordableTime returns the genesis time that may be recorded, or 0. A wrong record would stop all
+// members, so a single faulty beacon node must not decide. A beacon node's time is accepted only if
+// it equals the genesis time that this member runs with. If the member has no genesis time, a
+// majority of its beacon nodes must report the same time.
 func (g *Genesis) recordableTime(view *fsm.View) uint64 {
 	own := g.nodes.Config.GenesisTime
 	times := g.times(view)
@@ -100,9 +103,10 @@ func (g *Genesis) recordableTime(view *fsm.View) uint64 {
 	return 0
 }
 
-// times returns the genesis time of each beacon node, or 0 if it has named none for the network of
-// the data. The root with which this member runs can be unknown, or come from a foreign beacon
-// node.
+// times returns the genesis time of each beacon node, or 0 for a node that has reported none for
+// the cluster's network. The network is identified by the genesis validators root in the replicated
+// state, because the root that this member runs with can be unknown, or come from a beacon node on
+// another network.
 func (g *Genesis) times(view *fsm.View) []uint64 {
 	root := view.Meta().GetNetwork().GetGenesisValidatorsRoot()
 	times := make([]uint64, len(g.answers))
@@ -123,7 +127,7 @@ func occurrences(times []uint64, seconds uint64) (count int) {
 	return count
 }
 
-// Answers counts the beacon nodes that have answered this genesis time last.
+// Answers counts the beacon nodes whose latest answer was this genesis time.
 func (g *Genesis) Answers(seconds uint64) (count int) {
 	for i := range g.answers {
 		if a := g.answers[i].Load(); a != nil && a.Time == seconds {
@@ -133,8 +137,8 @@ func (g *Genesis) Answers(seconds uint64) (count int) {
 	return count
 }
 
-// CheckChain fails while all beacon nodes have the network's root and fork version, but another
-// genesis time than the recorded one.
+// CheckChain fails while all beacon nodes have the network's root and fork version, but a genesis
+// time that differs from the recorded time.
 func (g *Genesis) CheckChain(view *fsm.View) error {
 	recorded := recordedGenesis(view)
 	times := g.times(view)
@@ -146,14 +150,15 @@ func (g *Genesis) CheckChain(view *fsm.View) error {
 		"see \"The network was reset\" in the runbook", times[0], recorded)
 }
 
-// OtherGenesis lists a member's beacon nodes that have another genesis time than the cluster.
-// Members of different versions exchange it.
+// OtherGenesis lists a member's beacon nodes whose genesis time differs from the cluster's. Members
+// of different versions exchange this type as JSON.
 type OtherGenesis struct {
-	// Expected is the recorded time, or without a record, the time with which the member runs.
+	// Expected is the recorded genesis time. If none is recorded, it is the time that the member
+	// runs with.
 	Expected uint64        `json:"expected"`
 	Nodes    []NodeGenesis `json:"nodes"`
-	// All is true if the member has no other beacon node. Stops is true if it therefore signs and
-	// hands out nothing.
+	// All is true if Nodes lists all of the member's beacon nodes. Stops is true if the member
+	// therefore signs nothing and assigns no keys.
 	All   bool `json:"all,omitempty"`
 	Stops bool `json:"stops,omitempty"`
 }
@@ -169,7 +174,8 @@ func (o *OtherGenesis) Has(host string) bool {
 	return o != nil && slices.ContainsFunc(o.Nodes, func(n NodeGenesis) bool { return n.Host == host })
 }
 
-// Others returns nil if no beacon node has answered another genesis time than the expected one.
+// Others lists the beacon nodes that have reported an unexpected genesis time. It returns nil if
+// there are none.
 func (g *Genesis) Others(view *fsm.View) *OtherGenesis {
 	o := &OtherGenesis{
 		Expected: cmp.Or(recordedGenesis(view), g.nodes.Config.GenesisTime),
@@ -190,8 +196,8 @@ func (g *Genesis) Others(view *fsm.View) *OtherGenesis {
 const (
 	// startTimeout limits how long a beacon node that hangs delays an operator's confirmation.
 	startTimeout = 3 * time.Second
-	// startCacheTTL is how long one answer serves, because a command confirms thousands of keys
-	// with one request each.
+	// startCacheTTL is how long the result of IsToCome is cached. A command confirms thousands of
+	// keys with one request each.
 	startCacheTTL = 3 * time.Second
 )
 
@@ -203,9 +209,9 @@ type startCheck struct {
 }
 
 // IsToCome reports whether the chain has yet to begin, so that no validator can have signed on it.
-// That needs this node's clock and a beacon node of the expected network to say so. Any beacon node
-// whose chain has begun overrules them, even on another network: the chain before a reset accepts
-// the same signatures.
+// Both this node's clock and a beacon node of the expected network must say so. The result is false
+// if any beacon node has a chain that has begun, even on another network: that chain may be the one
+// from before a reset, which accepts the same signatures.
 func (g *Genesis) IsToCome(ctx context.Context) bool {
 	//nolint:gosec // seconds fit
 	byClock := func() bool { return time.Now().Unix() < int64(g.nodes.Config.GenesisTime) }
@@ -215,7 +221,8 @@ func (g *Genesis) IsToCome(ctx context.Context) bool {
 	g.start.mu.Lock()
 	defer g.start.mu.Unlock()
 	if time.Since(g.start.at) >= startCacheTTL {
-		// A caller that gives up must not cut off the objection of a slow beacon node.
+		// A canceled caller must not cancel the requests: a slow beacon node may still report that
+		// its chain has begun.
 		g.start.beforeGenesis = isBeforeGenesis(context.WithoutCancel(ctx), g.nodes.Clients)
 		g.start.at = time.Now()
 	}
@@ -227,19 +234,19 @@ func (g *Genesis) IsToCome(ctx context.Context) bool {
 func isBeforeGenesis(ctx context.Context, nodes []*beaconapi.Client) bool {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	var waits, objects atomic.Bool
+	var anyWaiting, anyBegun atomic.Bool
 	var asking sync.WaitGroup
 	for _, c := range nodes {
 		asking.Go(func() {
 			switch begun, err := c.HasBegun(ctx); {
 			case err != nil:
 			case begun:
-				objects.Store(true)
+				anyBegun.Store(true)
 			case c.CheckNetwork(ctx) == nil:
-				waits.Store(true)
+				anyWaiting.Store(true)
 			}
 		})
 	}
 	asking.Wait()
-	return waits.Load() && !objects.Load()
+	return anyWaiting.Load() && !anyBegun.Load()
 }

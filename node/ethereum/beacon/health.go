@@ -38,13 +38,13 @@ type health struct {
 	behind map[*beaconapi.Client]error
 }
 
-func (h *health) set(of *map[*beaconapi.Client]error, c *beaconapi.Client, err error) {
+func (h *health) set(errs *map[*beaconapi.Client]error, c *beaconapi.Client, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if *of == nil {
-		*of = make(map[*beaconapi.Client]error)
+	if *errs == nil {
+		*errs = make(map[*beaconapi.Client]error)
 	}
-	(*of)[c] = err
+	(*errs)[c] = err
 }
 
 // Watch probes all beacon nodes until ctx ends. The periodic scans of the validators cannot replace
@@ -68,8 +68,9 @@ func (c *Controller) Watch(ctx context.Context) {
 	probes.Wait()
 }
 
-// probe prefers to report that a beacon node is on another network. One that was started there by
-// mistake syncs for hours, and waiting for that does not help.
+// probe checks a beacon node. If the node is both syncing and on another network, probe reports the
+// wrong network. A node that was started on the wrong network syncs for hours, and waiting for it
+// does not help.
 func probe(ctx context.Context, node *beaconapi.Client) error {
 	err := node.CheckNode(ctx)
 	if !errors.Is(err, beaconapi.ErrSyncing) {
@@ -87,7 +88,7 @@ func (c *Controller) watchHeads(ctx context.Context) {
 		heads := c.nodes.ReadHeads(ctx)
 		for _, node := range c.nodes.Clients {
 			if _, answered := heads.Slots[node]; answered && clock.Slot == 0 {
-				// Until it can be read, the nodes are compared only with each other.
+				// Until the chain's clock can be read, the nodes are compared only with each other.
 				clock, _ = node.Clock(ctx)
 			}
 			c.health.set(&c.health.behind, node, checkHead(heads, node, clock))
@@ -101,9 +102,9 @@ func (c *Controller) watchHeads(ctx context.Context) {
 	}
 }
 
-// checkHead compares a node's head with those of the others, or with the clock if no other node
-// answers. If several nodes are equally far behind the clock, the chain may be the cause, so none
-// of them is blamed.
+// checkHead compares a node's head with the heads of the other nodes, or with the clock if no other
+// node answers. If several nodes are equally far behind the clock, the chain may be the cause, so
+// none of them is blamed.
 func checkHead(heads *beaconapi.Heads, node *beaconapi.Client, clock beaconapi.Clock) error {
 	head, answered := heads.Slots[node]
 	if heads.Lag(node) > 0 {

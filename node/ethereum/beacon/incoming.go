@@ -16,8 +16,8 @@ const pathDeposits = "/eth/v1/beacon/states/head/pending_deposits"
 
 // Incoming is the stake that waits for a validator in the queues of the beacon chain.
 type Incoming struct {
-	// DepositsGwei is the sum of the queued deposits. It includes the first one if the key has no
-	// validator yet.
+	// DepositsGwei is the sum of the queued deposits. It includes the initial deposit if the key
+	// has no validator yet.
 	DepositsGwei uint64
 	// Sources has the effective balance of each validator whose consolidation into this one is
 	// pending.
@@ -31,8 +31,8 @@ func (e *Exits) Incoming(ctx context.Context, pubkey validator.PublicKey) (Incom
 }
 
 // IncomingOf reads the queues of deposits and consolidations once for all keys. On mainnet that can
-// take seconds. With an error it returns what it has found, so that a slow queue does not hide the
-// other.
+// take seconds. If it fails, it still returns what it has found, so that a timeout on one queue
+// does not hide the other queue's entries.
 func (e *Exits) IncomingOf(ctx context.Context, keys []*fsmpb.Key) (map[validator.PublicKey]Incoming, error) {
 	return beaconapi.AskSynced(ctx, e.nodes,
 		func(c *beaconapi.Client, _ uint64) (map[validator.PublicKey]Incoming, error) {
@@ -65,7 +65,8 @@ func sumDeposits(ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key) (m
 	return sums, err
 }
 
-// addSources leaves out slashed validators, because the chain drops their consolidations.
+// addSources adds the source validators of pending consolidations to all. It leaves out slashed
+// validators, because the chain drops their consolidations.
 func addSources(
 	ctx context.Context, c *beaconapi.Client, keys []*fsmpb.Key, all map[validator.PublicKey]Incoming,
 ) error {

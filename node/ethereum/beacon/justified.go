@@ -14,7 +14,8 @@ import (
 // ErrNodesDisagree means that the beacon nodes do not show one chain.
 var ErrNodesDisagree = errors.New("the beacon nodes disagree")
 
-// Justified is a head of the chain, and an epoch that is at least the one that was justified there.
+// Justified is the slot of a chain's head and a justified epoch. The epoch is not lower than the
+// epoch that was justified at that head.
 type Justified struct{ HeadSlot, Epoch uint64 }
 
 // nodeChain is what one beacon node says about its chain.
@@ -22,16 +23,16 @@ type nodeChain struct {
 	Justified
 
 	node *beaconapi.Client
-	// err is why the node cannot be used. One that is not synced can still name its justified
+	// err is why the node cannot be used. A node that is not synced can still report its justified
 	// epoch.
 	err error
-	// silent is set if the node may be on our network, and has named no justified epoch.
+	// silent is set if the node may be on our network, and has reported no justified epoch.
 	silent bool
 }
 
-// AgreedChain asks all beacon nodes. It fails unless all answer, one is synced, and all synced ones
-// are on the same chain and have justified the same epoch. A node that is not synced disagrees only
-// if it has justified more.
+// AgreedChain asks all beacon nodes. It fails unless all nodes answer, at least one is synced, and
+// all synced nodes are on the same chain and have justified the same epoch. A node that is not
+// synced disagrees only if its justified epoch is higher.
 func (e *Exits) AgreedChain(ctx context.Context) (Justified, error) {
 	all := make([]nodeChain, len(e.nodes.Clients))
 	var asking sync.WaitGroup
@@ -63,7 +64,8 @@ func (e *Exits) AgreedChain(ctx context.Context) (Justified, error) {
 	return best.Justified, nil
 }
 
-// readChain reads the head first, because the justified epoch can only rise meanwhile.
+// readChain reads the head before the justified epoch. The epoch can only rise between the two
+// reads, so it is never too low for that head.
 func readChain(ctx context.Context, c *beaconapi.Client) nodeChain {
 	n := nodeChain{node: c, silent: true}
 	n.HeadSlot, n.err = c.SyncedHead(ctx)

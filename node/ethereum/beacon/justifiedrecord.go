@@ -14,8 +14,9 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// JustifiedRecorder records the highest epoch that any beacon node calls justified, because a pod
-// with keystores may have voted with it as its source (fsm/signing_justified.go).
+// JustifiedRecorder records the highest epoch that any beacon node reports as justified. A pod with
+// keystores signs without the cluster, and may have used that epoch as the source of a vote
+// (fsm/signing_justified.go).
 type JustifiedRecorder struct {
 	nodes *beaconapi.Nodes
 	clock beaconapi.Clock
@@ -33,8 +34,8 @@ func NewJustifiedRecorder(
 	return &JustifiedRecorder{nodes: nodes, clock: clock}, nil
 }
 
-// Run is the leader's controller. It asks each beacon node once in a slot, and separately, so that
-// one that hangs delays no other.
+// Run is the leader's controller. It asks each beacon node once per slot, in a goroutine of its
+// own, so that a node that hangs does not delay the others.
 func (r *JustifiedRecorder) Run(ctx context.Context, s Session) error {
 	defer r.nodes.Config.HTTP.CloseIdleConnections()
 	asking, ctx := errgroup.WithContext(ctx)
@@ -55,23 +56,24 @@ func (r *JustifiedRecorder) watchNode(ctx context.Context, s Session, c *beacona
 	}
 }
 
-// recordVoteSources records the sources of the votes that a pod can get from this node now. The
-// controller for exits reports a node that fails.
+// recordVoteSources records the sources of the votes that a pod can get from this node now. It
+// ignores the beacon node's errors, because [Controller] reports failing nodes.
 func (r *JustifiedRecorder) recordVoteSources(ctx context.Context, s Session, c *beaconapi.Client) error {
 	if isAccepted := s.View().Accepts(fsmpb.NewCommand(&fsmpb.ObserveJustified{})) == nil; !isAccepted {
 		return nil
 	}
 	// A node that syncs or is optimistic counts too: the pods' nodes may have accepted its chain.
 	answered := func(err error) bool { return err == nil || errors.Is(err, beaconapi.ErrOptimistic) }
-	// The head comes first, so that the checkpoints are at least as new.
+	// The head is read first, so that the checkpoints are at least as new as the head.
 	head, _, headErr := c.Header(ctx, beaconapi.StateHead)
 	if justified, _, err := c.Checkpoints(ctx); answered(err) {
 		if err := r.record(ctx, s, c, uint64(justified)); err != nil {
 			return err
 		}
 	}
-	// Until an epoch has a block, the head's state lacks what the end of the last one has
-	// justified.
+	// Until the current epoch has a block, the head state lacks any checkpoint that was justified
+	// at the end of the previous epoch. The node's attestation data already has that checkpoint as
+	// its source.
 	slot := r.clock.SlotAt(time.Now())
 	if !answered(headErr) || head.Slot/r.clock.PerEpoch >= slot/r.clock.PerEpoch {
 		return nil
@@ -82,16 +84,17 @@ func (r *JustifiedRecorder) recordVoteSources(ctx context.Context, s Session, c 
 	return nil
 }
 
-// record proposes the node's answer if it raises the record. It keeps no answer for later, which
-// would undo an operator's confirmation.
+// record proposes the node's justified epoch if it is higher than the recorded epoch. It keeps no
+// answer to propose later, because a stale answer would undo an operator's confirmation that has
+// lowered the record.
 func (r *JustifiedRecorder) record(
 	ctx context.Context, s Session, c *beaconapi.Client, justified uint64,
 ) error {
 	observed := &fsmpb.ObserveJustified{Epoch: justified, PresentEpoch: r.clock.EpochAt(time.Now())}
 	cmd := fsmpb.NewCommand(observed)
 	cmd.Caller = fsmpb.ControllerCaller("justified")
-	counts := s.View().RaisesJustified(observed) && c.CheckNetwork(ctx) == nil
-	if !counts {
+	shouldRecord := s.View().RaisesJustified(observed) && c.CheckNetwork(ctx) == nil
+	if !shouldRecord {
 		return nil
 	}
 	if _, err := s.Propose(ctx, cmd); err != nil {

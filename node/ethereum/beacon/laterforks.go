@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// ForkAfterGloas returns the name of a fork after Gloas that has an epoch, or "" if there is none.
+// ForkAfterGloas returns the name of a scheduled fork after Gloas, or "" if there is none.
 // It asks all beacon nodes, because only those that were updated know of such a fork. It fails if
 // none answers.
 func (e *Exits) ForkAfterGloas(ctx context.Context) (string, error) {

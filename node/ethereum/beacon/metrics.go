@@ -65,10 +65,10 @@ func (m *metrics) count(status string) {
 	}
 }
 
-// recordScan updates the metrics after a scan of all keys. whole is true if the scan reached the
-// last key. Otherwise the next scan continues where this one stopped, so the partial validator
+// recordScan updates the metrics after a scan of all keys. reachedEnd is true if the scan reached
+// the last key. Otherwise the next scan continues where this one stopped, so the partial validator
 // counts are kept for it.
-func (m *metrics) recordScan(err error, took time.Duration, whole bool) {
+func (m *metrics) recordScan(err error, took time.Duration, reachedEnd bool) {
 	result := "done"
 	up := 1.0
 	if err != nil {
@@ -81,7 +81,7 @@ func (m *metrics) recordScan(err error, took time.Duration, whole bool) {
 		m.problem.WithLabelValues(errorCode(err)).Set(1)
 	}
 	m.scans.WithLabelValues(result).Observe(took.Seconds())
-	if !whole {
+	if !reachedEnd {
 		return
 	}
 	if err == nil {

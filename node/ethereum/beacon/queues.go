@@ -43,8 +43,9 @@ type queueRules struct {
 // QueueObstacle checks whether the beacon chain currently ignores all requests of op's kind, for
 // example because their queue is full. It returns the reason, or "" if there is no obstacle.
 func (e *Exits) QueueObstacle(ctx context.Context, op *fsmpb.StakeOperation) (string, error) {
-	moves := op.GetKind() == fsmpb.StakeOperation_KIND_CONSOLIDATION && !slices.Equal(op.GetPubkey(), op.GetTarget())
-	if !moves && op.GetKind() != fsmpb.StakeOperation_KIND_WITHDRAWAL {
+	isConsolidation := op.GetKind() == fsmpb.StakeOperation_KIND_CONSOLIDATION &&
+		!slices.Equal(op.GetPubkey(), op.GetTarget())
+	if !isConsolidation && op.GetKind() != fsmpb.StakeOperation_KIND_WITHDRAWAL {
 		return "", nil
 	}
 	obstacle, err := beaconapi.AskSynced(ctx, e.nodes, func(c *beaconapi.Client, _ uint64) (string, error) {
@@ -55,7 +56,7 @@ func (e *Exits) QueueObstacle(ctx context.Context, op *fsmpb.StakeOperation) (st
 		path := pathWithdrawals
 		limit := rules.MaxWithdrawals
 		name := "partial withdrawals"
-		if moves {
+		if isConsolidation {
 			path = pathConsolidations
 			limit = rules.MaxConsolidations
 			name = "consolidations"
@@ -65,7 +66,7 @@ func (e *Exits) QueueObstacle(ctx context.Context, op *fsmpb.StakeOperation) (st
 		switch {
 		case err == nil && limit > 0 && length >= limit:
 			return fmt.Sprintf("the beacon chain's queue of %s is full (%d): try again later", name, length), nil
-		case err != nil || !moves:
+		case err != nil || !isConsolidation:
 			return "", err
 		}
 		return churnObstacle(ctx, c, rules, fork)
@@ -111,16 +112,16 @@ func churnObstacle(ctx context.Context, c *beaconapi.Client, rules queueRules, f
 
 // consolidationChurn is get_consolidation_churn_limit of the consensus specifications, in gwei.
 func (r queueRules) consolidationChurn(totalGwei beaconapi.Number, fork string) (churn beaconapi.Number, known bool) {
-	whole := func(gwei beaconapi.Number) beaconapi.Number {
+	roundDownToETH := func(gwei beaconapi.Number) beaconapi.Number {
 		return gwei - gwei%beaconapi.Number(validator.GweiPerETH)
 	}
 	fork = strings.ToLower(fork)
 	switch {
 	case (fork == "electra" || fork == "fulu") && r.Quotient > 0 && r.LeastChurn > 0 && r.MostExitChurn > 0:
-		all := whole(max(r.LeastChurn, totalGwei/r.Quotient))
+		all := roundDownToETH(max(r.LeastChurn, totalGwei/r.Quotient))
 		return all - min(all, r.MostExitChurn), true
 	case fork == "gloas" && r.GloasQuotient > 0:
-		return whole(totalGwei / r.GloasQuotient), true
+		return roundDownToETH(totalGwei / r.GloasQuotient), true
 	}
 	return 0, false
 }

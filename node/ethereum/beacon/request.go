@@ -89,7 +89,7 @@ func (q *batchRequest) decode(keys []*fsmpb.Key, a beaconapi.ValidatorsAnswer) e
 	for _, k := range keys {
 		asked[validator.PublicKey(k.GetPubkey())] = true
 	}
-	unread := 0
+	unattributed := 0
 	for _, raw := range a.Data {
 		pubkey, v, err := beaconapi.ParseValidator(raw)
 		_, twice := q.answer.byKey[pubkey]
@@ -106,11 +106,11 @@ func (q *batchRequest) decode(keys []*fsmpb.Key, a beaconapi.ValidatorsAnswer) e
 		q.controller.logInvalid("invalid beacon node data ignored", err)
 		q.answer.unknown[pubkey] = true
 		if !asked[pubkey] {
-			unread++
+			unattributed++
 		}
 	}
 	// A validator that could not be decoded may belong to any requested key that has no result.
-	if unread > 0 {
+	if unattributed > 0 {
 		for pubkey := range asked {
 			if _, found := q.answer.byKey[pubkey]; !found {
 				q.answer.unknown[pubkey] = true

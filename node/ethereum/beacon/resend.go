@@ -20,25 +20,24 @@ type ExitSigner struct {
 	GenesisValidatorsRoot [32]byte
 }
 
-// ResendExits makes each scan send the submitted exits again that the chain still lacks. It must be
+// ResendExits makes each scan resend any submitted exit that the chain still lacks. It must be
 // called before Run.
 func (c *Controller) ResendExits(signer ExitSigner) { c.signer = signer }
 
-// ExitOverdueAfter returns how long the chain may lack a submitted exit before that needs
-// attention. By then the exit was sent several times. The minimum covers custom networks whose
+// ExitOverdueAfter returns how long the chain may lack a submitted exit before an operator is
+// alerted. By then the exit has been sent several times. The minimum covers custom networks whose
 // epochs are shorter than the time between two scans.
 func ExitOverdueAfter(epoch time.Duration) time.Duration { return max(4*epoch, 40*time.Second) }
 
-// resendExits follows a scan, so the state says which exits the chain lacks. While a restore is
-// unconfirmed nothing is signed, because the cluster may be a rehearsal.
+// resendExits runs right after a scan, so the state knows which exits the chain still lacks. It
+// signs nothing while a restore is unconfirmed, because the restore may be only a rehearsal.
 func (c *Controller) resendExits(ctx context.Context, view *fsm.View) error {
 	if c.signer.Secrets == nil || view.RestoreOpen() {
 		return nil
 	}
 	var due []*fsmpb.Key
 	for k, exit := range view.AwaitedExits() {
-		// The distance counts in both directions, because the time is that of another leader's
-		// clock.
+		// The timestamp can be in the future, because it may come from another leader's clock.
 		justSent := time.Since(time.UnixMilli(exit.GetSinceWallMs())).Abs() < c.cfg.Every/2
 		if k.GetValidatorStatus() != "" && !justSent {
 			due = append(due, k)
@@ -53,18 +52,18 @@ func (c *Controller) resendExits(ctx context.Context, view *fsm.View) error {
 		return err
 	}
 	var exits []Exit
-	var unsigned error
+	var signErr error
 	for _, k := range due {
 		x := Exit{Epoch: view.SubmittedExit(k.GetPubkey()).GetEpoch(), ValidatorIndex: k.GetValidatorIndex()}
 		x.Signature, err = c.signer.sign(ctx, k, x, rules.CapellaForkVersion)
 		if err != nil {
-			unsigned = fmt.Errorf("sign the exit of validator %d: %w", x.ValidatorIndex, err)
+			signErr = fmt.Errorf("sign the exit of validator %d: %w", x.ValidatorIndex, err)
 			continue
 		}
 		exits = append(exits, x)
 	}
 	c.log.Info("sending exits again", "exits", len(exits), "first", validator.PublicKey(due[0].GetPubkey()).String())
-	return errors.Join(unsigned, c.broadcast(ctx, exits))
+	return errors.Join(signErr, c.broadcast(ctx, exits))
 }
 
 func (s ExitSigner) sign(ctx context.Context, k *fsmpb.Key, x Exit, version [4]byte) (validator.Signature, error) {
@@ -76,8 +75,8 @@ func (s ExitSigner) sign(ctx context.Context, k *fsmpb.Key, x Exit, version [4]b
 	return secrets[0].Sign(validator.ExitSigningRoot(x.Epoch, x.ValidatorIndex, version, s.GenesisValidatorsRoot)), nil
 }
 
-// broadcast sends the exits to all beacon nodes at once. It takes at most the time between two
-// scans, or that of one request, so that a slow node does not hold up the next scan.
+// broadcast sends the exits to all beacon nodes at once. So that a slow node does not hold up the
+// next scan, it gives up after the scan interval or the request timeout, whichever is longer.
 func (c *Controller) broadcast(ctx context.Context, exits []Exit) error {
 	ctx, cancel := context.WithTimeout(ctx, max(c.cfg.Every, c.cfg.Timeout))
 	defer cancel()
@@ -90,8 +89,8 @@ func (c *Controller) broadcast(ctx context.Context, exits []Exit) error {
 	return errors.Join(failures...)
 }
 
-// postExits returns the first failure. It continues after a refusal, which can concern only one
-// exit.
+// postExits returns the first failure. It continues after a refusal, because a refusal may concern
+// only that one exit.
 func postExits(ctx context.Context, node *beaconapi.Client, exits []Exit) (first error) {
 	if err := node.CheckNetwork(ctx); err != nil {
 		return err

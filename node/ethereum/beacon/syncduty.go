@@ -18,47 +18,47 @@ const (
 	defaultSlotsPerEpoch = 32
 )
 
-// SyncDutyEnd returns the first epoch in which no sync committee can have a validator with this
-// exit epoch. A committee is chosen from the active validators at the start of the period before
-// its own.
+// SyncDutyEnd returns the first epoch in which a validator with this exit epoch can no longer be in
+// a sync committee. A committee is chosen one period ahead, from the validators that are active at
+// the start of that earlier period.
 func (r Rules) SyncDutyEnd(exitEpoch uint64) uint64 {
 	period := cmp.Or(r.SyncPeriod, defaultSyncPeriod)
 	lastActive := max(exitEpoch, 1) - 1
 	return (lastActive/period + 2) * period
 }
 
-// syncDuties says which exited validators a sync committee still needs. It serves one scan with one
-// beacon node.
+// syncDuties says which exited validators a sync committee still needs. It is valid for one scan
+// with one beacon node.
 type syncDuties struct {
 	rules     Rules
 	perEpoch  uint64
 	finalized uint64
-	// committees has the members by the first epoch that was asked for. It has nil if the beacon
-	// node could not tell.
+	// committees caches the members of each committee, keyed by the epoch for which it was
+	// requested. An entry is nil if the request failed.
 	committees map[uint64][]beaconapi.Number
 }
 
 // withoutSyncDuty removes the keys whose validator has exited, but still serves in a sync
-// committee. Their validators are from the finalized state, so no later committee can choose them.
-// The key of a slashed validator is never held back, because it probably runs elsewhere too. After
-// an error, only such keys are returned.
+// committee. The exits were read from the finalized state, so no later committee can include these
+// validators. The key of a slashed validator is never removed, because it probably runs elsewhere
+// too. After an error, only the keys of slashed validators are returned.
 func (c *Controller) withoutSyncDuty(
-	ctx context.Context, keys []*fsmpb.Key, of map[validator.PublicKey]beaconapi.Validator,
-) (free []*fsmpb.Key, err error) {
+	ctx context.Context, keys []*fsmpb.Key, byKey map[validator.PublicKey]beaconapi.Validator,
+) (retirable []*fsmpb.Key, err error) {
 	for _, k := range keys {
-		v := of[validator.PublicKey(k.GetPubkey())]
+		v := byKey[validator.PublicKey(k.GetPubkey())]
 		if retireReason(v) == fsm.RetiredSlashed {
-			free = append(free, k)
+			retirable = append(retirable, k)
 			continue
 		}
 		if c.syncDuties == nil && err == nil {
 			c.syncDuties, err = readSyncDuties(ctx, c.client)
 		}
 		if err == nil && !c.hasSyncDuty(ctx, v) {
-			free = append(free, k)
+			retirable = append(retirable, k)
 		}
 	}
-	return free, err
+	return retirable, err
 }
 
 func readSyncDuties(ctx context.Context, node *beaconapi.Client) (*syncDuties, error) {
@@ -76,8 +76,8 @@ func readSyncDuties(ctx context.Context, node *beaconapi.Client) (*syncDuties, e
 	}, nil
 }
 
-// hasSyncDuty checks the committees from the finalized epoch to the end of the last one that can
-// have the validator. These are at most two. A committee that cannot be read counts as having it.
+// hasSyncDuty checks every committee that can include the validator, from the finalized epoch on.
+// There are at most two. If a committee cannot be read, the validator is assumed to be in it.
 func (c *Controller) hasSyncDuty(ctx context.Context, v beaconapi.Validator) bool {
 	d := c.syncDuties
 	period := d.rules.SyncPeriod

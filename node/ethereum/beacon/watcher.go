@@ -43,7 +43,7 @@ type (
 	NodeSchedule = watcher.NodeSchedule
 	// ForkCheck says whether the chain runs forks that this version does not know.
 	ForkCheck = watcher.ForkCheck
-	// SlotChange says from when on slots have another length.
+	// SlotChange says when the length of slots changes.
 	SlotChange = watcher.SlotChange
 	// Finality is the finalized epoch at a time.
 	Finality = watcher.Finality
@@ -53,7 +53,7 @@ type (
 	PoolQueue = watcher.PoolQueue
 	// QueuePlace is where a key's first deposit stands in that queue.
 	QueuePlace = watcher.QueuePlace
-	// RecipientChanges follows the fee recipients of the pools.
+	// RecipientChanges tracks changes of the pools' fee recipients.
 	RecipientChanges = watcher.RecipientChanges
 )
 
@@ -70,14 +70,14 @@ const (
 	WhyBuilder    = watcher.WhyBuilder
 )
 
-// ForkNotice is how long before a fork it is announced.
+// ForkNotice is how long in advance a fork is announced.
 const ForkNotice = watcher.ForkNotice
 
 // SettlingEpochs is how long a validator client may take to use a new key or a new fee recipient.
 const SettlingEpochs = watcher.SettlingEpochs
 
-// ErrRunning means that restored keys may still sign elsewhere. ErrActive wraps it, and means that
-// they do.
+// ErrRunning means that restored keys may still sign elsewhere. ErrActive wraps ErrRunning, and
+// means that they do sign elsewhere.
 var (
 	ErrRunning = watcher.ErrRunning
 	ErrActive  = watcher.ErrActive

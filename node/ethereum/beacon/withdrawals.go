@@ -16,11 +16,11 @@ const (
 	RequireQueue QueueUse = iota
 	// SkipQueue does not read the queue.
 	SkipQueue
-	// TryQueue reads the queue for a short time, unless that has just timed out.
+	// TryQueue reads the queue with a short timeout, unless a recent read has timed out.
 	TryQueue
 	// RecallQueue is like TryQueue, but reuses any recent result, so that the exits of one command
-	// share the read of their preview. A beacon node rejects an exit that a newer withdrawal
-	// prevents.
+	// reuse the read from that command's preview. A stale result is safe: if a newer withdrawal
+	// prevents an exit, the beacon node rejects the exit.
 	RecallQueue
 )
 
@@ -93,8 +93,8 @@ func (e *Exits) tryQueue(ctx context.Context, use QueueUse) *withdrawalQueue {
 	return queue
 }
 
-// queueOfAnyNode gives each beacon node a share of the time, so that one that hangs leaves some for
-// the others.
+// queueOfAnyNode gives each beacon node a share of the timeout, so that a node that hangs leaves
+// time for the others.
 func (e *Exits) queueOfAnyNode(ctx context.Context) *withdrawalQueue {
 	ctx, cancel := context.WithTimeout(ctx, queueTimeout)
 	defer cancel()

@@ -15,7 +15,7 @@ import (
 // disagreement returns a reason to wait if the clients are on different chains. An unreachable
 // client is compared by the last response that it gave.
 func (s *Clients) disagreement() *waiting.Reason {
-	for _, what := range []struct {
+	for _, fact := range []struct {
 		name string
 		of   func(*chainFacts) string // of returns "" while the value is unknown.
 	}{
@@ -31,15 +31,15 @@ func (s *Clients) disagreement() *waiting.Reason {
 		values := make(map[string]bool)
 		var answers []string
 		for _, e := range s.list {
-			if e.facts != nil && what.of(e.facts) != "" {
-				values[what.of(e.facts)] = true
-				answers = append(answers, e.client.URL+" has "+what.of(e.facts))
+			if e.facts != nil && fact.of(e.facts) != "" {
+				values[fact.of(e.facts)] = true
+				answers = append(answers, e.client.URL+" has "+fact.of(e.facts))
 			}
 		}
 		if len(values) > 1 {
 			return waiting.For(waiting.ClientsDisagree,
 				"execution clients disagree on the %s: %s: remove the wrong one from --execution-rpc",
-				what.name, strings.Join(answers, ", "))
+				fact.name, strings.Join(answers, ", "))
 		}
 	}
 	return nil

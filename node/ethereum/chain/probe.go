@@ -21,8 +21,8 @@ type chainFacts struct {
 	chainID string
 	genesis common.Hash
 	// code is the Keccak-256 hash of the deposit contract's code, or zero if unknown.
-	code common.Hash
-	read time.Time // read is the time at which code was read.
+	code       common.Hash
+	codeReadAt time.Time
 }
 
 // updateStatus updates the client's status. It returns a description of the failure, or "" if the
@@ -39,7 +39,7 @@ func (e *endpoint) updateStatus(ctx context.Context, contract [20]byte, now time
 		GetBlock(uint64(0), &genesis),
 		GetBlock("latest", &head),
 	}
-	stale := e.facts == nil || now.Sub(e.facts.read) >= codeMaxAge || e.problem != ""
+	stale := e.facts == nil || now.Sub(e.facts.codeReadAt) >= codeMaxAge || e.problem != ""
 	if stale {
 		calls = append(calls, rpc.BatchElem{
 			Method: "eth_getCode",
@@ -71,10 +71,10 @@ func (e *endpoint) updateStatus(ctx context.Context, contract [20]byte, now time
 		// unknown.
 	case stale:
 		f.code = crypto.Keccak256Hash(code)
-		f.read = now
+		f.codeReadAt = now
 	default:
 		f.code = e.facts.code
-		f.read = e.facts.read
+		f.codeReadAt = e.facts.codeReadAt
 	}
 	e.facts = &f
 	return ""

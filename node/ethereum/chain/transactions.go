@@ -16,8 +16,8 @@ import (
 const (
 	// lookupTimeout limits the time that one execution client has for [Transactions].
 	lookupTimeout = 5 * time.Second
-	// maxExamined is how many transactions at the end of a block are compared with the state and
-	// their receipts.
+	// maxExamined is how many transactions at the end of a block are examined in detail, by reading
+	// the recipient's code and the receipt.
 	maxExamined = 4
 )
 
@@ -25,8 +25,9 @@ const (
 // transaction.
 type Transaction struct {
 	From, To [20]byte
-	// ToContract and Empty are exact for a block's last transactions. For the others, a call with
-	// input counts as one of a contract, and every call as successful.
+	// ToContract and Empty are exact for a block's last transactions. For its other transactions
+	// they are estimates: a transaction with input data is assumed to call a contract, and every
+	// transaction is assumed to have succeeded.
 	ToContract bool
 	// Empty is true if the transaction moved no ETH to its recipient: it had no value, or it
 	// failed.
@@ -108,7 +109,8 @@ func (c *Client) transactions(ctx context.Context, hash common.Hash) ([]Transact
 	return list, nil
 }
 
-// examine finds out whether a transaction went to a contract, and whether that took its value.
+// examine finds out whether a transaction went to a contract, and if so, whether the call succeeded
+// and transferred its value.
 func (c *Client) examine(ctx context.Context, hash common.Hash, tx *Transaction) error {
 	var code hexutil.Bytes
 	to := common.Address(tx.To)

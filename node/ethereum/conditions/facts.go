@@ -46,8 +46,8 @@ type Facts struct {
 	Status string
 	// ExitWait says how long a recently activated validator must wait before it can exit.
 	ExitWait string
-	// PendingGwei is the sum of the queued partial withdrawals, of which the last is paid from
-	// LastPendingEpoch on.
+	// PendingGwei is the sum of the queued partial withdrawals. The last of them becomes payable in
+	// LastPendingEpoch.
 	PendingGwei, LastPendingEpoch uint64
 	IncomingGwei                  uint64
 	// IncomingUnknown and WithdrawalsUnknown say why a queue of the beacon chain was not read.
@@ -71,91 +71,91 @@ func Recorded(view *fsm.View, k *fsmpb.Key) Facts {
 	}
 }
 
-// reportFunc receives a condition with a detail for its sentence. It can receive one condition with
-// several details.
+// reportFunc receives a condition with a detail for its [sentence]. It can receive one condition
+// with several details.
 type reportFunc func(c condition, detail string)
 
 // list reports all conditions of the key.
-func (f Facts) list(has reportFunc) {
-	f.listPhase(has)
-	f.listPending(has)
+func (f Facts) list(report reportFunc) {
+	f.listPhase(report)
+	f.listPending(report)
 	if f.Key == nil {
 		return
 	}
-	f.listState(has)
-	f.listPauses(has)
+	f.listState(report)
+	f.listPauses(report)
 	if f.Destination != "" {
-		f.listMove(has)
+		f.listMove(report)
 	}
 }
 
-func (f Facts) listPhase(has reportFunc) {
+func (f Facts) listPhase(report reportFunc) {
 	switch {
 	case strings.HasSuffix(f.Status, "_slashed"):
-		has(slashed, f.Status)
+		report(slashed, f.Status)
 	case f.Phase == Ending:
-		has(ending, f.Status)
+		report(ending, f.Status)
 	case f.Phase == Pending:
-		has(inactive, f.Status)
+		report(inactive, f.Status)
 	case f.ExitWait != "":
-		has(recent, f.ExitWait)
+		report(recent, f.ExitWait)
 	}
 	if f.Phase == Active || f.Status == "active_exiting" {
-		has(active, "")
+		report(active, "")
 	}
 }
 
-func (f Facts) listPending(has reportFunc) {
+func (f Facts) listPending(report reportFunc) {
 	if fsm.EndsValidator(f.Open.GetOperation()) {
-		has(exitRequested, f.Open.GetId())
+		report(exitRequested, f.Open.GetId())
 	}
 	switch {
 	case f.PendingGwei > 0:
-		has(withdrawing, fmt.Sprintf("of %d gwei is pending: wait until it is paid, in epoch %d or later",
+		report(withdrawing, fmt.Sprintf("of %d gwei is pending: wait until it is paid, in epoch %d or later",
 			f.PendingGwei, f.LastPendingEpoch))
 	case f.Open.GetOperation().GetKind() == fsmpb.StakeOperation_KIND_WITHDRAWAL:
-		has(withdrawing, f.Open.GetId()+" is pending: wait until it is paid")
+		report(withdrawing, f.Open.GetId()+" is pending: wait until it is paid")
 	}
 	if f.IncomingGwei > 0 {
-		has(incoming, "")
+		report(incoming, "")
 	}
 	if f.IncomingUnknown != "" {
-		has(incomingUnknown, f.IncomingUnknown)
+		report(incomingUnknown, f.IncomingUnknown)
 	}
 	if f.WithdrawalsUnknown != "" {
-		has(withdrawalsUnknown, f.WithdrawalsUnknown)
+		report(withdrawalsUnknown, f.WithdrawalsUnknown)
 	}
 }
 
-func (f Facts) listState(has reportFunc) {
+func (f Facts) listState(report reportFunc) {
 	k := f.Key
 	switch k.GetState() {
 	case fsmpb.KeyState_KEY_STATE_GENERATED, fsmpb.KeyState_KEY_STATE_FREE:
 	case fsmpb.KeyState_KEY_STATE_OFFERED:
-		has(offered, "")
+		report(offered, "")
 	case fsmpb.KeyState_KEY_STATE_DEPOSITING:
-		has(depositing, "")
+		report(depositing, "")
 	case fsmpb.KeyState_KEY_STATE_SHARED:
-		has(shared, f.View.PoolOf(k))
+		report(shared, f.View.PoolOf(k))
 	case fsmpb.KeyState_KEY_STATE_RESTING:
-		has(quarantined, "")
+		report(quarantined, "")
 	case fsmpb.KeyState_KEY_STATE_HELD:
 		if f.View.IsWithSigner(k) {
-			has(withSigner, k.GetHolder().FullName())
+			report(withSigner, k.GetHolder().FullName())
 		} else {
-			has(inKeystore, k.GetHolder().FullName())
+			report(inKeystore, k.GetHolder().FullName())
 		}
 	case fsmpb.KeyState_KEY_STATE_RETIRED:
-		has(retirementOf(k), RetiredReason(k))
+		report(retirementOf(k), RetiredReason(k))
 		if k.GetRetiredReason() == fsm.RetiredOperator && k.GetAdopted() != nil && !fsm.IsOfferedIndex(k) {
-			has(retiredAdopted, "")
+			report(retiredAdopted, "")
 		}
 	}
 	if k.GetImported() && k.GetState() != fsmpb.KeyState_KEY_STATE_RETIRED {
-		has(imported, "")
+		report(imported, "")
 	}
 	if f.Phase != Ending && f.View.SubmittedExit(k.GetPubkey()) != nil {
-		has(exitSubmitted, "")
+		report(exitSubmitted, "")
 	}
 }
 
@@ -179,9 +179,9 @@ func retirementOf(k *fsmpb.Key) condition {
 	return retired
 }
 
-func (f Facts) listPauses(has reportFunc) {
+func (f Facts) listPauses(report reportFunc) {
 	if fsm.IsContradicted(f.Key) {
-		has(runsElsewhere, "")
+		report(runsElsewhere, "")
 	}
 	if f.Destination == "" && f.View.PauseOf(f.Key.GetHolder(), f.Key) == nil {
 		return
@@ -191,15 +191,15 @@ func (f Facts) listPauses(has reportFunc) {
 	for _, p := range f.pausesOf(targets) {
 		switch {
 		case p.GetBlock() == fsmpb.Pause_BLOCK_RETIRED_IN_POD:
-			has(inFormerPod, p.GetReason())
+			report(inFormerPod, p.GetReason())
 		case p.GetBlock() != fsmpb.Pause_BLOCK_UNSPECIFIED:
-			has(blockedByRestore, p.GetReason())
+			report(blockedByRestore, p.GetReason())
 		case p.GetCause() == fsmpb.Pause_CAUSE_RUNS_ELSEWHERE:
-			has(runsElsewhere, "")
+			report(runsElsewhere, "")
 		case p.GetTarget().GetScope() == fsmpb.PauseTarget_SCOPE_KEY:
-			has(paused, "by "+p.GetBy()+": "+p.GetReason())
+			report(paused, "by "+p.GetBy()+": "+p.GetReason())
 		default:
-			has(paused, fsm.TargetName(p.GetTarget())+", by "+p.GetBy()+": "+p.GetReason())
+			report(paused, fsm.TargetName(p.GetTarget())+", by "+p.GetBy()+": "+p.GetReason())
 		}
 	}
 }
@@ -213,29 +213,29 @@ func (f Facts) pausesOf(targets []*fsmpb.PauseTarget) (pauses []*fsmpb.Pause) {
 	return pauses
 }
 
-func (f Facts) listMove(has reportFunc) {
+func (f Facts) listMove(report reportFunc) {
 	holder := f.Key.GetHolder()
 	nextHolder := holder
 	switch {
 	case holder == nil:
 	case !f.PodFollows:
-		has(podLoses, holder.FullName())
+		report(podLoses, holder.FullName())
 		nextHolder = nil
 	case f.View.Pool(f.Destination).GetSettings().GetCopies() > 0:
-		has(podFollowsIntoShared, holder.FullName())
+		report(podFollowsIntoShared, holder.FullName())
 	default:
-		has(podFollows, holder.FullName())
+		report(podFollows, holder.FullName())
 	}
 	before := f.pausesOf(fsm.TargetsOfPod(holder, f.View.PoolOf(f.Key)))
 	after := f.pausesOf(fsm.TargetsOfPod(nextHolder, f.Destination))
 	for _, p := range before {
 		if !slices.Contains(after, p) {
-			has(leavesPause, fsm.TargetName(p.GetTarget()))
+			report(leavesPause, fsm.TargetName(p.GetTarget()))
 		}
 	}
 	for _, p := range after {
 		if !slices.Contains(before, p) {
-			has(entersPause, fsm.TargetName(p.GetTarget()))
+			report(entersPause, fsm.TargetName(p.GetTarget()))
 		}
 	}
 }

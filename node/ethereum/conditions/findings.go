@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// Finding is a condition that an operation does not simply allow, with all keys that have it.
+// Finding is a condition whose decision for an operation is not [Allow], with all keys that have
+// the condition.
 type Finding struct {
 	Code     string
 	Decision Decision
@@ -62,7 +63,7 @@ func Refusal(op Operation, key Facts) string {
 	return ""
 }
 
-// Warnings returns the sentences of a key's findings that are no refusals.
+// Warnings returns the sentences of a key's findings that are not refusals.
 func Warnings(op Operation, key Facts) (warnings []string) {
 	for _, found := range Check(op, key) {
 		if found.Decision != Refuse {
@@ -84,7 +85,8 @@ func (t *conditionTally) add(f Facts, detail string) {
 	}
 }
 
-// text names every detail, however many there are, because a pod that it omitted would pay its
+// text builds the message of a finding. It lists every detail, however many there are: details can
+// be pods whose manifest the operator must change, and for an omitted pod the cluster would pay
 // deposits again.
 func (t *conditionTally) text(s sentence, op Operation) string {
 	details := slices.Sorted(maps.Keys(t.details))

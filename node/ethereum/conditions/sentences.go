@@ -3,7 +3,7 @@ package conditions
 // Imported is the code of the condition that the mnemonic cannot restore a key.
 const Imported = "imported"
 
-// sentence has the words for a condition. In text, {} stands for the details of all keys, such as
+// sentence is the message for a condition. In text, {} stands for the details of all keys, such as
 // their pods, and {ETH} for the sum of their incoming stake. In any part, {pool} stands for the
 // destination of a move.
 type sentence struct {

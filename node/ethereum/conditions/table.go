@@ -1,8 +1,10 @@
-// Package conditions decides what each operation on a key makes of the key's conditions. facts.go
-// lists the conditions of a key, table.go has the decisions, and sentences.go has the words.
+// Package conditions decides whether an operation on a key is allowed, needs a warning, must be
+// forced or is refused. The decision depends on the key's conditions, such as being quarantined or
+// slashed. facts.go lists the conditions of a key, table.go has the decisions, and sentences.go has
+// the messages.
 //
-// The state machine keeps its own refusals of exports, imports, moves and retirements, because only
-// those are free of races. Rules about amounts and withdrawal credentials are in package stake.
+// The state machine checks exports, imports, moves and retirements again, because only its checks
+// are free of races. Rules about amounts and withdrawal credentials are in package stake.
 package conditions
 
 // Operation ends, moves or enlarges a stake, or moves a key.
@@ -10,8 +12,8 @@ type Operation int
 
 // These are the columns of the table.
 const (
-	// Exit is a voluntary exit. A refusal applies to its submission, because a signed exit can be
-	// submitted later.
+	// Exit is a voluntary exit. A refusal applies only to submitting the exit, not to signing it,
+	// because a signed exit can be submitted later.
 	Exit Operation = iota
 	// ExitRequest is an exit by a transaction of the withdrawal address.
 	ExitRequest
@@ -40,6 +42,7 @@ const (
 	Refuse Decision = "refuse"
 )
 
+// condition is a row of the table. sentences.go says what each condition means.
 type condition int
 
 // Findings are reported in this order, so the first refusal is the most fundamental one.

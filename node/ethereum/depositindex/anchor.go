@@ -45,30 +45,30 @@ func (x *Index) wasComplete() bool {
 // needsAnchor reports whether the index should skip ahead and rely on the beacon state for the
 // events that it lacks. An index that has all events and keeps up with the chain does not need a
 // beacon node.
-func (x *Index) needsAnchor(e chain.Status) (needs, wasComplete bool) {
+func (x *Index) needsAnchor(status chain.Status) (needs, wasComplete bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	stuck := x.failure != nil && x.failure.Code == waiting.EventsIncomplete && e.IsFinal(x.nextBlock())
+	stuck := x.failure != nil && x.failure.Code == waiting.EventsIncomplete && status.IsFinal(x.nextBlock())
 	wasComplete = x.wasComplete()
 	lacksAnchor := x.anchor == 0 && x.base > 0
-	needs = !wasComplete || stuck || e.MayBePruned(x.nextBlock()) || lacksAnchor
+	needs = !wasComplete || stuck || status.MayBePruned(x.nextBlock()) || lacksAnchor
 	return needs && !x.cfg.Now().Before(x.anchorAfter), wasComplete
 }
 
 // skipHistory makes the index start right after the block that the beacon node has finalized, so
-// that older blocks need not be read. It does so only if needsAnchor returns true and the beacon
-// state has all deposits.
-func (x *Index) skipHistory(ctx context.Context, c *chain.Client, e chain.Status) error {
+// that older blocks need not be read. That block becomes the anchor (see [Index.Anchor]).
+// skipHistory does this only if needsAnchor returns true and the beacon state has all deposits.
+func (x *Index) skipHistory(ctx context.Context, c *chain.Client, status chain.Status) error {
 	if x.cfg.Beacon == nil {
 		return nil
 	}
 	x.beaconMu.Lock()
 	defer x.beaconMu.Unlock()
-	needs, wasComplete := x.needsAnchor(e)
+	needs, wasComplete := x.needsAnchor(status)
 	if !needs {
 		return nil
 	}
-	err := x.moveAnchor(ctx, c, e)
+	err := x.moveAnchor(ctx, c, status)
 	if !wasComplete && !errors.Is(err, errors.ErrUnsupported) {
 		return err
 	}
@@ -79,7 +79,7 @@ func (x *Index) skipHistory(ctx context.Context, c *chain.Client, e chain.Status
 	return nil
 }
 
-func (x *Index) moveAnchor(ctx context.Context, c *chain.Client, e chain.Status) error {
+func (x *Index) moveAnchor(ctx context.Context, c *chain.Client, status chain.Status) error {
 	state, err := x.readBeaconState(ctx, c, 0)
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (x *Index) moveAnchor(ctx context.Context, c *chain.Client, e chain.Status)
 		// The index must start from a block whose deposit count is known. That count is unavailable
 		// for the finalized block, so start from the chain's head instead. Lookups in the beacon
 		// state must then wait until this head block is finalized.
-		at, err = x.countAt(ctx, c, e.Head)
+		at, err = x.countAt(ctx, c, status.Head)
 		if err != nil {
 			return err
 		}

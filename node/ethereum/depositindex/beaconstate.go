@@ -49,12 +49,12 @@ type validatorLookup struct {
 }
 
 // firstDeposit returns the key's validator as a deposit. If the key has no validator, it returns
-// the first queued deposit that counts, or nil. The key must have been looked up.
-func (s *beaconState) firstDeposit(key validator.PublicKey, counts func(validator.DepositData) bool) *Event {
+// the first queued deposit for which accept returns true, or nil. The key must have been looked up.
+func (s *beaconState) firstDeposit(key validator.PublicKey, accept func(validator.DepositData) bool) *Event {
 	a := s.answers[key]
 	d := a.validator
 	if d == nil {
-		i := slices.IndexFunc(s.pending[key], counts)
+		i := slices.IndexFunc(s.pending[key], accept)
 		if i < 0 {
 			return nil
 		}
@@ -126,7 +126,7 @@ func (x *Index) beaconBlock(ctx context.Context, c *chain.Client, minBlock uint6
 }
 
 // Earlier looks up the keys' deposits in the finalized beacon state. It covers the blocks up to
-// [Index.Anchor], and [Index.Seen] covers the later ones. Without an anchor, the result is that of
+// [Index.Anchor], and [Index.Seen] covers the later ones. Without an anchor, it returns the same as
 // [Index.AtGenesis].
 //
 // The returned deposits are final. The beacon state does not say which transaction made a deposit,
@@ -142,7 +142,8 @@ func (x *Index) Earlier(
 
 // EarlierValid returns, for each key, the deposit in the beacon state that decides who owns its
 // validator. Unlike [Index.Earlier], it skips queued deposits with an invalid signature, which the
-// beacon chain will discard. Its result is empty without an anchor, where events come first.
+// beacon chain will discard. Without an anchor its result is empty, because the indexed events then
+// take precedence.
 func (x *Index) EarlierValid(
 	ctx context.Context, c *chain.Client, keys ...validator.PublicKey,
 ) (map[validator.PublicKey]*Event, error) {
@@ -151,11 +152,12 @@ func (x *Index) EarlierValid(
 	})
 }
 
-// earlierOrAtGenesis gives the genesis validators among the results the block number 0.
+// earlierOrAtGenesis looks up the deposits up to the anchor. In the results, it gives genesis
+// validators the block number 0.
 func (x *Index) earlierOrAtGenesis(
-	ctx context.Context, c *chain.Client, keys []validator.PublicKey, counts func(validator.DepositData) bool,
+	ctx context.Context, c *chain.Client, keys []validator.PublicKey, accept func(validator.DepositData) bool,
 ) (map[validator.PublicKey]*Event, error) {
-	found, err := x.depositsBeforeAnchor(ctx, c, keys, counts)
+	found, err := x.depositsBeforeAnchor(ctx, c, keys, accept)
 	if err != nil {
 		return nil, err
 	}
@@ -168,7 +170,7 @@ func (x *Index) earlierOrAtGenesis(
 }
 
 func (x *Index) depositsBeforeAnchor(
-	ctx context.Context, c *chain.Client, keys []validator.PublicKey, counts func(validator.DepositData) bool,
+	ctx context.Context, c *chain.Client, keys []validator.PublicKey, accept func(validator.DepositData) bool,
 ) (map[validator.PublicKey]*Event, error) {
 	found := make(map[validator.PublicKey]*Event)
 	if len(keys) == 0 || x.Anchor() == 0 {
@@ -187,7 +189,7 @@ func (x *Index) depositsBeforeAnchor(
 		return nil, err
 	}
 	for _, key := range keys {
-		if event := x.beacon.firstDeposit(key, counts); event != nil {
+		if event := x.beacon.firstDeposit(key, accept); event != nil {
 			found[key] = event
 		}
 	}

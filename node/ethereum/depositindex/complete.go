@@ -109,20 +109,20 @@ func (x *Index) missingEvent(url string, index uint64, evidence string) *waiting
 // A retry does not help if the event is in a block that is already indexed. So if a second client
 // shows the gap too, or the gap lasts for readAgainAfter, recordGap rewinds the index to the
 // previous event and returns nil. The blocks since that event are then read again.
-func (x *Index) recordGap(client string, w *waiting.Reason) error {
+func (x *Index) recordGap(client string, gap *waiting.Reason) error {
 	now := x.cfg.Now()
 	first := x.gap == nil
-	x.gap = w
+	x.gap = gap
 	if first || now.Sub(x.gapSince) >= readAgainAfter {
 		x.gapSince = now
 		x.gapClients = nil
 	}
 	if slices.Contains(x.gapClients, client) {
-		return w
+		return gap
 	}
 	x.gapClients = append(x.gapClients, client)
 	if first {
-		return w
+		return gap
 	}
 	kept := 0
 	for i, c := range x.checkpoints {

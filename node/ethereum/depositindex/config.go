@@ -35,7 +35,7 @@ type Config struct {
 	HeadValidators func(
 		context.Context, []validator.PublicKey,
 	) (genesis []validator.DepositData, others []validator.PublicKey, err error)
-	// HeadMemory is how long those answers are reused; 0 means 12 seconds.
+	// HeadMemory is how long the answers of HeadValidators are cached; 0 means 12 seconds.
 	HeadMemory time.Duration
 	// IndexFile is the path of the index file; if it is empty, a temporary file is used. The file
 	// can be deleted while the node is stopped, and is then rebuilt from the chain.

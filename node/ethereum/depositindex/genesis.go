@@ -48,7 +48,7 @@ func (h *headAnswers) get(
 	return known, unknown
 }
 
-// put stores answers. They all expire together with the oldest one.
+// put stores answers. All stored answers expire together, when the oldest one does.
 func (h *headAnswers) put(answers map[validator.PublicKey]headAnswer, until time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -81,7 +81,7 @@ func (x *Index) AtGenesis(ctx context.Context, keys ...validator.PublicKey) (map
 }
 
 // HasUnlistedValidator reports whether the key has a validator that [Index.Earlier] may omit. A
-// genesis state can have one that is not active, because its balance is too low.
+// genesis state can have a validator that is not active, because its balance is too low.
 func (x *Index) HasUnlistedValidator(ctx context.Context, key validator.PublicKey) (bool, error) {
 	if x.Anchor() > 0 {
 		return false, nil

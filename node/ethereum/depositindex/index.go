@@ -62,7 +62,7 @@ type Index struct {
 	events      uint64
 	base        uint64       // base is the number of events before the start block.
 	baseErr     error        // baseErr says why base is unknown. base is 0 in that case.
-	checkpoints []checkpoint // checkpoints has the checkpoints in ascending order.
+	checkpoints []checkpoint // checkpoints is in ascending order.
 	final       *checkpoint  // final is the newest known final block.
 	anchor      uint64
 	// rangeSizers has the number of blocks per request, by client URL.
@@ -356,11 +356,11 @@ func (x *Index) Status() Status {
 }
 
 // recordResult keeps the result of an update for Status.
-func (x *Index) recordResult(e chain.Status, err error) {
+func (x *Index) recordResult(status chain.Status, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if e.Head != nil {
-		x.head = uint64(e.Head.Number)
+	if status.Head != nil {
+		x.head = uint64(status.Head.Number)
 	}
 	x.failure = nil
 	if w := (*waiting.Reason)(nil); errors.As(err, &w) {
@@ -373,13 +373,13 @@ func (x *Index) recordResult(e chain.Status, err error) {
 // dropOldCheckpoints thins out old checkpoints. It is called after a checkpoint was added, and
 // drops at most one. The newest checkpoints are all kept (see recentCheckpoints). Of the older
 // ones, it keeps one for every maxBlocks blocks.
-func dropOldCheckpoints(read []checkpoint) (kept, dropped []checkpoint) {
-	at := len(read) - recentCheckpoints
+func dropOldCheckpoints(checkpoints []checkpoint) (kept, dropped []checkpoint) {
+	at := len(checkpoints) - recentCheckpoints
 	if at < 1 {
-		return read, nil
+		return checkpoints, nil
 	}
-	if old := read[at-1]; at >= 2 && old.number/maxBlocks == read[at-2].number/maxBlocks {
-		return slices.Delete(slices.Clone(read), at-1, at), []checkpoint{old}
+	if old := checkpoints[at-1]; at >= 2 && old.number/maxBlocks == checkpoints[at-2].number/maxBlocks {
+		return slices.Delete(slices.Clone(checkpoints), at-1, at), []checkpoint{old}
 	}
-	return read, nil
+	return checkpoints, nil
 }

@@ -18,32 +18,32 @@ import (
 // where a reorg began.
 const recentCheckpoints = 128
 
-// ReadTo updates the index up to the head block of e, with a limited number of requests. It reports
-// whether the index has all events up to that block. A concurrent update may have added later
-// events.
+// ReadTo updates the index up to the head block of status, with a limited number of requests. It
+// reports whether the index has all events up to that block. A concurrent update may have added
+// later events.
 func (x *Index) ReadTo(
-	ctx context.Context, c *chain.Client, e chain.Status, h chain.History, requests int,
+	ctx context.Context, c *chain.Client, status chain.Status, history chain.History, requests int,
 ) (complete bool, err error) {
-	defer func() { x.recordResult(e, err) }()
+	defer func() { x.recordResult(status, err) }()
 	id := chainIdentity{
 		chainID:  x.cfg.Network.ChainID,
-		genesis:  e.Genesis.Hash,
+		genesis:  status.Genesis.Hash,
 		contract: x.cfg.Network.DepositContract,
 	}
 	if err := x.openFor(id); err != nil {
 		return false, err
 	}
-	if err := x.skipHistory(ctx, c, e); err != nil {
+	if err := x.skipHistory(ctx, c, status); err != nil {
 		return false, err
 	}
-	final, err := x.rewind(ctx, c, e, h)
+	final, err := x.rewind(ctx, c, status, history)
 	if err != nil {
 		return false, err
 	}
 	for n := 0; ; n++ {
-		q := x.nextQuery(c.URL, uint64(e.Head.Number), final)
+		q := x.nextQuery(c.URL, uint64(status.Head.Number), final)
 		if q == nil {
-			return x.includes(ctx, c, e.Head)
+			return x.includes(ctx, c, status.Head)
 		}
 		if n == requests {
 			return false, nil
@@ -76,12 +76,12 @@ func (x *Index) includes(ctx context.Context, c *chain.Client, b *chain.Block) (
 	if last.is(b) {
 		return true, nil
 	}
-	var before, now, after *chain.Block
-	if err := c.All(ctx, chain.GetBlock(last.number, &before), chain.GetBlock(uint64(b.Number), &now),
+	var before, onChain, after *chain.Block
+	if err := c.All(ctx, chain.GetBlock(last.number, &before), chain.GetBlock(uint64(b.Number), &onChain),
 		chain.GetBlock(last.number, &after)); err != nil {
 		return false, err
 	}
-	if !last.is(before) || now == nil || now.Hash != b.Hash || !last.is(after) {
+	if !last.is(before) || onChain == nil || onChain.Hash != b.Hash || !last.is(after) {
 		return false, waiting.For(waiting.IndexingEvents, "block %d was reorganized during indexing", uint64(b.Number))
 	}
 	return true, nil
@@ -103,7 +103,7 @@ type eventQuery struct {
 	count, base   *countResult
 }
 
-// nextQuery returns the next request, nil if the index has reached the head.
+// nextQuery returns the next request, or nil if the index has reached the head.
 func (x *Index) nextQuery(client string, head uint64, final *chain.Block) *eventQuery {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -222,7 +222,7 @@ func (x *Index) storeResponse(url string, q *eventQuery) error {
 
 // advance stores events and their checkpoint in one transaction.
 func (x *Index) advance(finalNow *chain.Block, to checkpoint, events []Event) error {
-	read, dropped := dropOldCheckpoints(append(slices.Clone(x.checkpoints), to))
+	checkpoints, dropped := dropOldCheckpoints(append(slices.Clone(x.checkpoints), to))
 	final := x.final
 	if f := finalNow; f != nil && (final == nil || uint64(f.Number) > final.number) {
 		final = &checkpoint{number: uint64(f.Number), hash: f.Hash}
@@ -244,7 +244,7 @@ func (x *Index) advance(finalNow *chain.Block, to checkpoint, events []Event) er
 		key, value := to.row()
 		return errors.Join(append(errs, c.set(bucketBlocks, key, value))...)
 	}, func() {
-		x.checkpoints = read
+		x.checkpoints = checkpoints
 		x.final = final
 		x.noteAdded(events)
 		if to.counted {

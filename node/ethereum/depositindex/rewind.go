@@ -14,18 +14,18 @@ import (
 // final block. If even a final block is missing, the client is on a different chain, and rewind
 // calls handleOtherChain.
 func (x *Index) rewind(
-	ctx context.Context, c *chain.Client, e chain.Status, h chain.History,
+	ctx context.Context, c *chain.Client, status chain.Status, history chain.History,
 ) (final *chain.Block, err error) {
 	for {
 		x.mu.Lock()
-		last := x.newestBelow(uint64(e.Head.Number))
+		last := x.newestUpTo(uint64(status.Head.Number))
 		version := x.version
 		known := x.final
 		x.mu.Unlock()
 		var lastNow, knownNow *chain.Block
 		var calls []rpc.BatchElem
-		if e.HasFinal && final == nil {
-			calls = append(calls, chain.GetBlock(e.Final, &final))
+		if status.HasFinal && final == nil {
+			calls = append(calls, chain.GetBlock(status.Final, &final))
 		}
 		if known != nil {
 			calls = append(calls, chain.GetBlock(known.number, &knownNow))
@@ -37,21 +37,21 @@ func (x *Index) rewind(
 			return nil, err
 		}
 		if known != nil && !known.is(knownNow) {
-			if err := x.handleOtherChain(c, version, *known, knownNow, e, h); err != nil {
+			if err := x.handleOtherChain(c, version, *known, knownNow, status, history); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		done, err := x.dropAfter(version, last, lastNow, c.URL, e)
+		done, err := x.dropAfter(version, last, lastNow, c.URL, status)
 		if done || err != nil {
 			return final, err
 		}
 	}
 }
 
-// newestBelow returns the newest checkpoint whose block number is at most head, or nil if there is
+// newestUpTo returns the newest checkpoint whose block number is at most head, or nil if there is
 // none.
-func (x *Index) newestBelow(head uint64) *checkpoint {
+func (x *Index) newestUpTo(head uint64) *checkpoint {
 	for i := len(x.checkpoints) - 1; i >= 0; i-- {
 		if x.checkpoints[i].number <= head {
 			return &x.checkpoints[i]
@@ -61,10 +61,10 @@ func (x *Index) newestBelow(head uint64) *checkpoint {
 }
 
 // dropAfter performs one step of rewinding the index after a reorg. It drops all checkpoints that
-// are newer than last. It also drops last itself if last does not match now, which is the chain's
-// current block at that height. done is true if there was nothing to drop.
+// are newer than last. It also drops last itself if last does not match onChain, which is the
+// chain's current block at that height. done is true if there was nothing to drop.
 func (x *Index) dropAfter(
-	version uint64, last *checkpoint, now *chain.Block, url string, e chain.Status,
+	version uint64, last *checkpoint, onChain *chain.Block, url string, status chain.Status,
 ) (done bool, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -75,17 +75,17 @@ func (x *Index) dropAfter(
 	for last != nil && kept < len(x.checkpoints) && x.checkpoints[kept].number <= last.number {
 		kept++
 	}
-	if kept > 0 && !last.is(now) {
+	if kept > 0 && !last.is(onChain) {
 		return false, x.toReason(x.keepCheckpoints(kept - 1))
 	}
 	if kept == len(x.checkpoints) {
 		return true, nil
 	}
-	if beyond := x.lastCheckpoint().number; beyond-uint64(e.Head.Number) > recentCheckpoints {
+	if beyond := x.lastCheckpoint().number; beyond-uint64(status.Head.Number) > recentCheckpoints {
 		return false, waiting.For(waiting.ChainBehind, "execution client %s is at block %d, "+
 			"but the deposit index is at block %d: "+
 			"wait until the client has synced; if its chain was reset, use another client",
-			url, uint64(e.Head.Number), beyond)
+			url, uint64(status.Head.Number), beyond)
 	}
 	return false, x.toReason(x.keepCheckpoints(kept))
 }
@@ -110,25 +110,25 @@ func (x *Index) keepCheckpoints(kept int) error {
 // the client agree on a final block at the same height or above. Otherwise the client's chain was
 // reset, and the returned error tells the caller to wait.
 func (x *Index) handleOtherChain(
-	c *chain.Client, version uint64, known checkpoint, now *chain.Block, e chain.Status, h chain.History,
+	c *chain.Client, version uint64, known checkpoint, onChain *chain.Block, status chain.Status, history chain.History,
 ) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.version != version {
 		return nil
 	}
-	if now == nil && uint64(e.Head.Number) >= known.number {
+	if onChain == nil && uint64(status.Head.Number) >= known.number {
 		return c.MissingBlock(known.number)
 	}
-	otherBlockIsConfirmed := h.Confirmed >= known.number && now != nil
-	if !h.Known || otherBlockIsConfirmed {
+	otherBlockIsConfirmed := history.Confirmed >= known.number && onChain != nil
+	if !history.Known || otherBlockIsConfirmed {
 		x.log.Warn("finalized history changed: rebuilding deposit index",
 			"file", x.path, "client", c.Host, "block", known.number, "was", known.hash)
 		return x.toReason(x.restart())
 	}
 	text := fmt.Sprintf("block %d, which was final with hash %s", known.number, known.hash)
-	if now == nil {
-		return chain.MissingFinalBlock(c.URL, e, text)
+	if onChain == nil {
+		return chain.MissingFinalBlock(c.URL, status, text)
 	}
 	return waiting.For(waiting.ChainReset, "the chain of execution "+
 		"client %s does not contain %s: the chain was reset, or it is another one: "+

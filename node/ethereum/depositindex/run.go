@@ -20,7 +20,7 @@ const (
 	// maxIdleRetry.
 	firstIdleRetry = 30 * time.Second
 	maxIdleRetry   = 2 * time.Minute
-	// catchUpTimeout is how long a preview waits for an update.
+	// catchUpTimeout is how long [Index.Missing] waits for an update.
 	catchUpTimeout = 3 * time.Second
 )
 
@@ -33,12 +33,12 @@ func (x *Index) Run(ctx context.Context, view func() *fsm.View) error {
 	if !x.cfg.Configured() {
 		return nil
 	}
-	k := &updater{indexer: x, view: view, log: x.log}
+	u := &updater{indexer: x, view: view, log: x.log}
 	retry := sleep.Backoff{First: firstIdleRetry, Max: maxIdleRetry}
 	var waiter chan<- struct{}
 	for ctx.Err() == nil {
-		complete, err := k.update(ctx)
-		k.logProgress(ctx, complete, err)
+		complete, err := u.update(ctx)
+		u.logProgress(ctx, complete, err)
 		if waiter != nil {
 			close(waiter)
 			waiter = nil
@@ -96,74 +96,74 @@ type updater struct {
 // chain's status again before it continues.
 const requestsPerUpdate = 10
 
-func (k *updater) update(ctx context.Context) (complete bool, err error) {
-	x := k.indexer
-	var e chain.Status
+func (u *updater) update(ctx context.Context) (complete bool, err error) {
+	x := u.indexer
+	var status chain.Status
 	defer func() {
-		x.recordResult(e, err)
-		if w := (*waiting.Reason)(nil); errors.As(err, &w) && k.endpoints != nil {
-			k.endpoints.SwitchClient(w)
+		x.recordResult(status, err)
+		if w := (*waiting.Reason)(nil); errors.As(err, &w) && u.endpoints != nil {
+			u.endpoints.SwitchClient(w)
 		}
 	}()
-	c, err := k.connect(ctx)
+	c, err := u.connect(ctx)
 	if err != nil {
 		return false, err
 	}
-	e, err = c.ReadStatus(ctx, x.cfg.Network, x.cfg.Confirmations, nil, nil)
+	status, err = c.ReadStatus(ctx, x.cfg.Network, x.cfg.Confirmations, nil, nil)
 	if err != nil {
 		return false, err
 	}
-	h, err := k.historyChecker.Check(ctx, c, x.cfg.Network, k.view(), e)
+	history, err := u.historyChecker.Check(ctx, c, x.cfg.Network, u.view(), status)
 	if err != nil {
 		return false, err
 	}
-	return x.ReadTo(ctx, c, e, h, requestsPerUpdate)
+	return x.ReadTo(ctx, c, status, history, requestsPerUpdate)
 }
 
 // connect selects an execution client. It does not log the choice, because the deposit controller
 // on the leader already does.
-func (k *updater) connect(ctx context.Context) (*chain.Client, error) {
-	cfg := k.indexer.cfg
-	if k.endpoints == nil {
+func (u *updater) connect(ctx context.Context) (*chain.Client, error) {
+	cfg := u.indexer.cfg
+	if u.endpoints == nil {
 		var err error
-		k.endpoints, err = chain.NewClients(cfg.Services, cfg.RPC, slog.New(slog.DiscardHandler), cfg.Now, nil)
+		u.endpoints, err = chain.NewClients(cfg.Services, cfg.RPC, slog.New(slog.DiscardHandler), cfg.Now, nil)
 		if err != nil {
 			return nil, err
 		}
 	}
-	return k.endpoints.Choose(ctx, cfg.Network.DepositContract)
+	return u.endpoints.Choose(ctx, cfg.Network.DepositContract)
 }
 
 // logProgress logs the progress, and when indexing fails or completes.
-func (k *updater) logProgress(ctx context.Context, complete bool, err error) {
-	now := k.indexer.cfg.Now()
-	x := k.indexer
+func (u *updater) logProgress(ctx context.Context, complete bool, err error) {
+	now := u.indexer.cfg.Now()
+	x := u.indexer
 	code := waiting.Code("")
 	if w := (*waiting.Reason)(nil); errors.As(err, &w) {
 		code = w.Code
 	}
 	s := x.Status()
 	first := max(x.cfg.StartBlock, x.cfg.Network.DepositContractBlock, x.Anchor())
-	progressDue := !complete && now.Sub(k.loggedAt) >= progressInterval
+	progressDue := !complete && now.Sub(u.loggedAt) >= progressInterval
 	switch {
 	case ctx.Err() != nil:
 		return
-	case err != nil && (code != k.loggedCode || progressDue):
-		k.log.Warn("deposit indexing failed",
+	case err != nil && (code != u.loggedCode || progressDue):
+		u.log.Warn("deposit indexing failed",
 			"code", code, "reason", err, "next_block", s.NextBlock, "head", s.Head, "events", s.Events)
-	case err == nil && complete && (!k.complete || k.loggedCode != ""):
-		k.log.Info("deposit index up to date", "head", s.Head, "events", s.Events)
+	case err == nil && complete && (!u.complete || u.loggedCode != ""):
+		u.log.Info("deposit index up to date", "head", s.Head, "events", s.Events)
 	case err == nil && progressDue:
-		k.log.Info("indexing deposits", "next_block", s.NextBlock, "head", s.Head, "events", s.Events,
+		u.log.Info("indexing deposits", "next_block", s.NextBlock, "head", s.Head, "events", s.Events,
 			"done", percent(s.NextBlock-min(first, s.NextBlock), s.Head+1-min(first, s.Head)))
 	default:
-		k.complete = k.complete && err == nil
-		k.loggedCode = code
+		u.complete = u.complete && err == nil
+		u.loggedCode = code
 		return
 	}
-	k.loggedAt = now
-	k.loggedCode = code
-	k.complete = complete
+	u.loggedAt = now
+	u.loggedCode = code
+	u.complete = complete
 }
 
 func percent(part, all uint64) string {

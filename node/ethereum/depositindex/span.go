@@ -22,7 +22,7 @@ type rangeSizer struct {
 	// failed is set if a request for just one block has failed. The size of the range was then not
 	// the problem, so the next success restores the saved value.
 	failed bool
-	// hold is how many more requests must succeed before the span may grow again.
+	// hold is how many more requests must succeed before the range may grow again.
 	hold int
 }
 

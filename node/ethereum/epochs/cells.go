@@ -21,15 +21,15 @@ const (
 )
 
 const (
-	// cutOffAfter is the age at which the log shows that this node is cut off. A leader writes an
-	// entry every 5 seconds.
+	// cutOffAfter is the age of the last log entry at which this node counts as cut off from the
+	// leader. A leader writes an entry every 5 seconds.
 	cutOffAfter = 12 * time.Second
-	// lateVotesDivisor is the part of an epoch during which the votes of the previous one are
-	// awaited.
+	// lateVotesDivisor sets how long late votes for the previous epoch are awaited: for the length
+	// of an epoch divided by this number.
 	lateVotesDivisor = 4
 )
 
-// Cell is what was signed for a row or a key in one epoch.
+// Cell is what was signed in one epoch, either for one key or for a row (a pod or a shared pool).
 type Cell struct {
 	State State
 	// Expected counts the keys that are known to have had to attest.
@@ -64,7 +64,7 @@ func (l *Ledger) Row(h Holder, first int64, now time.Time) []Cell {
 	return l.cells(first, now, hasKeys, func(epoch int64) counts { return r.counts[ringIndex(epoch)] })
 }
 
-// Key is like [Ledger.Row] for one key of the given state.
+// Key is like [Ledger.Row] for one key. The key k must come from view.
 func (l *Ledger) Key(view *fsm.View, k *fsmpb.Key, first int64, now time.Time) []Cell {
 	if l == nil {
 		return nil
@@ -75,12 +75,12 @@ func (l *Ledger) Key(view *fsm.View, k *fsmpb.Key, first int64, now time.Time) [
 		return nil
 	}
 	if own := l.view.Key(k.GetPubkey()); own == nil || own.GetOrdinal() != k.GetOrdinal() {
-		return nil // The ledger has not read a restore yet.
+		return nil // A restore has changed the keys, and the ledger has not seen it yet.
 	}
 	cells := l.cells(first, now, view.IsWithSigner(k), l.keys[k.GetOrdinal()].countsIn)
 	for i := range cells {
 		if cells[i].Attested > 0 {
-			cells[i].State = Done // One signature is all there is to know.
+			cells[i].State = Done // A key needs only one attestation per epoch.
 			cells[i].Expected = 1
 		}
 	}
@@ -127,15 +127,15 @@ func (l *Ledger) cells(first int64, now time.Time, maySign bool, countsIn func(i
 	return cells
 }
 
-// awaitsLateVotes reports whether an epoch has only just ended. A request of its last slot can
-// still wait for a new leader.
+// awaitsLateVotes reports whether an epoch has only just ended. A signing request from its last
+// slot may still be waiting for a new leader.
 func (l *Ledger) awaitsLateVotes(epoch int64) bool {
 	return l.logTime.Sub(l.clock.Start(epoch+1)) < l.clock.Epoch/lateVotesDivisor
 }
 
-func (c counts) cell(isWhole bool) Cell {
+func (c counts) cell(isComplete bool) Cell {
 	cell := Cell{State: Unknown, Attested: int(c.signed), Blocks: int(c.blocks)}
-	if !isWhole {
+	if !isComplete {
 		return cell
 	}
 	cell.Expected = int(c.signed + c.missed + c.paused)

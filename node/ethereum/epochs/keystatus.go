@@ -14,7 +14,8 @@ type duty uint8
 const (
 	// noDuty is for a key that waits for its activation, exits, or signs without the cluster.
 	noDuty duty = iota
-	// possibleDuty is for a key that seems to be active, but has not signed since others could.
+	// possibleDuty is for a key that seems to be active, but whose signing history does not prove
+	// it: the key has never attested, or its history is marked as unknown.
 	possibleDuty
 	knownDuty
 )
@@ -25,7 +26,8 @@ type keyStatus struct {
 	row      *row
 	duty     duty
 	isPaused bool
-	// countedAs is the count of row to which the key was added for the epoch that has just ended.
+	// countedAs is the field of the row's [counts] to which the key was added for the epoch that
+	// has just ended.
 	countedAs counterKind
 }
 
@@ -51,8 +53,8 @@ func (c *counts) add(b counterKind, n int32) {
 	}
 }
 
-// advance ends all epochs before the given one. The view is still that of the boundary, because
-// only entries change the state.
+// advance ends all epochs before the given one. l.view is still the state at the epoch boundary,
+// because only log entries change the state.
 func (l *Ledger) advance(epoch int64) {
 	if epoch <= l.current {
 		return
@@ -112,7 +114,8 @@ func (k *keyRecord) endEpoch(epoch int64, end keyStatus) {
 		k.paused |= bit(epoch)
 	}
 	if verdict != notCounted && start.row != end.row {
-		// The ledger does not know which of the two had the key in its slot.
+		// The ledger does not know which of the two rows had the key in the slot in which it had to
+		// attest.
 		verdict = asUnsure
 		if start.row != nil {
 			start.row.counts[ringIndex(epoch)].unsure++

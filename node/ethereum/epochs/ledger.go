@@ -1,16 +1,18 @@
 // Package epochs remembers what the remote signer has signed in the latest epochs.
 //
-// Every node applies the committed signing decisions, so every node can keep a [Ledger], and it
-// survives the leader. It lives in memory beside the state machine, and reads the log in its own
-// goroutine (queue.go). Its clock is the time in the log: an epoch ends with the first entry after
-// it, so a replayed log gives the same result, and a node that is cut off concludes nothing. At
-// each such boundary it notes what the state expects of each key (keystatus.go).
+// Every node applies the committed signing decisions, so every node can keep a [Ledger], and the
+// data survives a leader change. The ledger lives in memory beside the state machine, and reads the
+// log in its own goroutine (queue.go). Its clock is the timestamps in the log: an epoch ends when
+// the first entry of a later epoch arrives. So a replayed log gives the same result, and a node
+// that is cut off concludes nothing. At the end of each epoch, the ledger notes what the state
+// expects of each key (keystatus.go).
 //
 // These invariants hold:
 //
-//   - A key counts as signed only by a decision that allowed it. A watermark is no signature.
+//   - A key counts as signed only if a committed decision allowed a signature. A low watermark does
+//     not count as a signature.
 //   - A key counts as missed only if the ledger has read all entries of the epoch, and the key had
-//     to attest both at its start and at its end.
+//     to attest both at the start and at the end of the epoch.
 //   - Nothing that applies the log waits for the ledger.
 package epochs
 
@@ -44,7 +46,8 @@ func (c Clock) At(t time.Time) int64 {
 // Start returns when an epoch begins.
 func (c Clock) Start(epoch int64) time.Time { return c.Genesis.Add(time.Duration(epoch) * c.Epoch) }
 
-// Holder names a row: a shared pool, or a pod with keys of its own.
+// Holder names a row of the ledger, which sums up a group of keys: the keys of a shared pool, or of
+// a pod with keys of its own.
 type Holder struct {
 	Pool, Namespace, Pod string
 }
@@ -58,10 +61,11 @@ type Ledger struct {
 	// view is the state after the last entry that was read, and logTime is that entry's time.
 	view    *fsm.View
 	logTime time.Time
-	// current is the epoch of logTime. All rings hold it and the epochs before it.
+	// current is the epoch of logTime. Every ring (each [Set], and the counts of each row) holds
+	// this epoch and the epochs before it.
 	current int64
-	// completeEpochs has the epochs of which every entry was read. None before completeFrom can
-	// become so.
+	// completeEpochs has the epochs of which every entry was read. No epoch before completeFrom can
+	// be added to it.
 	completeEpochs Set
 	completeFrom   int64
 	// keys is indexed by the keys' ordinals.
@@ -84,12 +88,14 @@ func (s Set) has(epoch int64) bool { return s&bit(epoch) != 0 }
 // keyRecord is what one key did in the latest epochs.
 type keyRecord struct {
 	signed, missed, paused, proposed Set
-	// nextBlock is the slot after the last block, by which a repeated decision is recognized.
+	// nextBlock is the slot after the key's last block. It keeps a repeated decision from being
+	// counted twice.
 	nextBlock uint64
 	// keyStatus dates from the start of the current epoch.
 	keyStatus
 }
 
+// row has the counts of one [Holder] in the latest epochs, indexed by [ringIndex].
 type row struct {
 	counts [Kept]counts
 }
@@ -99,7 +105,8 @@ type counts struct {
 	signed, missed, paused, blocks int32
 	// unsure counts the keys without a signature that may have had to attest.
 	unsure int32
-	// keys counts those that the row had at the epoch's end, and stopped those that were paused.
+	// keys counts the keys that the row had at the epoch's end. stopped counts how many of these
+	// keys were paused, whether or not they had to attest.
 	keys, stopped int32
 }
 
@@ -154,8 +161,8 @@ func timeOf(batch *fsmpb.Batch, now time.Time) time.Time {
 	return time.UnixMilli(min(ms, now.UnixMilli()))
 }
 
-// reset forgets everything. That is for the first entry, for entries that are too old to be
-// shown, and for a clock that was set back.
+// reset forgets everything. It is called for the first entry, for entries that are too old to be
+// shown, and after the clock was set back.
 func (l *Ledger) reset(view *fsm.View, epoch int64) {
 	l.view = view
 	l.logTime = time.Time{}
@@ -181,7 +188,8 @@ func (l *Ledger) markIncompleteUntil(epoch int64) {
 	l.completeFrom = max(l.completeFrom, epoch+1)
 }
 
-// setView forgets the keys after a restore, because that can give their ordinals to other keys.
+// setView forgets the keys after a restore, because a restore can give their ordinals to other
+// keys.
 func (l *Ledger) setView(view *fsm.View) {
 	old := l.view.Meta()
 	next := view.Meta()
@@ -211,7 +219,7 @@ func (l *Ledger) readDecisions(c *fsmpb.DecideSignatures, decisions fsm.Signatur
 
 func (l *Ledger) addFor(pod *fsmpb.Pod, k *fsmpb.Key, s signature) {
 	if k == nil {
-		return // The same entry has ended with a restore.
+		return // A restore later in the same log entry has removed the key.
 	}
 	s.ordinal = k.GetOrdinal()
 	s.by = holderOf(l.view, k, pod)

@@ -9,15 +9,16 @@ import (
 )
 
 const (
-	// queueBytes limits the entries that wait. Each also keeps an old state in memory, and so
-	// counts entryBytes more than its length.
+	// queueBytes limits the total size of the queued entries. A queued entry also keeps an old
+	// state in memory, so its size is counted as its length plus entryBytes.
 	queueBytes = 8 << 20
 	entryBytes = 512
-	// readEvery lets entries gather, so that applying one wakes no goroutine.
+	// readEvery is how often the ledger polls the queue. With polling, applying an entry need not
+	// wake a goroutine.
 	readEvery = 100 * time.Millisecond
 )
 
-// entry is an applied log entry, with the states around it.
+// entry is an applied log entry, with the states before and after it.
 type entry struct {
 	data          []byte
 	results       []fsm.Result
@@ -31,7 +32,8 @@ type queue struct {
 }
 
 // Observe queues a log entry that was just applied, and does not wait. If the queue is full, the
-// entry is dropped, and its epoch is not known.
+// entry is dropped, and the ledger treats the entry's epoch as incomplete: it counts no key as
+// missed in that epoch.
 func (l *Ledger) Observe(data []byte, results []fsm.Result, before, after *fsm.View) {
 	q := &l.queue
 	q.mu.Lock()
@@ -42,7 +44,7 @@ func (l *Ledger) Observe(data []byte, results []fsm.Result, before, after *fsm.V
 	}
 }
 
-// Run reads the queued entries until the context ends.
+// Run adds the queued entries to the ledger until the context ends.
 func (l *Ledger) Run(ctx context.Context) {
 	tick := time.NewTicker(readEvery)
 	defer tick.Stop()
@@ -56,7 +58,7 @@ func (l *Ledger) Run(ctx context.Context) {
 	}
 }
 
-// Drain reads the queued entries. It must not be called while [Ledger.Run] runs.
+// Drain adds the queued entries to the ledger. It must not be called while [Ledger.Run] runs.
 func (l *Ledger) Drain(now func() time.Time) {
 	entries := l.queue.take()
 	for i, e := range entries {

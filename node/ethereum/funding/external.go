@@ -99,19 +99,19 @@ func (f *External) Address() common.Address { return f.address }
 // SignTx implements Signer. Errors wrap ErrUnavailable, ErrRefused or the error of ctx. It returns
 // within half a minute.
 func (f *External) SignTx(ctx context.Context, tx *types.Transaction, chainID *big.Int) (*types.Transaction, error) {
-	within, cancel := context.WithTimeout(ctx, f.timeout)
+	timeoutCtx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
-	q, err := f.startRequest(within, tx, chainID)
+	q, err := f.startRequest(timeoutCtx, tx, chainID)
 	if err != nil {
 		return nil, f.redactError(ctx, err)
 	}
 	select {
 	case <-q.done:
-	case <-within.Done():
+	case <-timeoutCtx.Done():
 		f.mu.Lock()
 		f.timedOut = q
 		f.mu.Unlock()
-		return nil, f.redactError(ctx, within.Err())
+		return nil, f.redactError(ctx, timeoutCtx.Err())
 	}
 	if q.err == nil {
 		return q.signed, nil

@@ -82,8 +82,8 @@ func (f *External) request(ctx context.Context, tx *types.Transaction, chainID *
 	return signed, err
 }
 
-// signWithClef calls account_signTransaction for an EIP-1559 transaction. The client that
-// go-ethereum has for this would follow any redirect.
+// signWithClef calls account_signTransaction for an EIP-1559 transaction. It does not use
+// go-ethereum's client for clef, because that client would follow any redirect.
 func (f *External) signWithClef(
 	ctx context.Context, client *rpc.Client, tx *types.Transaction, chainID *big.Int,
 ) (*types.Transaction, error) {

@@ -61,11 +61,11 @@ func (s *Store) Secrets(ctx context.Context, keys []*fsmpb.Key) (secrets []*vali
 			secrets = nil
 		}
 	}()
-	var places []int
+	var positions []int
 	var indexes []uint64
 	for i, k := range keys {
 		if !k.GetImported() {
-			places = append(places, i)
+			positions = append(positions, i)
 			indexes = append(indexes, k.GetIndex())
 			continue
 		}
@@ -81,8 +81,8 @@ func (s *Store) Secrets(ctx context.Context, keys []*fsmpb.Key) (secrets []*vali
 	if err != nil {
 		return secrets, err
 	}
-	for i, place := range places {
-		secrets[place] = derived[i]
+	for i, position := range positions {
+		secrets[position] = derived[i]
 	}
 	return secrets, nil
 }

@@ -68,8 +68,9 @@ func (p *Planner) Allows(c validator.Credentials) bool {
 
 // checkOwner checks that the cluster may top up a validator, given who can withdraw the ETH
 // afterward. deposited has the withdrawal credentials of the cluster's own deposit for the key. It
-// is nil if the cluster made no deposit.
-func (p *Planner) checkOwner(v Validator, deposited *validator.Credentials, ofPool bool) (warning string, err error) {
+// is nil if the cluster made no deposit. inPool is true if the key is in a pool other than the
+// default pool, or has deposit settings of its own.
+func (p *Planner) checkOwner(v Validator, deposited *validator.Credentials, inPool bool) (warning string, err error) {
 	_, hasAddress := v.Credentials.Address()
 	_, hadAddress := cmp.Or(deposited, &validator.Credentials{}).Address()
 	switch {
@@ -79,7 +80,7 @@ func (p *Planner) checkOwner(v Validator, deposited *validator.Credentials, ofPo
 		// Allow the top-up: the validator has BLS credentials, whose withdrawal key is derived from
 		// the cluster's own seed.
 		return "", nil
-	case len(p.Allowed) > 0, ofPool:
+	case len(p.Allowed) > 0, inPool:
 		return "", impossible(
 			"validator %s belongs to %s, which is neither --withdrawal-address nor in --allowed-withdrawal-addresses",
 			v.PublicKey, ownerText(v.Credentials))

@@ -48,8 +48,9 @@ type Validator struct {
 const StatusQueued = "pending_deposit"
 
 // Check verifies that the beacon chain would carry out op for the validator v. It covers only the
-// rules (as of Electra) that depend on nothing but the validators involved. target is used only for
-// consolidations. Errors wrap [ErrImpossible].
+// rules (as of Electra) that depend on nothing but the validators involved. It also refuses a
+// consolidation that would change the stake's owner, although the chain allows that. target is used
+// only for consolidations. Errors wrap [ErrImpossible].
 func Check(op *fsmpb.StakeOperation, v, target Validator) (warnings []string, err error) {
 	sides := []Validator{v, target}
 	roles := Roles(&fsmpb.StakeOperation{Kind: op.GetKind(), Pubkey: v.PublicKey[:], Target: target.PublicKey[:]})
@@ -87,7 +88,7 @@ func checkTopUp(v Validator, gwei uint64) (warning string, err error) {
 }
 
 func checkWithdrawal(v Validator, gwei uint64) (warning string, err error) {
-	staying := validator.ActivationGwei + v.PendingGwei
+	reservedGwei := validator.ActivationGwei + v.PendingGwei
 	switch {
 	case !v.Credentials.Compounding():
 		return "", impossible(
@@ -95,17 +96,17 @@ func checkWithdrawal(v Validator, gwei uint64) (warning string, err error) {
 			v.PublicKey)
 	case v.Status == "":
 		return "", nil
-	case v.BalanceGwei <= staying && v.PendingGwei > 0:
+	case v.BalanceGwei <= reservedGwei && v.PendingGwei > 0:
 		return "", impossible("validator %s has %d gwei, of which %d are being withdrawn, and 32 ETH must stay",
 			v.PublicKey, v.BalanceGwei, v.PendingGwei)
-	case v.BalanceGwei <= staying:
+	case v.BalanceGwei <= reservedGwei:
 		return "", impossible("validator %s has %d gwei, and 32 ETH must stay: exit it to withdraw those",
 			v.PublicKey, v.BalanceGwei)
 	case v.Low:
 		return "", impossible("the effective balance of validator %s is below 32 ETH: it must reach 32 ETH first",
 			v.PublicKey)
-	case gwei > v.BalanceGwei-staying:
-		return fmt.Sprintf("32 ETH must stay: at most %d gwei are withdrawn", v.BalanceGwei-staying), nil
+	case gwei > v.BalanceGwei-reservedGwei:
+		return fmt.Sprintf("32 ETH must stay: at most %d gwei are withdrawn", v.BalanceGwei-reservedGwei), nil
 	}
 	return "", nil
 }
@@ -135,8 +136,9 @@ func (v Validator) Owner() common.Address {
 	return address
 }
 
-// Roles returns what the operation is for its validator, and then for the target of a
-// consolidation.
+// Roles returns the role of each validator in the operation, as a column of the table in package
+// conditions. The first role belongs to the operation's own validator. A consolidation into another
+// validator has a second role, for its target.
 func Roles(op *fsmpb.StakeOperation) []conditions.Operation {
 	switch op.GetKind() {
 	case fsmpb.StakeOperation_KIND_TOP_UP:
@@ -153,7 +155,8 @@ func Roles(op *fsmpb.StakeOperation) []conditions.Operation {
 	}
 }
 
-// Facts returns what the table of conditions needs to know of the validator.
+// Facts returns what package conditions needs to know about the validator to allow or refuse an
+// operation.
 func (v Validator) Facts() conditions.Facts {
 	facts := conditions.Facts{
 		Phase: conditions.PhaseOf(v.Status), Status: v.Status, Open: v.Open,

@@ -29,11 +29,11 @@ const (
 	BeaconSyncing Code = "beacon-syncing"
 	// BeaconOptimistic means that the beacon node's execution client has not verified its blocks.
 	BeaconOptimistic Code = "beacon-optimistic"
-	// BeaconDisagrees means that the beacon node is on another chain than the execution client.
+	// BeaconDisagrees means that the beacon node and the execution client are on different chains.
 	BeaconDisagrees Code = "beacon-disagrees"
 	// AccountDelegated means that the funding account has code (EIP-7702).
 	AccountDelegated Code = "account-delegated"
-	// WrongChainID means that the execution client is on another chain than configured.
+	// WrongChainID means that the execution client is not on the configured chain.
 	WrongChainID Code = "wrong-chain-id"
 	// ClientsDisagree means that the execution clients are on different chains.
 	ClientsDisagree Code = "clients-disagree"
@@ -109,7 +109,7 @@ const (
 	// Failing means that the controller fails repeatedly with an error that has no code of its own.
 	Failing Code = "failing"
 	// UnknownFork means that the chain runs a fork that this version does not know, and the feature
-	// level is too low for a stop.
+	// level is too low to record a stop (see [Stopped]).
 	UnknownFork Code = "unknown-fork"
 	// Stopped means that another program used the funding account, or that the chain runs an
 	// unknown fork. An operator must resume deposits.

@@ -1,6 +1,6 @@
-// Package results has the rules by which a pod is evaluated. The watcher finds what reached the
-// chain in an [Epoch], package shares knows which pod asked for what, and a [Record] sums up both
-// for one pod.
+// Package results has the rules by which a pod of a shared pool is evaluated. The watcher finds
+// what reached the chain in an [Epoch], package shares knows which pod asked for which signatures,
+// and a [Record] sums up both for one pod.
 //
 // A pod's twin is another pod with the same key. A pod is at fault only if its twin, or the rest of
 // the chain, did better.
@@ -31,15 +31,15 @@ type Proposal struct {
 type Outcome uint8
 
 const (
-	// Excused means that the proposal failed for a reason that does not lie with a pod, such as a
-	// pause.
+	// Excused means that the proposal failed for a reason that is no pod's fault, such as a pause.
 	Excused Outcome = iota
 	// Landed means that the block is canonical.
 	Landed
 	// Lost means that the chain lacks the block, or the payload that its proposer had to publish.
 	Lost
-	// Doubtful is a loss that the network can explain, such as a reorg. So can a pod that publishes
-	// late: it goes last, without blame.
+	// Doubtful is a loss that the network can explain, such as a reorg. A pod that publishes late
+	// can cause such a loss too. So the pod goes last (see [Record.GoesLast]), but the loss does
+	// not count as its fault.
 	Doubtful
 )
 

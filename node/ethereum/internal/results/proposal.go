@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// lossMemory is how long a single lost block counts against a pod. Its attention item lasts as
-// long.
+// lossMemory is how long a single lost block counts against a pod. The attention item about the
+// loss lasts equally long.
 const lossMemory = time.Hour
 
-// Copies sorts the pods that had the key of a proposal by what they did. Several get the signature
-// if they ask for the same block.
+// Copies groups the pods that had the key of a proposal by what they did. Signed can have several
+// pods, because all pods that ask for the same block get the signature.
 type Copies struct {
 	Signed, LostRace, DidNotAsk []*Record
 }
@@ -45,7 +45,8 @@ func (c Copies) Add(p Proposal, at time.Time) {
 }
 
 func (c Copies) recordIncluded() {
-	// A block does not clear a pod if a twin without a loss may have published it.
+	// An included block does not clear a pod's losses if a twin (another pod with the key) got the
+	// signature too and has no loss, because that twin may have published the block.
 	provesNothing := slices.ContainsFunc(c.Signed, func(r *Record) bool { return !r.GoesLast && r.inARow.Count == 0 })
 	for _, r := range c.Signed {
 		r.BlocksLanded++
@@ -79,8 +80,8 @@ func (r *Record) forgetLosses() {
 	r.inARow = Losses{}
 }
 
-// Expire ends the effects of a single loss after lossMemory. A pod that goes last gets no block
-// with which it could end them.
+// Expire ends the effects of a single loss after lossMemory. They must expire, because a pod whose
+// requests go last gets no block with which it could clear the loss.
 func Expire(r *Record, now time.Time) {
 	if r.Lost.areRepeated() {
 		return
@@ -93,5 +94,6 @@ func Expire(r *Record, now time.Time) {
 	}
 }
 
-// GoesBefore reports whether a's block is preferred to b's. If both have lost one, they take turns.
+// GoesBefore reports whether a's block is preferred to b's. If both pods have lost a block, the pod
+// with the older loss goes first, so they take turns.
 func GoesBefore(a, b *Record) bool { return b.GoesLast && (!a.GoesLast || a.lostAt.Before(b.lostAt)) }

@@ -2,14 +2,15 @@ package results
 
 import "time"
 
-// These are the numbers of omissions in a row that are a fault. A healthy Prysm skips a proposal
-// now and then.
+// A pod is at fault once it has skipped this many proposals, or sync duties in this many epochs, in
+// a row. A healthy Prysm skips a proposal now and then.
 const (
 	skippedBlocks     = 4
 	skippedSyncEpochs = 3
 )
 
-// Record has the results of one pod. Its size is fixed. Members of different versions exchange it.
+// Record has the results of one pod of a shared pool. Its size is fixed. Members of different
+// versions exchange it. A twin is another pod with the same key.
 type Record struct {
 	// Since is when the leader began the record.
 	Since time.Time `json:"since"`
@@ -26,21 +27,21 @@ type Record struct {
 	// Lost is empty again an hour after a single loss.
 	Lost Losses `json:"lost,omitzero"`
 	// GoesLast is true while the pod's requests for blocks wait for a twin that has lost no block,
-	// or an earlier one.
+	// or whose last loss is older.
 	GoesLast bool `json:"goesLast,omitempty"`
 
 	// SyncDue and SyncAsked count one duty for each key and epoch. SkippedSync counts the latest
-	// epochs in a row with a skipped one.
+	// epochs in a row in which the pod skipped such a duty.
 	SyncDue     int64 `json:"syncDue,omitempty"`
 	SyncAsked   int64 `json:"syncAsked,omitempty"`
 	SkippedSync int   `json:"skippedSync,omitempty"`
 
 	// KeysInUse counts the keys with which the pod attested in the last whole epoch. It is nil
-	// until the leader has seen one.
+	// until the leader has seen a whole epoch.
 	KeysInUse *int64 `json:"keysInUse,omitempty"`
 	// KeysUnused counts the keys with which only a twin has attested for several epochs.
 	KeysUnused int64 `json:"keysUnused,omitempty"`
-	// SoleKeys counts the keys that no other pod serves as well as this one.
+	// SoleKeys counts the keys for which this pod is the only pod, or the only pod without a fault.
 	SoleKeys int64 `json:"soleKeys,omitempty"`
 
 	Votes      VoteCounts `json:"votes,omitzero"`
@@ -86,8 +87,8 @@ func (r *Record) Faults() (faults []string) {
 	return faults
 }
 
-// Pause forgets the faults, because an operator pauses a pod to repair it, and its next block can
-// be weeks away. KeysUnused stays, since the next epoch corrects it.
+// Pause forgets the faults, because an operator pauses a pod to repair it, and the next block,
+// which could clear a fault, can be weeks away. KeysUnused stays, since the next epoch corrects it.
 func (r *Record) Pause(now time.Time) {
 	r.pausedAt = now
 	r.Failed = false

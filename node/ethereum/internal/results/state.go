@@ -1,7 +1,7 @@
 package results
 
-// State is the one judgment of a pod on which the leader acts. A pod has the first state that
-// applies to it.
+// State sums up how well a pod of a shared pool works, and is the only judgment on which the leader
+// acts. A pod has the first state that applies to it. A twin is another pod with the same key.
 type State uint8
 
 const (
@@ -16,22 +16,23 @@ const (
 	LosesBlocks
 	// Flawed means that it has another fault, such as wrong votes or a single lost block.
 	Flawed
-	// Sound means that nothing is known against its work with the keys that it uses.
+	// Sound means that it has no known fault with the keys that it uses.
 	Sound
 )
 
 // Rights says what a pod in some state may do.
 type Rights struct {
-	// TakeKeys lets it take over keys from a pod that stays.
+	// TakeKeys lets the pod take over keys from a pod that stays in the pool.
 	TakeKeys bool
-	// Replace lets it stand in for a proposer: a failed twin gets no block, and a stopping one need
-	// not wait for another pod.
+	// Replace lets the pod propose in place of a twin. A failed twin then gets no block, and a twin
+	// that is stopping need not wait for another pod.
 	Replace bool
-	// Work makes it a copy of its active keys.
+	// Work makes the pod count as a working copy of its active keys.
 	Work bool
-	// BeAwaited lets the block of a twin wait for its own, if the order says so: see [GoesBefore].
+	// BeAwaited makes a twin's request for a block wait for this pod's request, if [GoesBefore]
+	// puts this pod first.
 	BeAwaited bool
-	// Relieve keeps its keys from being the sole keys of a twin.
+	// Relieve means that the pod's keys do not count toward a twin's [Record.SoleKeys].
 	Relieve bool
 }
 
@@ -74,7 +75,8 @@ func (r *Record) MayGoFirst() bool { return !r.GoesLast && StateOf(r).May().BeAw
 // Deprecated: use Lost and [Record.SkipsBlocks].
 func (r *Record) FailsProposals() bool { return !StateOf(r).May().Replace }
 
-// IsSound reports whether nothing speaks against the pod's work with the keys that it uses.
+// IsSound reports whether the pod does not go last, and has no known fault with the keys that it
+// uses.
 //
 // Deprecated: use GoesLast and [Record.Faults].
 func (r *Record) IsSound() bool { return !r.GoesLast && StateOf(r) == Sound }

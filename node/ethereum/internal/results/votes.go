@@ -10,8 +10,9 @@ const (
 	WrongTarget
 )
 
-// Votes are a fault once most of them were wrong in each of wrongEpochs, and wrongVotes in all. The
-// second limit protects a pod with one key from bad luck.
+// A pod's votes are a fault once most of them were wrong in each of wrongEpochs epochs in a row,
+// and at least wrongVotes votes were wrong in total. The second limit protects a pod with one key
+// from bad luck.
 const (
 	wrongEpochs = 3
 	wrongVotes  = 6

@@ -174,7 +174,7 @@ func (c *Client) blockFrom(ctx context.Context, path string, root Bytes32) (*Blo
 		return nil, err
 	}
 	m := answer.Data.Message
-	// Reject a response without the list. Treating it as an empty list would count as evidence that
+	// Reject a response without the list. An empty list would count as evidence that
 	// no validator has voted.
 	if m.Body.Attestations == nil {
 		return nil, fmt.Errorf("block %s from beacon node %s has no list of attestations", root.String(), c.Origin)

@@ -44,13 +44,13 @@ type Client struct {
 
 // NewClient returns a client for cfg.URL without connecting. It needs no Network in cfg.
 func NewClient(cfg Config) (*Client, error) {
-	cfg = cfg.complete()
+	cfg = cfg.withDefaults()
 	service, err := cfg.Services.At(cfg.URL)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	own := *cfg.HTTP
-	// Redirects could lead to another server than the configured one.
+	// Redirects could lead away from the configured server.
 	own.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	cfg.HTTP = &own
 	return &Client{Config: cfg, service: service, Origin: service.Name, Host: service.Host}, nil
@@ -59,7 +59,7 @@ func NewClient(cfg Config) (*Client, error) {
 // ErrBusy means that the beacon node has asked for a pause.
 var ErrBusy = errors.New("it is busy")
 
-// IsRefusal reports whether the beacon node answered, but with another status than 200.
+// IsRefusal reports whether the beacon node answered, but with a status other than 200.
 func IsRefusal(err error) bool { return errors.As(err, new(*outside.Refusal)) }
 
 // HasStatus reports whether the beacon node answered with one of the statuses.
@@ -87,8 +87,8 @@ func Ask[T any](ctx context.Context, c *Client, method, path string, body []byte
 	return answer, nil
 }
 
-// Send returns the body of a response with status 200. Unlike those of [Ask], its errors do not
-// name the request.
+// Send returns the body of a response with status 200. Unlike [Ask], it does not name the request
+// in its errors.
 func (c *Client) Send(ctx context.Context, method, path string, body []byte) (data []byte, err error) {
 	err = c.stream(ctx, method, path, body, func(response io.Reader) (err error) {
 		data, err = io.ReadAll(io.LimitReader(response, MaxResponse+1))
@@ -118,9 +118,9 @@ func (c *Client) stream(ctx context.Context, method, path string, body []byte, r
 	}
 	advice := outside.Advice(err, "--beacon-api")
 	if refusal, ok := errors.AsType[*outside.Refusal](err); ok && refusal.Pause > 0 {
-		// The refusal says nothing about this request, and may be that of an earlier one. It is not
-		// wrapped, so that no caller concludes from its status that a block is missing or an
-		// endpoint is unsupported.
+		// The refusal says nothing about this request, and may be the response to an earlier
+		// request. It is not wrapped, so that no caller concludes from its status that a block is
+		// missing or an endpoint is unsupported.
 		return fmt.Errorf("%w: %s: %s", ErrBusy, err.Error(), advice)
 	}
 	if IsRefusal(err) && !HasStatus(err, http.StatusUnauthorized, http.StatusForbidden) {

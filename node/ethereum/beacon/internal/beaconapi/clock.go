@@ -68,7 +68,7 @@ type Genesis struct {
 }
 
 // Genesis returns the genesis of the beacon node's chain, whatever its time. The error wraps
-// [ErrForeign] if its fork version or its validators root is not that of the expected network.
+// [ErrForeign] if its fork version or its validators root differs from the expected network's.
 func (c *Client) Genesis(ctx context.Context) (Genesis, error) {
 	a, err := Ask[genesisAnswer](ctx, c, http.MethodGet, "/eth/v1/beacon/genesis", nil)
 	if err != nil {
@@ -100,11 +100,11 @@ func (c *Client) HasBegun(ctx context.Context) (bool, error) {
 	if !isZero(status.HeadSlot) || !isZero(status.Distance) {
 		return true, nil
 	}
-	// Lighthouse calls itself syncing whenever it has no peer, even before genesis.
+	// Lighthouse reports that it is syncing whenever it has no peer, even before genesis.
 	return status.IsSyncing && !c.hasGenesisAhead(ctx), nil
 }
 
-// hasGenesisAhead reports whether the beacon node names a genesis time that is still to come.
+// hasGenesisAhead reports whether the beacon node reports a genesis time in the future.
 func (c *Client) hasGenesisAhead(ctx context.Context) bool {
 	a, err := Ask[genesisAnswer](ctx, c, http.MethodGet, "/eth/v1/beacon/genesis", nil)
 	return err == nil && time.Now().Unix() < int64(a.Data.Time) //nolint:gosec // seconds fit

@@ -140,8 +140,8 @@ type ProposerDuty struct {
 	Slot  Number `json:"slot"`
 }
 
-// Proposers reads the proposers of an epoch, with the older request if the beacon node refuses the
-// newer one.
+// Proposers reads the proposers of an epoch. It falls back to the v1 endpoint if the beacon node
+// refuses v2.
 func (c *Client) Proposers(ctx context.Context, epoch uint64) ([]ProposerDuty, error) {
 	duties, err := GetData[[]ProposerDuty](ctx, c, fmt.Sprint("/eth/v2/validator/duties/proposer/", epoch))
 	if IsRefusal(err) {

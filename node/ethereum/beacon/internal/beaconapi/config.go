@@ -35,7 +35,7 @@ type Config struct {
 	Services *outside.Services
 	// Network is the expected network.
 	Network validator.Network
-	// GenesisTime is that of the expected network, in Unix seconds. 0 accepts any.
+	// GenesisTime is the expected network's genesis time, in Unix seconds. 0 accepts any time.
 	GenesisTime uint64
 	// Every is the time between the starts of two scans. A scan checks the validators of all keys
 	// once. 0 means Epoch.
@@ -47,7 +47,7 @@ type Config struct {
 	// Transactions returns the transactions of the execution block with this hash. It is optional:
 	// without it, the watcher cannot tell whether a builder has paid for a block.
 	Transactions func(ctx context.Context, blockHash [32]byte) ([]Transaction, error)
-	// LastTransaction returns the last of them.
+	// LastTransaction returns only the last transaction of the block.
 	//
 	// Deprecated: Set Transactions, because a builder can also pay earlier in the block.
 	LastTransaction func(ctx context.Context, blockHash [32]byte) (Transaction, error)
@@ -77,7 +77,7 @@ func (c Config) Check() error {
 // URLsOf returns the URLs of all beacon nodes. They can contain credentials.
 func URLsOf(c Config) []string { return append([]string{c.URL}, c.Fallbacks...) }
 
-func (c Config) complete() Config {
+func (c Config) withDefaults() Config {
 	if c.Every == 0 {
 		c.Every = Epoch
 	}

@@ -24,7 +24,7 @@ func NewNodes(cfg Config) (*Nodes, error) {
 	if err := cfg.Check(); err != nil {
 		return nil, err
 	}
-	n := &Nodes{Config: cfg.complete()}
+	n := &Nodes{Config: cfg.withDefaults()}
 	for _, url := range URLsOf(cfg) {
 		one := n.Config
 		one.URL = url

@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// A beacon node that has lost its peers can stand still without saying that it is syncing. So the
-// nodes are compared by their heads, which this file reads from all of them at the same moment.
+// A beacon node that has lost its peers can stall without reporting that it is syncing. To detect
+// that, this file reads the heads of all nodes at the same moment and compares them.
 
 const (
-	// MaxLag is the number of slots by which the head of a healthy beacon node can be behind that
-	// of another.
+	// MaxLag is the number of slots by which the head of a healthy beacon node can lag behind
+	// another node's head.
 	MaxLag = 3
 	// headsCacheTTL is how long one comparison decides the order of the nodes.
 	headsCacheTTL = 12 * time.Second
@@ -30,8 +30,8 @@ type Heads struct {
 	At   time.Time
 }
 
-// Lag returns by how many slots a node is behind the best one. It returns 0 for up to [MaxLag], and
-// if the head is unknown.
+// Lag returns by how many slots a node is behind the best one. It returns 0 if the lag is at most
+// [MaxLag], or if the node's head is unknown.
 func (h *Heads) Lag(c *Client) uint64 {
 	slot, known := h.Slots[c]
 	if !known || h.Best-slot <= MaxLag {
@@ -69,8 +69,8 @@ func (n *Nodes) ReadHeads(ctx context.Context) *Heads {
 	return heads
 }
 
-// failoverOrder returns the nodes from the one in use on, except that those which are behind come
-// last.
+// failoverOrder returns the nodes in their configured order, starting at the node in use. Nodes
+// that are behind are moved to the end.
 func (n *Nodes) failoverOrder(ctx context.Context) []*Client {
 	if len(n.Clients) == 1 {
 		return n.Clients

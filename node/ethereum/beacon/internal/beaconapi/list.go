@@ -12,11 +12,12 @@ import (
 const (
 	// MaxBlock limits the size of a response with a block, in bytes.
 	MaxBlock = 64 << 20
-	// maxQueue limits the size of a streamed list. A pending deposit takes about 450 bytes.
-	maxQueue = 1 << 30
+	// maxListBytes limits the size of a streamed list. A pending deposit takes about 450 bytes.
+	maxListBytes = 1 << 30
 )
 
-// ErrNoData means that a response lacks its list, which must not count as an empty one.
+// ErrNoData means that a response lacks its list. A missing list must not be treated as an empty
+// list.
 var ErrNoData = errors.New("the response has no list named data")
 
 // ReadList streams the list in a response, and passes every element to the callback. It returns the
@@ -25,7 +26,7 @@ var ErrNoData = errors.New("the response has no list named data")
 func ReadList[T any](ctx context.Context, c *Client, path string, each func(T) error) (fork string, err error) {
 	var optimistic *bool
 	listed := false
-	err = c.Read(ctx, path, maxQueue, func(in *json.Decoder) error {
+	err = c.Read(ctx, path, maxListBytes, func(in *json.Decoder) error {
 		return decodeEach(in, '{', func() error {
 			switch name, err := in.Token(); {
 			case err != nil:

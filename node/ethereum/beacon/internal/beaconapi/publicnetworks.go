@@ -13,8 +13,9 @@ const (
 	chiadoRoot = "9d642dac73058fbf39c0ae41ab1e34e4d889043cb199851ded7095bc99eb4c1e"
 )
 
-// MayBeTestNetwork reports whether the network's genesis validators root is known, and is not that
-// of a public network. The root decides, because a public network can be given as a custom one.
+// MayBeTestNetwork reports whether the network's genesis validators root is known, and belongs to
+// no public network. It checks the root instead of the name, because a public network can be
+// configured as a custom network.
 func MayBeTestNetwork(n validator.Network) bool {
 	root := n.GenesisValidatorsRoot
 	hasRoot := func(name string) bool {

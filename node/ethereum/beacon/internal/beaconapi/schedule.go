@@ -29,8 +29,8 @@ type Schedule struct {
 	GasLimits []GasLimit
 }
 
-// GasLimit is the gas limit for which proposers vote from an epoch on, unless they have one of
-// their own.
+// GasLimit is the gas limit for which proposers vote from an epoch on, unless they have configured
+// their own limit.
 type GasLimit struct {
 	Epoch Number `json:"EPOCH"`
 	Gas   Number `json:"GAS_LIMIT"`
@@ -54,7 +54,8 @@ type ScheduledFork struct {
 	Version [4]byte
 }
 
-// maxForkName limits what a beacon node can add to reports and errors.
+// maxForkName limits the length of a fork name in reports and errors, because the beacon node
+// chooses the name.
 const maxForkName = 32
 
 // Title returns the name as people write it.
@@ -157,7 +158,8 @@ func (s *Schedule) HasBegun(fork string, epoch uint64) bool {
 }
 
 // Deadlines returns how long after the start of a slot its attestations and its aggregates are due.
-// Configurations from before Fulu do not say, because it was always after one and two thirds.
+// Configurations from before Fulu lack these values, because the deadlines were always one third
+// and two thirds of the slot.
 func (s *Schedule) Deadlines(epoch uint64, slot time.Duration) (attestation, aggregate time.Duration) {
 	const wholeSlot = 10_000
 	part := func(name string) time.Duration {

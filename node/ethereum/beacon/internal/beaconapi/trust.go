@@ -68,7 +68,8 @@ func (c *Client) SyncedHead(ctx context.Context) (uint64, error) {
 	case d.IsSyncing == nil:
 		return 0, fmt.Errorf("%w: its response does not say whether it is syncing", ErrSyncing)
 	case d.ELOffline:
-		// It comes first, because such a node soon reports that it is syncing or optimistic too.
+		// This case comes before the next two, because such a node soon reports that it is syncing
+		// or optimistic too.
 		return 0, ErrExecutionOffline
 	case *d.IsSyncing:
 		return 0, fmt.Errorf("%w: it is syncing", ErrSyncing)
@@ -110,7 +111,8 @@ func (c *Client) CheckNetwork(ctx context.Context) (err error) {
 	return nil
 }
 
-// mentionReset adds the other possible cause of a foreign beacon node, if the network can have it.
+// mentionReset adds to an [ErrForeign] that a reset of the network may be the cause. It does so
+// only on a test network, because public networks are never reset.
 func (c *Client) mentionReset(foreign error) error {
 	if !MayBeTestNetwork(c.Config.Network) {
 		return foreign

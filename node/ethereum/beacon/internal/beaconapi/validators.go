@@ -75,7 +75,7 @@ func ParseValidator(raw json.RawMessage) (pubkey validator.PublicKey, v Validato
 
 // isConsistent reports whether status, epochs and slashed flag are consistent.
 func (v Validator) isConsistent() bool {
-	leaves := *v.Validator.ExitEpoch != FarFuture
+	hasExitEpoch := *v.Validator.ExitEpoch != FarFuture
 	withdrawable := *v.Validator.WithdrawableEpoch != FarFuture
 	slashed := *v.Validator.Slashed
 	switch {
@@ -91,7 +91,7 @@ func (v Validator) isConsistent() bool {
 		}
 	}
 	if v.hasEnded() || slashed {
-		return leaves && withdrawable
+		return hasExitEpoch && withdrawable
 	}
 	return true
 }

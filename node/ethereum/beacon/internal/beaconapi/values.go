@@ -86,15 +86,15 @@ func (b *Bits) Set(i uint64) {
 // Merge sets all bits that are set in other.
 func (b *Bits) Merge(other Bits) {
 	*b = append(*b, make([]byte, max(0, len(other)-len(*b)))...)
-	for i, eight := range other {
-		(*b)[i] |= eight
+	for i, octet := range other {
+		(*b)[i] |= octet
 	}
 }
 
 // Count returns the number of bits that are set.
 func (b *Bits) Count() (n int) {
-	for _, eight := range *b {
-		n += mathbits.OnesCount8(eight)
+	for _, octet := range *b {
+		n += mathbits.OnesCount8(octet)
 	}
 	return n
 }

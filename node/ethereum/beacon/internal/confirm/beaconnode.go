@@ -30,8 +30,8 @@ type beaconNode struct {
 	// lackedBlockAt is when the beacon node last reported that it lacks the block of the queried
 	// slot. Each new query resets it.
 	lackedBlockAt time.Time
-	// vote is the node's last answer. It is nil if there was none, or if the node has said since
-	// that it is syncing.
+	// vote is the node's last answer. It is nil if the node has never answered, or has since
+	// reported that it is syncing.
 	vote    *Vote
 	syncing bool
 	// answeredSlot is the slot of the latest query that has finished.
@@ -71,17 +71,17 @@ func (c *Confirmer) askAll(now time.Time) {
 	due := c.clock.TimeOf(slot).Add(attestation)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, w := range c.beaconNodes {
+	for _, node := range c.beaconNodes {
 		// Compare nextSlot with == and not >=. Otherwise, if the cluster's clock were set back, no
 		// beacon node would be asked until the clock had caught up.
-		if w.asking || w.nextSlot == slot+1 {
+		if node.asking || node.nextSlot == slot+1 {
 			continue
 		}
-		w.asking = true
-		w.askedAt = time.Now()
-		w.nextSlot = slot + 1
-		w.lackedBlockAt = time.Time{}
-		w.queries <- voteQuery{slot, time.Now().Add(due.Sub(now)), aggregate}
+		node.asking = true
+		node.askedAt = time.Now()
+		node.nextSlot = slot + 1
+		node.lackedBlockAt = time.Time{}
+		node.queries <- voteQuery{slot, time.Now().Add(due.Sub(now)), aggregate}
 	}
 }
 
@@ -91,13 +91,13 @@ func (c *Confirmer) askAll(now time.Time) {
 func (c *Confirmer) markSlowNodesSilent() (answerIsDue bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, w := range c.beaconNodes {
+	for _, node := range c.beaconNodes {
 		switch {
-		case !w.asking, w.silent, w.awaitsBlock():
-		case time.Since(w.askedAt) < maxWait:
+		case !node.asking, node.silent, node.awaitsBlock():
+		case time.Since(node.askedAt) < maxWait:
 			answerIsDue = true
 		default:
-			w.silent = true
+			node.silent = true
 			c.wake()
 		}
 	}
@@ -119,17 +119,17 @@ func (c *Confirmer) wake() {
 	c.changed = make(chan struct{})
 }
 
-// runQueries sends the queued questions to one beacon node and records the answers, until the
+// runQueries sends the queued queries to one beacon node and records the answers, until the
 // context ends.
-func (c *Confirmer) runQueries(ctx context.Context, w *beaconNode) {
+func (c *Confirmer) runQueries(ctx context.Context, node *beaconNode) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case q := <-w.queries:
-			vote, err := c.queryVote(ctx, w, q)
+		case q := <-node.queries:
+			vote, err := c.queryVote(ctx, node, q)
 			c.updateAndWake(func() {
-				w.record(q.slot, vote, err)
+				node.record(q.slot, vote, err)
 				c.compare(q.slot)
 			})
 		}
@@ -139,18 +139,18 @@ func (c *Confirmer) runQueries(ctx context.Context, w *beaconNode) {
 // queryVote returns what the beacon node would vote for in the slot. It first waits until the node
 // has the slot's block, or until attestations are due. Asking earlier would make validators vote
 // for an old head, because Prysm caches its first answer of a slot for all its clients.
-func (c *Confirmer) queryVote(ctx context.Context, w *beaconNode, q voteQuery) (*Vote, error) {
+func (c *Confirmer) queryVote(ctx context.Context, node *beaconNode, q voteQuery) (*Vote, error) {
 	ctx, cancel := context.WithTimeout(ctx, q.timeout)
 	defer cancel()
 	for {
-		head, err := w.client.SyncedHead(ctx)
+		head, err := node.client.SyncedHead(ctx)
 		if err != nil {
 			return nil, err
 		}
 		if head >= q.slot || time.Until(q.due) <= 0 {
-			return ReadVote(ctx, w.client, q.slot, c.clock.PerEpoch)
+			return ReadVote(ctx, node.client, q.slot, c.clock.PerEpoch)
 		}
-		c.updateAndWake(func() { w.lackedBlockAt = time.Now() })
+		c.updateAndWake(func() { node.lackedBlockAt = time.Now() })
 		if err := sleep.For(ctx, min(pollInterval, time.Until(q.due))); err != nil {
 			return nil, err
 		}

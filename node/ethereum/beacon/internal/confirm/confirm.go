@@ -1,5 +1,6 @@
-// Package confirm checks a message with several beacon nodes before it is signed: [Confirmer] the
-// source and target of an attestation, and [ForkVersions] the fork version. Both run on every node.
+// Package confirm checks a message with several beacon nodes before it is signed. [Confirmer]
+// checks the source and target of an attestation, and [ForkVersions] checks the fork version. Both
+// run on every node.
 package confirm
 
 import (
@@ -36,14 +37,15 @@ var (
 	// ErrUnconfirmed means that too few beacon nodes confirm the vote. The request should not be
 	// repeated.
 	ErrUnconfirmed = errors.New("attestation not confirmed")
-	// ErrUnopposed is the ErrUnconfirmed of a vote that no beacon node is against. Another member
-	// may get more answers.
+	// ErrUnopposed wraps ErrUnconfirmed, and means that no beacon node disagrees with the vote.
+	// Another member may get more answers.
 	ErrUnopposed = fmt.Errorf("%w", ErrUnconfirmed)
 	// ErrUndecided means that beacon nodes still wait for the slot's block, so the request can be
 	// repeated.
 	ErrUndecided = errors.New("attestation not confirmed yet")
-	// ErrAskAgain is the ErrUndecided of a vote that has not failed yet, because its caller repeats
-	// it. To get this error, the caller makes it the cause with which its context ends.
+	// ErrAskAgain wraps ErrUndecided. It is for a caller that will repeat the request, so the vote
+	// does not count as failed yet. To get this error, the caller ends its context with ErrAskAgain
+	// as the cause.
 	ErrAskAgain = fmt.Errorf("%w: the beacon nodes have not checked it yet", ErrUndecided)
 )
 
@@ -51,8 +53,8 @@ const (
 	// maxWait is how long a beacon node may take to answer before it counts as silent.
 	maxWait = 500 * time.Millisecond
 	// maxWaitWithoutBlock replaces maxWait once the beacon node has said that it lacks the slot's
-	// block. It may have rejected that block, and computing an epoch's first vote without one can
-	// be slow.
+	// block. The node may have rejected that block, and computing an epoch's first vote without a
+	// block can be slow.
 	maxWaitWithoutBlock = time.Second
 	// earlySlots is the number of slots at the start of an epoch in which a late block can make
 	// honest nodes see different targets.
@@ -106,7 +108,7 @@ func (c Confirmation) Check(urls []string) error {
 }
 
 // Confirmer decides whether enough beacon nodes see the source and target of a vote. Each node of
-// the cluster has its own.
+// the cluster has its own Confirmer.
 //
 // Once enough beacon nodes have returned the same source and target, that pair stays confirmed for
 // its epoch. Checking a vote for a confirmed pair takes no lock. Any other vote triggers a query to
@@ -185,8 +187,8 @@ func NewConfirmer(
 func (c *Confirmer) Run(ctx context.Context, now func() time.Time) {
 	defer c.cfg.HTTP.CloseIdleConnections()
 	var asking sync.WaitGroup
-	for _, w := range c.beaconNodes {
-		asking.Go(func() { c.runQueries(ctx, w) })
+	for _, node := range c.beaconNodes {
+		asking.Go(func() { c.runQueries(ctx, node) })
 	}
 	asking.Go(func() { c.watchSchedule(ctx) })
 	halfEpoch := c.clock.Epoch() / 2
@@ -266,7 +268,8 @@ func (c *Confirmer) attempt(ctx context.Context, v Vote, now time.Time) error {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			// A vote that is repeated in short requests never reaches the other deadline.
+			// If the caller repeats the vote in short requests, the timer below never fires. So
+			// slow nodes are marked here too.
 			if c.markSlowNodesSilent() {
 				return ErrUndecided
 			}
@@ -305,8 +308,8 @@ func (c *Confirmer) stateChanged(v Vote, present uint64) <-chan struct{} {
 	if c.isConfirmed(v) {
 		return nil
 	}
-	for _, w := range c.beaconNodes {
-		if w.asking && !w.silent && (!w.awaitsBlock() || c.stanceOf(w, v, present) != inFavor) {
+	for _, node := range c.beaconNodes {
+		if node.asking && !node.silent && (!node.awaitsBlock() || c.stanceOf(node, v, present) != inFavor) {
 			return c.changed
 		}
 	}
@@ -324,10 +327,10 @@ const (
 
 // stanceOf compares a vote with the beacon node's last answer of the present epoch. The caller
 // holds the lock.
-func (c *Confirmer) stanceOf(w *beaconNode, v Vote, present uint64) stance {
-	seen := c.voteOf(w, present)
+func (c *Confirmer) stanceOf(node *beaconNode, v Vote, present uint64) stance {
+	seen := c.voteOf(node, present)
 	switch {
-	case seen == nil && w.dissents:
+	case seen == nil && node.dissents:
 		return against
 	case seen == nil:
 		return abstains
@@ -344,11 +347,11 @@ func (c *Confirmer) stanceOf(w *beaconNode, v Vote, present uint64) stance {
 
 // voteOf returns the attestation data that the beacon node last reported, if that data is for the
 // same epoch as slot. Otherwise it returns nil.
-func (c *Confirmer) voteOf(w *beaconNode, slot uint64) *Vote {
-	if w.vote == nil || w.vote.Slot/c.clock.PerEpoch != slot/c.clock.PerEpoch {
+func (c *Confirmer) voteOf(node *beaconNode, slot uint64) *Vote {
+	if node.vote == nil || node.vote.Slot/c.clock.PerEpoch != slot/c.clock.PerEpoch {
 		return nil
 	}
-	return w.vote
+	return node.vote
 }
 
 // decide allows or refuses a vote, based on the answers that the beacon nodes have given so far.
@@ -363,15 +366,15 @@ func (c *Confirmer) decide(v Vote, present uint64, now time.Time) error {
 	// confirm the vote, or may still do so once they get the slot's block. unheard counts the nodes
 	// that wait for that block and are neither for nor against the vote yet.
 	var opposed, hopeful, unheard int
-	for _, w := range c.beaconNodes {
-		s := c.stanceOf(w, v, present)
+	for _, node := range c.beaconNodes {
+		s := c.stanceOf(node, v, present)
 		if s == against {
 			opposed++
 		}
-		if s == inFavor || w.awaitsBlock() {
+		if s == inFavor || node.awaitsBlock() {
 			hopeful++
 		}
-		if s == abstains && w.awaitsBlock() {
+		if s == abstains && node.awaitsBlock() {
 			unheard++
 		}
 	}
@@ -404,19 +407,19 @@ func (c *Confirmer) decide(v Vote, present uint64, now time.Time) error {
 // explain describes a vote and the view of each beacon node. The caller holds the lock.
 func (c *Confirmer) explain(v Vote, present uint64) string {
 	views := make([]string, len(c.beaconNodes))
-	for i, w := range c.beaconNodes {
-		seen := c.voteOf(w, present)
+	for i, node := range c.beaconNodes {
+		seen := c.voteOf(node, present)
 		switch {
-		case c.stanceOf(w, v, present) == inFavor:
-			views[i] = w.name + " agrees"
+		case c.stanceOf(node, v, present) == inFavor:
+			views[i] = node.name + " agrees"
 		case seen != nil:
-			views[i] = fmt.Sprintf("%s has source %s and target %s", w.name, seen.Source, seen.Target)
-		case w.syncing:
-			views[i] = w.name + " is syncing"
-		case w.dissents:
-			views[i] = w.name + " is silent and last disagreed"
+			views[i] = fmt.Sprintf("%s has source %s and target %s", node.name, seen.Source, seen.Target)
+		case node.syncing:
+			views[i] = node.name + " is syncing"
+		case node.dissents:
+			views[i] = node.name + " is silent and last disagreed"
 		default:
-			views[i] = w.name + " is silent"
+			views[i] = node.name + " is silent"
 		}
 	}
 	return fmt.Sprintf("source %s and target %s need %d of %d beacon nodes: %s",
@@ -428,25 +431,25 @@ func (c *Confirmer) explain(v Vote, present uint64) string {
 // holds the lock.
 func (c *Confirmer) compare(slot uint64) {
 	var seen []Vote
-	for _, w := range c.beaconNodes {
-		if v := c.voteOf(w, slot); v != nil {
+	for _, node := range c.beaconNodes {
+		if v := c.voteOf(node, slot); v != nil {
 			seen = append(seen, *v)
 		}
 	}
 	for _, v := range seen {
 		c.confirmIfAgreed(v, seen)
 	}
-	for _, w := range c.beaconNodes {
-		isRecent := func(other Vote) bool { return other.Slot >= w.answeredSlot }
-		if v := c.voteOf(w, slot); v != nil {
+	for _, node := range c.beaconNodes {
+		isRecent := func(other Vote) bool { return other.Slot >= node.answeredSlot }
+		if v := c.voteOf(node, slot); v != nil {
 			disagrees := func(other Vote) bool { return c.disagree(*v, other) }
-			w.dissents = !c.isConfirmed(*v) && slices.ContainsFunc(seen, disagrees)
-		} else if w.syncing && slices.ContainsFunc(seen, isRecent) {
+			node.dissents = !c.isConfirmed(*v) && slices.ContainsFunc(seen, disagrees)
+		} else if node.syncing && slices.ContainsFunc(seen, isRecent) {
 			// Treat a syncing node as if it disagreed with the others. If most of the network
 			// follows an invalid chain, a correct node rejects that chain and may only report that
 			// it is syncing. An older vote shows no disagreement, because its node may have begun
 			// to sync too.
-			w.dissents = true
+			node.dissents = true
 		}
 	}
 }

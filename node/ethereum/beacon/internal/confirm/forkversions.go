@@ -21,21 +21,21 @@ var ErrSuperseded = errors.New("superseded fork version")
 const (
 	// headWait is how long a request waits for the heads of the beacon nodes.
 	headWait = 250 * time.Millisecond
-	// headCacheTTL is how long the answers serve further requests.
+	// headCacheTTL is how long further requests reuse those heads.
 	headCacheTTL = 20 * time.Millisecond
 )
 
-// ForkVersions knows which fork versions the chain has left behind. Each node of the cluster has
-// its own.
+// ForkVersions knows which fork versions a later fork has superseded. Each node of the cluster has
+// its own ForkVersions.
 //
-// It must never stop a right client, so every doubt is resolved in favor of signing. A version is
-// superseded only if:
+// It must never stop a correct validator client, so every doubt is resolved in favor of signing. A
+// version is superseded only if:
 //
 //   - every beacon node has been asked for its schedule;
-//   - all that have ever served one name the same next fork, which begins no later than the
-//     message's epoch. A node that is syncing or silent still counts with its last schedule,
-//     because it may be the only one to know that a fork was called off;
-//   - at least one of them is synced, and all that are synced have a block of that fork.
+//   - all nodes that have ever served a schedule name the same next fork, which begins no later
+//     than the message's epoch. A node that is syncing or silent still counts with its last
+//     schedule, because it may be the only one to know that a fork was called off;
+//   - at least one node is synced, and all synced nodes have a block of that fork.
 type ForkVersions struct {
 	cfg     beaconapi.Config
 	clock   beaconapi.Clock
@@ -51,8 +51,8 @@ type forkSource struct {
 	*beaconapi.Client
 
 	asked atomic.Bool
-	// rules is nil until the node has served a schedule of this network.
-	rules atomic.Pointer[beaconapi.Schedule]
+	// schedule is nil until the node has served a schedule of this network.
+	schedule atomic.Pointer[beaconapi.Schedule]
 	// head is the slot of the node's last block. It is nil while the node is not synced or does not
 	// answer.
 	head atomic.Pointer[uint64]
@@ -92,8 +92,8 @@ func (f *ForkVersions) Run(ctx context.Context) {
 	watchers.Wait()
 }
 
-// watchNode reads a node's schedule and head once per epoch, and repeats in each slot what has
-// failed.
+// watchNode reads a node's schedule and head once per epoch, and retries a failed read in every
+// slot.
 func (f *ForkVersions) watchNode(ctx context.Context, source *forkSource) {
 	var readAt time.Time
 	for {
@@ -117,12 +117,12 @@ func (s *forkSource) readSchedule(ctx context.Context, slotsPerEpoch uint64) (us
 	if s.CheckNetwork(ctx) != nil {
 		return false
 	}
-	rules, err := s.Schedule(ctx)
-	// With another length of epochs, the cluster would assign messages to the wrong fork.
-	if err != nil || rules.Constants["SLOTS_PER_EPOCH"] != slotsPerEpoch {
+	schedule, err := s.Schedule(ctx)
+	// If the epoch lengths differed, the cluster would assign messages to the wrong fork.
+	if err != nil || schedule.Constants["SLOTS_PER_EPOCH"] != slotsPerEpoch {
 		return false
 	}
-	s.rules.Store(rules)
+	s.schedule.Store(schedule)
 	return true
 }
 
@@ -136,8 +136,8 @@ func (s *forkSource) readHead(ctx context.Context) {
 }
 
 // Check returns an error that wraps [ErrSuperseded] if the version is known to be superseded in a
-// message's epoch, and otherwise nil. It takes no lock and sends no request, unless only the fork's
-// first block is missing for a refusal.
+// message's epoch, and otherwise nil. It takes a lock and reads the nodes' heads only if the
+// schedules call for a refusal but a synced node still lacks the fork's first block.
 func (f *ForkVersions) Check(ctx context.Context, version [4]byte, epoch uint64) error {
 	next, agreed := f.successorOf(version)
 	if !agreed || epoch < next.Epoch {
@@ -162,11 +162,11 @@ func (f *ForkVersions) successorOf(version [4]byte) (next beaconapi.ScheduledFor
 		if !source.asked.Load() {
 			return next, false
 		}
-		rules := source.rules.Load()
-		if rules == nil {
+		schedule := source.schedule.Load()
+		if schedule == nil {
 			continue
 		}
-		own, ends := rules.Successors[version]
+		own, ends := schedule.Successors[version]
 		same := own.Epoch == next.Epoch && own.Version == next.Version
 		contradicts := agreed && !same
 		if !ends || contradicts {
@@ -178,8 +178,8 @@ func (f *ForkVersions) successorOf(version [4]byte) (next beaconapi.ScheduledFor
 	return next, agreed
 }
 
-// countNodesAtFork counts the synced nodes that have a block of the fork, and returns the other
-// synced ones.
+// countNodesAtFork counts the synced nodes that have a block of the fork, and returns the synced
+// nodes that do not.
 func (f *ForkVersions) countNodesAtFork(fork beaconapi.ScheduledFork) (atFork int, behind []*forkSource) {
 	for _, source := range f.sources {
 		switch head := source.head.Load(); {
@@ -198,8 +198,8 @@ func (f *ForkVersions) hasBlock(fork beaconapi.ScheduledFork) bool {
 	return atFork > 0 && len(behind) == 0
 }
 
-// readHeads asks the nodes that lack a block of the fork. Requests that arrive meanwhile share the
-// next reading.
+// readHeads reads the heads of the nodes that lack a block of the fork. Requests that arrive during
+// a read share the next read.
 func (f *ForkVersions) readHeads(ctx context.Context, fork beaconapi.ScheduledFork) {
 	arrived := time.Now()
 	select {
@@ -226,11 +226,11 @@ func (f *ForkVersions) readHeads(ctx context.Context, fork beaconapi.ScheduledFo
 func (f *ForkVersions) enforcedEpoch() float64 {
 	latest := -1.0
 	for _, source := range f.sources {
-		rules := source.rules.Load()
-		if rules == nil {
+		schedule := source.schedule.Load()
+		if schedule == nil {
 			continue
 		}
-		for version := range rules.Successors {
+		for version := range schedule.Successors {
 			if next, agreed := f.successorOf(version); agreed && f.hasBlock(next) {
 				latest = max(latest, float64(next.Epoch))
 			}

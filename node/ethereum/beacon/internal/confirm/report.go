@@ -34,8 +34,8 @@ type View struct {
 	Source string `json:"source,omitempty"`
 	Target string `json:"target,omitempty"`
 	Detail string `json:"detail,omitempty"`
-	// Against is set in the state [ViewSilent] if the node still counts as against, because it was
-	// when it last answered.
+	// Against is set in the state [ViewSilent] if the node disagreed when it last answered, and
+	// therefore still counts against a vote.
 	Against bool `json:"against,omitempty"`
 }
 
@@ -48,8 +48,8 @@ type Doubt struct {
 	Detail string    `json:"detail"`
 }
 
-func (d *Doubt) add(now time.Time, detail string, memory time.Duration) {
-	*d = d.unlessOlder(now, memory)
+func (d *Doubt) add(now time.Time, detail string, retention time.Duration) {
+	*d = d.unlessOlder(now, retention)
 	if d.Count == 0 {
 		d.First = now
 	}
@@ -58,8 +58,8 @@ func (d *Doubt) add(now time.Time, detail string, memory time.Duration) {
 	d.Detail = detail
 }
 
-func (d *Doubt) unlessOlder(now time.Time, memory time.Duration) Doubt {
-	if now.Sub(d.Last) > memory {
+func (d *Doubt) unlessOlder(now time.Time, retention time.Duration) Doubt {
+	if now.Sub(d.Last) > retention {
 		return Doubt{}
 	}
 	return *d
@@ -92,8 +92,8 @@ func (c *Confirmer) Report(now time.Time) Report {
 		Unconfirmed: c.unconfirmed.unlessOlder(now, c.doubtRetention()),
 		Disputed:    c.disputed.unlessOlder(now, c.doubtRetention()),
 	}
-	for _, w := range c.beaconNodes {
-		r.Views = append(r.Views, w.view())
+	for _, node := range c.beaconNodes {
+		r.Views = append(r.Views, node.view())
 	}
 	return r
 }

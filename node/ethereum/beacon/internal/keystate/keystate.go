@@ -1,5 +1,5 @@
-// Package keystate has what the beacon chain's two controllers both read from the replicated state
-// or write to it.
+// Package keystate holds the code for reading and writing the replicated state that the controllers
+// in the packages beacon and watcher share.
 package keystate
 
 import (

@@ -34,8 +34,8 @@ type PoolQueue struct {
 type QueuePlace struct {
 	// Place begins at 1.
 	Place, Length int
-	// Expected is when the chain creates the validator, if it finalizes. It is zero if the beacon
-	// node does not state the pace.
+	// Expected is when the validator will be created, provided that the chain finalizes. It is zero
+	// if the beacon node does not report the queue's limits per epoch.
 	Expected time.Time
 }
 
@@ -61,7 +61,7 @@ func (w *Watcher) Queued(pubkey []byte) (place QueuePlace, queued bool) {
 // readQueue updates q and the places of the keys. It sends no request unless a paid key lacks its
 // validator.
 func (w *Watcher) readQueue(
-	ctx context.Context, c *beaconapi.Client, view *fsm.View, pace *queuePredictor, q *Queue,
+	ctx context.Context, c *beaconapi.Client, view *fsm.View, predictor *queuePredictor, q *Queue,
 ) error {
 	awaited := make(map[validator.PublicKey]string)
 	for k := range view.Keys(nil) {
@@ -72,9 +72,9 @@ func (w *Watcher) readQueue(
 	places := w.queuePositions.Load()
 	if len(awaited) == 0 {
 		places = &queuePositions{}
-	} else if places == nil || places.nextEpoch <= pace.present {
+	} else if places == nil || places.nextEpoch <= predictor.present {
 		var err error
-		places, err = readQueuePositions(ctx, c, awaited, pace)
+		places, err = readQueuePositions(ctx, c, awaited, predictor)
 		if err != nil {
 			return err
 		}
@@ -107,7 +107,7 @@ func (p *queuePositions) sum(awaited map[validator.PublicKey]string) Queue {
 }
 
 func readQueuePositions(
-	ctx context.Context, c *beaconapi.Client, awaited map[validator.PublicKey]string, pace *queuePredictor,
+	ctx context.Context, c *beaconapi.Client, awaited map[validator.PublicKey]string, predictor *queuePredictor,
 ) (*queuePositions, error) {
 	type entry struct {
 		beaconapi.DepositEntry
@@ -121,7 +121,7 @@ func readQueuePositions(
 			return err
 		}
 		places.length++
-		expected := pace.add(deposit.AmountGwei, uint64(e.Slot))
+		expected := predictor.add(deposit.AmountGwei, uint64(e.Slot))
 		_, ours := awaited[deposit.PublicKey]
 		_, repeated := places.byKey[deposit.PublicKey]
 		if ours && !repeated {
@@ -132,7 +132,7 @@ func readQueuePositions(
 	if errors.Is(err, errors.ErrUnsupported) { // A chain before Electra has no such queue.
 		return &queuePositions{}, nil
 	}
-	places.nextEpoch = pace.present + 1 + uint64(max(0, places.length/depositsPerEpoch))
+	places.nextEpoch = predictor.present + 1 + uint64(max(0, places.length/depositsPerEpoch))
 	return places, err
 }
 
@@ -148,14 +148,15 @@ type queuePredictor struct {
 	epoch, count, budget uint64
 }
 
-func newQueuePredictor(rules *beaconapi.Schedule, clock beaconapi.Clock, present uint64) *queuePredictor {
+func newQueuePredictor(schedule *beaconapi.Schedule, clock beaconapi.Clock, present uint64) *queuePredictor {
 	p := &queuePredictor{
-		clock: clock, present: present, maxCount: rules.Value("MAX_PENDING_DEPOSITS_PER_EPOCH", present),
-		churn: rules.Value("MAX_PER_EPOCH_ACTIVATION_EXIT_CHURN_LIMIT", present),
+		clock: clock, present: present, maxCount: schedule.Value("MAX_PENDING_DEPOSITS_PER_EPOCH", present),
+		churn: schedule.Value("MAX_PER_EPOCH_ACTIVATION_EXIT_CHURN_LIMIT", present),
 	}
-	// Without the fork's name, this is an older constant that counts validators instead of gwei.
-	gloasChurn := rules.Constants["MAX_PER_EPOCH_ACTIVATION_CHURN_LIMIT_GLOAS"]
-	if gloasChurn > 0 && rules.HasBegun(beaconapi.Gloas, present) {
+	// Schedule.Value does not fit here: without the suffix _GLOAS, the name belongs to an older
+	// constant that counts validators instead of gwei.
+	gloasChurn := schedule.Constants["MAX_PER_EPOCH_ACTIVATION_CHURN_LIMIT_GLOAS"]
+	if gloasChurn > 0 && schedule.HasBegun(beaconapi.Gloas, present) {
 		p.churn = gloasChurn
 	}
 	p.begin(present + 1)

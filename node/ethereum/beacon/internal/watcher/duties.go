@@ -18,8 +18,8 @@ import (
 // luck rather than a fault.
 const missedDutyThreshold = 3
 
-// startEpochs is the number of missed epochs that no start of a client explains, even with a
-// doppelganger check.
+// startEpochs is the number of missed epochs in a row that a validator client's startup can no
+// longer explain, even with a doppelganger check.
 const startEpochs = 4
 
 // HolderOf returns the pool and the pod that have a key now.
@@ -92,7 +92,7 @@ type podTally struct {
 	// unexcused counts the missed attestations for which [isExcused] is false. stopped
 	// counts the same misses, but only for keys that are known to have attested in the past.
 	unexcused, stopped int64
-	// overdue is true if a key that a pod should serve has missed startEpochs in a row.
+	// overdue is true if a key that a pod should serve has missed startEpochs epochs in a row.
 	overdue bool
 }
 
@@ -188,8 +188,8 @@ func (t *epochTally) addAttestation(k *fsmpb.Key) {
 		return
 	}
 	pod.unexcused++
-	// The history of a key without a pod can be an imported one. Such a key is idle, but has not
-	// stopped.
+	// If a key has no pod, its signing history may have been imported, so the history does not show
+	// that the key ever signed here. Such a key is idle, but does not count as stopped.
 	hasSigned := false
 	if d.Why != WhyUnassigned {
 		last := t.view.SigningHistory(k.GetPubkey()).GetAttestation()
@@ -218,7 +218,7 @@ func (t *epochTally) addSyncMessages(keys map[uint64]*fsmpb.Key) {
 		if 8*len(b.SyncBits) != len(t.syncSeats) {
 			continue
 		}
-		lacksAll := hasOthers && b.SyncBits.Count() == 0
+		chainLacksAll := hasOthers && b.SyncBits.Count() == 0
 		for seat := range uint64(len(t.syncSeats)) {
 			k := keys[uint64(t.syncSeats[seat])]
 			if k == nil || t.wasInImportQuarantine(k, b.Slot-1) {
@@ -229,7 +229,7 @@ func (t *epochTally) addSyncMessages(keys map[uint64]*fsmpb.Key) {
 				counts = Counts{MissedSyncMessages: 1}
 			}
 			t.count(k, b.Slot-1, counts)
-			if !lacksAll && !t.movedSince(k, b.Slot-1) && t.excuse(k, b.Slot-1) == "" {
+			if !chainLacksAll && !t.movedSince(k, b.Slot-1) && t.excuse(k, b.Slot-1) == "" {
 				unexcused[k] = unexcused[k].Plus(counts)
 			}
 		}
@@ -247,8 +247,8 @@ func (t *epochTally) evaluateSync(unexcused map[*fsmpb.Key]Counts) {
 		_, settled := t.heldSince(k)
 		heldLongEnough := k.GetState() == fsmpb.KeyState_KEY_STATE_HELD && settled
 		served := k.GetState() == fsmpb.KeyState_KEY_STATE_SHARED || heldLongEnough
-		// A free key of an active validator is reported for its attestations, but that of an exited
-		// one has none.
+		// A free key of an active validator is already reported for its missed attestations. An
+		// exited validator has no attestations to miss, so its free key is reported here.
 		abandoned := k.GetState() == fsmpb.KeyState_KEY_STATE_FREE && fsm.HasExited(k)
 		reported := served || abandoned
 		if reported && n.MissedSyncMessages > max(missedDutyThreshold, n.SyncMessages) {

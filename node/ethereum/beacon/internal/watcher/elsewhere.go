@@ -22,9 +22,9 @@ const (
 	// clockMargin allows for clock skew, in slots: the timestamp of a proof of termination can lag
 	// a validator client's clock.
 	clockMargin = 2
-	// findingsAtOnce is the maximum number of keys that one Raft command reports as active or
+	// findingsPerCommand is the maximum number of keys that one Raft command reports as active or
 	// inactive.
-	findingsAtOnce = 1000
+	findingsPerCommand = 1000
 )
 
 type findings = []*fsmpb.ObserveActivity_Finding
@@ -98,13 +98,14 @@ func (w *Watcher) signedElsewhere(
 }
 
 // reportActivity records in the replicated state which keys were active outside the cluster in an
-// epoch, and which were quiet. It records nothing if the cluster's feature level is too low.
+// epoch, and which were quiet (inactive on the chain). It records nothing if the cluster's feature
+// level is too low.
 func (w *Watcher) reportActivity(ctx context.Context, s keystate.Session, epoch uint64, active, quiet findings) error {
 	var commands []*fsmpb.ObserveActivity
-	for part := range slices.Chunk(active, findingsAtOnce) {
+	for part := range slices.Chunk(active, findingsPerCommand) {
 		commands = append(commands, &fsmpb.ObserveActivity{Epoch: epoch, Active: part})
 	}
-	for part := range slices.Chunk(quiet, findingsAtOnce) {
+	for part := range slices.Chunk(quiet, findingsPerCommand) {
 		commands = append(commands, &fsmpb.ObserveActivity{Epoch: epoch, Quiet: part})
 	}
 	if len(active) > 0 {

@@ -14,9 +14,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 )
 
-// auditHistory says what held at an earlier time, because a duty is evaluated minutes or hours
-// after its slot. It is built from the audit records, so it also knows what happened under earlier
-// leaders.
+// auditHistory reconstructs the pauses, pools and fee recipients of an earlier time, because a duty
+// is evaluated minutes or hours after its slot. It is built from the audit records, so it also
+// knows what happened under earlier leaders.
 type auditHistory struct {
 	// restore is the number of the last restore; a new restore resets the history. next is the
 	// first unread audit record.
@@ -29,14 +29,14 @@ type auditHistory struct {
 	ended map[string][]Span
 	// recipients has the fee recipients that each pool has had, oldest first.
 	recipients map[string][]recipient
-	// freed has the end of a quarantine without a pod, and moves has the changes of pool. Both are
-	// keyed by the public key's bytes.
+	// freed has the time at which a key left a quarantine that was tied to no pod. moves has each
+	// key's moves between pools. Both are keyed by the public key's bytes.
 	freed map[string]time.Time
 	moves map[string][]move
 }
 
-// recipient is a pool's fee recipient from a time on. The address is in hex, and empty if validator
-// clients could choose it.
+// recipient is a fee recipient of a pool, and the time when it was set. The address is in hex, and
+// empty if validator clients could choose it.
 type recipient struct {
 	since   time.Time
 	address string
@@ -111,7 +111,7 @@ func (h *auditHistory) setRecipient(pool string, r recipient) {
 	}
 }
 
-// forgetBefore removes what says nothing about the given time or a later one.
+// forgetBefore removes the entries that matter only before the given time.
 func (h *auditHistory) forgetBefore(t time.Time) {
 	for target, spans := range h.ended {
 		h.ended[target] = slices.DeleteFunc(spans, func(s Span) bool { return s.To.Before(t) })
@@ -161,12 +161,12 @@ func (h *auditHistory) recipientAt(view *fsm.View, k *fsmpb.Key, t time.Time) (o
 		}
 		return owed, !t.Before(h.completeFrom)
 	}
-	// The default pool has no address, and neither had a pool before its creation.
+	// The default pool has no address, and no pool has an address before it is created.
 	return nil, len(list) == 0 || h.completeFrom.IsZero()
 }
 
-// RecipientChanges follows the fee recipients of the pools. The zero value is ready, and is not
-// safe for concurrent use.
+// RecipientChanges tracks changes of the pools' fee recipients. The zero value is ready to use. It
+// is not safe for concurrent use.
 type RecipientChanges struct{ past auditHistory }
 
 // Latest returns when each pool last changed its fee recipient, as far as the audit records show

@@ -15,11 +15,12 @@ import (
 )
 
 const (
-	// ForkNotice is how long before a fork it is announced.
+	// ForkNotice is how long in advance a fork is announced.
 	ForkNotice = 14 * day
-	// maxForks limits what a beacon node can add to a [Summary].
+	// maxForks limits the number of forks that a beacon node can add to a [Summary].
 	maxForks = 8
-	// outlookSlot is the slot of an epoch by which the head state is almost always of that epoch.
+	// outlookSlot is the slot within each epoch at which the [Outlook] is read. By then the head
+	// has almost always reached that epoch.
 	outlookSlot = 2
 	// defaultPayloadVoters is PTC_SIZE of the mainnet preset.
 	defaultPayloadVoters = 512
@@ -27,13 +28,13 @@ const (
 
 // Outlook describes the chain as a whole: its forks, its finality and its queue of deposits.
 type Outlook struct {
-	// Fork is in force. Scheduled has the forks of the next 14 days.
+	// Fork is the current fork. Scheduled has the forks of the next 14 days.
 	Fork      Fork   `json:"fork,omitzero"`
 	Scheduled []Fork `json:"scheduled,omitempty"`
 	// Nodes has the schedule of each beacon node, in the order of the configuration.
 	Nodes []NodeSchedule `json:"nodes,omitempty"`
-	// OtherSlots is set if slots have another length than the cluster assumes, now or within 14
-	// days.
+	// OtherSlots is set if the slot length differs from the length that the cluster assumes, now or
+	// within 14 days.
 	OtherSlots SlotChange `json:"otherSlots,omitzero"`
 	// PayloadVotes is the number of votes on payloads that all validators cast in an epoch. It is 0
 	// before Gloas.
@@ -55,14 +56,15 @@ type Fork struct {
 // IsKnown reports whether this version understands the fork's blocks and messages.
 func (f Fork) IsKnown() bool { return slices.Contains(beaconapi.KnownForks, strings.ToUpper(f.Name)) }
 
-// SlotChange says from when on slots last ToMs milliseconds, while the cluster assumes FromMs.
+// SlotChange says that slots last ToMs milliseconds starting at the time At, while the cluster
+// assumes FromMs.
 type SlotChange struct {
 	At     time.Time `json:"at"`
 	FromMs uint64    `json:"fromMs"`
 	ToMs   uint64    `json:"toMs"`
 }
 
-// Finality is the finalized epoch, as it was read at a time in the epoch Present.
+// Finality is the finalized epoch as it was read at the time At, which lies in the epoch Present.
 type Finality struct {
 	At        time.Time `json:"at"`
 	Present   uint64    `json:"present"`
@@ -80,9 +82,9 @@ func (f Finality) IsStalled() bool {
 	return f.Present > f.Finalized+1+minEpochsToInactivityPenalty
 }
 
-// watchOutlook reads the outlook once per epoch, until ctx ends. It runs beside the reading of
-// blocks, because a long queue of deposits takes seconds to read, and must not delay the reaction
-// to a slashing.
+// watchOutlook reads the outlook once per epoch, until ctx ends. It runs in parallel with the
+// reading of blocks, because a long queue of deposits takes seconds to read, and must not delay the
+// reaction to a slashing.
 func (w *Watcher) watchOutlook(ctx context.Context, s keystate.Session) {
 	for {
 		now := time.Now()
@@ -115,12 +117,12 @@ func (w *Watcher) readOutlook(ctx context.Context, view *fsm.View, now time.Time
 			return err
 		}
 		reached = true
-		rules, err := c.Schedule(ctx)
+		schedule, err := c.Schedule(ctx)
 		if err != nil {
 			return err
 		}
-		o.setForks(rules, w.clock, now)
-		fresh[c] = w.scheduleOf(c, rules, present)
+		o.setForks(schedule, w.clock, now)
+		fresh[c] = w.scheduleOf(c, schedule, present)
 		justified, finalized, err := c.Checkpoints(ctx)
 		if err == nil {
 			o.Finality = Finality{
@@ -131,7 +133,7 @@ func (w *Watcher) readOutlook(ctx context.Context, view *fsm.View, now time.Time
 				Head:      head / w.clock.PerEpoch,
 			}
 		}
-		return errors.Join(err, w.readQueue(ctx, c, view, newQueuePredictor(rules, w.clock, present), &o.Queue))
+		return errors.Join(err, w.readQueue(ctx, c, view, newQueuePredictor(schedule, w.clock, present), &o.Queue))
 	})
 	if reached {
 		o.Nodes = w.readSchedules(ctx, o.Nodes, fresh)
@@ -143,11 +145,11 @@ func (w *Watcher) readOutlook(ctx context.Context, view *fsm.View, now time.Time
 	return reached
 }
 
-func (o *Outlook) setForks(rules *beaconapi.Schedule, clock beaconapi.Clock, now time.Time) {
+func (o *Outlook) setForks(schedule *beaconapi.Schedule, clock beaconapi.Clock, now time.Time) {
 	present := clock.EpochAt(now)
 	horizon := clock.EpochAt(now.Add(ForkNotice))
 	o.Scheduled = nil
-	for _, f := range rules.Forks {
+	for _, f := range schedule.Forks {
 		if f.Epoch > horizon || len(o.Scheduled) == maxForks {
 			break
 		}
@@ -158,27 +160,27 @@ func (o *Outlook) setForks(rules *beaconapi.Schedule, clock beaconapi.Clock, now
 			o.Scheduled = append(o.Scheduled, fork)
 		}
 	}
-	o.OtherSlots = firstSlotChange(rules, clock, present, horizon)
+	o.OtherSlots = firstSlotChange(schedule, clock, present, horizon)
 	o.PayloadVotes = 0
-	if rules.HasBegun(beaconapi.Gloas, present) {
-		o.PayloadVotes = clock.PerEpoch * cmp.Or(rules.Value("PTC_SIZE", present), defaultPayloadVoters)
+	if schedule.HasBegun(beaconapi.Gloas, present) {
+		o.PayloadVotes = clock.PerEpoch * cmp.Or(schedule.Value("PTC_SIZE", present), defaultPayloadVoters)
 	}
 }
 
-// firstSlotChange finds the first epoch from present to horizon whose slots differ from those of
-// the clock.
-func firstSlotChange(rules *beaconapi.Schedule, clock beaconapi.Clock, present, horizon uint64) SlotChange {
+// firstSlotChange finds the first epoch from present to horizon whose slot length differs from the
+// clock's.
+func firstSlotChange(schedule *beaconapi.Schedule, clock beaconapi.Clock, present, horizon uint64) SlotChange {
 	epochs := []uint64{present}
-	for _, f := range rules.Forks {
+	for _, f := range schedule.Forks {
 		epochs = append(epochs, max(present, f.Epoch))
 	}
-	for _, l := range rules.SlotLengths {
+	for _, l := range schedule.SlotLengths {
 		epochs = append(epochs, max(present, uint64(l.Epoch)))
 	}
 	slices.Sort(epochs)
 	assumed := uint64(max(0, clock.Slot.Milliseconds()))
 	for _, epoch := range epochs {
-		if ms := rules.SlotMs(epoch); epoch <= horizon && ms != 0 && ms != assumed {
+		if ms := schedule.SlotMs(epoch); epoch <= horizon && ms != 0 && ms != assumed {
 			return SlotChange{clock.StartOf(epoch).UTC(), assumed, ms}
 		}
 	}

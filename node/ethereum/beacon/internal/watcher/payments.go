@@ -21,26 +21,28 @@ const (
 
 // owedFees says who must get the fees of a block.
 type owedFees struct {
-	// accepted has the pool's fee recipient in the block's slot, and then the one that it had
-	// shortly before. It is empty if any address is right.
+	// accepted has the pool's fee recipient in the block's slot, followed by the pool's fee
+	// recipients shortly before and at the end of that slot. It is empty if any address is
+	// acceptable.
 	accepted []beaconapi.Address
 	// uncertain is true if the pool may have had yet another address.
 	uncertain bool
 }
 
-func (c *dutyContext) owedFeesOf(k *fsmpb.Key, slot uint64) (d owedFees) {
+func (c *dutyContext) owedFeesOf(k *fsmpb.Key, slot uint64) (fees owedFees) {
 	at := c.clock.TimeOf(slot)
-	// A block is built during its slot, so an address that was set within the slot is right too.
+	// A block is built during its slot, so an address that was set within the slot is acceptable
+	// too.
 	for _, t := range []time.Time{at, at.Add(-c.settlingTime()), at.Add(-c.clock.Epoch()), at.Add(c.clock.Slot)} {
 		owed, known := c.past.recipientAt(c.view, k, t)
 		if owed != nil {
-			d.accepted = append(d.accepted, *owed)
+			fees.accepted = append(fees.accepted, *owed)
 		} else if known {
 			return owedFees{}
 		}
-		d.uncertain = d.uncertain || !known
+		fees.uncertain = fees.uncertain || !known
 	}
-	return d
+	return fees
 }
 
 // paymentVerdict says whether a block has paid the fees that it owes.
@@ -52,30 +54,32 @@ type paymentVerdict struct {
 	paidBy *beaconapi.Address
 }
 
-// paymentOf checks whether a block has paid the fees that it owes. Whatever the block does not
-// prove is unknown.
-func (w *Watcher) paymentOf(ctx context.Context, c *beaconapi.Client, b *beaconapi.Block, d owedFees) paymentVerdict {
-	if len(d.accepted) == 0 && !d.uncertain {
+// paymentOf checks whether a block has paid the fees that it owes. If the block proves neither
+// answer, the result is paymentUnknown.
+func (w *Watcher) paymentOf(
+	ctx context.Context, c *beaconapi.Client, b *beaconapi.Block, fees owedFees,
+) paymentVerdict {
+	if len(fees.accepted) == 0 && !fees.uncertain {
 		return paymentVerdict{result: paidAsOwed}
 	}
-	v, err := w.evaluatePayment(ctx, c, b, d)
+	v, err := w.evaluatePayment(ctx, c, b, fees)
 	if err != nil {
 		w.log.Warn("cannot check who was paid for a block", "slot", b.Slot, "reason", err)
 	}
-	if err != nil || (v.result == paidElsewhere && d.uncertain) {
+	if err != nil || (v.result == paidElsewhere && fees.uncertain) {
 		return paymentVerdict{result: paymentUnknown}
 	}
 	return v
 }
 
 func (w *Watcher) evaluatePayment(
-	ctx context.Context, c *beaconapi.Client, b *beaconapi.Block, d owedFees,
+	ctx context.Context, c *beaconapi.Client, b *beaconapi.Block, fees owedFees,
 ) (paymentVerdict, error) {
-	named, err := c.FeeRecipientOf(ctx, b)
+	feeRecipient, err := c.FeeRecipientOf(ctx, b)
 	if err != nil {
 		return paymentVerdict{}, err
 	}
-	namesPool := slices.Contains(d.accepted, named)
+	namesPool := slices.Contains(fees.accepted, feeRecipient)
 	hasBuildersBid := b.Bid != nil && b.Bid.Builder != beaconapi.SelfBuilt
 	dependsOnPromise := hasBuildersBid && (b.Bid.Gwei == 0 || b.Bid.PromisedGwei > 0)
 	lookUp := w.nodes.Config.Transactions
@@ -83,15 +87,15 @@ func (w *Watcher) evaluatePayment(
 	case namesPool && !dependsOnPromise:
 		return paymentVerdict{result: paidAsOwed}, nil
 	case !namesPool && b.Bid != nil:
-		return paymentVerdict{result: paidElsewhere, paidTo: named}, nil
+		return paymentVerdict{result: paidElsewhere, paidTo: feeRecipient}, nil
 	case lookUp == nil, w.chain.lacksPayload(b):
 		return paymentVerdict{result: paymentUnknown}, nil
 	case b.Bid == nil:
 		list, err := lookUp(ctx, b.Payload.BlockHash)
-		return d.evaluateTransactions(list, named), err
+		return fees.evaluateTransactions(list, feeRecipient), err
 	}
 	list, err := lookUp(ctx, b.Bid.BlockHash)
-	if slices.ContainsFunc(lastOf(list, maxPaymentTransactions), d.isPaidBy) {
+	if slices.ContainsFunc(lastOf(list, maxPaymentTransactions), fees.isPaidBy) {
 		return paymentVerdict{result: paidAsOwed}, err
 	}
 	return paymentVerdict{result: paymentUnknown}, err
@@ -101,33 +105,33 @@ func (w *Watcher) evaluatePayment(
 // whoever sent them. A relay that adjusts a bid pays from its own account.
 const maxPaymentTransactions = 2
 
-func (d owedFees) isPaidBy(tx beaconapi.Transaction) bool {
-	return !tx.Empty && slices.Contains(d.accepted, tx.To)
+func (fees owedFees) isPaidBy(tx beaconapi.Transaction) bool {
+	return !tx.Empty && slices.Contains(fees.accepted, tx.To)
 }
 
-func (d owedFees) isNamedIn(tx beaconapi.Transaction) bool {
-	return slices.ContainsFunc(d.accepted, func(owed beaconapi.Address) bool {
+func (fees owedFees) isNamedIn(tx beaconapi.Transaction) bool {
+	return slices.ContainsFunc(fees.accepted, func(owed beaconapi.Address) bool {
 		return owed == tx.To || strings.Contains(tx.Input, string(owed[:]))
 	})
 }
 
 // evaluateTransactions evaluates a block from before Gloas that names another fee recipient. A
-// builder names itself, and pays the proposer with a transaction. The fees went elsewhere only if
-// no transaction can have passed them on to the pool.
-func (d owedFees) evaluateTransactions(list []beaconapi.Transaction, named beaconapi.Address) paymentVerdict {
-	v := paymentVerdict{result: paidElsewhere, paidTo: named}
+// builder names itself as the fee recipient, and pays the proposer with a transaction. The fees
+// went elsewhere only if no transaction can have passed them on to the pool.
+func (fees owedFees) evaluateTransactions(list []beaconapi.Transaction, feeRecipient beaconapi.Address) paymentVerdict {
+	v := paymentVerdict{result: paidElsewhere, paidTo: feeRecipient}
 	for i, tx := range list {
 		atEnd := i >= len(list)-maxPaymentTransactions
-		byBuilder := tx.From == named
+		byBuilder := tx.From == feeRecipient
 		mayForward := tx.ToContract && (byBuilder || (atEnd && !tx.Empty))
 		switch {
-		case d.isPaidBy(tx) && (atEnd || byBuilder):
+		case fees.isPaidBy(tx) && (atEnd || byBuilder):
 			return paymentVerdict{result: paidAsOwed}
-		case mayForward, d.isNamedIn(tx):
+		case mayForward, fees.isNamedIn(tx):
 			v.result = paymentUnknown
 		case atEnd && byBuilder && !tx.Empty:
 			v.paidTo = tx.To
-			v.paidBy = &named
+			v.paidBy = &feeRecipient
 		}
 	}
 	return v
@@ -145,7 +149,7 @@ const builderQuorumPercent = 60
 
 // mayBeUnpaid reports whether a builder's payload is missing, and the block got too few of its
 // slot's votes to make the builder pay anyway (process_builder_pending_payments). The protocol
-// weighs votes by balance. Blocks do not show that, so each counts as one.
+// weighs votes by balance. Blocks do not show the balances, so here all votes have the same weight.
 func (w *chainWindow) mayBeUnpaid(b *beaconapi.Block, k *beaconapi.Committees) bool {
 	if !w.lacksPayload(b) {
 		return false

@@ -12,7 +12,7 @@ import (
 )
 
 // Streak counts the latest proposals of a pool that have all failed: the block was missed, or its
-// payload was lost. Failures that are no pod's fault neither count nor end it.
+// payload was lost. Failures that are no pod's fault neither extend nor end a streak.
 type Streak struct {
 	Count int       `json:"count"`
 	Last  time.Time `json:"last"`
@@ -87,7 +87,8 @@ func (t *proposalTally) inOrder() []Proposal {
 	return all
 }
 
-// streaksAfter returns the streaks of the pools after this epoch, given those before it.
+// streaksAfter returns the streaks of the pools after this epoch, given the streaks before the
+// epoch.
 func (t *proposalTally) streaksAfter(before map[string]Streak) map[string]Streak {
 	streaks := make(map[string]Streak, len(before))
 	maps.Copy(streaks, before)

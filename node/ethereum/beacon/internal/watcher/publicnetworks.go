@@ -2,10 +2,10 @@ package watcher
 
 import "github.com/keysteward/keysteward/node/ethereum/beacon/internal/beaconapi"
 
-// mayWaitForOurKeys reports whether the chain's blocks and votes may have to come from this
-// cluster. Only then may any advice name --without-chain-check. On a public network, their absence
-// means that a beacon node is stuck or on a minority chain, and the check is all that prevents a
-// slashing.
+// mayWaitForOurKeys reports whether the chain may be a test network that depends on this cluster's
+// keys for its blocks and votes. Only then may an error recommend --without-chain-check. On a
+// public network, missing blocks and votes mean that a beacon node is stuck or on a minority chain,
+// and the chain check is all that prevents a slashing.
 func (w *Watcher) mayWaitForOurKeys() bool {
 	return beaconapi.MayBeTestNetwork(w.nodes.Config.Network)
 }

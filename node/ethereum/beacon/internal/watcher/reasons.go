@@ -51,8 +51,8 @@ type dutyContext struct {
 	clock   beaconapi.Clock
 	past    *auditHistory
 	outages []Span
-	// voteless is the set of slots of which the chain has no vote, although other validators than
-	// ours had to vote.
+	// voteless is the set of slots for which the chain has no vote at all, although validators
+	// other than ours had to vote.
 	voteless map[uint64]bool
 	// unsigned is the set of validators for which no attestation was signed in the epoch. It is nil
 	// if that was not recorded.
@@ -91,22 +91,22 @@ func (c *dutyContext) wasStarting(k *fsmpb.Key, at time.Time) bool {
 	return justMoved || c.past.freed[string(k.GetPubkey())].After(settled)
 }
 
-// movedSince reports whether the key has changed its pool after a slot. Who had to serve it then is
-// unknown.
+// movedSince reports whether the key has changed its pool after a slot. If so, it is unknown which
+// pod had to serve the key in that slot.
 func (c *dutyContext) movedSince(k *fsmpb.Key, slot uint64) bool {
 	return c.past.poolAt(c.view, k, c.clock.TimeOf(slot)) != c.view.PoolOf(k)
 }
 
-// wasInImportQuarantine reports whether the key was still in the quarantine of its import in a
-// slot. Such a duty is not the cluster's.
+// wasInImportQuarantine reports whether, in the given slot, the key was still in the quarantine
+// that follows its import. The cluster is not responsible for the key's duties in such a slot.
 func (c *dutyContext) wasInImportQuarantine(k *fsmpb.Key, slot uint64) bool {
 	restoredAt := c.view.Meta().GetRestore().GetConfirmedWallMs()
 	importedSinceRestore := fsm.IsFromOutside(k) && k.GetProvenWallMs() > restoredAt
 	return importedSinceRestore && c.past.freed[string(k.GetPubkey())].After(c.clock.TimeOf(slot))
 }
 
-// votelessSlots returns the slots that lack all votes for a reason that cannot lie with the given
-// keys.
+// votelessSlots returns the slots that have no votes at all, although validators other than the
+// given keys had to vote too.
 func (v *epochVotes) votelessSlots(ours map[uint64]*fsmpb.Key) map[uint64]bool {
 	voted := make(map[uint64]bool)
 	for id, members := range v.committees.Members {

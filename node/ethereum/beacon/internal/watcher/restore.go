@@ -90,9 +90,9 @@ func (w *Watcher) checkRestore(ctx context.Context, c *beaconapi.Client, view *f
 // once the restore is confirmed. All of them must have been inactive on the chain in the latest
 // full epoch since the restore. If that is not proven, the error wraps [ErrRunning].
 //
-// The result is quiet only if one of those keys was with the remote signer, because idle keys say
-// nothing about the original cluster. Call CheckRestored on the leader, because only the leader's
-// watcher collects the chain data.
+// The result quiet is true only if the check passes and at least one of those keys has a validator
+// and a signing history. Keys that were never in use say nothing about the original cluster. Call
+// CheckRestored on the leader, because only the leader's watcher collects the chain data.
 func (w *Watcher) CheckRestored(view *fsm.View, now time.Time) (quiet bool, err error) {
 	keys := unusedKeys(view)
 	if len(keys) == 0 {

@@ -10,8 +10,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// SendResultsTo names the function that gets each evaluated epoch, to attribute it to the pods of
-// shared pools. It must not be called while [Watcher.Run] runs.
+// SendResultsTo sets the function that receives the results of each evaluated epoch, and attributes
+// them to the pods of shared pools. SendResultsTo must not be called while [Watcher.Run] runs.
 func (w *Watcher) SendResultsTo(record func(*results.Epoch)) { w.record = record }
 
 // rootAt returns the root of the last canonical block up to a slot.
@@ -24,7 +24,8 @@ func (w *chainWindow) rootAt(slot uint64) (root beaconapi.Bytes32) {
 	return root
 }
 
-// voterSetFor returns the set of validators whose votes are as right as this attestation.
+// voterSetFor returns the set in v to which the attestation's voters belong: wrongTarget, wrongHead
+// or right.
 func (w *chainWindow) voterSetFor(a beaconapi.Attestation, v *epochVotes) *beaconapi.Bits {
 	switch {
 	case a.Data.Target.Root != w.rootAt(v.committees.FirstSlot):
@@ -78,8 +79,8 @@ func (t *epochTally) addVote(k *fsmpb.Key, slot uint64, pod *podTally) {
 	}
 }
 
-// evaluateVotes continues the streaks of wrong votes, and marks the pods and pools in which they
-// are a fault.
+// evaluateVotes continues the streaks of wrong votes, and marks the pods and pools whose streak is
+// long enough to count as a fault.
 func (t *epochTally) evaluateVotes() {
 	streaks := make(map[Holder]results.VoteStreak)
 	for holder, pod := range t.pods {
@@ -95,8 +96,8 @@ func (t *epochTally) evaluateVotes() {
 	t.w.wrongVotes = streaks
 }
 
-// hadChainWideLosses reports whether the other validators lost several blocks of the epoch too, and
-// at least a quarter of theirs.
+// hadChainWideLosses reports whether the other validators lost several blocks of the epoch too,
+// amounting to at least a quarter of their proposals.
 func (r *epochRecord) hadChainWideLosses(ours map[uint64]*fsmpb.Key) bool {
 	var included, lost int
 	for _, b := range r.blocks {

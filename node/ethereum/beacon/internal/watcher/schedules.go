@@ -17,8 +17,8 @@ type NodeSchedule struct {
 	Read bool `json:"read,omitempty"`
 	// Gloas is zero if the node has no date for that fork.
 	Gloas Fork `json:"gloas,omitzero"`
-	// GasLimit is the default of proposers from Gloas on, or now if that is later. It is 0 if the
-	// network schedules none.
+	// GasLimit is the proposers' default gas limit at the Gloas fork, or in the current epoch if
+	// the fork has passed. It is 0 if the network schedules none.
 	GasLimit uint64 `json:"gasLimit,omitempty"`
 	// Unknown has the forks that the leader's version does not know, whenever they begin.
 	Unknown []Fork `json:"unknown,omitempty"`
@@ -42,13 +42,13 @@ func (w *Watcher) scheduleOf(c *beaconapi.Client, rules *beaconapi.Schedule, pre
 	return n
 }
 
-// maxEpochsAhead is years on any network. Configurations also use huge epochs for "never", whose
-// time would overflow.
+// maxEpochsAhead is how far ahead a fork may be scheduled, which is years on any network.
+// Configurations also write "never" as a huge epoch, whose start time would overflow.
 const maxEpochsAhead = 1_000_000
 
 // readSchedules asks every beacon node that is not in fresh for its schedule. A node that does not
-// answer keeps its last one. It need not be synced, because one that lacks a fork falls behind once
-// that begins.
+// answer keeps its last schedule. Nodes that are not synced are asked too, because a node that
+// lacks a fork falls behind once the fork begins.
 func (w *Watcher) readSchedules(
 	ctx context.Context, last []NodeSchedule, fresh map[*beaconapi.Client]NodeSchedule,
 ) []NodeSchedule {
@@ -78,8 +78,8 @@ func (w *Watcher) readSchedules(
 	return list
 }
 
-// UnknownForks returns the forks that this version does not know and that begin until a time, by
-// any beacon node's schedule.
+// UnknownForks returns the forks that this version does not know and that begin no later than
+// until, according to any beacon node's schedule.
 func (o Outlook) UnknownForks(until time.Time) (unknown []Fork) {
 	all := slices.Concat([]Fork{o.Fork}, o.Scheduled)
 	for _, n := range o.Nodes {
@@ -96,10 +96,10 @@ func (o Outlook) UnknownForks(until time.Time) (unknown []Fork) {
 
 // ForkCheck says whether the chain runs forks that this version does not know.
 type ForkCheck struct {
-	// Asked is true once a beacon node has answered this node or an earlier leader, or all have
-	// failed to.
+	// Asked is true once a beacon node has answered this node or an earlier leader, or once all
+	// beacon nodes have failed to answer.
 	Asked bool
-	// Answered is true if one has answered.
+	// Answered is true if a beacon node has answered.
 	Answered bool
 	Unknown  []string
 }

@@ -7,12 +7,13 @@ import (
 )
 
 // Standstill describes a chain without recent blocks: all usable beacon nodes say that they are
-// synced, but none has a block of the last epoch. Such a chain shows neither activity nor its
-// absence. Beacon nodes that are all stuck look the same.
+// synced, but none has a block of the last epoch. Such a chain cannot show whether a key is active.
+// Beacon nodes that are all stuck look the same.
 type Standstill struct {
 	// Head is the highest slot with a block. It is 0 if the chain has only its genesis.
 	Head uint64 `json:"head"`
-	// Overdue is false before genesis and in the first epoch, while blocks are not missed yet.
+	// Overdue is false before genesis and in the first epoch, when it is too early to expect
+	// blocks.
 	Overdue bool `json:"overdue,omitempty"`
 }
 
@@ -24,9 +25,9 @@ func (s *Standstill) String() string {
 	return fmt.Sprintf("the chain has no blocks after slot %d", s.Head)
 }
 
-// standstillOf judges the heads that the beacon nodes have answered in one slot. It returns nil if
-// the chain has recent blocks, or if none has answered. A public network does not stand still: its
-// beacon nodes are stuck.
+// standstillOf evaluates the heads that the beacon nodes have reported in one slot. It returns nil
+// if the chain has recent blocks, or if no node has answered. It also returns nil on a public
+// network, where old heads mean that the beacon nodes are stuck.
 func (w *Watcher) standstillOf(heads []uint64, now time.Time) *Standstill {
 	if len(heads) == 0 || !w.mayWaitForOurKeys() {
 		return nil

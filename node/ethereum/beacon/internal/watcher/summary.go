@@ -10,11 +10,11 @@ import (
 
 // These limit the size of a [Summary].
 const (
-	maxPods        = 200
-	maxProposals   = 64
-	maxOutages     = 16
-	maxPoolsOfHour = 32
-	day            = 24 * time.Hour
+	maxPods         = 200
+	maxProposals    = 64
+	maxOutages      = 16
+	maxPoolsPerHour = 32
+	day             = 24 * time.Hour
 )
 
 // Counts are duties as the chain recorded them. The fields are in the order of wire.DutyCounts.
@@ -79,7 +79,7 @@ type Group struct {
 	Why string `json:"why,omitempty"`
 	// Stopped is true if a whole pool has stopped attesting. None of its keys attested in this
 	// epoch, although several of them had attested earlier and were still allowed to sign, or
-	// although a pod has had startEpochs to attest with one.
+	// although a pod has had startEpochs epochs to attest with one of the keys.
 	Stopped bool `json:"stopped,omitempty"`
 	// WrongVotes is set in [Summary.Pods] once the included attestations have been wrong for too
 	// long.
@@ -100,7 +100,8 @@ type KeyDuties struct {
 	// since is when the key was assigned to its pod, in Unix milliseconds. MissedInRow restarts
 	// when that changes.
 	since int64
-	// unexcusedMisses counts the latest misses in a row for which a pod had the key and no excuse.
+	// unexcusedMisses counts the latest misses in a row during which a pod had the key and
+	// [isExcused] was false.
 	unexcusedMisses int
 	recent          RecentDuties
 }
@@ -115,11 +116,11 @@ type Proposal struct {
 	Index  uint64    `json:"index"`
 	// Why is the reason for a missed block or a lost payload. It is empty if that is unknown.
 	Why string `json:"why,omitempty"`
-	// PaidTo and OwedTo are set for a block that paid another address than the fee recipient of its
-	// pool.
+	// PaidTo and OwedTo are set for a block that paid an address other than its pool's fee
+	// recipient.
 	PaidTo string `json:"paidTo,omitempty"`
 	OwedTo string `json:"owedTo,omitempty"`
-	// PaidBy is set if a builder sent the fees there with a transaction.
+	// PaidBy is set if a builder sent the fees to PaidTo with a transaction.
 	PaidBy string `json:"paidBy,omitempty"`
 }
 
@@ -132,7 +133,7 @@ type Hour struct {
 	// 9b7ab5f5 sets neither.
 	Epochs int       `json:"epochs,omitempty"`
 	First  time.Time `json:"first,omitzero"`
-	// Pools has the counts of the first maxPoolsOfHour pools that had duties in the hour. Version
+	// Pools has the counts of the first maxPoolsPerHour pools that had duties in the hour. Version
 	// 9b7ab5f5 does not set it.
 	Pools map[string]PoolHour `json:"pools,omitempty"`
 }
@@ -150,7 +151,7 @@ func (h *Hour) add(pools []Group) {
 	maps.Copy(byPool, h.Pools)
 	for _, p := range pools {
 		h.Counts = h.Plus(p.Counts)
-		if sum, known := byPool[p.Pool]; known || len(byPool) < maxPoolsOfHour {
+		if sum, known := byPool[p.Pool]; known || len(byPool) < maxPoolsPerHour {
 			sum.Done += p.Attested + p.Proposed - p.LostPayloads
 			sum.Missed += p.MissedAttestations + p.MissedProposals + p.LostPayloads
 			byPool[p.Pool] = sum
@@ -201,8 +202,8 @@ type Summary struct {
 	Outages []Span `json:"outages,omitempty"`
 	// Problem is why the last attempt to read duties failed although a beacon node was usable.
 	Problem string `json:"problem,omitempty"`
-	// Standstill is nil while the chain has recent blocks, or no beacon node is usable, and on a
-	// public network.
+	// Standstill is nil if the chain has recent blocks, if no beacon node is usable, or if the
+	// network is public.
 	Standstill *Standstill `json:"standstill,omitempty"`
 }
 

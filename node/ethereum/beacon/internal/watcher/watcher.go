@@ -33,10 +33,11 @@ import (
 //   - With the first block of an epoch, it reads the epoch's committees and proposers. It evaluates
 //     the epoch before the last, whose attestations can no longer be included (backlog.go,
 //     duties.go, results.go), and checks the keys in quarantine (quarantine.go).
-//   - With the second slot of an epoch, it checks an open restore (restore.go).
+//   - With the second slot of an epoch, it checks the keys' activity if a restore awaits
+//     confirmation (restore.go).
 //
-// Beside that, it reads the forks, the finality and the queue of deposits once per epoch
-// (outlook.go).
+// In parallel, it reads the [Outlook] once per epoch: the forks, the finality and the queue of
+// deposits (outlook.go).
 //
 // A task that fails is repeated in the next slot. A failed request never counts as evidence that a
 // key is inactive.
@@ -58,7 +59,7 @@ type Watcher struct {
 	unsigned     unsignedNotes
 	// outlookTried is true once this node has tried to read the outlook.
 	outlookTried atomic.Bool
-	// record may be nil.
+	// record is set by [Watcher.SendResultsTo], and may be nil.
 	record func(*results.Epoch)
 
 	sessionState

@@ -14,8 +14,8 @@ import (
 //
 //  1. Each block is the parent of the next one. A slot between two of them is therefore known to be
 //     empty.
-//  2. Committees and proposers belong to the same chain as the blocks. A reorg removes those that
-//     it may have changed.
+//  2. Committees and proposers belong to the same chain as the blocks. A reorg removes the
+//     committees and proposers that it may have changed.
 //  3. A vote or a block that a reorg has dropped is remembered, because it shows that its key runs
 //     somewhere.
 type chainWindow struct {
@@ -169,7 +169,7 @@ func (w *chainWindow) blocksOf(epoch uint64) []*beaconapi.Block {
 var errReorg = errors.New("the chain changed while its committees were read")
 
 // committeesOf returns the attestation committees of an epoch, and caches them. The epoch must not
-// be later than that of the window's newest block.
+// be later than the epoch of the window's newest block.
 func (w *chainWindow) committeesOf(
 	ctx context.Context, c *beaconapi.Client, epoch uint64,
 ) (*beaconapi.Committees, error) {
