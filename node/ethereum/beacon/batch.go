@@ -172,9 +172,12 @@ func (c *Controller) retire(
 			"reason", e.reason, "status", e.status, "index", uint64(*v.Index), "was", k.GetState().String())
 	}
 	for _, e := range order {
-		if err := c.propose(ctx, s, fsmpb.NewCommand(&fsmpb.RetireKeys{
-			Pubkeys: ended[e], Reason: e.reason, Detail: e.status + " in the finalized state of the beacon chain",
-		})); err != nil {
+		cmd := fsmpb.NewCommand(&fsmpb.RetireKeys{
+			Pubkeys: ended[e],
+			Reason:  e.reason,
+			Detail:  e.status + " in the finalized state of the beacon chain",
+		})
+		if err := c.propose(ctx, s, cmd); err != nil {
 			return err
 		}
 	}

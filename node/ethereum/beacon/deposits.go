@@ -96,8 +96,8 @@ func (d *Deposits) finalBlock(ctx context.Context) (a blockAnswer, err error) {
 	if err := d.client.CheckNode(ctx); err != nil {
 		return a, err
 	}
-	if err := d.client.Read(ctx, "/eth/v2/beacon/blocks/finalized", beaconapi.MaxBlock,
-		func(in *json.Decoder) error { return in.Decode(&a) }); err != nil {
+	decode := func(in *json.Decoder) error { return in.Decode(&a) }
+	if err := d.client.Read(ctx, "/eth/v2/beacon/blocks/finalized", beaconapi.MaxBlock, decode); err != nil {
 		return a, err
 	}
 	if slices.Contains([]string{"phase0", "altair", "bellatrix", "capella", "deneb"}, strings.ToLower(a.Version)) {
@@ -277,12 +277,12 @@ func (e pendingEntry) Data() (validator.DepositData, error) {
 // verifies no signatures. After an error, the caller must discard the deposits that it has
 // received.
 func (d *Deposits) Pending(ctx context.Context, each func(validator.DepositData)) error {
-	_, err := beaconapi.ReadList(ctx, d.client,
-		"/eth/v1/beacon/states/finalized/pending_deposits", func(entry pendingEntry) error {
-			data, err := entry.Data()
-			each(data)
-			return err
-		})
+	const path = "/eth/v1/beacon/states/finalized/pending_deposits"
+	_, err := beaconapi.ReadList(ctx, d.client, path, func(entry pendingEntry) error {
+		data, err := entry.Data()
+		each(data)
+		return err
+	})
 	d.queueRead = err == nil
 	if err != nil {
 		d.nodes.FailOver(d.client)

@@ -76,14 +76,15 @@ func addSources(
 	}
 	var indexes []string
 	targets := make(map[beaconapi.Number]validator.PublicKey)
-	if _, err := beaconapi.ReadList(ctx, c, pathConsolidations, func(p pendingConsolidation) error {
+	_, err = beaconapi.ReadList(ctx, c, pathConsolidations, func(p pendingConsolidation) error {
 		if target, wanted := byIndex[uint64(p.Target)]; wanted {
 			indexes = append(indexes, strconv.FormatUint(uint64(p.Source), 10))
 			targets[p.Source] = target
 			all[target] = Incoming{Sources: make(map[validator.PublicKey]uint64)}
 		}
 		return nil
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	for batch := range slices.Chunk(indexes, c.Config.Batch) {

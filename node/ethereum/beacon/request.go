@@ -122,7 +122,11 @@ func (q *batchRequest) decode(keys []*fsmpb.Key, a beaconapi.ValidatorsAnswer) e
 
 // rejectsKeys reports whether a request with fewer keys can succeed after this error.
 func rejectsKeys(err error) bool {
-	return beaconapi.HasStatus(err, http.StatusBadRequest, http.StatusRequestEntityTooLarge,
+	return beaconapi.HasStatus(err,
+		http.StatusBadRequest,
+		http.StatusRequestEntityTooLarge,
 		http.StatusRequestURITooLong,
-		http.StatusUnprocessableEntity, http.StatusInternalServerError)
+		http.StatusUnprocessableEntity,
+		http.StatusInternalServerError,
+	)
 }

@@ -66,9 +66,9 @@ func (s *Clients) AgreeOnFinal(ctx context.Context, status Status) error {
 	s.askEach(ctx, others, func(i int) []rpc.BatchElem { return []rpc.BatchElem{GetBlock(status.Final, &theirs[i])} })
 	for i, b := range theirs {
 		if b != nil && b.Hash != ours.Hash {
-			return waiting.For(waiting.ClientsDisagree, "execution clients disagree on finalized "+
-				"block %d: %s has %s, %s has %s: remove the wrong one from --execution-rpc; "+
-				"until then no deposit becomes final or lost",
+			return waiting.For(waiting.ClientsDisagree,
+				"execution clients disagree on finalized block %d: %s has %s, %s has %s: "+
+					"remove the wrong one from --execution-rpc; until then no deposit becomes final or lost",
 				status.Final, used.URL, ours.Hash, others[i].client.URL, b.Hash)
 		}
 	}

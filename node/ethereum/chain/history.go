@@ -96,9 +96,10 @@ func (c *Client) checkFinalized(
 		case b.onChain == nil:
 			return 0, c.MissingBlock(b.number)
 		case b.onChain.Hash != b.hash:
-			return 0, waiting.For(waiting.ChainReset, "the chain of execution client %s does not "+
-				"contain %s: the chain was reset, or it is another one; no deposit is signed, "+
-				"sent or treated as lost until --execution-rpc leads to the original chain", c.URL, text)
+			return 0, waiting.For(waiting.ChainReset,
+				"the chain of execution client %s does not contain %s: the chain was reset, or it is another one; "+
+					"no deposit is signed, sent or treated as lost until --execution-rpc leads to the original chain",
+				c.URL, text)
 		}
 		newest = max(newest, b.number)
 	}

@@ -112,9 +112,9 @@ func (x *Index) beaconBlock(ctx context.Context, c *chain.Client, minBlock uint6
 		return nil, err
 	}
 	if block == nil || block.Hash != hash {
-		return nil, waiting.For(waiting.BeaconDisagrees, "the chain of execution "+
-			"client %s does not contain block %s, which the beacon node has finalized: "+
-			"wait until both have synced, or correct --execution-rpc or --beacon-api",
+		return nil, waiting.For(waiting.BeaconDisagrees,
+			"the chain of execution client %s does not contain block %s, which the beacon node has finalized: "+
+				"wait until both have synced, or correct --execution-rpc or --beacon-api",
 			c.URL, common.Hash(hash))
 	}
 	if number < minBlock {

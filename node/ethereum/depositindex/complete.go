@@ -90,9 +90,8 @@ func (x *Index) missingEvent(url string, index uint64, evidence string) *waiting
 	case x.anchor > 0:
 		text += ": use a client that keeps recent logs, or wait until these blocks are final"
 	case len(x.checkpoints) == 0 && x.baseErr != nil:
-		text += fmt.Sprintf(": the number of deposits before --deposit-start-block "+
-			"%d is unknown (%v): use a client that keeps old states, "+
-			"or set a block before the first deposit", start, x.baseErr)
+		text += fmt.Sprintf(": the number of deposits before --deposit-start-block %d is unknown (%v): "+
+			"use a client that keeps old states, or set a block before the first deposit", start, x.baseErr)
 	case start > 0:
 		text += fmt.Sprintf(": use a client that keeps all logs of the deposit contract, "+
 			"or set --deposit-start-block to a block before %d",

@@ -77,8 +77,12 @@ func (x *Index) includes(ctx context.Context, c *chain.Client, b *chain.Block) (
 		return true, nil
 	}
 	var before, onChain, after *chain.Block
-	if err := c.All(ctx, chain.GetBlock(last.number, &before), chain.GetBlock(uint64(b.Number), &onChain),
-		chain.GetBlock(last.number, &after)); err != nil {
+	calls := []rpc.BatchElem{
+		chain.GetBlock(last.number, &before),
+		chain.GetBlock(uint64(b.Number), &onChain),
+		chain.GetBlock(last.number, &after),
+	}
+	if err := c.All(ctx, calls...); err != nil {
 		return false, err
 	}
 	if !last.is(before) || onChain == nil || onChain.Hash != b.Hash || !last.is(after) {

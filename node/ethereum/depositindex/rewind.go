@@ -82,9 +82,9 @@ func (x *Index) dropAfter(
 		return true, nil
 	}
 	if beyond := x.lastCheckpoint().number; beyond-uint64(status.Head.Number) > recentCheckpoints {
-		return false, waiting.For(waiting.ChainBehind, "execution client %s is at block %d, "+
-			"but the deposit index is at block %d: "+
-			"wait until the client has synced; if its chain was reset, use another client",
+		return false, waiting.For(waiting.ChainBehind,
+			"execution client %s is at block %d, but the deposit index is at block %d: "+
+				"wait until the client has synced; if its chain was reset, use another client",
 			url, uint64(status.Head.Number), beyond)
 	}
 	return false, x.toReason(x.keepCheckpoints(kept))
@@ -130,8 +130,8 @@ func (x *Index) handleOtherChain(
 	if onChain == nil {
 		return chain.MissingFinalBlock(c.URL, status, text)
 	}
-	return waiting.For(waiting.ChainReset, "the chain of execution "+
-		"client %s does not contain %s: the chain was reset, or it is another one: "+
-		"correct --execution-rpc; if the former client was wrong, stop this node and delete %s",
+	return waiting.For(waiting.ChainReset,
+		"the chain of execution client %s does not contain %s: the chain was reset, or it is another one: "+
+			"correct --execution-rpc; if the former client was wrong, stop this node and delete %s",
 		c.URL, text, x.path)
 }

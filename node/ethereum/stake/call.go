@@ -94,9 +94,12 @@ func NewCall(
 // without input.
 func readFee(ctx context.Context, client *chain.Client, contract common.Address) (int64, error) {
 	var output hexutil.Bytes
-	if err := client.All(ctx, rpc.BatchElem{
-		Method: "eth_call", Args: []any{map[string]any{"to": contract}, "latest"}, Result: &output,
-	}); err != nil {
+	getFee := rpc.BatchElem{
+		Method: "eth_call",
+		Args:   []any{map[string]any{"to": contract}, "latest"},
+		Result: &output,
+	}
+	if err := client.All(ctx, getFee); err != nil {
 		return 0, fmt.Errorf("read the fee of contract %s: %w", contract, err)
 	}
 	if len(output) != common.HashLength {

@@ -46,10 +46,8 @@ func (p *Planner) Recorded(view *fsm.View, pubkey validator.PublicKey) (Validato
 			pubkey)
 	}
 	if view.Key(pubkey[:]).GetReturned() {
-		return Validator{},
-			impossible("key %s was retired and imported again: "+
-				"only a beacon node (--beacon-api) can tell who owns its validator",
-				pubkey)
+		return Validator{}, impossible("key %s was retired and imported again: "+
+			"only a beacon node (--beacon-api) can tell who owns its validator", pubkey)
 	}
 	v := Validator{
 		PublicKey:   pubkey,

@@ -60,9 +60,8 @@ func Check(op *fsmpb.StakeOperation, v, target Validator) (warnings []string, er
 		}
 	}
 	if v.Status == "" {
-		warnings = append(warnings,
-			"the servers have no beacon node: status, balance "+
-				"and withdrawal credentials of the validator were not checked on the beacon chain")
+		warnings = append(warnings, "the servers have no beacon node: "+
+			"status, balance and withdrawal credentials of the validator were not checked on the beacon chain")
 	}
 	var warning string
 	switch op.GetKind() {

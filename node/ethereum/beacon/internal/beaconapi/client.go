@@ -108,11 +108,11 @@ func (c *Client) stream(ctx context.Context, method, path string, body []byte, r
 	ctx, cancel := context.WithTimeout(ctx, c.Config.Timeout)
 	defer cancel()
 	answered := false
-	err := c.service.Call(ctx, c.Config.HTTP,
-		outside.Request{Method: method, Path: path, Body: body}, func(a outside.Answer) error {
-			answered = true
-			return read(a.Body)
-		})
+	request := outside.Request{Method: method, Path: path, Body: body}
+	err := c.service.Call(ctx, c.Config.HTTP, request, func(a outside.Answer) error {
+		answered = true
+		return read(a.Body)
+	})
 	if err == nil || answered {
 		return err
 	}

@@ -98,9 +98,8 @@ func (c Confirmation) Check(urls []string) error {
 		url, _, _ = strings.Cut(url, "?") // Another API key does not make it another beacon node.
 		url = strings.ToLower(strings.TrimRight(url, "/"))
 		if seen[url] {
-			return fmt.Errorf("--confirm-attestations: "+
-				"URL %d of --beacon-api repeats an earlier one, which would count twice: remove it",
-				i+1)
+			return fmt.Errorf("--confirm-attestations: URL %d of --beacon-api repeats an earlier one, "+
+				"which would count twice: remove it", i+1)
 		}
 		seen[url] = true
 	}
