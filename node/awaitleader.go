@@ -15,8 +15,7 @@ type leaderSignal struct {
 	known bool
 	term  uint64
 	since time.Time
-	// unchanged is a context that is canceled when a leader is lost or found. The field change is
-	// its cancel function.
+	// unchanged is canceled, by a call of change, when a leader is lost or found.
 	unchanged context.Context
 	change    context.CancelFunc
 }

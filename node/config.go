@@ -42,8 +42,8 @@ type Config struct {
 	// HeartbeatTimeout, which is also the default.
 	ElectionTimeout time.Duration
 	// LeaseTimeout is how long a leader may be out of contact with a quorum before it steps down.
-	// The default and the maximum are HeartbeatTimeout. No safety depends on the lease: reads ask a
-	// majority, and writes are committed by one.
+	// The default and the maximum are HeartbeatTimeout. Safety does not depend on the lease,
+	// because a majority confirms each read and commits each write.
 	LeaseTimeout time.Duration
 	// TickInterval is the time between two log entries that advance cluster time.
 	TickInterval time.Duration
@@ -54,8 +54,9 @@ type Config struct {
 
 	// Network is what the node's flags say about the Ethereum network. It is nil if they name none.
 	Network *fsmpb.Network
-	// CheckChain returns an error while the chain that the node sees is not that of the data. It
-	// may be nil, and must not block. It does not affect readiness.
+	// CheckChain returns an error while the node sees a different Ethereum chain than the one
+	// recorded in the cluster's data. It may be nil, and must not block. It does not affect
+	// readiness.
 	CheckChain func(*fsm.View) error
 	// Sealer decides whether this node may lead.
 	Sealer Sealer
@@ -65,8 +66,9 @@ type Config struct {
 	// Unfit returns a reason why another node should lead, such as an expired certificate, or "" if
 	// there is none. It may be nil.
 	Unfit func() string
-	// Applied gets each log entry after it was applied, with the states around it. It may be nil.
-	// It must not block or change its arguments, because proposals wait for it.
+	// Applied is called after each log entry was applied, with the states before and after the
+	// entry. It may be nil. It must not block or change its arguments, because proposals wait for
+	// it.
 	Applied func(entry []byte, results []fsm.Result, before, after *fsm.View)
 
 	// Tracer traces commands and reads. If it is nil, nothing is traced.

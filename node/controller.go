@@ -39,7 +39,7 @@ func (c controllerFunc) Name() string { return c.name }
 func (c controllerFunc) Run(ctx context.Context, s *Session) error { return c.run(ctx, s) }
 
 // runController runs a controller, and restarts it whenever it returns before the session has
-// ended. It first waits until the controller has returned from the previous session.
+// ended. It first waits until the controller's run in the previous session has returned.
 func (s *Session) runController(ctx context.Context, controller Controller) {
 	stopped := make(chan struct{})
 	defer close(stopped)

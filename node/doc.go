@@ -5,7 +5,7 @@
 //
 // # Parts of a member
 //
-//	internal/consensus  all that adapts hashicorp/raft
+//	internal/consensus  the code that adapts hashicorp/raft
 //	internal/datadir    the data folder: its identity, its format, its free space
 //	internal/wallclock  the comparison of the voters' clocks
 //	raftlog             the Raft log
@@ -21,7 +21,7 @@
 //
 //	ethereum    validator keys: deposits, the beacon chain, shared pools, the remote signer
 //	clouds      logical clouds, applied to their Kubernetes clusters
-//	kubernetes  what they need of Kubernetes: clients, pods, their tokens, proof of termination
+//	kubernetes  what both products need: clients, pods, pod tokens, proof of termination
 //
 // # Files and text
 //

@@ -120,8 +120,8 @@ func (n *Node) starved() bool {
 	return n.raft.Starved()
 }
 
-// DiskSpeedCheck fails while a sync takes longer than the heartbeat timeout is made for. It must
-// not decide readiness, because all nodes may have such disks.
+// DiskSpeedCheck fails while a disk sync takes a fifth of the heartbeat timeout or longer. The
+// check must not affect readiness, because all nodes may have equally slow disks.
 func (n *Node) DiskSpeedCheck() Check {
 	took := n.raft.SyncTime()
 	limit := n.cfg.HeartbeatTimeout / 5

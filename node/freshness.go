@@ -22,37 +22,38 @@ import (
 )
 
 const (
-	// maxStaleness is how far a state may be behind and still count as current. It is longer than
-	// an election.
+	// maxStaleness is how far a state may lag behind the leader's and still count as current. It is
+	// longer than an election takes.
 	maxStaleness = 5 * time.Second
 	// progressInterval is how often a node asks for the leader's progress.
 	progressInterval = 500 * time.Millisecond
-	// queryRetryDelay is the pause after a question that no leader answered. A change of leader
-	// ends it early.
+	// queryRetryDelay is the pause after a query that no leader answered. A change of leader ends
+	// the pause early.
 	queryRetryDelay = 50 * time.Millisecond
 )
 
-// Freshness knows whether a node's state is current: whether the node has applied all that the
-// leader had applied at some moment of the last five seconds.
+// Freshness tracks whether a node's state is current. The state is current if the node has applied
+// everything that the leader had applied at some moment in the last five seconds.
 //
-// Contact with the leader does not show that. Heartbeats also reach a node that replays its log,
-// that has just been reconnected or resumed, or whose disk hangs. So the state counts as outdated
-// unless an answer of the leader proves the opposite. The node asks in the background, so that no
-// request waits for the proof.
+// Contact with the leader does not prove that the state is current, because heartbeats also reach a
+// node that replays its log, that has just been reconnected or resumed, or whose disk hangs. The
+// state therefore counts as outdated unless a response from the leader proves otherwise. The node
+// queries the leader in the background, so that no request waits for the proof.
 type Freshness struct {
 	node *Node
 	http *http.Client
-	// lookups limits the concurrent questions about tokens, because each takes a connection of the
+	// lookups limits the number of concurrent token lookups, because each uses a connection to the
 	// leader's Raft port.
 	lookups    chan struct{}
 	wasCurrent atomic.Bool
 
 	mu sync.RWMutex
-	// progress has the leader's recent answers, the oldest first.
+	// progress holds the leader's recent answers, oldest first.
 	progress []leaderProgress
 }
 
-// leaderProgress says that no change beyond a log index had been acknowledged when this node asked.
+// leaderProgress records that, at queriedAt, the cluster had acknowledged no change beyond the log
+// index.
 type leaderProgress struct {
 	queriedAt time.Time
 	index     uint64
@@ -60,14 +61,14 @@ type leaderProgress struct {
 
 func (p leaderProgress) expired() bool { return time.Since(p.queriedAt) > maxStaleness }
 
-// NewFreshness returns the [Freshness] of an open node. It must be run, and served to the other
-// members at [FreshnessPath].
+// NewFreshness returns the [Freshness] of an open node. The caller must call [Freshness.Run], and
+// serve the Freshness to the other members at [FreshnessPath].
 func NewFreshness(n *Node) *Freshness {
 	return &Freshness{node: n, http: n.link.Client(time.Minute), lookups: make(chan struct{}, maxLookups)}
 }
 
-// Current reports whether the node's state is current. It is cheap and does not wait. Read the
-// state after the call.
+// Current reports whether the node's state is current. It is cheap and does not wait. Call Current
+// first, and read the state afterwards.
 func (f *Freshness) Current() bool {
 	applied := f.node.View().Meta().GetAppliedIndex()
 	f.mu.RLock()
@@ -75,12 +76,12 @@ func (f *Freshness) Current() bool {
 	return slices.ContainsFunc(f.progress, func(p leaderProgress) bool { return p.index <= applied && !p.expired() })
 }
 
-// WasCurrent reports whether the state has been current since the node started. Until then it can
-// be as old as the node's last snapshot, and so lack changes that the node had applied before it
-// stopped.
+// WasCurrent reports whether the state has been current at any time since the node started. Until
+// then the state can be as old as the node's last snapshot, and can therefore lack changes that the
+// node had applied before it stopped.
 func (f *Freshness) WasCurrent() bool { return f.wasCurrent.Load() || f.Current() }
 
-// Run follows the leader's progress until the context ends.
+// Run polls the leader's progress until the context ends.
 func (f *Freshness) Run(ctx context.Context) {
 	defer f.http.CloseIdleConnections()
 	for ctx.Err() == nil {
@@ -102,8 +103,8 @@ func (f *Freshness) learnProgress(ctx context.Context) error {
 	queriedAt := time.Now()
 	answer, err := f.queryLeader(ctx, freshnessQuestion{})
 	if errors.Is(err, errOlderLeader) && f.node.CaughtUp().OK {
-		// During an upgrade, the best proof is that this node has caught up once and reaches the
-		// leader.
+		// During an upgrade, an older leader cannot answer the query. The best available proof is
+		// then that this node has caught up once and can reach the leader.
 		err = nil
 	}
 	if err != nil {
@@ -116,8 +117,8 @@ func (f *Freshness) learnProgress(ctx context.Context) error {
 	return nil
 }
 
-// ranSteadily reports whether [Freshness.Run] has just had an answer, which shows that the process
-// was not paused.
+// ranSteadily reports whether [Freshness.Run] has just received an answer, which shows that the
+// process was not paused.
 func (f *Freshness) ranSteadily() bool {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
@@ -140,8 +141,8 @@ var (
 	errOlderLeader = errors.New("the leader has version 0.5.0 or older")
 )
 
-// freshnessQuestion asks for the leader's applied index, and for an access token if it has the hash
-// of one.
+// freshnessQuestion asks for the leader's applied index. If TokenHash is set, it also asks for the
+// access token with that hash.
 type freshnessQuestion struct {
 	TokenHash []byte `json:"tokenHash,omitempty"`
 }
@@ -153,7 +154,8 @@ type freshnessAnswer struct {
 }
 
 // LeadersToken returns the access token with this hash as the leader knows it, or nil if the leader
-// knows none. It waits for an election that has just begun, and fails after two seconds.
+// knows none. If an election has just begun, LeadersToken waits for the new leader. It fails after
+// two seconds.
 func (f *Freshness) LeadersToken(ctx context.Context, hash [sha256.Size]byte) (*fsmpb.Token, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
@@ -265,8 +267,8 @@ func (f *Freshness) checkLeads(ctx context.Context) error {
 	case n.raft.State() != raft.Leader:
 		return ErrNotLeader
 	case n.Leads() && f.ranSteadily():
-		// Raft ends a leadership that has no majority, so an idle cluster needs no further
-		// messages.
+		// The process was not paused, and Raft deposes a leader that loses its majority. So no read
+		// barrier is needed, which saves messages in an idle cluster.
 		return nil
 	case n.Leads():
 		return n.ReadBarrier(ctx)

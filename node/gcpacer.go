@@ -14,9 +14,9 @@ const (
 	maxGCPercent     = 1600
 )
 
-// PaceGarbageCollection lets at least 128 MiB of garbage accumulate before a collection. Go
-// would collect after 4 MiB, and a node with a small state would spend a fifth of its time
-// on that. GOMEMLIMIT still applies, and GOGC takes precedence.
+// PaceGarbageCollection lets at least 128 MiB of garbage accumulate before a collection. Go would
+// collect after 4 MiB, and a node with a small state would spend a fifth of its time collecting.
+// GOMEMLIMIT still applies, and GOGC takes precedence.
 //
 // A fixed, higher GOGC would also help a small state, but would let a large heap grow to
 // several times its size.

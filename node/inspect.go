@@ -70,8 +70,8 @@ func openStopped(dataDir string, log *slog.Logger) (*stoppedNode, error) {
 	return s, nil
 }
 
-// offlineStores returns the settings for the stores of a stopped node. Their callers see every
-// error, so none needs a callback.
+// offlineStores returns the settings for the stores of a stopped node. These stores return every
+// error to their caller, so the Failed callback does nothing.
 func offlineStores(log *slog.Logger) datadir.StoreConfig {
 	return datadir.StoreConfig{
 		Logger: log, RaftLogger: consensus.NewLogger(log, func() bool { return false }),

@@ -29,8 +29,8 @@ import (
 //
 //   - A node has at most one session. The next one begins only when the previous one accepts no
 //     more proposals.
-//   - A session that does not end in time stops the node ([Node.isStuck]). So does a new leader
-//     that keeps its leadership, but cannot commit ([Node.retryUntilCommitted]).
+//   - A session that does not end in time stops the node ([Node.isStuck]). The node also stops if,
+//     as a new leader, it keeps its leadership but cannot commit ([Node.retryUntilCommitted]).
 
 // watchLeadership calls start each time that this node becomes the leader. start returns a
 // function, end, which must stop the leader's work and wait for it. watchLeadership calls end for
@@ -59,15 +59,16 @@ func watchLeadership(
 
 var errStuck = errors.New("controller does not stop")
 
-// stuckChecks is the number of steps in which isStuck waits.
+// stuckChecks is the number of steps into which isStuck divides its timeout.
 const stuckChecks = 20
 
 // isStuck waits until stopped is closed, and returns true if that takes longer than CommitTimeout.
 // Slow work is not stuck, so time in which this node lacks processor time does not count, and a
 // pause of the process counts as one step.
 //
-// The timeout restarts while the node applies entries that were committed before the call. A
-// leader's own entry is answered only after them, and after a restart they can be the whole log.
+// The timeout restarts while the node applies entries that were committed before the call. A leader
+// gets the result of its own entry only after those entries are applied, and after a restart they
+// can be the whole log.
 func (n *Node) isStuck(stopped <-chan struct{}) bool {
 	committed := n.raft.CommitIndex()
 	for checks := 0; checks < stuckChecks; {
@@ -126,8 +127,8 @@ func (n *Node) runLeadership(ctx context.Context) error {
 			return err
 		}
 		// Followers learn that the session's first entry is committed when they receive the next
-		// entry. This barrier is that next entry. Without it, they would learn of the commit up to
-		// 80 ms later.
+		// entry. This barrier, an entry without a command, is that next entry. Without it,
+		// followers would learn of the commit up to 80 ms later.
 		_ = n.raft.Barrier(n.cfg.CommitTimeout).Error()
 		n.log.Info("leadership session started", "session", term, "node", n.ID())
 		n.runSession(ctx, term)
@@ -213,7 +214,7 @@ func (n *Node) retryUntilCommitted(ctx context.Context, what string, op func() e
 			return ctx.Err()
 		}
 		if n.replica.applied.Load() > applied {
-			// Raft takes no entries while it replays a long log.
+			// The node is still replaying a long log, and Raft accepts no entries meanwhile.
 			deadline = time.Now().Add(n.cfg.CommitTimeout)
 		}
 		stuck := time.Now().After(deadline) && cannotCommit(err) && !n.starved()

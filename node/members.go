@@ -14,7 +14,7 @@ import (
 )
 
 // Configuration is the Raft configuration as this node knows it. It may not be committed
-// yet, and other nodes may have another one.
+// yet, and other nodes may know a different configuration.
 type Configuration struct {
 	// Index is the log index of the newest committed configuration, or 0 if this node does not
 	// lead. Callers pass Index to a membership change, which then fails if the configuration has

@@ -303,7 +303,7 @@ const (
 	commitBuckets     = 160
 )
 
-// commitTimes has a histogram for each minute of the last hour.
+// commitTimes holds a histogram for each minute of the last hour.
 type commitTimes struct {
 	mu      sync.Mutex
 	minutes [60]commitHistogram

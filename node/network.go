@@ -10,15 +10,16 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// ErrWrongNetwork means that this node's flags name another Ethereum network than the one to which
-// the cluster's data belongs. The node still votes. It leads if no other can, so that an admin can
-// correct the record, but signs, pays and assigns nothing.
+// ErrWrongNetwork means that this node's flags name a different Ethereum network than the one
+// recorded in the cluster's data. The node still votes. It leads if no other node can, so that an
+// admin can correct the recorded network, but it signs, pays and assigns nothing.
 var ErrWrongNetwork = errors.New("this node's flags name another network than its data")
 
 // NetworkCheck names the readiness check that fails while [Config.Network] contradicts the state.
 const NetworkCheck = "network"
 
-// otherChainError is an [ErrWrongNetwork] whose cause is not in the flags.
+// otherChainError is an [ErrWrongNetwork] that comes from [Config.CheckChain] and not from the
+// flags.
 type otherChainError struct{ error }
 
 func (otherChainError) Is(target error) bool { return target == ErrWrongNetwork }
@@ -43,8 +44,8 @@ func (n *Node) checkFlags(view *fsm.View) error {
 		ErrWrongNetwork, fsm.DescribeNetwork(n.cfg.Network), fsm.DescribeNetwork(view.Network()))
 }
 
-// networkCheck ignores [Config.CheckChain]. A reset of the chain hits all members at once, and they
-// must still serve logical clouds and their operator.
+// networkCheck ignores [Config.CheckChain]. A reset of the chain affects all members at once, and
+// they must stay ready in order to serve logical clouds and the operator's requests.
 func (n *Node) networkCheck() Check {
 	if err := n.checkFlags(n.View()); err != nil {
 		return Check{Name: NetworkCheck, Detail: err.Error()}

@@ -55,7 +55,8 @@ type Node struct {
 	ctx     context.Context
 	stop    context.CancelFunc
 	running sync.WaitGroup
-	// lifecycleMu guards begun. It also ensures that no goroutine starts once the node is closing.
+	// lifecycleMu guards started. It also ensures that no goroutine starts once the node is
+	// closing.
 	lifecycleMu sync.Mutex
 	started     bool
 	close       func() error
@@ -166,7 +167,7 @@ func (n *Node) Name() string { return n.cfg.Name }
 // View returns the applied state.
 func (n *Node) View() *fsm.View { return n.replica.stateMachine.View() }
 
-// Failed delivers the error that stopped the node. The process must end then.
+// Failed delivers the error that stopped the node. The process must then exit.
 func (n *Node) Failed() <-chan error { return n.failed }
 
 func (n *Node) fail(err error) {
@@ -231,7 +232,7 @@ func (n *Node) awaitRunning() error {
 	}
 }
 
-// raftHost answers the questions of package consensus, and turns its events into metrics.
+// raftHost implements the callbacks of package consensus, and turns its events into metrics.
 type raftHost struct{ node *Node }
 
 // MayStand implements consensus.Host.

@@ -14,13 +14,14 @@ import (
 )
 
 // This file connects hashicorp/raft to the state machine, which knows nothing of Raft. [raftFSM]
-// passes committed entries and snapshots to it, and tracks how far the log is applied. These
-// invariants hold:
+// passes committed entries and snapshots to the state machine, and tracks how far the log is
+// applied. These invariants hold:
 //
 //   - Raft never calls ApplyBatch, Snapshot and Restore concurrently. Other goroutines read the
 //     progress from atomic fields.
 //   - A snapshot is written from an immutable view, so entries are applied while it is written.
-//   - Once the replica is broken, it refuses every further command, snapshot and restore.
+//   - Once applying or restoring has failed, raftFSM is broken and refuses every further command,
+//     snapshot and restore.
 
 // raftFSM applies the committed log to the state machine. An entry that cannot be applied stops the
 // node. No later entry is applied and no snapshot is taken, because this node's state would differ
@@ -156,7 +157,7 @@ type fsmSnapshot struct {
 	view    *fsm.View
 	metrics *metrics
 	dataDir string
-	// written gets the time that the encoding took. It can be nil.
+	// written is called on success with the time that the encoding took. It can be nil.
 	written func(took time.Duration)
 }
 

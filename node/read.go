@@ -97,8 +97,8 @@ func (s *Session) serveReaders(ctx context.Context) {
 	})
 }
 
-// confirmRead reports whether this node still leads, and has applied all that was committed before
-// the call.
+// confirmRead reports whether this node still leads, and has applied everything that was committed
+// before the call.
 func (s *Session) confirmRead(ctx context.Context, reads *consensus.ReadIndex) bool {
 	n := s.node
 	failpoint.BeforeRaft()

@@ -110,12 +110,12 @@ func pick(ok bool, yes, no string) string {
 	return no
 }
 
-// maxWaitShare is the share of its time that a node may wait for a processor without reporting
-// that.
+// maxWaitShare is the fraction of its time that a node may spend waiting for a processor before
+// [Node.ProcessorCheck] fails.
 const maxWaitShare = 0.25
 
-// ProcessorCheck fails while this node lacks processor time. It must not decide readiness, because
-// the other nodes would then get this node's clients too.
+// ProcessorCheck fails while this node lacks processor time. The check must not affect readiness,
+// because the other nodes would then have to serve this node's clients too.
 func (n *Node) ProcessorCheck() Check { return processorCheck(n.raft.ProcessorWaitShare()) }
 
 func processorCheck(share float64) Check {
@@ -130,12 +130,13 @@ func processorCheck(share float64) Check {
 const CommitsCheck = "commits"
 
 // commitTimeouts is how long writes may wait before a node is not ready, in heartbeat timeouts.
-// That is time enough to replace a leader that commits nothing.
+// That is enough time to replace a leader that commits nothing.
 const commitTimeouts = 10
 
-// WritesCommit returns the check [CommitsCheck]. It fails if writes stall, for any cause. The
-// leader says how long its entries have waited. Every leader also writes a tick in each
-// TickInterval, so a node that applies nothing for longer fails without being told.
+// WritesCommit returns the check [CommitsCheck]. The check fails if writes stall, whatever the
+// cause. It detects a stall in two ways. First, the leader reports how long its entries have waited
+// for a commit. Second, every leader writes a tick entry once per TickInterval, so a node that
+// applies nothing for much longer detects the stall without any report.
 func (n *Node) WritesCommit() Check {
 	limit := commitTimeouts * n.cfg.HeartbeatTimeout
 	if waited := n.raft.CommitWait(); waited >= limit {
@@ -194,7 +195,7 @@ const (
 type readinessLog struct {
 	// failing counts the consecutive failures of each check.
 	failing map[string]int
-	// logged has the reason that was logged for each failing check.
+	// logged holds the reason that was logged for each failing check.
 	logged map[string]string
 }
 

@@ -130,7 +130,8 @@ func (s *stoppedNode) replaceData(done Recovered) error {
 // accounts and deposits are checked again.
 //
 // quarantineAll begins a leadership session with the given term, and restores the state as if it
-// were a backup made with its last entry. It returns the log index of the resulting state.
+// were a backup made at the time of its last log entry. It returns the log index of the resulting
+// state.
 func (s *stoppedNode) quarantineAll(term uint64, r Recovery) (index uint64, err error) {
 	var state bytes.Buffer
 	view := s.stateMachine.View()
@@ -148,8 +149,8 @@ func (s *stoppedNode) quarantineAll(term uint64, r Recovery) (index uint64, err 
 		recovery:     r,
 	}
 	a.apply(fsmpb.NewCommand(&fsmpb.BeginSession{NodeId: s.inspection.NodeID}))
-	// Raise the level only as far as a restore needs. The rest is for the server, which knows
-	// --max-feature-level.
+	// Raise the feature level only as far as a restore needs. Any further raise is left to the
+	// server, which knows --max-feature-level.
 	a.apply(fsmpb.NewCommand(&fsmpb.RaiseFeatureLevel{Level: fsm.RestoreLevel}))
 	sequence := uint32(0)
 	for part := range slices.Chunk(state.Bytes(), fsm.MaxStagePart) {

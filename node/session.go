@@ -13,12 +13,12 @@ import (
 // Session is one uninterrupted leadership of this node. It runs the controllers, and cancels them
 // when it ends. leadership.go decides when a session begins and ends. These invariants hold:
 //
-//   - Every command that the session proposes carries its number, which is a Raft term. The state
-//     machine refuses the command if it enters the log in another term. So a former leader's late
-//     proposal has no effect.
+//   - Every command that the session proposes carries the session's number, which is a Raft term.
+//     The state machine refuses the command if it enters the log in another term. So a former
+//     leader's late proposal has no effect.
 //   - [Node.Leads] is true only while a session runs. Winning the election is not enough.
-//   - A controller can outlive its session. The next session starts that controller only after it
-//     has returned ([Node.claimController]).
+//   - A controller can outlive its session. The next session starts that controller only after its
+//     previous run has returned ([Node.claimController]).
 type Session struct {
 	node  *Node
 	term  uint64
@@ -71,8 +71,8 @@ func (s *Session) WithoutLeader() (from, to time.Time) {
 }
 
 // run keeps the session open until the context ends, and waits for its proposals and reads. It does
-// not wait for the controllers, because one that hangs in a disk or an outside service must not
-// delay the next session.
+// not wait for the controllers, because a controller that is blocked on a disk or an external
+// service must not delay the next session.
 func (s *Session) run(ctx context.Context) {
 	s.done = ctx.Done()
 	var workers sync.WaitGroup

@@ -21,7 +21,7 @@ const snapshotRetry = time.Minute
 // Snapshot writes a snapshot now and returns when it is on disk. It does nothing if nothing was
 // applied since the last snapshot.
 func (n *Node) Snapshot() error {
-	//nolint:errorlint // the library's own, unwrapped
+	//nolint:errorlint // the library returns this error unwrapped
 	if err := n.raft.Snapshot().Error(); err != nil && err != raft.ErrNothingNewToSnapshot {
 		return fmt.Errorf("snapshot: %w", err)
 	}
@@ -30,8 +30,8 @@ func (n *Node) Snapshot() error {
 
 // snapshotWhenDue keeps the replay after a restart short (see [replayCost]).
 func (n *Node) snapshotWhenDue(ctx context.Context) {
-	// After a power cut, all validators wait for this replay, so it does not share the processor
-	// with a snapshot.
+	// Take no snapshot until the stored log is replayed. After a power failure all validators wait
+	// for that replay, so it must not compete with a snapshot for the processor.
 	for stored := n.raft.LastIndex(); n.replica.applied.Load() < stored; {
 		if sleep.For(ctx, time.Second) != nil {
 			return
@@ -43,8 +43,8 @@ func (n *Node) snapshotWhenDue(ctx context.Context) {
 			return
 		case <-n.replica.cost.due:
 		}
-		// A snapshot can take longer than the node waits for its goroutines when it closes. Raft
-		// waits for it then.
+		// This goroutine is not part of n.running, because a snapshot can take longer than a
+		// closing node waits for that group. Raft's shutdown waits for the snapshot instead.
 		result := make(chan error, 1)
 		go func() { result <- n.Snapshot() }()
 		select {
@@ -64,12 +64,13 @@ const (
 	entryReadTime = 10 * time.Microsecond
 )
 
-// replayCost estimates how long a restart would take to apply the log again, from how long that
-// took the first time. A snapshot is due when that is as long as the last snapshot took to read or
-// to encode. So a restart takes at most about twice as long as it must, and snapshots cost about as
-// much processor time as the commands, whichever commands they are.
+// replayCost estimates how long a restart would take to replay the log, based on how long the
+// entries took to apply the first time. A snapshot is due when the estimate reaches the budget,
+// which is the time that the last snapshot took to read or to encode. A restart therefore takes at
+// most about twice as long as reading the snapshot alone, and snapshots cost about as much
+// processor time as the commands do, for any mix of commands.
 type replayCost struct {
-	// due is signaled by each entry beyond the budget.
+	// due is signaled for each entry that is applied after the budget is used up.
 	due chan struct{}
 
 	mu sync.Mutex
@@ -97,15 +98,15 @@ func (c *replayCost) soFar() time.Duration {
 	return c.total
 }
 
-// noteSnapshot notes a snapshot that was written or read. covered is the result of soFar at its
-// last entry.
+// noteSnapshot starts a new budget after a snapshot was written or read. covered is what soFar
+// returned at the snapshot's last entry.
 func (c *replayCost) noteSnapshot(covered, took time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	budget := max(took, minReplayBudget)
-	// All members apply the same entries. If they wrote their snapshots together, every majority
-	// would be slow.
-	c.dueAt = covered + budget - rand.N(budget/4) //nolint:gosec // it is no secret
+	// Add jitter, because all members apply the same entries. If they wrote their snapshots at the
+	// same time, every majority would be slow.
+	c.dueAt = covered + budget - rand.N(budget/4) //nolint:gosec // jitter is not a secret
 	select {
 	case <-c.due:
 	default:
@@ -138,7 +139,7 @@ type pacedWriter struct {
 	sync  func()
 	bytes int
 	begin time.Time
-	// worked is the time for all complete pieces, without syncs and pauses.
+	// worked is the time spent on all complete pieces, excluding syncs and pauses.
 	worked time.Duration
 }
 

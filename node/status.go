@@ -70,8 +70,8 @@ type Peer struct {
 	// this node does not lead.
 	FeatureLevel uint32
 	// Mark is the log index and the running hash at the last checkpoint that the peer has applied.
-	// Members compare these hashes to detect diverging states. Mark is nil if unknown or if this
-	// node does not lead.
+	// Members compare these hashes to detect diverging states. Mark is nil if it is unknown or if
+	// this node does not lead.
 	Mark *fsmpb.Mark
 }
 
@@ -259,7 +259,8 @@ func (n *Node) lastReportOf(nodeID string) (h lastReport, ok bool) {
 	return h, true
 }
 
-// anyReportOf also returns a report from before this node became the leader.
+// anyReportOf is like lastReportOf, but also returns a report from before this node became the
+// leader.
 func (n *Node) anyReportOf(nodeID string) (h lastReport, ok bool) {
 	v, _ := n.reports.Load(nodeID)
 	h, ok = v.(lastReport)

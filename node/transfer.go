@@ -107,11 +107,11 @@ type fitness int
 
 const (
 	fit fitness = iota
-	// fitButSlow is for a member with a slow disk, or one that has much to apply before it can
-	// work.
+	// fitButSlow describes a member that has a slow disk, or that must apply many entries before it
+	// can work as the leader.
 	fitButSlow
 	fitnessUnknown
-	// unfitToLead is for a member that would transfer leadership again, or that takes no new
+	// unfitToLead describes a member that would transfer leadership again, or that accepts no new
 	// connections.
 	unfitToLead
 	unableToLead
@@ -189,8 +189,8 @@ func (n *Node) spawn(f func()) bool {
 	return true
 }
 
-// transferBeforeStop transfers the leadership of a node that is stopping. It tries until a transfer
-// succeeds, and turns to an unfit voter only if there is no other.
+// transferBeforeStop transfers the leadership of a node that is stopping. It retries until a
+// transfer succeeds, and chooses an unfit voter only if all other voters are unfit.
 func (n *Node) transferBeforeStop(ctx context.Context) error {
 	if len(n.transferCandidates()) == 0 {
 		return errNoCandidate

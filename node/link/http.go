@@ -17,7 +17,7 @@ import (
 var ErrVacant = errors.New("no member there")
 
 // idleConnections is how many connections to a member stay open. Each concurrent request beyond
-// them needs a TLS handshake.
+// that number needs a TLS handshake.
 const idleConnections = 32
 
 // Client returns an HTTP client for the peer protocol. idle is how long the client keeps an unused
@@ -56,9 +56,9 @@ func (k *Link) dialHTTP(ctx context.Context, _, address string) (net.Conn, error
 	return conn, err
 }
 
-// AllowPauses lifts [AckTimeout] from a connection of a link, and ignores any other value. Linux
-// applies that timeout also to a receiver that does not read, such as a follower that passes a
-// backup on to a slow client.
+// AllowPauses disables [AckTimeout] on a connection of a link, and does nothing for any other
+// connection. It is needed because Linux also applies that timeout when the receiver merely stops
+// reading, as a follower does while it forwards a backup to a slow client.
 func AllowPauses(conn net.Conn) {
 	c, ok := conn.(*linkConn)
 	if !ok {

@@ -37,7 +37,8 @@ const (
 )
 
 // Link is the network port on which a node talks to the other members, for Raft and the peer
-// protocol. The others address it by an advertised host name, because pods change their IP address.
+// protocol. The other members address it by an advertised host name, because pods change their IP
+// address.
 type Link struct {
 	// Dialer opens TCP connections. Tests replace it before the link is used.
 	Dialer func(ctx context.Context, address string) (net.Conn, error)

@@ -18,7 +18,7 @@ const (
 
 // RaftEnded returns a channel that receives a value after an incoming Raft connection has closed.
 //
-// Deprecated: A connection of [Link.DialTerms] shows which member has ended.
+// Deprecated: Use a connection from [Link.DialTerms], which also shows which member has exited.
 func (k *Link) RaftEnded() <-chan struct{} { return k.raftEnded }
 
 // Refuses reports whether a member's port refuses connections. A connection that the other side

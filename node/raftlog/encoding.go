@@ -78,7 +78,7 @@ func readEntry(key, value []byte, l *raft.Log) error {
 	return nil
 }
 
-// checkEntry verifies an entry, and decodes all but its data.
+// checkEntry verifies an entry, and decodes everything except its data.
 func checkEntry(key, value []byte, l *raft.Log) error {
 	if len(key) != 1+indexBytes {
 		return fmt.Errorf("%w: invalid log key %x", ErrDamaged, key)
@@ -92,7 +92,7 @@ func checkEntry(key, value []byte, l *raft.Log) error {
 	}
 	*l = raft.Log{Index: index, Term: binary.BigEndian.Uint64(value), Type: raft.LogType(value[16])}
 	if at := binary.BigEndian.Uint64(value[8:]); at != 0 {
-		l.AppendedAt = time.Unix(0, int64(at)) //nolint:gosec // what was written
+		l.AppendedAt = time.Unix(0, int64(at)) //nolint:gosec // putEntry wrote an int64
 	}
 	return nil
 }

@@ -59,8 +59,8 @@ func openOn(disk vfs.FS, path string, readOnly bool, log *slog.Logger, fail func
 				default:
 				}
 			},
-			// Use only the path and the details, because info.String includes a stack trace of 5
-			// KB.
+			// Use only the path and the details, because info.String includes a long stack trace
+			// (5 KB).
 			DataCorruption: func(info pebble.DataCorruptionInfo) {
 				fail(fmt.Errorf("%w: %s: %w", ErrDamaged, info.Path, info.Details))
 			},
@@ -117,7 +117,7 @@ func AsDamaged(err error) error {
 }
 
 // logger passes Pebble's messages to slog. Where Pebble would end the process, logger reports the
-// error and panics with a value of type fatal instead, so that the node can shut down in an orderly
+// error and panics with a [fatalError] instead, so that the node can shut down in an orderly
 // way.
 type logger struct {
 	log  *slog.Logger
@@ -138,7 +138,7 @@ func (l *logger) Errorf(format string, args ...any) {
 
 // Fatalf implements pebble.Logger. It must not return.
 func (l *logger) Fatalf(format string, args ...any) {
-	err := fmt.Errorf(format, args...) //nolint:err113 // text of the store
+	err := fmt.Errorf(format, args...) //nolint:err113 // the text comes from Pebble
 	for _, arg := range args {
 		if cause, ok := arg.(error); ok {
 			err = cause

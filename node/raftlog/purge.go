@@ -7,9 +7,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Deleted entries can contain secrets that a removed key-encryption key still opens. Pebble would
-// keep their bytes in two places: in its tables until enough new data causes a compaction, and at
-// the end of the write-ahead logs that it reuses.
+// Deleted entries can contain secrets that a removed key-encryption key can still decrypt. Without
+// this file, Pebble would keep their bytes in two places: in its tables until enough new data
+// causes a compaction, and at the end of the write-ahead logs that it reuses.
 
 // purge compacts the tables with deleted entries in the background.
 type purge struct {
@@ -17,8 +17,8 @@ type purge struct {
 	done   chan struct{}
 }
 
-// startPurge covers all entries up to an index, and thus also completes a purge that a crash has
-// interrupted.
+// startPurge compacts all entries from the beginning of the log up to an index, so it also
+// completes a purge that a crash has interrupted.
 func (s *Store) startPurge(through uint64) {
 	previous := s.purge
 	ctx, cancel := context.WithCancel(context.Background())
@@ -41,8 +41,8 @@ func (p *purge) stop() {
 	}
 }
 
-// reusedFile is a write-ahead log that overwrites an earlier one. What is left of the earlier one
-// is cut off at the end.
+// reusedFile is a write-ahead log that overwrites the file of an earlier log. Close truncates the
+// file, which removes the rest of the earlier log.
 type reusedFile struct {
 	vfs.File
 
@@ -60,7 +60,8 @@ func (f *reusedFile) Write(b []byte) (int, error) {
 // Close implements vfs.File.
 func (f *reusedFile) Close() error {
 	if f.Fd() != vfs.InvalidFd {
-		// Pebble never reads that part, and the next reuse tries again.
+		// An error can be ignored: Pebble never reads the old tail, and the next reuse truncates
+		// the file again.
 		_ = os.Truncate(f.path, f.written)
 	}
 	return f.File.Close()

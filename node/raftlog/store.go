@@ -61,8 +61,8 @@ type Store struct {
 	reading sync.RWMutex
 	closed  bool
 
-	// purge is the running or last removal of deleted entries from the files. The lock writing
-	// guards it.
+	// purge is the latest removal of deleted entries from the files, which may still be running. It
+	// is guarded by the mutex writing.
 	purge *purge
 }
 
@@ -198,7 +198,7 @@ func (s *Store) Close() error {
 func (s *Store) writeError(err error) error { return fmt.Errorf("write log %s: %w", s.path, err) }
 
 // withWriteLock runs a callback that writes to the store, while holding the write lock. Once a
-// write has failed, change returns that error without running the callback.
+// write has failed, withWriteLock returns that error without running the callback.
 func (s *Store) withWriteLock(do func() error) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()

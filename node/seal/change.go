@@ -46,7 +46,8 @@ const changeTries = 4
 
 // changeKeyring opens the keyring, modifies it with the callback edit, and proposes the result. The
 // callback returns the name of the affected key-encryption key for the audit record. If the state
-// machine refuses the result as outdated, change starts again, so edit can be called several times.
+// machine refuses the result as outdated, changeKeyring starts again, so edit can be called several
+// times.
 func (s *Sealer) changeKeyring(
 	ctx context.Context, p Proposer, requester Requester, kind fsmpb.UpdateKeyring_Change,
 	edit func(*fsm.View, *openedKeyring) (string, error),
@@ -188,7 +189,8 @@ func (s *Sealer) Remove(ctx context.Context, p Proposer, requester Requester, id
 func checkRemoval(view *fsm.View, rec keyringRecord, id string, force bool) error {
 	switch _, wraps := rec.Wraps[id]; {
 	case !wraps && slices.Contains(view.RemovedKEKs(), id):
-		// The key was added after the restored backup was made, so it has wrapped the same root
+		// The key is not in this keyring because it was added after the restored backup was made.
+		// It has wrapped the same root key, though, so its removal must still replace that root
 		// key.
 		return nil
 	case !wraps:

@@ -26,8 +26,9 @@ const (
 	KindKubeconfig = "kubeconfig"
 	// KindCloudKey is the kind of a logical cloud's key, whose ID is a [CloudKeyID].
 	KindCloudKey = "cloud-key"
-	// KindRsync is the kind of the connection settings for EMCO's rsync service, through which a
-	// provider's Kubernetes clusters can be reached. The secret's ID is the name of the provider.
+	// KindRsync is the kind of the connection settings for rsync, the deployment service of the
+	// EMCO orchestrator (not the Unix tool). A provider's Kubernetes clusters can be reached
+	// through that service. The secret's ID is the name of the provider.
 	KindRsync = "rsync"
 )
 

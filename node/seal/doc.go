@@ -43,7 +43,7 @@
 //     cannot be moved to another record ([Keyring.Seal]).
 //   - The encrypted data keys are bound to the cluster ID and to the keyring's list of KEKs. So a
 //     party that can write the state but lacks the root key cannot add its own public key to the
-//     keyring (record.additionalData).
+//     keyring ([keyringRecord.additionalData]).
 //   - At least one KEK wraps the root key. Unless the operator forces it, a removal leaves every
 //     member a KEK that opens the keyring, and none of the last 64 removed KEKs is added again
 //     ([Sealer.Remove], [Sealer.Add]).

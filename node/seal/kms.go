@@ -133,8 +133,8 @@ func (k kmsKEK) Wrap(ctx context.Context, _ string, plaintext, additional []byte
 }
 
 // Unwrap implements KEK. The error is [ErrOpen] if the wrapped key or the additional data is wrong.
-// A refusal by the plugin may be temporary and does not prove that, so its error wraps [ErrKEK]
-// (the key-encryption key is unusable) instead.
+// A refusal by the plugin may be temporary and does not prove that either is wrong, so its error
+// wraps [ErrKEK] (the key-encryption key is unusable) instead.
 func (k kmsKEK) Unwrap(ctx context.Context, _ string, wrapped, additional []byte) ([]byte, error) {
 	envelope, err := decodeEnvelope(wrapped)
 	if err != nil {

@@ -37,7 +37,7 @@ func (w wrappedRootKey) identity(id string) Identity {
 }
 
 // These are the format versions of the stored keyring. The first version lacks the fields
-// wrap.Public, wrap.Version and keyringRecord.Removed.
+// wrappedRootKey.Public, wrappedRootKey.Version and keyringRecord.Removed.
 const (
 	firstKeyring   = 1
 	keyringVersion = 2

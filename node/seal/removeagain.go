@@ -8,14 +8,14 @@ import (
 	"github.com/keysteward/keysteward/fsm"
 )
 
-// A restore brings back the backup's root key. Every key-encryption key that was removed since may
-// have wrapped that root key, even one that was added only after the backup. So the leader removes
-// each of them again, which replaces the root key.
+// A restore brings back the backup's root key. Every key-encryption key that was removed after the
+// backup was made may have wrapped that root key, even a key that was also added only after the
+// backup. So the leader removes each of these keys again, which replaces the root key.
 
 // Removals describes the removals of key-encryption keys that a state has seen.
 type Removals struct {
 	ids []string
-	// newest is the data key version that began with the last one.
+	// newest is the data key version that the latest removal created.
 	newest uint32
 }
 
@@ -24,7 +24,8 @@ func RemovalsOf(view *fsm.View) Removals {
 	return Removals{ids: Removed(view), newest: view.Meta().GetSeal().GetNewestRemoval()}
 }
 
-// Since returns the IDs of the keys whose removal a backup lacks.
+// Since returns the IDs of the keys that are removed in r, but were not yet removed when the backup
+// was made.
 func (r Removals) Since(backup Removals) []string {
 	ids := slices.DeleteFunc(slices.Clone(r.ids), func(id string) bool { return slices.Contains(backup.ids, id) })
 	if len(ids) == 0 && len(r.ids) > 0 && r.newest > backup.newest {
@@ -34,8 +35,8 @@ func (r Removals) Since(backup Removals) []string {
 	return ids
 }
 
-// WhyNotRemoved returns what keeps the leader from removing a key of [fsm.View.RemovedKEKs] again,
-// or nil if nothing does.
+// WhyNotRemoved returns the reason why the leader cannot repeat the removal of a key that
+// [fsm.View.RemovedKEKs] lists, or nil if it can.
 func WhyNotRemoved(view *fsm.View, id string) error {
 	rec, err := decodeRecord(view.Secret(fsm.SecretKeyring).GetSealed())
 	if err != nil {
@@ -45,8 +46,8 @@ func WhyNotRemoved(view *fsm.View, id string) error {
 }
 
 // removeAgain removes the next key whose removal a restore has undone, and reports whether there
-// was one. It never uses force: a key that a member needs waits until an operator has added
-// another.
+// was one. It never uses force: if a member needs the key, the removal waits until an operator has
+// added another key.
 func (s *Sealer) removeAgain(ctx context.Context, p Proposer) (found bool, err error) {
 	view := p.View()
 	for _, id := range view.RemovedKEKs() {

@@ -9,9 +9,9 @@ import (
 )
 
 // SessionKey returns the key of browser sessions. All unsealed members derive the same key. The key
-// changes when the root key changes. It is derived with HKDF-SHA256, so it reveals no other key. It
-// fails like [Sealer.Keyring], and also while a restore has brought back a root key that the holder
-// of a removed key-encryption key may know.
+// changes when the root key changes. It is derived with HKDF-SHA256, so it reveals no other key.
+// SessionKey fails if [Sealer.Keyring] fails. It also fails while a restore has brought back a root
+// key that the owner of a removed key-encryption key may know.
 func (s *Sealer) SessionKey(view *fsm.View) (key []byte, err error) {
 	if removed := view.RemovedKEKs(); len(removed) > 0 {
 		return nil, fmt.Errorf("%w, and a restore has undone that: %s", ErrRemoved, removed[0])

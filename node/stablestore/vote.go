@@ -11,11 +11,12 @@ import (
 	"github.com/keysteward/keysteward/node/raftlog"
 )
 
-// keyVote names the record with the term of a vote, in termBytes bytes, and then its candidate. One
-// record saves two syncs, because raft-boltdb writes each in its own transaction.
+// keyVote names the record that holds a whole vote: its term, in termBytes bytes, followed by its
+// candidate. A single record saves two syncs, because raft-boltdb writes each record in its own
+// transaction.
 //
-// Version 0.5.0 and older read only the two separate values. They find these older than the copy,
-// and rebuild the file from it.
+// Version 0.5.0 and older read only the two separate values. Such a version finds that those values
+// are older than the copy in the log store, and rebuilds the file from that copy.
 const (
 	keyVote   = "LastVote"
 	termBytes = 8
@@ -33,8 +34,8 @@ func (s *Store) SetVote(term uint64, candidate []byte) error {
 	return s.setRecord([]byte(keyVote), append(binary.BigEndian.AppendUint64(nil, term), candidate...))
 }
 
-// get returns a value. A part of the vote comes from the record keyVote, unless the separate values
-// have a later term.
+// get returns the value with this name. The vote's term and candidate are taken from the record
+// keyVote, unless the separately stored values have a later term.
 func get(path string, db *raftboltdb.BoltStore, name []byte) ([]byte, error) {
 	if string(name) != raftlog.KeyLastVoteTerm && string(name) != raftlog.KeyLastVoteCand {
 		return getRecord(path, db, name)

@@ -33,12 +33,12 @@ type absenceTracker struct {
 	log          *slog.Logger
 
 	mu sync.Mutex
-	// returned has a channel for each absent member. It is closed when the member answers a
-	// heartbeat.
+	// returned holds a channel for each absent member. The channel is closed when the member
+	// answers a heartbeat.
 	returned map[raft.ServerID]chan struct{}
-	// answeredAt has the time at which each member last answered a heartbeat.
+	// answeredAt holds the time at which each member last answered a heartbeat.
 	answeredAt map[raft.ServerID]time.Time
-	// logged has the members whose absence was logged.
+	// logged holds the members whose absence was logged.
 	logged map[raft.ServerID]bool
 	// failedTransfers maps a member to the term in which a leadership transfer to it failed. The
 	// entry is deleted when replication to that member resumes.

@@ -76,7 +76,7 @@ func (r *Raft) AddressOf(s raft.Server) raft.ServerAddress {
 }
 
 // UseAddress makes this node reach a member at another address, for as long as the configuration
-// has the stored one.
+// lists the member at the stored address.
 func (r *Raft) UseAddress(id raft.ServerID, stored, address raft.ServerAddress) {
 	r.trans.moves.byID.Store(id, addressOverride{from: stored, to: address})
 }

@@ -6,10 +6,10 @@ import "github.com/hashicorp/raft"
 // among other entries, such as barriers.
 const maxSkipped = 64
 
-// AppliedThrough returns the index up to which the log is applied, given the last command that the
-// state machine has applied. The library's AppliedIndex is not exact: it also counts entries that
-// are still queued for the state machine. After a restart, applying those entries can take many
-// seconds.
+// AppliedThrough returns the index up to which the log is applied, given a function that returns
+// the index of the last command that the state machine has applied. The library's AppliedIndex is
+// not exact: it also counts entries that are still queued for the state machine. After a restart,
+// applying those entries can take many seconds.
 func (r *Raft) AppliedThrough(lastCommand func() uint64) uint64 {
 	queued := r.AppliedIndex()
 	return beforeNextCommand(r.cache, lastCommand(), queued)

@@ -8,18 +8,20 @@ import (
 )
 
 // This file slows down elections that do not help. T stands for the configured heartbeat timeout.
+// Patience is the factor by which a node lengthens the limits after which it considers the leader
+// down (verdict.go).
 //
 //   - Each term without a leader doubles the library's timeouts, because storing a term and a vote
-//     can take longer than T. A leader that cannot be reached counts as none, or it would keep
-//     winning against candidates with slower voters.
-//   - A slow leader that follows a slow leader doubles the patience of the verdict, because the
-//     load probably follows the leader. Patience is halved again 60T after its last change.
+//     can take longer than T. A term whose leader cannot be reached counts as a term without a
+//     leader. Otherwise that leader would keep winning against candidates whose voters are slower.
+//   - Two slow leaders in a row double the patience, because the load probably moves with the
+//     leadership. Patience is halved again 60T after its last change.
 //
 // These invariants hold:
 //
 //  1. A leader whose process has ended is replaced at once, because that needs no timeout.
-//  2. A leader that has worked well and then falls silent adds no patience. So each of several lost
-//     machines costs the same.
+//  2. A leader that has worked well and then falls silent adds no patience. So if several leaders
+//     are lost in a row, each is replaced equally fast.
 //  3. A leader sends its heartbeats at the usual rate, so the members need not agree on their
 //     timeouts.
 
@@ -27,8 +29,9 @@ const (
 	// maxPatience keeps the default heartbeat timeout below the 2.5 s that a signing request may
 	// take.
 	maxPatience = 4
-	// These three are in heartbeat timeouts. A leader has worked well if it still answers after
-	// establishedAfter.
+	// The next three are in heartbeat timeouts. A leader has worked well if it still answers after
+	// establishedAfter. Two slow leaders count as consecutive if they were seen within
+	// successorWindow. Patience is halved after patientFor.
 	establishedAfter = 2
 	successorWindow  = 10
 	patientFor       = 60
@@ -44,8 +47,8 @@ type slowTerms struct {
 	heartbeatTimeout time.Duration
 	patience         int64
 	changedAt        time.Time
-	// lastTerm is the last term whose leader was slow, and lastAt is when this node last found
-	// that.
+	// lastTerm is the last term whose leader was slow, and lastAt is when this node last saw that
+	// leader being slow.
 	lastTerm uint64
 	lastAt   time.Time
 }
@@ -69,11 +72,13 @@ func (s *slowTerms) observe(now time.Time, term uint64, isSlow bool) int64 {
 	return s.patience
 }
 
-// adjustPatience needs the mutex.
+// adjustPatience updates the patience from the current leader's behavior. The caller must hold the
+// mutex.
 func (d *failureDetector) adjustPatience() {
 	l := d.leader
 	workedFor := d.now() - d.leaderSilence() - l.since
-	// A node that has just returned has missed the start, so it relies on what the leader said.
+	// A node that has just reconnected did not see the leadership begin, so the leader's own report
+	// counts too.
 	established := l.health.established || workedFor >= establishedAfter*d.timeout
 	silentFromTheStart := l.answered && !established && d.leaderSilence() >= d.lateAfter() && l.refusedSince.IsZero()
 	slowWrites := l.health.disk.steady >= d.slowWriteThreshold() || d.symptom() == stalled
@@ -85,9 +90,10 @@ func (d *failureDetector) adjustPatience() {
 	d.raft.trans.patience.Store(patience)
 }
 
-// leadershipEnded lets the other voters stand first for a while: however leadership was lost, this
-// node may have been the cause. If it was lost at once, the term counts as slow, so that a node
-// that keeps losing its lease gets a longer one.
+// leadershipEnded lets the other voters become candidates first for a while, because this node may
+// be the reason why it lost its leadership. If leadership was lost soon after it began, and was not
+// transferred, the term counts as slow. A node that keeps losing its lease thus gets a longer
+// lease.
 func (d *failureDetector) leadershipEnded(term uint64, began time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -129,7 +135,8 @@ func (r *Raft) watchRole(ctx context.Context) {
 	}
 }
 
-// backoff is the factor for the terms without a leader, of which term is the last.
+// backoff is a timeout factor that doubles with each consecutive term without a leader. term is the
+// last term that was observed.
 type backoff struct {
 	term   uint64
 	factor int64
@@ -145,8 +152,8 @@ func (b *backoff) observe(term uint64, hasLeader bool) int64 {
 	return b.factor
 }
 
-// hasReachableLeader reports whether the leader of a term has answered this node, or is this node
-// and serves a majority.
+// hasReachableLeader reports whether the leader of a term has answered this node's probes. If this
+// node is the leader, it reports whether this node serves a majority.
 func (r *Raft) hasReachableLeader(term uint64) bool {
 	if r.State() == raft.Leader {
 		return r.servesMajority()
@@ -154,8 +161,9 @@ func (r *Raft) hasReachableLeader(term uint64) bool {
 	return r.detector.answeredTerm.Load() == term
 }
 
-// electionDiskTime estimates how long an election or a leadership transfer waits for disks. First
-// the candidate and then its voters make two writes, probably on disks like this one.
+// electionDiskTime estimates how long an election or a leadership transfer waits for disks. The
+// candidate makes two writes, and then its voters make two. Their disks are assumed to be as fast
+// as this node's.
 func (r *Raft) electionDiskTime() time.Duration {
 	storing := (4 * stableSyncs * r.SyncTime()).Round(r.cfg.HeartbeatTimeout)
 	return min(storing, 3*r.cfg.HeartbeatTimeout)
@@ -170,13 +178,14 @@ func (r *Raft) setRaftTimeouts() {
 	leads := r.State() == raft.Leader
 	factor := max(r.Patience(), r.backoff.observe(term, r.hasReachableLeader(term)))
 	if leads {
-		// A leader's election timeout limits only transfers, during which it takes no entries.
+		// A leader gets no backoff: its election timeout limits only leadership transfers, during
+		// which it accepts no entries.
 		factor = r.Patience()
 	}
 	old := r.ReloadableConfig()
 	next := old
-	// The heartbeat timeout grows too, or a voter would stand while its candidate still waits for
-	// other votes.
+	// The heartbeat timeout grows too. Otherwise a voter would start its own election while the
+	// candidate that it voted for still waits for other votes.
 	next.HeartbeatTimeout = time.Duration(factor * int64(r.cfg.HeartbeatTimeout))
 	next.ElectionTimeout = max(r.cfg.ElectionTimeout, next.HeartbeatTimeout)
 	if r.shouldNotLead.Load() {

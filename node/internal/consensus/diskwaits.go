@@ -9,21 +9,23 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// diskWaits times Raft's reads and writes. Times are for each sync, so that different writes can be
-// compared. They leave out the time in which this process has waited for a processor.
+// diskWaits times Raft's reads and writes. Each duration is divided by the operation's number of
+// syncs, so that different writes can be compared. Durations exclude the time that this process has
+// spent waiting for a processor.
 type diskWaits struct {
 	heartbeatTimeout time.Duration
 	processor        *processorWaits
 
 	mu sync.Mutex
-	// pending has the unfinished operations, and writes the last finished ones with a sync. Both
-	// begin with the oldest.
+	// pending holds the unfinished operations. writes holds the latest finished operations that
+	// made a sync. Both are sorted oldest first.
 	pending, writes []diskOperation
-	// peaks has each recent write that took longer than all later ones.
+	// peaks holds each recent write that took longer than all later writes.
 	peaks []diskOperation
 }
 
-// keptWrites is few, because an idle cluster writes only every few seconds.
+// keptWrites is the maximum length of [diskWaits.writes]. It is small, because an idle cluster
+// writes only every few seconds.
 const keptWrites = 5
 
 type diskOperation struct {
@@ -35,7 +37,7 @@ type diskOperation struct {
 	took time.Duration
 }
 
-// timeOf returns the time so far if the operation has not ended.
+// timeOf returns an operation's duration per sync, or the duration so far if it has not ended.
 func (w *diskWaits) timeOf(o diskOperation) time.Duration {
 	if !o.ended.IsZero() {
 		return o.took
@@ -76,7 +78,7 @@ func (w *diskWaits) isRecent(o diskOperation) bool {
 	return o.ended.IsZero() || time.Since(o.ended) < 2*w.heartbeatTimeout
 }
 
-// longest returns how long the oldest unfinished operation has waited in all, or 0 if there is
+// longest returns how long the oldest unfinished operation has waited in total, or 0 if there is
 // none.
 func (w *diskWaits) longest() time.Duration {
 	w.mu.Lock()
@@ -91,11 +93,12 @@ func (w *diskWaits) longest() time.Duration {
 type diskDelay struct {
 	// pending is how long the oldest unfinished operation has waited.
 	pending time.Duration
-	// steady is the time that the last two writes have both taken.
+	// steady is the shorter duration of the last two writes, so a single stall does not raise it.
 	steady time.Duration
 }
 
-// perWrite counts a single wait half, so that one stall weighs as much as two of half its length.
+// perWrite combines both delays. The pending wait counts half, so that one stall weighs as much as
+// two stalls of half its length.
 func (d diskDelay) perWrite() time.Duration { return max(d.pending/2, d.steady) }
 
 func (w *diskWaits) delay() (d diskDelay) {
@@ -114,8 +117,9 @@ func (w *diskWaits) delay() (d diskDelay) {
 	return d
 }
 
-// minDurationOf is 0 for operations that overlap, because a single stall may have delayed both, and
-// for those that are far apart.
+// minDurationOf returns the shorter duration of two consecutive operations. It returns 0 if they
+// are far apart. It also returns 0 if they overlap, because a single stall may then have delayed
+// both.
 func (w *diskWaits) minDurationOf(first, second diskOperation) time.Duration {
 	if between := second.began.Sub(first.ended); between < 0 || between >= 2*w.heartbeatTimeout {
 		return 0
@@ -123,8 +127,9 @@ func (w *diskWaits) minDurationOf(first, second diskOperation) time.Duration {
 	return min(first.took, w.timeOf(second))
 }
 
-// slowestRecentWrite covers the last two heartbeat timeouts. A small test write alone would prove
-// too little: the leader may be waiting for a large entry that is just as slow on this disk.
+// slowestRecentWrite returns the longest duration of a write in the last two heartbeat timeouts. A
+// small test write alone would not prove that this disk is faster than the leader's: the leader may
+// be waiting for a large entry that is just as slow on this disk.
 func (w *diskWaits) slowestRecentWrite() (slowest time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -147,7 +152,8 @@ func (w *diskWaits) provedFaster(limit time.Duration) bool {
 	return w.wroteWithin(w.heartbeatTimeout/2) && w.slowestRecentWrite() < limit
 }
 
-// needsTest reports whether provedFaster will soon lack nothing but a write.
+// needsTest reports whether a test write is needed to keep provedFaster true: the disk is idle and
+// was fast, but its last write will soon be too old.
 func (w *diskWaits) needsTest(limit time.Duration) bool {
 	return w.longest() == 0 && !w.wroteWithin(w.heartbeatTimeout/4) && w.slowestRecentWrite() < limit
 }

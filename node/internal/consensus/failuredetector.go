@@ -14,39 +14,40 @@ import (
 )
 
 // failureDetector decides when a follower begins an election. It probes the leader (probe.go),
-// reaches a verdict (verdict.go), and gathers a majority of such verdicts (prevote.go). T stands
-// for the heartbeat timeout.
+// reaches a verdict on whether the leader is down (verdict.go), and asks the other voters for their
+// verdicts with a pre-vote, a trial vote that changes no term (prevote.go). T stands for the
+// heartbeat timeout. To stand means to become a candidate.
 //
 // With respect to the leader of one term, a follower is in one of these states:
 //
 //	content     It probes the leader.
 //	doubting    It also probes the other voters, and tests its own disk if the leader looks slow.
-//	asking      The leader is down for it. It asks the other voters for pre-votes again and again,
-//	            and still follows.
+//	asking      It considers the leader down. It keeps asking the other voters for pre-votes,
+//	            but still accepts the leader's requests.
 //	abandoning  It rejects the leader's requests, so its log no longer changes. It grants a
 //	            pre-vote, or gathers them.
-//	standing    It has told its Raft to begin an election.
+//	standing    It has told the Raft library to begin an election.
 //
 // The transitions are:
 //
 //	content ↔ doubting      The leader is halfway to being down, or is healthy again.
 //	doubting ↔ asking       The verdict changes. A heartbeat alone does not change it.
-//	asking → abandoning     A majority of all voters shares the verdict, and can dial this node,
-//	                        which then tells all voters.
-//	any → abandoning        Another voter tells it that.
-//	abandoning → standing   A majority of all voters grants its pre-vote.
-//	standing → abandoning   Its Raft could not begin the election.
+//	asking → abandoning     A majority of all voters shares the verdict and can dial this node.
+//	                        This node then tells all voters to abandon the leader.
+//	any → abandoning        Another voter tells this node to abandon the leader.
+//	abandoning → standing   A majority of all voters grants this node's pre-vote.
+//	standing → abandoning   The Raft library could not begin the election.
 //	abandoning → any other  4T has passed.
 //	any → content           The leader of a later term sends a request.
 //
 // These invariants hold:
 //
-//  1. A leader is abandoned only if a majority could do better: its members can write, and reach
-//     one that can lead. So leadership stays where it is if all links or disks are slow, and a
-//     follower with a bad link of its own keeps following.
+//  1. A leader is abandoned only if a majority could do better: the members of that majority can
+//     write to their disks, and can reach a member that can lead. So leadership stays where it is
+//     if all links or disks are slow, and a follower with a bad link of its own keeps following.
 //  2. A node stands at most once against a leader, and only with the pre-votes of a majority whose
 //     logs are no newer than its own. If that election fails, the library's timeouts begin the next
-//     (backoff.go).
+//     election (backoff.go).
 //
 // Raft's safety depends on none of this: a rejected request is like a lost one, and the result is
 // an ordinary election.
@@ -66,11 +67,10 @@ type failureDetector struct {
 	suspectedAt time.Time
 }
 
-// watchedLeader is all that a node knows about the leader of one term. Durations in it are times of
-// [processorWaits.now].
+// watchedLeader is everything that a node knows about the leader of one term. Its time.Duration
+// fields are readings of the clock [processorWaits.now].
 type watchedLeader struct {
-	// The server of probeState is empty if this node has only heard of the term from another
-	// follower.
+	// probeState.server is empty if this node has only heard of the term from another follower.
 	*probeState
 	preVoteState
 
@@ -79,7 +79,7 @@ type watchedLeader struct {
 	heartbeats arrivals
 	// servedMajority is when the leader last said that it serves a majority.
 	servedMajority time.Duration
-	// voters has the other voters, while they are probed.
+	// voters holds the probe results of the other voters, while they are probed.
 	voters map[raft.ServerID]*probeState
 	// downSince is zero while the verdict is healthy.
 	downSince   time.Time
@@ -116,7 +116,7 @@ func (d *failureDetector) watchLeader(term uint64, leader raft.Server) {
 	d.reviewSoon()
 }
 
-// isCurrent reports whether this node knows the watched leader, and has begun to store no later
+// isCurrent reports whether this node knows the watched leader, and has not begun to store a later
 // term.
 func (d *failureDetector) isCurrent() bool {
 	return d.leader.server.ID != "" && d.raft.newestTerm() <= d.leader.term
@@ -162,7 +162,7 @@ func (d *failureDetector) intercept(rpc raft.RPC) (answered bool) {
 	return false
 }
 
-// accepts notes a leader's request, and reports whether it may reach Raft.
+// accepts records a leader's request, and reports whether it may reach Raft.
 func (d *failureDetector) accepts(q *raft.AppendEntriesRequest) bool {
 	if q.Term < max(d.leader.term, d.raft.CurrentTerm()) {
 		return true // Raft's answer makes that leader step down.
@@ -245,7 +245,8 @@ func (d *failureDetector) run(ctx context.Context) {
 	}
 }
 
-// review notes what has changed with time, and returns the tasks that should run.
+// review updates the verdict and the patience, which change as time passes, and returns the tasks
+// that should run.
 func (d *failureDetector) review() map[task]bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -272,14 +273,15 @@ func (d *failureDetector) review() map[task]bool {
 func (d *failureDetector) noteVerdict() {
 	l := d.leader
 	switch v := d.verdict(); {
-	// A node that is served waits to be asked, because older members never say that they are
-	// served.
+	// With servingMinority, the leader still serves this node, so this node only answers the
+	// pre-votes of others. That verdict may be wrong, because members of older versions never
+	// report that they are served.
 	case !d.isCurrent(), v == healthy, v == servingMinority:
 		l.downSince = time.Time{}
 	case l.downSince.IsZero():
 		l.downSince = time.Now()
 	case v != abandoned && time.Since(l.downSince) > 2*d.timeout:
-		// No majority agrees, so the cause may be here.
+		// No majority agrees, so this node itself may be the cause.
 		d.suspectedAt = time.Now()
 	}
 }
@@ -303,8 +305,8 @@ func (d *failureDetector) start(ctx context.Context, running *sync.WaitGroup, t 
 	return stop
 }
 
-// keepTestingDisk makes sure that this node has a recent write, unless its disk is known to be
-// slow.
+// keepTestingDisk makes test writes, so that this node always has a recent measurement of its disk.
+// It skips them while the disk is known to be slow.
 func (d *failureDetector) keepTestingDisk(ctx context.Context) {
 	for ; ctx.Err() == nil; _ = sleep.For(ctx, d.timeout/ticksPerTimeout) {
 		d.mu.Lock()

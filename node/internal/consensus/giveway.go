@@ -10,14 +10,15 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// An abandoned leader steps down when its lease ends. That needs Raft's main loop, which may be
-// waiting for the disk. So a leader with a slow disk gives way without it: its transport sends
-// nothing more in this term, and its session ends, so that its clients go to another node.
+// A leader is abandoned once a majority considers it down and rejects its requests. Such a leader
+// normally steps down when its lease ends. But stepping down needs Raft's main loop, which may be
+// waiting for the disk. So a leader with a slow disk "gives way" without that loop: its transport
+// sends nothing more in this term, and its session ends, so that its clients go to another node.
 
 var errGaveWay = errors.New("this node has given up leadership because its disk hangs")
 
 // GiveWayIfDiskHangs returns once this leader has been abandoned while its disk is slow, or when
-// the context ends, which must happen when leadership does.
+// the context ends. The caller must cancel the context when leadership ends.
 func (r *Raft) GiveWayIfDiskHangs(ctx context.Context) {
 	began := time.Now()
 	r.leadsSince.Store(&began)

@@ -9,8 +9,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file answers pre-votes: ours (prevote.go), and those that the library sends after its own
-// timeouts. The methods of [failureDetector] in it need its mutex.
+// This file answers pre-votes, which are trial votes that change no term. There are two kinds: this
+// package's pre-votes (prevote.go), and the pre-votes that the library sends after its own
+// timeouts. The methods of [failureDetector] in this file must be called with its mutex held.
 
 func (d *failureDetector) interceptPreVote(rpc raft.RPC, q *raft.RequestPreVoteRequest) (answered bool) {
 	asker := raft.ServerID(q.ID)
@@ -41,8 +42,8 @@ func (d *failureDetector) interceptPreVote(rpc raft.RPC, q *raft.RequestPreVoteR
 	return true
 }
 
-// verdictFor returns the verdict on the leader of a term, or healthy if the asker would be no
-// better.
+// verdictFor returns the verdict on the leader of a term, or healthy if the asker would not be a
+// better leader.
 func (d *failureDetector) verdictFor(asker raft.ServerID, term uint64) verdict {
 	if d.raft.State() == raft.Leader || term < d.leader.term {
 		return healthy
@@ -59,8 +60,9 @@ func (d *failureDetector) verdictFor(asker raft.ServerID, term uint64) verdict {
 	return d.verdict()
 }
 
-// inferRefusal serves a node that does not know the leader, as just after its start. If all voters
-// but the asker refuse connections, so does the leader.
+// inferRefusal handles the case that this node does not know who leads, for example just after it
+// has started. If all other voters except the asker refuse connections, the leader must be one of
+// them, so the leader counts as refusing.
 func (d *failureDetector) inferRefusal(asker raft.ServerID) {
 	l := d.leader
 	if l.server.ID != "" {
@@ -83,14 +85,14 @@ func (d *failureDetector) prefers(asker raft.ServerID, theirs position) bool {
 	}
 	own := d.lastEntry()
 	competes := time.Since(l.competedAt) < d.yieldTime() && !d.yields()
-	if competes && own == theirs { // If both yielded, neither would stand.
+	if competes && own == theirs { // The lower ID wins: if both yielded, neither would stand.
 		return string(asker) < d.raft.cfg.ID
 	}
 	return !own.newerThan(theirs)
 }
 
-// allowsElectionBy reports whether the library may answer its own pre-vote. It would grant one that
-// only spoils an election.
+// allowsElectionBy reports whether a pre-vote of the library's kind may be passed on to the
+// library. The library would grant such a pre-vote even when that only disrupts an election.
 func (d *failureDetector) allowsElectionBy(asker raft.ServerID) bool {
 	cannotVote := d.raft.waits.delay().pending >= d.timeout
 	hasChosen := d.yields() && d.leader.yieldedTo != asker && !d.isStuck()
@@ -100,14 +102,14 @@ func (d *failureDetector) allowsElectionBy(asker raft.ServerID) bool {
 	return !cannotVote && !hasChosen && !electing && !noBetter
 }
 
-// isStuck reports whether our pre-votes have led to no election. They must not block the library's
-// for good.
+// isStuck reports whether this package's pre-votes have led to no election for too long. They must
+// not block the library's pre-votes forever.
 func (d *failureDetector) isStuck() bool {
 	return !d.leader.downSince.IsZero() && time.Since(d.leader.downSince) > abandonFor*d.timeout
 }
 
-// noteRival notes the library's pre-vote of a voter that comes before this node, by its log or else
-// by its ID.
+// noteRival records that a better candidate has sent a pre-vote of the library's kind. A better
+// candidate has a newer log than this node, or the same log and a lower ID.
 func (d *failureDetector) noteRival(asker raft.ServerID, theirs position) {
 	own := d.lastEntry()
 	winsTie := own == theirs && string(asker) < d.raft.cfg.ID
@@ -116,9 +118,10 @@ func (d *failureDetector) noteRival(asker raft.ServerID, theirs position) {
 	}
 }
 
-// isOvertaken reports whether this node has supported another one while it waited for the answer to
-// a pre-vote of the library. If two such requests cross, both nodes would stand, and split the
-// vote. It takes the mutex itself.
+// isOvertaken reports whether this node has supported another candidate while it waited for the
+// answer to one of the library's pre-votes. That answer must then not count: if two such requests
+// crossed, both nodes would become candidates and split the vote. isOvertaken locks the mutex
+// itself.
 func (d *failureDetector) isOvertaken(q *raft.RequestPreVoteRequest, sent time.Time) bool {
 	if slices.Contains([]string{leaderDownAddress, abandonAddress, doubtAddress, testWriteAddress}, string(q.Addr)) {
 		return false
@@ -134,14 +137,14 @@ func (p *preVoteState) yieldTo(voter raft.ServerID) {
 	p.yieldedAt = time.Now()
 }
 
-// yields reports whether this node waits for another voter's election. It then neither competes nor
-// supports a third one.
+// yields reports whether this node waits for another voter's election. This node then neither
+// competes nor supports a third voter.
 func (d *failureDetector) yields() bool { return time.Since(d.leader.yieldedAt) < d.yieldTime() }
 
 func (d *failureDetector) yieldTime() time.Duration { return d.silentAfter() / 2 }
 
-// verdictPrefix begins the sender's address in our answers to pre-votes. Version 0.5.0 and older
-// send no verdict.
+// verdictPrefix marks a verdict. Our answers to pre-votes carry this prefix and the verdict in the
+// field for the sender's address. Version 0.5.0 and older send no verdict.
 const verdictPrefix = "the leader is "
 
 func respond(rpc raft.RPC, v verdict, granted bool) {

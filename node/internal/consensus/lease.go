@@ -15,8 +15,8 @@ type pendingHeartbeat struct {
 }
 
 // heartbeat sends a heartbeat. The library cannot change a leader's lease, so it is extended here:
-// while the member is excused, heartbeat returns without an answer. That acknowledges no entry and
-// confirms no read.
+// while [transport.mayExtendLease] is true, heartbeat returns an empty response without waiting for
+// the real one. An empty response renews the lease, but acknowledges no entry and confirms no read.
 func (t *transport) heartbeat(
 	id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
 ) error {
@@ -34,15 +34,15 @@ func (t *transport) heartbeat(
 }
 
 // mayExtendLease reports whether this node has a reason to extend its lease, and the member has
-// answered within the longer one. A single stall is such a reason, because the lease would end
-// during the second.
+// answered within the extended lease. A single stall of this process is reason enough, because the
+// lease would otherwise expire during a second stall.
 func (t *transport) mayExtendLease(id raft.ServerID) bool {
 	overloaded := t.patience.Load() > 1 || t.stalledRecently()
 	return overloaded && t.absences.answeredWithin(id, maxPatience*t.heartbeatTimeout)
 }
 
-// startHeartbeat sends a heartbeat, unless the member has not answered the last one of this term
-// yet.
+// startHeartbeat sends a heartbeat, unless the member has not answered the previous heartbeat of
+// this term yet. It then returns that pending heartbeat.
 func (t *transport) startHeartbeat(
 	id raft.ServerID, to raft.ServerAddress, q raft.AppendEntriesRequest,
 ) *pendingHeartbeat {

@@ -28,8 +28,9 @@ var replicationFailures = []string{
 	"failed to appendEntries to", "failed to pipeline appendEntries", "failed to start pipeline replication to",
 }
 
-// needlessWarnings are always lowered to debug level. A temporary snapshot is the one that is being
-// written, because a node deletes leftovers when it starts.
+// needlessWarnings are always lowered to debug level. The warning about a temporary snapshot is
+// needless because a node deletes leftovers when it starts, so a temporary snapshot is always one
+// that is still being written.
 var needlessWarnings = []string{"failed to heartbeat to", "failed to contact", "found temporary snapshot"}
 
 type discard struct{}

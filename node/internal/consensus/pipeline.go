@@ -22,8 +22,8 @@ type pipeline struct {
 	trans     *transport
 	responses chan raft.AppendFuture
 	stop      context.CancelFunc
-	// These fields describe the last request that was sent. The library sends all from one
-	// goroutine.
+	// These fields describe the last request that was sent. They need no lock, because the library
+	// sends all requests from one goroutine.
 	sentAt     time.Time
 	sentCommit uint64
 }
@@ -80,11 +80,12 @@ func (p *pipeline) AppendEntries(
 }
 
 // isNeedless reports whether a request only repeats the commit index, which an idle leader does as
-// often as it sends heartbeats. The repetitions also find a broken connection. So one is sent in
-// each heartbeat timeout, and all are sent while the answer to a heartbeat is overdue.
+// often as it sends heartbeats. The repetitions also detect a broken connection. So one repetition
+// is still sent per heartbeat timeout, and all repetitions are sent while the answer to a heartbeat
+// is overdue.
 func (p *pipeline) isNeedless(q *raft.AppendEntriesRequest) bool {
-	// A leadership transfer repeats the request until the member has caught up. Only sending it
-	// keeps that loop from spinning.
+	// A leadership transfer repeats the request until the member has caught up. That loop would
+	// spin if the request were dropped.
 	if term := p.trans.absences.transferTerm.Load(); term > 0 && term == q.Term {
 		return false
 	}

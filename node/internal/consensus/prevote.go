@@ -9,8 +9,9 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// This file has the asking side of the pre-vote that replaces a leader. The answering side is in
-// grant.go, and the states are in failuredetector.go.
+// This file is the asking side of the pre-vote, a trial vote that changes no term and decides
+// whether to replace a leader. The answering side is in grant.go, and the states are in
+// failuredetector.go.
 
 // Our messages travel as the library's pre-vote requests, with one of these markers in place of the
 // sender's address.
@@ -29,7 +30,7 @@ const (
 	// suspectRanks is the number of extra rankDelays for a node that may be a bad leader. It wins
 	// only if no other node does.
 	suspectRanks = 12
-	// suspectFor is how long a node suspects itself, in heartbeat timeouts.
+	// suspectFor is how long a node assumes that it may be a bad leader, in heartbeat timeouts.
 	suspectFor = 20
 	// abandonFor is how long a follower rejects an abandoned leader, in heartbeat timeouts.
 	abandonFor = 4
@@ -40,22 +41,23 @@ const (
 
 // preVoteState is a node's part in replacing one leader.
 type preVoteState struct {
-	// ballots has the last answer of each other voter.
+	// ballots holds the last answer of each other voter.
 	ballots map[raft.ServerID]ballot
 	// competedAt is when this node last asked to be elected, and stoodAt is when it began the
 	// election.
 	competedAt, stoodAt time.Time
-	// requestedAt is when another voter last asked this node.
+	// requestedAt is when another voter last asked this node for its verdict.
 	requestedAt time.Time
 	// yieldedTo is the last voter that got this node's pre-vote, or asked for its vote.
 	yieldedTo raft.ServerID
 	yieldedAt time.Time
-	// rivalAt is when a voter that comes before this node last sent a pre-vote of the library.
+	// rivalAt is when a better candidate last sent a pre-vote of the library's kind; see
+	// [failureDetector.noteRival].
 	rivalAt time.Time
 }
 
-// ballot is a voter's answer to a pre-vote. Its verdict is healthy if the asking node would be no
-// better.
+// ballot is a voter's answer to a pre-vote. Its verdict is healthy if the asking node would not be
+// a better leader.
 type ballot struct {
 	verdict verdict
 	granted bool
@@ -66,19 +68,22 @@ func (d *failureDetector) hasAbandoned() bool {
 	return time.Since(d.leader.abandonedAt) < abandonFor*d.timeout
 }
 
-// isLogFrozen reports whether this node takes no entries from the leader, so that logs can be
-// compared. A refusal allows that for a moment without a majority, which saves a round of pre-votes
-// after a crash.
+// isLogFrozen reports whether this node rejects the leader's entries, so that the voters can
+// compare their logs. Normally a majority must have abandoned the leader first. If the leader's
+// port refuses connections, the log is frozen briefly even without a majority, which saves a round
+// of pre-votes after a crash.
 func (d *failureDetector) isLogFrozen() bool { return d.hasAbandoned() || d.wasJustRefused() }
 
 func (d *failureDetector) wasJustRefused() bool { return time.Since(d.leader.refusedSince) < d.timeout }
 
-// awaitsSuccessor bridges the time from the end of wasJustRefused until the leader is abandoned.
-// With one more entry, this node would deny its vote to the candidate that has its pre-vote.
+// awaitsSuccessor keeps the leader's entries rejected after wasJustRefused has expired, until the
+// leader is abandoned. If this node accepted one more entry, it would deny its vote to the
+// candidate to which it has granted its pre-vote.
 func (d *failureDetector) awaitsSuccessor() bool { return d.symptom() == refusing && d.yields() }
 
-// isStanding is true while this node may still be storing its term and vote. It keeps asking, so
-// that the voters keep yielding.
+// isStanding reports whether this node has just become a candidate, and may still be storing its
+// term and vote. Meanwhile the node keeps sending pre-votes, so that the voters keep waiting for
+// its election.
 func (d *failureDetector) isStanding() bool {
 	return time.Since(d.leader.stoodAt) < 2*d.timeout && d.raft.State() == raft.Candidate
 }
@@ -125,8 +130,8 @@ func (d *failureDetector) nextRequest(
 	return q, pause
 }
 
-// hasTurn reports whether this node may ask to be elected. One that cannot lead comes last. It wins
-// only if its log is the newest, and then transfers leadership.
+// hasTurn reports whether this node may ask to be elected. A node that cannot lead comes last. Such
+// a node wins only if its log is the newest, and then transfers leadership.
 func (d *failureDetector) hasTurn(mayStand bool) bool {
 	l := d.leader
 	voters, _ := d.raft.otherVoters(l.server.ID)
@@ -147,7 +152,7 @@ func (d *failureDetector) hasTurn(mayStand bool) bool {
 	if d.wasJustRefused() {
 		heldSince = l.refusedSince
 	}
-	// A node that reaches no majority must not keep the pre-votes that another one needs.
+	// A node that reaches no majority must not keep the pre-votes that another node needs.
 	canWin := time.Since(l.downSince) < d.timeout/2 || d.majorityAgrees()
 	return d.isLogFrozen() && time.Since(heldSince) >= wait && canWin && !d.yields()
 }
@@ -167,7 +172,7 @@ func (d *failureDetector) requestPreVote(ctx context.Context, voter raft.Server,
 }
 
 // recordBallot records a ballot, and abandons the leader if a majority has found it down. If this
-// node is to stand now, count returns why, and otherwise healthy.
+// node should begin an election now, recordBallot returns the cause. Otherwise it returns healthy.
 func (d *failureDetector) recordBallot(l *watchedLeader, voter raft.Server, b ballot) (cause verdict) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -193,7 +198,8 @@ func (d *failureDetector) majorityAgrees() bool {
 	return d.majority(func(b ballot) bool { return b.verdict != healthy })
 }
 
-// majority reports whether this node and the voters with such a recent ballot are a majority.
+// majority reports whether this node, together with the voters whose recent ballot satisfies
+// counts, forms a majority.
 func (d *failureDetector) majority(counts func(ballot) bool) bool {
 	voters, quorum := d.raft.otherVoters(d.leader.server.ID)
 	n := 1
@@ -206,8 +212,8 @@ func (d *failureDetector) majority(counts func(ballot) bool) bool {
 	return n >= quorum
 }
 
-// abandon begins to reject the leader of a term. Each node passes the message on once, because the
-// first may not reach all.
+// abandon begins to reject the leader of a term. Each node rebroadcasts the message once, because
+// the first sender may not reach every voter.
 func (d *failureDetector) abandon(term uint64) {
 	if term != d.leader.term || d.hasAbandoned() {
 		return
@@ -222,9 +228,10 @@ func (d *failureDetector) abandon(term uint64) {
 	d.reviewSoon()
 }
 
-// startElection makes Raft begin an election at once, without its own pre-votes. Only a follower
-// can be told that. Raft may have become a candidate by its own timeout, so it first gets a
-// heartbeat in the leader's name.
+// startElection makes Raft begin an election at once, without the library's pre-votes. It injects a
+// TimeoutNow request, which must reach Raft as a follower. Raft may have become a candidate through
+// its own timeout, so startElection first injects a heartbeat in the leader's name, which makes
+// Raft a follower again.
 func (d *failureDetector) startElection(ctx context.Context, l *watchedLeader, cause verdict) {
 	r := d.raft
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
@@ -253,8 +260,9 @@ func (d *failureDetector) startElection(ctx context.Context, l *watchedLeader, c
 }
 
 // withdrawCandidacy lets a node whose election has not begun ask again, or support another voter.
-// Otherwise it could block all elections: if Raft still waits for the votes of an earlier attempt,
-// the heartbeat leaves it a candidate that denies the library's pre-votes too.
+// Otherwise the node could block all elections. If Raft still waits for the votes of an earlier
+// attempt, it remains a candidate despite the injected heartbeat, and then denies the library's
+// pre-votes too.
 func (d *failureDetector) withdrawCandidacy(l *watchedLeader) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -275,8 +283,9 @@ func (r *Raft) markedRequest(marker string, term uint64) *raft.RequestPreVoteReq
 	}
 }
 
-// startRequest sends a request in the background, which ends at the latest with the transport's
-// timeout, or when the link is closed. If it fails, the channel is closed without an answer.
+// startRequest sends a request from a new goroutine, which ends at the latest with the transport's
+// timeout, or when the link is closed. If the request fails, the channel is closed without an
+// answer.
 func (r *Raft) startRequest(to raft.Server, q *raft.RequestPreVoteRequest) <-chan raft.RequestPreVoteResponse {
 	answer := make(chan raft.RequestPreVoteResponse, 1)
 	go func() {

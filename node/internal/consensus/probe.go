@@ -16,24 +16,25 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// A probe asks a member whether it would decide a request in time. Like a request, it travels on a
-// connection that the asking node has dialed. It is a question of the term protocol (terms.go), so
-// a member of version 0.5.0 or older answers with its term, which shows only that it runs.
+// A probe asks a member whether it would decide a client's request in time. Like a forwarded
+// request, a probe travels on a connection that the asking node has dialed. Probes use the term
+// protocol (terms.go), so a member of version 0.5.0 or older answers with its term, which shows
+// only that the member is running.
 
-// These are the questions. A voter sends probeServed to a leader that serves it, and whose entries
-// it can store.
+// These are the two kinds of probes. A voter sends probeServed to tell the leader that the voter is
+// "served": it sees no problem with the leader, and can store the leader's entries in time.
 const (
 	probePlain  byte = 'p'
 	probeServed byte = 's'
 )
 
 const (
-	// probesPerTimeout is high enough that the pauses of a mild CPU limit make no late answer, and
-	// low enough that a lost packet does.
+	// probesPerTimeout is high enough that the pauses of a mild CPU limit do not make an answer
+	// late, and low enough that a lost packet does.
 	probesPerTimeout = 6
-	// renewAfter is the age of a connection, in heartbeat timeouts, at which its successor is
-	// dialed. At twice that age it is closed even without a successor, because a firewall can drop
-	// new connections and keep the old ones.
+	// renewAfter is the age of a connection, in heartbeat timeouts, at which its replacement is
+	// dialed. At twice that age the connection is closed even without a replacement. Otherwise it
+	// would hide a firewall that drops new connections and keeps old ones.
 	renewAfter = 4
 )
 
@@ -48,9 +49,9 @@ type health struct {
 	commitWait time.Duration
 }
 
-// In an encoded answer, the first byte is healthMark, which no term begins with. The second has the
-// flags. Then come the two delays of the disk and the wait for a commit, in milliseconds and 2
-// bytes each. Version 0.6.0 sends 0 for the wait, and ignores it.
+// In an encoded answer, the first byte is healthMark, which never begins an encoded term. The
+// second byte holds the flags. Then come the two delays of the disk and the wait for a commit, in
+// milliseconds and 2 bytes each. Version 0.6.0 sends 0 for the wait, and ignores it.
 const (
 	healthMark      = 0x80
 	minorityFlag    = 1
@@ -66,7 +67,7 @@ func (h health) encode() (b [8]byte) {
 		b[1] |= establishedFlag
 	}
 	for i, delay := range []time.Duration{h.disk.pending, h.disk.steady, h.commitWait} {
-		//nolint:gosec // it is not negative
+		//nolint:gosec // the delay is not negative
 		binary.BigEndian.PutUint16(b[2+2*i:], uint16(min(delay.Milliseconds(), math.MaxUint16)))
 	}
 	return b
@@ -83,7 +84,7 @@ func decodeHealth(b [8]byte) health {
 	}
 }
 
-// servedVoters has the time of the last probeServed on each open connection.
+// servedVoters holds the time of the last probeServed on each open connection.
 type servedVoters struct {
 	mu     sync.Mutex
 	byConn map[net.Conn]time.Time
@@ -128,10 +129,10 @@ func (r *Raft) ownHealth() health {
 }
 
 // probeState is what the probes of one member have shown. The mutex of the [failureDetector] guards
-// all but server.
+// all fields except server.
 type probeState struct {
 	server raft.Server
-	// Until answered is true, answers has the time from which the silence counts.
+	// Until answered is true, answers.last is the time from which the member's silence is measured.
 	answers  arrivals
 	answered bool
 	health   health
@@ -182,7 +183,7 @@ func (d *failureDetector) connect(ctx context.Context, p *probeState) (net.Conn,
 }
 
 // explainFailure finds out whether a connection has failed because the port refuses it, or because
-// the member knows no probes.
+// the member's version does not support probes.
 func (d *failureDetector) explainFailure(ctx context.Context, p *probeState, failure error) {
 	timedOut := errors.Is(failure, context.DeadlineExceeded) || errors.Is(failure, os.ErrDeadlineExceeded)
 	refused := !timedOut && d.raft.cfg.Link.Refuses(ctx, string(p.server.Address))
@@ -204,7 +205,7 @@ func (d *failureDetector) probeOn(conn net.Conn, p *probeState) {
 		if untilTooSlow := d.timeout - h.disk.pending; untilTooSlow > 0 {
 			pause = min(pause, untilTooSlow)
 		}
-		// Reading during the pause notices at once that the member's process has ended.
+		// Read instead of sleeping, because the read fails at once if the member's process ends.
 		_ = conn.SetReadDeadline(time.Now().Add(pause))
 		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 			return
@@ -240,7 +241,7 @@ func (d *failureDetector) noteAnswer(p *probeState, h health) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now := d.now()
-	if !p.answered { // The time for connecting is no delay.
+	if !p.answered { // The time spent connecting does not count as a delay.
 		p.answers.last = now
 	}
 	d.noteArrival(&p.answers)

@@ -11,8 +11,8 @@ import (
 const (
 	// ticksPerTimeout is the number of ticks in a heartbeat timeout.
 	ticksPerTimeout = 10
-	// stallTicks is the delay, in ticks, that counts as a stall. Shorter delays add up, as far as
-	// they exceed half a tick.
+	// stallTicks is the delay, in ticks, that counts as a stall. Shorter delays accumulate, but
+	// half a tick is subtracted from the sum at each tick.
 	stallTicks = 2
 	// waitPeriod is the time over which the waits are summed.
 	waitPeriod = 15 * time.Second
@@ -26,7 +26,8 @@ type processorWaits struct {
 	stalls recentDelays
 	// backlog is the sum of the delays since the last stall.
 	backlog time.Duration
-	// tickedAt is the time of the last tick, and interval that between two punctual ones.
+	// tickedAt is the time of the last tick, and interval is the time between two ticks without any
+	// delay.
 	tickedAt time.Time
 	interval time.Duration
 	// awake is the value of [processorWaits.now] at the last tick.
@@ -34,13 +35,13 @@ type processorWaits struct {
 	// lost is the value of [processorWaits.stalled] at the last tick.
 	lost time.Duration
 	// elapsed and waited are sums over the current period. share is their ratio in the last
-	// complete one.
+	// complete period.
 	elapsed, waited time.Duration
 	share           float64
 }
 
-// recentDelays has a countdown, in ticks, for each of the last two delays. It reaches 0 when its
-// delay is older than lateWindow.
+// recentDelays holds a countdown, in ticks, for each of the last two delays. A countdown reaches 0
+// when its delay is older than lateWindow.
 type recentDelays struct{ last, previous int }
 
 func (d *recentDelays) add() {
@@ -55,8 +56,8 @@ func (d *recentDelays) tick() {
 
 func (d *recentDelays) repeated() bool { return d.previous > 0 }
 
-// runTicker makes the ticks by which this node measures its own delays and the leader's, until the
-// context ends.
+// runTicker generates the ticks by which this node measures its own delays and the leader's, until
+// the context ends.
 func (r *Raft) runTicker(ctx context.Context) {
 	interval := r.cfg.HeartbeatTimeout / ticksPerTimeout
 	r.processor.tick(interval, 0)
@@ -71,9 +72,10 @@ func (r *Raft) runTicker(ctx context.Context) {
 	}
 }
 
-// now reads a clock that stands still while this process does not run, so that it does not blame
-// others for its own delays. A starved process would then hardly ever notice a silence. So its
-// clock counts each stall, up to half a heartbeat timeout.
+// now reads a clock that stands still while this process does not run, so that the process does not
+// blame other members for its own delays. With such a clock, a process that stalls repeatedly would
+// hardly ever notice a silent leader. So in that case the clock does count each stall, up to half a
+// heartbeat timeout.
 func (w *processorWaits) now() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -87,8 +89,8 @@ func (w *processorWaits) sinceTick() time.Duration {
 	return min(time.Since(w.tickedAt), w.interval)
 }
 
-// stalled returns the sum of all delays so far, without the tenth of a tick that any timer may be
-// late.
+// stalled returns the sum of all delays so far, ignoring the first tenth of a tick of each delay,
+// because any timer may be that late.
 func (w *processorWaits) stalled() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -9,19 +9,20 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file measures the result that a leader exists for: entries are committed. The leader says
-// how long its entries have waited, and each follower knows whether more of them is still arriving.
+// This file measures whether the leader makes progress in committing entries. The leader reports
+// how long its entries have waited for a commit, and each follower observes whether data of those
+// entries is still arriving.
 
-// commitProgress notes when a leader last committed an entry, or had none to commit. Its time is
-// that of [processorWaits.now].
+// commitProgress records when a leader last committed an entry, or had none to commit. The field at
+// is a reading of the clock [processorWaits.now].
 type commitProgress struct {
 	mu        sync.Mutex
 	committed uint64
 	at        time.Duration
 }
 
-// ownCommitWait returns how long this node has led with waiting entries and without a commit. Each
-// tick must call it.
+// ownCommitWait returns how long this node has led with waiting entries and without a commit. It
+// also updates that measurement, so runTicker must call it at each tick.
 func (r *Raft) ownCommitWait() time.Duration {
 	p := &r.commits
 	p.mu.Lock()
@@ -36,8 +37,8 @@ func (r *Raft) ownCommitWait() time.Duration {
 	return now - p.at
 }
 
-// CommitWait returns how long the leader has had entries waiting without a commit. It is 0 if no
-// leader has said so, which those of version 0.6.0 and older never do.
+// CommitWait returns how long the leader has had entries waiting without a commit. It is 0 if the
+// leader has reported no such wait. Leaders of version 0.6.0 and older never report one.
 func (r *Raft) CommitWait() time.Duration {
 	if r.State() == raft.Leader {
 		return r.ownCommitWait()
@@ -51,15 +52,15 @@ func (r *Raft) CommitWait() time.Duration {
 	return w.leader.health.commitWait
 }
 
-// withoutProgress returns how long the leader has neither committed its entries nor brought more of
-// them to this node. It needs the mutex.
+// withoutProgress returns how long the leader has neither committed its entries nor delivered more
+// of their data to this node. The caller must hold the mutex.
 func (d *failureDetector) withoutProgress() time.Duration {
 	return min(d.leader.health.commitWait, d.raft.trans.inflow.idle())
 }
 
-// stalledAfter is how long a leader may make no progress. That outlasts two retransmissions of a
-// lost packet. It leaves a signing request time for the election, also if this node lacks processor
-// time or has doubled its patience once.
+// stalledAfter is how long a leader may make no progress. The limit is longer than two
+// retransmissions of a lost packet. It is short enough for a signing request to wait out the
+// election, even if this node lacks processor time or has doubled its patience once.
 func (d *failureDetector) stalledAfter() time.Duration {
 	return d.silentAfter() + max(2*d.timeout, d.scaleByPatience(d.timeout))
 }
@@ -67,11 +68,12 @@ func (d *failureDetector) stalledAfter() time.Duration {
 // smallRequest is a size in bytes that no heartbeat reaches.
 const smallRequest = 1 << 10
 
-// inflow notes when a follower last got something new: an entry, or more bytes of one request than
-// ever since the last entry. So a large entry on a slow link is progress, and one that is sent
-// again and again, and always breaks off, is none.
+// inflow records when a follower last received something new. That is either a complete entry, or
+// more bytes of a request than any other request has delivered since the last entry. So a large
+// entry on a slow link counts as progress, but an entry that is resent repeatedly and never arrives
+// completely does not.
 type inflow struct {
-	// timeout is how long the leader waits for the answer to a request. A snapshot gets longer.
+	// timeout is how long the leader waits for the answer to a request. A snapshot gets more time.
 	timeout time.Duration
 
 	mu       sync.Mutex
@@ -99,7 +101,8 @@ func (f *inflow) noteEntry() {
 
 func (f *inflow) noteSnapshot() { f.change(func() { f.snapshot = true }) }
 
-// noteCommits is called while the leader has no entries waiting for long, as a new one has not.
+// noteCommits is called whenever the leader reports that no entry has waited long for its commit. A
+// new leader reports that too.
 func (f *inflow) noteCommits() { f.change(func() { f.futile = false }) }
 
 func (f *inflow) noteRequest(bytes int, age time.Duration) {

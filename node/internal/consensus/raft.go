@@ -1,6 +1,6 @@
-// Package consensus has all that adapts hashicorp/raft: the transport, the stores' wrappers, early
-// elections, and reads that write nothing. It knows neither the member that runs it nor the state
-// machine.
+// Package consensus adapts hashicorp/raft. It contains the transport, wrappers around the stores,
+// early elections, and linearizable reads that write nothing. It knows neither the member that runs
+// it nor the state machine.
 //
 // DESIGN.md in this folder lists what it assumes about the library.
 package consensus
@@ -43,12 +43,13 @@ type Config struct {
 	RPCTimeout time.Duration
 }
 
-// Host is the member that runs a [Raft]. It is not called before [Raft.Run] or
+// Host is the member that runs a [Raft]. Its methods are not called before [Raft.Run] or
 // [Raft.GiveWayIfDiskHangs].
 type Host interface {
 	// MayStand reports whether this member could work as the leader.
 	MayStand() bool
-	// IsUnsealed reports whether another member could work as the leader, as far as this one knows.
+	// IsUnsealed reports whether another member could work as the leader, as far as this member
+	// knows.
 	IsUnsealed(member raft.Server) bool
 
 	// LeaderFoundDown is called when [Raft.LeaderIsDown] has become true.
@@ -56,8 +57,8 @@ type Host interface {
 	// ReplacesLateLeader is called when this member begins an election because the leader is silent
 	// or late.
 	ReplacesLateLeader()
-	// GaveWay is called when this member has given up leadership, after it has waited so long for
-	// its disk.
+	// GaveWay is called when this member has given up leadership because of its disk. waited is how
+	// long it has waited for the disk.
 	GaveWay(term uint64, waited time.Duration)
 	// WaitedForProcessor is called with the delay of each tick.
 	WaitedForProcessor(delay time.Duration)
@@ -160,7 +161,8 @@ func (r *Raft) Run(ctx context.Context) {
 }
 
 // Close stops the library, closes the link, and waits for the last write. The library may never
-// answer the requests that are still pending, so their callers must have returned before.
+// answer the requests that are still pending, so their callers must have returned before Close is
+// called.
 func (r *Raft) Close() error {
 	down := r.Shutdown()
 	err := r.cfg.Link.Close() // Closing the link unblocks pending requests.

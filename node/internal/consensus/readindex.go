@@ -26,7 +26,7 @@ type ReadIndex struct {
 	servers []raft.Server
 	// quorum is the number of other voters that must report the leader's term.
 	quorum int
-	// voters has a client for each other voter, the fastest first.
+	// voters holds a client for each other voter, fastest first.
 	voters []*termClient
 	// stop ends the clients and waits for them.
 	stop func()

@@ -9,11 +9,11 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// This file has what only a cluster with members of version 0.5.0 or older needs. Those send no
-// probes and no verdicts. A follower of such a version checks only heartbeats, and a leader checks
-// its own disk.
+// This file provides compatibility with "old members", which run version 0.5.0 or older. Old
+// members send no probes (probe.go) and no verdicts (verdict.go). As a follower, an old member
+// checks only heartbeats. As the leader, it checks its own disk.
 
-// These markers are used like those of prevote.go.
+// These markers are used like the markers in prevote.go.
 const (
 	// doubtAddress marks the question "is the leader of this term late for you too?".
 	doubtAddress = "doubts-the-leader"
@@ -21,10 +21,11 @@ const (
 	testWriteAddress = "asks-for-a-test-write"
 )
 
-// verdictOfReleased finds out the verdict of a voter that has answered a pre-vote without one.
+// verdictOfReleased determines the verdict of an old member, whose answer to a pre-vote contains no
+// verdict.
 func (d *failureDetector) verdictOfReleased(ctx context.Context, voter raft.Server, term uint64, granted bool) verdict {
 	if granted {
-		return refusing // It may also have abandoned the leader, but it does not say that.
+		return refusing // Or the voter has abandoned the leader; its answer does not say which.
 	}
 	if a, _ := d.raft.send(ctx, voter, d.raft.markedRequest(doubtAddress, term)); a.Granted {
 		return silent
@@ -32,8 +33,9 @@ func (d *failureDetector) verdictOfReleased(ctx context.Context, voter raft.Serv
 	return healthy
 }
 
-// probeFirstRelease probes a member of version 0.1.0, which closes connections of the term
-// protocol, with pre-votes for term 0. It returns when one fails, or if the member should know that
+// probeFirstRelease probes a member of version 0.1.0. That version closes connections of the term
+// protocol, so pre-votes for term 0 serve as probes instead. probeFirstRelease returns when a
+// pre-vote gets no answer, or when the answer comes from a newer version that supports the
 // protocol.
 func (d *failureDetector) probeFirstRelease(ctx context.Context, p *probeState) {
 	for ; ctx.Err() == nil; _ = sleep.For(ctx, d.timeout/4) {
@@ -47,8 +49,8 @@ func (d *failureDetector) probeFirstRelease(ctx context.Context, p *probeState) 
 	}
 }
 
-// releasedCanReplace reports whether a majority without this leader has fast disks, and needs to be
-// told because it has a member that does not probe.
+// releasedCanReplace reports whether a majority without this leader has fast disks and includes an
+// old member. An old member does not probe, so this leader has to tell that majority to replace it.
 func (r *Raft) releasedCanReplace(ctx context.Context, term uint64) bool {
 	voters, quorum := r.otherVoters("")
 	if !slices.ContainsFunc(voters, r.cfg.Host.IsUnsealed) {

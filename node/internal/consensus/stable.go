@@ -18,7 +18,7 @@ type VoteStore interface {
 	SetVote(term uint64, candidate []byte) error
 }
 
-// stableSyncs is the number of syncs in one write to a [VoteStore]: one of Pebble, and two of bolt.
+// stableSyncs is the number of syncs in one write to a [VoteStore]: one by Pebble, and two by bolt.
 const stableSyncs = 3
 
 // stableStore keeps Raft's term and votes. Raft panics if storing a term returns an error, and the
@@ -31,11 +31,12 @@ type stableStore struct {
 	waits *diskWaits
 	// newTerm is the last term that Raft has begun to store.
 	newTerm atomic.Uint64
-	// writing is true during a write, so while this node takes part in an election.
+	// writing is true during a write, which means that this node is taking part in an election.
 	writing atomic.Bool
 	wroteAt atomic.Pointer[time.Time]
-	// voteTerm waits for its candidate. Raft sets the two in a row, and counts or grants the vote
-	// only after both.
+	// voteTerm keeps a vote's term in memory until Raft sets the vote's candidate, so that both are
+	// stored in one write. This is safe: Raft sets the two values in a row, and counts or grants
+	// the vote only after it has set both.
 	voteTerm uint64
 }
 
@@ -82,8 +83,8 @@ func (s *stableStore) write(operation func() error) {
 // newestTerm is ahead of CurrentTerm while a new term is being stored.
 func (r *Raft) newestTerm() uint64 { return r.stable.newTerm.Load() }
 
-// wroteWithin reports whether this node stores a term or a vote, or has just done so. The election
-// may then be about to succeed.
+// wroteWithin reports whether this node is storing a term or a vote, or has stored one within d.
+// The election may then be about to succeed.
 func (s *stableStore) wroteWithin(d time.Duration) bool {
 	if s.writing.Load() {
 		return true

@@ -2,7 +2,7 @@ package consensus
 
 import "github.com/hashicorp/raft"
 
-// steppedLog deletes old entries only in large steps. The library deletes some after every
+// steppedLog deletes old entries only in large steps. The library deletes a few entries after every
 // snapshot, and each deletion can make the store rewrite the entries that remain.
 type steppedLog struct {
 	raft.LogStore
@@ -11,8 +11,8 @@ type steppedLog struct {
 	trailing uint64
 }
 
-// DeleteRange implements raft.LogStore. Entries that conflict with a leader's reach to the end of
-// the log, and are always deleted.
+// DeleteRange implements raft.LogStore. A range that extends to the end of the log is always
+// deleted, because that is how Raft removes entries that conflict with the leader's log.
 func (l steppedLog) DeleteRange(from, to uint64) error {
 	last, err := l.LastIndex()
 	if err != nil {

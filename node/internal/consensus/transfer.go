@@ -27,8 +27,8 @@ func (r *Raft) TransferTo(to raft.Server) error {
 	return err
 }
 
-// isLateTransfer reports whether the sender of a transfer has been replaced. The request has no
-// term, so Raft would obey it, and depose the successor.
+// isLateTransfer reports whether the sender of a transfer has been replaced. The request carries no
+// term, so Raft would obey it and depose the new leader.
 func (r *Raft) isLateTransfer(q *raft.TimeoutNowRequest) bool {
 	_, leader := r.LeaderWithID()
 	return leader != "" && leader != raft.ServerID(q.ID)

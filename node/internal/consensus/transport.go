@@ -29,7 +29,7 @@ const (
 //     the address alone. Otherwise a member that took over the address of another could get a
 //     second vote in the same term.
 //   - It records the first commit index that a leader sends.
-//   - It notes whether entries still arrive: see [inflow].
+//   - It records whether entries still arrive: see [inflow].
 //   - It shows each request to the [failureDetector], which may answer it in Raft's place.
 //   - It answers heartbeats while Raft waits for the disk, and can stop sending for a leader whose
 //     disk hangs: see giveway.go.
@@ -99,13 +99,13 @@ func newTransport(cfg Config, waits *diskWaits, intercept func(raft.RPC) bool) *
 	return t
 }
 
-// serve begins to take the requests of other members. They wait until then, because the failure
-// detector needs the running library, and none may pass it unseen.
+// serve begins to accept the requests of other members. Requests wait until serve is called,
+// because the failure detector must see every request, and it works only once the library runs.
 func (t *transport) serve() { t.running.Go(t.forward) }
 
-// forward passes requests of other members to Raft. One that must wait for Raft holds up no other.
-// That keeps the order on each connection, because the library reads the next request only after it
-// has answered the last.
+// forward passes requests of other members to Raft. A request that must wait for Raft does not
+// block other requests. The order on each connection is still preserved, because the library reads
+// the next request only after it has answered the previous one.
 func (t *transport) forward() {
 	for {
 		var rpc raft.RPC
@@ -177,7 +177,7 @@ func (t *transport) silenceTerm(term uint64) { t.silenced.Store(term) }
 
 func (t *transport) isSilenced(term uint64) bool { return term > 0 && term == t.silenced.Load() }
 
-// inject passes a request of this node's own making to Raft, and reports whether Raft has handled
+// inject passes a locally created request to Raft, and reports whether Raft has handled
 // it before the context ended.
 func (t *transport) inject(ctx context.Context, request any) bool {
 	handled := make(chan raft.RPCResponse, 1)
@@ -297,7 +297,7 @@ func (t *transport) InstallSnapshot(
 }
 
 // TimeoutNow implements raft.Transport. It waits only for a heartbeat timeout, because the library
-// takes no entries until it returns, even after the transfer has timed out.
+// accepts no entries until TimeoutNow returns, even after the transfer has timed out.
 func (t *transport) TimeoutNow(
 	id raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse,
 ) error {

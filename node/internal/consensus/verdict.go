@@ -5,10 +5,12 @@ import (
 	"time"
 )
 
-// This file answers one question: would the leader decide this node's request in time? The methods
-// of [failureDetector] in it need its mutex.
+// This file answers one question: would the leader decide this node's request in time? A follower's
+// answer is its verdict. The limits grow with the node's patience, a factor that rises under
+// overload (backoff.go). The methods of [failureDetector] in this file must be called with its
+// mutex held.
 
-// verdict says why the leader is down for one follower.
+// verdict says whether a follower considers the leader down, and why.
 type verdict string
 
 const (
@@ -17,12 +19,13 @@ const (
 	refusing verdict = "refusing"
 	// silent means that answers to probes, or heartbeats, have stopped.
 	silent verdict = "silent"
-	// slow means that they are late repeatedly, or that the leader's writes are slow.
+	// slow means that answers or heartbeats are repeatedly late, or that the leader's writes are
+	// slow.
 	slow verdict = "slow"
-	// stalled means that the leader's entries wait, and neither are committed nor arrive here
-	// (progress.go).
+	// stalled means that the leader has entries waiting, which are neither committed nor arriving
+	// at this node (progress.go).
 	stalled verdict = "stalled"
-	// servingMinority means that the leader serves this node, but no majority.
+	// servingMinority means that the leader serves this node, but not a majority.
 	servingMinority verdict = "serving a minority"
 	// abandoned means that a majority has found the leader down.
 	abandoned verdict = "abandoned"
@@ -31,17 +34,18 @@ const (
 // lateWindow is how long a delay is remembered, in heartbeat timeouts.
 const lateWindow = 4
 
-// arrivals times messages that should come several times in a heartbeat timeout. Its times are
-// those of [processorWaits.now].
+// arrivals times messages that should arrive several times per heartbeat timeout. Its times are
+// readings of the clock [processorWaits.now].
 type arrivals struct {
 	last time.Duration
 	// stalled is the value of [processorWaits.stalled] at the last message.
 	stalled time.Duration
-	// gaps has the recent intervals of at least half a timeout.
+	// gaps holds the recent gaps that lasted at least half a timeout.
 	gaps []gap
 }
 
-// gap is an interval without a message. ownStalls is how long this node did not run in it.
+// gap is an interval without a message. ownStalls is how long this process was stalled during that
+// interval.
 type gap struct{ ended, length, ownStalls time.Duration }
 
 func (d *failureDetector) noteArrival(a *arrivals) {
@@ -72,8 +76,8 @@ func (d *failureDetector) isLate(g gap) bool {
 	return g.length >= d.lateAfter() || g.length-g.ownStalls >= d.scaleByPatience(d.timeout)
 }
 
-// lateAfter is the time from which a message is late, whoever has caused the delay. It is longer on
-// a node that lacks processor time.
+// lateAfter returns the gap after which a message counts as late, whichever node has caused the
+// delay. It is longer on a node that lacks processor time.
 func (d *failureDetector) lateAfter() time.Duration {
 	if d.raft.Starved() {
 		return d.silentAfter()
@@ -115,7 +119,8 @@ func (d *failureDetector) symptom() verdict {
 	return healthy
 }
 
-// verdict is healthy unless the leader is down and this node could help another one to do better.
+// verdict returns healthy unless the leader is down and this node could help another leader to do
+// better.
 func (d *failureDetector) verdict() verdict {
 	seen := d.symptom()
 	mayBeOwnDisk := seen == slow || seen == stalled
@@ -137,8 +142,8 @@ func (d *failureDetector) servesMinority() bool {
 	return lasting && d.raft.waits.slowestRecentWrite() < d.fastWriteThreshold()
 }
 
-// fastWriteThreshold is the time that this node's writes must stay below, if it is to hold slowness
-// against the leader.
+// fastWriteThreshold returns the limit for this node's own writes. The node blames the leader for
+// being slow only if its own writes stay below this limit.
 func (d *failureDetector) fastWriteThreshold() time.Duration {
 	return max(d.timeout, d.leader.health.disk.perWrite()) / 2
 }
@@ -154,7 +159,8 @@ func (d *failureDetector) mayBeSlow() bool {
 	return halfStalled || d.leaderDelays() > 0 || d.leader.health.disk.perWrite() >= d.slowWriteThreshold()/2
 }
 
-// isFitSuccessor applies the test of the leader to a voter that would replace it.
+// isFitSuccessor reports whether a voter that would replace the leader passes the checks that the
+// leader has to pass.
 func (d *failureDetector) isFitSuccessor(p *probeState) bool {
 	if p == nil || !p.answered || !p.refusedSince.IsZero() {
 		return false

@@ -1,6 +1,6 @@
-// Package datadir keeps the data folder of a member: its identity, its format, its stores and its
-// free space. It verifies all data before any is used, and notices if the folder is replaced. It
-// knows neither the member nor the state machine.
+// Package datadir manages the data folder of a member: its identity, its format, its stores and its
+// free space. It verifies all data before any of it is used, and notices if the folder is replaced.
+// It knows neither the member nor the state machine.
 //
 // DESIGN.md in this folder lists the files, and how each kind of damage is found.
 package datadir
@@ -47,7 +47,7 @@ func Open(path, name string) (_ *Folder, err error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("data folder: %w", err)
 	}
-	// A foreign folder is rejected before the lock file is created in it.
+	// A folder that does not belong to this node is rejected before the lock file is created in it.
 	if _, err := readID(path, name); err != nil {
 		return nil, err
 	}
@@ -83,8 +83,8 @@ func Open(path, name string) (_ *Folder, err error) {
 	return f, nil
 }
 
-// OpenExisting locks the data folder of a stopped node, whatever its name. The error wraps
-// [ErrNoData] if no node has used it.
+// OpenExisting locks the data folder of a stopped node, whatever that node's name is. The error
+// wraps [ErrNoData] if no node has used the folder.
 func OpenExisting(path string) (*Folder, error) {
 	id, err := os.ReadFile(filepath.Join(path, idFile))
 	if errors.Is(err, fs.ErrNotExist) {

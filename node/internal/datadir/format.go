@@ -30,7 +30,9 @@ const (
 // ErrNewerFormat says that this version cannot read the data folder.
 var ErrNewerFormat = errors.New("a newer version of keysteward wrote the data folder")
 
-// Tests kill a process at these points while it upgrades its data folder.
+// Tests kill a process at these points while it upgrades its data folder: before the stable store
+// is created, before the format file puts that store into use, and after the format file is
+// written.
 const (
 	PointStableMissing   failpoint.Name = "stable-missing"
 	PointStableUncounted failpoint.Name = "stable-uncounted"

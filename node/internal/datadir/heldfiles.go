@@ -30,7 +30,7 @@ func (f *Folder) Poll() error {
 	return err
 }
 
-// LastPoll returns the loss that the latest poll found, or nil. It never waits for the disk.
+// LastPoll returns the error that the latest poll found, or nil. It never waits for the disk.
 func (f *Folder) LastPoll() error {
 	if err := f.held.missing.Load(); err != nil {
 		return *err

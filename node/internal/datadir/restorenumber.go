@@ -60,8 +60,8 @@ func (f *Folder) ForgetRestore() error {
 func (f *Folder) ReportedRestore() uint64 { return f.restore.number.Load() }
 
 // RecordRestore stores the number of a restore, unless a higher one is stored. If the write fails,
-// the number still takes effect in memory, and the next call tries again to store it. It calls
-// raised when the number in memory rises, before the write.
+// the number still takes effect in memory, and the next call tries again to store it. If the number
+// in memory increases, RecordRestore calls raised before the write.
 func (f *Folder) RecordRestore(number uint64, raised func()) error {
 	r := &f.restore
 	r.mu.Lock()

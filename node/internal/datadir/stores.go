@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/stablestore"
 )
 
-// StoreConfig has the settings of a folder's stores.
+// StoreConfig holds the settings of a folder's stores.
 type StoreConfig struct {
 	Logger        *slog.Logger
 	RaftLogger    hclog.Logger
@@ -71,8 +71,8 @@ func (f *Folder) OpenStoresReadOnly(cfg StoreConfig) (err error) {
 	return f.openSnapshots(cfg)
 }
 
-// MakeWritable follows [Folder.OpenStoresReadOnly], and opens the log and the stable store for a
-// recovery.
+// MakeWritable opens the log and the stable store for writing, as a recovery needs. Call it after
+// [Folder.OpenStoresReadOnly].
 func (f *Folder) MakeWritable(cfg StoreConfig) error {
 	err := f.Log.Close()
 	f.Log = nil

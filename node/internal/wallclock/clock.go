@@ -28,9 +28,9 @@ const (
 var errNotCompared = errors.New("this node has not yet compared its clock with a majority of the voters")
 
 // Clock gives the time on which the voters agree, and tolerates one wrong wall clock in the
-// cluster. A wrong clock must not stop the signing. Nor may it date a signature or a proof of
-// termination in the far future, because slashing protection would then block the key until that
-// time.
+// cluster. A wrong clock must not stop the signing. Nor may it give a signature or a proof of
+// termination a timestamp far in the future, because slashing protection would then block the key
+// until that time.
 //
 // The time is the median of the voters' wall clocks, and advances with this node's monotonic clock.
 // These rules apply:
@@ -42,9 +42,10 @@ var errNotCompared = errors.New("this node has not yet compared its clock with a
 //  3. This node's own vote ignores a jump for acceptJumpAfter. That protects a cluster with a
 //     single node.
 //
-// [Clock.Outvoted] needs more evidence than the median, or leadership would pass from a right clock
-// to one that is behind. A majority must agree. Failing that, a confirmed clock decides: one with
-// which a majority agreed earlier, and which has not jumped.
+// [Clock.Outvoted] needs more evidence than the median. Otherwise leadership could move from a node
+// with a correct clock to a node whose clock is behind. So a majority must agree on the time. If no
+// majority does, a confirmed clock decides. A clock is confirmed if a majority agreed with it
+// earlier, and it has not jumped since.
 //
 // A clock is stored as its origin: the time that it would have shown when this process started.
 type Clock struct {
@@ -70,8 +71,8 @@ type Clock struct {
 	wrong            bool
 }
 
-// reading is one sample of a voter's wall clock: showed is the voter's time, and at is this node's
-// monotonic time at that moment. Both are zero if the voter did not answer.
+// reading is one sample of a voter's wall clock: voterTime is the voter's time, and at is this
+// node's monotonic time at that moment. Both are zero if the voter did not answer.
 type reading struct {
 	voter         string
 	voterTime, at time.Time
@@ -100,8 +101,9 @@ func (c *Clock) Now() time.Time { return time.Unix(0, c.origin.Load()).Add(time.
 // Offset returns how far this node's wall clock is ahead of [Clock.Now].
 func (c *Clock) Offset() time.Duration { return c.offsetFrom(time.Unix(0, c.origin.Load())) }
 
-// offsetFrom reads the other clock both before and after the wall clock. Otherwise a pause of the
-// process between two readings would look like an offset.
+// offsetFrom returns how far this node's wall clock is ahead of the clock with the given origin. It
+// reads that clock both before and after the wall clock. Otherwise a pause of the process between
+// two readings would look like an offset.
 func (c *Clock) offsetFrom(origin time.Time) time.Duration {
 	before := origin.Add(time.Since(c.started))
 	wall := c.wall()
@@ -132,8 +134,7 @@ func (c *Clock) isKnown() bool {
 	}
 }
 
-// Run compares the clocks until the context ends. It returns at once if another call already does
-// that.
+// Run compares the clocks until the context ends. It returns at once if it is already running.
 func (c *Clock) Run(ctx context.Context) {
 	if !c.running.CompareAndSwap(false, true) {
 		return
@@ -164,7 +165,7 @@ func checkOffset(offset time.Duration) error {
 	return nil
 }
 
-// Decided reports whether the voters' clocks show which time is right. That is never so for a
+// Decided reports whether the voters' clocks show which time is right. It is always false for a
 // single node.
 func (c *Clock) Decided() bool { return c.verdict.Load().decided }
 
@@ -178,7 +179,7 @@ func (c *Clock) Outvoted() error {
 	return checkOffset(c.offsetFrom(v.origin))
 }
 
-// Timestamp returns the time of this node's wall clock, or the agreed time if that clock is
+// Timestamp returns the time of this node's wall clock, or the agreed time if this node's clock is
 // outvoted.
 func (c *Clock) Timestamp() time.Time {
 	if v := c.verdict.Load(); v.decided && c.offsetFrom(v.origin).Abs() > Tolerance {

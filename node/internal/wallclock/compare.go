@@ -6,21 +6,21 @@ import (
 	"time"
 )
 
-// vote is one voter's wall clock.
+// vote is one voter's wall clock. [Clock] explains origins and confirmed clocks.
 type vote struct {
 	origin    time.Time
 	confirmed bool
 }
 
-// verdict is the result of a comparison. If it is decided, origin is the right clock. confirmed is
-// about this node's clock.
+// verdict is the result of a comparison. If it is decided, origin belongs to the correct clock.
+// confirmed says whether this node's own clock is confirmed.
 type verdict struct {
 	origin             time.Time
 	decided, confirmed bool
 	suspects           map[string]time.Duration
 }
 
-// ballot has the known votes, and the number of all voters.
+// ballot holds the known votes, and the total number of voters.
 type ballot struct {
 	votes  []vote
 	voters int
@@ -55,8 +55,8 @@ func (b ballot) decide(median time.Time) (origin time.Time, decided bool) {
 	return median, false
 }
 
-// compare sets this clock by the wall clocks of all voters. readings has one element for each of
-// the other voters.
+// compare updates the agreed time from the wall clocks of all voters. readings has one element for
+// each of the other voters.
 func (c *Clock) compare(readings []reading) {
 	wall := c.wall()
 	now := time.Now()
