@@ -36,13 +36,13 @@ type entryTiming struct {
 
 // timingOf returns the timing of a completed entry.
 func timingOf(future raft.ApplyFuture, enqueued time.Time) entryTiming {
-	p := entryTiming{enqueued: enqueued}
+	timing := entryTiming{enqueued: enqueued}
 	if e, ok := future.Response().(appliedEntry); ok {
-		p.index = future.Index()
-		p.began = e.began
-		p.ended = e.ended
+		timing.index = future.Index()
+		timing.began = e.began
+		timing.ended = e.ended
 	}
-	return p
+	return timing
 }
 
 var commandBody = (*fsmpb.Command)(nil).ProtoReflect().Descriptor().Oneofs().ByName("body")

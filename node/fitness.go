@@ -92,15 +92,15 @@ const sealInterval = 500 * time.Millisecond
 // The heartbeat timeout stays the same. A follower votes for no other node until that timeout has
 // expired, so a longer one would delay the election of a healthy node too.
 func (n *Node) watchSeal(ctx context.Context) {
-	for sealed := 0; ; {
+	for sealedChecks := 0; ; {
 		reason, usable := n.cfg.Sealer.Usable(n.View())
 		n.raft.SetUnfit(!usable || n.unfitReason() != "")
-		sealed++
+		sealedChecks++
 		if usable || n.session.Load() == nil {
-			sealed = 0
+			sealedChecks = 0
 		}
 		// A transfer is attempted at the 2nd, 4th, 8th, … check.
-		if sealed > 1 && sealed&(sealed-1) == 0 {
+		if sealedChecks > 1 && sealedChecks&(sealedChecks-1) == 0 {
 			n.log.Warn("sealed: transferring leadership", "reason", reason)
 			if err := n.transferToAny(ctx); err != nil {
 				n.log.Warn("leadership transfer failed", "error", err)

@@ -81,10 +81,10 @@ func offlineStores(log *slog.Logger) datadir.StoreConfig {
 
 // read restores the newest intact snapshot and applies the log after it.
 func (s *stoppedNode) read() error {
-	f := &s.inspection
-	f.NodeID = s.folder.NodeID()
+	found := &s.inspection
+	found.NodeID = s.folder.NodeID()
 	var err error
-	f.FirstIndex, err = s.folder.Log.FirstIndex()
+	found.FirstIndex, err = s.folder.Log.FirstIndex()
 	if err != nil {
 		return fmt.Errorf("first log entry: %w", err)
 	}
@@ -92,33 +92,33 @@ func (s *stoppedNode) read() error {
 	if err != nil {
 		return fmt.Errorf("last log entry: %w", err)
 	}
-	f.CurrentTerm, err = s.folder.Log.GetUint64([]byte(raftlog.KeyCurrentTerm))
+	found.CurrentTerm, err = s.folder.Log.GetUint64([]byte(raftlog.KeyCurrentTerm))
 	if err != nil && !errors.Is(err, raftlog.ErrNotFound) {
 		return fmt.Errorf("current term: %w", err)
 	}
 	if err := s.restore(); err != nil {
 		return err
 	}
-	if last == 0 && f.SnapshotIndex == 0 {
+	if last == 0 && found.SnapshotIndex == 0 {
 		return fmt.Errorf("%s: %w", s.folder.Path(), ErrNoData)
 	}
 	if err := s.replay(last); err != nil {
 		return err
 	}
 	var newest raft.Log
-	if s.folder.Log.GetLog(f.LastIndex, &newest) == nil {
-		f.LastAt = newest.AppendedAt
+	if s.folder.Log.GetLog(found.LastIndex, &newest) == nil {
+		found.LastAt = newest.AppendedAt
 	}
-	f.View = s.stateMachine.View()
-	f.ClusterID, _ = s.folder.Cluster()
-	if f.View.Meta().GetClusterId() != "" {
-		f.ClusterID = f.View.Meta().GetClusterId()
+	found.View = s.stateMachine.View()
+	found.ClusterID, _ = s.folder.Cluster()
+	if found.View.Meta().GetClusterId() != "" {
+		found.ClusterID = found.View.Meta().GetClusterId()
 	}
 	return nil
 }
 
 func (s *stoppedNode) restore() error {
-	f := &s.inspection
+	found := &s.inspection
 	list, err := s.folder.Snapshots.List() // The newest snapshot comes first.
 	if err != nil {
 		return fmt.Errorf("snapshots: %w", err)
@@ -130,15 +130,15 @@ func (s *stoppedNode) restore() error {
 			failures = append(failures, fmt.Errorf("snapshot %s: %w", meta.ID, err))
 			continue
 		}
-		f.SnapshotIndex = meta.Index
-		f.SnapshotTerm = meta.Term
-		f.LastIndex = meta.Index
-		f.LastTerm = meta.Term
-		f.Members = membersOf(meta.Configuration)
+		found.SnapshotIndex = meta.Index
+		found.SnapshotTerm = meta.Term
+		found.LastIndex = meta.Index
+		found.LastTerm = meta.Term
+		found.Members = membersOf(meta.Configuration)
 		return nil
 	}
 	s.stateMachine = fsm.New()
-	if f.FirstIndex == 1 { // The log is complete, so no snapshot is needed.
+	if found.FirstIndex == 1 { // The log is complete, so no snapshot is needed.
 		return nil
 	}
 	return errors.Join(failures...)
@@ -158,8 +158,8 @@ func (s *stoppedNode) restoreOne(id string) error {
 
 // replay applies the log entries after the snapshot.
 func (s *stoppedNode) replay(last uint64) error {
-	f := &s.inspection
-	for index := f.SnapshotIndex + 1; index <= last; index++ {
+	found := &s.inspection
+	for index := found.SnapshotIndex + 1; index <= last; index++ {
 		var entry raft.Log
 		if err := s.folder.Log.GetLog(index, &entry); err != nil {
 			return fmt.Errorf("log entry %d: %w", index, err)
@@ -170,11 +170,11 @@ func (s *stoppedNode) replay(last uint64) error {
 				return err
 			}
 		case raft.LogConfiguration:
-			f.Members = membersOf(raft.DecodeConfiguration(entry.Data))
+			found.Members = membersOf(raft.DecodeConfiguration(entry.Data))
 		default:
 		}
-		f.LastIndex = entry.Index
-		f.LastTerm = entry.Term
+		found.LastIndex = entry.Index
+		found.LastTerm = entry.Term
 	}
 	return nil
 }

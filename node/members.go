@@ -61,13 +61,13 @@ func (c Configuration) Voters() (n int) {
 
 // Without returns the configuration without one member.
 func (c Configuration) Without(id string) Configuration {
-	less := Configuration{Index: c.Index}
+	remaining := Configuration{Index: c.Index}
 	for _, m := range c.Members {
 		if m.ID != id {
-			less.Members = append(less.Members, m)
+			remaining.Members = append(remaining.Members, m)
 		}
 	}
-	return less
+	return remaining
 }
 
 // Configuration returns the newest configuration. It has no members until the node is part of a

@@ -139,7 +139,7 @@ func (s *stoppedNode) quarantineAll(term uint64, r Recovery) (index uint64, err 
 		return 0, fmt.Errorf("write the state: %w", err)
 	}
 	sum := sha256.Sum256(state.Bytes())
-	was := view.Meta()
+	meta := view.Meta()
 	id := fmt.Sprintf("recovery-%d-%s", term, s.inspection.NodeID)
 	a := &offlineApplier{
 		stateMachine: s.stateMachine,
@@ -158,7 +158,7 @@ func (s *stoppedNode) quarantineAll(term uint64, r Recovery) (index uint64, err 
 		sequence++
 	}
 	a.apply(fsmpb.NewCommand(&fsmpb.FinishRestore{
-		RestoreId: id, Sha256: sum[:], Index: was.GetAppliedIndex(), ClusterId: was.GetClusterId(), Force: true,
+		RestoreId: id, Sha256: sum[:], Index: meta.GetAppliedIndex(), ClusterId: meta.GetClusterId(), Force: true,
 		MadeWallMs: max(0, s.inspection.LastAt.UnixMilli()),
 	}))
 	if a.err != nil {

@@ -80,8 +80,8 @@ func (s *Session) run(ctx context.Context) {
 	workers.Go(func() { s.serveReaders(ctx) })
 	workers.Go(func() { serveInRounds(ctx, s.barriers, s.barrier) })
 	workers.Go(func() { s.tick(ctx) })
-	for _, d := range s.node.controllers {
-		s.node.running.Go(func() { s.runController(ctx, d) })
+	for _, controller := range s.node.controllers {
+		s.node.running.Go(func() { s.runController(ctx, controller) })
 	}
 	s.node.session.Store(s)
 	s.node.noteLeader()

@@ -82,7 +82,7 @@ type Peer struct {
 func (s Status) FailureTolerance() int {
 	voters := 0
 	failed := 0
-	leaders := 0
+	unsealed := 0
 	for _, p := range s.Peers {
 		if !p.Voter {
 			continue
@@ -92,10 +92,10 @@ func (s Status) FailureTolerance() int {
 		case p.Silent, p.DiskHangs:
 			failed++
 		case !p.Sealed:
-			leaders++
+			unsealed++
 		}
 	}
-	return max(0, min(Tolerance(voters, failed), leaders-1))
+	return max(0, min(Tolerance(voters, failed), unsealed-1))
 }
 
 // MaxPromotionLag is how many log entries a member may be behind the leader and still be promoted

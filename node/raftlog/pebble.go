@@ -79,7 +79,7 @@ func openUntilBackgroundError(backgroundErrors <-chan error, path string, option
 		err error
 	}
 	opened := make(chan result)
-	left := make(chan struct{})
+	gaveUp := make(chan struct{})
 	go func() {
 		var r result
 		r.err = catchPanic(func() (err error) {
@@ -88,7 +88,7 @@ func openUntilBackgroundError(backgroundErrors <-chan error, path string, option
 		})
 		select {
 		case opened <- r:
-		case <-left:
+		case <-gaveUp:
 			if r.db != nil {
 				_ = catchPanic(r.db.Close)
 			}
@@ -98,7 +98,7 @@ func openUntilBackgroundError(backgroundErrors <-chan error, path string, option
 	case r := <-opened:
 		return r.db, AsDamaged(r.err)
 	case err := <-backgroundErrors:
-		close(left)
+		close(gaveUp)
 		return nil, AsDamaged(err)
 	}
 }

@@ -311,9 +311,9 @@ func (s *Store) GetLog(index uint64, l *raft.Log) error {
 func (s *Store) DeleteRange(from, to uint64) error {
 	return s.withWriteLock(func() error {
 		if last := s.last.Load(); from <= last && last <= to {
-			_, left, err := bounds(s.db, entryKey(0), entryKey(from))
+			_, lastRemaining, err := bounds(s.db, entryKey(0), entryKey(from))
 			if err == nil {
-				err = s.lowerMark(left)
+				err = s.lowerMark(lastRemaining)
 			}
 			if err != nil {
 				return err

@@ -112,8 +112,8 @@ func (k *verifier) entry(key, value []byte) error {
 	var l raft.Log
 	err := checkEntry(key, value, &l)
 	if err != nil {
-		index, short := indexOf(key)
-		if short != nil || k.want.Covered == nil || index > k.want.SnapshotIndex {
+		index, keyErr := indexOf(key)
+		if keyErr != nil || k.want.Covered == nil || index > k.want.SnapshotIndex {
 			return err
 		}
 		k.want.Covered(index, err)
@@ -166,7 +166,7 @@ func (k *verifier) value(name, b []byte) error {
 func (k *verifier) check() error {
 	f := k.found
 	want := k.want
-	least := max(f.LastTerm, want.SnapshotTerm, k.mark.term)
+	minTerm := max(f.LastTerm, want.SnapshotTerm, k.mark.term)
 	markedEntryDiffers := k.markTerm != 0 && k.markTerm != k.mark.lastTerm
 	lost := k.mark.last > f.Last || markedEntryDiffers
 	if want.Covered != nil && k.mark.last <= want.SnapshotIndex {
@@ -180,8 +180,8 @@ func (k *verifier) check() error {
 	case lost:
 		return fmt.Errorf("%w: it ends with entry %d of term %d, but entry %d of term %d was written",
 			ErrDamaged, f.Last, f.LastTerm, k.mark.last, k.mark.lastTerm)
-	case f.Term < least:
-		return fmt.Errorf("%w: it has term %d, but there was term %d: votes are lost", ErrDamaged, f.Term, least)
+	case f.Term < minTerm:
+		return fmt.Errorf("%w: it has term %d, but there was term %d: votes are lost", ErrDamaged, f.Term, minTerm)
 	case k.found.VoteTerm > f.Term, k.voted && k.found.VoteTerm == 0, k.found.VoteTerm < k.mark.voteTerm:
 		return fmt.Errorf("%w: it has a vote of term %d and term %d, but the last vote was in term %d",
 			ErrDamaged, k.found.VoteTerm, f.Term, k.mark.voteTerm)

@@ -144,7 +144,7 @@ func (s *Sealer) Add(ctx context.Context, p Proposer, requester Requester, id st
 				return "", fmt.Errorf("%w: %s", ErrRemoved, id)
 			}
 			r.rec.Removed = slices.DeleteFunc(r.rec.Removed, func(removed string) bool { return removed == id })
-			return id, r.wrapEither(ctx, to, s.keks)
+			return id, r.wrapForIdentity(ctx, to, s.keks)
 		})
 }
 
@@ -256,7 +256,7 @@ func (s *Sealer) Verify(ctx context.Context, view *fsm.View) ([]Verified, error)
 	}
 	results := make([]Verified, len(s.keks))
 	for i, kek := range s.keks {
-		kek = rec.spelling(ctx, kek, view.Meta().GetClusterId())
+		kek = rec.withMatchingSpelling(ctx, kek, view.Meta().GetClusterId())
 		identity, err := kek.Identify(ctx, view.Meta().GetClusterId())
 		results[i] = Verified{ID: identity.ID, Err: err}
 		if err != nil {

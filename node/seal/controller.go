@@ -273,11 +273,11 @@ func (s *Sealer) prune(ctx context.Context, p Proposer) error {
 // after a rotation in a KMS.
 func (s *Sealer) rewrap(ctx context.Context, p Proposer) error {
 	for _, wrapping := range Wrapping(p.View()) {
-		for _, now := range s.Identities() {
-			if now.ID == wrapping.ID && now.Version != wrapping.Version {
+		for _, current := range s.Identities() {
+			if current.ID == wrapping.ID && current.Version != wrapping.Version {
 				return s.changeKeyring(ctx, p, controllerRequester(), fsmpb.UpdateKeyring_CHANGE_REWRAP,
 					func(_ *fsm.View, r *openedKeyring) (string, error) {
-						return now.ID, r.wrapEither(ctx, now, s.keks)
+						return current.ID, r.wrapForIdentity(ctx, current, s.keks)
 					})
 			}
 		}

@@ -147,7 +147,7 @@ func TestTerms(t *testing.T) {
 		Keyring: Keyring{clusterID: testCluster, current: 2, keys: dataKeys{1: old.keys[1], 2: next}}, root: newRoot(),
 		rec: keyringRecord{Wraps: map[string]wrappedRootKey{}},
 	}
-	require.NoError(t, r.wrapBy(t.Context(), kek))
+	require.NoError(t, r.wrapWithKEK(t.Context(), kek))
 	encoded, err := r.encode()
 	require.NoError(t, err)
 	ring, err := openKeyring(t.Context(), kek, testCluster, encoded)

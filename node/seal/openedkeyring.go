@@ -44,7 +44,7 @@ func NewKeyring(ctx context.Context, clusterID string, keks ...KEK) ([]byte, err
 	defer r.zero()
 	var failures []error
 	for _, kek := range keks {
-		failures = append(failures, r.wrapBy(ctx, kek))
+		failures = append(failures, r.wrapWithKEK(ctx, kek))
 	}
 	if len(r.rec.Wraps) == 0 {
 		return nil, fmt.Errorf("new keyring: %w", joinOnOneLine(failures))
@@ -82,17 +82,17 @@ func decryptKeyring(ctx context.Context, clusterID string, encoded []byte, keks 
 	return nil, fmt.Errorf("open keyring: %w", joinOnOneLine(failures))
 }
 
-// spelling picks the byte encoding of a passphrase that this keyring was written with, and returns
-// the key-encryption key for it. The same passphrase can be encoded in several ways, and each gives
-// a different key ID (see spelledAs). A key that is still in the keyring is preferred to one that
-// was removed from it. If kek is not a passphrase, it is returned unchanged.
-func (r keyringRecord) spelling(ctx context.Context, kek KEK, clusterID string) KEK {
+// withMatchingSpelling picks the byte encoding of a passphrase that this keyring was written with,
+// and returns the key-encryption key for it. The same passphrase can be encoded in several ways,
+// and each gives a different key ID (see spelledAs). A key that is still in the keyring is
+// preferred to one that was removed from it. If kek is not a passphrase, it is returned unchanged.
+func (r keyringRecord) withMatchingSpelling(ctx context.Context, kek KEK, clusterID string) KEK {
 	return spelledAs(ctx, spelledAs(ctx, kek, clusterID, r.Removed...), clusterID,
 		slices.Collect(maps.Keys(r.Wraps))...)
 }
 
 func openWithKEK(ctx context.Context, clusterID string, rec keyringRecord, kek KEK) (*openedKeyring, error) {
-	kek = rec.spelling(ctx, kek, clusterID)
+	kek = rec.withMatchingSpelling(ctx, kek, clusterID)
 	identity, err := kek.Identify(ctx, clusterID)
 	if err != nil {
 		return nil, err
@@ -140,8 +140,8 @@ func (r *openedKeyring) encode() ([]byte, error) {
 	return encodeRecord(r.rec)
 }
 
-// wrapBy wraps the root key with one of this node's keys.
-func (r *openedKeyring) wrapBy(ctx context.Context, kek KEK) error {
+// wrapWithKEK wraps the root key with one of this node's keys.
+func (r *openedKeyring) wrapWithKEK(ctx context.Context, kek KEK) error {
 	identity, err := kek.Identify(ctx, r.clusterID)
 	if err != nil {
 		return err
@@ -154,8 +154,8 @@ func (r *openedKeyring) wrapBy(ctx context.Context, kek KEK) error {
 	return nil
 }
 
-// wrapFor wraps the root key with the public part of a key-encryption key.
-func (r *openedKeyring) wrapFor(to Identity) error {
+// wrapWithPublicKey wraps the root key with the public part of a key-encryption key.
+func (r *openedKeyring) wrapWithPublicKey(to Identity) error {
 	root, err := WrapFor(to, r.root, encodeAdditionalData("root-key", r.clusterID, to.ID))
 	if err != nil {
 		return fmt.Errorf("wrap root key for %s: %w", to.ID, err)
@@ -164,12 +164,12 @@ func (r *openedKeyring) wrapFor(to Identity) error {
 	return nil
 }
 
-// wrapEither wraps the root key for the key-encryption key that to identifies. If that key has a
-// public part, wrapEither uses it, and needs no access to the device that holds the private part.
-// Otherwise this node must have the key itself, in keks.
-func (r *openedKeyring) wrapEither(ctx context.Context, to Identity, keks []KEK) error {
+// wrapForIdentity wraps the root key for the key-encryption key that to identifies. If that key has
+// a public part, wrapForIdentity uses it, and needs no access to the device that holds the private
+// part. Otherwise this node must have the key itself, in keks.
+func (r *openedKeyring) wrapForIdentity(ctx context.Context, to Identity, keks []KEK) error {
 	if len(to.Public) > 0 {
-		return r.wrapFor(to)
+		return r.wrapWithPublicKey(to)
 	}
 	failures := []error{fmt.Errorf("%w %s: add it to --seal of this node", ErrCannotWrap, to.ID)}
 	for _, kek := range keks {
@@ -179,7 +179,7 @@ func (r *openedKeyring) wrapEither(ctx context.Context, to Identity, keks []KEK)
 		case err != nil:
 			failures = append(failures, err)
 		case identity.ID == to.ID:
-			return r.wrapBy(ctx, kek)
+			return r.wrapWithKEK(ctx, kek)
 		}
 	}
 	return joinOnOneLine(failures)
@@ -204,7 +204,7 @@ func (r *openedKeyring) rotateRootKey(ctx context.Context, keks []KEK) error {
 	old := r.rec.Wraps
 	r.rec.Wraps = make(map[string]wrappedRootKey, len(old))
 	for _, id := range slices.Sorted(maps.Keys(old)) {
-		if err := r.wrapEither(ctx, old[id].identity(id), keks); err != nil {
+		if err := r.wrapForIdentity(ctx, old[id].identity(id), keks); err != nil {
 			return err
 		}
 	}

@@ -256,7 +256,7 @@ func (s *Sealer) identify(ctx context.Context, view *fsm.View) {
 	// The record is empty if the cluster has no keyring yet.
 	rec, _ := decodeRecord(view.Secret(fsm.SecretKeyring).GetSealed())
 	for i, kek := range s.keks {
-		identity, err := rec.spelling(ctx, kek, clusterID).Identify(ctx, clusterID)
+		identity, err := rec.withMatchingSpelling(ctx, kek, clusterID).Identify(ctx, clusterID)
 		if ctx.Err() != nil {
 			return
 		}

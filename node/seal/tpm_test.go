@@ -271,7 +271,7 @@ func TestKeyringOfAllKinds(t *testing.T) {
 	require.ErrorIs(t, err, ErrNotWrapped)
 	first, err := decryptKeyring(t.Context(), testCluster, encoded, keks[:1])
 	require.NoError(t, err)
-	require.NoError(t, first.wrapFor(identityOf(t, late)))
+	require.NoError(t, first.wrapWithPublicKey(identityOf(t, late)))
 	extended, err := first.encode()
 	require.NoError(t, err)
 	for _, kek := range append(keks, late) {

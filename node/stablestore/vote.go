@@ -24,11 +24,11 @@ const (
 
 // SetVote stores the values raftlog.KeyLastVoteTerm and raftlog.KeyLastVoteCand together.
 func (s *Store) SetVote(term uint64, candidate []byte) error {
-	both, ok := s.copy.(interface{ SetVote(uint64, []byte) error })
+	voteStore, ok := s.copy.(interface{ SetVote(uint64, []byte) error })
 	if !ok {
 		return fmt.Errorf("store a vote: the copy, a %T, needs a method SetVote: %w", s.copy, errors.ErrUnsupported)
 	}
-	if err := both.SetVote(term, candidate); err != nil {
+	if err := voteStore.SetVote(term, candidate); err != nil {
 		return err
 	}
 	return s.setRecord([]byte(keyVote), append(binary.BigEndian.AppendUint64(nil, term), candidate...))

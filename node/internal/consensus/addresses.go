@@ -29,7 +29,7 @@ func (m *addressOverrides) address(id raft.ServerID, stored raft.ServerAddress) 
 // configuration has changed. Otherwise the stale override would take effect again if the member
 // later returned to its old address.
 func (r *Raft) ForgetOutdatedAddress(s raft.Server) {
-	m := &r.trans.moves
+	m := &r.trans.overrides
 	v, _ := m.byID.Load(s.ID)
 	if found, ok := v.(addressOverride); ok && found.from != s.Address {
 		m.byID.CompareAndDelete(s.ID, found)
@@ -72,13 +72,13 @@ func (r *Raft) StoredServers() []raft.Server {
 
 // AddressOf returns the address at which this node reaches a member of the configuration.
 func (r *Raft) AddressOf(s raft.Server) raft.ServerAddress {
-	return r.trans.moves.address(s.ID, s.Address)
+	return r.trans.overrides.address(s.ID, s.Address)
 }
 
 // UseAddress makes this node reach a member at another address, for as long as the configuration
 // lists the member at the stored address.
 func (r *Raft) UseAddress(id raft.ServerID, stored, address raft.ServerAddress) {
-	r.trans.moves.byID.Store(id, addressOverride{from: stored, to: address})
+	r.trans.overrides.byID.Store(id, addressOverride{from: stored, to: address})
 }
 
 func (r *Raft) memberAddresses() []string {

@@ -17,7 +17,7 @@ func (r *Raft) AppliedThrough(lastCommand func() uint64) uint64 {
 
 // FirstCommitIndex returns the first commit index that a leader has sent to this node, or 0 if none
 // has arrived.
-func (r *Raft) FirstCommitIndex() uint64 { return r.trans.committed.Load() }
+func (r *Raft) FirstCommitIndex() uint64 { return r.trans.firstCommitIndex.Load() }
 
 // beforeNextCommand returns the index up to which the log counts as applied. It starts at applied,
 // and advances toward queued until the next entry is a command. Other entries, such as barriers, do

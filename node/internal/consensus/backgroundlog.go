@@ -46,8 +46,8 @@ func (b *backgroundLog) StoreLogs(logs []*raft.Log) error {
 	if err := b.awaitAll(); err != nil {
 		return err
 	}
-	isNoCommand := func(l *raft.Log) bool { return l.Type != raft.LogCommand }
-	if len(logs) == 0 || slices.ContainsFunc(logs, isNoCommand) || !b.needsFollowers() {
+	isNotCommand := func(l *raft.Log) bool { return l.Type != raft.LogCommand }
+	if len(logs) == 0 || slices.ContainsFunc(logs, isNotCommand) || !b.needsFollowers() {
 		return b.LogStore.StoreLogs(logs)
 	}
 	w := &backgroundWrite{first: logs[0].Index, done: make(chan struct{})}

@@ -87,10 +87,10 @@ type watchedLeader struct {
 }
 
 func newFailureDetector(r *Raft) *failureDetector {
-	w := &failureDetector{raft: r, timeout: r.cfg.HeartbeatTimeout, wake: make(chan struct{}, 1)}
-	w.slowTerms = slowTerms{heartbeatTimeout: w.timeout, patience: 1}
-	w.watchLeader(0, raft.Server{})
-	return w
+	d := &failureDetector{raft: r, timeout: r.cfg.HeartbeatTimeout, wake: make(chan struct{}, 1)}
+	d.slowTerms = slowTerms{heartbeatTimeout: d.timeout, patience: 1}
+	d.watchLeader(0, raft.Server{})
+	return d
 }
 
 func (d *failureDetector) now() time.Duration { return d.raft.processor.now() }
@@ -125,10 +125,10 @@ func (d *failureDetector) isCurrent() bool {
 // LeaderIsDown reports whether requests to the leader of this term are futile: it refuses
 // connections, or is being replaced.
 func (r *Raft) LeaderIsDown(term uint64) bool {
-	w := r.detector
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.leader.term == term && (w.symptom() == refusing || w.hasAbandoned())
+	d := r.detector
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.leader.term == term && (d.symptom() == refusing || d.hasAbandoned())
 }
 
 var errAbandoned = errors.New("this member has found the leader down and elects another")

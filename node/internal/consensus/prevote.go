@@ -148,13 +148,13 @@ func (d *failureDetector) hasTurn(mayStand bool) bool {
 	if !mayStand || d.raft.shouldNotLead.Load() || slowDisk {
 		wait += d.timeout / 2
 	}
-	heldSince := l.abandonedAt
+	frozenSince := l.abandonedAt
 	if d.wasJustRefused() {
-		heldSince = l.refusedSince
+		frozenSince = l.refusedSince
 	}
 	// A node that reaches no majority must not keep the pre-votes that another node needs.
 	canWin := time.Since(l.downSince) < d.timeout/2 || d.majorityAgrees()
-	return d.isLogFrozen() && time.Since(heldSince) >= wait && canWin && !d.yields()
+	return d.isLogFrozen() && time.Since(frozenSince) >= wait && canWin && !d.yields()
 }
 
 func (d *failureDetector) requestPreVote(ctx context.Context, voter raft.Server, q *raft.RequestPreVoteRequest) ballot {
@@ -165,7 +165,7 @@ func (d *failureDetector) requestPreVote(ctx context.Context, voter raft.Server,
 	if v, has := verdictIn(a); has {
 		b.verdict = v
 	} else if answered {
-		b.verdict = d.verdictOfReleased(ctx, voter, q.Term-1, a.Granted)
+		b.verdict = d.verdictOfOldMember(ctx, voter, q.Term-1, a.Granted)
 	}
 	b.at = time.Now()
 	return b

@@ -43,13 +43,13 @@ func (r *Raft) CommitWait() time.Duration {
 	if r.State() == raft.Leader {
 		return r.ownCommitWait()
 	}
-	w := r.detector
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !w.isCurrent() {
+	d := r.detector
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.isCurrent() {
 		return 0
 	}
-	return w.leader.health.commitWait
+	return d.leader.health.commitWait
 }
 
 // withoutProgress returns how long the leader has neither committed its entries nor delivered more
@@ -85,28 +85,28 @@ type inflow struct {
 	futile bool
 }
 
-func (f *inflow) change(do func()) {
+func (f *inflow) withLock(do func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	do()
 }
 
 func (f *inflow) noteEntry() {
-	f.change(func() {
+	f.withLock(func() {
 		f.longest = 0
 		f.at = time.Now()
 		f.snapshot = false
 	})
 }
 
-func (f *inflow) noteSnapshot() { f.change(func() { f.snapshot = true }) }
+func (f *inflow) noteSnapshot() { f.withLock(func() { f.snapshot = true }) }
 
 // noteCommits is called whenever the leader reports that no entry has waited long for its commit. A
 // new leader reports that too.
-func (f *inflow) noteCommits() { f.change(func() { f.futile = false }) }
+func (f *inflow) noteCommits() { f.withLock(func() { f.futile = false }) }
 
 func (f *inflow) noteRequest(bytes int, age time.Duration) {
-	f.change(func() {
+	f.withLock(func() {
 		f.futile = f.futile || (age >= f.timeout && !f.snapshot)
 		if bytes > max(f.longest, smallRequest) {
 			f.longest = bytes

@@ -21,9 +21,11 @@ const (
 	testWriteAddress = "asks-for-a-test-write"
 )
 
-// verdictOfReleased determines the verdict of an old member, whose answer to a pre-vote contains no
-// verdict.
-func (d *failureDetector) verdictOfReleased(ctx context.Context, voter raft.Server, term uint64, granted bool) verdict {
+// verdictOfOldMember determines the verdict of an old member, whose answer to a pre-vote contains
+// no verdict.
+func (d *failureDetector) verdictOfOldMember(
+	ctx context.Context, voter raft.Server, term uint64, granted bool,
+) verdict {
 	if granted {
 		return refusing // Or the voter has abandoned the leader; its answer does not say which.
 	}
@@ -49,9 +51,10 @@ func (d *failureDetector) probeFirstRelease(ctx context.Context, p *probeState) 
 	}
 }
 
-// releasedCanReplace reports whether a majority without this leader has fast disks and includes an
-// old member. An old member does not probe, so this leader has to tell that majority to replace it.
-func (r *Raft) releasedCanReplace(ctx context.Context, term uint64) bool {
+// oldMembersCanReplace reports whether a majority without this leader has fast disks and includes
+// an old member. An old member does not probe, so this leader has to tell that majority to replace
+// it.
+func (r *Raft) oldMembersCanReplace(ctx context.Context, term uint64) bool {
 	voters, quorum := r.otherVoters("")
 	if !slices.ContainsFunc(voters, r.cfg.Host.IsUnsealed) {
 		return false
@@ -66,14 +69,14 @@ func (r *Raft) releasedCanReplace(ctx context.Context, term uint64) bool {
 		}()
 	}
 	fast := 0
-	anyReleased := false
+	anyOldMember := false
 	for range voters {
 		if a := <-answers; a.Granted {
 			_, probes := verdictIn(a)
-			anyReleased = anyReleased || !probes
+			anyOldMember = anyOldMember || !probes
 			fast++
 		}
-		if fast >= quorum && anyReleased {
+		if fast >= quorum && anyOldMember {
 			return true
 		}
 	}

@@ -70,10 +70,10 @@ func TestReleasedMembersAreAskedInTheirOwnWay(t *testing.T) {
 		leader := c.leader()
 		term := leader.CurrentTerm()
 		released := c.others(leader)[0]
-		require.False(t, leader.releasedCanReplace(t.Context(), term), "members that probe decide themselves")
+		require.False(t, leader.oldMembersCanReplace(t.Context(), term), "members that probe decide themselves")
 		released.actAsReleased(testWriteAddress, doubtAddress)
 		eventually(t, "the leader would not give way", func() bool {
-			return leader.releasedCanReplace(t.Context(), term)
+			return leader.oldMembersCanReplace(t.Context(), term)
 		})
 		eventually(t, "the doubt is not found", func() bool {
 			return leader.detector.requestPreVote(t.Context(), released.server(),

@@ -39,13 +39,13 @@ const (
 //     entry too.
 type transport struct {
 	*raft.NetworkTransport
-	rpcs     chan raft.RPC
-	closed   chan struct{}
-	once     sync.Once
-	running  sync.WaitGroup
-	moves    addressOverrides
-	absences absenceTracker
-	inflow   *inflow
+	rpcs      chan raft.RPC
+	closed    chan struct{}
+	once      sync.Once
+	running   sync.WaitGroup
+	overrides addressOverrides
+	absences  absenceTracker
+	inflow    *inflow
 	// intercept reports whether it has answered a request. It does not block.
 	intercept func(raft.RPC) bool
 	// isOvertaken reports whether the answer to a pre-vote must not count.
@@ -62,9 +62,9 @@ type transport struct {
 	// each member and term.
 	stalledRecently   func() bool
 	pendingHeartbeats sync.Map
-	// committed is the first commit index that a leader has sent to this node, or 0 if none has
-	// arrived.
-	committed atomic.Uint64
+	// firstCommitIndex is the first commit index that a leader has sent to this node, or 0 if none
+	// has arrived.
+	firstCommitIndex atomic.Uint64
 	// awaitDisk waits until the log is on disk up to an index, and returns the error of that write.
 	awaitDisk func(index uint64) error
 
@@ -118,7 +118,7 @@ func (t *transport) forward() {
 			continue
 		}
 		if r, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && r.LeaderCommitIndex > 0 {
-			t.committed.CompareAndSwap(0, r.LeaderCommitIndex)
+			t.firstCommitIndex.CompareAndSwap(0, r.LeaderCommitIndex)
 		}
 		if r, ok := rpc.Command.(*raft.RequestVoteRequest); ok && len(r.Addr) > 0 {
 			r.Addr = slices.Concat(r.ID, []byte("@"), r.Addr)
@@ -215,7 +215,7 @@ func (t *transport) Close() error {
 // dialTarget returns the dial target for a member, in the form ID@ADDRESS, with the member's
 // present address.
 func (t *transport) dialTarget(id raft.ServerID, stored raft.ServerAddress) raft.ServerAddress {
-	return raft.ServerAddress(id) + "@" + t.moves.address(id, stored)
+	return raft.ServerAddress(id) + "@" + t.overrides.address(id, stored)
 }
 
 // DecodePeer implements raft.Transport. It removes the candidate's ID, which [transport.forward]

@@ -60,7 +60,7 @@ func TestHeartbeatsAreSerial(t *testing.T) {
 		require.NoError(t, from.AppendEntries("b-1", address, heartbeat, &answer))
 		require.True(t, answer.Success)
 		running.Wait()
-		require.Zero(t, to.committed.Load(), "a heartbeat does not say what is committed")
+		require.Zero(t, to.firstCommitIndex.Load(), "a heartbeat does not say what is committed")
 	})
 }
 
@@ -80,7 +80,7 @@ func TestTransportNotesTheFirstCommit(t *testing.T) {
 				&raft.AppendEntriesResponse{}))
 		}
 		running.Wait()
-		require.EqualValues(t, 40, to.committed.Load())
+		require.EqualValues(t, 40, to.firstCommitIndex.Load())
 	})
 }
 

@@ -23,7 +23,7 @@ func (f *Folder) Lost() error { return f.held.check() }
 func (f *Folder) Poll() error {
 	err := f.Lost()
 	before := f.LastPoll()
-	f.held.missing.Store(&err)
+	f.held.lastPollErr.Store(&err)
 	if before == nil {
 		return nil
 	}
@@ -32,7 +32,7 @@ func (f *Folder) Poll() error {
 
 // LastPoll returns the error that the latest poll found, or nil. It never waits for the disk.
 func (f *Folder) LastPoll() error {
-	if err := f.held.missing.Load(); err != nil {
+	if err := f.held.lastPollErr.Load(); err != nil {
 		return *err
 	}
 	return nil
@@ -45,8 +45,8 @@ type heldFiles struct {
 	// mu guards files. It is held during checks, which wait for the disk.
 	mu    sync.Mutex
 	files []*os.File
-	// missing is the error that [Folder.Poll] found in its latest check, or nil.
-	missing atomic.Pointer[error]
+	// lastPollErr is the error that [Folder.Poll] found in its latest check, or nil.
+	lastPollErr atomic.Pointer[error]
 }
 
 func (h *heldFiles) add(paths ...string) error {

@@ -70,7 +70,7 @@ func checkNew(path string) error {
 			return nil
 		default:
 			err := fmt.Errorf("%s contains %q but no %s: %w", path, e.Name(), idFile, ErrForeignFolder)
-			if _, lost := os.Lstat(filepath.Join(path, raftlog.Folder)); lost == nil {
+			if _, statErr := os.Lstat(filepath.Join(path, raftlog.Folder)); statErr == nil {
 				err = fmt.Errorf("%w, or %w", err, ErrDamaged)
 			}
 			return err

@@ -123,7 +123,7 @@ func newestSnapshot(folder string, log *slog.Logger) (newest raft.SnapshotMeta, 
 			if newer(meta, removed) {
 				removed = meta
 			}
-		case err != nil && s.inPlace && errors.Is(err, ErrDamaged):
+		case err != nil && s.orderIsSafe && errors.Is(err, ErrDamaged):
 			damaged = append(damaged, s)
 		case err != nil:
 			return newest, err
@@ -152,9 +152,9 @@ func checkDamaged(damaged []checkedSnapshot, newest raft.SnapshotMeta, log *slog
 
 // checkedSnapshot is the result of [readSnapshot].
 type checkedSnapshot struct {
-	meta    raft.SnapshotMeta
-	inPlace bool
-	err     error
+	meta        raft.SnapshotMeta
+	orderIsSafe bool
+	err         error
 }
 
 // readSnapshots checks all complete snapshots at the same time.
@@ -165,7 +165,9 @@ func readSnapshots(folder string, entries []fs.DirEntry) []checkedSnapshot {
 	list := make([]checkedSnapshot, len(entries))
 	var all sync.WaitGroup
 	for i, e := range entries {
-		all.Go(func() { list[i].meta, list[i].inPlace, list[i].err = readSnapshot(filepath.Join(folder, e.Name())) })
+		all.Go(func() {
+			list[i].meta, list[i].orderIsSafe, list[i].err = readSnapshot(filepath.Join(folder, e.Name()))
+		})
 	}
 	all.Wait()
 	return list
@@ -187,31 +189,31 @@ var errFilesMissing = errors.New("snapshot files are missing")
 // means that a file could not be read.
 //
 // The Raft library orders snapshots by their meta.json alone, so a corrupted meta.json could make
-// an old snapshot look like the newest. inPlace is true if there is no such risk: meta.json is
+// an old snapshot look like the newest. orderIsSafe is true if there is no such risk: meta.json is
 // either intact, or is invalid JSON, which makes the library skip the snapshot.
-func readSnapshot(folder string) (found raft.SnapshotMeta, inPlace bool, err error) {
+func readSnapshot(folder string) (found raft.SnapshotMeta, orderIsSafe bool, err error) {
 	name := filepath.Base(folder)
 	found.ID = name
 	var at uint64
 	if n, err := fmt.Sscanf(name, "%d-%d-%d", &found.Term, &found.Index, &at); n != 3 {
 		return found, false, fmt.Errorf("%w: snapshot %s: invalid name: %w", ErrDamaged, name, err)
 	}
-	meta, inPlace, err := readSnapshotMeta(folder, found)
+	meta, orderIsSafe, err := readSnapshotMeta(folder, found)
 	if err == nil {
-		inPlace = true
+		orderIsSafe = true
 		err = checkState(filepath.Join(folder, stateFile), meta)
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return found, false, errFilesMissing
 	case err != nil:
-		return found, inPlace, fmt.Errorf("snapshot %s: %w", name, err)
+		return found, orderIsSafe, fmt.Errorf("snapshot %s: %w", name, err)
 	}
 	return meta.SnapshotMeta, true, nil
 }
 
 // readSnapshotMeta checks and returns the content of meta.json.
-func readSnapshotMeta(folder string, named raft.SnapshotMeta) (meta storedMeta, inPlace bool, err error) {
+func readSnapshotMeta(folder string, named raft.SnapshotMeta) (meta storedMeta, orderIsSafe bool, err error) {
 	text, err := os.ReadFile(filepath.Join(folder, metaFile))
 	if err != nil {
 		return meta, false, err
@@ -220,8 +222,8 @@ func readSnapshotMeta(folder string, named raft.SnapshotMeta) (meta storedMeta, 
 		// Parse the file again as the Raft library does, to learn whether the library would skip
 		// this snapshot. Unlike json.Unmarshal, its decoder ignores data after the JSON value, so
 		// it may still accept the file.
-		inPlace := json.NewDecoder(bytes.NewReader(text)).Decode(new(storedMeta)) != nil
-		return meta, inPlace, fmt.Errorf("%w: invalid %s: %w", ErrDamaged, metaFile, err)
+		orderIsSafe := json.NewDecoder(bytes.NewReader(text)).Decode(new(storedMeta)) != nil
+		return meta, orderIsSafe, fmt.Errorf("%w: invalid %s: %w", ErrDamaged, metaFile, err)
 	}
 	switch sum, err := os.ReadFile(filepath.Join(folder, metaSumFile)); {
 	case errors.Is(err, fs.ErrNotExist):
@@ -277,8 +279,8 @@ func moveDamagedSnapshots(data string, log *slog.Logger) {
 		}
 		from := filepath.Join(folder, e.Name())
 		to := filepath.Join(data, damagedPrefix+e.Name())
-		_, inPlace, metaErr := readSnapshotMeta(from, raft.SnapshotMeta{ID: e.Name()})
-		if !inPlace || !errors.Is(metaErr, ErrDamaged) {
+		_, orderIsSafe, metaErr := readSnapshotMeta(from, raft.SnapshotMeta{ID: e.Name()})
+		if !orderIsSafe || !errors.Is(metaErr, ErrDamaged) {
 			continue
 		}
 		if err := os.Rename(from, to); err != nil {

@@ -44,7 +44,7 @@ func (f *Folder) verifyWith(log *slog.Logger, covered func(index uint64, err err
 		return err
 	}
 	if _, err := os.Lstat(filepath.Join(f.path, raftlog.Folder)); errors.Is(err, fs.ErrNotExist) {
-		return f.missingLog()
+		return f.checkMissingLog()
 	}
 	found, err := raftlog.Verify(f.path, raftlog.Expected{
 		NodeID: f.nodeID, SnapshotIndex: snapshot.Index, SnapshotTerm: snapshot.Term, Covered: covered,
@@ -63,9 +63,9 @@ func (f *Folder) verifyWith(log *slog.Logger, covered func(index uint64, err err
 	return nil
 }
 
-// missingLog is called for a folder that has no log. It returns an error if the folder shows that a
-// log once existed.
-func (f *Folder) missingLog() error {
+// checkMissingLog is called for a folder that has no log. It returns an error if the folder shows
+// that a log once existed.
+func (f *Folder) checkMissingLog() error {
 	if cluster, joining := f.Cluster(); cluster != "" && !joining {
 		return fmt.Errorf("%w: the node was a cluster member, but its log %s is missing", ErrDamaged, raftlog.Folder)
 	}
