@@ -210,8 +210,8 @@ func (f *Freshness) post(ctx context.Context, address string, q freshnessQuestio
 	if err != nil {
 		return answer, err
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost,
-		"http://"+address+FreshnessPath, bytes.NewReader(body))
+	url := "http://" + address + FreshnessPath
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
 	if err != nil {
 		return answer, err
 	}

@@ -198,11 +198,11 @@ func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, m := range c.n.metrics.all() {
 		m.Describe(ch)
 	}
-	for _, d := range []*prometheus.Desc{
+	gauges := []*prometheus.Desc{
 		descTerm, descSession, descCommitted, descContact, descEntries, descSnapIndex, descSnapSize,
-		descSnapTime, descFiles, descHangs,
-		descMembers, descLag, descSilent, descPatience, descSync,
-	} {
+		descSnapTime, descFiles, descHangs, descMembers, descLag, descSilent, descPatience, descSync,
+	}
+	for _, d := range gauges {
 		ch <- d
 	}
 }

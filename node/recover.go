@@ -108,7 +108,8 @@ func (s *stoppedNode) replaceData(done Recovered) error {
 	if err != nil {
 		return fmt.Errorf("write snapshot: %w", err)
 	}
-	if err := (fsmSnapshot{view: s.stateMachine.View()}).Persist(sink); err != nil {
+	snapshot := fsmSnapshot{view: s.stateMachine.View()}
+	if err := snapshot.Persist(sink); err != nil {
 		return fmt.Errorf("write snapshot: %w", err)
 	}
 	if s.inspection.FirstIndex == 0 {

@@ -21,8 +21,9 @@ const snapshotRetry = time.Minute
 // Snapshot writes a snapshot now and returns when it is on disk. It does nothing if nothing was
 // applied since the last snapshot.
 func (n *Node) Snapshot() error {
-	//nolint:errorlint // the library returns this error unwrapped
-	if err := n.raft.Snapshot().Error(); err != nil && err != raft.ErrNothingNewToSnapshot {
+	err := n.raft.Snapshot().Error()
+	nothingNew := err == raft.ErrNothingNewToSnapshot //nolint:errorlint // the library does not wrap it
+	if err != nil && !nothingNew {
 		return fmt.Errorf("snapshot: %w", err)
 	}
 	return nil

@@ -236,8 +236,8 @@ func (k *Keyring) reencryptObject(o *fsmpb.Object) (*fsmpb.Resealed, error) {
 		return r, nil
 	}
 	c := o.GetCloud()
-	r, err := k.reencrypt(KindCloudKey,
-		CloudKeyID(c.GetProject(), c.GetMetadata().GetName(), c.GetGeneration()), c.GetKey().GetSealed())
+	id := CloudKeyID(c.GetProject(), c.GetMetadata().GetName(), c.GetGeneration())
+	r, err := k.reencrypt(KindCloudKey, id, c.GetKey().GetSealed())
 	if err != nil {
 		return nil, err
 	}

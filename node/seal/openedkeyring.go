@@ -39,7 +39,8 @@ func NewKeyring(ctx context.Context, clusterID string, keks ...KEK) ([]byte, err
 	}
 	r := &openedKeyring{
 		Keyring: Keyring{clusterID: clusterID, current: 1, keys: dataKeys{1: newDataKey()}},
-		root:    newRoot(), rec: keyringRecord{Wraps: make(map[string]wrappedRootKey)},
+		root:    newRoot(),
+		rec:     keyringRecord{Wraps: make(map[string]wrappedRootKey)},
 	}
 	defer r.zero()
 	var failures []error
@@ -87,8 +88,8 @@ func decryptKeyring(ctx context.Context, clusterID string, encoded []byte, keks 
 // and each gives a different key ID (see spelledAs). A key that is still in the keyring is
 // preferred to one that was removed from it. If kek is not a passphrase, it is returned unchanged.
 func (r keyringRecord) withMatchingSpelling(ctx context.Context, kek KEK, clusterID string) KEK {
-	return spelledAs(ctx, spelledAs(ctx, kek, clusterID, r.Removed...), clusterID,
-		slices.Collect(maps.Keys(r.Wraps))...)
+	kek = spelledAs(ctx, kek, clusterID, r.Removed...)
+	return spelledAs(ctx, kek, clusterID, slices.Collect(maps.Keys(r.Wraps))...)
 }
 
 func openWithKEK(ctx context.Context, clusterID string, rec keyringRecord, kek KEK) (*openedKeyring, error) {

@@ -97,8 +97,8 @@ func retryTPM(ctx context.Context, send func() ([]byte, error)) ([]byte, error) 
 		if err != nil {
 			return nil, err
 		}
-		//nolint:gosec // at most 4 KiB
-		if len(answer) < tpmHeaderBytes || binary.BigEndian.Uint32(answer[2:]) != uint32(len(answer)) {
+		length := uint32(len(answer)) //nolint:gosec // at most 4 KiB
+		if len(answer) < tpmHeaderBytes || binary.BigEndian.Uint32(answer[2:]) != length {
 			return nil, errTPMAnswer
 		}
 		if binary.BigEndian.Uint32(answer[6:]) != uint32(tpm2.TPMRCRetry) {

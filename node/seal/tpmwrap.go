@@ -104,8 +104,9 @@ func tpmPointOf(to Identity) (*ecdh.PublicKey, error) {
 		return nil, fmt.Errorf("%w: %s: public part of %d bytes, expected %d", ErrKEK, to.ID, len(public), n)
 	}
 	at := public[len(public)-points:]
-	point, err := ecdh.P256().NewPublicKey(append(append([]byte{4}, at[2:2+coordinateBytes]...),
-		at[4+coordinateBytes:]...))
+	x := at[2 : 2+coordinateBytes]
+	y := at[4+coordinateBytes:]
+	point, err := ecdh.P256().NewPublicKey(append(append([]byte{4}, x...), y...))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s: public part: %w", ErrKEK, to.ID, err)
 	}

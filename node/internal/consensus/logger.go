@@ -76,9 +76,10 @@ func aboutConnections(args []any) bool {
 		if errors.As(err, &network) {
 			return true
 		}
-		for _, known := range []error{
+		shutdownErrors := []error{
 			net.ErrClosed, io.EOF, context.Canceled, raft.ErrTransportShutdown, raft.ErrRaftShutdown,
-		} {
+		}
+		for _, known := range shutdownErrors {
 			if errors.Is(err, known) {
 				return true
 			}

@@ -85,12 +85,19 @@ func newTransport(cfg Config, waits *diskWaits, intercept func(raft.RPC) bool) *
 		inflow: arriving,
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream:  meteredLayer{cfg.Link.RaftLayer(cfg.ID, cfg.Logger), arriving},
-			MaxPool: transportPool, Timeout: timeout, Logger: cfg.RaftLogger,
+			MaxPool: transportPool,
+			Timeout: timeout,
+			Logger:  cfg.RaftLogger,
 		}),
-		rpcs: make(chan raft.RPC), closed: make(chan struct{}), pipelines: make(map[*pipeline]bool),
-		awaitDisk: func(uint64) error { return nil }, intercept: intercept,
-		isOvertaken: func(*raft.RequestPreVoteRequest, time.Time) bool { return false },
-		waits:       waits, timeout: timeout, heartbeatTimeout: cfg.HeartbeatTimeout,
+		rpcs:             make(chan raft.RPC),
+		closed:           make(chan struct{}),
+		pipelines:        make(map[*pipeline]bool),
+		awaitDisk:        func(uint64) error { return nil },
+		intercept:        intercept,
+		isOvertaken:      func(*raft.RequestPreVoteRequest, time.Time) bool { return false },
+		waits:            waits,
+		timeout:          timeout,
+		heartbeatTimeout: cfg.HeartbeatTimeout,
 	}
 	t.absences.replicates = func(raft.ServerID, uint64) bool { return false }
 	t.absences.log = cfg.Logger

@@ -72,10 +72,11 @@ func (f *Folder) verifyStable(inLog raftlog.Found) error {
 	if err != nil {
 		return err
 	}
-	for name, copied := range map[string]uint64{
+	copies := map[string]uint64{
 		raftlog.KeyCurrentTerm:  inLog.Term,
 		raftlog.KeyLastVoteTerm: inLog.VoteTerm,
-	} {
+	}
+	for name, copied := range copies {
 		if values[name] == nil {
 			continue
 		}

@@ -24,8 +24,8 @@ const confirmedHeader = "X-Keysteward-Clock-Confirmed"
 // New returns a clock that sends no requests before [Clock.Run]. The function voters returns the
 // addresses of the other voters by their IDs, or nil if this node is not in a cluster yet.
 func New(client *http.Client, voters func() map[string]string, log *slog.Logger) *Clock {
-	return newClock(failpoint.Now,
-		func(ctx context.Context) []reading { return readClocks(ctx, client, voters()) }, log)
+	read := func(ctx context.Context) []reading { return readClocks(ctx, client, voters()) }
+	return newClock(failpoint.Now, read, log)
 }
 
 // ServeHTTP sends this node's wall clock to another member.
