@@ -64,7 +64,7 @@ func (ov *fullOverview) keystoreSourceItems(view *fsm.View, epoch time.Duration)
 			highest, chain.Justified),
 		action: "Do not restart pods with keystores, and never start one without that file. " +
 			"Find out which chain " + signers + ". " +
-			"Only if it was that of the servers' beacon nodes now, confirm it: " +
+			"Confirm only if they followed the chain that the servers' beacon nodes follow now: " +
 			"a key that has voted on another chain can be slashed.",
 		command: command,
 	}}

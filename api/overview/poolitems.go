@@ -76,8 +76,8 @@ func (ov *fullOverview) poolItems(view *fsm.View, epoch time.Duration) (items []
 			it.kind = attention.KeysLackCopies
 			it.grace = copiesGrace
 			it.title = "Keys of pool " + c.Pool + " have too few copies"
-			it.text = "Fewer working pods than spec.shared.copies have " +
-				format.Plural(c.Lacking, "key") + ". A lost pod would cost duties."
+			it.text = "For " + format.Plural(c.Lacking, "key") +
+				", the number of working pods is below spec.shared.copies. A lost pod would cost duties."
 		default:
 			continue
 		}

@@ -28,7 +28,7 @@ const Command = "keysteward keys history confirm-chain"
 // Advice is the warning that must be shown before [Command].
 const Advice = "Find out which chain the former signers followed, " +
 	"which includes this cluster before a restore. " +
-	"Only if it was that of the servers' beacon nodes, confirm it: " +
+	"Confirm only if they followed the same chain as the servers' beacon nodes: " +
 	"a key that has voted on another chain can be slashed."
 
 // Waits reports whether a pod cannot attest with a key, because the justified epoch at the servers'
