@@ -4618,8 +4618,8 @@ components:
         waiting:
           type: string
           format: byte
-          description: "Bit i%8 of byte i/8 is set if the client has not asked for an attestation of loaded key i since it was loaded. Only nodes of version 9b7ab5f5 read it."
-        attested: {type: boolean, description: "The client has asked for an attestation since the last report. Only nodes of version 9b7ab5f5 read it."}
+          description: "Bit i%8 of byte i/8 is set if the client has not asked for an attestation of loaded key i since it was loaded. Only nodes of version 0.3.0 read it."
+        attested: {type: boolean, description: "The client has asked for an attestation since the last report. Only nodes of version 0.3.0 read it."}
         client: {$ref: "#/components/schemas/ClientFindings"}
 
     ClientFindings:

@@ -293,7 +293,7 @@ func (ov *fullOverview) addDay(d *wire.ChainDuties, first time.Time) {
 	var day beacon.Counts
 	read := 0
 	// exact becomes false if an hour does not say which epochs it includes, as in reports from
-	// version 9b7ab5f5. The unread epochs cannot be counted then.
+	// version 0.3.0. The unread epochs cannot be counted then.
 	exact := true
 	for _, h := range ov.chain.Hours {
 		i := int(h.Start.Sub(first) / time.Hour)

@@ -103,7 +103,7 @@ func (ov *fullOverview) dutyItems(view *fsm.View) (items []item) {
 			items = append(items, ov.syncItem(view, g))
 		case g.Failing == 0, why == wire.MissReasonPaused:
 			// Report nothing if no key is failing, or if signing is paused. The second check is
-			// needed because Keysteward version 9b7ab5f5 counts paused keys as failing.
+			// needed because Keysteward version 0.3.0 counts paused keys as failing.
 		case g.Pod == "" && why != wire.MissReasonUnassigned: // The keys belong to a shared pool.
 			items = append(items, poolMissedDutiesItem(g.Pool, ov.missedText(g, why)))
 		case g.Pod == "":

@@ -4249,7 +4249,7 @@ type PoolPod struct {
 // PoolPodReport What `signer-proxy` posts every 1 to 3 s to `/keysteward/v1/share` on the signer's port, with the
 // credential of its signing requests.
 type PoolPodReport struct {
-	// Attested The client has asked for an attestation since the last report. Only nodes of version 9b7ab5f5 read it.
+	// Attested The client has asked for an attestation since the last report. Only nodes of version 0.3.0 read it.
 	Attested bool `json:"attested,omitempty,omitzero"`
 
 	// Client What `signer-proxy` has found out about its validator client. Proxies before 0.7.0 do not send it.
@@ -4276,7 +4276,7 @@ type PoolPodReport struct {
 	// State `down`: the client does not answer, or refuses keys. `leaving`: the pod is being stopped. `left`: it has stopped.
 	State PoolPodReportState `json:"state,omitempty,omitzero"`
 
-	// Waiting Bit i%8 of byte i/8 is set if the client has not asked for an attestation of loaded key i since it was loaded. Only nodes of version 9b7ab5f5 read it.
+	// Waiting Bit i%8 of byte i/8 is set if the client has not asked for an attestation of loaded key i since it was loaded. Only nodes of version 0.3.0 read it.
 	Waiting []byte `json:"waiting,omitempty,omitzero"`
 }
 

@@ -46,7 +46,7 @@
 //
 // A key is due once the pod has attested with it, or has had it for four epochs. Below feature
 // level 6 the work is not in the log, so a failed pod causes no extra copies. A pod that signs
-// through a node of version 9b7ab5f5 then counts as working if its proxy reports signed
+// through a node of version 0.3.0 then counts as working if its proxy reports signed
 // attestations, but it covers no key.
 //
 // From both values and the pod's results, podTracker.stateOf derives one [results.State]. The code

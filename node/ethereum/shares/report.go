@@ -29,7 +29,7 @@ type Report struct {
 	// Waiting has one bit for each loaded key, set until the validator client first requests an
 	// attestation with that key. Attested is true if the client has requested an attestation since
 	// the last report. Both fields matter only while some member still runs the older version
-	// 9b7ab5f5.
+	// 0.3.0.
 	Waiting  []byte `json:"waiting"`
 	Attested bool   `json:"attested"`
 	// Client is read only by the node that receives the report.

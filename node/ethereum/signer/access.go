@@ -43,7 +43,7 @@ func (s *Signer) checkAccess(ctx context.Context, r *shares.Request) error {
 	}
 	checks := s.shareChecks
 	// The leader has a separate endpoint for block proposals. Use it only if the pod is marked as
-	// failed, to stay compatible with a leader of version 9b7ab5f5. That version lacks the
+	// failed, to stay compatible with a leader of version 0.3.0. That version lacks the
 	// endpoint, but it also never marks a pod as failed.
 	if r.Kind == shares.Block && s.node.View().PoolPod(r.Pod).GetWork() == fsmpb.PoolPod_WORK_FAILED {
 		checks = s.blockChecks

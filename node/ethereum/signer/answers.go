@@ -16,7 +16,7 @@ const (
 	answersEvery = 250 * time.Millisecond
 	// answersAttempts is how many times a node tries to send the leader one list of answered
 	// signing requests. The attempts outlast a leader change. They must be limited, because a
-	// leader that runs Keysteward version 9b7ab5f5 refuses them all.
+	// leader that runs Keysteward version 0.3.0 refuses them all.
 	answersAttempts = 8
 )
 

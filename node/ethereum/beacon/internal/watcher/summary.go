@@ -130,11 +130,11 @@ type Hour struct {
 
 	Start time.Time `json:"start"`
 	// Epochs counts the epochs that were read, and First is the start of the first one. Version
-	// 9b7ab5f5 sets neither.
+	// 0.3.0 sets neither.
 	Epochs int       `json:"epochs,omitempty"`
 	First  time.Time `json:"first,omitzero"`
 	// Pools has the counts of the first maxPoolsPerHour pools that had duties in the hour. Version
-	// 9b7ab5f5 does not set it.
+	// 0.3.0 does not set it.
 	Pools map[string]PoolHour `json:"pools,omitempty"`
 }
 
