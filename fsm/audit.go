@@ -41,12 +41,13 @@ func (w *entryTxn) record(action auditaction.Action, object, detail string) {
 	})
 }
 
-// actionOf returns the action of a record. Another version can have written one that is not
-// declared.
+// actionOf returns the action of a record. Another version of this program may have written an
+// action that this version does not declare.
 func actionOf(a *fsmpb.Audit) auditaction.Action { return auditaction.Named(a.GetAction()) }
 
-// recordKeys records a change of several keys. The detail has their number, then the text, and from
-// [recordsListKeys] on their ordinals. If those do not fit, the keys are divided among several
+// recordKeys records a change of several keys. The detail has the number of keys, followed by the
+// text. Under the rule [recordsListKeys] it also lists the keys' ordinals, the numbers that
+// identify them within the cluster. If the ordinals do not fit, the keys are divided among several
 // records, each of which is complete in itself.
 func (w *entryTxn) recordKeys(action auditaction.Action, object string, pubkeys [][]byte, text string) {
 	summary := plural(len(pubkeys), "key") + text
@@ -257,12 +258,12 @@ func (v *View) AuditBy(seq uint64) *fsmpb.Audit { return auditLogOf(v.txn).recor
 // map.
 func (v *View) AuditRecords(from uint64) iter.Seq[audit.Record] {
 	return func(yield func(audit.Record) bool) {
-		var of *fsmpb.Caller
+		var lastCaller *fsmpb.Caller
 		var fields map[string]string
 		for a := range v.Audit(from) {
-			if fields == nil || a.GetCaller() != of {
+			if fields == nil || a.GetCaller() != lastCaller {
 				fields = callerText(a.GetCaller())
-				of = a.GetCaller()
+				lastCaller = a.GetCaller()
 			}
 			if !yield(auditRecord(a, fields)) {
 				return

@@ -15,17 +15,17 @@ import (
 type KeyRecords struct {
 	// Records are in the order of the log.
 	Records []*fsmpb.Audit
-	// Unlisted is the newest record that granted or freed keys without listing them, as before
-	// [HistoryLevel], or nil if none can concern this key. Up to that record, pods and their
-	// records can be missing.
+	// Unlisted is the newest record that granted or freed keys without listing them, as records did
+	// before [HistoryLevel]. It is nil if no such record can concern this key. Up to that record,
+	// the history may lack some of the key's holders and their records.
 	Unlisted *fsmpb.Audit
 }
 
-// RecordsOfKey returns the audit records that name the key, those of each pod while it had the key,
-// the pauses that covered it, and restores.
+// RecordsOfKey returns the audit records that name the key, the records of each pod while that pod
+// held the key, and the records of restores and of pauses that covered the key.
 //
-// It reads the log backward from the key's present holder and pool. So it also finds a pod whose
-// grant has left the log, or has no list of keys.
+// It reads the log backward from the key's current holder and pool. It therefore also finds a pod
+// whose grant record has been dropped from the log, or does not list its keys.
 func (v *View) RecordsOfKey(k *fsmpb.Key) KeyRecords {
 	s := keyHistorySearch{key: k, name: hexName(k.GetPubkey()), pool: v.PoolOf(k), log: auditLogOf(v.txn)}
 	if h := k.GetHolder(); h != nil {
@@ -65,15 +65,15 @@ type keyHistorySearch struct {
 	key  *fsmpb.Key
 	name string
 	log  auditLog
-	// holder and pool are those that the key had just after the record that is visited next.
+	// holder and pool are the key's holder and pool just after the record that is visited next.
 	holder recordedPod
 	pool   string
 }
 
 // visit steps back over a record, and reports whether the record concerns the key.
 func (s *keyHistorySearch) visit(a *fsmpb.Audit) bool {
-	// An object can be a list of keys. One with a slash is a pod or a cloud, whose name a user has
-	// chosen.
+	// A record's object can be a list of keys. An object with a slash is a pod or a cloud. Users
+	// choose those names, so they could contain a public key.
 	namesKey := strings.Contains(a.GetObject(), s.name) && !strings.Contains(a.GetObject(), "/")
 	if wasRefused(a) {
 		return namesKey
@@ -121,8 +121,9 @@ func (s *keyHistorySearch) visitList(a *fsmpb.Audit) bool {
 	return true
 }
 
-// visitUnlisted handles a record from before [recordsListKeys]. The holder certainly had the key
-// after its last grant, but perhaps not before.
+// visitUnlisted handles a record from before [recordsListKeys]. Such a record does not say which
+// keys it granted. The holder certainly had the key after the holder's last grant, but perhaps not
+// before.
 func (s *keyHistorySearch) visitUnlisted(a *fsmpb.Audit) bool {
 	if actionOf(a) != auditaction.KeyHistory && s.Unlisted == nil {
 		s.Unlisted = a
@@ -134,8 +135,9 @@ func (s *keyHistorySearch) visitUnlisted(a *fsmpb.Audit) bool {
 	return true
 }
 
-// addEndOfHolder adds how a pod ended after the key was retired out of it. The pod had the keystore
-// until then.
+// addEndOfHolder adds the records of a pod's quarantine that were written after the key was retired
+// and removed from the pod's allocation. They matter because the pod had the keystore until it
+// stopped.
 func (s *keyHistorySearch) addEndOfHolder(drop *fsmpb.Audit) {
 	for _, a := range s.log.recordsFrom(drop.GetSeq()) {
 		if !s.holder.isSubjectOf(a) {
@@ -162,9 +164,9 @@ func (s *keyHistorySearch) isCoveredBy(t *fsmpb.PauseTarget) bool {
 	}
 }
 
-// dropBeforeArrival drops what happened before the cluster had the key. Unless the cluster has
-// generated the key, earlier restores stay, because one of them may have made the cluster forget
-// it. So do the key's own pauses, which name the pods that had it.
+// dropBeforeArrival drops the records from before the cluster had the key. Unless the cluster has
+// generated the key, it keeps two kinds of earlier records: restores, because one of them may have
+// made the cluster forget the key, and the key's own pauses, which name the pods that had it.
 func (s *keyHistorySearch) dropBeforeArrival() {
 	isPause := func(a *fsmpb.Audit) bool { return strings.HasPrefix(a.GetAction(), "signing.") }
 	at := slices.IndexFunc(s.Records, func(a *fsmpb.Audit) bool {

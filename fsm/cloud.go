@@ -158,10 +158,12 @@ func (w cloudTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	if refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	keeps := a.GetKeepNamespace() || c.GetKeepNamespace()
+	keepsNamespace := a.GetKeepNamespace() || c.GetKeepNamespace()
 	if slices.Contains(settlingActions, a.GetAction()) {
-		// A termination applies nothing, so the namespace of a disputed cloud outlives it.
-		keeps = keeps || (c.GetDisputed() != nil && !IsUp(c))
+		// A cloud is disputed if a restore found that the backup and the replaced state disagree
+		// about it. A termination settles that without applying any settings, so it keeps the
+		// cloud's namespace.
+		keepsNamespace = keepsNamespace || (c.GetDisputed() != nil && !IsUp(c))
 		c.Disputed = nil
 	}
 	w.appendAction(c, actionTexts[a.GetAction()])
@@ -170,7 +172,7 @@ func (w cloudTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 	w.updateCloudState(a.GetProject(), a.GetCloud())
 	w.record(cloudAction(a), objectPath(o),
 		fmt.Sprintf("generation %d, revision %d", c.GetGeneration(), c.GetPlan().GetRevision()))
-	if keeps {
+	if keepsNamespace {
 		w.keepNamespace(c)
 	}
 	if k := a.GetKey(); k != nil && k.GetProject() == a.GetProject() && k.GetCloud() == a.GetCloud() {
@@ -184,12 +186,13 @@ func (w cloudTxn) actOnCloud(a *fsmpb.ActOnCloud) Result {
 func checkAction(a *fsmpb.ActOnCloud, o *fsmpb.Object) *Refusal {
 	from, known := statesForAction[a.GetAction()]
 	if a.GetAction() == fsmpb.ActOnCloud_ACTION_TERMINATE && a.GetKeepNamespace() {
-		// An operator can still save the namespace in the clusters that a termination has not
-		// reached.
+		// During a termination, an operator can still keep the namespace in the Kubernetes clusters
+		// from which it has not been removed yet.
 		from = append(slices.Clone(from), fsmpb.CloudState_CLOUD_STATE_TERMINATING)
 	}
 	if a.GetAction() == fsmpb.ActOnCloud_ACTION_TERMINATE && o.GetCloud().GetDisputed() != nil {
-		// An operator can agree with a termination that a restore has kept.
+		// A restore does not undo a termination, but marks the cloud as disputed. An operator
+		// settles that dispute by terminating the cloud again.
 		from = append(slices.Clone(from), fsmpb.CloudState_CLOUD_STATE_TERMINATING,
 			fsmpb.CloudState_CLOUD_STATE_TERMINATED)
 	}
@@ -311,10 +314,10 @@ func (w cloudTxn) buildPlan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) 
 	// A cloud normally needs a permission on its own namespace. A cloud that is already up is
 	// exempt, so that an update can remove the last such permission.
 	exempt := IsUp(c) && LiveChanges(w.meta)
-	primary := len(c.GetClusterRoles()) > 0 || exempt
+	hasOwnPermission := len(c.GetClusterRoles()) > 0 || exempt
 	for o := range objectsUnder(w.txn, kindPermission, project, name) {
 		p.Permissions = append(p.Permissions, o.GetPermission())
-		primary = primary || o.GetPermission().GetNamespace() == c.GetNamespace()
+		hasOwnPermission = hasOwnPermission || o.GetPermission().GetNamespace() == c.GetNamespace()
 	}
 	for o := range objectsUnder(w.txn, kindQuota, project, name) {
 		p.Quotas = append(p.Quotas, o.GetQuota())
@@ -322,7 +325,7 @@ func (w cloudTxn) buildPlan(c *fsmpb.LogicalCloud) (*fsmpb.CloudPlan, *Refusal) 
 	switch {
 	case len(p.GetReferences()) == 0:
 		return nil, refuseCloudWithoutReference(project, name)
-	case !primary:
+	case !hasOwnPermission:
 		return nil, refuseCloudWithoutPermission(project, name, c.GetNamespace())
 	}
 	p.Revision = w.nextGeneration()

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// maxRequestName is the maximum length of a name in Kubernetes.
+	// maxRequestName is the maximum length of a certificate request's name in Kubernetes.
 	maxRequestName = 253
 	// maxCertificate is the maximum length of a certificate in PEM, in bytes.
 	maxCertificate = 64 << 10
@@ -210,9 +210,9 @@ func (w cloudTxn) observeCertificate(o *fsmpb.CertificateObservation) *Refusal {
 	if refusal != nil {
 		return refusal
 	}
-	// Store the reported reason why the certificate is waiting. If the request was denied or has
-	// failed and still is in such a state, keep the reason for that failure instead. Lower feature
-	// levels always overwrite the reason.
+	// Store the reported reason why the certificate is waiting. If the request is denied or failed
+	// both before and after this observation, keep the reason for that failure instead. Lower
+	// feature levels always overwrite the reason.
 	if !old.IsRefused() || !row.IsRefused() || !LiveChanges(w.meta) {
 		w.setWaitReason(row, o.GetCode(), o.GetDetail())
 	}

@@ -126,7 +126,7 @@ func (c *invariantChecker) checkCertificateState(row *fsmpb.Certificate, cloud *
 }
 
 // numberUsers gives each user in the cloud's plan a generation number, which identifies that user's
-// key and certificates. Users in the argument known keep their number unless their identity has
+// key and certificates. Users that are listed in known keep their number unless their identity has
 // changed, and all others get a new one. Keys whose number no longer belongs to a user are deleted.
 func (w cloudTxn) numberUsers(c *fsmpb.LogicalCloud, known []*fsmpb.CloudUser) {
 	if c.GetPlan().GetSettings() == nil {

@@ -116,9 +116,10 @@ func (w cloudTxn) keepClusterFields(k, was *fsmpb.KubernetesCluster) {
 	}
 }
 
-// checkRsync validates the fields that configure EMCO's rsync and monitor services. A provider
-// cannot switch to rsync while it has clusters. Objects that were applied directly to those
-// clusters would otherwise never be removed.
+// checkRsync validates the fields that configure two services of the multi-cluster orchestrator
+// EMCO: rsync, which deploys objects to Kubernetes clusters, and monitor, which reports their
+// status. A provider cannot switch to rsync while it has clusters. Objects that were applied
+// directly to those clusters would otherwise never be removed.
 func (w cloudTxn) checkRsync(c *fsmpb.PutObject) *Refusal {
 	o := c.GetObject()
 	rsync := o.GetProvider().GetRsync()

@@ -13,11 +13,11 @@ import (
 )
 
 // An identity ties a user of a logical cloud to a person who signs in. That person's access must
-// end with her account, so the user has nothing that lasts: no key, no certificate and no access
-// token. It gets only short tokens of a service account.
+// end with her account, so the user has no long-lived credential: no key, no certificate and no
+// access token. The user gets only short-lived tokens of a service account.
 //
-// A user whose identity is a group is a team. Its members are not in the state: each gets her own
-// service account when she asks.
+// A user whose identity is a group is a team. The state does not list the team's members. Each
+// member gets her own service account when she asks for credentials.
 
 // IdentityText returns a text such as "email alice@example.org", or "" for nil.
 func IdentityText(id *fsmpb.Identity) string {
@@ -35,8 +35,9 @@ func IdentityText(id *fsmpb.Identity) string {
 }
 
 // People iterates over the users of a live cloud whose credentials a person may get, with that
-// person's identity. The cloud and its plan must agree on it: a removal holds at once, and an
-// addition only after the update that replaces the service account.
+// person's identity. The cloud and its plan must have the same identity. So removing an identity
+// takes effect at once, but adding one takes effect only after the update that replaces the service
+// account.
 func People(c *fsmpb.LogicalCloud) iter.Seq2[string, *fsmpb.Identity] {
 	return func(yield func(string, *fsmpb.Identity) bool) {
 		if !IsUp(c) {
@@ -69,7 +70,8 @@ func IsTeam(c *fsmpb.LogicalCloud, generation uint64) bool {
 }
 
 // AccountNamesUser reports whether the service account of a user with this generation number has
-// the user in its name. Earlier accounts keep their names, because their tokens must keep working.
+// the user in its name. Accounts from before the rule [accountsNameTheirUsers] keep their names,
+// because their tokens must keep working.
 func (v *View) AccountNamesUser(generation uint64) bool {
 	return accountsNameTheirUsers.holdsIn(v.Meta()) && generation > v.Meta().GetLastUnnamedGeneration()
 }
@@ -102,8 +104,10 @@ func usersWithIdentity(c *fsmpb.LogicalCloud) []string {
 	return slices.Sorted(maps.Keys(c.GetIdentities().GetUsers()))
 }
 
-// keepIdentities completes a cloud from a client that does not know identities. Otherwise such a
-// client would turn every person into a user with a lasting certificate.
+// keepIdentities carries the old cloud's identities over if the request has none, as when it comes
+// from a client that does not know identities. Otherwise such a client would turn every person into
+// a user with a long-lived certificate. Identities of users that the request no longer lists are
+// dropped.
 func keepIdentities(old, requested *fsmpb.LogicalCloud) {
 	if requested == nil {
 		return
@@ -129,7 +133,8 @@ func checkIdentities(o *fsmpb.Object) *Refusal {
 }
 
 // checkIdentitiesGetTokens refuses a cloud or a reference that would bring an identity into a
-// Kubernetes cluster behind rsync, which cannot request tokens.
+// Kubernetes cluster that is reached through rsync, the deployer of the orchestrator EMCO. Tokens
+// cannot be requested through rsync.
 func (w cloudTxn) checkIdentitiesGetTokens(o *fsmpb.Object) *Refusal {
 	cloud := o
 	references := objectsUnder(w.txn, kindReference, o.GetCloud().GetProject(), o.GetCloud().GetMetadata().GetName())
@@ -161,8 +166,8 @@ func (w cloudTxn) recordIdentities(old, now *fsmpb.Object) {
 	}
 }
 
-// suspendIdentities runs during a restore. A backup can name people who were removed since, just as
-// it can have revoked tokens.
+// suspendIdentities suspends all identities during a restore. A backup can name people who have
+// since been removed, just as it can contain tokens that have since been revoked.
 func (w cloudTxn) suspendIdentities() {
 	for _, o := range collectRows(objectsUnder(w.txn, kindCloud)) {
 		if o.GetCloud().GetIdentities() == nil {

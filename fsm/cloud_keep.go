@@ -13,9 +13,9 @@ import (
 // shortened.
 const maxKeptNamespaces = 1024
 
-// keepNamespace protects a cloud's namespace in every Kubernetes cluster that the cloud is leaving.
-// The fact is stored with the Kubernetes cluster, because the cloud can be deleted before the
-// leader has reached that cluster.
+// keepNamespace protects a cloud's namespace from deletion in every Kubernetes cluster that the
+// cloud is leaving. The fact is stored with the Kubernetes cluster, because the cloud can be
+// deleted before the leader has reached that cluster.
 func (w cloudTxn) keepNamespace(c *fsmpb.LogicalCloud) {
 	for _, row := range w.certificateRowsOf(c) {
 		if !row.GetRemoving() || row.GetRemoved() {
@@ -55,14 +55,15 @@ func IsKept(k *fsmpb.KubernetesCluster, namespace string, generation uint64) boo
 	return listed && generation <= keptAt
 }
 
-// MayHaveKept reports whether the state can have forgotten that a namespace of this generation must
-// be kept. That is so if the namespace is older than the registration of its Kubernetes cluster, or
-// than the last restore. Only the removal of a cloud may delete such a namespace.
+// MayHaveKept reports whether the state may have forgotten that a namespace of this generation must
+// be kept. That is possible if the namespace is older than the registration of its Kubernetes
+// cluster, or older than the last restore. Only the removal of a cloud may delete such a namespace.
 func (v *View) MayHaveKept(k *fsmpb.KubernetesCluster, generation uint64) bool {
 	return generation <= k.GetKeptUnknownUpTo() || generation < v.Meta().GetRestore().GetNextGeneration()
 }
 
-// IsAfterBackup reports whether a generation belongs to a history that this state does not have.
+// IsAfterBackup reports whether a generation belongs to a history that this state does not have,
+// such as the changes made after a backup that was later restored.
 func (v *View) IsAfterBackup(generation uint64) bool {
 	restore := v.Meta().GetRestore()
 	skipped := generation >= restore.GetFirstGeneration() && generation < restore.GetNextGeneration()

@@ -13,9 +13,9 @@ import (
 // as PROJECT/CLOUD.
 type MovedClouds []string
 
-// moveClouds accepts that the registration o now leads to another Kubernetes cluster. Its clouds
-// begin there from nothing. They keep their plans and keys, so pending changes stay pending, and
-// their other clusters notice nothing.
+// moveClouds records that the registration o now points to another Kubernetes cluster. The
+// registration's clouds are applied there from scratch. They keep their plans and keys, so pending
+// edits stay pending, and their other Kubernetes clusters are not affected.
 func (w cloudTxn) moveClouds(o *fsmpb.Object, c *fsmpb.IdentifyCluster) Result {
 	rows := collectRows(certificatesInCluster(w.txn, indexCertificatesByCluster, c.GetProvider(), c.GetCluster()))
 	rows = slices.DeleteFunc(rows, (*fsmpb.Certificate).GetRemoving)

@@ -59,7 +59,8 @@ func (w cloudTxn) createOrReplace(c *fsmpb.PutObject) Result {
 		cloud.SinceMs = w.meta.GetClusterTimeMs()
 	}
 	if cluster := requested.GetCluster(); cluster != nil && w.follows(namespacesCanBeKept) {
-		// A deleted registration of the same Kubernetes cluster may have kept namespaces.
+		// An earlier registration of the same Kubernetes cluster may have listed namespaces that
+		// must be kept. That list was deleted with the registration.
 		cluster.KeptUnknownUpTo = w.meta.GetGeneration()
 	}
 	w.putObject(requested)
@@ -169,9 +170,9 @@ func (w cloudTxn) checkReplace(old, requested *fsmpb.Object) *Refusal {
 			}
 			return nil
 		}
-		made := proto.CloneOf(c)
-		made.Metadata = was.GetMetadata()
-		if !proto.Equal(operatorFields(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: made}}),
+		withOldMetadata := proto.CloneOf(c)
+		withOldMetadata.Metadata = was.GetMetadata()
+		if !proto.Equal(operatorFields(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: withOldMetadata}}),
 			operatorFields(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: was}})) {
 			return refuseCloudLive(objectText(old), stateText(was))
 		}
@@ -185,9 +186,9 @@ func (w cloudTxn) checkReplace(old, requested *fsmpb.Object) *Refusal {
 // checkNotLive returns a refusal if a logical cloud's references to Kubernetes clusters cannot be
 // changed now. They cannot change while the cloud is being terminated. Until the feature level
 // reaches [ExportLevel], they also cannot change while the cloud is applied or being applied.
-func (w cloudTxn) checkNotLive(project, cloud, done string) *Refusal {
+func (w cloudTxn) checkNotLive(project, cloud, verb string) *Refusal {
 	if c := w.cloud(project, cloud).GetCloud(); isLive(c) && (!IsUp(c) || !LiveChanges(w.meta)) {
-		return refuseReferencesInUse(project, cloud, stateText(c), done)
+		return refuseReferencesInUse(project, cloud, stateText(c), verb)
 	}
 	return nil
 }
@@ -282,8 +283,9 @@ func checkObject(o *fsmpb.Object) *Refusal {
 	return checkIdentities(o)
 }
 
-// fitsEMCOLevel reports whether a cloud has the fields that its EMCO level requires. An ordinary
-// cloud needs a namespace and valid users. An admin cloud (level 0) must have neither.
+// fitsEMCOLevel reports whether a cloud has the fields that its level requires, in the sense of the
+// orchestrator EMCO. An ordinary cloud needs a namespace and valid users. An admin cloud (level 0)
+// must have neither.
 func fitsEMCOLevel(c *fsmpb.LogicalCloud) bool {
 	if c.GetAdmin() {
 		return c.GetNamespace() == "" && c.GetUser() == "" && len(c.GetUsers()) == 0

@@ -167,8 +167,9 @@ func (w cloudTxn) rowToUpdate(
 		former.Reference += "@" + old.GetProvider() + "+" + old.GetCluster()
 		w.removeRow(former)
 	}
-	// Round numbers the row's certificate requests. Continue the old row's numbering, so that a
-	// late result of an old request is ignored and cannot be mistaken for the result of a new one.
+	// The field Round counts the row's certificate requests. Continue the old row's numbering, so
+	// that a late result of an old request is ignored and cannot be mistaken for the result of a
+	// new one.
 	row.Round = old.GetRound()
 	return row
 }

@@ -267,7 +267,7 @@ func objectPath(o *fsmpb.Object) string {
 	return strings.Join(names, "/")
 }
 
-func (w cloudTxn) recordObject(o *fsmpb.Object, done string) {
+func (w cloudTxn) recordObject(o *fsmpb.Object, verb string) {
 	kind, _ := objectNames(o)
 	detail := ""
 	switch k := o.GetKind().(type) {
@@ -285,7 +285,7 @@ func (w cloudTxn) recordObject(o *fsmpb.Object, done string) {
 		detail = permissionText(k.Permission) + listText("names", k.Permission.GetResourceNames()) +
 			subjectsText(k.Permission)
 	}
-	w.record(objectAction(kind, done), objectPath(o), detail)
+	w.record(objectAction(kind, verb), objectPath(o), detail)
 }
 
 func cloudText(c *fsmpb.LogicalCloud) string {

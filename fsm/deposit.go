@@ -84,7 +84,7 @@ func (w depositTxn) generateKeys(c *fsmpb.GenerateKeys) Result {
 }
 
 // planDeposit assigns a generated key to a pool and plans its deposit. The deposit will use the
-// pool's current withdrawal credentials and amount. The caller stores the key.
+// pool's current terms: its withdrawal credentials, amount and payer. The caller stores the key.
 func (w depositTxn) planDeposit(k *fsmpb.Key, pool uint32) *fsmpb.Key {
 	k.Origin = originIn(poolByID(w.txn, pool))
 	k.State = fsmpb.KeyState_KEY_STATE_DEPOSITING

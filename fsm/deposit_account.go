@@ -36,7 +36,7 @@ func (w depositTxn) stopAccount(c *fsmpb.StopAccount) Result {
 // resumeDeposits re-enables a funding account that was stopped because another party sent
 // transactions from it. The cluster may then skip the nonces of those transactions. The operator
 // confirms them up to c.Nonce, and the command is refused if the other party is known to have used
-// more. The command also ends the hold of a restore, and is idempotent.
+// more. The command also resumes payments that are held after a restore. It is idempotent.
 func (w depositTxn) resumeDeposits(c *fsmpb.ResumeDeposits) Result {
 	a := w.account(c.GetChainId(), c.GetAccount())
 	if a == nil {

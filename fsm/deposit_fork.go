@@ -8,15 +8,16 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// ForkStop begins the reason of an account that was stopped because its chain runs a fork that the
-// leader did not know.
+// ForkStop is the prefix of a stop's reason if the account was stopped because its chain runs a
+// fork that the leader did not know.
 const ForkStop = "the chain runs an unknown fork"
 
 // maxUnknownForks bounds the forks that an account remembers.
 const maxUnknownForks = 32
 
-// HasStoppedAtFork reports whether a fork has stopped the account. It does so only once, so that
-// resuming deposits lasts.
+// HasStoppedAtFork reports whether a fork has already stopped the account. Each fork stops an
+// account only once, because it would otherwise stop the account again as soon as an operator
+// resumed deposits.
 func HasStoppedAtFork(a *fsmpb.Account, fork string) bool {
 	return slices.Contains(a.GetUnknownForks(), truncate(fork))
 }

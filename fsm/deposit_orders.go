@@ -19,7 +19,7 @@ type Order struct {
 // the pools' IDs. It includes the deposits that are not planned yet, because they wait for a key,
 // for a pod's predecessor, or for adopted keys to get their pool.
 //
-// Restores decide by this result, so changing it needs a feature level.
+// The decisions of a restore depend on this result, so changing it needs a new feature level.
 func (v *View) UnpaidOrders() (orders []Order) {
 	byOrigin := make(map[uint32]int)
 	for d := range v.ToSign() {
@@ -46,8 +46,8 @@ func (v *View) UnpaidOrders() (orders []Order) {
 	return orders
 }
 
-// uncoveredKeyCount returns for how many of the requested keys the pool has none that is free or
-// due.
+// uncoveredKeyCount returns how many of the requested keys the pool can cover neither with free
+// keys nor with due keys, which are expected to become free without a payment.
 func (v *View) uncoveredKeyCount(pool uint32, requested int) int {
 	return max(0, requested-dueKeys(v.txn, v.Meta(), pool)-countFree(v.txn, pool, requested))
 }

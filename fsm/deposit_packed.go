@@ -69,7 +69,7 @@ func packEncodedDeposit(encoded []byte) *packedDeposit {
 	settings := make([]byte, 0, 128)
 	own := make([]byte, 0, 512)
 	ok := canonicalFields(encoded, depositFields, func(f wireField) bool {
-		switch f.number { //nolint:exhaustive // others need no look
+		switch f.number { //nolint:exhaustive // the other fields need no special handling
 		case depositPubkey:
 			p.key = new([PubkeyLength]byte)
 			copy(p.key[:], f.bytes)

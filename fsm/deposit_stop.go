@@ -15,11 +15,12 @@ import (
 // resuming them.
 type StopKind int
 
-// A stop with several reasons has the kind of the first.
+// A stop with several reasons has the kind of its first reason.
 const (
 	// StoppedByOtherSender means that another party has sent transactions from the account.
 	StoppedByOtherSender StopKind = iota
-	// StoppedByFrontRun means that a deposit of the account went to another owner.
+	// StoppedByFrontRun means that a deposit of the account was front-run, so its stake went to a
+	// validator with another party's withdrawal credentials.
 	StoppedByFrontRun
 	// StoppedByUnexplainedNonces means that a restore found no keys for some of the account's
 	// transactions.
@@ -30,8 +31,8 @@ const (
 	StoppedByHold
 )
 
-// StopKindOf returns the kind of a stop. The state and the API have only its reason, whose
-// beginning therefore never changes.
+// StopKindOf returns the kind of a stop. The state and the API have only the text of the stop's
+// reason, so the prefixes of those texts must never change.
 func StopKindOf(reason string) StopKind {
 	switch {
 	case strings.HasPrefix(reason, FrontRun):
@@ -49,8 +50,8 @@ func StopKindOf(reason string) StopKind {
 // stopSeparator joins the reasons of a stop.
 const stopSeparator = "; also: "
 
-// maxReasonsOfKind bounds a stop, since every pending deposit can add a reason. The audit log has
-// them all.
+// maxReasonsOfKind limits how many reasons of one kind a stop keeps, because every pending deposit
+// can add a reason. The audit log has all reasons.
 const maxReasonsOfKind = 4
 
 // StopKindsOf returns the kinds of all reasons of a stop, each once.
@@ -63,7 +64,7 @@ func StopKindsOf(reasons string) (kinds []StopKind) {
 	return kinds
 }
 
-// recordStop is [depositTxn.addStop] for a reason that a command has brought.
+// recordStop is [depositTxn.addStop] for a reason whose text comes from a command.
 func (w depositTxn) recordStop(a *fsmpb.Account, reason string, nonce uint64) {
 	if !w.follows(stopsKeepTheirReasons) {
 		w.replaceStop(a, reason, nonce)
@@ -72,8 +73,8 @@ func (w depositTxn) recordStop(a *fsmpb.Account, reason string, nonce uint64) {
 	w.addStop(a, truncate(reason), nonce)
 }
 
-// addStop stops an account for further reasons. The operator ends all of them with one command, and
-// so must see all.
+// addStop stops an account, or adds further reasons to its stop. One command ends the stop for all
+// of its reasons, so the operator must see them all.
 func (w depositTxn) addStop(a *fsmpb.Account, further string, nonce uint64) {
 	if !w.follows(stopsKeepTheirReasons) {
 		w.extendStop(a, further, nonce)
@@ -98,8 +99,9 @@ func (w depositTxn) addStop(a *fsmpb.Account, further string, nonce uint64) {
 	}
 }
 
-// withStopReason adds a reason, or updates the details of a known one if they are newer. A
-// front-run deposit comes first, because older programs advise by the beginning alone.
+// withStopReason adds a reason, or replaces a listed reason that differs only in its details if
+// newer is set. A front-run deposit is listed first, because older versions choose their advice by
+// the prefix of the whole text.
 func withStopReason(reasons []string, reason string, newer bool) []string {
 	var ofKind []int
 	for i, known := range reasons {

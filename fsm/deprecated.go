@@ -2,8 +2,8 @@ package fsm
 
 import "github.com/keysteward/keysteward/fsm/fsmpb"
 
-// CanReturn reports whether a retired key's own row shows that an import puts the key back into
-// use.
+// CanReturn reports whether an import would put a retired key back into use, judging only by the
+// key's own row.
 //
 // Deprecated: Use [View.CanReturn]. From [GateLevel] on, a key that the cluster has paid for and an
 // operator has retired can return too, which the row alone does not show.

@@ -11,9 +11,9 @@ import (
 )
 
 // entryTxn is the transaction that applies one log entry. It consists of a write transaction on the
-// tables, a copy of the counters, and the command that is being applied. Its own methods are those
-// that all subjects use: rows, counters, rules and the audit log. The decisions are methods of the
-// types in subjects.go.
+// tables, a copy of the counters, and the command that is being applied. Its own methods provide
+// what all subjects (keys, deposits, restores and so on) need: rows, counters, rules and the audit
+// log. The decisions are methods of the types in subjects.go.
 type entryTxn struct {
 	txn   *memdb.Txn
 	meta  *fsmpb.Meta
@@ -27,7 +27,7 @@ type entryTxn struct {
 	// [maxCommand].
 	mayBeTooLong bool
 	callerCache  callerCache
-	// supply has the changes after which keys must be assigned again.
+	// supply collects the changes that require keys to be assigned again.
 	supply supplyChanges
 	// auditLog is nil until the entry adds an audit record.
 	auditLog *auditLog
@@ -380,8 +380,8 @@ func (w *entryTxn) hasRows(table string) bool {
 	return err != nil || row != nil
 }
 
-// clusterSecond returns the current second of cluster time, counted from 1. It returns 0 before
-// [proofsAreDated].
+// clusterSecond returns the current second of cluster time, counted from 1. It returns 0 until the
+// rule [proofsAreDated] applies.
 func (w *entryTxn) clusterSecond() uint32 {
 	if !w.follows(proofsAreDated) {
 		return 0

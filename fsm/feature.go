@@ -11,8 +11,9 @@ import (
 // A feature level stands for a set of commands and the rules for applying them. The cluster raises
 // its level once the programs of all members support it. Until then it accepts no command of that
 // level, so that a node of the previous version can read every entry while the nodes are upgraded
-// one by one. Each constant is named after the most prominent feature of its level. commands.go has
-// the commands of each level, fsm.proto its fields, and rules.go its changed decisions.
+// one by one. Each constant is named after the most prominent feature of its level. commands.go
+// lists the commands of each level, fsm.proto declares each level's fields, and rules.go names the
+// decisions that each level changed.
 const (
 	// baseLevel is the level of a cluster that has never raised it.
 	baseLevel = 0
@@ -33,30 +34,33 @@ const (
 	// withhold keystores. For each pod of a shared pool, it also records the pod's group and
 	// whether the pod has failed.
 	SafeguardLevel = 6
-	// GateLevel made restores carry over every block of a key or an account, and replaced their
-	// waits by one barrier.
+	// GateLevel made restores carry over everything that blocks a key or an account. It also
+	// replaced the separate waits after a restore with one barrier: a cluster time before which no
+	// keystore or export leaves the cluster.
 	GateLevel = 7
-	// HoldLevel made paying a second decision after a restore, and made restores remember the pods
-	// that had keystores. It also lets a logical cloud have annotations and identities, keep its
-	// namespace, and move to a Kubernetes cluster that was rebuilt.
+	// HoldLevel made resuming payments after a restore a separate decision of the operator, and
+	// made restores remember the pods that had keystores. It also lets a logical cloud have
+	// annotations and identities, keep its namespace, and move to a Kubernetes cluster that was
+	// rebuilt.
 	HoldLevel = 8
-	// RevocationLevel made restores keep what an operator had taken back, and retires the key of a
-	// canceled deposit whose terms have changed. It also added the builders of a pool, the stop of
-	// deposits at an unknown fork, the record of exits that are being submitted, the withdrawal
+	// RevocationLevel made restores keep an operator's revocations. It retires the key of a
+	// canceled deposit whose terms have changed. It also added the builders of a pool, and stops
+	// deposits at an unknown fork. It records the exits that are being submitted, the withdrawal
 	// credentials that the beacon chain shows, and the network to which the data belongs. For
 	// logical clouds it added teams, the suspension of people, and service accounts that name their
 	// users.
 	RevocationLevel = 9
-	// HistoryLevel made audit records list the keys of a pod, and made a key remember its
-	// keystore's pod and its former pools. A restore now knows which of two values is older, and
-	// pays nothing to a disputed one.
+	// HistoryLevel made audit records list the keys of a pod, and made a key remember its former
+	// pools and the pod that has its keystore. If the backup and the discarded state disagree about
+	// a value, a restore now knows which version is older, and no payment uses the disputed value.
 	HistoryLevel = 10
-	// GenesisLevel lets keys sign from a network's first slot, and stores a source epoch that was
-	// only assumed apart from one that was signed. It also records the network's genesis time, and
-	// makes keys forget a pod that is proven stopped.
+	// GenesisLevel lets keys sign from a network's first slot, and stores an attestation's source
+	// epoch separately if that epoch was only assumed and not signed. It also records the network's
+	// genesis time, and makes keys forget a pod that is proven stopped.
 	GenesisLevel = 11
 	// SplitLevel records the highest epoch that a beacon node has called justified, so that the
-	// file that protects keystores still covers their votes after the chain has split.
+	// slashing protection file that comes with keystores still covers the keys' earlier
+	// attestations after the chain has split.
 	SplitLevel = 12
 
 	// FeatureLevel is the highest level that this program supports.

@@ -7,9 +7,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// An older program ignores a field that it does not know, and would decide its command differently.
-// So fsm.proto declares the feature level of each new field and enum value, and this file finds the
-// level that a command needs for them.
+// An older program ignores a field that it does not know, and would therefore decide a command with
+// that field differently. So fsm.proto declares the feature level of each new field and enum value,
+// and this file finds the level that a command needs for them.
 
 // leveledField is a field that needs a feature level, or whose content can need one.
 type leveledField struct {
@@ -21,8 +21,8 @@ type leveledField struct {
 	inner []leveledField
 }
 
-// commandFields leaves out all other fields, so that checking a command with thousands of
-// signatures does not visit them.
+// commandFields lists only the fields that can need a level, so that checking a command with
+// thousands of signatures does not visit each signature.
 var commandFields = leveledFields((&fsmpb.Command{}).ProtoReflect().Descriptor())
 
 func leveledFields(message protoreflect.MessageDescriptor) (found []leveledField) {

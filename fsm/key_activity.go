@@ -157,8 +157,9 @@ func (w keyTxn) confirmStoppedElsewhere(k *fsmpb.Key, c *fsmpb.ResumeSigning) {
 // quarantineAfterOtherSigner starts the quarantine of a key that no pod holds. The caller stores
 // the key.
 func (w keyTxn) quarantineAfterOtherSigner(k *fsmpb.Key, untilMS uint64, checkChain bool) {
-	// A key that is still in the quarantine of a restore keeps its fence. With a newer one it would
-	// no longer count for [View.AwaitedSinceRestore], and the cluster would pay for another key.
+	// A key that is still in the quarantine of a restore keeps its fencing token. With a newer
+	// token, the key would no longer count for [View.AwaitedSinceRestore], and the cluster would
+	// pay for another key.
 	if k.GetState() != fsmpb.KeyState_KEY_STATE_RESTING {
 		k.Fence = w.nextFence()
 	}

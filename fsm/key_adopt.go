@@ -106,7 +106,8 @@ func (w keyTxn) checkSearch(c *fsmpb.AdoptKeys) *Refusal {
 	if s.GetNextIndex() < c.GetFirstIndex() || s.GetNextIndex() > maxIndex {
 		return refuseSearchRangeInvalid(c.GetFirstIndex(), s.GetNextIndex())
 	}
-	// A search of another contract, or one that covers earlier events, starts again at index 0.
+	// A search of another contract, or a search that covers earlier events, starts again at
+	// index 0.
 	from := uint64(0)
 	if SameSearch(s, old) {
 		if old.GetDone() {
@@ -219,8 +220,8 @@ func (w keyTxn) adopt(f *fsmpb.FoundKey) bool {
 	return true
 }
 
-// adoptRetired replaces the unfinished deposit of a retired key by the one on the chain. The key
-// stays retired, but can now be imported again.
+// adoptRetired replaces the unfinished deposit of a retired key with the deposit that was found on
+// the chain. The key stays retired, but can now be imported again.
 func (w keyTxn) adoptRetired(k *fsmpb.Key, d *fsmpb.Deposit, f *fsmpb.FoundKey) {
 	w.restores().explainNonce(f, d)
 	w.skipNoncesOf(d)

@@ -222,8 +222,8 @@ func (w keyTxn) newRequest(p *fsmpb.Pod, keys uint32) *fsmpb.Request {
 }
 
 // resumeHolding returns quarantined keys to the pod that had them. No other pod has had the keys in
-// between, so no proof of termination is needed. Only a restore can hide another holder, and its
-// barrier covers that.
+// between, so no proof of termination is needed. Only a restore can hide another holder. The wait
+// that follows every restore (the barrier) covers that case.
 func (w keyTxn) resumeHolding(a *fsmpb.Allocation) *fsmpb.Allocation {
 	if a.GetState() != fsmpb.AllocationState_ALLOCATION_STATE_RESTING {
 		return a
@@ -272,7 +272,8 @@ func (w keyTxn) holderText(a *fsmpb.Allocation) string {
 	return audit.Holder{UID: a.GetPod().GetUid(), Fence: a.GetFence(), Remote: a.GetRemote()}.String()
 }
 
-// recordRemoval records that some keys leave an allocation, which must still list them.
+// recordRemoval writes the audit record for keys that leave an allocation. The allocation a must
+// still list those keys.
 func (w keyTxn) recordRemoval(action auditaction.Action, a *fsmpb.Allocation, removed map[string]bool) {
 	var pubkeys [][]byte
 	for _, pubkey := range a.GetKeys() {

@@ -11,7 +11,7 @@ import (
 )
 
 // This file decides which request gets which key, and when a deposit is planned. key_supply.go
-// decides when it runs.
+// decides when this assignment runs.
 //
 // # States of a key
 //
@@ -53,8 +53,8 @@ import (
 //	retired        resting     The key is imported again, or paid for late
 //	                           (reimportRetiredKey, acceptDeposit).
 //
-// A restore has further transitions, which [restoreTxn.rewindKey] makes. Until it is confirmed,
-// every key that would become free enters quarantine instead.
+// A restore has further transitions, which [restoreTxn.rewindKey] makes. Until the restore is
+// confirmed, every key that would become free enters quarantine instead.
 //
 // # Requests
 //
@@ -84,9 +84,9 @@ import (
 //
 //   - A key is in at most one allocation. That allocation belongs to the key's holder, and has the
 //     same state as the key.
-//   - A free key has the fence that it had at its last proof. So a key gets a new holder only after
-//     a proof that the previous holder can no longer sign. For a pod of the remote signer, the log
-//     entry that takes the key away is that proof.
+//   - A free key has the fencing token that it had at its last proof. So a key gets a new holder
+//     only after a proof that the previous holder can no longer sign. For a pod of the remote
+//     signer, the log entry that takes the key away is that proof.
 //   - A key that is free, held, shared or in quarantine has a final deposit, or was imported or
 //     adopted.
 //   - A key is reserved by at most one request. A retired key is in no request and no allocation.
@@ -185,7 +185,7 @@ func (w keyTxn) replacePlannedDeposits(pool uint32) {
 // It plans deposits only if the keys that are expected to become free (see [dueKeys]) will not be
 // enough.
 func (w keyTxn) reserveForAll(pool uint32) {
-	from := func(next func(pool uint32) *fsmpb.Key) {
+	reserveFrom := func(next func(pool uint32) *fsmpb.Key) {
 		for {
 			r := firstUnfilled(w.txn, pool)
 			if r == nil || !w.reserveKeys(copyRequest(r), next) {
@@ -194,13 +194,13 @@ func (w keyTxn) reserveForAll(pool uint32) {
 		}
 	}
 	if !hasDueKeys(w.txn, w.meta, pool) {
-		from(w.firstAvailable)
+		reserveFrom(w.firstAvailable)
 		return
 	}
 	due := dueKeysUpTo(w.txn, w.meta, pool, unreservedDemand(w.txn, pool))
-	from(w.firstPaidKey)
+	reserveFrom(w.firstPaidKey)
 	left := unreservedDemand(w.txn, pool) - due
-	from(func(uint32) *fsmpb.Key {
+	reserveFrom(func(uint32) *fsmpb.Key {
 		left--
 		if left < 0 {
 			return nil

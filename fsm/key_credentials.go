@@ -7,8 +7,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// The table has a row only for a validator whose credentials the key's deposit does not tell, so
-// that most keys need no further memory.
+// tableCredentials has a row only for a validator whose withdrawal credentials cannot be derived
+// from the key's deposit, so most keys need no further memory.
 const tableCredentials = "observed_credentials"
 
 const credentialsLength = 32
@@ -18,8 +18,8 @@ const credentialsLength = 32
 func (v *View) RecordsCredentials() bool { return v.Meta().GetFeatureLevel() >= RevocationLevel }
 
 // CurrentCredentials returns the 32 bytes of a validator's withdrawal credentials, or nil if they
-// are unknown. They are those that the beacon chain last showed. If no beacon node has reported the
-// validator, they follow from its deposit and from the cluster's stake changes.
+// are unknown. The result is what the beacon chain last showed. If no beacon node has reported the
+// validator, the credentials are derived from its deposit and from the cluster's stake changes.
 func (v *View) CurrentCredentials(k *fsmpb.Key) []byte {
 	if observed := rowByID[*fsmpb.ObservedCredentials](v.txn, tableCredentials, k.GetPubkey()); observed != nil {
 		return observed.GetCredentials()

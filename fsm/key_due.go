@@ -18,7 +18,7 @@ import (
 // newer pod with the same name, has reserved it.
 //
 // Free keys that are paused count too, because a pause can end but a deposit cannot be taken back.
-// For the same reason, so do the keys of [View.AwaitedSinceRestore].
+// The keys of [View.AwaitedSinceRestore] count for the same reason.
 func dueKeys(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32) int {
 	return dueKeysUpTo(txn, meta, pool, math.MaxInt)
 }
@@ -55,15 +55,15 @@ func dueKeysUpTo(txn *memdb.Txn, meta *fsmpb.Meta, pool uint32, limit int) int {
 const indexAwaitsOperator = "awaits_operator"
 
 // awaitsOperator reports whether a key without a pod stays in quarantine until an operator confirms
-// it or names its pool, or until its deposit has been looked up.
+// that its validator is stopped or chooses its pool, or until its deposit has been looked up.
 func awaitsOperator(k *fsmpb.Key) bool {
 	depositMissing := k.GetDepositCheck() == fsmpb.DepositCheck_DEPOSIT_CHECK_MISSING
 	return IsQuarantinedWithoutPod(k) && !quarantineEnds(k) && !depositMissing
 }
 
 // AwaitedSinceRestore iterates over the adopted and imported keys that have awaited an operator
-// since the last restore was confirmed. The lost history may have given them to the very pods that
-// now ask the pool for keys.
+// since the last restore was confirmed. After the backup was made, the cluster may have given these
+// keys to the same pods that now ask the pool for keys.
 func (v *View) AwaitedSinceRestore(pool uint32) iter.Seq[*fsmpb.Key] {
 	confirmed := v.Meta().GetRestore().GetConfirmedFence()
 	return func(yield func(*fsmpb.Key) bool) {

@@ -40,8 +40,9 @@ func exitsToday(txn *memdb.Txn, pool uint32) int {
 // ExitCommands returns the commands that must be applied before exits are signed. Normally that is
 // one AllowExits command, which enforces the daily limit of exits and writes the audit records.
 //
-// With a daily limit it is that command even in a cluster that is too old for it, so that the exits
-// are refused instead of bypassing the limit.
+// If the feature level is too low for AllowExits, the commands only write audit records. But if a
+// daily limit is set, the result is AllowExits even then, so that the exits are refused instead of
+// bypassing the limit.
 func (v *View) ExitCommands(c *fsmpb.AllowExits) []*fsmpb.Command {
 	if exitsAreLimited.holdsIn(v.Meta()) || c.GetMaxPerDay() > 0 {
 		return []*fsmpb.Command{fsmpb.NewCommand(c)}

@@ -9,10 +9,10 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// A beacon node can accept an exit and then lose it, so the leader sends it again until the chain
-// shows it. This file has the record of the exits that it may send. An exit that was only signed
-// never enters that record. A row outlasts the exit's inclusion, which a reorg can undo, and ends
-// when the validator has exited.
+// A beacon node can accept an exit and then lose it, so the leader sends the exit again until the
+// chain shows it. This file has the table of the exits that the leader may send. An exit that was
+// only signed, and not submitted, never enters that table. A row stays after the exit is included
+// in a block, because a reorg can undo that. The row is deleted when the validator has exited.
 
 const tableSubmittedExits = "submitted_exits"
 
@@ -38,8 +38,8 @@ func (v *View) AwaitedExits() iter.Seq2[*fsmpb.Key, *fsmpb.SubmittedExit] {
 	}
 }
 
-// HasExitEpoch reports whether the recorded status of the key's validator says that it exits or has
-// exited.
+// HasExitEpoch reports whether the recorded status of the key's validator says that it is exiting
+// or has exited.
 func HasExitEpoch(k *fsmpb.Key) bool {
 	status := k.GetValidatorStatus()
 	return status == "active_exiting" || status == "active_slashed" || HasExited(k)
@@ -52,8 +52,8 @@ func HasExited(k *fsmpb.Key) bool {
 	return strings.HasPrefix(status, "exited_") || strings.HasPrefix(status, "withdrawal_")
 }
 
-// addSubmittedExit keeps the time of the first request, so that repeating a request cannot postpone
-// the alarm.
+// addSubmittedExit records an exit that the leader may send. It keeps the time of the first
+// request, so that repeating the request cannot postpone the alert about an overdue exit.
 func (w keyTxn) addSubmittedExit(exit *fsmpb.AllowExits_Exit) {
 	if HasExited(w.key(exit.GetPubkey())) {
 		return
@@ -66,8 +66,8 @@ func (w keyTxn) addSubmittedExit(exit *fsmpb.AllowExits_Exit) {
 	mustInsert(w.txn, tableSubmittedExits, row)
 }
 
-// dropRejectedExit keeps an exit from being sent later, when its caller was told that it had
-// failed.
+// dropRejectedExit deletes an exit whose caller was told that it had failed, so that the leader
+// does not send it later. An exit that was requested more than once stays.
 func (w keyTxn) dropRejectedExit(c *fsmpb.DropRejectedExit) Result {
 	if exit := w.view().SubmittedExit(c.GetPubkey()); exit != nil && !exit.GetRequestedAgain() {
 		mustDelete(w.txn, tableSubmittedExits, exit)
@@ -84,8 +84,9 @@ func (w keyTxn) endSubmittedExit(k *fsmpb.Key) {
 	}
 }
 
-// keepSubmittedExits adds the exits of the discarded state to those of the backup. An exit whose
-// key the backup lacks is kept too, and is sent again if the key returns.
+// keepSubmittedExits runs during a restore, and adds the exits of the discarded state (old) to the
+// backup's exits. An exit whose key the backup lacks is kept too, and is sent again if the key
+// returns.
 func (w keyTxn) keepSubmittedExits(old *entryTxn) {
 	for exit := range rowsFrom[*fsmpb.SubmittedExit](old.txn, tableSubmittedExits, nil) {
 		if !HasExited(w.key(exit.GetPubkey())) {

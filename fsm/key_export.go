@@ -17,12 +17,12 @@ func (w keyTxn) exportKeys(c *fsmpb.ExportKeys) Result {
 			return Result{Refusal: refusal}
 		}
 	}
-	g := newRetirement()
+	retired := newRetirement()
 	for _, pubkey := range c.GetPubkeys() {
-		w.retireExported(g, w.key(pubkey), c.GetExportId())
+		w.retireExported(retired, w.key(pubkey), c.GetExportId())
 		w.record(auditaction.KeyExport, hexName(pubkey), c.GetExportId())
 	}
-	w.detachRetiredKeys(g)
+	w.detachRetiredKeys(retired)
 	w.assignKeys()
 	return Result{}
 }
@@ -62,7 +62,8 @@ func (w keyTxn) canReimport(k *fsmpb.Key) bool {
 	case RetiredExported, RetiredForeign:
 		return true
 	case RetiredOperator:
-		// After a restore, an operator retires the exported keys that the cluster has forgotten.
+		// A restore can make the cluster forget an export. An operator then retires the key, which
+		// must still be able to return.
 		paid := w.follows(paidKeysReturn) && !isOpenDeposit(w.deposit(k.GetPubkey()))
 		return paid || IsFromOutside(k)
 	}
@@ -75,8 +76,8 @@ func (w keyTxn) reimportRetiredKey(old *fsmpb.Key, sealed []byte, pool uint32, c
 	d := w.deposit(old.GetPubkey())
 	countingPools := w.pools().poolsThatCount(old)
 	if w.follows(paidKeysReturn) && isExported(old) && isPlanned(d) {
-		// Only a paid key is exported. Its deposit looks lost because a restore forgot the
-		// transaction that replaced it.
+		// Only a paid key can be exported. So this deposit only looks lost, because a restore
+		// erased the record of its replacement transaction.
 		w.skipNoncesOf(d)
 		w.deleteDeposit(d)
 		d = nil

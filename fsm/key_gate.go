@@ -6,9 +6,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// This file has the gate, which says whether a key may be used now, and why not. Every signature
-// for a pod, every keystore and every export asks it. A key's user is the pod or export that has
-// it. A plus marks the checks for each purpose:
+// This file has the gate, which says whether a key may be used now, and if not, why. Every
+// signature for a pod, every keystore and every export must pass the gate. A key's user is the pod
+// or export that has the key. A plus marks the checks for each [Purpose]:
 //
 //	                                     message  duty  keystore  export
 //	The key's pool allows keystores.     -        -     +         +
@@ -17,10 +17,10 @@ import (
 //	The wait for other users has ended.  -        -     +         +
 //
 // While a restore is unconfirmed, no key is with any user. The remote signer never waits, because
-// its watermark covers the other users (signing.go). An admin may export a paused key, so that a
-// pause cannot keep a key from its owner, unless a restore or a retirement imposed it
-// (restore_blocks.go, key_retire_keystore.go). Exits do not ask the gate, because a leaked key must
-// be able to exit in any state.
+// its low watermark covers whatever the other users may have signed (signing.go). An admin may
+// export a paused key, so that a pause cannot keep a key from its owner. The exception is a pause
+// that a restore or a retirement imposed (restore_blocks.go, key_retire_keystore.go). Exits bypass
+// the gate, because a leaked key must be able to exit in any state.
 //
 // The gate only reads the state. An unknown key is refused for every purpose.
 
@@ -39,7 +39,7 @@ const (
 	ForExport
 )
 
-// Use is a question to the gate.
+// Use describes an intended use of a key, which the gate allows or refuses.
 type Use struct {
 	Purpose Purpose
 	// Pod is the user of a signature or a keystore.
@@ -53,7 +53,7 @@ type Use struct {
 // keyGate decides whether a key may sign, become a keystore or be exported.
 type keyGate struct {
 	view View
-	// meta is given apart, because the counters of a view lag while an entry is applied.
+	// meta is passed separately, because a view's counters are outdated while an entry is applied.
 	meta *fsmpb.Meta
 }
 
@@ -66,8 +66,8 @@ func (w keyTxn) gate() *keyGate { return &keyGate{view: View{txn: w.txn}, meta: 
 // of a secret. Only a command does.
 func (v *View) RefuseUse(pubkey []byte, use Use) *Refusal { return v.gate().refuse(pubkey, use) }
 
-// WaitEndsAt returns the cluster time at which the key's present waits end. The time is past if
-// there is none.
+// WaitEndsAt returns the cluster time at which the key's current waits end. If the key has no wait,
+// the time is in the past.
 func (v *View) WaitEndsAt(k *fsmpb.Key) uint64 { return v.gate().waitEndsAt(k, ForExport) }
 
 // refuse is the gate. The order of its checks is part of the log's format, because the first
@@ -203,8 +203,9 @@ func (g *keyGate) isWaitFinished(k *fsmpb.Key) bool {
 	return k.GetProof() != nil && !mayRunElsewhere && k.GetFreeAtMs() <= g.meta.GetClusterTimeMs()
 }
 
-// refuseCarriedBlock refuses a new export while a pause stands in for a block, because the block
-// would have refused it.
+// refuseCarriedBlock refuses a new export while the key's pause stands in for another obstacle (a
+// "block"), such as a quarantine that a restore has discarded. That obstacle would have prevented
+// the export.
 func (g *keyGate) refuseCarriedBlock(k *fsmpb.Key, c *fsmpb.ExportKeys) *Refusal {
 	pause := g.view.Pause(KeyTarget(k.GetPubkey()))
 	interrupted := pause.GetExportId() != "" && pause.GetExportId() == c.GetExportId()
@@ -222,8 +223,9 @@ func (g *keyGate) refusePausedKeystore(k *fsmpb.Key, p *fsmpb.Pod) *Refusal {
 	return nil
 }
 
-// refuseWait keeps a secret in the cluster while its receiver could contradict another user. An
-// interrupted export may be repeated at once, because its secret may have left already.
+// refuseWait keeps a secret in the cluster while its receiver could sign messages that conflict
+// with another user's messages. An interrupted export may be repeated at once, because its secret
+// may have left already.
 func (g *keyGate) refuseWait(k *fsmpb.Key, use Use) *Refusal {
 	switch {
 	case g.waitEndsAt(k, use.Purpose) <= g.meta.GetClusterTimeMs():
@@ -236,9 +238,9 @@ func (g *keyGate) refuseWait(k *fsmpb.Key, use Use) *Refusal {
 	return refuseExportWaits(hexName(k.GetPubkey()))
 }
 
-// waitEndsAt returns the latest of the waits that apply: the barrier of the last restore, the wait
-// after a use outside the cluster, and the wait for the previous holder. A pod that holds the key
-// has been allowed to skip the last one.
+// waitEndsAt returns the latest of the waits that apply: the wait after the last restore (the
+// barrier), the wait after a use outside the cluster, and the wait for the previous holder. A pod
+// that holds the key has been allowed to skip the wait for the previous holder.
 func (g *keyGate) waitEndsAt(k *fsmpb.Key, purpose Purpose) uint64 {
 	a := g.allocationOf(k)
 	end := max(g.meta.GetRestore().GetBarrierMs(), a.GetWithheldUntilMs())

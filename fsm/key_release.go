@@ -12,7 +12,8 @@ import (
 // gone or has terminated, or when its lease expires. These invariants hold:
 //
 //   - Another pod gets the keys only after a proof of termination, and after the wait that follows
-//     it. Without a proof, the quarantine does not end, but the same pod may get its keys back.
+//     the proof. Without a proof, the quarantine does not end, but the same pod may get its keys
+//     back.
 //   - Only a successor with the same name may skip the wait, and only if it cannot contradict
 //     earlier signatures ([keyTxn.successorTakesAll]). It still needs the proof.
 //   - For a pod of the remote signer, the state machine creates the proof itself, because that pod
@@ -108,7 +109,7 @@ type releaseReason struct {
 //
 // The keys are freed at once if there is a proof of termination and no waiting time remains. A pod
 // that uses the remote signer never had the secret keys, so it needs neither a proof from the
-// caller nor a new waiting period. If why.code is empty, an allocation that is already in
+// caller nor a new waiting period. If reason.code is empty, an allocation that is already in
 // quarantine keeps its recorded reason.
 func (w keyTxn) quarantine(old *fsmpb.Allocation, reason releaseReason) {
 	if r := w.request(old.GetPod()); r.GetPod().GetUid() == old.GetPod().GetUid() {

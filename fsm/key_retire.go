@@ -38,26 +38,26 @@ func (w keyTxn) retireKeys(c *fsmpb.RetireKeys) Result {
 	if refusal := w.checkRetirement(c); refusal != nil {
 		return Result{Refusal: refusal}
 	}
-	g := newRetirement()
+	retired := newRetirement()
 	for _, pubkey := range c.GetPubkeys() {
 		if c.GetReason() == RetiredForeign {
 			w.stopAfterFrontRun(pubkey, c.GetDetail())
 		}
 		was := w.key(pubkey)
-		w.retire(g, was, c.GetReason(), c.GetDetail())
+		w.retire(retired, was, c.GetReason(), c.GetDetail())
 		if w.key(pubkey).GetRetiredReason() == RetiredOperator {
 			w.restores().endCarriedPause(pubkey)
 		}
 		w.rememberKeystore(w.key(pubkey), was.GetHolder())
 	}
-	w.detachRetiredKeys(g)
+	w.detachRetiredKeys(retired)
 	w.placeGenesisKeys(c.GetPubkeys())
 	w.assignKeys()
 	return Result{}
 }
 
-// placeGenesisKeys gives the default pool to the genesis validators that an operator has retired
-// before she chose their pool. No pool has paid for them, and they usually belong to another team
+// placeGenesisKeys moves genesis validators to the default pool if an operator retires them before
+// she has chosen their pool. No pool has paid for them, and they usually belong to another team
 // that shares the mnemonic.
 func (w keyTxn) placeGenesisKeys(pubkeys [][]byte) {
 	if !w.follows(retiredGenesisKeysNeedNoPool) {
@@ -161,7 +161,7 @@ func (w keyTxn) retire(g *retirement, was *fsmpb.Key, reason, detail string) {
 		w.deleteDeposit(d)
 	}
 	if reason == RetiredCanceled {
-		// The key was never paid for, so its pool may have another.
+		// The key was never paid for, so its pool may pay for another key.
 		w.pools().addToPoolCount(PoolID(was), -1)
 	}
 	k := copyKey(was)
@@ -230,8 +230,8 @@ func (w keyTxn) removeFromRequest(p *fsmpb.Pod, removed map[string]bool) {
 func (w keyTxn) removeFromAllocation(p *fsmpb.Pod, removed map[string]bool) {
 	a := copyAllocation(w.allocation(p))
 	if w.follows(retiringRefillsThePod) {
-		// Storing the removed keys marks only their pool. That is not the pod's pool if a restore
-		// has moved them.
+		// Storing the removed keys marks only their own pool as changed. If a restore has moved
+		// them, the pod's pool is a different one.
 		w.markPoolChanged(a.GetPool())
 	}
 	countBefore := count32(a.GetKeys())
@@ -256,8 +256,9 @@ func (w keyTxn) removeFromAllocation(p *fsmpb.Pod, removed map[string]bool) {
 // with other withdrawal credentials is included before it.
 const FrontRun = "front-run: "
 
-// RetireFrontRun returns the command that retires a key whose deposit was front-run. A cluster that
-// is too old for the reason [RetiredForeign] gets a forced [RetiredOperator] instead.
+// RetireFrontRun returns the command that retires a key whose deposit was front-run. If the feature
+// level is too low for the reason [RetiredForeign], the command forces the retirement with the
+// reason [RetiredOperator].
 func (v *View) RetireFrontRun(pubkey []byte, detail string) *fsmpb.Command {
 	c := &fsmpb.RetireKeys{Pubkeys: [][]byte{pubkey}, Reason: RetiredForeign, Detail: FrontRun + detail}
 	if !frontRunKeysAreRetired.holdsIn(v.Meta()) {

@@ -14,18 +14,19 @@ import (
 
 // A retired key leaves its allocation, but its pod still has the keystore, and an import can bring
 // the key back. So the key gets a pause that lists the pod. The pause has no effect while the key
-// is retired, and survives imports and restores like any other. A restore lists pods in the same
-// way (restore_keystores.go).
+// is retired, and survives imports and restores like any other pause. A restore lists pods in the
+// same way (restore_keystores.go).
 //
 // The end of a pod's quarantine takes the pod off every list. If the pod has no allocation left,
-// nothing watches it, and an operator confirms its stop with a release. A pause ends with its last
-// pod, unless it has a further reason or comes from a restore (OutlastsBlock).
+// the cluster no longer watches it, so an operator must confirm with a release that it has stopped.
+// A pause ends when its last pod is taken off, unless the pause has a further reason or comes from
+// a restore (OutlastsBlock).
 
-// indexFormerHolder has the pauses that list one pod by that pod, and all that list several under
-// severalPods.
+// indexFormerHolder has the pauses that list pods. A pause with one pod is indexed by that pod.
+// Pauses with several pods are indexed under the prefix severalPods.
 const indexFormerHolder = "former_holder"
 
-// severalPods begins no key of a pod, because a namespace is never empty.
+// severalPods cannot be the start of a pod's index key, because a namespace is never empty.
 const severalPods = "\x00"
 
 func listsPods(p *fsmpb.Pause) bool { return len(p.GetPods()) > 0 }
@@ -44,8 +45,8 @@ func formerHolderKey(p *fsmpb.Pause) []byte {
 }
 
 // FormerHolders iterates over the keys and pods for which a pause remembers a keystore, after a
-// retirement or a restore. A key that a restore has discarded has only its public key, and
-// [NoPool].
+// retirement or a restore. If a restore has discarded the key, the yielded key has only its public
+// key and the pool [NoPool].
 func (v *View) FormerHolders() iter.Seq2[*fsmpb.Key, *fsmpb.Pod] {
 	return func(yield func(*fsmpb.Key, *fsmpb.Pod) bool) {
 		for p := range v.Pauses() {
@@ -59,7 +60,7 @@ func (v *View) FormerHolders() iter.Seq2[*fsmpb.Key, *fsmpb.Pod] {
 	}
 }
 
-// pausesAwaiting returns the pauses that the stop of a pod changes.
+// pausesAwaiting returns the pauses that list the pod and must be updated when the pod has stopped.
 func (w keyTxn) pausesAwaiting(pod *fsmpb.Pod) []*fsmpb.Pause {
 	alone := collectRows(rows[*fsmpb.Pause](w.txn, tablePauses, indexFormerHolder, poolPodKey(pod)...))
 	withOthers := collectRows(rows[*fsmpb.Pause](w.txn, tablePauses, indexFormerHolder, []byte(severalPods)...))
@@ -69,8 +70,8 @@ func (w keyTxn) pausesAwaiting(pod *fsmpb.Pod) []*fsmpb.Pause {
 	})
 }
 
-// rememberKeystore pauses a key that was just retired, if it can return and its former holder got
-// keystores.
+// rememberKeystore pauses a key that was just retired, if an import can bring the key back and its
+// former holder got keystores.
 func (w keyTxn) rememberKeystore(k *fsmpb.Key, holder *fsmpb.Pod) {
 	if !w.follows(keysRememberKeystores) || holder == nil || w.allocation(holder).GetRemote() || !w.canReimport(k) {
 		return
@@ -79,7 +80,7 @@ func (w keyTxn) rememberKeystore(k *fsmpb.Key, holder *fsmpb.Pod) {
 }
 
 // confirmFormerHolder handles the release of a pod whose keystores are in no allocation. It reports
-// whether a pause awaited that.
+// whether any pause was waiting for that confirmation.
 func (w keyTxn) confirmFormerHolder(c *fsmpb.Release) bool {
 	a := &fsmpb.Allocation{Pod: &fsmpb.Pod{Namespace: c.GetNamespace(), Name: c.GetPod(), Uid: c.GetPodUid()}}
 	if c.GetProof().GetKind() != fsmpb.Proof_KIND_OPERATOR || len(w.pausesAwaiting(a.GetPod())) == 0 {
@@ -93,7 +94,7 @@ func (w keyTxn) confirmFormerHolder(c *fsmpb.Release) bool {
 // forgetKeystores takes the pod of an allocation off all pauses. The allocation has a proof of
 // termination and was just deleted. The proof alone is not enough, because a pod whose lease has
 // expired can take its allocation back without replacing its keystores. An allocation of the remote
-// signer ends while its pod runs, so it shows nothing.
+// signer can end while its pod still runs, so its end does not show that the pod has stopped.
 func (w keyTxn) forgetKeystores(a *fsmpb.Allocation) {
 	mayStillRun := a.GetRemote() && w.follows(pausesForgetStoppedPods)
 	if mayStillRun || !w.hasRows(tablePauses) {

@@ -94,7 +94,7 @@ func countFree(txn *memdb.Txn, pool uint32, limit int) int {
 	return min(max(0, limit), countWithPrefix(txn, tableKeys, indexFree, poolKey(pool)))
 }
 
-// Spares counts the keys that no request reserves.
+// Spares counts the keys of the default pool that no request reserves.
 func (v *View) Spares() Spares {
 	signed, planned := unreservedDeposits(v.txn, 0)
 	return Spares{

@@ -9,12 +9,12 @@ import (
 
 // supplyChanges says where a command may have changed the supply of keys or the demand for them. It
 // decides whether [keyTxn.assignKeys] runs after the command, and which pools it visits, so that a
-// command does not pay for the other pools.
+// command spends no time on the other pools.
 //
-// Every write of a key marks itself. A write of a request, an allocation, a deposit or a pool is
-// marked by its command, because an additional mark would change when an entry of a released
-// feature level assigns keys. A missing mark breaks an invariant of key_assign.go, which the tests
-// check after every command.
+// Every write of a key is marked automatically. A command that writes a request, an allocation, a
+// deposit or a pool must set the mark itself. Marking those writes automatically would add marks,
+// and that would change when the entries of released feature levels assign keys. A missing mark
+// breaks an invariant of key_assign.go, which the tests check after every command.
 type supplyChanges struct {
 	// pools has the IDs of the named pools that have changed.
 	pools []uint32
@@ -26,8 +26,8 @@ type supplyChanges struct {
 	generated bool
 }
 
-// reassignAfterCommand runs after every command, and settles the changes that the command has not
-// settled itself.
+// reassignAfterCommand runs after every command, and assigns keys for the changes that the command
+// has not handled itself.
 func (w keyTxn) reassignAfterCommand() {
 	poolChanged := len(w.supply.pools) > 0
 	depositsMayDiffer := w.supply.due && w.follows(requestsAwaitDueKeys) && !isRestoreOpen(w.meta)

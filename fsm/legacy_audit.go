@@ -2,8 +2,8 @@ package fsm
 
 import "fmt"
 
-// This file has texts of audit records before the rule [refusalsAreCodes]. They enter a hash that
-// must be the same on all members.
+// This file has the texts of audit records from before the rule [refusalsAreCodes]. They must not
+// change, because they enter a hash that must be the same on all members.
 
 func describeInSentences(refusal *Refusal, n uint64) (leftOut, detail string) {
 	return plural(int(n), "earlier refusal") + " left out; ", refusal.text //nolint:gosec // counted one by one

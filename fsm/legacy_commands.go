@@ -49,8 +49,8 @@ func (w *entryTxn) requireLevel(level uint32) *Refusal {
 	return refuseFeatureLevelLow(level, w.meta.GetFeatureLevel())
 }
 
-// recordsOfExits stands in for a command that the cluster does not know before [exitsAreLimited].
-// It only writes audit records.
+// recordsOfExits returns substitutes for an AllowExits command, which the cluster does not know
+// before the rule [exitsAreLimited]. The substitutes only write audit records.
 func recordsOfExits(c *fsmpb.AllowExits) []*fsmpb.Command {
 	var commands []*fsmpb.Command
 	for _, exit := range c.GetExits() {

@@ -25,8 +25,8 @@ func (w depositTxn) replaceStop(a *fsmpb.Account, reason string, nonce uint64) {
 	w.record(auditaction.AccountStop, hexName(a.GetAddress()), a.GetStop().GetReason())
 }
 
-// extendStop is [depositTxn.addStop] before that rule. It cuts off what does not fit into one audit
-// record.
+// extendStop is [depositTxn.addStop] before the rule stopsKeepTheirReasons. It cuts off what does
+// not fit into one audit record.
 func (w depositTxn) extendStop(a *fsmpb.Account, reason string, nonce uint64) {
 	switch earlier := a.GetStop().GetReason(); {
 	case strings.Contains(earlier, reason):

@@ -7,13 +7,13 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// This file decides the restores of clusters below [GateLevel]. Those levels are released, so it
-// must not change.
+// This file decides the restores of clusters below [GateLevel]. Those levels are released, so these
+// decisions must not change.
 
 const pausedForExport = "was exported before a backup without it was restored"
 
-// keepSomeBlocks carries over pauses and exports, and with [restoresKeepSafeguards] some uses
-// outside the cluster.
+// keepSomeBlocks carries pauses and exports over from the discarded state (old). Under the rule
+// [restoresKeepSafeguards], it also pauses some keys that are used outside the cluster.
 func (w restoreTxn) keepSomeBlocks(old *entryTxn) {
 	if w.follows(restoresKeepSafeguards) {
 		w.keepUseElsewhere(old)
@@ -47,16 +47,16 @@ func (w restoreTxn) keepUseElsewhere(old *entryTxn) {
 // keepExports makes sure that a restore does not bring exported keys back into use. It retires
 // every key that the discarded state (old) lists as exported.
 func (w restoreTxn) keepExports(old *entryTxn) {
-	g := newRetirement()
+	retired := newRetirement()
 	for was := range rowsFrom[*fsmpb.Key](old.txn, tableKeys, nil) {
 		if was.GetRetiredReason() != RetiredExported {
 			continue
 		}
 		if k := w.key(was.GetPubkey()); k != nil {
-			w.keys().retireExported(g, k, was.GetRetiredDetail())
+			w.keys().retireExported(retired, k, was.GetRetiredDetail())
 		}
 	}
-	w.keys().detachRetiredKeys(g)
+	w.keys().detachRetiredKeys(retired)
 }
 
 // confirmWithoutBarrier ends a restore by writing its wait into every key and allocation.

@@ -12,7 +12,7 @@ import (
 )
 
 // This file applies the Raft log to the state. It checks what all commands have in common, and
-// passes each to its handler (commands.go). These invariants hold:
+// passes each command to its handler (commands.go). These invariants hold:
 //
 //   - The commands of a log entry are applied in order, in one transaction. An error discards the
 //     whole transaction.

@@ -11,14 +11,16 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Deposits and signing histories mean something on one network only, so the network belongs to the
-// data. It is known from results, and never from a member's flags alone: the chain ID from the
-// funding accounts, the genesis validators root from the first block or attestation that was
-// allowed, and the genesis time from a beacon node. Only an admin's SetNetwork changes what is
-// known. A restore brings the backup's record, which describes the backup's data.
+// Deposits and signing histories are valid on only one Ethereum network, so the state records its
+// network. The record comes from what the cluster has done or seen, and never from a member's flags
+// alone: the chain ID comes from the funding accounts, the genesis validators root from the first
+// block or attestation that was allowed, and the genesis time from a beacon node. Only an admin's
+// SetNetwork changes a known value. A restore takes the backup's record, because that record
+// describes the backup's data.
 
-// Network returns the network to which the data belongs. A field is unset if it is unknown. So is
-// the chain ID if there are funding accounts on several chains, which versions up to 0.6.0 allowed.
+// Network returns the network to which the data belongs. A field is unset if it is unknown. The
+// chain ID is also unset if there are funding accounts on several chains, which versions up to
+// 0.6.0 allowed.
 func (v *View) Network() *fsmpb.Network {
 	n := copyNetwork(v.Meta().GetNetwork())
 	if n.GetChainId() != 0 {
@@ -42,8 +44,8 @@ func copyNetwork(n *fsmpb.Network) *fsmpb.Network {
 	}
 }
 
-// Contradicts reports whether the data belongs to another network than the given one. What either
-// side does not know is no contradiction.
+// Contradicts reports whether the data belongs to a network other than the given one. A field that
+// is unknown on either side is not compared.
 func (v *View) Contradicts(given *fsmpb.Network) bool {
 	recorded := v.Meta().GetNetwork()
 	if rootsDiffer(recorded.GetGenesisValidatorsRoot(), given.GetGenesisValidatorsRoot()) {
@@ -90,7 +92,7 @@ func DescribeNetwork(n *fsmpb.Network) string {
 	return strings.Join(parts, " and ")
 }
 
-// setNetwork replaces the record. Repeating it changes nothing.
+// setNetwork replaces the recorded network. Repeating it changes nothing.
 func (w clusterTxn) setNetwork(c *fsmpb.SetNetwork) Result {
 	n := c.GetNetwork()
 	length := len(n.GetGenesisValidatorsRoot())
@@ -104,12 +106,13 @@ func (w clusterTxn) setNetwork(c *fsmpb.SetNetwork) Result {
 	case onlyTime:
 		n = withGenesisTime(was, n.GetGenesisTime())
 	case n.GetGenesisTime() == 0 && was.GetGenesisTime() != 0 && !w.view().Contradicts(n):
-		// Otherwise a caller that knows no genesis times would delete the evidence of a reset.
+		// Keep the recorded genesis time, which is needed to detect a reset of the network. A
+		// caller that does not know about genesis times would otherwise erase it.
 		n = withGenesisTime(n, was.GetGenesisTime())
 	}
 	otherRoot := rootsDiffer(was.GetGenesisValidatorsRoot(), n.GetGenesisValidatorsRoot())
 	if otherRoot || timesDiffer(was.GetGenesisTime(), n.GetGenesisTime()) {
-		// These count the epochs of another genesis.
+		// The recorded justified epochs were counted from another genesis.
 		w.meta.HighestJustified = 0
 		w.signing().forgetFormerJustified()
 	}
@@ -120,8 +123,8 @@ func (w clusterTxn) setNetwork(c *fsmpb.SetNetwork) Result {
 	return Result{}
 }
 
-// observeGenesis records the first genesis time. A later one means that the network was reset, and
-// must not replace it.
+// observeGenesis records the genesis time if none is known yet. A different time that is reported
+// later means that the network was reset, and must not replace the recorded time.
 func (w clusterTxn) observeGenesis(c *fsmpb.ObserveGenesis) Result {
 	if was := w.meta.GetNetwork(); was.GetGenesisTime() == 0 && c.GetGenesisTime() != 0 {
 		w.meta.Network = withGenesisTime(was, c.GetGenesisTime())
@@ -136,8 +139,8 @@ func withGenesisTime(n *fsmpb.Network, seconds uint64) *fsmpb.Network {
 	return n
 }
 
-// checkSignedRoot refuses signatures for another chain than the recorded one. Commands below
-// [RevocationLevel] name none.
+// checkSignedRoot refuses signatures for a chain other than the recorded one. Commands below
+// [RevocationLevel] name no chain.
 func (w clusterTxn) checkSignedRoot(root []byte) *Refusal {
 	if len(root) != 0 && len(root) != rootLength {
 		return refuseNetworkInvalid(len(root))
@@ -148,7 +151,8 @@ func (w clusterTxn) checkSignedRoot(root []byte) *Refusal {
 	return nil
 }
 
-// noteSignedRoot records the chain of a signature that was allowed, if it is the first.
+// noteSignedRoot records the genesis validators root of an allowed signature, unless a root is
+// already recorded.
 func (w clusterTxn) noteSignedRoot(root []byte) {
 	if was := w.meta.GetNetwork(); len(root) > 0 && len(was.GetGenesisValidatorsRoot()) == 0 {
 		w.meta.Network = copyNetwork(was)
@@ -156,9 +160,10 @@ func (w clusterTxn) noteSignedRoot(root []byte) {
 	}
 }
 
-// SuitsAnyNetwork reports whether a leader may propose a command although its flags contradict the
-// data. That holds for what keeps the cluster running, repairs it, or stops validators, and for
-// logical clouds. It does not hold for a new kind of command.
+// SuitsAnyNetwork reports whether a leader may propose a command although the leader's flags name a
+// different network than the state does. That is allowed for commands that keep the cluster
+// running, repair it or stop validators, and for commands about logical clouds. It is not allowed
+// for a new kind of command unless that command is added here.
 func SuitsAnyNetwork(c *fsmpb.Command) bool {
 	switch c.GetBody().(type) {
 	case *fsmpb.Command_Tick, *fsmpb.Command_SetMember, *fsmpb.Command_RemoveMember, *fsmpb.Command_RaiseFeatureLevel,

@@ -33,8 +33,8 @@ const (
 	MaxGraffiti = 32
 	// MaxBuilders is the maximum number of a pool's builders, as in the keymanager API.
 	MaxBuilders = 64
-	// MaxBiddingBytes limits the encoded size of a pool's builders, which each of its pods is sent
-	// every few seconds.
+	// MaxBiddingBytes limits the encoded size of a pool's builders, because the list is sent to
+	// each of the pool's pods every few seconds.
 	MaxBiddingBytes = 16 << 10
 
 	// A key's Origin field packs two IDs. The upper 16 bits are the ID of its pool. The lower 16
@@ -85,7 +85,8 @@ func poolOrdinalKey(k *fsmpb.Key) []byte { return inPoolOrder(PoolID(k), uint64(
 // PoolID returns the ID of a key's pool. The ID of [DefaultPool] is 0.
 func PoolID(k *fsmpb.Key) uint32 { return k.GetOrigin() >> termsBits }
 
-// originIn returns the origin of a key that is paid for by the pool's present settings.
+// originIn returns the Origin field for a key that is paid for with the pool's current deposit
+// terms.
 func originIn(p *fsmpb.Pool) uint32 { return p.GetId()<<termsBits | p.GetTerms() }
 
 func setPool(k *fsmpb.Key, pool uint32) { k.Origin = pool<<termsBits | k.GetOrigin()&maxTerms }
@@ -234,16 +235,16 @@ func (w poolTxn) checkPoolOfRequest(c keyRequest, pool *fsmpb.Pool) *Refusal {
 // pool.
 func (w poolTxn) checkOnePool(p *fsmpb.Pod, pool uint32) *Refusal {
 	v := w.view()
-	has := pool
+	currentPool := pool
 	if a := filterByUID(p.GetUid(), w.allocation(p)); a != nil {
-		has = a.GetPool()
+		currentPool = a.GetPool()
 	} else if r := filterByUID(p.GetUid(), w.request(p)); r != nil {
-		has = r.GetPool()
+		currentPool = r.GetPool()
 	} else if m := v.PoolPod(p); m != nil {
-		has = m.GetPool()
+		currentPool = m.GetPool()
 	}
-	if has != pool {
-		return refusePoolDiffers(p.FullName(), v.PoolName(has))
+	if currentPool != pool {
+		return refusePoolDiffers(p.FullName(), v.PoolName(currentPool))
 	}
 	return nil
 }

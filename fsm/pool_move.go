@@ -146,8 +146,8 @@ func holdersOf(keys []*fsmpb.Key) []*fsmpb.Pod {
 	return holders
 }
 
-// enterPool puts an existing key into a pool, which counts it unless it is among those of
-// [poolTxn.poolsThatCount]. The caller stores the key.
+// enterPool puts an existing key into a pool. The pool's count grows by one, unless the pool is
+// listed in counting, the result of [poolTxn.poolsThatCount]. The caller stores the key.
 func (w poolTxn) enterPool(k *fsmpb.Key, pool uint32, counting []uint32) {
 	if PoolID(k) != pool && w.follows(movesAreOrdered) {
 		others := slices.DeleteFunc(slices.Clone(counting), func(id uint32) bool { return id == pool })
@@ -165,8 +165,8 @@ func (w poolTxn) enterPool(k *fsmpb.Key, pool uint32, counting []uint32) {
 	w.addToPoolCount(pool, added)
 }
 
-// poolsThatCount returns the pools whose counts are known to include the key. In doubt a key counts
-// again, because only a count that is too low causes a payment.
+// poolsThatCount returns the pools whose counts are known to include the key. When in doubt, a key
+// is counted again, because only a count that is too low causes a payment.
 func (w poolTxn) poolsThatCount(k *fsmpb.Key) []uint32 {
 	hasStake := w.deposit(k.GetPubkey()) != nil || IsImportedOrAdopted(k) || IsOfferedIndex(k)
 	if !w.follows(returnedKeysCountOnce) || !hasStake || k.GetRetiredReason() == RetiredCanceled {
@@ -276,14 +276,14 @@ func (w poolTxn) shrink(c keyRequest) *Refusal {
 
 // lowerRequest lowers or withdraws the pod's pending request, so that the cluster does not pay for
 // keys that the pod no longer wants.
-func (w poolTxn) lowerRequest(c keyRequest, has uint32) {
+func (w poolTxn) lowerRequest(c keyRequest, heldKeys uint32) {
 	switch r := filterByUID(c.GetPod().GetUid(), w.request(c.GetPod())); {
 	case r.GetKeys() <= c.GetKeys():
-	case has == c.GetKeys():
+	case heldKeys == c.GetKeys():
 		w.keys().withdrawRequest(r)
 	default:
 		r = copyRequest(r)
-		r.Want = c.GetKeys() - has
+		r.Want = c.GetKeys() - heldKeys
 		r.Keys = c.GetKeys()
 		mustInsert(w.txn, tableRequests, r)
 		w.keys().markPoolChanged(r.GetPool())

@@ -58,8 +58,8 @@ func (v *View) AwaitedKeys() iter.Seq[*fsmpb.Key] {
 	return rows[*fsmpb.Key](v.txn, tableKeys, indexOffered)
 }
 
-// OfferedKeys iterates over a pool's keys that are waiting for another party's deposit. It goes by
-// seed index, starting at from.
+// OfferedKeys iterates over a pool's keys that are waiting for another party's deposit. The keys
+// are ordered by seed index, starting at from.
 func (v *View) OfferedKeys(pool uint32, from uint64) iter.Seq[*fsmpb.Key] {
 	return func(yield func(*fsmpb.Key) bool) {
 		must(v.txn.Ascend(tableKeys, indexOffered, inPoolOrder(pool, from), func(row any) bool {

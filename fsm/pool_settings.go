@@ -48,8 +48,8 @@ func (w poolTxn) putPool(c *fsmpb.PutPool) Result {
 	return Result{}
 }
 
-// biddingDetail describes a pool's builders in an audit record of their own, because they would not
-// fit into the pool's.
+// biddingDetail describes a pool's builders for a separate audit record, because they would not fit
+// into the record of the pool's other settings.
 func biddingDetail(b *fsmpb.Bidding) string {
 	if b == nil {
 		return "validator clients choose their builders"

@@ -35,9 +35,10 @@ func CredentialsOf(s *fsmpb.PoolSettings) []byte {
 	return append(prefix[:], s.GetWithdrawalAddress()...)
 }
 
-// correctUnsignedDeposits gives the pool's present terms to its deposits that were never signed.
-// The others keep theirs, even if all their transactions were lost: a signed deposit may be public,
-// and anyone can pay it (deposit_canceled.go).
+// correctUnsignedDeposits gives the pool's current terms (withdrawal credentials, amount and payer)
+// to its deposits that were never signed. All other deposits keep their terms, even if all their
+// transactions were lost: a signed deposit may be public, and anyone can pay it
+// (deposit_canceled.go).
 func (w poolTxn) correctUnsignedDeposits(p *fsmpb.Pool) {
 	for _, d := range collectRows(rows[*fsmpb.Deposit](w.txn, tableDeposits, indexUnpaid, poolKey(p.GetId())...)) {
 		if k := w.key(d.GetPubkey()); k.GetOrigin() != originIn(p) {
@@ -48,15 +49,15 @@ func (w poolTxn) correctUnsignedDeposits(p *fsmpb.Pool) {
 	}
 }
 
-// KeysWithFixedTerms iterates over a pool's keys whose deposits are not final, and no longer follow
-// a change of the pool.
+// KeysWithFixedTerms iterates over a pool's keys whose deposits are not final, and keep their terms
+// even if the pool's settings change.
 func (v *View) KeysWithFixedTerms(pool uint32) iter.Seq[*fsmpb.Key] {
 	return func(yield func(*fsmpb.Key) bool) {
 		for state := fsmpb.DepositState_DEPOSIT_STATE_PLANNED; state < fsmpb.DepositState_DEPOSIT_STATE_FINAL; state++ {
 			for d := range v.DepositsIn(state) {
 				k := v.Key(d.GetPubkey())
-				follows := isUnpaid(d) && unsignedDepositsFollowTheirPool.holdsIn(v.Meta())
-				if PoolID(k) == pool && !follows && !yield(k) {
+				followsPool := isUnpaid(d) && unsignedDepositsFollowTheirPool.holdsIn(v.Meta())
+				if PoolID(k) == pool && !followsPool && !yield(k) {
 					return
 				}
 			}

@@ -11,18 +11,18 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// A restore replaces the running state, which is then called discarded, with a backup. Where they
-// differ about a pool, a logical cloud or a token, it must know whether the operator changed her
-// mind after the backup. If she did not, the backup's version is in force. If she did, the object
-// is disputed: both versions are kept, and until she chooses again, each field has the value that
-// is safe (Side in fsm.proto). This file tells the two cases apart.
+// A restore replaces the running state, which is then called discarded, with a backup. Where the
+// two differ about a pool, a logical cloud or a token, the restore must know whether the operator
+// changed her mind after the backup. If she did not, the backup's version is in force. If she did,
+// the object is disputed: both versions are kept, and until she chooses again, each field has the
+// value that is safe (Side in fsm.proto). This file tells the two cases apart.
 //
 // A value dates from when the operator chose it, and not from when a restore brought it back. No
 // clock or counter orders two states, because a new cluster repeats the counters that follow its
-// backup. But every choice has an audit record, also in the backups of older releases, and each
-// record is about one topic, such as one pool. A restore drops the records that the backup lacks,
-// and notes their hashes; backups and later restores carry these notes on. A state has seen a
-// choice if it has the record or the note.
+// backup. But every choice of the operator has an audit record, even in the backups of older
+// releases, and each record is about one topic, such as one pool. A restore drops the records that
+// the backup lacks, and notes their hashes; backups and later restores carry these notes on. A
+// state has seen a choice if it has either the choice's record or its note.
 //
 // For each topic, the first line that applies gives the age of the discarded state's version:
 //
@@ -35,12 +35,13 @@ import (
 //	each has seen a choice that the other has not               unknown: disputed, and the
 //	                                                            operator is told so
 //
-// Choices that are no longer known one by one, as in a trimmed audit log, count as a choice about
+// Choices that are no longer known individually, as in a trimmed audit log, count as a choice about
 // every topic.
 //
 // # A timeline with two restores
 //
-// The pools a, b and c pay their fees to the address X. TestTimelineOfTwoRestores plays this.
+// The pools a, b and c pay their fees to the address X. TestTimelineOfTwoRestores runs this
+// example.
 //
 //	day        event                                    the running state has seen
 //	---------  ---------------------------------------  ---------------------------------
@@ -57,15 +58,18 @@ import (
 // On Saturday the discarded state descends from M, so it is older than T in one topic and later in
 // two. T has seen only choice 1.
 //
-//   - Its pool a is older, because T has seen the only choice about it. The pool pays Y, and its
-//     dispute ends.
-//   - Its pool b is later, because the note proves choice 2. The dispute between T's value and Y
-//     goes on. Without the note, the pool would look older, and Y would be lost without a word.
-//   - Its pool c is later, because choice 3 was made since the last restore. It is now disputed.
+//   - The discarded pool a is older, because T has seen the only choice about it. The pool pays Y,
+//     and its dispute ends.
+//   - The discarded pool b is later, because the note proves choice 2. The dispute between T's
+//     value and Y continues. Without the note, the pool would look older, and Y would be lost
+//     silently.
+//   - The discarded pool c is later, because choice 3 was made since the last restore. It is now
+//     disputed.
 //
-// For an unknown age, say that the cluster is lost on Wednesday, and a new one restores M, lets a
-// pay Z, and takes backup N. If a third cluster restores T and then N, each of the two states has
-// seen a choice about a that the other has not, and neither choice was made since the last restore.
+// For an example of an unknown age, suppose that the cluster is lost on Wednesday. A new cluster
+// restores M, changes pool a to pay Z, and takes backup N. If a third cluster restores T and then
+// N, each of the two states has seen a choice about pool a that the other has not, and neither
+// choice was made since the last restore.
 
 // relativeAge says how the discarded state's version of something relates to the backup's.
 type relativeAge int
@@ -79,24 +83,25 @@ const (
 
 // These topics of a [fsmpb.Choice] are stored, so they never change.
 const (
-	// A name follows these three.
+	// These three are prefixes, and are followed by the object's name.
 	topicPool  = "pool "
 	topicCloud = "cloud "
 	topicToken = "token "
-	// topicClusters has the registrations of Kubernetes clusters, which can concern any cloud.
+	// topicClusters covers the registrations of Kubernetes clusters, which can concern any cloud.
 	topicClusters = "clusters"
-	// topicLoss has the restores that had no state of this cluster to compare with.
+	// topicLoss covers the restores that had no state of this cluster to compare with.
 	topicLoss = "loss"
-	// topicAny stands for records that are no longer known one by one.
+	// topicAny stands for records that are no longer known individually.
 	topicAny = ""
 )
 
-// maxDroppedChoices bounds the record of a restore. One choice of [topicAny] replaces a longer
-// list.
+// maxDroppedChoices limits how many dropped choices the record of a restore lists. A longer list is
+// replaced by one choice of [topicAny].
 const maxDroppedChoices = 1000
 
-// topicOf counts every action on a pool, a cloud or a token as a choice, also an unknown one,
-// unless its class is [auditaction.Progress].
+// topicOf reports whether an audit record is an operator's choice, and returns its topic. Every
+// action on a pool, a cloud or a token counts as a choice, even an unknown action, unless its class
+// is [auditaction.Progress].
 func topicOf(a *fsmpb.Audit) (topic string, isChoice bool) {
 	refused := a.GetOutcome() != "" && a.GetOutcome() != audit.OutcomeDone
 	if refused || actionOf(a).Class() == auditaction.Progress {
@@ -118,7 +123,7 @@ func topicOf(a *fsmpb.Audit) (topic string, isChoice bool) {
 	return "", false
 }
 
-// lastRestoreRecord returns nil if the audit log keeps none.
+// lastRestoreRecord returns the audit record of the last restore, or nil if the audit log has none.
 func lastRestoreRecord(v *View) *fsmpb.Audit {
 	for _, a := range slices.Backward(auditLogOf(v.txn).records) {
 		if actionOf(a) == auditaction.RestoreFinish && a.GetOutcome() == audit.OutcomeDone {
@@ -132,8 +137,8 @@ func choiceOf(topic string, a *fsmpb.Audit) *fsmpb.Choice {
 	return &fsmpb.Choice{Topic: topic, Seq: a.GetSeq(), Hash: a.GetHash()}
 }
 
-// droppedChoices returns the choices that restores have dropped. A restore of an earlier feature
-// level can have dropped any.
+// droppedChoices returns the choices that restores have dropped. A restore at an earlier feature
+// level did not note them, so it may have dropped any choice.
 func droppedChoices(v *View) []*fsmpb.Choice {
 	if r := v.Meta().GetRestore(); r == nil || r.GetDated() {
 		return r.GetDroppedChoices()
@@ -141,7 +146,9 @@ func droppedChoices(v *View) []*fsmpb.Choice {
 	if a := lastRestoreRecord(v); a != nil {
 		return []*fsmpb.Choice{choiceOf(topicAny, a)}
 	}
-	return nil // The oldest record that is kept stands for it.
+	// The restore's record has left the audit log. unseenChoices uses the oldest kept record
+	// instead.
+	return nil
 }
 
 // lastSharedRecord returns the number of the last audit record that both states keep, or 0 if there
@@ -156,7 +163,7 @@ func lastSharedRecord(v, other *View) uint64 {
 	return 0
 }
 
-// unseenChoices returns the choices of a state that the other one is not known to have seen.
+// unseenChoices returns the choices of the state v that the other state is not known to have seen.
 func unseenChoices(v, other *View) []*fsmpb.Choice {
 	choices := slices.Clone(droppedChoices(v))
 	shared := lastSharedRecord(v, other)
@@ -182,8 +189,8 @@ func hasRecordOf(v *View, c *fsmpb.Choice) bool {
 	return a != nil && bytes.Equal(a.GetHash(), c.GetHash())
 }
 
-// continuesBackup reports whether this state has the backup's last audit record, or is too far
-// ahead to keep it.
+// continuesBackup reports whether this state has the backup's last audit record, or is so far ahead
+// that its audit log would already have dropped that record.
 func (w restoreTxn) continuesBackup(backup *View) bool {
 	head := backup.AuditHead()
 	return head.Seq < w.meta.GetFirstAudit() || bytes.Equal(w.view().AuditBy(head.Seq).GetHash(), head.Hash)
@@ -195,12 +202,13 @@ type ageComparison struct {
 	allLater bool
 	// onlyDiscarded and onlyBackup have the choices that only one state has seen.
 	onlyDiscarded, onlyBackup map[string]bool
-	// fresh has those that were made in the running cluster since its last restore. No backup that
-	// lacks them can be later.
+	// fresh has the choices that were made in the running cluster since its last restore. A backup
+	// that lacks them cannot be later than the discarded state.
 	fresh map[string]bool
 }
 
-// compareAges also notes in the restore's record what the next restore needs for that.
+// compareAges compares the discarded state (old) with the backup. It also notes in the restore's
+// record what the next restore needs for its own comparison.
 func (w restoreTxn) compareAges(backup *View, old *entryTxn) ageComparison {
 	if !w.follows(valuesKeepTheirAge) {
 		return ageComparison{allLater: true}
@@ -250,8 +258,9 @@ func (a ageComparison) of(topics ...string) relativeAge {
 	return ageUnknown
 }
 
-// markDisputeAgesUnknown marks the disputes of an earlier feature level, which took every discarded
-// state for the later one. That is certain only for a cluster's first restore.
+// markDisputeAgesUnknown marks the age of disputes from an earlier feature level as unknown. Those
+// levels assumed that the discarded state is always later than the backup, which is certain only
+// for a cluster's first restore.
 func (w restoreTxn) markDisputeAgesUnknown(r *fsmpb.Restore) {
 	if !w.follows(valuesKeepTheirAge) || r.GetDated() || r.GetNumber() < 2 {
 		return

@@ -14,11 +14,12 @@ import (
 // A restore never frees a key that the running cluster had blocked, and names every secret that it
 // discards.
 //
-// A block says that a key may be in use outside the cluster. It is stored in the key's row, which a
-// restore rolls back. Pauses survive any restore, even for keys that the state lacks. So a pause
-// stands in for each block that the restored row lacks.
+// A block, in this file, is a retirement or a quarantine that says that a key may be in use outside
+// the cluster. It is stored in the key's row, which a restore rolls back. Pauses survive any
+// restore, even for keys that the state lacks. So a pause stands in for each block that the
+// restored row lacks.
 
-// blockReasons are the reasons of those pauses.
+// blockReasons has the reason of the pause that stands in for each kind of block.
 var blockReasons = map[fsmpb.Pause_Block]string{
 	fsmpb.Pause_BLOCK_EXPORTED:     "was exported before the restore",
 	fsmpb.Pause_BLOCK_RETIRED:      "was retired before the restore",
@@ -26,8 +27,8 @@ var blockReasons = map[fsmpb.Pause_Block]string{
 	fsmpb.Pause_BLOCK_USED_OUTSIDE: "was used outside the cluster, and still in quarantine before the restore",
 }
 
-// blockOf returns the block of a key, which may be nil. An exit or a slashing is no block, because
-// the chain reports it again.
+// blockOf returns the block of a key. The key may be nil. An exit or a slashing does not count as a
+// block, because the chain reports it again.
 func (w restoreTxn) blockOf(k *fsmpb.Key) fsmpb.Pause_Block {
 	knownOutside := k.GetReturned() || k.GetProof().GetRanElsewhere() || IsContradicted(k)
 	switch reason := k.GetRetiredReason(); {
@@ -66,12 +67,13 @@ func (w restoreTxn) carryBlocks(backup *View, old *entryTxn) {
 	w.keys().detachRetiredKeys(retired)
 }
 
-// needsPause reports whether the restored state lacks the block of a key. The key's row is was in
-// the discarded state, and saved in the backup.
+// needsPause reports whether the restored state lacks the block of a key. The argument was is the
+// key's row in the discarded state, and saved is its row in the backup.
 func (w restoreTxn) needsPause(block fsmpb.Pause_Block, was, saved *fsmpb.Key, old *entryTxn) bool {
 	own := w.blockOf(w.key(was.GetPubkey()))
 	blockedAlike := own == block || own == fsmpb.Pause_BLOCK_EXPORTED || own == fsmpb.Pause_BLOCK_RETIRED
-	// Both states have the same confirmation, and the barrier outlasts the rest of its wait.
+	// If both states have the same operator confirmation, the key only has to finish its wait. The
+	// wait that follows the restore (the barrier) lasts longer than that.
 	sameConfirmation := saved.GetProof() != nil && saved.GetFence() == was.GetFence()
 	onlyWaits := was.GetProof() != nil && !WaitsForChain(was) && sameConfirmation
 	// A new cluster that got the seed adopts all keys of the backup, without knowing anything about
@@ -93,8 +95,8 @@ func (w restoreTxn) pauseForBlock(block fsmpb.Pause_Block, was *fsmpb.Key) *fsmp
 }
 
 // carryExport retires a key as exported, even if the backup has it retired for another reason. The
-// key keeps the fence of its export, by which a further restore tells whether its backup has a
-// later import.
+// key keeps the fencing token that it had at its export. A further restore uses that token to tell
+// whether its backup has a later import of the key.
 func (w restoreTxn) carryExport(retired *retirement, k, was *fsmpb.Key) {
 	w.keys().retire(retired, k, RetiredExported, was.GetRetiredDetail())
 	k = copyKey(w.key(k.GetPubkey()))
@@ -112,8 +114,8 @@ func (w restoreTxn) keepPauses(old *entryTxn) {
 	w.signing().markPausedKeys()
 }
 
-// mergePause adds a pause. Of two for one target, the stricter one stays. It then stands for more
-// than its block, so only an operator can end it.
+// mergePause adds a pause. If the target already has a pause, the stricter of the two stays. The
+// remaining pause then stands for more than its own block, so only an operator can end it.
 func (w restoreTxn) mergePause(p *fsmpb.Pause) {
 	present := cmp.Or(w.view().Pause(p.GetTarget()), p)
 	kept := p
@@ -130,8 +132,8 @@ func (w restoreTxn) mergePause(p *fsmpb.Pause) {
 	mustInsert(w.txn, tablePauses, kept)
 }
 
-// joinReasons adds the parts of another reason that the first lacks. Those about pods come back
-// with the pods.
+// joinReasons appends the parts of other that reason lacks. It skips the parts about pods, because
+// [restoreTxn.carryKeystores] adds those together with the pods.
 func joinReasons(reason, other string) string {
 	const also = "; also: "
 	parts := strings.Split(reason, also)
@@ -168,8 +170,9 @@ func (w restoreTxn) endCarriedPause(pubkey []byte) {
 	}
 }
 
-// blockAdopted gives a key that was just adopted the block that it had before a restore. Other
-// blocks stay pauses, because the confirmation for adopted keys is about the cluster's own pods.
+// blockAdopted gives a key that was just adopted the block that it had before a restore. That
+// applies to an export and to an earlier adoption. Other blocks stay pauses, because the operator's
+// confirmation for adopted keys covers only the cluster's own pods.
 func (w restoreTxn) blockAdopted(k *fsmpb.Key) {
 	switch p := w.view().Pause(KeyTarget(k.GetPubkey())); p.GetBlock() {
 	case fsmpb.Pause_BLOCK_EXPORTED:
@@ -209,12 +212,12 @@ func (v *View) DiscardedImports(backup *View) iter.Seq[[]byte] {
 	}
 }
 
-// maxDiscardedImports is how many of those keys the record of a restore names. The answer to the
-// restore names all.
+// maxDiscardedImports is how many keys of [View.DiscardedImports] the record of a restore lists.
+// The answer to the restore lists all of them.
 const maxDiscardedImports = 1000
 
-// noteDiscardedImports names those keys, and the ones that an earlier restore discarded and that
-// are still missing.
+// noteDiscardedImports lists the keys of [View.DiscardedImports] in the record of the restore. It
+// adds the keys that an earlier restore discarded and that are still missing.
 func (w restoreTxn) noteDiscardedImports(backup *View, old *entryTxn) {
 	discarded := collectRows(old.view().DiscardedImports(backup))
 	for _, pubkey := range old.meta.GetRestore().GetFirstDiscardedImports() {
@@ -228,8 +231,8 @@ func (w restoreTxn) noteDiscardedImports(backup *View, old *entryTxn) {
 }
 
 // AwaitsImport reports whether a key whose import the last restore discarded is still out of use
-// because of that. It is not if the key had left the cluster again before the restore, or has been
-// imported since.
+// because of that. The result is false if the key had left the cluster again before the restore, or
+// has been imported since.
 func (v *View) AwaitsImport(pubkey []byte) bool {
 	r := v.Meta().GetRestore()
 	if k := v.Key(pubkey); k != nil {

@@ -8,22 +8,25 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// After a restore, a cloud grants only what both states grant, and deletes no namespace, until it
-// is applied again.
+// After a restore, a cloud grants only what both the backup and the discarded state grant, and
+// deletes no namespace, until an operator applies the cloud again.
 //
-// Only the cloud's plan is narrowed. Its objects stay those of the backup, so an update brings back
-// the backup's version, and what is withheld shows as pending changes. A cloud of which nothing is
-// left is terminated, and keeps its namespace.
+// Only the cloud's plan is narrowed, which is its configuration as of the last instantiate or
+// update. The cloud's objects keep the backup's values, so an update brings back the backup's
+// version, and what is withheld shows as pending changes. A cloud whose narrowed plan grants
+// nothing is terminated, and keeps its namespace.
 
-// These entries of [fsmpb.DisputedCloud] are no part of a plan.
+// These entries of [fsmpb.DisputedCloud] do not name a part of a plan.
 const (
-	// WithheldAll means that the discarded state granted nothing of what the backup does.
+	// WithheldAll means that the discarded state granted none of what the backup grants.
 	WithheldAll = "everything"
-	// WithheldDeletion is followed by the namespace that the backup was about to delete.
+	// WithheldDeletion is a prefix. It is followed by the namespace that the backup was about to
+	// delete.
 	WithheldDeletion = "deletion of namespace "
 )
 
-// settlingActions are those by which an operator says what a cloud is to be.
+// settlingActions are the actions with which an operator decides what a cloud should be. They end
+// the cloud's dispute.
 var settlingActions = []fsmpb.ActOnCloud_Action{
 	fsmpb.ActOnCloud_ACTION_INSTANTIATE, fsmpb.ActOnCloud_ACTION_UPDATE, fsmpb.ActOnCloud_ACTION_TERMINATE,
 }
@@ -34,8 +37,9 @@ func KeepsNamespace(c *fsmpb.LogicalCloud) bool {
 	return c.GetKeepNamespace() || c.GetDisputed() != nil
 }
 
-// narrowClouds compares each cloud with the discarded state, if that is one of this cluster. The
-// argument later is false if that state is known not to continue the backup.
+// narrowClouds compares each cloud with the discarded state, if that state belongs to the same
+// cluster as the backup. The argument later is false if the discarded state is known not to
+// continue the backup.
 func (w restoreTxn) narrowClouds(old *entryTxn, order ageComparison, later bool) {
 	if old.meta.GetClusterId() != w.meta.GetClusterId() {
 		old = nil
@@ -51,15 +55,15 @@ func (w restoreTxn) narrowClouds(old *entryTxn, order ageComparison, later bool)
 	}
 }
 
-// narrowCloud gets a nil state if there is none to compare with.
-func (w restoreTxn) narrowCloud(o *fsmpb.Object, old *entryTxn, itsAge relativeAge, later bool) {
+// narrowCloud narrows one cloud. The argument old is nil if there is no state to compare with.
+func (w restoreTxn) narrowCloud(o *fsmpb.Object, old *entryTxn, discardedAge relativeAge, later bool) {
 	next, c := copyCloud(o)
 	var was *fsmpb.LogicalCloud
 	if old != nil {
 		was = old.clouds().cloud(c.GetProject(), c.GetMetadata().GetName()).GetCloud()
 	}
 	c.KeepNamespace = c.GetKeepNamespace() || was.GetKeepNamespace()
-	if itsAge == ageOlder && w.meta.GetRestore().GetUncompared() {
+	if discardedAge == ageOlder && w.meta.GetRestore().GetUncompared() {
 		old = nil
 	}
 	deletesAlike, withheld := w.compareRemovals(c, old)
@@ -67,7 +71,7 @@ func (w restoreTxn) narrowCloud(o *fsmpb.Object, old *entryTxn, itsAge relativeA
 	case !IsUp(c):
 	case old == nil:
 		withheld = append(withheld, suspendGroups(c)...)
-	case itsAge != ageOlder:
+	case discardedAge != ageOlder:
 		withheld = slices.Concat(withheld, w.narrowGrants(c, was, old, later), was.GetDisputed().GetWithheld())
 	}
 	withheld = append(withheld, c.GetDisputed().GetWithheld()...)
@@ -81,7 +85,7 @@ func (w restoreTxn) narrowCloud(o *fsmpb.Object, old *entryTxn, itsAge relativeA
 	}
 }
 
-// keepKeptNamespaces adds the namespaces that the discarded state knew as kept.
+// keepKeptNamespaces adds the namespaces that the discarded state had protected from deletion.
 func (w restoreTxn) keepKeptNamespaces(old *entryTxn) {
 	for _, o := range collectRows(objectsUnder(w.txn, kindCluster)) {
 		next := proto.CloneOf(o)
@@ -98,8 +102,9 @@ func (w restoreTxn) keepKeptNamespaces(old *entryTxn) {
 	}
 }
 
-// compareRemovals reports whether the discarded state was still making each removal that the backup
-// has begun. It names the deletion as withheld, unless that state had finished the removal.
+// compareRemovals reports whether the discarded state was still working on every removal of the
+// cloud that is unfinished in the backup. If a cloud of the discarded state may be using the
+// namespace, the namespace's deletion is returned as withheld.
 func (w restoreTxn) compareRemovals(c *fsmpb.LogicalCloud, old *entryTxn) (deletesAlike bool, withheld []string) {
 	deletesAlike = true
 	for _, row := range w.clouds().certificateRowsOf(c) {
@@ -116,7 +121,8 @@ func (w restoreTxn) compareRemovals(c *fsmpb.LogicalCloud, old *entryTxn) (delet
 }
 
 // useOfNamespace reports whether any cloud is leaving a namespace in a Kubernetes cluster, and
-// whether any may be using it. The state can be nil.
+// whether any cloud may be using that namespace. If the receiver has no state, the namespace counts
+// as used.
 func (w restoreTxn) useOfNamespace(namespace string, at clusterLocation) (removing, used bool) {
 	if w.entryTxn == nil {
 		return false, true
@@ -134,8 +140,8 @@ func (w restoreTxn) useOfNamespace(namespace string, at clusterLocation) (removi
 	return removing, used
 }
 
-// suspendGroups takes all groups out of a plan. Like an identity, a group lets people in without
-// any credential of this cluster.
+// suspendGroups takes all groups out of a plan. Like an identity, a group gives people access
+// without any credential of this cluster.
 func suspendGroups(c *fsmpb.LogicalCloud) (withheld []string) {
 	for _, group := range PlannedSettings(c).GetGroups() {
 		withheld = append(withheld, "group "+group)
@@ -181,7 +187,7 @@ func (w restoreTxn) narrowGrants(c, was *fsmpb.LogicalCloud, old *entryTxn, late
 }
 
 // clustersLeft returns a cloud's main rows for the Kubernetes clusters in which the discarded state
-// did not have it. A registration that was moved since the backup counts as another cluster.
+// did not have the cloud. A registration that was moved since the backup counts as another cluster.
 func (w restoreTxn) clustersLeft(c *fsmpb.LogicalCloud, old *entryTxn) (left []*fsmpb.Certificate) {
 	for row := range w.view().Certificates(c.GetProject(), c.GetMetadata().GetName()) {
 		staysThere := func(was *fsmpb.Certificate) bool { return !was.GetRemoving() && sameLocation(was, row) }

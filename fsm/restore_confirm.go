@@ -62,8 +62,8 @@ func missingForConfirmation(txn *memdb.Txn, meta *fsmpb.Meta, noDeposits bool) [
 		list = append(list, Missing{Code: MissingSeedSearch, NextIndex: search.GetNextIndex()})
 	}
 	for a := range rowsFrom[*fsmpb.Account](txn, tableAccounts, nil) {
-		elsewhere := search.GetDone() && search.GetChainId() != a.GetChainId()
-		if a.GetUnsettled() && !elsewhere {
+		onOtherChain := search.GetDone() && search.GetChainId() != a.GetChainId()
+		if a.GetUnsettled() && !onOtherChain {
 			list = append(list, Missing{Code: MissingAccount, Account: a})
 		}
 	}
@@ -75,8 +75,8 @@ func missingForConfirmation(txn *memdb.Txn, meta *fsmpb.Meta, noDeposits bool) [
 //
 // Pods that use the remote signer get their keys back at once, and the keys without a pod become
 // free or shared. Keys that a pod had as keystores stay in quarantine until that pod asks for them
-// again or is proven to have stopped. No secret leaves the cluster before the barrier, c.WaitMs of
-// cluster time from now.
+// again or is proven to have stopped. No secret leaves the cluster before the barrier, which is the
+// cluster time c.WaitMs from now.
 func (w restoreTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	r := w.meta.GetRestore()
 	switch {
@@ -123,9 +123,9 @@ func (w restoreTxn) confirmRestore(c *fsmpb.ConfirmRestore) Result {
 	return Result{}
 }
 
-// endRestoreQuarantine ends the quarantine that a restore imposed. It passes each such key to
-// store, with the confirmation as its proof. Keys with a pending deposit keep their Restored flag
-// until the outcome of that deposit is known.
+// endRestoreQuarantine ends the quarantine that a restore imposed. It sets the confirmation as each
+// such key's proof, and passes the key to the function store. Keys with a pending deposit keep
+// their Restored flag until the outcome of that deposit is known.
 //
 // If the deposit transaction from the backup can no longer be included, its key is retired. A new
 // deposit could pay twice, because the cluster may already have signed one, with a later nonce,

@@ -9,8 +9,10 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// A disputed value moves no money. That is derived from the dispute at each use, so it also holds
-// for the disputes that an earlier feature level has opened, or that a backup brings along.
+// A pool is disputed if a restore has found that the backup and the discarded state disagree about
+// its settings. No money goes to a disputed value. This file checks the dispute each time that a
+// value is used, so the rule also holds for disputes that began at an earlier feature level, or
+// that came with a backup.
 
 // DisputesOwner reports whether withdrawal credentials have an address about which the two versions
 // of the key's pool disagree.
@@ -35,8 +37,9 @@ func BiddingOf(p *fsmpb.Pool) *fsmpb.Bidding {
 	return commonBidding(p.GetSettings().GetBidding(), p.GetDisputed().GetDiscarded().GetBidding())
 }
 
-// commonBidding returns an empty list only if both have one, because that ends Prysm's
-// registrations with relays even before Gloas.
+// commonBidding returns the builders that both versions allow, or nil if they share none. It
+// returns an empty list only if both lists are empty, because an empty list ends Prysm's
+// registrations with relays even before the Gloas fork.
 func commonBidding(a, b *fsmpb.Bidding) *fsmpb.Bidding {
 	if a == nil || b == nil {
 		return nil
@@ -64,7 +67,7 @@ func commonBuilder(a, b *fsmpb.Builder) *fsmpb.Builder {
 	}
 	both := proto.CloneOf(a)
 	both.MaxExecutionPaymentGwei = min(a.GetMaxExecutionPaymentGwei(), b.GetMaxExecutionPaymentGwei())
-	// A builder without keys accepts the bids of all.
+	// A builder that lists no public keys accepts bids from any key.
 	if len(a.GetPubkeys()) == 0 || len(b.GetPubkeys()) == 0 {
 		both.Pubkeys = slices.Concat(a.GetPubkeys(), b.GetPubkeys())
 		return both

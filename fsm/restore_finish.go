@@ -16,9 +16,9 @@ import (
 // Raft restore, it would leave a node whose log and state disagree.
 //
 // The chain, the pods and Kubernetes do not go back in time with the state. Three terms are used
-// below. The restored state comes from the backup. The discarded state is the one that it replaces,
-// and may be empty. The lost history is everything that happened after the backup was made. The
-// discarded state may reflect all, some or none of the lost history.
+// below. The restored state comes from the backup. The discarded state is the state that the
+// restore replaces, and may be empty. The lost history is everything that happened after the backup
+// was made. The discarded state may reflect all, some or none of the lost history.
 //
 // # States and transitions
 //
@@ -48,8 +48,8 @@ import (
 //   - While a restore is unconfirmed, no key is generated, free, held or shared, no request is
 //     pending, no new deposit is planned, and no logical cloud has a key. The table of commands
 //     says which commands may run.
-//   - Fences, generations and seed indexes jump ahead of both states, so that the numbers of the
-//     lost history are not reused.
+//   - Fencing tokens, generations and seed indexes jump ahead of both states, so that the numbers
+//     of the lost history are not reused.
 //   - A deposit that was signed before the backup may be sent again or replaced, but never gets a
 //     new nonce. Whatever happened after the backup, its nonce is either still reserved for it or
 //     already used. If the deposit can no longer be included, its key is retired.
@@ -59,13 +59,13 @@ import (
 //     in place of one that only waits for an operator (restore_money.go).
 //   - A keystore that the discarded state knew in a pod is listed for that pod, or paused
 //     (restore_keystores.go).
-//   - An order that the restore may have brought back is not paid before an operator resumes
-//     deposits (restore_hold.go).
+//   - An order (deposits yet to be signed) that the restore may have brought back is not paid
+//     before an operator resumes deposits (restore_hold.go).
 //   - Nothing that an operator had taken back is granted, redirected or deleted without her choice
 //     (restore_revocations.go).
 //   - Unknown pods may have signed until the confirmation. That fact is stored once, in the record
 //     of the restore. The gate derives the wait for secrets from it (key_gate.go), and the signer
-//     its watermark (restore_watermark.go).
+//     derives its low watermark from it (restore_watermark.go).
 //
 // One case is not covered. A transaction of the lost history can reappear later and take a nonce.
 // That cannot pay for a key twice. The cluster then stops making deposits from that funding

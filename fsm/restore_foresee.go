@@ -12,9 +12,9 @@ import (
 // restore.
 var ErrNotRestorable = errors.New("the backup cannot be restored")
 
-// ForeseeRestore is [CheckBackup], and also returns the state that restoring the backup over this
-// one would give. It changes nothing. The command is built by a function, because it depends on the
-// backup's state.
+// ForeseeRestore works like [CheckBackup], and also returns the state that would result from
+// restoring the backup over this state. It changes nothing. The caller passes a function that
+// builds the command, because the command depends on the backup's state.
 func (v *View) ForeseeRestore(
 	in io.Reader, clusterID string, index uint64, command func(backup *View) *fsmpb.FinishRestore,
 ) (backup, restored *View, err error) {

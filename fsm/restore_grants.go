@@ -10,7 +10,8 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// planIntersection is a copy of the backup's plan, and the names of what it has lost so far.
+// planIntersection narrows a cloud's plan from the backup to what the discarded state also grants.
+// It has a copy of that plan, and the names of the parts that were withheld from it so far.
 type planIntersection struct {
 	plan     *fsmpb.CloudPlan
 	withheld []string
@@ -20,7 +21,8 @@ type planIntersection struct {
 
 func (n *planIntersection) withhold(what string) { n.withheld = append(n.withheld, what) }
 
-// grantsNothing is also true for a plan with more quotas than a cloud can have.
+// grantsNothing reports whether the plan has no Kubernetes cluster or no user left. It is also true
+// for a plan with more quotas than a cloud can have.
 func (n *planIntersection) grantsNothing() bool {
 	empty := len(n.plan.GetReferences()) == 0 || len(n.plan.GetSettings().GetUsers()) == 0
 	return empty || len(n.plan.GetQuotas()) > MaxCloudParts
@@ -49,8 +51,8 @@ func (n *planIntersection) narrowTo(was *fsmpb.CloudPlan) {
 	}
 }
 
-// narrowEach pairs two lists by name. For each entry it keeps what both returns, which is nil if
-// nothing is common.
+// narrowEach pairs two lists by name. For each entry it keeps the result of the function both,
+// which is nil if the two entries have nothing in common.
 func narrowEach[M any, P interface {
 	*M
 	proto.Message
@@ -88,8 +90,8 @@ func commonRole(a, b *fsmpb.ClusterRoleGrant) *fsmpb.ClusterRoleGrant {
 	return &fsmpb.ClusterRoleGrant{Name: a.GetName(), Users: users, Groups: groups}
 }
 
-// commonSubjects returns to whom both grants apply, and whether that is anybody. A grant without
-// names applies to everybody.
+// commonSubjects returns the users and groups to which both grants apply, and reports whether there
+// are any. A grant without names applies to everybody.
 func commonSubjects(a, b rbacSubjects) (users, groups []string, some bool) {
 	switch {
 	case len(b.GetUsers())+len(b.GetGroups()) == 0:
@@ -139,7 +141,7 @@ func commonPermission(a, b *fsmpb.UserPermission) *fsmpb.UserPermission {
 	return p
 }
 
-// apiGroupsOf returns the core group for a permission that names none.
+// apiGroupsOf returns a permission's API groups, or the core group if the permission names none.
 func apiGroupsOf(p *fsmpb.UserPermission) []string {
 	if len(p.GetApiGroups()) == 0 {
 		return []string{""}
@@ -168,8 +170,9 @@ func (n *planIntersection) addQuotas(others []*fsmpb.ClusterQuota) {
 }
 
 // keepRunningSettings keeps the labels, annotations and defaults of the later state. Admission
-// policies can give any of them a meaning, so only the latest are known not to have been taken
-// back. The exception is Pod Security, whose levels have an order.
+// policies can give any of them a meaning, so only the latest values are certain not to grant
+// something that an operator has taken back. The exception is Pod Security, whose levels have an
+// order.
 func (n *planIntersection) keepRunningSettings(other *fsmpb.CloudSettings) {
 	const enforce = "pod-security.kubernetes.io/enforce"
 	s := n.plan.GetSettings()

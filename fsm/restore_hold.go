@@ -18,13 +18,13 @@ import (
 // The record of the restore can hold all new payments. The hold belongs to no account, so it also
 // covers accounts that are opened later. Transactions that are already signed are still sent and
 // replaced. A further restore keeps the hold of either state. Only a ResumeDeposits after the
-// confirmation ends it, because pods cannot ask for keys earlier, and nobody could see what would
-// be paid.
+// confirmation ends the hold. Before the confirmation, pods cannot ask for keys, so the operator
+// could not see what would be paid.
 
-// HeldStop begins the reason that [View.StopOf] gives for a hold.
+// HeldStop is the prefix of the reason that [View.StopOf] gives for a hold.
 const HeldStop = "payments are held after a restore"
 
-// maxHoldReasons bounds the reasons that a series of restores collects.
+// maxHoldReasons limits how many reasons a hold can collect over a series of restores.
 const maxHoldReasons = 10
 
 // CanHoldPayments reports whether the cluster's feature level lets the confirmation of a restore
@@ -61,7 +61,7 @@ func stopOf(m *fsmpb.Meta, a *fsmpb.Account) *fsmpb.Stop {
 	}
 }
 
-// holdPayments holds payments for one more reason.
+// holdPayments holds payments, and adds the reason to the hold's list of reasons.
 func (w restoreTxn) holdPayments(reason string) {
 	reasons := w.meta.GetRestore().GetHoldReasons()
 	if len(reasons) >= maxHoldReasons || slices.Contains(reasons, reason) {
@@ -72,8 +72,8 @@ func (w restoreTxn) holdPayments(reason string) {
 	w.record(auditaction.RestoreHold, w.meta.GetClusterId(), reason)
 }
 
-// holdFor holds payments if there are any names. The format has one verb, for the first few of
-// them.
+// holdFor holds payments if names is not empty. The format has one %s, which gets the first few
+// names.
 func (w restoreTxn) holdFor(format string, names []string) {
 	const named = 3
 	if len(names) == 0 {
@@ -105,8 +105,8 @@ const (
 	heldForImports = "the restore undid the import of key %s"
 )
 
-// holdAfterUpgrade applies to an unconfirmed restore of an earlier feature level the reasons that
-// the state still shows.
+// holdAfterUpgrade holds payments for an unconfirmed restore that began at an earlier feature
+// level. It can use only the reasons that the state still shows.
 func (w restoreTxn) holdAfterUpgrade() {
 	w.holdFor(heldForOrders, poolsWithOrders(w.view()))
 	w.holdFor(heldForImports, keyNames(w.meta.GetRestore().GetFirstDiscardedImports()))
@@ -126,8 +126,8 @@ func poolsWithOrders(v *View) (pools []string) {
 	return slices.Compact(pools)
 }
 
-// revertedPools names the pools that can pay for something that they could not in the discarded
-// state.
+// revertedPools names the pools that can pay for something that they could not pay for in the
+// discarded state.
 func (w restoreTxn) revertedPools(old *entryTxn) (names []string) {
 	for p := range w.view().Pools() {
 		was := poolByName(old.txn, p.GetName())
@@ -138,7 +138,8 @@ func (w restoreTxn) revertedPools(old *entryTxn) (names []string) {
 	return names
 }
 
-// paysOtherwise reports whether the settings s allow a payment that the settings was did not.
+// paysOtherwise reports whether the restored settings (s) allow a payment that the discarded
+// settings (was) did not allow.
 func paysOtherwise(s, was *fsmpb.PoolSettings) bool {
 	limitRaised := was.GetMaxKeys() > 0 && (s.GetMaxKeys() == 0 || s.GetMaxKeys() > was.GetMaxKeys())
 	sizeRaised := s.GetSharedKeys() > was.GetSharedKeys()
@@ -150,8 +151,9 @@ func paysOtherwise(s, was *fsmpb.PoolSettings) bool {
 	return allowsMore || !proto.Equal(paymentSettings(s), paymentSettings(was))
 }
 
-// paymentSettings clears the limits, and the settings that cannot affect a payment. A setting that
-// declares no option (payment) in fsm.proto stays, so a new one counts as affecting payments.
+// paymentSettings returns a copy of s without the limits, and without the settings that cannot
+// affect a payment. A setting that does not declare the option (payment) in fsm.proto is kept, so a
+// new setting counts as affecting payments.
 func paymentSettings(s *fsmpb.PoolSettings) *fsmpb.PoolSettings {
 	s = proto.CloneOf(s)
 	settings := s.ProtoReflect()
@@ -166,9 +168,9 @@ func paymentSettings(s *fsmpb.PoolSettings) *fsmpb.PoolSettings {
 	return s
 }
 
-// revertedReleases names the pods that have a key again which other pods had, or could wait for.
-// Those would now cause deposits. The release can even be older than the backup, because a restore
-// discards every proof of termination.
+// revertedReleases names the pods to which the restore has given back a released key. Other pods
+// had that key or could wait for it, and their requests would now cause deposits. The release can
+// even be older than the backup, because a restore discards every proof of termination.
 func (w restoreTxn) revertedReleases(backup *View, old *entryTxn) (pods []string) {
 	sameCluster := old.meta.GetClusterId() == w.meta.GetClusterId()
 	for a := range w.view().Allocations() {
@@ -176,7 +178,8 @@ func (w restoreTxn) revertedReleases(backup *View, old *entryTxn) (pods []string
 		hadLeft := func(pubkey []byte) bool {
 			was := old.key(pubkey)
 			if was.GetRetiredReason() != "" {
-				// An operator can undo such a block, but no exit.
+				// Count only the retirements that an operator can undo (see blockOf). An exit
+				// cannot be undone.
 				blocked := old.restores().blockOf(was) != fsmpb.Pause_BLOCK_UNSPECIFIED
 				return blocked && !proto.Equal(old.allocation(pod).GetPod(), pod)
 			}

@@ -9,14 +9,15 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// carryKeystores pauses every key whose keystore the discarded state knew in a pod, unless that pod
-// was proven to have stopped, or has the keystore in the restored state too. It runs after the
-// pauses of both states were merged.
+// carryKeystores pauses every key whose keystore a pod had according to the discarded state, unless
+// that pod was proven to have stopped, or has the keystore in the restored state too. It runs after
+// the pauses of both states were merged.
 func (w restoreTxn) carryKeystores(backup *View, old *entryTxn) {
 	if w.follows(pausesForgetStoppedPods) {
 		w.recordCarriedPods(backup)
 	}
-	// Of two pauses for one key only one has stayed, but the pods of both may still run.
+	// If both states had a pause for a key, the merge has kept only one. But the pods of both
+	// pauses may still run.
 	for _, p := range slices.Concat(collectRows(backup.Pauses()), collectRows(old.view().Pauses())) {
 		for _, pod := range p.GetPods() {
 			w.signing().pauseForPod(p.GetTarget(), pod, fsmpb.Pause_BLOCK_IN_POD)
@@ -35,8 +36,8 @@ func (w restoreTxn) carryKeystores(backup *View, old *entryTxn) {
 	}
 }
 
-// recordCarriedPods records the pauses with pods that came from the discarded state, because its
-// audit records are lost.
+// recordCarriedPods writes an audit record for each pause that lists pods and came from the
+// discarded state, because that state's audit records are lost.
 func (w restoreTxn) recordCarriedPods(backup *View) {
 	for _, p := range collectRows(rows[*fsmpb.Pause](w.txn, tablePauses, indexFormerHolder)) {
 		if p.GetReason() != backup.Pause(p.GetTarget()).GetReason() {

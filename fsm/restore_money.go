@@ -11,9 +11,9 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// This file keeps a restore from costing money: by a rehearsal that sends transactions of its own,
-// by a funding account that is no longer stopped, or by paid keys that the restored state never
-// learns of.
+// This file keeps a restore from costing money. That could happen in three ways: a rehearsal (a
+// trial restore beside the real cluster) sends transactions of its own, a funding account is no
+// longer stopped, or the restored state never finds keys that were already paid for.
 
 // allowReplacements records that an operator has asked for the confirmation of a restore. Repeating
 // it changes nothing.
@@ -30,8 +30,8 @@ func (w restoreTxn) allowReplacements(c *fsmpb.AllowReplacements) Result {
 }
 
 // MayReplace reports whether stuck transactions may be replaced. An unconfirmed restore may be a
-// rehearsal beside the real cluster, which would take a replacement for another party's transaction
-// and pay for a further key.
+// rehearsal beside the real cluster. The real cluster would mistake the rehearsal's replacement for
+// another party's transaction, and would pay for a further key.
 func (v *View) MayReplace() bool { return refuseRehearsal(v.Meta()) == nil }
 
 func refuseRehearsal(m *fsmpb.Meta) *Refusal {
@@ -87,8 +87,8 @@ func (w restoreTxn) prepareSearch(backup *View, old *entryTxn) {
 	}
 }
 
-// indexGaps returns the long ranges of seed indexes that a state has passed without having a key
-// there.
+// indexGaps returns the long ranges of seed indexes that lie below a state's next index and have no
+// key.
 func indexGaps(v *View) (gaps []*fsmpb.IndexRange) {
 	const longGap = IndexLeap / 10
 	used := []uint64{v.Meta().GetNextIndex()}
@@ -108,14 +108,14 @@ func indexGaps(v *View) (gaps []*fsmpb.IndexRange) {
 	return gaps
 }
 
-// countsNonces reports whether the nonces of the lost history are being compared with the keys that
-// are found.
+// countsNonces reports whether the nonces that were used after the backup are being compared with
+// the keys that are found.
 func (w restoreTxn) countsNonces() bool {
 	return w.follows(restoresCountNonces) && isRestoreOpen(w.meta)
 }
 
-// explainNonce notes that an adopted key accounts for a skipped nonce. It does not if another party
-// paid for the key, or if the backup already has the nonce in the key's deposit d.
+// explainNonce notes that an adopted key accounts for a skipped nonce. That is not the case if
+// another party paid for the key, or if the backup already has the nonce in the key's deposit d.
 func (w restoreTxn) explainNonce(f *fsmpb.FoundKey, d *fsmpb.Deposit) {
 	if w.countsNonces() && f.GetIndex() < FirstOfferedIndex && !isPending(d) {
 		w.mutableRestore().ExplainedNonces++
@@ -129,11 +129,12 @@ func UnexplainedNonces(r *fsmpb.Restore) uint64 {
 	return r.GetSkippedNonces() - min(r.GetSkippedNonces(), r.GetExplainedNonces())
 }
 
-// UnexplainedStop begins the reason for stopping an account after such transactions.
+// UnexplainedStop is the prefix of the reason for stopping an account because of
+// [UnexplainedNonces].
 const UnexplainedStop = "the restore found no key"
 
-// stopForUnexplainedNonces stops new deposits until an operator has checked those transactions.
-// Signing does not wait for that.
+// stopForUnexplainedNonces stops new deposits until an operator has checked the transactions for
+// which no key was found. Signing does not wait for that.
 func (w restoreTxn) stopForUnexplainedNonces() {
 	n := UnexplainedNonces(w.meta.GetRestore())
 	if n == 0 {

@@ -136,7 +136,8 @@ func (w restoreTxn) keepMoves(old *entryTxn, noRestoreSince bool) {
 		lastMove := old.pools().lastMove(was)
 		movedLater := lastMove.GetFence() > w.pools().lastMove(k).GetFence()
 		if movedLater {
-			// The counts of the pools come from the backup, so the pools that count the key do too.
+			// The counts of the pools come from the backup, so the list of pools that count the key
+			// must come from the backup too.
 			countingPools := w.pools().lastMove(k).GetFormerPools()
 			mustInsert(w.txn, tableLastMoves, &fsmpb.LastMove{
 				Pubkey:      k.GetPubkey(),

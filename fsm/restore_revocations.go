@@ -14,16 +14,17 @@ import (
 )
 
 // A restore grants, redirects and deletes nothing that the operator had taken back, unless she
-// chooses so.
+// chooses to allow it.
 //
-// It cannot simply keep the discarded state's settings, because it may be meant to undo an
-// attacker's. So where the states disagree, the safe side of each field is in force ([fsmpb.Side]),
-// and the row is marked as disputed. The mark keeps what the operator needs in order to choose. It
-// survives further restores, and ends when she applies the row again, in either version. What the
-// backup has since replaced is not disputed (restore_ages.go).
+// A restore cannot simply keep the discarded state's settings, because its purpose may be to undo
+// an attacker's changes. So where the backup and the discarded state disagree, each field gets its
+// safe value ([fsmpb.Side]), and the row is marked as disputed. The mark keeps what the operator
+// needs in order to choose. It survives further restores, and ends when she applies the row again,
+// in either version. A value of the discarded state is not disputed if the backup has a newer one
+// (restore_ages.go).
 
-// keepRevocations runs after the pools of the discarded state (old) were copied, and before the
-// clouds get new generations.
+// keepRevocations narrows the restored pools, clouds and tokens. It runs after the pools of the
+// discarded state (old) were copied, and before the clouds get new generations.
 func (w restoreTxn) keepRevocations(c *fsmpb.FinishRestore, backup *View, old *entryTxn) {
 	order := w.compareAges(backup, old)
 	w.markDisputeAgesUnknown(backup.Meta().GetRestore())
@@ -42,33 +43,33 @@ func (w restoreTxn) keepRevocations(c *fsmpb.FinishRestore, backup *View, old *e
 // back.
 func (v *View) KeepsRevocations() bool { return restoresKeepRevocations.holdsIn(v.Meta()) }
 
-// narrowPools compares each pool with the discarded one of its name. That also counts if the
-// discarded state is another cluster's, because an operator may have applied her present files to
-// the new cluster.
+// narrowPools compares each pool with the discarded state's pool of the same name. It does so even
+// if the discarded state belongs to another cluster, because an operator may have applied her
+// current configuration files to the new cluster.
 func (w restoreTxn) narrowPools(backup *View, old *entryTxn, order ageComparison) {
 	for _, p := range collectRows(w.view().Pools()) {
 		p = copyPool(p)
 		states := []*View{backup, old.view()}
-		itsAge := order.of(topicPool + p.GetName())
+		discardedAge := order.of(topicPool + p.GetName())
 		switch was := poolByName(old.txn, p.GetName()); {
 		case was == nil:
 			states = []*View{backup}
-		case poolByName(backup.txn, p.GetName()).GetDeleted() && itsAge != ageLater:
-			w.deletePoolAgain(p, itsAge)
+		case poolByName(backup.txn, p.GetName()).GetDeleted() && discardedAge != ageLater:
+			w.deletePoolAgain(p, discardedAge)
 		case backup.Pool(p.GetName()) == nil:
 			p.Disputed = was.GetDisputed() // keepPools has copied the pool.
-		case itsAge != ageOlder:
-			narrowPool(p, was, itsAge == ageUnknown || was.GetDisputed().GetUnordered())
+		case discardedAge != ageOlder:
+			narrowPool(p, was, discardedAge == ageUnknown || was.GetDisputed().GetUnordered())
 		}
 		mustInsert(w.txn, tablePools, p)
 		w.takeKeysFromBarredPods(p, states)
 	}
 }
 
-// deletePoolAgain handles a pool that the backup has deleted, and that keepPools took for a new one
-// of that name.
-func (w restoreTxn) deletePoolAgain(p *fsmpb.Pool, itsAge relativeAge) {
-	p.Deleted = itsAge == ageOlder
+// deletePoolAgain handles a pool that is deleted in the backup, and that keepPools has treated as a
+// new pool with the same name.
+func (w restoreTxn) deletePoolAgain(p *fsmpb.Pool, discardedAge relativeAge) {
+	p.Deleted = discardedAge == ageOlder
 	for k := range w.view().Keys(nil) {
 		if PoolID(k) == p.GetId() && k.GetRetiredReason() == "" {
 			p.Deleted = false
@@ -84,8 +85,8 @@ func (w restoreTxn) deletePoolAgain(p *fsmpb.Pool, itsAge relativeAge) {
 }
 
 func narrowPool(p, was *fsmpb.Pool, unordered bool) {
-	// The settings of a disputed pool are a restore's doing. What the operator last chose is in the
-	// dispute.
+	// If the discarded pool was already disputed, an earlier restore has computed its settings. The
+	// operator's last choice is then stored in the dispute.
 	chosen := cmp.Or(was.GetDisputed().GetDiscarded(), was.GetSettings())
 	deleted := was.GetDeleted() || was.GetDisputed().GetDeleted()
 	saved := p.GetSettings()
@@ -108,8 +109,8 @@ func narrowPool(p, was *fsmpb.Pool, unordered bool) {
 	}
 }
 
-// mergeRivalVersions makes one version of two, either of which can be the latest. It disagrees with
-// the backup's wherever one of them does.
+// mergeRivalVersions merges two versions of a pool's settings (a and b), either of which may be the
+// latest. The result differs from the backup's version (saved) wherever a or b does.
 func mergeRivalVersions(saved, a, b *fsmpb.PoolSettings) *fsmpb.PoolSettings {
 	if proto.Equal(b, saved) {
 		return a
@@ -158,9 +159,9 @@ func keepCommon(list, other protoreflect.List) {
 	list.Truncate(kept)
 }
 
-// takeKeysFromBarredPods keeps the confirmation from giving keys back to pods of the remote signer
-// in a namespace that the pool no longer allows. A pod that none of the states had released keeps
-// its keys, as it did when its namespace was removed.
+// takeKeysFromBarredPods keeps the restore's confirmation from giving keys back to pods of the
+// remote signer in a namespace that the pool no longer allows. A pod that none of the states had
+// released keeps its keys, just as it kept them when its namespace was removed from the pool.
 func (w restoreTxn) takeKeysFromBarredPods(p *fsmpb.Pool, states []*View) {
 	allocations := rows[*fsmpb.Allocation](w.txn, tableAllocations, indexOfPool, poolKey(p.GetId())...)
 	for _, a := range collectRows(allocations) {
@@ -180,8 +181,8 @@ func (w restoreTxn) takeKeysFromBarredPods(p *fsmpb.Pool, states []*View) {
 	}
 }
 
-// FeeRecipientReverted reports whether a disputed pool has another fee recipient than it had before
-// the restore.
+// FeeRecipientReverted reports whether a disputed pool has a different fee recipient than it had
+// before the restore.
 func FeeRecipientReverted(p *fsmpb.Pool) bool {
 	discarded := p.GetDisputed().GetDiscarded().GetFeeRecipient()
 	return p.GetDisputed() != nil && !bytes.Equal(discarded, p.GetSettings().GetFeeRecipient())
@@ -208,8 +209,8 @@ func (w restoreTxn) keepFeeRecipients() {
 }
 
 // markRevokedTokens marks the tokens that the discarded state of this cluster no longer accepted.
-// If that state is older than the backup, it lacks tokens that nobody has revoked, so only its
-// audit records count.
+// If that state is older than the backup, it lacks tokens that nobody has revoked, so only the
+// revocations in its audit records count.
 func (w restoreTxn) markRevokedTokens(old *entryTxn, order ageComparison, later bool) {
 	if old.meta.GetClusterId() != w.meta.GetClusterId() {
 		return
@@ -236,8 +237,8 @@ func (w restoreTxn) markRevokedTokens(old *entryTxn, order ageComparison, later 
 	}
 }
 
-// allowsOtherwise reports whether a token was bound since the backup, or created again with other
-// rights or an earlier expiry.
+// allowsOtherwise reports whether a token was bound to a cloud's user since the backup, or created
+// again with other rights or an earlier expiry.
 func allowsOtherwise(t, was *fsmpb.Token, later bool) bool {
 	end := was.GetExpiresWallMs()
 	outlives := end != 0 && (t.GetExpiresWallMs() == 0 || t.GetExpiresWallMs() > end)
@@ -246,7 +247,7 @@ func allowsOtherwise(t, was *fsmpb.Token, later bool) bool {
 }
 
 // mayHaveSeen reports whether this state continues the backup's history, or has replaced a state
-// that may have.
+// that may have continued it.
 func (w restoreTxn) mayHaveSeen(backup *View) bool {
 	return w.continuesBackup(backup) || w.meta.GetRestore().GetReplacedCluster() == w.meta.GetClusterId()
 }
@@ -256,8 +257,8 @@ func (w restoreTxn) mayHaveSeen(backup *View) bool {
 // and of browser sessions.
 func (v *View) RemovedKEKs() []string { return v.Meta().GetRestore().GetRemovedKeks() }
 
-// settleRemovedKEK takes a key off that list when it is removed again, or when an operator adds it
-// on purpose.
+// settleRemovedKEK takes a key-encryption key off the list of [View.RemovedKEKs] when it is removed
+// again, or when an operator adds it on purpose.
 func (w restoreTxn) settleRemovedKEK(c *fsmpb.UpdateKeyring) {
 	settles := c.GetChange() == fsmpb.UpdateKeyring_CHANGE_REMOVE || c.GetChange() == fsmpb.UpdateKeyring_CHANGE_ADD
 	i := slices.Index(w.meta.GetRestore().GetRemovedKeks(), strings.TrimSuffix(c.GetKey(), ByForce))
@@ -267,5 +268,5 @@ func (w restoreTxn) settleRemovedKEK(c *fsmpb.UpdateKeyring) {
 	}
 }
 
-// ByForce follows the ID in the field Key of an UpdateKeyring, if the removal was forced.
+// ByForce is appended to the ID in the field Key of an UpdateKeyring if the removal was forced.
 const ByForce = " by force"

@@ -8,13 +8,13 @@ const (
 	fromBackup restorePolicy = iota + 1
 	// fromDiscarded data keeps its value in the running cluster.
 	fromDiscarded
-	// merged data combines both, so that whatever stops signing or paying in either state still
-	// does.
+	// merged data combines both states, so that whatever stops signing or paying in either state
+	// still stops it.
 	merged
-	// madeSafe data comes from the backup, and is changed because the lost history may have used
-	// it.
+	// madeSafe data comes from the backup, and is changed because the cluster may have used it
+	// after the backup was made.
 	madeSafe
-	// dropped data is in the restored state from neither.
+	// dropped data is taken from neither state.
 	dropped
 )
 
@@ -27,8 +27,8 @@ type restoreRule struct {
 
 // restoreRules declares what [restoreTxn.rewind] does. A fact about the outside world must be
 // merged, because a fact that a restore forgets no longer forbids anything. Tests require a rule
-// for every table and field, and compare each restore of the model with the rules. The fields that
-// an operator sets also declare their [fsmpb.Side].
+// for every table and field, and compare each restore in their simulation with the rules. The
+// fields that an operator sets also declare their [fsmpb.Side].
 var restoreRules = map[string]restoreRule{
 	tableMeta: {madeSafe, map[restorePolicy]string{
 		fromBackup: "cluster_id cluster_time_ms next_request next_deposit " +

@@ -4,9 +4,9 @@ import "github.com/keysteward/keysteward/fsm/fsmpb"
 
 // A rule is a decision that some feature level has changed. Its value is that level.
 //
-// In a cluster that is up to date every rule holds, so read w.follows(rule) as true. The other side
-// decides the entries that were written at a lower level. It must never change, and the functions
-// that only it needs are in the files legacy_*.go.
+// In a cluster that is up to date every rule holds, so read w.follows(rule) as true. The branch for
+// false decides the entries that were written at a lower level. That branch must never change, and
+// the functions that only it needs are in the files legacy_*.go.
 type rule uint32
 
 func (r rule) holdsAt(level uint32) bool { return level >= uint32(r) }
@@ -53,8 +53,8 @@ const (
 	proofsAreDated rule = PoolLevel
 	// If one pod may skip the wait of a key, the wait still applies to other pods.
 	keysKeepTheirWait rule = PoolLevel
-	// An unknown signing history gets its watermark where the last user stopped. Before, it got it
-	// at the present.
+	// An unknown signing history gets its watermark at the time when the key's last user stopped.
+	// Before, the watermark was at the current time.
 	watermarksFollowProofs rule = PoolLevel
 	// A refused signature names a watermark or a lost race as its cause.
 	conflictsAreExplained rule = PoolLevel
@@ -64,8 +64,8 @@ const (
 	remoteUIDsAreUnique rule = PoolLevel
 	// A pod that has used the remote signer gets no keystores after its allocation has ended.
 	remotePodsAreRemembered rule = PoolLevel
-	// A cloud is removed from a cluster when its reference is pointed at another. Before, the check
-	// for drift removed it.
+	// A cloud is removed from a cluster when its reference is pointed at another. Before, the drift
+	// check removed it.
 	cloudsLeaveFormerClusters rule = PoolLevel
 	// The removal of a cloud from a cluster records the leader's remarks.
 	removalsKeepRemarks rule = PoolLevel
@@ -73,9 +73,10 @@ const (
 
 // These rules came with [SafeguardLevel].
 const (
-	// A pause, a ban or a wait withholds keystores.
+	// Keystores are withheld during a pause, a pool's ban on keystores, or a wait (key_gate.go).
 	keystoresPassTheGate rule = SafeguardLevel
-	// A key that is paused individually is marked, and counts as due while it is free.
+	// A key that is paused individually is marked, and counts as due (see [dueKeys]) while it is
+	// free.
 	pausedKeysAreSetAside rule = SafeguardLevel
 	// A pod that has left the remote signer can still be paused.
 	formerPodsCanBePaused rule = SafeguardLevel
@@ -84,20 +85,22 @@ const (
 	useElsewhereIsWaitedOut rule = SafeguardLevel
 	// Exits count towards a daily limit.
 	exitsAreLimited rule = SafeguardLevel
-	// The move of a key to another pool records a fence, so that a restore can keep the later move.
+	// The move of a key to another pool records a fencing token, so that a restore can keep the
+	// later move.
 	movesAreOrdered rule = SafeguardLevel
 	// No move evades a ban on keystores, and an offered key has its pool's withdrawal credentials.
 	poolsKeepTheirPromises rule = SafeguardLevel
-	// A pool can add only so many combinations of credentials and amount.
+	// A pool can add only a limited number of combinations of credentials and amount.
 	termsOfPoolsAreLimited rule = SafeguardLevel
 	// A pod cannot join a shared pool under a name that is taken.
 	podNamesAreExclusive rule = SafeguardLevel
-	// A pod of a shared pool records its group, and whether it works.
+	// A pod of a shared pool records its group, and whether it is attesting or has failed.
 	poolPodsHaveGroups rule = SafeguardLevel
 	// When a held key is retired, keys are assigned again in the pod's pool, and not only in the
 	// key's.
 	retiringRefillsThePod rule = SafeguardLevel
-	// A restore keeps later pools, bans, moves, counted exits and uses elsewhere.
+	// A restore keeps the pools, keystore bans, moves and counted exits from after the backup, and
+	// remembers which keys were used outside the cluster.
 	restoresKeepSafeguards rule = SafeguardLevel
 	// After a restore all keystores wait, but shared keys sign at once. [restoresEndInABarrier]
 	// replaces this rule.
@@ -106,10 +109,10 @@ const (
 
 // These rules came with [GateLevel].
 const (
-	// A restore carries over every block of a key or an account.
+	// A restore carries over everything that blocks a key or an account (restore_blocks.go).
 	restoresCarryBlocks rule = GateLevel
-	// One barrier and one watermark follow a restore. Before, each key and allocation had its own
-	// wait.
+	// One common wait (the barrier) and one watermark follow a restore. Before, each key and
+	// allocation had its own wait.
 	restoresEndInABarrier rule = GateLevel
 	// Each nonce that was used after the backup must be explained by a key.
 	restoresCountNonces rule = GateLevel
@@ -131,12 +134,13 @@ const (
 	// A restore holds new payments if it may have brought back an order that the operator no longer
 	// wants.
 	restoresHoldPayments rule = HoldLevel
-	// A restore pauses the keys whose keystores it would forget in a pod.
+	// A restore pauses a key if the state would otherwise forget that a pod has its keystore.
 	restoresRememberKeystores rule = HoldLevel
-	// A deposit that was never signed gets the present credentials and amount of its pool. Before,
-	// it kept those of its plan.
+	// A deposit that was never signed gets the current credentials and amount of its pool. Before,
+	// it kept the values from when it was planned.
 	unsignedDepositsFollowTheirPool rule = HoldLevel
-	// At the limit of tokens, those that expired first make room for a new one.
+	// When the limit of tokens is reached, the tokens that expired first are deleted to make room
+	// for a new one.
 	expiredTokensAreEvicted rule = HoldLevel
 	// The registration of a Kubernetes cluster records which namespaces must outlive their clouds.
 	namespacesCanBeKept rule = HoldLevel
@@ -146,7 +150,7 @@ const (
 const (
 	// A restore grants, redirects and deletes nothing that the discarded state had taken back.
 	restoresKeepRevocations rule = RevocationLevel
-	// A lost deposit is signed again only if its terms are still the present ones. Otherwise its
+	// A lost deposit is signed again only if its terms are still current. Otherwise its
 	// key is retired.
 	newNoncesPayPresentTerms rule = RevocationLevel
 	// The service account of a new generation has its user in its name.
@@ -157,15 +161,15 @@ const (
 const (
 	// An audit record that changes a pod's keys lists them.
 	recordsListKeys rule = HistoryLevel
-	// A key remembers the pod that has its keystore, also while it is retired, until that pod is
-	// proven stopped.
+	// A key remembers the pod that has its keystore, even while the key is retired, until that pod
+	// is proven stopped.
 	keysRememberKeystores rule = HistoryLevel
 	// A key that is imported again goes to its former pool unless another is named.
 	keysReturnToTheirPool rule = HistoryLevel
 	// A key that returns to a pool counts there once.
 	returnedKeysCountOnce rule = HistoryLevel
-	// No deposit data has other credentials than the key's named pool, even if the key is imported,
-	// or offered and retired.
+	// Deposit data must have the withdrawal credentials of the key's named pool, even if the key is
+	// imported, or offered and retired.
 	depositDataPaysThePool rule = HistoryLevel
 	// A restore disputes no value that is known to be older than the backup's.
 	valuesKeepTheirAge rule = HistoryLevel
@@ -173,26 +177,28 @@ const (
 	disputesMoveNoMoney rule = HistoryLevel
 	// A further reason to stop deposits does not erase an earlier one.
 	stopsKeepTheirReasons rule = HistoryLevel
-	// The suspension of an address also has the subjects that used it, and lifting a suspension
-	// revives no session.
+	// The suspension of an email address also covers the sign-in subjects that have used that
+	// address, and lifting a suspension revives no session.
 	suspensionsFollowThePerson rule = HistoryLevel
 )
 
 // These rules came with [GenesisLevel].
 const (
-	// A watermark's source is stored apart from those that were signed or imported.
+	// The source epoch that a watermark assumes is stored separately from the source epochs that
+	// were signed or imported.
 	sourcesAreAssumed rule = GenesisLevel
 	// A key whose other signers stopped before genesis gets no watermark. Before, it could not sign
 	// in epoch 0.
 	watermarksBeginAtGenesis rule = GenesisLevel
 	// A genesis validator that an operator retires does not wait for a pool.
 	retiredGenesisKeysNeedNoPool rule = GenesisLevel
-	// Every pause forgets a pod that is proven stopped, also if it has several pods or reasons, or
-	// comes from a restore.
+	// Every pause forgets a pod that is proven stopped, even if the pause has several pods or
+	// reasons, or comes from a restore.
 	pausesForgetStoppedPods rule = GenesisLevel
-	// If a restore keeps the backup's pause of a target, it adds the reasons of the discarded one.
+	// If a restore keeps the backup's pause of a target, it adds the reasons of the discarded
+	// state's pause.
 	mergedPausesKeepReasons rule = GenesisLevel
 )
 
-// A history says whether its key has had a signer outside the cluster.
+// A signing history says whether its key has had a signer outside the cluster.
 const outsideSignersAreNoted rule = SplitLevel

@@ -62,11 +62,11 @@ func (w sealTxn) checkCiphertext(sealed []byte) *Refusal {
 // checkKeyringRestore refuses ciphertexts and keyrings that were made before a restore.
 func (w sealTxn) checkKeyringRestore(code Code) *Refusal {
 	createdAtRestore := w.cmd.GetKeyringRestore()
-	now := w.meta.GetRestore().GetNumber()
-	if createdAtRestore == now {
+	lastRestore := w.meta.GetRestore().GetNumber()
+	if createdAtRestore == lastRestore {
 		return nil
 	}
-	refusal := refuseKeyringRestored(createdAtRestore, now)
+	refusal := refuseKeyringRestored(createdAtRestore, lastRestore)
 	refusal.Code = code
 	return refusal
 }

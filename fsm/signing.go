@@ -48,13 +48,13 @@ import (
 // The last transition first raises the history to a watermark: the end of the epoch in which the
 // other party was proven to have stopped. It also assumes a source epoch, because waiting alone
 // does not prevent a surround vote (signing_source.go). The message is then decided against the
-// raised history. After a restore, the watermark also covers what the lost cluster signed in
-// advance ([restoreEnd]).
+// raised history. After a restore, the watermark also covers the future duties that the cluster may
+// have signed before the restore ([restoreEnd]).
 //
 // # Invariants
 //
 //   - The slot and the epochs of a history never decrease, even when a file is imported or a backup
-//     is restored. Only an assumed source does, and only if an operator confirms the chain.
+//     is restored. Only an assumed source can decrease, and only if an operator confirms the chain.
 //   - A new message is allowed only by a known history, which stores the message in the same log
 //     entry.
 //   - Every key that is with the remote signer has a history.
@@ -197,13 +197,13 @@ func (w signingTxn) decideAfterOtherSigners(
 ) (*fsmpb.SigningHistory, *Refusal) {
 	slot := max(r.GetAttestationSlot(), r.GetBlock().GetSlot())
 	present := c.GetPresentSlot()
-	length := c.GetSlotsPerEpoch()
-	if max(slot, present)-min(slot, present) > length {
+	slotsPerEpoch := c.GetSlotsPerEpoch()
+	if max(slot, present)-min(slot, present) > slotsPerEpoch {
 		return nil, refuseSigningClocksDiffer(slot, present)
 	}
 	raised := w.historyAfterOtherSigners(h, ChainTime{
 		Slot:          max(slot, present),
-		SlotsPerEpoch: length,
+		SlotsPerEpoch: slotsPerEpoch,
 		SlotMS:        c.GetSlotMs(),
 		WallMS:        w.cmd.GetWallMs(),
 	})
@@ -212,8 +212,8 @@ func (w signingTxn) decideAfterOtherSigners(
 }
 
 // historyAfterOtherSigners returns an unknown history with a low watermark at the end of the epoch
-// in which the other party was proven to have stopped. If that was before genesis, the party can
-// have signed nothing, and no watermark is needed.
+// in which the other party was proven to have stopped. If that was before genesis, the party cannot
+// have signed anything, and no watermark is needed.
 //
 // That epoch is not computed from the proof's timestamp, because the clock may have been wrong.
 // Instead, the time that has passed since the proof is subtracted from the current slot, and a
@@ -230,16 +230,16 @@ func (w signingTxn) historyAfterOtherSigners(h *fsmpb.SigningHistory, now ChainT
 	}
 	// Never set the watermark below an epoch that is already in the history. An imported history
 	// can show that the key still signed after the other party was supposedly stopped.
-	length := now.SlotsPerEpoch
+	slotsPerEpoch := now.SlotsPerEpoch
 	epoch := max(
-		uint64(max(0, last))/length,
+		uint64(max(0, last))/slotsPerEpoch,
 		h.GetAttestation().GetTarget(),
-		h.GetBlock().GetSlot()/length,
+		h.GetBlock().GetSlot()/slotsPerEpoch,
 	)
 	if !w.follows(sourcesAreAssumed) {
-		return endUnknownHistory(h, epoch, length)
+		return endUnknownHistory(h, epoch, slotsPerEpoch)
 	}
-	return assumeWatermark(h, epoch, length)
+	return assumeWatermark(h, epoch, slotsPerEpoch)
 }
 
 // beforeGenesis stands for any slot below 0.

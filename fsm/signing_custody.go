@@ -39,8 +39,8 @@ func (w signingTxn) checkCustody(c keyRequest) *Refusal {
 
 // RefuseSharedUID refuses the pod p if a pod with another name uses the remote signer under the
 // same UID. Some callers identify a pod only by its UID, and could not tell the two apart. The
-// other pod counts as a conflict only if the filter selected returns true for it. If p already uses
-// the signer, it is never refused.
+// other pod counts as a conflict only if the function selected returns true for it. If p already
+// uses the signer, it is never refused.
 func (v *View) RefuseSharedUID(p *fsmpb.Pod, selected func(*fsmpb.Pod) bool) (refusal *Refusal) {
 	pods := v.RemotePods(p.GetUid())
 	for r := range rows[*fsmpb.Request](v.txn, tableRequests, indexUID, []byte(p.GetUid()+"\x00")...) {

@@ -11,26 +11,31 @@ import (
 
 // This file handles the source epoch in the slashing protection of keystores.
 //
-// The cluster does not see what a pod signs with a keystore. Its successor's file has the justified
-// epoch as its source, so that it can attest on a chain that stalls. But after a split, a repaired
-// beacon node shows a lower justified epoch than the pod has voted with, and a vote with that
-// source would surround the pod's. So the cluster records the highest epoch that any beacon node
-// has called justified, and no file has a lower source.
+// The cluster does not see what a pod signs with a keystore. The next pod gets a slashing
+// protection file whose source is the justified epoch, so that this pod can attest even if the
+// chain has stopped justifying. But after a chain split, a repaired beacon node shows a lower
+// justified epoch than the source with which the first pod has voted. A vote with that lower source
+// would surround the first pod's vote. So the cluster records the highest epoch that any beacon
+// node has called justified (below, "the record"), and no slashing protection file has a lower
+// source.
 //
-// Only an operator lowers the record: by her confirmation, or by setting another genesis. The
-// remote signer does not need it, because it knows what it has signed, and assumes the rest.
+// Only an operator lowers the record: by confirming the chain, or by setting another genesis. The
+// remote signer does not need the record, because it knows what it has signed itself, and assumes
+// the highest possible source for other signers (signing_source.go).
 //
-// Her confirmation for keystores is about pods. A signer outside the cluster may have followed the
-// other chain all the same, and its key can arrive at any time. So the cluster keeps the former
-// record for every key that may have had such a signer, until a confirmation names that key. The
-// next such signer ends that confirmation ([signingTxn.noteOutsideSigner]).
+// The operator's confirmation for keystores covers only pods. A signer outside the cluster may
+// still have followed the other chain, and its key can come to the cluster at any time. So the
+// cluster also keeps the record's value from before the confirmation (the "former record"). That
+// value applies to every key that may have had an outside signer, until a confirmation names that
+// key. If the key gets another outside signer later, its confirmation ends
+// ([signingTxn.noteOutsideSigner]).
 
 // HighestJustified returns the highest epoch that a beacon node has called justified. It is 0 below
 // [SplitLevel].
 func (v *View) HighestJustified() uint64 { return v.Meta().GetHighestJustified() }
 
-// KeystoreSource returns the source epoch for the slashing protection of these keys' keystores,
-// while the chain has justified the given epoch.
+// KeystoreSource returns the source epoch for the slashing protection of these keys' keystores. The
+// argument justified is the chain's current justified epoch.
 func (v *View) KeystoreSource(pubkeys [][]byte, justified uint64) uint64 {
 	source := max(justified, v.HighestJustified())
 	for _, pubkey := range pubkeys {
@@ -64,16 +69,16 @@ func (v *View) OutsideSource(pubkey []byte) uint64 {
 	return 0
 }
 
-// noteOutsideSigner changes a copy of a history, because the key has had a signer outside the
-// cluster that no confirmation covers.
+// noteOutsideSigner notes in h that the key has had a signer outside the cluster that no
+// confirmation covers. It changes h in place, so h must be a copy.
 func (w signingTxn) noteOutsideSigner(h *fsmpb.SigningHistory) {
 	h.WasOutside = w.follows(outsideSignersAreNoted)
 	h.OutsideBound = nil
 }
 
 // historyWithOutsideBound returns the history with a confirmation for the key's signers outside the
-// cluster, or nil if the key needs none. A pod may hold the keystore, because they stopped before
-// it got it.
+// cluster, or nil if the key needs none. A key that a pod holds as a keystore qualifies too,
+// because its outside signers stopped before the pod got it.
 func (w signingTxn) historyWithOutsideBound(
 	k *fsmpb.Key, h *fsmpb.SigningHistory, bound *fsmpb.SourceBound, now ChainTime,
 ) (*fsmpb.SigningHistory, *Refusal) {
@@ -95,7 +100,8 @@ func (v *View) RaisesJustified(c *fsmpb.ObserveJustified) bool {
 	return possibleSource(c) > v.HighestJustified()
 }
 
-// possibleSource bounds a beacon node's answer, because a source precedes its target.
+// possibleSource caps the justified epoch that a beacon node has reported at the previous epoch,
+// because a source precedes its target.
 func possibleSource(c *fsmpb.ObserveJustified) uint64 {
 	return min(c.GetEpoch(), max(c.GetPresentEpoch(), 1)-1)
 }
@@ -108,7 +114,8 @@ func (w signingTxn) observeJustified(c *fsmpb.ObserveJustified) Result {
 
 // confirmKeystores lowers the record, because an operator has confirmed that all pods with
 // keystores followed the chain of the servers' beacon nodes. A key whose history has a higher
-// source is no obstacle, because that history bounds its file.
+// source does not prevent that, because the key's slashing protection file never has a lower source
+// than its history.
 func (w signingTxn) confirmKeystores(c *fsmpb.ConfirmChain) Result {
 	was, refusal := w.planKeystoreConfirmation(c)
 	if refusal != nil {
@@ -133,7 +140,7 @@ func (w signingTxn) planKeystoreConfirmation(c *fsmpb.ConfirmChain) (ChainConfir
 	if was.HighestJustified <= justified {
 		return was, nil
 	}
-	// The pods may still vote, so their watermark is the present.
+	// The pods may still vote, so the beacon nodes' head must have reached the current epoch.
 	head := c.GetHeadSlot() / c.GetSlotsPerEpoch()
 	present := c.GetPresentSlot() / c.GetSlotsPerEpoch()
 	if head < present {

@@ -216,8 +216,8 @@ func (w signingTxn) pause(t *fsmpb.PauseTarget, cause fsmpb.Pause_Cause, reason 
 	w.markPausedKey(t)
 }
 
-// addReason gives a further reason to a pause that stands for a block. One command ends both, so
-// the operator must see both.
+// addReason gives a further reason to a pause that stands in for a block (restore_blocks.go). One
+// command ends the pause for both reasons, so the operator must see both.
 func (w signingTxn) addReason(old *fsmpb.Pause, reason string) {
 	p := outlastingBlock(old)
 	if further := "; also: " + reason; w.follows(keysRememberKeystores) && !strings.Contains(p.GetReason(), further) {
@@ -232,8 +232,8 @@ func (w signingTxn) addReason(old *fsmpb.Pause, reason string) {
 
 const hadKeystore = "had its keystore in pod "
 
-// These texts end the reason that a pause has for each of its pods. The last is the shortest, so it
-// never displaces a further reason.
+// These texts end the reason that a pause has for each of its pods. untilStopped replaces the other
+// two. It is the shortest, so the replacement never pushes a further reason over the length limit.
 const (
 	whenRetired   = "when it was retired"
 	beforeRestore = "before the restore"
@@ -245,8 +245,8 @@ func keystoreReason(pod *fsmpb.Pod, when string) string {
 }
 
 // pauseForPod pauses a key whose keystore a pod may still have, or adds the pod to the key's pause.
-// The pause outlasts an adoption or an import of the key, because the confirmations for those do
-// not name the pod.
+// The pause outlasts an adoption or an import of the key, because the operator's confirmation after
+// an adoption or an import does not name the pod.
 func (w signingTxn) pauseForPod(key *fsmpb.PauseTarget, pod *fsmpb.Pod, block fsmpb.Pause_Block) {
 	present := w.view().Pause(key)
 	if pauseListsPod(present, pod) {
@@ -263,8 +263,8 @@ func (w signingTxn) pauseForPod(key *fsmpb.PauseTarget, pod *fsmpb.Pod, block fs
 		p = outlastingBlock(present)
 	}
 	if w.follows(pausesForgetStoppedPods) {
-		// A restore does not check paused keys for activity, so its pause must end with a resume,
-		// which does.
+		// A restore does not check paused keys for activity, so a pause from a restore must end
+		// with a resume, which makes that check.
 		p.OutlastsBlock = byRestore || (present != nil && !endsWithItsPods(present))
 	}
 	p.Cause = fsmpb.Pause_CAUSE_RUNS_ELSEWHERE
@@ -278,9 +278,10 @@ func (w signingTxn) pauseForPod(key *fsmpb.PauseTarget, pod *fsmpb.Pod, block fs
 	}
 }
 
-// forgetPod takes a stopped pod off a pause, which ends if nothing else holds it. The key gets the
-// wait of c, because the last of several pods may end the pause earlier. If only a resume can end
-// it, that starts the wait, together with its check of the chain.
+// forgetPod takes a stopped pod off a pause. The pause ends if it has no other pod or reason. The
+// key gets this pod's wait (c.WaitMs) even if the pause continues, because the last of several pods
+// may end the pause before that wait has passed. If only a resume can end the pause, the resume
+// starts the wait instead, together with its check of the chain.
 func (w signingTxn) forgetPod(old *fsmpb.Pause, pod *fsmpb.Pod, c *fsmpb.ResumeSigning) {
 	if endsWithItsPods(old) && len(old.GetPods()) == 1 {
 		w.endPause(old, c, "pod "+pod.FullName()+" was proven to have stopped")
@@ -363,8 +364,8 @@ func (w signingTxn) resumeSigning(c *fsmpb.ResumeSigning) Result {
 	return Result{}
 }
 
-// endPause deletes a pause. If it was for a key that ran elsewhere, the wait of c begins, and the
-// evidence is recorded.
+// endPause deletes a pause. If the pause was for a key that ran elsewhere, the wait c.WaitMs
+// begins, and the evidence is recorded.
 func (w signingTxn) endPause(p *fsmpb.Pause, c *fsmpb.ResumeSigning, evidence string) {
 	mustDelete(w.txn, tablePauses, p)
 	detail := ""

@@ -127,7 +127,8 @@ func mergeAttestations(a, b *fsmpb.SignedAttestation) *fsmpb.SignedAttestation {
 	return highest
 }
 
-// copyHistory leaves out the SourceBound, which holds only for an unchanged history.
+// copyHistory returns a shallow copy of h. It leaves out the SourceBound, which is valid only for
+// an unchanged history.
 func copyHistory(h *fsmpb.SigningHistory) *fsmpb.SigningHistory {
 	return &fsmpb.SigningHistory{
 		Pubkey:        h.GetPubkey(),

@@ -8,25 +8,26 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// This file handles the source epoch that a watermark assumes.
+// This file handles the source epoch that a low watermark assumes. The remote signer sets such a
+// watermark when it does not know what a key's former signer has signed (signing.go).
 //
 // A former signer that stopped in epoch 100 may have voted with the source 99. A later vote with a
-// lower source would surround that one, so the watermark assumes it. If the chain has justified
-// only epoch 90, the key cannot attest until the chain justifies again, and a chain that needs this
-// key never will.
+// lower source would surround that vote, so the watermark assumes the source 99. If the chain has
+// justified only epoch 90, the key cannot attest until the chain justifies again, and a chain that
+// needs this key's votes will never justify again.
 //
 // The assumption is right if the former signer followed another chain, which only the operator can
-// know. If she confirms that it followed the chain of the servers' beacon nodes, its source was at
-// most 90. That holds only for votes up to the epoch of the beacon nodes' head, so the head must be
-// in epoch 100 or later.
+// know. If she confirms that the former signer followed the same chain as the servers' beacon
+// nodes, that signer's source was at most 90. That holds only for votes up to the epoch of the
+// beacon nodes' head, so the head must be in epoch 100 or later.
 //
 // A history therefore keeps three things apart:
 //
 //   - Attestation.Source was signed or imported. It never decreases.
 //   - AssumedSource comes from a watermark. A confirmation lowers it, and the next signed
 //     attestation ends it.
-//   - SourceBound is a confirmation for a history that has no watermark yet. It says nothing about
-//     a later signer, so every change of the history deletes it ([copyHistory]).
+//   - SourceBound is a confirmation for a history that has no watermark yet. The confirmation says
+//     nothing about a later signer, so every change of the history deletes it ([copyHistory]).
 
 // indexAssumed has the histories with an assumed source, the highest first.
 const indexAssumed = "assumed"
@@ -65,7 +66,8 @@ func assumeWatermark(h *fsmpb.SigningHistory, epoch, slotsPerEpoch uint64) *fsmp
 	return next
 }
 
-// setAssumedSource stores no assumption that the signed source covers.
+// setAssumedSource sets the assumed source to epoch, or clears it if the signed source is at least
+// as high.
 func setAssumedSource(h *fsmpb.SigningHistory, epoch uint64) {
 	h.AssumedSource = 0
 	if epoch > h.GetAttestation().GetSource() {
@@ -73,7 +75,8 @@ func setAssumedSource(h *fsmpb.SigningHistory, epoch uint64) {
 	}
 }
 
-// withoutAssumption returns a history for another signer, which knows only one source.
+// withoutAssumption returns a history for another signer. Other signers know only one source epoch,
+// so the result has the higher of the signed and the assumed source.
 func withoutAssumption(h *fsmpb.SigningHistory) *fsmpb.SigningHistory {
 	next := copyHistory(h)
 	next.AssumedSource = 0
@@ -91,8 +94,8 @@ type ChainConfirmed struct {
 	Unaffected int
 	// LeftOut counts the keys that another party may still use, and those that are not in use.
 	LeftOut int
-	// HighestJustified is the value of [View.EverJustified]. For keystores, it is that of
-	// [View.HighestJustified] before the command.
+	// HighestJustified is the value of [View.EverJustified]. In a confirmation for keystores, it is
+	// the value of [View.HighestJustified] before the command.
 	HighestJustified uint64
 }
 
@@ -140,15 +143,15 @@ func (w signingTxn) planConfirmation(
 	if refusal := checkConfirmedClock(c); refusal != nil {
 		return nil, counts, refusal
 	}
-	length := c.GetSlotsPerEpoch()
+	slotsPerEpoch := c.GetSlotsPerEpoch()
 	slot := max(c.GetHeadSlot(), c.GetPresentSlot())
 	counts.HighestJustified = w.view().EverJustified()
 	keys, refusal := w.keysToConfirm(c)
 	if refusal != nil {
 		return nil, counts, refusal
 	}
-	now := ChainTime{Slot: slot, SlotsPerEpoch: length, SlotMS: c.GetSlotMs(), WallMS: w.cmd.GetWallMs()}
-	bound := &fsmpb.SourceBound{JustifiedEpoch: c.GetJustifiedEpoch(), HeadEpoch: c.GetHeadSlot() / length}
+	now := ChainTime{Slot: slot, SlotsPerEpoch: slotsPerEpoch, SlotMS: c.GetSlotMs(), WallMS: w.cmd.GetWallMs()}
+	bound := &fsmpb.SourceBound{JustifiedEpoch: c.GetJustifiedEpoch(), HeadEpoch: c.GetHeadSlot() / slotsPerEpoch}
 	var early *Refusal
 	for _, k := range keys {
 		h := w.signingHistory(k.GetPubkey())
@@ -189,10 +192,10 @@ func (w signingTxn) confirmedHistory(
 }
 
 func checkConfirmedClock(c *fsmpb.ConfirmChain) *Refusal {
-	length := c.GetSlotsPerEpoch()
+	slotsPerEpoch := c.GetSlotsPerEpoch()
 	slot := max(c.GetHeadSlot(), c.GetPresentSlot())
-	if length == 0 || length > maxSlotsPerEpoch || slot > maxSlot {
-		return refuseSigningClockInvalid(slot, length)
+	if slotsPerEpoch == 0 || slotsPerEpoch > maxSlotsPerEpoch || slot > maxSlot {
+		return refuseSigningClockInvalid(slot, slotsPerEpoch)
 	}
 	return nil
 }
@@ -205,8 +208,8 @@ func (w signingTxn) keysToConfirm(c *fsmpb.ConfirmChain) (keys []*fsmpb.Key, _ *
 	}
 	if c.GetAll() || c.GetPool() != "" {
 		for k := range w.view().Keys(nil) {
-			// A retired key can have gone on signing elsewhere, which says nothing about the
-			// others.
+			// Skip retired keys. Such a key may have continued to sign elsewhere, which says
+			// nothing about the other keys and must not get the command refused.
 			if k.GetRetiredReason() == "" && (c.GetAll() || PoolID(k) == pool.GetId()) {
 				keys = append(keys, k)
 			}
@@ -227,8 +230,8 @@ func (w signingTxn) keysToConfirm(c *fsmpb.ConfirmChain) (keys []*fsmpb.Key, _ *
 	return keys, nil
 }
 
-// otherSignersHaveStopped reports whether the key is in use or about to be, and all its signers but
-// the remote signer have stopped.
+// otherSignersHaveStopped reports whether the key is in use or about to be, and all its signers
+// except the remote signer have stopped.
 func (w signingTxn) otherSignersHaveStopped(k *fsmpb.Key) bool {
 	confirmedStopped := IsQuarantinedWithoutPod(k) && k.GetProof() != nil && !IsContradicted(k)
 	return confirmedStopped || k.GetState() == fsmpb.KeyState_KEY_STATE_FREE || w.view().IsWithSigner(k)
@@ -256,8 +259,8 @@ func withSourceBound(h *fsmpb.SigningHistory, bound *fsmpb.SourceBound) *fsmpb.S
 	return next
 }
 
-// dropSourceBound deletes a confirmation, because the key has or has had a signer that it does not
-// cover.
+// dropSourceBound deletes a confirmation, because the key has or has had a signer that the
+// confirmation does not cover.
 func (w signingTxn) dropSourceBound(pubkey []byte) {
 	if h := w.signingHistory(pubkey); h.GetSourceBound() != nil || h.GetOutsideBound() != nil {
 		h = copyHistory(h)
@@ -267,7 +270,7 @@ func (w signingTxn) dropSourceBound(pubkey []byte) {
 }
 
 // checkAssumedSources checks that only a watermark has an assumed source, and that only a history
-// without one has a bound.
+// without a watermark has a SourceBound.
 func (c *invariantChecker) checkAssumedSources() {
 	for h := range rowsFrom[*fsmpb.SigningHistory](c.view.txn, tableSigningHistory, nil) {
 		last := h.GetAttestation()

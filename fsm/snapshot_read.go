@@ -60,11 +60,11 @@ func readSnapshot(txn *memdb.Txn, in io.Reader) error {
 }
 
 func insertRows(txn *memdb.Txn, parts <-chan []tableRow) error {
-	common := &deduplicator{txn: txn, pods: make(map[podIdentity]*fsmpb.Pod)}
+	dedup := &deduplicator{txn: txn, pods: make(map[podIdentity]*fsmpb.Pod)}
 	log := new(auditLog)
 	for part := range parts {
 		for _, r := range part {
-			if err := insertRow(txn, r.table, r.row, common, log); err != nil {
+			if err := insertRow(txn, r.table, r.row, dedup, log); err != nil {
 				return err
 			}
 		}
@@ -89,14 +89,14 @@ func checkMeta(txn *memdb.Txn) error {
 	return checkFeatureLevel(meta.GetFeatureLevel())
 }
 
-func insertRow(txn *memdb.Txn, table string, row any, common *deduplicator, log *auditLog) error {
+func insertRow(txn *memdb.Txn, table string, row any, dedup *deduplicator, log *auditLog) error {
 	if row == nil {
 		return fmt.Errorf("a record of an unknown kind: %w", ErrDamaged)
 	}
 	if !isWellFormed(row) {
 		return fmt.Errorf("%s: a row without a name or in an unknown state: %w", table, ErrDamaged)
 	}
-	common.deduplicate(row)
+	dedup.deduplicate(row)
 	if a, ok := row.(*fsmpb.Audit); ok {
 		return log.appendFromSnapshot(a)
 	}

@@ -178,7 +178,7 @@ func (s *recordWriter) put(r *fsmpb.Record) {
 	}
 	s.buffered = protowire.AppendVarint(s.buffered, uint64(marshal.Size(r))) //nolint:gosec // a length
 	s.buffered, s.err = proto.MarshalOptions{Deterministic: true, UseCachedSize: true}.MarshalAppend(s.buffered, r)
-	s.written()
+	s.finishRecord()
 }
 
 // putPacked writes an encoded deposit and reports whether to continue.
@@ -189,12 +189,12 @@ func (s *recordWriter) putPacked(d *packedDeposit) bool {
 			uint64(protowire.SizeTag(depositRecord)+protowire.SizeBytes(d.size())))
 		s.buffered = protowire.AppendTag(s.buffered, depositRecord, protowire.BytesType)
 		s.buffered = d.appendTo(protowire.AppendVarint(s.buffered, uint64(d.size()))) //nolint:gosec // a length
-		s.written()
+		s.finishRecord()
 	}
 	return s.err == nil
 }
 
-func (s *recordWriter) written() {
+func (s *recordWriter) finishRecord() {
 	s.records++
 	if len(s.buffered) >= writeBufferBytes {
 		s.flush()

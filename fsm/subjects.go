@@ -1,12 +1,15 @@
 package fsm
 
-// Each subject of the state has its own type of transaction. Its methods are in the files that
-// begin with its name. They call each other and the methods of [entryTxn] directly, and another
-// subject as in w.keys().free(…). A type's comment names all that the others call, so every other
-// method can change without regard to them. A test keeps these comments complete.
+// The state is divided into subjects, such as keys, pools and restores, and each subject has its
+// own type of transaction. A subject's methods are in the files whose names begin with the
+// subject's name. They call each other and the methods of [entryTxn] directly. They call another
+// subject through an accessor, as in w.keys().free(…). Each type's comment lists all of its methods
+// that other subjects call, so an unlisted method can change without affecting other subjects. A
+// test keeps these comments complete.
 //
 // The subjects are not packages, because keys, pools, deposits and signing call each other. Logical
-// clouds and those four share no reference. Only restores and the seal know both.
+// clouds never refer to those four subjects, nor the reverse. Only restores and the seal
+// (encryption) use both sides.
 type subjectTxn interface{ ~struct{ *entryTxn } }
 
 func (w *entryTxn) cluster() clusterTxn  { return clusterTxn{w} }
@@ -20,8 +23,8 @@ func (w *entryTxn) seal() sealTxn        { return sealTxn{w} }
 func (w *entryTxn) tokens() tokenTxn     { return tokenTxn{w} }
 
 // clusterTxn has the leadership sessions, cluster time, the members, the feature level and the
-// network. Its files are session.go, feature.go and network.go. It offers signing the check of the
-// chain (checkSignedRoot, noteSignedRoot).
+// network. Its files are session.go, feature.go and network.go. To the signing subject, it offers
+// the check of the chain (checkSignedRoot, noteSignedRoot).
 type clusterTxn struct{ *entryTxn }
 
 // keyTxn takes validator keys through their states, and assigns them to pods. It offers:
@@ -82,7 +85,7 @@ type signingTxn struct{ *entryTxn }
 type cloudTxn struct{ *entryTxn }
 
 // restoreTxn uploads, applies and confirms the restore of a backup. It calls most other subjects,
-// and offers them what a later command must tell an earlier restore:
+// and offers them the methods with which later commands consult or update the results of a restore:
 //
 //   - Keys: blockAdopted, endCarriedPause, explainNonce, quarantineWithoutPod and samePool.
 //   - The restore's record: mutableRestore, holdAfterUpgrade and settleRemovedKEK.
@@ -95,6 +98,6 @@ type restoreTxn struct{ *entryTxn }
 // countCiphertext).
 type sealTxn struct{ *entryTxn }
 
-// tokenTxn has the access tokens and the suspensions of people. It offers restores keepSuspensions.
-// The commands of clouds reach revokeFormerUsers through [revokingFormerUsers].
+// tokenTxn has the access tokens and the suspensions of people. To restores, it offers
+// keepSuspensions. The commands of clouds reach revokeFormerUsers through [revokingFormerUsers].
 type tokenTxn struct{ *entryTxn }

@@ -341,7 +341,8 @@ func (w tokenTxn) bindToken(requested *fsmpb.Token) Result {
 // revokingFormerUsers wraps a handler that changes or deletes an object. If the handler removes
 // users from a cloud or deletes the cloud, the wrapper revokes those users' tokens. Otherwise an
 // old token would be valid for a later user or cloud with the same name. It also revokes the tokens
-// of users who have got an identity.
+// of users who have been given an identity, which ties a user to a person who signs in
+// (cloud_identity.go).
 func revokingFormerUsers[T interface{ GetObject() *fsmpb.Object }](
 	handle func(cloudTxn, T) Result,
 ) func(cloudTxn, T) Result {

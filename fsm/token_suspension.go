@@ -11,8 +11,10 @@ import (
 )
 
 // A suspension bars a person whom the OIDC provider still knows, or whose session has not ended
-// yet. It is independent of the roles file and of all clouds, so no project can grant around it.
-// Only an admin lifts it: a restore keeps those of both states.
+// yet. It names the person by email address or by subject, the provider's ID for her. It is
+// independent of the roles file and of all clouds, so no project can bypass it with a grant. Only
+// an admin lifts a suspension: a restore keeps the suspensions of both the backup and the discarded
+// state.
 
 const tableSuspensions = "suspensions"
 
@@ -24,7 +26,8 @@ const maxPersonBytes = 1024
 
 func suspensionKey(email, subject string) []byte { return []byte(personText(email, subject) + "\x00") }
 
-// personText is part of audit records, so it must never change.
+// personText names a person by address or subject. The text is part of audit records, so it must
+// never change.
 func personText(email, subject string) string {
 	if email != "" {
 		return "email " + email
@@ -37,15 +40,15 @@ func (v *View) Suspensions() iter.Seq[*fsmpb.Suspension] {
 	return rowsFrom[*fsmpb.Suspension](v.txn, tableSuspensions, nil)
 }
 
-// IsSuspended reports whether a person has lost her logical clouds: a suspension names her, or has
-// found her subject.
+// IsSuspended reports whether a person has lost her logical clouds: a suspension names her, or the
+// suspension of an address has been extended to her subject.
 func (v *View) IsSuspended(email, subject string) bool {
 	return v.SuspensionNames(email, subject) || v.personMark("", subject).GetFound() > 0
 }
 
 // SuspensionNames reports whether an admin has suspended this address, in any letter case, or this
-// subject. Either can be empty. Only that ends a role, because the admin of a Kubernetes cluster
-// can make a suspension find any subject.
+// subject. Either can be empty. Only such a direct suspension takes a person's role away, because
+// the admin of a Kubernetes cluster can cause a suspension to be extended to any subject.
 func (v *View) SuspensionNames(email, subject string) bool {
 	return v.suspension(strings.ToLower(email), "") != nil || v.suspension("", subject) != nil
 }
@@ -58,8 +61,9 @@ func namesOnePerson(email, subject string) bool {
 	return (email == "") != (subject == "") && len(email+subject) <= maxPersonBytes
 }
 
-// setSuspension changes nothing when it is repeated. The proposer lowers the case of the address,
-// because the result of that depends on a program's version of Unicode.
+// setSuspension adds, extends or lifts a suspension. Repeating it changes nothing. The proposer
+// converts the address to lower case, because that conversion depends on the program's Unicode
+// version and could differ between members.
 func (w tokenTxn) setSuspension(c *fsmpb.SetSuspension) Result {
 	if !namesOnePerson(c.GetEmail(), c.GetSubject()) {
 		return Result{Refusal: refuseSuspensionInvalid(maxPersonBytes)}

@@ -13,17 +13,18 @@ import (
 	"github.com/keysteward/keysteward/fsm/fsmpb"
 )
 
-// Marks answer two questions for each request of a person: has a suspension found her subject, and
-// was one of hers lifted since she signed in? Her session carries the stamp that she had then, so
-// no clocks are compared.
+// A mark is a row about one email address or one OIDC subject. Marks answer two questions for each
+// request of a person. Has the suspension of an address been extended to her subject (the subject
+// was "found")? And has a suspension of hers been lifted since she signed in? Her session carries
+// the [View.ResumeStamp] that she had when she signed in, so no clocks are compared.
 
 const tablePersonMarks = "person_marks"
 
-// MaxFoundSubjects is the number of subjects up to which commands extend one suspension.
+// MaxFoundSubjects is the maximum number of subjects to which commands extend one suspension.
 const MaxFoundSubjects = 32
 
 // maxIdleMarks limits the marks that only end sessions. A session lasts at most a day, so the
-// oldest have no effect.
+// oldest of these marks have no effect.
 const maxIdleMarks = 2 * MaxSuspensions
 
 // SuspensionsFollowThePerson reports whether the cluster's feature level lets a suspension store
@@ -54,8 +55,8 @@ func (w tokenTxn) changeMark(email, subject string, change func(*fsmpb.PersonMar
 	mustInsert(w.txn, tablePersonMarks, mark)
 }
 
-// extendSuspension ignores the subjects that it cannot store, because a forged one must not prevent
-// a suspension.
+// extendSuspension adds the command's subjects to the suspension of an address. It ignores the
+// subjects that it cannot store, because a forged subject must not prevent a suspension.
 func (w tokenTxn) extendSuspension(s *fsmpb.Suspension, c *fsmpb.SetSuspension) *fsmpb.Suspension {
 	if s.GetEmail() == "" || !w.follows(suspensionsFollowThePerson) {
 		return s

@@ -60,7 +60,7 @@ var brokenRules = map[string]brokenRule{
 	"dropped choices count":       {"restore_ages.go", "slices.Concat(droppedChoices(backup), dropped)", "nil"},
 	"unknown ages are named":      {"restore_ages.go", "return ageUnknown", "return ageLater"},
 	"a loss is remembered":        {"restore_ages.go", "a.onlyDiscarded[topicLoss] ||", ""},
-	"older pools stay deleted":    {"restore_revocations.go", "w.deletePoolAgain(p, itsAge)", ""},
+	"older pools stay deleted":    {"restore_revocations.go", "w.deletePoolAgain(p, discardedAge)", ""},
 	"disputed owners are unpaid":  {"restore_disputes.go", "w.follows(disputesMoveNoMoney)", "false"},
 	"disputed builders are cut":   {"restore_disputes.go", "p.GetDisputed() == nil", "true"},
 	"the lower cap holds":         {"restore_disputes.go", "min(a.GetMaxExec", "max(a.GetMaxExec"},

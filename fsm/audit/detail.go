@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// The files detail*.go have each format of [Record.Detail] that a program reads, with its writer
-// beside its parser. Details are hashed, so a writer's output never changes. The state machine
-// keeps only the first 1,024 bytes of a detail.
+// The files detail*.go define the formats of [Record.Detail] that programs parse. Each format has
+// its writer beside its parser. Details are hashed, so a writer's output never changes. The state
+// machine keeps only the first 1,024 bytes of a detail.
 
 // Time is a Unix time in milliseconds, as part of any detail.
 type Time int64

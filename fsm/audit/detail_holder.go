@@ -29,8 +29,8 @@ func (h Holder) String() string {
 	return text
 }
 
-// ParseHolder finds the result of [Holder.String] in a detail. It takes the last one, because a
-// caller's name can come before it.
+// ParseHolder finds the result of [Holder.String] in a detail. It takes the last match, because a
+// caller's name can come earlier in the detail and could imitate that form.
 func ParseHolder(detail string) (_ Holder, ok bool) {
 	at := strings.LastIndex(detail, uidPrefix)
 	if at < 0 {

@@ -37,8 +37,8 @@ func (r Retirement) String() string {
 var textWithHolder = regexp.MustCompile(`(?s)^(.*); held by ([^/]+)/([^/]+) with UID ([^/]+)$`)
 
 // ParseRetirement reverses [Retirement.String]. The text is stored without quotes, so if the key
-// had no holder, the end of the text can pose as one. Compare Text with the key's own copy before
-// you grant access because of Holder.
+// had no holder, the end of the text can pose as a holder. Compare Text with the retirement detail
+// that is stored in the key before you grant access because of Holder.
 func ParseRetirement(detail string) (_ Retirement, ok bool) {
 	reason, text, found := strings.Cut(detail, ": ")
 	if !found {

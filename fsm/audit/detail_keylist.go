@@ -14,12 +14,13 @@ const (
 	ActionGrant = "allocation.grant"
 	// ActionFree lists the keys with which a pod can no longer sign.
 	ActionFree = "allocation.free"
-	// ActionDrop lists the keys that were retired out of a pod, which may still have their
-	// keystores.
+	// ActionDrop lists the keys that left a pod because they were retired. The pod may still have
+	// their keystores.
 	ActionDrop = "allocation.drop"
 	// ActionImportHistory lists the keys whose signing history was changed by an import.
 	ActionImportHistory = "key.history"
-	// ActionConfirmChain lists the keys whose assumed source an operator has lowered.
+	// ActionConfirmChain lists the keys for which an operator has lowered the source epoch that
+	// slashing protection had assumed.
 	ActionConfirmChain = "key.confirm-chain"
 )
 
@@ -32,7 +33,7 @@ const keyListPrefix = "; ordinals "
 
 // KeyList names keys by ascending ranges of their ordinals, such as "1-64,70". Within one hash
 // chain, an ordinal always means the same key. The records that a restore has discarded may use it
-// for another.
+// for another key.
 type KeyList string
 
 // SplitKeyList returns the ordinals as endings for details, each with its number of keys. An ending

@@ -11,8 +11,8 @@ import (
 // backup's hash chain.
 const ActionRestore = "restore.finish"
 
-// Restore says which backup has replaced which state. Each index is a log index, and each head the
-// end of an audit log.
+// Restore says which backup has replaced which state. Each index is a log index, and each head is
+// the end of an audit log.
 type Restore struct {
 	Number uint64
 

@@ -4,7 +4,8 @@
 // Three rules apply:
 //
 //  1. A name never changes, because it enters the hash that all members compare.
-//  2. A class never changes either. Restores decide by it, also when a member replays its log.
+//  2. A class never changes either. The decisions of a restore depend on it, even when a member
+//     replays its log.
 //  3. A record can have an action that is not declared: another version wrote it, or it is the
 //     name of a refused command in fsm.proto. Such an action is [Plain] and has no title.
 package auditaction
@@ -28,8 +29,8 @@ type Class int
 const (
 	// Plain actions belong to no group.
 	Plain Class = iota
-	// Progress actions concern a pool, a cloud, a Kubernetes cluster or a token, but take nothing
-	// back. A restore counts every other action on these as an operator's choice.
+	// Progress actions concern a pool, a cloud, a Kubernetes cluster or a token, but revoke
+	// nothing. A restore counts every other action on these objects as an operator's choice.
 	Progress
 	// Disclosure actions give the caller a secret.
 	Disclosure

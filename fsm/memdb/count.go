@@ -18,7 +18,7 @@ func (t *tree) count(first, last string) int {
 	return max(0, end-begin)
 }
 
-// rank returns the number of entries before the first one that has reached a bound.
+// rank returns the number of entries before the first entry for whose key reached returns true.
 func (t *tree) rank(reached func(key string) bool) (before int) {
 	for n := t.root; n != nil; {
 		at := sort.Search(len(n.entries), func(i int) bool { return reached(n.entries[i].key) })

@@ -112,7 +112,7 @@ func (n *node) remove(e *entry) (entry, bool) {
 			n.entries = slices.Delete(n.entries, at, at+1)
 			return out, true
 		case len(n.children[at].entries) <= minEntries:
-			// Filling may move the entry, so the loop searches the node again.
+			// Growing the child may move the entry, so the loop searches the node again.
 			n.growChild(at)
 		case found:
 			out := n.ownEntries().entries[at]

@@ -353,6 +353,6 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 }
 
 // TerminateFirst is the advice to terminate a logical cloud. Every message with that advice uses
-// it, because it names the loss.
+// this text, because it says which data a termination deletes.
 const TerminateFirst = "terminate it first, " +
 	"which deletes its namespace with all volumes unless you give --keep-namespace"

@@ -9,8 +9,8 @@ package signerreason
 import "slices"
 
 // Code is the field "reason" of the signer's errors, and a label of its metrics. The values never
-// change: proxies of other versions decide by them, and the state machine hashes those that it
-// gives.
+// change: the decisions of proxies of other versions depend on them, and the state machine hashes
+// the codes that it returns.
 type Code string
 
 // These are the codes. [All] says what each one means.
@@ -51,11 +51,11 @@ const (
 type Class int
 
 const (
-	// Final refusals end the request. Each member asks its own beacon nodes, so asking further
-	// nodes would find the one that cannot see the danger.
+	// Final refusals end the request. Each member asks its own beacon nodes, so a proxy that kept
+	// asking further nodes would eventually reach a node that cannot see the danger.
 	Final Class = iota
-	// Local refusals are not final. The node has not checked the message, and may have other tokens
-	// or flags than the rest.
+	// Local refusals are not final. The node has not checked the message, and its tokens or flags
+	// may differ from those of the other nodes.
 	Local
 	// Failure means that the node reached no decision. The proxy asks another node because of the
 	// response's status 5xx, and not because of the code.
@@ -117,26 +117,26 @@ var all = []Reason{
 	{NoCredentials, Local, "no credentials. Teku sends them only after a challenge"},
 	{ExpiredToken, Local, "its access token [has expired](../runbook.md#a-token-expires)"},
 
-	// It does not know the key, or that the pod has it.
+	// The node does not know the key, or does not know that the pod has it.
 	{UnknownKey, Local, "the key does not exist, or belongs to another namespace or pool"},
 	{NotHolder, Local, "the pod does not hold the key"},
 	{NoShare, Local, "its `signer-proxy` cannot join the pool, or the pod has no allocation"},
 
-	// It has another chain.
+	// The node is configured for another chain.
 	{Invalid, Local, "it is for another chain, or its UID is ambiguous"},
 	{Malformed, Local, "the request is unreadable, or its signing root is not the computed one: " +
 		"check the [network](../validators/deposits.md#custom-networks)"},
 
-	// It does not know the route or the type, or has not received the whole request.
+	// The node does not know the route or the type, or has not received the whole request.
 	{UnknownPath, Local, "the signer does not offer this path"},
 	{NotSigned, Local, "the signer does not offer this type"},
 	{Interrupted, Local, "the client disconnected before its request had arrived"},
 
-	// It has another clock.
+	// The node's clock differs.
 	{ClockDiffers, Local, "its slot is too far from the " +
 		"[cluster's clocks](../validators/validators.md#clocks)"},
 
-	// It is at a limit.
+	// The node has reached a limit.
 	{TooMuchAtOnce, Local, overLimit + "the memory of open requests"},
 	{TooManyDecisions, Local, overLimit + "requests that wait for the leader"},
 	{TooManyReports, Local, overLimit + "reports of `signer-proxy`"},
