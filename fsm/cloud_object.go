@@ -172,8 +172,9 @@ func (w cloudTxn) checkReplace(old, requested *fsmpb.Object) *Refusal {
 		}
 		withOldMetadata := proto.CloneOf(c)
 		withOldMetadata.Metadata = was.GetMetadata()
-		if !proto.Equal(operatorFields(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: withOldMetadata}}),
-			operatorFields(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: was}})) {
+		after := operatorFields(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: withOldMetadata}})
+		before := operatorFields(&fsmpb.Object{Kind: &fsmpb.Object_Cloud{Cloud: was}})
+		if !proto.Equal(after, before) {
 			return refuseCloudLive(objectText(old), stateText(was))
 		}
 	}

@@ -100,8 +100,9 @@ func (c *invariantChecker) checkRequests() {
 		if !r.GetBlocked() && r.GetReady() >= r.GetWant() {
 			c.failf("request %s is ready and was not granted", name)
 		}
-		if a := c.view.Allocation(r.GetPod().GetNamespace(),
-			r.GetPod().GetName()); r.GetBlocked() != (a != nil && a.GetPod().GetUid() != r.GetPod().GetUid()) {
+		a := c.view.Allocation(r.GetPod().GetNamespace(), r.GetPod().GetName())
+		heldByOtherUID := a != nil && a.GetPod().GetUid() != r.GetPod().GetUid()
+		if r.GetBlocked() != heldByOtherUID {
 			c.failf("request %s of UID %s is blocked: %t, beside an allocation of UID %q",
 				name, r.GetPod().GetUid(), r.GetBlocked(), a.GetPod().GetUid())
 		}

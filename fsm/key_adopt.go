@@ -47,10 +47,10 @@ func (w keyTxn) adoptKeys(c *fsmpb.AdoptKeys) Result {
 	w.meta.SeedSearch = s
 	w.meta.NextIndex = max(w.meta.GetNextIndex(), s.GetFound())
 	if s.GetDone() {
+		lastFound := int64(s.GetFound()) - 1 //nolint:gosec // checkSearch bounds it
 		w.record(auditaction.SeedSearch, SecretSeed,
 			fmt.Sprintf("the keys below index %d on chain %d, up to block %d; the last with a deposit has index %d",
-				//nolint:gosec // checkSearch bounds it
-				s.GetNextIndex(), s.GetChainId(), s.GetBlockNumber(), int64(s.GetFound())-1))
+				s.GetNextIndex(), s.GetChainId(), s.GetBlockNumber(), lastFound))
 	}
 	if adopted > 0 {
 		w.assignKeys()

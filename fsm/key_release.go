@@ -142,8 +142,7 @@ func (w keyTxn) quarantine(old *fsmpb.Allocation, reason releaseReason) {
 	if reason.proof != nil && a.GetProof() == nil {
 		w.recordProof(a, reason)
 	}
-	if a.GetProof() != nil && (a.GetFreeAtMs() <= w.meta.GetClusterTimeMs() ||
-		w.successorTakesAll(a)) {
+	if a.GetProof() != nil && (a.GetFreeAtMs() <= w.meta.GetClusterTimeMs() || w.successorTakesAll(a)) {
 		w.endQuarantine(a)
 		return
 	}

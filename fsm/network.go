@@ -171,16 +171,14 @@ func SuitsAnyNetwork(c *fsmpb.Command) bool {
 
 		*fsmpb.Command_InstallKeyring, *fsmpb.Command_UpdateKeyring, *fsmpb.Command_Reseal,
 		*fsmpb.Command_CreateToken, *fsmpb.Command_RevokeToken, *fsmpb.Command_ExtendTokens,
-		*fsmpb.Command_ConfirmToken,
-		*fsmpb.Command_SetSuspension, *fsmpb.Command_StageRestore, *fsmpb.Command_AbandonRestore,
-		*fsmpb.Command_FinishRestore,
+		*fsmpb.Command_ConfirmToken, *fsmpb.Command_SetSuspension,
+		*fsmpb.Command_StageRestore, *fsmpb.Command_AbandonRestore, *fsmpb.Command_FinishRestore,
 
 		*fsmpb.Command_PauseSigning, *fsmpb.Command_Release, *fsmpb.Command_ObservePods, *fsmpb.Command_RenewLease,
 
 		*fsmpb.Command_PutObject, *fsmpb.Command_DeleteObject, *fsmpb.Command_ActOnCloud,
-		*fsmpb.Command_InstallCloudKey,
-		*fsmpb.Command_RequestCertificates, *fsmpb.Command_ObserveCertificates, *fsmpb.Command_IdentifyCluster,
-		*fsmpb.Command_ObserveCluster, *fsmpb.Command_DiscloseKubeconfig:
+		*fsmpb.Command_InstallCloudKey, *fsmpb.Command_RequestCertificates, *fsmpb.Command_ObserveCertificates,
+		*fsmpb.Command_IdentifyCluster, *fsmpb.Command_ObserveCluster, *fsmpb.Command_DiscloseKubeconfig:
 		return true
 	}
 	return false

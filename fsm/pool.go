@@ -65,12 +65,11 @@ const (
 
 func poolTable() *memdb.TableSchema {
 	id := func(p *fsmpb.Pool) []byte { return poolKey(p.GetId()) }
-	return newTable(tablePools, id, partialIndex(indexName, nil, func(p *fsmpb.Pool) []byte {
-		return []byte(p.GetName() + "\x00")
-	}),
-		partialIndex(indexShortOfKeys, func(p *fsmpb.Pool) bool {
-			return p.GetCounted() < uint64(p.GetSettings().GetSharedKeys())
-		}, id))
+	name := func(p *fsmpb.Pool) []byte { return []byte(p.GetName() + "\x00") }
+	isShort := func(p *fsmpb.Pool) bool { return p.GetCounted() < uint64(p.GetSettings().GetSharedKeys()) }
+	return newTable(tablePools, id,
+		partialIndex(indexName, nil, name),
+		partialIndex(indexShortOfKeys, isShort, id))
 }
 
 // poolKey returns the prefix that the rows of a pool have in an index.

@@ -49,9 +49,9 @@ func (w *entryTxn) updateRunningHash(entry []byte, results []Result) {
 			hashDecisions(h, decisions)
 		}
 	}
-	hashNumbers(h, m.GetSession(), m.GetClusterTimeMs(), m.GetFence(), m.GetNextIndex(),
-		m.GetNextKey(), m.GetNextRequest(),
-		m.GetNextDeposit(), m.GetNextAudit(), m.GetFirstAudit(), m.GetGeneration())
+	hashNumbers(h, m.GetSession(), m.GetClusterTimeMs(), m.GetFence(),
+		m.GetNextIndex(), m.GetNextKey(), m.GetNextRequest(), m.GetNextDeposit(),
+		m.GetNextAudit(), m.GetFirstAudit(), m.GetGeneration())
 	hashNumbers(h, m.GetKeyCounts()...)
 	hashNumbers(h, m.GetDepositCounts()...)
 	if last := auditLogOf(w.txn).recordAt(m.GetNextAudit()); last != nil {

@@ -6,8 +6,8 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"account-settled":    "the next nonce of funding account {account} on chain {chain} is already known",
 	"account-stopped":    "deposits from funding account {account} on chain {chain} are stopped: {reason}",
 	"account-unknown":    "funding account {account} on chain {chain} is unknown",
-	"account-unsettled": "deposits that funding " +
-		"account {account} on chain {chain} made after the restored backup are not known yet",
+	"account-unsettled": "deposits that funding account {account} on chain {chain} " +
+		"made after the restored backup are not known yet",
 	"address-invalid":     "invalid address of {bytes} bytes",
 	"advance-invalid":     "cannot skip nonces from {from} to {to}",
 	"advance-outdated":    "cannot skip nonces from {from}: the next nonce is {next}",
@@ -15,9 +15,9 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"advance-unconfirmed": "cannot skip nonces below {to}: an operator confirmed only those below {confirmed}",
 	"amount-invalid":      "invalid amount {amount}",
 	"amount-too-long":     "invalid amount of {digits} digits",
-	"attestation-below-watermark": "another validator may have " +
-		"signed with key {key} until epoch {low-target}: an attestation needs a later target " +
-		"and a source of at least {low-source}, this one has source {source} and target {target}",
+	"attestation-below-watermark": "another validator may have signed with key {key} until epoch {low-target}: " +
+		"an attestation needs a later target and a source of at least {low-source}, " +
+		"this one has source {source} and target {target}",
 	"attestation-epochs-invalid": "attestation of key {key} with source epoch {source} after target epoch {target}",
 	"attestation-slot-differs":   "attestation of slot {slot} with target epoch {target}: the slot is in another epoch",
 	"attestation-source-assumed": "another validator may have signed with key {key} and source epoch {assumed}, " +
@@ -44,15 +44,15 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 		"another one at slot {slot} could be slashed",
 	"certificate-code-invalid": "a certificate that cannot continue needs the code {code}",
 	"certificate-in-removal":   "certificate {certificate} is being removed",
-	"certificate-invalid": "invalid certificate of " +
-		"{bytes} bytes with serial number {serial}, valid from {from} to {to}",
+	"certificate-invalid": "invalid certificate of {bytes} bytes " +
+		"with serial number {serial}, valid from {from} to {to}",
 	"certificate-missing": "{object} has no certificate " +
 		"for cluster reference {reference} in generation {generation}",
 	"certificate-outdated": "certificate {project}/{cloud}/{reference} " +
 		"is in generation {current}, not {generation}",
 	"certificate-request-count-invalid": "{requests} certificate requests: expected 1 to {most}",
-	"certificate-request-outdated": "certificate {certificate} has request " +
-		"{current} of round {current-round} (waiting: {waiting}), not {request} of round {round}",
+	"certificate-request-outdated": "certificate {certificate} has request {current} " +
+		"of round {current-round} (waiting: {waiting}), not {request} of round {round}",
 	"certificate-requests-outdated":  "all certificate requests are outdated",
 	"chain-differs":                  "chain {chain} has genesis {genesis}, not {given}",
 	"ciphertext-count-invalid":       "{ciphertexts} secrets to re-encrypt: expected 1 to {most}",
@@ -60,11 +60,13 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"ciphertext-version-not-current": "data encrypted with data key version {version}: expected {current}",
 	"ciphertext-version-outdated":    "data encrypted with data key version {version}: expected {oldest} to {current}",
 	"chain-disproved": "nothing was confirmed: " +
-		"key {key} has source epoch {source} in its history, but the beacon nodes' " +
-		"chain has justified only epoch {justified}. Either its signer followed another chain, " +
+		"key {key} has source epoch {source} in its history, " +
+		"but the beacon nodes' chain has justified only epoch {justified}. " +
+		"Either its signer followed another chain, " +
 		"or a version before 0.9.0 or another cluster assumed that source. " +
-		"Such a key must wait until the chain justifies it. Name only the other keys, " +
-		"if their signers followed this chain: keysteward keys show gives those an assumed source",
+		"Such a key must wait until the chain justifies it. " +
+		"Name only the other keys, if their signers followed this chain: " +
+		"keysteward keys show gives those an assumed source",
 	"chain-head-early": "the former signer of key {key} may have voted until epoch {epoch}, " +
 		"but the beacon nodes' head is in epoch {head}: nothing was confirmed; " +
 		"repeat the command once the chain has a block in epoch {epoch} or later",
@@ -78,8 +80,8 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 		"already has {most} objects of this kind, the maximum",
 	"cloud-incomplete": "{object} needs a namespace and a user",
 	"cloud-key-exists": "{object} already has its key of generation {generation}",
-	"cloud-key-incomplete": "a cloud's key needs a ciphertext, " +
-		"a public key and a request, of 1 to {most} bytes each",
+	"cloud-key-incomplete": "a cloud's key needs a ciphertext, a public key and a request, " +
+		"of 1 to {most} bytes each",
 	"cloud-key-name-invalid": "a cloud's key needs a common name of 1 to {most} bytes",
 	"cloud-key-outdated": "key of generation {generation} for {object}, " +
 		"which is {state} in generation {current}",
@@ -118,11 +120,11 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"fence-outdated":         "the allocation of pod {pod} has fence {current}, not {fence}",
 	"final-block-incomplete": "a finalized block needs a chain ID, a genesis hash and its own hash",
 	"found-key-duplicate":    "key {position} of the search is a duplicate",
-	"found-key-invalid": "key {position} of the search is invalid: public " +
-		"key of {pubkey-bytes} bytes, seed index {index}, transaction hash of {hash-bytes} bytes",
+	"found-key-invalid": "key {position} of the search is invalid: " +
+		"public key of {pubkey-bytes} bytes, seed index {index}, transaction hash of {hash-bytes} bytes",
 	"generation-outdated": "{object} is {state} in generation {current}, not {generation}",
-	"identity-behind-rsync": "{object} cannot have both " +
-		"identities and the cluster {provider}/{cluster}, because rsync cannot request tokens: " +
+	"identity-behind-rsync": "{object} cannot have both identities and the cluster {provider}/{cluster}, " +
+		"because rsync cannot request tokens: " +
 		"register the cluster directly, or give it a cloud without identities",
 	"identity-excludes-tokens": "user {user} of {object} has an identity, and so gets no access token: " +
 		"that person runs keysteward login --sso",
@@ -167,15 +169,15 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"kubernetes-missing":           "an observation of pods needs the Kubernetes cluster's UID",
 	"lease-invalid":                "invalid lease duration of {ms} ms",
 	"member-incomplete":            "a member needs a node ID and a Raft address",
-	"namespace-in-use": "another project uses namespace " +
-		"{namespace} of Kubernetes cluster {provider}/{cluster}",
+	"namespace-in-use": "another project uses namespace {namespace} " +
+		"of Kubernetes cluster {provider}/{cluster}",
 	"suspension-invalid": "a suspension needs either an email or a subject, of at most {max} bytes",
 	"suspensions-too-many": "{max} people are suspended, which is the limit: " +
 		"resume those whose accounts the provider has deleted",
-	"network-differs": "the data belongs to the " +
-		"chain with genesis validators root {recorded}, not {given}",
-	"network-invalid": "a network needs a chain " +
-		"ID or a genesis validators root of 32 bytes; this root has {bytes}",
+	"network-differs": "the data belongs to " +
+		"the chain with genesis validators root {recorded}, not {given}",
+	"network-invalid": "a network needs a chain ID " +
+		"or a genesis validators root of 32 bytes; this root has {bytes}",
 	"nonce-invalid":             "invalid nonce {nonce}",
 	"nonce-outdated":            "the next nonce is {next}, not {nonce}",
 	"nothing-to-release":        "pod {pod} has no keys and no request: nothing to release",
@@ -205,8 +207,8 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 		"its cluster references cannot change before it is Terminated; " +
 		"a termination deletes its namespace with all volumes, unless it has --keep-namespace",
 	"replaced-too-often": "the deposit transaction for key {key} was already replaced {times} times",
-	"replacement-fee-low": "the replacement transaction " +
-		"for key {key} needs a higher fee than a cap of {cap} and a tip of {tip} wei per gas",
+	"replacement-fee-low": "the replacement transaction for key {key} " +
+		"needs a higher fee than a cap of {cap} and a tip of {tip} wei per gas",
 	"replacement-invalid":       "invalid replacement transaction for key {key}: {bytes} bytes, hash {hash}",
 	"replacement-nonce-differs": "the deposit for key {key} has nonce {expected}, its replacement has {nonce}",
 	"restore-discards-changes": "cluster {cluster} has keys, deposits or clouds: " +
@@ -217,8 +219,8 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"restore-not-uploaded":  "no backup was uploaded for restore {restore}",
 	"restore-outdated":      "the last restore is {last}, not {restore}",
 	"restore-proof-invalid": "only an operator can confirm a restore",
-	"restore-replaces-cluster": "cluster {cluster} has keys, " +
-		"deposits or clouds, and the backup is from cluster {backup}",
+	"restore-replaces-cluster": "cluster {cluster} has keys, deposits or clouds, " +
+		"and the backup is from cluster {backup}",
 	"restore-unconfirmed": "restore {restore} is not confirmed: see keysteward restore status",
 	"resume-outdated": "funding account {account} has transactions that you have not confirmed: " +
 		"it stopped for nonces below {stopped}, you confirmed those below {confirmed}: {reason}",
@@ -295,22 +297,22 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"move-allows-keystores": "key {key} is in pool {from}, " +
 		"which has spec.keystores false, and pool {to} allows keystores: " +
 		"an admin of the whole cluster must change one of the pools first",
-	"pool-no-keystores": "pool {pool} has spec.keystores false, so its secrets " +
-		"stay in the cluster: use the remote signer (keysteward allocate --remote-signer), " +
+	"pool-no-keystores": "pool {pool} has spec.keystores false, so its secrets stay in the cluster: " +
+		"use the remote signer (keysteward allocate --remote-signer), " +
 		"or have an admin of the whole cluster change the pool",
 
 	// Pools
 	"former-pool-deleted": "key {key} was in pool {pool}, which is deleted: " +
 		"name its new pool with --pool, or apply that pool again; " +
 		"--pool default needs a command line of 0.8.0 or later",
-	"imported-pays-other": "a deposit for key {key} with " +
-		"the withdrawal credentials {credentials} would not pay the owner of its pool {pool}: " +
+	"imported-pays-other": "a deposit for key {key} with the withdrawal credentials {credentials} " +
+		"would not pay the owner of its pool {pool}: " +
 		"use the pool's credentials, or move the key with keysteward keys move",
 	"offered-to-other": "key {key} is offered with the withdrawal credentials {credentials}, " +
 		"which are not those of pool {pool}, so its deposit would pay another owner: " +
 		"generate new keys with keysteward keys generate",
-	"too-many-pool-terms": "pool {pool} has used {most} " +
-		"combinations of withdrawal credentials and amount, the maximum: use one of them",
+	"too-many-pool-terms": "pool {pool} has used " +
+		"{most} combinations of withdrawal credentials and amount, the maximum: use one of them",
 	"credentials-differ": "key {key} is recorded with the withdrawal credentials {recorded}, " +
 		"not {asked}: use another key for these",
 	"deposit-terms-differ": "the deposit for key {key} has other credentials, " +
@@ -348,8 +350,8 @@ var messages = map[string]string{ //nolint:gosec // no credentials
 	"pool-unknown":        "pool {pool} does not exist: create it with keysteward apply, or see keysteward pools list",
 	"too-many-pool-pods":  "pool {pool} has {most} pods, the maximum",
 	"too-many-pools":      "the cluster has had {most} pools, the maximum: use the name of a deleted one",
-	"too-many-terms": "the cluster has recorded " +
-		"{most} combinations of withdrawal credentials and amount, the maximum: use one of them",
+	"too-many-terms": "the cluster has recorded {most} combinations " +
+		"of withdrawal credentials and amount, the maximum: use one of them",
 }
 
 // TerminateFirst is the advice to terminate a logical cloud. Every message with that advice uses
