@@ -1,0 +1,49 @@
+package events
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keysteward/keysteward/api/access"
+	"github.com/keysteward/keysteward/fsm/audit"
+	"github.com/keysteward/keysteward/fsm/fsmpb"
+	"github.com/keysteward/keysteward/fsm/fsmtest"
+)
+
+func TestOwnerOfAPoolReadsOnlyDetailsThatAreKnownToBeOfThatPool(t *testing.T) {
+	t.Parallel()
+	owner := &access.Caller{Role: access.RoleViewer, Pools: []string{"demo"}}
+	ofPool := &fsmpb.Audit{Action: "pool.put", Object: "demo", Outcome: audit.OutcomeDone}
+	require.False(t, hidesDetail(owner, ofPool))
+
+	inUnknownFormat := &fsmpb.Audit{
+		Action: "pool.leave", Object: "a/b", Detail: "demo", Outcome: audit.OutcomeDone,
+	}
+	require.True(t, hidesDetail(owner, inUnknownFormat))
+}
+
+// importByKim returns a record that has an author and a detail.
+func importByKim(hidden bool) record {
+	return record{&fsmpb.Audit{
+		Action: "key.import", Object: "0xab", Detail: "from-lido", Outcome: audit.OutcomeDone,
+		Caller: &fsmpb.Caller{Name: "kim", Role: "admin"},
+	}, hidden}
+}
+
+func TestSearchMatchesNoHiddenDetailOrAuthor(t *testing.T) {
+	t.Parallel()
+	view := fsmtest.New("c").View()
+	for _, search := range []string{"lido", "kim"} {
+		require.True(t, importByKim(false).mentions(view, search), search)
+		require.False(t, importByKim(true).mentions(view, search), search)
+	}
+}
+
+func TestRowSaysNothingAboutHiddenAuthors(t *testing.T) {
+	t.Parallel()
+	view := fsmtest.New("c").View()
+	row := &rowBuilder{objects: map[string]bool{}}
+	row.add(view, "", importByKim(true))
+	require.Empty(t, row.finish().By)
+}
