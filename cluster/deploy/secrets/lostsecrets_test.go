@@ -1,0 +1,40 @@
+package secrets
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+func TestMissingCertificateGetsNoNames(t *testing.T) {
+	t.Parallel()
+	in := install(t, plan())
+	require.NoError(t, in.Delete(t.Context(), in.plan.RaftTLS, metav1.DeleteOptions{}))
+	in.plan.Hosts = []string{correctedHost}
+	require.NoError(t, AddNodeHosts(t.Context(), in, in.plan, now, io.Discard))
+	require.NotContains(t, all(t, in.SecretInterface), in.plan.RaftTLS)
+	in.requireValid(t, in.plan.APITLS, correctedHost, 0)
+}
+
+func TestCertificateKeepsItsNamesIfItsCAIsLostOrReplaced(t *testing.T) {
+	t.Parallel()
+	const authority = "ks-raft-ca"
+	for name, isReplaced := range map[string]bool{"lost": false, "replaced": true} {
+		in := install(t, plan())
+		require.NoError(t, in.Delete(t.Context(), authority, metav1.DeleteOptions{}))
+		if isReplaced {
+			other := all(t, install(t, plan()).SecretInterface)[authority]
+			_, err := in.Create(t.Context(), &other, metav1.CreateOptions{})
+			require.NoError(t, err)
+		}
+		before := all(t, in.SecretInterface)[in.plan.RaftTLS]
+		in.plan.Hosts = []string{correctedHost}
+		var out strings.Builder
+		require.NoError(t, AddNodeHosts(t.Context(), in, in.plan, now, &out), name)
+		require.Contains(t, out.String(), "NOTE: cannot add the nodes' names to ks-raft-tls", name)
+		require.Equal(t, before, all(t, in.SecretInterface)[in.plan.RaftTLS], name)
+	}
+}
