@@ -44,7 +44,6 @@ func (v *viewRequest) showSigning(row *podRow, p listedPod) {
 }
 
 func (v *viewRequest) mayPauseKey(k *fsmpb.Key) bool {
-	isRetired := k.GetState() == fsmpb.KeyState_KEY_STATE_RETIRED
-	stopped := isRetired || fsm.IsContradicted(k) || v.state.PauseOf(k.GetHolder(), k) != nil
+	stopped := fsm.IsContradicted(k) || v.state.PauseOf(k.GetHolder(), k) != nil
 	return !stopped && v.state.IsWithSigner(k) && v.May("pause") && v.call.Caller.HasPool(v.state.PoolOf(k))
 }
