@@ -28,13 +28,14 @@ type Context struct {
 	TokenFile  string   `json:"tokenFile,omitempty"  yaml:"token-file,omitempty"`
 	ClientCert string   `json:"clientCert,omitempty" yaml:"client-cert,omitempty"`
 	ClientKey  string   `json:"clientKey,omitempty"  yaml:"client-key,omitempty"`
-	// SSO means that a person signs in with a company account. TokenFile then has her session.
+	// SSO means that a person signs in with a company account. TokenFile then holds the person's
+	// session.
 	SSO bool `json:"sso,omitempty" yaml:"sso,omitempty"`
-	// PreferredCloud is PROJECT/NAME of the logical cloud whose groups each of her sessions must
-	// hold. It is usually empty.
+	// PreferredCloud is PROJECT/NAME of the logical cloud whose groups come first if not all of the
+	// person's groups fit into a session. It is usually empty.
 	PreferredCloud string `json:"preferredCloud,omitempty" yaml:"preferred-cloud,omitempty"`
 	// CACopy has the certificates of CAFile in PEM, as they were at the last sign-in with SSO. They
-	// count only if that file is missing.
+	// are used only if that file is missing.
 	CACopy string `json:"-" yaml:"ca-copy,omitempty"`
 	// Kubernetes is set if the servers are reached through a Kubernetes API.
 	Kubernetes Kubernetes `json:"kubernetes,omitzero" yaml:"kubernetes,omitempty"`
@@ -182,7 +183,8 @@ func (f *File) Delete(name string) {
 }
 
 // RemoveCredentials leaves a context with only its servers and their CA. It deletes a context that
-// goes through Kubernetes, which without credentials would use the administrator's certificate.
+// reaches its servers through Kubernetes, because without credentials such a context would use the
+// administrator's certificate.
 func (f *File) RemoveCredentials(name string) {
 	switch i := f.index(name); {
 	case i < 0:

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	lockTimeout = 30 * time.Second
-	lockPause   = 20 * time.Millisecond
+	lockTimeout    = 30 * time.Second
+	lockRetryDelay = 20 * time.Millisecond
 )
 
 // Update changes a contexts file atomically, or creates it with mode 0600. Concurrent calls wait
@@ -40,7 +40,7 @@ func Update(ctx context.Context, path string, change func(*File) error) error {
 	defer cancel()
 	// The suffix is not ".lock", because kubectl would mistake NAME.lock for its own lock file.
 	lock := flock.New(path + ".flock")
-	if _, err := lock.TryLockContext(ctx, lockPause); err != nil {
+	if _, err := lock.TryLockContext(ctx, lockRetryDelay); err != nil {
 		return fmt.Errorf("lock %s: %w", path, err)
 	}
 	defer lock.Close()

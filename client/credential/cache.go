@@ -19,7 +19,7 @@ import (
 const (
 	maxRecord         = 256 << 10
 	recordFormat      = 1
-	lockPause         = 20 * time.Millisecond
+	lockRetryDelay    = 20 * time.Millisecond
 	deleteUnusedAfter = 7 * 24 * time.Hour
 )
 
@@ -145,7 +145,7 @@ func (c *Cache) remove() { _ = os.Remove(c.path) }
 // start together, only one of them sends a request to the cluster.
 func (c *Cache) lock(ctx context.Context) (unlock func(), err error) {
 	lock := flock.New(strings.TrimSuffix(c.path, ".json")+".lock", flock.SetFlag(os.O_RDWR|os.O_CREATE|safeOpenFlags))
-	_, err = lock.TryLockContext(ctx, lockPause)
+	_, err = lock.TryLockContext(ctx, lockRetryDelay)
 	switch {
 	case err == nil:
 		return func() { _ = lock.Close() }, nil

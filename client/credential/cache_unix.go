@@ -7,8 +7,7 @@ import (
 	"syscall"
 )
 
-// safeOpenFlags has the flags with which opening a file neither follows a link nor waits for a
-// pipe.
+// safeOpenFlags keeps open from following a symbolic link or blocking on a named pipe.
 const safeOpenFlags = syscall.O_NOFOLLOW | syscall.O_NONBLOCK
 
 func isOwnedByUser(info os.FileInfo) bool {

@@ -28,8 +28,8 @@ type Credential struct {
 	NotBefore, NotAfter time.Time
 	// Serial is the certificate's serial number in hexadecimal digits.
 	Serial string
-	// Version is what the cluster called the credential before it was fetched. The cache keeps it
-	// for [Source.Current].
+	// Version is the credential's version, as the cluster reported it just before the credential
+	// was fetched. The cache stores it, so that [Source.Current] can detect a change.
 	Version string
 }
 

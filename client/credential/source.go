@@ -8,11 +8,11 @@ import (
 const (
 	// refreshTimeout bounds the requests to the cluster while a valid credential is cached.
 	refreshTimeout = 5 * time.Second
-	// retryPause is how long the plugin waits before it asks an unreachable cluster again.
-	retryPause = 30 * time.Second
-	// renewalPause is the interval at which the kubectl credential plugin polls the cluster for a
-	// new certificate, once the cached one is due for renewal.
-	renewalPause = time.Minute
+	// retryInterval is how long the plugin waits before it asks an unreachable cluster again.
+	retryInterval = 30 * time.Second
+	// renewalPollInterval is the interval at which the kubectl credential plugin polls the cluster
+	// for a new certificate, once the cached one is due for renewal.
+	renewalPollInterval = time.Minute
 	// minReportedLifetime is the shortest lifetime that the plugin reports to client-go, unless the
 	// credential really expires sooner.
 	minReportedLifetime = 10 * time.Second
@@ -91,10 +91,10 @@ func (s *Source) isFresh(r record) bool {
 // nextCheck returns the time at which the cluster must be asked again.
 func (s *Source) nextCheck(r record) time.Time {
 	until := r.Fetched.Add(s.For)
-	if renewal := laterOf(r.credential.renewAt(), r.Fetched.Add(renewalPause)); renewal.Before(until) {
+	if renewal := laterOf(r.credential.renewAt(), r.Fetched.Add(renewalPollInterval)); renewal.Before(until) {
 		until = renewal
 	}
-	return laterOf(until, r.Failed.Add(retryPause))
+	return laterOf(until, r.Failed.Add(retryInterval))
 }
 
 func laterOf(a, b time.Time) time.Time {

@@ -26,8 +26,8 @@ func Flatten(path, context string) ([]byte, error) {
 	return FlattenAll([]string{path}, context)
 }
 
-// FlattenAll is like [Flatten] for several files, which it combines as kubectl combines those of
-// KUBECONFIG.
+// FlattenAll is like [Flatten] for several files, which it combines as kubectl combines the files
+// in KUBECONFIG.
 func FlattenAll(paths []string, context string) ([]byte, error) {
 	config, err := readAll(paths)
 	if err != nil {

@@ -11,9 +11,10 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// A merge owns the address, the credentials and the links between its entries. Everything else in
-// them is the person's. Some fields can come from either side, so each entry records what the last
-// merge has received, and a different value is her choice.
+// This file decides which manual edits survive when a kubeconfig entry is merged again. A merge
+// overwrites the address, the credentials and the links between its entries, and leaves everything
+// else to the user. Some fields can be set by either side, so each entry records the values that
+// the last merge received. If a field differs from that record, the user has changed it.
 
 // receivedExtension is the name of the kubeconfig extension that stores a [receivedValues].
 const receivedExtension = "keysteward.io/received"
@@ -26,8 +27,8 @@ type receivedValues struct {
 	InteractiveMode clientcmdapi.ExecInteractiveMode `json:"interactiveMode,omitempty"`
 }
 
-// receivedOf returns the assumed values for an entry without a record, as versions before 0.9.0
-// wrote them.
+// receivedOf returns the values that the last merge recorded in an entry. Versions before 0.9.0
+// recorded nothing, so for their entries it returns assumed.
 func receivedOf(extensions map[string]runtime.Object, assumed receivedValues) receivedValues {
 	var found receivedValues
 	unknown, ok := extensions[receivedExtension].(*runtime.Unknown)
@@ -46,30 +47,31 @@ func (r receivedValues) mergeExtensions(old, fresh map[string]runtime.Object) ma
 	return all
 }
 
-// keepUserChange returns the person's value if she has changed the received one.
-func keepUserChange[T ~string](present, before, fresh T) T {
-	if present == before {
+// keepUserChange returns current if the user has changed it from before, the last received value,
+// and has not emptied it. Otherwise it returns fresh.
+func keepUserChange[T ~string](current, before, fresh T) T {
+	if current == before {
 		return fresh
 	}
-	return cmp.Or(present, fresh)
+	return cmp.Or(current, fresh)
 }
 
 // In the following functions, old is nil unless an earlier merge of the same cloud has written it.
 
 func mergedContext(old, fresh *clientcmdapi.Context) *clientcmdapi.Context {
 	merged := cmp.Or(old, fresh).DeepCopy()
-	now := receivedValues{Namespace: fresh.Namespace}
-	before := receivedOf(merged.Extensions, now)
+	received := receivedValues{Namespace: fresh.Namespace}
+	before := receivedOf(merged.Extensions, received)
 	merged.Cluster = fresh.Cluster
 	merged.AuthInfo = fresh.AuthInfo
 	merged.Namespace = keepUserChange(merged.Namespace, before.Namespace, fresh.Namespace)
-	merged.Extensions = now.mergeExtensions(merged.Extensions, fresh.Extensions)
+	merged.Extensions = received.mergeExtensions(merged.Extensions, fresh.Extensions)
 	return merged
 }
 
 func mergedCluster(old, fresh *clientcmdapi.Cluster) *clientcmdapi.Cluster {
 	merged := cmp.Or(old, fresh).DeepCopy()
-	now := receivedValues{TLSServerName: fresh.TLSServerName, HasCA: len(fresh.CertificateAuthorityData) > 0}
+	received := receivedValues{TLSServerName: fresh.TLSServerName, HasCA: len(fresh.CertificateAuthorityData) > 0}
 	assumed := receivedValues{HasCA: true}
 	if merged.Server != fresh.Server || fresh.TLSServerName != "" {
 		assumed.TLSServerName = merged.TLSServerName
@@ -77,14 +79,15 @@ func mergedCluster(old, fresh *clientcmdapi.Cluster) *clientcmdapi.Cluster {
 	before := receivedOf(merged.Extensions, assumed)
 	merged.Server = fresh.Server
 	merged.TLSServerName = keepUserChange(merged.TLSServerName, before.TLSServerName, fresh.TLSServerName)
-	if now.HasCA || before.HasCA {
+	if received.HasCA || before.HasCA {
 		merged.CertificateAuthorityData = fresh.CertificateAuthorityData
 	}
-	if now.HasCA { // kubectl refuses a cluster that has either of these beside an embedded CA.
+	if received.HasCA {
+		// kubectl refuses a cluster that has either of these together with an embedded CA.
 		merged.CertificateAuthority = ""
 		merged.InsecureSkipTLSVerify = false
 	}
-	merged.Extensions = now.mergeExtensions(merged.Extensions, fresh.Extensions)
+	merged.Extensions = received.mergeExtensions(merged.Extensions, fresh.Extensions)
 	return merged
 }
 
@@ -121,11 +124,11 @@ var (
 func keepPluginSettings(merged, old *clientcmdapi.ExecConfig, before receivedValues) {
 	verb := slices.Index(old.Args, pluginVerb)
 	if verb < 0 {
-		return // This is another program.
+		return // The old entry runs a different plugin.
 	}
 	merged.Args = append(merged.Args, addedArguments(old.Args[verb+1:])...)
 	if old.Command != before.Command || verb > 0 {
-		// She has given a path, or a wrapper with arguments of its own.
+		// The user has set a path to the program, or a wrapper with its own arguments.
 		merged.Command = old.Command
 		merged.Args = slices.Concat(old.Args[:verb], merged.Args)
 	}

@@ -37,7 +37,7 @@ func Locate(paths []string, context string) (list, name string, err error) {
 	if user := config.AuthInfos[found.AuthInfo]; user != nil {
 		origins = append(origins, user.LocationOfOrigin)
 	}
-	// The files keep their order, because it decides between entries of the same name.
+	// The files keep their order, because the first file wins if entries have the same name.
 	var needed []string
 	for _, path := range paths {
 		absolute, err := filepath.Abs(path)
@@ -52,8 +52,8 @@ func Locate(paths []string, context string) (list, name string, err error) {
 }
 
 // readAll combines kubeconfigs as kubectl does: each entry comes whole from the first file that has
-// its name. Missing and empty files are skipped, unless there is no other. The LocationOfOrigin of
-// each entry is the absolute path of its file.
+// its name. Missing and empty files are skipped, unless all files are missing or empty. The
+// LocationOfOrigin of each entry is the absolute path of its file.
 func readAll(paths []string) (*clientcmdapi.Config, error) {
 	all := clientcmdapi.NewConfig()
 	var skipped []error

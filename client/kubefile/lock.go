@@ -13,8 +13,8 @@ import (
 const (
 	// lockTimeout is how long another program may keep the lock. kubectl needs it for only
 	// milliseconds.
-	lockTimeout = 5 * time.Second
-	lockPause   = 20 * time.Millisecond
+	lockTimeout    = 5 * time.Second
+	lockRetryDelay = 20 * time.Millisecond
 )
 
 // lock creates the lock file NAME.lock for each path, as kubectl does and in the same order. It
@@ -44,7 +44,7 @@ func lock(ctx context.Context, paths []string) (unlock func(), err error) {
 // lockOne waits for the lock and takes it. It fails if the same lock file exists for longer than
 // lockTimeout.
 func lockOne(ctx context.Context, name string) error {
-	ticks := time.NewTicker(lockPause)
+	ticks := time.NewTicker(lockRetryDelay)
 	defer ticks.Stop()
 	var held os.FileInfo
 	var since time.Time

@@ -39,8 +39,8 @@ type Options struct {
 	// short name, USER@REFERENCE, if that name is free. It is ignored if Context is set.
 	FullNames bool
 	// NoNewShortNames makes FullNames update only the short names that an earlier merge has given
-	// to this cloud. The first cloud to be merged would get a free one, so its meaning would differ
-	// between computers.
+	// to this cloud. Otherwise a free short name would go to whichever cloud is merged first, and
+	// the same name could mean different clouds on different computers.
 	NoNewShortNames bool
 }
 
@@ -53,7 +53,8 @@ type Merged struct {
 	// Taken lists the short context names that were not added, because unrelated entries already
 	// use them. The affected contexts appear in the Contexts field under their full names.
 	Taken []string
-	// OtherNamespaces has the cloud's namespace for each merged context that has kept another one.
+	// OtherNamespaces maps each merged context that kept a different namespace to the cloud's
+	// namespace.
 	OtherNamespaces map[string]string
 	// Current is the context that kubectl now uses. It can be empty.
 	Current string
@@ -76,7 +77,7 @@ func Paths(variable string) []string {
 
 // Merge adds the contexts of a kubeconfig to the files that kubectl reads. Each context shares its
 // name with its cluster and its user. All three entries are marked with their [Origin], so that a
-// later Merge can update them, and keep what their user has added. If unrelated entries already use
+// later Merge can update them, and keep manual additions. If unrelated entries already use
 // these names, nothing changes and the error wraps [ErrTaken].
 //
 // As with kubectl, new entries go to the first existing file, or to the last path if no file
@@ -125,8 +126,8 @@ func Merge(ctx context.Context, paths []string, text []byte, o Options) (Merged,
 		return Merged{}, fmt.Errorf("%w: %s, not of logical cloud %s/%s",
 			ErrTaken, strings.Join(taken, ", "), o.Origin.Project, o.Origin.Cloud)
 	}
-	becomesFirst := o.SetCurrentIfNone && files.current() == ""
-	if o.SetCurrent || becomesFirst {
+	fillsEmptyCurrent := o.SetCurrentIfNone && files.current() == ""
+	if o.SetCurrent || fillsEmptyCurrent {
 		files.setCurrent(merged.Contexts[0])
 	}
 	merged.Current = files.current()
@@ -293,8 +294,8 @@ func (s fileSet) put(e entry, force bool) (taken []string) {
 // merge of the same cloud.
 type setter func(c *clientcmdapi.Config, ours bool)
 
-// update keeps nothing of an unrelated entry, whose proxy or plugin must not get this cloud's
-// credentials.
+// update merges fresh into the entry with this name. An unrelated entry (ours is false) is replaced
+// completely, because its proxy or plugin must not get this cloud's credentials.
 func update[T any](entries map[string]*T, name string, fresh *T, ours bool, merge func(old, fresh *T) *T) {
 	if !ours {
 		delete(entries, name)
@@ -399,8 +400,8 @@ func WithFullNames(text []byte, origin Origin) ([]byte, error) {
 	return written, nil
 }
 
-// Join makes one kubeconfig of several results of [WithFullNames]. The first one has the current
-// context, and any short name that occurs twice.
+// Join combines several results of [WithFullNames] into one kubeconfig. The first provides the
+// current context. If a short name occurs twice, the earlier kubeconfig gets it.
 func Join(texts ...[]byte) ([]byte, error) {
 	all := clientcmdapi.NewConfig()
 	for _, text := range slices.Backward(texts) {

@@ -6,8 +6,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// extension is the name of the kubeconfig extension that stores an entry's [Origin].
-const extension = "keysteward.io/cloud"
+// originExtension is the name of the kubeconfig extension that stores an entry's [Origin].
+const originExtension = "keysteward.io/cloud"
 
 // Origin identifies the logical cloud of a kubeconfig entry.
 type Origin struct {
@@ -23,7 +23,7 @@ type Origin struct {
 
 // mark returns the origin as a kubeconfig extension.
 func (o Origin) mark() map[string]runtime.Object {
-	return map[string]runtime.Object{extension: asExtension(o)}
+	return map[string]runtime.Object{originExtension: asExtension(o)}
 }
 
 func asExtension(value any) runtime.Object {
@@ -44,7 +44,7 @@ func (o Origin) isMarkedIn(extensions map[string]runtime.Object) bool {
 // program has written.
 func originOf(extensions map[string]runtime.Object) (Origin, bool) {
 	var found Origin
-	unknown, ok := extensions[extension].(*runtime.Unknown)
+	unknown, ok := extensions[originExtension].(*runtime.Unknown)
 	ok = ok && json.Unmarshal(unknown.Raw, &found) == nil
 	return found, ok
 }

@@ -130,10 +130,10 @@ func (s fileSet) dropUnused(clusters, users map[string]bool) {
 	}
 	for _, f := range s {
 		maps.DeleteFunc(f.config.Clusters, func(name string, c *clientcmdapi.Cluster) bool {
-			return clusters[name] && c.Extensions[extension] != nil
+			return clusters[name] && c.Extensions[originExtension] != nil
 		})
 		maps.DeleteFunc(f.config.AuthInfos, func(name string, u *clientcmdapi.AuthInfo) bool {
-			return users[name] && u.Extensions[extension] != nil
+			return users[name] && u.Extensions[originExtension] != nil
 		})
 	}
 }

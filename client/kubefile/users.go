@@ -76,9 +76,10 @@ func Check(text []byte, plugin *Plugin) ([]byte, error) {
 // checkUsers accepts only users that have an embedded token, or an embedded certificate and key.
 func checkUsers(config *clientcmdapi.Config) error {
 	for name, u := range config.AuthInfos {
-		asks := u.Exec != nil || u.AuthProvider != nil || u.ClientCertificate+u.ClientKey+u.TokenFile != ""
+		usesExternalCredentials := u.Exec != nil || u.AuthProvider != nil ||
+			u.ClientCertificate+u.ClientKey+u.TokenFile != ""
 		lacksCredentials := u.Token == "" && (len(u.ClientCertificateData) == 0 || len(u.ClientKeyData) == 0)
-		if asks || lacksCredentials {
+		if usesExternalCredentials || lacksCredentials {
 			return fmt.Errorf("%w: user %q", ErrUnsafe, name)
 		}
 	}

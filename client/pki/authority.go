@@ -163,13 +163,13 @@ func (a *Authority) verify(p Pair, now time.Time) error {
 	return nil
 }
 
-func sign(template, parent *x509.Certificate, key *ecdsa.PrivateKey, by crypto.Signer) (Pair, error) {
+func sign(template, parent *x509.Certificate, key *ecdsa.PrivateKey, issuer crypto.Signer) (Pair, error) {
 	var err error
 	template.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
 		return Pair{}, fmt.Errorf("certificate for %s: %w", template.Subject, err)
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, by)
+	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, issuer)
 	if err != nil {
 		return Pair{}, fmt.Errorf("certificate for %s: %w", template.Subject, err)
 	}

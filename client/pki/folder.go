@@ -110,8 +110,8 @@ func (f *Folder) openAuthority(name string) (*Authority, error) {
 	return a, nil
 }
 
-func (f *Folder) makeAuthority(name, called string, domains []string, lifetime time.Duration) (*Authority, error) {
-	a, pair, err := NewAuthority(called, domains, f.Now, lifetime)
+func (f *Folder) makeAuthority(name, commonName string, domains []string, lifetime time.Duration) (*Authority, error) {
+	a, pair, err := NewAuthority(commonName, domains, f.Now, lifetime)
 	if err != nil {
 		return nil, err
 	}
@@ -136,15 +136,15 @@ func (f *Folder) IssueNode(n Node, apiNames []string, lifetime time.Duration) (s
 		Lifetime: lifetime,
 	}
 	raft := Request{Name: n.Name, Hosts: n.Hosts, Server: true, Client: true, Lifetime: lifetime}
-	for _, made := range []struct {
-		by      *Authority
+	for _, cert := range []struct {
+		issuer  *Authority
 		request Request
 		name    string
 	}{{f.API, api, "api"}, {f.Raft, raft, "raft"}} {
-		if err := f.issue(made.by, made.request, filepath.Join(dir, made.name)); err != nil {
+		if err := f.issue(cert.issuer, cert.request, filepath.Join(dir, cert.name)); err != nil {
 			return "", fmt.Errorf("node %s: %w", n.Name, err)
 		}
-		if err := writeFile(filepath.Join(dir, made.name+"-ca.crt"), made.by.PEM()); err != nil {
+		if err := writeFile(filepath.Join(dir, cert.name+"-ca.crt"), cert.issuer.PEM()); err != nil {
 			return "", err
 		}
 	}
@@ -161,8 +161,8 @@ func (f *Folder) IssueCaller(c Caller, lifetime time.Duration) (string, error) {
 	return path, writeFile(f.pathOf("clients", "api-ca.crt"), f.API.PEM())
 }
 
-func (f *Folder) issue(by *Authority, r Request, path string) error {
-	pair, err := by.Issue(r, f.Now)
+func (f *Folder) issue(issuer *Authority, r Request, path string) error {
+	pair, err := issuer.Issue(r, f.Now)
 	if err != nil {
 		return err
 	}

@@ -92,7 +92,7 @@ func describe(path string, c *x509.Certificate, now time.Time) Found {
 		f.Uses = append(f.Uses, "authority")
 	}
 	for _, use := range c.ExtKeyUsage {
-		switch use { //nolint:exhaustive // the others are not for us
+		switch use { //nolint:exhaustive // other usages are not shown
 		case x509.ExtKeyUsageServerAuth:
 			f.Uses = append(f.Uses, "server")
 		case x509.ExtKeyUsageClientAuth:

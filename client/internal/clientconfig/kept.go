@@ -13,16 +13,16 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// Kept is a setting that the client's files have and the pool lacks. It is the operator's own, or a
-// former one of the pool.
+// Kept is a setting that the validator client's files contain but the pool does not define. Either
+// the operator set it, or it is left over from an earlier version of the pool.
 type Kept struct {
-	// Field is the setting's name in a pool, and Place says where the files have it.
+	// Field is the setting's name in a pool, and Place says where it is in the files.
 	Field, Place string
 	Values       []string
 }
 
-// Kept returns the settings that [Proposer.Write] leaves as they are. The arguments are those of
-// Write.
+// Kept returns the settings that [Proposer.Write] leaves as they are. It takes the same arguments
+// as Write.
 func (p Proposer) Kept(dir, layout string, remote bool, keys []validator.PublicKey) (list []Kept, err error) {
 	for _, field := range p.emptyFields() {
 		kept := Kept{Field: field}

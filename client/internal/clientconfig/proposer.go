@@ -43,7 +43,7 @@ var proposerOptions = map[string]proposerNames{
 	"lodestar": {"suggestedFeeRecipient", "defaultGasLimit", false},
 }
 
-// These clients have the settings for each key. Those of Nimbus are files.
+// Lighthouse and Nimbus store the settings per key. For Nimbus, the names are file names.
 var (
 	lighthouseNames = proposerNames{feeRecipient: "suggested_fee_recipient", gasLimit: "gas_limit"}
 	nimbusNames     = proposerNames{feeRecipient: "suggested_fee_recipient.hex", gasLimit: "suggested_gas_limit.json"}

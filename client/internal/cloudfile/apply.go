@@ -11,9 +11,10 @@ import (
 	"github.com/keysteward/keysteward/client/internal/document"
 )
 
-// placeholderUser stands in if a rejected file leaves no user, because a cloud needs one. It has no
-// identity and no access token, so nobody gains access through it. Unlike a suspended identity, it
-// is valid without OIDC, behind rsync and on older servers.
+// placeholderUser becomes the cloud's user if rolling back a rejected file would leave no user,
+// because a cloud needs one. It has no identity and no access token, so nobody gains access through
+// it. Unlike a suspended identity, it is valid without OIDC, on older servers, and in clusters that
+// are reached through rsync (the deployment service of the EMCO orchestrator).
 const placeholderUser = "keysteward-nobody"
 
 const removalsApplied = "removals were applied; a rejected entry keeps its former content"
@@ -78,8 +79,8 @@ func (p *Plan) rollBack(ctx context.Context) (outcome string, err error) {
 func onlyRemovals(cloud wire.LogicalCloud, wanted wire.LogicalCloudSpec) wire.LogicalCloud {
 	s := &cloud.Spec
 	old := cloud.Spec
-	// A changed identity both ends an access and begins one, so it counts as the removal of a user
-	// and the addition of another.
+	// Changing a user's identity takes access from one person and gives it to another, so it counts
+	// as the removal of a user and the addition of another.
 	changed := func(user string) bool { return old.Identities[user] != wanted.Identities[user] }
 	users := slices.DeleteFunc(intersection(Users(old), Users(wanted)), changed)
 	if len(users) == 0 {
@@ -91,19 +92,19 @@ func onlyRemovals(cloud wire.LogicalCloud, wanted wire.LogicalCloudSpec) wire.Lo
 	}
 	s.Groups = intersection(old.Groups, wanted.Groups)
 	s.ClusterRoles = nil
-	for _, was := range old.ClusterRoles {
-		for _, is := range wanted.ClusterRoles {
+	for _, oldRole := range old.ClusterRoles {
+		for _, wantedRole := range wanted.ClusterRoles {
 			both := wire.CloudClusterRole{
-				Name:   was.Name,
-				Users:  intersection(was.Users, is.Users),
-				Groups: intersection(was.Groups, is.Groups),
+				Name:   oldRole.Name,
+				Users:  intersection(oldRole.Users, wantedRole.Users),
+				Groups: intersection(oldRole.Groups, wantedRole.Groups),
 			}
 			switch {
-			case was.Name != is.Name:
-			case appliesToAll(is):
-				s.ClusterRoles = append(s.ClusterRoles, was)
-			case appliesToAll(was):
-				s.ClusterRoles = append(s.ClusterRoles, is)
+			case oldRole.Name != wantedRole.Name:
+			case appliesToAll(wantedRole):
+				s.ClusterRoles = append(s.ClusterRoles, oldRole)
+			case appliesToAll(oldRole):
+				s.ClusterRoles = append(s.ClusterRoles, wantedRole)
 			case !appliesToAll(both):
 				s.ClusterRoles = append(s.ClusterRoles, both)
 			}

@@ -21,7 +21,8 @@ type Cloud struct {
 	Spec   spec `json:"spec"`
 	Status any  `json:"status,omitempty"` // Status is ignored when a file is read.
 
-	// warnings are about fields of the file that have no value, or one that cannot be meant.
+	// warnings are about fields of the file that have no value, or a value that is almost certainly
+	// a mistake.
 	warnings []string
 }
 
@@ -121,8 +122,8 @@ func (c *Cloud) object() wire.LogicalCloud {
 func keepsNamespace(s wire.LogicalCloudSpec) bool { return s.KeepNamespace != nil && *s.KeepNamespace }
 
 // withStoredKeep returns a copy of the document that has the stored keepNamespace, unless the
-// document changes that field. Servers omit false, so a document's false is no difference from a
-// stored cloud without the field.
+// document changes that field. Servers omit the field if it is false, so false in a document must
+// count as equal to a missing field in the stored cloud.
 func (c *Cloud) withStoredKeep(stored wire.LogicalCloudSpec) *Cloud {
 	completed := *c
 	if keep := c.Spec.KeepNamespace; keep == nil || *keep == keepsNamespace(stored) {

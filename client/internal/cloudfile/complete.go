@@ -53,13 +53,14 @@ func (c *Cloud) complete() error {
 	)...)
 }
 
-// checkCounts runs first, because other checks compare all entries.
+// checkCounts limits the length of each list. It must run first, because other checks compare all
+// entries with each other and would be slow on a huge list.
 func (s *spec) checkCounts() error {
 	users := slices.DeleteFunc(Users(s.LogicalCloudSpec), func(user string) bool { return user == "" })
 	slices.Sort(users)
 	type list struct {
-		name         string
-		length, most int
+		name          string
+		length, limit int
 	}
 	lists := []list{
 		{"users", len(slices.Compact(users)), wire.MaxCloudMembers + 1},
@@ -78,8 +79,8 @@ func (s *spec) checkCounts() error {
 		lists = append(lists, list{"permissions.users", len(p.Users), wire.MaxCloudMembers})
 	}
 	for _, l := range lists {
-		if l.length > l.most {
-			return fmt.Errorf("spec.%s has %d entries: expected at most %d", l.name, l.length, l.most)
+		if l.length > l.limit {
+			return fmt.Errorf("spec.%s has %d entries: expected at most %d", l.name, l.length, l.limit)
 		}
 	}
 	return nil
@@ -120,7 +121,8 @@ func (s *spec) expand() (err error) {
 	return nil
 }
 
-// NamesOne reports whether an identity has exactly one of an address, a subject and a group.
+// NamesOne reports whether an identity has exactly one of an email address, an OIDC subject and a
+// group.
 func NamesOne(id wire.CloudIdentity) bool {
 	return len(slices.DeleteFunc([]string{id.Email, id.Subject, id.Group}, func(s string) bool { return s == "" })) == 1
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/keysteward/keysteward/client/internal/document"
 )
 
-// maxDryRunBytes is the servers' limit for a body.
+// maxDryRunBytes is the servers' limit for a request body.
 const maxDryRunBytes = 1 << 20
 
 var methods = map[string]wire.DryRunChangeMethod{
@@ -23,13 +23,15 @@ var methods = map[string]wire.DryRunChangeMethod{
 }
 
 // DryRun returns what the servers would refuse if plans from [NewPlan] were applied. It calls warn
-// if they cannot tell.
+// if the servers cannot check a plan.
 func DryRun(ctx context.Context, c *client.Client, plans []*Plan, warn func(string)) error {
 	plans = slices.DeleteFunc(slices.Clone(plans), func(p *Plan) bool { return p.Action == "" })
 	if len(plans) == 0 {
 		return nil
 	}
-	// Clouds can conflict over a namespace, which shows only if they are in one request.
+	// The servers detect that two clouds conflict over a namespace only if both are in the same
+	// request. Sort by namespace, so that such clouds tend to stay together if the request is
+	// split.
 	slices.SortStableFunc(plans, func(a, b *Plan) int {
 		return strings.Compare(a.wanted.Spec.Namespace, b.wanted.Spec.Namespace)
 	})

@@ -26,8 +26,8 @@ type Plan struct {
 	old, wanted *Cloud
 	// state is empty if the cloud does not exist.
 	state wire.CloudState
-	// keepNamespace is sent with the action, so that it holds even if the change of the cloud's own
-	// field is rejected.
+	// keepNamespace is sent with the action, so that the namespace is kept even if the server
+	// rejects the change to the cloud's own keepNamespace field.
 	keepNamespace bool
 	// savesNamespace is set if an unfinished termination must first be told to keep the namespace.
 	savesNamespace bool

@@ -21,7 +21,7 @@ const maxValues = 1_000_000
 // YAML to JSON instead would lose the line numbers, and would change texts such as "no" and "1.10".
 type decoder struct {
 	values int
-	// syntax is that of the document that is being decoded.
+	// syntax describes the kind of document that is being decoded.
 	syntax Syntax
 	// warnings are about the document that is being decoded.
 	warnings []string
@@ -148,12 +148,12 @@ func (d *decoder) raw(node *yaml.Node, to *json.RawMessage, field string) error 
 	return nil
 }
 
-// An empty value never grants or deletes. A field can be present but empty because a template's
-// variable was not set, or because its last entry was deleted. It would then count as absent, so it
-// is refused where that is the wider or the destructive choice.
+// An empty value must never grant access or delete anything. A field can be present but empty
+// because a template's variable was not set, or because its last entry was deleted. An empty field
+// counts as absent, so it is refused if its absence would widen access or be destructive.
 
-// checkEmpty refuses an empty field that is unsafe, and warns of any other that has no value at
-// all.
+// checkEmpty refuses an empty field if Syntax.UnsafeIfEmpty lists it. It warns about any other
+// field that is null.
 func (d *decoder) checkEmpty(parent, name string, node *yaml.Node) error {
 	empty := isNull(node) || (node.Value == "" && len(node.Content) == 0)
 	switch effect := d.syntax.UnsafeIfEmpty[parent+"."+name]; {

@@ -13,16 +13,17 @@ import (
 // Differences returns one line for each field in which two API objects differ. It ignores the
 // status and the constant fields that servers add. If old is nil, it lists the fields of wanted.
 func Differences(old, wanted any) []string {
-	was := fieldsOf(old)
-	is := fieldsOf(wanted)
-	all := maps.Clone(was)
-	maps.Copy(all, is)
+	oldFields := fieldsOf(old)
+	wantedFields := fieldsOf(wanted)
+	all := maps.Clone(oldFields)
+	maps.Copy(all, wantedFields)
 	var lines []string
 	for _, field := range slices.Sorted(maps.Keys(all)) {
 		if old == nil {
-			lines = append(lines, field+": "+is[field])
-		} else if was[field] != is[field] {
-			lines = append(lines, field+": "+cmp.Or(was[field], "(none)")+" -> "+cmp.Or(is[field], "(none)"))
+			lines = append(lines, field+": "+wantedFields[field])
+		} else if oldFields[field] != wantedFields[field] {
+			lines = append(lines,
+				field+": "+cmp.Or(oldFields[field], "(none)")+" -> "+cmp.Or(wantedFields[field], "(none)"))
 		}
 	}
 	return lines
@@ -92,5 +93,7 @@ type Change struct {
 	Body any `json:"-"`
 }
 
-// EndsDispute is a detail of the change that applies a disputed cloud or pool again.
+// EndsDispute is added to the details of a change that applies a disputed cloud or pool again. An
+// object is disputed if a restored backup has a different version of it than the state that the
+// restore replaced.
 const EndsDispute = "ends the dispute that keysteward restore status names"

@@ -38,17 +38,20 @@ type Syntax struct {
 	// ShortForm fills target from a single word, such as PROVIDER/CLUSTER. It returns false if
 	// target's type has no such short form.
 	ShortForm func(text string, target any) bool
-	// SetValue parses a field that is neither a string nor a collection into target. If it is nil,
-	// the YAML parser does that.
+	// SetValue parses a field that is neither a string nor a collection into target. If SetValue is
+	// nil, the YAML parser parses the field.
 	SetValue func(text, field string, target any) error
-	// UnsafeIfEmpty says what the absence of a field would mean. Its keys are the name of the
-	// enclosing field, a dot and the field's own. No command of ours may write one of these without
-	// a value.
+	// UnsafeIfEmpty lists the fields that may be omitted, but must not be present and empty,
+	// because an accidentally empty field would fall back to a dangerous default. Each key has the
+	// form "parent.field", and its value describes that default for the error message. Commands
+	// that export documents must never write these fields empty, or apply would reject their
+	// output.
 	UnsafeIfEmpty map[string]string
 }
 
-// Read calls visit for each document of a YAML or JSON file, until that returns an error. A list
-// counts as its entries. An empty file is an error. Errors name the line.
+// Read calls visit for each document of a YAML or JSON file, until visit returns an error. If a
+// document is a list, each of its entries is treated as a document. An empty file is an error.
+// Errors name the line.
 func Read(raw []byte, visit func(Document) error) error {
 	text, err := textfile.Document(raw)
 	if err != nil {
@@ -131,7 +134,7 @@ func (doc Document) SpecFields() map[string]Field {
 	return fields
 }
 
-// textOf returns a single value, or "" for anything else and for nil.
+// textOf returns the text of a scalar node, or "" for a collection or nil.
 func textOf(node *yaml.Node) string {
 	if node == nil {
 		return ""

@@ -33,7 +33,8 @@ func (d *decoder) count(node *yaml.Node, depth int) error {
 }
 
 // entries returns the values of a mapping by name, including those that "<<" merges into it. The
-// YAML library can do that too, but compares each name with all others.
+// YAML library can do that too, but takes quadratic time, because it compares each name with all
+// others.
 func (d *decoder) entries(node *yaml.Node, depth int) (map[string]*yaml.Node, error) {
 	all := make(map[string]*yaml.Node, len(node.Content)/2)
 	var merged []*yaml.Node

@@ -21,20 +21,20 @@ var (
 )
 
 // documentsOf returns the documents of a file. JSON is read as JSON, because the YAML parser
-// refuses some of its escapes, such as "\/" and surrogate pairs. Text that is no valid JSON can
+// refuses some of its escapes, such as "\/" and surrogate pairs. Text that is not valid JSON can
 // still be YAML.
 func documentsOf(text []byte) ([]*yaml.Node, error) {
 	asJSON := separator.ReplaceAllLiteral(text, nil)
 	if !looksLikeJSON.Match(asJSON) {
 		return yamlDocuments(text)
 	}
-	documents, notJSON := jsonDocuments(asJSON)
-	if notJSON == nil {
+	documents, jsonErr := jsonDocuments(asJSON)
+	if jsonErr == nil {
 		return documents, nil
 	}
 	documents, err := yamlDocuments(text)
 	if err != nil {
-		return nil, fmt.Errorf("%w%s", textfile.JSONError(notJSON, asJSON), textfile.PasteHint(text))
+		return nil, fmt.Errorf("%w%s", textfile.JSONError(jsonErr, asJSON), textfile.PasteHint(text))
 	}
 	return documents, nil
 }
@@ -52,8 +52,7 @@ func yamlDocuments(text []byte) (documents []*yaml.Node, err error) {
 	}
 }
 
-// jsonDocuments converts a sequence of JSON values to the nodes that YAML would have, with their
-// lines.
+// jsonDocuments converts a sequence of JSON values to YAML nodes with line numbers.
 func jsonDocuments(text []byte) (documents []*yaml.Node, err error) {
 	r := &jsonReader{in: json.NewDecoder(bytes.NewReader(text)), text: text, line: 1}
 	r.in.UseNumber()
@@ -77,7 +76,8 @@ func jsonDocuments(text []byte) (documents []*yaml.Node, err error) {
 type jsonReader struct {
 	in   *json.Decoder
 	text []byte
-	// line is that of the offset counted.
+	// counted is the offset in text up to which lines were counted, and line is the line number at
+	// that offset.
 	line    int
 	counted int64
 }

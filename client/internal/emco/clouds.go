@@ -56,6 +56,8 @@ func (im *importer) references(ctx context.Context, to store[wire.ClusterReferen
 	}
 }
 
+// convertCloud converts a logical cloud from EMCO. Level 0 is EMCO's name for an admin cloud, which
+// has no namespace or user of its own.
 func convertCloud(from wire.LogicalCloud) (cloud wire.LogicalCloud, notes []string) {
 	cloud.Metadata = from.Metadata
 	cloud.Spec.Level = cmp.Or(from.Spec.Level, "1")

@@ -52,20 +52,21 @@ func (im *importer) cluster(ctx context.Context, provider string, viaRsync bool,
 		e.end(Failed, err.Error())
 		return false
 	}
-	file, unusable := im.kubeconfig(ctx, address, k)
+	file, kubeconfigErr := im.kubeconfig(ctx, address, k)
 	defer clear(file)
-	server, unparsed := kubeconfig.ParseAddress(file)
+	server, parseErr := kubeconfig.ParseAddress(file)
 	if !viaRsync {
-		_, unparsed = kubeconfig.Parse(file)
+		_, parseErr = kubeconfig.Parse(file)
 	}
-	unusable = cmp.Or(unusable, unparsed)
+	kubeconfigErr = cmp.Or(kubeconfigErr, parseErr)
 	switch existing, err := to.Get(ctx, name); {
 	case err == nil:
 		compareCluster(e, k, server.Server, existing)
 	case !client.IsType(err, client.TypeNotFound):
 		im.fail(e, err)
-	case unusable != nil:
-		e.end(Failed, unusable.Error(), "register it with keysteward clouds clusters register, then repeat the import")
+	case kubeconfigErr != nil:
+		e.end(Failed, kubeconfigErr.Error(),
+			"register it with keysteward clouds clusters register, then repeat the import")
 	case im.dryRun:
 		e.end(New, "API server "+server.Server)
 	default:

@@ -1,5 +1,6 @@
-// Package emco copies projects, Kubernetes clusters and logical clouds from EMCO's REST API. It
-// creates what is missing, and never changes, deletes or instantiates anything.
+// Package emco copies projects, Kubernetes clusters and logical clouds from the REST API of EMCO
+// (Edge Multi-Cluster Orchestrator), a separate product that also manages logical clouds. The
+// import creates what is missing, and never changes, deletes or instantiates anything.
 package emco
 
 import (

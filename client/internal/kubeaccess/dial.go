@@ -62,7 +62,7 @@ func (r *Release) dial(ctx context.Context, _, address string) (net.Conn, error)
 // dialer returns a port-forward dialer for a pod. The dialer tries WebSockets first, and falls back
 // to SPDY if the API server or a proxy refuses them.
 func (r *Release) dialer(pod string) (httpstream.Dialer, error) {
-	url := r.api.Post().AbsPath("/api/v1").Namespace(r.at.Namespace).Resource("pods").Name(pod).
+	url := r.api.Post().AbsPath("/api/v1").Namespace(r.location.Namespace).Resource("pods").Name(pod).
 		SubResource("portforward").URL()
 	webSocket, err := portforward.NewSPDYOverWebsocketDialerForStreaming(url, r.config)
 	if err != nil {
@@ -79,8 +79,8 @@ func (r *Release) dialer(pod string) (httpstream.Dialer, error) {
 	}), nil
 }
 
-// denialReporter marks a forbidden port forward, so that the client does not retry it. The error of
-// client-go has only the text of the answer, and not its status.
+// denialReporter marks a forbidden port forward, so that the client does not retry it. It is needed
+// because client-go's error contains only the text of the response, and not its HTTP status.
 type denialReporter struct{ spdy.Upgrader }
 
 // NewConnection implements [spdy.Upgrader].
@@ -122,8 +122,8 @@ func (r *Release) forward(pod, port string) (net.Conn, error) {
 
 // asConn turns the data stream of a port forward into a net.Conn. It copies the data through a
 // net.Pipe, because the stream does not support deadlines. The pipe and the tunnel are closed when
-// either direction ends, or when the failure stream delivers an error message.
-func asConn(tunnel io.Closer, failure io.Reader, data io.ReadWriter) net.Conn {
+// either direction ends, or when the error stream delivers a message.
+func asConn(tunnel io.Closer, errorStream io.Reader, data io.ReadWriter) net.Conn {
 	ours, theirs := net.Pipe()
 	end := func() {
 		_ = theirs.Close()
@@ -138,7 +138,7 @@ func asConn(tunnel io.Closer, failure io.Reader, data io.ReadWriter) net.Conn {
 		end()
 	}()
 	go func() {
-		if n, _ := io.Copy(io.Discard, failure); n > 0 {
+		if n, _ := io.Copy(io.Discard, errorStream); n > 0 {
 			end()
 		}
 	}()

@@ -30,35 +30,35 @@ const apiPort = "8200"
 
 // Release is an installation of Keysteward's chart.
 type Release struct {
-	at     contexts.Kubernetes
-	config *rest.Config
-	api    *rest.RESTClient
+	location contexts.Kubernetes
+	config   *rest.Config
+	api      *rest.RESTClient
 }
 
 // Open reads the kubeconfig. It sends no request.
-func Open(at contexts.Kubernetes) (*Release, error) {
-	flat, err := kubefile.FlattenAll(filepath.SplitList(at.Kubeconfig), at.Context)
+func Open(location contexts.Kubernetes) (*Release, error) {
+	flat, err := kubefile.FlattenAll(filepath.SplitList(location.Kubeconfig), location.Context)
 	if err != nil {
 		return nil, err
 	}
 	defer clear(flat)
 	config, err := kubefile.ClientConfig(flat)
 	if err != nil {
-		return nil, fmt.Errorf("use the kubeconfig %s: %w", at.Kubeconfig, err)
+		return nil, fmt.Errorf("use the kubeconfig %s: %w", location.Kubeconfig, err)
 	}
 	api, err := rest.UnversionedRESTClientFor(config)
 	if err != nil {
-		return nil, fmt.Errorf("use the kubeconfig %s: %w", at.Kubeconfig, err)
+		return nil, fmt.Errorf("use the kubeconfig %s: %w", location.Kubeconfig, err)
 	}
-	return &Release{at: at, config: config, api: api}, nil
+	return &Release{location: location, config: config, api: api}, nil
 }
 
 // get reads a Kubernetes object from the release's namespace. If the object does not exist, the
 // text in advice is appended to the error.
 func (r *Release) get(ctx context.Context, group, resource, name string, into any, advice string) error {
-	result := r.api.Get().AbsPath(group).Namespace(r.at.Namespace).Resource(resource).Name(name).Do(ctx)
+	result := r.api.Get().AbsPath(group).Namespace(r.location.Namespace).Resource(resource).Name(name).Do(ctx)
 	where := fmt.Sprintf("read %s/%s in namespace %s of Kubernetes context %s",
-		resource, name, r.at.Namespace, r.at.Context)
+		resource, name, r.location.Namespace, r.location.Context)
 	err := result.Error()
 	if apierrors.IsNotFound(err) {
 		return fmt.Errorf("%s: it does not exist: %s", where, advice)
@@ -76,7 +76,7 @@ func (r *Release) get(ctx context.Context, group, resource, name string, into an
 // long as the Helm release does.
 func (r *Release) Servers(ctx context.Context) (servers []string, err error) {
 	var set apps.StatefulSet
-	err = r.get(ctx, "/apis/apps/v1", "statefulsets", r.at.Release, &set,
+	err = r.get(ctx, "/apis/apps/v1", "statefulsets", r.location.Release, &set,
 		"give the StatefulSet's name as --release, and its --namespace")
 	if err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func (r *Release) Servers(ctx context.Context) (servers []string, err error) {
 	}
 	return nil, fmt.Errorf(
 		"the StatefulSet %s/%s has no --peers, so it is not from Keysteward's chart: check --release",
-		r.at.Namespace, r.at.Release)
+		r.location.Namespace, r.location.Release)
 }
 
 // serversOf converts NAME=HOST:PORT,… to URLs of the API.
@@ -112,7 +112,7 @@ func (r *Release) Configure(ctx context.Context, c *client.Config) error {
 		return nil
 	}
 	var secret core.Secret
-	err := r.get(ctx, "/api/v1", "secrets", r.at.Release+"-admin", &secret,
+	err := r.get(ctx, "/api/v1", "secrets", r.location.Release+"-admin", &secret,
 		"wait for the chart's Job, or give --ca-file together with a token or a client certificate")
 	if err != nil {
 		return err

@@ -64,13 +64,13 @@ func Create(ctx context.Context, admin []byte, namespace string) (Account, error
 	}
 	defer utilnet.CloseIdleConnectionsFor(api.Client.Transport)
 	const failed = "create the account, which needs a cluster administrator's kubeconfig: %w"
-	present, err := presentNamespace(ctx, api)
+	current, err := currentNamespace(ctx, api)
 	if err != nil {
 		return Account{}, fmt.Errorf(failed, err)
 	}
-	account := Account{Namespace: cmp.Or(namespace, present, DefaultNamespace)}
-	if present != account.Namespace {
-		account.Former = present
+	account := Account{Namespace: cmp.Or(namespace, current, DefaultNamespace)}
+	if current != account.Namespace {
+		account.Former = current
 	}
 	token, err := applyAll(ctx, api, account.Namespace, account.Former != "")
 	if err != nil {
@@ -80,9 +80,9 @@ func Create(ctx context.Context, admin []byte, namespace string) (Account, error
 	return account, err
 }
 
-// presentNamespace returns the namespace of the account that has the permissions, or "" if there is
+// currentNamespace returns the namespace of the account that has the permissions, or "" if there is
 // none.
-func presentNamespace(ctx context.Context, api *rest.RESTClient) (string, error) {
+func currentNamespace(ctx context.Context, api *rest.RESTClient) (string, error) {
 	result := api.Get().AbsPath(rbacPath, "clusterrolebindings", Name).Do(ctx)
 	if apierrors.IsNotFound(result.Error()) {
 		return "", nil
@@ -131,7 +131,7 @@ func connect(flat []byte) (*rest.RESTClient, error) {
 func applyAll(ctx context.Context, api *rest.RESTClient, namespace string, moves bool) (string, error) {
 	documents := strings.Split(strings.ReplaceAll(manifests, DefaultNamespace, strconv.Quote(namespace)), "---\n")
 	var account, other metav1.PartialObjectMetadata
-	if err := requireNamespace(ctx, api, namespace); err != nil {
+	if err := ensureNamespace(ctx, api, namespace); err != nil {
 		return "", err
 	}
 	if err := apply(ctx, api, namespacesPath+"/"+namespace, "serviceaccounts", documents[0], &account); err != nil {
@@ -143,7 +143,8 @@ func applyAll(ctx context.Context, api *rest.RESTClient, namespace string, moves
 	}
 	bind := func() error { return apply(ctx, api, rbacPath, "clusterrolebindings", documents[2], &other) }
 	if !moves {
-		// An early binding has reached the API server's authorizer when the token is first used.
+		// Create the binding early, so that the API server's authorizer knows it by the time the
+		// token is first used.
 		if err := bind(); err != nil {
 			return "", err
 		}
@@ -159,12 +160,12 @@ func awaitToken(
 	ctx context.Context, api *rest.RESTClient, namespace, manifest string, account types.UID,
 ) (token string, err error) {
 	const (
-		pause   = 100 * time.Millisecond
-		timeout = 30 * time.Second
+		pollInterval = 100 * time.Millisecond
+		timeout      = 30 * time.Second
 	)
 	// Apply the Secret again in each poll, because it may disappear. If it is left over from an
 	// earlier service account with the same name, Kubernetes deletes it.
-	err = wait.PollUntilContextTimeout(ctx, pause, timeout, true, func(ctx context.Context) (bool, error) {
+	err = wait.PollUntilContextTimeout(ctx, pollInterval, timeout, true, func(ctx context.Context) (bool, error) {
 		var secret core.Secret
 		err := apply(ctx, api, namespacesPath+"/"+namespace, "secrets", manifest, &secret)
 		token = string(secret.Data[core.ServiceAccountTokenKey])
@@ -176,9 +177,9 @@ func awaitToken(
 	return token, err
 }
 
-// requireNamespace creates a namespace that is missing. It does not write to one that exists,
+// ensureNamespace creates a namespace that is missing. It does not write to one that exists,
 // because policies often forbid that.
-func requireNamespace(ctx context.Context, api *rest.RESTClient, name string) error {
+func ensureNamespace(ctx context.Context, api *rest.RESTClient, name string) error {
 	err := api.Get().AbsPath(namespacesPath, name).Do(ctx).Error()
 	if apierrors.IsNotFound(err) {
 		manifest := fmt.Appendf(nil, `{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": %q}}`, name)

@@ -15,7 +15,7 @@ type Plan struct {
 	Changes []document.Change `json:"changes"`
 	// Warnings are about settings that are valid, but can be mistakes.
 	Warnings []string `json:"warnings,omitempty"`
-	// Cautions are those of the [Pool].
+	// Cautions is copied from [Pool.Cautions].
 	Cautions []string `json:"cautions,omitempty"`
 }
 

@@ -48,7 +48,7 @@ type Pool struct {
 
 	// Warnings are about fields of the file that have no effect.
 	Warnings []string `json:"-"`
-	// Cautions are about choices that the file leaves to a default that can cost fees.
+	// Cautions are about fields that the file omits, and whose defaults can lose block rewards.
 	Cautions []string `json:"-"`
 }
 
@@ -106,8 +106,8 @@ func Decode(doc document.Document) (*Pool, error) {
 	return p, p.checkZeros(fields)
 }
 
-// checkZeros warns of fields whose value means the same as their absence, which is rarely what was
-// meant. It refuses such an amountEth.
+// checkZeros warns about fields that are set to zero or empty, because that has the same effect as
+// omitting them and is rarely intended. A zero amountEth is an error.
 func (p *Pool) checkZeros(spec map[string]document.Field) error {
 	eth, inETH := spec[fieldAmountETH]
 	_, inGwei := spec[fieldAmountGwei]
@@ -139,8 +139,8 @@ func (p *Pool) checkZeros(spec map[string]document.Field) error {
 	return nil
 }
 
-// builder is the form in which a builder is read from a file. Unlike the API, it distinguishes a
-// cap of 0 from none.
+// builder is the form in which a block builder is read from a file. Unlike the API type, it
+// distinguishes a payment cap (maxExecutionPaymentGwei) of 0 from a missing cap.
 type builder struct {
 	wire.Builder
 
@@ -156,25 +156,25 @@ func shortForm(text string, target any) bool {
 	return ok
 }
 
-// setBuilders takes the list that begins at a line of the file, and asks for the caps that it
-// omits.
+// setBuilders sets the pool's builders, and adds a caution if any builder has no payment cap. line
+// is where the list begins in the file.
 func (p *Pool) setBuilders(written []builder, line int) {
 	builders := make([]wire.Builder, len(written))
-	var undecided []string
+	var withoutCap []string
 	for i, b := range written {
 		builders[i] = b.Builder
 		if b.MaxExecutionPaymentGwei != nil {
 			builders[i].MaxExecutionPaymentGwei = *b.MaxExecutionPaymentGwei
 		} else if u, err := url.Parse(b.URL); err == nil { // The servers refuse an invalid URL.
-			undecided = append(undecided, u.Host)
+			withoutCap = append(withoutCap, u.Host)
 		}
 	}
 	p.Spec.Builders = &builders
-	if len(undecided) == 0 {
+	if len(withoutCap) == 0 {
 		return
 	}
 	p.Cautions = append(p.Cautions, fmt.Sprintf("line %d: %s is missing for %s, so promised payments count as 0, "+
 		"and a relay that promises its whole bid never wins: write unlimited or an amount to trust promises "+
 		"(Lodestar first needs --allowDangerousTrustedPayments), or 0 to count only payments that the chain enforces",
-		line, fieldCap, strings.Join(undecided, ", ")))
+		line, fieldCap, strings.Join(withoutCap, ", ")))
 }

@@ -20,14 +20,15 @@ var (
 	// decimalNumber also matches 3.2e+10, because Helm prints large numbers in that way.
 	decimalNumber  = regexp.MustCompile(`^[+-]?(0|[1-9][0-9_]*)(\.[0-9]+)?([eE][+-]?[0-9]{1,2})?$`)
 	hexNumber      = regexp.MustCompile(`^0[xX][0-9a-fA-F]{1,16}$`)
-	dotOrSeparator = regexp.MustCompile(`^[1-9][0-9]{0,2}\.[0-9]{3}$`)
+	ambiguousDot   = regexp.MustCompile(`^[1-9][0-9]{0,2}\.[0-9]{3}$`)
 	numberWithUnit = regexp.MustCompile(`(?i)^(.*[0-9]) ?(eth|ether|gwei|wei|k|m)$`)
 )
 
 // maxNumberLength limits the characters in a number, so that arithmetic on it stays cheap.
 const maxNumberLength = 60
 
-// Unlimited is how the API carries a cap or a boost factor without a limit.
+// Unlimited is the API's value for a builder payment cap or a builder boost factor that has no
+// limit.
 const Unlimited = math.MaxInt64
 
 const weiPerGwei = 1_000_000_000
@@ -108,7 +109,7 @@ func meansUnlimited(text string) bool {
 }
 
 // factorOf returns the multiplier for a unit, such as 1,000 for "k", and whether the field allows
-// that unit. The caller divides an amount in wei.
+// that unit. For wei it returns 1, and the caller must convert to gwei.
 func factorOf(field, unit string) (factor int64, known bool) {
 	isAmount := field == fieldAmountETH || strings.HasSuffix(field, "Gwei")
 	switch {
@@ -129,7 +130,7 @@ func factorOf(field, unit string) (factor int64, known bool) {
 // rejected because it could be a decimal point or a separator.
 func readNumber(text string, inETH bool) *big.Rat {
 	switch {
-	case len(text) > maxNumberLength, inETH && strings.Contains(text, ","), !inETH && dotOrSeparator.MatchString(text):
+	case len(text) > maxNumberLength, inETH && strings.Contains(text, ","), !inETH && ambiguousDot.MatchString(text):
 		return nil
 	case groupedNumber.MatchString(text):
 		text = strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r < '0' || r > '9' }), "")

@@ -18,7 +18,7 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// keyResolver returns the public key that a flag names.
+// keyResolver returns the public key of the validator that a flag gives by public key or index.
 type keyResolver func(cmd *cobra.Command, c *client.Client, flag string) (string, error)
 
 type auditListFlags struct {
@@ -122,7 +122,7 @@ func detailText(r wire.AuditRecord) string {
 	return refusaltext.Of(r.Detail)
 }
 
-// callerText returns a caller's name, role and other attributes, without the address.
+// callerText returns a caller's name, role and other attributes, except for its network address.
 func callerText(caller map[string]string) string {
 	text := caller["name"]
 	if role := caller["role"]; role != "" {

@@ -74,15 +74,15 @@ verified only with these files.
 }
 
 func (f *auditVerifyFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
-	var noted []audit.Head
+	var savedHeads []audit.Head
 	for _, text := range f.heads {
 		h, err := audit.ParseHead(text)
 		if err != nil {
 			return kit.Usagef("--head: %w", err)
 		}
-		noted = append(noted, h)
+		savedHeads = append(savedHeads, h)
 	}
-	report, err := f.verify(ctx, c, noted)
+	report, err := f.verify(ctx, c, savedHeads)
 	if report == nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (f *auditVerifyFlags) run(ctx context.Context, cmd *cobra.Command, c *clien
 // record before it reads the files. The files can then be expected to contain every record up to
 // that newest one.
 func (f *auditVerifyFlags) verify(
-	ctx context.Context, c *client.Client, noted []audit.Head,
+	ctx context.Context, c *client.Client, savedHeads []audit.Head,
 ) (*auditverify.Report, error) {
 	lacksFile := len(f.files) == 0 && (f.allowGaps || f.maxLag > 0)
 	lacksServer := c == nil && f.maxLag > 0
@@ -110,7 +110,7 @@ func (f *auditVerifyFlags) verify(
 			return nil, err
 		}
 	}
-	shipped, err := f.read(noted)
+	shipped, err := f.read(savedHeads)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ func (f *auditVerifyFlags) verify(
 	return auditverify.Cluster(ctx, c, shipped, bounds)
 }
 
-func (f *auditVerifyFlags) read(noted []audit.Head) (*auditverify.Shipped, error) {
+func (f *auditVerifyFlags) read(savedHeads []audit.Head) (*auditverify.Shipped, error) {
 	var files []auditverify.File
 	for _, name := range f.files {
 		file, err := os.Open(name)
@@ -130,12 +130,12 @@ func (f *auditVerifyFlags) read(noted []audit.Head) (*auditverify.Shipped, error
 		defer func() { _ = file.Close() }()
 		files = append(files, auditverify.File{Name: name, Reader: file})
 	}
-	return auditverify.ReadFiles(files, noted)
+	return auditverify.ReadFiles(files, savedHeads)
 }
 
 // auditVerifyTable prints the report. It prints the head of the audit log only if the verification
 // succeeded, because users save the head for later runs.
-func auditVerifyTable(g *kit.Grid, r *auditverify.Report, good bool) {
+func auditVerifyTable(g *kit.Grid, r *auditverify.Report, verified bool) {
 	for _, gap := range r.Gaps {
 		g.Note("gap: the files lack records %d to %d: %s", gap.First, gap.Last, gap.Reason)
 	}
@@ -154,7 +154,7 @@ func auditVerifyTable(g *kit.Grid, r *auditverify.Report, good bool) {
 		}
 		g.Note("%s", text)
 	}
-	if good {
+	if verified {
 		g.Note("head: %s", r.Head)
 	}
 }

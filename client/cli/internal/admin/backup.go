@@ -103,7 +103,7 @@ var ErrInterrupted = errors.New("download interrupted, and standard output canno
 
 // toPipe downloads a backup to out, and verifies it while it is written.
 func (f *backupFlags) toPipe(ctx context.Context, out io.Writer, m *kit.Meter, c *client.Client) error {
-	in, check := io.Pipe()
+	in, toVerifier := io.Pipe()
 	checked := make(chan error, 1)
 	// This goroutine ends when the pipe is closed. toPipe waits for its result below.
 	go func() {
@@ -117,11 +117,11 @@ func (f *backupFlags) toPipe(ctx context.Context, out io.Writer, m *kit.Meter, c
 			return nil, ErrInterrupted
 		}
 		began = true
-		return &progressWriter{out: io.MultiWriter(out, check), meter: m, now: time.Now}, nil
+		return &progressWriter{out: io.MultiWriter(out, toVerifier), meter: m, now: time.Now}, nil
 	})
-	_ = check.Close()
-	if wrong := <-checked; err == nil && wrong != nil {
-		err = fmt.Errorf("received backup: %w", wrong)
+	_ = toVerifier.Close()
+	if verifyErr := <-checked; err == nil && verifyErr != nil {
+		err = fmt.Errorf("received backup: %w", verifyErr)
 	}
 	return err
 }
@@ -246,7 +246,8 @@ type BackupState struct {
 	backup.Manifest
 
 	KeyEncryptionKeys []string `json:"keyEncryptionKeys,omitempty"`
-	// Whole, Bytes and SHA256 are set by verify only.
+	// Whole is true if the file is complete and undamaged. Only "backup verify" sets Whole, Bytes
+	// and SHA256.
 	Whole  bool   `json:"whole,omitempty"`
 	Bytes  int64  `json:"bytes,omitempty"`
 	SHA256 string `json:"sha256,omitempty"`
@@ -383,12 +384,12 @@ func scheduleTable(g *kit.Grid, b wire.Backups) {
 		g.Note("")
 		g.Header("FILE", "NEEDS KEK")
 		for _, f := range *b.Files {
-			g.Row(f.Name, backupKeys(f))
+			g.Row(f.Name, neededKEKsText(f))
 		}
 	}
 }
 
-func backupKeys(f wire.BackupFile) string {
+func neededKEKsText(f wire.BackupFile) string {
 	return cmp.Or(strings.Join(f.Keys, " or "), "unknown: "+cmp.Or(f.Error, "unsupported keyring"))
 }
 
@@ -435,6 +436,6 @@ func storedTable(g *kit.Grid, files []wire.BackupFile) {
 	}
 	g.Header("NAME", "SIZE", "KEYS", "CLOUDS", "NEEDS KEK")
 	for _, f := range files {
-		g.Row(f.Name, sizeText(f.Bytes), f.ValidatorKeys, f.Clouds, backupKeys(f))
+		g.Row(f.Name, sizeText(f.Bytes), f.ValidatorKeys, f.Clouds, neededKEKsText(f))
 	}
 }

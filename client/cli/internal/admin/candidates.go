@@ -8,6 +8,8 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
+// The functions in this file list candidates for shell completion.
+
 func TokenCandidates(ctx context.Context, c *client.Client, _ kit.CommandLine) (kit.Candidates, error) {
 	tokens, err := c.Tokens(ctx)
 	return kit.CandidatesOf(tokens, func(t wire.Token) (string, string) {

@@ -192,8 +192,8 @@ func (s clusterState) state(node wire.Node) string {
 	return cmp.Or(strings.Join(states, ","), "ready")
 }
 
-// diskOfOlderNode reads the detail of a failed disk check, which is all that nodes before version
-// 0.7.0 report.
+// diskOfOlderNode derives the disk state from the detail text of a failed disk check. Nodes before
+// version 0.7.0 report only that text.
 func diskOfOlderNode(detail string) *wire.DiskState {
 	return &wire.DiskState{
 		Low:   strings.Contains(detail, format.DiskFull),
@@ -215,8 +215,8 @@ func reportAge(node wire.Node) string {
 	return (time.Duration(node.AgeMs) * time.Millisecond).Round(100 * time.Millisecond).String()
 }
 
-// indexNotes prints the state of each member's deposit index. It omits a complete one, unless all
-// is set.
+// indexNotes prints the state of each member's deposit index, its local copy of the deposit
+// contract's events. It omits an index that is up to date, unless all is set.
 func indexNotes(g *kit.Grid, cluster wire.Cluster, all bool) {
 	for _, node := range cluster.Nodes {
 		e := node.DepositEvents

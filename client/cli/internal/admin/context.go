@@ -43,7 +43,7 @@ func changeContextCommand(a *kit.App, verb, short, result string, change func(*c
 			if err == nil {
 				kit.SetResult(cmd, kit.Fields{"context": args[0]})
 				fmt.Fprintf(cmd.OutOrStdout(), result, args[0])
-				warnOfVariables(a, cmd)
+				warnIfContextOverridden(a, cmd)
 			}
 			return err
 		},
@@ -67,7 +67,7 @@ func listContextsCommand(a *kit.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			defer warnOfVariables(a, cmd)
+			defer warnIfContextOverridden(a, cmd)
 			return o.Print(cmd.OutOrStdout(), file, func(g *kit.Grid) {
 				g.Header("NAME", "CURRENT", "SERVERS")
 				for _, c := range file.Contexts {
@@ -100,15 +100,15 @@ func currentContextCommand(a *kit.App) *cobra.Command {
 			}
 			kit.SetResult(cmd, kit.Fields{"context": file.Current})
 			fmt.Fprintln(cmd.OutOrStdout(), kit.OneLine(file.Current))
-			warnOfVariables(a, cmd)
+			warnIfContextOverridden(a, cmd)
 			return nil
 		},
 	}
 }
 
-// warnOfVariables warns if environment variables override the current context. Users could
+// warnIfContextOverridden warns if environment variables override the current context. Users could
 // otherwise change the wrong cluster.
-func warnOfVariables(a *kit.App, cmd *cobra.Command) {
+func warnIfContextOverridden(a *kit.App, cmd *cobra.Command) {
 	var set []string
 	for _, name := range []string{
 		kit.EnvName("server"), kit.EnvName(kit.FlagContext), kit.TokenVariable,

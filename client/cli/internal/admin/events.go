@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
-// maxEvents is the most that a server lists.
+// maxEvents is the maximum number of events that a server returns.
 const maxEvents = 1000
 
 type eventFlags struct {
@@ -22,9 +22,9 @@ type eventFlags struct {
 
 	last int
 	// continued is true after the first run of --watch. Later runs print only the events after
-	// newest.
-	continued bool
-	newest    wire.Event
+	// lastPrinted.
+	continued   bool
+	lastPrinted wire.Event
 }
 
 // EventsCommand returns the command behind "get events".
@@ -64,22 +64,23 @@ func (l *eventFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Clie
 	err = l.Print(cmd.OutOrStdout(), wire.EventList{Events: kit.OrEmpty(list)}, func(g *kit.Grid) { l.table(g, list) })
 	l.continued = l.Watching
 	if n := len(list); n > 0 {
-		l.newest = list[n-1]
+		l.lastPrinted = list[n-1]
 		l.NoHeaders = true
 	}
 	return err
 }
 
-// unseen returns those of the newest events that were not printed yet.
+// unseen fetches up to limit of the newest events, and drops the events that were already printed.
 func (l *eventFlags) unseen(ctx context.Context, c *client.Client, limit int) ([]wire.Event, error) {
 	list, err := c.RecentEvents(ctx, client.EventFilter{Namespace: l.OnlyNamespace, Pod: l.OnlyPod, Limit: limit})
 	return slices.DeleteFunc(list, func(e wire.Event) bool {
-		return l.newest.ID != "" && !isLaterEvent(e, l.newest)
+		return l.lastPrinted.ID != "" && !isLaterEvent(e, l.lastPrinted)
 	}), err
 }
 
-// isLaterEvent reports whether e is later than other. A restore reuses sequence numbers, and
-// changes the first part of the IDs.
+// isLaterEvent reports whether e is later than other. Sequence numbers are reused after a restore,
+// which also changes the prefix of event IDs. Events with different prefixes are therefore compared
+// by time.
 func isLaterEvent(e, other wire.Event) bool {
 	history, _, _ := strings.Cut(other.ID, "-")
 	if strings.HasPrefix(e.ID, history+"-") {

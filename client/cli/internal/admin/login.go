@@ -123,7 +123,7 @@ func (f *loginFlags) run(cmd *cobra.Command, a *kit.App, args []string) error {
 		if f.sso {
 			printOwnClouds(ctx, cmd, c)
 		}
-		warnOfVariables(a, cmd)
+		warnIfContextOverridden(a, cmd)
 		return nil
 	})(cmd, args)
 }
@@ -297,11 +297,12 @@ func (f *loginFlags) checkSSO(cmd *cobra.Command) error {
 }
 
 func (f *loginFlags) wantsSSO(cmd *cobra.Command) bool {
-	asBefore := f.Saved.SSO && !f.HasCredentials() && !cmd.Flags().Changed("sso")
-	return f.sso || asBefore
+	keepsSSO := f.Saved.SSO && !f.HasCredentials() && !cmd.Flags().Changed("sso")
+	return f.sso || keepsSSO
 }
 
-// signIn gets the session that login will store.
+// signIn signs the user in through a browser, and sets f.Token to the session that login will
+// store.
 func (f *loginFlags) signIn(cmd *cobra.Command, a *kit.App) (err error) {
 	old := f.Saved
 	hasOtherCredentials := !old.SSO && old.TokenFile+old.ClientCert != ""
@@ -345,7 +346,7 @@ func printOwnClouds(ctx context.Context, cmd *cobra.Command, c *client.Client) {
 const maxTokenInput = 64 << 10
 
 // readToken reads the token that login will store. It reads no token if the credentials are in
-// files, because later commands can read those files themselves.
+// regular files, because later commands can read those files themselves.
 func (f *loginFlags) readToken(cmd *cobra.Command, a *kit.App) (err error) {
 	info, statErr := os.Stat(f.TokenFile)
 	if statErr == nil && (!info.Mode().IsRegular() || f.TokenFile == os.Stdin.Name()) {
@@ -438,6 +439,6 @@ func logout(cmd *cobra.Command, a *kit.App, args []string) error {
 	}
 	kit.SetResult(cmd, kit.Fields{"context": before.Name})
 	fmt.Fprintf(cmd.OutOrStdout(), sentence, before.Name)
-	warnOfVariables(a, cmd)
+	warnIfContextOverridden(a, cmd)
 	return nil
 }

@@ -219,7 +219,7 @@ func findMember(ctx context.Context, c *client.Client, name string) (string, err
 	return "", kit.Usagef("%s is the name of %s: give an ID", name, strings.Join(found, " and "))
 }
 
-// memberNames returns a member's ID, and the name with which the ID begins.
+// memberNames returns a member's ID and its name, which is the ID up to the last hyphen.
 func memberNames(n wire.Node) []string {
 	if i := strings.LastIndexByte(n.ID, '-'); i > 0 {
 		return []string{n.ID, n.ID[:i]}

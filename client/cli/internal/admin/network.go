@@ -87,7 +87,7 @@ func (f *networkFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cl
 			return fmt.Errorf("%w: nothing was changed", err)
 		}
 	}
-	// The time for the confirmation does not count.
+	// Start a new timeout, so that the time spent at the confirmation prompt does not count.
 	ctx, cancel := f.Limit(cmd.Context())
 	defer cancel()
 	known, err := c.SetNetwork(ctx, wanted) //nolint:contextcheck // see above

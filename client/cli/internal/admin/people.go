@@ -22,7 +22,8 @@ func PeopleCommand(a *kit.App) *cobra.Command {
 		resumePersonCommand(a), listSuspendedCommand(a))
 }
 
-// subjectPrefix marks a subject in lists. No address can begin with it.
+// subjectPrefix marks a person's OIDC subject where an email address could also appear, in lists
+// and arguments. No email address can begin with it.
 const subjectPrefix = "subject:"
 
 type personFlags struct {

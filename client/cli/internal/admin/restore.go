@@ -156,12 +156,12 @@ const restorePoll = time.Second
 
 // confirm confirms the restore. With --wait it polls the restore's status after a refusal, until
 // all preconditions are met. It does not simply retry, because each refused attempt would add an
-// audit record. The first attempt is needed even so: it lets the cluster replace the stuck
-// transactions that it may be waiting for.
+// audit record. The first attempt cannot be skipped: the restore may be waiting for stuck
+// transactions, and the attempt allows the cluster to replace them.
 func (f *restoreConfirmFlags) confirm(
-	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, word wire.RestoreWord,
+	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, confirmation wire.RestoreWord,
 ) error {
-	if err := c.ConfirmRestoreWith(ctx, word); !f.wait || !client.IsType(err, "restore-incomplete") {
+	if err := c.ConfirmRestoreWith(ctx, confirmation); !f.wait || !client.IsType(err, "restore-incomplete") {
 		return err
 	}
 	line := kit.NewWaiting(cmd.ErrOrStderr(), a.Terminal(cmd.ErrOrStderr()), f.Quiet)
@@ -186,9 +186,10 @@ func (f *restoreConfirmFlags) confirm(
 			return fmt.Errorf("the restore is not confirmed: %s: %w", missing[0].Detail, err)
 		}
 	}
-	return c.ConfirmRestoreWith(ctx, word)
+	return c.ConfirmRestoreWith(ctx, confirmation)
 }
 
+// waives reports whether a flag tells the cluster to skip the unmet precondition m.
 func (f *restoreConfirmFlags) waives(m wire.RestoreMissing) bool {
 	waivesLiveness := f.withoutChainCheck && m.Code == "liveness"
 	waivesSearch := f.noDeposits && m.Code == "seed-search"

@@ -15,7 +15,11 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
-// acceptTimeout leaves time for the terminations that a restore has begun.
+// A dispute is a difference between a restored backup and the state that it replaced, which the
+// operator must resolve. "restore accept" resolves disputes in favor of the backup.
+
+// acceptTimeout is long because a restore can start to terminate logical clouds, and the command
+// waits for a termination to finish before it instantiates the cloud again.
 const acceptTimeout = 2 * time.Minute
 
 type acceptFlags struct {
@@ -72,7 +76,7 @@ func (f *acceptFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	}
 	var failed error
 	for _, d := range chosen {
-		if err := acceptKeys(ctx, c, d, r.Open); err != nil {
+		if err := acceptBackupVersion(ctx, c, d, r.Open); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("%s %s: %w", d.Kind, d.Name, err))
 			continue
 		}
@@ -82,7 +86,7 @@ func (f *acceptFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	return failed
 }
 
-func acceptKeys(ctx context.Context, c *client.Client, d wire.RestoreChange, open bool) error {
+func acceptBackupVersion(ctx context.Context, c *client.Client, d wire.RestoreChange, unconfirmed bool) error {
 	if d.Kind == wire.RestoredPool {
 		pool, err := c.Pool(d.Name).Get(ctx)
 		if err == nil && pool.BackupSpec != nil {
@@ -90,7 +94,7 @@ func acceptKeys(ctx context.Context, c *client.Client, d wire.RestoreChange, ope
 		}
 		return err
 	}
-	if open {
+	if unconfirmed {
 		return errors.New("clouds do not change until the restore is confirmed")
 	}
 	project, cloud, _ := strings.Cut(d.Name, "/")

@@ -29,7 +29,8 @@ type restoreFlags struct {
 	yes        bool
 	dryRun     bool
 	keepKEKs   bool
-	// unused has the products that neither the cluster nor the backup uses.
+	// unused says which features (validators, logical clouds) neither the cluster nor the backup
+	// uses. The output does not mention those features.
 	unused wire.Unused
 }
 
@@ -76,7 +77,7 @@ func restoreFileCommand(a *kit.App) *cobra.Command {
 		"do not remove key-encryption keys again that were removed after the backup: "+
 			"their holders can open new backups")
 	kit.WithoutVariable(cmd, "keep-removed-keks")
-	// Released scripts can have set the variable for other commands.
+	// Existing scripts may set KEYSTEWARD_DRY_RUN for other commands, and must still restore.
 	kit.WithoutVariable(cmd, "dry-run")
 	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	return cmd
@@ -90,16 +91,16 @@ func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, 
 	if err != nil {
 		return err
 	}
-	present, err := f.readCurrentCluster(ctx, c)
+	current, err := f.readCurrentCluster(ctx, c)
 	if err != nil {
 		return err
 	}
 	f.unused = unusedByBoth(ctx, c, chosen)
 	if f.dryRun {
-		return f.onlyPreview(ctx, cmd, a, c, chosen, present)
+		return f.printDryRun(ctx, cmd, a, c, chosen, current)
 	}
 	if !f.Quiet {
-		f.printConsequences(cmd.ErrOrStderr(), chosen, present)
+		f.printConsequences(cmd.ErrOrStderr(), chosen, current)
 	}
 	if !f.yes {
 		if err := f.preview(ctx, cmd, a, c, chosen, cmd.ErrOrStderr()); err != nil {
@@ -132,8 +133,9 @@ func (f *restoreFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, 
 	return nil
 }
 
-// onlyPreview needs no consent to what would be discarded.
-func (f *restoreFlags) onlyPreview(
+// printDryRun implements --dry-run. A dry run discards nothing, so the user need not consent with
+// --force-older or --replace-cluster.
+func (f *restoreFlags) printDryRun(
 	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, b chosenBackup, p currentCluster,
 ) error {
 	f.forceOlder = true
@@ -175,7 +177,8 @@ func (f *restoreFlags) preview(
 	return nil
 }
 
-// unusedByBoth decides only what is printed, so after a failure it names nothing.
+// unusedByBoth returns the features that neither the cluster nor the backup uses. The result only
+// shortens the output, so a failed request is ignored and all features count as used.
 func unusedByBoth(ctx context.Context, c *client.Client, b chosenBackup) wire.Unused {
 	r, err := c.Restore(ctx)
 	if err != nil {
@@ -184,7 +187,7 @@ func unusedByBoth(ctx context.Context, c *client.Client, b chosenBackup) wire.Un
 	return wire.Unused{Validators: r.Unused.Validators && b.keys == 0, Clouds: r.Unused.Clouds && b.clouds == 0}
 }
 
-// omitIfUnused returns the text, or "" if it is about an unused product.
+// omitIfUnused returns the text, or "" if it is about an unused feature.
 func omitIfUnused(unused bool, text string) string {
 	if unused {
 		return ""
@@ -192,7 +195,7 @@ func omitIfUnused(unused bool, text string) string {
 	return text
 }
 
-// printChanges uses the form of "apply --dry-run".
+// printChanges prints what a restore changes, in the same format as "apply --dry-run".
 func (f *restoreFlags) printChanges(out io.Writer, r wire.RestoredBackup) {
 	if r.SubmittedExits != nil {
 		for _, pubkey := range *r.SubmittedExits {

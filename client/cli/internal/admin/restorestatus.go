@@ -35,7 +35,7 @@ func (l *listing) restoreStatus(ctx context.Context, cmd *cobra.Command, c *clie
 	})
 }
 
-// restoreNotes summarizes a restore, also for "cluster status".
+// restoreNotes summarizes a restore for "restore status" and "cluster status".
 func restoreNotes(g *kit.Grid, r wire.Restore) {
 	switch {
 	case r.Number == 0:
@@ -102,7 +102,7 @@ func disputeNotes(g *kit.Grid, r wire.Restore) {
 
 func paymentNotes(g *kit.Grid, r wire.Restore) {
 	if !r.Open && !r.DepositsStopped {
-		return // Without a funding account, a hold has nothing to stop.
+		return // No funding account is stopped, as when there is none, so no payment is held.
 	}
 	for _, reason := range r.HoldReasons {
 		g.Note("payments are held: %s", reason)
@@ -139,7 +139,8 @@ func confirmationStep(r wire.Restore) restoreStep {
 	return restoreStep{r.Open, confirm, stop}
 }
 
-// stepsAfter lists the steps in the order in which validators return soonest.
+// stepsAfter lists the steps after a restore, in the order that gets validators signing again
+// soonest.
 func stepsAfter(r wire.Restore) []restoreStep {
 	held := !r.Open && r.DepositsStopped && len(r.HoldReasons) > 0
 	disputed := func(kind string) bool {

@@ -120,14 +120,14 @@ func (l *listing) sealKeys(ctx context.Context, cmd *cobra.Command, c *client.Cl
 func sealKeysTable(g *kit.Grid, keys []wire.SealKey) {
 	g.Header("KEY-ENCRYPTION KEY", "USABLE", "NODES")
 	for _, k := range keys {
-		opens := "yes"
+		usable := "yes"
 		switch {
 		case k.Removed:
-			opens = "no: removed, delete it from the nodes' flags"
+			usable = "no: removed, delete it from the nodes' flags"
 		case !k.Wraps:
-			opens = "no: run keysteward seal add " + k.ID
+			usable = "no: run keysteward seal add " + k.ID
 		}
-		g.Row(k.ID, opens, strings.Join(k.Nodes, ", "))
+		g.Row(k.ID, usable, strings.Join(k.Nodes, ", "))
 	}
 }
 
@@ -149,8 +149,9 @@ func sealTable(g *kit.Grid, state SealState) {
 	}
 }
 
-// encryptedItemsText lists what a data key encrypts. All but the seed and imported keys are the
-// credentials of Kubernetes clusters and the private keys of logical clouds.
+// encryptedItemsText lists what a data key encrypts. Every record that is neither the seed nor an
+// imported key counts as a secret of logical clouds: a Kubernetes cluster's credentials, or a
+// logical cloud's private key.
 func encryptedItemsText(t wire.SealTerm) string {
 	var parts []string
 	others := t.Records - t.ImportedKeys
@@ -344,7 +345,7 @@ func scheduledBackupNotes(ctx context.Context, g *kit.Grid, c *client.Client, re
 	for _, f := range *b.Files {
 		switch {
 		case len(f.Keys) == 0:
-			names = append(names, fmt.Sprintf("%s (%s)", f.Name, backupKeys(f)))
+			names = append(names, fmt.Sprintf("%s (%s)", f.Name, neededKEKsText(f)))
 		case slices.Contains(f.Keys, removed) && !slices.ContainsFunc(f.Keys, remains):
 			names = append(names, f.Name)
 		}

@@ -79,8 +79,8 @@ func (f *statusFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c
 	return err
 }
 
-// overviewOf also warns if the configured servers belong to different clusters, because it then
-// shows only one of them.
+// overviewOf fetches the overview. It warns if the configured servers belong to different clusters,
+// because the overview covers only one of those clusters.
 func overviewOf(ctx context.Context, cmd *cobra.Command, c *client.Client) (wire.Overview, error) {
 	compared := make(chan error, 1)
 	go func() { compared <- c.CompareServers(ctx) }()
@@ -97,13 +97,13 @@ func (f *statusFlags) view(cmd *cobra.Command, a *kit.App, o wire.Overview) *sta
 	defer f.mu.Unlock()
 	v := &statusView{
 		Overview: o, events: f.events, localDir: f.Saved.LocalDir, program: a.Command(),
-		Canvas: a.CanvasOf(w), all: f.Wide, watching: f.Watching,
+		Canvas: a.CanvasOf(w), wide: f.Wide, watching: f.Watching,
 	}
 	switch {
 	case f.Saved.Name != "":
 		v.source = "context " + f.Saved.Name
 	case len(f.Servers) == 1 && !f.Watching:
-		// A watch can outlive its server, and continue at another member.
+		// With --watch the server is not named, because the watch may fail over to another member.
 		v.source = f.Servers[0]
 	default:
 		v.source = "answered by " + v.memberName(o.Node)

@@ -11,7 +11,7 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-func countsText(n wire.DutyCounts) string {
+func dutyCountsText(n wire.DutyCounts) string {
 	text := fmt.Sprintf("%d of %s", n.Attested, format.Plural(int(n.Attested+n.MissedAttestations), "attestation"))
 	if due := n.Proposed + n.MissedProposals; due > 0 {
 		text += fmt.Sprintf(", %d of %s", n.Proposed, format.Plural(int(due), "proposal"))
@@ -43,21 +43,21 @@ func periodText(d wire.ChainDuties) string {
 func (v *statusView) chainDuties() {
 	d := v.ChainDuties
 	if len(d.Hours) > 0 {
-		v.summaryLine("Duties", countsText(d.Day)+" on the chain "+periodText(d))
+		v.summaryLine("Duties", dutyCountsText(d.Day)+" on the chain "+periodText(d))
 	} else if len(d.Pods) > 0 {
 		v.summaryLine("Duties", fmt.Sprintf("on the chain in epoch %d", d.Epoch))
 	}
 	if len(d.Pools) > 1 {
 		for _, g := range d.Pools {
-			v.summaryLine("", fmt.Sprintf("pool %s in that epoch: %s", g.Pool, countsText(g.Counts)))
+			v.summaryLine("", fmt.Sprintf("pool %s in that epoch: %s", g.Pool, dutyCountsText(g.Counts)))
 		}
 	}
 	pods := slices.DeleteFunc(slices.Clone(d.Pods), func(g wire.DutyGroup) bool {
-		return !v.all && len(d.Hours) > 0 && g.Counts.MissedAttestations+g.Counts.MissedProposals+g.FailingSync == 0
+		return !v.wide && len(d.Hours) > 0 && g.Counts.MissedAttestations+g.Counts.MissedProposals+g.FailingSync == 0
 	})
 	printFirstItems(v, "", pods, func(g wire.DutyGroup) string {
 		return joinNonEmpty("; ", cmp.Or(joinNonEmpty("/", g.Namespace, g.Pod),
-			"unassigned or shared keys of pool "+g.Pool)+" in that epoch: "+countsText(g.Counts), string(g.Why))
+			"unassigned or shared keys of pool "+g.Pool)+" in that epoch: "+dutyCountsText(g.Counts), string(g.Why))
 	})
 	proposal := func(what string) func(wire.Proposal) string {
 		return func(p wire.Proposal) string {
@@ -106,7 +106,7 @@ func (v *statusView) confirmations() {
 			c.Member, c.Needed, len(views), c.Mode, strings.Join(views, ", ")))
 		label = ""
 	}
-	if differ || v.all {
+	if differ || v.wide {
 		slices.Sort(details)
 		for _, detail := range slices.Compact(details) {
 			v.summaryLine("", detail)
@@ -118,7 +118,7 @@ func (v *statusView) confirmations() {
 // wide.
 func printFirstItems[T any](v *statusView, label string, list []T, text func(T) string) {
 	for i, element := range list {
-		if i == itemsPerCode && !v.all {
+		if i == itemsPerCode && !v.wide {
 			v.summaryLine("", fmt.Sprintf("and %d more (--output wide)", len(list)-i))
 			return
 		}
@@ -129,7 +129,7 @@ func printFirstItems[T any](v *statusView, label string, list []T, text func(T) 
 
 const dayAndTime = "Jan 2 15:04"
 
-// chain prints the fork in force, the finality, and the forks that are scheduled.
+// chain prints the current fork, the state of finality, and the scheduled forks.
 func (v *statusView) chain() {
 	c := v.Chain
 	finality := ""

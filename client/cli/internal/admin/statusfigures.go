@@ -107,7 +107,7 @@ func (v *statusView) keys() {
 	namespaces := kit.Each(k.Namespaces, func(n wire.NamespaceFigures) string {
 		return fmt.Sprintf("%d in %s", n.Keys, n.Name)
 	})
-	if len(namespaces) > shownNamespaces && !v.all {
+	if len(namespaces) > shownNamespaces && !v.wide {
 		namespaces = append(namespaces[:shownNamespaces], "…")
 	}
 	if len(namespaces) > 1 {
@@ -119,7 +119,7 @@ func (v *statusView) keys() {
 func (v *statusView) pools() {
 	label := "Pools"
 	for i, p := range v.Keys.Pools {
-		if i == shownPools && !v.all {
+		if i == shownPools && !v.wide {
 			v.summaryLine("", fmt.Sprintf("and %s (--output wide)", format.Plural(len(v.Keys.Pools)-i, "more pool")))
 			break
 		}
@@ -140,8 +140,9 @@ func (v *statusView) pools() {
 	}
 }
 
-// podsOfPool summarizes the pods of a shared pool, as in "3 pods, 1 failed". The first number
-// counts the pods that serve keys, which are those in the states ready and leaving.
+// podsOfPool summarizes the pods of a shared pool (a pool whose keys are each loaded in several
+// pods), as in "3 pods, 1 failed". The first number counts the pods that serve keys, which are
+// those in the states ready and leaving.
 func podsOfPool(pods []wire.PoolPod) string {
 	states := map[string]int{}
 	for _, p := range pods {
@@ -200,7 +201,7 @@ func (v *statusView) duties() {
 	v.confirmations()
 	label := "Refused"
 	for i, r := range v.SigningRefusals {
-		if i == itemsPerCode && !v.all {
+		if i == itemsPerCode && !v.wide {
 			v.summaryLine("", fmt.Sprintf("and %d more (--output wide)", len(v.SigningRefusals)-i))
 			break
 		}

@@ -22,11 +22,11 @@ const (
 	styleCommand = kit.StyleCommand
 )
 
-// itemsPerCode limits how many attention items with the same code are shown, so that many similar
-// items do not hide the others.
+// itemsPerCode limits how many attention items (reported problems) with the same code are shown, so
+// that many similar items do not hide the others.
 const itemsPerCode = 3
 
-// statusView draws an overview.
+// statusView renders the cluster's overview as the text that "keysteward status" prints.
 type statusView struct {
 	wire.Overview
 	kit.Canvas
@@ -39,7 +39,7 @@ type statusView struct {
 	// localDir is the folder of a development cluster. It is empty for other clusters.
 	localDir string
 	program  string
-	all      bool
+	wide     bool
 	watching bool
 
 	text strings.Builder
@@ -138,7 +138,7 @@ func (v *statusView) attention() {
 	omitted := v.Attention.Total
 	for _, item := range v.Attention.Items {
 		byCode[item.Code]++
-		if byCode[item.Code] > itemsPerCode && !v.all {
+		if byCode[item.Code] > itemsPerCode && !v.wide {
 			continue
 		}
 		omitted--
@@ -156,7 +156,7 @@ func (v *statusView) attention() {
 		v.command("    ", v.fixCommand(item))
 	}
 	switch {
-	case omitted > 0 && v.all:
+	case omitted > 0 && v.wide:
 		fmt.Fprintf(&v.text, "\n%d more of these kinds.\n", omitted)
 	case omitted > 0:
 		fmt.Fprintf(&v.text, "\n%d more of these kinds: see --output wide.\n", omitted)
@@ -188,10 +188,10 @@ func (v *statusView) fixCommand(item wire.AttentionItem) string {
 	if attention.Of(item) != attention.FundsLow || v.localDir == "" || !ok {
 		return item.Command
 	}
-	const oneMoreKey = 33
+	const ethForOneMoreKey = 33
 	eth, _ := missing.Int64()
 	return fmt.Sprintf("%s fund --dir %s --eth %d",
-		shell.Word(v.program+"-local"), shell.Word(v.localDir), eth+oneMoreKey)
+		shell.Word(v.program+"-local"), shell.Word(v.localDir), eth+ethForOneMoreKey)
 }
 
 // joinNonEmpty joins the parts that are not empty.

@@ -355,9 +355,9 @@ func (f *tokensRevokeFlags) run(ctx context.Context, cmd *cobra.Command, c *clie
 
 var tokenID = regexp.MustCompile(`^[0-9a-f]{16}$`)
 
-// tokenIDs resolves IDs and names of access tokens to IDs. What has the form of an ID is never
-// taken as a name, so that repeating a revocation cannot hit a token that is named after the
-// revoked one.
+// tokenIDs resolves IDs and names of access tokens to IDs. An argument that looks like an ID is
+// never treated as a name. Otherwise a repeated revocation could revoke another token whose name is
+// the revoked token's ID.
 func tokenIDs(ctx context.Context, c *client.Client, cloud cloudName, args []string) ([]string, error) {
 	if err := rejectSecrets(args); err != nil {
 		return nil, err

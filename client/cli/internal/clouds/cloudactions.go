@@ -67,7 +67,9 @@ code 1 after a failure, 3 after a timeout. Interrupting does not stop the operat
 	f.Connection.AddTo(cmd, kit.DefaultTimeout)
 	f.Output.AddTo(cmd)
 	cmd.Flags().BoolVar(&f.wait, "wait", false, "wait for the result")
-	if action != client.RotateKey { // After a failure, instantiate acts like update.
+	// Instantiate needs the flag too: after a failure it acts like update, which can delete a
+	// namespace.
+	if action != client.RotateKey {
 		addKeepNamespace(cmd, &f.options.KeepNamespace)
 	}
 	if action == client.Terminate {
@@ -87,13 +89,13 @@ func (f *cloudActionFlags) run(cmd *cobra.Command, a *kit.App, args []string) er
 		if f.dryRun {
 			return f.showTermination(ctx, cmd, c, args[0], args[1])
 		}
-		losses, err := f.namespaceEffects(ctx, c, args[0], args[1])
+		namespaceNotes, err := f.namespaceEffects(ctx, c, args[0], args[1])
 		if err != nil {
 			return err
 		}
 		status, started, err := f.start(ctx, c, args[0], args[1])
 		if err == nil {
-			printNotes(cmd, losses...)
+			printNotes(cmd, namespaceNotes...)
 		}
 		if err == nil && f.wait && status.State != wire.CloudStateCreated {
 			status, err = awaitCloud(ctx, a, cmd, c, args[0], args[1], f.action, f.Quiet)
@@ -219,8 +221,8 @@ func (p *clusterProgress) show(s wire.LogicalCloudStatus) {
 	}
 }
 
-// failedAfterReady reports whether all steps in a cluster were done, and a later problem keeps its
-// kubeconfigs from working.
+// failedAfterReady reports whether the cloud was fully applied to a Kubernetes cluster, but a later
+// problem keeps its kubeconfigs there from working.
 func failedAfterReady(c wire.CloudClusterStatus) bool {
 	return c.Step == wire.CloudStepReady && !c.Ready
 }
@@ -246,7 +248,7 @@ func reasonSuffix(r wire.WaitReason) string {
 
 const keepNamespaceFlag = "keep-namespace"
 
-// addKeepNamespace adds the flag that every command has which can delete a namespace.
+// addKeepNamespace adds --keep-namespace. Every command that can delete a namespace has this flag.
 func addKeepNamespace(cmd *cobra.Command, keep *bool) {
 	cmd.Flags().BoolVar(keep, keepNamespaceFlag, false,
 		"keep the namespace with its content in the clusters that a cloud leaves")
@@ -278,7 +280,7 @@ func (f *cloudActionFlags) showTermination(
 }
 
 // namespaceEffects returns what a termination is about to do to the namespace in each cluster.
-// Older servers have no preview, so only servers that do not answer are an error.
+// Older servers cannot preview a termination, so errors are ignored unless no server answers.
 func (f *cloudActionFlags) namespaceEffects(
 	ctx context.Context, c *client.Client, project, cloud string,
 ) (lines []string, _ error) {

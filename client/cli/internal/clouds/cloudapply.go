@@ -97,7 +97,7 @@ func (f *applyFlags) run(ctx context.Context, cmd *cobra.Command, a *kit.App, c 
 	if f.all && !f.options.Prune {
 		return kit.Usagef("--all needs --prune")
 	}
-	files, err := readCloudFiles(cmd, f.files)
+	files, err := readDocuments(cmd, f.files)
 	if err != nil {
 		return err
 	}
@@ -168,6 +168,7 @@ func cloudHeading(plan *cloudfile.Plan) string {
 	return plan.Name() + ": " + string(plan.Action)
 }
 
+// endsRun reports whether apply must stop, because the remaining documents would fail too.
 func endsRun(ctx context.Context, err error) bool {
 	return ctx.Err() != nil || errors.Is(err, client.ErrUnavailable) || client.IsType(err, client.TypeUnauthenticated)
 }
@@ -248,7 +249,7 @@ func (r *applyRun) printLine(format string, args ...any) {
 	}
 }
 
-// documents has what the files of "keysteward apply" contain.
+// documents holds the clouds and pools from the files of "keysteward apply".
 type documents struct {
 	clouds []*cloudfile.Cloud
 	pools  []*poolfile.Pool
@@ -268,12 +269,12 @@ func parseDocuments(text []byte) (file documents, err error) {
 	return file, err
 }
 
-// readCloudFiles reads all files before anything is sent.
-func readCloudFiles(cmd *cobra.Command, paths []string) (*documents, error) {
+// readDocuments reads all files before anything is sent.
+func readDocuments(cmd *cobra.Command, paths []string) (*documents, error) {
 	if err := kit.RequireFlags(cmd, "file"); err != nil {
 		return nil, err
 	}
-	names, err := cloudFileNames(paths)
+	names, err := expandFolders(paths)
 	if err != nil {
 		return nil, kit.Usagef("--file: %w", err)
 	}
@@ -303,10 +304,10 @@ func readCloudFiles(cmd *cobra.Command, paths []string) (*documents, error) {
 	return all, nil
 }
 
-// cloudFileNames expands each folder in paths to the files in it, and skips hidden files. It must
+// expandFolders expands each folder in paths to the files in it, and skips hidden files. It must
 // include subfolders, because "apply --prune --all" deletes logical clouds whose definitions it has
 // not read.
-func cloudFileNames(paths []string) (names []string, err error) {
+func expandFolders(paths []string) (names []string, err error) {
 	for _, path := range paths {
 		if info, err := os.Stat(path); err != nil || !info.IsDir() {
 			names = append(names, path)

@@ -32,7 +32,7 @@ func (f *cloudChange) addTo(cmd *cobra.Command, planned bool) {
 	cmd.Flags().BoolVar(&f.update, "update", false,
 		"apply this and all other pending changes to the clusters, and wait")
 	if cmd.Flags().Lookup(keepNamespaceFlag) != nil {
-		return // The command sets the cloud's own field with that flag.
+		return // The command already has this flag, which sets the cloud's keepNamespace field.
 	}
 	addKeepNamespace(cmd, &f.options.KeepNamespace)
 	run := cmd.RunE

@@ -70,8 +70,8 @@ func (r repeatedText) Set(value string) error {
 	return nil
 }
 
-func (f *cloudFields) check(cmd *cobra.Command, fresh bool) (err error) {
-	if fresh {
+func (f *cloudFields) check(cmd *cobra.Command, isNew bool) (err error) {
+	if isNew {
 		if err := kit.RequireFlags(cmd, "namespace", "user"); err != nil {
 			return err
 		}
@@ -113,7 +113,7 @@ func (f *cloudFields) apply(
 	_ context.Context, cmd *cobra.Command, _ *client.Client, _ []string, l *wire.LogicalCloud,
 ) (err error) {
 	s := &l.Spec
-	fresh := l.Spec.Namespace == ""
+	isNew := l.Spec.Namespace == ""
 	l.Status = wire.LogicalCloudSummary{}
 	for flag, set := range map[string]func(){
 		"namespace":        func() { s.Namespace = f.namespace },
@@ -131,7 +131,7 @@ func (f *cloudFields) apply(
 			})
 		},
 	} {
-		if fresh || cmd.Flags().Changed(flag) {
+		if isNew || cmd.Flags().Changed(flag) {
 			set()
 		}
 	}

@@ -49,8 +49,8 @@ func (f *referenceFields) addTo(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.loadBalancer, "load-balancer-ip", "", "IP address, for information only")
 }
 
-func (f *referenceFields) check(cmd *cobra.Command, fresh bool) error {
-	if fresh {
+func (f *referenceFields) check(cmd *cobra.Command, isNew bool) error {
+	if isNew {
 		return kit.RequireFlags(cmd, "provider")
 	}
 	return nil
@@ -140,11 +140,11 @@ func (f *permissionFields) addTo(cmd *cobra.Command) {
 		"groups of the cloud that get it (default: all users and groups)")
 }
 
-func (f *permissionFields) check(cmd *cobra.Command, fresh bool) error {
+func (f *permissionFields) check(cmd *cobra.Command, isNew bool) error {
 	if f.clusterWide && f.namespace != "" {
 		return kit.Usagef("--namespace and --cluster-wide exclude each other")
 	}
-	if fresh {
+	if isNew {
 		return cmp.Or(kit.RequireFlags(cmd, "resources", "verbs"),
 			kit.RejectEmptyLimits(cmd, "resource-names", "users", "groups"))
 	}
@@ -155,20 +155,20 @@ func (f *permissionFields) apply(
 	ctx context.Context, cmd *cobra.Command, c *client.Client, args []string, p *wire.UserPermission,
 ) error {
 	flags := cmd.Flags()
-	fresh := p.Spec.Verbs == nil
+	isNew := p.Spec.Verbs == nil
 	switch {
 	case f.clusterWide:
 		p.Spec.Namespace = ""
 	case f.namespace != "":
 		p.Spec.Namespace = f.namespace
-	case fresh:
+	case isNew:
 		cloud, err := c.LogicalClouds(args[0]).Get(ctx, args[1])
 		if err != nil {
 			return err
 		}
 		p.Spec.Namespace = cloud.Spec.Namespace
 	}
-	if fresh || flags.Changed("api-groups") {
+	if isNew || flags.Changed("api-groups") {
 		p.Spec.APIGroups = kit.Each(f.groups, func(group string) string {
 			if group == coreGroup {
 				return ""
@@ -218,8 +218,8 @@ func (f *quotaFields) addTo(cmd *cobra.Command) {
 		"limits, such as limits.cpu=4; repeat the flag or separate them by commas (required to add)")
 }
 
-func (f *quotaFields) check(cmd *cobra.Command, fresh bool) error {
-	if fresh {
+func (f *quotaFields) check(cmd *cobra.Command, isNew bool) error {
+	if isNew {
 		return kit.RequireFlags(cmd, "hard")
 	}
 	return nil

@@ -170,7 +170,7 @@ func (f *registerFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	f.description.apply(cmd, &metadata)
 	text := cluster.Canonical()
 	defer clear(text)
-	kept, err := send(ctx, metadata, text)
+	stored, err := send(ctx, metadata, text)
 	if err != nil && f.createAccount {
 		return fmt.Errorf("%w; the service account was created in Kubernetes and stays: repeat the command", err)
 	}
@@ -178,7 +178,7 @@ func (f *registerFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 		return err
 	}
 	f.noteExpiry(cmd, cluster.NotAfter(), args)
-	err = f.PrintResult(cmd.OutOrStdout(), kept, fmt.Sprintf("Kubernetes cluster %s at %s %s",
+	err = f.PrintResult(cmd.OutOrStdout(), stored, fmt.Sprintf("Kubernetes cluster %s at %s %s",
 		strings.Join(args, "/"), cluster.Server, past))
 	if !f.noCheck {
 		err = errors.Join(err, f.test(ctx, cmd, clusters, args))
@@ -214,7 +214,7 @@ func (f *registerFlags) prepare(
 }
 
 // test asks the leader to check the registered cluster. It prints problems even with --quiet, and
-// fails only if the request for --move-clouds does.
+// returns an error only if the request for --move-clouds fails.
 func (f *registerFlags) test(
 	ctx context.Context, cmd *cobra.Command, clusters client.KubernetesClusters, args []string,
 ) error {
@@ -242,12 +242,13 @@ func (f *registerFlags) test(
 	return nil
 }
 
-func (f *registerFlags) noteExpiry(cmd *cobra.Command, ends time.Time, args []string) {
-	advice := " at " + kit.TimeText(ends) + "; replace it with keysteward clouds clusters update " + strings.Join(args,
+func (f *registerFlags) noteExpiry(cmd *cobra.Command, expiry time.Time, args []string) {
+	advice := " at " + kit.TimeText(expiry) +
+		"; replace it with keysteward clouds clusters update " + strings.Join(args,
 		" ") + " (that of --create-account does not expire)"
 	switch {
-	case ends.IsZero():
-	case time.Now().After(ends):
+	case expiry.IsZero():
+	case time.Now().After(expiry):
 		printNotes(cmd, "warning: the kubeconfig's credential EXPIRED"+advice)
 	default:
 		f.note(cmd, "note: the kubeconfig's credential expires"+advice)

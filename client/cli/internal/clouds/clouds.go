@@ -65,6 +65,7 @@ func CloudsCommand(a *kit.App) *cobra.Command {
 	return g
 }
 
+// describedColumns returns the given columns between the columns NAME and DESCRIPTION.
 func describedColumns[T any](metadata func(*T) *wire.ObjectMetadata, between ...column[T]) []column[T] {
 	columns := []column[T]{{"NAME", func(t T) any { return metadata(&t).Name }}}
 	columns = append(columns, between...)

@@ -115,10 +115,10 @@ func addUserCommand(a *kit.App) *cobra.Command {
 }
 
 func addIdentity(s *wire.LogicalCloudSpec, user string, id wire.CloudIdentity) error {
-	switch old, tied := s.Identities[user]; {
+	switch old, hasIdentity := s.Identities[user]; {
 	case id == wire.CloudIdentity{}:
 		return nil
-	case tied && (old.Email != id.Email || old.Subject != id.Subject || old.Group != id.Group):
+	case hasIdentity && (old.Email != id.Email || old.Subject != id.Subject || old.Group != id.Group):
 		return fmt.Errorf("already belongs to %s: choose another name, or change the identity in the cloud's file",
 			identityText(old))
 	case s.Identities == nil:
@@ -203,13 +203,14 @@ type listedSubject struct {
 	Identity wire.CloudIdentity `json:"identity,omitzero"`
 	// Roles are the ClusterRoles of a user or group.
 	Roles []string `json:"roles,omitempty"`
-	// Users and Groups have a ClusterRole. If both are empty, all do.
+	// Users and Groups say to whom a ClusterRole is granted. If both are empty, it is granted to
+	// everyone in the cloud.
 	Users  []string `json:"users,omitempty"`
 	Groups []string `json:"groups,omitempty"`
 }
 
 func usersOf(s wire.LogicalCloudSpec) []listedSubject {
-	// A cloud of level 0 has no user.
+	// An admin cloud, which the API calls level 0, has no user.
 	names := slices.DeleteFunc(cloudfile.Users(s), func(name string) bool { return name == "" })
 	users := withRoles(s, names, func(r wire.CloudClusterRole) []string { return r.Users })
 	for i, user := range users {
@@ -274,7 +275,8 @@ func subjectListCommand(
 		})
 }
 
-// cloudsAt returns all logical clouds, those of a project, or one.
+// cloudsAt returns the logical clouds that path selects: all clouds, the clouds of one project, or
+// a single cloud.
 func cloudsAt(ctx context.Context, c *client.Client, path []string) ([]objectWithParents[wire.LogicalCloud], error) {
 	if len(path) < len(cloudParents) {
 		return CloudKind().allBelow(ctx, c, path)
@@ -305,7 +307,8 @@ func subjectTable(g *kit.Grid, what string, list []listedSubject, withParents bo
 		}
 		return
 	}
-	// The cloud has its own column, because these names can have slashes themselves.
+	// The cloud has its own column, because the names of users, groups and roles can contain
+	// slashes.
 	g.Header(append([]any{"CLOUD"}, titles...)...)
 	g.NameCells = 2
 	for _, s := range list {

@@ -147,8 +147,8 @@ func (f *credentialFlags) printCredential(ctx context.Context, cmd *cobra.Comman
 			}
 			return f.fetch(ctx, c, wait)
 		},
-		Current: func(ctx context.Context, kept credential.Credential) (bool, error) {
-			return f.isCurrent(ctx, c, kept)
+		Current: func(ctx context.Context, cached credential.Credential) (bool, error) {
+			return f.isCurrent(ctx, c, cached)
 		},
 	}
 	if f.cacheFor > 0 {
@@ -189,15 +189,16 @@ func (f *credentialFlags) options() client.KubeconfigOptions {
 	return client.KubeconfigOptions{Project: f.project, Cloud: f.cloud, Reference: f.reference, User: f.user, Hold: -1}
 }
 
-// tokenReuse is how long a token is used before it is replaced. Each new one costs a request to
-// Kubernetes. But a token must outlast an outage, and only Kubernetes knows whether its service
-// account was deleted and created again.
+// tokenReuse is how long a cached service-account token is used before it is replaced. Tokens are
+// reused because each new token costs a request to Kubernetes. They are replaced long before they
+// expire for two reasons: the cached token needs enough lifetime left to outlast an outage, and
+// only Kubernetes knows whether the token's service account was deleted and recreated.
 const tokenReuse = 10 * time.Minute
 
 // isCurrent reports whether the cached credential is still the newest one.
-func (f *credentialFlags) isCurrent(ctx context.Context, c *client.Client, kept credential.Credential) (bool, error) {
-	reusable := f.Saved.SSO && time.Since(kept.NotBefore) < min(tokenReuse, kept.NotAfter.Sub(kept.NotBefore)/2)
-	if kept.Token != "" && !reusable {
+func (f *credentialFlags) isCurrent(ctx context.Context, c *client.Client, cached credential.Credential) (bool, error) {
+	reusable := f.Saved.SSO && time.Since(cached.NotBefore) < min(tokenReuse, cached.NotAfter.Sub(cached.NotBefore)/2)
+	if cached.Token != "" && !reusable {
 		return false, nil
 	}
 	serial, err := c.CertificateSerial(ctx, f.options())
@@ -206,11 +207,11 @@ func (f *credentialFlags) isCurrent(ctx context.Context, c *client.Client, kept 
 		// answered. The caller then requests a new certificate, and that answer says both.
 		return false, nil
 	}
-	return serial != "" && serial == cmp.Or(kept.Serial, kept.Version), err
+	return serial != "" && serial == cmp.Or(cached.Serial, cached.Version), err
 }
 
 // outageReasons are the reasons for which the servers cannot use a Kubernetes cluster at all.
-// kubectl does not wait for their end.
+// The plugin does not make kubectl wait until such an outage ends.
 var outageReasons = []string{"cluster-unreachable", "cluster-authority", "cluster-unauthorized"}
 
 // classifyError decides what an error of the server means for the cached certificate.
@@ -226,7 +227,7 @@ func classifyError(err error) credential.Meaning {
 		answered && problem.Status >= 500:
 		return credential.Away
 	case errors.Is(err, client.ErrAnswer), errors.Is(err, client.ErrRedirect):
-		// This is a gateway's page, or the way to it.
+		// A gateway answered in place of the servers, with its own page or with a redirect.
 		return credential.Away
 	case answered:
 		return credential.Gone
@@ -263,24 +264,25 @@ func (f *credentialFlags) cacheFolder(a *kit.App) (folder string, err error) {
 
 var errSignedOut = errors.New("you are not signed in")
 
-// completionTimeout limits the wait while a shell completes a word, because the shell then accepts
-// no input.
+// completionTimeout limits the wait during shell completion, because the shell accepts no input
+// meanwhile.
 const completionTimeout = 3 * time.Second
 
-// runSignedIn answers kubectl with a person's session, and renews the session if it has ended.
+// runSignedIn answers kubectl with a credential that it gets through a person's sign-in session. It
+// renews the session if the session has ended.
 func (f *credentialFlags) runSignedIn(cmd *cobra.Command, a *kit.App) error {
 	saved := sso.Saved{Path: contexts.Path(a.LookupEnv), Name: f.ssoContext, Servers: f.Servers, Program: os.Getppid()}
 	info, _ := a.LookupEnv(credential.ExecInfo)
-	completes := credential.IsInteractive(info) && kit.IsDiscarded(cmd.ErrOrStderr())
-	if completes && !cmd.Flags().Changed("timeout") {
+	inShellCompletion := credential.IsInteractive(info) && kit.IsDiscarded(cmd.ErrOrStderr())
+	if inShellCompletion && !cmd.Flags().Changed("timeout") {
 		f.Timeout = completionTimeout
 	}
 	err := f.printCredentialWithSession(cmd, a, saved)
 	if !errors.Is(err, errSignedOut) {
 		return err
 	}
-	// The input decides nothing: it is a pipe in "cat pod.yaml | kubectl apply -f -", and a
-	// terminal while a shell completes a word.
+	// Standard error shows whether a person is there to sign in. Standard input would mislead: it
+	// is a pipe in "cat pod.yaml | kubectl apply -f -", and a terminal during shell completion.
 	if !a.Terminal(cmd.ErrOrStderr()) {
 		return fmt.Errorf("%w: run %s", err, saved.LoginCommand())
 	}
@@ -327,9 +329,9 @@ func (f *credentialFlags) printCredentialWithSession(cmd *cobra.Command, a *kit.
 	return err
 }
 
-// fetchWithVersion gets a token, and the version by which the plugin later sees whether the token
-// is still right. It asks for the version first, so that a change in between makes the token look
-// outdated.
+// fetchWithVersion gets a token together with its version, which isCurrent later compares with the
+// servers' version. It asks for the version first, so that a change between the two requests makes
+// the token look outdated rather than current.
 func (f *credentialFlags) fetchWithVersion(
 	ctx context.Context, c *client.Client, wait bool,
 ) (credential.Credential, error) {
@@ -337,7 +339,8 @@ func (f *credentialFlags) fetchWithVersion(
 	if classifyError(err) == credential.Away {
 		return credential.Credential{}, err
 	}
-	// Other errors are dropped, because only the answer to the next request has their reason.
+	// Other errors are dropped, because they give no reason. The next request reports the failure
+	// with its reason.
 	found, err := f.fetch(ctx, c, wait)
 	found.Version = version
 	return found, err

@@ -17,6 +17,10 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
+// EMCO (Edge Multi-Cluster Orchestrator) is a separate product that also manages logical clouds.
+// CLM is its cluster manager, and DCM its Distributed Cloud Manager. rsync is its service that
+// deploys objects to clusters, not the Unix tool.
+
 const importEMCOHelp = `Copy projects, cluster providers, clusters with their kubeconfigs and labels, and logical
 clouds with all their parts from EMCO. EMCO gets only GET requests. Objects that exist here are
 kept, and differences are shown as "EMCO -> here". Nothing is instantiated, and repeating the
@@ -112,9 +116,9 @@ func (f *importEMCOFlags) source() (from emco.Source, err error) {
 		return from, kit.Usagef("--server must be the one URL of EMCO; give Keysteward's with --to")
 	}
 	parse := func(flag, text string) string {
-		address, wrong := emco.ParseURL(cmp.Or(text, f.Servers[0]))
-		if wrong != nil && err == nil {
-			err = kit.Usagef("--%s: %v", flag, wrong)
+		address, parseErr := emco.ParseURL(cmp.Or(text, f.Servers[0]))
+		if parseErr != nil && err == nil {
+			err = kit.Usagef("--%s: %v", flag, parseErr)
 		}
 		return address
 	}

@@ -48,11 +48,11 @@ func (f *keyValuesFields) addTo(cmd *cobra.Command) {
 	_ = cmd.MarkFlagFilename("file")
 }
 
-func (f *keyValuesFields) check(_ *cobra.Command, fresh bool) error {
+func (f *keyValuesFields) check(_ *cobra.Command, isNew bool) error {
 	if f.file != "" && len(f.set) > 0 {
 		return kit.Usagef("--file and --set exclude each other")
 	}
-	if fresh && f.file == "" && len(f.set) == 0 {
+	if isNew && f.file == "" && len(f.set) == 0 {
 		return kit.Usagef("--file or --set is required")
 	}
 	return nil
@@ -109,7 +109,8 @@ func parseKeyValues(raw []byte) ([]json.RawMessage, error) {
 	}
 	asJSON, err := yaml.YAMLToJSONStrict(text)
 	if err != nil && json.Valid(text) && !strings.Contains(err.Error(), "already set") {
-		// The YAML parser refuses some escapes of JSON, but also finds duplicate names.
+		// The YAML parser rejects some valid JSON escapes, so valid JSON is used as it is. Its
+		// error about duplicate keys ("already set") still counts.
 		asJSON = text
 	} else if err != nil {
 		return nil, textfile.YAMLError(err)

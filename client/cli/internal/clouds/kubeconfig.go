@@ -49,10 +49,11 @@ type kubeconfigFlags struct {
 	merge, setCurrent, force bool
 	exec, noWait             bool
 
-	// removed are the contexts of ended clouds that this run has removed.
+	// removed lists the contexts that this run has removed, because the person no longer has access
+	// to their clouds.
 	removed kubefile.Removed
-	// choosesContext lets a merge set kubectl's current context if there is none.
-	choosesContext bool
+	// mayChooseContext lets a merge set kubectl's current context if there is none.
+	mayChooseContext bool
 }
 
 func KubeconfigCommand(a *kit.App) *cobra.Command {
@@ -92,8 +93,8 @@ func kubeconfigGetCommand(a *kit.App) *cobra.Command {
 	return cmd
 }
 
-// optionalCloudArguments leaves it to the command to demand a cloud, because that depends on the
-// credentials.
+// optionalCloudArguments also accepts no arguments. Whether a cloud must be named depends on the
+// credentials, so the command checks that later.
 func optionalCloudArguments(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -175,8 +176,8 @@ type fetchedKubeconfig struct {
 	text   []byte
 	// plugin, if set, replaces the credentials.
 	plugin *kubefile.Plugin
-	// warned is set if the server has warned that the kubeconfig may not work, and unavailable if
-	// it knows so.
+	// warned is set if the server has warned that the kubeconfig may not work. unavailable is set
+	// if the server knows that the kubeconfig does not work.
 	warned, unavailable bool
 }
 

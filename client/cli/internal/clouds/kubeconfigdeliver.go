@@ -16,7 +16,8 @@ import (
 	"github.com/keysteward/keysteward/node/kubernetes/kubeconfig"
 )
 
-// deliver checks kubeconfigs, and then merges them, or writes them as one.
+// deliver validates the kubeconfigs. With --merge it merges them into kubectl's files, and
+// otherwise it writes them as a single kubeconfig.
 func (f *kubeconfigFlags) deliver(ctx context.Context, cmd *cobra.Command, a *kit.App, all ...fetchedKubeconfig) error {
 	var copies [][]byte
 	defer func() { clearAll(copies) }()
@@ -27,8 +28,8 @@ func (f *kubeconfigFlags) deliver(ctx context.Context, cmd *cobra.Command, a *ki
 		}
 		all[i].text = safe
 		copies = append(copies, safe)
-		if ends := tokenExpiry(safe); !ends.IsZero() && !f.Quiet {
-			printNotes(cmd, "note: the kubeconfig has a token that expires at "+kit.TimeText(ends)+
+		if expiry := tokenExpiry(safe); !expiry.IsZero() && !f.Quiet {
+			printNotes(cmd, "note: the kubeconfig has a token that expires at "+kit.TimeText(expiry)+
 				"; with --exec it is renewed, or for a user with an identity after keysteward login --sso")
 		}
 	}
@@ -75,10 +76,10 @@ func tokenExpiry(text []byte) (first time.Time) {
 	// The error is ignored, because the caller has already validated the kubeconfig.
 	config, _ := kubeconfig.Load(text)
 	for _, user := range valueOrZero(config).AuthInfos {
-		_, ends := kubeconfig.TokenValidity(user.Token)
-		endsSooner := !ends.IsZero() && ends.Before(first)
+		_, expiry := kubeconfig.TokenValidity(user.Token)
+		endsSooner := !expiry.IsZero() && expiry.Before(first)
 		if first.IsZero() || endsSooner {
-			first = ends
+			first = expiry
 		}
 	}
 	return first
@@ -119,8 +120,8 @@ func (f *kubeconfigFlags) mergePaths(a *kit.App) []string {
 	return kubefile.Paths(variable)
 }
 
-// mergeInto merges the kubeconfigs in their order. One whose names are taken does not keep the
-// others out.
+// mergeInto merges the kubeconfigs in order. If the names of one kubeconfig are already taken, the
+// others are still merged.
 func (f *kubeconfigFlags) mergeInto(
 	ctx context.Context, cmd *cobra.Command, a *kit.App, all []fetchedKubeconfig,
 ) error {
@@ -135,7 +136,7 @@ func (f *kubeconfigFlags) mergeInto(
 			Context:          f.context,
 			Force:            f.force,
 			SetCurrent:       f.setCurrent && len(total.Contexts) == 0,
-			SetCurrentIfNone: f.choosesContext && !got.unavailable,
+			SetCurrentIfNone: f.mayChooseContext && !got.unavailable,
 		})
 		if errors.Is(err, kubefile.ErrTaken) {
 			taken = append(taken, fmt.Errorf(
@@ -163,8 +164,9 @@ func (f *kubeconfigFlags) mergeInto(
 	return errors.Join(taken...)
 }
 
-// noteOtherNamespaces is needed because an entry from before 0.9.0 does not say whether the user or
-// the cloud has changed the namespace.
+// noteOtherNamespaces reports each context that kept a namespace other than its cloud's. An entry
+// written before 0.9.0 does not record whether the user or the cloud changed the namespace, so the
+// user must decide.
 func (f *kubeconfigFlags) noteOtherNamespaces(cmd *cobra.Command, merged kubefile.Merged) {
 	for _, name := range merged.Contexts {
 		if namespace, differs := merged.OtherNamespaces[name]; differs && !f.Quiet {
@@ -186,7 +188,7 @@ func (f *kubeconfigFlags) printMerged(cmd *cobra.Command, paths []string, merged
 	}
 	switch {
 	case !kit.UsesSSO(cmd):
-	case merged.Current == "" && !f.choosesContext:
+	case merged.Current == "" && !f.mayChooseContext:
 		printNotes(cmd, "kubectl has no current context: choose one with kubectl config use-context NAME")
 	case merged.Current == "":
 		printNotes(cmd,

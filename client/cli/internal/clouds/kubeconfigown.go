@@ -17,8 +17,11 @@ import (
 	"github.com/keysteward/keysteward/client/kubefile"
 )
 
-// The kubeconfigs of a person pass these arguments to the plugin. They also tell a later merge
-// whose entry it is.
+// This file gets a person's own kubeconfigs after "keysteward login --sso". They contain no secret:
+// kubectl runs the exec plugin "keysteward credential", which uses the person's session.
+
+// A person's kubeconfigs pass these arguments to the plugin. A later merge also reads them, to find
+// out which user and session an entry belongs to.
 const (
 	userArgument    = "--user="
 	sessionArgument = "--sso-context"
@@ -31,8 +34,8 @@ type ownRequest struct {
 	unavailable bool
 }
 
-// getOwn delivers kubeconfigs that use a person's session. A cloud or a cluster that fails does not
-// keep her from the others.
+// getOwn delivers kubeconfigs that use a person's session. If one cloud or cluster fails, the other
+// kubeconfigs are still delivered.
 func (f *kubeconfigFlags) getOwn(
 	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, args []string,
 ) error {
@@ -45,11 +48,12 @@ func (f *kubeconfigFlags) getOwn(
 	if len(args) == 0 {
 		sso.WarnOfOmittedGroups(cmd, own)
 	}
-	// Without all her groups, the list can lack clouds that she still has.
+	// Remove nothing if the session omits some of the person's groups, because the list may then
+	// lack clouds that the person can still use.
 	if f.merge && len(args) == 0 && own.OmittedGroups == 0 {
-		failures = append(failures, f.removeEnded(ctx, cmd, a, c, own))
+		failures = append(failures, f.removeStaleContexts(ctx, cmd, a, c, own))
 	}
-	f.choosesContext = len(args) > 0 || (isOfOneProject(own) && !f.removed.Current)
+	f.mayChooseContext = len(args) > 0 || (isOfOneProject(own) && !f.removed.Current)
 	var all []fetchedKubeconfig
 	for _, r := range wanted {
 		got, err := f.receiveOwn(ctx, cmd, a, c, r)
@@ -59,7 +63,8 @@ func (f *kubeconfigFlags) getOwn(
 		}
 		all = append(all, got)
 	}
-	// The first one can become kubectl's current context.
+	// Put the kubeconfig that is most likely to work first, because it can become kubectl's current
+	// context.
 	slices.SortStableFunc(all, func(a, b fetchedKubeconfig) int { return a.failureRank() - b.failureRank() })
 	if len(all) > 0 {
 		failures = append(failures, f.deliver(ctx, cmd, a, all...))
@@ -70,8 +75,9 @@ func (f *kubeconfigFlags) getOwn(
 	return errors.Join(failures...)
 }
 
-// isOfOneProject decides whether a merge may choose kubectl's current context. Any project can name
-// any person or group, and must not receive what she means to send to another one.
+// isOfOneProject reports whether all of a person's clouds belong to one project. A merge without
+// arguments may choose kubectl's current context only then. Any project can add any person or group
+// to its clouds, and could otherwise receive requests that the person meant for another project.
 func isOfOneProject(own wire.OwnClouds) bool {
 	return !slices.ContainsFunc(own.Clouds, func(c wire.OwnCloud) bool { return c.Project != own.Clouds[0].Project })
 }
@@ -101,7 +107,8 @@ func (f *kubeconfigFlags) receiveOwn(
 }
 
 // ownRequests returns the requests for the person's kubeconfigs that the arguments select. An
-// inactive cloud is an error only if she has no other, because any project can name her.
+// inactive cloud is an error only if the person has no other cloud, because any project can add the
+// person to a cloud.
 func (f *kubeconfigFlags) ownRequests(cmd *cobra.Command, own wire.OwnClouds, args []string) ([]ownRequest, error) {
 	all, inactive := requestsFor(own)
 	if len(args) == 0 && len(all) == 0 {
@@ -119,7 +126,7 @@ func (f *kubeconfigFlags) ownRequests(cmd *cobra.Command, own wire.OwnClouds, ar
 	})
 	switch {
 	case len(wanted) == 0:
-		// The server's refusal gives the reason.
+		// Send the request anyway, so that the server's refusal tells the person why.
 		return []ownRequest{{KubeconfigOptions: f.options(args)}}, nil
 	case len(wanted) > 1 && f.context != "":
 		return nil, fmt.Errorf(
@@ -129,8 +136,8 @@ func (f *kubeconfigFlags) ownRequests(cmd *cobra.Command, own wire.OwnClouds, ar
 	return wanted, nil
 }
 
-// requestsFor returns a request for each context of a person, and a reason for each cloud that she
-// cannot use.
+// requestsFor returns a request for each context of a person, and a reason for each cloud that the
+// person cannot use.
 func requestsFor(own wire.OwnClouds) (all []ownRequest, inactive []error) {
 	for _, cloud := range own.Clouds {
 		if cloud.Inactive {
@@ -152,10 +159,11 @@ func requestsFor(own wire.OwnClouds) (all []ownRequest, inactive []error) {
 	return all, inactive
 }
 
-// removeEnded removes the contexts that earlier merges wrote for this session's context, and that
-// the list of her clouds lacks. Only that list decides. A cloud stays on it while its clusters
-// fail, or while her access to it is suspended.
-func (f *kubeconfigFlags) removeEnded(
+// removeStaleContexts removes the kubectl contexts that earlier merges wrote for this Keysteward
+// context, if they are no longer in the server's list of the person's clouds. Nothing else causes a
+// removal. A cloud stays in that list while its clusters fail, or while the person's access is
+// suspended.
+func (f *kubeconfigFlags) removeStaleContexts(
 	ctx context.Context, cmd *cobra.Command, a *kit.App, c *client.Client, own wire.OwnClouds,
 ) error {
 	cluster, err := c.Cluster(ctx)
@@ -179,8 +187,8 @@ func (f *kubeconfigFlags) removeEnded(
 	return nil
 }
 
-// signedInAs returns the user and the session's context from the arguments of a plugin. Each is
-// empty if it is not there.
+// signedInAs returns the values of --user and --sso-context in a plugin's arguments. A missing
+// value is returned as "".
 func signedInAs(args []string) (user, session string) {
 	for i, arg := range args {
 		if name, found := strings.CutPrefix(arg, userArgument); found {
@@ -193,8 +201,8 @@ func signedInAs(args []string) (user, session string) {
 	return user, session
 }
 
-// hasContext reports whether a person has a user of a cloud in one of its clusters. An empty user
-// stands for any.
+// hasContext reports whether the person can act as this user in the cloud and cluster that origin
+// names. An empty user matches any user.
 func hasContext(own wire.OwnClouds, user string, origin kubefile.Origin) bool {
 	return slices.ContainsFunc(own.Clouds, func(c wire.OwnCloud) bool {
 		sameCloud := c.Project == origin.Project && c.Cloud == origin.Cloud

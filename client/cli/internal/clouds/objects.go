@@ -74,18 +74,18 @@ type objectFlags[T any] interface {
 	apply(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string, object *T) error
 }
 
-// flagChecker is implemented by those fields types that can validate their flags before any request
-// is sent.
+// flagChecker is implemented by the objectFlags types that can validate their flags before any
+// request is sent.
 type flagChecker interface {
-	check(cmd *cobra.Command, fresh bool) error
+	check(cmd *cobra.Command, isNew bool) error
 }
 
-// commands returns the commands to list, show, create, change and delete objects. The callback
-// "with" must return a new value on each call, because commands cannot share flags.
-func (k objectKind[T]) commands(a *kit.App, with func() objectFlags[T]) []*cobra.Command {
+// commands returns the commands to list, show, create, change and delete objects. newFlags must
+// return a new value on each call, because commands cannot share flags.
+func (k objectKind[T]) commands(a *kit.App, newFlags func() objectFlags[T]) []*cobra.Command {
 	return []*cobra.Command{
-		k.listCommand(a), k.getCommand(a), k.createCommand(a, with()),
-		k.updateCommand(a, "update", with()), k.deleteCommand(a),
+		k.listCommand(a), k.getCommand(a), k.createCommand(a, newFlags()),
+		k.updateCommand(a, "update", newFlags()), k.deleteCommand(a),
 	}
 }
 
@@ -160,7 +160,7 @@ func (k objectKind[T]) splitArguments(args []string) (parents []string, name str
 	return args[:len(k.parents)], args[len(k.parents)]
 }
 
-func (k objectKind[T]) createCommand(a *kit.App, with objectFlags[T]) *cobra.Command {
+func (k objectKind[T]) createCommand(a *kit.App, flags objectFlags[T]) *cobra.Command {
 	l := &kit.Listing{}
 	description := &metadataFlags{}
 	change := &cloudChange{}
@@ -170,7 +170,7 @@ func (k objectKind[T]) createCommand(a *kit.App, with objectFlags[T]) *cobra.Com
 			parents, name := k.splitArguments(args)
 			k.metadata(&object).Name = name
 			description.apply(cmd, k.metadata(&object))
-			if err := with.apply(ctx, cmd, c, args, &object); err != nil {
+			if err := flags.apply(ctx, cmd, c, args, &object); err != nil {
 				return err
 			}
 			created, past, err := k.create(ctx, k.objects(c, parents), object)
@@ -183,11 +183,11 @@ func (k objectKind[T]) createCommand(a *kit.App, with objectFlags[T]) *cobra.Com
 			}
 			return change.finish(ctx, cmd, a, c, args, l.Quiet)
 		})
-	cmd.PreRunE = checkFlagsFunc(with, true)
+	cmd.PreRunE = checkFlagsFunc(flags, true)
 	cmd.Example = k.examples
 	change.addTo(cmd, k.plannedPart())
 	description.addTo(cmd)
-	with.addTo(cmd)
+	flags.addTo(cmd)
 	return cmd
 }
 
@@ -214,7 +214,7 @@ func (k objectKind[T]) create(ctx context.Context, in objectClient[T], object T)
 	return stored, "already exists, unchanged", nil
 }
 
-func (k objectKind[T]) updateCommand(a *kit.App, verb string, with objectFlags[T]) *cobra.Command {
+func (k objectKind[T]) updateCommand(a *kit.App, verb string, flags objectFlags[T]) *cobra.Command {
 	l := &kit.Listing{}
 	description := &metadataFlags{}
 	change := &cloudChange{}
@@ -226,7 +226,7 @@ func (k objectKind[T]) updateCommand(a *kit.App, verb string, with objectFlags[T
 				return err
 			}
 			description.apply(cmd, k.metadata(&object))
-			if err := with.apply(ctx, cmd, c, args, &object); err != nil {
+			if err := flags.apply(ctx, cmd, c, args, &object); err != nil {
 				return err
 			}
 			changed, err := k.objects(c, parents).(updater[T]).Put(ctx, object)
@@ -239,18 +239,18 @@ func (k objectKind[T]) updateCommand(a *kit.App, verb string, with objectFlags[T
 			}
 			return change.finish(ctx, cmd, a, c, args, l.Quiet)
 		})
-	cmd.PreRunE = checkFlagsFunc(with, false)
+	cmd.PreRunE = checkFlagsFunc(flags, false)
 	cmd.Example = "  keysteward clouds " + k.changeExample
 	description.addTo(cmd)
-	with.addTo(cmd)
+	flags.addTo(cmd)
 	change.addTo(cmd, k.planned)
 	return cmd
 }
 
-func checkFlagsFunc[T any](with objectFlags[T], fresh bool) func(*cobra.Command, []string) error {
+func checkFlagsFunc[T any](flags objectFlags[T], isNew bool) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, _ []string) error {
-		if c, ok := with.(flagChecker); ok {
-			return c.check(cmd, fresh)
+		if c, ok := flags.(flagChecker); ok {
+			return c.check(cmd, isNew)
 		}
 		return nil
 	}
@@ -296,7 +296,7 @@ func (d *metadataFlags) apply(cmd *cobra.Command, to *wire.ObjectMetadata) {
 	}
 }
 
-// noFields implements fields for objects that have only metadata.
+// noFields implements objectFlags for objects that have only metadata.
 type noFields[T any] struct{}
 
 func (noFields[T]) addTo(*cobra.Command) {}
@@ -343,7 +343,8 @@ type objectWithParents[T any] struct {
 	object  T
 }
 
-// optionalArguments accepts the first of these nested names, or none.
+// optionalArguments accepts names for any prefix of these nested kinds, such as nothing, a project,
+// or a project and a cloud.
 func optionalArguments(kinds ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(kinds) == 0 {
@@ -395,8 +396,8 @@ func (k objectKind[T]) table(g *kit.Grid, list []objectWithParents[T], withParen
 	}
 }
 
-// listEntry returns an object's JSON or YAML in a list. The API's objects do not name their
-// parents, so withParents adds them.
+// listEntry returns the value that represents an object in a JSON or YAML list. The API's objects
+// do not name their parents, so listEntry adds those names if withParents is set.
 func (k objectKind[T]) listEntry(
 	ctx context.Context, c *client.Client, l *kit.Listing, p objectWithParents[T], withParents bool,
 ) (any, error) {

@@ -15,8 +15,9 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// rsyncFlags are the flags that say how to reach rsync, EMCO's resource synchronizer, and its etcd.
-// They are set for each cluster provider.
+// rsyncFlags are the flags that say how to reach rsync and its etcd. They are set for each cluster
+// provider. rsync is not the Unix tool: it is the service of EMCO (Edge Multi-Cluster Orchestrator)
+// that deploys objects to Kubernetes clusters.
 type rsyncFlags struct {
 	connection        wire.RsyncConnection
 	passwordFile      string

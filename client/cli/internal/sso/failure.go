@@ -7,18 +7,19 @@ import (
 	"time"
 )
 
-// One kubectl command runs its plugin about five times, and programs such as k9s run it without
-// end. Each run is a new process, so a failure that has cost a browser tab or a wait is kept in a
-// file beside the contexts, where the next runs find it.
+// One kubectl command runs its plugin about five times, and programs such as k9s run it
+// continuously. Each run is a new process. So that not every run opens a browser tab or waits
+// again, a failure is recorded in a file next to the contexts file, where later runs find it.
 const (
 	signInFailure  = "failed-sign-in"
 	requestFailure = "failed-request"
 
-	// signInPause is how long no program opens a browser after a failed sign-in. The program that
-	// began it never does so again.
-	signInPause = time.Minute
-	// credentialPause is how long one program gets the same failure for the same credential.
-	credentialPause = 10 * time.Second
+	// signInCooldown is how long after a failed sign-in the plugin opens no browser. For the
+	// program (such as k9s) that started the failed sign-in, it never opens one again.
+	signInCooldown = time.Minute
+	// credentialCooldown is how long a recorded failure is returned, without a new request, when
+	// the same program asks for the same credential.
+	credentialCooldown = 10 * time.Second
 )
 
 type failure struct {
@@ -34,7 +35,7 @@ func (f failure) isWithin(d time.Duration) bool { return time.Since(f.At).Abs() 
 
 func (s Saved) failureFile(kind string) string { return s.Path + "." + s.Name + "." + kind }
 
-// saveFailure ignores errors. A file that is missing or torn costs only another attempt.
+// saveFailure ignores errors. A missing or partly written file only causes another attempt.
 func (s Saved) saveFailure(kind, subject string, reason error) {
 	text, err := json.Marshal(failure{Subject: subject, Reason: reason.Error(), At: time.Now(), Program: s.Program})
 	if err == nil {
@@ -59,7 +60,7 @@ func (s Saved) ForgetFailures() {
 func (s Saved) failedSignIn() error {
 	f, found := s.loadFailure(signInFailure)
 	sameProgram := f.Program == s.Program
-	if found && (sameProgram || f.isWithin(signInPause)) {
+	if found && (sameProgram || f.isWithin(signInCooldown)) {
 		return fmt.Errorf("you are not signed in (%s): run %s", f.Reason, s.LoginCommand())
 	}
 	return nil
@@ -75,7 +76,7 @@ func (s Saved) RememberFailure(credential string, reason error) {
 func (s Saved) RecentFailure(credential string) string {
 	f, found := s.loadFailure(requestFailure)
 	sameRequest := f.Program == s.Program && f.Subject == credential
-	if found && sameRequest && f.isWithin(credentialPause) {
+	if found && sameRequest && f.isWithin(credentialCooldown) {
 		return f.Reason
 	}
 	return ""

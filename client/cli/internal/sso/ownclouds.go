@@ -9,10 +9,11 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
-// AfterJoining is the advice for a person whose session is older than her membership.
+// AfterJoining is the advice for a person who joined a team after signing in.
 const AfterJoining = "if you have just joined a team, sign in again with keysteward login"
 
-// RequireClouds tells a person whom no cloud names what to ask for.
+// RequireClouds returns an error if the person has no logical cloud. The error says whom to ask for
+// access.
 func RequireClouds(own wire.OwnClouds) error {
 	switch {
 	case len(own.Clouds) > 0:
@@ -27,7 +28,8 @@ func RequireClouds(own wire.OwnClouds) error {
 		own.Contact, own.Email, AfterJoining)
 }
 
-// WarnOfOmittedGroups tells a person how to get a cloud that her session lacks.
+// WarnOfOmittedGroups tells a person how to get a cloud that is missing because the session lacks
+// some of the person's groups.
 func WarnOfOmittedGroups(cmd *cobra.Command, own wire.OwnClouds) {
 	if own.Incomplete {
 		kit.Warn(cmd, "the identity provider did not give your groups or your address, so no context is removed: "+

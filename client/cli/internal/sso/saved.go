@@ -14,11 +14,12 @@ import (
 	"github.com/keysteward/keysteward/client/contexts"
 )
 
-const lockPause = 50 * time.Millisecond
+const lockRetryDelay = 50 * time.Millisecond
 
-// Saved is the session of a context, as a kubeconfig refers to it.
+// Saved identifies the sign-in session that is stored in a context, by the name and servers that a
+// kubeconfig passes to the plugin.
 type Saved struct {
-	// Path is the contexts file.
+	// Path is the contexts file, and Name is the context's name.
 	Path, Name string
 	Servers    []string
 	// Program is the process ID of the program that runs the plugin.
@@ -30,8 +31,8 @@ func (s Saved) LoginCommand() string {
 	return "keysteward login " + s.Name + " --sso --server " + strings.Join(s.Servers, ",")
 }
 
-// find refuses a context that was replaced since the kubeconfig was written. Its credential may be
-// an admin's, or for other servers.
+// find returns the context. It fails if the context was replaced after the kubeconfig was written,
+// because the new credential may be an admin's, or meant for other servers.
 func (s Saved) find(file *contexts.File) (contexts.Context, error) {
 	c, _ := file.Get(s.Name)
 	if !c.SSO || !slices.Equal(c.Servers, s.Servers) {
@@ -54,8 +55,8 @@ func (s Saved) Read() (contexts.Context, client.Token, error) {
 	return c, token, nil
 }
 
-// Renew replaces a session that has ended. Of the processes that do so together, one signs in, and
-// the others share its outcome.
+// Renew replaces a session that has ended. If several processes call Renew at the same time, one
+// signs in, and the others wait and share its outcome.
 func (s Saved) Renew(
 	ctx context.Context, ended client.Token, signIn func() (client.Token, error), waiting func(),
 ) error {
@@ -91,11 +92,12 @@ func (s Saved) Renew(
 	return s.store(ctx, token)
 }
 
-// awaitLock has a limit, because the process that holds the lock can be stopped.
+// awaitLock waits for the lock with a timeout, because the process that holds the lock may be
+// suspended.
 func awaitLock(ctx context.Context, lock *flock.Flock) error {
 	ctx, cancel := context.WithTimeout(ctx, signInTimeout+time.Minute)
 	defer cancel()
-	_, err := lock.TryLockContext(ctx, lockPause)
+	_, err := lock.TryLockContext(ctx, lockRetryDelay)
 	return err
 }
 

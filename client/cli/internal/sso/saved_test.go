@@ -89,7 +89,7 @@ func TestFailedSignInOpensNoFurtherBrowser(t *testing.T) {
 		require.True(t, opens(t.Context(), 1), "Ctrl-C is no failure")
 		require.False(t, opens(t.Context(), 1))
 		require.False(t, opens(t.Context(), 2), "the next command of a script")
-		time.Sleep(signInPause) //nolint:forbidigo // virtual time
+		time.Sleep(signInCooldown) //nolint:forbidigo // virtual time
 		require.False(t, opens(t.Context(), 1), "a program that keeps trying")
 		require.True(t, opens(t.Context(), 2))
 		s.ForgetFailures()
@@ -107,7 +107,7 @@ func TestOnlyTheSameRequestSharesAFailure(t *testing.T) {
 		other := s
 		other.Program++
 		require.Empty(t, other.RecentFailure("eu"))
-		time.Sleep(credentialPause) //nolint:forbidigo // virtual time
+		time.Sleep(credentialCooldown) //nolint:forbidigo // virtual time
 		require.Empty(t, s.RecentFailure("eu"))
 	})
 }

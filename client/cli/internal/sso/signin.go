@@ -72,8 +72,9 @@ func (b *Browser) SignIn(ctx context.Context, cmd *cobra.Command, a *kit.App, n 
 	return awaitBrowser(ctx, listener, attempt)
 }
 
-// openBrowser reports whether it has started a program that opens the address. That program gets
-// none of this process's files: kubectl reads the plugin's output until all who hold it have ended.
+// openBrowser reports whether it has started a program that opens the address. That program
+// inherits no file descriptors, because kubectl reads the plugin's output until every process has
+// closed it.
 func openBrowser(a *kit.App, address string) bool {
 	words := browserCommand(a, runtime.GOOS)
 	if len(words) == 0 {
@@ -94,9 +95,9 @@ func browserCommand(a *kit.App, system string) []string {
 		return value
 	}
 	chosen := variable("BROWSER")
-	_, notAProgram := exec.LookPath(chosen)
+	_, lookupErr := exec.LookPath(chosen)
 	switch {
-	case chosen != "" && notAProgram == nil:
+	case chosen != "" && lookupErr == nil:
 		return []string{chosen}
 	case chosen != "":
 		return strings.Fields(chosen)
@@ -112,12 +113,12 @@ func browserCommand(a *kit.App, system string) []string {
 
 const (
 	headerTimeout = 10 * time.Second
-	// lastPageTimeout is how long the browser has to receive its last page. It can hold a spare
-	// connection for longer.
+	// lastPageTimeout is how long the browser has to receive its last page. The wait is limited
+	// because browsers can keep an unused connection open for much longer.
 	lastPageTimeout = 250 * time.Millisecond
 )
 
-// callback finishes a sign-in with the first request that belongs to it.
+// callback finishes a sign-in with the first HTTP request that matches the attempt.
 type callback struct {
 	attempt *client.SignIn
 	once    sync.Once
