@@ -132,8 +132,9 @@ func (c *Cache) deleteUnused() {
 	}
 	for _, file := range files {
 		info, err := file.Info()
-		if err == nil && own.ModTime().Sub(info.ModTime()) > deleteUnusedAfter &&
-			(strings.HasSuffix(file.Name(), ".json") || strings.HasPrefix(file.Name(), "new-")) {
+		unused := err == nil && own.ModTime().Sub(info.ModTime()) > deleteUnusedAfter
+		isCacheFile := strings.HasSuffix(file.Name(), ".json") || strings.HasPrefix(file.Name(), "new-")
+		if unused && isCacheFile {
 			_ = os.Remove(filepath.Join(filepath.Dir(c.path), file.Name()))
 		}
 	}

@@ -135,8 +135,11 @@ func (im *importer) add(kind, name string) *Entry {
 // fail marks the entry as failed. It also ends the whole import, unless the error affects only this
 // object.
 func (im *importer) fail(e *Entry, err error) *Entry {
-	if p, refused := errors.AsType[*client.Problem](err); !refused || p.Status >= http.StatusInternalServerError ||
-		p.Type == client.TypeUnauthenticated || errors.Is(err, client.ErrUnavailable) {
+	p, refused := errors.AsType[*client.Problem](err)
+	onlyThisObject := refused &&
+		p.Status < http.StatusInternalServerError &&
+		p.Type != client.TypeUnauthenticated
+	if !onlyThisObject || errors.Is(err, client.ErrUnavailable) {
 		im.err = err
 	}
 	return e.end(Failed, err.Error())

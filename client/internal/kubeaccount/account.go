@@ -183,8 +183,8 @@ func ensureNamespace(ctx context.Context, api *rest.RESTClient, name string) err
 	err := api.Get().AbsPath(namespacesPath, name).Do(ctx).Error()
 	if apierrors.IsNotFound(err) {
 		manifest := fmt.Appendf(nil, `{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": %q}}`, name)
-		err = api.Post().AbsPath(namespacesPath).SetHeader("Content-Type", "application/json").Body(manifest).Do(ctx).
-			Error()
+		err = api.Post().AbsPath(namespacesPath).SetHeader("Content-Type", "application/json").
+			Body(manifest).Do(ctx).Error()
 	}
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("find or create namespace %s: %w", name, err)

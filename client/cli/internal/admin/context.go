@@ -62,8 +62,8 @@ func listContextsCommand(a *kit.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			file.Contexts, err = kit.Named(file.Contexts, args,
-				"context", func(c contexts.Context) []string { return []string{c.Name} })
+			file.Contexts, err = kit.Named(file.Contexts, args, "context",
+				func(c contexts.Context) []string { return []string{c.Name} })
 			if err != nil {
 				return err
 			}

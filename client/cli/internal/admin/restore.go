@@ -79,8 +79,8 @@ unless you give --keep-fee-recipients. keysteward restore status names both addr
 		"wait until the restore can be confirmed; only a --timeout on the command line limits that")
 	kit.WithoutVariable(cmd, "wait")
 	cmd.Flags().BoolVar(&f.validatorsStopped, "validators-stopped", false,
-		"confirm that this cluster's keystores are "+
-			"in use only in the pods that assignments lists for them (required with validators)")
+		"confirm that this cluster's keystores are in use "+
+			"only in the pods that assignments lists for them (required with validators)")
 	cmd.Flags().BoolVar(&f.holdDeposits, "hold-deposits", false,
 		"pay nothing new until keysteward deposits resume (recommended)")
 	cmd.Flags().BoolVar(&f.keepFeeRecipients, "keep-fee-recipients", false,

@@ -66,8 +66,8 @@ func restoreFileCommand(a *kit.App) *cobra.Command {
 		}),
 	}
 	f.AddTo(cmd, 0)
-	cmd.Flags().StringVar(&f.replace,
-		"replace-cluster", "", "ID of the current cluster, if the backup is from another one: its whole state is lost")
+	cmd.Flags().StringVar(&f.replace, "replace-cluster", "",
+		"ID of the current cluster, if the backup is from another one: its whole state is lost")
 	cmd.Flags().BoolVar(&f.forceOlder, "force-older", false, "discard what this cluster did after the backup")
 	cmd.Flags().BoolVar(&f.stored, "stored", false,
 		"restore the backup with this name from the servers' bucket or folder")

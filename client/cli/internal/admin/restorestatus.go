@@ -149,8 +149,8 @@ func stepsAfter(r wire.Restore) []restoreStep {
 	return []restoreStep{
 		{
 			disputed(wire.RestoredKEK), "keysteward seal status",
-			"if the disputed key-encryption key is still there, add one that all members " +
-				"have with keysteward seal add ID; the leader then removes the disputed one",
+			"if the disputed key-encryption key is still there, add one that all members have " +
+				"with keysteward seal add ID; the leader then removes the disputed one",
 		},
 		{
 			r.SuspendedTokens > 0, "keysteward tokens confirm --all",
@@ -176,8 +176,8 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		{
 			!r.Open && (disputed(wire.RestoredPool) || disputed(wire.RestoredCloud)), "keysteward apply -f FILE",
 			"with your present file of each disputed pool and cloud; " +
-				"for a cloud that is to stay terminated, keysteward clouds terminate; only " +
-				"if the restore is meant to undo your changes, keysteward restore accept NAME…",
+				"for a cloud that is to stay terminated, keysteward clouds terminate; " +
+				"only if the restore is meant to undo your changes, keysteward restore accept NAME…",
 		},
 		{
 			!r.Open && disputed(wire.RestoredToken), "keysteward tokens revoke ID…",
@@ -206,8 +206,8 @@ func stepsAfter(r wire.Restore) []restoreStep {
 		{
 			!r.Open && len(r.PodsWithPausedKeys) > 0, "keysteward resume PUBLICKEY… --confirm-stopped",
 			"for the paused keys of each pod that may still sign: " +
-				"first stop that pod permanently, or its validators are slashed; leave " +
-				"out a key whose pause has a further reason, because it may also run elsewhere",
+				"first stop that pod permanently, or its validators are slashed; " +
+				"leave out a key whose pause has a further reason, because it may also run elsewhere",
 		},
 		{
 			!r.Open && len(r.PausedKeys) > 0, "keysteward keys retire PUBLICKEY --force --reason TEXT",

@@ -33,8 +33,8 @@ func StatusCommand(a *kit.App) *cobra.Command {
 	run := func(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {
 		return f.run(ctx, cmd, a, c)
 	}
-	cmd := f.Watchable(a,
-		f.Command(a, "status", "Show what needs attention, and what the cluster is doing", kit.NoArguments, run), run)
+	const short = "Show what needs attention, and what the cluster is doing"
+	cmd := f.Watchable(a, f.Command(a, "status", short, kit.NoArguments, run), run)
 	cmd.Long = `Show what needs attention and what to do about it, then the duties of the latest
 epochs, members, keys, deposits, money, signatures and logical clouds, as far as the
 cluster uses them. It also works without a leader.

@@ -56,8 +56,8 @@ func (v *statusView) chainDuties() {
 		return !v.wide && len(d.Hours) > 0 && g.Counts.MissedAttestations+g.Counts.MissedProposals+g.FailingSync == 0
 	})
 	printFirstItems(v, "", pods, func(g wire.DutyGroup) string {
-		return joinNonEmpty("; ", cmp.Or(joinNonEmpty("/", g.Namespace, g.Pod),
-			"unassigned or shared keys of pool "+g.Pool)+" in that epoch: "+dutyCountsText(g.Counts), string(g.Why))
+		who := cmp.Or(joinNonEmpty("/", g.Namespace, g.Pod), "unassigned or shared keys of pool "+g.Pool)
+		return joinNonEmpty("; ", who+" in that epoch: "+dutyCountsText(g.Counts), string(g.Why))
 	})
 	proposal := func(what string) func(wire.Proposal) string {
 		return func(p wire.Proposal) string {

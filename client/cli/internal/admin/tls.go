@@ -42,8 +42,8 @@ func tlsInitCommand() *cobra.Command {
 	c := &tlsFlags{}
 	cmd := &cobra.Command{
 		Use: "init", Short: "Create CAs and node certificates", Long: tlsInitHelp, Args: kit.NoArguments,
-		Example: "  keysteward tls init --out " +
-			"certificates --nodes n1=n1.example,n2=n2.example,n3=n3.example --client alice=admin",
+		Example: "  keysteward tls init --out certificates " +
+			"--nodes n1=n1.example,n2=n2.example,n3=n3.example --client alice=admin",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := kit.RequireFlags(cmd, "out", "nodes"); err != nil {
 				return err

@@ -226,8 +226,8 @@ type tokensListFlags struct {
 }
 
 func (l *tokensListFlags) command(a *kit.App) *cobra.Command {
-	cmd := l.ByNamespace(l.List(a, "list [TOKEN]",
-		"List access tokens", kit.OptionalArgument("token ID or name"), l.run))
+	cmd := l.ByNamespace(l.List(a, "list [TOKEN]", "List access tokens",
+		kit.OptionalArgument("token ID or name"), l.run))
 	l.ByState(cmd, []string{"active", "expired", "suspended"})
 	cmd.Flags().Var(&l.cloud, "cloud", "list only the tokens of this cloud's users, which operators may too")
 	kit.WithoutVariable(cmd, "cloud")

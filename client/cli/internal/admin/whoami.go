@@ -32,23 +32,23 @@ func (l *listing) whoami(ctx context.Context, cmd *cobra.Command, c *client.Clie
 	if err != nil {
 		return err
 	}
-	return l.Print(cmd.OutOrStdout(),
-		identity{Session: session, Context: l.Saved.Name, Servers: l.Servers}, func(g *kit.Grid) {
-			limit := func(kind string, names []string) {
-				if len(names) > 0 {
-					g.Row("limited to "+kind, strings.Join(names, ", "))
-				}
+	caller := identity{Session: session, Context: l.Saved.Name, Servers: l.Servers}
+	return l.Print(cmd.OutOrStdout(), caller, func(g *kit.Grid) {
+		limit := func(kind string, names []string) {
+			if len(names) > 0 {
+				g.Row("limited to "+kind, strings.Join(names, ", "))
 			}
-			g.Row("name", session.Name)
-			g.Row("role", session.Role)
-			limit("namespaces", session.Namespaces)
-			limit("pools", session.Pools)
-			limit("projects", session.Projects)
-			g.Row("credential", session.Method)
-			if !session.Expires.IsZero() {
-				g.Row("signed in until", kit.TimeText(session.Expires))
-			}
-			g.Row("context", l.Saved.Name)
-			g.Row("servers", strings.Join(l.Servers, ", "))
-		})
+		}
+		g.Row("name", session.Name)
+		g.Row("role", session.Role)
+		limit("namespaces", session.Namespaces)
+		limit("pools", session.Pools)
+		limit("projects", session.Projects)
+		g.Row("credential", session.Method)
+		if !session.Expires.IsZero() {
+			g.Row("signed in until", kit.TimeText(session.Expires))
+		}
+		g.Row("context", l.Saved.Name)
+		g.Row("servers", strings.Join(l.Servers, ", "))
+	})
 }

@@ -289,10 +289,9 @@ func readDocuments(cmd *cobra.Command, paths []string) (*documents, error) {
 		if err != nil {
 			return nil, kit.Usagef("--file %s: %w", name, err)
 		}
-		for _, object := range slices.Concat(
-			kit.Each(file.clouds, func(c *cloudfile.Cloud) string { return "logical cloud " + c.Path() }),
-			kit.Each(file.pools, func(p *poolfile.Pool) string { return "pool " + p.Metadata.Name }),
-		) {
+		clouds := kit.Each(file.clouds, func(c *cloudfile.Cloud) string { return "logical cloud " + c.Path() })
+		pools := kit.Each(file.pools, func(p *poolfile.Pool) string { return "pool " + p.Metadata.Name })
+		for _, object := range slices.Concat(clouds, pools) {
 			if other, found := source[object]; found {
 				return nil, kit.Usagef("duplicate %s, in %s and %s: remove one", object, other, name)
 			}

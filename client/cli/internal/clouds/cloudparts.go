@@ -200,8 +200,8 @@ func QuotaKind() objectKind[wire.ClusterQuota] {
 		metadata:      metadata,
 		planned:       true,
 		changeExample: "quotas update shop/web small --hard pods=40 --update",
-		examples: "  keysteward clouds quotas " +
-			"add shop web small --hard limits.cpu=4,limits.memory=8Gi --hard pods=20",
+		examples: "  keysteward clouds quotas add shop web small " +
+			"--hard limits.cpu=4,limits.memory=8Gi --hard pods=20",
 		columns: describedColumns(metadata, column[wire.ClusterQuota]{
 			"HARD", func(q wire.ClusterQuota) any { return pairsText(q.Spec) },
 		}),

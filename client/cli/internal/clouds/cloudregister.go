@@ -244,8 +244,8 @@ func (f *registerFlags) test(
 
 func (f *registerFlags) noteExpiry(cmd *cobra.Command, expiry time.Time, args []string) {
 	advice := " at " + kit.TimeText(expiry) +
-		"; replace it with keysteward clouds clusters update " + strings.Join(args,
-		" ") + " (that of --create-account does not expire)"
+		"; replace it with keysteward clouds clusters update " + strings.Join(args, " ") +
+		" (that of --create-account does not expire)"
 	switch {
 	case expiry.IsZero():
 	case time.Now().After(expiry):
@@ -286,8 +286,8 @@ func (f *registerFlags) applyAccount(
 	if err != nil {
 		return kubeconfig.Cluster{}, err
 	}
-	f.note(cmd, "service account "+account.Namespace+
-		"/"+kubeaccount.Name+" applied, with its Secret, ClusterRole and ClusterRoleBinding")
+	f.note(cmd, "service account "+account.Namespace+"/"+kubeaccount.Name+
+		" applied, with its Secret, ClusterRole and ClusterRoleBinding")
 	if account.Former != "" {
 		kit.Warn(cmd, fmt.Sprintf("the account in namespace %s has lost its permissions: "+
 			"update other registrations of this cluster, and run "+

@@ -186,9 +186,8 @@ func deleteGrant(s *wire.LogicalCloudSpec, name string) error {
 }
 
 func subjectsText(users, groups []string) string {
-	return strings.Join(slices.Concat(users, kit.Each(groups, func(name string) string {
-		return "group:" + name
-	})), ",")
+	prefixed := kit.Each(groups, func(name string) string { return "group:" + name })
+	return strings.Join(slices.Concat(users, prefixed), ",")
 }
 
 func grantText(r wire.CloudClusterRole) string {

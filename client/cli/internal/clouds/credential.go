@@ -58,8 +58,8 @@ It fails at once instead if its error output is no terminal, or if the last sign
 just failed or was canceled.
 
 ` + kit.ExitHelp,
-		Example: "  keysteward credential --project " +
-			"shop --cloud web --ref eu --server https://node-1:8200 --token-file token",
+		Example: "  keysteward credential --project shop --cloud web --ref eu " +
+			"--server https://node-1:8200 --token-file token",
 		Args: kit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
 	}

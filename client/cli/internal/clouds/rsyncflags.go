@@ -26,8 +26,7 @@ type rsyncFlags struct {
 
 func (f *rsyncFlags) addTo(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.connection.Address,
-		"via-rsync", "",
+	flags.StringVar(&f.connection.Address, "via-rsync", "",
 		"HOST:PORT of EMCO's rsync, to reach the clusters through it; replaces all rsync and etcd settings")
 	flags.StringSliceVar(&f.connection.EtcdEndpoints, "etcd-endpoints", nil,
 		"HOST:PORT of the members of rsync's etcd, at most 9")
