@@ -20,6 +20,8 @@ import (
 	"github.com/keysteward/keysteward/client/cli/internal/kit"
 )
 
+// completers has the function that lists the candidates for each subject. A subject is the kind of
+// object that an argument or flag refers to, spelled like its placeholder in a usage line.
 var completers = map[string]kit.Completer{
 	"PUBLICKEY": keys.KeyCandidates, "TOKEN": admin.TokenCandidates, "NODE": admin.MemberCandidates,
 	"KEK": admin.KEKCandidates,
@@ -64,6 +66,7 @@ var (
 		"references": "REFERENCE", "permissions": "PERMISSION", "quotas": "QUOTA", "kv": "KV", "pools": "POOL",
 		"users": "USER", "groups": "GROUP", "roles": "ROLE",
 	}
+	// flagSubjects maps the name of a flag to the kind of object that its value refers to.
 	flagSubjects = map[string]string{
 		kit.FlagContext: "CONTEXT",
 		"pod":           "POD",
@@ -115,7 +118,7 @@ func withPathCompletion(next cobra.CompletionFunc) cobra.CompletionFunc {
 		}
 		found, directive := next(cmd, kit.SplitPaths(args, depth), last)
 		for i, line := range found {
-			if !strings.HasPrefix(line, "_") { // Hints begin so.
+			if !strings.HasPrefix(line, "_") { // Cobra's hints begin with "_".
 				found[i] = parents + line
 			}
 		}
@@ -178,6 +181,8 @@ func completionFor(a *kit.App, subject string) cobra.CompletionFunc {
 	}
 }
 
+// plainText returns text on one line, without the characters that a shell's completion script could
+// interpret.
 func plainText(text string) string {
 	return strings.NewReplacer("$", "", "`", "", `\`, "", "%", "").Replace(kit.OneLine(text))
 }
@@ -195,11 +200,11 @@ func candidatesFor(
 	if err := prepare(a, cmd); err != nil {
 		return nil, err
 	}
-	n := kit.ConnectionOf(cmd)
-	n.Quiet = true
-	n.Verbose = false
-	n.NoRetries = true
-	c, err := n.Open(cmd, a)
+	connection := kit.ConnectionOf(cmd)
+	connection.Quiet = true
+	connection.Verbose = false
+	connection.NoRetries = true
+	c, err := connection.Open(cmd, a)
 	if err != nil {
 		return nil, err
 	}

@@ -19,8 +19,9 @@ var kubectlEquivalents = map[string]string{
 	"api-resources": "get --help", "explain": "get --help",
 }
 
-// suggestEquivalents answers a kind without its verb, such as "keysteward pods", and the commands
-// of other programs. Their spelling alone would lead to unrelated commands, such as pools.
+// suggestEquivalents registers what to suggest when the user types a kind without its verb, such as
+// "keysteward pods", or a command of another program. A suggestion by spelling alone would name an
+// unrelated command, such as "pools" for "pods".
 func suggestEquivalents(root *cobra.Command) {
 	get := mustFindCommand(root, "get")
 	describe := mustFindCommand(root, "describe")

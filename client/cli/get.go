@@ -25,8 +25,9 @@ func getCommand(a *kit.App) *cobra.Command {
 	return withKinds(a, get, keys.PodsCommand(a))
 }
 
-// describeCommand differs from getCommand for pods, keys and pools. It is no alias, because cobra
-// does not tell a command by which name its parent was called.
+// describeCommand returns "describe", which shows more than "get" for pods, keys and pools. It
+// cannot be an alias of "get", because cobra does not tell a subcommand which alias of its parent
+// was typed.
 func describeCommand(a *kit.App) *cobra.Command {
 	describe := kit.Group("describe", "Show an object in detail, as with kubectl describe")
 	describe.Long = "Show an object as KIND NAME or KIND/NAME. A pod, key or pool is shown with its health\n" +
@@ -36,16 +37,17 @@ func describeCommand(a *kit.App) *cobra.Command {
 }
 
 // withKinds gives a verb a subcommand for each kind of object.
-func withKinds(a *kit.App, get, pods *cobra.Command) *cobra.Command {
-	takeKindAndName(get)
+func withKinds(a *kit.App, verb, pods *cobra.Command) *cobra.Command {
+	takeKindAndName(verb)
 	add := func(singular string, cmd *cobra.Command, aliases ...string) {
 		acceptAllNamespaces(cmd)
 		plural := renamedCopy(singular+"s", cmd)
 		plural.Aliases = aliases
-		// The singular is no alias, because "get key" and others are released commands.
+		// The singular is a hidden command and not an alias, because "get key" and others were
+		// released as commands.
 		hidden := renamedCopy(singular, cmd)
 		hidden.Hidden = true
-		get.AddCommand(plural, hidden)
+		verb.AddCommand(plural, hidden)
 	}
 	add("pod", pods, "assignments", "assignment", "po")
 	add("key", listOrShow(keys.KeysCommand(a), "show"))
@@ -66,7 +68,7 @@ func withKinds(a *kit.App, get, pods *cobra.Command) *cobra.Command {
 	for _, kind := range []string{"user", "group", "role"} {
 		add(kind, mustFindCommand(cloudGroup, kind+"s list"))
 	}
-	return get
+	return verb
 }
 
 // acceptAllNamespaces lets kinds without a namespace ignore -A, as kubectl does.
@@ -82,8 +84,8 @@ func acceptAllNamespaces(cmd *cobra.Command) {
 var errRewritten = kit.UsageError(errors.New("the arguments were rewritten"))
 
 // takeKindAndName handles the command lines in which cobra finds no kind, such as "get pod/NAME"
-// and "get -A pods". Their flags belong to the kind, so get parses none before it has looked for
-// one.
+// and "get -A pods". The flags belong to the kind's subcommand, so get does not parse them. It
+// moves the kind to the front of the arguments, and has [Run] start again.
 func takeKindAndName(get *cobra.Command) {
 	get.DisableFlagParsing = true
 	get.Args = func(cmd *cobra.Command, args []string) error {
@@ -120,8 +122,8 @@ func renamedCopy(name string, cmd *cobra.Command) *cobra.Command {
 	return other
 }
 
-// listOrShow combines a group's list with its command that shows one object. The result lists if
-// the list can take the command line.
+// listOrShow combines a group's "list" command with its command that shows one object. The combined
+// command runs "list" if "list" accepts the arguments and flags.
 func listOrShow(group *cobra.Command, showVerb string) *cobra.Command {
 	list := mustFindCommand(group, "list")
 	show := mustFindCommand(group, showVerb)
@@ -166,7 +168,7 @@ func foreignFlag(cmd, own, other *cobra.Command) (name string) {
 	return name
 }
 
-// copyValues gives the flags in to the values that the user has set in from.
+// copyValues copies the values that the user has set from one flag set to another.
 func copyValues(to, from *pflag.FlagSet) (err error) {
 	from.Visit(func(flag *pflag.Flag) {
 		twin := to.Lookup(flag.Name)

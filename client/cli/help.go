@@ -29,6 +29,7 @@ func separateConnectionFlags(root *cobra.Command) {
 func flagSections(cmd *cobra.Command) string {
 	var own, connection pflag.FlagSet
 	cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
+		// In import-emco, --server is the address of EMCO, the orchestrator whose data is imported.
 		namesEMCO := flag.Name == "server" && cmd.Name() == "import-emco"
 		if slices.Contains(connectionFlags, flag.Name) && !namesEMCO {
 			connection.AddFlag(flag)
@@ -42,7 +43,8 @@ func flagSections(cmd *cobra.Command) string {
 	return flaghelp.Usages(&own, 0) + "\nConnection flags:\n" + flaghelp.Usages(&connection, 0)
 }
 
-// sampleNames has a name for each kind of argument. They are those of the manual.
+// sampleNames has an example value for each placeholder in a usage line. The manual uses the same
+// values.
 var sampleNames = map[string]string{
 	"PROJECT": "shop", "CLOUD": "web", "PROVIDER": "acme", "CLUSTER": "eu", "REFERENCE": "eu",
 	"PERMISSION": "pods", "QUOTA": "small",
@@ -70,6 +72,7 @@ func addExample(cmd *cobra.Command) {
 	call := "  " + cmd.CommandPath()
 	switch {
 	case slices.Contains(names, ""), strings.Contains(cmd.Use, " --"):
+		// No example can be derived: an argument has no sample name, or flags are required.
 	case len(names) == 0:
 		cmd.Example = call + "\n" + call + " -o json"
 	case strings.HasPrefix(cmd.Use, cmd.Name()+" ["):
@@ -79,8 +82,8 @@ func addExample(cmd *cobra.Command) {
 	}
 }
 
-// examplesBelow returns examples of a group's subcommands. It prefers those that a new user needs
-// first.
+// examplesBelow returns examples of a group's subcommands. It prefers the subcommands that a new
+// user needs first.
 func examplesBelow(group *cobra.Command) []string {
 	var first, others []string
 	for _, cmd := range group.Commands() {

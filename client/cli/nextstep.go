@@ -20,8 +20,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// errorText replaces the servers' advice for a request without credentials, which is meant for
-// other HTTP clients.
+// errorText returns the text of err. If the command sent no credentials, errorText replaces the
+// servers' advice, because that advice is meant for other HTTP clients.
 func errorText(cmd *cobra.Command, err error) string {
 	p, refused := errors.AsType[*client.Problem](err)
 	if refused && p.Type == client.TypeUnauthenticated && p.Detail != "" && cmd.Annotations[kit.Anonymous] != "" {
@@ -36,7 +36,7 @@ func nextStep(cmd *cobra.Command, err error) string {
 	if exitCode(err) == ExitUsage {
 		return fmt.Sprintf("see %s --help", cmd.CommandPath())
 	}
-	value := func(flag string) string { return kit.FlagText(cmd, flag) }
+	flagValue := func(flag string) string { return kit.FlagText(cmd, flag) }
 	if client.IsType(err, client.TypeBeaconUnavailable) {
 		return "check the beacon node of the servers' --beacon-api: see keysteward status"
 	}
@@ -45,7 +45,7 @@ func nextStep(cmd *cobra.Command, err error) string {
 	if fromGateway && problem.Status == http.StatusRequestEntityTooLarge {
 		return "raise the gateway's limit on the size of requests, or give a node's own address as --server"
 	}
-	if errors.Is(err, client.ErrLeaderUnreachable) && serverCertificateStep(value, err) == "" {
+	if errors.Is(err, client.ErrLeaderUnreachable) && serverCertificateStep(flagValue, err) == "" {
 		return "add an address of the leader to --server, or correct its --advertise-api; " +
 			"followers forward requests only if they are unsealed and all nodes are upgraded"
 	}
@@ -53,14 +53,15 @@ func nextStep(cmd *cobra.Command, err error) string {
 		return "" // The refusal says whom to ask, and no other command or credential would help.
 	}
 	if cmd.Flags().Lookup("raft-tls-ca") != nil {
-		// A server lacks the flags that the advice about credentials and certificates names.
-		return serverStep(value, err)
+		// This is a server's command. The advice about credentials and certificates would name
+		// flags that it does not have.
+		return serverStep(flagValue, err)
 	}
 	if errors.Is(err, client.ErrUnavailable) && !answered && kit.ProxyStep(cmd) != "" {
-		return cmp.Or(serverCertificateStep(value, err), kit.ProxyStep(cmd))
+		return cmp.Or(serverCertificateStep(flagValue, err), kit.ProxyStep(cmd))
 	}
-	return cmp.Or(contextStep(cmd, err), credentialStep(value, err),
-		serverCertificateStep(value, err), serverStep(value, err))
+	return cmp.Or(contextStep(cmd, err), credentialStep(flagValue, err),
+		serverCertificateStep(flagValue, err), serverStep(flagValue, err))
 }
 
 // isUserCommand reports whether the session of "login --sso" is enough for a command.
@@ -100,11 +101,11 @@ func contextStep(cmd *cobra.Command, err error) string {
 }
 
 // credentialStep returns advice for errors about the caller's token or certificate.
-func credentialStep(value func(flag string) string, err error) string {
+func credentialStep(flagValue func(flag string) string, err error) string {
 	op, _ := errors.AsType[*net.OpError](err)
 	rejected := client.IsType(err, client.TypeUnauthenticated)
-	token := value("token-file")
-	cert := value("client-cert")
+	token := flagValue("token-file")
+	cert := flagValue("client-cert")
 	switch {
 	case errors.Is(err, client.ErrToken):
 		return "give a file with only an access token as --token-file"
@@ -117,7 +118,7 @@ func credentialStep(value func(flag string) string, err error) string {
 			"or a certificate with --client-cert and --client-key"
 	case rejected, op != nil && op.Op == "remote error" && cert != "":
 		// A "remote error" is a TLS alert from the server.
-		return clientCertificateStep(cert, value("client-key"))
+		return clientCertificateStep(cert, flagValue("client-key"))
 	case op != nil && op.Op == "remote error" && strings.Contains(op.Error(), "expired certificate"):
 		return "the client certificate has expired: " + renewCertificate
 	case client.IsType(err, client.TypeForbidden):
@@ -127,12 +128,12 @@ func credentialStep(value func(flag string) string, err error) string {
 }
 
 // serverCertificateStep returns advice for errors about TLS and the server's certificate.
-func serverCertificateStep(value func(flag string) string, err error) string {
+func serverCertificateStep(flagValue func(flag string) string, err error) string {
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
 		return "renew the server's certificate, or correct this machine's clock"
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		if file := value("ca-file"); file != "" {
+		if file := flagValue("ca-file"); file != "" {
 			return fmt.Sprintf("check --ca-file %s: it lacks the CA of the server's certificate", file)
 		}
 		return "give the CA of the server's certificate with --ca-file"
@@ -146,13 +147,13 @@ func serverCertificateStep(value func(flag string) string, err error) string {
 	return ""
 }
 
-func serverStep(value func(flag string) string, err error) string {
+func serverStep(flagValue func(flag string) string, err error) string {
 	switch {
 	case client.IsType(err, client.TypeNoLeader):
 		return "see keysteward cluster status for unreachable members"
 	case errors.Is(err, client.ErrUnavailable):
 		return fmt.Sprintf("check that the servers are running and that --server %s is right",
-			strings.Trim(value("server"), "[]"))
+			strings.Trim(flagValue("server"), "[]"))
 	case errors.Is(err, fs.ErrPermission):
 		return "change the file's owner or mode, or run the command as its owner"
 	}

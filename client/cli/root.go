@@ -27,9 +27,9 @@ func EnvName(flag string) string { return kit.EnvName(flag) }
 // variables are ignored. Call BindEnv after parsing the flags.
 func BindEnv(cmd *cobra.Command) error { return kit.BindEnv(cmd, os.LookupEnv) }
 
-// WarnOfUnknownVariables logs each KEYSTEWARD_ variable that no command reads, with the most
-// similar one of cmd. It logs no values. The variables in known are accepted, and so are those that
-// Kubernetes sets for Services.
+// WarnOfUnknownVariables logs each KEYSTEWARD_ variable that no command reads, together with the
+// most similar variable that cmd does read. It logs no values. The variables in known are accepted,
+// and so are those that Kubernetes sets for Services.
 func WarnOfUnknownVariables(cmd *cobra.Command, log *slog.Logger, known ...string) {
 	readDirectly := []string{
 		kit.TokenVariable, EnvName(kit.FlagContext), contexts.Variable, clouds.UserTokenVariable, clouds.UserCAVariable,
@@ -150,7 +150,7 @@ func pathDepth(cmd *cobra.Command) int {
 }
 
 // WithResult adds --output to a command that is added after [New]. With JSON or YAML, the command's
-// sentences go to standard error, and standard output gets the value of [SetResult].
+// messages go to standard error, and standard output gets the value of [SetResult].
 func WithResult(cmd *cobra.Command) *cobra.Command {
 	kit.AddResult(cmd)
 	return cmd

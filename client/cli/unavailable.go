@@ -13,8 +13,8 @@ import (
 
 const useFullProgram = "use the Debian package or the image, or build it on Linux or macOS with CGO_ENABLED=1"
 
-// refuseUnavailable makes the commands that cannot work in a build say so, before they read, write
-// or send anything.
+// refuseUnavailable makes the commands that cannot work in this build fail with the reason, before
+// they read, write or send anything.
 func refuseUnavailable(root *cobra.Command, system string, canSign bool) {
 	if !canSign {
 		refuseCommands(root, validator.ErrNeedsCgo.Error()+": "+useFullProgram, "init", "deposit-data")

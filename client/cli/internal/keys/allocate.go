@@ -139,32 +139,33 @@ type keystoreSettings struct {
 }
 
 func (f *allocateFlags) keystoreSettings(cmd *cobra.Command) (keystoreSettings, error) {
-	var p keystoreSettings
+	var settings keystoreSettings
 	if err := f.checkPodAndLayout(cmd); err != nil {
-		return p, err
+		return settings, err
 	}
-	p.layout = keystore.Layout(f.layout)
+	settings.layout = keystore.Layout(f.layout)
 	var err error
-	p.kdf, err = f.keyDerivation(cmd)
+	settings.kdf, err = f.keyDerivation(cmd)
 	if err != nil {
-		return p, err
+		return settings, err
 	}
-	p.kem = kems[strings.ToLower(f.kem)]
-	if p.kem == 0 {
-		return p, kit.Usagef("--kem %q: choose one of mlkem768x25519, x25519", f.kem)
+	settings.kem = kems[strings.ToLower(f.kem)]
+	if settings.kem == 0 {
+		return settings, kit.Usagef("--kem %q: choose one of mlkem768x25519, x25519", f.kem)
 	}
 	// Giving --slashing-protection shortens the quarantine of the keys. The flag must therefore
 	// point to a file that the validator client can import, and not to a device such as /dev/null.
 	if info, err := os.Stat(f.slashingProtection); err == nil && !info.Mode().IsRegular() {
-		return p, kit.Usagef(
+		return settings, kit.Usagef(
 			"--slashing-protection %s: not a regular file: name the file that the validator client imports",
 			f.slashingProtection)
 	}
-	p.password, err = readPassword(f.passwordFile)
-	return p, err
+	settings.password, err = readPassword(f.passwordFile)
+	return settings, err
 }
 
-// keyDerivation parses --kdf, and refuses fast for a password that a person may have chosen.
+// keyDerivation parses --kdf, and refuses "--kdf fast" with a password file, because a person may
+// have chosen a weak password.
 func (f *allocateFlags) keyDerivation(cmd *cobra.Command) (keystore.KDF, error) {
 	kdf := keystore.KDF(f.kdf)
 	if !slices.Contains([]keystore.KDF{keystore.PBKDF2, keystore.Scrypt, keystore.Fast}, kdf) {
@@ -261,23 +262,23 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 	if f.shrink {
 		return kit.Usagef("--shrink needs --remote-signer: a pod could still sign with its keystores")
 	}
-	p, err := f.keystoreSettings(cmd)
+	settings, err := f.keystoreSettings(cmd)
 	if err != nil {
 		return err
 	}
-	defer p.password.Zero()
+	defer settings.password.Zero()
 	c, err := f.Open(cmd, a)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	has, err := keystore.Check(f.out, p.layout)
+	existingKeys, err := keystore.Check(f.out, settings.layout)
 	if err != nil {
 		return err
 	}
 	m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
 	defer m.Close()
-	set, err := f.requestKeys(cmd.Context(), c, has, p.kem, m)
+	set, err := f.requestKeys(cmd.Context(), c, existingKeys, settings.kem, m)
 	if err != nil {
 		return err
 	}
@@ -285,7 +286,7 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 	if err := f.writeSlashingProtection(a, set.Allocation); err != nil {
 		return err
 	}
-	result, err := p.write(cmd.Context(), a, f.out, set, m)
+	result, err := settings.write(cmd.Context(), a, f.out, set, m)
 	if errors.Is(err, keystore.ErrOtherKeys) {
 		// The folder has keys that are not in the answer, so the pod lost them during the request.
 		return f.explainLostKeys(err)
@@ -308,15 +309,15 @@ func (f *allocateFlags) run(cmd *cobra.Command, a *kit.App) error {
 		f.report(cmd.OutOrStdout(), set.Allocation, result, settingsWritten)
 	}
 	if result.Kept > 0 {
-		f.reportKeptSettings(cmd, p, set.Allocation.PodUID, m)
+		f.reportKeptSettings(cmd, settings, set.Allocation.PodUID, m)
 	}
 	return nil
 }
 
 // requestKeys marks the output folder as owned by this pod, and then requests keys. If the servers
-// refuse the request, ask undoes that change to the folder.
+// refuse the request, requestKeys undoes that change to the folder.
 func (f *allocateFlags) requestKeys(
-	ctx context.Context, c *client.Client, has []validator.PublicKey, kem wire.RecipientKem, m *kit.Meter,
+	ctx context.Context, c *client.Client, existingKeys []validator.PublicKey, kem wire.RecipientKem, m *kit.Meter,
 ) (*client.KeySet, error) {
 	folder, err := ClaimFolder(f.out, f.namespace, f.pod, f.podUID)
 	if err != nil {
@@ -326,7 +327,7 @@ func (f *allocateFlags) requestKeys(
 	defer cancel()
 	options := f.options(folder, m)
 	options.KEM = kem
-	options.Has = has
+	options.Has = existingKeys
 	options.SlashingProtection = f.slashingProtection != ""
 	set, err := c.AllocateKeys(ctx, options, f.progress(m))
 	if errors.Is(err, client.ErrRefused) {
@@ -376,8 +377,9 @@ func (f *allocateFlags) writeSlashingProtection(a *kit.App, held wire.Allocation
 	return interchange.Write(f.slashingProtection, data)
 }
 
-// warnOfHigherSource explains a file that keeps the pod from attesting, so that the operator keeps
-// it.
+// warnOfHigherSource warns if the slashing protection file has a source epoch above the chain's
+// justified epoch. The pod cannot attest until the chain catches up, and without the warning the
+// operator might remove the file.
 func warnOfHigherSource(cmd *cobra.Command, file wire.SlashingProtection) {
 	if file.HighestJustifiedEpoch == 0 {
 		return
@@ -424,7 +426,7 @@ func (f *allocateFlags) writeProposer(cmd *cobra.Command, held wire.Allocation) 
 			f.layout, flag, file)
 	}
 	if err == nil && held.Pool != "" {
-		f.warnOfKept(cmd.ErrOrStderr(), held.Pool, settings, keys)
+		f.warnOfLeftoverSettings(cmd.ErrOrStderr(), held.Pool, settings, keys)
 	}
 	return changed, err
 }
@@ -443,11 +445,11 @@ const prysmDatabase = "validator-client-data"
 // preparePrysmData creates a --datadir into which Prysm can import slashing protection any number
 // of times.
 //
-// Prysm has two kinds of slashing protection database. The complete one mistakes a low watermark
-// for a double vote, and disables the key. The minimal one keeps only the highest values, which is
-// what is needed here. However, Prysm can import into the minimal database only if its folder
-// exists. Also, v7.1.6 writes the imported data to a subfolder with the same name, which the
-// validator client never reads. That subfolder is therefore created as a symbolic link to its
+// Prysm has two kinds of slashing protection database. The complete database mistakes a low
+// watermark for a double vote, and disables the key. The minimal database keeps only the highest
+// values, which is what is needed here. However, Prysm can import into the minimal database only if
+// its folder exists. Also, v7.1.6 writes the imported data to a subfolder with the same name, which
+// the validator client never reads. That subfolder is therefore created as a symbolic link to its
 // parent.
 func preparePrysmData(out string) error {
 	dir := filepath.Join(out, keystore.PrysmData)

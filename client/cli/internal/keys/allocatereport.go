@@ -31,8 +31,9 @@ func (f *allocateFlags) progress(m *kit.Meter) func(client.Progress) {
 	}
 }
 
-// noteDeposits also counts a request whose keys are only being generated, because the next answer
-// can already be the last.
+// noteDeposits records how many keys the cluster pays deposits for. It also counts keys that are
+// still being generated, because the next answer may be the final one, which does not mention
+// deposits.
 func (f *allocateFlags) noteDeposits(p *wire.PendingAllocation) {
 	if p.Depositing > 0 || p.Reason.Code == "generating" {
 		f.missingKeys = max(f.missingKeys, p.Depositing+p.Missing)
@@ -48,11 +49,11 @@ func (f *allocateFlags) reportDeposits(m *kit.Meter) {
 
 // reportKeptSettings tells the user if the existing keystores use a different key derivation
 // function or password than the flags ask for.
-func (f *allocateFlags) reportKeptSettings(cmd *cobra.Command, p keystoreSettings, podUID string, m *kit.Meter) {
+func (f *allocateFlags) reportKeptSettings(cmd *cobra.Command, settings keystoreSettings, podUID string, m *kit.Meter) {
 	if !cmd.Flags().Changed("kdf") {
-		p.kdf = ""
+		settings.kdf = ""
 	}
-	kdf, password, err := keystore.Unlike(f.out, p.kdf, p.password)
+	kdf, password, err := keystore.Unlike(f.out, settings.kdf, settings.password)
 	what := "key derivation and password"
 	unchanged := !kdf && !password
 	switch {
@@ -67,9 +68,9 @@ func (f *allocateFlags) reportKeptSettings(cmd *cobra.Command, p keystoreSetting
 		"move the folder away, and repeat the command with --pod-uid %s", f.out, what, podUID))
 }
 
-// warnOfKept names the settings that the client's files have and the pool lacks. They are not
-// removed, because they can be the operator's own.
-func (f *allocateFlags) warnOfKept(
+// warnOfLeftoverSettings warns of a fee recipient or gas limit that the validator client's files
+// have and the pool lacks. Such a setting is not removed, because the operator may have added it.
+func (f *allocateFlags) warnOfLeftoverSettings(
 	w io.Writer, pool string, settings clientconfig.Proposer, keys []validator.PublicKey,
 ) {
 	list, err := settings.Kept(f.out, f.layout, f.remoteSigner, keys)
@@ -94,7 +95,7 @@ func (f *allocateFlags) heldText(a wire.Allocation) string {
 	return held
 }
 
-// otherChanges says what a run has changed that neither wrote nor removed a keystore.
+// otherChanges describes the changes of a run in which no keystore was written or removed.
 func (f *allocateFlags) otherChanges(result keystore.Result, settingsWritten bool) string {
 	var changes []string
 	if result.Repaired {

@@ -102,7 +102,7 @@ func assignmentsTable(g *kit.Grid, list wire.Assignments) {
 		format.Plural(len(keys), "key"), format.Plural(len(list.Assignments), "pod"), list.AppliedIndex, list.AgeMs)
 }
 
-// podNotes says what the table has no column for.
+// podNotes adds notes with the details of each pod for which the table has no column.
 func podNotes(g *kit.Grid, pods []wire.Allocation) {
 	for _, a := range pods {
 		note := func(label, text string) {

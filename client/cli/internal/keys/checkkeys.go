@@ -119,8 +119,8 @@ func (f *checkFlags) open(ctx context.Context, dir string, warnings io.Writer) (
 }
 
 // rows decrypts the keystores in dir, and returns one result for each key or file, in the form of
-// an import report. It also decrypts the key shares of distributed validators, which an import
-// refuses.
+// an import report. It also decrypts the key shares of distributed validators, although an import
+// would refuse them.
 func (f *checkFlags) rows(ctx context.Context, dir string, warnings io.Writer) ([]importRow, error) {
 	files, err := keystore.Find(ctx, dir, nil)
 	if err != nil {

@@ -19,8 +19,8 @@ import (
 
 // ClaimFile is the name of the file that records which pod owns a folder. The pod UID is also
 // written to keystore.PodUIDFile, for use by scripts. In folders from older releases,
-// keystore.PodUIDFile contains the whole claim. ClaimFile must begin with that file's name, so that
-// package keystore does not take it for another program's file.
+// keystore.PodUIDFile contains the whole claim. The name ClaimFile must begin with
+// keystore.PodUIDFile, so that package keystore does not mistake the file for another program's.
 const ClaimFile = keystore.PodUIDFile + ".claim"
 
 // claim is the content of ClaimFile. The first line is the pod UID, and the second is
@@ -84,47 +84,47 @@ func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 	}
 	c := &Claimed{dir: dir, createdFolders: made}
 	wanted := claim{podUID: given, pod: path.Join(namespace, pod)}
-	kept, err := readClaim(dir)
+	stored, err := readClaim(dir)
 	if err != nil {
 		return nil, err
 	}
-	c.found = kept
-	if kept == nil {
+	c.found = stored
+	if stored == nil {
 		if wanted.podUID == "" {
 			wanted.podUID = uuid.NewString()
 		}
-		kept, err = wanted.writeFirst(dir)
+		stored, err = wanted.writeIfAbsent(dir)
 		if err != nil {
 			return nil, fmt.Errorf("claim folder %s: %w", dir, err)
 		}
-		if *kept == wanted {
+		if *stored == wanted {
 			c.written = &wanted
 		}
 	}
-	if kept.pod != wanted.pod {
+	if stored.pod != wanted.pod {
 		return nil, fmt.Errorf("%w: %s belongs to %s, not to %s: choose another folder",
-			keystore.ErrOccupied, dir, kept.owner(), wanted.pod)
+			keystore.ErrOccupied, dir, stored.owner(), wanted.pod)
 	}
-	c.PodUID = kept.podUID
-	c.Cluster = kept.cluster
-	c.Fence = kept.fence
-	if given == "" || given == kept.podUID {
-		if text, _ := os.ReadFile(filepath.Join(dir, keystore.PodUIDFile)); string(text) == kept.podUID+"\n" {
+	c.PodUID = stored.podUID
+	c.Cluster = stored.cluster
+	c.Fence = stored.fence
+	if given == "" || given == stored.podUID {
+		if text, _ := os.ReadFile(filepath.Join(dir, keystore.PodUIDFile)); string(text) == stored.podUID+"\n" {
 			return c, nil
 		}
 		// PodUIDFile is missing because the claim is new, or it contains a whole claim in the old
 		// format. Write both ClaimFile and PodUIDFile in the current format.
-		_, err = kept.writeFirst(dir)
+		_, err = stored.writeIfAbsent(dir)
 		if err == nil {
-			err = replaceIn(dir, keystore.PodUIDFile, kept.podUID+"\n")
+			err = replaceIn(dir, keystore.PodUIDFile, stored.podUID+"\n")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("claim folder %s: %w", dir, err)
 		}
 		return c, nil
 	}
-	wanted.cluster = kept.cluster
-	wanted.fence = kept.fence
+	wanted.cluster = stored.cluster
+	wanted.fence = stored.fence
 	if err := wanted.replace(dir); err != nil {
 		return nil, fmt.Errorf("claim folder %s: %w", dir, err)
 	}
@@ -135,15 +135,16 @@ func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 
 // recordAnswer stores the cluster ID and the fencing token from a server's answer in the claim.
 func (c *Claimed) recordAnswer(cluster string, fence int64) error {
-	kept, err := readClaim(c.dir)
-	if err != nil || kept == nil || kept.podUID != c.PodUID || (kept.cluster == cluster && kept.fence >= fence) {
+	stored, err := readClaim(c.dir)
+	if err != nil || stored == nil || stored.podUID != c.PodUID ||
+		(stored.cluster == cluster && stored.fence >= fence) {
 		// If err is nil, there is nothing to store: the claim is up to date, or another run has
 		// replaced or removed it.
 		return err
 	}
-	kept.cluster = cluster
-	kept.fence = fence
-	if err := kept.replace(c.dir); err != nil {
+	stored.cluster = cluster
+	stored.fence = fence
+	if err := stored.replace(c.dir); err != nil {
 		return fmt.Errorf("record fencing token in %s: %w", c.dir, err)
 	}
 	return nil
@@ -177,10 +178,10 @@ func readClaim(dir string) (*claim, error) {
 	// a claim in the old format.
 	name := filepath.Join(dir, keystore.PodUIDFile)
 	raw, err := os.ReadFile(name)
-	if whole, other := os.ReadFile(filepath.Join(dir, ClaimFile)); !errors.Is(other, os.ErrNotExist) {
+	if whole, claimErr := os.ReadFile(filepath.Join(dir, ClaimFile)); !errors.Is(claimErr, os.ErrNotExist) {
 		name = filepath.Join(dir, ClaimFile)
 		raw = whole
-		err = other
+		err = claimErr
 	}
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
@@ -213,9 +214,9 @@ func parseClaim(text string) (claim, bool) {
 	return c, err == nil && n >= 0 && cluster != ""
 }
 
-// writeFirst writes the claim unless the folder already has one. It returns the claim that is in
+// writeIfAbsent writes the claim unless the folder already has one. It returns the claim that is in
 // the file afterwards.
-func (c claim) writeFirst(dir string) (*claim, error) {
+func (c claim) writeIfAbsent(dir string) (*claim, error) {
 	temporary, err := writeTemporary(dir, c.text())
 	if err != nil {
 		return nil, err
@@ -255,7 +256,8 @@ func replaceIn(dir, name, text string) error {
 }
 
 // writeTemporary writes text to a new temporary file in dir, and returns its path. The name begins
-// with keystore.PodUIDFile, so that package keystore does not take it for another program's file.
+// with keystore.PodUIDFile, so that package keystore does not mistake the file for another
+// program's.
 func writeTemporary(dir, text string) (string, error) {
 	// CreateTemp gives the file mode 0600.
 	f, err := os.CreateTemp(dir, keystore.PodUIDFile+".tmp-*")

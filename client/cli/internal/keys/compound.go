@@ -91,9 +91,9 @@ func (f *compoundFlags) runCompound(cmd *cobra.Command, a *kit.App, keys []strin
 	return r.convert(keys)
 }
 
-// compoundRun makes many validators compounding. It keeps nothing of its own between runs: the
-// cluster's stake changes say what was sent, and their IDs keep two runs from sending the same
-// request.
+// compoundRun converts many validators to compounding credentials (0x02). It stores no state
+// between runs. The cluster records each request as a stake change, so a later run sees what was
+// sent. The ID of a change is derived from the request, which keeps two runs from sending it twice.
 type compoundRun struct {
 	*compoundFlags
 
@@ -125,8 +125,8 @@ func (r *compoundRun) convert(keys []string) error {
 	if err := r.confirm(); err != nil {
 		return err
 	}
-	// The transactions for wallets come first, so that a long wait for the fee does not hold them
-	// back.
+	// Print the transactions for owners' wallets first, so that a long wait for the fee does not
+	// delay them.
 	if err := r.printCalls(); err != nil {
 		return err
 	}
@@ -166,23 +166,23 @@ func (r *compoundRun) showPlan() error {
 }
 
 // checkAllConverted returns an error if a validator will not become compounding through this run,
-// so that no script assumes that it does.
+// so that scripts do not assume success.
 func (r *compoundRun) checkAllConverted() error {
 	const maxNamed = 10
-	var left []error
+	var unconverted []error
 	if printed := r.withOutcome(outcomePrint); len(printed) > 0 && !r.print {
-		left = append(left, fmt.Errorf("nothing was sent for %s, because the funding account is "+
+		unconverted = append(unconverted, fmt.Errorf("nothing was sent for %s, because the funding account is "+
 			"not the withdrawal address: send each printed transaction from its address \"from\"",
 			format.Plural(len(printed), "validator")))
 	}
 	refused := r.withOutcome(outcomeRefused)
 	for _, c := range refused[:min(len(refused), maxNamed)] {
-		left = append(left, fmt.Errorf("key %s: %s", c.Pubkey, c.Detail))
+		unconverted = append(unconverted, fmt.Errorf("key %s: %s", c.Pubkey, c.Detail))
 	}
 	if more := len(refused) - maxNamed; more > 0 {
-		left = append(left, fmt.Errorf("%d more cannot be converted: --dry-run lists them", more))
+		unconverted = append(unconverted, fmt.Errorf("%d more cannot be converted: --dry-run lists them", more))
 	}
-	return errors.Join(left...)
+	return errors.Join(unconverted...)
 }
 
 // outcome says what a run does with one validator.
@@ -194,7 +194,7 @@ const (
 	outcomeSent        outcome = "sent"
 	outcomePrint       outcome = "print"
 	outcomeCompounding outcome = "already-compounding"
-	// outcomeLeftOut is for a key of a pool whose validator exits, or that has no deposit.
+	// outcomeLeftOut is for a key of --pool that is retired, is exiting or has no deposit.
 	outcomeLeftOut outcome = "left-out"
 	outcomeRefused outcome = "refused"
 )
@@ -215,7 +215,7 @@ var outcomeTexts = []struct {
 type conversion struct {
 	Pubkey  string  `json:"pubkey"`
 	Outcome outcome `json:"outcome"`
-	// ID is that of the stake change.
+	// ID identifies the stake change.
 	ID     string `json:"id,omitempty"`
 	Detail string `json:"detail,omitempty"`
 
@@ -307,8 +307,9 @@ func (r *compoundRun) selectKeys(ctx context.Context, named []string) (keys []wi
 	return keys, nil
 }
 
-// planOne decides about a validator. An earlier request that may still succeed counts whatever its
-// ID, so that a new --id repeats only those that have failed.
+// planOne decides what to do with one validator. If an earlier request may still succeed, no new
+// request is sent, whatever its ID. A new --id therefore repeats only the requests that have
+// failed.
 func (r *compoundRun) planOne(ctx context.Context, c *conversion, earlier []wire.StakeChange) error {
 	if i := slices.IndexFunc(earlier, maySucceed); i >= 0 {
 		c.updateOutcome(earlier[i])
@@ -351,8 +352,8 @@ func (c *conversion) updateOutcome(s wire.StakeChange) {
 	}
 }
 
-// refusalOf returns the reason if the servers have refused one validator, and others can still be
-// converted.
+// refusalOf returns the reason if err is a refusal that concerns only one validator, so that the
+// other validators can still be converted.
 func refusalOf(err error) (reason string, refused bool) {
 	p, is := errors.AsType[*client.Problem](err)
 	if !is || p.Type != client.TypeWrongState || isFeeTooHigh(err) {
@@ -369,8 +370,8 @@ func isFeeTooHigh(err error) bool {
 
 const (
 	// compoundGroup is how many requests are planned between two checks of the fee. The leader
-	// signs them only as fast as blocks include the earlier ones, so the next check sees their
-	// effect.
+	// signs requests only as fast as blocks include earlier requests, so the next check sees their
+	// effect on the fee.
 	compoundGroup = 8
 	// feePoll is the time between two checks of a fee that is too high. The fee changes once per
 	// block.
@@ -431,9 +432,9 @@ func (r *compoundRun) sendGroup(ctx context.Context, group []*conversion) error 
 	return nil
 }
 
-// awaitEach polls the changes that were sent until each has failed or is far enough. A change that
-// fails without a transaction ends the run, because its cause, such as a lack of funds, would fail
-// the others too.
+// awaitEach polls the changes that were sent until each has failed or satisfies farEnough. A change
+// that fails without a transaction ends the run, because its cause, such as a lack of funds, would
+// make the other changes fail too.
 func (r *compoundRun) awaitEach(
 	ctx context.Context, list []*conversion, farEnough func(wire.StakeChange) bool, progress string,
 ) error {
@@ -459,8 +460,8 @@ func (r *compoundRun) awaitEach(
 	return nil
 }
 
-// preview checks a validator. It waits while the servers refuse the contract's fee, except in a dry
-// run.
+// preview asks the servers whether a validator can be converted. Except in a dry run, it waits
+// while the servers refuse because the contract's fee is too high.
 func (r *compoundRun) preview(ctx context.Context, pubkey string) (wire.StakePreview, error) {
 	for {
 		p, err := r.client.PreviewStakeChange(ctx, compoundingOperation(pubkey))
@@ -473,8 +474,7 @@ func (r *compoundRun) preview(ctx context.Context, pubkey string) (wire.StakePre
 	}
 }
 
-// awaitFee waits until the contract's fee is within the limit. Older servers do not report the fee,
-// but offer at least twice as much.
+// awaitFee waits until the contract's fee is within --max-request-fee-gwei.
 func (r *compoundRun) awaitFee(ctx context.Context, pubkey string) error {
 	for {
 		p, err := r.preview(ctx, pubkey)
@@ -490,6 +490,8 @@ func (r *compoundRun) awaitFee(ctx context.Context, pubkey string) error {
 	}
 }
 
+// feeOf returns the contract's fee in wei. Older servers do not report the fee. Their transaction
+// offers at least twice the fee, so half of the offer is an upper bound.
 func feeOf(p wire.StakePreview) int64 {
 	if p.RequestFeeWei > 0 {
 		return p.RequestFeeWei
@@ -511,8 +513,9 @@ func (r *compoundRun) pauseForFee(ctx context.Context) error {
 	return nil
 }
 
-// printCalls prints the transactions for wallets, and warns if they would raise the fee above what
-// they offer.
+// printCalls prints the transactions that owners must send from their wallets. Each request raises
+// the contract's fee, so printCalls warns if the fee would outgrow the value that the transactions
+// offer.
 func (r *compoundRun) printCalls() error {
 	calls := r.withOutcome(outcomePrint)
 	for _, c := range calls {

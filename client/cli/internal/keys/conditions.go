@@ -23,9 +23,12 @@ type conditionCheck struct {
 	warned  bool
 }
 
-// warnOfConditions prints the servers' warnings about an operation, and leaves refusals to the
-// operation itself. It fails only if the operation would fail too: after an interruption, or if no
-// server takes the request. The operation has its own --timeout.
+// warnOfConditions asks the servers whether the keys are in a condition, such as a pause, that
+// matters for an operation, and prints the warnings. It does not print refusals, because the
+// operation itself reports them.
+//
+// It fails only if the operation would fail too: after an interruption, or if no server accepts the
+// request. A timeout is only a warning, because the operation has its own --timeout.
 func warnOfConditions(
 	ctx context.Context, cmd *cobra.Command, c *client.Client, check wire.KeyCheck, force bool,
 ) (conditionCheck, error) {
@@ -39,22 +42,22 @@ func warnOfBatches(
 	check wire.KeyCheck,
 	batches iter.Seq[[]string],
 	force bool,
-) (a conditionCheck, _ error) {
+) (result conditionCheck, _ error) {
 	for batch := range batches {
 		findings, err := c.CheckKeys(ctx, wire.KeyCheck{Operation: check.Operation, Pool: check.Pool, Pubkeys: batch})
 		if err != nil {
-			return a, warnOfNoCheck(ctx, cmd, err)
+			return result, warnOfNoCheck(ctx, cmd, err)
 		}
 		for _, found := range findings {
 			lacksForce := found.Decision == wire.KeyFindingDecisionForce && !force
 			if found.Decision != wire.KeyFindingDecisionRefuse && !lacksForce {
 				kit.Warn(cmd, found.Text)
-				a.warned = true
+				result.warned = true
 			}
 		}
 	}
-	a.checked = true
-	return a, nil
+	result.checked = true
+	return result, nil
 }
 
 func warnOfNoCheck(ctx context.Context, cmd *cobra.Command, err error) error {
@@ -65,7 +68,7 @@ func warnOfNoCheck(ctx context.Context, cmd *cobra.Command, err error) error {
 	case ctx.Err() != nil, errors.Is(err, client.ErrUnavailable), !answered && !errors.Is(err, client.ErrAnswer):
 		return err
 	case client.IsType(err, client.TypeForbidden), client.IsType(err, client.TypeUnauthenticated):
-		// The operation is denied too, and names the role that it needs.
+		// The operation will be denied too, and its error names the required role.
 	case client.IsType(err, client.TypeNotFound):
 		kit.Warn(cmd, notChecked+"the servers have an older version")
 	default:
@@ -77,9 +80,9 @@ func warnOfNoCheck(ctx context.Context, cmd *cobra.Command, err error) error {
 const notChecked = "the conditions of the keys were not checked: "
 
 // warnOfValidators prints each warning once, with the number of validators that have it.
-func warnOfValidators(cmd *cobra.Command, ofEach [][]string) {
+func warnOfValidators(cmd *cobra.Command, warningsPerValidator [][]string) {
 	counts := make(map[string]int)
-	for _, warning := range slices.Concat(ofEach...) {
+	for _, warning := range slices.Concat(warningsPerValidator...) {
 		counts[warning]++
 	}
 	for _, warning := range slices.Sorted(maps.Keys(counts)) {
@@ -87,8 +90,9 @@ func warnOfValidators(cmd *cobra.Command, ofEach [][]string) {
 	}
 }
 
-// warnOfImported follows the import, because some files name their keys only when they are
-// decrypted. The keys are in quarantine, so the warnings still come before their use.
+// warnOfImported prints the warnings about imported keys. It runs after the import, because some
+// files reveal their public keys only when they are decrypted. Imported keys start in quarantine,
+// so the warnings still come before the keys are used.
 func (r *importRun) warnOfImported(ctx context.Context, cmd *cobra.Command) {
 	check := wire.KeyCheck{Operation: wire.KeyCheckOperationImport, Pool: r.flags.pool}
 	for _, row := range r.rows {
@@ -102,8 +106,9 @@ func (r *importRun) warnOfImported(ctx context.Context, cmd *cobra.Command) {
 	r.warnOfLeftPauses(ctx, cmd, check.Pubkeys)
 }
 
-// warnOfLeftPauses names the paused pools that returning keys leave. A check after the import sees
-// only their new pool.
+// warnOfLeftPauses warns if keys that are imported again move out of a paused pool, whose pause
+// then no longer covers them. The servers' check cannot find this, because after the import it sees
+// only the new pool.
 func (r *importRun) warnOfLeftPauses(ctx context.Context, cmd *cobra.Command, imported []string) {
 	leaving := make(map[string]int)
 	for _, text := range imported {

@@ -14,7 +14,11 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// typeInvalidField is the answer of a server that does not know a field of the request.
+// After a move or a restore, the cluster does not know the last attestation of a key's former
+// signer. It therefore assumes the latest possible source epoch, the "assumed source". This file
+// has the command that lowers the assumed source to the chain's justified epoch.
+
+// typeInvalidField is the problem type with which a server rejects an unknown field of a request.
 const typeInvalidField = "invalid-field"
 
 type confirmChainFlags struct {
@@ -74,7 +78,8 @@ func (f *confirmChainFlags) run(cmd *cobra.Command, a *kit.App, keys []string) e
 		return err
 	}
 	defer c.Close()
-	// One key that disproves the confirmation must stop all requests.
+	// Send all requests as a dry run first. If the servers refuse the confirmation for even one
+	// key, no key may be confirmed.
 	result, err := confirmChain(cmd.Context(), c, requests, true)
 	lacksRoute := client.IsType(err, client.TypeNotFound) && (f.all || f.keystores)
 	lacksField := client.IsType(err, typeInvalidField) && f.keystores
@@ -171,7 +176,7 @@ func (f *confirmChainFlags) ask(cmd *cobra.Command, a *kit.App, planned wire.Con
 	return kit.ConfirmByWord(cmd, warning, "confirm", "this chain for "+covered)
 }
 
-// confirmChain sends the requests, and sums up the answers until one fails.
+// confirmChain sends the requests until one fails, and adds up the counts in the answers.
 func confirmChain(
 	ctx context.Context, c *client.Client, requests []wire.ChainConfirmation, dryRun bool,
 ) (sum wire.ConfirmedChain, _ error) {
@@ -188,7 +193,7 @@ func confirmChain(
 	return sum, nil
 }
 
-// assumedSourceRows adds the source that the key's watermark has assumed to keys show.
+// assumedSourceRows adds the key's assumed source epoch to the output of "keys show".
 func assumedSourceRows(g *kit.Grid, source wire.AssumedSource) {
 	if source.Epoch > 0 {
 		g.Row("assumed source", fmt.Sprintf("epoch %d", source.Epoch))

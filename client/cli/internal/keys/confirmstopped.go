@@ -23,7 +23,9 @@ type confirmStoppedFlags struct {
 	allImported, allAdopted bool
 	withoutDeposit          bool
 	withoutChainCheck       bool
-	// namedBeforeGenesis is true if the operator has named adopted keys before genesis.
+	// namedBeforeGenesis is true if genesis is still to come and the operator has listed adopted
+	// keys explicitly, instead of giving --all-adopted. An adopted key is derived from the seed,
+	// and its deposit was found on the chain.
 	namedBeforeGenesis bool
 }
 
@@ -122,8 +124,8 @@ func (f *confirmStoppedFlags) run(
 	return nil
 }
 
-// checkGenesis refuses --all-adopted before genesis, when no check can show which of those keys
-// other teams run.
+// checkGenesis refuses --all-adopted before genesis, because the chain cannot show yet which
+// adopted keys are run by other teams that share the mnemonic.
 func (f *confirmStoppedFlags) checkGenesis(ctx context.Context, c *client.Client, keys []wire.Key) error {
 	hasAdopted := slices.ContainsFunc(keys, func(k wire.Key) bool { return !k.Imported && !k.Returned })
 	if f.withoutChainCheck || (!hasAdopted && !f.allAdopted) {
@@ -140,7 +142,8 @@ func (f *confirmStoppedFlags) checkGenesis(ctx context.Context, c *client.Client
 			"name your own keys as seed:A-B, such as seed:0-63; if all keys of the mnemonic "+
 			"are yours, repeat this with --without-chain-check", genesis.Format(time.RFC3339))
 	}
-	// Servers up to version 0.8.0 name no genesis, and would refuse the field.
+	// Servers up to version 0.8.0 do not report the genesis time. The field Named, which they would
+	// refuse, is therefore never sent to them.
 	f.namedBeforeGenesis = !genesis.IsZero()
 	return nil
 }

@@ -42,32 +42,33 @@ func (f *credentialFilter) addTo(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringVar(&f.address, flagWithdrawalAddress, "",
 		"show only the validators with this withdrawal address")
 	kit.Complete(cmd, flagCredentials, credentialKinds...)
-	// A server's variable for its own withdrawal address must not filter the list.
+	// The server has a flag with the same name. If its environment variable is set, it must not
+	// filter the list.
 	kit.WithoutVariable(cmd, flagWithdrawalAddress)
 	kit.WithoutVariable(cmd, flagCredentials)
 	return cmd
 }
 
-// selection checks the flags. An empty value is an error, because the list may decide which
-// validators a script changes.
+// selection checks the flags, and returns the filter. An empty value is an error, because the list
+// may decide which validators a script changes.
 func (f *credentialFilter) selection(cmd *cobra.Command) (func(wire.Key) bool, error) {
 	kind := strings.ToLower(f.kind)
 	if cmd.Flags().Changed(flagCredentials) && !slices.Contains(credentialKinds, kind) {
 		return nil, kit.Usagef("--%s %q: choose one of %s",
 			flagCredentials, f.kind, strings.Join(credentialKinds, ", "))
 	}
-	var ending string
+	var addressSuffix string
 	if cmd.Flags().Changed(flagWithdrawalAddress) {
 		address, err := validator.ParseAddress(f.address)
 		if err != nil {
 			return nil, kit.Usagef("--%s: %w", flagWithdrawalAddress, err)
 		}
 		credentials := validator.AddressCredentials(address)
-		ending = hex.EncodeToString(credentials[1:])
+		addressSuffix = hex.EncodeToString(credentials[1:])
 	}
 	return func(key wire.Key) bool {
 		hasKind := kind == "" || kind == kindOfCredentials(key)
-		return hasKind && strings.HasSuffix(key.CurrentCredentials, ending)
+		return hasKind && strings.HasSuffix(key.CurrentCredentials, addressSuffix)
 	}, nil
 }
 

@@ -75,7 +75,7 @@ Withdrawal credentials have no default, because wrong ones lose the stake.`,
 }
 
 func (f *depositDataFlags) run(cmd *cobra.Command, a *kit.App) error {
-	network, credentials, err := f.plan(cmd)
+	network, credentials, err := f.networkAndCredentials(cmd)
 	if err != nil {
 		return err
 	}
@@ -120,10 +120,11 @@ func writeDepositData(cmd *cobra.Command, name string, content []byte) (err erro
 	return nil
 }
 
-// credentialsOf returns the withdrawal credentials for the key that is derived from seed at index.
-type credentialsOf func(seed *validator.Seed, index uint64) (validator.Credentials, error)
+// credentialsFunc returns the withdrawal credentials for the key that is derived from seed at
+// index.
+type credentialsFunc func(seed *validator.Seed, index uint64) (validator.Credentials, error)
 
-func (f *depositDataFlags) plan(cmd *cobra.Command) (validator.Network, credentialsOf, error) {
+func (f *depositDataFlags) networkAndCredentials(cmd *cobra.Command) (validator.Network, credentialsFunc, error) {
 	var network validator.Network
 	if err := kit.RequireFlags(cmd, "mnemonic-file", "network", "count"); err != nil {
 		return network, nil, err
@@ -175,7 +176,7 @@ func networkOf(name, forkVersion string) (validator.Network, error) {
 // sample credentials of the same type, because the allowed amount depends on the type.
 func (f *depositDataFlags) credentials(
 	cmd *cobra.Command, network validator.Network,
-) (credentialsOf, validator.Credentials, error) {
+) (credentialsFunc, validator.Credentials, error) {
 	var sample validator.Credentials
 	switch {
 	case (f.withdrawalAddress == "") == !f.blsWithdrawal:
@@ -203,7 +204,8 @@ func (f *depositDataFlags) credentials(
 	return func(*validator.Seed, uint64) (validator.Credentials, error) { return fixed, nil }, fixed, nil
 }
 
-// isPublic decides by the fork version, which is all that a deposit says of its network.
+// isPublic reports whether network is a public network. It compares fork versions and not names,
+// because only the fork version ties a deposit to a network.
 func isPublic(network validator.Network) bool {
 	return slices.ContainsFunc(validator.NetworkNames(), func(name string) bool {
 		public, err := validator.NetworkByName(name)
@@ -222,7 +224,7 @@ func blsCredentials(seed *validator.Seed, index uint64) (validator.Credentials, 
 
 // deposits signs the deposits in parallel, and returns them in the order of their key indexes.
 func (f *depositDataFlags) deposits(
-	ctx context.Context, seed *validator.Seed, network validator.Network, credentials credentialsOf, m *kit.Meter,
+	ctx context.Context, seed *validator.Seed, network validator.Network, credentials credentialsFunc, m *kit.Meter,
 ) ([]validator.DepositData, error) {
 	deposits := make([]validator.DepositData, f.count)
 	var done atomic.Int64
@@ -245,7 +247,7 @@ func (f *depositDataFlags) deposits(
 }
 
 func (f *depositDataFlags) deposit(
-	seed *validator.Seed, index uint64, network validator.Network, credentials credentialsOf,
+	seed *validator.Seed, index uint64, network validator.Network, credentials credentialsFunc,
 ) (validator.DepositData, error) {
 	to, err := credentials(seed, index)
 	if err != nil {

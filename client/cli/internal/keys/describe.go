@@ -17,15 +17,17 @@ import (
 )
 
 const (
-	// optionalTimeout limits each request without which a command can still answer.
+	// optionalTimeout limits each optional request. A command prints its result even if such a
+	// request fails.
 	optionalTimeout = 5 * time.Second
-	// describedRows and describedEvents limit the grid and the events of a description.
+	// describedRows and describedEvents limit the rows of the epoch grid and the events that
+	// "describe" shows.
 	describedRows   = 12
 	describedEvents = 10
 )
 
-// fetchOptional starts a request whose failure does not fail the command. The result waits for its
-// answer, and can be called repeatedly.
+// fetchOptional starts a request whose failure does not fail the command. The returned function
+// waits for the answer, and can be called repeatedly.
 func fetchOptional[T any](ctx context.Context, ask func(context.Context) (T, error)) func() (T, error) {
 	var answer T
 	var err error
@@ -69,14 +71,16 @@ type describeCommand struct {
 	app *kit.App
 }
 
-// describes reports whether a pool or key is shown with its health. Scripts read the output of get
-// and show, so in a pipe only describe has it.
-func describes(cmd *cobra.Command) bool {
+// wantsPodsTable reports whether a pool or key is shown with its health. In a terminal it always
+// is. In a pipe only "describe" shows the health, because scripts read the output of "get" and
+// "show".
+func showsHealth(cmd *cobra.Command) bool {
 	width, _ := kit.SizeOf(cmd.OutOrStdout())
 	return width > 0 || cmd.CalledAs() == "describe" || cmd.Parent().Name() == "describe"
 }
 
-// healthSummary is the health and the grid of a pool, pod or key, as the server reports them.
+// healthSummary holds the pending answers about a pool, pod or key: its health, and the epoch grid,
+// which shows its duties in the latest epochs.
 type healthSummary struct {
 	health func() ([]wire.ObjectHealth, error)
 	grid   func() (wire.EpochGrid, error)
@@ -87,7 +91,8 @@ func fetchHealthSummary(ctx context.Context, c *client.Client, f client.HealthFi
 	return healthSummary{health: fetchHealth(ctx, c, f), grid: fetchOptional(ctx, grid)}
 }
 
-// print first ends the table before it, so that a slow answer does not delay that table.
+// print prints the health and the epoch grid. It first flushes the preceding table, so that a slow
+// answer does not delay that table.
 func (s healthSummary) print(g *kit.Grid, canvas kit.Canvas, kind wire.ObjectKind) {
 	g.Note("")
 	objects, healthErr := s.health()

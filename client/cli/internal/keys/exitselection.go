@@ -103,6 +103,7 @@ func (r *exitRun) poolKeys() (keys []wire.Key, _ error) {
 	return keys, nil
 }
 
+// staysWhenPoolExits reports whether "keys exit --pool" leaves a key out.
 func staysWhenPoolExits(k wire.Key) bool {
 	unpaid := k.State == wire.KeyStateGenerated || k.State == wire.KeyStateOffered || k.State == wire.KeyStateRetired
 	noValidator := unpaid && k.ValidatorIndex == nil
@@ -110,14 +111,18 @@ func staysWhenPoolExits(k wire.Key) bool {
 	return isExiting(k.ValidatorStatus) || noValidator || runsElsewhere
 }
 
-// mayBeAnotherTeams reports whether a key is adopted and retired. Teams that share a mnemonic
-// retire each other's keys, but an operator also retires her own if it has leaked.
+// mayBeAnotherTeams reports whether a key was adopted (derived from the seed, with a deposit that
+// the cluster found on the chain) and then retired by an operator. Teams that share a mnemonic
+// adopt and retire each other's keys. But the key can also be the operator's own, retired because
+// it has leaked.
 func mayBeAnotherTeams(k wire.Key) bool { return k.RetiredReason == "operator" && isAdopted(k) }
 
-// warnOfRetired names each validator that may keep losing stake although its pool has exited. A
-// status that the servers do not know yet counts as active.
+// warnOfRetired names each validator that is left out because it may be another team's. If it is
+// the operator's own, it keeps losing stake after the rest of the pool has exited. A validator
+// whose status the servers do not know yet counts as active.
 func (r *exitRun) warnOfRetired(keys []wire.Key) {
-	// The advice must not lead to the submission of an exit that was only to be signed.
+	// The suggested command repeats --print or --out. Without them it would submit an exit that the
+	// user only wanted signed.
 	flags := ""
 	switch {
 	case r.print:
@@ -160,9 +165,9 @@ func (r *exitRun) lookUpPool() (validators []wire.ExitPreview, _ error) {
 		pubkeys[i] = key.Pubkey
 		indexed[key.Pubkey] = key.ValidatorIndex != nil
 	}
-	ordered := 0
+	withKnownIndex := 0
 	for batch := range slices.Chunk(pubkeys, client.MaxExitBatch) {
-		if r.count > 0 && ordered >= r.count {
+		if r.count > 0 && withKnownIndex >= r.count {
 			break
 		}
 		found, err := r.lookUp(batch)
@@ -175,7 +180,7 @@ func (r *exitRun) lookUpPool() (validators []wire.ExitPreview, _ error) {
 			}
 			validators = append(validators, v)
 			if indexed[v.Pubkey] {
-				ordered++
+				withKnownIndex++
 			}
 		}
 	}

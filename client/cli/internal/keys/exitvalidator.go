@@ -127,8 +127,8 @@ type exitRun struct {
 	request wire.ExitRequest
 	folder  exitFolder
 	skipped []error
-	// whyUndelivered is the warning about the first submitted exit that no beacon node is known to
-	// have.
+	// whyUndelivered is the servers' warning about the first submitted exit that may not have
+	// reached a beacon node.
 	whyUndelivered string
 	// oneByOne is set if the servers run an older version that does not support batches of exits.
 	oneByOne bool
@@ -192,7 +192,7 @@ type exitReport struct {
 	Submitted bool     `json:"submitted"`
 	Out       string   `json:"out,omitempty"`
 	Kept      int      `json:"kept,omitempty"`
-	// Undelivered has the keys whose submitted exit no beacon node is known to have yet.
+	// Undelivered has the keys whose submitted exit may not have reached a beacon node yet.
 	Undelivered []string `json:"undelivered,omitempty"`
 }
 
@@ -332,7 +332,7 @@ func showExits(w io.Writer, validators []wire.ExitPreview) (obstacles int) {
 	locked := 0
 	for _, v := range validators {
 		g.Row(v.Pubkey, v.ValidatorIndex, v.Status,
-			gweiAsETH(v.BalanceGwei)+" ETH", dayText(v.WithdrawableAt), v.Obstacle)
+			gweiAsETH(v.BalanceGwei)+" ETH", withdrawableText(v.WithdrawableAt), v.Obstacle)
 		if v.Obstacle != "" {
 			obstacles++
 		}
@@ -349,8 +349,8 @@ func showExits(w io.Writer, validators []wire.ExitPreview) (obstacles int) {
 	return obstacles
 }
 
-// showDutiesEnd says until when the validators must keep running. Older servers do not know of the
-// sync committee duty.
+// showDutiesEnd prints how long the validators must keep running. It prints nothing for older
+// servers, which do not report when sync committee duties end.
 func showDutiesEnd(w io.Writer, validators []wire.ExitPreview) {
 	last := slices.MaxFunc(validators, func(a, b wire.ExitPreview) int { return a.ExitsAt.Compare(b.ExitsAt) })
 	if last.SyncDutyEndsAt.IsZero() {
@@ -363,9 +363,9 @@ func showDutiesEnd(w io.Writer, validators []wire.ExitPreview) {
 
 func minuteText(t time.Time) string { return t.UTC().Format("2006-01-02 15:04") + " UTC" }
 
-// dayText formats t, the earliest time of a withdrawal. The text says "or later", because exits of
-// other validators can delay the withdrawal.
-func dayText(t time.Time) string {
+// withdrawableText formats t, the earliest time of a withdrawal. The text says "or later", because
+// exits of other validators can delay the withdrawal.
+func withdrawableText(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
@@ -420,14 +420,14 @@ func (r *exitRun) sign(batch []wire.ExitPreview) ([]wire.SignedExit, error) {
 	return []wire.SignedExit{exit}, nil
 }
 
-// recordedExit finds out whether a failed request has left an exit behind, which then counts as
-// submitted. The servers record an exit before they send it, so that can follow a lost answer, an
-// interruption, or the failure of an older server's beacon node.
+// recordedExit checks whether the servers have recorded an exit although its request failed. Such
+// an exit counts as submitted. The servers record an exit before they send it, so it can exist
+// after a lost answer, an interruption, or a failure of an older server's beacon node.
 func (r *exitRun) recordedExit(
 	ctx context.Context, pubkey validator.PublicKey, index int64, failure error,
 ) (wire.SignedExit, error) {
-	const patience = 5 * time.Second
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	const lookupTimeout = 5 * time.Second
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
 	defer cancel()
 	key, err := r.client.Key(ctx, pubkey)
 	switch {
@@ -437,6 +437,7 @@ func (r *exitRun) recordedExit(
 		warning := "the exit is recorded, although its request failed: " + failure.Error()
 		return wire.SignedExit{Pubkey: key.Pubkey, ValidatorIndex: index, Submitted: true, Warning: warning}, nil
 	case errors.Is(failure, client.ErrOutcomeUnknown):
+		// The error already says that the outcome is unknown.
 	case err != nil:
 		failure = fmt.Errorf("%w: %w", client.ErrOutcomeUnknown, failure)
 	default:
@@ -447,8 +448,9 @@ func (r *exitRun) recordedExit(
 		failure)
 }
 
-// isRefusedExit reports whether the servers have answered that they did nothing. A wrong state does
-// not say so, because that is also the answer to the retry of a request that has succeeded.
+// isRefusedExit reports whether the servers have answered that they did nothing. The problem type
+// TypeWrongState does not prove this, because the servers also return it when a successful request
+// is retried.
 func isRefusedExit(failure error) bool {
 	p, answered := errors.AsType[*client.Problem](failure)
 	if !answered || p.Status == http.StatusInternalServerError || errors.Is(failure, client.ErrOutcomeUnknown) {

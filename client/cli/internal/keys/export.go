@@ -93,6 +93,9 @@ func (f *exportFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	return f.exportPaid(ctx, cmd, c)
 }
 
+// exportOffered writes the deposit data of a pool's offered keys: the keys whose deposit another
+// party is to pay.
+//
 //nolint:contextcheck // the command's context, with another limit
 func (f *exportFlags) exportOffered(ctx context.Context, cmd *cobra.Command, c *client.Client, pool wire.Pool) error {
 	total := int(pool.Keys[string(wire.KeyStateOffered)])
@@ -227,8 +230,8 @@ func (f *exportFlags) network(ctx context.Context, c *client.Client, chainID int
 	// The servers did not report a network, because they run an older version or no longer have an
 	// execution client. Try to find the network by its chain ID.
 	for _, name := range validator.NetworkNames() {
-		// A custom network can have the chain ID of a public one, so a given --fork-version must
-		// match too.
+		// A custom network can have the chain ID of a public network, so a given --fork-version
+		// must match too.
 		//nolint:gosec // chain IDs are below 2^63
 		if n, err := networkOf(name, f.forkVersion); err == nil && n.ChainID == uint64(chainID) {
 			return n, nil

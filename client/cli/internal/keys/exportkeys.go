@@ -78,11 +78,11 @@ func (f *exportKeysFlags) run(cmd *cobra.Command, a *kit.App, args []string) err
 	if err != nil {
 		return err
 	}
-	p, err := f.keystoreSettings(cmd, keys)
+	settings, err := f.keystoreSettings(cmd, keys)
 	if err != nil {
 		return err
 	}
-	defer p.password.Zero()
+	defer settings.password.Zero()
 	c, err := f.Open(cmd, a)
 	if err != nil {
 		return err
@@ -91,36 +91,36 @@ func (f *exportKeysFlags) run(cmd *cobra.Command, a *kit.App, args []string) err
 	if err := f.confirm(cmd, c, keys); err != nil {
 		return fmt.Errorf("%w; nothing was exported", err)
 	}
-	return f.export(cmd, a, c, p, keys)
+	return f.export(cmd, a, c, settings, keys)
 }
 
-// keystoreSettings checks flags and folder before any key is retired.
+// keystoreSettings checks the flags and the folder before any key is retired.
 func (f *exportKeysFlags) keystoreSettings(
 	cmd *cobra.Command, keys []validator.PublicKey,
-) (p keystoreSettings, err error) {
+) (settings keystoreSettings, err error) {
 	if err := kit.RequireFlags(cmd, "out", "layout"); err != nil {
-		return p, err
+		return settings, err
 	}
-	p.layout, err = keystore.ParseLayout(f.layout)
+	settings.layout, err = keystore.ParseLayout(f.layout)
 	if err != nil {
-		return p, kit.Usagef("--layout: %w", err)
+		return settings, kit.Usagef("--layout: %w", err)
 	}
-	p.kdf, err = keystore.ParseKDF(f.kdf)
+	settings.kdf, err = keystore.ParseKDF(f.kdf)
 	if err != nil {
-		return p, kit.Usagef("--kdf: %w", err)
+		return settings, kit.Usagef("--kdf: %w", err)
 	}
-	has, err := keystore.Check(f.out, p.layout)
+	existingKeys, err := keystore.Check(f.out, settings.layout)
 	if err != nil {
-		return p, err
+		return settings, err
 	}
-	for _, key := range has {
+	for _, key := range existingKeys {
 		if !slices.Contains(keys, key) {
-			return p, fmt.Errorf("%w: %s contains the other key %s: choose an empty folder",
+			return settings, fmt.Errorf("%w: %s contains the other key %s: choose an empty folder",
 				keystore.ErrOccupied, f.out, key)
 		}
 	}
-	p.password, err = readPassword(f.passwordFile)
-	return p, err
+	settings.password, err = readPassword(f.passwordFile)
+	return settings, err
 }
 
 func (f *exportKeysFlags) confirm(cmd *cobra.Command, c *client.Client, keys []validator.PublicKey) error {
@@ -168,7 +168,7 @@ func warnOfPauses(cmd *cobra.Command, pauses []wire.Pause) {
 }
 
 func (f *exportKeysFlags) export(
-	cmd *cobra.Command, a *kit.App, c *client.Client, p keystoreSettings, keys []validator.PublicKey,
+	cmd *cobra.Command, a *kit.App, c *client.Client, settings keystoreSettings, keys []validator.PublicKey,
 ) error {
 	folder, err := ClaimFolder(f.out, "", exportOwner, "")
 	if err != nil {
@@ -191,16 +191,16 @@ func (f *exportKeysFlags) export(
 	}
 	history, err := encodedHistory(ctx, c, keys, folder.PodUID)
 	if err == nil {
-		err = f.write(cmd, a, p, set, history)
+		err = f.write(cmd, a, settings, set, history)
 	}
 	if err != nil {
 		return fmt.Errorf(
 			"%w; the keys are retired, but %s is incomplete: do not use it, and repeat the command with it",
 			err, f.out)
 	}
-	result := kit.Fields{"keys": keys, "out": f.out, "layout": p.layout}
+	result := kit.Fields{"keys": keys, "out": f.out, "layout": settings.layout}
 	if history != nil {
-		result["slashingProtection"] = filepath.Join(f.out, HistoryFileName(p.layout))
+		result["slashingProtection"] = filepath.Join(f.out, HistoryFileName(settings.layout))
 	}
 	kit.SetResult(cmd, result)
 	return nil
@@ -222,20 +222,21 @@ func encodedHistory(
 }
 
 func (f *exportKeysFlags) write(
-	cmd *cobra.Command, a *kit.App, p keystoreSettings, set *client.KeySet, history []byte,
+	cmd *cobra.Command, a *kit.App, settings keystoreSettings, set *client.KeySet, history []byte,
 ) error {
 	m := a.Meter(cmd.ErrOrStderr(), f.Quiet)
-	_, err := p.write(cmd.Context(), a, f.out, set, m)
+	_, err := settings.write(cmd.Context(), a, f.out, set, m)
 	m.Close()
 	if err != nil {
 		return err
 	}
-	done := fmt.Sprintf("%s retired and written to %s for %s\n", format.Plural(len(set.Keys), "key"), f.out, p.layout)
+	done := fmt.Sprintf("%s retired and written to %s for %s\n",
+		format.Plural(len(set.Keys), "key"), f.out, settings.layout)
 	if history == nil {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning: no slashing protection written, because the "+
 			"servers do not know the beacon chain: wait two epochs before the keys sign elsewhere")
 	} else {
-		name := filepath.Join(f.out, HistoryFileName(p.layout))
+		name := filepath.Join(f.out, HistoryFileName(settings.layout))
 		if err := interchange.Write(name, history); err != nil {
 			return err
 		}

@@ -21,6 +21,9 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
+// A key is "offered" when its deposit data has been created for another party to pay. It stays
+// offered until that deposit is final.
+
 // offerTimeout is the default timeout for generating, registering or exporting deposit data that
 // another party pays for. It is long enough for the leader to search the chain for existing
 // deposits.
@@ -30,10 +33,10 @@ type generateFlags struct {
 	kit.Connection
 	depositFiles
 
-	pool, amount string
-	count        int64
-	earlier      []string
-	noEarlier    bool
+	pool, amount   string
+	count          int64
+	earlierFiles   []string
+	noEarlierFiles bool
 }
 
 func generateCommand(a *kit.App) *cobra.Command {
@@ -70,9 +73,9 @@ this pool, or --no-earlier-files. For those of other pools, see keysteward keys 
 	flags.StringVar(&f.out, "out", "", "new file for the deposit data (required)")
 	f.addPerFileFlag(cmd)
 	flags.StringVar(&f.amount, "amount-eth", "", "ETH of each deposit (default: the pool's amount)")
-	flags.StringArrayVar(&f.earlier, "earlier", nil,
+	flags.StringArrayVar(&f.earlierFiles, "earlier", nil,
 		"register this earlier deposit_data.json, and confirm that no other is missing (repeatable)")
-	flags.BoolVar(&f.noEarlier, "no-earlier-files", false,
+	flags.BoolVar(&f.noEarlierFiles, "no-earlier-files", false,
 		"confirm that the cluster knows all deposit data ever generated from its seed")
 	for _, name := range []string{"out", "count", "amount-eth", "earlier", "no-earlier-files"} {
 		kit.WithoutVariable(cmd, name)
@@ -100,7 +103,7 @@ func (f *generateFlags) wantedBatch(cmd *cobra.Command) (b batch, err error) {
 		return b, kit.Usagef("--count %d: must be 1 to %d", f.count, client.MaxOffer)
 	case f.out == "":
 		return b, kit.Usagef("--out is required: name a new file for the deposit data")
-	case f.noEarlier && len(f.earlier) > 0:
+	case f.noEarlierFiles && len(f.earlierFiles) > 0:
 		return b, kit.Usagef("give either --earlier or --no-earlier-files")
 	case f.amount != "":
 		b.AmountGwei, err = parseETH(f.amount)
@@ -125,7 +128,7 @@ func (f *generateFlags) checkOut() error {
 }
 
 // storeBatch stores a new batch in the batch file. If an interrupted run has left a batch file
-// behind, claim returns the batch from that file instead.
+// behind, storeBatch returns the batch from that file instead.
 func (f *generateFlags) storeBatch(wanted batch) (_ batch, fresh bool, _ error) {
 	name := f.batchFile()
 	text, err := textfile.ReadDocument(name)
@@ -160,7 +163,7 @@ func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 	if err != nil {
 		return err
 	}
-	earlier, err := readDepositFiles(f.earlier)
+	earlier, err := readDepositFiles(f.earlierFiles)
 	if err != nil {
 		return err
 	}
@@ -169,10 +172,10 @@ func (f *generateFlags) run(ctx context.Context, cmd *cobra.Command, c *client.C
 		return err
 	}
 	// Tell the servers about the deposit data that was generated before (the files given with
-	// --earlier), and confirm that there is no more, so that no key is generated twice. Skip this
+	// --earlier), and confirm that there is no more, so that no key is offered twice. Skip this
 	// if the cluster itself pays the pool's deposits, because the servers refuse to generate
 	// deposit data for such a pool anyway.
-	if (f.noEarlier || len(f.earlier) > 0) && pool.Spec.Payer == wire.PoolSpecPayerPayerExternal {
+	if (f.noEarlierFiles || len(f.earlierFiles) > 0) && pool.Spec.Payer == wire.PoolSpecPayerPayerExternal {
 		if err := earlier.checkOwner(pool); err != nil {
 			return err
 		}

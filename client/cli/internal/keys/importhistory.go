@@ -103,17 +103,17 @@ func readHistory(name string) (*signinghistory.File, error) {
 
 func (f *importHistoryFlags) report(cmd *cobra.Command, results []wire.ImportedHistory) error {
 	report := HistoryReport{Keys: results, Counts: map[string]int{}}
-	inAll := map[string]int64{}
+	totals := map[string]int64{}
 	for _, r := range results {
 		report.Counts[string(r.Result)]++
-		inAll[string(r.Result)]++
+		totals[string(r.Result)]++
 	}
 	return f.Print(cmd.OutOrStdout(), report, func(g *kit.Grid) {
 		g.Header("PUBLIC KEY", "RESULT", "REASON")
 		for _, r := range results {
 			g.Row(r.Pubkey, r.Result, r.Reason)
 		}
-		g.Note("total: %s", kit.Counts(inAll, []string{
+		g.Note("total: %s", kit.Counts(totals, []string{
 			string(wire.HistoryResultImported), string(resultEmpty),
 			string(wire.HistoryResultUnknown), string(wire.HistoryResultRejected),
 		}))

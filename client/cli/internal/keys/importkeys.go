@@ -130,7 +130,7 @@ func (f *importFlags) run(cmd *cobra.Command, a *kit.App, path string) (err erro
 // inOtherPools counts the keys of this import that already belong to a pool other than the given
 // one. The import does not move them.
 func (r *importRows) inOtherPools(pool string) (n int) {
-	for key := range r.first {
+	for key := range r.firstRow {
 		if k, known := r.known[key]; known && pool != "" && !k.reimportable && kit.PoolName(k.pool) != pool {
 			n++
 		}

@@ -27,6 +27,7 @@ type histories struct {
 
 type historyEntry struct {
 	signinghistory.Key
+	// file is an index into histories.files.
 	file int
 }
 
@@ -89,9 +90,10 @@ func (r *importRun) postHistory(
 	return r.client.ImportHistory(ctx, &signinghistory.File{GenesisValidatorsRoot: root, Keys: keys}, r.now(), nil)
 }
 
-// checkChain fails if a slashing protection file belongs to another chain than the cluster's. It
-// lets the servers decide: it sends them a dummy import with the file's genesis validators root and
-// the all-zero public key. No cluster has that key, so nothing is stored.
+// checkChain fails if a slashing protection file belongs to a different chain than the cluster
+// uses. The servers make that decision: checkChain sends them a dummy import with the file's
+// genesis validators root and the all-zero public key. No cluster has that key, so nothing is
+// stored.
 func (r *importRun) checkChain(ctx context.Context) error {
 	h := r.histories
 	for i, root := range h.roots {

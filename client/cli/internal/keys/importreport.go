@@ -70,11 +70,11 @@ func newImportReport(rows []importRow, protection []ImportedProtection) ImportRe
 
 func (r ImportReport) table(g *kit.Grid) {
 	g.Header("PUBLIC KEY", "RESULT", "FILE", "REASON")
-	inAll := map[string]int64{}
+	totals := map[string]int64{}
 	skipped := map[string]int{}
 	hidden := 0
 	for i, row := range r.Keys {
-		inAll[row.Result]++
+		totals[row.Result]++
 		if row.Result == resultSkipped {
 			skipped[row.Reason]++
 			if skipped[row.Reason] > MaxSkippedRows {
@@ -91,7 +91,7 @@ func (r ImportReport) table(g *kit.Grid) {
 	if hidden > 0 {
 		g.Note("%s skipped for the same reasons: --output json lists all", format.Plural(hidden, "more file"))
 	}
-	g.Note("total: %s", kit.Counts(inAll, []string{
+	g.Note("total: %s", kit.Counts(totals, []string{
 		string(wire.ImportResultImported), resultWouldImport, string(wire.ImportResultKnown),
 		resultOwn, resultRetired, resultDuplicate, ResultRefused, resultSkipped, resultUnknown,
 	}))

@@ -30,13 +30,13 @@ type knownKey struct {
 type importRows struct {
 	rows  []importRow
 	known map[validator.PublicKey]knownKey
-	// first maps a key to the row of its first usable keystore.
-	first map[validator.PublicKey]int
+	// firstRow maps a key to the row of its first usable keystore.
+	firstRow map[validator.PublicKey]int
 	// claims counts, for each public key, the keystores that claim to contain it.
 	claims map[validator.PublicKey]int
-	// copies maps the index of a refused row to the public key that its file claims to contain. The
-	// refusal is dropped if another file or the cluster has that key.
-	copies map[int]validator.PublicKey
+	// refusedKeys maps the index of a refused row to the public key that its file claims to
+	// contain. The refusal is dropped if another file or the cluster has that key.
+	refusedKeys map[int]validator.PublicKey
 	// opener must be zeroed after the last batch.
 	opener keystore.Opener
 }
@@ -52,11 +52,11 @@ type batchKey struct {
 
 func newImportRows(files keystore.Inventory, known map[validator.PublicKey]knownKey) *importRows {
 	r := &importRows{
-		rows:   make([]importRow, 0, len(files.Found)+len(files.Skipped)),
-		known:  known,
-		first:  map[validator.PublicKey]int{},
-		claims: map[validator.PublicKey]int{},
-		copies: map[int]validator.PublicKey{},
+		rows:        make([]importRow, 0, len(files.Found)+len(files.Skipped)),
+		known:       known,
+		firstRow:    map[validator.PublicKey]int{},
+		claims:      map[validator.PublicKey]int{},
+		refusedKeys: map[int]validator.PublicKey{},
 	}
 	for _, one := range files.Found {
 		r.claims[one.PublicKey]++
@@ -122,7 +122,7 @@ func (r *importRows) add(found keystore.Found, entry keystore.Entry) (key batchK
 	row := r.classify(entry.PublicKey, found.File)
 	isFirst = row.Result != resultDuplicate
 	if isFirst {
-		r.first[key.public] = key.row
+		r.firstRow[key.public] = key.row
 	}
 	if found.Disabled {
 		row.Disabled = true
@@ -140,11 +140,12 @@ func (r *importRows) add(found keystore.Found, entry keystore.Entry) (key batchK
 func (r *importRows) classify(key validator.PublicKey, file string) importRow {
 	row := importRow{Pubkey: key.String(), Result: resultWouldImport, File: file}
 	known, isKnown := r.known[key]
-	switch first, again := r.first[key]; {
+	switch first, again := r.firstRow[key]; {
 	case again:
 		row.Result = resultDuplicate
 		row.Reason = "same key as " + r.rows[first].File
 	case !isKnown:
+		// The key is new, so it is imported.
 	case known.reimportable:
 		row.Reason = fmt.Sprintf("was retired in the cluster (%s)", known.retiredReason)
 		if known.pool != "" {
@@ -170,15 +171,15 @@ func (r *importRows) refuse(file string, key validator.PublicKey, reason string,
 	row := importRow{Result: ResultRefused, File: file, Reason: reason}
 	if key != (validator.PublicKey{}) && !damaged {
 		row.Pubkey = key.String()
-		r.copies[len(r.rows)] = key
+		r.refusedKeys[len(r.rows)] = key
 	}
 	r.rows = append(r.rows, row)
 }
 
 // finish completes the import report. It first adds a row for each skipped file. It then reviews
 // the files that were refused but are not damaged. If the key of such a file is also in a usable
-// file or already in the cluster, no key is missing, so the refusal is dropped. Of these keys,
-// finish returns the ones that are in the cluster but in no usable file.
+// file or already in the cluster, no key is missing, so the refusal is dropped. finish returns the
+// keys of such files that are in the cluster but in no usable file.
 func (r *importRows) finish(skipped []keystore.Skipped) (known []batchKey) {
 	for _, one := range skipped {
 		if one.Damaged || one.Unavailable {
@@ -188,7 +189,7 @@ func (r *importRows) finish(skipped []keystore.Skipped) (known []batchKey) {
 		}
 	}
 	for i, refused := range r.rows {
-		key, isCopy := r.copies[i]
+		key, isCopy := r.refusedKeys[i]
 		if !isCopy {
 			continue
 		}
@@ -198,14 +199,14 @@ func (r *importRows) finish(skipped []keystore.Skipped) (known []batchKey) {
 		}
 		r.rows[i] = row
 		if row.Result != resultDuplicate {
-			r.first[key] = i
+			r.firstRow[key] = i
 			known = append(known, batchKey{public: key, row: i})
 		}
 	}
 	return known
 }
 
-// refusal returns an error if a file or key was rejected, or if there is no key.
+// refusal returns an error if a file or key was rejected, or if no key was found.
 func (r *importRows) refusal(path string) error {
 	n := 0
 	for _, row := range r.rows {

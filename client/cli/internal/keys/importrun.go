@@ -17,7 +17,8 @@ import (
 
 const reasonInterrupted = "import interrupted: repeat it"
 
-// noPool stands for the pool of an adopted key that has none yet.
+// noPool is the pool name that the servers report for a key without a pool. Only adopted keys
+// (derived from the seed, with a deposit found on the chain) can lack one.
 const noPool = "(none)"
 
 // importRun is one run of keys import. --timeout applies to each of its requests.
@@ -127,8 +128,8 @@ func (r *importRun) store(ctx context.Context, keys []batchKey) (err error) {
 	return err
 }
 
-// batches splits the keys again, because one wallet can hold many keys, and one request names one
-// pool.
+// batches groups the keys into requests. A batch of files may need several requests, because one
+// wallet file can hold many keys, and because a request names only one pool.
 func (r *importRun) batches(keys []batchKey) (batches [][]batchKey) {
 	byPool := map[string][]batchKey{}
 	for _, key := range keys {
@@ -141,8 +142,9 @@ func (r *importRun) batches(keys []batchKey) (batches [][]batchKey) {
 	return batches
 }
 
-// poolFor returns the pool to name for a key. A returning key's former pool is named too, because
-// older servers would forget it.
+// poolFor returns the pool to name in the import request for a key. For a retired key that is
+// imported again, the default is its former pool. That pool is named explicitly, because older
+// servers would forget it.
 func (r *importRun) poolFor(key batchKey) string {
 	if known := r.known[key.public]; known.reimportable {
 		return cmp.Or(r.flags.pool, known.pool)
@@ -150,8 +152,8 @@ func (r *importRun) poolFor(key batchKey) string {
 	return r.flags.pool
 }
 
-// checkFormerPool refuses the rows of a batch that would return to a missing pool. It reports
-// whether the batch can be imported.
+// checkFormerPool marks the keys of a batch as refused if they would return to their former pool,
+// and that pool does not exist. It reports whether the batch can be imported.
 func (r *importRun) checkFormerPool(ctx context.Context, keys []batchKey) (bool, error) {
 	pool := r.poolFor(keys[0])
 	if pool == r.flags.pool {
@@ -184,9 +186,9 @@ func (r *importRun) storeBatch(ctx context.Context, keys []batchKey) error {
 	// slashing protection. The protection needs a second request, because the cluster accepts it
 	// only for keys that it already has.
 	ctx = context.WithoutCancel(ctx)
-	if fresh := r.withResult(keys, resultWouldImport); r.flags.dryRun {
-		r.previewDeposits(ctx, fresh)
-	} else if err := r.importKeys(ctx, r.poolFor(keys[0]), fresh); err != nil {
+	if newKeys := r.withResult(keys, resultWouldImport); r.flags.dryRun {
+		r.previewDeposits(ctx, newKeys)
+	} else if err := r.importKeys(ctx, r.poolFor(keys[0]), newKeys); err != nil {
 		return err
 	}
 	return r.importHistories(ctx, r.withResult(keys, resultWouldImport,
@@ -249,7 +251,7 @@ func (r *importRun) importKeys(ctx context.Context, pool string, keys []batchKey
 
 // explainKnown corrects the result "known" for a key that was new or retired when this import
 // began. That result can be the answer to a retry of a request that had succeeded, or a refusal to
-// import a retired key again. The key's state tells which.
+// import a retired key again. The key's current state tells the two cases apart.
 func (r *importRun) explainKnown(ctx context.Context, public validator.PublicKey, row *importRow) error {
 	key, err := r.client.Key(ctx, public)
 	switch {

@@ -25,11 +25,11 @@ type initFlags struct {
 	out string
 	yes bool
 
-	// earlier is the seed fingerprint that an older release would compute from the same input, or
-	// empty if it would be the same. Older releases use every byte of the passphrase file as the
-	// passphrase. If the cluster's seed has this fingerprint, the error about a different seed can
-	// explain the cause.
-	earlier string
+	// legacyFingerprint is the seed fingerprint that an older release would compute from the same
+	// input, or empty if it would be the same. Older releases use every byte of the passphrase file
+	// as the passphrase. If the cluster's seed has this fingerprint, the error about a different
+	// seed can explain the cause.
+	legacyFingerprint string
 }
 
 func InitCommand(a *kit.App) *cobra.Command {
@@ -151,9 +151,9 @@ func (f *initFlags) seed(cmd *cobra.Command, a *kit.App) (*validator.Seed, error
 		if err != nil {
 			return nil, err
 		}
-		if passphrase.earlier != passphrase.text {
-			other := mnemonic.Seed(passphrase.earlier)
-			f.earlier = other.Fingerprint()
+		if passphrase.legacy != passphrase.text {
+			other := mnemonic.Seed(passphrase.legacy)
+			f.legacyFingerprint = other.Fingerprint()
 			other.Zero()
 		}
 		return mnemonic.Seed(passphrase.text), nil
@@ -224,7 +224,7 @@ func (f *initFlags) repeatHint(err error) error {
 }
 
 func (f *initFlags) compare(cmd *cobra.Command, status wire.SeedStatus, fingerprint string) error {
-	if f.earlier != "" && strings.EqualFold(status.Fingerprint, f.earlier) {
+	if f.legacyFingerprint != "" && strings.EqualFold(status.Fingerprint, f.legacyFingerprint) {
 		return fmt.Errorf("the cluster has a different seed: its mnemonic is the same, "+
 			"but an earlier version used every byte of %s as the passphrase: repeat with --%s",
 			f.passphraseFile, exactFlag)

@@ -31,9 +31,10 @@ const (
 	shownKey
 )
 
-// takeKeys lets a command accept public keys, validator indexes and ranges of the seed, as
-// arguments or in a file. They are resolved to full public keys, without duplicates, before the
-// command's RunE is called. The value of the flag --into is resolved in the same way.
+// takeKeys lets a command accept public keys, validator indexes and ranges of derivation indexes
+// (seed:64-127), as arguments or in a file. They are resolved to full public keys, without
+// duplicates, before the command's RunE is called. The value of the flag --into is resolved in the
+// same way.
 func takeKeys(a *kit.App, cmd *cobra.Command, use keyUse) *cobra.Command {
 	cmd.Flags().String(FlagKeysFile, "",
 		"file with public keys or validator indexes, in place of PUBLICKEY; - for standard input")
@@ -67,7 +68,8 @@ func takeKeys(a *kit.App, cmd *cobra.Command, use keyUse) *cobra.Command {
 	return cmd
 }
 
-// flagOrRangeError explains "seed:4 -11", whose second half looks like a flag.
+// flagOrRangeError explains the error for a range with a space, such as "seed:4 -11", whose second
+// half looks like a flag.
 func flagOrRangeError(cmd *cobra.Command, err error) error {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if ok && validatorIndex.MatchString(unknown.GetSpecifiedName()) {
@@ -194,7 +196,8 @@ func (l *keyLookup) loadSeed() (err error) {
 	return err
 }
 
-// resolveSeedIndex resolves an index of the seed, where only one key may be named.
+// resolveSeedIndex resolves a derivation index, such as seed:64. It refuses a range of several
+// keys.
 func (l *keyLookup) resolveSeedIndex(text string) (string, error) {
 	r, err := parseSeedRange(text)
 	if err != nil {
@@ -225,16 +228,16 @@ func (l *keyLookup) resolveValidatorIndex(ctx context.Context, text string) (str
 	if err := l.load(ctx, number); err != nil {
 		return "", fmt.Errorf("look up validator indexes: %w", err)
 	}
-	places := l.byIndex[number]
-	if len(places) == 0 {
+	positions := l.byIndex[number]
+	if len(positions) == 0 {
 		return "", fmt.Errorf("%w %s: if you mean the index in the seed, which keysteward keys "+
 			"list shows as INDEX, write %s%[2]s; otherwise give the whole public key: the "+
 			"servers know validator indexes only with --beacon-api", errNoIndex, number, seedPrefix)
 	}
-	if len(places) > 1 {
-		return "", fmt.Errorf("%d keys have the validator index %s: give the whole public key", len(places), number)
+	if len(positions) > 1 {
+		return "", fmt.Errorf("%d keys have the validator index %s: give the whole public key", len(positions), number)
 	}
-	key := l.keys[places[0]].Pubkey
+	key := l.keys[positions[0]].Pubkey
 	if explicit {
 		return key, nil
 	}
@@ -265,6 +268,7 @@ func (l *keyLookup) beginningWith(digits string) []wire.Key {
 		})
 		return i
 	}
+	// "g" sorts after every hexadecimal digit.
 	return l.keys[place("0x"+digits):place("0x"+digits+"g")]
 }
 
@@ -290,8 +294,9 @@ func (l *keyLookup) load(ctx context.Context, number string) (err error) {
 	return nil
 }
 
-// candidates returns all keys. A command that shows one key needs only those that its number can
-// mean, if the servers can find them.
+// candidates returns the keys among which a number is looked up, which are normally all keys. A
+// command that shows one key fetches only the keys that match the number, unless the servers cannot
+// filter by validator index.
 func (l *keyLookup) candidates(ctx context.Context, number string) (keys []wire.Key, _ error) {
 	if l.use == shownKey {
 		matches, err := keysMatchingNumber(ctx, l.client, number)
@@ -365,9 +370,10 @@ var shortKey = regexp.MustCompile(`^(?:0x)?([0-9a-f]{4,95})(?:(?:…|\.\.\.)([0-
 // printedKey matches a result of [kit.Abbreviated].
 var printedKey = regexp.MustCompile(`^0x[0-9a-f]{10}(…|\.\.\.)$`)
 
-// allowsAbbreviation reports whether word may stand for the only key that begins so. Commands that
-// change a key accept only what tables print. A mistyped digit of ten is unlikely to select another
-// key, and the dots show that the rest was not lost.
+// allowsAbbreviation reports whether word is accepted as an abbreviated public key. Commands that
+// change a key accept only the form that tables print: ten digits and an ellipsis. With ten digits,
+// a typo is unlikely to select another key. The ellipsis shows that the key was shortened on
+// purpose, and not cut off by accident.
 func (u keyUse) allowsAbbreviation(word string) bool {
 	if u == shownKey {
 		return shortKey.MatchString(word)

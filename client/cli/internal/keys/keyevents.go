@@ -12,8 +12,9 @@ import (
 
 const eventTime = "2006-01-02 15:04:05Z"
 
-// fetchKeyEvents returns the function that ends a key's description. Admins without limits get the
-// key's whole history, and other callers its latest events.
+// fetchKeyEvents returns a function that prints the events at the end of a key's description.
+// Callers who may read audit records get the key's whole history, and other callers get its latest
+// events. Only the former receive the key's ordinal, which is its number in those records.
 func fetchKeyEvents(ctx context.Context, c *client.Client, pubkey validator.PublicKey, key wire.Key) func(*kit.Grid) {
 	if key.Ordinal == 0 {
 		events := fetchEvents(ctx, c, client.EventFilter{Key: key.Pubkey})
@@ -29,7 +30,8 @@ func eventTitle(e wire.Event, key wire.Key) (event, detail string) {
 	return e.Title, eventDetail(e, key)
 }
 
-// eventSentence falls back to the title, because servers before 0.10.0 send no sentences.
+// eventSentence describes an event by its summary sentence. It falls back to the title, because
+// servers before 0.10.0 send no summaries.
 func eventSentence(e wire.Event, key wire.Key) (event, detail string) {
 	if e.Summary == "" {
 		return eventTitle(e, key)
@@ -38,15 +40,21 @@ func eventSentence(e wire.Event, key wire.Key) (event, detail string) {
 }
 
 func printKeyHistory(
-	ctx context.Context, g *kit.Grid, c *client.Client, pubkey validator.PublicKey, key wire.Key, words eventFormatter,
+	ctx context.Context,
+	g *kit.Grid,
+	c *client.Client,
+	pubkey validator.PublicKey,
+	key wire.Key,
+	formatEvent eventFormatter,
 ) {
-	// Without an ordinal the request would be refused, and would count as an attempt to gain
-	// access.
+	// A caller who gets no ordinal may not read the history. The request would be refused, and
+	// would count as an attempt to gain access.
 	if key.Ordinal == 0 {
 		g.Note("Events are shown only to admins without limits, by servers from 0.8.0.")
 		return
 	}
-	// The search can be slow, so only --timeout limits it. All else is printed before.
+	// The search can be slow, so only --timeout limits it. The rest of the description has been
+	// printed by now.
 	list, err := c.KeyEvents(ctx, pubkey)
 	if err != nil {
 		g.Note("Events are unknown: %v", err)
@@ -55,7 +63,7 @@ func printKeyHistory(
 	g.Note("Events (ordinal %d in audit records):", key.Ordinal)
 	g.Header("TIME", "EVENT", "BY", "DETAIL")
 	for _, e := range list.Events {
-		event, detail := words(e, key)
+		event, detail := formatEvent(e, key)
 		g.Row(e.At.UTC().Format(eventTime), event, e.By, detail)
 	}
 	for _, note := range list.Notes {

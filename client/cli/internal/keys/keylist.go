@@ -37,7 +37,7 @@ const (
 	maxGroupedNumber = 40
 	// rangeEnd matches one end of a range, or nothing.
 	rangeEnd = `(?:(?:seeds?|index)[:=]?)?[{(]?[0-9]{0,10}[})]?`
-	// rangeDash matches what people write between the ends.
+	// rangeDash matches what people write between the two ends of a range.
 	rangeDash = `(?:[\p{Pd}−~:…]{1,2}|\.{2,3}=?|to|through)`
 )
 
@@ -61,9 +61,9 @@ var errMisspelledRange = errors.New(
 var errNumberAfterSeedIndex = errors.New("a number after one index of the seed is ambiguous: " +
 	"write a range as seed:64-127, another index of the seed as seed:127, and a validator index as index:127")
 
-// keyName is a public key, its abbreviation, a validator index or a range of the seed, in lower
-// case. Errors show its position but not its text, because the text could be a secret that was
-// pasted by mistake.
+// keyName is a public key, its abbreviation, a validator index or a range of derivation indexes, in
+// lower case. Errors show its position but not its text, because the text could be a secret that
+// was pasted by mistake.
 type keyName struct {
 	text string
 	kind nameKind
@@ -77,7 +77,7 @@ const (
 	numberName
 	indexName
 	seedName
-	nameKinds
+	nameKindCount
 )
 
 func (n keyName) isIndex() bool { return n.kind == numberName || n.kind == indexName }
@@ -87,7 +87,7 @@ type keyList struct {
 	use   keyUse
 	names []keyName
 	kinds map[string]nameKind
-	// last is the latest word, also of an earlier line or argument.
+	// last is the previous word, which may come from an earlier line or argument.
 	last string
 }
 
@@ -108,7 +108,7 @@ func keyNames(cmd *cobra.Command, args []string, use keyUse) ([]keyName, error) 
 		}
 		// The argument may come from $(cat FILE) with a UTF-16 file. The shell drops the zero
 		// bytes, which leaves ASCII text after a byte-order mark. Remove that mark.
-		if _, err := list.split(cmd.Context(), strings.TrimPrefix(arg, "\xff\xfe")); err != nil {
+		if _, err := list.addWords(cmd.Context(), strings.TrimPrefix(arg, "\xff\xfe")); err != nil {
 			return nil, withPosition(err, fmt.Sprintf("argument %d", i+1))
 		}
 	}
@@ -136,7 +136,7 @@ func continuesRange(args []string, i int) bool {
 // keysOfFlag returns the names in the value of a flag.
 func keysOfFlag(cmd *cobra.Command, flag string, use keyUse) ([]keyName, error) {
 	list := newKeyList(use)
-	if _, err := list.split(cmd.Context(), kit.FlagText(cmd, flag)); err != nil {
+	if _, err := list.addWords(cmd.Context(), kit.FlagText(cmd, flag)); err != nil {
 		return nil, withPosition(err, "--"+flag)
 	}
 	return list.names, nil
@@ -186,7 +186,7 @@ func (l *keyList) addLines(ctx context.Context, text, label string) error {
 	for line := range strings.Lines(text) {
 		number++
 		line, _, _ = strings.Cut(line, "#")
-		has, err := l.split(ctx, strings.TrimPrefix(strings.TrimSpace(line), "- "))
+		has, err := l.addWords(ctx, strings.TrimPrefix(strings.TrimSpace(line), "- "))
 		if bad, ok := errors.AsType[*nameError](err); ok && isFirst && bad.isText {
 			return kit.Usagef("%s, line %d is neither a list of keys nor a header with "+
 				"the column pubkey: in a CSV file, name the column of the public keys pubkey, "+
@@ -208,7 +208,7 @@ func (l *keyList) addLines(ctx context.Context, text, label string) error {
 }
 
 // kindSet says which kinds of names a text has.
-type kindSet [nameKinds]bool
+type kindSet [nameKindCount]bool
 
 func (s kindSet) mixesKeysAndNumbers() bool {
 	if s[publicKeyName] {
@@ -217,12 +217,14 @@ func (s kindSet) mixesKeysAndNumbers() bool {
 	return s[seedName] && s[numberName]
 }
 
-// nameError is about a text with names. Its position is added later, because formatting one for
-// every line would take longer than parsing the line.
+// nameError is an error in an argument or a line that names keys. The position of that text is
+// added later, because formatting a position for every line would take longer than parsing the
+// line.
 type nameError struct {
 	error
 
-	// item counts the words of the text from 1. It is 0 if the error is about all of it.
+	// item is the number of the invalid word, starting at 1. It is 0 if the error is about the
+	// whole text.
 	item   int
 	isText bool // isText is set if the word does not resemble any name of a key.
 }
@@ -248,9 +250,9 @@ func separatesKeys(r rune) bool {
 	return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) || r == '“' || r == '”'
 }
 
-// split adds the names in a text. It splits at spaces and punctuation, so it also accepts a JSON
+// addWords adds the names in a text. It splits at spaces and punctuation, so it also accepts a JSON
 // list.
-func (l *keyList) split(ctx context.Context, text string) (has kindSet, err error) {
+func (l *keyList) addWords(ctx context.Context, text string) (has kindSet, err error) {
 	if err := checkGroupedNumbers(text); err != nil {
 		return has, err
 	}
@@ -290,7 +292,7 @@ func checkGroupedNumbers(text string) error {
 	return nil
 }
 
-// add checks a word in lower case, and adds it unless the list has it.
+// add checks a word in lower case, and adds it to the list unless it is a duplicate.
 func (l *keyList) add(word string) (nameKind, error) {
 	mayBeginRange := strings.HasPrefix(l.last, seedPrefix) && !strings.Contains(l.last, "-")
 	if mayBeginRange && validatorIndex.MatchString(word) && !strings.HasPrefix(word, "index:") {
@@ -357,11 +359,12 @@ type keyTable struct {
 
 // findKeyTable returns nil unless the first row is the header of such a table.
 func findKeyTable(text string) *keyTable {
-	if !namesColumn(text) {
+	if !mentionsPubkeyColumn(text) {
 		return nil
 	}
 	if strings.HasPrefix(text, "sep=") {
-		// This is Excel's name for the separator. As a comment, it still counts in line numbers.
+		// Excel declares the separator in such a line. Turn the line into a comment instead of
+		// removing it, so that line numbers stay right.
 		text = "#" + text
 	}
 	for _, separator := range ",;\t" {
@@ -384,9 +387,10 @@ func findKeyTable(text string) *keyTable {
 	return nil
 }
 
-// namesColumn reports whether the text begins as a table can. Parsing a list of one long line as
-// CSV would need many times its size.
-func namesColumn(text string) bool {
+// mentionsPubkeyColumn reports whether "pubkey" occurs near the beginning of the text. This check
+// comes first, because parsing a list in one long line as CSV would need many times its size in
+// memory.
+func mentionsPubkeyColumn(text string) bool {
 	const maxHeader = 1 << 20
 	return strings.Contains(strings.ToLower(text[:min(len(text), maxHeader)]), "pubkey")
 }
@@ -401,8 +405,8 @@ func (t *keyTable) nextRow() ([]string, error) {
 	}
 }
 
-// addKeys accepts only whole public keys, because a number in that column has probably slipped in
-// from another one.
+// addKeys adds the table's keys to list. It accepts only whole public keys, because a number in the
+// column "pubkey" has probably slipped in from another column.
 func (t *keyTable) addKeys(ctx context.Context, list *keyList, label string) error {
 	for ctx.Err() == nil {
 		row, err := t.nextRow()
@@ -463,8 +467,9 @@ type seedKey struct {
 // seedKeys are the cluster's keys that derive from its seed, ordered by index.
 type seedKeys struct {
 	keys []seedKey
-	// skipTo has, for each position that take has returned, a later position up to which all were
-	// returned. So overlapping ranges cost no more than their union.
+	// skipTo maps the position of each key that take has returned to a later position. All keys
+	// between the two were returned too, so take can skip them, and overlapping ranges cost no more
+	// than their union.
 	skipTo map[int]int
 }
 
@@ -483,8 +488,8 @@ func loadSeedKeys(ctx context.Context, c *client.Client) (*seedKeys, error) {
 	return s, nil
 }
 
-// positions returns the positions of a range's keys, without the end. It fails unless the cluster
-// has every one of them.
+// positions returns the bounds for which s.keys[from:to] are the keys of a range. It fails unless
+// the cluster has every key of the range.
 func (s *seedKeys) positions(r seedRange) (from, to int, err error) {
 	from = sort.Search(len(s.keys), func(i int) bool { return s.keys[i].index >= r.first })
 	//nolint:gosec // positions are not negative
@@ -498,7 +503,7 @@ func (s *seedKeys) positions(r seedRange) (from, to int, err error) {
 	return from, from + int(r.last-r.first) + 1, nil //nolint:gosec // at most len(s.keys)
 }
 
-// take returns the public keys of a range, except those that it has returned before.
+// take returns the public keys of a range, except the keys that it has returned before.
 func (s *seedKeys) take(r seedRange) (pubkeys []string, err error) {
 	from, to, err := s.positions(r)
 	if err != nil {

@@ -115,5 +115,3 @@ func nonceText(d wire.Deposit) string {
 	}
 	return strconv.FormatInt(d.Nonce, 10)
 }
-
-// number formats n. It returns an empty text for 0, which means unknown.

@@ -68,7 +68,8 @@ func (l *keyListing) keys(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	})
 }
 
-// indexLegend keeps the column INDEX from being taken for the validator index.
+// indexLegend returns a note that explains the column INDEX, which could be mistaken for the
+// validator index.
 func indexLegend(keys []wire.Key) string {
 	i := slices.IndexFunc(keys, func(key wire.Key) bool { return !key.Imported })
 	if i < 0 {
@@ -131,7 +132,7 @@ func (l *describeCommand) key(ctx context.Context, cmd *cobra.Command, c *client
 		}
 		useRows(g, key.Uses)
 		assumedSourceRows(g, key.AssumedSource)
-		if !describes(cmd) {
+		if !showsHealth(cmd) {
 			g.Note("")
 			printKeyHistory(ctx, g, c, pubkey, key, eventTitle)
 			return
@@ -150,7 +151,8 @@ func seedIndexRow(g *kit.Grid, key wire.Key) {
 	}
 }
 
-// stakeRows adds the validator's submitted exit, and its credentials unless another row has them.
+// stakeRows adds the validator's submitted exit, and its current withdrawal credentials unless
+// another row shows them.
 func stakeRows(g *kit.Grid, key wire.Key) {
 	shown := cmp.Or(key.Adopted.WithdrawalCredentials, key.WithdrawalCredentials)
 	if key.CurrentCredentials != "" && key.CurrentCredentials != shown {
@@ -179,8 +181,8 @@ var exitStates = map[string]string{
 	"included":  "included in the chain: keep the validator running until its key is retired",
 }
 
-// queueCell describes a key's place in the queue of deposits, without spaces. It is empty if the
-// key does not wait there.
+// queueCell describes a key's place in the beacon chain's deposit queue, without spaces. It is
+// empty if the key is not in that queue.
 func queueCell(key wire.Key) string {
 	q := key.DepositQueue
 	switch {
@@ -197,7 +199,7 @@ func useRows(g *kit.Grid, uses wire.KeyUses) {
 		switch {
 		case use.Allowed:
 			g.Row(name, "allowed")
-		case use.Detail != "": // Older servers give no answer.
+		case use.Detail != "": // Older servers do not report the allowed uses.
 			g.Row(name, "refused: "+use.Detail)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 // pools.
 type listing struct{ kit.Listing }
 
+// blankIfZero formats n. It returns an empty text for 0, which means unknown.
 func blankIfZero(n int64) string {
 	if n == 0 {
 		return ""

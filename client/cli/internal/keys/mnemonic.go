@@ -51,9 +51,9 @@ func (f *mnemonicFlags) mnemonic() (validator.Mnemonic, error) {
 }
 
 // passphrase is the content of a BIP-39 passphrase file, read in two ways. The field text is the
-// decoded text. The field earlier contains the undecoded bytes, which older releases use. If the
+// decoded text. The field legacy contains the undecoded bytes, which older releases use. If the
 // two differ, they produce different seeds.
-type passphrase struct{ text, earlier string }
+type passphrase struct{ text, legacy string }
 
 // passphrase reads --mnemonic-passphrase-file. Without that flag, it returns the zero value.
 func (f *mnemonicFlags) passphrase() (passphrase, error) {
@@ -65,9 +65,9 @@ func (f *mnemonicFlags) passphrase() (passphrase, error) {
 		return passphrase{}, fmt.Errorf("read --mnemonic-passphrase-file: %w", err)
 	}
 	defer clear(raw)
-	earlier := string(bytes.TrimRight(raw, "\r\n"))
+	legacy := string(bytes.TrimRight(raw, "\r\n"))
 	if f.exact {
-		return passphrase{earlier, earlier}, nil
+		return passphrase{legacy, legacy}, nil
 	}
 	text, err := textfile.Decode(raw)
 	defer clear(text)
@@ -83,7 +83,7 @@ func (f *mnemonicFlags) passphrase() (passphrase, error) {
 			"--mnemonic-passphrase-file %s: %w (for keys that an earlier version derived from this file add --%s)",
 			f.passphraseFile, err, exactFlag)
 	}
-	return passphrase{string(text), earlier}, nil
+	return passphrase{string(text), legacy}, nil
 }
 
 // checkPassphrase rejects characters that are probably unintended. A wrong passphrase would cause
@@ -102,7 +102,7 @@ func checkPassphrase(text string) error {
 
 func isInvisible(r rune) bool { return unicode.IsControl(r) || r == '\ufeff' || r == '\u200b' }
 
-// warn prints a note if the passphrase may lead to other keys than the user expects.
+// warn prints a note if the passphrase may produce different keys than the user expects.
 func (p passphrase) warn(w io.Writer, file string) {
 	if strings.TrimSpace(p.text) != p.text {
 		fmt.Fprintf(w,
@@ -110,7 +110,7 @@ func (p passphrase) warn(w io.Writer, file string) {
 				"without it the keys are DIFFERENT\n",
 			file)
 	}
-	if p.earlier != p.text {
+	if p.legacy != p.text {
 		fmt.Fprintf(w, "note: %s is not one line of plain UTF-8. Only its text is used; "+
 			"earlier versions used every byte, which gives DIFFERENT KEYS: "+
 			"for those add --%s\n", file, exactFlag)

@@ -86,8 +86,8 @@ func (f *moveFlags) run(cmd *cobra.Command, a *kit.App, keys []string) error {
 	return nil
 }
 
-// moveBatches keeps the keys of each pod together, because a pod follows its keys only if one
-// request moves them all.
+// moveBatches divides the keys into requests. It keeps the keys of each pod together, because a pod
+// keeps its keys and moves to the new pool with them only if one request moves them all.
 func moveBatches(ctx context.Context, c *client.Client, keys []string) ([][]string, error) {
 	if len(keys) <= client.MaxMovedKeys {
 		return [][]string{keys}, nil
@@ -128,18 +128,18 @@ func (f *moveFlags) confirm(cmd *cobra.Command, a *kit.App, c *client.Client, ba
 		return err
 	}
 	check := wire.KeyCheck{Operation: wire.KeyCheckOperationMove, Pool: f.pool}
-	advised, err := warnOfBatches(cmd.Context(), cmd, c, check, slices.Values(batches), false)
+	conditions, err := warnOfBatches(cmd.Context(), cmd, c, check, slices.Values(batches), false)
 	if err != nil {
 		return err
 	}
-	if !advised.checked {
+	if !conditions.checked {
 		for _, effect := range effects {
 			kit.Warn(cmd, effect)
 		}
 		kit.Warn(cmd,
 			"a pod that holds these keys can cause new deposits at its next start: see keysteward keys move --help")
 	}
-	harmless := advised.checked && !advised.warned
+	harmless := conditions.checked && !conditions.warned
 	if harmless || f.yes || !a.ReadsTerminal(cmd.InOrStdin()) {
 		return nil
 	}
@@ -148,8 +148,9 @@ func (f *moveFlags) confirm(cmd *cobra.Command, a *kit.App, c *client.Client, ba
 		"move", format.Plural(len(keys), "key"))
 }
 
-// effects fails if the move would be refused. Its sentences are for older servers, which report no
-// conditions.
+// effects does a dry run of the move, and fails if the move would be refused. It returns sentences
+// about the pods and pauses that would lose keys. They are printed only if warnOfBatches cannot
+// check the keys, as with older servers.
 func (f *moveFlags) effects(cmd *cobra.Command, c *client.Client, batches [][]string) ([]string, error) {
 	ctx := cmd.Context()
 	losses := make(map[string]int)

@@ -164,7 +164,7 @@ func (f *pauseFlags) pause(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	return nil
 }
 
-// addPods adds the pods of one answer to those of earlier ones.
+// addPods merges the pods of one answer into the sum of the earlier answers.
 func addPods(sum, pods []wire.PodWithPausedKeys) []wire.PodWithPausedKeys {
 	for _, p := range pods {
 		at := slices.IndexFunc(sum, func(q wire.PodWithPausedKeys) bool { return podWithUID(q) == podWithUID(p) })
@@ -202,9 +202,9 @@ func (f *pauseFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.C
 	if err != nil {
 		return err
 	}
-	var left wire.Pauses
+	var remaining wire.Pauses
 	for i, part := range targets {
-		left, err = c.Resume(ctx, wire.ResumeRequest{Targets: part, ConfirmStopped: f.confirmStopped})
+		remaining, err = c.Resume(ctx, wire.ResumeRequest{Targets: part, ConfirmStopped: f.confirmStopped})
 		if err != nil && i > 0 {
 			return fmt.Errorf("%w; earlier targets are resumed: see keysteward pause --list", err)
 		}
@@ -212,7 +212,7 @@ func (f *pauseFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.C
 			return err
 		}
 	}
-	report := newResumeReport(before, left)
+	report := newResumeReport(before, remaining)
 	kit.SetResult(cmd, report)
 	if !f.Quiet {
 		report.print(cmd.OutOrStdout())
@@ -224,18 +224,19 @@ func (f *pauseFlags) resume(ctx context.Context, cmd *cobra.Command, c *client.C
 type resumeReport struct {
 	wire.Pauses
 	Resumed []wire.Pause `json:"resumed"`
-	// MoreResumed counts the ended pauses beyond those that the servers list.
+	// MoreResumed counts the ended pauses that are missing in Resumed, because the servers truncate
+	// their list.
 	MoreResumed int `json:"moreResumed,omitempty"`
 }
 
-func newResumeReport(before, left wire.Pauses) resumeReport {
+func newResumeReport(before, remaining wire.Pauses) resumeReport {
 	remains := map[string]bool{}
-	for _, p := range left.Pauses {
+	for _, p := range remaining.Pauses {
 		remains[pauseTarget(p)] = true
 	}
 	resumed := slices.DeleteFunc(kit.OrEmpty(before.Pauses), func(p wire.Pause) bool { return remains[pauseTarget(p)] })
-	ended := len(before.Pauses) + before.More - len(left.Pauses) - left.More
-	return resumeReport{Pauses: left, Resumed: resumed, MoreResumed: max(0, ended-len(resumed))}
+	ended := len(before.Pauses) + before.More - len(remaining.Pauses) - remaining.More
+	return resumeReport{Pauses: remaining, Resumed: resumed, MoreResumed: max(0, ended-len(resumed))}
 }
 
 func (r resumeReport) print(out io.Writer) {

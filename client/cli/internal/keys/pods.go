@@ -16,21 +16,21 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// PodsCommand is "get pods". Scripts read its output, so it differs from [AssignmentsCommand] only
-// in a terminal.
+// PodsCommand returns "get pods". In a terminal it lists pods with their health. In a pipe it
+// prints the same as [AssignmentsCommand], because existing scripts parse that output.
 func PodsCommand(a *kit.App) *cobra.Command {
 	l := &podListing{app: a}
 	return l.command("List pods with their health; in a pipe, list their keys", l.list)
 }
 
-// DescribePodCommand is "describe pod". Without a name, it is [PodsCommand].
+// DescribePodCommand returns "describe pod". Without a pod's name, it behaves like [PodsCommand].
 func DescribePodCommand(a *kit.App) *cobra.Command {
 	l := &podListing{app: a}
 	return l.command("Show a pod's keys, health, latest epochs and events", l.describe)
 }
 
-// showsHealth reports whether the command line asks for a table of pods, not of assignments.
-func (l *podListing) showsHealth(cmd *cobra.Command) bool {
+// wantsPodsTable reports whether the command line asks for a table of pods, not of assignments.
+func (l *podListing) wantsPodsTable(cmd *cobra.Command) bool {
 	return l.Form == kit.OutputTable && !strings.HasPrefix(cmd.CalledAs(), "assignment")
 }
 
@@ -67,7 +67,7 @@ func (l *podListing) podRows(allocations []wire.Allocation, objects []wire.Objec
 }
 
 func (l *podListing) list(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
-	if width, _ := kit.SizeOf(cmd.OutOrStdout()); width == 0 || !l.showsHealth(cmd) {
+	if width, _ := kit.SizeOf(cmd.OutOrStdout()); width == 0 || !l.wantsPodsTable(cmd) {
 		return l.assignments(ctx, cmd, c, args)
 	}
 	list, err := l.read(ctx, c)
@@ -79,7 +79,8 @@ func (l *podListing) list(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	if err != nil {
 		return err
 	}
-	// Every caller may get all assignments, but health only within its limits.
+	// Every caller may read all assignments. But the servers report health only for the pods that
+	// the caller's credentials cover, so the other pods are left out.
 	selected := len(rows)
 	if healthErr == nil {
 		rows = slices.DeleteFunc(rows, func(p podRow) bool { return p.Health.State == "" })
@@ -125,7 +126,7 @@ func (l *podListing) podsTable(g *kit.Grid, rows []podRow) {
 
 func (l *podListing) describe(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error {
 	hasName := len(args) > 0 || l.OnlyPod != ""
-	if !hasName || !l.showsHealth(cmd) {
+	if !hasName || !l.wantsPodsTable(cmd) {
 		return l.list(ctx, cmd, c, args)
 	}
 	list, err := l.read(ctx, c)
@@ -198,8 +199,8 @@ func describePod(
 	}
 }
 
-// pauseCovers reports whether a pause names a pod, its pool or one of its keys. No pause stops
-// keystores.
+// pauseCovers reports whether a pause names a pod, its pool or one of its keys. It is false for a
+// pod with keystores, which signs without the cluster and so cannot be paused.
 func pauseCovers(p wire.Pause, a wire.Allocation) bool {
 	if !a.RemoteSigner && !a.Shared {
 		return false

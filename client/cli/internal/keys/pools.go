@@ -69,7 +69,7 @@ func (l *describeCommand) pool(ctx context.Context, cmd *cobra.Command, c *clien
 		credentialRows(g, p.Credentials)
 		g.Row("counted keys", p.CountedKeys)
 		g.Row("maximum keys", blankIfZero(s.MaxKeys))
-		if !describes(cmd) {
+		if !showsHealth(cmd) {
 			sharingRows(g, p, nil)
 			return
 		}
@@ -88,7 +88,7 @@ func builderRows(g *kit.Grid, s wire.PoolSpec) {
 		g.Row("builders", "none: only bids from gossip")
 	}
 	for _, b := range *s.Builders {
-		g.Row("builder", b.URL+", whose promises "+capText(b.MaxExecutionPaymentGwei))
+		g.Row("builder", b.URL+", whose promises "+paymentLimitText(b.MaxExecutionPaymentGwei))
 	}
 	if s.BuilderBoostFactor != nil {
 		g.Row("builder boost factor", *s.BuilderBoostFactor)
@@ -96,13 +96,15 @@ func builderRows(g *kit.Grid, s wire.PoolSpec) {
 	g.Row("minimum bid in gwei", s.MinBidGwei)
 }
 
-func capText(gwei int64) string {
+func paymentLimitText(gwei int64) string {
 	if gwei == poolfile.Unlimited {
 		return "count without a limit"
 	}
 	return fmt.Sprintf("count up to %d gwei", gwei)
 }
 
+// sharingRows adds the details of a shared pool, in which several pods serve each key. Each such
+// pod is a "copy" of the key, and the keys that one pod serves are its "share".
 func sharingRows(g *kit.Grid, p wire.Pool, objects []wire.ObjectHealth) {
 	if p.Spec.Shared.Copies <= 0 {
 		return
@@ -168,7 +170,7 @@ func requirePool(name string) error {
 
 const unknownResult = "unknown"
 
-// resultRows shows what the pods of a shared pool have achieved.
+// resultRows shows how well each pod of a shared pool has performed its validator duties.
 func resultRows(g *kit.Grid, pods []wire.PoolPod) {
 	if len(pods) == 0 {
 		return

@@ -52,8 +52,8 @@ flag needs --pod-uid, the UID of the stopped pod: see keysteward assignments.
 	return cmd
 }
 
-// podArgument sets --pod to the argument. It runs before variables are read, so the argument
-// overrides them as the flag does.
+// podArgument sets --pod to the argument. It runs before environment variables are read, so the
+// argument overrides KEYSTEWARD_POD, just as the flag does.
 func podArgument(cmd *cobra.Command, args []string) error {
 	if err := kit.OptionalArgument("pod")(cmd, args); err != nil || len(args) == 0 {
 		return err
@@ -96,15 +96,15 @@ func (f *releaseFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cl
 		return err
 	}
 	o := f.releaseOptions(before, cmd.Flags().Changed(flagFence))
-	nothing := o.PodUID != before.Allocation.PodUID && o.PodUID != before.Pending.PodUID
-	if !nothing {
+	holdsNoKeys := o.PodUID != before.Allocation.PodUID && o.PodUID != before.Pending.PodUID
+	if !holdsNoKeys {
 		err = c.Release(ctx, o)
-		nothing = f.podUID != "" && client.IsType(err, client.TypeNotFound)
-		if err != nil && !nothing {
+		holdsNoKeys = f.podUID != "" && client.IsType(err, client.TypeNotFound)
+		if err != nil && !holdsNoKeys {
 			return err
 		}
 	}
-	if nothing {
+	if holdsNoKeys {
 		return f.withoutKeys(ctx, cmd, c)
 	}
 	f.report(ctx, cmd, c, o, before)
@@ -128,8 +128,8 @@ func (f *releaseFlags) removeFromPool(ctx context.Context, cmd *cobra.Command, c
 	return nil
 }
 
-// withoutKeys handles a pod that holds no keys. Its stop still matters if it has the keystores of
-// retired ones.
+// withoutKeys handles a pod that holds no keys. --confirm-stopped is still sent to the servers,
+// because the pod may have keystores of retired keys.
 func (f *releaseFlags) withoutKeys(ctx context.Context, cmd *cobra.Command, c *client.Client) error {
 	if f.confirmStopped {
 		err := c.Release(ctx, client.ReleaseOptions{

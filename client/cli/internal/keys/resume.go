@@ -95,8 +95,9 @@ func (f *resumeFlags) run(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	return nil
 }
 
-// resume names the reasons of an account's stop, and ends it. A person is asked if there are
-// several, since she may know of only one.
+// resume prints why an account's deposits were stopped, and resumes them. If there are several
+// reasons and the input is a terminal, it asks for confirmation, because the user may know of only
+// one reason.
 func (f *resumeFlags) resume(
 	ctx context.Context, cmd *cobra.Command, c *client.Client, account wire.FundingAccount,
 ) error {

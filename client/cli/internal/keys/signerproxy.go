@@ -161,13 +161,13 @@ func (f *signerProxyFlags) identify(cmd *cobra.Command) (err error) {
 			return err
 		}
 	}
-	switch _, ofPod := client.PodOfToken(token); {
+	switch _, isPodToken := client.PodOfToken(token); {
 	case f.operations:
-		if ofPod || f.podUID+f.pod+f.share.Pool+f.share.KeymanagerURL != "" {
+		if isPodToken || f.podUID+f.pod+f.share.Pool+f.share.KeymanagerURL != "" {
 			return kit.Usagef("--operations is for tools, not pods: " +
 				"use an access token, and omit --pod, --pod-uid, --pool and --keymanager-url")
 		}
-	case ofPod:
+	case isPodToken:
 		f.share.Node = cmp.Or(f.share.Node, nodeOfToken(token))
 	case f.share.Pool != "":
 		if f.pod == "" {
@@ -229,7 +229,8 @@ func (f *signerProxyFlags) run(cmd *cobra.Command, _ *kit.App) error {
 	return proxy.Serve(cmd.Context(), listener)
 }
 
-// createKeyFile serves an init container, because neither our image nor every client's has a shell.
+// createKeyFile creates an empty file if it is missing. An init container cannot use a shell for
+// that, because our image has none, and neither do the images of some validator clients.
 func createKeyFile(path string) error {
 	file, err := os.OpenFile(filepath.Clean(path), os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
@@ -238,6 +239,7 @@ func createKeyFile(path string) error {
 	return file.Close()
 }
 
+// addShareFlags adds the flags about the pod's share, which is the set of keys that it serves.
 func (f *signerProxyFlags) addShareFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.share.Pool, "pool", "", "shared pool to join")

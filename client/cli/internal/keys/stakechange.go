@@ -203,6 +203,7 @@ func (f *stakeFlags) await(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	}
 }
 
+// isSettled reports whether a change is finalized, and no longer waits for the beacon chain.
 func isSettled(s wire.StakeChange) bool {
 	return s.State == wire.StakeChangeStateFinal && s.BeaconChain != "awaited"
 }

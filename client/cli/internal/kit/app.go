@@ -44,8 +44,8 @@ func IsDiscarded(w io.Writer) bool {
 		return false
 	}
 	info, err := file.Stat()
-	null, noNull := os.Stat(os.DevNull)
-	return err == nil && noNull == nil && os.SameFile(info, null)
+	null, nullErr := os.Stat(os.DevNull)
+	return err == nil && nullErr == nil && os.SameFile(info, null)
 }
 
 func IsTerminal(w io.Writer) bool {

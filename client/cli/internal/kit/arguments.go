@@ -17,6 +17,7 @@ func NoArguments(cmd *cobra.Command, args []string) error {
 	return Usagef("%s takes no arguments, got %s", CommandPath(cmd), Quoted(args))
 }
 
+// OneArgument requires exactly one argument. what names it in errors, such as "file".
 func OneArgument(what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch len(args) {
@@ -111,6 +112,7 @@ func RejectEmptyLimits(cmd *cobra.Command, flags ...string) error {
 	return nil
 }
 
+// SubcommandOnly reports any argument as an unknown subcommand.
 func SubcommandOnly(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -145,8 +147,8 @@ func RequireFlags(cmd *cobra.Command, flags ...string) error {
 	return nil
 }
 
-// OptionalWords returns the part of a usage line in which each word needs the one before it, such
-// as [PROJECT [CLOUD]].
+// OptionalWords formats optional arguments for a usage line, such as [PROJECT [CLOUD]]. Each
+// argument can be given only together with the argument before it.
 func OptionalWords(words []string) string {
 	if len(words) == 0 {
 		return ""

@@ -11,6 +11,7 @@ type Candidates map[string]string
 
 // CommandLine is what the user has typed before the Tab key.
 type CommandLine struct {
+	// Word is the incomplete word that is being completed.
 	Word string
 	// Names maps a kind of object, such as "NAMESPACE", to the name that the user has already typed
 	// for it.
@@ -19,6 +20,7 @@ type CommandLine struct {
 
 type Completer func(context.Context, *client.Client, CommandLine) (Candidates, error)
 
+// Allows reports whether the user has typed either this name or no name for a kind of object.
 func (l CommandLine) Allows(subject, name string) bool {
 	return l.Names[subject] == "" || l.Names[subject] == name
 }

@@ -153,6 +153,8 @@ func (n *Connection) throughKubernetes(ctx context.Context, config *client.Confi
 	return release.Configure(ctx, config)
 }
 
+// Trouble returns the callback that reports failed attempts, for [client.Config].Trouble. It is nil
+// if nothing is to be reported.
 func (n *Connection) Trouble(cmd *cobra.Command) func(error) {
 	if n.onRetry != nil {
 		return n.describeRetries(n.onRetry)
@@ -190,8 +192,8 @@ const DefaultTimeout = 30 * time.Second
 type clientFunc = func(ctx context.Context, cmd *cobra.Command, c *client.Client, args []string) error
 
 // With returns the RunE function of a command that needs a client. --timeout limits each wait of
-// that client, so reading a file, answering a prompt and sending many requests do not use it up.
-// With --wait or --watch it limits the whole command.
+// that client, so reading a file, answering a prompt and sending many requests do not use up the
+// timeout. With --wait or --watch, --timeout limits the whole command.
 func (n *Connection) With(a *App, work clientFunc) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		c, err := n.Open(cmd, a)
@@ -224,7 +226,7 @@ const (
 var localPort = regexp.MustCompile(`:\d+->`)
 
 // RetryReport returns a callback for [client.Config].Trouble that tells the user why a request is
-// being retried. The callback calls the function "say" with one line of text for each reason, once
+// being retried. The callback calls report with one line of text for each reason, once
 // per outage.
 func (n *Connection) RetryReport(report func(line string)) func(error) {
 	return n.describeRetries(func(line string, repeated bool) {
@@ -234,46 +236,46 @@ func (n *Connection) RetryReport(report func(line string)) func(error) {
 	})
 }
 
-// describeRetries calls say at the first failure, whenever the kind of failure changes, and
-// otherwise once per reportEvery.
+// describeRetries returns a callback that calls report at the first failure, whenever the kind of
+// failure changes, and otherwise once per reportEvery.
 func (n *Connection) describeRetries(report func(line string, repeated bool)) func(error) {
 	again := "trying again"
 	if n.Timeout > 0 {
 		again += fmt.Sprintf(" until --timeout %s ends", n.Timeout)
 	}
 	var mu sync.Mutex
-	var what string
+	var lastSummary string
 	seen := make(map[string]bool)
 	var began, failed, reported time.Time
 	return func(err error) {
 		mu.Lock()
 		defer mu.Unlock()
 		now := time.Now()
-		is := "no server could answer"
+		summary := "no server could answer"
 		switch {
 		case client.IsType(err, client.TypeBeaconUnavailable):
-			is = "the servers cannot use their beacon node"
+			summary = "the servers cannot use their beacon node"
 		case errors.Is(err, client.ErrSilent), client.IsType(err, "not-ready"):
-			is = "still waiting"
+			summary = "still waiting"
 		case client.IsType(err, client.TypeNoLeader):
-			is = "no leader"
+			summary = "no leader"
 		}
 		if now.Sub(failed) > outageEndsAfter {
 			began = now
-			what = ""
+			lastSummary = ""
 			clear(seen)
 		}
 		failed = now
-		if is == what && now.Sub(reported) < reportEvery {
+		if summary == lastSummary && now.Sub(reported) < reportEvery {
 			return
 		}
-		what = is
+		lastSummary = summary
 		reported = now
-		if lasts := now.Sub(began).Round(time.Second); lasts > 0 {
-			is += " for " + lasts.String()
+		if outage := now.Sub(began).Round(time.Second); outage > 0 {
+			summary += " for " + outage.String()
 		}
 		reason := localPort.ReplaceAllString(err.Error(), "")
-		report(OneLine(fmt.Sprintf("%s: %v; %s", is, err, again)), seen[reason])
+		report(OneLine(fmt.Sprintf("%s: %v; %s", summary, err, again)), seen[reason])
 		seen[reason] = true
 	}
 }

@@ -41,6 +41,8 @@ func hasVariable(flag *pflag.Flag) bool {
 	return flag.Name != "help" && flag.Name != "version" && flag.Annotations[noVariable] == nil
 }
 
+// BindEnv sets every flag that is not on the command line from its environment variable. Empty
+// variables are ignored.
 func BindEnv(cmd *cobra.Command, lookup func(string) (string, bool)) error {
 	var failures []error
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
@@ -78,6 +80,7 @@ func WithoutVariable(cmd *cobra.Command, flag string) {
 	_ = cmd.Flags().SetAnnotation(flag, noVariable, []string{})
 }
 
+// OnCommandLine reports whether a flag was given on the command line, and not by its variable.
 func OnCommandLine(cmd *cobra.Command, flag string) bool {
 	return cmd.Flags().Changed(flag) && cmd.Flags().Lookup(flag).Annotations[setByVariable] == nil
 }
@@ -91,21 +94,21 @@ func FlagText(cmd *cobra.Command, flag string) string {
 }
 
 var (
-	// ourVariable matches the name in an entry of the environment. It ends at any separator, so
-	// that "NAME: secret=" shows no secret.
+	// ourVariable matches the name in an entry of the environment. The match ends at any separator,
+	// so that a malformed entry such as "NAME: secret=" does not put a secret into the log.
 	ourVariable = regexp.MustCompile(`(?i)^KEYSTEWARD[\w-]+`)
-	// serviceLink matches the entries that Kubernetes sets for each Service. Only its value
-	// distinguishes NAME_PORT from a mistake.
+	// serviceLink matches the entries that Kubernetes sets for each Service. For NAME_PORT, only
+	// the value, such as tcp://…, distinguishes such an entry from a mistyped variable.
 	serviceLink = regexp.MustCompile(
 		`^\w+_(SERVICE_HOST=|SERVICE_PORT\w*=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)`)
 )
 
-// WarnOfUnknownVariables logs the names in environment that look like ours, but are neither in
-// known nor set a flag of any command.
+// WarnOfUnknownVariables logs the variables in environment that begin with KEYSTEWARD, unless they
+// are in known or belong to a flag of any command.
 func WarnOfUnknownVariables(cmd *cobra.Command, log *slog.Logger, environment, known []string) {
 	own := variablesOf(cmd)
-	// Another command's KEYSTEWARD_MAX_KEYS is more likely meant as this one's
-	// KEYSTEWARD_MAX_KEYS_PER_POD.
+	// Do not accept another command's variable if one of this command's variables begins with it.
+	// For example, KEYSTEWARD_MAX_KEYS is then probably a mistake for KEYSTEWARD_MAX_KEYS_PER_POD.
 	others := slices.DeleteFunc(allVariables(cmd.Root()), func(other string) bool {
 		return slices.ContainsFunc(own, func(name string) bool { return strings.HasPrefix(name, other+"_") })
 	})

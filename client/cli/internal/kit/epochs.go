@@ -13,10 +13,14 @@ import (
 	"github.com/keysteward/keysteward/node/format"
 )
 
-// mark is one kind of cell in the grid of epochs.
+// The epoch grid is a chart with a row for each pool, pod or key, and a cell for each recent epoch.
+// A cell shows whether the validator duties of that epoch were done.
+
+// mark is one kind of cell in the epoch grid.
 type mark struct{ unicode, ascii, style, meaning string }
 
-// No mark is a dot or hatched: on the web page, those mean "not known" and "missed".
+// The marks avoid dots and hatching, because on the web page a dot means "not known" and hatching
+// means "missed".
 var (
 	markDone      = mark{"█", "#", "32", "done"}
 	markPartly    = mark{"▄", "+", StyleWarning, "partly"}
@@ -39,7 +43,8 @@ var (
 	}
 )
 
-// markOf chooses the one character of a cell. A block never hides missed attestations.
+// markOf chooses the character for a cell. The mark for a proposed block is used only if the
+// epoch's duties were done, so that it never hides missed attestations.
 func markOf(cell wire.EpochCell) mark {
 	state := cmp.Or(marksOfStates[cell.State], markUnknown)
 	switch {
@@ -53,9 +58,11 @@ func markOf(cell wire.EpochCell) mark {
 
 const (
 	leaderLabel = "Leader"
-	// fewestEpochs is the number of cells below which the numbers of keys are left out.
+	// fewestEpochs is the minimum number of epochs to aim for. If fewer fit, the column with the
+	// number of keys is left out to make room.
 	fewestEpochs = 24
-	// signedOnly follows the name of a row that shows signatures, if others show the chain.
+	// signedOnly is appended to the name of a row that shows what was signed, if other rows show
+	// what reached the chain.
 	signedOnly = "*"
 )
 
@@ -65,9 +72,10 @@ type epochChart struct {
 
 	grid   wire.EpochGrid
 	labels []string
-	// The columns before and after the cells. keysWidth includes its gap, and can be 0.
+	// These are the widths of the columns before and after the cells. keysWidth includes its gap,
+	// and can be 0.
 	labelWidth, keysWidth, healthWidth int
-	// The first skipped epochs do not fit, and the next shown ones do.
+	// skipped counts the oldest epochs, which do not fit. shown counts the remaining epochs.
 	skipped, shown int
 	sources        map[wire.EpochSource]bool
 	used           map[mark]bool
@@ -180,7 +188,8 @@ func (c *epochChart) leaderAt(column int) (name string, known bool) {
 	return "", false
 }
 
-// leaders draws a line for each leader, and a stroke in the epoch in which the next one took over.
+// leaders draws a line for each leader, and a stroke in the epoch in which the next leader took
+// over.
 func (c *epochChart) leaders() string {
 	type stretch struct {
 		name    string

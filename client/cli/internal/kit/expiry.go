@@ -11,11 +11,11 @@ import (
 // ExpiryAfter parses the value of --expires-in and returns the expiry time. For a duration of 0 it
 // returns the zero time, which means no expiry.
 func ExpiryAfter(text string) (time.Time, error) {
-	lasts, err := parseExpiry(text)
-	if lasts == 0 {
+	lifetime, err := parseExpiry(text)
+	if lifetime == 0 {
 		return time.Time{}, err
 	}
-	return time.Now().Add(lasts).UTC().Truncate(time.Second), nil
+	return time.Now().Add(lifetime).UTC().Truncate(time.Second), nil
 }
 
 func parseExpiry(text string) (time.Duration, error) {

@@ -66,7 +66,7 @@ func (l *Listing) ByNamespace(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// FlagAllNamespaces changes nothing. It exists because the users of kubectl type it.
+// FlagAllNamespaces is a flag without effect. It exists because users of kubectl type it by habit.
 const FlagAllNamespaces = "all-namespaces"
 
 func (l *Listing) checkNamespace() error {

@@ -15,7 +15,8 @@ import (
 // suggestionPrefix begins the names of the annotations that [Suggest] sets.
 const suggestionPrefix = "instead-of-"
 
-// Suggest sets the command to name if a user types a word that is no subcommand of cmd.
+// Suggest registers the command to suggest when a user types the word typed, which is not a
+// subcommand of cmd.
 func Suggest(cmd *cobra.Command, typed, command string) {
 	Annotate(cmd, suggestionPrefix+typed, command)
 }
@@ -84,7 +85,7 @@ func valueError(name string, err *pflag.InvalidValueError) error {
 	if expected == "" {
 		return fmt.Errorf("%s %q: %w", name, err.GetValue(), err.Unwrap())
 	}
-	// The library does not say why it has refused a number.
+	// pflag does not report that a number is out of range, so parse the value again.
 	if _, cause := strconv.ParseInt(err.GetValue(), 0, 64); errors.Is(cause, strconv.ErrRange) {
 		return fmt.Errorf("%s %q: %w", name, err.GetValue(), strconv.ErrRange)
 	}

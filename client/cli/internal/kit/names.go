@@ -24,8 +24,8 @@ func CutParent(text, parentKind string) (parent, name string, err error) {
 }
 
 // SplitPaths turns arguments such as "shop/web", "eu" into "shop", "web", "eu". It stops at limit
-// names, because the name of a user or group can have slashes itself. What is not a path stays
-// whole, so that the command's error shows it as typed.
+// names, because the name of a user or group can have slashes itself. An argument that is not a
+// valid path stays whole, so that the command's error shows it as typed.
 func SplitPaths(args []string, limit int) []string {
 	names := slices.Clone(args)
 	for i := 0; i < len(names) && len(names) < limit; i++ {
@@ -37,8 +37,8 @@ func SplitPaths(args []string, limit int) []string {
 	return names
 }
 
-// TakePaths lets a command whose arguments are up to limit nested names also take them joined by
-// slashes.
+// TakePaths lets a command accept its nested names, such as PROJECT CLOUD, also as one path,
+// PROJECT/CLOUD. limit is the maximum number of names.
 func TakePaths(cmd *cobra.Command, limit int) {
 	split := func(step func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 		if step == nil {
@@ -51,7 +51,8 @@ func TakePaths(cmd *cobra.Command, limit int) {
 	cmd.RunE = split(cmd.RunE)
 }
 
-// nestedFlags lists the flags whose value can begin with that of another flag, the innermost first.
+// nestedFlags lists the flags whose value can begin with the value of a parent flag, as in --pod
+// NAMESPACE/POD. Inner flags come before their parents.
 var nestedFlags = []struct{ flag, parent string }{
 	{"pod", "namespace"},
 	{"ref", "cloud"},
@@ -60,12 +61,12 @@ var nestedFlags = []struct{ flag, parent string }{
 }
 
 // SplitFlags turns --pod staking/a into --namespace staking --pod a, and likewise the other
-// nestedFlags. Two different parents are an error, except that the command line overrides a
-// variable.
+// nestedFlags. It fails if the parent flag has a different value, unless that value comes from an
+// environment variable and the path is on the command line.
 func SplitFlags(cmd *cobra.Command) error {
 	flags := cmd.Flags()
 	for _, nested := range nestedFlags {
-		text, _ := flags.GetString(nested.flag) // A flag of another type calls CutParent itself.
+		text, _ := flags.GetString(nested.flag) // For a list flag, the command calls CutParent.
 		outer := flags.Lookup(nested.parent)
 		if outer == nil || !strings.Contains(text, "/") {
 			continue
@@ -95,8 +96,8 @@ func replaceValue(flag *pflag.Flag, value string) error {
 	return flag.Value.Set(value)
 }
 
-// Named returns the elements of a list that the optional argument names, or all without an
-// argument. kind is for the error.
+// Named returns the elements of a list that the optional argument names, or the whole list if there
+// is no argument. kind is for the error, such as "pod".
 func Named[T any](list []T, args []string, kind string, namesOf func(T) []string) ([]T, error) {
 	if len(args) == 0 {
 		return list, nil

@@ -149,12 +149,12 @@ func resultOf(cmd *cobra.Command) *result {
 	return r
 }
 
-// AddResult adds --output to a command that reports in sentences. The command must call [SetResult]
-// or [PrintDocument].
+// AddResult adds --output to a command that prints messages and no table. The command must call
+// [SetResult] or [PrintDocument].
 //
-// With JSON or YAML, standard output has only the result, and the sentences go to standard error,
-// because they can have instructions that prevent a slashing. The flag ignores KEYSTEWARD_OUTPUT,
-// which released scripts set for other commands.
+// With JSON or YAML, standard output has only the result, and the messages go to standard error.
+// They are not dropped, because they can have instructions that prevent a slashing. The flag
+// ignores KEYSTEWARD_OUTPUT, which existing scripts set for other commands.
 func AddResult(cmd *cobra.Command) {
 	o := &Output{}
 	o.AddTo(cmd)
@@ -180,8 +180,8 @@ func AddResult(cmd *cobra.Command) {
 // replaces the value.
 func SetResult(cmd *cobra.Command, value any) { resultOf(cmd).value = value }
 
-// PrintDocument prints text at once, or with JSON or YAML the value instead. Nothing goes to
-// standard error, so both can have secrets.
+// PrintDocument prints text at once. With --output json or yaml, it prints value instead. It never
+// writes to standard error, so text and value may contain secrets.
 func PrintDocument(cmd *cobra.Command, text []byte, value any) error {
 	r := resultOf(cmd)
 	if r.printed && r.Form == OutputYAML {

@@ -8,12 +8,13 @@ import (
 	"golang.org/x/net/http/httpproxy"
 )
 
-// IgnoredProxy is the annotation with the name of a variable whose proxy the command would use if
-// it followed that variable.
+// IgnoredProxy is an annotation that is set if a variable such as HTTPS_PROXY names a proxy for the
+// servers, but the command ignores it. Its value is the variable's name.
 const IgnoredProxy = "keysteward-ignored-proxy"
 
-// proxiedCommands are what people need for their kubeconfigs. The others connect directly, because
-// a proxy would learn which servers hold validator keys.
+// proxiedCommands are the commands that use HTTPS_PROXY. People need them to get their kubeconfigs.
+// All other commands connect directly, because a proxy would learn which servers hold validator
+// keys.
 var proxiedCommands = []string{"login", "whoami", "kubeconfig get", "credential"}
 
 // Proxy returns the value of [client.Config].Proxy for a command.
@@ -50,8 +51,8 @@ func (a *App) firstVariable(names ...string) (name, value string) {
 	return "", ""
 }
 
-// ProxyStep returns advice for a command that has reached no server, or "" if it has ignored no
-// proxy.
+// ProxyStep returns advice for a command that has reached no server, if the command has ignored a
+// proxy. Otherwise it returns "".
 func ProxyStep(cmd *cobra.Command) string {
 	variable := cmd.Annotations[IgnoredProxy]
 	if variable == "" {

@@ -24,7 +24,7 @@ func (o *checkedOutput) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// CheckOutput makes [OutputError] work for a command.
+// CheckOutput wraps the command's standard output, so that [OutputError] can report failed writes.
 func CheckOutput(cmd *cobra.Command) {
 	cmd.SetOut(&checkedOutput{out: underlyingWriter(cmd.OutOrStdout())})
 }
@@ -52,8 +52,8 @@ var writtenPaths = []string{"out", "mnemonic-out", "slashing-protection", "memor
 // stdoutValue is the annotation with the value of a flag that selects standard output.
 const stdoutValue = "stdout-value"
 
-// AllowStdout lets "--out -" mean standard output. The command then finds the given value in the
-// flag.
+// AllowStdout lets "--out -" mean standard output. [ResolveDashes] then replaces the dash with
+// value, by which the command recognizes standard output.
 func AllowStdout(cmd *cobra.Command, value string) {
 	_ = cmd.Flags().SetAnnotation("out", stdoutValue, []string{value})
 }

@@ -50,6 +50,7 @@ func TimeText(t time.Time) string {
 	return t.UTC().Format(time.RFC3339)
 }
 
+// Each maps a list: it returns the result of the function for each element.
 func Each[T, U any](list []T, of func(T) U) []U {
 	result := make([]U, len(list))
 	for i, one := range list {

@@ -18,6 +18,9 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
+// In this file, a context is a named set of servers and credentials that "keysteward login" has
+// saved.
+
 // These annotations of a command record where its connection settings came from, if they did not
 // come from flags.
 const (
@@ -59,14 +62,14 @@ func AddContextFlag(cmd *cobra.Command) {
 	var own pflag.FlagSet
 	own.String(FlagContext, "", "servers and credentials from keysteward login (default: the current context)")
 	added := own.Lookup(FlagContext)
-	released := flags.Lookup(FlagContext)
-	if released == nil {
+	existing := flags.Lookup(FlagContext)
+	if existing == nil {
 		flags.AddFlag(added)
 		return
 	}
-	flags.AddFlag(&pflag.Flag{Name: FlagKubeContext, Value: released.Value, Usage: released.Usage})
-	released.Value = added.Value
-	released.Usage = added.Usage + "; with --server: the same as --kube-context"
+	flags.AddFlag(&pflag.Flag{Name: FlagKubeContext, Value: existing.Value, Usage: existing.Usage})
+	existing.Value = added.Value
+	existing.Usage = added.Usage + "; with --server: the same as --kube-context"
 }
 
 // KeepKubeContext treats --context as --kube-context if --server is given too. This keeps scripts
@@ -156,9 +159,10 @@ func (n *Connection) useSaved(cmd *cobra.Command) {
 	}
 }
 
-// UsesSSO reports whether a command has resolved its credentials to those of "login --sso".
+// UsesSSO reports whether a command uses the credentials of "login --sso".
 func UsesSSO(cmd *cobra.Command) bool { return cmd.Annotations[signedIn] == "true" }
 
+// Files maps the name of each flag for a file to its field.
 func (n *Connection) Files() map[string]*string {
 	return map[string]*string{
 		"token-file":  &n.TokenFile,
@@ -209,8 +213,8 @@ func OnlyCertificates(file string) (string, error) {
 	return string(certificates), err
 }
 
-// CopyCA updates the context's copy of its CA file. A person downloads that file once, and later
-// cleans up her downloads.
+// CopyCA updates the context's copy of its CA file. Only contexts of "login --sso" have such a
+// copy, because their users typically download the file once and delete it later.
 func CopyCA(c *contexts.Context) {
 	if !c.SSO || c.CAFile == "" {
 		c.CACopy = ""
@@ -219,6 +223,7 @@ func CopyCA(c *contexts.Context) {
 	certificates, err := OnlyCertificates(c.CAFile)
 	switch {
 	case err != nil:
+		// The file is missing or unreadable, so the existing copy is kept.
 	case len(certificates) > maxCACopy:
 		c.CACopy = ""
 	default:

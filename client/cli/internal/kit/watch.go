@@ -120,8 +120,8 @@ func (l *Listing) newWatcher(a *App, cmd *cobra.Command) *watcher {
 }
 
 // watch calls run after each change, until the context ends or run fails without output. If run
-// fails but has output, as it does for a cluster without a leader, follow continues. When the
-// context ends, follow returns the error of the last run, if any.
+// fails but has output, as it does for a cluster without a leader, watch continues. When the
+// context ends, watch returns the error of the last run, if any.
 func (w *watcher) watch(ctx context.Context, c *client.Client, run func(*frame) error) (result error) {
 	changed, stop := w.subscribe(ctx, c)
 	defer stop()
