@@ -23,8 +23,10 @@ import (
 // completers has the function that lists the candidates for each subject. A subject is the kind of
 // object that an argument or flag refers to, spelled like its placeholder in a usage line.
 var completers = map[string]kit.Completer{
-	"PUBLICKEY": keys.KeyCandidates, "TOKEN": admin.TokenCandidates, "NODE": admin.MemberCandidates,
-	"KEK": admin.KEKCandidates,
+	"PUBLICKEY": keys.KeyCandidates,
+	"TOKEN":     admin.TokenCandidates,
+	"NODE":      admin.MemberCandidates,
+	"KEK":       admin.KEKCandidates,
 	"NAMESPACE": keys.PodCandidates(func(a wire.Allocation, _ kit.CommandLine) (string, bool) {
 		return a.Namespace, true
 	}),
@@ -62,8 +64,8 @@ var (
 	// placeholders NAME and ID stand for in the usage lines of that group.
 	groupSubjects = map[string]string{
 		"tokens": "TOKEN", "seal": "KEK", "projects": "PROJECT", "providers": "PROVIDER",
-		"clusters": "CLUSTER", "clouds": "CLOUD",
-		"references": "REFERENCE", "permissions": "PERMISSION", "quotas": "QUOTA", "kv": "KV", "pools": "POOL",
+		"clusters": "CLUSTER", "clouds": "CLOUD", "references": "REFERENCE",
+		"permissions": "PERMISSION", "quotas": "QUOTA", "kv": "KV", "pools": "POOL",
 		"users": "USER", "groups": "GROUP", "roles": "ROLE",
 	}
 	// flagSubjects maps the name of a flag to the kind of object that its value refers to.

@@ -86,8 +86,8 @@ func Main(root *cobra.Command) int {
 	}
 	// The command continues the caller's trace, which OpenTelemetry passes in the variable
 	// TRACEPARENT.
-	return Run(propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier{"traceparent": os.Getenv("TRACEPARENT")}),
-		root)
+	carrier := propagation.MapCarrier{"traceparent": os.Getenv("TRACEPARENT")}
+	return Run(propagation.TraceContext{}.Extract(ctx, carrier), root)
 }
 
 // tuneForProxy configures the Go runtime for the signer proxy, which has little data and does

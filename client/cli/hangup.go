@@ -25,6 +25,7 @@ func isService(cmd *cobra.Command) bool {
 // closed. In that case a command that is not a service is interrupted as by Ctrl-C, because the
 // user can no longer see or stop it.
 func handleHangups(ctx context.Context, service bool, interrupt func()) {
+	isNoTerminal := func(f *os.File) bool { return !kit.IsTerminal(f) }
 	var terminals []*os.File
 	if service {
 		// Catch SIGPIPE, so that the service survives if SIGHUP ends the program that reads its
@@ -33,8 +34,7 @@ func handleHangups(ctx context.Context, service bool, interrupt func()) {
 	} else if !signal.Ignored(syscall.SIGHUP) {
 		// Watch the terminals only if SIGHUP is not ignored. A command started by nohup must
 		// outlive its terminal.
-		terminals = slices.DeleteFunc([]*os.File{os.Stdin, os.Stdout, os.Stderr},
-			func(f *os.File) bool { return !kit.IsTerminal(f) })
+		terminals = slices.DeleteFunc([]*os.File{os.Stdin, os.Stdout, os.Stderr}, isNoTerminal)
 	}
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
@@ -42,7 +42,7 @@ func handleHangups(ctx context.Context, service bool, interrupt func()) {
 		// An exiting shell sends SIGHUP before the terminal is closed. After a signal, the loop
 		// therefore checks every second whether the terminal is still open.
 		var again <-chan time.Time
-		for !slices.ContainsFunc(terminals, func(f *os.File) bool { return !kit.IsTerminal(f) }) {
+		for !slices.ContainsFunc(terminals, isNoTerminal) {
 			select {
 			case <-hangups:
 				reload.All()

@@ -47,9 +47,8 @@ func flagSections(cmd *cobra.Command) string {
 // values.
 var sampleNames = map[string]string{
 	"PROJECT": "shop", "CLOUD": "web", "PROVIDER": "acme", "CLUSTER": "eu", "REFERENCE": "eu",
-	"PERMISSION": "pods", "QUOTA": "small",
-	"KV": "settings", "USER": "bob", "GROUP": "developers", "ROLE": "view", "POOL": "lido",
-	"POD":       "staking/validator-0",
+	"PERMISSION": "pods", "QUOTA": "small", "KV": "settings", "USER": "bob",
+	"GROUP": "developers", "ROLE": "view", "POOL": "lido", "POD": "staking/validator-0",
 	"PUBLICKEY": "index:1234", "TOKEN": "ci", "PERSON": "alice@example.org", "NODE": "n2",
 	"CONTEXT": "prod", "BACKUP": `"$name"`,
 }

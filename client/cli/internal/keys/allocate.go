@@ -104,8 +104,7 @@ func (f *allocateFlags) addOwnFlags(cmd *cobra.Command) {
 		"key derivation of the keystores: "+
 			"pbkdf2, scrypt (stronger, slower), or fast (loads at once; not with --password-file)")
 	flags.StringVar(&f.passwordFile, "password-file", "", "file with the keystore password (default: random)")
-	flags.StringVar(&f.slashingProtection,
-		"slashing-protection", "",
+	flags.StringVar(&f.slashingProtection, "slashing-protection", "",
 		"slashing protection file to write (EIP-3076); import it before the validator starts")
 	flags.BoolVar(&f.remoteSigner, "remote-signer", false,
 		"keep the keys in the cluster, and write the client's configuration for the remote signer instead of keystores")

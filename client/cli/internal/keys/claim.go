@@ -136,11 +136,15 @@ func ClaimFolder(dir, namespace, pod, given string) (*Claimed, error) {
 // recordAnswer stores the cluster ID and the fencing token from a server's answer in the claim.
 func (c *Claimed) recordAnswer(cluster string, fence int64) error {
 	stored, err := readClaim(c.dir)
-	if err != nil || stored == nil || stored.podUID != c.PodUID ||
-		(stored.cluster == cluster && stored.fence >= fence) {
-		// If err is nil, there is nothing to store: the claim is up to date, or another run has
-		// replaced or removed it.
+	if err != nil {
 		return err
+	}
+	if stored == nil || stored.podUID != c.PodUID {
+		// Another run has removed or replaced the claim.
+		return nil
+	}
+	if stored.cluster == cluster && stored.fence >= fence {
+		return nil
 	}
 	stored.cluster = cluster
 	stored.fence = fence

@@ -49,8 +49,8 @@ byte for byte that of the deposit command line tools. Every deposit is verified 
 anything is printed.
 
 Withdrawal credentials have no default, because wrong ones lose the stake.`,
-		Example: `  keysteward deposit-data --mnemonic-file ` +
-			`words.txt --network hoodi --count 2 --withdrawal-address "$owner"`,
+		Example: `  keysteward deposit-data --mnemonic-file words.txt ` +
+			`--network hoodi --count 2 --withdrawal-address "$owner"`,
 		Args: kit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd, a) },
 	}

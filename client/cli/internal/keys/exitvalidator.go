@@ -72,8 +72,7 @@ Signed and submitted exits both count toward the servers' --max-exits-per-day.
 	flags.BoolVar(&f.print, "print", false, "print the signed exits instead of submitting them")
 	flags.Int64Var(&f.validatorIndex, "validator-index", 0,
 		"index of the validator on the beacon chain, for one key (needs --print or --out)")
-	flags.StringVar(&f.capellaVersion,
-		"capella-fork-version", "",
+	flags.StringVar(&f.capellaVersion, "capella-fork-version", "",
 		"Capella fork version of a custom network (default: that of the servers' beacon node)")
 	kit.AddPoolFlag(cmd, &f.pool, "take the validators of this pool; with public keys, refuse those of other pools")
 	flags.IntVar(&f.count, "count", 0,

@@ -229,11 +229,11 @@ func (f *exportFlags) network(ctx context.Context, c *client.Client, chainID int
 	}
 	// The servers did not report a network, because they run an older version or no longer have an
 	// execution client. Try to find the network by its chain ID.
+	wantedChain := uint64(chainID) //nolint:gosec // chain IDs are below 2^63
 	for _, name := range validator.NetworkNames() {
 		// A custom network can have the chain ID of a public network, so a given --fork-version
 		// must match too.
-		//nolint:gosec // chain IDs are below 2^63
-		if n, err := networkOf(name, f.forkVersion); err == nil && n.ChainID == uint64(chainID) {
+		if n, err := networkOf(name, f.forkVersion); err == nil && n.ChainID == wantedChain {
 			return n, nil
 		}
 	}
@@ -250,10 +250,14 @@ func parseDepositData(d wire.DepositData) (validator.DepositData, error) {
 		return validator.DepositData{}, err
 	}
 	data := validator.DepositData{PublicKey: key, AmountGwei: uint64(d.AmountGwei)} //nolint:gosec // not negative
-	for _, part := range []struct {
+	hexFields := []struct {
 		into []byte
 		text string
-	}{{data.Credentials[:], d.WithdrawalCredentials}, {data.Signature[:], d.Signature}} {
+	}{
+		{data.Credentials[:], d.WithdrawalCredentials},
+		{data.Signature[:], d.Signature},
+	}
+	for _, part := range hexFields {
 		raw, err := hex.DecodeString(strings.TrimPrefix(part.text, "0x"))
 		if err != nil || len(raw) != len(part.into) {
 			return data, fmt.Errorf("deposit for %s: %.200q, expected %d bytes", key, part.text, len(part.into))

@@ -60,8 +60,8 @@ func importCommand(a *kit.App) *cobra.Command {
 	f.Output.AddTo(cmd)
 	cmd.Flags().StringVar(&f.passwordFile, "password-file", "",
 		"file with the password of all keystores (default: the files beside them)")
-	cmd.Flags().StringVar(&f.protection,
-		"slashing-protection", "", "slashing protection file of the old validators (default: those in the folder)")
+	cmd.Flags().StringVar(&f.protection, "slashing-protection", "",
+		"slashing protection file of the old validators (default: those in the folder)")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "decrypt and compare without importing")
 	kit.AddPoolFlag(cmd, &f.pool,
 		"pool that gets the keys (default: its former pool for a key that returns, else the pool default)")

@@ -189,8 +189,8 @@ func (r *importRows) finish(skipped []keystore.Skipped) (known []batchKey) {
 		}
 	}
 	for i, refused := range r.rows {
-		key, isCopy := r.refusedKeys[i]
-		if !isCopy {
+		key, statesKey := r.refusedKeys[i]
+		if !statesKey {
 			continue
 		}
 		row := r.classify(key, refused.File)

@@ -40,12 +40,8 @@ func eventSentence(e wire.Event, key wire.Key) (event, detail string) {
 }
 
 func printKeyHistory(
-	ctx context.Context,
-	g *kit.Grid,
-	c *client.Client,
-	pubkey validator.PublicKey,
-	key wire.Key,
-	formatEvent eventFormatter,
+	ctx context.Context, g *kit.Grid, c *client.Client,
+	pubkey validator.PublicKey, key wire.Key, formatEvent eventFormatter,
 ) {
 	// A caller who gets no ordinal may not read the history. The request would be refused, and
 	// would count as an attempt to gain access.

@@ -19,10 +19,11 @@ import (
 func DepositsCommand(a *kit.App) *cobra.Command {
 	list := &listing{}
 	show := &listing{}
+	const listSummary = "List deposits, their cost, and what they wait for"
+	listCommand := list.List(a, "list", listSummary, kit.NoArguments, list.deposits)
+	listCommand = list.ByState(list.ByPod(list.ByPool(listCommand)), kit.DepositStates)
 	return kit.Group("deposits", "List and verify deposits",
-		list.ByState(list.ByPod(list.ByPool(
-			list.List(a, "list", "List deposits, their cost, and what they wait for", kit.NoArguments, list.deposits))),
-			kit.DepositStates),
+		listCommand,
 		takeKeys(a, show.Command(a, "show PUBLICKEY", "Show the deposit for a key", nil, show.deposit), shownKey),
 		exportCommand(a), verifyCommand(a), resumeCommand(a),
 		topUpCommand(a), withdrawCommand(a), consolidateCommand(a), compoundCommand(a), stakeChangesCommand(a))

@@ -24,8 +24,8 @@ const exactFlag = "mnemonic-passphrase-exact"
 func (f *mnemonicFlags) addTo(cmd *cobra.Command, usage string) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.file, "mnemonic-file", "", usage)
-	flags.StringVar(&f.passphraseFile,
-		"mnemonic-passphrase-file", "", "file with the BIP-39 passphrase, text in UTF-8 or UTF-16 (default: none)")
+	flags.StringVar(&f.passphraseFile, "mnemonic-passphrase-file", "",
+		"file with the BIP-39 passphrase, text in UTF-8 or UTF-16 (default: none)")
 	flags.BoolVar(&f.exact, exactFlag, false,
 		"use every byte of the passphrase file, including a byte-order mark and blank lines, as earlier versions did")
 	_ = cmd.MarkFlagFilename("mnemonic-file")

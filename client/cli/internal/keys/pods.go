@@ -74,7 +74,8 @@ func (l *podListing) list(ctx context.Context, cmd *cobra.Command, c *client.Cli
 	if err != nil {
 		return err
 	}
-	objects, healthErr := fetchHealth(ctx, c, client.HealthFilter{Namespace: l.OnlyNamespace})()
+	awaitHealth := fetchHealth(ctx, c, client.HealthFilter{Namespace: l.OnlyNamespace})
+	objects, healthErr := awaitHealth()
 	rows, err := kit.Named(l.podRows(l.filtered(list.Assignments), objects), args, "pod", podRow.names)
 	if err != nil {
 		return err
@@ -139,7 +140,8 @@ func (l *podListing) describe(ctx context.Context, cmd *cobra.Command, c *client
 	allocations := l.filtered(list.Assignments)
 	pods, err := kit.Named(l.podRows(allocations, nil), args, "pod", podRow.names)
 	if err != nil {
-		objects, _ := fetchHealth(ctx, c, client.HealthFilter{Namespace: l.OnlyNamespace})()
+		awaitHealth := fetchHealth(ctx, c, client.HealthFilter{Namespace: l.OnlyNamespace})
+		objects, _ := awaitHealth()
 		pods, err = kit.Named(l.podRows(nil, objects), args, "pod", podRow.names)
 	}
 	if err != nil {

@@ -24,8 +24,8 @@ func PoolsCommand(a *kit.App) *cobra.Command {
 		list.List(a, "list", "List pools", kit.NoArguments, list.pools),
 		show.Command(a, "get NAME", "Show a pool; -o yaml prints its file for keysteward apply",
 			kit.OneArgument("pool"), show.pool),
-		remove.Command(a, "delete NAME",
-			"Delete a pool that has only retired keys", kit.OneArgument("pool"), remove.deletePool))
+		remove.Command(a, "delete NAME", "Delete a pool that has only retired keys",
+			kit.OneArgument("pool"), remove.deletePool))
 }
 
 func (l *listing) pools(ctx context.Context, cmd *cobra.Command, c *client.Client, _ []string) error {

@@ -103,10 +103,11 @@ unless you give --listen-any-address.`,
 			"Prysm needs one as --validators-external-signer-key-file")
 	kit.WithoutVariable(cmd, "create-key-file")
 	f.addShareFlags(cmd)
-	for _, name := range []string{
+	fileFlags := []string{
 		"token-file", "ca-file", "client-cert", "client-key", "keymanager-token-file",
 		"keymanager-ca-file", "create-key-file",
-	} {
+	}
+	for _, name := range fileFlags {
 		_ = cmd.MarkFlagFilename(name)
 	}
 	return cmd
@@ -163,7 +164,8 @@ func (f *signerProxyFlags) identify(cmd *cobra.Command) (err error) {
 	}
 	switch _, isPodToken := client.PodOfToken(token); {
 	case f.operations:
-		if isPodToken || f.podUID+f.pod+f.share.Pool+f.share.KeymanagerURL != "" {
+		hasPodFlag := cmp.Or(f.podUID, f.pod, f.share.Pool, f.share.KeymanagerURL) != ""
+		if isPodToken || hasPodFlag {
 			return kit.Usagef("--operations is for tools, not pods: " +
 				"use an access token, and omit --pod, --pod-uid, --pool and --keymanager-url")
 		}

@@ -97,8 +97,8 @@ func stakeChangesCommand(a *kit.App) *cobra.Command {
 					all.Changes = append(all.Changes, s)
 				}
 			}
-			all.Changes, err = kit.Named(all.Changes, args,
-				"change", func(s wire.StakeChange) []string { return []string{s.ID} })
+			namesOf := func(s wire.StakeChange) []string { return []string{s.ID} }
+			all.Changes, err = kit.Named(all.Changes, args, "change", namesOf)
 			if err != nil {
 				return err
 			}
