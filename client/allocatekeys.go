@@ -78,7 +78,8 @@ func (e *PendingError) Unwrap() error { return e.Cause }
 // AllocateKeys requests keys for a pod, waits until the pod has them or ctx ends, and decrypts
 // their secrets. The caller must zero the keys after use. The error wraps ErrAnswer if the answer
 // does not match the request, or a secret does not match its public key. It is a PendingError if
-// keys were pending when ctx ended, and wraps ErrRefused if the cluster recorded no request.
+// keys were pending when ctx ended, and wraps ErrRefused if the cluster certainly did not record
+// the request.
 func (c *Client) AllocateKeys(ctx context.Context, options AllocateOptions, progress func(Progress)) (*KeySet, error) {
 	if options.KEM == 0 {
 		options.KEM = wire.KEMMLKEM768X25519

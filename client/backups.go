@@ -71,10 +71,11 @@ type RestoreOptions struct {
 	// ForceOlder allows restoring a backup of this cluster although the cluster has changed since.
 	// Those changes are lost.
 	ForceOlder bool
-	// DryRun only checks the backup, and reports what a restore would discard. Servers that lack it
-	// refuse the call.
+	// DryRun only checks the backup, and reports what a restore would discard. Servers that do not
+	// support dry runs refuse the call.
 	DryRun bool
-	// KeepRemovedKEKs leaves key-encryption keys in the backup's keyring that were removed since.
+	// KeepRemovedKEKs keeps all key-encryption keys of the backup's keyring, even those that were
+	// removed from the cluster after the backup was made.
 	KeepRemovedKEKs bool
 }
 

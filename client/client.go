@@ -39,11 +39,12 @@ type Client struct {
 	forwardUntil time.Time
 	// cluster is the cluster's ID, once it is known.
 	cluster string
-	// clusterByOrigin has the cluster that each origin has named in its last answer. ownClusterID
-	// is the cluster whose servers are asked first.
+	// clusterByOrigin maps each server's origin to the cluster ID in its last answer. ownClusterID
+	// is the ID of the cluster whose servers are asked first.
 	clusterByOrigin map[string]string
 	ownClusterID    string
-	// sharedRefusal is the last refusal that several servers gave alike, and none contradicted.
+	// sharedRefusal is the last refusal on which several servers agreed, and that no server
+	// contradicted.
 	sharedRefusal   refusalClass
 	sharedRefusalAt time.Time
 	// fences holds the highest fencing token that the client has seen for each pod.

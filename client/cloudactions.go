@@ -136,7 +136,8 @@ func (c *Client) actOnce(
 			query:  o.query(),
 			once:   true,
 		})
-	// For compatibility with EMCO's scripts, servers accept some actions that have no effect. The
+	// For compatibility with scripts written for EMCO (the multi-cluster orchestrator whose API for
+	// logical clouds the servers also offer), servers accept some actions that have no effect. The
 	// client reports these as errors.
 	updatesTerminated := action == Update && now.State == wire.CloudStateTerminated
 	if lost == nil && (now.State == wire.CloudStateCreated || updatesTerminated) {
@@ -176,7 +177,7 @@ const (
 )
 
 // AwaitCloud polls the status of a logical cloud until done returns true, and passes each status to
-// the callback look. The error is a CloudPendingError if ctx ends first.
+// onStatus. The error is a CloudPendingError if ctx ends first.
 func (c *Client) AwaitCloud(
 	ctx context.Context,
 	project, cloud string,

@@ -34,8 +34,9 @@ type Config struct {
 	// connection that it returns. If Dial is nil, the client connects directly over TCP.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Proxy returns the HTTP or SOCKS proxy for an https server, or nil for none. If the proxy
-	// fails, needs more than a second, or answers in the server's place, the client also connects
-	// directly. By default it uses no proxy, whatever the environment says.
+	// fails, needs more than a second, or sends its own answer instead of the server's, the client
+	// also connects directly. By default the client uses no proxy, and ignores the proxy settings
+	// of the environment.
 	Proxy func(server *url.URL) (*url.URL, error)
 	// DialTimeout is the timeout for the TCP connection, and again for the TLS handshake. The
 	// default is 3 s.
@@ -48,9 +49,9 @@ type Config struct {
 	// RetryFor bounds a call with all its attempts. The default is 30 s. If it is negative, only
 	// the context ends the call.
 	RetryFor time.Duration
-	// WaitTimeout limits each wait of the client like a context's deadline: one request with all
-	// its attempts, or the wait for a cloud or a kubeconfig. It limits neither a series of requests
-	// nor a transfer that advances. 0 means no limit.
+	// WaitTimeout acts like a context deadline on each wait of the client. A wait is one request
+	// with all its attempts, or the wait for a cloud or a kubeconfig. WaitTimeout limits neither a
+	// series of requests nor a transfer that is making progress. 0 means no limit.
 	WaitTimeout time.Duration
 	// BackoffMin and BackoffMax bound the pause after all servers have failed. The pause doubles
 	// each time. The defaults are 100 ms and 5 s.

@@ -12,8 +12,8 @@
 //	defer c.Close()
 //
 // [Client.AllocateKeys] waits for the validator keys of a pod, and decrypts them. Give each running
-// validator its own pod name and UID: callers with the same ones get the same keys, and can be
-// slashed.
+// validator its own pod name and UID: callers with the same name and UID get the same keys, and can
+// be slashed.
 //
 //	pod := client.AllocateOptions{Namespace: "default", Pod: "validator-0", PodUID: uid, Keys: 2}
 //	set, err := c.AllocateKeys(ctx, pod, nil)
@@ -23,8 +23,8 @@
 //	cloud := client.KubeconfigOptions{Project: "shop", Cloud: "web"}
 //	kubeconfig, err := c.AwaitKubeconfig(ctx, cloud, nil)
 //
-// A server's refusal is a [Problem], whose type [IsType] tests. The types of requests and answers
-// are in package [wire].
+// A server's refusal is a [Problem]: use [IsType] to test its type. The types of requests and
+// answers are in package [wire].
 //
 // The package builds for Linux, macOS and Windows, also with CGO_ENABLED=0. Only signing with a
 // received key needs cgo.
@@ -34,7 +34,7 @@
 // Requests go only to members: the servers in Config.Servers, and those that one of these servers
 // lists in GET /v1/cluster. A redirect to any other origin, or from https to http, is rejected with
 // ErrRedirect before anything is sent there. Connections use TLS 1.3, or TLS 1.2 with forward
-// secrecy and AEAD. They trust the CAs of Config.CAFile, or else the system's. Plain http is
+// secrecy and AEAD. They trust the CAs of Config.CAFile, or else the system's CAs. Plain http is
 // accepted for loopback addresses only. The proxy settings of the environment are ignored.
 //
 // # Retries

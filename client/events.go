@@ -12,9 +12,9 @@ import (
 
 // EventFilter selects events. A field with its zero value does not restrict the selection.
 type EventFilter struct {
-	// Namespace selects the events of pods. Pod needs it.
+	// Namespace selects the events of pods. Pod requires Namespace.
 	Namespace, Pod string
-	// Key is a public key in hex. It excludes Namespace and Pod.
+	// Key is a public key in hex. It cannot be combined with Namespace or Pod.
 	Key string
 	// Limit is the number of the newest events to return. The default is 100, and the maximum
 	// 1,000.

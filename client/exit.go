@@ -49,8 +49,9 @@ func (c *Client) ExitValidator(
 	return exit, nil
 }
 
-// RequestExit calls the webhook that the servers offer to Lido's ejector. The servers submit an
-// exit unless the validator is already exiting.
+// RequestExit calls the webhook that the servers offer to Lido's Validator Ejector, the daemon that
+// forwards Lido's exit requests. The servers submit an exit unless the validator is already
+// exiting.
 func (c *Client) RequestExit(ctx context.Context, pubkey validator.PublicKey, index int64) error {
 	request := wire.EjectorRequest{ValidatorIndex: strconv.FormatInt(index, 10), ValidatorPubkey: pubkey.String()}
 	if _, err := c.do(ctx, call{method: http.MethodPost, path: "/v1/exit-requests", json: request}); err != nil {

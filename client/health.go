@@ -9,11 +9,13 @@ import (
 )
 
 // HealthFilter selects pools, pods or a key. The zero value selects all pools and pods that the
-// caller can see. Pod needs Namespace. Key is a public key ("0x…"), and excludes the other fields.
+// caller can see. Pod needs Namespace. Key is a public key ("0x…"), and cannot be combined with the
+// other fields.
 type HealthFilter struct{ Pool, Namespace, Pod, Key string }
 
-// Health returns the health of what the filter selects: pools first, then pods. Any node answers,
-// also without a leader. Servers before 0.10.0 answer with a [Problem] of type not-found.
+// Health returns the health of what the filter selects: pools first, then pods. Any node can
+// answer, even if there is no leader. Servers before 0.10.0 answer with a [Problem] of type
+// not-found.
 func (c *Client) Health(ctx context.Context, f HealthFilter) ([]wire.ObjectHealth, error) {
 	q := c.Pool(f.Pool).listCall("/v1/health", "namespace", f.Namespace, "pod", f.Pod, "key", f.Key)
 	q.limit = maxList
@@ -24,8 +26,9 @@ func (c *Client) Health(ctx context.Context, f HealthFilter) ([]wire.ObjectHealt
 	return list.Objects, nil
 }
 
-// EpochGrid returns the duties of the latest epochs, in at most limit rows with the worst first.
-// A limit of 0 selects the server's default. It is answered like [Client.Health].
+// EpochGrid returns the duties of the latest epochs, in at most limit rows with the worst first. A
+// limit of 0 selects the server's default. As with [Client.Health], any node can answer, and
+// servers before 0.10.0 answer not-found.
 func (c *Client) EpochGrid(ctx context.Context, f HealthFilter, limit int) (wire.EpochGrid, error) {
 	q := c.Pool(f.Pool).listCall("/v1/epochs", "namespace", f.Namespace, "pod", f.Pod, "key", f.Key)
 	if limit != 0 {

@@ -15,11 +15,12 @@ import (
 const MaxCheckedKeys = 10_000
 
 // beaconWait is how long the servers wait for a beacon node before they answer with a warning.
-// Asking another server sooner would only repeat their request.
+// Asking another server sooner would only repeat the request to the beacon node.
 const beaconWait = 6 * time.Second
 
-// CheckKeys returns the conditions of keys that matter to an operation, and changes nothing.
-// Servers that lack this operation answer with a [Problem] of [TypeNotFound].
+// CheckKeys checks keys before an operation, such as an exit, and returns the findings that affect
+// the operation. It changes nothing. Servers that lack this operation answer with a [Problem] of
+// [TypeNotFound].
 func (c *Client) CheckKeys(ctx context.Context, check wire.KeyCheck) ([]wire.KeyFinding, error) {
 	q := call{method: http.MethodPost, path: "/v1/key-checks", json: check, limit: maxList}
 	if check.Operation == wire.KeyCheckOperationExit {
@@ -35,9 +36,9 @@ func (c *Client) CheckKeys(ctx context.Context, check wire.KeyCheck) ([]wire.Key
 // MaxConfirmedKeys is the maximum number of public keys in one [wire.ChainConfirmation].
 const MaxConfirmedKeys = 1000
 
-// ConfirmChain confirms that the former signers of keys followed the chain of the servers' beacon
-// nodes, so that the keys can attest while that chain justifies nothing. A key can be slashed if
-// that is untrue. With dryRun, nothing is changed.
+// ConfirmChain confirms that the keys' former signers followed the same chain that the servers'
+// beacon nodes follow now. The keys can then attest even while that chain justifies no new epoch. A
+// key can be slashed if the confirmation is untrue. With dryRun, nothing is changed.
 func (c *Client) ConfirmChain(
 	ctx context.Context, keys wire.ChainConfirmation, dryRun bool,
 ) (wire.ConfirmedChain, error) {

@@ -83,7 +83,8 @@ func (k KubernetesClusters) Check(ctx context.Context, name string) (wire.Cluste
 }
 
 // MoveClouds is like Check. If the cluster is usable, and was rebuilt since its logical clouds were
-// applied, it also applies them to the new cluster. A repeated call moves nothing.
+// applied, MoveClouds also applies those clouds to the rebuilt cluster. A repeated call moves
+// nothing.
 func (k KubernetesClusters) MoveClouds(ctx context.Context, name string) (wire.ClusterCheck, error) {
 	return k.check(ctx, name, "/move-clouds")
 }

@@ -87,8 +87,8 @@ func (c *Client) Transfer(ctx context.Context, to string) (leader string, err er
 	return done.Leader, nil
 }
 
-// SetNetwork corrects the record of the network to which the cluster's data belongs, and returns
-// what is known afterwards.
+// SetNetwork corrects the cluster's record of the Ethereum network to which its data belongs, and
+// returns the updated record.
 func (c *Client) SetNetwork(ctx context.Context, network wire.Network) (wire.Network, error) {
 	known, err := doAs[wire.Network](ctx, c, call{method: http.MethodPut, path: pathNetwork, json: network})
 	if err != nil {

@@ -42,8 +42,8 @@ func (p Pool) KeyPage(ctx context.Context, state wire.KeyState, cursor string) (
 	return page, nil
 }
 
-// KeysWithValidatorIndex returns the keys for which the beacon chain has shown this index, normally
-// one or none. Servers before 0.8.0 refuse the parameter validatorIndex.
+// KeysWithValidatorIndex returns the keys that are known to have this validator index on the beacon
+// chain. Normally there is at most one. Servers before 0.8.0 refuse the parameter validatorIndex.
 func (c *Client) KeysWithValidatorIndex(ctx context.Context, index uint64) ([]wire.Key, error) {
 	page, err := doAs[wire.KeyPage](ctx, c,
 		c.Pool("").listCall(pathKeys, "validatorIndex", strconv.FormatUint(index, 10)))

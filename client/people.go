@@ -15,7 +15,8 @@ const (
 	suspensionWait = 20 * time.Second
 )
 
-// Suspensions returns the suspended people: first by address, then by subject.
+// Suspensions returns the suspended people: first those identified by email address, then those
+// identified by OIDC subject.
 func (c *Client) Suspensions(ctx context.Context) ([]wire.Suspension, error) {
 	list, err := doAs[wire.Suspensions](ctx, c, call{method: http.MethodGet, path: pathSuspensions})
 	if err != nil {
@@ -24,8 +25,9 @@ func (c *Client) Suspensions(ctx context.Context) ([]wire.Suspension, error) {
 	return list.Suspensions, nil
 }
 
-// Suspend bars a person from signing in, and deletes her service accounts. The result names the
-// Kubernetes clusters in which that is pending. Repeating the call checks them again.
+// Suspend bars a person from signing in, and deletes the person's service accounts. The result
+// names the Kubernetes clusters in which the deletion is pending. Repeating the call checks the
+// clusters again.
 func (c *Client) Suspend(ctx context.Context, p wire.Person) (wire.SuspensionResult, error) {
 	result, err := doAs[wire.SuspensionResult](ctx, c, call{
 		method: http.MethodPost, path: pathSuspensions, json: p, wait: suspensionWait,
@@ -36,8 +38,8 @@ func (c *Client) Suspend(ctx context.Context, p wire.Person) (wire.SuspensionRes
 	return result, nil
 }
 
-// LiftSuspension ends a suspension, which must name the person in the same way. The error has
-// [TypeNotFound] if there is none.
+// LiftSuspension ends a suspension. The argument p must identify the person in the same way as the
+// suspension does. The error has [TypeNotFound] if there is no such suspension.
 func (c *Client) LiftSuspension(ctx context.Context, p wire.Person) (wire.Suspension, error) {
 	lifted, err := doAs[wire.Suspension](ctx, c, call{
 		method: http.MethodPost,

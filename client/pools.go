@@ -29,8 +29,8 @@ type Pool struct {
 }
 
 // Pool returns a handle for the pool with this name, without sending a request. With an empty name,
-// lists cover all pools, new keys are imported into [DefaultPool], and retired ones return to their
-// former pools.
+// lists cover all pools, new keys are imported into [DefaultPool], and retired keys that are
+// imported again return to their former pools.
 func (c *Client) Pool(name string) Pool { return Pool{c, name} }
 
 // Pools returns the pools that the caller may see: [DefaultPool], then the others by name.

@@ -62,8 +62,8 @@ var (
 	ErrAnswer = errors.New("the server's answer cannot be trusted")
 )
 
-// Problem is an error answer (RFC 9457). If its type is about:blank, it is not known to come from
-// Keysteward, and its status is no refusal.
+// Problem is an error answer (RFC 9457). If its type is about:blank, the answer may come from
+// another program, such as a gateway, so its status does not count as a refusal by Keysteward.
 type Problem wire.Problem
 
 // Error returns the detail, status, type, and the request ID for searching server logs.
@@ -104,32 +104,34 @@ func (c *Client) decodeProblem(r reply) *Problem {
 	return &p
 }
 
-// keystewardProblemType matches the types of Keysteward's problems. Those of other programs are
-// usually URLs.
+// keystewardProblemType matches the types of Keysteward's problems. Other programs usually use URLs
+// as types.
 var keystewardProblemType = regexp.MustCompile(`^[a-z0-9-]+$`)
 
-// isFromKeysteward distinguishes Keysteward's problem from a gateway's. A node names no cluster
-// before it has joined one, but every problem has the status and the request's ID.
+// isFromKeysteward distinguishes Keysteward's problem from a gateway's. The cluster ID header is
+// not enough for that, because a node omits it until it has joined a cluster. Every problem
+// document of a node does contain the HTTP status and the request ID.
 func (p *Problem) isFromKeysteward(r reply) bool {
 	hasStatusAndID := p.Status == r.status && p.RequestID != ""
 	return keystewardProblemType.MatchString(p.Type) && (r.cluster() != "" || hasStatusAndID)
 }
 
 // isFromGateway reports whether another program has answered a call with an error. Only Keysteward
-// can refuse, so that is an outage, whatever its status. An answer to HEAD has no body, and leaves
-// the question open.
+// can refuse a request, so such an error counts as an outage, whatever its status. An answer to
+// HEAD has no body that would show who sent it, so the result is false.
 func (q call) isFromGateway(err error) bool {
 	return IsType(err, typeBlank) && q.method != http.MethodHead
 }
 
-// retriesAfterGatewayError reports whether a call goes on after a gateway's error, as it does after
-// status 503. Other calls end at once, because a person waits who may have given a wrong address.
+// retriesAfterGatewayError reports whether err is a gateway's error after which the call retries,
+// as it does after status 503. Other calls end at once, because a person is waiting for them and
+// may have given a wrong address.
 func (q call) retriesAfterGatewayError(err error) bool {
 	return (q.retryForever || q.retryGatewayErrors) && q.isFromGateway(err)
 }
 
-// quoteErrorPage quotes the error page of another program, such as an ingress. Such a page can
-// repeat the request's token.
+// quoteErrorPage quotes the error page of another program, such as an ingress. It redacts the
+// request's token, which such a page can echo.
 func (c *Client) quoteErrorPage(r reply) string {
 	token, _ := c.token()
 	text := outside.Secrets{string(token)}.Reason(r.body)

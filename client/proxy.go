@@ -20,10 +20,10 @@ import (
 
 const (
 	// proxyHeadStart is how long only the proxy is tried. It is shorter than silentAfter, so a
-	// proxy that hangs fails no request.
+	// hanging proxy does not make a request fail.
 	proxyHeadStart = time.Second
-	// proxySteps is how many times DialTimeout a connection through a proxy may take: TCP, the
-	// tunnel and TLS.
+	// proxySteps counts the steps of a connection through a proxy: TCP, the tunnel and TLS. The
+	// connection's timeout is proxySteps times DialTimeout.
 	proxySteps     = 3
 	maxProxyAnswer = 64 << 10
 )
@@ -81,16 +81,16 @@ func (d proxyDialer) dialTLS(ctx context.Context, _, address string) (net.Conn, 
 			directDone = d.connectInBackground(ctx, nil, address)
 		}
 	}
-	// Only a certificate says something about the server. Other errors of the proxy must not decide
-	// whether to retry.
+	// Wrap the proxy's error only if it is a certificate error, which says something about the
+	// server. The proxy's other errors must not affect the decision to retry.
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](proxied.err); ok {
 		return nil, fmt.Errorf("through the proxy %s: %w; directly: %w", via.Host, proxied.err, direct.err)
 	}
 	return nil, fmt.Errorf("through the proxy %s: %s; directly: %w", via.Host, proxied.err.Error(), direct.err)
 }
 
-// connectInBackground connects in the background. It closes a connection that has not been received
-// when the context ends.
+// connectInBackground connects in the background. If the context ends before the caller has
+// received the connection, it closes the connection.
 func (d proxyDialer) connectInBackground(ctx context.Context, via *url.URL, address string) <-chan dialResult {
 	done := make(chan dialResult)
 	go func() {
@@ -176,7 +176,8 @@ func requestTunnel(ctx context.Context, conn net.Conn, via *url.URL, address str
 	if err := request.Write(conn); err != nil {
 		return err
 	}
-	// The buffer cannot take bytes of the tunnel, because a TLS server waits for its client.
+	// The buffered reader cannot consume bytes of the tunnel, because a TLS server sends nothing
+	// before its client does.
 	//nolint:bodyclose // it is the tunnel
 	answer, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxProxyAnswer)), request)
 	if err != nil {
@@ -252,7 +253,7 @@ func (b *proxyBypass) mayBeFromProxy(request *http.Request, answer *http.Respons
 	hasCertificate := b.config.CertFile != "" || len(b.config.Certificate) > 0
 	switch {
 	case answer.StatusCode == http.StatusUnauthorized && hasCertificate:
-		// It cannot pass such a proxy.
+		// A client certificate cannot pass a proxy that inspects TLS.
 		return true
 	case answer.StatusCode == http.StatusTemporaryRedirect:
 		return false

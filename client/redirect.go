@@ -183,7 +183,8 @@ func (c *Client) setMembers(cluster wire.Cluster) {
 }
 
 // candidates lists the trusted servers: first the last known leader, then the configured servers,
-// then the other members. Those that have named another cluster than the client's own come last.
+// then the other members. Servers that have reported a cluster ID other than the client's own come
+// last.
 func (c *Client) candidates() []*url.URL {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -219,16 +220,17 @@ func (c *Client) setLeader(by *url.URL) {
 }
 
 // forwardFor is how long the client asks followers to forward its requests, after a redirect did
-// not lead to the leader. Then it tries the direct way again, which costs the cluster less.
+// not lead to the leader. After that time it follows redirects again, which puts less load on the
+// cluster.
 const forwardFor = time.Minute
 
-// ErrLeaderUnreachable is wrapped by the error of a request that a server redirected to an address
-// that the client cannot reach, and did not forward either.
+// ErrLeaderUnreachable is wrapped if a server redirected a request to an address that the client
+// cannot reach, and did not forward the request either.
 var ErrLeaderUnreachable = errors.New("redirects to the leader, whose advertised address cannot be reached")
 
-// attempt sends a request to one server and follows redirects. If they do not lead to the leader,
-// it asks that server to forward the request: at once if the leader certainly has not received it,
-// and otherwise from the next attempt on.
+// attempt sends a request to one server and follows redirects. If the redirects do not lead to the
+// leader, the client asks servers to forward its requests instead. It does so at once if the leader
+// has certainly not received this request, and otherwise from the next attempt on.
 func (c *Client) attempt(ctx context.Context, server *url.URL, q call) (reply, error) {
 	q.forward = c.asksToForward()
 	r, err := c.sendAndFollow(ctx, server, q)
@@ -240,7 +242,7 @@ func (c *Client) attempt(ctx context.Context, server *url.URL, q call) (reply, e
 		return r, err
 	}
 	if r.status != http.StatusTemporaryRedirect {
-		// An error about the redirect itself already names it.
+		// Mention the redirect, unless the error is already about the redirect itself.
 		err = fmt.Errorf("%s %w: %w", origin(server), ErrLeaderUnreachable, err)
 	}
 	if q.forward {

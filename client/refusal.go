@@ -16,18 +16,20 @@ import (
 	"github.com/keysteward/keysteward/api/wire"
 )
 
-// This file decides whether one server's refusal counts as the cluster's. The server may have other
-// tokens or an older version, belong to another cluster, or be no Keysteward node.
+// This file decides whether one server's refusal counts as the answer of the whole cluster. A
+// single server may accept different tokens, run an older version, belong to another cluster, or
+// not be a Keysteward node at all. The client's own cluster is Client.ownClusterID, and any other
+// cluster is called foreign.
 
 const (
 	// stateHeader is set if a node has answered from the cluster's state.
 	stateHeader = "X-Keysteward-Applied-Index"
-	// sharedRefusalLifetime is how long a refusal that all servers have shared is taken from the
-	// first one.
+	// sharedRefusalLifetime is how long the client remembers a refusal on which the servers agreed.
+	// During that time it accepts the same refusal from one server without asking the others.
 	sharedRefusalLifetime = 5 * time.Second
 )
 
-// refusal is an answer that may be one server's own.
+// refusal is an error answer that may be specific to one server.
 type refusal struct {
 	server  string
 	reply   reply
@@ -46,8 +48,8 @@ func (f refusal) class() refusalClass {
 
 func (r reply) cluster() string { return r.header.Get(wire.ClusterHeader) }
 
-// recordServerCluster records which cluster a server has named. It returns an error if that is new,
-// and differs from another server's.
+// recordServerCluster records the cluster ID that a server has reported. It returns an error if the
+// server's ID has changed and the servers now disagree.
 func (c *Client) recordServerCluster(server *url.URL, cluster string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -58,12 +60,14 @@ func (c *Client) recordServerCluster(server *url.URL, cluster string) error {
 	return differentClustersError(c.clusterByOrigin)
 }
 
-// isForeign needs the mutex.
+// isForeign reports whether a cluster ID is known to differ from the client's own. The caller must
+// hold c.mu.
 func (c *Client) isForeign(cluster string) bool {
 	return cluster != "" && c.ownClusterID != "" && cluster != c.ownClusterID
 }
 
-// refusalRank orders refusals by how likely they are the cluster's.
+// refusalRank orders refusals by how likely they are to be the answer of the client's own cluster,
+// from least to most likely.
 type refusalRank int
 
 const (
@@ -88,8 +92,9 @@ func (c *Client) rankRefusal(f refusal) refusalRank {
 }
 
 // mayBeServerSpecific reports whether the other servers should be asked before a refusal is
-// returned. A change goes on only if this server has certainly not made it, and never after the
-// cluster has considered it: a foreign cluster might accept it.
+// returned. A write is sent to another server only if this server has certainly not executed it. It
+// is never sent on after the client's own cluster has evaluated it, because a foreign cluster might
+// accept it.
 func (c *Client) mayBeServerSpecific(q call, f refusal) bool {
 	status := f.problem.Status
 	isRead := q.method == http.MethodGet
@@ -114,8 +119,8 @@ func (c *Client) isSharedRefusal(class refusalClass) bool {
 	return class == c.sharedRefusal && c.config.Clock.Now().Sub(c.sharedRefusalAt) < sharedRefusalLifetime
 }
 
-// deferRefusal keeps a refusal for the end of the round if it may be the server's own, and reports
-// whether it has done so.
+// deferRefusal keeps a refusal for the end of the round if it may be specific to the server, and
+// reports whether it has done so.
 func (c *Client) deferRefusal(s *callState, server *url.URL, r reply, err error) bool {
 	p, isProblem := errors.AsType[*Problem](err)
 	answered := r.status >= http.StatusMultipleChoices && r.status != http.StatusTemporaryRedirect
@@ -131,8 +136,9 @@ func (c *Client) deferRefusal(s *callState, server *url.URL, r reply, err error)
 	return true
 }
 
-// finalRefusal returns the refusal with which the call ends after a round without a final answer.
-// It ends with none while servers that are more likely the cluster's may still answer.
+// finalRefusal returns the best-ranked refusal after a round without a final answer, and reports
+// whether the call ends with it. The call continues if an answer may still come from a server that
+// is more likely to belong to the right cluster.
 func (c *Client) finalRefusal(s *callState) (best refusal, isFinal bool) {
 	if len(s.refusals) == 0 {
 		return best, false
@@ -160,9 +166,9 @@ func (c *Client) finalRefusal(s *callState) (best refusal, isFinal bool) {
 	return best, isFinal
 }
 
-// allServersRefused reports whether every configured server has refused the call permanently. A
-// member that the client has only learned may be out of its reach, as behind an ingress, so the
-// call waits for such a member only while that answers.
+// allServersRefused reports whether every configured server has refused the call permanently.
+// Members that the client has only discovered may be unreachable, for example behind an ingress. So
+// the call waits for such a member only as long as the member answers.
 func (c *Client) allServersRefused(s *callState) bool {
 	answers := func(server *url.URL) bool { return isAnswer(s.reasons[origin(server)]) }
 	return len(s.serversToAsk(c.servers)) == 0 && !slices.ContainsFunc(s.serversToAsk(c.candidates()), answers)
@@ -177,8 +183,8 @@ func (c *Client) anyInOtherCluster(servers []*url.URL, cluster string) bool {
 	})
 }
 
-// recordServingCluster makes the cluster that has served a request the client's own, if it has
-// none, or if its own has refused the request.
+// recordServingCluster sets ownClusterID to the cluster that has served a request. It does so if
+// ownClusterID is empty, or if the client's own cluster has refused this request.
 func (c *Client) recordServingCluster(s *callState, r reply) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -188,8 +194,8 @@ func (c *Client) recordServingCluster(s *callState, r reply) {
 	}
 }
 
-// checkFromKeysteward rejects a success that no Keysteward node has sent, such as the start page of
-// a web server.
+// checkFromKeysteward rejects a successful answer that does not come from a Keysteward node, such
+// as the start page of a web server.
 func checkFromKeysteward(r reply, q call) error {
 	expectsJSON := q.accept == "" && q.stream == nil
 	if !expectsJSON || r.cluster() != "" || len(r.body) == 0 || json.Valid(r.body) {
@@ -202,9 +208,9 @@ func checkFromKeysteward(r reply, q call) error {
 // ErrClustersDiffer is wrapped by the error of [Client.CompareServers].
 var ErrClustersDiffer = errors.New("the servers belong to different clusters")
 
-// CompareServers asks all configured servers for their cluster, and returns an error if they name
-// different ones. Servers that do not answer within a second, and those up to version 0.6.0, are
-// left out.
+// CompareServers asks all configured servers for their cluster, and returns an error if they report
+// different clusters. It ignores servers that do not answer within a second, and servers up to
+// version 0.6.0.
 func (c *Client) CompareServers(ctx context.Context) error {
 	if len(c.servers) < 2 {
 		return nil

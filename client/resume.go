@@ -11,8 +11,9 @@ import (
 
 // ResumeDeposits resumes deposits that stopped because another party used the funding account, as
 // a.Stop describes. The cluster skips the nonces that the other party used. A Problem of type
-// [TypeStaleStop] means that the account has sent more transactions than a.Stop shows, or has a new
-// kind of reason. The call also ends the hold of a confirmed restore, for all accounts.
+// [TypeStaleStop] means that the account has sent more transactions than a.Stop shows, or is now
+// stopped for a new kind of reason. After a confirmed restore, the cluster holds back the payments
+// of all accounts, and this call resumes those too.
 func (c *Client) ResumeDeposits(ctx context.Context, a wire.FundingAccount) error {
 	seen := wire.SeenStop{ChainID: a.ChainID, Account: a.Address, Nonce: a.Stop.Nonce, Reason: a.Stop.Reason}
 	request := call{method: http.MethodPost, path: pathDeposits + "/resume", json: seen}

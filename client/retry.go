@@ -43,7 +43,7 @@ func (f fatalError) Unwrap() error { return f.error }
 type callState struct {
 	call  call
 	since time.Time
-	// backoff has the backoff between rounds, before jitter is applied.
+	// backoff yields the pauses between rounds, before jitter is applied.
 	backoff sleep.Backoff
 	// retryAfter is the shortest Retry-After that a server sent in the current round of attempts,
 	// or 0 if none did.
@@ -71,7 +71,7 @@ type callState struct {
 	previousFailures []error
 	// reasons has the last failure of each origin.
 	reasons map[string]error
-	// refusals has the answers that may be one server's own.
+	// refusals has the error answers that may be specific to one server.
 	refusals []refusal
 }
 
@@ -131,8 +131,8 @@ func doAs[T any](ctx context.Context, c *Client, q call) (T, error) {
 	return decode[T](r)
 }
 
-// earlierRefusals returns why servers are no longer asked. Without that, a call that waits for the
-// others would hide its cause.
+// earlierRefusals returns the refusals of the servers that are no longer asked. They are reported
+// after each round, because they explain why the call keeps waiting for the other servers.
 func (s *callState) earlierRefusals() (list []error) {
 	for _, f := range s.refusals {
 		list = append(list, fmt.Errorf("%s: %w", f.server, f.problem))
@@ -334,9 +334,9 @@ func (s *callState) timeoutError(cause error) error {
 	}
 }
 
-// failureToReport chooses among the failures of a call. A server that answered says more than one
-// that the client cannot reach, and behind a tunnel or a load balancer that is true of all members
-// that the client has learned.
+// failureToReport chooses among the failures of a call. It prefers a server's answer to a failure
+// to connect, which says little: behind a tunnel or a load balancer, all members that the client
+// has discovered are unreachable.
 func (s *callState) failureToReport() error {
 	if i := slices.IndexFunc(s.failures, isAnswer); i >= 0 && !isAnswer(s.last) {
 		return s.failures[i]
@@ -380,8 +380,8 @@ func isTemporary(status int) bool {
 	}
 }
 
-// mayHaveActed reports whether a request may have taken effect despite this answer. A gateway
-// answers 502, 504 or a status of its own also if the server failed after it had the request.
+// mayHaveActed reports whether a request may have taken effect despite this answer. A gateway can
+// answer 502, 504 or a status of its own even if the server received the request before it failed.
 func mayHaveActed(p *Problem) bool {
 	isServerError := p.Status >= http.StatusInternalServerError
 	gatewayFailed := p.Type == typeBlank && isServerError && p.Status != http.StatusServiceUnavailable
@@ -426,8 +426,8 @@ func (c *Client) limitWait(ctx context.Context) (context.Context, context.Cancel
 	return context.WithTimeout(ctx, c.config.WaitTimeout)
 }
 
-// retryDeadline returns when a call must stop trying. The context of a transfer lacks
-// Config.WaitTimeout, which would end it while it advances.
+// retryDeadline returns when a call must stop trying. The context of a streamed transfer does not
+// include Config.WaitTimeout, because that timeout would end a transfer that is making progress.
 func (c *Client) retryDeadline(ctx context.Context, s *callState) (_ time.Time, limited bool) {
 	if s.call.stream != nil && c.config.WaitTimeout > 0 {
 		return s.since.Add(c.config.WaitTimeout), true
@@ -444,8 +444,9 @@ func (c *Client) withinWait(limit time.Duration) time.Duration {
 	return limit
 }
 
-// causeOfEnd returns why a wait ended with its context. That is err if the servers had begun to
-// fail, because their last answer is then out of date. The result always wraps the context's error.
+// causeOfEnd returns the cause to report for a wait whose context has ended. If the servers had
+// begun to fail, the cause is err, because their last "pending" answer is then out of date. The
+// result always wraps the context's error.
 func causeOfEnd(ctx context.Context, err error) error {
 	_, refused := errors.AsType[*Problem](err)
 	_, unreachable := errors.AsType[*net.OpError](err)

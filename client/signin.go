@@ -29,8 +29,8 @@ var ErrSignInRefused = errors.New("the sign-in failed in the browser")
 
 // SignIn is one attempt of a person to sign in with a company account.
 type SignIn struct {
-	// URL is the page that the person must open. The browser then comes to the port that
-	// [Client.BeginSignIn] was given.
+	// URL is the page that the person must open. The browser is then redirected to the local port
+	// that was passed to [Client.BeginSignIn].
 	URL string
 
 	client   *Client
@@ -60,8 +60,8 @@ func (c *Client) BeginSignIn(ctx context.Context, port uint16) (*SignIn, error) 
 		"state":     {s.state},
 		"challenge": {oauth2.S256ChallengeFromVerifier(string(s.verifier))},
 	}
-	// The way through the provider begins a new session, where the browser's present one may be
-	// about to end.
+	// Always go through the identity provider, which starts a new session. The browser's current
+	// session may be about to expire.
 	s.URL = requestURL(base, call{
 		path:  "/v1/session/oidc",
 		query: url.Values{"next": {"/sign-in/command-line?" + attempt.Encode()}},
@@ -69,18 +69,18 @@ func (c *Client) BeginSignIn(ctx context.Context, port uint16) (*SignIn, error) 
 	return s, nil
 }
 
-// PreferCloud makes the session hold the groups of one logical cloud, given as PROJECT/NAME, if not
-// all of the person's groups fit. Call it before the URL is opened, and at most once. Servers
-// before version 0.7.0 refuse such a URL.
+// PreferCloud matters if the person has more groups than fit into a session. The session then keeps
+// the groups that this logical cloud names. The cloud is given as PROJECT/NAME. Call it before the
+// URL is opened, and at most once. Servers before version 0.7.0 refuse such a URL.
 func (s *SignIn) PreferCloud(cloud string) { s.URL += "&cloud=" + url.QueryEscape(cloud) }
 
-// Matches reports whether the query of a request to the program's port belongs to this attempt. Any
-// web page can send others.
+// Matches reports whether the query of a request to the program's port belongs to this attempt. The
+// check is needed because any web page can send requests to that port.
 func (s *SignIn) Matches(query url.Values) bool {
 	return subtle.ConstantTimeCompare([]byte(query.Get("state")), []byte(s.state)) == 1
 }
 
-// Finish exchanges the code in the browser's query for a session, which is a token that gets only
+// Finish exchanges the code in the browser's query for a session token. That token can fetch only
 // the person's own kubeconfigs.
 func (s *SignIn) Finish(ctx context.Context, query url.Values) (Token, error) {
 	switch {
@@ -93,8 +93,8 @@ func (s *SignIn) Finish(ctx context.Context, query url.Values) (Token, error) {
 	case !query.Has("code"):
 		return "", ErrSignInCanceled
 	}
-	// A server could have led the browser to another cluster's page, in order to receive a code of
-	// that cluster.
+	// Send the code only to servers that its issuer lists. A malicious server could have sent the
+	// browser to another cluster's sign-in page, in order to obtain a code for that cluster.
 	for _, server := range s.client.candidates() {
 		if !slices.ContainsFunc(query["server"], func(issuer string) bool { return hasOrigin(issuer, server) }) {
 			return "", fmt.Errorf("the browser signed in at %.200q, which does not know the address %s: "+
@@ -115,7 +115,7 @@ func hasOrigin(address string, of *url.URL) bool {
 	return err == nil && origin(u) == origin(of)
 }
 
-// OwnClouds returns the logical clouds that name the person whose session the client has.
+// OwnClouds returns the logical clouds that list the signed-in person as a user.
 func (c *Client) OwnClouds(ctx context.Context) (wire.OwnClouds, error) {
 	own, err := doAs[wire.OwnClouds](ctx, c, call{method: http.MethodGet, path: "/v1/session/clouds"})
 	if err != nil {

@@ -71,8 +71,8 @@ func (g TokenGrant) checkLimits() error {
 }
 
 // CreateToken creates an access token in the cluster. Only its SHA-256 hash is sent. Repeating the
-// call is safe. A limit that is empty but not nil causes [ErrRequest] if it would grant access to
-// all.
+// call is safe. An empty, non-nil list of namespaces, projects or pools causes [ErrRequest] if the
+// server would take it as unrestricted access.
 func (c *Client) CreateToken(ctx context.Context, token Token, to TokenGrant) (wire.Token, error) {
 	if err := to.checkLimits(); err != nil {
 		return wire.Token{}, err

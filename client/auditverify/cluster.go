@@ -32,8 +32,9 @@ type clusterVerifier struct {
 }
 
 // Cluster verifies the audit log that a cluster stores, and compares it with the audit files in s.
-// The user may have saved the sequence numbers and hashes of earlier records ([audit.Head]). Any of
-// these that were not found in the files are checked against the cluster's log.
+// The user may have saved heads ([audit.Head]), which are the sequence numbers and hashes of
+// earlier records. Saved heads that were not found in the files are checked against the cluster's
+// log.
 //
 // The error is an [audit.BrokenError], wraps [ErrDifferent] or [ErrIncomplete], or comes from a
 // failed request. If all records were read, the report is returned even with an error.

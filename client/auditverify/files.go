@@ -29,7 +29,8 @@ func (f File) text() io.Reader {
 	return r
 }
 
-// Shipped is the verified content of audit files.
+// Shipped is the verified content of audit files, which are the records that nodes have shipped out
+// of the cluster.
 type Shipped struct {
 	// history has the records of the current audit log. The field replaced has the earlier logs,
 	// which restores discarded.

@@ -21,7 +21,8 @@ type Key struct {
 	public validator.PublicKey
 }
 
-// name returns the public key. It prefers the cached value, because computing the key is expensive.
+// publicKey returns the public key. It prefers the cached value, because computing the key is
+// expensive.
 func (k Key) name() validator.PublicKey {
 	if k.public == (validator.PublicKey{}) {
 		return k.Secret.PublicKey()
@@ -49,8 +50,8 @@ type Options struct {
 	// Rand defaults to crypto/rand.Reader.
 	Rand io.Reader
 
-	// fast is true if KDF was Fast. Only withPassword acts on it, so that no other password can get
-	// the few rounds.
+	// fast is true if KDF was Fast. Only withPassword reads this field, so only a generated
+	// password is ever used with so few rounds.
 	fast bool
 	// params are the KDF's parameters. Tests set cheaper ones.
 	params *kdfParams

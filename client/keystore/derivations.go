@@ -9,12 +9,12 @@ import (
 )
 
 // derivations derives each key once for all keystores with the same password, salt and parameters.
-// That includes the keys of wrong passwords. The zero value is valid.
+// It also caches the keys that wrong passwords yield. The zero value is valid.
 type derivations struct {
 	mu  sync.Mutex
 	all map[derivationID]*derivation
-	// hashKey keys the hashes of passwords. A map can leave copies of its keys in memory, and a
-	// plain hash there would allow fast guessing.
+	// hashKey is the HMAC key for derivationID.passwordHash. A Go map can leave copies of its keys
+	// in memory, and a plain hash there would let an attacker guess the password quickly.
 	hashKey [sha256.Size]byte
 }
 
@@ -33,7 +33,7 @@ type derivation struct {
 // derive is a deriveFunc. Different keys are derived in parallel, and callers that need the same
 // key wait for the first.
 func (d *derivations) derive(kdf kdfModule, password []byte) ([]byte, error) {
-	// Invalid parameters can be large, and are not kept.
+	// Check the parameters before they are cached, because invalid ones can be large.
 	if _, err := kdf.check(); err != nil {
 		return nil, err
 	}

@@ -18,22 +18,23 @@ const (
 	PBKDF2 KDF = "pbkdf2"
 	// Scrypt is scrypt with n=262144, r=8 and p=1. It takes about 1.4 s and 256 MiB per derivation.
 	Scrypt KDF = "scrypt"
-	// Fast is PBKDF2 with two rounds, for files that a validator client opens at once. That is safe
-	// only with a password that cannot be guessed, so only Write accepts it, and only without
-	// Options.Password. It applies to the files whose password that call generates: a Prysm wallet
-	// that is rewritten with its existing password gets the full rounds of PBKDF2.
+	// Fast is PBKDF2 with two rounds, so that a validator client opens the files without delay. Two
+	// rounds are safe only with a password that cannot be guessed, so only Write accepts it, and
+	// only without Options.Password. Fast applies only to the files whose password that call of
+	// Write generates: a Prysm wallet that is rewritten with its existing password gets the full
+	// rounds of PBKDF2.
 	Fast KDF = "fast"
 )
 
-// fastRounds is the number of rounds of Fast. It is that of eth2-val-tools --insecure, whose files
-// the validator clients load.
+// fastRounds is the number of rounds of Fast. eth2-val-tools --insecure uses the same number, and
+// validator clients are known to load its files.
 const fastRounds = 2
 
 var errFastWithPassword = errors.New(
 	"the key derivation fast needs a generated password: give none, or choose pbkdf2 or scrypt")
 
-// ParseKDF returns the key derivation function with this name, of those that suit any password. So
-// it refuses Fast. The error lists the valid names.
+// ParseKDF returns the key derivation function with this name. It accepts only functions that are
+// safe with any password, so it refuses Fast. The error lists the valid names.
 func ParseKDF(name string) (KDF, error) {
 	switch kdf := KDF(name); kdf {
 	case PBKDF2, Scrypt:
@@ -66,7 +67,7 @@ type kdfModule struct {
 	Message  string    `json:"message"`
 }
 
-// kind is the function, or Fast for PBKDF2 with that few rounds.
+// kind returns the key derivation function, or Fast for PBKDF2 with fastRounds rounds.
 func (m kdfModule) kind() KDF {
 	if m.Function == PBKDF2 && m.Params.C == fastRounds {
 		return Fast

@@ -39,8 +39,8 @@ func OpenAll(ctx context.Context, found []Found, common Password, options Option
 	return opener.OpenAll(ctx, found, common, options)
 }
 
-// Opener decrypts keystores in several batches, and keeps the keys that it derives from passwords
-// until Zero. The zero value is valid.
+// Opener decrypts keystores in several batches, and caches the keys that it derives from passwords
+// until Zero is called. The zero value is valid.
 type Opener struct {
 	derivations derivations
 }
@@ -52,8 +52,8 @@ func (o *Opener) Zero() { o.derivations.zero() }
 func (o *Opener) OpenAll(ctx context.Context, found []Found, common Password, options Options) ([]Opened, error) {
 	for _, one := range found {
 		if one.key != nil && one.key.Scrypt {
-			// Scrypt needs a lot of memory. Setting the KDF makes options.complete cap the default
-			// number of workers.
+			// Scrypt needs a lot of memory. Setting the KDF makes options.withDefaults cap the
+			// default number of workers.
 			options.KDF = Scrypt
 		}
 	}

@@ -143,7 +143,7 @@ const maxPasswordLines = 8
 
 // encodings returns the distinct byte strings that different programs pass to the key derivation
 // for this password. The form that EIP-2335 specifies comes first. All have to be tried, because a
-// keystore does not record which form was used. A plain ASCII password has only one spelling. The
+// keystore does not record which form was used. A plain ASCII password has only one encoding. The
 // caller must clear the result.
 func (p Password) encodings() [][]byte {
 	all := [][]byte{p.normalized()}

@@ -14,7 +14,7 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// ofManifest returns those of the given keys that the manifest lists.
+// ofManifest returns the given keys that are listed in the manifest.
 func (s folderState) ofManifest(keys []validator.PublicKey) []validator.PublicKey {
 	var listed []validator.PublicKey
 	for _, key := range keys {

@@ -112,8 +112,8 @@ func (s State) MaySign() bool { return s == Held || s == Off }
 // Keeper renews the lease of one pod and enforces its end.
 type Keeper struct {
 	cfg Config
-	// unstoppable has the processes that the last attempt to renew could not have stopped. Only
-	// those attempts use it.
+	// unstoppable has the processes that the keeper lacked permission to stop at the last renewal
+	// attempt. Only the renewal loop uses this field, so it needs no lock.
 	unstoppable map[string]bool
 
 	mu          sync.Mutex
@@ -249,7 +249,8 @@ func (k *Keeper) renew(ctx context.Context) time.Duration {
 		k.every = lostEvery
 	case errors.Is(err, ErrOff) && k.state != Lost:
 		k.state = Off
-		// A deadline runs on, and the next leader may renew it.
+		// An existing deadline still applies, and the next leader may renew the lease. So slow down
+		// only if there is no deadline.
 		if !k.hasDeadline {
 			k.every = offEvery
 		}
@@ -270,8 +271,8 @@ func (k *Keeper) renew(ctx context.Context) time.Duration {
 }
 
 // permissionError returns an error if the keeper lacks permission to stop a process, and lacked it
-// at the last attempt too. The container runtime starts every exec probe and every kubectl exec as
-// root, and changes the user a moment later.
+// at the last attempt too. A single denial is ignored, because the container runtime starts every
+// exec probe and every kubectl exec as root, and changes the user a moment later.
 func (k *Keeper) permissionError() error {
 	others, err := k.cfg.Others()
 	before := k.unstoppable

@@ -32,8 +32,8 @@ const (
 // Call it before [Write]: Nimbus reads its folder only when it starts, and refuses to import a key
 // whose file exists.
 //
-// It returns how many keys the running Nimbus still lacks, which it loads at its next start. It
-// returns 0 at once if no Nimbus is running.
+// It returns how many keys the running Nimbus still lacks. Nimbus loads those at its next start.
+// AwaitNimbus returns 0 at once if no Nimbus is running.
 func AwaitNimbus(ctx context.Context, dir string, keys []validator.PublicKey) (lacking int, err error) {
 	hasFile := func(key validator.PublicKey) bool {
 		// Nimbus creates the file before it writes the content.
@@ -58,8 +58,8 @@ func AwaitNimbus(ctx context.Context, dir string, keys []validator.PublicKey) (l
 	return len(missing), nil
 }
 
-// nimbusRuns recognizes Nimbus by its locks. It holds one on the file of each loaded key, and
-// SQLite holds one on its database.
+// nimbusRuns detects a running Nimbus by its file locks. Nimbus locks the file of each loaded key,
+// and SQLite locks the slashing protection database.
 func nimbusRuns(dir string) bool {
 	folder := filepath.Join(dir, nimbusFolder)
 	if isLocked(filepath.Join(folder, "slashing_protection.sqlite3")) {

@@ -45,8 +45,8 @@ func newPost(ctx context.Context, path string, content any) (r *http.Request, bo
 	return r, body, nil
 }
 
-// askInTurn is ask for the validator client's requests, whose attestations wait while the cluster
-// is overloaded.
+// askInTurn wraps [Proxy.ask] for the validator client's requests. While the cluster is overloaded,
+// attestations first wait for a place in the congestion window.
 func (p *Proxy) askInTurn(ctx context.Context, r *http.Request, body []byte, m requestSummary) (*answer, error) {
 	if m.kind != attestationType {
 		return p.ask(ctx, r, body, m)
@@ -66,7 +66,8 @@ func (p *Proxy) ask(ctx context.Context, r *http.Request, body []byte, m request
 	for {
 		a, err := p.askAll(ctx, r, body, m)
 		if err == nil {
-			// A gateway's error starts no new inquiry, just as a node's failure does not.
+			// Do not repeat the request after a gateway's error answer. A node's failure answer is
+			// not retried here either.
 			return a, gatewayError(r, a)
 		}
 		if sleep.For(ctx, pauses.Next()) != nil {
@@ -110,9 +111,11 @@ func (p *Proxy) askNode(ctx context.Context, node *url.URL, r *http.Request, bod
 			request.Header[name] = values
 		}
 	}
-	// A validator client's wish concerns only its own connection.
+	// Honor Close only for the proxy's own requests, which have no RequestURI. A validator client's
+	// "Connection: close" concerns only its connection to the proxy.
 	request.Close = r.Close && r.RequestURI == ""
-	// A single address may be a load balancer, which would take each repeat to another member.
+	// Offer to repeat the request only if there are several addresses. A single address may be a
+	// load balancer, which would send each repeat to another member.
 	if deadline, limited := ctx.Deadline(); limited && len(p.nodes) > 1 {
 		request.Header.Set(wire.SignerRepeatHeader, strconv.FormatInt(time.Until(deadline).Milliseconds(), 10))
 	}

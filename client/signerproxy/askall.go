@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// inquiry carries out the steps that [nextStep] chooses for one request. Only the goroutine of
-// [Proxy.askAll] uses its fields. Each attempt runs in its own, and sends one outcome.
+// inquiry takes one request to the signer nodes, one after another, by carrying out the steps that
+// [nextStep] chooses. The file inquiry.go explains the rules and their terms. Only the goroutine of
+// [Proxy.askAll] uses the fields. Each attempt runs in its own goroutine, and sends one outcome.
 type inquiry struct {
 	proxy   *Proxy
 	request *http.Request
@@ -54,7 +55,8 @@ func (p *Proxy) askAll(ctx context.Context, r *http.Request, body []byte, m requ
 		pending:  map[int64]time.Time{},
 		outcomes: make(chan outcome, len(order)),
 	}
-	q.askNext(ctx) // Also without time left, so that a failed inquiry has an error to report.
+	// Ask the first node even if no time is left, so that a failed inquiry has an error to report.
+	q.askNext(ctx)
 	return q.run(ctx)
 }
 
@@ -134,8 +136,9 @@ func (q *inquiry) takeNext() int64 {
 	return node
 }
 
-// askNext gives the next node the rest of the first tryTime, or else its part of a second one. So
-// a healthy node is asked in time even if the largest minority hangs.
+// askNext asks the next node. That node counts as silent once tryTime has passed since the inquiry
+// began, but it always gets at least a fraction of tryTime. The fraction is small enough that a
+// healthy node is asked within twice tryTime, even if the largest possible minority of nodes hangs.
 func (q *inquiry) askNext(ctx context.Context) {
 	p := q.proxy
 	remaining := p.tryTime - time.Since(q.began)

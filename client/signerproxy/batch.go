@@ -61,7 +61,7 @@ type pendingBatch struct {
 	// sent.
 	callers int
 	cancel  context.CancelFunc
-	// deadline is the latest one of the requests.
+	// deadline is the latest of the requests' deadlines.
 	deadline time.Time
 	// done is closed once answers and err are set.
 	done    chan struct{}
@@ -85,7 +85,7 @@ func (l *lane) add(r *http.Request, body []byte) (own *pendingBatch, place int) 
 	return own, len(own.requests) - 1
 }
 
-// ask needs a context with a deadline.
+// ask sends a request to the node, alone or in a batch. The context must have a deadline.
 func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte, m requestSummary) (*answer, error) {
 	b.mu.Lock()
 	l := b.lanes[m]

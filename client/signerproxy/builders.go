@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// probeEvery is the number of rounds between two questions whether the client knows builders. A
-// client that does not may log each.
+// probeEvery is the number of rounds of settingsSyncer between two probes of the validator client's
+// builder_config route. A client that lacks the route may log every probe.
 const probeEvery = 300
 
 // builderConfig is the body of builder_config in the keymanager API. Numbers are decimal strings.
@@ -26,13 +26,13 @@ type builderEntry struct {
 	AuthData            string   `json:"auth_data"`
 	Pubkeys             []string `json:"builder_pubkeys"`
 	MaxExecutionPayment string   `json:"max_execution_payment"`
-	// These two override those of the whole configuration.
+	// MinBid and BoostFactor override the same fields of builderConfig.
 	MinBid      string `json:"min_bid"`
 	BoostFactor string `json:"builder_boost_factor"`
 }
 
-// parseBuilders returns the configuration in one spelling, since a client fills in defaults and can
-// sort its lists.
+// parseBuilders returns the configuration in a canonical form, since a client fills in defaults and
+// can sort its lists.
 func parseBuilders(text string) (config builderConfig, valid bool) {
 	if json.Unmarshal([]byte(text), &config) != nil {
 		return config, false
@@ -66,15 +66,16 @@ func (b builderEntry) equal(other builderEntry) bool {
 }
 
 // lacksRoute reports whether a client has answered that it does not serve a route. Prysm answers
-// 501 to builder_config while its network has no date for Gloas.
+// 501 to builder_config while its network has not scheduled the Gloas fork.
 func lacksRoute(err error) bool {
 	statuses := []int{http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented}
 	return slices.Contains(statuses, statusOf(err)) || errors.Is(err, errNoValue)
 }
 
-// examineBuilders records for the pod's reports what the client knows of builders. It also asks if
-// the pool has none, because a client without the route lacks Gloas. One with the route can still
-// lack the date.
+// examineBuilders records for the pod's reports whether the client serves builder_config, and
+// whether it has builders. It probes even if the pool sets no builders, because a client without
+// the route does not support the Gloas fork. A client with the route may still lack the fork's
+// epoch.
 func (c *settingsSyncer) examineBuilders(ctx context.Context) {
 	s := &c.states[builders]
 	if len(c.keys) == 0 || len(s.unchecked) > 0 || c.rounds < c.probeAt {

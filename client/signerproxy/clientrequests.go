@@ -11,7 +11,8 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// preferencesType is the type of the request in which a key names its fee recipient from Gloas on.
+// preferencesType is the type of the request with which a validator announces its fee recipient
+// after the Gloas fork.
 const preferencesType = "PROPOSER_PREFERENCES"
 
 // clientRequest describes a request of the validator client after the cluster has answered it.

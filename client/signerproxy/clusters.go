@@ -11,16 +11,17 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// nodeClusters knows which cluster each node has named.
+// nodeClusters tracks the cluster ID that each node reports in its answers.
 type nodeClusters struct {
 	mu sync.RWMutex
-	// byNode has an entry for each node. It is empty if the node's last answer named no cluster.
+	// byNode has an entry for each node. An entry is empty if the node's last answer had no cluster
+	// ID.
 	byNode []string
 	// ownID is the last cluster that knew the pod and its keys.
 	ownID string
 }
 
-// record records a node's answer, and reports whether its cluster is new.
+// record stores the cluster ID from a node's answer, and reports whether the ID has changed.
 func (c *nodeClusters) record(node int, cluster string) (changed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -57,8 +58,8 @@ func (c *nodeClusters) compare(cluster string) clusterRelation {
 	return otherCluster
 }
 
-// order returns all nodes, beginning with the given one. Those of other clusters come last. None is
-// left out, because the pod may have moved.
+// order returns all nodes, beginning with the given one. Nodes of other clusters come last. They
+// are not left out, because the pod may have moved to their cluster.
 func (c *nodeClusters) order(first int64) []int64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -88,7 +89,8 @@ func (c *nodeClusters) count() int {
 	return len(slices.Compact(names))
 }
 
-// recordCluster logs if the configured addresses lead to different clusters.
+// recordCluster stores a node's cluster ID, and logs a warning if the configured addresses lead to
+// different clusters.
 func (p *Proxy) recordCluster(node int, cluster string) {
 	if !p.clusters.record(node, cluster) || p.clusters.count() < 2 {
 		return
@@ -106,8 +108,8 @@ func (p *Proxy) recordCluster(node int, cluster string) {
 // contact.
 const discoverEvery = time.Minute
 
-// discoverClusters learns the clusters of those nodes until the context ends. It keeps no
-// connection to them.
+// discoverClusters periodically reads the cluster IDs of the nodes that [Proxy.keepWarm] does not
+// contact, until the context ends. It keeps no connection to them.
 func (p *Proxy) discoverClusters(ctx context.Context) {
 	for sleep.For(ctx, discoverEvery) == nil {
 		order := p.clusters.order(p.current.Load())

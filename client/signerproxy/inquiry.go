@@ -11,14 +11,15 @@ import (
 // Two things must hold:
 //
 //   - After a node's finalRefusal, no signature of its cluster is returned. Each node checks a vote
-//     with its own beacon nodes, so asking further nodes would find the one node that cannot see
-//     the danger. For that reason, the nodes are also not asked all at once.
-//   - One wrong node costs no duty. It may have other tokens, belong to another cluster, be another
-//     program, or hang.
+//     (an attestation) with its own beacon nodes, so asking further nodes would find the one node
+//     that cannot see the danger. For that reason, the nodes are also not asked all at once.
+//   - One faulty node must not cost a duty. It may have other tokens, belong to another cluster, be
+//     another program, or hang.
 //
 // The own cluster is the one that last showed that it knows the pod. A node's cluster is unknown if
-// it names none, or if the proxy has no own one yet. Each reply is a decision, an objection or
-// neither. A decision ends the inquiry. An objection is kept, and returned if nothing better comes.
+// the node reports no cluster ID, or if the proxy has no own cluster yet. A share is the set of
+// keys that a shared pool assigns to the pod. Each reply is a decision, an objection or neither. A
+// decision ends the inquiry. An objection is kept, and returned if nothing better comes.
 //
 //	kind of reply  for example            it is
 //	-------------  ---------------------  --------------------------------------------------------
@@ -38,18 +39,19 @@ import (
 //	noAnswer       a broken connection    neither
 //
 // Two answers about votes are not what their status suggests. If a node refuses a vote because too
-// few beacon nodes answer, and none is against it, the node has seen no danger: that is a
-// nodeFailure. If its time ends while its beacon nodes lack the vote's block, the block may be
-// invalid: that is a finalRefusal, whatever its status.
+// few beacon nodes answer, and none of them rejects the vote, the node has seen no danger: that is
+// a nodeFailure. If the node runs out of time while its beacon nodes lack the vote's block, the
+// block may be invalid: that is a finalRefusal, whatever its status.
 //
 // To close a cluster means that its refusal binds its other nodes for the rest of the inquiry,
 // because the pod may have moved there in a restore. Those nodes are skipped. Each skipped node,
 // and each later decision or objection from that cluster, only adds one to the number of
 // objections.
 //
-// The best objection is from the own cluster, or else from an unknown one, or else from another.
-// Among those, its kind is nearest to the top of the table, where plainResult and finalRefusal
-// count as equal. Among those, it came first. The nodes agree, even if their objections differ, if
+// The best objection is chosen first by its cluster: the own cluster beats an unknown cluster,
+// which beats another cluster. Next, the kind that is higher in the table wins, but plainResult and
+// finalRefusal count as equal. Finally, the earlier objection wins. The nodes agree, even if their
+// objections differ, if
 //
 //   - all of them object, or
 //   - the best objection is not from another cluster, and is an emptyList, which is the normal
@@ -78,8 +80,9 @@ import (
 //	* Only while the request has time left.
 //
 // A node is silent once it has owed its answer for about a second (askall.go). An objection is
-// remembered for five seconds, by its status, its reason and the type of the message, unless that
-// is a block (refusals.go). If all inquiries fail, the proxy answers with an error of its own.
+// remembered for five seconds, by its status, its reason and the type of the message, unless the
+// message is a block (refusals.go). If all inquiries fail, the proxy answers with an error of its
+// own.
 //
 // The scripts in testdata/inquiry have examples of each row.
 
@@ -120,17 +123,19 @@ type clusterRelation int
 
 const (
 	otherCluster clusterRelation = iota
-	// unknownCluster is a node that names no cluster, and any node while the proxy has no own one.
+	// unknownCluster applies to a node that reports no cluster ID, and to every node while the
+	// proxy has no own cluster.
 	unknownCluster
-	// ownCluster is the one that last decided a request with a podResult or a shareResult.
+	// ownCluster is the cluster that last decided a request with a podResult or a shareResult.
 	ownCluster
 )
 
-// reply is what came of asking one node.
+// reply is the result of asking one node.
 type reply struct {
 	node int64
 	kind replyKind
-	// cluster is the ID that the node has named, or empty. origin is as of the reply's arrival.
+	// cluster is the cluster ID that the node has reported, or empty. origin is that cluster's
+	// relation to the pod at the time when the reply arrived.
 	cluster string
 	origin  clusterRelation
 	// answer is nil for noAnswer and skipped.
@@ -143,7 +148,7 @@ type inquiryProgress struct {
 	replies []reply
 	// nodes counts all nodes. Of those, unasked were not yet asked, and pending owe an answer.
 	nodes, unasked, pending int
-	// nextCluster is the cluster that the next unasked node has last named.
+	// nextCluster is the cluster ID that the next unasked node last reported.
 	nextCluster string
 	// expectsAnswer is set while a pending node is not yet silent.
 	expectsAnswer bool

@@ -40,8 +40,9 @@ type keymanager interface {
 	setSetting(ctx context.Context, key string, s setting, value string) error
 	// deleteSetting makes the client use its default.
 	deleteSetting(ctx context.Context, key string, s setting) error
-	// gloasEpoch returns the epoch of that fork in the client's own schedule, or unscheduled. It is
-	// not part of the standard.
+	// gloasEpoch returns the epoch of the Gloas fork in the client's own fork schedule, or the
+	// constant [unscheduled] if the schedule lacks that fork. The request is not part of the
+	// standard API.
 	gloasEpoch(ctx context.Context) (int64, error)
 }
 
@@ -127,15 +128,14 @@ func (k *httpKeymanager) add(ctx context.Context, keys []string) error {
 	for i, key := range keys {
 		list[i] = remoteKey{key, k.signer}
 	}
-	// The status "duplicate" counts as a failure. The loader adds only keys that the client does
+	// The status "duplicate" counts as a failure. The keyLoader adds only keys that the client does
 	// not list as remote keys, so a duplicate is a key that the client has in another form, such as
 	// a local keystore or a file that it has not loaded.
 	return k.change(ctx, http.MethodPost, map[string]any{"remote_keys": list}, keys, "imported")
 }
 
 func (k *httpKeymanager) remove(ctx context.Context, keys []string) error {
-	// Nimbus answers "not_found" if the key's file is already deleted, and unloads the key all the
-	// same.
+	// Nimbus answers "not_found" if the key's file is already deleted, but still unloads the key.
 	return k.change(ctx, http.MethodDelete, map[string]any{"pubkeys": keys}, keys, "deleted", "not_found")
 }
 

@@ -29,8 +29,8 @@ type keyLoader struct {
 	*shareReporter
 
 	settings *settingsSyncer
-	// listed is the client's last list of remote keys. own has those that sign through this proxy,
-	// in sorted order, and foreign has the signer URL of each other key.
+	// listed is the client's last list of remote keys. own has the listed keys that sign through
+	// this proxy, in sorted order. foreign maps each of the other keys to its signer's URL.
 	listed  []remoteKey
 	own     []string
 	foreign map[string]string
@@ -94,7 +94,7 @@ func (l *keyLoader) list(ctx context.Context) error {
 	l.setLoaded(l.own)
 	if err != nil {
 		l.setClientFault(err)
-		// A client that is unreachable refuses nothing.
+		// Stop reporting refused settings, because the client is now unreachable.
 		l.findings.BuildersError = ""
 		l.findings.SettingsError = ""
 	}

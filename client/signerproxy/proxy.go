@@ -2,8 +2,8 @@
 //
 // Validator clients send no credentials, know only one signer URL, and do not retry a failed
 // request. The proxy adds the credentials, and tries another node if one fails. Retrying is safe,
-// because the cluster signs an identical message again but refuses a conflicting one. A refusal
-// that protects a stake is never tried at another node.
+// because the cluster signs an identical message again but refuses a conflicting one. If a node
+// refuses a request in order to protect a stake, the request is never repeated at another node.
 //
 // With a [ShareConfig], the proxy also manages which keys the validator client has. The keys that
 // the cluster currently assigns to the pod are called its share.
@@ -112,7 +112,7 @@ func New(cfg Config) (*Proxy, error) {
 	return open(cfg)
 }
 
-// open is New with the dial timeout of cfg.Client.
+// open is like New, but keeps the dial timeout of cfg.Client.
 func open(cfg Config) (*Proxy, error) {
 	nodes, transport, err := cfg.Client.Open()
 	if err != nil {

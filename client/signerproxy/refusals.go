@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/outside"
 )
 
-// This file finds the kind of a node's answer (inquiry.go), and remembers the refusals on which the
-// nodes have agreed.
+// This file classifies a node's answer as a replyKind (see inquiry.go), and remembers the refusals
+// on which the nodes have agreed.
 
 const (
 	publicKeysPath = "/api/v1/eth2/publicKeys"
@@ -30,8 +30,10 @@ func kindOf(r *http.Request, a *answer) replyKind {
 		return kindOfResult(r, a)
 	}
 	f := parseFailure(a.body)
-	// Status 412 needs no reason, because nodes up to version 0.5.0 name none. Other programs, such
-	// as Kubernetes, have reasons too.
+	// Decide whether the refusal may protect a stake. Status 412 counts even without a reason,
+	// because nodes up to version 0.5.0 send none. With other statuses, a reason counts only if it
+	// comes from Keysteward, because other programs, such as Kubernetes, also send a "reason"
+	// field.
 	mayProtect := a.status == http.StatusPreconditionFailed || (a.isFromKeysteward() && f.Reason != "")
 	switch {
 	case f.Undecided && a.status == http.StatusAccepted:
@@ -105,14 +107,15 @@ func (a *answer) isFromKeysteward() bool {
 }
 
 // isSignersFailure distinguishes a signer's error from a gateway's, which may be JSON with a code
-// too. Old signers, and those that have not joined a cluster, are known only by the body.
+// too. Old signers, and signers that have not joined a cluster, send no identifying header, so they
+// can be recognized only by the body.
 func (a *answer) isSignersFailure(f wire.SignerFailure) bool {
 	repeatsMessage := f.Error != "" && f.Error == f.Message
 	hasOurReason := signerreason.Code(f.Reason).Class() == signerreason.Local
 	return a.isFromKeysteward() || (f.Code == a.status && (repeatsMessage || hasOurReason))
 }
 
-// gatewayError returns an error if an answer would pass for a refusal, but is another program's.
+// gatewayError returns an error if an answer looks like a refusal, but comes from another program.
 // Status 412 for a signature always counts as a refusal: a gateway may have replaced only the body,
 // and a client that repeats the request could get the signature from another member.
 func gatewayError(r *http.Request, a *answer) error {
@@ -134,11 +137,11 @@ const (
 )
 
 // agreedRefusals remembers the refusals on which the nodes have agreed, so that a pod with a wrong
-// token does not send all its requests to all of them. Blocks are rare and precious, so they always
-// go on.
+// token does not send every request to every node. Refusals of blocks are never remembered, because
+// blocks are rare and valuable.
 type agreedRefusals struct {
 	mu sync.Mutex
-	// checkedAt is when a request last went on to the other nodes.
+	// checkedAt is when the other nodes were last asked after a refusal of this class.
 	checkedAt map[refusalClass]time.Time
 }
 

@@ -15,11 +15,11 @@ const (
 	// schedulePath is where Lighthouse shows its schedule of forks. No other client is known to
 	// show one.
 	schedulePath = "/lighthouse/spec"
-	// scheduleTime is short, because no keys are loaded while the client is asked.
+	// scheduleTimeout is short, because the proxy loads no keys while it waits for the answer.
 	scheduleTime = 2 * time.Second
-	// scheduleRetryRounds is the pause after a request that has failed.
+	// scheduleRetryRounds is the pause after a failed request, in rounds of settingsSyncer.
 	scheduleRetryRounds = 30
-	// unscheduled is the epoch of a fork without a date.
+	// unscheduled stands for the epoch of a fork that is not scheduled.
 	unscheduled = math.MaxInt64
 )
 
@@ -53,8 +53,8 @@ func isSchedule(values map[string]json.RawMessage) bool {
 	return false
 }
 
-// examineSchedule records for the pod's reports when the client expects Gloas. After a failed
-// request, the last answer still counts.
+// examineSchedule records for the pod's reports the epoch at which the client expects the Gloas
+// fork. After a failed request, the last answer still counts.
 func (c *settingsSyncer) examineSchedule(ctx context.Context) {
 	if c.rounds < c.scheduleAt {
 		return

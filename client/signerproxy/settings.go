@@ -66,9 +66,10 @@ func (s setting) equal(client, pool string) bool {
 // keys. It reads each value first, to avoid needless writes. Most clients save the settings of all
 // keys at each write, and some refuse to write a value that their own configuration file sets.
 //
-// But a client can use another value than it returns. Vero returns its defaults for a key that was
-// removed and added again, and uses the key's former values. So the values of a key are written
-// once whatever the client returns (see forceWrite).
+// However, the value that a client uses can differ from the value that it returns. The client Vero
+// returns its defaults for a key that was removed and added again, but uses the key's former
+// values. So the values of an added key are written once, whatever the client returns (see
+// forceWrite).
 type settingsSyncer struct {
 	*shareReporter
 
@@ -76,9 +77,9 @@ type settingsSyncer struct {
 	keys   []string
 	states [settingCount]settingState
 	rounds int
-	// probeAt is the round in which the client is next asked whether it knows builders.
+	// probeAt is the round in which the client is next probed for support of builders.
 	probeAt int
-	// scheduleAt is the round in which it is next asked for its schedule of forks.
+	// scheduleAt is the round in which the client is next asked for its schedule of forks.
 	scheduleAt int
 	// inherited is true for each key that already had the pool's fee recipient when it was checked.
 	// The client may have stored nothing for such a key, and merely have returned its default.
@@ -90,9 +91,9 @@ type settingsSyncer struct {
 type settingState struct {
 	setting setting
 	// want is the value that the pool prescribes, or empty if the pool has none. former lists the
-	// pool's earlier values, which are deleted from the validator client while want is empty. So is
-	// a value that the client refuses to return. Any other value was set by the operator, and is
-	// kept.
+	// pool's earlier values, which are deleted from the validator client while want is empty. A
+	// value that the client refuses to return is then deleted too. Any other value was set by the
+	// operator, and is kept.
 	want   string
 	former []string
 	// unchecked and retries are queues of keys. failed has the error of each key in retries.
@@ -148,8 +149,9 @@ func (c *settingsSyncer) track(loaded, share []string) {
 	maps.DeleteFunc(c.inherited, func(key string, _ bool) bool { return removed(key) })
 	for _, key := range keys {
 		if !sortedContains(c.keys, key) {
-			// An earlier run of the proxy may have added the key and stopped. The fee recipient is
-			// worth a write for that. So is the graffiti, which proxies before 0.7.0 did not pad.
+			// An earlier run of the proxy may have added the key, and stopped before it wrote the
+			// settings. The fee recipient is important enough to write in any case. The graffiti is
+			// written too, because proxies before 0.7.0 did not pad it.
 			c.states[feeRecipient].mustWrite[key] = true
 			c.states[graffiti].mustWrite[key] = true
 			c.check(key)
@@ -255,8 +257,8 @@ func (c *settingsSyncer) recordFailures() {
 	var failures []string
 	for i := range c.states {
 		s := &c.states[i]
-		// A client that never accepted a value can refuse its deletion too. Removing it from the
-		// pool must end the alarm.
+		// A client that never accepted a value can refuse its deletion too. Do not report that
+		// refusal, because removing the value from the pool must clear the error.
 		nothingToDelete := s.want == "" && len(s.written) == 0
 		switch err := s.err(); {
 		case err == nil, nothingToDelete:
@@ -397,8 +399,8 @@ func (c *settingsSyncer) apply(ctx context.Context, s *settingState, key string)
 }
 
 // write sends the pool's value. It pads a graffiti with the zero bytes that the block has anyway,
-// because Prysm passes it on as it is, and its beacon node's REST API builds no block with a
-// shorter one. A client that rejects the padding gets the plain text.
+// because Prysm passes the graffiti on unchanged, and the REST API of Prysm's beacon node builds no
+// block if the graffiti is too short. A client that rejects the padding gets the plain text.
 func (c *settingsSyncer) write(ctx context.Context, s *settingState, key string) error {
 	if s.setting == graffiti && len(s.want) < graffitiBytes {
 		err := c.keymanager.setSetting(ctx, key, graffiti, s.want+strings.Repeat("\x00", graffitiBytes-len(s.want)))

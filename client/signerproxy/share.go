@@ -74,8 +74,8 @@ type shareReporter struct {
 	// post sends a report to the cluster. Its error wraps errRefused if the cluster refuses the
 	// pod.
 	post func(context.Context, wire.PoolPodReport) (wire.PoolShare, error)
-	// every is the interval of the report loop and of the loader. Sending on reportNow or loadNow
-	// wakes them earlier.
+	// every is the interval of the report loop and of the keyLoader. Sending on reportNow or
+	// loadNow wakes them earlier.
 	every time.Duration
 
 	reportNow, loadNow    chan struct{}
@@ -89,7 +89,7 @@ type shareReporter struct {
 	// once. A client that rejects the keys keeps failing, and counts as down until it accepts them.
 	share wire.PoolShare
 	// current is true if share.Keys is up to date: the leader confirmed the list in its last
-	// answer, and knew which keys the client had loaded. The loader removes keys from the client
+	// answer, and knew which keys the client had loaded. The keyLoader removes keys from the client
 	// only while current is true.
 	current bool
 	// loaded lists the keys that the client has, in sorted order.
@@ -107,8 +107,8 @@ type shareReporter struct {
 	// refusedKeys has the loaded keys whose registration was refused, until their settings are
 	// queued to be written again.
 	refusedKeys map[string]bool
-	// findings tells the cluster which settings the client refuses, and whether it is ready for
-	// Gloas.
+	// findings tells the cluster which settings the client refuses, and whether it is ready for the
+	// Gloas fork.
 	findings wire.ClientFindings
 	// reimport is the state of a workaround for Teku, which gives a new key sync committee duties
 	// only after a second import.
@@ -197,9 +197,10 @@ func (s *shareReporter) run(stop context.Context) {
 // maxReportPauseFactor is the longest time between two reports, as a multiple of the usual one.
 const maxReportPauseFactor = 3
 
-// reportPause returns the time until the next report, unless the client changes before. A ready pod
-// that transfers no keys has no change to report, but still reports four times in the slot after
-// which it would count as silent.
+// reportPause returns the time until the next report. A change in the client triggers a report
+// sooner. A stable pod, which is ready and transfers no keys, has no change to report and pauses
+// longer. It still reports four times per slot, because the cluster counts a pod as silent after
+// one slot without a report.
 //
 // A client that still has a key beyond its share is not stable. A new leader allows that key only
 // after the pod's next report, and a signing request cannot wait for the longer pause.
@@ -261,8 +262,8 @@ func (s *shareReporter) report(ctx context.Context) {
 	s.current = hasShare && answer.LoadedVersion == r.LoadedVersion
 	if err != nil {
 		s.attested = s.attested || r.Attested
-		// A busy leader may have no time for the list of keys. The next report goes without it, so
-		// that the pod does not seem silent.
+		// A busy leader may have had no time to process the list of keys. Omit the list from the
+		// next report, so that the pod does not seem silent.
 		s.leaderVersion = s.loadedVersion
 		return
 	}

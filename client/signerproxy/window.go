@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// slowAnswer is the time from which an answer shows that requests queue at the node. It is well
-	// below tryTime, after which each request would go to other nodes too.
+	// An answer that takes slowAnswer or longer shows that requests are queuing at the node. This
+	// threshold is well below tryTime, after which each request would go to other nodes too.
 	slowAnswer = 500 * time.Millisecond
 	// windowWait is how long an attestation waits in the proxy. That leaves the nodes enough of
 	// totalTime to sign it.
@@ -21,7 +21,8 @@ const (
 	burstTime = time.Second
 	// calmTime is how long a limit outlasts the last sign of overload.
 	calmTime = 2 * time.Second
-	// minWindow is the lowest limit. While the window sheds, it is half of that.
+	// minWindow is the lowest limit. In the state "shedding", the lowest limit is half of
+	// minWindow.
 	minWindow = 32
 	// growth is what each fast answer adds to the limit, which thus grows by that fraction in each
 	// round trip.
@@ -60,7 +61,7 @@ type congestionWindow struct {
 	signedAt map[int64]time.Time
 }
 
-// admit waits until an attestation may go to a node. The caller calls leave when the request has
+// admit waits until an attestation may go to a node. The caller calls release when the request has
 // ended.
 func (w *congestionWindow) admit(ctx context.Context) (leave func(signed bool), err error) {
 	place, wait, err := w.enter()
@@ -171,9 +172,9 @@ func (w *congestionWindow) signedBy(node int64) {
 }
 
 // extraTimeFor returns how much longer a slow attestation should wait for this node alone. A node
-// that has many in flight and still signs does not hang, and sending its requests to other nodes
-// too would multiply the load. While the window sheds, a node may even let all requests in flight
-// time out once.
+// that has many attestations in flight and still signs is overloaded, not hung. Sending its
+// requests to other nodes too would multiply the load. In the state "shedding", a node does not
+// count as hung even if all its requests in flight time out once.
 func (w *congestionWindow) extraTimeFor(node int64) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -77,7 +77,7 @@ func (b *Books) keys() (map[validator.PublicKey]bool, error) {
 func (b *Books) addresses(chainID uint64) []common.Address {
 	var all []common.Address
 	for _, a := range b.Accounts {
-		if uint64(a.ChainID) == chainID { //nolint:gosec // of the API, not negative
+		if uint64(a.ChainID) == chainID { //nolint:gosec // the API's chain IDs are not negative
 			all = append(all, common.HexToAddress(a.Address))
 		}
 	}

@@ -85,7 +85,7 @@ const retiredForeign = "foreign"
 // compareUnrecordedEvents checks the DepositEvents of a key for which the cluster has recorded no
 // deposit on this chain. A deposit from one of the cluster's funding accounts is always reported as
 // a discrepancy, because it should have been recorded. A third-party deposit is reported too,
-// unless the argument known says that the cluster expects one.
+// unless thirdPartyExpected is true.
 func (c *comparison) compareUnrecordedEvents(key validator.PublicKey, events []Event, known bool) {
 	for _, e := range events {
 		switch tx := c.chain.Transactions[e.TxHash]; {
@@ -100,8 +100,9 @@ func (c *comparison) compareUnrecordedEvents(key validator.PublicKey, events []E
 	}
 }
 
-// compareAdoptedKey checks a key that already had a deposit on the chain when the cluster derived
-// it. It compares the cluster's record of that deposit with the key's events.
+// compareAdoptedKey checks an adopted key, which is a key that already had a deposit on the chain
+// when the cluster derived it. It compares the cluster's record of that deposit with the key's
+// events.
 func (c *comparison) compareAdoptedKey(key validator.PublicKey, k wire.Key, events []Event) {
 	stake := k.Adopted
 	found := false

@@ -14,7 +14,7 @@ type nonceUse struct {
 	// pubkey is the key of the deposit. It is empty if no deposit used the nonce.
 	pubkey  string
 	deposit wire.Deposit      // deposit is set if a deposit's current transactions have this nonce.
-	own     bool              // own reports whether deposit is set.
+	own     bool              // current reports whether deposit is set.
 	lost    bool              // lost is set if a deposit tried this nonce earlier, without success.
 	state   wire.DepositState // state is a copy of deposit.State.
 	change  wire.StakeChange  // change is set if a stake change used the nonce.

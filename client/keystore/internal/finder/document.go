@@ -98,8 +98,8 @@ func (d *document) visit(value, password any) {
 	}
 }
 
-// visitText refuses a string value that may hide keys. Keystores that it can identify are left to
-// [finder.refuseUnread].
+// visitText reports a string value that may hide keys as Unavailable or Damaged. Keystores that it
+// can identify are only recorded, and [finder.refuseUnread] decides about them later.
 func (d *document) visitText(text []byte) {
 	var found keyTraces
 	found.scan(text)
@@ -182,7 +182,7 @@ func (d *document) recognizeSecret(o object) {
 	})
 }
 
-// addSecretField adds the entries of a Secret's field, and refuses those that it cannot read.
+// addSecretField adds the entries of a Secret's field, and reports unreadable entries as Damaged.
 func (a *archive) addSecretField(secret object, field string) error {
 	entries := secret.object(field)
 	if entries == nil && secret.has(field) {

@@ -110,8 +110,9 @@ type finder struct {
 	hasLinks bool
 	unpacked unpacked
 
-	// expected maps a file to the keystores that it has traces of, and readMessages has those that
-	// were read. See traces.go.
+	// expected maps a file to the keystores whose traces it contains, and readMessages has the
+	// keystores that were actually read. Both identify a keystore by its "message" fields. See
+	// traces.go.
 	expected     map[string][]string
 	readMessages map[string]bool
 

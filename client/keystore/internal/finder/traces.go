@@ -11,9 +11,9 @@ import (
 	"strings"
 )
 
-// The parsers know only some formats, so what they did not find proves nothing. Each file is
-// therefore also scanned for traces of keys, without regard to its syntax. A file is harmless only
-// if the parsers have accounted for all its traces.
+// The parsers know only some formats, so a file can contain keys that they do not find. Each file
+// is therefore also scanned for traces of keys, without regard to its syntax. A file is harmless
+// only if the parsers have accounted for all its traces.
 
 const (
 	reasonUnread = "contains a key, or an archive, in a form that cannot be read: " +
@@ -24,8 +24,8 @@ const (
 	// minEncoded is the length of the shortest base64 text that is examined. A secret key alone is
 	// longer.
 	minEncoded = 40
-	// scanOverlap is larger than an encoded keystore, so that each lies whole within one window of
-	// a scan.
+	// scanOverlap is larger than an encoded keystore, so that every keystore lies entirely within
+	// one window of a scan.
 	scanOverlap = 8 << 10
 )
 
@@ -50,8 +50,8 @@ type keyTraces struct {
 	marked bool
 }
 
-// scanRest scans what follows the head of a file, with little memory. It fails if that is more than
-// limit bytes.
+// scanRest scans what follows the head of a file, with little memory. It fails if the rest has more
+// than limit bytes.
 func (t *keyTraces) scanRest(head []byte, rest io.Reader, limit int64) error {
 	window := make([]byte, scanOverlap+headSize)
 	defer clear(window)
@@ -100,7 +100,7 @@ func (t *keyTraces) scanEncoded(run []byte) {
 	decoded := make([]byte, len(run))
 	defer clear(decoded)
 	for offset := range 4 {
-		// Only the last character can be left over.
+		// Ignore the error, because it can only concern a single leftover character at the end.
 		n, _ := base64.RawStdEncoding.Decode(decoded, run[offset:])
 		folded := foldASCII(decoded[:n])
 		identified := t.addMessages(folded)
@@ -150,7 +150,7 @@ func containsAny(text []byte, parts ...string) bool {
 	return slices.ContainsFunc(parts, func(part string) bool { return bytes.Contains(text, []byte(part)) })
 }
 
-// noteRead records that a keystore has its place in the result.
+// markRead records that a keystore is accounted for in the result.
 func (f *finder) noteRead(keystore object) {
 	for _, module := range []string{"checksum", "cipher"} {
 		message := keystore.object("crypto").object(module).text("message")
@@ -161,15 +161,16 @@ func (f *finder) noteRead(keystore object) {
 
 func (f *finder) isUnread(message string) bool { return !f.readMessages[message] }
 
-// expect records the keystores that a file has traces of. Another file may still supply them.
+// expect records the keystores whose traces a file contains. They may still be read from another
+// file.
 func (f *finder) expect(name string, messages []string) {
 	if slices.ContainsFunc(messages, f.isUnread) {
 		f.expected[name] = append(f.expected[name], messages...)
 	}
 }
 
-// refuseUnread refuses each file with traces of a keystore that was read nowhere, unless a part of
-// it is refused already.
+// refuseUnread reports a file as Damaged if it contains traces of a keystore that was not read from
+// any file. It skips files of which a part is already reported as Damaged or Unavailable.
 func (f *finder) refuseUnread() {
 	for _, other := range f.Others {
 		if other.Kind == Harmless {
