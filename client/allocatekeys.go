@@ -245,10 +245,10 @@ func (c *Client) awaitClusterID(ctx context.Context, retryOptions call) (string,
 func (c *Client) checkClusterID(id string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.cluster != "" && c.cluster != id {
-		return fmt.Errorf("%w: from cluster %q, earlier ones from %q", ErrAnswer, id, c.cluster)
+	if c.clusterID != "" && c.clusterID != id {
+		return fmt.Errorf("%w: from cluster %q, earlier ones from %q", ErrAnswer, id, c.clusterID)
 	}
-	c.cluster = id
+	c.clusterID = id
 	return nil
 }
 

@@ -150,12 +150,12 @@ func (c *Client) StoredBackups(ctx context.Context) (wire.Backups, error) {
 }
 
 func (c *Client) listBackups(ctx context.Context, flag string) (wire.Backups, error) {
-	const readTime = 20 * time.Second // This is the server's own time limit.
+	const listTimeout = 20 * time.Second // This is the server's own time limit.
 	b, err := doAs[wire.Backups](ctx, c, call{
 		method: http.MethodGet,
 		path:   pathBackups,
 		query:  url.Values{flag: {"true"}},
-		wait:   readTime,
+		wait:   listTimeout,
 	})
 	if err != nil {
 		return b, fmt.Errorf("list backups: %w", err)

@@ -37,8 +37,8 @@ type Client struct {
 	leader *url.URL
 	// forwardUntil is when the client stops asking followers to forward its requests.
 	forwardUntil time.Time
-	// cluster is the cluster's ID, once it is known.
-	cluster string
+	// clusterID is the cluster's ID, once it is known.
+	clusterID string
 	// clusterByOrigin maps each server's origin to the cluster ID in its last answer. ownClusterID
 	// is the ID of the cluster whose servers are asked first.
 	clusterByOrigin map[string]string
@@ -138,19 +138,19 @@ func newTransport(config Config) (*http.Transport, error) {
 	if err != nil {
 		return nil, err
 	}
-	secure := &tls.Config{MinVersion: tls.VersionTLS12, CipherSuites: outside.CipherSuites(), RootCAs: roots}
+	tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12, CipherSuites: outside.CipherSuites(), RootCAs: roots}
 	if len(config.Certificate) > 0 {
 		pair, err := tls.X509KeyPair(config.Certificate, config.Key)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrCertificate, err)
 		}
-		secure.Certificates = []tls.Certificate{pair}
+		tlsConfig.Certificates = []tls.Certificate{pair}
 	} else if config.CertFile != "" {
-		secure.GetClientCertificate = config.certificateReader()
+		tlsConfig.GetClientCertificate = config.certificateReader()
 	}
 	transport := &http.Transport{
 		DialContext:         config.dialer(),
-		TLSClientConfig:     secure,
+		TLSClientConfig:     tlsConfig,
 		TLSHandshakeTimeout: config.DialTimeout,
 		ForceAttemptHTTP2:   true,
 		// HTTP/2 pings detect a server that fails while a request waits for its answer.

@@ -101,16 +101,16 @@ func (c *Client) ActWith(
 ) (wire.LogicalCloudStatus, error) {
 	ctx, cancel := c.limitWait(ctx)
 	defer cancel()
-	since := c.config.Clock.Now()
+	began := c.config.Clock.Now()
 	before, err := c.cloudStatus(ctx, project, cloud)
 	for err == nil {
-		var now wire.LogicalCloudStatus
-		now, err = c.actOnce(ctx, project, cloud, action, o, before.Revision)
+		var status wire.LogicalCloudStatus
+		status, err = c.actOnce(ctx, project, cloud, action, o, before.Revision)
 		if err == nil {
-			return now, nil
+			return status, nil
 		}
 		again := errors.Is(err, errNotStarted)
-		outOfTime := c.config.RetryFor > 0 && c.config.Clock.Now().After(since.Add(c.config.RetryFor))
+		outOfTime := c.config.RetryFor > 0 && c.config.Clock.Now().After(began.Add(c.config.RetryFor))
 		if !again || outOfTime {
 			break
 		}
@@ -129,7 +129,7 @@ var errNotStarted = errors.New("the status shows that it did not start")
 func (c *Client) actOnce(
 	ctx context.Context, project, cloud string, action CloudAction, o ActOptions, after int64,
 ) (wire.LogicalCloudStatus, error) {
-	now, lost := doAs[wire.LogicalCloudStatus](ctx, c,
+	status, actErr := doAs[wire.LogicalCloudStatus](ctx, c,
 		call{
 			method: http.MethodPost,
 			path:   cloudPath(project, cloud) + "/" + string(action),
@@ -139,25 +139,25 @@ func (c *Client) actOnce(
 	// For compatibility with scripts written for EMCO (the multi-cluster orchestrator whose API for
 	// logical clouds the servers also offer), servers accept some actions that have no effect. The
 	// client reports these as errors.
-	updatesTerminated := action == Update && now.State == wire.CloudStateTerminated
-	if lost == nil && (now.State == wire.CloudStateCreated || updatesTerminated) {
-		return now, &Problem{
+	updatesTerminated := action == Update && status.State == wire.CloudStateTerminated
+	if actErr == nil && (status.State == wire.CloudStateCreated || updatesTerminated) {
+		return status, &Problem{
 			Status: http.StatusConflict,
 			Type:   TypeWrongState,
-			Detail: fmt.Sprintf("it is %s: instantiate it first", now.State),
+			Detail: fmt.Sprintf("it is %s: instantiate it first", status.State),
 		}
 	}
-	if lost == nil || !errors.Is(lost, ErrOutcomeUnknown) || ctx.Err() != nil {
-		return now, lost
+	if actErr == nil || !errors.Is(actErr, ErrOutcomeUnknown) || ctx.Err() != nil {
+		return status, actErr
 	}
-	now, err := c.cloudStatus(ctx, project, cloud)
+	status, err := c.cloudStatus(ctx, project, cloud)
 	if err != nil {
-		return now, fmt.Errorf("%w; read status: %w", lost, err)
+		return status, fmt.Errorf("%w; read status: %w", actErr, err)
 	}
-	if !wasStartedAfter(now, action, after) {
-		return now, fmt.Errorf("%w; %w", lost, errNotStarted)
+	if !wasStartedAfter(status, action, after) {
+		return status, fmt.Errorf("%w; %w", actErr, errNotStarted)
 	}
-	return now, nil
+	return status, nil
 }
 
 // wasStartedAfter reports whether the action was started at a revision later than the given one.

@@ -52,11 +52,11 @@ func (c *Client) ClusterOfLeader(ctx context.Context) (wire.Cluster, error) {
 	if err != nil || r.status != http.StatusOK {
 		return cluster, nil
 	}
-	better, err := decode[wire.Cluster](r)
-	if err != nil || better.ClusterID != cluster.ClusterID {
+	leadersView, err := decode[wire.Cluster](r)
+	if err != nil || leadersView.ClusterID != cluster.ClusterID {
 		return cluster, nil
 	}
-	return better, nil
+	return leadersView, nil
 }
 
 // clusterFromOtherServers asks the other configured servers in turn, and returns the first answer

@@ -155,7 +155,7 @@ func (c *Client) kubeconfig(ctx context.Context, o KubeconfigOptions) (Kubeconfi
 // CertificateSerial returns the serial number of the certificate in the kubeconfig of one cluster
 // reference. The request creates no audit record. The result is empty if there is no certificate,
 // or if the server is too old to report the number. For a user who signs in through an identity
-// provider, the result is instead the name of the user's service account.
+// provider, the result is instead based on the name of the user's service account.
 func (c *Client) CertificateSerial(ctx context.Context, o KubeconfigOptions) (string, error) {
 	o.Hold = -1
 	q, err := o.call()

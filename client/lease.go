@@ -54,7 +54,7 @@ func (c *Client) RenewLease(ctx context.Context, namespace, pod, podUID string, 
 // the caller does not conclude that the pod has lost its keys.
 func (c *Client) confirmCluster(ctx context.Context, refusal error) error {
 	c.mu.Lock()
-	known := c.cluster
+	known := c.clusterID
 	c.mu.Unlock()
 	if known == "" {
 		return refusal

@@ -213,10 +213,10 @@ func (c *Client) candidates() []*url.URL {
 }
 
 // setLeader stores the server that the next call asks first. Callers pass nil after a failure.
-func (c *Client) setLeader(by *url.URL) {
+func (c *Client) setLeader(server *url.URL) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.leader = by
+	c.leader = server
 }
 
 // forwardFor is how long the client asks followers to forward its requests, after a redirect did

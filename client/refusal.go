@@ -71,10 +71,10 @@ func (c *Client) isForeign(cluster string) bool {
 type refusalRank int
 
 const (
-	ofForeignCluster refusalRank = iota
-	ofAnyToken
-	ofAnyCluster
-	ofOwnCluster
+	rankForeign refusalRank = iota
+	rankUnauthenticated
+	rankUnknownCluster
+	rankOwnCluster
 )
 
 func (c *Client) rankRefusal(f refusal) refusalRank {
@@ -82,13 +82,13 @@ func (c *Client) rankRefusal(f refusal) refusalRank {
 	defer c.mu.Unlock()
 	switch cluster := f.reply.cluster(); {
 	case c.isForeign(cluster), f.problem.Type == typeBlank:
-		return ofForeignCluster
+		return rankForeign
 	case cluster != "" && cluster == c.ownClusterID:
-		return ofOwnCluster
+		return rankOwnCluster
 	case f.problem.Status == http.StatusUnauthorized:
-		return ofAnyToken
+		return rankUnauthenticated
 	}
-	return ofAnyCluster
+	return rankUnknownCluster
 }
 
 // mayBeServerSpecific reports whether the other servers should be asked before a refusal is
@@ -100,14 +100,14 @@ func (c *Client) mayBeServerSpecific(q call, f refusal) bool {
 	isRead := q.method == http.MethodGet
 	unknown := status == http.StatusNotFound || status == http.StatusMethodNotAllowed
 	unknownOrForbidden := unknown || status == http.StatusForbidden
-	switch w := c.rankRefusal(f); {
+	switch rank := c.rankRefusal(f); {
 	case isTemporary(status), q.retriesAfterGatewayError(f.problem):
 		return false
-	case w == ofForeignCluster:
+	case rank == rankForeign:
 		return isRead || status < http.StatusInternalServerError
 	case c.isSharedRefusal(f.class()):
 		return false
-	case w == ofOwnCluster && f.reply.header.Get(stateHeader) != "":
+	case rank == rankOwnCluster && f.reply.header.Get(stateHeader) != "":
 		return false
 	}
 	return status == http.StatusUnauthorized || (isRead && unknownOrForbidden)
@@ -151,11 +151,11 @@ func (c *Client) finalRefusal(s *callState) (best refusal, isFinal bool) {
 			best = f
 		}
 	}
-	left := s.serversToAsk(c.candidates())
-	w := c.rankRefusal(best)
-	isFinal = c.allServersRefused(s) || w == ofOwnCluster
-	if !isFinal && w != ofForeignCluster {
-		isFinal = !c.anyInOtherCluster(left, best.reply.cluster())
+	remaining := s.serversToAsk(c.candidates())
+	rank := c.rankRefusal(best)
+	isFinal = c.allServersRefused(s) || rank == rankOwnCluster
+	if !isFinal && rank != rankForeign {
+		isFinal = !c.anyInOtherCluster(remaining, best.reply.cluster())
 	}
 	if isFinal && same && len(s.refusals) > 1 {
 		c.mu.Lock()
@@ -178,8 +178,8 @@ func (c *Client) anyInOtherCluster(servers []*url.URL, cluster string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.ContainsFunc(servers, func(server *url.URL) bool {
-		named := c.clusterByOrigin[origin(server)]
-		return named != "" && named != cluster
+		reported := c.clusterByOrigin[origin(server)]
+		return reported != "" && reported != cluster
 	})
 }
 
@@ -232,11 +232,11 @@ func (c *Client) CompareServers(ctx context.Context) error {
 	return differentClustersError(c.clusterByOrigin)
 }
 
-func differentClustersError(named map[string]string) error {
+func differentClustersError(clusterByOrigin map[string]string) error {
 	var list []string
 	clusters := map[string]bool{}
-	for _, server := range slices.Sorted(maps.Keys(named)) {
-		if cluster := named[server]; cluster != "" {
+	for _, server := range slices.Sorted(maps.Keys(clusterByOrigin)) {
+		if cluster := clusterByOrigin[server]; cluster != "" {
 			clusters[cluster] = true
 			list = append(list, fmt.Sprintf("%s is in %.64q", server, cluster))
 		}

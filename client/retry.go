@@ -179,8 +179,8 @@ func (c *Client) round(ctx context.Context, s *callState) (r reply, done bool, e
 			c.setLeader(nil)
 			return r, true, s.timeoutError(ctx.Err())
 		}
-		heldBack := c.deferRefusal(s, server, r, err)
-		if s.record(origin(server), r, err) && !heldBack {
+		deferred := c.deferRefusal(s, server, r, err)
+		if s.record(origin(server), r, err) && !deferred {
 			return r, true, s.last
 		}
 		if s.uncertain && s.call.once {

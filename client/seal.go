@@ -82,8 +82,8 @@ type NodeSeal struct {
 // Seal returns the seal status and keyring of every member. It returns an error only if it cannot
 // list the members. The errors of individual members are in the result.
 func (c *Client) Seal(ctx context.Context) ([]NodeSeal, error) {
-	return eachMember(ctx, c, func(ctx context.Context, member *url.URL, of *NodeSeal) (err error) {
-		of.Seal, err = askMember[wire.Seal](ctx, c, member, call{method: http.MethodGet, path: pathSeal})
+	return eachMember(ctx, c, func(ctx context.Context, member *url.URL, result *NodeSeal) (err error) {
+		result.Seal, err = askMember[wire.Seal](ctx, c, member, call{method: http.MethodGet, path: pathSeal})
 		return err
 	})
 }
@@ -91,10 +91,10 @@ func (c *Client) Seal(ctx context.Context) ([]NodeSeal, error) {
 // VerifySeal makes every member test its key-encryption keys in the way that it would use them
 // after a restart.
 func (c *Client) VerifySeal(ctx context.Context) ([]NodeSeal, error) {
-	return eachMember(ctx, c, func(ctx context.Context, member *url.URL, of *NodeSeal) error {
+	return eachMember(ctx, c, func(ctx context.Context, member *url.URL, result *NodeSeal) error {
 		v, err := askMember[wire.SealVerification](ctx, c, member,
 			call{method: http.MethodPost, path: pathSeal + "/verify"})
-		of.Verified = v.Keys
+		result.Verified = v.Keys
 		return err
 	})
 }

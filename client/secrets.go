@@ -121,8 +121,8 @@ var derivationPath = regexp.MustCompile(`^(m(/[0-9]{1,10}){1,8})?$`)
 
 // openKey parses a secret, and checks that it belongs to the public key that the allocation lists
 // at the same position.
-func openKey(named string, secret wire.KeySecret) (ValidatorKey, error) {
-	public, err := validator.ParsePublicKey(named)
+func openKey(listed string, secret wire.KeySecret) (ValidatorKey, error) {
+	public, err := validator.ParsePublicKey(listed)
 	if err != nil {
 		return ValidatorKey{}, fmt.Errorf("%w: %w", ErrAnswer, err)
 	}

@@ -110,9 +110,9 @@ func (s *SignIn) Finish(ctx context.Context, query url.Values) (Token, error) {
 	return Token(session.Token), nil
 }
 
-func hasOrigin(address string, of *url.URL) bool {
+func hasOrigin(address string, server *url.URL) bool {
 	u, err := url.Parse(address)
-	return err == nil && origin(u) == origin(of)
+	return err == nil && origin(u) == origin(server)
 }
 
 // OwnClouds returns the logical clouds that list the signed-in person as a user.

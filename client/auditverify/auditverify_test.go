@@ -32,9 +32,9 @@ func (s *source) AuditPage(_ context.Context, _ client.AuditFilter, from int64) 
 	return page, nil
 }
 
-func check(t *testing.T, l *clienttest.AuditLog, noted []audit.Head, files ...[]byte) (*Report, error) {
+func check(t *testing.T, l *clienttest.AuditLog, savedHeads []audit.Head, files ...[]byte) (*Report, error) {
 	t.Helper()
-	s, err := read(files, noted)
+	s, err := read(files, savedHeads)
 	if err != nil {
 		return nil, err
 	}
@@ -44,12 +44,12 @@ func check(t *testing.T, l *clienttest.AuditLog, noted []audit.Head, files ...[]
 // lenient accepts missing records, so that only changes are errors.
 var lenient = Bounds{AllowGaps: true, MaxLag: 1000}
 
-func read(files [][]byte, noted []audit.Head) (*Shipped, error) {
+func read(files [][]byte, savedHeads []audit.Head) (*Shipped, error) {
 	var list []File
 	for _, text := range files {
 		list = append(list, File{Name: "file", Reader: bytes.NewReader(text)})
 	}
-	return ReadFiles(list, noted)
+	return ReadFiles(list, savedHeads)
 }
 
 func headOf(r audit.Record) audit.Head { return audit.Head{Seq: r.Seq, Hash: r.Hash} }
@@ -127,9 +127,9 @@ func TestManipulationIsDetected(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l := clienttest.NewAuditLog(10)
-			noted := l.Head()
+			savedHeads := l.Head()
 			test.change(l)
-			_, err := check(t, l, []audit.Head{noted})
+			_, err := check(t, l, []audit.Head{savedHeads})
 			require.ErrorContains(t, err, test.wantError)
 			var broken *audit.BrokenError
 			require.True(t, errors.As(err, &broken) || errors.Is(err, ErrDifferent) || errors.Is(err, client.ErrAnswer))
@@ -176,11 +176,11 @@ func TestFilesMatchCluster(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			noted := heads[1:]
+			savedHeads := heads[1:]
 			if name == "whole" {
-				noted = heads // the cluster has dropped the first one, the file has it
+				savedHeads = heads // the cluster has dropped the first one, the file has it
 			}
-			r, err := check(t, l, noted, test.files...)
+			r, err := check(t, l, savedHeads, test.files...)
 			require.NoError(t, err)
 			require.Equal(t, test.records, r.FileRecords)
 			require.Equal(t, test.gaps, r.Gaps)

@@ -39,14 +39,14 @@ type clusterVerifier struct {
 // The error is an [audit.BrokenError], wraps [ErrDifferent] or [ErrIncomplete], or comes from a
 // failed request. If all records were read, the report is returned even with an error.
 func Cluster(ctx context.Context, source Source, s *Shipped, b Bounds) (*Report, error) {
-	w := &clusterVerifier{Report: &Report{}, runStarts: make(map[uint64]audit.Record), fileEnd: s.end()}
-	s.fillReport(w.Report)
+	v := &clusterVerifier{Report: &Report{}, runStarts: make(map[uint64]audit.Record), fileEnd: s.end()}
+	s.fillReport(v.Report)
 	for _, run := range s.runs {
-		w.runStarts[run.first.Seq] = run.first
-		w.runEnds = append(w.runEnds, run.last)
+		v.runStarts[run.first.Seq] = run.first
+		v.runEnds = append(v.runEnds, run.last)
 	}
-	report, err := w.verify(ctx, source, s, b)
-	heads := w.unmatched(err)
+	report, err := v.verify(ctx, source, s, b)
+	heads := v.unmatched(err)
 	if len(heads) > 0 {
 		err = explainByRestore(ctx, source, heads, err)
 	}
@@ -84,7 +84,7 @@ func (v *clusterVerifier) verify(ctx context.Context, source Source, s *Shipped,
 
 // verifyPage verifies one page. The page must continue the previous one, unless the cluster has
 // deleted records in the meantime.
-func (v *clusterVerifier) verifyPage(page wire.AuditPage, noted []audit.Head) error {
+func (v *clusterVerifier) verifyPage(page wire.AuditPage, savedHeads []audit.Head) error {
 	anchor, err := client.AuditHead(page.Anchor)
 	if err != nil {
 		return err
@@ -92,7 +92,7 @@ func (v *clusterVerifier) verifyPage(page wire.AuditPage, noted []audit.Head) er
 	if v.chain == nil {
 		v.chain = audit.NewChain(anchor)
 		v.Anchor = anchor
-		v.chain.Expect(noted...)
+		v.chain.Expect(savedHeads...)
 		v.chain.Expect(v.runEnds...)
 		if anchor.Seq > 0 && len(anchor.Hash) == 0 {
 			v.Notes = append(v.Notes,

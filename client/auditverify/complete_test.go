@@ -182,28 +182,33 @@ func TestTruncatedFilesWithoutCluster(t *testing.T) {
 	t.Parallel()
 	l := clienttest.NewAuditLog(23)
 	text := l.Lines()
-	noted := []audit.Head{headOf(l.Records[17])}
+	savedHeads := []audit.Head{headOf(l.Records[17])}
 	for name, test := range map[string]struct {
 		files     [][]byte
 		noted     []audit.Head
 		allow     bool
 		wantError string
 	}{
-		"whole": {[][]byte{text}, noted, false, ""},
+		"whole": {[][]byte{text}, savedHeads, false, ""},
 		"end":   {[][]byte{lines(text, 1, 15)}, nil, false, ""}, // and a note
 		"end that was noted": {
 			[][]byte{lines(text, 1, 15)},
-			noted,
+			savedHeads,
 			true,
 			"the file ends at record 15, but record 18 was saved: the file was truncated",
 		},
 		"another one was noted": {[][]byte{text}, []audit.Head{{Seq: 18, Hash: l.Head().Hash}}, true, "record 18:"},
-		"beginning":             {[][]byte{lines(text, 10, 23)}, noted, false, "records 1 to 9 are missing"},
-		"beginning is allowed":  {[][]byte{lines(text, 10, 23)}, noted, true, ""},
-		"noted and not there":   {[][]byte{lines(text, 20, 23)}, noted, true, "no file contains the saved record 18"},
+		"beginning":             {[][]byte{lines(text, 10, 23)}, savedHeads, false, "records 1 to 9 are missing"},
+		"beginning is allowed":  {[][]byte{lines(text, 10, 23)}, savedHeads, true, ""},
+		"noted and not there": {
+			[][]byte{lines(text, 20, 23)},
+			savedHeads,
+			true,
+			"no file contains the saved record 18",
+		},
 		"midst": {
 			[][]byte{lines(text, 1, 9), lines(text, 12, 23)},
-			noted,
+			savedHeads,
 			false,
 			"records 10 to 11 are missing",
 		},
@@ -211,7 +216,7 @@ func TestTruncatedFilesWithoutCluster(t *testing.T) {
 		"behind another history": {
 			[][]byte{slices.Concat(gapLine(t, audit.Gap{First: 10, Last: 9, Anchor: l.Records[8].Hash}),
 				lines(text, 10, 23))},
-			noted, false, "records 1 to 9 are missing",
+			savedHeads, false, "records 1 to 9 are missing",
 		},
 		"a record was taken away": {
 			[][]byte{slices.Concat(lines(text, 1, 9), lines(text, 11, 23))},

@@ -55,13 +55,13 @@ type fileReader struct {
 	begun bool
 	// beginsRun is true if the next record begins a new run, which is a sequence of records without
 	// a gap.
-	beginsRun bool
-	noted     []audit.Head
+	beginsRun  bool
+	savedHeads []audit.Head
 }
 
-// ReadFiles verifies audit files, which must be ordered from oldest to newest. The argument noted
-// lists sequence numbers and hashes of records, saved earlier in order to detect a rewritten log.
-// If the files contain such a record, its hash must match.
+// ReadFiles verifies audit files, which must be ordered from oldest to newest. The argument
+// savedHeads lists sequence numbers and hashes of records, saved earlier in order to detect a
+// rewritten log. If the files contain such a record, its hash must match.
 //
 // Records that are missing between two files are reported as a gap. Within a file, a gap is
 // accepted only if a line of the file declares the gap. Sequence numbers may start over only if a
@@ -69,19 +69,19 @@ type fileReader struct {
 //
 // The error is an [audit.BrokenError], or wraps [ErrDifferent], [ErrIncomplete], [audit.ErrLine] or
 // a read error.
-func ReadFiles(files []File, noted []audit.Head) (*Shipped, error) {
+func ReadFiles(files []File, savedHeads []audit.Head) (*Shipped, error) {
 	r := &fileReader{
-		Shipped:   &Shipped{files: len(files)},
-		chain:     audit.NewChain(audit.Head{}),
-		beginsRun: true,
-		noted:     slices.Clone(noted),
+		Shipped:    &Shipped{files: len(files)},
+		chain:      audit.NewChain(audit.Head{}),
+		beginsRun:  true,
+		savedHeads: slices.Clone(savedHeads),
 	}
 	for _, f := range files {
 		if err := r.readFile(f); err != nil {
 			return nil, fmt.Errorf("%s: %w", f.Name, err)
 		}
 	}
-	r.unseen = r.noted
+	r.unseen = r.savedHeads
 	if r.hasFiles() && r.records == 0 {
 		return nil, fmt.Errorf("%w: no records", ErrIncomplete)
 	}
@@ -98,45 +98,45 @@ func ReadFiles(files []File, noted []audit.Head) (*Shipped, error) {
 
 func (r *fileReader) readFile(f File) error {
 	r.name = f.Name
-	begin := true
+	firstLine := true
 	for line, err := range audit.ReadLines(f.text()) {
 		switch {
 		case errors.Is(err, audit.ErrTorn):
-			if begin {
+			if firstLine {
 				return fmt.Errorf("%w: no complete line: %w", ErrIncomplete, err)
 			}
-			r.readNote("%s: %v; the line is ignored", f.Name, err)
+			r.addNote("%s: %v; the line is ignored", f.Name, err)
 			return nil
 		case err != nil:
 			return err
 		case line.Gap != nil:
-			err = r.readGap(*line.Gap, begin)
+			err = r.readGap(*line.Gap, firstLine)
 		default:
-			err = r.readRecord(*line.Record, begin)
+			err = r.readRecord(*line.Record, firstLine)
 		}
 		if err != nil {
 			return err
 		}
-		begin = false
+		firstLine = false
 	}
-	if begin {
+	if firstLine {
 		return fmt.Errorf("%w: the file is empty: truncated, or just rotated (then omit it)", ErrIncomplete)
 	}
 	return nil
 }
 
-func (r *fileReader) readNote(format string, args ...any) {
+func (r *fileReader) addNote(format string, args ...any) {
 	r.notes = append(r.notes, fmt.Sprintf(format, args...))
 }
 
 // readGap handles a line that declares missing records, and continues the hash chain after them.
-func (r *fileReader) readGap(g audit.Gap, begin bool) error {
+func (r *fileReader) readGap(g audit.Gap, firstLine bool) error {
 	if r.begun && g.First > g.Last {
 		r.replaceHistory(fmt.Errorf("%w: after record %d: %s", ErrDifferent, r.chain.Head().Seq, g.Reason), true)
 	}
-	if want := r.chain.Head().Seq + 1; r.begun && g.First != want && (!begin || g.First < want) {
+	if want := r.chain.Head().Seq + 1; r.begun && g.First != want && (!firstLine || g.First < want) {
 		broken := &audit.BrokenError{Seq: want, Why: fmt.Sprintf("found a gap from record %d instead", g.First)}
-		if !begin || g.First != 1 {
+		if !firstLine || g.First != 1 {
 			return broken
 		}
 		r.replaceHistory(broken, false)
@@ -149,17 +149,17 @@ func (r *fileReader) readGap(g audit.Gap, begin bool) error {
 	return nil
 }
 
-func (r *fileReader) readRecord(rec audit.Record, begin bool) error {
+func (r *fileReader) readRecord(rec audit.Record, firstLine bool) error {
 	want := r.chain.Head().Seq + 1
 	switch {
 	case !r.begun && r.beginsRun && rec.Seq > 1 && r.chain.Head().Seq == 0:
 		// The files begin after the cluster's first record.
 		r.beginRun(audit.Head{Seq: rec.Seq - 1})
-	case begin && r.begun && rec.Seq == 1:
+	case firstLine && r.begun && rec.Seq == 1:
 		// The sequence numbers start over because a new node wrote this file, so begin a new
 		// history.
 		r.replaceHistory(&audit.BrokenError{Seq: want, Why: "found record 1 instead"}, false)
-	case begin && rec.Seq > want:
+	case firstLine && rec.Seq > want:
 		r.gaps = append(r.gaps, audit.Gap{First: want, Last: rec.Seq - 1, Reason: "no file has these records"})
 		r.beginRun(audit.Head{Seq: rec.Seq - 1})
 	}
@@ -168,7 +168,7 @@ func (r *fileReader) readRecord(rec audit.Record, begin bool) error {
 	}
 	r.setStartOnce(rec.Seq)
 	r.add(rec, r.beginsRun)
-	r.noted = slices.DeleteFunc(r.noted, func(h audit.Head) bool {
+	r.savedHeads = slices.DeleteFunc(r.savedHeads, func(h audit.Head) bool {
 		return h.Seq == rec.Seq && bytes.Equal(h.Hash, rec.Hash)
 	})
 	r.begun = true
@@ -180,7 +180,7 @@ func (r *fileReader) readRecord(rec audit.Record, begin bool) error {
 // replaceHistory sets the current history aside and begins a new one. It is called when the
 // sequence numbers start over.
 func (r *fileReader) replaceHistory(unexplained error, announced bool) {
-	r.readNote("%s: another history follows record %d; the records until there are not compared with the cluster",
+	r.addNote("%s: another history follows record %d; the records until there are not compared with the cluster",
 		r.name, r.end())
 	r.replaced = append(r.replaced, replacedHistory{r.history, fmt.Errorf("%s: %w", r.name, unexplained), announced})
 	r.history = history{}

@@ -64,21 +64,21 @@ func Encode(chain wire.SlashingProtection, keys []string, now time.Time) ([]byte
 	if chain.SecondsPerSlot < 1 || chain.SlotsPerEpoch < 1 || len(chain.GenesisValidatorsRoot) != 2+64 {
 		return nil, errors.New("the cluster's answer has no chain parameters")
 	}
-	own := max(0, (now.Unix()-chain.GenesisTime)/chain.SecondsPerSlot)
-	if chain.Slot > own+maxAhead {
+	localSlot := max(0, (now.Unix()-chain.GenesisTime)/chain.SecondsPerSlot)
+	if chain.Slot > localSlot+maxAhead {
 		return nil, fmt.Errorf("%w: the keys were in use until slot %d by the leader's clock, "+
-			"but it is slot %d by this machine's clock: correct the clocks", ErrClock, chain.Slot, own)
+			"but it is slot %d by this machine's clock: correct the clocks", ErrClock, chain.Slot, localSlot)
 	}
-	slot := max(own, chain.Slot)
+	slot := max(localSlot, chain.Slot)
 	epoch := slot / chain.SlotsPerEpoch
 	source := epoch - 1
 	if chain.SourceEpoch != nil {
 		source = min(source, *chain.SourceEpoch)
 	}
 	f := file{Metadata: metadata{Version: "5", Root: chain.GenesisValidatorsRoot}, Data: make([]record, len(keys))}
-	number := func(n int64) string { return strconv.FormatInt(n, 10) }
-	blocks := []block{{number(slot)}}
-	attestations := []attestation{{Source: number(max(0, source)), Target: number(epoch)}}
+	decimal := func(n int64) string { return strconv.FormatInt(n, 10) }
+	blocks := []block{{decimal(slot)}}
+	attestations := []attestation{{Source: decimal(max(0, source)), Target: decimal(epoch)}}
 	if chain.BeforeGenesis && now.Unix() < chain.GenesisTime {
 		blocks = []block{}
 		attestations = []attestation{}

@@ -23,7 +23,7 @@ type Key struct {
 
 // publicKey returns the public key. It prefers the cached value, because computing the key is
 // expensive.
-func (k Key) name() validator.PublicKey {
+func (k Key) publicKey() validator.PublicKey {
 	if k.public == (validator.PublicKey{}) {
 		return k.Secret.PublicKey()
 	}
@@ -62,8 +62,8 @@ type Options struct {
 // maxScryptWorkers bounds the memory of parallel scrypt at 1 GiB.
 const maxScryptWorkers = 4
 
-// complete sets defaults, except for the password.
-func (o Options) complete() (Options, error) {
+// withDefaults sets defaults, except for the password.
+func (o Options) withDefaults() (Options, error) {
 	if o.KDF == Fast && o.Password.isSet() {
 		return Options{}, errFastWithPassword
 	}
@@ -121,7 +121,7 @@ func EncryptAll(ctx context.Context, keys []Key, options Options) ([]Keystore, e
 	if !options.Password.isSet() {
 		return nil, ErrEmptyPassword
 	}
-	options, err := options.complete()
+	options, err := options.withDefaults()
 	if err != nil {
 		return nil, err
 	}

@@ -132,7 +132,7 @@ func TestEncryptAllStops(t *testing.T) {
 
 func TestParallelReturnsTheFirstError(t *testing.T) {
 	t.Parallel()
-	options, err := Options{Workers: 2}.complete()
+	options, err := Options{Workers: 2}.withDefaults()
 	require.NoError(t, err)
 	first := errors.New("first")
 	ran := make([]bool, 100)
@@ -148,13 +148,13 @@ func TestParallelReturnsTheFirstError(t *testing.T) {
 
 func TestDefaults(t *testing.T) {
 	t.Parallel()
-	options, err := Options{}.complete()
+	options, err := Options{}.withDefaults()
 	require.NoError(t, err)
 	require.Equal(t, PBKDF2, options.KDF)
 	require.Equal(t, 262144, options.params.C)
-	options, err = Options{KDF: Scrypt}.complete()
+	options, err = Options{KDF: Scrypt}.withDefaults()
 	require.NoError(t, err)
 	require.LessOrEqual(t, options.Workers, maxScryptWorkers)
-	_, err = Options{KDF: "argon2"}.complete()
+	_, err = Options{KDF: "argon2"}.withDefaults()
 	require.ErrorContains(t, err, "pbkdf2, scrypt")
 }

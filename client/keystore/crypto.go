@@ -119,10 +119,10 @@ func (c Crypto) decryptBytes(password Password, derive deriveFunc) ([]byte, erro
 	if err != nil {
 		return nil, fmt.Errorf("%w: ciphertext: expected hexadecimal digits", ErrKeystore)
 	}
-	spellings := password.encodings()
-	defer textfile.Clear(spellings)
-	for _, spelling := range spellings {
-		key, err := derive(c.KDF, spelling)
+	encodings := password.encodings()
+	defer textfile.Clear(encodings)
+	for _, encoding := range encodings {
+		key, err := derive(c.KDF, encoding)
 		if err != nil {
 			return nil, err
 		}

@@ -21,8 +21,8 @@ func filesOf(dir string, layout Layout, key Key) (keystore, password string) {
 	if layout == Prysm {
 		return filepath.Join(dir, prysmAccounts), filepath.Join(dir, prysmPassword)
 	}
-	return filepath.Join(dir, pathsByLayout[layout].keystorePath(key.name())), filepath.Join(dir,
-		pathsByLayout[layout].passwordPath(key.name()))
+	return filepath.Join(dir, pathsByLayout[layout].keystorePath(key.publicKey())), filepath.Join(dir,
+		pathsByLayout[layout].passwordPath(key.publicKey()))
 }
 
 func protectionOf(t *testing.T, dir string, layout Layout, key Key) protection {

@@ -90,7 +90,7 @@ const samplePassword = "0070"
 func newSample(t *testing.T, n int) sample {
 	t.Helper()
 	key := testKeys(t, n+1)[n]
-	options, err := Options{params: &cheap, Password: testPassword(t, samplePassword)}.complete()
+	options, err := Options{params: &cheap, Password: testPassword(t, samplePassword)}.withDefaults()
 	require.NoError(t, err)
 	all, err := EncryptAll(t.Context(), []Key{key}, options)
 	require.NoError(t, err)
@@ -99,7 +99,8 @@ func newSample(t *testing.T, n int) sample {
 	wallet, err := encryptPrysm([]Key{key}, options)
 	require.NoError(t, err)
 	return sample{
-		key.name().String(), all[0].PublicKey, hex.EncodeToString(key.Secret.Bytes()), string(text), string(wallet),
+		key.publicKey().String(), all[0].PublicKey, hex.EncodeToString(key.Secret.Bytes()),
+		string(text), string(wallet),
 	}
 }
 
@@ -395,7 +396,7 @@ func TestReasonsContainNoSecret(t *testing.T) {
 func TestPasswordsAsOtherProgramsUseThem(t *testing.T) {
 	t.Parallel()
 	s := newSample(t, 0)
-	for file, spellings := range map[string][]string{
+	for file, encodings := range map[string][]string{
 		"se\u00f1a\ufb01\n":    {"sen\u0303afi", "senafi", "se\u00f1a\ufb01"},
 		"sen\u0303a\r\n":       {"se\u00f1a"},
 		"two\nlines":           {"twolines", "two"},
@@ -404,10 +405,10 @@ func TestPasswordsAsOtherProgramsUseThem(t *testing.T) {
 		"":                     {""},
 		"\xff\xfe\r\x00\n\x00": {""},
 	} {
-		for _, spelling := range spellings {
+		for _, encoding := range encodings {
 			k, err := Parse([]byte(s.keystore))
 			require.NoError(t, err)
-			key, err := k.Crypto.KDF.derive([]byte(spelling))
+			key, err := k.Crypto.KDF.derive([]byte(encoding))
 			require.NoError(t, err)
 			iv := make([]byte, 16)
 			message, err := aesCTR(key, iv, testKeys(t, 1)[0].Secret.Bytes())
@@ -418,7 +419,7 @@ func TestPasswordsAsOtherProgramsUseThem(t *testing.T) {
 			text, err := json.Marshal(k)
 			require.NoError(t, err)
 			keys, _ := outcome(t, files{"k.json": string(text), "k.txt": file}.write(t))
-			require.Equal(t, []string{s.public}, keys, "%q for %q", file, spelling)
+			require.Equal(t, []string{s.public}, keys, "%q for %q", file, encoding)
 		}
 	}
 	plain, err := ReadPassword(texttest.File(t, "plain\r\n"))

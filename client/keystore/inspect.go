@@ -133,8 +133,8 @@ func (f *folder) findDamage(found folderState) {
 			continue
 		}
 		f.checkMode(found, name, fileMode)
-		for above := path.Dir(name); above != "."; above = path.Dir(above) {
-			f.checkMode(found, above, folderMode)
+		for parent := path.Dir(name); parent != "."; parent = path.Dir(parent) {
+			f.checkMode(found, parent, folderMode)
 		}
 	}
 }
@@ -154,7 +154,7 @@ func (s folderState) missing(layout Layout, wanted []Key, options Options, where
 	requested := map[validator.PublicKey]bool{}
 	var need []Key
 	for _, key := range wanted {
-		public := key.name()
+		public := key.publicKey()
 		requested[public] = true
 		if !s.keys[public] || s.isDamaged(layout, public) {
 			need = append(need, key)
@@ -169,7 +169,7 @@ func (s folderState) missing(layout Layout, wanted []Key, options Options, where
 	if len(others) > 0 {
 		return nil, fmt.Errorf("%w: %s contains %s", ErrOtherKeys, where, shortList(others))
 	}
-	if layout == Prysm && (len(need) > 0 || len(s.ofManifest(options.Revoked)) > 0) {
+	if layout == Prysm && (len(need) > 0 || len(s.listedInManifest(options.Revoked)) > 0) {
 		// Prysm's wallet holds all keys in one file, so all are written again.
 		return wanted, nil
 	}

@@ -45,7 +45,7 @@ func Encrypt(secret *validator.SecretKey, password Password, kdf KDF, path strin
 }
 
 func (k encryptionKey) encryptSecret(key Key, drawn randomness) (Keystore, error) {
-	public := key.name()
+	public := key.publicKey()
 	plaintext := key.Secret.Bytes()
 	defer clear(plaintext)
 	keystore, err := k.encrypt(plaintext, drawn)

@@ -57,7 +57,7 @@ func (o *Opener) OpenAll(ctx context.Context, found []Found, common Password, op
 			options.KDF = Scrypt
 		}
 	}
-	options, err := options.complete()
+	options, err := options.withDefaults()
 	if err != nil {
 		return nil, err
 	}

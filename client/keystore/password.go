@@ -147,11 +147,11 @@ const maxPasswordLines = 8
 // caller must clear the result.
 func (p Password) encodings() [][]byte {
 	all := [][]byte{p.normalized()}
-	add := func(spelling []byte) {
-		if slices.ContainsFunc(all, func(known []byte) bool { return bytes.Equal(known, spelling) }) {
-			clear(spelling)
+	add := func(encoding []byte) {
+		if slices.ContainsFunc(all, func(known []byte) bool { return bytes.Equal(known, encoding) }) {
+			clear(encoding)
 		} else {
-			all = append(all, spelling)
+			all = append(all, encoding)
 		}
 	}
 	if raw := p.raw.Reveal(); raw != nil {

@@ -46,7 +46,7 @@ func encryptPrysm(keys []Key, options Options) ([]byte, error) {
 	var all prysmKeys
 	defer func() { all.zero() }()
 	for _, key := range keys {
-		public := key.name()
+		public := key.publicKey()
 		all.PrivateKeys = append(all.PrivateKeys, key.Secret.Bytes())
 		all.PublicKeys = append(all.PublicKeys, public[:])
 	}
@@ -102,11 +102,11 @@ func (f *folder) requireOwnWallet(found folderState, wanted []Key) error {
 	// manifest.
 	ours := map[validator.PublicKey]bool{}
 	for _, key := range wanted {
-		ours[key.name()] = true
+		ours[key.publicKey()] = true
 	}
 	var secrets []*validator.SecretKey
 	raw, err := textfile.ReadUpTo(f.pathOf(prysmAccounts), maxFileSize)
-	if password, unreadable := readPassword(f.pathOf(prysmPassword)); err == nil && unreadable == nil {
+	if password, passwordErr := readPassword(f.pathOf(prysmPassword)); err == nil && passwordErr == nil {
 		secrets, _ = decryptPrysm(raw, password)
 		password.Zero()
 	}

@@ -41,7 +41,7 @@ func Read(ctx context.Context, dir string) ([]Entry, error) {
 	}
 	// The options only determine how many keystores are decrypted in parallel. Assume that the
 	// keystores use scrypt, which needs much memory and so limits the number of workers.
-	options, err := Options{KDF: Scrypt}.complete()
+	options, err := Options{KDF: Scrypt}.withDefaults()
 	if err != nil {
 		return nil, err
 	}

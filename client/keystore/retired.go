@@ -14,8 +14,8 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/validator"
 )
 
-// ofManifest returns the given keys that are listed in the manifest.
-func (s folderState) ofManifest(keys []validator.PublicKey) []validator.PublicKey {
+// listedInManifest returns the given keys that are listed in the manifest.
+func (s folderState) listedInManifest(keys []validator.PublicKey) []validator.PublicKey {
 	var listed []validator.PublicKey
 	for _, key := range keys {
 		if s.keys[key] && !slices.Contains(listed, key) {
@@ -31,7 +31,7 @@ func (s folderState) exitedKeysToKeep(layout Layout, ended []validator.PublicKey
 	if layout == Prysm && written {
 		return nil
 	}
-	return s.ofManifest(ended)
+	return s.listedInManifest(ended)
 }
 
 // removeRevoked removes the files of revoked keys, then updates the manifest. If a run is killed in
@@ -84,7 +84,7 @@ func (f *folder) pruneDefinitions(
 	// Keep the entries of all keys that are being written now, even if an earlier run treated them
 	// as retired.
 	for _, key := range wanted {
-		delete(removed, key.name())
+		delete(removed, key.publicKey())
 	}
 	if len(removed) == 0 {
 		return false, nil
@@ -118,26 +118,26 @@ func (f *folder) removeFile(name string) error {
 	if err := f.disk.remove(f.pathOf(name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	above := path.Dir(name)
-	if _, named := keyIn(above); !named {
-		return f.syncIfExists(above)
+	parent := path.Dir(name)
+	if _, named := keyIn(parent); !named {
+		return f.syncIfExists(parent)
 	}
-	if err := f.syncIfExists(above); err != nil {
+	if err := f.syncIfExists(parent); err != nil {
 		return err
 	}
-	entries, err := os.ReadDir(f.pathOf(above))
+	entries, err := os.ReadDir(f.pathOf(parent))
 	hasOtherFiles := err == nil && len(entries) > 0
 	if errors.Is(err, os.ErrNotExist) || hasOtherFiles {
 		// The folder was already removed, or contains other files of a validator client.
 		return nil
 	}
 	if err == nil {
-		err = f.disk.remove(f.pathOf(above))
+		err = f.disk.remove(f.pathOf(parent))
 	}
 	if err != nil {
 		return err
 	}
-	return f.syncIfExists(path.Dir(above))
+	return f.syncIfExists(path.Dir(parent))
 }
 
 func (f *folder) syncIfExists(name string) error {

@@ -37,8 +37,8 @@ func (f *folder) removeMoved(journal, present *manifest) error {
 		if present != nil && present.Files[name] != "" {
 			continue
 		}
-		for above := path.Dir(name); above != "."; above = path.Dir(above) {
-			folders[above] = true
+		for parent := path.Dir(name); parent != "."; parent = path.Dir(parent) {
+			folders[parent] = true
 		}
 		if isIntact(f.pathOf(name), sum) {
 			if err := f.disk.remove(f.pathOf(name)); err != nil {

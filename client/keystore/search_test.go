@@ -110,7 +110,7 @@ func TestDamagedKeystoresAreReported(t *testing.T) {
 	}{
 		"fine":             {func(*Keystore) {}, nil},
 		"no public key":    {func(k *Keystore) { k.PublicKey = "" }, nil},
-		"another key":      {func(k *Keystore) { k.PublicKey = keys[1].name().String() }, ErrPublicKeyMismatch},
+		"another key":      {func(k *Keystore) { k.PublicKey = keys[1].publicKey().String() }, ErrPublicKeyMismatch},
 		"no public key's":  {func(k *Keystore) { k.PublicKey = "0x12" }, ErrKeystore},
 		"altered checksum": {func(k *Keystore) { k.Crypto.Checksum.Message = strings.Repeat("00", 32) }, ErrPassword},
 		"short ciphertext": {func(k *Keystore) { k.Crypto.Cipher.Message = "00" }, ErrKeystore},

@@ -39,7 +39,7 @@ func Write(ctx context.Context, dir string, layout Layout, keys []Key, options O
 	if err != nil {
 		return Result{}, err
 	}
-	options, err = options.complete()
+	options, err = options.withDefaults()
 	if err != nil {
 		return Result{}, err
 	}
@@ -110,7 +110,7 @@ func (f *folder) fill(ctx context.Context, layout Layout, keys []Key, options Op
 			return Result{}, err
 		}
 	}
-	revoked := found.ofManifest(options.Revoked)
+	revoked := found.listedInManifest(options.Revoked)
 	if len(revoked) > 0 && layout != Prysm {
 		if err := f.removeRevoked(ctx, layout, revoked, found, options.Rand); err != nil {
 			return Result{}, fmt.Errorf("remove retired keys from %s: %w", f.path, err)
@@ -179,9 +179,9 @@ func (f *folder) commit(ctx context.Context, layout Layout, files []file, next [
 		err = f.publish(stage, layout)
 	}
 	// rollBack also runs after a success. It then removes only the empty staging folder.
-	undo := f.rollBack(stage)
+	rollBackErr := f.rollBack(stage)
 	if err != nil {
-		return errors.Join(err, undo)
+		return errors.Join(err, rollBackErr)
 	}
 	return nil
 }
@@ -199,7 +199,7 @@ func nextManifest(layout Layout, keys []Key, files []file, found folderState, op
 		next.Files[file.name] = digest(file.data)
 	}
 	for _, key := range keys {
-		next.PublicKeys = append(next.PublicKeys, key.name())
+		next.PublicKeys = append(next.PublicKeys, key.publicKey())
 	}
 	return next.encode()
 }
@@ -224,7 +224,7 @@ func (f *folder) render(
 		if err != nil {
 			return nil, fmt.Errorf("encode keystore: %w", err)
 		}
-		public := key.name()
+		public := key.publicKey()
 		files = append(files,
 			file{name: pathsByLayout[layout].passwordPath(public), data: options.Password.Reveal()},
 			file{name: pathsByLayout[layout].keystorePath(public), data: encoded})

@@ -16,27 +16,27 @@ const (
 func (k *Keeper) guard(ctx context.Context) error {
 	tick := time.NewTicker(guardEvery)
 	defer tick.Stop()
-	var terminated, logged time.Duration
+	var terminatedAt, loggedAt time.Duration
 	for {
 		state, left, detail := k.Status()
 		now := k.cfg.Clock()
 		switch {
 		case !state.MaySign():
-			log := logged == 0 || now-logged > logEvery
+			log := loggedAt == 0 || now-loggedAt > logEvery
 			if log {
 				k.cfg.Logger.Error("signing not allowed: killing the pod's processes", "state", state, "reason", detail)
-				logged = now
+				loggedAt = now
 			}
 			k.stopOthers(Process.Kill, log)
 		case state == Held && left <= k.cfg.Grace:
-			if terminated == 0 || now-terminated > k.cfg.Grace {
+			if terminatedAt == 0 || now-terminatedAt > k.cfg.Grace {
 				k.cfg.Logger.Warn("lease expires soon: stopping the pod's processes", "left", left, "reason", detail)
 				k.stopOthers(Process.Terminate, true)
-				terminated = now
+				terminatedAt = now
 			}
 		default:
-			terminated = 0
-			logged = 0
+			terminatedAt = 0
+			loggedAt = 0
 		}
 		select {
 		case <-ctx.Done():

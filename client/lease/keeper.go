@@ -216,28 +216,28 @@ func (k *Keeper) renew(ctx context.Context) time.Duration {
 	begin := k.hasDeadline
 	k.mu.Unlock()
 	d, err := k.cfg.Renew(ctx, begin)
-	var stored error
+	var storeErr error
 	switch {
 	case err == nil:
-		stored = k.cfg.Memory.Store(sent.plus(d / 2))
+		storeErr = k.cfg.Memory.Store(sent.plus(d / 2))
 	case errors.Is(err, ErrLost):
-		stored = k.cfg.Memory.Store(Deadline{})
+		storeErr = k.cfg.Memory.Store(Deadline{})
 	}
-	unable := k.permissionError()
+	permissionErr := k.permissionError()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	was := k.state
 	again := false
-	k.lastErr = errors.Join(err, stored, unable)
+	k.lastErr = errors.Join(err, storeErr, permissionErr)
 	switch {
-	case err == nil && (begin || stored == nil):
+	case err == nil && (begin || storeErr == nil):
 		// If Store failed, a restarted keeper loads the previous deadline. That is safe, because it
 		// stops the pod sooner.
 		k.deadline = sent.plus(d / 2)
 		k.state = Held
 		k.hasDeadline = true
 		k.every = d / 10
-		if unable != nil {
+		if permissionErr != nil {
 			k.state = Powerless
 		}
 		if k.cfg.Every > 0 {
@@ -263,7 +263,7 @@ func (k *Keeper) renew(ctx context.Context) time.Duration {
 		// cluster to start the lease.
 		return 0
 	}
-	if len(k.unstoppable) > 0 && unable == nil {
+	if len(k.unstoppable) > 0 && permissionErr == nil {
 		// The next attempt decides whether the keeper is powerless.
 		return min(k.every, startingEvery)
 	}

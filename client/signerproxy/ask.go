@@ -51,12 +51,12 @@ func (p *Proxy) askInTurn(ctx context.Context, r *http.Request, body []byte, m r
 	if m.kind != attestationType {
 		return p.ask(ctx, r, body, m)
 	}
-	leave, err := p.window.admit(ctx)
+	release, err := p.window.admit(ctx)
 	if err != nil {
 		return nil, err
 	}
 	a, err := p.ask(ctx, r, body, m)
-	leave(err == nil && a.status == http.StatusOK)
+	release(err == nil && a.status == http.StatusOK)
 	return a, err
 }
 

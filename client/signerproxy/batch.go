@@ -70,19 +70,19 @@ type pendingBatch struct {
 }
 
 // add puts a request into the waiting batch, and returns its place there.
-func (l *lane) add(r *http.Request, body []byte) (own *pendingBatch, place int) {
+func (l *lane) add(r *http.Request, body []byte) (batch *pendingBatch, place int) {
 	if l.waiting == nil {
 		l.waiting = &pendingBatch{done: make(chan struct{})}
 	}
-	own = l.waiting
+	batch = l.waiting
 	request := wire.BatchedRequest{Key: r.PathValue("identifier"), Accept: r.Header.Get("Accept")}
-	if !bytes.Equal(body, own.body) {
+	if !bytes.Equal(body, batch.body) {
 		request.Body = body
-		own.body = body
+		batch.body = body
 	}
-	own.requests = append(own.requests, request)
-	own.callers++
-	return own, len(own.requests) - 1
+	batch.requests = append(batch.requests, request)
+	batch.callers++
+	return batch, len(batch.requests) - 1
 }
 
 // ask sends a request to the node, alone or in a batch. The context must have a deadline.
@@ -108,38 +108,38 @@ func (b *batcher) ask(ctx context.Context, r *http.Request, body []byte, m reque
 		// the batch as one request.
 		l.busy--
 	}
-	own, place := l.add(r, body)
-	if deadline, _ := ctx.Deadline(); deadline.After(own.deadline) {
-		own.deadline = deadline
+	batch, place := l.add(r, body)
+	if deadline, _ := ctx.Deadline(); deadline.After(batch.deadline) {
+		batch.deadline = deadline
 	}
-	if first || len(own.requests) == wire.MaxSignerBatch {
+	if first || len(batch.requests) == wire.MaxSignerBatch {
 		b.flush(ctx, m)
 	}
 	b.mu.Unlock()
 	select {
-	case <-own.done:
+	case <-batch.done:
 	case <-ctx.Done():
-		b.abandon(l, own)
+		b.abandon(l, batch)
 		return nil, fmt.Errorf("%s: %w", b.node.Host, ctx.Err())
 	}
-	if own.err != nil {
-		return nil, own.err
+	if batch.err != nil {
+		return nil, batch.err
 	}
-	return own.answers[place], nil
+	return batch.answers[place], nil
 }
 
 // abandon cancels a batch once all its requests have ended, so that an overloaded node does not
 // sign them.
-func (b *batcher) abandon(l *lane, own *pendingBatch) {
+func (b *batcher) abandon(l *lane, batch *pendingBatch) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	own.callers--
+	batch.callers--
 	switch {
-	case own.callers > 0:
-	case own == l.waiting:
+	case batch.callers > 0:
+	case batch == l.waiting:
 		l.waiting = nil
 	default:
-		own.cancel()
+		batch.cancel()
 	}
 }
 

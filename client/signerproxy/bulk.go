@@ -30,7 +30,7 @@ func newBulkLimits() bulkLimits {
 
 // admit waits until a request of this type may go to a node. Requests pass in the order of their
 // arrival. The caller calls release when the request is answered.
-func (b bulkLimits) admit(ctx context.Context, messageType string) (leave func(), err error) {
+func (b bulkLimits) admit(ctx context.Context, messageType string) (release func(), err error) {
 	limit := b[messageType]
 	if limit == nil {
 		return func() {}, nil

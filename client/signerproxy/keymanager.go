@@ -20,9 +20,9 @@ import (
 
 const (
 	remoteKeysPath = "/eth/v1/remotekeys"
-	// changeTime bounds each request to the keymanager API. It is long because some clients write a
-	// file for each added key.
-	changeTime = time.Minute
+	// keymanagerTimeout bounds each request to the keymanager API. It is long because some clients
+	// write a file for each added key.
+	keymanagerTimeout = time.Minute
 )
 
 // keymanager is the standard keymanager API of a validator client. If the client answers with an
@@ -222,7 +222,7 @@ func (k *httpKeymanager) call(ctx context.Context, method, path string, body, an
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, changeTime)
+	ctx, cancel := context.WithTimeout(ctx, keymanagerTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, k.url.JoinPath(path).String(), bytes.NewReader(content))
 	if err != nil {

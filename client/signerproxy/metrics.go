@@ -51,12 +51,12 @@ func newMetrics(isReady func() bool, clusterCount func() int) *metrics {
 		}
 		return 0
 	})
-	named := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+	clusters := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "keysteward_proxy_clusters",
 		Help: "Different clusters that the addresses in --signer lead to. More than 1 is a mistake.",
 	}, func() float64 { return float64(clusterCount()) })
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(m.requests, m.took, ready, named)
+	registry.MustRegister(m.requests, m.took, ready, clusters)
 	m.handler = promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
 	return m
 }

@@ -211,12 +211,12 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	}
 	result = resultUnanswered
 	m := p.summarize(body)
-	leave, err := p.bulk.admit(r.Context(), m.kind)
+	release, err := p.bulk.admit(r.Context(), m.kind)
 	if err != nil {
 		p.fail(w, r, http.StatusInternalServerError, err)
 		return
 	}
-	defer leave()
+	defer release()
 	ctx, cancel := context.WithTimeout(r.Context(), p.totalTime)
 	defer cancel()
 	a, err := p.askInTurn(ctx, r, body, m)

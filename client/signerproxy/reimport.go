@@ -46,7 +46,7 @@ func (r *reimport) observe(request clientRequest, slot time.Duration, slotsPerEp
 	}
 	chosen := r.key != "" && now.Before(r.until)
 	attested := request.kind == attestationType && request.served
-	if !attested || r.imported.IsZero() || chosen || r.syncs(request.key, slot) {
+	if !attested || r.imported.IsZero() || chosen || r.isInSyncCommittee(request.key, slot) {
 		return
 	}
 	// Go on only if Teku has looked up the new validator indexes, which it does in slot 1 of each
@@ -63,9 +63,9 @@ func (r *reimport) observe(request clientRequest, slot time.Duration, slotsPerEp
 	r.until = now.Add(time.Duration(slotsPerEpoch-request.slot%slotsPerEpoch) * slot)
 }
 
-// syncs reports whether a key is in the sync committee. It allows for a few slots without a
-// message.
-func (r *reimport) syncs(key string, slot time.Duration) bool {
+// isInSyncCommittee reports whether a key is in the sync committee. It allows for a few slots
+// without a message.
+func (r *reimport) isInSyncCommittee(key string, slot time.Duration) bool {
 	last, found := r.lastSync[key]
 	return found && time.Since(last) < 8*slot
 }
@@ -78,7 +78,7 @@ func (r *reimport) take(slot time.Duration) string {
 	}
 	key := r.key
 	r.key = ""
-	if now.After(r.until) || r.syncs(key, slot) {
+	if now.After(r.until) || r.isInSyncCommittee(key, slot) {
 		return ""
 	}
 	return key

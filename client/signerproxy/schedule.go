@@ -16,7 +16,7 @@ const (
 	// show one.
 	schedulePath = "/lighthouse/spec"
 	// scheduleTimeout is short, because the proxy loads no keys while it waits for the answer.
-	scheduleTime = 2 * time.Second
+	scheduleTimeout = 2 * time.Second
 	// scheduleRetryRounds is the pause after a failed request, in rounds of settingsSyncer.
 	scheduleRetryRounds = 30
 	// unscheduled stands for the epoch of a fork that is not scheduled.
@@ -59,7 +59,7 @@ func (c *settingsSyncer) examineSchedule(ctx context.Context) {
 	if c.rounds < c.scheduleAt {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, scheduleTime)
+	ctx, cancel := context.WithTimeout(ctx, scheduleTimeout)
 	defer cancel()
 	epoch, err := c.keymanager.gloasEpoch(ctx)
 	c.scheduleAt = c.rounds + probeEvery

@@ -58,7 +58,7 @@ func TestScheduleIsReportedAndOutlastsAFailedRequest(t *testing.T) {
 		l.keymanager = c
 		began := time.Now()
 		l.steps(10)
-		require.Equal(t, scheduleTime, time.Since(began))
+		require.Equal(t, scheduleTimeout, time.Since(began))
 		require.Equal(t, wire.PoolPodReportStateClientUp, l.nextReport().State)
 		require.Nil(t, l.nextReport().Client.GloasEpoch)
 

@@ -361,11 +361,11 @@ func (c *settingsSyncer) apply(ctx context.Context, s *settingState, key string)
 	value, readErr := c.read(ctx, s, key)
 	matches := func(pool string) bool { return s.setting.equal(value, pool) }
 	equal := readErr == nil && matches(s.want)
-	needless := equal && !s.mustWrite[key]
+	skipWrite := equal && !s.mustWrite[key]
 	if s.setting == feeRecipient {
-		c.inherited[key] = needless
+		c.inherited[key] = skipWrite
 	}
-	if needless {
+	if skipWrite {
 		return nil
 	}
 	if s.setting == graffiti && !slices.ContainsFunc(s.former, matches) {

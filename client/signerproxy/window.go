@@ -63,7 +63,7 @@ type congestionWindow struct {
 
 // admit waits until an attestation may go to a node. The caller calls release when the request has
 // ended.
-func (w *congestionWindow) admit(ctx context.Context) (leave func(signed bool), err error) {
+func (w *congestionWindow) admit(ctx context.Context) (release func(signed bool), err error) {
 	place, wait, err := w.enter()
 	if err != nil {
 		return nil, err
@@ -76,7 +76,7 @@ func (w *congestionWindow) admit(ctx context.Context) (leave func(signed bool), 
 		}
 	}
 	sent := time.Now()
-	return func(signed bool) { w.leave(sent, signed) }, nil
+	return func(signed bool) { w.release(sent, signed) }, nil
 }
 
 // enter returns the request's place in the queue, or nil if it need not wait, and how long it may
@@ -134,7 +134,7 @@ func (w *congestionWindow) withdraw(place *list.Element, admitted <-chan struct{
 	}
 }
 
-func (w *congestionWindow) leave(sent time.Time, signed bool) {
+func (w *congestionWindow) release(sent time.Time, signed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()

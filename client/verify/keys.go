@@ -86,13 +86,13 @@ const retiredForeign = "foreign"
 // deposit on this chain. A deposit from one of the cluster's funding accounts is always reported as
 // a discrepancy, because it should have been recorded. A third-party deposit is reported too,
 // unless thirdPartyExpected is true.
-func (c *comparison) compareUnrecordedEvents(key validator.PublicKey, events []Event, known bool) {
+func (c *comparison) compareUnrecordedEvents(key validator.PublicKey, events []Event, thirdPartyExpected bool) {
 	for _, e := range events {
 		switch tx := c.chain.Transactions[e.TxHash]; {
 		case c.isFundingAccount(tx.From):
 			c.addDifference(PaidTwice, key, "unrecorded deposit of funding account %s in transaction %s, block %d",
 				tx.From, e.TxHash, e.BlockNumber)
-		case !known:
+		case !thirdPartyExpected:
 			c.addDifference(ForeignPayment, key,
 				"%s paid %d gwei in transaction %s, block %d; the cluster has no deposit for the key",
 				tx.From, e.AmountGwei, e.TxHash, e.BlockNumber)

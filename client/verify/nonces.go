@@ -14,7 +14,7 @@ type nonceUse struct {
 	// pubkey is the key of the deposit. It is empty if no deposit used the nonce.
 	pubkey  string
 	deposit wire.Deposit      // deposit is set if a deposit's current transactions have this nonce.
-	own     bool              // current reports whether deposit is set.
+	current bool              // current reports whether deposit is set.
 	lost    bool              // lost is set if a deposit tried this nonce earlier, without success.
 	state   wire.DepositState // state is a copy of deposit.State.
 	change  wire.StakeChange  // change is set if a stake change used the nonce.
@@ -25,17 +25,18 @@ func (c *comparison) compareAccount(a wire.FundingAccount) {
 	uses := c.nonceUses(a)
 	used := int64(c.chain.Nonces[common.HexToAddress(a.Address)]) //nolint:gosec // nonces are below 2^63
 	for nonce := a.FirstNonce; nonce < a.NextNonce; nonce++ {
-		switch of := uses[nonce]; {
-		case len(of) == 0:
-			c.nonce(Unexplained, a, nonce, "belongs to no deposit and was not skipped")
-		case len(of) > 1:
-			c.nonce(Unexplained, a, nonce, "belongs to %s and to %s", describeNonceUse(of[0]), describeNonceUse(of[1]))
+		switch recorded := uses[nonce]; {
+		case len(recorded) == 0:
+			c.addNonceDifference(Unexplained, a, nonce, "belongs to no deposit and was not skipped")
+		case len(recorded) > 1:
+			c.addNonceDifference(Unexplained, a, nonce, "belongs to %s and to %s",
+				describeNonceUse(recorded[0]), describeNonceUse(recorded[1]))
 		default:
-			c.compareNonceUse(a, nonce, of[0], nonce < used)
+			c.compareNonceUse(a, nonce, recorded[0], nonce < used)
 		}
 	}
 	if used > a.NextNonce {
-		c.nonce(ForeignTransaction, a, a.NextNonce,
+		c.addNonceDifference(ForeignTransaction, a, a.NextNonce,
 			"the account has %d transactions on chain, the cluster made those up to nonce %d",
 			used, a.NextNonce-1)
 	}
@@ -46,10 +47,11 @@ func (c *comparison) compareNonceUse(a wire.FundingAccount, nonce int64, u nonce
 	included := u.state == wire.DepositStateMined || u.state == wire.DepositStateFinal
 	switch {
 	case u.change.State == wire.StakeChangeStatePending:
-	case !onChain && (included || u.lost || !u.own):
-		c.nonce(Unexplained, a, nonce, "recorded as used by %s, but not used on chain", describeNonceUse(u))
-	case onChain && u.own && !included && !c.isIncluded(u.deposit):
-		c.nonce(ForeignTransaction, a, nonce,
+	case !onChain && (included || u.lost || !u.current):
+		c.addNonceDifference(Unexplained, a, nonce, "recorded as used by %s, but not used on chain",
+			describeNonceUse(u))
+	case onChain && u.current && !included && !c.isIncluded(u.deposit):
+		c.addNonceDifference(ForeignTransaction, a, nonce,
 			"used on chain by another transaction than those of the deposit for %s", u.pubkey)
 	}
 }
@@ -65,7 +67,7 @@ func (c *comparison) isIncluded(d wire.Deposit) bool {
 	return false
 }
 
-func (c *comparison) nonce(kind Kind, a wire.FundingAccount, nonce int64, format string, args ...any) {
+func (c *comparison) addNonceDifference(kind Kind, a wire.FundingAccount, nonce int64, format string, args ...any) {
 	c.found = append(c.found, Difference{
 		Kind: kind, Account: a.Address, Nonce: nonce, Detail: fmt.Sprintf(format, args...),
 	})
@@ -76,7 +78,7 @@ func (c *comparison) nonceUses(a wire.FundingAccount) map[int64][]nonceUse {
 	uses := make(map[int64][]nonceUse)
 	for _, d := range c.records.Deposits {
 		if len(d.Attempts) > 0 && d.ChainID == a.ChainID && strings.EqualFold(d.Account, a.Address) {
-			uses[d.Nonce] = append(uses[d.Nonce], nonceUse{pubkey: d.Pubkey, deposit: d, own: true, state: d.State})
+			uses[d.Nonce] = append(uses[d.Nonce], nonceUse{pubkey: d.Pubkey, deposit: d, current: true, state: d.State})
 		}
 		last := int64(-1)
 		for _, l := range d.Losses {

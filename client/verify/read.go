@@ -196,10 +196,10 @@ func (r *chainReader) readDetails(ctx context.Context, c *Chain) error {
 			c.Transactions[event.TxHash] = Transaction{}
 		}
 	}
-	for some := range slices.Chunk(slices.Collect(maps.Keys(c.Transactions)), batchCalls) {
-		found := make([]*transaction, len(some))
-		calls := make([]rpc.BatchElem, len(some))
-		for i, hash := range some {
+	for hashes := range slices.Chunk(slices.Collect(maps.Keys(c.Transactions)), batchCalls) {
+		found := make([]*transaction, len(hashes))
+		calls := make([]rpc.BatchElem, len(hashes))
+		for i, hash := range hashes {
 			calls[i] = rpc.BatchElem{Method: "eth_getTransactionByHash", Args: []any{hash}, Result: &found[i]}
 		}
 		if err := r.call(ctx, calls...); err != nil {
@@ -209,9 +209,9 @@ func (r *chainReader) readDetails(ctx context.Context, c *Chain) error {
 			if tx == nil {
 				return fmt.Errorf("%w at %s lacks transaction %s, but has its DepositEvent: "+
 					"it must index all transactions (geth: "+
-					"--history.transactions 0)", ErrChain, r.host, some[i])
+					"--history.transactions 0)", ErrChain, r.host, hashes[i])
 			}
-			c.Transactions[some[i]] = Transaction{
+			c.Transactions[hashes[i]] = Transaction{
 				From: tx.From, To: tx.To, Nonce: uint64(tx.Nonce), Value: tx.Value.ToInt(),
 			}
 		}

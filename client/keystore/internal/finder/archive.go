@@ -111,7 +111,7 @@ func (a *archive) unpack(read func() error) {
 			(a.unpacked.has(a.path(target)) || strings.Contains(target, mountLink)) {
 			a.addOther(name, Harmless, "link inside the archive")
 		} else {
-			a.addOther(name, unreadable(name), "link whose target is not in the archive")
+			a.addOther(name, kindOfUnreadable(name), "link whose target is not in the archive")
 		}
 	}
 }

@@ -27,14 +27,14 @@ var vaults = []string{
 func (d *document) recognizeConfiguration(o object) bool {
 	switch {
 	case o.has("voting_public_key", "voting_keystore_path") && !o.has("voting_keystore"):
-		d.lighthouse(o)
+		d.addLighthouseEntry(o)
 	case isWeb3Signer(o):
-		d.web3signer(o)
+		d.addWeb3SignerEntry(o)
 	case o.has("remote", "remotes", "url") && publicKey(o.text("pubkey")) != noKey:
 		// Nimbus, Lodestar and Teku describe a remote key in this way.
-		d.remote(publicKey(o.text("pubkey")))
+		d.addRemoteKey(publicKey(o.text("pubkey")))
 	case o.has("distributed_validators"):
-		d.clusterLock(o)
+		d.addClusterLock(o)
 	case filepath.Base(d.file.Name) == customPasswordsFile:
 		for key, password := range o {
 			d.passwords[publicKey(key)] = d.inline(password)
@@ -46,17 +46,17 @@ func (d *document) recognizeConfiguration(o object) bool {
 	return true
 }
 
-func (d *document) remote(key validator.PublicKey) {
+func (d *document) addRemoteKey(key validator.PublicKey) {
 	d.Others = append(d.Others, Other{
 		Name: d.nextEntryName(), Kind: Unavailable, PublicKey: key,
 		Reason: "the key is in a remote signer: import that signer's keystores",
 	})
 }
 
-func (d *document) lighthouse(o object) {
+func (d *document) addLighthouseEntry(o object) {
 	key := publicKey(o.text("voting_public_key"))
 	if o.text("type") == "web3signer" {
-		d.remote(key)
+		d.addRemoteKey(key)
 		return
 	}
 	d.references = append(d.references, reference{
@@ -75,7 +75,7 @@ func isWeb3Signer(o object) bool {
 		strings.EqualFold(o.text("keyType"), "BLS") || namesKey
 }
 
-func (d *document) web3signer(o object) {
+func (d *document) addWeb3SignerEntry(o object) {
 	name := d.nextEntryName()
 	kind := o.text("type")
 	switch {
@@ -97,7 +97,7 @@ func (d *document) web3signer(o object) {
 	}
 }
 
-func (d *document) clusterLock(o object) {
+func (d *document) addClusterLock(o object) {
 	for _, item := range o.list("distributed_validators") {
 		entry, _ := item.(map[string]any)
 		for _, share := range object(entry).list("public_shares") {

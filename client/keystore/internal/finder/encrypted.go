@@ -22,7 +22,7 @@ func isEncrypted(o object) bool {
 func ciphertext(o object) string { return o.object("crypto").object("cipher").text("message") }
 
 func (d *document) recognizeEncrypted(o object, password any) {
-	d.noteRead(o)
+	d.markRead(o)
 	if reason := otherSecret(o, strings.ToLower(filepath.Base(d.file.Name))); reason != "" {
 		d.addOther(d.nextEntryName(), Harmless, reason)
 		return

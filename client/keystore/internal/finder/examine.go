@@ -108,8 +108,8 @@ func damagedIf(likeKey bool) Kind {
 	return Harmless
 }
 
-// unreadable classifies a file that cannot be read, by its name alone.
-func unreadable(name string) Kind {
+// kindOfUnreadable classifies a file that cannot be read, by its name alone.
+func kindOfUnreadable(name string) Kind {
 	switch base := filepath.Base(name); {
 	case jsonName.MatchString(base):
 		return Damaged
@@ -132,7 +132,7 @@ func (f *finder) examine(one file) {
 	case errors.Is(err, fs.ErrNotExist) && !jsonName.MatchString(base):
 		f.addOther(one.Name, Harmless, "deleted during the search")
 	case err != nil:
-		f.addOther(one.Name, unreadable(one.Name), "cannot read the file: "+errorWithoutPath(err))
+		f.addOther(one.Name, kindOfUnreadable(one.Name), "cannot read the file: "+errorWithoutPath(err))
 	case bytes.HasPrefix(head, []byte(appleDouble)), strings.HasPrefix(base, "._") && !hasMarker(foldASCII(head)):
 		f.addOther(one.Name, Harmless, "file attributes of macOS")
 	case databaseName.MatchString(base):
@@ -161,7 +161,7 @@ func (f *finder) examineText(one file, rest io.Reader, head []byte) {
 	isText := !isBinary(folded) && !containsAny(head, zeroPadding)
 	if large && isText && !runtimeName.MatchString(base) {
 		if err := found.scanRest(head, rest, f.limits.unpacked); err != nil {
-			f.addOther(one.Name, unreadable(one.Name), "cannot read the file: "+errorWithoutPath(err))
+			f.addOther(one.Name, kindOfUnreadable(one.Name), "cannot read the file: "+errorWithoutPath(err))
 			return
 		}
 	}
@@ -194,7 +194,7 @@ func (f *finder) examineDocument(one file, named bool, folded []byte) (added boo
 	}
 	switch {
 	case err != nil && (named || d.entries > 0 || keyFragments.Match(folded) || secretManifest.Match(folded)):
-		f.invalid(one, folded, err)
+		f.addUnparsable(one, folded, err)
 	case d.entries > 0:
 	case keystoreName.MatchString(base) || keyFragments.Match(folded):
 		f.addOther(one.Name, Damaged, "looks like a key, but is incomplete or in an unknown format")
@@ -204,7 +204,7 @@ func (f *finder) examineDocument(one file, named bool, folded []byte) (added boo
 	return true
 }
 
-func (f *finder) invalid(one file, folded []byte, err error) {
+func (f *finder) addUnparsable(one file, folded []byte, err error) {
 	switch {
 	case bytes.Contains(folded, []byte(`"interchange_format_version`)) && !bytes.Contains(folded, []byte("crypto")):
 		// A damaged slashing protection file is still listed in Histories. Otherwise the keys could

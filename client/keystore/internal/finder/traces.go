@@ -151,7 +151,7 @@ func containsAny(text []byte, parts ...string) bool {
 }
 
 // markRead records that a keystore is accounted for in the result.
-func (f *finder) noteRead(keystore object) {
+func (f *finder) markRead(keystore object) {
 	for _, module := range []string{"checksum", "cipher"} {
 		message := keystore.object("crypto").object(module).text("message")
 		start := message[:min(len(message), secretDigits)]

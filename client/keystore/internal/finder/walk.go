@@ -93,7 +93,7 @@ func (f *finder) list(name, realFolder string, mode fs.FileMode) string {
 	if mode&fs.ModeSymlink != 0 {
 		info, err := os.Stat(name)
 		if err != nil {
-			f.addOther(name, unreadable(name), "cannot follow the link: "+errorWithoutPath(err))
+			f.addOther(name, kindOfUnreadable(name), "cannot follow the link: "+errorWithoutPath(err))
 			return ""
 		}
 		mode = info.Mode()
