@@ -81,11 +81,11 @@ type Transport interface {
 // [Client] has no method for. Open sends nothing. When CAFile, CertFile or KeyFile changes on disk,
 // the transport reloads the files and makes new connections.
 func (c Config) Open() (servers []*url.URL, _ Transport, err error) {
-	transport, err := reload.NewTransport(
-		"CA and client certificate", c.Logger, func(files *reload.Files) (reload.Transport, error) {
-			files.Add(c.CAFile, c.CertFile, c.KeyFile)
-			return c.connectWithBypass()
-		})
+	connect := func(files *reload.Files) (reload.Transport, error) {
+		files.Add(c.CAFile, c.CertFile, c.KeyFile)
+		return c.connectWithBypass()
+	}
+	transport, err := reload.NewTransport("CA and client certificate", c.Logger, connect)
 	if err == nil {
 		servers, err = c.parseServers()
 	}

@@ -129,13 +129,12 @@ var errNotStarted = errors.New("the status shows that it did not start")
 func (c *Client) actOnce(
 	ctx context.Context, project, cloud string, action CloudAction, o ActOptions, after int64,
 ) (wire.LogicalCloudStatus, error) {
-	status, actErr := doAs[wire.LogicalCloudStatus](ctx, c,
-		call{
-			method: http.MethodPost,
-			path:   cloudPath(project, cloud) + "/" + string(action),
-			query:  o.query(),
-			once:   true,
-		})
+	status, actErr := doAs[wire.LogicalCloudStatus](ctx, c, call{
+		method: http.MethodPost,
+		path:   cloudPath(project, cloud) + "/" + string(action),
+		query:  o.query(),
+		once:   true,
+	})
 	// For compatibility with scripts written for EMCO (the multi-cluster orchestrator whose API for
 	// logical clouds the servers also offer), servers accept some actions that have no effect. The
 	// client reports these as errors.

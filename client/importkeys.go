@@ -93,12 +93,11 @@ func (c *Client) submitKeys(
 	if err != nil {
 		return nil, fmt.Errorf("encrypt keys for the leader: %w", err)
 	}
-	answer, err := doAs[wire.ImportedKeys](ctx, c,
-		call{
-			method: http.MethodPost,
-			path:   pathImport,
-			json:   wire.SealedKeys{Recipient: status.Recipient, Sealed: encrypted, Pool: pool},
-		})
+	answer, err := doAs[wire.ImportedKeys](ctx, c, call{
+		method: http.MethodPost,
+		path:   pathImport,
+		json:   wire.SealedKeys{Recipient: status.Recipient, Sealed: encrypted, Pool: pool},
+	})
 	if err != nil {
 		return nil, err
 	}

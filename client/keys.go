@@ -66,12 +66,11 @@ const TypeOnlyCopy = "only-copy"
 func (c *Client) RetireKey(
 	ctx context.Context, pubkey validator.PublicKey, reason string, force bool,
 ) (wire.Key, error) {
-	key, err := doAs[wire.Key](ctx, c,
-		call{
-			method: http.MethodPost,
-			path:   pathKeys + "/" + pubkey.String() + "/retire",
-			json:   wire.Retirement{Reason: reason, Force: force},
-		})
+	key, err := doAs[wire.Key](ctx, c, call{
+		method: http.MethodPost,
+		path:   pathKeys + "/" + pubkey.String() + "/retire",
+		json:   wire.Retirement{Reason: reason, Force: force},
+	})
 	if err != nil {
 		return key, fmt.Errorf("retire key %s: %w", pubkey, err)
 	}

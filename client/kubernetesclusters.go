@@ -128,13 +128,14 @@ func clusterForm(cluster wire.ClusterDescription, kubeconfig []byte) (body []byt
 	// credential in memory.
 	b.Grow(len(description) + len(kubeconfig) + 1024)
 	form := multipart.NewWriter(&b)
-	for _, part := range []struct {
+	parts := []struct {
 		disposition, contentType string
 		content                  []byte
 	}{
 		{`form-data; name="metadata"`, mediaJSON, description},
 		{`form-data; name="file"; filename="kubeconfig"`, "application/yaml", kubeconfig},
-	} {
+	}
+	for _, part := range parts {
 		w, err := form.CreatePart(textproto.MIMEHeader{
 			"Content-Disposition": {part.disposition},
 			"Content-Type":        {part.contentType},

@@ -60,20 +60,20 @@ func (c *Client) LogicalClouds(project string) Editable[wire.LogicalCloud] {
 
 // References returns the cluster references of a logical cloud.
 func (c *Client) References(project, cloud string) Editable[wire.ClusterReference] {
-	return objectsOfCloud(c, project, cloud, "cluster reference",
-		"cluster-references", func(r wire.ClusterReference) string { return r.Metadata.Name })
+	return objectsOfCloud(c, project, cloud, "cluster reference", "cluster-references",
+		func(r wire.ClusterReference) string { return r.Metadata.Name })
 }
 
 // Permissions returns the user permissions of a logical cloud.
 func (c *Client) Permissions(project, cloud string) Editable[wire.UserPermission] {
-	return objectsOfCloud(c, project, cloud, "user permission",
-		"user-permissions", func(p wire.UserPermission) string { return p.Metadata.Name })
+	return objectsOfCloud(c, project, cloud, "user permission", "user-permissions",
+		func(p wire.UserPermission) string { return p.Metadata.Name })
 }
 
 // Quotas returns the cluster quotas of a logical cloud.
 func (c *Client) Quotas(project, cloud string) Editable[wire.ClusterQuota] {
-	return objectsOfCloud(c, project, cloud, "cluster quota",
-		"cluster-quotas", func(q wire.ClusterQuota) string { return q.Metadata.Name })
+	return objectsOfCloud(c, project, cloud, "cluster quota", "cluster-quotas",
+		func(q wire.ClusterQuota) string { return q.Metadata.Name })
 }
 
 // KeyValues returns the key-values of a logical cloud. Keysteward only stores them.

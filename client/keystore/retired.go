@@ -45,10 +45,9 @@ func (f *folder) removeRevoked(
 	for name, sum := range found.manifest.Files {
 		next.Files[name] = sum
 	}
+	paths := pathsByLayout[layout]
 	for _, key := range revoked {
-		for _, name := range []string{
-			pathsByLayout[layout].keystorePath(key), pathsByLayout[layout].passwordPath(key),
-		} {
+		for _, name := range []string{paths.keystorePath(key), paths.passwordPath(key)} {
 			if err := f.removeFile(name); err != nil {
 				return fmt.Errorf("remove key %s: %w", key, err)
 			}

@@ -86,9 +86,9 @@ func (c *Chain) notes(books *Books) (notes []string) {
 		}
 	}
 	if genesis > 0 {
-		notes = append(notes, fmt.Sprintf("keys without a DepositEvent "+
-			"whose validators the servers' beacon node knows: "+
-			"%d; they are genesis validators, or older than the start block", genesis))
+		notes = append(notes, fmt.Sprintf(
+			"keys without a DepositEvent whose validators the servers' beacon node knows: %d; "+
+				"they are genesis validators, or older than the start block", genesis))
 	}
 	keys := 0
 	gwei := uint64(0)

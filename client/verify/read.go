@@ -208,8 +208,8 @@ func (r *chainReader) readDetails(ctx context.Context, c *Chain) error {
 		for i, tx := range found {
 			if tx == nil {
 				return fmt.Errorf("%w at %s lacks transaction %s, but has its DepositEvent: "+
-					"it must index all transactions (geth: "+
-					"--history.transactions 0)", ErrChain, r.host, hashes[i])
+					"it must index all transactions (geth: --history.transactions 0)",
+					ErrChain, r.host, hashes[i])
 			}
 			c.Transactions[hashes[i]] = Transaction{
 				From: tx.From, To: tx.To, Nonce: uint64(tx.Nonce), Value: tx.Value.ToInt(),
@@ -218,9 +218,12 @@ func (r *chainReader) readDetails(ctx context.Context, c *Chain) error {
 	}
 	for _, account := range r.accounts {
 		var n hexutil.Uint64
-		if err := r.call(ctx, rpc.BatchElem{
-			Method: "eth_getTransactionCount", Args: []any{account, hexutil.Uint64(c.Head)}, Result: &n,
-		}); err != nil {
+		getNonce := rpc.BatchElem{
+			Method: "eth_getTransactionCount",
+			Args:   []any{account, hexutil.Uint64(c.Head)},
+			Result: &n,
+		}
+		if err := r.call(ctx, getNonce); err != nil {
 			return err
 		}
 		c.Nonces[account] = uint64(n)

@@ -32,19 +32,18 @@ var (
 	databaseName = regexp.MustCompile(`^(slashing_protection\.sqlite3?|validator\.db)$`)
 
 	historyStart = regexp.MustCompile(
-		`^\{\s*"(metadata"\s*:\s*\{\s*"(interchange_format|` +
-			`genesis_validators_root)|data"\s*:\s*\[\s*\{\s*"(pubkey|signed_))`)
+		`^\{\s*"(metadata"\s*:\s*\{\s*"(interchange_format|genesis_validators_root)|` +
+			`data"\s*:\s*\[\s*\{\s*"(pubkey|signed_))`)
 	// answerStart matches the start of the keymanager API's answer to DELETE, which contains
 	// slashing protection but no keystores.
 	answerStart = regexp.MustCompile(`^\{\s*"data"\s*:\s*\[\s*\{\s*"(status|message)"`)
 	// keyFragments matches text that is typical of keystores, key configurations and slashing
 	// protection. It identifies such files even if they cannot be parsed.
-	keyFragments = regexp.MustCompile(`^[\[{\s]+"(cry|keystores"|` +
-		`voting_keystore)|"crypto"\s*:\s*\{\s*($|"(k|c))|"kdf\\?"\s*:|` +
+	keyFragments = regexp.MustCompile(`^[\[{\s]+"(cry|keystores"|voting_keystore)|` +
+		`"crypto"\s*:\s*\{\s*($|"(k|c))|"kdf\\?"\s*:|` +
 		`"interchange_format_version\\?"\s*:|` +
-		`(?s:checksum.*aes-128-ctr|` +
-		`aes-128-ctr.*checksum)|(?m:^[\s-]*(voting_public_key|voting_keystore_path|keystorefile|` +
-		`privatekey):|^\s*type:\W*file-)`)
+		`(?s:checksum.*aes-128-ctr|aes-128-ctr.*checksum)|` +
+		`(?m:^[\s-]*(voting_public_key|voting_keystore_path|keystorefile|privatekey):|^\s*type:\W*file-)`)
 	// secretManifest matches the manifest of a Secret, or of an object that stands for one, even if
 	// it cannot be parsed.
 	secretManifest = regexp.MustCompile(`(?m)(^[\s-]*|[{,]\s*)["']?kind["']?\s*:[\s"']*\w*secret`)
