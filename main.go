@@ -15,8 +15,9 @@ import (
 	"github.com/keysteward/keysteward/node/harden"
 )
 
-// version is set by the linker: -ldflags "-X main.version=…". It is empty after a plain `go
-// install`.
+// version is empty after a plain `go install`. Other builds set it with the linker:
+//
+//	-ldflags "-X main.version=…"
 var version string
 
 //go:embed VERSION

@@ -8,10 +8,10 @@ import (
 
 const interval = 50 * time.Millisecond
 
-// Until calls check repeatedly until it returns true or an error. If limit passes first, Until
-// returns late as its error.
-func Until(ctx context.Context, limit time.Duration, late error, check func() (bool, error)) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, late)
+// Until calls check repeatedly until it returns true or an error. If the time limit passes first,
+// Until returns timeoutErr.
+func Until(ctx context.Context, limit time.Duration, timeoutErr error, check func() (bool, error)) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, timeoutErr)
 	defer cancel()
 	return Poll(ctx, check)
 }
@@ -32,8 +32,8 @@ func Poll(ctx context.Context, check func() (bool, error)) error {
 	}
 }
 
-// For calls check repeatedly until it returns true. If limit passes first, For returns late as its
-// error.
-func For(ctx context.Context, limit time.Duration, late error, check func() bool) error {
-	return Until(ctx, limit, late, func() (bool, error) { return check(), nil })
+// For calls check repeatedly until it returns true. If the time limit passes first, For returns
+// timeoutErr.
+func For(ctx context.Context, limit time.Duration, timeoutErr error, check func() bool) error {
+	return Until(ctx, limit, timeoutErr, func() (bool, error) { return check(), nil })
 }

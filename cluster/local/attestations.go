@@ -12,10 +12,10 @@ import (
 	"github.com/keysteward/keysteward/cluster/await"
 )
 
-// awaitAttestations waits until the example validators have recovered from the stop of the cluster,
-// during which they have missed duties. Each key attests once in an epoch, and the nodes look for
-// silent keys once in an epoch, so this takes up to two epochs. A validator that does not recover
-// does not fail the start: `keysteward status` reports it.
+// awaitAttestations waits until the example validators, which missed duties while the cluster was
+// stopped, attest again. Each key attests once per epoch, and the nodes check once per epoch for
+// keys that have not signed, so this takes up to two epochs. A validator that does not recover does
+// not fail the start: `keysteward status` reports it.
 func (l *launcher) awaitAttestations(ctx context.Context) error {
 	const patienceInEpochs = 4
 	chain := l.config.beacon()
@@ -34,7 +34,7 @@ func (l *launcher) awaitAttestations(ctx context.Context) error {
 }
 
 // allKeysHadADuty reports whether each example validator with fixed keys has asked for a signature
-// with all of them since it started.
+// with each of its keys since it started.
 func (l *launcher) allKeysHadADuty() bool {
 	for name, before := range l.dutiesBefore {
 		log, _ := os.ReadFile(l.validatorLog(name))
@@ -45,7 +45,7 @@ func (l *launcher) allKeysHadADuty() bool {
 	return true
 }
 
-// countDuties counts the lines of [exampleValidator.attest] in a log.
+// countDuties counts the lines that [exampleValidator.attest] has written to a log.
 func countDuties(log []byte) int { return bytes.Count(log, []byte("\nslot ")) }
 
 // awaitNoMissedDuties waits until node i reports no missed duties of an example validator.

@@ -96,20 +96,21 @@ func awaitMembers(ctx context.Context, cfg *clusterConfig) (wire.Cluster, error)
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	var last error
+	var lastErr error
 	err = await.Poll(ctx, func() (bool, error) {
-		cluster, last = c.Cluster(ctx)
-		return last == nil && hasLeaderAndAllMembers(cluster, cfg) && cluster.FeatureLevel > 0, nil
+		cluster, lastErr = c.Cluster(ctx)
+		return lastErr == nil && hasLeaderAndAllMembers(cluster, cfg) && cluster.FeatureLevel > 0, nil
 	})
 	if err != nil {
-		return cluster, fmt.Errorf("members are missing: %w", errors.Join(err, last))
+		return cluster, fmt.Errorf("members are missing: %w", errors.Join(err, lastErr))
 	}
 	return cluster, nil
 }
 
 // awaitReports waits until `keysteward status` shows all members as reachable. A node that starts
-// first finds the others down, and asks them again only after two seconds. The nodes are ready, so
-// an error or an older version ends the wait.
+// first finds the others down, and asks them again only after two seconds. The wait is only
+// cosmetic, because the nodes are already ready. It therefore simply ends if the request fails, as
+// it does with an older server version.
 func awaitReports(ctx context.Context, cfg *clusterConfig) error {
 	const patience = 5 * time.Second
 	c, err := cfg.newClient(cfg.tokens.Viewer, cfg.apiURLs()...)

@@ -2,8 +2,8 @@ package local
 
 import "github.com/keysteward/keysteward/cluster/duties"
 
-// beaconChainAge is the age, in seconds, that a new simulated beacon chain starts with. This skips
-// the first epochs, which have special rules.
+// beaconChainAge is how far in the past, in seconds, the genesis of a new simulated beacon chain
+// lies. This skips the first epochs, which have special rules.
 const beaconChainAge = 3600
 
 // beacon returns the simulated beacon chain. Its slots and epochs are short, so that every key has

@@ -15,7 +15,8 @@ import (
 // exists once the cluster can allocate keys, and is updated when nodes restart.
 const ClusterFileName = "cluster.json"
 
-// ClusterFile is the content of cluster.json. It contains paths of secrets, not secrets.
+// ClusterFile is the content of cluster.json. It contains the paths of secret files, but no
+// secrets.
 type ClusterFile struct {
 	Nodes []ClusterNode `json:"nodes"`
 	Chain ClusterChain  `json:"chain"`

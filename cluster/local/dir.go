@@ -151,8 +151,8 @@ func (f *dataFolder) close() error {
 	f.reservations.release()
 	// Closing is not enough: a child process that is just starting shares the lock until it calls
 	// exec.
-	unlocking := unix.Flock(int(f.lock.Fd()), unix.LOCK_UN)
-	if err := errors.Join(unlocking, f.lock.Close()); err != nil {
+	unlockErr := unix.Flock(int(f.lock.Fd()), unix.LOCK_UN)
+	if err := errors.Join(unlockErr, f.lock.Close()); err != nil {
 		return fmt.Errorf("unlock %s: %w", f.path, err)
 	}
 	return nil

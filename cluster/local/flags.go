@@ -43,10 +43,10 @@ const example = `  keysteward-local
   keysteward-local --quickstart --dir secure --tls
   keysteward-local --dir /tmp/cluster --api-port 0 --raft-port 0 --chain-port 0`
 
-// registerHelpFunction runs once, because cobra keeps the functions of templates in a global map.
+// registerHelpFunction runs once, because cobra keeps template functions in a global map.
 var registerHelpFunction = sync.OnceFunc(func() { cobra.AddTemplateFunc("flagUsages", flaghelp.Usages) })
 
-// Command returns the launcher's root command. The channel signals must deliver SIGINT, SIGTERM and
+// Command returns the launcher's root command. The signals channel must deliver SIGINT, SIGTERM and
 // SIGHUP.
 func Command(version string, signals <-chan os.Signal) *cobra.Command {
 	o := Options{

@@ -124,9 +124,9 @@ func send(ctx context.Context, chain *ethclient.Client, from *keystore.Key, to c
 		return err
 	}
 	tip := big.NewInt(params.GWei)
-	limit := new(big.Int).Add(new(big.Int).Mul(head.BaseFee, big.NewInt(2)), tip)
+	feeCap := new(big.Int).Add(new(big.Int).Mul(head.BaseFee, big.NewInt(2)), tip)
 	tx, err := types.SignNewTx(from.PrivateKey, types.LatestSignerForChainID(id), &types.DynamicFeeTx{
-		ChainID: id, Nonce: nonce, To: &to, Value: wei, Gas: gas, GasFeeCap: limit, GasTipCap: tip,
+		ChainID: id, Nonce: nonce, To: &to, Value: wei, Gas: gas, GasFeeCap: feeCap, GasTipCap: tip,
 	})
 	if err != nil {
 		return err

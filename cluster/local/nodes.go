@@ -77,10 +77,10 @@ func OpenNodes(ctx context.Context, n NodesOptions) (*Nodes, error) {
 	return &Nodes{Settings: &l.config.Settings, launcher: l}, nil
 }
 
-// FundedAddress is the funding account.
+// FundedAddress returns the address of the funding account.
 func (n *Nodes) FundedAddress() common.Address { return n.launcher.config.funding.Address }
 
-// ChainAddress is the reserved host:port for the chain's JSON-RPC.
+// ChainAddress returns the reserved host:port for the chain's JSON-RPC.
 func (n *Nodes) ChainAddress() string { return loopbackAddress(n.launcher.config.ports.Chain) }
 
 // RaftPort returns the Raft port of node i.
@@ -89,10 +89,10 @@ func (n *Nodes) RaftPort(i int) int { return n.launcher.config.ports.Raft[i] }
 // RaftAddress returns the host:port at which other members reach node i.
 func (n *Nodes) RaftAddress(i int) string { return loopbackAddress(n.RaftPort(i)) }
 
-// APIs are the URLs of all nodes.
+// APIs returns the API URLs of all nodes.
 func (n *Nodes) APIs() []string { return n.launcher.config.apiURLs() }
 
-// Signers are the URLs of the remote signers of all nodes.
+// Signers returns the URLs of the remote signers of all nodes.
 func (n *Nodes) Signers() []string {
 	cfg := n.launcher.config
 	list := make([]string, len(cfg.ports.Signer))
@@ -102,15 +102,15 @@ func (n *Nodes) Signers() []string {
 	return list
 }
 
-// Beacon has the parameters of the simulated beacon chain.
+// Beacon returns the parameters of the simulated beacon chain.
 func (n *Nodes) Beacon() duties.Chain { return n.launcher.config.beacon() }
 
-// AdminToken is the path of an access token with the role admin.
+// AdminToken returns the path of a file with an admin's access token.
 func (n *Nodes) AdminToken() string { return n.launcher.config.tokens.Admin }
 
-// Start starts all nodes, and returns when they are ready and have a seed. The result of flags(i)
-// overrides the launcher's flags for node i, and env contains additional environment variables. If
-// chain has no ID, flags must describe the network.
+// Start starts all nodes, and returns when they are ready and have a seed. The flags that flags(i)
+// returns override the launcher's flags for node i, and env contains additional environment
+// variables. If chain has no ID, those flags must describe the network.
 func (n *Nodes) Start(ctx context.Context, chain ClusterChain, flags func(i int) []string, env []string) error {
 	n.UseChain(chain)
 	n.Flags = flags
@@ -122,7 +122,7 @@ func (n *Nodes) Start(ctx context.Context, chain ClusterChain, flags func(i int)
 }
 
 // Use selects the keysteward binary for client commands, and for nodes that start from now on.
-// Tests simulate an upgrade with it.
+// Tests call it to simulate an upgrade.
 func (n *Nodes) Use(keysteward string) {
 	n.launcher.binary = keysteward
 	n.launcher.nodes.setBinary(keysteward)

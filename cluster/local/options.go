@@ -60,14 +60,14 @@ type Options struct {
 	// Once makes the launcher stop the cluster and exit as soon as the example pods have received
 	// their keys.
 	Once bool
-	// NodeFlags are flags of every node. They override the launcher's.
+	// NodeFlags are passed to every node. They override the flags that the launcher sets.
 	NodeFlags []string
-	// Keysteward is the path of the nodes' binary. By default it is searched next to this program,
-	// and then in PATH.
+	// Keysteward is the path of the nodes' binary. By default the launcher looks for it next to
+	// this program, and then in PATH.
 	Keysteward string
 
-	// quickstart gives a new cluster a realistic balance, and replaces ports that are in use unless
-	// they were set explicitly.
+	// quickstart gives a new cluster's funding account a realistic balance, and replaces ports that
+	// are in use unless they were set explicitly.
 	quickstart bool
 }
 

@@ -83,7 +83,8 @@ func choosePorts(ctx context.Context, o Options, f *dataFolder, nodes int) (port
 type portChooser struct {
 	chosen       []int
 	reservations *portReservations
-	// flexible allows other ports instead of default or earlier ones that are in use.
+	// flexible allows picking free ports if the default ports, or the ports of the previous start,
+	// are in use.
 	flexible bool
 }
 
@@ -91,7 +92,7 @@ func (c *portChooser) choose(ctx context.Context, flag string, wanted Port, befo
 	list := before
 	remembered := len(before) > 0 && (!wanted.Given || wanted.Number == 0)
 	switch {
-	case remembered:
+	case remembered: // Try the ports of the previous start.
 	case wanted.Number == 0:
 		return c.pickFree(ctx, flag, count)
 	default:

@@ -64,7 +64,7 @@ func startProcess(
 	return p, nil
 }
 
-// runCommand runs a child until it or the context ends.
+// runCommand runs a child process until it exits or ctx ends.
 func runCommand(ctx context.Context, s *spawner, binary string, args []string, stdout, stderr io.Writer) error {
 	cmd := childCommand(ctx, binary, args)
 	cmd.Stdout = stdout

@@ -32,8 +32,8 @@ func useQuickstart(flags *pflag.FlagSet, o *Options) error {
 }
 
 // initialETH returns the balance of a new cluster's funding account, or 0 for the development
-// chain's large default. With --quickstart it pays for the examples, for 100 more keys, and for the
-// fees.
+// chain's large default. With --quickstart the balance is enough for the examples, for 100 more
+// keys, and for the fees.
 func (o Options) initialETH() uint64 {
 	const (
 		depositETH = 32
@@ -47,7 +47,7 @@ func (o Options) initialETH() uint64 {
 	if o.Shared > 0 {
 		keys += examplePoolKeys
 	}
-	return uint64(keys*depositETH + feesETH) //nolint:gosec // check has limited the numbers
+	return uint64(keys*depositETH + feesETH) //nolint:gosec // Options.check has limited the numbers
 }
 
 // chosenDir returns dir if the user has set --dir, and otherwise the default for the working
@@ -60,13 +60,13 @@ func chosenDir(flags *pflag.FlagSet, dir string) string {
 	return defaultDirIn(".", home)
 }
 
-// defaultDirIn returns DefaultDir within the working folder if the launcher can have it, and
+// defaultDirIn returns DefaultDir within the working folder if the launcher can use that path, and
 // otherwise a folder within home.
 func defaultDirIn(working, home string) string {
 	f := &dataFolder{path: filepath.Join(working, DefaultDir)}
 	fallback := filepath.Join(home, ".keysteward", "local")
-	// Settings that cannot be parsed are reported later, so that a new cluster does not silently
-	// replace a damaged one.
+	// The folder is chosen even if its settings cannot be parsed. That error is reported later, so
+	// that a new cluster does not silently replace a damaged one.
 	if exists(f.pathTo(settingsFile)) && isWritable(f.path) {
 		return f.path
 	}
@@ -89,8 +89,8 @@ func isSameFile(a, b string) bool {
 	return errFirst == nil && errSecond == nil && os.SameFile(first, second)
 }
 
-// manualPage returns where the user finds a page of the manual: in the Debian package or the clone
-// that has the program, or else in the source.
+// manualPage returns the path of a page of the manual in the Debian package or the Git clone that
+// contains the binary. If the page is in neither, manualPage returns a hint to look in the source.
 func manualPage(binary, page string) string {
 	prefix := filepath.Dir(filepath.Dir(binary))
 	for _, path := range []string{

@@ -79,8 +79,8 @@ func Run(ctx context.Context, o Options, out io.Writer, signals <-chan os.Signal
 	}
 	l.config = &clusterConfig{folder: l.folder, ports: p}
 	l.config.Flags = func(int) []string { return o.NodeFlags }
-	// This is a variable, because the older releases that --keysteward can name would refuse the
-	// flag.
+	// The hint is passed as an environment variable, because --keysteward can name an older release
+	// that would refuse the flag.
 	l.config.Env = []string{
 		"KEYSTEWARD_TOKEN_HINT=keysteward-local or make run has printed the file of one, usually .local/tokens/admin.",
 	}
@@ -90,7 +90,7 @@ func Run(ctx context.Context, o Options, out io.Writer, signals <-chan os.Signal
 	return l.runUntilSignal(ctx, count, signals)
 }
 
-// adviseOnFolder adds the next step to an error of openFolder.
+// adviseOnFolder adds advice for the user to an error of openFolder.
 func adviseOnFolder(err error, o Options) error {
 	another := "choose another folder with --dir"
 	if o.quickstart {
@@ -118,17 +118,17 @@ func (l *launcher) runUntilSignal(ctx context.Context, count int, signals <-chan
 		err = fmt.Errorf("%w: nodes stopped unexpectedly", ErrNode)
 	}
 	interrupted := errors.Is(context.Cause(ctx), errInterrupted)
-	down := l.down()
+	stopErr := l.down()
 	close(finished)
 	listening.Wait()
 
 	if interrupted && !l.options.Once {
-		if down != nil {
-			l.console.printf("%v\n", down)
+		if stopErr != nil {
+			l.console.printf("%v\n", stopErr)
 		}
 		return nil
 	}
-	return errors.Join(err, down)
+	return errors.Join(err, stopErr)
 }
 
 func (l *launcher) wait(ctx context.Context) error {

@@ -43,25 +43,25 @@ func (l *launcher) createPool(ctx context.Context) error {
 		WithdrawalAddress: WithdrawalAddress,
 		Shared:            wire.PoolSharing{Copies: 2, Keys: examplePoolKeys},
 	}
-	var last error
+	var lastErr error
 	// Errors are retried, because an upgraded cluster supports pools only once its members know
 	// each other's versions.
 	err = await.Poll(ctx, func() (bool, error) {
 		var pool wire.Pool
-		pool, last = admin.Pool(examplePool).Get(ctx)
-		if last != nil {
-			pool, last = admin.Pool(examplePool).Put(ctx, spec)
+		pool, lastErr = admin.Pool(examplePool).Get(ctx)
+		if lastErr != nil {
+			pool, lastErr = admin.Pool(examplePool).Put(ctx, spec)
 		}
 		return pool.CountedKeys > 0 && pool.Keys["generated"]+pool.Keys["depositing"] == 0, nil
 	})
 	if err != nil {
-		return errors.Join(err, last)
+		return errors.Join(err, lastErr)
 	}
 	return nil
 }
 
 // runInPool simulates a pod of a shared pool: a signer proxy, and a validator client that polls the
-// proxy for its keys. The pod leaves the pool when the context stop ends.
+// proxy for its keys. The pod leaves the pool when stop is canceled.
 func runInPool(ctx, stop context.Context, dir, pool, name string, out io.Writer) error {
 	cluster, err := ReadClusterFile(dir)
 	if err != nil {
@@ -82,7 +82,7 @@ func runInPool(ctx, stop context.Context, dir, pool, name string, out io.Writer)
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	go func() { end(proxy.Serve(stop, listener)) }()
-	v := &exampleValidator{chain: cluster.Beacon, out: out, polls: true}
+	v := &exampleValidator{chain: cluster.Beacon, out: out, pollsKeys: true}
 	v.signer = duties.New([]string{"http://" + listener.Addr().String()}, "", "", nil)
 	defer v.signer.Close()
 	v.run(ctx)

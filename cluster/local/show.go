@@ -55,7 +55,8 @@ func (l *launcher) writeClusterFile(ctx context.Context) error {
 	return l.rewriteClusterFile()
 }
 
-// rewriteClusterFile updates the process IDs if the file was written already.
+// rewriteClusterFile updates the process IDs in cluster.json. It does nothing before
+// writeClusterFile has run.
 func (l *launcher) rewriteClusterFile() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -45,8 +45,8 @@ func (l *launcher) restart(ctx context.Context) {
 		l.console.printf("%s restarted, PID %d\n", p.name, p.pid())
 	}
 	if len(started) > 0 {
-		if failure := l.rewriteClusterFile(); err == nil {
-			err = failure
+		if writeErr := l.rewriteClusterFile(); err == nil {
+			err = writeErr
 		}
 	}
 	switch {

@@ -9,7 +9,8 @@ import (
 	"github.com/keysteward/keysteward/client"
 )
 
-// This file has the steps of [Run] one by one, for tests that change something between them.
+// This file exposes the steps of [Run] individually, for tests that change something between two
+// steps.
 
 // StartChain starts the development chain, or continues it after StopChain.
 func (n *Nodes) StartChain(ctx context.Context) error { return n.launcher.startChain(ctx) }
@@ -69,10 +70,10 @@ func (n *Nodes) Ports() []int {
 // MoveRaftPort gives node i another Raft port from its next start on.
 func (n *Nodes) MoveRaftPort(i, port int) { n.launcher.config.ports.Raft[i] = port }
 
-// OperatorToken is the path of an access token with the role operator.
+// OperatorToken returns the path of a file with an operator's access token.
 func (n *Nodes) OperatorToken() string { return n.launcher.config.tokens.Operator }
 
-// ViewerToken is the path of an access token with the role viewer.
+// ViewerToken returns the path of a file with a viewer's access token.
 func (n *Nodes) ViewerToken() string { return n.launcher.config.tokens.Viewer }
 
 // Binary returns the path of the keysteward binary.
@@ -87,7 +88,8 @@ func (n *Nodes) ClientArgs(tokenFile, name string, args ...string) []string {
 	return n.launcher.config.clientArgs(tokenFile, name, args...)
 }
 
-// Execute runs the keysteward binary with exactly these arguments, until it or the context ends.
+// Execute runs the keysteward binary with exactly these arguments, until the process exits or ctx
+// ends.
 func (n *Nodes) Execute(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	return runCommand(ctx, n.launcher.spawner, n.launcher.binary, args, stdout, stderr)
 }

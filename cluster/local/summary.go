@@ -39,12 +39,12 @@ func (s summary) String() string {
 		}
 		fmt.Fprintf(&b, "  %-12s %s   PID %d%s\n", n.ID, n.API, n.PID, note)
 	}
-	// The page is that of a follower, because the summary suggests killing the leader.
-	page := s.Nodes[0]
-	if page.ID == leader.ID {
-		page = s.Nodes[len(s.Nodes)-1]
+	// Show a follower's web page, because the summary suggests killing the leader.
+	pageNode := s.Nodes[0]
+	if pageNode.ID == leader.ID {
+		pageNode = s.Nodes[len(s.Nodes)-1]
 	}
-	fmt.Fprintf(&b, "\n  %-12s %s   sign in with the admin token\n", "web page", page.API+"/")
+	fmt.Fprintf(&b, "\n  %-12s %s   sign in with the admin token\n", "web page", pageNode.API+"/")
 	fmt.Fprintf(&b, "  %-12s %s   chain ID %d\n", "chain RPC", s.Chain.RPC, s.Chain.ChainID)
 	fmt.Fprintf(&b, "  %-12s %s\n", "admin token", s.AdminTokenFile)
 	if s.CAFile != "" {
@@ -66,7 +66,7 @@ func (s summary) String() string {
 	// Scripts wait for a line that begins with "The cluster runs" or "The cluster is running", so
 	// those words must stay. The page's address is repeated, because the table has scrolled off a
 	// small terminal.
-	fmt.Fprintf(&b, "\nThe cluster runs until you stop it. Its web page is %s/\n", page.API)
+	fmt.Fprintf(&b, "\nThe cluster runs until you stop it. Its web page is %s/\n", pageNode.API)
 	fmt.Fprintf(&b, "More to try: %s\n", manualPage(s.Binary, "docs/start/getting-started.md"))
 	fmt.Fprintf(&b, "Ctrl-C stops everything and keeps the data in %s.\n", s.Dir)
 	return b.String()

@@ -28,14 +28,14 @@ type supervisor struct {
 	// nodes has the latest process of each node. An element is nil before the node's first start.
 	nodes    []*process
 	stopping bool
-	// unexpectedExits counts the unexpected exits.
+	// unexpectedExits counts the nodes' exits before the shutdown began.
 	unexpectedExits int
 	watchers        sync.WaitGroup
 }
 
-func newSupervisor(spawner *spawner, binary string, cfg *clusterConfig, ended func(*process)) *supervisor {
+func newSupervisor(spawner *spawner, binary string, cfg *clusterConfig, onUnexpectedExit func(*process)) *supervisor {
 	return &supervisor{
-		spawner: spawner, binary: binary, config: cfg, onUnexpectedExit: ended, grace: stopTimeout,
+		spawner: spawner, binary: binary, config: cfg, onUnexpectedExit: onUnexpectedExit, grace: stopTimeout,
 		nodes: make([]*process, len(cfg.ports.API)),
 	}
 }
@@ -141,7 +141,7 @@ func (v *supervisor) kill() {
 	}
 }
 
-// close stops all nodes. It kills those that take too long and names them in the error.
+// close stops all nodes. If a node takes too long, close kills it and names it in the error.
 func (v *supervisor) close() error {
 	var failures []error
 	nodes := v.beginShutdown()
@@ -150,14 +150,14 @@ func (v *supervisor) close() error {
 	}
 	deadline := time.NewTimer(v.grace)
 	defer deadline.Stop()
-	late := false
+	timedOut := false
 	for _, p := range nodes {
-		if !late {
+		if !timedOut {
 			select {
 			case <-p.done:
 				continue
 			case <-deadline.C:
-				late = true
+				timedOut = true
 			}
 		}
 		if p.running() {

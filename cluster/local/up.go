@@ -40,7 +40,7 @@ func (l *launcher) up(ctx context.Context, count int) error {
 		pod, _ := l.config.examplePod(i)
 		steps = append(steps, step{"pod " + pod, func(ctx context.Context) error { return l.allocate(ctx, i) }})
 	}
-	validators := func(prefix, pool string, count int) {
+	addValidatorSteps := func(prefix, pool string, count int) {
 		for i := range count {
 			name := fmt.Sprint(prefix, i)
 			steps = append(steps, step{"validator " + name, func(ctx context.Context) error {
@@ -48,10 +48,10 @@ func (l *launcher) up(ctx context.Context, count int) error {
 			}})
 		}
 	}
-	validators("signer-", "", l.options.Validators)
+	addValidatorSteps("signer-", "", l.options.Validators)
 	if l.options.Shared > 0 {
 		steps = append(steps, step{"shared pool " + examplePool, l.createPool})
-		validators("shared-", examplePool, l.options.Shared)
+		addValidatorSteps("shared-", examplePool, l.options.Shared)
 	}
 	if l.options.Validators > 0 && !l.folder.isNew && !l.options.Once {
 		steps = append(steps, step{"next attestations", l.awaitAttestations})
@@ -193,21 +193,21 @@ func seedInstalled(ctx context.Context, cfg *clusterConfig) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	var installed bool
-	var last error
+	var lastErr error
 	err = await.Poll(ctx, func() (bool, error) {
 		status, err := c.Seed(ctx)
 		installed = status.Installed
-		last = err
+		lastErr = err
 		return err == nil, nil
 	})
 	if err != nil {
-		return false, errors.Join(err, last)
+		return false, errors.Join(err, lastErr)
 	}
 	return installed, nil
 }
 
-// allocate runs `keysteward allocate` for example pod i. A pod that has got its keystores is left
-// alone, because the user may have released or retired its keys since.
+// allocate runs `keysteward allocate` for example pod i. It skips a pod that already has keystores,
+// because the user may have released or retired those keys in the meantime.
 func (l *launcher) allocate(ctx context.Context, i int) error {
 	pod, out := l.config.examplePod(i)
 	layout := keystore.Layouts()[i%len(keystore.Layouts())]

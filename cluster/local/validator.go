@@ -47,14 +47,14 @@ func validatorCommand(signals <-chan os.Signal) *cobra.Command {
 			dir = chosenDir(cmd.Flags(), dir)
 			ctx, cancel := context.WithCancel(cmd.Context())
 			defer cancel()
-			first, stop := context.WithCancel(ctx)
+			untilFirstSignal, stop := context.WithCancel(ctx)
 			defer stop()
 			go func() {
 				terminals := terminals()
 				// This loop runs until the program ends.
 				for s := range signals {
 					if s != syscall.SIGHUP || hungUp(terminals) {
-						if first.Err() != nil {
+						if untilFirstSignal.Err() != nil {
 							cancel()
 						}
 						stop()
@@ -62,15 +62,15 @@ func validatorCommand(signals <-chan os.Signal) *cobra.Command {
 				}
 			}()
 			if pool != "" {
-				return runInPool(ctx, first, dir, pool, args[0], cmd.OutOrStdout())
+				return runInPool(ctx, untilFirstSignal, dir, pool, args[0], cmd.OutOrStdout())
 			}
-			v, err := openValidator(first, dir, args[0], cmd.OutOrStdout())
+			v, err := openValidator(untilFirstSignal, dir, args[0], cmd.OutOrStdout())
 			if err != nil {
 				return err
 			}
 			defer v.signer.Close()
 			fmt.Fprintf(v.out, "%s has the keys %s\n", v.Name, strings.Join(v.Keys, ", "))
-			v.run(first)
+			v.run(untilFirstSignal)
 			return nil
 		},
 	}
@@ -86,8 +86,8 @@ type exampleValidator struct {
 	chain  duties.Chain
 	signer *duties.Client
 	out    io.Writer
-	// polls means that the validator asks the signer for its keys in every slot.
-	polls bool
+	// pollsKeys means that the validator asks the signer for its keys in every slot.
+	pollsKeys bool
 }
 
 // ValidatorPod is the state that an example validator keeps across restarts.
@@ -134,7 +134,8 @@ func openValidator(ctx context.Context, dir, name string, out io.Writer) (*examp
 	return v, nil
 }
 
-// NewValidatorPod waits until the pod has its keys.
+// NewValidatorPod requests remote-signer keys for a simulated pod with a new UID, and waits until
+// they are allocated.
 func NewValidatorPod(ctx context.Context, cluster ClusterFile, name string) (ValidatorPod, error) {
 	pod := ValidatorPod{Name: name, UID: uuid.NewString()}
 	servers := make([]string, len(cluster.Nodes))
@@ -178,7 +179,7 @@ func NewValidatorPod(ctx context.Context, cluster ClusterFile, name string) (Val
 // run signs the attestations of each slot until the context ends.
 func (v *exampleValidator) run(ctx context.Context) {
 	for slot := v.chain.Slot(time.Now()) + 1; ; slot++ {
-		if v.polls {
+		if v.pollsKeys {
 			// Errors are ignored here, because the proxy logs them.
 			if keys, err := v.signer.PublicKeys(ctx); err == nil {
 				v.Keys = keys

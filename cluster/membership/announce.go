@@ -124,7 +124,7 @@ const (
 	maxPublicKey       = 1024
 )
 
-var keyID = regexp.MustCompile(`^[a-z]{1,16}:[0-9a-f]{8,64}$`)
+var keyIDPattern = regexp.MustCompile(`^[a-z]{1,16}:[0-9a-f]{8,64}$`)
 
 // check validates an announcement. The URL is later sent to API clients in Location headers, and
 // the deposit settings are shown in terminals, so neither may contain arbitrary text.
@@ -152,7 +152,7 @@ func (a announcement) checkKeys() error {
 		return fmt.Errorf("%w: %d key-encryption keys", errAnnouncement, len(a.Keys))
 	}
 	for _, k := range a.Keys {
-		if !keyID.MatchString(k.ID) || len(k.Public) > maxPublicKey {
+		if !keyIDPattern.MatchString(k.ID) || len(k.Public) > maxPublicKey {
 			return fmt.Errorf("%w: invalid key-encryption key %.100q with %d bytes",
 				errAnnouncement, k.ID, len(k.Public))
 		}
@@ -207,14 +207,16 @@ func (p *peerProtocol) recordMember(ctx context.Context, a announcement) error {
 	return fmt.Errorf("record %q: %w", a.ID, errNotMember)
 }
 
-// firstLevelWait limits how long a silent initial member keeps a new cluster from becoming ready.
+// firstLevelWait limits how long a new cluster waits for an initial member that has not reported
+// its feature level. The cluster is not ready in the meantime.
 const firstLevelWait = 30 * time.Second
 
 var errLevelUnknown = errors.New("has not reported its feature level")
 
-// raiseFirstLevel raises the feature level of a new cluster before the member with this ID gets its
-// first record. Members can report ready as soon as their leader has a record. In the opposite
-// order, a new cluster would look ready while it still refuses most commands.
+// raiseFirstLevel raises the feature level of a new cluster before the first announcement of the
+// member with this ID is recorded. Members can report ready as soon as their leader's announcement
+// is recorded. If the level were raised afterwards, a new cluster would look ready while it still
+// refuses most commands.
 func (p *peerProtocol) raiseFirstLevel(ctx context.Context, id string) error {
 	view := p.node.View()
 	if view.Meta().GetFeatureLevel() > 0 || view.Member(id) != nil {
@@ -226,8 +228,8 @@ func (p *peerProtocol) raiseFirstLevel(ctx context.Context, id string) error {
 		return node.ErrNotLeader
 	}
 	for _, peer := range status.Peers {
-		unheard := peer.ID != status.NodeID && peer.Lag < 0
-		if unheard && time.Since(p.firstLevelWaitStart()) < firstLevelWait {
+		neverAnswered := peer.ID != status.NodeID && peer.Lag < 0
+		if neverAnswered && time.Since(p.firstLevelWaitStart()) < firstLevelWait {
 			return fmt.Errorf("%s %w", peer.ID, errLevelUnknown)
 		}
 	}

@@ -68,24 +68,24 @@ func (p *peerProtocol) isInitialMember() bool {
 // match the initial members' [Pattern] are asked too, because a cluster that has grown may no
 // longer contain any of its initial members.
 func (d *discovery) bootstrap(ctx context.Context) (waiting string, err error) {
-	v := d.runSurvey(ctx)
-	f := v.decide()
+	survey := d.runSurvey(ctx)
+	decision := survey.decide()
 	switch first := d.initialMembers[0].Name; {
-	case len(f.withState) > 0:
+	case len(decision.withState) > 0:
 		reason, err := d.requestJoin(ctx, node.Configuration{})
-		return f.withState[0].Name + " already has data: " + reason, err
-	case f.waiting != "":
-		return notBootstrapped + f.waiting, nil
-	case v.objection() != "":
-		return notBootstrapped + v.objection(), d.stopIfObjecting(ctx)
+		return decision.withState[0].Name + " already has data: " + reason, err
+	case decision.waiting != "":
+		return notBootstrapped + decision.waiting, nil
+	case survey.objection() != "":
+		return notBootstrapped + survey.objection(), d.stopIfObjecting(ctx)
 	case first != d.node.Name():
 		return notBootstrapped + "waiting for " + first + " to bootstrap it", nil
 	}
-	if problem := d.confirmReplicas(ctx, v); problem != "" {
+	if problem := d.confirmReplicas(ctx, survey); problem != "" {
 		return notBootstrapped + problem, nil
 	}
-	d.log.Info("bootstrapping cluster", "members", len(f.servers))
-	return "", d.node.Bootstrap(f.servers)
+	d.log.Info("bootstrapping cluster", "members", len(decision.servers))
+	return "", d.node.Bootstrap(decision.servers)
 }
 
 const notBootstrapped = "cluster not bootstrapped yet: "

@@ -15,7 +15,7 @@ import (
 	"github.com/keysteward/keysteward/node/link"
 )
 
-// Config has what [New] needs.
+// Config configures a [Cluster].
 type Config struct {
 	Node *node.Node
 	Link *link.Link
@@ -34,13 +34,15 @@ type Config struct {
 	MaxFeatureLevel uint32
 	// Scale provides the desired number of replicas. It is nil if that number is not managed.
 	Scale Scale
-	// Resolver distinguishes members from names that exist only through a wildcard in the DNS
-	// search list. If it is nil, such names keep a new cluster from being bootstrapped.
+	// Resolver is used to recognize host names that resolve only because a domain in the DNS search
+	// list has a wildcard record. If it is nil, such names are taken for members, which keeps a new
+	// cluster from being bootstrapped.
 	Resolver Resolver
 	// Report receives the result of the readiness check. It may be nil.
 	Report *Report
-	// Objection returns why no new cluster may be bootstrapped with this node's settings, or nil.
-	// It does not keep the node from joining a cluster that exists. The field may be nil.
+	// Objection returns an error if this node's settings must not be used to bootstrap a new
+	// cluster. The error does not keep the node from joining an existing cluster. The field may be
+	// nil.
 	Objection func() error
 	// Handlers serve additional requests from other members. The keys are URL paths.
 	Handlers map[string]http.Handler

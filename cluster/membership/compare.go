@@ -85,8 +85,8 @@ func (p *peerProtocol) raiseFeatureLevel(ctx context.Context, status node.Status
 	if p.maxLevel > 0 {
 		level = min(level, p.maxLevel)
 	}
-	now := p.node.View().Meta().GetFeatureLevel()
-	if level <= now {
+	current := p.node.View().Meta().GetFeatureLevel()
+	if level <= current {
 		return nil
 	}
 	_, err := p.node.Propose(ctx, &fsmpb.Command{
@@ -96,7 +96,7 @@ func (p *peerProtocol) raiseFeatureLevel(ctx context.Context, status node.Status
 	if err != nil {
 		return fmt.Errorf("raise the feature level to %d: %w", level, err)
 	}
-	p.log.Info("feature level raised", "level", level, "before", now)
+	p.log.Info("feature level raised", "level", level, "before", current)
 	return nil
 }
 
@@ -109,10 +109,10 @@ type hashComparison struct {
 	// waits counts how many checks in a row have found that too few members had reported their hash
 	// for the last checkpoint.
 	waits int
-	// final keeps an idle cluster from writing checkpoints forever. It is the log index just after
-	// the last confirmed checkpoint. If the log ends there, the only newer entry is the
-	// confirmation itself, so nothing is left to compare.
-	final uint64
+	// idleIndex keeps an idle cluster from writing checkpoints forever. It is the log index just
+	// after the last confirmed checkpoint. If the log ends at that index, the only newer entry is
+	// the confirmation itself, so nothing is left to compare.
+	idleIndex uint64
 }
 
 // compareHashes makes the members verify that their states agree. Each member keeps a running hash
@@ -121,7 +121,7 @@ type hashComparison struct {
 // different hash stops when it applies the new checkpoint, even if it is the leader.
 func (p *peerProtocol) compareHashes(ctx context.Context, status node.Status, c *hashComparison) error {
 	meta := p.node.View().Meta()
-	if meta.GetFeatureLevel() < fsm.RestoreLevel || meta.GetAppliedIndex() == c.final {
+	if meta.GetFeatureLevel() < fsm.RestoreLevel || meta.GetAppliedIndex() == c.idleIndex {
 		return nil
 	}
 	confirmed, undecided := majorityMark(meta.GetMark(), status.Peers)
@@ -144,7 +144,7 @@ func (p *peerProtocol) compareHashes(ctx context.Context, status node.Status, c 
 		return fmt.Errorf("propose a checkpoint: %w", err)
 	}
 	if confirmed != nil {
-		c.final = confirmed.GetIndex() + 1
+		c.idleIndex = confirmed.GetIndex() + 1
 		p.report.comparedIndex.Store(confirmed.GetIndex())
 		p.log.Debug("members compared", "index", confirmed.GetIndex(), "hash", hex.EncodeToString(confirmed.GetHash()))
 	}

@@ -158,7 +158,7 @@ func TestEverythingIsComparedInAnIdleCluster(t *testing.T) {
 			before := lead.node.View().Meta().GetAppliedIndex()
 			c.waits = 0 // rounds are faster here than the members' reports
 			err := p.compareHashes(t.Context(), lead.node.Status(), c)
-			return err == nil && before == c.final && before == lead.node.View().Meta().GetAppliedIndex()
+			return err == nil && before == c.idleIndex && before == lead.node.View().Meta().GetAppliedIndex()
 		})
 		require.GreaterOrEqual(t, testutil.ToFloat64(report.Metrics()), float64(changed),
 			"that entry can be a checkpoint")

@@ -16,13 +16,14 @@ type leaderView struct {
 	config            node.Configuration
 	// level is the cluster's feature level.
 	level uint32
-	// initialMembers are the nodes that bootstrap the cluster. They, and the nodes that match
+	// initialMembers are the nodes that bootstrap the cluster. These nodes, and nodes that match
 	// pattern, can join without an operator.
 	initialMembers []Peer
 	pattern        Pattern
 	// replicaCount is the configured number of replicas. It is negative if unknown.
 	replicaCount int
-	ordinal      func(name string) (int, bool)
+	// ordinal is [Scale.Ordinal]. It is nil if the number of replicas is not managed.
+	ordinal func(name string) (int, bool)
 	// invited is true if an operator is adding the node.
 	invited bool
 	// alive has the IDs of this leader and of the members that answered its last query.
@@ -74,7 +75,7 @@ func (c *leaderView) decideJoin(q joinRequest) (joinAnswer, joinAction) {
 }
 
 // decideAddition decides how to add a node that is allowed to join. It checks the node's feature
-// level, and compares the node's name and address with those of the existing members.
+// level, and compares the node's name and address with the existing members.
 func (c *leaderView) decideAddition(q joinRequest) (joinAnswer, joinAction) {
 	answer := func(v verdict, format string, args ...any) (joinAnswer, joinAction) {
 		return joinAnswer{Verdict: v, ClusterID: c.clusterID, Detail: fmt.Sprintf(format, args...)}, joinAction{}
@@ -171,7 +172,8 @@ func (c *leaderView) promotionProblem(m node.Member, id Identity, err error, com
 	return ""
 }
 
-// leadershipProblem returns why a member should not get the leadership.
+// leadershipProblem returns why a member should not become the leader. id and err are the result of
+// querying the member's address.
 func leadershipProblem(m node.Member, id Identity, err error) string {
 	switch {
 	case !m.Voter:

@@ -23,8 +23,8 @@ const (
 
 // rolloutAdvisor is an optional part of a [Scale].
 type rolloutAdvisor interface {
-	// RolloutAdvice says how to continue a stalled update of the replicas. It is empty if there is
-	// none.
+	// RolloutAdvice says how to continue a stalled update of the replicas. It returns "" if no
+	// update is stalled.
 	RolloutAdvice() string
 }
 
@@ -65,7 +65,8 @@ func discover(ctx context.Context, p *peerProtocol) error {
 	}
 }
 
-// withRolloutAdvice appends the remedy if a stalled update can be why this node waits.
+// withRolloutAdvice appends the advice for a stalled update of the replicas to reason, because such
+// an update can be why this node waits.
 func (d *discovery) withRolloutAdvice(reason string) string {
 	advisor, ok := d.scale.(rolloutAdvisor)
 	if !ok || reason == "" {
@@ -183,18 +184,19 @@ func (d *discovery) requestJoin(ctx context.Context, config node.Configuration) 
 	return "cannot join: " + strings.Join(reasons, "; "), nil
 }
 
-// askToJoin goes on until the leader of this node's own cluster has answered, because any address
-// may now be another cluster's. It also returns why nodes did not answer.
+// askToJoin sends the join request to one address after another. Any of the addresses may now
+// belong to another cluster, so askToJoin stops early only when the leader of this node's own
+// cluster has answered. failures says why nodes did not answer.
 func (d *discovery) askToJoin(
 	ctx context.Context, config node.Configuration, q joinRequest,
 ) (answers []joinAnswer, failures []string) {
-	requests := map[string]bool{d.address: true}
+	asked := map[string]bool{d.address: true}
 	for todo := d.joinAddresses(config); len(todo) > 0; todo = todo[1:] {
 		address := todo[0]
-		if requests[address] {
+		if asked[address] {
 			continue
 		}
-		requests[address] = true
+		asked[address] = true
 		a, err := d.sendJoinRequest(ctx, address, q)
 		if err != nil {
 			failures = append(failures, "the node at "+address+" "+describeFailure(err))
@@ -215,9 +217,9 @@ func (a joinAnswer) isDecision() bool {
 	return a.Verdict != verdictNoLeader && a.Verdict != verdictEmpty
 }
 
-// keepOneCluster drops the answers of other clusters. A node that has a cluster listens to another
-// one only if no node of its own answers. One that has none follows the cluster that most nodes
-// name.
+// keepOneCluster drops the answers of other clusters. own is this node's cluster ID. If it is set,
+// the answers of other clusters are kept only if no node of that cluster has answered. If it is
+// empty, this node chooses the cluster that most answers name, and a tie is an error.
 func keepOneCluster(answers []joinAnswer, own string) ([]joinAnswer, error) {
 	if own != "" {
 		isForeign := func(a joinAnswer) bool { return a.Verdict == verdictOtherCluster }
@@ -226,16 +228,16 @@ func keepOneCluster(answers []joinAnswer, own string) ([]joinAnswer, error) {
 		}
 		return answers, nil
 	}
-	nodes := map[string]int{}
+	answersByCluster := map[string]int{}
 	for _, a := range answers {
 		if a.ClusterID != "" {
-			nodes[a.ClusterID]++
+			answersByCluster[a.ClusterID]++
 		}
 	}
-	ids := slices.SortedFunc(maps.Keys(nodes), func(a, b string) int {
-		return cmp.Or(nodes[b]-nodes[a], cmp.Compare(a, b))
+	ids := slices.SortedFunc(maps.Keys(answersByCluster), func(a, b string) int {
+		return cmp.Or(answersByCluster[b]-answersByCluster[a], cmp.Compare(a, b))
 	})
-	if len(ids) > 1 && nodes[ids[0]] == nodes[ids[1]] {
+	if len(ids) > 1 && answersByCluster[ids[0]] == answersByCluster[ids[1]] {
 		named := strings.Join(ids, " and ")
 		return nil, fmt.Errorf(
 			"the addresses in --peers lead to the clusters %s: correct them, or stop the wrong nodes",

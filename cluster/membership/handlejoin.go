@@ -59,9 +59,9 @@ func (p *peerProtocol) addNonvoter(q joinRequest, c *leaderView) joinAnswer {
 	return joinAnswer{Verdict: verdictAdded, ClusterID: c.clusterID}
 }
 
-// removeMember removes a member, unless too few of the others answer now. A configuration takes
-// effect before it is committed, so a leader that has just lost its majority would otherwise be
-// left with a change that it cannot complete.
+// removeMember removes a member, unless too few of the other members answer right now. A Raft
+// configuration takes effect before it is committed. Without the check, a leader that has just lost
+// its majority would be left with a change that it cannot complete.
 func (p *peerProtocol) removeMember(ctx context.Context, id string, c *leaderView) error {
 	p.refreshAlive(ctx, c)
 	member, _ := c.config.Find(id)

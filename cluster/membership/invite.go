@@ -22,7 +22,7 @@ type invitation struct {
 func (p *peerProtocol) serveInvitation(w http.ResponseWriter, r *http.Request) {
 	var i invitation
 	if err := json.NewDecoder(io.LimitReader(r.Body, maxPeerBody)).Decode(&i); err != nil || i.ClusterID == "" ||
-		!clusterID.MatchString(i.ClusterID) {
+		!clusterIDPattern.MatchString(i.ClusterID) {
 		http.Error(w, "malformed invitation", http.StatusBadRequest)
 		return
 	}
@@ -43,7 +43,8 @@ func (p *peerProtocol) serveInvitation(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// invitationProblem returns why this node cannot accept an invitation.
+// invitationProblem returns why this node cannot accept an invitation. An initial member (a
+// "founder") needs none, because it is listed in its own --peers and asks to join.
 func (p *peerProtocol) invitationProblem(i invitation) string {
 	switch own := p.node.ClusterID(); {
 	case own == i.ClusterID && (p.node.Joining() || !p.node.HasState()):

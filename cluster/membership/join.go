@@ -57,20 +57,20 @@ type joinAnswer struct {
 }
 
 var (
-	nodeID    = regexp.MustCompile(`^[A-Za-z0-9][-._A-Za-z0-9]{0,199}-[0-9a-f]{8}$`)
-	clusterID = regexp.MustCompile(`^[0-9a-f]{0,64}$`)
+	nodeIDPattern    = regexp.MustCompile(`^[A-Za-z0-9][-._A-Za-z0-9]{0,199}-[0-9a-f]{8}$`)
+	clusterIDPattern = regexp.MustCompile(`^[0-9a-f]{0,64}$`)
 )
 
 var errJoin = errors.New("malformed join request")
 
 func (q joinRequest) check() error {
-	if !nodeID.MatchString(q.ID) || node.NameOf(q.ID) != q.Name {
+	if !nodeIDPattern.MatchString(q.ID) || node.NameOf(q.ID) != q.Name {
 		return fmt.Errorf("%w: node ID %.100q does not match the name %.100q", errJoin, q.ID, q.Name)
 	}
 	if host, port, err := net.SplitHostPort(q.Raft); err != nil || host == "" || port == "" || len(q.Raft) > maxURL {
 		return fmt.Errorf("%w: invalid address %.100q", errJoin, q.Raft)
 	}
-	if !clusterID.MatchString(q.ClusterID) {
+	if !clusterIDPattern.MatchString(q.ClusterID) {
 		return fmt.Errorf("%w: invalid cluster ID %.100q", errJoin, q.ClusterID)
 	}
 	return nil
@@ -107,7 +107,7 @@ func (p *peerProtocol) logVerdict(q joinRequest, a joinAnswer) {
 	}
 	p.mu.Lock()
 	logged := p.loggedVerdicts[q.Name] == q.ID+string(a.Verdict)+a.Detail
-	if len(p.loggedVerdicts) >= maxVerdicts {
+	if len(p.loggedVerdicts) >= maxLoggedVerdicts {
 		clear(p.loggedVerdicts)
 	}
 	p.loggedVerdicts[q.Name] = q.ID + string(a.Verdict) + a.Detail
@@ -117,7 +117,7 @@ func (p *peerProtocol) logVerdict(q joinRequest, a joinAnswer) {
 	}
 }
 
-const maxVerdicts = 64
+const maxLoggedVerdicts = 64
 
 func (p *peerProtocol) sendJoinRequest(ctx context.Context, address string, q joinRequest) (joinAnswer, error) {
 	var a joinAnswer
@@ -145,7 +145,7 @@ func (p *peerProtocol) sendJoinRequest(ctx context.Context, address string, q jo
 	return a, nil
 }
 
-// errorResponse is the error response of another member.
+// errorResponse is the HTTP status and body with which another member rejected a request.
 type errorResponse string
 
 // Error implements error.

@@ -68,12 +68,12 @@ func (p *peerProtocol) locate(ctx context.Context, m node.Member, listed string)
 	if obstacle != nil && v != nil {
 		p.claimedAddresses.LoadOrStore(m.ID, v)
 	}
-	was := p.moveObstacleOf(m)
+	previous := p.moveObstacleOf(m)
 	p.moveObstacles.Store(m.ID, obstacle)
 	if obstacle == nil || ctx.Err() != nil {
 		return
 	}
-	if was == nil || was.Error() != obstacle.Error() {
+	if previous == nil || previous.Error() != obstacle.Error() {
 		p.log.Warn("new address of member not used", "reason", obstacle)
 	}
 }
@@ -86,21 +86,22 @@ func (p *peerProtocol) moveObstacleOf(m node.Member) error {
 }
 
 // hasMoved decides whether member m has moved to address. found is the identity that the member
-// returned at that address. named is true if an operator has specified the address. An error says
-// why the move is not safe.
+// returned at that address. byOperator is true if an operator has specified the address. An error
+// says why the move is not safe.
 //
 // The member must no longer answer at its old address. Otherwise copies of the data folders could
 // form a second cluster beside the original one. There is an exception if both addresses lead to
-// the same process. The move is then accepted if named is true and the process advertises the new
-// address.
+// the same process. The move is then accepted if byOperator is true and the process advertises the
+// new address.
 func (p *peerProtocol) hasMoved(
-	ctx context.Context, m node.Member, address string, found Identity, named bool,
+	ctx context.Context, m node.Member, address string, found Identity, byOperator bool,
 ) (bool, error) {
 	old, err := p.fetchIdentity(ctx, m.Address)
 	switch {
 	case ctx.Err() != nil:
 		return false, fmt.Errorf("the check of %s was interrupted", m.Address)
 	case errors.Is(err, link.ErrVacant), err == nil && old.ID != m.ID:
+		// The member has left its old address.
 	case err != nil:
 		return false, fmt.Errorf(
 			"%s is at %s, but a program that may be the same member still listens at its old address %s: stop that one",
@@ -108,7 +109,7 @@ func (p *peerProtocol) hasMoved(
 	case old.Raft != found.Raft:
 		return false, fmt.Errorf("%s runs twice, at %s and at %s: stop the copy and delete its data folder",
 			m.ID, m.Address, address)
-	case !named || found.Raft != address:
+	case !byOperator || found.Raft != address:
 		return false, nil
 	}
 	return true, nil

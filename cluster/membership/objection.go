@@ -8,8 +8,11 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// objectionLinger is how long an initial member that refuses to bootstrap still answers, so that
-// the others learn the reason.
+// An objection is a reason why a node's settings must not be used to bootstrap a new cluster (see
+// [Config.Objection]). The objection of one initial member blocks the bootstrap.
+
+// objectionLinger is how long an initial member with an objection keeps answering before it stops,
+// so that the other initial members learn the reason.
 const objectionLinger = 2 * time.Second
 
 // ownObjection returns the text of [Config.Objection], or "" if there is none or this node already
@@ -52,18 +55,18 @@ func refusedBootstrap(objection string) error {
 	return errors.New("cannot bootstrap a cluster: " + objection)
 }
 
-// CheckBootstrap returns [Config.Objection] if this node would bootstrap a cluster alone. It lets
-// such a node fail before it starts. With several initial members, [Cluster.Run] fails once all
-// have answered.
+// CheckBootstrap returns the error of [Config.Objection] if this node is the only initial member
+// and would bootstrap a cluster. Such a node can then fail before it starts. With several initial
+// members, [Cluster.Run] returns the error instead, once all of them have answered.
 func (c *Cluster) CheckBootstrap(ctx context.Context) error {
 	d := &discovery{peerProtocol: c.protocol}
 	objection := d.ownObjection()
 	if objection == "" || len(d.initialMembers) != 1 || !d.isInitialMember() {
 		return nil
 	}
-	v := bootstrapSurvey{replicaCount: d.replicaCount(ctx)}
-	for _, other := range d.probeOthers(ctx, v.replicaCount) {
-		if other.hasState() || v.otherProblem(other, formatPeers(d.initialMembers)) != "" {
+	survey := bootstrapSurvey{replicaCount: d.replicaCount(ctx)}
+	for _, other := range d.probeOthers(ctx, survey.replicaCount) {
+		if other.hasState() || survey.otherProblem(other, formatPeers(d.initialMembers)) != "" {
 			return nil // The cluster may have grown beyond its initial member.
 		}
 	}

@@ -46,8 +46,8 @@ func (c *Cluster) recordFailure(ctx context.Context, by node.Requester, op opera
 	}
 }
 
-func (op operation) command(failed string) *fsmpb.Command {
+func (op operation) command(failureCode string) *fsmpb.Command {
 	return fsmpb.NewCommand(&fsmpb.RecordAct{
-		Action: op.action.Name(), Object: op.object, Detail: op.detail, Failed: failed,
+		Action: op.action.Name(), Object: op.object, Detail: op.detail, Failed: failureCode,
 	})
 }

@@ -176,10 +176,10 @@ func (c *leaderView) checkRemoval(m node.Member, force bool) error {
 	if !c.alive[m.ID] {
 		after = node.Tolerance(voters-1, silent-1)
 	}
-	if now := node.Tolerance(voters, silent); after < now && !force {
+	if before := node.Tolerance(voters, silent); after < before && !force {
 		return node.MembershipErrorf(node.LessTolerant, "without %s, "+
 			"the cluster tolerates the loss of %d voters instead of %d: "+
-			"add another node first, or force the removal (--force, ?force=true)", m.ID, after, now)
+			"add another node first, or force the removal (--force, ?force=true)", m.ID, after, before)
 	}
 	return nil
 }
@@ -214,13 +214,13 @@ func (c *Cluster) Promote(ctx context.Context, by node.Requester, id string) err
 }
 
 // retryChange calls change with the current membership. If a concurrent membership change
-// interferes, retry calls change again.
+// interferes, retryChange calls change again.
 func (c *Cluster) retryChange(ctx context.Context, change func(*leaderView) error) error {
 	var err error
 	for range maxAttempts {
-		view, failed := c.protocol.currentView(ctx)
-		if failed != nil {
-			return failed
+		view, viewErr := c.protocol.currentView(ctx)
+		if viewErr != nil {
+			return viewErr
 		}
 		c.protocol.refreshAlive(ctx, view)
 		err = change(view)

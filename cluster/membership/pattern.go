@@ -16,7 +16,7 @@ type Pattern struct {
 	// before and after are the parts of the host around the ordinal.
 	before, after string
 	port          string
-	known         bool
+	valid         bool
 }
 
 // PatternOf derives the naming pattern from the nodes that bootstrap the cluster. It returns the
@@ -71,7 +71,7 @@ func candidatePatterns(base string, f Peer) (list []Pattern) {
 		rest := host[i:]
 		after, here := strings.CutPrefix(rest, ordinal)
 		if here && !endsInDigit(before) && !beginsWithDigit(after) {
-			list = append(list, Pattern{name: base, before: before, after: after, port: port, known: true})
+			list = append(list, Pattern{name: base, before: before, after: after, port: port, valid: true})
 		}
 	}
 	return list
@@ -81,7 +81,7 @@ func candidatePatterns(base string, f Peer) (list []Pattern) {
 func (p Pattern) Matches(node Peer) bool {
 	base, ordinal, ok := splitOrdinal(node.Name)
 	host, port, err := net.SplitHostPort(node.Raft)
-	if !p.known || !ok || err != nil {
+	if !p.valid || !ok || err != nil {
 		return false
 	}
 	expectedHost := p.before + strconv.Itoa(ordinal) + p.after
@@ -91,7 +91,7 @@ func (p Pattern) Matches(node Peer) bool {
 // MatchesHost reports whether the host fits the pattern for some ordinal.
 func (p Pattern) MatchesHost(host string) bool {
 	rest, ok := strings.CutPrefix(host, p.before)
-	if !p.known || !ok {
+	if !p.valid || !ok {
 		return false
 	}
 	ordinal, ok := strings.CutSuffix(rest, p.after)

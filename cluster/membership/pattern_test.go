@@ -43,11 +43,11 @@ func TestPattern(t *testing.T) {
 				return list
 			}
 			p := PatternOf(read(tc.founders))
-			require.Equal(t, tc.fits != "", p.known)
+			require.Equal(t, tc.fits != "", p.valid)
 			for _, node := range append(read(tc.fits), read(tc.founders)...) {
-				require.Equal(t, p.known, p.Matches(node), "%+v", node)
+				require.Equal(t, p.valid, p.Matches(node), "%+v", node)
 				host, _, _ := strings.Cut(node.Raft, ":")
-				require.Equal(t, p.known, p.MatchesHost(host), "%+v", node)
+				require.Equal(t, p.valid, p.MatchesHost(host), "%+v", node)
 			}
 			for _, node := range read(tc.not) {
 				require.False(t, p.Matches(node), "%+v", node)

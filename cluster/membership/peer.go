@@ -96,7 +96,8 @@ type peerProtocol struct {
 	// loggedVerdicts has the last logged answer to each node's join request, by node name. A
 	// repeated answer is not logged again.
 	loggedVerdicts map[string]string
-	// queryClient is the client of [queryMembers]. Unlike http, it keeps its connections.
+	// queryClient is the client of [queryMembers]. Unlike the client in the field http, it reuses
+	// connections.
 	queryClient *http.Client
 	// firstLevelWaitStart returns when this node began to wait for the feature levels of a new
 	// cluster's initial members.

@@ -8,14 +8,15 @@ import (
 	"github.com/keysteward/keysteward/node/sleep"
 )
 
-// queriesPerConnection saves most TLS handshakes. Connections are still replaced, because only a
-// new one shows that a member's address and certificate work.
+// queriesPerConnection is the number of status queries that reuse one connection, which saves most
+// TLS handshakes. The connection is then replaced, because only a new connection shows that a
+// member's address and certificate work.
 const queriesPerConnection = 10
 
 // queryMembers periodically asks the other members for their status. Each node records each
 // member's applied index and health. Every node also learns from the answers whether it has missed
 // a restore from a backup. Followers cannot leave that check to the leader, which may run an older
-// version without it.
+// version that lacks the check.
 func queryMembers(ctx context.Context, p *peerProtocol) error {
 	defer p.queryClient.CloseIdleConnections()
 	for round := 1; ; round++ {

@@ -146,8 +146,8 @@ func (rec *reconciler) removeExcess(ctx context.Context, c *leaderView) error {
 	if i, ok := rec.scale.Ordinal(rec.node.Name()); ok && i >= c.replicaCount {
 		return rec.transferLeadership(ctx, c)
 	}
-	excess, at := rec.excessMember(ctx, c)
-	if at < 0 {
+	excess, ordinal := rec.excessMember(ctx, c)
+	if ordinal < 0 {
 		return nil
 	}
 	if excess.Voter && c.config.Voters() <= minVoters {
@@ -158,11 +158,11 @@ func (rec *reconciler) removeExcess(ctx context.Context, c *leaderView) error {
 		return fmt.Errorf("%w %s (%d replicas): %s", errNotRemoved, excess.ID, c.replicaCount, problem)
 	}
 	n, err := rec.scale.Confirmed(ctx)
-	at, _ = rec.scale.Ordinal(excess.Name())
+	ordinal, _ = rec.scale.Ordinal(excess.Name())
 	// The cached number of replicas may be stale, so remove the member only if the fresh number n
-	// confirms the scale-down. The member's ordinal was read again too, because the StatefulSet's
+	// confirms the scale-down. The member's ordinal is read again too, because the StatefulSet's
 	// start ordinal can also change.
-	if err != nil || at < n || n == 0 {
+	if err != nil || ordinal < n || n == 0 {
 		return err
 	}
 	rec.log.Warn("removing excess member", "node", excess.ID, "replicas", c.replicaCount)

@@ -10,13 +10,14 @@ import (
 	"time"
 )
 
-// A resolver appends the domains of its search list to a name that does not exist. If one of them
-// has a wildcard record, every guessed name resolves, and looks like a member that does not answer.
-// So such names are looked up again with a final dot, which turns the search list off. That answer
-// counts only if the initial members' names work with a final dot too: a short name needs the
-// search list, and a member that exists would seem absent.
+// A resolver appends the domains of its search list to a name that does not exist. If one of those
+// domains has a wildcard record, every host name that this node guesses from the naming [Pattern]
+// resolves, and looks like a member that does not answer. Such names are therefore looked up again
+// with a trailing dot, which turns the search list off. The second lookup counts only if the
+// initial members' names resolve with a trailing dot too. Otherwise the cluster uses short names
+// that need the search list, and an existing member would seem absent.
 
-// lookupTimeout allows for one name server that does not answer.
+// lookupTimeout is long enough for a lookup in which one name server does not answer.
 const lookupTimeout = 15 * time.Second
 
 // Resolver looks up host names, like [net.Resolver].
@@ -26,8 +27,8 @@ type Resolver interface {
 	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
 }
 
-// ignoreSearchList marks those nodes as absent that did not answer, and whose names exist only
-// through the search list.
+// ignoreSearchList marks a node as absent if it did not answer and its name resolves only through
+// the search list.
 func (p *peerProtocol) ignoreSearchList(ctx context.Context, others []probeResult) {
 	if p.resolver == nil {
 		return
@@ -60,7 +61,7 @@ func (p *peerProtocol) ignoreSearchList(ctx context.Context, others []probeResul
 func (p *peerProtocol) hasFullName(ctx context.Context, n Peer) bool {
 	host := n.host()
 	if net.ParseIP(host) != nil || strings.HasSuffix(host, ".") {
-		return false // The search list is never used for these.
+		return false // The search list does not apply to such a host.
 	}
 	exact, err := p.resolver.LookupNetIP(ctx, "ip", host+".")
 	if err != nil {

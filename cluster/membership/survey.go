@@ -14,6 +14,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// Before a node without state bootstraps a cluster, it surveys the other nodes to make sure that no
+// cluster exists yet.
+
 // probeResult is a node's answer to an identity request, or the error of that request.
 type probeResult struct {
 	Peer
@@ -93,7 +96,7 @@ type bootstrapDecision struct {
 	servers []raft.Server
 }
 
-func (s bootstrapSurvey) decide() (f bootstrapDecision) {
+func (s bootstrapSurvey) decide() (decision bootstrapDecision) {
 	list := make([]Peer, len(s.initialMembers))
 	for i, n := range s.initialMembers {
 		list[i] = n.Peer
@@ -103,29 +106,29 @@ func (s bootstrapSurvey) decide() (f bootstrapDecision) {
 		// If a node has state, a cluster already exists. Joining it takes precedence over any
 		// reason to wait.
 		if n.hasState() {
-			f.withState = append(f.withState, n.Peer)
+			decision.withState = append(decision.withState, n.Peer)
 		}
-		if f.waiting == "" {
-			f.waiting = problem
+		if decision.waiting == "" {
+			decision.waiting = problem
 		}
 	}
 	for _, n := range s.initialMembers {
 		note(n, s.initialMemberProblem(n, peerList))
-		f.servers = append(f.servers, raft.Server{
+		decision.servers = append(decision.servers, raft.Server{
 			Suffrage: raft.Voter, ID: raft.ServerID(n.id.ID), Address: raft.ServerAddress(n.Raft),
 		})
 	}
 	replicas := s.replicaCount
 	hasMoreReplicas := replicas.managed && replicas.known && replicas.n > len(list)
-	if hasMoreReplicas && !s.hasPattern && f.waiting == "" {
-		f.waiting = fmt.Sprintf(
+	if hasMoreReplicas && !s.hasPattern && decision.waiting == "" {
+		decision.waiting = fmt.Sprintf(
 			"%d replicas are configured, but the addresses of those not in --peers cannot be derived from their names",
 			replicas.n)
 	}
 	for _, n := range s.others {
 		note(n, s.otherProblem(n, peerList))
 	}
-	return f
+	return decision
 }
 
 // initialMemberProblem returns why the bootstrap must wait for n, which is one of the nodes listed
@@ -171,16 +174,16 @@ func (s bootstrapSurvey) otherProblem(n probeResult, peerList string) string {
 
 func (d *discovery) runSurvey(ctx context.Context) bootstrapSurvey {
 	replicas := d.replicaCount(ctx)
-	v := bootstrapSurvey{
+	survey := bootstrapSurvey{
 		selfName: d.node.Name(), selfID: d.node.ID(), initialMembers: d.probe(ctx, d.initialMembers),
-		others: d.others, hasPattern: d.pattern.known, replicaCount: replicas,
+		others: d.others, hasPattern: d.pattern.valid, replicaCount: replicas,
 	}
-	if f := v.decide(); f.waiting == "" && len(f.withState) == 0 {
+	if decision := survey.decide(); decision.waiting == "" && len(decision.withState) == 0 {
 		// Bootstrapping needs current answers, so the cached ones are discarded.
 		d.othersAt = time.Time{}
 	}
-	v.others = d.probeOthers(ctx, replicas)
-	return v
+	survey.others = d.probeOthers(ctx, replicas)
+	return survey
 }
 
 // probeInterval limits how often this node probes for members that are not listed in --peers. Their
@@ -197,7 +200,7 @@ func (d *discovery) probeOthers(ctx context.Context, replicas replicaCount) []pr
 }
 
 // confirmReplicas reads the number of replicas again, bypassing caches.
-func (d *discovery) confirmReplicas(ctx context.Context, v bootstrapSurvey) (problem string) {
+func (d *discovery) confirmReplicas(ctx context.Context, survey bootstrapSurvey) (problem string) {
 	if d.scale == nil {
 		return ""
 	}
@@ -205,7 +208,7 @@ func (d *discovery) confirmReplicas(ctx context.Context, v bootstrapSurvey) (pro
 	switch {
 	case err != nil:
 		return "cannot confirm the number of replicas: " + err.Error()
-	case n != v.replicaCount.n:
+	case n != survey.replicaCount.n:
 		return fmt.Sprintf("the number of replicas has just changed to %d", n)
 	}
 	return ""
@@ -230,7 +233,7 @@ const maxOthers = 99
 // It builds their names and addresses from the pattern, counting up from the first initial member's
 // ordinal. It covers replicaCount ordinals, but at least maxMembers and at most maxOthers.
 func (p Pattern) possibleMembers(initialMembers []Peer, replicaCount int) (list []Peer) {
-	if !p.known {
+	if !p.valid {
 		return nil
 	}
 	_, first, _ := splitOrdinal(initialMembers[0].Name)

@@ -65,7 +65,7 @@ func (s view) survey(t *testing.T) bootstrapSurvey {
 		v.initialMembers = append(v.initialMembers, see(i))
 	}
 	pattern := PatternOf(initialMembers)
-	require.True(t, pattern.known)
+	require.True(t, pattern.valid)
 	for i, p := range pattern.possibleMembers(initialMembers, s.n) {
 		n := see(i + len(initialMembers))
 		require.Equal(t, p, n.Peer)

@@ -31,7 +31,7 @@ func (c *Cluster) Transfer(ctx context.Context, by node.Requester, to string) (l
 func (c *Cluster) transfer(
 	ctx context.Context, by node.Requester, view *leaderView, to string,
 ) (leader string, err error) {
-	fit := map[string]bool{}
+	eligible := map[string]bool{}
 	reasons := []string{}
 	for _, m := range view.config.Members {
 		notChosen := to != "" && m.ID != to
@@ -43,24 +43,24 @@ func (c *Cluster) transfer(
 			reasons = append(reasons, m.ID+" "+problem)
 			continue
 		}
-		fit[m.ID] = true
+		eligible[m.ID] = true
 	}
 	if _, member := view.config.Find(to); to != "" && !member {
 		return "", node.MembershipErrorf(node.NotMember, "%s is not a member of the cluster", to)
 	}
-	if len(fit) == 0 {
+	if len(eligible) == 0 {
 		return "", node.MembershipErrorf(node.CannotLead, "no other member can lead: %s", joinReasons(reasons))
 	}
 	op := operation{auditaction.LeadershipTransfer, c.protocol.node.ID(), "to " + cmp.Or(to, "any eligible member")}
 	if err := c.recordOperation(ctx, by, op); err != nil {
 		return "", err
 	}
-	before := c.protocol.node.Status().Term
-	if err := c.protocol.node.TransferLeadership(ctx, func(id string) bool { return fit[id] }); err != nil {
+	startTerm := c.protocol.node.Status().Term
+	if err := c.protocol.node.TransferLeadership(ctx, func(id string) bool { return eligible[id] }); err != nil {
 		c.recordFailure(ctx, by, op, err)
 		return "", node.MembershipErrorf(node.CannotLead, "leadership transfer failed: %v", err)
 	}
-	return c.awaitNewLeader(ctx, before)
+	return c.awaitNewLeader(ctx, startTerm)
 }
 
 func joinReasons(reasons []string) string {
@@ -71,14 +71,14 @@ func joinReasons(reasons []string) string {
 }
 
 // awaitNewLeader waits until another node is the leader, and returns that node's ID, or "" after
-// newLeaderTimeout. The parameter before is the Raft term in which the transfer began. It is an
+// newLeaderTimeout. startTerm is the Raft term in which the transfer began. It is an
 // error if this node is elected again in a later term.
-func (c *Cluster) awaitNewLeader(ctx context.Context, before uint64) (leader string, err error) {
+func (c *Cluster) awaitNewLeader(ctx context.Context, startTerm uint64) (leader string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, newLeaderTimeout)
 	defer cancel()
 	for {
 		switch s := c.protocol.node.Status(); {
-		case s.Term > before && s.ElectedID == s.NodeID:
+		case s.Term > startTerm && s.ElectedID == s.NodeID:
 			return "", node.MembershipErrorf(node.CannotLead, "%s was elected again", s.NodeID)
 		case s.LeaderID != "" && s.LeaderID != s.NodeID:
 			return s.LeaderID, nil

@@ -22,8 +22,8 @@ type backupOptions struct {
 	to    string
 	keep  int
 	s3    schedule.BucketConfig
-	// opened is set by open.
-	opened schedule.Store
+	// destination is the folder or bucket that --backup-to names. The method open sets it.
+	destination schedule.Store
 }
 
 const schemeS3 = "s3"
@@ -65,13 +65,14 @@ func (o *backupOptions) check() error {
 	return err
 }
 
-// open reads the file of --backup-s3-ca-file. It does not connect.
+// open prepares the destination, and reads the file that --backup-s3-ca-file names. It does not
+// connect to the S3 server.
 func (o *backupOptions) open(log *slog.Logger) (err error) {
 	if o.every == 0 {
 		return nil
 	}
 	o.s3.Logger = log
-	o.opened, err = o.store()
+	o.destination, err = o.store()
 	return err
 }
 
@@ -99,7 +100,7 @@ func (o *backupOptions) addSchedule(c *components, program string, registry prom
 	}
 	creator := &create.Creator{KeySource: c.sealer, Node: c.node.ID(), Program: program}
 	c.backups, err = schedule.New(schedule.Config{
-		Store: o.opened, Every: o.every, Keep: o.keep, Create: creator.Prepare, Logger: c.log, Metrics: registry,
+		Store: o.destination, Every: o.every, Keep: o.keep, Create: creator.Prepare, Logger: c.log, Metrics: registry,
 	})
 	if err != nil {
 		return fmt.Errorf("scheduled backups: %w", err)
@@ -117,6 +118,7 @@ func (c *components) backupStatus() func() schedule.Status {
 	return c.backups.Status
 }
 
+// learnBackup tells the schedule about a backup that a member has reported.
 func (c *components) learnBackup(b wire.ScheduledBackup) {
 	if c.backups != nil {
 		c.backups.Learn(schedule.Entry{Name: b.Name, MadeAt: b.MadeAt, Bytes: b.Bytes})

@@ -25,15 +25,15 @@ const customNetworkInterval = 12 * time.Second
 // comma separates URLs only if a scheme follows it, because a password in a URL can contain commas.
 type urlList string
 
-var nextURL = regexp.MustCompile(`(?i)\s*,\s*(https?://)`)
+var urlSeparator = regexp.MustCompile(`(?i)\s*,\s*(https?://)`)
 
-// Set implements pflag.Value. An empty value removes earlier ones.
+// Set implements pflag.Value. An empty value clears the list.
 func (l *urlList) Set(value string) error {
 	value = strings.TrimSpace(value) // A value from a Secret often ends with a newline.
 	if *l != "" && value != "" {
 		value = string(*l) + "\n" + value
 	}
-	*l = urlList(nextURL.ReplaceAllString(value, "\n$1"))
+	*l = urlList(urlSeparator.ReplaceAllString(value, "\n$1"))
 	return nil
 }
 
@@ -170,15 +170,15 @@ func (o *options) addBeaconToDeposits(d *deposits.Config) error {
 	if err != nil || !o.deposits.mayLackDepositEvents() {
 		return err
 	}
-	// This reader is a second one, so that its failovers do not change the order of the first one's
-	// reads.
+	// Lookups in the head state get their own reader, so that their failovers do not change the
+	// order in which d.Beacon tries the beacon nodes.
 	head, err := beacon.NewDeposits(cfg)
 	if err != nil {
 		return err
 	}
 	d.HeadValidators = head.HeadValidators
 	if cfg.Network.Name != networkCustom {
-		d.HeadMemory = time.Hour // The genesis state of a public network is settled.
+		d.HeadMemory = time.Hour // The genesis state of a public network never changes.
 	}
 	return nil
 }
@@ -225,7 +225,8 @@ func (o *options) addWatcher(c *components, chain *validators.Chain) error {
 	return c.addJustifiedRecorder(cfg, chain)
 }
 
-// addJustifiedRecorder adds the controller that records the source for the files of keystores.
+// addJustifiedRecorder adds the controller that records the highest justified epoch. The slashing
+// protection files that come with keystores use it as their source epoch.
 func (c *components) addJustifiedRecorder(cfg beacon.Config, chain *validators.Chain) error {
 	slot := time.Duration(chain.SecondsPerSlot) * time.Second
 	perEpoch := uint64(chain.SlotsPerEpoch) //nolint:gosec // positive
@@ -238,7 +239,8 @@ func (c *components) addJustifiedRecorder(cfg beacon.Config, chain *validators.C
 	return nil
 }
 
-// checkForks finds nothing to wait for if there is no watcher.
+// checkForks reports whether the chain runs forks that this version does not know. Without a duty
+// watcher, it returns a completed check with no unknown forks, so that deposits do not wait.
 func (c *components) checkForks() beacon.ForkCheck {
 	if c.dutyWatcher == nil {
 		return beacon.ForkCheck{Asked: true, Answered: true}

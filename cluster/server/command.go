@@ -15,8 +15,8 @@ import (
 	"github.com/keysteward/keysteward/node/logqueue"
 )
 
-// AddCommands adds the commands that work on a node itself: "server" and "cluster recover". The
-// version is the program's version.
+// AddCommands adds the commands that work on a node itself: "server" and "cluster recover". version
+// is the program's version.
 func AddCommands(root *cobra.Command, version string) {
 	root.AddCommand(newServerCommand(version))
 	if cluster, _, err := root.Find([]string{"cluster"}); err == nil {
@@ -72,10 +72,10 @@ other failure, start the node again: a file or an address may only be late.`,
 	o.bind(cmd.Flags())
 	cmd.AddCommand(cli.WithResult(newSealIDCommand()), cli.WithResult(newInitSecretsCommand()),
 		cli.WithResult(newRenewCertificatesCommand()))
-	usual := cmd.UsageFunc()
+	defaultUsage := cmd.UsageFunc()
 	cmd.SetUsageFunc(func(shown *cobra.Command) error {
 		if shown != cmd {
-			return usual(shown)
+			return defaultUsage(shown)
 		}
 		return printUsage(cmd)
 	})
@@ -102,8 +102,9 @@ func printUsage(cmd *cobra.Command) error {
 	return err
 }
 
-// serve returns no usage errors: whatever it opens can be late after a reboot, so another start may
-// succeed.
+// serve assembles the node and runs it until ctx ends. It never returns a usage error, after which
+// systemd would not restart the service: a file, device or address may not be available yet after a
+// reboot, so another start may succeed.
 func serve(ctx context.Context, o *options, queue *logqueue.Queue) error {
 	c, err := o.assemble(ctx, queue)
 	if err != nil {

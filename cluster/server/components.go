@@ -68,18 +68,20 @@ type components struct {
 	freshness *node.Freshness
 	sealer    *seal.Sealer
 	deposits  *deposits.Controller
-	// epochLedger is nil if the genesis time of the chain is unknown.
+	// epochLedger remembers what was signed in the latest epochs. It is nil if the genesis time of
+	// the chain is unknown.
 	epochLedger *epochs.Ledger
 	// beacon is nil without --beacon-api.
 	beacon *beacon.Controller
 	// dutyWatcher is nil without --beacon-api, or if the genesis time of the chain is unknown.
 	dutyWatcher *beacon.Watcher
-	// genesis is nil without --beacon-api, and on a public network.
+	// genesis watches the genesis time of a custom network. It is nil without --beacon-api, and on
+	// a public network.
 	genesis *beacon.Genesis
 	// networkCache is nil unless the data folder has the parameters of a custom network.
 	networkCache *networkCache
-	// learnedNetwork has the parameters of a custom network with which this node runs, although no
-	// flag gives them.
+	// learnedNetwork has the parameters of a custom network that this node took from a beacon node
+	// or from networkCache, because no flag gives them.
 	learnedNetwork *fsmpb.Network
 
 	secrets *clouds.Secrets
@@ -104,7 +106,8 @@ type components struct {
 	signerNetwork  message.Network
 	signerAPI      *signerapi.Server
 	signerListener net.Listener
-	// confirmer is nil without --confirm-attestations.
+	// confirmer checks attestations against the beacon nodes. It is nil without
+	// --confirm-attestations.
 	confirmer *beacon.Confirmer
 	// openedSigner holds the same pointer as the field signer. It is atomic because the node's
 	// goroutines read it, and they start before the signer is created.
@@ -363,7 +366,7 @@ func (c *components) membershipConfig(maxFeatureLevel uint32) membership.Config 
 		MaxFeatureLevel: maxFeatureLevel,
 		Logger:          c.log,
 		Objection:       c.certificates.checkCAs,
-		// Unlike the C library, Go's resolver finds a name with a final dot in /etc/hosts too.
+		// Unlike the C library, Go's resolver also finds a name with a trailing dot in /etc/hosts.
 		Resolver: &net.Resolver{PreferGo: true, StrictErrors: true},
 	}
 	if c.replicaWatcher != nil {

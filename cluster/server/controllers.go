@@ -10,9 +10,10 @@ import (
 // [node.Session] starts all of them, and cancels them when it ends. These rules apply:
 //
 //  1. Names must be unique, because a node runs only one controller of each name at a time.
-//  2. A controller in [node.OnOwnNetwork] runs only while this node's flags fit the network of the
-//     cluster's data.
-//  3. A controller in [node.AfterRestoreConfirmed] does not start while a restore is unconfirmed.
+//  2. A controller wrapped in [node.OnOwnNetwork] runs only while this node's flags name the
+//     Ethereum network that the cluster's data belongs to.
+//  3. A controller wrapped in [node.AfterRestoreConfirmed] does not start while a restore awaits
+//     the operator's confirmation.
 
 // controllers returns the work that only the leader does. It includes paying deposits ("deposits")
 // and approving CSRs ("clouds").

@@ -126,19 +126,21 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 }
 
 // check validates the flags without reading the funding account's files.
-func (o *depositOptions) check(exits bool) error {
-	_, err := o.configWith(exits, func(_, _ string) (*funding.Keystore, error) { return new(funding.Keystore), nil })
+func (o *depositOptions) check(hasBeacon bool) error {
+	_, err := o.configWith(hasBeacon, func(_, _ string) (*funding.Keystore, error) {
+		return new(funding.Keystore), nil
+	})
 	return err
 }
 
 // config returns the configuration of the deposit controller. Without an execution client there are
-// no deposits, so it rejects the deposit flags. If exits is true, it still accepts the flags that
-// identify the network, because the node needs them to watch for validator exits.
-func (o *depositOptions) config(exits bool) (deposits.Config, error) {
-	return o.configWith(exits, funding.FromKeystore)
+// no deposits, so it rejects the deposit flags. If hasBeacon is true, it still accepts the flags
+// that identify the network, because the node needs them to watch for validator exits.
+func (o *depositOptions) config(hasBeacon bool) (deposits.Config, error) {
+	return o.configWith(hasBeacon, funding.FromKeystore)
 }
 
-func (o *depositOptions) configWith(exits bool, open keystoreOpener) (deposits.Config, error) {
+func (o *depositOptions) configWith(hasBeacon bool, open keystoreOpener) (deposits.Config, error) {
 	cfg := deposits.Config{
 		Config: depositindex.Config{
 			RPC:           o.rpc,
@@ -163,7 +165,7 @@ func (o *depositOptions) configWith(exits bool, open keystoreOpener) (deposits.C
 		return cfg, fmt.Errorf("--%s %q: expected on or off", flagDeposits, o.onOff)
 	}
 	if len(o.rpc) == 0 {
-		return cfg, errors.Join(o.rejectUnusedFlags(exits), cfg.Check())
+		return cfg, errors.Join(o.rejectUnusedFlags(hasBeacon), cfg.Check())
 	}
 	if o.seedUnusedBeforeStart && o.startBlock == 0 {
 		return cfg, errors.New("--seed-unused-before-start-block needs a --deposit-start-block above 0")
@@ -233,7 +235,7 @@ func (o *depositOptions) seedStartIndexes() (starts []uint64) {
 }
 
 // mayLackDepositEvents reports whether the network can have genesis validators without a
-// DepositEvent. Those of mainnet made deposits.
+// DepositEvent. On mainnet, all genesis validators made deposits.
 func (o *depositOptions) mayLackDepositEvents() bool { return o.network != "mainnet" }
 
 // disabled reports whether deposits are disabled. Pods can then get only existing keys that no
@@ -243,16 +245,16 @@ func (o *depositOptions) disabled() bool { return o.onOff == "off" }
 // rejectUnusedFlags is for nodes without an execution client. It rejects the deposit flags, because
 // they would have no effect. --network is allowed, because it also determines the minimum
 // quarantine of released keys (--rest-after-proof).
-func (o *depositOptions) rejectUnusedFlags(exits bool) (err error) {
+func (o *depositOptions) rejectUnusedFlags(hasBeacon bool) (err error) {
 	used := []string{
 		"network", "genesis-time", "genesis-validators-root", "fork-version", "seconds-per-slot",
 		"slots-per-epoch", "preset", flagDeposits,
 	}
-	if exits {
+	if hasBeacon {
 		used = append(used, "chain-id", "fork-version", "deposit-contract")
 	}
-	if exits && o.mayLackDepositEvents() {
-		// The beacon node serves the search for genesis validators.
+	if hasBeacon && o.mayLackDepositEvents() {
+		// The search for the seed's genesis validators needs only the beacon node.
 		used = append(used, "seed-start-indexes")
 	}
 	o.flags.VisitAll(func(f *pflag.Flag) {

@@ -6,8 +6,9 @@ import (
 	"github.com/keysteward/keysteward/node/ethereum/epochs"
 )
 
-// newLedger returns the memory of signed epochs, or nil if the chain's clock is unknown. It is
-// created before the node, so that it sees the log that is replayed at the start.
+// newLedger returns the ledger that remembers what was signed in the latest epochs, or nil if the
+// chain's genesis time is unknown. The ledger is created before the node, so that it sees the log
+// entries that the node replays at startup.
 func (o *options) newLedger() *epochs.Ledger {
 	chain, err := o.deposits.beaconChain()
 	if err != nil || chain == nil { // Invalid flags are reported where they are used.

@@ -114,7 +114,8 @@ func (j *secretsJob) run(cmd *cobra.Command, _ []string) error {
 	if !j.plan.IsEmpty() {
 		err = j.work(cmd.Context(), client.Secrets(namespace), j.plan, time.Now(), out)
 	}
-	// A renewal can fail because the CA was replaced, which is when the copy must follow.
+	// The CA is copied even after an error. A renewal can fail because the CA was replaced, and
+	// that is exactly when the copy needs an update.
 	if j.copiesCA() {
 		copyErr := j.caCopy.Update(cmd.Context(), client.Secrets(namespace), client.ConfigMaps(namespace), out)
 		err = errors.Join(err, copyErr)

@@ -123,7 +123,8 @@ func (o *listenOptions) initialMembers(name string) ([]membership.Peer, error) {
 	return peers, nil
 }
 
-// raftHost is the host under which the other members reach this one.
+// raftHost returns the host at which the other members reach this node, or "" if the flags name
+// none.
 func (o *listenOptions) raftHost() string {
 	address := o.raftAdvertise
 	if address == "" {
@@ -141,10 +142,11 @@ func (o *listenOptions) raftHost() string {
 // to the chain and to Kubernetes.
 const reservedFiles = 1536
 
-// connectionLimit returns the maximum number of connections on each port for clients: the API's and
-// the signer's. That is --max-connections, unless the process's limit on open files requires a
-// lower number. If clients used all file descriptors, other members could not connect. The ports
-// get equal parts, so that many clients of the API cannot close validators' connections.
+// connectionLimit returns the maximum number of connections on each of the client ports, which are
+// the API port and the signer port. That is --max-connections, unless the process's limit on open
+// files requires a lower number. If clients used all file descriptors, other members could not
+// connect. Each port gets an equal part of the descriptors, so that a flood of API clients cannot
+// displace the validators' connections.
 func (o *listenOptions) connectionLimit(withSigner bool, log *slog.Logger) int {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
@@ -163,7 +165,7 @@ func (o *listenOptions) connectionLimit(withSigner bool, log *slog.Logger) int {
 	return allowed
 }
 
-// allowedConnections returns how many connections each port for clients may have if the process may
+// allowedConnections returns how many connections each client port may have if the process may
 // open the given number of files. It leaves reservedFiles descriptors for other uses. With a low
 // limit, the ports together still get half of the descriptors, and never fewer than 16.
 func allowedConnections(files uint64, withSigner bool) int {

@@ -106,8 +106,8 @@ func (o *depositOptions) splitNetworkIdentity() (given, learned *fsmpb.Network) 
 	return given, learned
 }
 
-// customGenesisTime returns 0 on a public network, whose genesis never changes, and if the time is
-// unknown.
+// customGenesisTime returns the genesis time of a custom network in Unix seconds. It returns 0 if
+// the time is unknown, and on a public network, whose genesis never changes.
 func (o *depositOptions) customGenesisTime() uint64 {
 	if o.network != networkCustom {
 		return 0
@@ -211,7 +211,7 @@ func (o *options) needsNetworkParameters() bool {
 }
 
 // askBeaconNodes returns the answer that most beacon nodes give, so that one misconfigured node
-// does not decide. In a tie, the first wins.
+// does not decide. In a tie, the order of urls decides.
 func askBeaconNodes(
 	ctx context.Context, services *outside.Services, urls []string,
 ) (best beacon.Parameters, err error) {
@@ -238,9 +238,9 @@ func askBeaconNodes(
 }
 
 func (o *depositOptions) compareNetwork(answers map[string]string) (err error) {
-	plain := func(value string) string { return strings.TrimPrefix(strings.ToLower(value), "0x") }
+	normalize := func(value string) string { return strings.TrimPrefix(strings.ToLower(value), "0x") }
 	for _, name := range slices.Sorted(maps.Keys(answers)) {
-		if f := o.flags.Lookup(name); f != nil && f.Changed && plain(f.Value.String()) != plain(answers[name]) {
+		if f := o.flags.Lookup(name); f != nil && f.Changed && normalize(f.Value.String()) != normalize(answers[name]) {
 			err = errors.Join(err,
 				fmt.Errorf("--%s is %s, but the beacon node answers %q: omit the flag, or correct it or --beacon-api",
 					name, f.Value, answers[name]))
@@ -271,7 +271,8 @@ func (o *depositOptions) storeNetwork(dataDir string) error {
 
 const (
 	networkFile = "network.json"
-	// cacheInterval is the time between two comparisons of that file with the cluster's record.
+	// cacheInterval is the time between two comparisons of networkFile with the genesis time that
+	// the cluster has recorded.
 	cacheInterval = time.Second
 )
 
@@ -304,12 +305,12 @@ func (c *networkCache) write() error {
 	return nil
 }
 
-// syncGenesisTime keeps the file's genesis time equal to the recorded one until ctx ends. So a
-// restart is enough after the record was corrected, or after the node learned its time from a
-// misconfigured beacon node.
+// syncGenesisTime keeps the file's genesis time equal to the genesis time that the cluster has
+// recorded, until ctx ends. A restart is therefore enough to give the node the right time after the
+// record was corrected, or after the node learned a wrong time from a misconfigured beacon node.
 func (c *networkCache) syncGenesisTime(ctx context.Context, view func() *fsm.View, log *slog.Logger) {
 	for ended := false; !ended; {
-		// The last comparison covers a restart right after a correction.
+		// Compare once more after ctx ends, in case the node is restarted right after a correction.
 		ended = sleep.For(ctx, cacheInterval) != nil
 		seconds := view().Meta().GetNetwork().GetGenesisTime()
 		recorded := strconv.FormatUint(seconds, 10)
@@ -345,8 +346,9 @@ func (o *options) addGenesis(c *components) error {
 	return nil
 }
 
-// checkChain fails while what beacon nodes answer now, or have answered at this node's start,
-// contradicts the data.
+// checkChain returns an error while the beacon nodes describe a different network than the
+// cluster's data. It checks their current answers, and the earlier answer with which this node was
+// started.
 func (c *components) checkChain(view *fsm.View) error {
 	if c.genesis == nil {
 		return nil

@@ -95,7 +95,8 @@ func (o *observabilityOptions) start(
 	return t, nil
 }
 
-// newRegistry returns the metrics of the process and of the components opened so far.
+// newRegistry returns a registry with the metrics of the process and of the components opened so
+// far.
 func (c *components) newRegistry() (*prometheus.Registry, error) {
 	r := prometheus.NewRegistry()
 	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))

@@ -114,7 +114,7 @@ func FlagGroups() []FlagGroup {
 }
 
 // check validates the flags. Its errors are final: systemd does not restart the service after them.
-// So it must not depend on any file, device, address or host name.
+// The checks must therefore not depend on any file, device, address or host name.
 func (o *options) check() error {
 	for _, required := range []struct{ flag, value string }{
 		{"name", o.node.name}, {"data-dir", o.node.dataDir}, {"seal", strings.Join(o.seal, ",")},
@@ -174,8 +174,7 @@ func (o *options) checkPeers() error {
 	return err
 }
 
-// checkChain checks the flags about the network, and those of deposits and the signer that depend
-// on it.
+// checkChain checks the network flags, and the deposit and signer flags that depend on the network.
 func (o *options) checkChain() error {
 	if o.beaconAPI == "" && o.beaconHeadersFile != "" {
 		return errors.New("--beacon-api is missing: --beacon-api-headers-file needs it")

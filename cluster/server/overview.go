@@ -109,8 +109,8 @@ func (c *components) ownReport(version string) overview.Report {
 	return r
 }
 
-// signsWithToken reports whether a pod stops signing without a valid token: it uses the remote
-// signer, or renews a lease.
+// signsWithToken reports whether a pod needs a valid token to keep signing. That is the case if the
+// pod uses the remote signer or renews a lease.
 func (c *components) signsWithToken(p podtoken.Pod) bool {
 	view := c.node.View()
 	if view.PoolPod(&fsmpb.Pod{Namespace: p.Namespace, Name: p.Name, Uid: p.UID}) != nil {

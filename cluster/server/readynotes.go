@@ -13,8 +13,9 @@ import (
 	"github.com/keysteward/keysteward/node/reload"
 )
 
-// This file reports problems with which a node keeps working: a wrong clock, output and files that
-// hang, and unlocked memory. They appear in /readyz and in metrics, but do not affect readiness.
+// This file reports problems that do not stop a node from working: a wrong clock, blocked log
+// output, file reloads that hang, and unlocked memory. They appear in /readyz and in metrics, but
+// do not affect readiness.
 
 // clockNote returns the /readyz line that says whether this node's clock agrees with the cluster.
 // The line does not affect readiness, because a node with a wrong clock still works.
@@ -22,7 +23,8 @@ func (c *components) clockNote() node.Check {
 	clock := c.node.WallClock()
 	err := clock.Outvoted()
 	if err == nil && c.signer != nil {
-		// The signer follows the median even if the comparison is undecided.
+		// The signer uses the median of the voters' clocks. This node's clock can differ from that
+		// median even if no majority has outvoted it.
 		err = c.signer.CheckClock()
 	}
 	switch {

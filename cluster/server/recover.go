@@ -222,12 +222,13 @@ func describeKeyCounts(v *fsm.View) string {
 	for _, n := range byState {
 		keys += n
 	}
-	at := func(s fsmpb.KeyState) uint64 {
+	count := func(s fsmpb.KeyState) uint64 {
 		if int(s) < len(byState) {
 			return byState[s]
 		}
 		return 0
 	}
 	return fmt.Sprintf("%s (%d held, %d quarantined, %d free)", format.Plural(keys, "key"),
-		at(fsmpb.KeyState_KEY_STATE_HELD), at(fsmpb.KeyState_KEY_STATE_RESTING), at(fsmpb.KeyState_KEY_STATE_FREE))
+		count(fsmpb.KeyState_KEY_STATE_HELD), count(fsmpb.KeyState_KEY_STATE_RESTING),
+		count(fsmpb.KeyState_KEY_STATE_FREE))
 }

@@ -40,12 +40,12 @@ func (c *components) run(ctx context.Context, o *nodeOptions) error {
 	case failure = <-c.node.Failed():
 	case <-background.Done():
 	}
-	// first is nil if none of the goroutines has failed.
-	first := context.Cause(background)
+	// firstErr is nil if none of the goroutines has failed.
+	firstErr := context.Cause(background)
 	stop()
 	err := callWithTimeout(o.shutdown+stopTimeout, g.Wait)
 	if errors.Is(err, errStillRunning) {
-		err = errors.Join(first, err)
+		err = errors.Join(firstErr, err)
 	}
 	return errors.Join(failure, err)
 }

@@ -8,7 +8,7 @@ import (
 
 const headersHelp = `, one "Name: value" per line; with several hosts, each below a line [HOST]`
 
-// openServices reads the files of headers for the execution clients and the beacon nodes.
+// openServices reads the files with HTTP headers for the execution clients and the beacon nodes.
 func (o *options) openServices(log *slog.Logger) (err error) {
 	o.beaconNodes, err = o.openBeaconNodes(log)
 	if err != nil || len(o.deposits.rpc) == 0 {

@@ -133,8 +133,8 @@ func (o *options) newConfirmer(c *components, chain *validators.Chain) (*beacon.
 	return beacon.NewConfirmer(cfg, o.signer.confirmation(), chain.GenesisTime, slot, c.signerNetwork.SlotsPerEpoch)
 }
 
-// newForkVersions creates the component that knows the superseded fork versions. It returns nil
-// without --beacon-api.
+// newForkVersions creates the component that knows which fork versions a later fork has superseded.
+// It returns nil without --beacon-api.
 func (o *options) newForkVersions(c *components, chain *validators.Chain) (*beacon.ForkVersions, error) {
 	if o.beaconAPI == "" {
 		return nil, nil
@@ -149,8 +149,11 @@ func (o *options) newForkVersions(c *components, chain *validators.Chain) (*beac
 }
 
 // whyUnfitToLead returns why this node should not be the leader, or an empty string. The possible
-// reasons are an invalid certificate, a disputed network and a wall clock that differs from the
-// signer's time, even if it is not outvoted.
+// reasons are:
+//   - The wall clock differs from the median of the voters' clocks, which the signer uses. This
+//     applies even if no majority has outvoted the clock.
+//   - A member and its validator client use another Ethereum network than this node's flags name.
+//   - A certificate is invalid.
 func (c *components) whyUnfitToLead() string {
 	if s := c.openedSigner.Load(); s != nil {
 		if err := s.CheckClock(); err != nil {

@@ -20,7 +20,8 @@ import (
 	"github.com/keysteward/keysteward/node/textfile"
 )
 
-// signInOptions are the flags about browser sessions.
+// signInOptions are the flags about signing in to Keysteward's web page, including OpenID Connect
+// (OIDC).
 type signInOptions struct {
 	duration                  time.Duration
 	oidc                      signin.OIDC
@@ -103,6 +104,8 @@ func securePath(text string) (path string, ok bool) {
 	return u.Path, outside.IsConfidential(u)
 }
 
+// isSecureLink reports whether text is a URL without credentials that uses https or a loopback
+// host.
 func isSecureLink(text string) bool {
 	u, err := url.Parse(text)
 	return err == nil && u.Host != "" && u.User == nil && outside.IsConfidential(u)

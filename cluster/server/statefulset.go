@@ -50,11 +50,11 @@ func (o *statefulSetOptions) check(kubernetes string) error {
 
 // open creates two components: a watcher that tracks the StatefulSet's number of replicas, and a
 // controller that labels the leader's pod.
-func (o *statefulSetOptions) open(c *components, source string) error {
-	if source == "" {
+func (o *statefulSetOptions) open(c *components, kubernetesFlag string) error {
+	if kubernetesFlag == "" {
 		return nil
 	}
-	config, err := kubernetes.Config(source, c.log)
+	config, err := kubernetes.Config(kubernetesFlag, c.log)
 	if err != nil {
 		return fmt.Errorf("--kubernetes: %w", err)
 	}

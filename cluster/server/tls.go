@@ -143,9 +143,10 @@ func (c certificates) registerMetrics(r prometheus.Registerer) error {
 	return nil
 }
 
-// checkCAs returns what is wrong with the certificate authorities in use. No cluster is
-// bootstrapped with such a fault. One that exists keeps running and reports it, because its
-// validators would otherwise stop at an upgrade.
+// checkCAs returns an error if the CAs in use are unsuitable, for example if the Raft port would
+// accept an API caller's certificate. Such an error prevents the bootstrap of a new cluster. An
+// existing cluster keeps running and only reports the error, because an upgrade would otherwise
+// stop its validators.
 func (c certificates) checkCAs() error {
 	if c.api != nil && c.raft != nil {
 		if callers, members := c.raft.Covers(c.api); callers != nil {
@@ -162,7 +163,7 @@ func (c certificates) checkCAs() error {
 	return nil
 }
 
-// caNotes returns the line of /readyz for a fault of the certificate authorities.
+// caNotes returns a line for /readyz while [certificates.checkCAs] fails.
 func (c certificates) caNotes() []node.Check {
 	if err := c.checkCAs(); err != nil {
 		return []node.Check{{Name: overview.AuthoritiesCheck, Detail: err.Error()}}
@@ -173,8 +174,8 @@ func (c certificates) caNotes() []node.Check {
 // refuseUnsuitableCAs refuses to start a node whose certificate authorities cannot lead to a safe,
 // working cluster.
 func (c *components) refuseUnsuitableCAs(ctx context.Context) error {
-	fault := c.certificates.checkCAs()
-	if fault == nil {
+	caErr := c.certificates.checkCAs()
+	if caErr == nil {
 		return nil
 	}
 	if raft := c.certificates.raft; raft != nil && !c.node.HasState() {
@@ -187,6 +188,6 @@ func (c *components) refuseUnsuitableCAs(ctx context.Context) error {
 	if err := c.cluster.CheckBootstrap(ctx); err != nil {
 		return err
 	}
-	c.log.Error("unsuitable certificate authority", "reason", fault)
+	c.log.Error("unsuitable certificate authority", "reason", caErr)
 	return nil
 }

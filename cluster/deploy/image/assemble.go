@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// metadata is the metadata of an image.
+// metadata has the values for an image's configuration and labels.
 type metadata struct {
 	arch, version, revision string
 	created                 time.Time

@@ -22,14 +22,17 @@ type ConfigMaps interface {
 	) (*corev1.ConfigMap, error)
 }
 
-// CACopy names a Secret and the ConfigMap that gets its field ca.crt. A Gateway can read a CA only
-// from a ConfigMap.
+// CACopy names a Secret, and the ConfigMap to which the Secret's field ca.crt is copied. The copy
+// is needed because a Gateway (Kubernetes Gateway API) can read a CA only from a ConfigMap.
 type CACopy struct{ Secret, ConfigMap string }
 
-// Update makes the copy equal to the certificates in the Secret. Both objects must exist. If the
-// Secret has no certificate, the former copy stays. Repeating it is safe.
+// Update copies the CA certificates from the Secret to the ConfigMap. Both objects must exist. If
+// the Secret has no CA certificate, Update fails and leaves the ConfigMap unchanged. It is
+// idempotent.
 func (c CACopy) Update(ctx context.Context, secrets Client, configMaps ConfigMaps, output io.Writer) error {
-	// This is read first, so that a run that has read an outdated Secret cannot undo a later one.
+	// The ConfigMap is read before the Secret, and the patch names the ConfigMap's resource
+	// version. A run that has read an outdated Secret therefore cannot undo the update of a later
+	// run.
 	old, err := configMaps.Get(ctx, c.ConfigMap, metav1.GetOptions{})
 	if err != nil {
 		return fmt.Errorf("get ConfigMap %s: %w", c.ConfigMap, err)
@@ -65,8 +68,8 @@ func (c CACopy) Update(ctx context.Context, secrets Client, configMaps ConfigMap
 	return nil
 }
 
-// onlyCertificates drops all else, such as a key in the same file: more people can read a
-// ConfigMap.
+// onlyCertificates returns the certificates in a PEM text and drops everything else, such as a
+// private key, because more people can read a ConfigMap than a Secret.
 func onlyCertificates(text []byte) string {
 	var kept []byte
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {

@@ -18,8 +18,8 @@ type Client interface {
 }
 
 // Ensure creates the missing Secrets of a plan and writes a line about each Secret to output. It
-// needs permission to create Secrets and to get those of the plan. Errors wrap [ErrPlan],
-// [ErrMissing], [ErrKEKLost], [ErrCertificate] or the error of Kubernetes. Repeating it is safe.
+// needs permission to create Secrets and to get the Secrets in the plan. Errors wrap [ErrPlan],
+// [ErrMissing], [ErrKEKLost], [ErrCertificate] or the error from Kubernetes. Ensure is idempotent.
 func Ensure(ctx context.Context, secrets Client, p Plan, now time.Time, output io.Writer) error {
 	if err := p.Check(); err != nil {
 		return err

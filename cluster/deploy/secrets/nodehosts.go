@@ -12,10 +12,10 @@ import (
 	"github.com/keysteward/keysteward/client/pki"
 )
 
-// AddNodeHosts renews those of the nodes' certificates that lack a name of Plan.Hosts, as after a
-// change of the cluster domain. A node cannot start without its name, so this does not wait for the
-// next [Renew], whose rules it follows. Without the CA or the permission to patch, it only prints a
-// note. Repeating it is safe.
+// AddNodeHosts renews each node certificate that lacks a name in Plan.Hosts, for example after a
+// change of the cluster domain. A node cannot start with a certificate that lacks its name, so the
+// renewal cannot wait for the next run of [Renew]. AddNodeHosts follows the same rules as Renew. If
+// the CA or the permission to patch is missing, it only prints a note. It is idempotent.
 func AddNodeHosts(ctx context.Context, secrets Patcher, p Plan, now time.Time, output io.Writer) error {
 	if err := p.Check(); err != nil {
 		return err

@@ -28,10 +28,10 @@ type Patcher interface {
 }
 
 // Renew replaces each certificate that [Ensure] has created and that is in the last third of its
-// lifetime, has expired, or lacks a host of the plan. The successor has a new key and the same CA.
-// Renew creates and deletes no Secret, and one that fails does not hold up the others. It needs
-// permission to get the CAs' Secrets, and to get and patch those of the certificates. Repeating it
-// is safe.
+// lifetime, has expired, or lacks a host of the plan. The new certificate has a new key and the
+// same CA. Renew never creates or deletes a Secret. If one renewal fails, it continues with the
+// others. It needs permission to get the CAs' Secrets, and to get and patch the certificates'
+// Secrets. It is idempotent.
 func Renew(ctx context.Context, secrets Patcher, p Plan, now time.Time, output io.Writer) error {
 	if err := p.Check(); err != nil {
 		return err
@@ -74,7 +74,7 @@ func (r renewer) renew(ctx context.Context, c certificate) error {
 	if err != nil {
 		return err
 	}
-	// The CA is checked in every run, so that its loss shows long before it is needed.
+	// The CA is checked in every run, so that a lost CA is noticed long before a renewal needs it.
 	authority, err := r.issuerOf(ctx, old, c)
 	if err != nil {
 		return err
@@ -98,8 +98,8 @@ func (r renewer) renew(ctx context.Context, c certificate) error {
 	return r.replace(ctx, secret, pair)
 }
 
-// isOurs reports whether [Ensure] has created the Secret. cert-manager keeps the labels of a Secret
-// that it takes over.
+// isOurs reports whether [Ensure] has created the Secret and no other controller has taken it over.
+// The labels alone do not show this, because cert-manager keeps them when it takes over a Secret.
 func isOurs(secret *corev1.Secret) bool {
 	takenOver := len(secret.OwnerReferences) > 0 || secret.Annotations["cert-manager.io/certificate-name"] != ""
 	return !takenOver && ownLabels().AsSelector().Matches(labels.Set(secret.Labels))

@@ -26,8 +26,8 @@ var ForkVersion = [4]byte{0x10, 0x00, 0x00, 0x38}
 
 // Start returns these errors without changing the folder.
 var (
-	// ErrForeignDir means that the folder has other files, or a chain with another ID, funded
-	// account or genesis block.
+	// ErrForeignDir means that the folder has other files, or contains a chain with another ID,
+	// funded account or genesis block.
 	ErrForeignDir = errors.New("the folder does not belong to this development chain")
 
 	ErrDirInUse = errors.New("the folder is in use by another development chain")

@@ -2,9 +2,9 @@
 // process: go-ethereum as a library, one block per Period, JSON-RPC over HTTP, and
 // the real deposit contract in the genesis block.
 //
-// There is no consensus client, so there are no validators and no slashing. Deposits
-// signed for this chain are invalid on public networks, because its fork version is
-// not one of theirs.
+// There is no consensus client, so there are no validators and no slashing. Deposits signed for
+// this chain are invalid on public networks, because no public network has this chain's fork
+// version.
 //
 // # Forks
 //
@@ -13,9 +13,9 @@
 //
 // # Durability
 //
-// A chain continues at its last block after Close and Start, and after its process
-// was killed at any instruction. Everything that a response over RPC has shown is on
-// disk, because tests for duplicate deposits need a chain that loses none:
+// A chain continues at its last block after Close and Start, and after its process was killed at
+// any instruction. Everything that an RPC response has shown is on disk, because tests for
+// duplicate deposits need a chain that never loses a deposit:
 //
 //   - State is kept by hash and every block's state is written with the block
 //     (an archive node). The path-based layout has the newest state only in memory
@@ -29,10 +29,9 @@
 //
 // # Size
 //
-// The genesis block lacks the system contracts of EIP-4788 and EIP-2935, which both
-// EIPs allow. They change the state in every block, so that an archive node with two
-// blocks per second would grow by gigabytes per day. Without them an empty block
-// takes only the size of its header.
+// The genesis block omits the system contracts of EIP-4788 and EIP-2935, as both EIPs permit. These
+// contracts change the state in every block, so an archive node with two blocks per second would
+// grow by gigabytes per day. Without them an empty block takes only the size of its header.
 //
 // # Time
 //
@@ -51,11 +50,11 @@
 // Log searches have no index and take about 20 microseconds per block. At two blocks per second,
 // searching a day's blocks takes a few seconds.
 //
-// go-ethereum has one logger per process, which Start replaces. With several chains in
-// a process, the Logger of the last one gets the warnings and errors of all.
-// go-ethereum ends the process if it cannot write a block, for example on a full disk.
+// go-ethereum has one logger per process, which Start replaces. With several chains in a process,
+// the Logger of the chain that started last gets the warnings and errors of all chains. go-ethereum
+// ends the process if it cannot write a block, for example on a full disk.
 //
-// The address that RPC returns is the only one that listens: there is no peer-to-peer
+// The chain listens only on the address that [Chain.RPC] returns: there is no peer-to-peer
 // port, discovery, IPC, WebSocket or engine API.
 //
 // Import this package only to run a chain: building it compiles most of go-ethereum,

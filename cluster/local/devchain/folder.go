@@ -22,7 +22,7 @@ type marker struct {
 	Funded  common.Address `json:"fundedAddress"`
 	Genesis common.Hash    `json:"genesisHash"`
 	// Amsterdam is false for the chains of earlier releases, which stay on Osaka. Those releases
-	// refuse a folder with this field, whose blocks they could not execute.
+	// could not execute Amsterdam blocks, and they refuse a folder whose marker has this field.
 	Amsterdam bool `json:"amsterdam,omitempty"`
 }
 

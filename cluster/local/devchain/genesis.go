@@ -24,7 +24,8 @@ func depositContract() common.Address {
 // open existing data folders.
 func genesis(c Config) *core.Genesis {
 	alloc := types.GenesisAlloc{}
-	// The contracts are named, because go-ethereum adds those of each new fork to its list.
+	// The system contracts are listed explicitly. go-ethereum's own list grows with each fork,
+	// which would change the genesis block.
 	system := core.SystemContractAllocs()
 	for _, address := range []common.Address{
 		params.WithdrawalQueueAddress, params.ConsolidationQueueAddress,

@@ -68,8 +68,8 @@ func (s *rpcServer) close(ctx context.Context) error {
 		err = errors.Join(err, s.http.Close())
 	}
 	s.rpc.Stop()
-	if served := <-s.done; !errors.Is(served, http.ErrServerClosed) {
-		err = errors.Join(err, served)
+	if serveErr := <-s.done; !errors.Is(serveErr, http.ErrServerClosed) {
+		err = errors.Join(err, serveErr)
 	}
 	return err
 }

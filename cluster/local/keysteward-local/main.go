@@ -1,5 +1,5 @@
 // Command keysteward-local runs a Keysteward cluster and a development chain on
-// one machine, for trying and for tests.
+// one machine, for evaluation and for tests.
 package main
 
 import (
