@@ -71,9 +71,8 @@ func Registration(pubkey, feeRecipient string) []byte {
 }
 
 func (c Chain) forkInfoJSON() string {
-	return `"fork_info":{"fork":{"previous_version":"0x05000000",` +
-		`"current_version":"0x05000000","epoch":"0"},"genesis_validators_root":"` +
-		c.GenesisValidatorsRoot + `"}`
+	return `"fork_info":{"fork":{"previous_version":"0x05000000","current_version":"0x05000000","epoch":"0"},` +
+		`"genesis_validators_root":"` + c.GenesisValidatorsRoot + `"}`
 }
 
 func fakeRoot(what string, number int64, variant byte) string {

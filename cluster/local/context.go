@@ -49,8 +49,8 @@ func saveContext(ctx context.Context, path string, c contexts.Context) savedCont
 		f.Set(c)
 		if current, found := f.Get(f.Current); found && current.LocalDir == "" {
 			note = fmt.Sprintf(
-				"%s. WARNING: commands without --context %[1]s still go to %s.%sTo switch: "+
-					"keysteward context use %[1]s",
+				"%s. WARNING: commands without --context %[1]s still go to %s.%s"+
+					"To switch: keysteward context use %[1]s",
 				c.Name, f.Current, noteLineBreak)
 		} else {
 			note = c.Name + ", now the current one in " + path

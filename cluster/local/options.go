@@ -101,14 +101,19 @@ func (o Options) check() error {
 }
 
 func (o Options) checkPorts() error {
-	for _, p := range []struct {
-		flag string
-		port Port
-		last int
-	}{{flagAPIPort, o.APIPort, maxNodes}, {flagRaftPort, o.RaftPort, maxNodes}, {flagChainPort, o.ChainPort, 1}} {
-		if p.port.Number < 0 || p.port.Number+p.last-1 > 65535 {
+	ranges := []struct {
+		flag  string
+		port  Port
+		count int
+	}{
+		{flagAPIPort, o.APIPort, maxNodes},
+		{flagRaftPort, o.RaftPort, maxNodes},
+		{flagChainPort, o.ChainPort, 1},
+	}
+	for _, p := range ranges {
+		if p.port.Number < 0 || p.port.Number+p.count-1 > 65535 {
 			return fmt.Errorf("%w: --%s %d: expected 0 (any free ports) to %d",
-				ErrUsage, p.flag, p.port.Number, 65536-p.last)
+				ErrUsage, p.flag, p.port.Number, 65536-p.count)
 		}
 	}
 	return nil

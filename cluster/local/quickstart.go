@@ -93,9 +93,9 @@ func isSameFile(a, b string) bool {
 // contains the binary. If the page is in neither, manualPage returns a hint to look in the source.
 func manualPage(binary, page string) string {
 	prefix := filepath.Dir(filepath.Dir(binary))
-	for _, path := range []string{
-		filepath.Join(prefix, "share", "doc", "keysteward", page), filepath.Join(prefix, page),
-	} {
+	inPackage := filepath.Join(prefix, "share", "doc", "keysteward", page)
+	inClone := filepath.Join(prefix, page)
+	for _, path := range []string{inPackage, inClone} {
 		if exists(path) {
 			return path
 		}

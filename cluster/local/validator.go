@@ -151,10 +151,11 @@ func NewValidatorPod(ctx context.Context, cluster ClusterFile, name string) (Val
 	defer c.Close()
 	// Wait for the current feature level. After an upgrade, the cluster supports remote signing
 	// only once its members know each other's versions.
-	if err := await.Poll(ctx, func() (bool, error) {
+	hasCurrentLevel := func() (bool, error) {
 		status, err := c.Cluster(ctx)
 		return err == nil && status.FeatureLevel >= fsm.FeatureLevel, nil
-	}); err != nil {
+	}
+	if err := await.Poll(ctx, hasCurrentLevel); err != nil {
 		return pod, fmt.Errorf("feature level: %w", err)
 	}
 	request := wire.AllocationRequest{

@@ -75,9 +75,8 @@ func commonFeatureLevel(members []node.Peer) uint32 {
 	if len(members) == 0 {
 		return 0
 	}
-	return slices.MinFunc(members, func(a, b node.Peer) int {
-		return int(a.FeatureLevel) - int(b.FeatureLevel)
-	}).FeatureLevel
+	byLevel := func(a, b node.Peer) int { return int(a.FeatureLevel) - int(b.FeatureLevel) }
+	return slices.MinFunc(members, byLevel).FeatureLevel
 }
 
 func (p *peerProtocol) raiseFeatureLevel(ctx context.Context, status node.Status) error {

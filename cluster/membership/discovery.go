@@ -238,10 +238,9 @@ func keepOneCluster(answers []joinAnswer, own string) ([]joinAnswer, error) {
 		return cmp.Or(answersByCluster[b]-answersByCluster[a], cmp.Compare(a, b))
 	})
 	if len(ids) > 1 && answersByCluster[ids[0]] == answersByCluster[ids[1]] {
-		named := strings.Join(ids, " and ")
 		return nil, fmt.Errorf(
 			"the addresses in --peers lead to the clusters %s: correct them, or stop the wrong nodes",
-			named)
+			strings.Join(ids, " and "))
 	}
 	return slices.DeleteFunc(answers, func(a joinAnswer) bool {
 		return a.ClusterID != "" && a.ClusterID != ids[0]
@@ -275,9 +274,9 @@ func (d *discovery) handleAnswer(q joinRequest, a joinAnswer) (reason string, de
 		return "member of cluster " + a.ClusterID + ": waiting for its leader", true, nil
 	case verdictRemoved:
 		d.notMember = true
-		return fmt.Sprintf("this node was removed from cluster %s: "+
-			"%s. Its data is unchanged. To add it again as a new member, stop it, "+
-			"delete its data folder (its volume) and start it", a.ClusterID, a.Detail), true, nil
+		return fmt.Sprintf("this node was removed from cluster %s: %s. Its data is unchanged. "+
+			"To add it again as a new member, stop it, delete its data folder (its volume) and start it",
+			a.ClusterID, a.Detail), true, nil
 	case verdictOtherCluster:
 		d.notMember = true
 		return fmt.Sprintf(

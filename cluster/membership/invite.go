@@ -21,8 +21,8 @@ type invitation struct {
 
 func (p *peerProtocol) serveInvitation(w http.ResponseWriter, r *http.Request) {
 	var i invitation
-	if err := json.NewDecoder(io.LimitReader(r.Body, maxPeerBody)).Decode(&i); err != nil || i.ClusterID == "" ||
-		!clusterIDPattern.MatchString(i.ClusterID) {
+	err := json.NewDecoder(io.LimitReader(r.Body, maxPeerBody)).Decode(&i)
+	if err != nil || i.ClusterID == "" || !clusterIDPattern.MatchString(i.ClusterID) {
 		http.Error(w, "malformed invitation", http.StatusBadRequest)
 		return
 	}

@@ -177,9 +177,10 @@ func (c *leaderView) checkRemoval(m node.Member, force bool) error {
 		after = node.Tolerance(voters-1, silent-1)
 	}
 	if before := node.Tolerance(voters, silent); after < before && !force {
-		return node.MembershipErrorf(node.LessTolerant, "without %s, "+
-			"the cluster tolerates the loss of %d voters instead of %d: "+
-			"add another node first, or force the removal (--force, ?force=true)", m.ID, after, before)
+		return node.MembershipErrorf(node.LessTolerant,
+			"without %s, the cluster tolerates the loss of %d voters instead of %d: "+
+				"add another node first, or force the removal (--force, ?force=true)",
+			m.ID, after, before)
 	}
 	return nil
 }
@@ -224,8 +225,9 @@ func (c *Cluster) retryChange(ctx context.Context, change func(*leaderView) erro
 		}
 		c.protocol.refreshAlive(ctx, view)
 		err = change(view)
-		if _, isMembershipError := errors.AsType[*node.MembershipError](err); err == nil || isMembershipError ||
-			errors.Is(err, node.ErrNotLeader) || errors.Is(err, node.ErrUnknownOutcome) || ctx.Err() != nil {
+		_, refused := errors.AsType[*node.MembershipError](err)
+		final := refused || errors.Is(err, node.ErrNotLeader) || errors.Is(err, node.ErrUnknownOutcome)
+		if err == nil || final || ctx.Err() != nil {
 			return err
 		}
 	}

@@ -36,9 +36,9 @@ func (o *backupOptions) bind(f *pflag.FlagSet) {
 	f.StringVar(&o.s3.Region, "backup-s3-region", "", "region of the bucket (default: detected)")
 	f.BoolVar(&o.s3.PathStyle, "backup-s3-path-style", false,
 		"put the bucket's name into the path instead of the host name")
-	f.StringVar(&o.s3.CredentialsFile, "backup-s3-credentials-file", "", "file with "+
-		"aws_access_key_id and aws_secret_access_key under [default] (default: "+
-		"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the machine's IAM role)")
+	f.StringVar(&o.s3.CredentialsFile, "backup-s3-credentials-file", "",
+		"file with aws_access_key_id and aws_secret_access_key under [default] "+
+			"(default: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the machine's IAM role)")
 	f.StringVar(&o.s3.CAFile, "backup-s3-ca-file", "", "PEM file with CAs of the S3 server (default: the system's)")
 }
 

@@ -31,8 +31,8 @@ func (o *callerOptions) bind(f *pflag.FlagSet) {
 		"file with names, roles and SHA-256 hashes of access tokens, for first access; "+
 			"remove it once other tokens exist")
 	f.StringVar(&o.certRoles, "cert-roles", "",
-		"file that maps client certificates to names and roles (default: "+
-			"the name is the common name, the role the organization keysteward:ROLE)")
+		"file that maps client certificates to names and roles "+
+			"(default: the name is the common name, the role the organization keysteward:ROLE)")
 	f.StringVar(&o.renewedCert, "renewed-client-cert", "",
 		"file with a caller's certificate that a program renews; "+
 			"status warns if it is not renewed in time, even if it is not in use")

@@ -228,10 +228,13 @@ func (o *options) addServices(
 	if err := o.addExitControllers(c); err != nil {
 		return err
 	}
-	if err := errors.Join(
-		o.openAuditFile(c, c.metrics), o.quarantine.watchPods(c, &o.callers, c.metrics),
-		o.statefulSet.open(c, o.callers.kubernetes), o.backup.addSchedule(c, o.version, c.metrics),
-	); err != nil {
+	err = errors.Join(
+		o.openAuditFile(c, c.metrics),
+		o.quarantine.watchPods(c, &o.callers, c.metrics),
+		o.statefulSet.open(c, o.callers.kubernetes),
+		o.backup.addSchedule(c, o.version, c.metrics),
+	)
+	if err != nil {
 		return err
 	}
 	chain, err := o.deposits.beaconChain()
@@ -327,9 +330,10 @@ func (o *options) apiConfig(c *components, callers access.Config) api.Config {
 			Tracer:          c.tracing.Tracer(),
 			Registry:        c.metrics,
 		},
-		Access:   callers,
-		Overview: c.overview,
-		OIDC:     c.oidc, TokenHint: o.signIn.tokenHint,
+		Access:    callers,
+		Overview:  c.overview,
+		OIDC:      c.oidc,
+		TokenHint: o.signIn.tokenHint,
 		Validators: validators.Config{
 			MaxExitsPerDay:    o.maxExitsPerDay,
 			RefusedExits:      &c.refusedExits,
@@ -340,7 +344,9 @@ func (o *options) apiConfig(c *components, callers access.Config) api.Config {
 			RestAfterProof:    o.quarantine.quarantineAfterProof,
 			LeaseDuration:     o.quarantine.leaseDuration,
 		},
-		Clouds: c.secrets, Clusters: c.clouds, WithoutClouds: c.withoutClouds,
+		Clouds:        c.secrets,
+		Clusters:      c.clouds,
+		WithoutClouds: c.withoutClouds,
 		Operation: operation.Config{
 			Members:  c.cluster,
 			Seal:     c.sealer,

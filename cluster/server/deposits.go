@@ -120,8 +120,8 @@ func (o *depositOptions) bind(all *pflag.FlagSet) {
 	f.IntVar(&o.maxPerDay, "max-deposits-per-day", 0,
 		"maximum deposits signed within 24 hours of cluster time; others wait (0: no limit)")
 	f.IntVar(&o.spareKeys, "spare-keys", 0, "keys to keep ready beyond current requests")
-	f.StringVar(&o.onOff, flagDeposits,
-		"on", "off: no new deposits, and no need for a funding account; requests beyond the free keys are rejected")
+	f.StringVar(&o.onOff, flagDeposits, "on",
+		"off: no new deposits, and no need for a funding account; requests beyond the free keys are rejected")
 	all.AddFlagSet(f)
 }
 
@@ -329,8 +329,8 @@ func (o *depositOptions) funding(open keystoreOpener) (funding.Signer, error) {
 			"a key in hexadecimal must first be encrypted, for example with geth account import")
 	case o.keystore == "":
 		return nil, errors.New("--execution-rpc needs a funding account: " +
-			"--funding-keystore and --funding-password-file, or --funding-signer " +
-			"and --funding-address; if others pay for all stakes, set --deposits off")
+			"--funding-keystore and --funding-password-file, or --funding-signer and --funding-address; " +
+			"if others pay for all stakes, set --deposits off")
 	}
 	f, err := open(o.keystore, o.passwordFile)
 	if err != nil {

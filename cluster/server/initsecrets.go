@@ -44,14 +44,13 @@ parties are never changed.
 The Helm chart and the kustomize base run this command as a CronJob.`
 
 func newInitSecretsCommand() *cobra.Command {
-	cmd := newSecretsCommand(func(
-		ctx context.Context, client secrets.Patcher, p secrets.Plan, now time.Time, out io.Writer,
-	) error {
+	work := func(ctx context.Context, client secrets.Patcher, p secrets.Plan, now time.Time, out io.Writer) error {
 		if err := secrets.Ensure(ctx, client, p, now, out); err != nil {
 			return err
 		}
 		return secrets.AddNodeHosts(ctx, client, p, now, out)
-	})
+	}
+	cmd := newSecretsCommand(work)
 	cmd.Use = "init-secrets --kubernetes in-cluster|FILE"
 	cmd.Short = "Create the missing Secrets of a cluster in Kubernetes"
 	cmd.Long = initSecretsHelp
@@ -64,8 +63,8 @@ func newRenewCertificatesCommand() *cobra.Command {
 	cmd.Use = "renew-certificates --kubernetes in-cluster|FILE"
 	cmd.Short = "Renew the certificates of a cluster in Kubernetes"
 	cmd.Long = renewCertificatesHelp
-	cmd.Example = "  keysteward server renew-certificates --kubernetes " +
-		"~/.kube/config --namespace keysteward --admin admin"
+	cmd.Example = "  keysteward server renew-certificates " +
+		"--kubernetes ~/.kube/config --namespace keysteward --admin admin"
 	return cmd
 }
 

@@ -49,9 +49,10 @@ func (o *listenOptions) bind(f *pflag.FlagSet) {
 }
 
 func (o *listenOptions) check() error {
-	for _, a := range []struct{ flag, value string }{
+	addresses := []struct{ flag, value string }{
 		{"api-addr", o.apiAddr}, {"raft-addr", o.raftAddr}, {"advertise-raft", o.raftAdvertise},
-	} {
+	}
+	for _, a := range addresses {
 		if _, _, err := net.SplitHostPort(a.value); err != nil && (a.value != "" || a.flag != "advertise-raft") {
 			return fmt.Errorf("--%s %q: expected HOST:PORT", a.flag, a.value)
 		}

@@ -40,9 +40,9 @@ func (o *nodeOptions) bind(f *pflag.FlagSet) {
 	f.DurationVar(&o.shutdown, "shutdown-timeout", 10*time.Second,
 		"maximum time for the leadership transfer at shutdown")
 	f.DurationVar(&o.drain, "drain", 0, "time to keep serving after reporting not ready at shutdown")
-	f.Var(&o.minFreeDisk, "min-free-disk", "free space in --data-dir "+
-		"below which the node is not ready and transfers leadership, such as 256Mi (default: "+
-		"256Mi, or 5 % of the disk if that is less; 0: disabled)")
+	f.Var(&o.minFreeDisk, "min-free-disk",
+		"free space in --data-dir below which the node is not ready and transfers leadership, such as 256Mi "+
+			"(default: 256Mi, or 5 % of the disk if that is less; 0: disabled)")
 	f.IntVar(&o.snapshotsKept, "snapshots-kept", node.DefaultSnapshotsKept, "snapshots to keep in --data-dir")
 	f.Uint32Var(&o.maxFeatureLevel, "max-feature-level", 0,
 		"highest feature level to which this node raises the cluster, "+

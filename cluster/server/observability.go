@@ -105,10 +105,16 @@ func (c *components) newRegistry() (*prometheus.Registry, error) {
 	if c.podTokens != nil {
 		r.MustRegister(c.podTokens.Metrics())
 	}
-	err := errors.Join(r.Register(c.link), r.Register(c.node.Disk()), r.Register(c.node.Metrics()),
+	err := errors.Join(
+		r.Register(c.link),
+		r.Register(c.node.Disk()),
+		r.Register(c.node.Metrics()),
 		r.Register(memoryMetric()),
-		r.Register(c.membershipReport.Metrics()), c.certificates.registerMetrics(r),
-		c.sealer.Register(r), c.tracing.Register(r))
+		r.Register(c.membershipReport.Metrics()),
+		c.certificates.registerMetrics(r),
+		c.sealer.Register(r),
+		c.tracing.Register(r),
+	)
 	if err != nil {
 		return nil, fmt.Errorf("metrics: %w", err)
 	}

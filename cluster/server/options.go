@@ -69,9 +69,9 @@ func (o *options) flagTopics() []flagTopic {
 					"and exited, slashed and withdrawn validators are retired (needs --network)")
 			f.StringVar(&o.beaconHeadersFile, "beacon-api-headers-file", "",
 				"file with HTTP headers for --beacon-api"+headersHelp)
-			f.Uint32Var(&o.maxExitsPerDay, "max-exits-per-day", 0, "maximum validators of "+
-				"each pool whose exit is signed, submitted "+
-				"or requested within 24 hours of cluster time; others are refused (0: no limit)")
+			f.Uint32Var(&o.maxExitsPerDay, "max-exits-per-day", 0,
+				"maximum validators of each pool whose exit is signed, submitted or requested "+
+					"within 24 hours of cluster time; others are refused (0: no limit)")
 		}},
 		{"Remote signer", o.signer.bind},
 		{"Logical clouds", func(f *pflag.FlagSet) {
@@ -116,9 +116,10 @@ func FlagGroups() []FlagGroup {
 // check validates the flags. Its errors are final: systemd does not restart the service after them.
 // The checks must therefore not depend on any file, device, address or host name.
 func (o *options) check() error {
-	for _, required := range []struct{ flag, value string }{
+	requiredFlags := []struct{ flag, value string }{
 		{"name", o.node.name}, {"data-dir", o.node.dataDir}, {"seal", strings.Join(o.seal, ",")},
-	} {
+	}
+	for _, required := range requiredFlags {
 		if required.value == "" {
 			return fmt.Errorf("--%s is required", required.flag)
 		}
@@ -137,9 +138,16 @@ func (o *options) check() error {
 			return err
 		}
 	}
-	if err := errors.Join(o.checkTimes(), o.callers.check(o.statefulSet.name), o.signIn.check(),
-		o.quarantine.checkWitness(o.callers.kubernetes), o.statefulSet.check(o.callers.kubernetes),
-		o.backup.check(), o.observability.check()); err != nil {
+	err := errors.Join(
+		o.checkTimes(),
+		o.callers.check(o.statefulSet.name),
+		o.signIn.check(),
+		o.quarantine.checkWitness(o.callers.kubernetes),
+		o.statefulSet.check(o.callers.kubernetes),
+		o.backup.check(),
+		o.observability.check(),
+	)
+	if err != nil {
 		return err
 	}
 	if err := o.listen.check(); err != nil {

@@ -34,14 +34,14 @@ type quarantineOptions struct {
 }
 
 func (o *quarantineOptions) bind(f *pflag.FlagSet) {
-	f.StringVar(&o.witness, "witness", validators.WitnessOperator, "source of proof that a "+
-		"pod terminated: kubernetes (needs --kubernetes; "+
-		"operators can also confirm), operator, or none (a release is proof)")
+	f.StringVar(&o.witness, "witness", validators.WitnessOperator,
+		"source of proof that a pod terminated: "+
+			"kubernetes (needs --kubernetes; operators can also confirm), operator, or none (a release is proof)")
 	f.DurationVar(&o.quarantineAfterProof, "rest-after-proof", defaultQuarantine,
 		"quarantine after proof of termination, in cluster time; shorter than the default only on a custom network")
-	f.DurationVar(&o.leaseDuration, "lease-duration", 0, "cluster time until an "+
-		"unrenewed lease expires; signing stops at half of it; "+
-		"at least 3m except on a custom network. Same on all nodes (0: no leases)")
+	f.DurationVar(&o.leaseDuration, "lease-duration", 0,
+		"cluster time until an unrenewed lease expires; signing stops at half of it; "+
+			"at least 3m except on a custom network. Same on all nodes (0: no leases)")
 }
 
 func (o *quarantineOptions) checkTimes(customNetwork bool) error {

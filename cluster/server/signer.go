@@ -27,18 +27,18 @@ type signerOptions struct {
 }
 
 func (o *signerOptions) bind(f *pflag.FlagSet) {
-	f.StringVar(&o.addr, "signer-addr", "", "listen address of the "+
-		"remote signer (Web3Signer's API) for validator clients; "+
-		"uses --tls-cert, and needs it unless this is a loopback address; needs --network")
+	f.StringVar(&o.addr, "signer-addr", "",
+		"listen address of the remote signer (Web3Signer's API) for validator clients; "+
+			"uses --tls-cert, and needs it unless this is a loopback address; needs --network")
 	f.BoolVar(&o.operations, "signer-operations", false,
-		"let callers of the remote signer "+
-			"that name no pod have exits signed (operators and admins) and deposits (admins)")
-	f.IntVar(&o.confirmAttestations, "confirm-attestations", 0, "number of beacon nodes "+
-		"that must see an attestation's source and target before it is signed; "+
-		"a majority of those in --beacon-api (0: no check)")
-	f.StringVar(&o.confirmMode, "confirm-mode", string(beacon.Enforce), "what happens to an "+
-		"attestation that too few beacon nodes confirm: warn (signed), "+
-		"enforce (refused if one disagrees, signed if the others are silent) or strict (refused)")
+		"let callers of the remote signer that name no pod "+
+			"have exits signed (operators and admins) and deposits (admins)")
+	f.IntVar(&o.confirmAttestations, "confirm-attestations", 0,
+		"number of beacon nodes that must see an attestation's source and target before it is signed; "+
+			"a majority of those in --beacon-api (0: no check)")
+	f.StringVar(&o.confirmMode, "confirm-mode", string(beacon.Enforce),
+		"what happens to an attestation that too few beacon nodes confirm: warn (signed), "+
+			"enforce (refused if one disagrees, signed if the others are silent) or strict (refused)")
 }
 
 func (o *signerOptions) confirmation() beacon.Confirmation {
@@ -87,8 +87,9 @@ func (o *options) openSigner(ctx context.Context, c *components, keys signer.Key
 		return err
 	}
 	c.signerNetwork = message.Network{
-		//nolint:gosec // positive
-		GenesisForkVersion: version, SlotsPerEpoch: uint64(chain.SlotsPerEpoch), Minimal: o.deposits.isMinimal(),
+		GenesisForkVersion: version,
+		SlotsPerEpoch:      uint64(chain.SlotsPerEpoch), //nolint:gosec // positive
+		Minimal:            o.deposits.isMinimal(),
 	}
 	clock := signer.Chain{
 		GenesisTime: chain.GenesisTime, GenesisValidatorsRoot: chain.GenesisValidatorsRoot,

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -58,20 +59,22 @@ func (o *signInOptions) bind(f *pflag.FlagSet) {
 
 func (o *signInOptions) check() error {
 	c := o.oidc
+	hasOIDCFlag := cmp.Or(c.Issuer, c.ClientID, c.RedirectURL, o.roles, o.secretFile, o.caFile) != ""
 	switch {
 	case o.duration < time.Minute || o.duration > 24*time.Hour:
 		return fmt.Errorf("--session-duration %v: expected 1m to 24h", o.duration)
 	case c.DownloadURL != "" && !isSecureLink(c.DownloadURL):
 		return errors.New(
 			"--oidc-download-url: expected https://HOST[/PATH] without a password; http is for loopback addresses only")
-	case c.Issuer+c.ClientID+c.RedirectURL+o.roles+o.secretFile+o.caFile == "" && len(c.EmailDomains) == 0:
+	case !hasOIDCFlag && len(c.EmailDomains) == 0:
 		return nil
 	}
-	for _, required := range [][2]string{
+	requiredFlags := []struct{ flag, value string }{
 		{"issuer", c.Issuer}, {"client-id", c.ClientID}, {"redirect-url", c.RedirectURL}, {"roles", o.roles},
-	} {
-		if required[1] == "" {
-			return fmt.Errorf("--oidc-%s is required with other --oidc flags", required[0])
+	}
+	for _, required := range requiredFlags {
+		if required.value == "" {
+			return fmt.Errorf("--oidc-%s is required with other --oidc flags", required.flag)
 		}
 	}
 	if path, ok := securePath(c.Issuer); !ok || strings.Contains(path, "/.well-known/") {

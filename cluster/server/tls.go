@@ -151,8 +151,9 @@ func (c certificates) checkCAs() error {
 	if c.api != nil && c.raft != nil {
 		if callers, members := c.raft.Covers(c.api); callers != nil {
 			return fmt.Errorf("a caller's certificate can make a member, "+
-				"because %s in --raft-tls-ca covers %s in --tls-client-ca: put only the members' "+
-				"own intermediate or CA into --raft-tls-ca", members.Subject, callers.Subject)
+				"because %s in --raft-tls-ca covers %s in --tls-client-ca: "+
+				"put only the members' own intermediate or CA into --raft-tls-ca",
+				members.Subject, callers.Subject)
 		}
 	}
 	for _, source := range c.sources() {

@@ -27,10 +27,11 @@ func genesis(c Config) *core.Genesis {
 	// The system contracts are listed explicitly. go-ethereum's own list grows with each fork,
 	// which would change the genesis block.
 	system := core.SystemContractAllocs()
-	for _, address := range []common.Address{
+	included := []common.Address{
 		params.WithdrawalQueueAddress, params.ConsolidationQueueAddress,
 		params.BuilderDepositAddress, params.BuilderExitAddress, params.DeterministicFactoryAddress,
-	} {
+	}
+	for _, address := range included {
 		alloc[address] = system[address]
 	}
 	// Copy the deposit contract from Hoodi's genesis block, which includes the storage that the

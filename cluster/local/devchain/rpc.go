@@ -47,9 +47,9 @@ func serveRPC(listener net.Listener, apis []rpc.API, durable *durabilityGate) (*
 	}
 	// The handler stack accepts only IP addresses and localhost as host names. This protects
 	// against DNS rebinding attacks from web pages.
+	handler := node.NewHTTPHandlerStack(durable.delayResponses(s.rpc), nil, []string{"localhost"}, nil, false)
 	s.http = &http.Server{
-		Handler: node.NewHTTPHandlerStack(durable.delayResponses(s.rpc), nil,
-			[]string{"localhost"}, nil, false),
+		Handler:           handler,
 		ReadHeaderTimeout: rpc.DefaultHTTPTimeouts.ReadHeaderTimeout,
 		ReadTimeout:       rpc.DefaultHTTPTimeouts.ReadTimeout,
 		WriteTimeout:      rpc.DefaultHTTPTimeouts.WriteTimeout,
